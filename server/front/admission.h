@@ -19,7 +19,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "server/front/answer_gauge.h"
 #include "server/front/fair_queue.h"
-#include "server/front/front_end.h"
+#include "server/front/front_counters.h"
 #include "server/front/ports.h"
 
 namespace rasputin::server {

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
-#include "server/front/front_end.h"
 #include "server/front/ports.h"
 
 namespace rasputin::server {

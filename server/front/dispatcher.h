@@ -27,7 +27,8 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/admission.h"
 #include "server/front/decision_log.h"
-#include "server/front/front_end.h"
+#include "server/front/front_counters.h"
+#include "server/front/front_options.h"
 #include "server/front/peer_reach.h"
 #include "server/front/ports.h"
 

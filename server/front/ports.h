@@ -239,6 +239,15 @@ class DecisionsPort {
   virtual void OnDecision(const type::v1::Decision& decision) = 0;
 };
 
+struct FrontPorts {
+  StorePort* store = nullptr;
+  PeerPort* peers = nullptr;
+  StoresPort* stores = nullptr;        // May be null.
+  DecisionsPort* decisions = nullptr;  // May be null.
+};
+
+using CallId = uint64_t;
+
 }  // namespace rasputin::server
 
 #endif  // RASPUTIN_SERVER_FRONT_PORTS_H_
