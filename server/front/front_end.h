@@ -17,9 +17,9 @@
 #include <memory>
 #include <vector>
 
-#include "server/front/front_counters.h"
-#include "server/front/front_options.h"
-#include "server/front/ports.h"
+#include "server/admission/front_counters.h"
+#include "server/ports/ports.h"
+#include "server/routing/front_options.h"
 
 namespace rasputin::server {
 

@@ -9,7 +9,7 @@
 #include "client/route/full_key.h"
 #include "gtest/gtest.h"
 #include "rasputin/kv/v1/kv.pb.h"
-#include "server/front/fake_cluster.h"
+#include "server/front/testing/fake_cluster.h"
 
 namespace rasputin::server {
 namespace {

@@ -15,9 +15,9 @@
 #include "grpc/health/v1/health.pb.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/v1/error.pb.h"
+#include "server/calls/strict_request.h"
 #include "server/clock/clock.h"
 #include "server/flags/text.h"
-#include "server/front/strict_request.h"
 #include "server/metrics/front_metrics.h"
 
 namespace rasputin::server {

@@ -60,8 +60,8 @@ class CallDispatch final : public CallSink {
   void ReconsiderHeld();
   // Calls that the front end may have at a time, and bytes of their requests: beyond it they are
   // refused unread; so are streams that follow the directory beyond half of the calls. The last
-  // line of defence: what one range or collection may take is far less (server/front/fair_queue.h).
-  // Before the first call.
+  // line of defence: what one range or collection may take is far less
+  // (server/admission/fair_queue.h). Before the first call.
   void SetLimits(uint64_t calls_max, uint64_t bytes_max) { bounds_.Set(calls_max, bytes_max); }
   // Carries out a call that awaits other nodes: WithdrawPromises and ListAudit, by their path.
   // FinishSlow with the same number must follow. False: it was not started, and nothing follows.

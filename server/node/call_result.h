@@ -8,7 +8,7 @@
 
 #include "absl/status/status.h"
 #include "google/protobuf/message_lite.h"
-#include "server/front/ports.h"
+#include "server/ports/ports.h"
 
 namespace rasputin::server {
 

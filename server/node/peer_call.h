@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "absl/strings/cord.h"
-#include "server/front/ports.h"
+#include "server/ports/ports.h"
 
 namespace rasputin::server {
 

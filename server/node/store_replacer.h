@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "google/protobuf/message_lite.h"
-#include "server/front/ports.h"
+#include "server/ports/ports.h"
 
 namespace rasputin::server {
 

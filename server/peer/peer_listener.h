@@ -16,7 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
-#include "server/front/ports.h"
+#include "server/ports/ports.h"
 #include "server/rpc/event_queue.h"
 
 namespace rasputin::server {

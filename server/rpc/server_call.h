@@ -13,7 +13,7 @@
 
 #include "absl/strings/cord.h"
 #include "consensus/core/types.h"
-#include "server/front/ports.h"
+#include "server/ports/ports.h"
 
 namespace rasputin::server {
 

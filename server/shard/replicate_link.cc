@@ -6,7 +6,7 @@
 
 #include <utility>
 
-#include "server/front/forward_frame.h"
+#include "server/routing/forward_frame.h"
 
 namespace rasputin::server {
 

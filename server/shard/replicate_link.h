@@ -19,9 +19,9 @@
 
 #include "consensus/core/message.h"
 #include "consensus/wire/frame.h"
-#include "server/front/ports.h"
 #include "server/metrics/metrics.h"
 #include "server/peer/outbound_stream.h"
+#include "server/ports/ports.h"
 
 namespace rasputin::server {
 

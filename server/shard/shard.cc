@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/clock/clock.h"
-#include "server/front/forward_frame.h"
+#include "server/routing/forward_frame.h"
 
 namespace rasputin::server {
 namespace {

@@ -1,8 +1,8 @@
 // Every call that the front end carries out, with damaged requests.
 //
-// Four nodes' front ends over real kv and meta state (server/front/fake_cluster.h). Each call is
-// answered once, in time: with a response that parses, or with a code that says whose fault it is,
-// a sentence and a reason; what was written before is still there.
+// Four nodes' front ends over real kv and meta state (server/front/testing/fake_cluster.h). Each
+// call is answered once, in time: with a response that parses, or with a code that says whose fault
+// it is, a sentence and a reason; what was written before is still there.
 
 #include <gtest/gtest.h>
 
@@ -13,8 +13,8 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
-#include "server/front/fake_cluster.h"
-#include "server/front/forward_frame.h"
+#include "server/front/testing/fake_cluster.h"
+#include "server/routing/forward_frame.h"
 #include "tests/fuzz/inputs.h"
 #include "tests/fuzz/trial.h"
 

@@ -11,7 +11,7 @@ REPRESENTATIVES = {
     "consensus/wire": "//consensus/wire:frame",
     "kv": "//kv:command",
     "range": "//range:request",
-    "server": "//server/front:ports",
+    "server": "//server/ports:ports",
     "grpc": "@grpc//:grpc++",
     "protobuf": "@protobuf//:protobuf",
     "rocksdb": "@rocksdb//:rocksdb",

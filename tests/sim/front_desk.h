@@ -18,7 +18,7 @@
 
 #include "range/store.h"
 #include "server/front/front_end.h"
-#include "server/front/range_store_port.h"
+#include "server/ports/range_store_port.h"
 #include "tests/sim/scheduler.h"
 
 namespace rasputin::sim {

@@ -10,7 +10,7 @@
 
 #include "client/route/full_key.h"
 #include "rasputin/kv/v1/kv.pb.h"
-#include "server/front/ports.h"
+#include "server/ports/ports.h"
 
 namespace rasputin::sim {
 namespace {

@@ -1,0 +1,36 @@
+// Requests and responses of the admin services as messages: decoding at the edge, encoding the
+// answer.
+//
+// Pure; thread-safe. Requests of KvService are never decoded like this (kv/fields.h).
+
+#ifndef RASPUTIN_SERVER_CALLS_ADMIN_MESSAGE_H_
+#define RASPUTIN_SERVER_CALLS_ADMIN_MESSAGE_H_
+
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/cord.h"
+#include "server/calls/strict_request.h"
+#include "server/ports/ports.h"
+
+namespace rasputin::server {
+
+// INVALID_ARGUMENT: see strict_request.h.
+template <typename Message>
+absl::StatusOr<Message> DecodeRequest(const absl::Cord& request) {
+  Message message;
+  const absl::Status parsed = ParseRequest(std::string(request), &message);
+  if (!parsed.ok()) return parsed;
+  return message;
+}
+
+template <typename Message>
+CallResult OkResult(const Message& response) {
+  CallResult result;
+  result.body = absl::Cord(response.SerializeAsString());
+  return result;
+}
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_CALLS_ADMIN_MESSAGE_H_
