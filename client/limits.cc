@@ -1,4 +1,4 @@
-// See limits.h. The sentences are those of kv/fields.cc.
+// See limits.h. The sentences are those of kv/pairs/fields.cc.
 
 #include "client/limits.h"
 

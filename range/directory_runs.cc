@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "kv/memory_engine.h"
-#include "kv/turn.h"
+#include "kv/engine/indexed_batch.h"
+#include "kv/engine/memory_engine.h"
 #include "range/descriptor.h"
 #include "range/meta_rows.h"
 #include "range/meta_state.h"

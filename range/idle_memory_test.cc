@@ -15,7 +15,7 @@
 #include <new>
 #include <vector>
 
-#include "kv/range_rows.h"
+#include "kv/range_state/range_rows.h"
 #include "range/descriptor.h"
 #include "range/merge_steps.h"
 #include "range/test_cluster.h"

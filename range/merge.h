@@ -9,7 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "kv/command.h"
+#include "kv/format/command.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "rasputin/type/v1/range.pb.h"
 

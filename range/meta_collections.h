@@ -13,9 +13,9 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "kv/engine.h"
-#include "kv/outcome.h"
-#include "kv/turn.h"
+#include "kv/engine/engine.h"
+#include "kv/engine/indexed_batch.h"
+#include "kv/format/outcome.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "rasputin/type/v1/collection.pb.h"
 

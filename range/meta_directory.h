@@ -15,8 +15,8 @@
 
 #include "absl/status/status.h"
 #include "consensus/core/mutants.h"
-#include "kv/engine.h"
-#include "kv/turn.h"
+#include "kv/engine/engine.h"
+#include "kv/engine/indexed_batch.h"
 #include "range/descriptor.h"
 #include "rasputin/storage/v1/storage.pb.h"
 

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "kv/memory_engine.h"
+#include "kv/engine/memory_engine.h"
 #include "range/directory_runs.h"
 #include "range/meta_rows.h"
 

@@ -17,9 +17,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "google/protobuf/message.h"
-#include "kv/key.h"
-#include "kv/outcome.h"
-#include "kv/turn.h"
+#include "kv/engine/indexed_batch.h"
+#include "kv/format/key.h"
+#include "kv/format/outcome.h"
 #include "range/descriptor.h"
 #include "rasputin/storage/v1/storage.pb.h"
 

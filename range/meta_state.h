@@ -11,9 +11,9 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
 #include "consensus/core/mutants.h"
-#include "kv/engine.h"
-#include "kv/outcome.h"
-#include "kv/turn.h"
+#include "kv/engine/engine.h"
+#include "kv/engine/indexed_batch.h"
+#include "kv/format/outcome.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {

@@ -10,8 +10,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/core/configuration_codec.h"
-#include "kv/range_rows.h"
-#include "kv/range_snapshot.h"
+#include "kv/range_state/range_rows.h"
+#include "kv/range_state/range_snapshot.h"
 #include "range/descriptor.h"
 
 namespace rasputin::range {

@@ -16,7 +16,7 @@
 #include "absl/status/statusor.h"
 #include "consensus/core/configuration.h"
 #include "consensus/log/shared_log.h"
-#include "kv/engine.h"
+#include "kv/engine/engine.h"
 #include "range/store.h"
 #include "rasputin/storage/v1/storage.pb.h"
 

@@ -14,7 +14,7 @@
 #include "consensus/core/message.h"
 #include "consensus/core/types.h"
 #include "consensus/log/segment_file.h"
-#include "kv/engine.h"
+#include "kv/engine/engine.h"
 #include "range/request.h"
 
 namespace rasputin::range {

@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "kv/fields.h"
-#include "kv/session_table.h"
+#include "kv/pairs/fields.h"
+#include "kv/range_state/session_table.h"
 #include "range/descriptor.h"
 #include "range/load/figures.h"
 #include "range/load/split_rules.h"

@@ -9,7 +9,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "kv/session_table.h"
+#include "kv/range_state/session_table.h"
 #include "range/descriptor.h"
 #include "range/merge.h"
 #include "range/replica.h"

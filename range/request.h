@@ -13,7 +13,7 @@
 
 #include "absl/strings/cord.h"
 #include "consensus/core/types.h"
-#include "kv/command.h"
+#include "kv/format/command.h"
 #include "rasputin/type/v1/range.pb.h"
 
 namespace rasputin::range {

@@ -4,7 +4,8 @@
 // been sent no more; then up to `window_chunks` are under way, acknowledged by sequence and
 // repeated on a timer; the last one holds the number and the checksum of all others and is repeated
 // until it is known to be installed. A connection that breaks only delays. Not responsible for the
-// rows (kv/range_snapshot.h) nor for what an end means (store_snapshot.cc). Not thread-safe.
+// rows (kv/range_state/range_snapshot.h) nor for what an end means (store_snapshot.cc). Not
+// thread-safe.
 
 #ifndef RASPUTIN_RANGE_SNAPSHOT_SENDER_H_
 #define RASPUTIN_RANGE_SNAPSHOT_SENDER_H_

@@ -25,7 +25,7 @@
 #include "consensus/core/core.h"
 #include "consensus/lease/store_leases.h"
 #include "consensus/log/shared_log.h"
-#include "kv/engine.h"
+#include "kv/engine/engine.h"
 #include "range/load/review.h"
 #include "range/load/split_rules.h"
 #include "range/ports.h"

@@ -22,7 +22,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "consensus/lease/lease_table.h"
-#include "kv/range_snapshot.h"
+#include "kv/range_state/range_snapshot.h"
 #include "range/load/split_decider.h"
 #include "range/replica.h"
 #include "range/snapshot_receiver.h"

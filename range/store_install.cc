@@ -12,8 +12,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/key.h"
-#include "kv/range_row_kind.h"
+#include "kv/format/key.h"
+#include "kv/format/range_row_kind.h"
 #include "range/descriptor.h"
 #include "range/store_impl.h"
 

@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "kv/range_snapshot.h"
+#include "kv/range_state/range_snapshot.h"
 #include "range/descriptor.h"
 #include "range/load/load_book.h"
 #include "range/load/middle_key.h"

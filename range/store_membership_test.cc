@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <variant>
 
-#include "kv/range_snapshot.h"
+#include "kv/range_state/range_snapshot.h"
 #include "range/descriptor.h"
 #include "range/store.h"
 #include "range/test_cluster.h"

@@ -8,7 +8,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/key.h"
+#include "kv/format/key.h"
 #include "range/descriptor.h"
 #include "range/store_impl.h"
 #include "rasputin/storage/v1/storage.pb.h"

@@ -7,8 +7,8 @@
 #include <algorithm>
 
 #include "consensus/wire/frame.h"
-#include "kv/range_snapshot.h"
-#include "kv/state_hash.h"
+#include "kv/engine/state_hash.h"
+#include "kv/range_state/range_snapshot.h"
 #include "range/descriptor.h"
 #include "rasputin/kv/v1/kv.pb.h"
 

@@ -16,7 +16,7 @@
 
 #include "absl/status/status.h"
 #include "consensus/log/memory_directory.h"
-#include "kv/memory_engine.h"
+#include "kv/engine/memory_engine.h"
 #include "range/store.h"
 
 namespace rasputin::range {

@@ -68,7 +68,7 @@ struct ForwardRequestId {
   uint64_t issued_at_ms = 0;
 };
 
-// A client's request on its way to the leader; numbers as in kv/command.h and server/front.
+// A client's request on its way to the leader; numbers as in kv/format/command.h and server/front.
 struct ForwardRequest {
   uint64_t id = 0;
   uint32_t hops = 0;

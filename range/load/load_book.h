@@ -15,7 +15,7 @@
 
 #include "absl/strings/string_view.h"
 #include "consensus/core/types.h"
-#include "kv/command.h"
+#include "kv/format/command.h"
 #include "range/load/load_window.h"
 #include "range/load/operation_histograms.h"
 #include "range/load/range_meter.h"

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "absl/strings/string_view.h"
-#include "kv/key.h"
+#include "kv/format/key.h"
 
 namespace rasputin::range {
 namespace {

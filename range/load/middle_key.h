@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "kv/engine.h"
+#include "kv/engine/engine.h"
 #include "rasputin/type/v1/range.pb.h"
 
 namespace rasputin::range {

@@ -14,8 +14,8 @@
 #include <string>
 #include <utility>
 
-#include "kv/key.h"
-#include "kv/memory_engine.h"
+#include "kv/engine/memory_engine.h"
+#include "kv/format/key.h"
 #include "range/descriptor.h"
 
 namespace rasputin::range {

@@ -14,7 +14,7 @@
 #include <optional>
 #include <vector>
 
-#include "kv/command.h"
+#include "kv/format/command.h"
 #include "rasputin/type/v1/load.pb.h"
 
 namespace rasputin::range {

@@ -1,7 +1,7 @@
 // Requests and responses of the admin services as messages: decoding at the edge, encoding the
 // answer.
 //
-// Pure; thread-safe. Requests of KvService are never decoded like this (kv/fields.h).
+// Pure; thread-safe. Requests of KvService are never decoded like this (kv/pairs/fields.h).
 
 #ifndef RASPUTIN_SERVER_CALLS_ADMIN_MESSAGE_H_
 #define RASPUTIN_SERVER_CALLS_ADMIN_MESSAGE_H_

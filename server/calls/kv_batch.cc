@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "client/route/full_key.h"
-#include "kv/batch_division.h"
+#include "kv/pairs/batch_division.h"
 #include "server/calls/call_status.h"
 #include "server/calls/kv_calls.h"
 #include "server/calls/kv_calls_internal.h"

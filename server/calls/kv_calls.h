@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "absl/strings/cord.h"
-#include "kv/fields.h"
-#include "kv/limits.h"
-#include "kv/scan_page.h"
+#include "kv/pairs/fields.h"
+#include "kv/pairs/limits.h"
+#include "kv/pairs/scan_page.h"
 #include "server/calls/call_table.h"
 #include "server/directory/meta_client.h"
 #include "server/routing/dispatcher.h"

@@ -2,7 +2,7 @@
 //
 // Protobuf passes over unknown fields, and what it passes over may be the condition without which
 // the client would not have asked. Pure; thread-safe. KvService has a parser of its own
-// (kv/request_parser.h) with the same rules.
+// (kv/pairs/request_parser.h) with the same rules.
 
 #ifndef RASPUTIN_SERVER_CALLS_STRICT_REQUEST_H_
 #define RASPUTIN_SERVER_CALLS_STRICT_REQUEST_H_

@@ -11,7 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/route/host_port.h"
-#include "kv/rocks_engine.h"
+#include "kv/engine/rocks_engine.h"
 #include "range/load/split_rules.h"
 #include "server/clock/clock.h"
 #include "server/node/bootstrap_plan.h"

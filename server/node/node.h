@@ -18,7 +18,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "kv/engine.h"
+#include "kv/engine/engine.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/accept/accept_loop.h"
 #include "server/accept/descriptor_limit.h"

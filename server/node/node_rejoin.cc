@@ -14,7 +14,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "kv/rocks_engine.h"
+#include "kv/engine/rocks_engine.h"
 #include "server/clock/clock.h"
 #include "server/node/node.h"
 #include "server/node/peer_call.h"

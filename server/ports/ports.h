@@ -16,7 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
 #include "consensus/core/types.h"
-#include "kv/command.h"
+#include "kv/format/command.h"
 #include "range/load/review.h"
 #include "range/request.h"
 #include "rasputin/storage/v1/storage.pb.h"

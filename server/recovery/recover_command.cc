@@ -23,7 +23,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
 #include "google/protobuf/util/json_util.h"
-#include "kv/rocks_engine.h"
+#include "kv/engine/rocks_engine.h"
 #include "range/offline_store.h"
 #include "range/recovery_plan.h"
 #include "server/clock/clock.h"

@@ -11,7 +11,7 @@
 
 #include "client/route/retry_policy.h"
 #include "consensus/core/mutants.h"
-#include "kv/limits.h"
+#include "kv/pairs/limits.h"
 #include "range/load/merge_decider.h"
 #include "range/placement/snapshot.h"
 #include "server/admission/fair_queue.h"

@@ -13,14 +13,14 @@
 #include <utility>
 #include <vector>
 
-#include "kv/batch_division.h"
-#include "kv/command.h"
-#include "kv/fields.h"
-#include "kv/limits.h"
-#include "kv/memory_engine.h"
-#include "kv/state_hash.h"
-#include "kv/state_machine.h"
-#include "kv/turn.h"
+#include "kv/engine/indexed_batch.h"
+#include "kv/engine/memory_engine.h"
+#include "kv/engine/state_hash.h"
+#include "kv/format/command.h"
+#include "kv/pairs/batch_division.h"
+#include "kv/pairs/fields.h"
+#include "kv/pairs/limits.h"
+#include "kv/pairs/state_machine.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "tests/fuzz/inputs.h"
 #include "tests/fuzz/trial.h"

@@ -9,7 +9,7 @@ REPRESENTATIVES = {
     "consensus/core": "//consensus/core:types",
     "consensus/lease": "//consensus/lease:message",
     "consensus/wire": "//consensus/wire:frame",
-    "kv": "//kv:command",
+    "kv": "//kv/format:command",
     "range": "//range:request",
     "server": "//server/ports:ports",
     "grpc": "@grpc//:grpc++",

@@ -7,7 +7,7 @@
 #include <variant>
 
 #include "client/route/full_key.h"
-#include "kv/command.h"
+#include "kv/format/command.h"
 #include "range/descriptor.h"
 
 namespace rasputin::sim {

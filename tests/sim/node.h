@@ -21,7 +21,7 @@
 
 #include "consensus/log/memory_directory.h"
 #include "consensus/log/shared_log.h"
-#include "kv/memory_engine.h"
+#include "kv/engine/memory_engine.h"
 #include "range/store.h"
 #include "tests/sim/front_desk.h"
 #include "tests/sim/random.h"

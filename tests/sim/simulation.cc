@@ -8,8 +8,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
-#include "kv/range_snapshot.h"
-#include "kv/state_hash.h"
+#include "kv/engine/state_hash.h"
+#include "kv/range_state/range_snapshot.h"
 #include "range/descriptor.h"
 #include "tests/linearizability/checker.h"
 #include "tests/linearizability/instants.h"

@@ -12,9 +12,9 @@
 #include "client/route/full_key.h"
 #include "client/route/router.h"
 #include "google/rpc/status.pb.h"
-#include "kv/fields.h"
-#include "kv/key.h"
-#include "kv/state_machine.h"
+#include "kv/format/key.h"
+#include "kv/pairs/fields.h"
+#include "kv/pairs/state_machine.h"
 #include "range/descriptor.h"
 #include "range/meta_state.h"
 

@@ -1,0 +1,46 @@
+// See empty_spans.h.
+
+#include "kv/engine/empty_spans.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace rasputin::kv {
+
+void EmptySpans::Add(absl::string_view begin, absl::string_view end) {
+  if (begin >= end) return;
+  std::string first(begin);
+  std::string last(end);
+  auto span = spans_.upper_bound(begin);
+  if (span != spans_.begin() && std::prev(span)->second >= first) {
+    --span;
+    first = span->first;
+  }
+  while (span != spans_.end() && span->first <= last) {
+    last = std::max(last, span->second);
+    span = spans_.erase(span);
+  }
+  if (spans_.size() >= kSpansMax) spans_.clear();
+  spans_.emplace(std::move(first), std::move(last));
+}
+
+absl::string_view EmptySpans::Skip(absl::string_view key) const {
+  const auto behind = spans_.upper_bound(key);
+  if (behind == spans_.begin()) return key;
+  return std::max(key, absl::string_view(std::prev(behind)->second));
+}
+
+void EmptySpans::OnPut(absl::string_view key) {
+  auto span = spans_.upper_bound(key);
+  if (span == spans_.begin()) return;
+  --span;
+  if (absl::string_view(span->second) <= key) return;
+  const std::string end = std::exchange(span->second, std::string(key));
+  if (span->first == span->second) spans_.erase(span);
+  std::string behind(key);
+  behind.push_back('\0');
+  if (behind < end && spans_.size() < kSpansMax) spans_.emplace(std::move(behind), end);
+}
+
+}  // namespace rasputin::kv

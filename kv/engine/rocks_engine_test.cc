@@ -1,0 +1,424 @@
+// What is particular to the RocksDB engine: directories that cannot be used, stalls, reopening.
+
+#include "kv/engine/rocks_engine.h"
+
+#include <fcntl.h>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <chrono>
+#include <filesystem>
+#include <fstream>
+#include <random>
+#include <thread>
+
+namespace rasputin::kv {
+namespace {
+
+using ::testing::AllOf;
+using ::testing::HasSubstr;
+
+class RocksEngineTest : public ::testing::Test {
+ protected:
+  RocksEngineTest() {
+    std::string parent = ::testing::TempDir() + "/rocks_XXXXXX";
+    EXPECT_NE(mkdtemp(parent.data()), nullptr);
+    options_.path = parent + "/engine";
+  }
+
+  std::unique_ptr<Engine> Open() {
+    absl::StatusOr<std::unique_ptr<Engine>> engine = OpenRocksEngine(options_);
+    EXPECT_TRUE(engine.ok()) << engine.status();
+    return *std::move(engine);
+  }
+  absl::Status OpenError() { return OpenRocksEngine(options_).status(); }
+  void WriteFile(const std::string& name, const std::string& text) {
+    std::ofstream(options_.path + "/" + name) << text;
+  }
+
+  // Small tables, so that little has to be written.
+  void ReclaimSoon() {
+    options_.memtable_bytes = 1 << 20;
+    options_.table_bytes = 1 << 20;
+    options_.reclaim_bytes_min = 1 << 20;
+  }
+
+  uint64_t BytesOnDisk() const {
+    uint64_t bytes = 0;
+    std::error_code error;  // A file may go meanwhile.
+    for (const auto& entry : std::filesystem::directory_iterator(options_.path)) {
+      const uint64_t size = entry.is_regular_file(error) ? entry.file_size(error) : 0;
+      if (!error) bytes += size;
+    }
+    return bytes;
+  }
+
+  void AwaitBytesOnDisk(uint64_t most) const {
+    while (BytesOnDisk() > most) std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+
+  RocksOptions options_;
+};
+
+void MustWrite(const EngineBatch& batch, Engine* engine) {
+  absl::Status status = engine->Write(batch);
+  while (absl::IsResourceExhausted(status)) status = engine->Write(batch);
+  ASSERT_TRUE(status.ok()) << status;
+}
+
+TEST_F(RocksEngineTest, KeepsEverythingAcrossACleanRestart) {
+  EngineBatch batch;
+  batch.Put("a", "1");
+  ASSERT_TRUE(Open()->Write(batch).ok());
+  EXPECT_EQ(Open()->Get("a")->value_or("(none)"), "1");
+}
+
+TEST_F(RocksEngineTest, RefusesADirectoryThatHoldsSomethingElseAndLeavesItAlone) {
+  ASSERT_EQ(mkdir(options_.path.c_str(), 0700), 0);
+  WriteFile("letter.txt", "dear");
+  const absl::Status status = OpenError();
+  EXPECT_EQ(status.code(), absl::StatusCode::kFailedPrecondition);
+  EXPECT_THAT(std::string(status.message()), AllOf(HasSubstr("letter.txt"), HasSubstr("empty")));
+  EXPECT_NE(access((options_.path + "/CURRENT").c_str(), F_OK), 0);
+  EXPECT_NE(access((options_.path + "/FORMAT").c_str(), F_OK), 0);
+}
+
+TEST_F(RocksEngineTest, RefusesANewerFormatAndNamesBoth) {
+  Open();
+  WriteFile("FORMAT", "rasputin engine, format 2\n");
+  const absl::Status status = OpenError();
+  EXPECT_EQ(status.code(), absl::StatusCode::kFailedPrecondition);
+  EXPECT_THAT(std::string(status.message()), AllOf(HasSubstr("format 2"), HasSubstr("format 1")));
+}
+
+TEST_F(RocksEngineTest, RefusesADirectoryInUse) {
+  const std::unique_ptr<Engine> first = Open();
+  const absl::Status status = OpenError();
+  EXPECT_EQ(status.code(), absl::StatusCode::kUnavailable);
+  EXPECT_THAT(std::string(status.message()), HasSubstr("in use by another process"));
+}
+
+TEST_F(RocksEngineTest, RefusesADirectoryThatAnotherProcessUses) {
+  Open();
+  int ready[2];
+  int done[2];
+  ASSERT_EQ(pipe(ready), 0);
+  ASSERT_EQ(pipe(done), 0);
+  const pid_t other = fork();
+  ASSERT_GE(other, 0);
+  char byte = 0;
+  if (other == 0) {
+    struct flock lock {};
+    lock.l_type = F_WRLCK;
+    const int file = open((options_.path + "/LOCK").c_str(), O_RDWR | O_CLOEXEC);
+    const bool locked = fcntl(file, F_SETLK, &lock) == 0 && write(ready[1], "r", 1) == 1;
+    close(done[1]);
+    _exit(locked && read(done[0], &byte, 1) == 0 ? 0 : 1);
+  }
+  ASSERT_EQ(read(ready[0], &byte, 1), 1);
+  const absl::Status status = OpenError();
+  EXPECT_EQ(status.code(), absl::StatusCode::kUnavailable) << status;
+  close(done[1]);
+  int exit_status = 0;
+  ASSERT_EQ(waitpid(other, &exit_status, 0), other);
+  EXPECT_EQ(exit_status, 0);
+  Open();
+}
+
+TEST_F(RocksEngineTest, APathThatSpeaksOfLocksAndPermissionsChangesNoError) {
+  options_.path += " lock, Permission denied";
+  Open();
+  ASSERT_EQ(remove((options_.path + "/LOCK").c_str()), 0);
+  ASSERT_EQ(mkdir((options_.path + "/LOCK").c_str(), 0700), 0);
+  const absl::Status status = OpenError();
+  EXPECT_EQ(status.code(), absl::StatusCode::kInternal) << status;
+  EXPECT_THAT(std::string(status.message()), HasSubstr("Is a directory"));
+}
+
+TEST_F(RocksEngineTest, SaysWhyADirectoryCannotBeMade) {
+  options_.path += "/missing/parent";
+  const absl::Status status = OpenError();
+  EXPECT_FALSE(status.ok());
+  EXPECT_THAT(std::string(status.message()), HasSubstr(options_.path));
+}
+
+TEST_F(RocksEngineTest, SaysWhyAFileIsNotADirectory) {
+  std::ofstream(options_.path) << "a file";
+  const absl::Status status = OpenError();
+  EXPECT_FALSE(status.ok());
+  EXPECT_THAT(std::string(status.message()), HasSubstr("writable directory"));
+}
+
+// [H-18] What is missing, cut short or flipped is damage, and never taken for a new directory.
+TEST_F(RocksEngineTest, DamageIsToldFromWhatAnOperatorHasToMend) {
+  EngineBatch batch;
+  for (int i = 0; i < 100; ++i) batch.Put("key" + std::to_string(i), std::string(1000, 'x'));
+  ASSERT_TRUE(Open()->Write(batch).ok());
+  namespace fs = std::filesystem;
+  const std::string whole = options_.path + ".whole";
+  fs::rename(options_.path, whole);
+  const auto damaged = [&](const std::string& prefix, const std::string& text, bool removed) {
+    fs::remove_all(options_.path);
+    fs::copy(whole, options_.path, fs::copy_options::recursive);
+    for (const auto& entry : fs::directory_iterator(options_.path)) {
+      const std::string name = entry.path().filename().string();
+      const bool sst = prefix == "sst" && entry.path().extension() == ".sst";
+      if (name.rfind(prefix, 0) != 0 && !sst) continue;
+      if (removed) {
+        fs::remove(entry.path());
+      } else if (text.empty()) {
+        fs::resize_file(entry.path(), fs::file_size(entry.path()) / 2);
+      } else {
+        WriteFile(name, text);
+      }
+    }
+    return OpenError();
+  };
+  for (const char* name : {"CURRENT", "MANIFEST-", "sst"}) {
+    for (const bool removed : {false, true}) {
+      // RocksDB opens an earlier state then; the store notices by its log, if anything is missing.
+      if (!removed && std::string(name) == "MANIFEST-") continue;
+      const absl::Status status = damaged(name, "", removed);
+      EXPECT_TRUE(absl::IsDataLoss(status)) << name << " removed: " << removed << ", " << status;
+    }
+  }
+  for (const char* current : {"MANIFEST-999999\n", "MANIFEST-000005", "\n"}) {
+    EXPECT_TRUE(absl::IsDataLoss(damaged("CURRENT", current, false))) << current;
+  }
+  for (const char* format : {"rasputin engine, format 3\n", "rasputin engina, format 1\n", "r"}) {
+    EXPECT_TRUE(absl::IsDataLoss(damaged("FORMAT", format, false))) << format;
+  }
+  for (const char* format : {"rasputin engine, format 2\n", "rasputin engine, format 11\n"}) {
+    EXPECT_TRUE(absl::IsFailedPrecondition(damaged("FORMAT", format, false))) << format;
+  }
+}
+
+TEST_F(RocksEngineTest, AFlippedBitOfARowIsDamageWhenItIsRead) {
+  EngineBatch batch;
+  batch.Put("key", std::string(3000, 'x'));
+  ASSERT_TRUE(Open()->Write(batch).ok());
+  for (const auto& entry : std::filesystem::directory_iterator(options_.path)) {
+    if (entry.path().extension() != ".sst") continue;
+    std::fstream file(entry.path(), std::ios::in | std::ios::out | std::ios::binary);
+    file.seekp(20);
+    file.put('?');
+  }
+  EXPECT_TRUE(absl::IsDataLoss(Open()->Get("key").status()));
+}
+
+// What nobody reads is found by looking for it.
+TEST_F(RocksEngineTest, EachTableIsVerifiedInTurnAndADamagedOneIsFound) {
+  for (int i = 0; i < 3; ++i) {
+    EngineBatch batch;
+    batch.Put("key" + std::to_string(i), std::string(3000, 'x'));
+    ASSERT_TRUE(Open()->Write(batch).ok());
+  }
+  std::unique_ptr<Engine> engine = Open();
+  absl::StatusOr<std::unique_ptr<EngineIngest>> staged = engine->NewIngest({{"s", "t"}});
+  ASSERT_TRUE(staged.ok() && (*staged)->Put("ss", "1").ok());
+  ASSERT_TRUE(engine->Ingest(staged->get()).ok());
+  std::string last;
+  int tables = 0;
+  do {
+    const absl::StatusOr<uint64_t> bytes = VerifyNextTable(*engine, &last);
+    ASSERT_TRUE(bytes.ok()) << bytes.status();
+    tables += *bytes > 0;
+  } while (!last.empty());
+  EXPECT_GE(tables, 2);
+  for (const auto& entry : std::filesystem::directory_iterator(options_.path)) {
+    if (entry.path().extension() != ".sst") continue;
+    std::fstream file(entry.path(), std::ios::in | std::ios::out | std::ios::binary);
+    file.seekp(20);
+    file.put('?');
+  }
+  const absl::Status found = VerifyNextTable(*engine, &last).status();
+  EXPECT_TRUE(absl::IsDataLoss(found)) << found;
+  EXPECT_THAT(std::string(found.message()), HasSubstr(last));
+}
+
+TEST_F(RocksEngineTest, RefusesWritesInsteadOfStalling) {
+  options_.memtable_bytes = 64 << 10;
+  options_.memtables_max = 2;
+  options_.background_bytes_per_second_max = 200 << 10;  // Slower than the writes below.
+  options_.flush_on_close = false;
+  const std::unique_ptr<Engine> engine = Open();
+  absl::Status status;
+  int written = 0;
+  for (; written < 1000 && status.ok(); ++written) {
+    EngineBatch batch;
+    batch.Put("key" + std::to_string(written), std::string(10000, 'x'));
+    status = engine->Write(batch);
+  }
+  EXPECT_EQ(status.code(), absl::StatusCode::kResourceExhausted) << status;
+  // Nothing of the refused batch was written, everything before was.
+  EXPECT_FALSE(engine->Get("key" + std::to_string(written - 1))->has_value());
+  EXPECT_TRUE(engine->Get("key" + std::to_string(written - 2))->has_value());
+}
+
+TEST_F(RocksEngineTest, RemovesAtOpenWhatAnEarlierProcessHadStaged) {
+  Open();
+  const std::string left = options_.path + "/staged/7-0.sst";
+  WriteFile("staged/7-0.sst", "half a file");
+  ASSERT_EQ(access(left.c_str(), F_OK), 0);
+  Open();
+  EXPECT_NE(access(left.c_str(), F_OK), 0);
+}
+
+TEST_F(RocksEngineTest, LeavesNoStagedFileBehindAnIngest) {
+  const std::unique_ptr<Engine> engine = Open();
+  absl::StatusOr<std::unique_ptr<EngineIngest>> staged = engine->NewIngest({{"a", "b"}});
+  ASSERT_TRUE(staged.ok());
+  ASSERT_TRUE((*staged)->Put("aa", "1").ok());
+  ASSERT_TRUE(engine->Ingest(staged->get()).ok());
+  staged->reset();
+  EXPECT_EQ(rmdir((options_.path + "/staged").c_str()), 0) << "it is not empty";
+  EXPECT_EQ(engine->Get("aa")->value_or("(none)"), "1");
+}
+
+// What the system counts of this process. "rchar:" are bytes read from files, of the page cache or
+// not, "read_bytes:" those that the disk was asked for.
+uint64_t Counted(const std::string& wanted) {
+  std::ifstream file("/proc/self/io");
+  std::string name;
+  uint64_t number = 0;
+  while (file >> name >> number) {
+    if (name == wanted) return number;
+  }
+  ADD_FAILURE() << "no " << wanted;
+  return 0;
+}
+
+uint64_t BytesRead() { return Counted("rchar:"); }
+
+// Rows that compress well make tables of millions of rows, with an index of megabytes. Once each
+// lookup read all of it: it found no room in its shard of the cache.
+TEST_F(RocksEngineTest, ALookupReadsNotTheWholeIndexOfATableThatIsLargerThanTheCache) {
+  options_.block_cache_bytes = 1 << 20;
+  constexpr int kRows = 300'000;
+  const auto key = [](int n) { return "key" + std::to_string(1'000'000 + n); };
+  {
+    auto engine = Open();
+    EngineBatch batch;
+    for (int n = 0; n < kRows; ++n) {
+      batch.Put(key(n), std::string(200, 'v'));
+      if (batch.edits().size() < 10'000) continue;
+      ASSERT_TRUE(engine->Write(batch).ok());
+      batch.Clear();
+    }
+  }
+  auto engine = Open();
+  constexpr int kLookups = 200;
+  const uint64_t before = BytesRead();
+  for (int i = 0; i < kLookups; ++i) {
+    ASSERT_TRUE(engine->Get(key(i * 7919 % kRows))->has_value());
+  }
+  EXPECT_LT((BytesRead() - before) / kLookups, 64u << 10);
+}
+
+// Not to be compressed away.
+std::string RandomValue(size_t bytes, std::mt19937_64* random) {
+  std::string value(bytes, '\0');
+  for (char& c : value) c = static_cast<char>((*random)());
+  return value;
+}
+
+TEST_F(RocksEngineTest, ATableIsVerifiedFromTheDiskAndNotFromThePageCache) {
+  std::mt19937_64 random(1);
+  EngineBatch batch;
+  for (int i = 0; i < 100; ++i) batch.Put("key" + std::to_string(i), RandomValue(30'000, &random));
+  ASSERT_TRUE(Open()->Write(batch).ok());
+  const int direct = open((options_.path + "/FORMAT").c_str(), O_RDONLY | O_DIRECT | O_CLOEXEC);
+  if (direct < 0) GTEST_SKIP() << "SKIPPED: this file system only reads through the page cache";
+  close(direct);
+  const std::unique_ptr<Engine> engine = Open();
+  const uint64_t before = Counted("read_bytes:");
+  std::string last;
+  const absl::StatusOr<uint64_t> bytes = VerifyNextTable(*engine, &last);
+  ASSERT_TRUE(bytes.ok()) << bytes.status();
+  EXPECT_GT(*bytes, 3'000'000u);
+  EXPECT_GE(Counted("read_bytes:") - before, *bytes);
+}
+
+// Beside rows that stay, and with an iterator open that began before.
+TEST_F(RocksEngineTest, TheSpaceOfADeletedSpanComesBackWithoutFurtherWrites) {
+  ReclaimSoon();
+  std::mt19937_64 random(1);
+  const std::unique_ptr<Engine> engine = Open();
+  const auto key = [](char space, int n) { return space + std::to_string(10'000 + n); };
+  for (int i = 0; i < 1000; ++i) {
+    EngineBatch batch;
+    batch.Put(key('d', i), RandomValue(20'000, &random));
+    batch.Put(key('e', i), RandomValue(1000, &random));
+    MustWrite(batch, engine.get());
+  }
+  ASSERT_GT(BytesOnDisk(), 15'000'000u);
+  EngineBatch batch;
+  batch.DeleteRange(key('d', 0), key('d', 500));  // As a drop does it: range by range.
+  batch.DeleteRange(key('d', 500), "e");
+  ASSERT_TRUE(engine->Write(batch).ok());
+  AwaitBytesOnDisk(4'000'000);
+  int left = 0;
+  const std::unique_ptr<EngineIterator> rows = engine->NewIterator("", "");
+  for (rows->Seek(""); rows->Valid(); rows->Next()) ++left;
+  EXPECT_EQ(left, 1000);
+}
+
+TEST_F(RocksEngineTest, TheSpaceOfDeletedKeysComesBackWithoutFurtherWrites) {
+  ReclaimSoon();
+  std::mt19937_64 random(1);
+  const std::unique_ptr<Engine> engine = Open();
+  const auto key = [](int n) { return "collection" + std::to_string(10'000 + n); };
+  for (int i = 0; i < 200; ++i) {
+    EngineBatch batch;
+    batch.Put(key(i), RandomValue(100'000, &random));
+    MustWrite(batch, engine.get());
+  }
+  ASSERT_GT(BytesOnDisk(), 15'000'000u);
+  // Few of them: their values are what takes the space.
+  EngineBatch batch;
+  for (int i = 20; i < 180; ++i) batch.Delete(key(i));
+  batch.Delete("another space");
+  MustWrite(batch, engine.get());
+  AwaitBytesOnDisk(6'000'000);
+  for (const int left : {0, 19, 180, 199}) EXPECT_TRUE(engine->Get(key(left))->has_value());
+}
+
+TEST_F(RocksEngineTest, ManyDeletionsInOnePlaceAreSoonNotPassedAnyMore) {
+  constexpr int kRows = 120'000;
+  const auto key = [](int n) { return "job" + std::to_string(1'000'000 + n); };
+  const std::unique_ptr<Engine> engine = Open();
+  for (const bool deletes : {false, true}) {
+    EngineBatch batch;
+    for (int n = 0; n < kRows; ++n) {
+      if (deletes) {
+        batch.Delete(key(n));
+      } else {
+        batch.Put(key(n), "do it");
+      }
+      if (batch.edits().size() < 1000) continue;
+      absl::Status status = engine->Write(batch);
+      while (absl::IsResourceExhausted(status)) status = engine->Write(batch);
+      ASSERT_TRUE(status.ok()) << status;
+      batch.Clear();
+    }
+  }
+  uint64_t passed = kRows;
+  while (passed > kRows / 2) {
+    EngineBatch others;
+    others.Put("another", "row");
+    ASSERT_TRUE(engine->Write(others).ok());
+    const std::unique_ptr<EngineIterator> rows = engine->NewIterator("j", "");
+    rows->Seek("j");
+    EXPECT_FALSE(rows->Valid());
+    passed = rows->passed();
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+}
+
+}  // namespace
+}  // namespace rasputin::kv

@@ -1,0 +1,197 @@
+// See rocks_files.h. Only what makes a file longer can need space: creating it and appending to it.
+//
+// An append that fails half-way could not be repeated, so its blocks are allocated before it. File
+// systems that cannot allocate ahead answer with another error; there the append itself decides.
+
+#include "kv/engine/rocks_files.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <utility>
+
+#include "kv/engine/rocks_read_watch.h"
+#include "kv/engine/rocks_status.h"
+
+namespace rasputin::kv {
+namespace {
+
+using rocksdb::FileOptions;
+using rocksdb::FSRandomAccessFile;
+using rocksdb::FSWritableFile;
+using rocksdb::IODebugContext;
+using rocksdb::IOOptions;
+using rocksdb::IOStatus;
+using rocksdb::Slice;
+
+constexpr int kRetryMicroseconds = 100'000;
+
+// An exhausted quota as the full disk that it is.
+IOStatus WithQuota(IOStatus status) {
+  if (!IsCausedBy(status, EDQUOT)) return status;
+  return IOStatus::NoSpace(status.getState());
+}
+
+// Repeats `attempt` while it answers that there is no space, or no descriptor, if the watch allows
+// waiting.
+template <typename Attempt>
+IOStatus WaitForSpace(SpaceWatch* watch, Attempt attempt) {
+  IOStatus status = WithQuota(attempt());
+  std::atomic<int>* counted = nullptr;
+  while (watch->may_wait && (status.IsNoSpace() || LacksDescriptors(status))) {
+    std::atomic<int>* const wanted = status.IsNoSpace() ? &watch->waiting : &watch->waiting_to_open;
+    if (wanted != counted) {
+      ++*wanted;
+      if (counted != nullptr) --*counted;
+      counted = wanted;
+    }
+    rocksdb::Env::Default()->SleepForMicroseconds(kRetryMicroseconds);
+    status = WithQuota(attempt());
+  }
+  if (counted != nullptr) --*counted;
+  return status;
+}
+
+class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
+ public:
+  WaitingFile(std::unique_ptr<FSWritableFile> file, std::shared_ptr<SpaceWatch> watch)
+      : FSWritableFileOwnerWrapper(std::move(file)), watch_(std::move(watch)) {}
+
+  IOStatus Append(const Slice& data, const IOOptions& options, IODebugContext* debug) override {
+    const IOStatus space = TakeSpace(data.size(), options, debug);
+    return space.IsNoSpace() ? space : WithQuota(target()->Append(data, options, debug));
+  }
+  IOStatus Append(const Slice& data, const IOOptions& options,
+                  const rocksdb::DataVerificationInfo& verification,
+                  IODebugContext* debug) override {
+    const IOStatus space = TakeSpace(data.size(), options, debug);
+    if (space.IsNoSpace()) return space;
+    return WithQuota(target()->Append(data, options, verification, debug));
+  }
+
+ private:
+  IOStatus TakeSpace(size_t bytes, const IOOptions& options, IODebugContext* debug) {
+    if (bytes == 0) return IOStatus::OK();
+    return WaitForSpace(watch_.get(), [&] {
+      return target()->Allocate(target()->GetFileSize(options, debug), bytes, options, debug);
+    });
+  }
+
+  const std::shared_ptr<SpaceWatch> watch_;
+};
+
+// Tells of reads that fail, and of those that get less than they were to. RocksDB reads beyond the
+// end of a table where a damaged one names a place there, and in health only the rest of the last
+// page, ahead, by whole pages.
+class TellingFile : public rocksdb::FSRandomAccessFileOwnerWrapper {
+ public:
+  TellingFile(std::unique_ptr<FSRandomAccessFile> file, std::string path, uint64_t bytes)
+      : FSRandomAccessFileOwnerWrapper(std::move(file)), path_(std::move(path)), bytes_(bytes) {}
+
+  IOStatus Read(uint64_t offset, size_t size, const IOOptions& options, Slice* result,
+                char* scratch, IODebugContext* debug) const override {
+    IOStatus status = target()->Read(offset, size, options, result, scratch, debug);
+    if (!status.ok()) {
+      ReadWatch::Tell(status);
+    } else if (result->size() < size && !IsRestOfLastPage(offset, size, result->size())) {
+      ReadWatch::Tell(rocksdb::Status::Corruption(path_, "a read beyond the end of the file"));
+    }
+    return status;
+  }
+
+ private:
+  bool IsRestOfLastPage(uint64_t offset, size_t size, size_t got) const {
+    const uint64_t page = target()->GetRequiredBufferAlignment();
+    return offset % page == 0 && size % page == 0 && offset < bytes_ && offset + got == bytes_;
+  }
+
+  const std::string path_;
+  const uint64_t bytes_;  // When it was opened.
+};
+
+class WaitingFileSystem : public rocksdb::FileSystemWrapper {
+ public:
+  WaitingFileSystem(const std::shared_ptr<rocksdb::FileSystem>& base,
+                    std::shared_ptr<SpaceWatch> watch)
+      : FileSystemWrapper(base), watch_(std::move(watch)) {}
+
+  const char* Name() const override { return "WaitingFileSystem"; }
+
+  IOStatus NewWritableFile(const std::string& path, const FileOptions& options,
+                           std::unique_ptr<FSWritableFile>* file, IODebugContext* debug) override {
+    std::unique_ptr<FSWritableFile> made;
+    const IOStatus status = WaitForSpace(
+        watch_.get(), [&] { return target()->NewWritableFile(path, options, &made, debug); });
+    if (status.ok()) *file = std::make_unique<WaitingFile>(std::move(made), watch_);
+    return status;
+  }
+
+  IOStatus NewRandomAccessFile(const std::string& path, const FileOptions& options,
+                               std::unique_ptr<FSRandomAccessFile>* file,
+                               IODebugContext* debug) override {
+    std::unique_ptr<FSRandomAccessFile> opened;
+    IOStatus status = target()->NewRandomAccessFile(path, options, &opened, debug);
+    uint64_t bytes = 0;
+    if (status.ok()) status = target()->GetFileSize(path, options.io_options, &bytes, debug);
+    if (status.ok()) {
+      *file = std::make_unique<TellingFile>(std::move(opened), path, bytes);
+      return status;
+    }
+    // RocksDB repeats a compaction that fails so; else only a restart would help.
+    if (LacksDescriptors(status)) status.SetRetryable(true);
+    ReadWatch::Tell(status);
+    return status;
+  }
+
+ private:
+  const std::shared_ptr<SpaceWatch> watch_;
+};
+
+class InfoLog : public rocksdb::Logger {
+ public:
+  explicit InfoLog(FILE* file) : file_(file) {}
+  ~InfoLog() override { Close().PermitUncheckedError(); }
+
+  void Logv(const char* format, va_list arguments) override {
+    rocksdb::Env* const env = rocksdb::Env::Default();
+    const uint64_t now_us = env->NowMicros();
+    char line[kLineBytesMax];
+    const int head =
+        snprintf(line, sizeof(line), "%.19s.%06u ", env->TimeToString(now_us / 1'000'000).c_str(),
+                 static_cast<unsigned>(now_us % 1'000'000));
+    vsnprintf(line + head, sizeof(line) - static_cast<size_t>(head) - 1, format, arguments);
+    size_t length = strlen(line);
+    if (line[length - 1] != '\n') line[length++] = '\n';  // Some messages bring their own.
+    fwrite(line, 1, length, file_);  // One call: lines of several threads do not mix.
+    fflush(file_);
+  }
+  using Logger::Logv;
+
+ protected:
+  rocksdb::Status CloseImpl() override {
+    if (file_ != nullptr) fclose(file_);
+    file_ = nullptr;
+    return rocksdb::Status::OK();
+  }
+
+ private:
+  static constexpr size_t kLineBytesMax = 8192;
+  FILE* file_;
+};
+
+}  // namespace
+
+std::shared_ptr<rocksdb::Logger> NewInfoLog(const std::string& path) {
+  rename(path.c_str(), (path + ".old").c_str());
+  FILE* const file = fopen(path.c_str(), "we");
+  return file == nullptr ? nullptr : std::make_shared<InfoLog>(file);
+}
+
+std::shared_ptr<rocksdb::FileSystem> NewWaitingFileSystem(
+    const std::shared_ptr<rocksdb::FileSystem>& base, std::shared_ptr<SpaceWatch> watch) {
+  return std::make_shared<WaitingFileSystem>(base, std::move(watch));
+}
+
+}  // namespace rasputin::kv

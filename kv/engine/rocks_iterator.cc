@@ -1,0 +1,90 @@
+// See rocks_iterator.h.
+
+#include "kv/engine/rocks_iterator.h"
+
+#include <glog/logging.h>
+#include <rocksdb/options.h>
+#include <rocksdb/perf_context.h>
+
+#include <algorithm>
+
+#include "kv/engine/rocks_read_watch.h"
+#include "kv/engine/rocks_status.h"
+
+namespace rasputin::kv {
+namespace {
+
+// A pause is only safe beyond the versions of one key that RocksDB passes before it seeks.
+constexpr uint64_t kPassesMin = 64;
+
+rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size()}; }
+absl::string_view ToView(const rocksdb::Slice& slice) { return {slice.data(), slice.size()}; }
+
+// Of this thread.
+uint64_t PassedSoFar() {
+  const rocksdb::PerfContext& counted = *rocksdb::get_perf_context();
+  return counted.internal_key_skipped_count + counted.internal_delete_skipped_count +
+         counted.internal_recent_skipped_count;
+}
+
+}  // namespace
+
+RocksIterator::RocksIterator(rocksdb::DB* db, absl::string_view begin, absl::string_view end,
+                             uint64_t passes_max)
+    : begin_(begin), end_(end), begin_slice_(begin_), end_slice_(end_) {
+  rocksdb::ReadOptions options;
+  if (passes_max > 0) options.max_skippable_internal_keys = std::max(passes_max, kPassesMin);
+  if (!begin_.empty()) options.iterate_lower_bound = &begin_slice_;
+  if (!end_.empty()) options.iterate_upper_bound = &end_slice_;
+  // Where a table of level 0 cannot be opened, and an earlier one has deletions of spans, RocksDB
+  // makes an iterator that frees something twice. One that ignores these deletions is well; it
+  // opens the tables and keeps them open until the second one has them.
+  const ReadWatch watch;
+  options.ignore_range_deletions = true;
+  const std::unique_ptr<rocksdb::Iterator> opener(db->NewIterator(options));
+  options.ignore_range_deletions = false;
+  if (watch.failure().ok()) rows_.reset(db->NewIterator(options));
+  failure_ = watch.failure();
+}
+
+void RocksIterator::Seek(absl::string_view key) {
+  if (!failure_.ok()) return;
+  if (key < absl::string_view(begin_)) key = begin_;
+  const uint64_t before = PassedSoFar();
+  const ReadWatch watch;
+  rows_->Seek(ToSlice(key));
+  if (!watch.failure().ok()) failure_ = watch.failure();
+  passed_ += PassedSoFar() - before;
+}
+
+void RocksIterator::Next() {
+  const uint64_t before = PassedSoFar() + 1;  // It counts the row that it leaves.
+  const ReadWatch watch;
+  rows_->Next();
+  if (!watch.failure().ok()) failure_ = watch.failure();
+  passed_ += PassedSoFar() - before;
+}
+
+absl::string_view RocksIterator::key() const { return ToView(rows_->key()); }
+
+absl::string_view RocksIterator::value() const { return ToView(rows_->value()); }
+
+absl::Status RocksIterator::status() const {
+  if (!failure_.ok()) return ToReadStatus(failure_);
+  if (Paused()) return absl::AbortedError("the iterator paused: see paused_at()");
+  return ToReadStatus(rows_->status());
+}
+
+// The last key that was passed: another version of it may still be a row.
+std::string RocksIterator::paused_at() const {
+  std::string key;
+  if (Paused()) CHECK(rows_->GetProperty("rocksdb.iterator.internal-key", &key).ok());
+  return key;
+}
+
+// Reads from memory alone, which would say the same, are not asked for.
+bool RocksIterator::Paused() const {
+  return failure_.ok() && !rows_->Valid() && rows_->status().IsIncomplete();
+}
+
+}  // namespace rasputin::kv

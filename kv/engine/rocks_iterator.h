@@ -1,0 +1,52 @@
+// Iterators over a RocksDB engine that end only where the rows end.
+//
+// Each move is watched (rocks_read_watch.h). An iterator that met a failure stays failed: RocksDB
+// may not fail again at the same place. One thread at a time; the database outlives it.
+
+#ifndef RASPUTIN_KV_ENGINE_ROCKS_ITERATOR_H_
+#define RASPUTIN_KV_ENGINE_ROCKS_ITERATOR_H_
+
+#include <rocksdb/db.h>
+#include <rocksdb/iterator.h>
+#include <rocksdb/slice.h>
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/strings/string_view.h"
+#include "kv/engine/engine.h"
+
+namespace rasputin::kv {
+
+class RocksIterator : public EngineIterator {
+ public:
+  // As Engine::NewPausingIterator; `passes_max` 0: it never pauses.
+  RocksIterator(rocksdb::DB* db, absl::string_view begin, absl::string_view end,
+                uint64_t passes_max);
+
+  void Seek(absl::string_view key) override;
+  bool Valid() const override { return failure_.ok() && rows_->Valid(); }
+  void Next() override;
+  absl::string_view key() const override;
+  absl::string_view value() const override;
+  absl::Status status() const override;
+  uint64_t passed() const override { return passed_; }
+  std::string paused_at() const override;
+
+ private:
+  bool Paused() const;
+
+  const std::string begin_;
+  const std::string end_;
+  const rocksdb::Slice begin_slice_;
+  const rocksdb::Slice end_slice_;
+  std::unique_ptr<rocksdb::Iterator> rows_;  // Null if it failed from the beginning.
+  rocksdb::Status failure_;
+  uint64_t passed_ = 0;
+};
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_ENGINE_ROCKS_ITERATOR_H_

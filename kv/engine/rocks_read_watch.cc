@@ -1,0 +1,82 @@
+// See rocks_read_watch.h.
+
+#include "kv/engine/rocks_read_watch.h"
+
+#include <rocksdb/env.h>
+#include <rocksdb/options.h>
+#include <rocksdb/sst_file_reader.h>
+#include <rocksdb/sst_file_writer.h>
+#include <string.h>
+
+#include <memory>
+#include <string>
+
+namespace rocksdb {
+
+// In place of the library's, which does the same but for the last line.
+Status::Status(Code code, SubCode subcode, const Slice& message, const Slice& detail,
+               Severity severity)
+    : code_(code),
+      subcode_(subcode),
+      sev_(severity),
+      retryable_(false),
+      data_loss_(false),
+      scope_(0) {
+  const char* const separator = detail.empty() ? "" : ": ";
+  const size_t separator_bytes = strlen(separator);
+  const size_t bytes = message.size() + separator_bytes + detail.size();
+  char* const text = new char[bytes + 1];
+  memcpy(text, message.data(), message.size());
+  memcpy(text + message.size(), separator, separator_bytes);
+  memcpy(text + message.size() + separator_bytes, detail.data(), detail.size());
+  text[bytes] = '\0';
+  state_.reset(text);
+  rasputin::kv::ReadWatch::Tell(*this);
+}
+
+}  // namespace rocksdb
+
+namespace rasputin::kv {
+namespace {
+
+// Answers that are no failures.
+bool IsAnswer(const rocksdb::Status& status) {
+  return status.ok() || status.IsNotFound() || status.IsIncomplete() || status.IsTryAgain();
+}
+
+bool NoticesADamagedTable() {
+  constexpr char kPath[] = "/table";
+  const std::unique_ptr<rocksdb::Env> memory(rocksdb::NewMemEnv(rocksdb::Env::Default()));
+  rocksdb::Options options;
+  options.env = memory.get();
+  rocksdb::SstFileWriter writer{rocksdb::EnvOptions(), options};
+  std::string table;
+  const bool made = writer.Open(kPath).ok() && writer.Put("key", std::string(100, 'v')).ok() &&
+                    writer.Finish().ok() &&
+                    rocksdb::ReadFileToString(memory.get(), kPath, &table).ok();
+  if (!made || table.empty()) return false;
+  table[0] = static_cast<char>(table[0] ^ 1);  // Of its first row.
+  if (!rocksdb::WriteStringToFile(memory.get(), table, kPath).ok()) return false;
+  rocksdb::SstFileReader reader(options);
+  if (!reader.Open(kPath).ok()) return false;
+  const std::unique_ptr<rocksdb::Iterator> rows(reader.NewIterator(rocksdb::ReadOptions()));
+  const ReadWatch watch;
+  rows->SeekToFirst();
+  return watch.failure().IsCorruption();
+}
+
+}  // namespace
+
+thread_local ReadWatch* ReadWatch::innermost_ = nullptr;
+
+void ReadWatch::Tell(const rocksdb::Status& status) {
+  if (innermost_ == nullptr || !innermost_->failure_.ok() || IsAnswer(status)) return;
+  innermost_->failure_ = status;
+}
+
+bool ReadWatch::Works() {
+  static const bool works = NoticesADamagedTable();
+  return works;
+}
+
+}  // namespace rasputin::kv

@@ -1,0 +1,188 @@
+// See rocks_reclaim.h.
+
+#include "kv/engine/rocks_reclaim.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "kv/engine/rocks_read_watch.h"
+
+namespace rasputin::kv {
+namespace {
+
+// Behind the first span: a collection is dropped range by range, and neighbours are compacted as
+// one.
+constexpr std::chrono::seconds kGather(1);
+// Each as long, behind the first deleted key: whoever removes many goes on for a while.
+constexpr int kRoundsOfKeys = 5;
+// More are left to the usual compactions.
+constexpr size_t kSpansMax = 4096;
+constexpr size_t kDeletedSpansMax = 64;
+// Keys that begin alike belong together: the letter of their space, and the collection's number.
+constexpr size_t kCommonBytes = 9;
+// Read to find out whether much is left of a span.
+constexpr uint64_t kReadRowsMax = 10'000;
+constexpr uint64_t kReadBytesMax = 64 << 20;
+// So many deletions without a row between them are reason enough, and nothing waits for the search.
+constexpr uint64_t kPassesMax = 200'000;
+constexpr std::chrono::milliseconds kStuckCheck(10);
+// A second apart, until what was deleted has been flushed and moved down.
+constexpr int kLooks = 30;
+// In a table of the last level, whose compactions leave none.
+constexpr uint64_t kDeletionsMax = 3000;
+
+}  // namespace
+
+RocksReclaim::RocksReclaim(rocksdb::DB* db, uint64_t worth_bytes)
+    : db_(db), worth_bytes_(worth_bytes), thread_([this] { Run(); }) {}
+
+RocksReclaim::~RocksReclaim() { thread_.join(); }
+
+void RocksReclaim::Add(std::string begin, std::string end) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  auto next = spans_.lower_bound(begin);
+  if (next != spans_.begin() && std::prev(next)->second >= begin) {
+    --next;
+    begin = next->first;
+  }
+  while (next != spans_.end() && next->first <= end) {
+    end = std::max(end, next->second);
+    next = spans_.erase(next);
+  }
+  if (spans_.size() >= kSpansMax) return;
+  spans_.emplace(std::move(begin), std::move(end));
+  if (spans_.size() == 1) wake_.notify_one();
+}
+
+void RocksReclaim::AddKey(const std::string& key) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  const bool first = deleted_.empty();
+  const auto found = deleted_.find(key.substr(0, kCommonBytes));
+  if (found != deleted_.end()) {
+    auto& [low, high] = found->second;
+    if (key < low) low = key;
+    if (key > high) high = key;
+  } else if (deleted_.size() < kDeletedSpansMax) {
+    deleted_.emplace(key.substr(0, kCommonBytes), std::make_pair(key, key));
+  }
+  if (first) wake_.notify_one();
+}
+
+RocksReclaim::Spans RocksReclaim::TakeDeleted() {
+  Spans spans;
+  if (deleted_.empty() || ++gathered_ < kRoundsOfKeys) return spans;
+  gathered_ = 0;
+  for (auto& [common, keys] : deleted_) {
+    spans.emplace(std::move(keys.first), std::move(keys.second) + '\0');
+  }
+  deleted_.clear();
+  return spans;
+}
+
+void RocksReclaim::LookForDeletions() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  looks_left_ = kLooks;
+  wake_.notify_one();
+}
+
+bool RocksReclaim::Stop(const std::function<bool()>& stuck) {
+  stopping_ = true;
+  std::unique_lock<std::mutex> lock(mutex_);
+  wake_.notify_one();
+  while (!ended_.wait_for(lock, kStuckCheck, [this] { return has_ended_; })) {
+    if (stuck()) return false;
+  }
+  return true;
+}
+
+void RocksReclaim::Run() {
+  pthread_setname_np(pthread_self(), "reclaim");
+  std::unique_lock<std::mutex> lock(mutex_);
+  while (!stopping_) {
+    wake_.wait(lock, [this] {
+      return stopping_ || !spans_.empty() || !deleted_.empty() || looks_left_ > 0;
+    });
+    wake_.wait_for(lock, kGather, [this] { return stopping_.load(); });
+    const Spans spans = std::exchange(spans_, {});
+    const Spans deleted = TakeDeleted();
+    const bool looks = looks_left_ > 0;
+    if (looks) --looks_left_;
+    lock.unlock();
+    for (const auto& [begin, end] : spans) {
+      if (!stopping_) Compact(begin, end);
+    }
+    for (const auto& [begin, end] : deleted) {
+      if (!stopping_ && IsMostlyDeleted(begin, end)) Compact(begin, end);
+    }
+    if (looks && !stopping_) CompactCrowdedTables();
+    lock.lock();
+  }
+  has_ended_ = true;
+  ended_.notify_one();
+}
+
+uint64_t RocksReclaim::BytesInTables(const std::string& begin, const std::string& end) const {
+  rocksdb::SizeApproximationOptions tables_alone;
+  tables_alone.include_files = true;
+  const rocksdb::Range range(begin, end);
+  uint64_t bytes = 0;
+  const rocksdb::Status measured =
+      db_->GetApproximateSizes(tables_alone, db_->DefaultColumnFamily(), &range, 1, &bytes);
+  return measured.ok() ? bytes : 0;
+}
+
+bool RocksReclaim::IsMostlyDeleted(const std::string& begin, const std::string& end) const {
+  const uint64_t bytes = BytesInTables(begin, end);
+  if (bytes < worth_bytes_) return false;
+  const rocksdb::Slice upper(end);
+  rocksdb::ReadOptions options;
+  options.iterate_upper_bound = &upper;
+  options.fill_cache = false;
+  options.max_skippable_internal_keys = kPassesMax;
+  const ReadWatch watch;  // An iterator of RocksDB may end early at a table that cannot be read.
+  const std::unique_ptr<rocksdb::Iterator> rows(db_->NewIterator(options));
+  uint64_t left = 0;
+  uint64_t count = 0;
+  for (rows->Seek(begin); rows->Valid(); rows->Next()) {
+    left += rows->key().size() + rows->value().size();
+    if (++count > kReadRowsMax || left > std::min(bytes / 2, kReadBytesMax) || stopping_) {
+      return false;
+    }
+  }
+  if (!watch.failure().ok()) return false;
+  return rows->status().ok() || rows->status().IsIncomplete();
+}
+
+void RocksReclaim::Compact(const std::string& begin, const std::string& end) {
+  if (BytesInTables(begin, end) < worth_bytes_) return;
+  rocksdb::CompactRangeOptions options;
+  options.canceled = &stopping_;
+  const rocksdb::Slice first(begin);
+  const rocksdb::Slice last(end);
+  // What fails is seen by the next write, as after any compaction.
+  db_->CompactRange(options, &first, &last).PermitUncheckedError();
+}
+
+void RocksReclaim::CompactCrowdedTables() {
+  std::vector<rocksdb::LiveFileMetaData> tables;
+  db_->GetLiveFilesMetaData(&tables);
+  int last_level = 1;
+  for (const rocksdb::LiveFileMetaData& table : tables) {
+    last_level = std::max(last_level, table.level);
+  }
+  for (const rocksdb::LiveFileMetaData& table : tables) {
+    const bool crowded = table.level == last_level && table.num_deletions > kDeletionsMax;
+    if (!crowded || table.being_compacted || stopping_) continue;
+    // One that another compaction takes meanwhile is looked at again.
+    db_->CompactFiles(rocksdb::CompactionOptions(), {table.name}, last_level)
+        .PermitUncheckedError();
+  }
+}
+
+}  // namespace rasputin::kv

@@ -1,0 +1,56 @@
+// RocksDB's answers as statuses of this project.
+
+#ifndef RASPUTIN_KV_ENGINE_ROCKS_STATUS_H_
+#define RASPUTIN_KV_ENGINE_ROCKS_STATUS_H_
+
+#include <errno.h>
+#include <rocksdb/status.h>
+
+#include <string>
+#include <system_error>
+
+#include "absl/status/status.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+
+namespace rasputin::kv {
+
+// `what` was being done. RESOURCE_EXHAUSTED: a stall or a full disk; DATA_LOSS: damage.
+inline absl::Status ToStatus(const rocksdb::Status& status, absl::string_view what) {
+  if (status.ok()) return absl::OkStatus();
+  const std::string text = absl::StrCat(what, ": ", status.ToString());
+  if (status.IsIncomplete() || status.IsNoSpace() || status.IsBusy()) {
+    return absl::ResourceExhaustedError(text);
+  }
+  if (status.IsCorruption()) return absl::DataLossError(text);
+  if (status.IsNotSupported() || status.IsInvalidArgument()) {
+    return absl::FailedPreconditionError(text);
+  }
+  return absl::InternalError(text);
+}
+
+// RocksDB keeps the number of few errors of the system, but the text of all, behind everything
+// else.
+inline bool IsCausedBy(const rocksdb::Status& status, int error_number) {
+  if (status.ok() || status.getState() == nullptr) return false;
+  return absl::EndsWith(status.getState(), std::generic_category().message(error_number));
+}
+
+inline bool LacksDescriptors(const rocksdb::Status& status) {
+  return IsCausedBy(status, EMFILE) || IsCausedBy(status, ENFILE);
+}
+
+// The same of a table that was read: one that is missing is damage, too.
+inline absl::Status ToReadStatus(const rocksdb::Status& status) {
+  const absl::Status read = ToStatus(status, "reading the engine");
+  if (status.IsPathNotFound()) return absl::DataLossError(read.message());
+  if (!LacksDescriptors(status)) return read;
+  return absl::Status(read.code(), absl::StrCat(read.message(),
+                                                ": nothing is damaged; let the process open more "
+                                                "files (ulimit -n)"));
+}
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_ENGINE_ROCKS_STATUS_H_

@@ -1,0 +1,153 @@
+// ScanPage of state_machine.h: one page of a scan, read from one snapshot of the engine.
+//
+// Pure but for the engine's iterator; not responsible for which range a page belongs to. Field
+// numbers are those of rasputin/kv/v1/kv.proto.
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "kv/format/key.h"
+#include "kv/pairs/request_parser.h"
+#include "kv/pairs/response.h"
+#include "kv/pairs/state_machine.h"
+
+namespace rasputin::kv {
+namespace {
+
+// What a page may hold and which keys it covers.
+struct Page {
+  std::string begin;  // Data keys.
+  std::string end;
+  bool range_ends_first = false;
+  uint64_t rows_max = 0;
+  uint64_t bytes_max = 0;
+};
+
+Page PageOf(const Space& space, absl::string_view start, absl::string_view end,
+            const absl::Cord& request, const ParsedScan& scan) {
+  const CordBytes bytes(request);
+  std::string start_scratch;
+  std::string end_scratch;
+  const absl::string_view first = bytes.View(scan.start, &start_scratch);
+  const absl::string_view stop = bytes.View(scan.end, &end_scratch);
+  Page page;
+  page.begin = DataKey(space.collection_id, std::max(first, start));
+  page.range_ends_first = !end.empty() && (stop.empty() || end < stop);
+  const absl::string_view last = page.range_ends_first ? end : stop;
+  page.end = last.empty() ? DataEnd(space.collection_id) : DataKey(space.collection_id, last);
+  page.rows_max =
+      scan.page_rows_max == 0 ? kPageRowsMax : std::min(scan.page_rows_max, kPageRowsMax);
+  if (scan.limit != 0) page.rows_max = std::min(page.rows_max, scan.limit);
+  page.bytes_max =
+      scan.page_bytes_max == 0 ? kPageBytesDefault : std::min(scan.page_bytes_max, kPageBytesMax);
+  return page;
+}
+
+// The fields of a row before its value; `value` is empty if it is left out.
+std::string RowHead(absl::string_view key, uint64_t version) {
+  std::string head;
+  AppendBytesField(1, key, &head);
+  AppendNumberField(2, version, &head);
+  return head;
+}
+
+// Of a field of the page or of a row; an empty one takes no room.
+uint64_t FieldSize(uint64_t bytes) { return bytes == 0 ? 0 : 1 + VarintSize(bytes) + bytes; }
+
+// Adds the row to the page unless that becomes too large by it; the first row always fits.
+bool AddRow(absl::string_view key, const RowView& row, bool keys_only, uint64_t bytes_max,
+            std::string* page) {
+  const std::string head = RowHead(key, row.version);
+  const absl::string_view value = keys_only ? absl::string_view() : row.payload;
+  const uint64_t size = head.size() + FieldSize(value.size());
+  if (!page->empty() && page->size() + FieldSize(size) > bytes_max) return false;
+  AppendBytesHeader(1, size, page);
+  page->append(head);
+  AppendBytesField(3, value, page);
+  return true;
+}
+
+// The rows of a page, and where it ended if there may be more behind it.
+struct Rows {
+  std::string encoded;
+  std::optional<std::string> resume_key;
+};
+
+// What is not worth remembering, in parts of what a page may pass.
+constexpr uint64_t kFewPasses = 8;
+
+// Notes that there is no row before the one on which the iterator stands after its first move.
+void NoteEmpty(const Page& page, const EngineIterator& rows, uint64_t passes_max,
+               EmptySpans* empty) {
+  if (empty == nullptr || rows.passed() * kFewPasses < passes_max) return;
+  const std::string paused_at = rows.paused_at();
+  if (rows.Valid()) {
+    empty->Add(page.begin, rows.key());
+  } else if (!paused_at.empty()) {
+    empty->Add(page.begin, paused_at);
+  } else if (rows.status().ok()) {
+    empty->Add(page.begin, page.end);
+  }
+}
+
+absl::StatusOr<Rows> ReadRows(const Page& page, bool keys_only, uint64_t passes_max,
+                              const Engine& engine, EmptySpans* empty) {
+  Rows read;
+  uint64_t rows_left = page.rows_max;
+  const std::unique_ptr<EngineIterator> rows =
+      engine.NewPausingIterator(page.begin, page.end, passes_max);
+  rows->Seek(empty == nullptr ? absl::string_view(page.begin) : empty->Skip(page.begin));
+  NoteEmpty(page, *rows, passes_max, empty);
+  for (; rows->Valid(); rows->Next()) {
+    const absl::string_view key = UserKeyOf(rows->key());
+    bool fits = rows_left > 0 && rows->passed() <= passes_max;
+    if (fits) {
+      RowView row;
+      if (absl::Status status = DecodeRow(rows->value(), &row); !status.ok()) return status;
+      fits = AddRow(key, row, keys_only, page.bytes_max, &read.encoded);
+    }
+    if (!fits) {
+      read.resume_key = std::string(key);
+      return read;
+    }
+    --rows_left;
+  }
+  if (const std::string paused_at = rows->paused_at(); !paused_at.empty()) {
+    read.resume_key = std::string(UserKeyOf(paused_at));
+    return read;
+  }
+  if (!rows->status().ok()) return rows->status();
+  return read;
+}
+
+}  // namespace
+
+absl::StatusOr<Outcome> ScanPage(const Space& space, absl::string_view start, absl::string_view end,
+                                 const absl::Cord& request, const Engine& engine,
+                                 uint64_t passes_max, EmptySpans* empty) {
+  Outcome outcome;
+  ParsedScan scan;
+  const absl::Status status = ParseScan(request, &scan);
+  if (!status.ok()) {
+    outcome.code = OutcomeCode::kInvalidArgument;
+    outcome.message = std::string(status.message());
+    return outcome;
+  }
+  const Page page = PageOf(space, start, end, request, scan);
+  Rows rows;
+  if (page.begin < page.end) {
+    absl::StatusOr<Rows> read = ReadRows(page, scan.keys_only, passes_max, engine, empty);
+    if (!read.ok()) return read.status();
+    rows = *std::move(read);
+  }
+  if (!rows.resume_key.has_value() && page.range_ends_first) rows.resume_key = std::string(end);
+  outcome.scanned_to = rows.resume_key.value_or(std::string(UserKeyOf(page.end)));
+  AppendNumberField(2, rows.resume_key.has_value() ? 1 : 0, &rows.encoded);
+  AppendBytesField(3, rows.resume_key.value_or(""), &rows.encoded);
+  outcome.response = absl::Cord(std::move(rows.encoded));
+  return outcome;
+}
+
+}  // namespace rasputin::kv
