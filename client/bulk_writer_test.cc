@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "client/fake_server.h"
+#include "client/testing/fake_server.h"
 
 namespace rasputin::client {
 namespace {

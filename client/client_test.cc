@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "client/fake_server.h"
 #include "client/status.h"
+#include "client/testing/fake_server.h"
 
 namespace rasputin::client {
 namespace {

@@ -17,8 +17,8 @@
 
 #include "kv/range_state/range_rows.h"
 #include "range/descriptor.h"
-#include "range/merge_steps.h"
-#include "range/test_cluster.h"
+#include "range/testing/merge_steps.h"
+#include "range/testing/test_cluster.h"
 
 namespace {
 

@@ -16,7 +16,7 @@
 
 #include "range/descriptor.h"
 #include "range/load/merge_decider.h"
-#include "range/test_cluster.h"
+#include "range/testing/test_cluster.h"
 #include "rasputin/kv/v1/kv.pb.h"
 
 namespace rasputin::range {

@@ -5,8 +5,8 @@
 #include <gtest/gtest.h>
 
 #include "kv/engine/memory_engine.h"
-#include "range/directory_runs.h"
 #include "range/meta_rows.h"
+#include "range/testing/directory_runs.h"
 
 namespace rasputin::range {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "range/descriptor.h"
 #include "range/recovery_plan.h"
-#include "range/test_cluster.h"
+#include "range/testing/test_cluster.h"
 
 namespace rasputin::range {
 namespace {

@@ -12,7 +12,7 @@
 #include <string>
 
 #include "range/descriptor.h"
-#include "range/test_cluster.h"
+#include "range/testing/test_cluster.h"
 
 namespace rasputin::range {
 namespace {

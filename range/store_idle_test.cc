@@ -8,7 +8,7 @@
 #include <set>
 
 #include "range/descriptor.h"
-#include "range/test_cluster.h"
+#include "range/testing/test_cluster.h"
 
 namespace rasputin::range {
 namespace {

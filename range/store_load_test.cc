@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "range/descriptor.h"
-#include "range/merge_steps.h"
-#include "range/test_cluster.h"
+#include "range/testing/merge_steps.h"
+#include "range/testing/test_cluster.h"
 
 namespace rasputin::range {
 namespace {

@@ -9,7 +9,7 @@
 #include "kv/range_state/range_snapshot.h"
 #include "range/descriptor.h"
 #include "range/store.h"
-#include "range/test_cluster.h"
+#include "range/testing/test_cluster.h"
 
 namespace rasputin::range {
 namespace {

@@ -12,9 +12,9 @@
 
 #include "range/descriptor.h"
 #include "range/merge.h"
-#include "range/merge_steps.h"
 #include "range/store.h"
-#include "range/test_cluster.h"
+#include "range/testing/merge_steps.h"
+#include "range/testing/test_cluster.h"
 #include "rasputin/kv/v1/kv.pb.h"
 
 namespace rasputin::range {

@@ -6,7 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "range/descriptor.h"
-#include "range/test_cluster.h"
+#include "range/testing/test_cluster.h"
 
 namespace rasputin::range {
 namespace {

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "client/cli/output.h"
-#include "client/fake_server.h"
+#include "client/testing/fake_server.h"
 
 namespace rasputin::client {
 namespace {

@@ -17,8 +17,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/core/mutants.h"
-#include "consensus/log/memory_directory.h"
 #include "consensus/log/shared_log.h"
+#include "consensus/log/testing/memory_directory.h"
 
 namespace rasputin::consensus::log {
 

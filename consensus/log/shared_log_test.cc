@@ -16,7 +16,7 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "consensus/log/memory_directory.h"
+#include "consensus/log/testing/memory_directory.h"
 
 namespace rasputin::consensus::log {
 namespace {

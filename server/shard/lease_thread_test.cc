@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "range/test_cluster.h"
+#include "range/testing/test_cluster.h"
 #include "server/metrics/event_recorder.h"
 #include "server/shard/lease_rules.h"
 

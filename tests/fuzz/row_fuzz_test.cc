@@ -7,7 +7,7 @@
 
 #include <memory>
 
-#include "consensus/log/memory_directory.h"
+#include "consensus/log/testing/memory_directory.h"
 #include "kv/engine/indexed_batch.h"
 #include "kv/engine/memory_engine.h"
 #include "kv/format/key.h"

@@ -9,8 +9,8 @@
 #include <variant>
 #include <vector>
 
-#include "range/merge_steps.h"
-#include "range/test_cluster.h"
+#include "range/testing/merge_steps.h"
+#include "range/testing/test_cluster.h"
 #include "rasputin/kv/v1/kv.pb.h"
 
 namespace rasputin::mutants {

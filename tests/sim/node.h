@@ -19,8 +19,8 @@
 #include <utility>
 #include <vector>
 
-#include "consensus/log/memory_directory.h"
 #include "consensus/log/shared_log.h"
+#include "consensus/log/testing/memory_directory.h"
 #include "kv/engine/memory_engine.h"
 #include "range/store.h"
 #include "tests/sim/front_desk.h"

@@ -3,8 +3,8 @@
 // Listens on the loopback at a port of its own. Executes each RequestId once, as a real range does.
 // Thread-safe. Not responsible for replication, leases or limits.
 
-#ifndef RASPUTIN_CLIENT_FAKE_SERVER_H_
-#define RASPUTIN_CLIENT_FAKE_SERVER_H_
+#ifndef RASPUTIN_CLIENT_TESTING_FAKE_SERVER_H_
+#define RASPUTIN_CLIENT_TESTING_FAKE_SERVER_H_
 
 #include <chrono>
 #include <memory>
@@ -79,4 +79,4 @@ class SilentListener {
 
 }  // namespace rasputin::client
 
-#endif  // RASPUTIN_CLIENT_FAKE_SERVER_H_
+#endif  // RASPUTIN_CLIENT_TESTING_FAKE_SERVER_H_

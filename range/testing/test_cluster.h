@@ -3,8 +3,8 @@
 // For tests of range/ that need a whole store; faults belong to tests/sim. Time moves in steps of
 // one millisecond; a message takes one step, a log write as well.
 
-#ifndef RASPUTIN_RANGE_TEST_CLUSTER_H_
-#define RASPUTIN_RANGE_TEST_CLUSTER_H_
+#ifndef RASPUTIN_RANGE_TESTING_TEST_CLUSTER_H_
+#define RASPUTIN_RANGE_TESTING_TEST_CLUSTER_H_
 
 #include <functional>
 #include <map>
@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "consensus/log/memory_directory.h"
+#include "consensus/log/testing/memory_directory.h"
 #include "kv/engine/memory_engine.h"
 #include "range/store.h"
 
@@ -142,4 +142,4 @@ std::optional<std::string> ValueOf(const Response& response);
 
 }  // namespace rasputin::range
 
-#endif  // RASPUTIN_RANGE_TEST_CLUSTER_H_
+#endif  // RASPUTIN_RANGE_TESTING_TEST_CLUSTER_H_

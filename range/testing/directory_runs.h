@@ -4,8 +4,8 @@
 // descriptor arrives. Beside it a reader of the feed of changes goes by what that says alone. For
 // meta_directory_test and tests/mutants. Not thread-safe.
 
-#ifndef RASPUTIN_RANGE_DIRECTORY_RUNS_H_
-#define RASPUTIN_RANGE_DIRECTORY_RUNS_H_
+#ifndef RASPUTIN_RANGE_TESTING_DIRECTORY_RUNS_H_
+#define RASPUTIN_RANGE_TESTING_DIRECTORY_RUNS_H_
 
 #include <cstdint>
 #include <string>
@@ -21,4 +21,4 @@ std::string RunDirectory(uint64_t seed, const consensus::Mutants& mutants = {});
 
 }  // namespace rasputin::range
 
-#endif  // RASPUTIN_RANGE_DIRECTORY_RUNS_H_
+#endif  // RASPUTIN_RANGE_TESTING_DIRECTORY_RUNS_H_

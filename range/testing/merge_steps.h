@@ -2,13 +2,13 @@
 //
 // Each waits for its answer, and asks whoever leads. Not thread-safe.
 
-#ifndef RASPUTIN_RANGE_MERGE_STEPS_H_
-#define RASPUTIN_RANGE_MERGE_STEPS_H_
+#ifndef RASPUTIN_RANGE_TESTING_MERGE_STEPS_H_
+#define RASPUTIN_RANGE_TESTING_MERGE_STEPS_H_
 
 #include <cstdint>
 #include <string>
 
-#include "range/test_cluster.h"
+#include "range/testing/test_cluster.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {
@@ -55,4 +55,4 @@ std::string DefaultKey(const std::string& user_key);
 
 }  // namespace rasputin::range
 
-#endif  // RASPUTIN_RANGE_MERGE_STEPS_H_
+#endif  // RASPUTIN_RANGE_TESTING_MERGE_STEPS_H_

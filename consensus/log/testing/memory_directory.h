@@ -10,8 +10,8 @@
 //
 // Thread-safe by one mutex. Handles of before a crash fail every call afterwards.
 
-#ifndef RASPUTIN_CONSENSUS_LOG_MEMORY_DIRECTORY_H_
-#define RASPUTIN_CONSENSUS_LOG_MEMORY_DIRECTORY_H_
+#ifndef RASPUTIN_CONSENSUS_LOG_TESTING_MEMORY_DIRECTORY_H_
+#define RASPUTIN_CONSENSUS_LOG_TESTING_MEMORY_DIRECTORY_H_
 
 #include <cstdint>
 #include <functional>
@@ -126,4 +126,4 @@ class MemoryDirectory final : public SegmentDirectory {
 
 }  // namespace rasputin::consensus::log
 
-#endif  // RASPUTIN_CONSENSUS_LOG_MEMORY_DIRECTORY_H_
+#endif  // RASPUTIN_CONSENSUS_LOG_TESTING_MEMORY_DIRECTORY_H_

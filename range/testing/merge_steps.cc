@@ -1,6 +1,6 @@
 // See merge_steps.h.
 
-#include "range/merge_steps.h"
+#include "range/testing/merge_steps.h"
 
 #include <glog/logging.h>
 

@@ -1,6 +1,6 @@
 // See directory_runs.h.
 
-#include "range/directory_runs.h"
+#include "range/testing/directory_runs.h"
 
 #include <glog/logging.h>
 

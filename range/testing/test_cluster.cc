@@ -1,6 +1,6 @@
 // See test_cluster.h.
 
-#include "range/test_cluster.h"
+#include "range/testing/test_cluster.h"
 
 #include <glog/logging.h>
 

@@ -3,7 +3,7 @@
 //
 // Everything is under one mutex; the hook is called without it.
 
-#include "consensus/log/memory_directory.h"
+#include "consensus/log/testing/memory_directory.h"
 
 #include <glog/logging.h>
 

@@ -1,6 +1,6 @@
 // See fake_server.h. One lock around everything; calls that hang wait outside of it.
 
-#include "client/fake_server.h"
+#include "client/testing/fake_server.h"
 
 #include <arpa/inet.h>
 #include <glog/logging.h>

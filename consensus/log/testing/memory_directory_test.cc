@@ -1,6 +1,6 @@
 // The simulated disk loses exactly what a disk may lose, the same way for the same seed.
 
-#include "consensus/log/memory_directory.h"
+#include "consensus/log/testing/memory_directory.h"
 
 #include <gtest/gtest.h>
 
