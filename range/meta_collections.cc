@@ -49,7 +49,7 @@ kv::Outcome NoSuchId(uint64_t collection_id) {
 }
 
 absl::StatusOr<std::optional<Collection>> LoadCollectionByName(const std::string& name,
-                                                               const kv::Turn& turn) {
+                                                               const kv::IndexedBatch& turn) {
   absl::StatusOr<std::optional<std::string>> id = turn.Get(NameRow(View(name)));
   if (!id.ok()) return id.status();
   if (!id->has_value()) return std::optional<Collection>();
@@ -98,14 +98,14 @@ std::string WhatIsWrongWith(const CollectionOptions& options) {
   return "";
 }
 
-absl::Status PutCollection(const Collection& collection, kv::Turn* turn) {
+absl::Status PutCollection(const Collection& collection, kv::IndexedBatch* turn) {
   turn->Put(CollectionRow(collection.id()), Serialize(collection));
   turn->Put(NameRow(View(collection.name())), CollectionPrefix(collection.id()));
   return NoteCollection(collection.id(), turn);
 }
 
 absl::StatusOr<kv::Outcome> CreateCollection(const Collection& wanted, uint64_t* next_id,
-                                             kv::Turn* turn) {
+                                             kv::IndexedBatch* turn) {
   if (!IsCollectionName(wanted.name())) {
     return Refusal(
         kv::OutcomeCode::kInvalidArgument,
@@ -138,7 +138,7 @@ absl::StatusOr<kv::Outcome> CreateCollection(const Collection& wanted, uint64_t*
   return Answer(collection);
 }
 
-absl::StatusOr<kv::Outcome> MarkReady(uint64_t collection_id, kv::Turn* turn) {
+absl::StatusOr<kv::Outcome> MarkReady(uint64_t collection_id, kv::IndexedBatch* turn) {
   absl::StatusOr<std::optional<Collection>> found =
       Load<Collection>(CollectionRow(collection_id), *turn);
   if (!found.ok()) return found.status();
@@ -154,7 +154,7 @@ absl::StatusOr<kv::Outcome> MarkReady(uint64_t collection_id, kv::Turn* turn) {
 }
 
 absl::StatusOr<kv::Outcome> UpdateCollection(const storage::v1::UpdateCollection& command,
-                                             kv::Turn* turn) {
+                                             kv::IndexedBatch* turn) {
   if (std::string wrong = WhatIsWrongWith(command.options()); !wrong.empty()) {
     return Refusal(kv::OutcomeCode::kInvalidArgument, std::move(wrong));
   }
@@ -170,7 +170,7 @@ absl::StatusOr<kv::Outcome> UpdateCollection(const storage::v1::UpdateCollection
   return Answer(collection);
 }
 
-absl::StatusOr<kv::Outcome> DropCollection(uint64_t collection_id, kv::Turn* turn) {
+absl::StatusOr<kv::Outcome> DropCollection(uint64_t collection_id, kv::IndexedBatch* turn) {
   if (collection_id == kMetaCollectionId || collection_id == kDefaultCollectionId) {
     return Refusal(kv::OutcomeCode::kFailedPrecondition,
                    "this collection belongs to the cluster and cannot be dropped");
@@ -188,7 +188,7 @@ absl::StatusOr<kv::Outcome> DropCollection(uint64_t collection_id, kv::Turn* tur
 }
 
 absl::StatusOr<kv::Outcome> RemoveCollection(uint64_t collection_id, uint64_t next_id,
-                                             kv::Turn* turn) {
+                                             kv::IndexedBatch* turn) {
   absl::StatusOr<std::optional<Collection>> found =
       Load<Collection>(CollectionRow(collection_id), *turn);
   if (!found.ok()) return found.status();

@@ -32,18 +32,18 @@ inline constexpr size_t kLabelBytesMax = 64;
 std::string WhatIsWrongWith(const type::v1::CollectionOptions& options);
 
 // Writes a collection's rows and enters them into the feed of changes.
-absl::Status PutCollection(const type::v1::Collection& collection, kv::Turn* turn);
+absl::Status PutCollection(const type::v1::Collection& collection, kv::IndexedBatch* turn);
 // Takes an id from the allocator that `next_id` stands for, if the name is new: then it is raised.
 absl::StatusOr<kv::Outcome> CreateCollection(const type::v1::Collection& wanted, uint64_t* next_id,
-                                             kv::Turn* turn);
-absl::StatusOr<kv::Outcome> MarkReady(uint64_t collection_id, kv::Turn* turn);
+                                             kv::IndexedBatch* turn);
+absl::StatusOr<kv::Outcome> MarkReady(uint64_t collection_id, kv::IndexedBatch* turn);
 absl::StatusOr<kv::Outcome> UpdateCollection(const storage::v1::UpdateCollection& command,
-                                             kv::Turn* turn);
+                                             kv::IndexedBatch* turn);
 // From here on nothing of it is served by whoever reads this. The meta range's and `default` stay.
-absl::StatusOr<kv::Outcome> DropCollection(uint64_t collection_id, kv::Turn* turn);
+absl::StatusOr<kv::Outcome> DropCollection(uint64_t collection_id, kv::IndexedBatch* turn);
 // `next_id`: the allocator's; below it a collection that is not there was removed before.
 absl::StatusOr<kv::Outcome> RemoveCollection(uint64_t collection_id, uint64_t next_id,
-                                             kv::Turn* turn);
+                                             kv::IndexedBatch* turn);
 
 // MetaQuery.collection_name and collection_id: at most one.
 absl::Status QueryCollection(const storage::v1::MetaQuery& query, const kv::Engine& engine,

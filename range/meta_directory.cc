@@ -36,14 +36,14 @@ std::string ItemRow(char kind, uint64_t id) {
   return Row(absl::StrCat("w", absl::string_view(&kind, 1), CollectionPrefix(id)));
 }
 
-void WriteRows(const RangeDescriptor& descriptor, kv::Turn* turn) {
+void WriteRows(const RangeDescriptor& descriptor, kv::IndexedBatch* turn) {
   const std::string value = descriptor.SerializeAsString();
   turn->Put(RangeIdRow(descriptor.range_id()), value);
   turn->Put(RangeEndRow(View(descriptor.end_key())), value);
 }
 
 // The row by end key is left alone if another range has it: an earlier version let them overlap.
-absl::Status DeleteRows(const RangeDescriptor& descriptor, kv::Turn* turn) {
+absl::Status DeleteRows(const RangeDescriptor& descriptor, kv::IndexedBatch* turn) {
   turn->Delete(RangeIdRow(descriptor.range_id()));
   const std::string row = RangeEndRow(View(descriptor.end_key()));
   absl::StatusOr<std::optional<RangeDescriptor>> holder = Load<RangeDescriptor>(row, *turn);
@@ -73,19 +73,19 @@ Feed DecodeFeed(const std::optional<std::string>& value) {
   return feed;
 }
 
-absl::StatusOr<Feed> LoadFeed(const kv::Turn& turn) {
+absl::StatusOr<Feed> LoadFeed(const kv::IndexedBatch& turn) {
   absl::StatusOr<std::optional<std::string>> value = turn.Get(Row("u"));
   if (!value.ok()) return value.status();
   return DecodeFeed(*value);
 }
 
-void StoreFeed(const Feed& feed, kv::Turn* turn) {
+void StoreFeed(const Feed& feed, kv::IndexedBatch* turn) {
   turn->Put(Row("u"), absl::StrCat(CollectionPrefix(feed.last), CollectionPrefix(feed.floor),
                                    CollectionPrefix(feed.gone)));
 }
 
 // Forgets the range that has been gone for longest.
-absl::Status ForgetOldestGone(Feed* feed, kv::Turn* turn) {
+absl::Status ForgetOldestGone(Feed* feed, kv::IndexedBatch* turn) {
   std::string oldest;
   uint64_t id = 0;
   // Below the floor are only deleted rows, of which there may be many.
@@ -105,7 +105,7 @@ absl::Status ForgetOldestGone(Feed* feed, kv::Turn* turn) {
 }
 
 // Only the newest change of an item is kept.
-absl::Status ForgetEarlier(const std::string& item, Feed* feed, kv::Turn* turn) {
+absl::Status ForgetEarlier(const std::string& item, Feed* feed, kv::IndexedBatch* turn) {
   absl::StatusOr<std::optional<std::string>> earlier = turn->Get(item);
   if (!earlier.ok()) return earlier.status();
   if (!earlier->has_value()) return absl::OkStatus();
@@ -117,7 +117,7 @@ absl::Status ForgetEarlier(const std::string& item, Feed* feed, kv::Turn* turn) 
   return absl::OkStatus();
 }
 
-absl::Status NoteChange(char kind, uint64_t id, bool gone, kv::Turn* turn) {
+absl::Status NoteChange(char kind, uint64_t id, bool gone, kv::IndexedBatch* turn) {
   absl::StatusOr<Feed> feed = LoadFeed(*turn);
   if (!feed.ok()) return feed.status();
   const std::string item = ItemRow(kind, id);
@@ -142,7 +142,7 @@ absl::Status NoteChange(char kind, uint64_t id, bool gone, kv::Turn* turn) {
 // Ranges other than `descriptor`'s that hold some of its keys, in key order. Rows are disjoint, so
 // that all but the last of them end within it.
 absl::StatusOr<std::vector<RangeDescriptor>> FindOverlapping(const RangeDescriptor& descriptor,
-                                                             const kv::Turn& turn) {
+                                                             const kv::IndexedBatch& turn) {
   std::vector<RangeDescriptor> found;
   absl::Status parsed;
   const absl::Status read =
@@ -166,7 +166,8 @@ absl::StatusOr<std::vector<RangeDescriptor>> FindOverlapping(const RangeDescript
 // own leader will say where. Counter-example to deleting it in that case too: the child of a split
 // is written first, the parent is nowhere for a moment, and a store that holds a replica of it is
 // taken off the list.
-absl::Status GiveWay(RangeDescriptor other, const RangeDescriptor& descriptor, kv::Turn* turn) {
+absl::Status GiveWay(RangeDescriptor other, const RangeDescriptor& descriptor,
+                     kv::IndexedBatch* turn) {
   if (absl::Status status = DeleteRows(other, turn); !status.ok()) return status;
   if (other.start_key() >= descriptor.start_key()) {
     return NoteChange(kRange, other.range_id(), /*gone=*/true, turn);
@@ -216,7 +217,7 @@ absl::Status ReadGone(uint64_t after, uint64_t last, const kv::Engine& engine,
 }  // namespace
 
 absl::Status PutRange(const RangeDescriptor& descriptor, const consensus::Mutants& mutants,
-                      kv::Turn* turn) {
+                      kv::IndexedBatch* turn) {
   absl::StatusOr<std::optional<RangeDescriptor>> old =
       Load<RangeDescriptor>(RangeIdRow(descriptor.range_id()), *turn);
   if (!old.ok()) return old.status();
@@ -242,15 +243,15 @@ absl::Status PutRange(const RangeDescriptor& descriptor, const consensus::Mutant
   return NoteChange(kRange, descriptor.range_id(), /*gone=*/false, turn);
 }
 
-absl::Status NoteCollection(uint64_t collection_id, kv::Turn* turn) {
+absl::Status NoteCollection(uint64_t collection_id, kv::IndexedBatch* turn) {
   return NoteChange(kCollection, collection_id, /*gone=*/false, turn);
 }
 
-absl::Status NoteStore(uint64_t store_id, kv::Turn* turn) {
+absl::Status NoteStore(uint64_t store_id, kv::IndexedBatch* turn) {
   return NoteChange(kStore, store_id, /*gone=*/false, turn);
 }
 
-absl::Status SkipChanges(uint64_t count, kv::Turn* turn) {
+absl::Status SkipChanges(uint64_t count, kv::IndexedBatch* turn) {
   absl::StatusOr<Feed> feed = LoadFeed(*turn);
   if (!feed.ok()) return feed.status();
   feed->last += count;

@@ -30,15 +30,15 @@ inline constexpr uint64_t kGoneRangesKept = 1000;
 // its keys, at the same or a higher generation. What other ranges of a lower generation held of its
 // keys they lose; the one whose start key it holds was absorbed and goes.
 absl::Status PutRange(const RangeDescriptor& descriptor, const consensus::Mutants& mutants,
-                      kv::Turn* turn);
+                      kv::IndexedBatch* turn);
 
 // Enters into the feed that a collection or a store was written or removed.
-absl::Status NoteCollection(uint64_t collection_id, kv::Turn* turn);
-absl::Status NoteStore(uint64_t store_id, kv::Turn* turn);
+absl::Status NoteCollection(uint64_t collection_id, kv::IndexedBatch* turn);
+absl::Status NoteStore(uint64_t store_id, kv::IndexedBatch* turn);
 
 // Change numbers move on, and nobody can go on reading from before: the meta range was recovered
 // from a member that may lack changes which others have read [H-14].
-absl::Status SkipChanges(uint64_t count, kv::Turn* turn);
+absl::Status SkipChanges(uint64_t count, kv::IndexedBatch* turn);
 
 // MetaQuery.ranges_from: ranges whose end lies beyond the key, in key order, at most `limit`.
 absl::Status ReadRangesFrom(absl::string_view key, uint32_t limit, const kv::Engine& engine,

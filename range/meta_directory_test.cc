@@ -29,7 +29,7 @@ RangeDescriptor Range(uint64_t id, uint64_t generation, const std::string& start
 class MetaDirectoryTest : public testing::Test {
  protected:
   void Put(const std::vector<RangeDescriptor>& descriptors) {
-    kv::Turn turn(&engine_);
+    kv::IndexedBatch turn(&engine_);
     for (const RangeDescriptor& one : descriptors) {
       ASSERT_TRUE(meta::PutRange(one, {}, &turn).ok());
     }
@@ -142,7 +142,7 @@ TEST_F(MetaDirectoryTest, WhoWasAwayTooLongReadsEverything) {
 
 TEST_F(MetaDirectoryTest, NobodyGoesOnAcrossARecoveryThatMayHaveLostChanges) {
   Put({Range(2, 1, "", "")});
-  kv::Turn turn(&engine_);
+  kv::IndexedBatch turn(&engine_);
   ASSERT_TRUE(meta::SkipChanges(100, &turn).ok());
   ASSERT_TRUE(turn.Commit().ok());
   EXPECT_EQ(Changes(2), "everything 2 -> 102");

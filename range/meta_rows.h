@@ -59,7 +59,7 @@ absl::Status Parse(absl::string_view value, Proto* out) {
 }
 
 template <typename Proto>
-absl::StatusOr<std::optional<Proto>> Load(const std::string& row, const kv::Turn& turn) {
+absl::StatusOr<std::optional<Proto>> Load(const std::string& row, const kv::IndexedBatch& turn) {
   absl::StatusOr<std::optional<std::string>> value = turn.Get(row);
   if (!value.ok()) return value.status();
   if (!value->has_value()) return std::optional<Proto>();

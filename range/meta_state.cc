@@ -49,7 +49,7 @@ struct Allocator {
   uint64_t store = 0;
 };
 
-absl::StatusOr<Allocator> LoadAllocator(const kv::Turn& turn) {
+absl::StatusOr<Allocator> LoadAllocator(const kv::IndexedBatch& turn) {
   absl::StatusOr<std::optional<std::string>> value = turn.Get(AllocatorRow());
   if (!value.ok()) return value.status();
   if (!value->has_value() || (*value)->size() != 24) {
@@ -62,13 +62,14 @@ absl::StatusOr<Allocator> LoadAllocator(const kv::Turn& turn) {
   return Allocator{ids[0], ids[1], ids[2]};
 }
 
-void StoreAllocator(const Allocator& ids, kv::Turn* turn) {
+void StoreAllocator(const Allocator& ids, kv::IndexedBatch* turn) {
   turn->Put(AllocatorRow(),
             absl::StrCat(CollectionPrefix(ids.range), CollectionPrefix(ids.collection),
                          CollectionPrefix(ids.store)));
 }
 
-absl::StatusOr<kv::Outcome> AllocateIds(const storage::v1::AllocateIds& command, kv::Turn* turn) {
+absl::StatusOr<kv::Outcome> AllocateIds(const storage::v1::AllocateIds& command,
+                                        kv::IndexedBatch* turn) {
   const uint32_t count = command.range_ids();
   if (count == 0 || count > kRangeIdBlockMax) {
     return Refusal(kv::OutcomeCode::kInvalidArgument,
@@ -85,7 +86,7 @@ absl::StatusOr<kv::Outcome> AllocateIds(const storage::v1::AllocateIds& command,
 
 // `Change` is given the allocator's next collection id and may raise it.
 template <typename Change>
-absl::StatusOr<kv::Outcome> WithCollectionIds(kv::Turn* turn, const Change& change) {
+absl::StatusOr<kv::Outcome> WithCollectionIds(kv::IndexedBatch* turn, const Change& change) {
   absl::StatusOr<Allocator> ids = LoadAllocator(*turn);
   if (!ids.ok()) return ids.status();
   const uint64_t before = ids->collection;
@@ -95,7 +96,7 @@ absl::StatusOr<kv::Outcome> WithCollectionIds(kv::Turn* turn, const Change& chan
 }
 
 // A number as it stands in a row; 0 if the row is not there.
-absl::StatusOr<uint64_t> LoadNumber(const std::string& row, const kv::Turn& turn) {
+absl::StatusOr<uint64_t> LoadNumber(const std::string& row, const kv::IndexedBatch& turn) {
   absl::StatusOr<std::optional<std::string>> value = turn.Get(row);
   if (!value.ok()) return value.status();
   uint64_t number = 0;
@@ -109,7 +110,7 @@ std::string RetiredText(uint64_t store_id) {
   return absl::StrCat("store ", store_id, " was taken off the list of stores for good");
 }
 
-absl::Status WriteStore(const StoreDescriptor& store, kv::Turn* turn) {
+absl::Status WriteStore(const StoreDescriptor& store, kv::IndexedBatch* turn) {
   const std::string row = StoreRow(store.store_id());
   std::string value = meta::Serialize(store);
   absl::StatusOr<std::optional<std::string>> old = turn->Get(row);
@@ -119,7 +120,7 @@ absl::Status WriteStore(const StoreDescriptor& store, kv::Turn* turn) {
   return meta::NoteStore(store.store_id(), turn);
 }
 
-absl::StatusOr<uint64_t> NewStoreId(uint64_t token, kv::Turn* turn) {
+absl::StatusOr<uint64_t> NewStoreId(uint64_t token, kv::IndexedBatch* turn) {
   absl::StatusOr<Allocator> ids = LoadAllocator(*turn);
   if (!ids.ok()) return ids.status();
   const uint64_t id = ids->store++;
@@ -128,7 +129,7 @@ absl::StatusOr<uint64_t> NewStoreId(uint64_t token, kv::Turn* turn) {
   return id;
 }
 
-absl::StatusOr<kv::Outcome> PutStore(const storage::v1::PutStore& command, kv::Turn* turn) {
+absl::StatusOr<kv::Outcome> PutStore(const storage::v1::PutStore& command, kv::IndexedBatch* turn) {
   absl::StatusOr<uint64_t> cluster = LoadNumber(Row("k"), *turn);
   if (!cluster.ok()) return cluster.status();
   const uint64_t cluster_id = *cluster;
@@ -163,7 +164,7 @@ absl::StatusOr<kv::Outcome> PutStore(const storage::v1::PutStore& command, kv::T
 }
 
 absl::StatusOr<kv::Outcome> SetStoreState(const storage::v1::SetStoreState& command,
-                                          kv::Turn* turn) {
+                                          kv::IndexedBatch* turn) {
   switch (command.state()) {
     case type::v1::STORE_STATE_ACTIVE:
     case type::v1::STORE_STATE_DRAINING:
@@ -185,7 +186,8 @@ absl::StatusOr<kv::Outcome> SetStoreState(const storage::v1::SetStoreState& comm
   return Done(MetaResult());
 }
 
-absl::StatusOr<kv::Outcome> SetPlacement(const storage::v1::SetPlacement& command, kv::Turn* turn) {
+absl::StatusOr<kv::Outcome> SetPlacement(const storage::v1::SetPlacement& command,
+                                         kv::IndexedBatch* turn) {
   turn->Put(Row("p"), meta::Serialize(command));
   return Done(MetaResult());
 }
@@ -205,7 +207,7 @@ struct Survey {
   std::optional<uint64_t> before_hole;
 };
 
-absl::StatusOr<Survey> SurveyFor(uint64_t store_id, const kv::Turn& turn) {
+absl::StatusOr<Survey> SurveyFor(uint64_t store_id, const kv::IndexedBatch& turn) {
   Survey survey;
   std::string end = CollectionPrefix(kMetaCollectionId);  // Of `last`.
   uint64_t last = 0;
@@ -230,7 +232,7 @@ absl::StatusOr<Survey> SurveyFor(uint64_t store_id, const kv::Turn& turn) {
 // store is listed. So nothing on it is missed here, except where the directory does not know the
 // ranges: of a split the left half may be entered, and moved away, before the right one is.
 absl::StatusOr<kv::Outcome> RetireStore(uint64_t store_id, const consensus::Mutants& mutants,
-                                        kv::Turn* turn) {
+                                        kv::IndexedBatch* turn) {
   absl::StatusOr<Allocator> ids = LoadAllocator(*turn);
   if (!ids.ok()) return ids.status();
   if (store_id == 0 || store_id >= ids->store) {
@@ -279,7 +281,7 @@ absl::Status ReadRows(const std::string& begin, const std::string& end, uint32_t
 
 }  // namespace
 
-absl::Status WriteFirstMetaState(const BootstrapRecord& record, kv::Turn* turn) {
+absl::Status WriteFirstMetaState(const BootstrapRecord& record, kv::IndexedBatch* turn) {
   Allocator ids{3, 3, 1};
   for (const StoreDescriptor& store : record.stores()) {
     if (absl::Status status = WriteStore(store, turn); !status.ok()) return status;
@@ -298,7 +300,7 @@ absl::Status WriteFirstMetaState(const BootstrapRecord& record, kv::Turn* turn) 
   return absl::OkStatus();
 }
 
-absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Turn* turn,
+absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::IndexedBatch* turn,
                                              const consensus::Mutants& mutants) {
   MetaCommand command;
   if (!command.ParseFromString(std::string(body))) {
@@ -343,7 +345,7 @@ absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Turn* t
                  "the meta command is empty or of a newer version");
 }
 
-absl::Status SkipIds(uint64_t count, kv::Turn* turn) {
+absl::Status SkipIds(uint64_t count, kv::IndexedBatch* turn) {
   absl::StatusOr<Allocator> ids = LoadAllocator(*turn);
   if (!ids.ok()) return ids.status();
   ids->range += count;

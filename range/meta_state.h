@@ -23,16 +23,17 @@ inline constexpr uint32_t kRangeIdBlockMax = 1000;
 inline constexpr uint32_t kMetaRowsMax = 1000;
 
 // Writes the first state of a cluster.
-absl::Status WriteFirstMetaState(const storage::v1::BootstrapRecord& record, kv::Turn* turn);
+absl::Status WriteFirstMetaState(const storage::v1::BootstrapRecord& record,
+                                 kv::IndexedBatch* turn);
 
 // `body` is an encoded MetaCommand. A refusal is an outcome; an error status (engine, undecodable
 // committed command) stops the replica.
-absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Turn* turn,
+absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::IndexedBatch* turn,
                                              const consensus::Mutants& mutants = {});
 
 // Moves every counter of the allocator on: what was given out by members of the meta range that are
 // lost is not given out again.
-absl::Status SkipIds(uint64_t count, kv::Turn* turn);
+absl::Status SkipIds(uint64_t count, kv::IndexedBatch* turn);
 
 // `body` is an encoded MetaQuery; the response an encoded MetaQueryResult.
 absl::StatusOr<kv::Outcome> AnswerMetaQuery(const absl::Cord& body, const kv::Engine& engine);

@@ -39,13 +39,13 @@ class MetaStateTest : public testing::Test {
     collection->set_name("default");
     collection->set_type(type::v1::COLLECTION_TYPE_KV);
     collection->set_ready(true);
-    kv::Turn turn(&engine_);
+    kv::IndexedBatch turn(&engine_);
     ASSERT_TRUE(WriteFirstMetaState(record, &turn).ok());
     ASSERT_TRUE(turn.Commit().ok());
   }
 
   kv::Outcome Apply(const MetaCommand& command, MetaResult* result = nullptr) {
-    kv::Turn turn(&engine_);
+    kv::IndexedBatch turn(&engine_);
     absl::StatusOr<kv::Outcome> outcome =
         ApplyMetaCommand(absl::Cord(command.SerializeAsString()), &turn);
     EXPECT_TRUE(outcome.ok()) << outcome.status();

@@ -218,7 +218,7 @@ std::optional<Response> Replica::RefuseByClock(const kv::Command& command) const
   }
   if (issued_ms + kv::kIssuedAgeMaxMs > version_ms) return std::nullopt;
   // A client that is known may repeat what is older. Only looked at: the turn is not committed.
-  kv::Turn looked_at(context_->ports->engine);
+  kv::IndexedBatch looked_at(context_->ports->engine);
   const absl::StatusOr<kv::SessionTable::Admission> admission =
       kv::SessionTable(range().value(), command.version, &looked_at).Admit(*command.session);
   if (!admission.ok() || *admission != kv::SessionTable::Admission::kExpired) return std::nullopt;

@@ -157,7 +157,7 @@ class Replica {
   const absl::Status& log_failure() const { return log_failure_; }
 
   // Applies what the group has ready. Answers are to be given after turn->Commit(). False: nothing.
-  absl::StatusOr<bool> ApplyCommitted(kv::Turn* turn, ApplyResults* results);
+  absl::StatusOr<bool> ApplyCommitted(kv::IndexedBatch* turn, ApplyResults* results);
   bool HasApplicable() const { return !held_.empty() || group_->HasApplicable(); }
   // Applying stands before a merge; nullopt: it does not.
   const std::optional<AwaitedRange>& awaited() const { return awaited_; }
@@ -256,25 +256,25 @@ class Replica {
   std::optional<AwaitedRange> Awaits(const kv::Command& command) const;
   // See AfterMergeStep.
   absl::StatusOr<RangeDescriptor> AfterStep(kv::Operation operation, const absl::Cord& body) const;
-  absl::StatusOr<kv::Outcome> ApplyMergeStep(const kv::Command& command, kv::Turn* turn,
+  absl::StatusOr<kv::Outcome> ApplyMergeStep(const kv::Command& command, kv::IndexedBatch* turn,
                                              ApplyResults* results);
-  absl::Status Absorb(const kv::Command& command, const RangeDescriptor& after, kv::Turn* turn,
-                      ApplyResults* results);
+  absl::Status Absorb(const kv::Command& command, const RangeDescriptor& after,
+                      kv::IndexedBatch* turn, ApplyResults* results);
 
   bool IsOf(const Waiter& waiter, const consensus::Entry& entry, const kv::Command& command) const;
   bool IsUnchecked(const kv::Command& command) const;
   bool ProposedHere(const consensus::Entry& entry, const kv::Command& command) const;
   // False: it cannot be applied yet, see awaited().
-  absl::StatusOr<bool> ApplyEntry(const consensus::Entry& entry, kv::Turn* turn,
+  absl::StatusOr<bool> ApplyEntry(const consensus::Entry& entry, kv::IndexedBatch* turn,
                                   ApplyResults* results);
-  absl::Status ApplyConfiguration(const consensus::Entry& entry, kv::Turn* turn,
+  absl::Status ApplyConfiguration(const consensus::Entry& entry, kv::IndexedBatch* turn,
                                   ApplyResults* results);
-  absl::Status SkipWhatMayBeLost(kv::Turn* turn);
+  absl::Status SkipWhatMayBeLost(kv::IndexedBatch* turn);
   absl::StatusOr<kv::Outcome> ApplyCommand(const kv::Command& command,
-                                           const consensus::Entry& entry, kv::Turn* turn,
+                                           const consensus::Entry& entry, kv::IndexedBatch* turn,
                                            ApplyResults* results);
   absl::StatusOr<kv::Outcome> ApplySplit(const kv::Command& command, bool proposed_here,
-                                         kv::Turn* turn, ApplyResults* results);
+                                         kv::IndexedBatch* turn, ApplyResults* results);
   // `joint`: of the configuration that was applied; nullopt: the entry is something else.
   void AnswerChange(const consensus::Entry& entry, std::optional<bool> joint,
                     std::vector<Answer>* answers);
@@ -289,7 +289,7 @@ class Replica {
   ReplicaContext* context_;
   RangeDescriptor descriptor_;
   ReplicaId self_;
-  kv::Space space_;
+  kv::RangeScope space_;
   kv::AppliedState applied_;
   consensus::Index replays_to_;
   std::unique_ptr<consensus::Group> group_;

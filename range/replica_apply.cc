@@ -24,7 +24,7 @@ constexpr int kMutantMergeIgnoresAbandonment = 75;
 
 }  // namespace
 
-absl::StatusOr<bool> Replica::ApplyCommitted(kv::Turn* turn, ApplyResults* results) {
+absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* turn, ApplyResults* results) {
   if (absorbed_) return false;
   std::vector<consensus::Entry> entries = std::move(held_);
   held_.clear();
@@ -52,7 +52,7 @@ absl::StatusOr<bool> Replica::ApplyCommitted(kv::Turn* turn, ApplyResults* resul
   return true;
 }
 
-absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Turn* turn,
+absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::IndexedBatch* turn,
                                          ApplyResults* results) {
   if (entry.type == consensus::EntryType::kConfig) {
     if (absl::Status status = ApplyConfiguration(entry, turn, results); !status.ok()) return status;
@@ -112,8 +112,8 @@ bool Replica::ProposedHere(const consensus::Entry& entry, const kv::Command& com
 void Replica::OnCommitted() { group_->core().OnApplied(applied()); }
 
 absl::StatusOr<kv::Outcome> Replica::ApplyCommand(const kv::Command& command,
-                                                  const consensus::Entry& entry, kv::Turn* turn,
-                                                  ApplyResults* results) {
+                                                  const consensus::Entry& entry,
+                                                  kv::IndexedBatch* turn, ApplyResults* results) {
   switch (command.operation) {
     case kv::Operation::kSplit:
       return ApplySplit(command, ProposedHere(entry, command), turn, results);
@@ -134,7 +134,7 @@ absl::StatusOr<kv::Outcome> Replica::ApplyCommand(const kv::Command& command,
 }
 
 absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool proposed_here,
-                                                kv::Turn* turn, ApplyResults* results) {
+                                                kv::IndexedBatch* turn, ApplyResults* results) {
   storage::v1::SplitCommand split;
   if (!split.ParseFromString(std::string(command.body))) {
     return absl::DataLossError("a committed split does not parse");

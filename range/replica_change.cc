@@ -139,7 +139,7 @@ absl::Status Replica::Change(const ClockReading& now, const ReplicaChange& chang
   return absl::OkStatus();
 }
 
-absl::Status Replica::ApplyConfiguration(const consensus::Entry& entry, kv::Turn* turn,
+absl::Status Replica::ApplyConfiguration(const consensus::Entry& entry, kv::IndexedBatch* turn,
                                          ApplyResults* results) {
   const absl::StatusOr<Configuration> configuration = consensus::DecodeConfiguration(entry.payload);
   if (!configuration.ok()) return configuration.status();
@@ -161,7 +161,7 @@ absl::Status Replica::ApplyConfiguration(const consensus::Entry& entry, kv::Turn
 // of. Counter-example without it: they split the range and added a replica on a store that lives;
 // the directory, which knows of both, would take nothing from this replica, and that store would
 // refuse the id that is given to it anew.
-absl::Status Replica::SkipWhatMayBeLost(kv::Turn* turn) {
+absl::Status Replica::SkipWhatMayBeLost(kv::IndexedBatch* turn) {
   descriptor_.set_generation(descriptor_.generation() + kIdsSkipped);
   descriptor_.set_next_replica_id(descriptor_.next_replica_id() + kIdsSkipped);
   return range().value() == kMetaRangeId ? SkipIds(kIdsSkipped, turn) : absl::OkStatus();

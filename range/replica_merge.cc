@@ -187,8 +187,8 @@ absl::StatusOr<RangeDescriptor> Replica::AfterStep(Operation operation,
   return AfterMergeStep(before, operation, std::string(body));
 }
 
-absl::StatusOr<kv::Outcome> Replica::ApplyMergeStep(const kv::Command& command, kv::Turn* turn,
-                                                    ApplyResults* results) {
+absl::StatusOr<kv::Outcome> Replica::ApplyMergeStep(const kv::Command& command,
+                                                    kv::IndexedBatch* turn, ApplyResults* results) {
   kv::Outcome outcome;
   absl::StatusOr<RangeDescriptor> after = AfterStep(command.operation, command.body);
   if (!after.ok()) {
@@ -216,7 +216,7 @@ absl::StatusOr<kv::Outcome> Replica::ApplyMergeStep(const kv::Command& command, 
 // The right range's replica here holds all that was ever executed in the range, and nothing is
 // executed there any more. Its keys need not be touched, since they carry no range id.
 absl::Status Replica::Absorb(const kv::Command& command, const RangeDescriptor& after,
-                             kv::Turn* turn, ApplyResults* results) {
+                             kv::IndexedBatch* turn, ApplyResults* results) {
   const auto merge = Parse<MergeRanges>(command.body);
   const uint64_t right_id = merge.frozen().right().range_id();
   Replica* right = context_->find(RangeId(right_id));

@@ -333,7 +333,7 @@ class Store::Impl {
   // Appends not known to be durable, in order.
   std::deque<std::pair<consensus::log::Lsn, Replica*>> undurable_;
   consensus::TurnEffects effects_;
-  kv::Turn turn_;
+  kv::IndexedBatch turn_;
   WritePacer pacer_;                     // Of `turn_`.
   std::vector<Replica*> turn_replicas_;  // Applied in `turn_`, not committed yet.
   ApplyResults turn_results_;            // Due after turn_ is committed.

@@ -21,15 +21,15 @@ bool InRange(absl::string_view key, absl::string_view begin, absl::string_view e
 
 }  // namespace
 
-Turn::Turn(Engine* engine)
+IndexedBatch::IndexedBatch(Engine* engine)
     : engine_(engine),
       latest_(0, EditHash{{&batch_}}, EditEqual{{&batch_}}),
       ordered_(EditLess{{&batch_}}) {}
 
 // Sorts what it needs, or walks the turn's order where there is one.
-class Turn::OwnKeys {
+class IndexedBatch::OwnKeys {
  public:
-  OwnKeys(const Turn& turn, absl::string_view begin, absl::string_view end)
+  OwnKeys(const IndexedBatch& turn, absl::string_view begin, absl::string_view end)
       : ordered_(turn.walks_ > kWalksMax), edits_(turn.batch_.edits()), end_(end) {
     if (ordered_) {
       next_ordered_ = turn.ordered_.lower_bound(begin);
@@ -69,7 +69,7 @@ class Turn::OwnKeys {
   std::vector<absl::string_view>::const_iterator next_key_;
 };
 
-const Edit* Turn::Find(absl::string_view key) const {
+const Edit* IndexedBatch::Find(absl::string_view key) const {
   const Edit* found = nullptr;
   const std::vector<Edit>& edits = batch_.edits();
   if (const auto it = latest_.find(key); it != latest_.end()) found = &edits[*it];
@@ -81,7 +81,7 @@ const Edit* Turn::Find(absl::string_view key) const {
   return found;
 }
 
-absl::StatusOr<std::optional<std::string>> Turn::Get(absl::string_view key) const {
+absl::StatusOr<std::optional<std::string>> IndexedBatch::Get(absl::string_view key) const {
   if (const Edit* edit = Find(key)) {
     if (edit->kind != Edit::Kind::kPut) return std::optional<std::string>();
     return std::optional<std::string>(edit->value);
@@ -89,7 +89,7 @@ absl::StatusOr<std::optional<std::string>> Turn::Get(absl::string_view key) cons
   return engine_->Get(key);
 }
 
-absl::StatusOr<std::optional<std::string>> Turn::GetOften(absl::string_view key) {
+absl::StatusOr<std::optional<std::string>> IndexedBatch::GetOften(absl::string_view key) {
   if (Find(key) != nullptr) return Get(key);
   if (const auto it = often_.find(key); it != often_.end()) {
     return std::optional<std::string>(it->second);
@@ -102,7 +102,7 @@ absl::StatusOr<std::optional<std::string>> Turn::GetOften(absl::string_view key)
   return row;
 }
 
-void Turn::Index() {
+void IndexedBatch::Index() {
   const uint32_t position = static_cast<uint32_t>(batch_.edits().size() - 1);
   if (const auto it = latest_.find(batch_.edits()[position].key); it != latest_.end()) {
     latest_.erase(it);
@@ -113,22 +113,22 @@ void Turn::Index() {
   }
 }
 
-void Turn::Put(std::string key, std::string value) {
+void IndexedBatch::Put(std::string key, std::string value) {
   batch_.Put(std::move(key), std::move(value));
   Index();
 }
 
-void Turn::Delete(std::string key) {
+void IndexedBatch::Delete(std::string key) {
   batch_.Delete(std::move(key));
   Index();
 }
 
-void Turn::DeleteRange(std::string begin, std::string end) {
+void IndexedBatch::DeleteRange(std::string begin, std::string end) {
   range_deletions_.push_back(static_cast<uint32_t>(batch_.edits().size()));
   batch_.DeleteRange(std::move(begin), std::move(end));
 }
 
-absl::Status Turn::ForEach(
+absl::Status IndexedBatch::ForEach(
     absl::string_view begin, absl::string_view end,
     absl::FunctionRef<void(absl::string_view key, absl::string_view value)> visit) const {
   return ForEachWhile(begin, end, [visit](absl::string_view key, absl::string_view value) {
@@ -137,7 +137,7 @@ absl::Status Turn::ForEach(
   });
 }
 
-absl::Status Turn::ForEachWhile(
+absl::Status IndexedBatch::ForEachWhile(
     absl::string_view begin, absl::string_view end,
     absl::FunctionRef<bool(absl::string_view key, absl::string_view value)> visit) const {
   if (walks_ <= kWalksMax && ++walks_ > kWalksMax) {
@@ -172,7 +172,7 @@ absl::Status Turn::ForEachWhile(
   return absl::OkStatus();
 }
 
-absl::Status Turn::Commit() {
+absl::Status IndexedBatch::Commit() {
   if (batch_.Empty()) return absl::OkStatus();
   absl::Status status = engine_->Write(batch_);
   if (!status.ok()) return status;

@@ -25,12 +25,12 @@
 
 namespace rasputin::kv {
 
-class Turn {
+class IndexedBatch {
  public:
   // The engine must outlive the turn.
-  explicit Turn(Engine* engine);
-  Turn(const Turn&) = delete;
-  Turn& operator=(const Turn&) = delete;
+  explicit IndexedBatch(Engine* engine);
+  IndexedBatch(const IndexedBatch&) = delete;
+  IndexedBatch& operator=(const IndexedBatch&) = delete;
 
   absl::StatusOr<std::optional<std::string>> Get(absl::string_view key) const;
   // The same for a row that many commands ask for: remembered across turns, so nobody else may

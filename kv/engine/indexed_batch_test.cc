@@ -17,7 +17,7 @@ namespace {
 
 using Rows = std::vector<std::pair<std::string, std::string>>;
 
-Rows Collect(const Turn& turn, const std::string& begin, const std::string& end) {
+Rows Collect(const IndexedBatch& turn, const std::string& begin, const std::string& end) {
   Rows rows;
   EXPECT_TRUE(turn.ForEach(begin, end,
                            [&](absl::string_view key, absl::string_view value) {
@@ -27,9 +27,9 @@ Rows Collect(const Turn& turn, const std::string& begin, const std::string& end)
   return rows;
 }
 
-TEST(Turn, ReadsItsOwnEditsBeforeTheEngine) {
+TEST(IndexedBatch, ReadsItsOwnEditsBeforeTheEngine) {
   MemoryEngine engine;
-  Turn turn(&engine);
+  IndexedBatch turn(&engine);
   turn.Put("a", "1");
   EXPECT_FALSE(engine.Get("a")->has_value());
   EXPECT_EQ(*turn.Get("a").value(), "1");
@@ -41,9 +41,9 @@ TEST(Turn, ReadsItsOwnEditsBeforeTheEngine) {
   EXPECT_TRUE(engine.Get("a")->has_value());
 }
 
-TEST(Turn, ThatFailsToCommitIsAsItWas) {
+TEST(IndexedBatch, ThatFailsToCommitIsAsItWas) {
   MemoryEngine engine;
-  Turn turn(&engine);
+  IndexedBatch turn(&engine);
   turn.Put("a", "1");
   engine.FailWrites(absl::ResourceExhaustedError("stalled"));
   EXPECT_EQ(turn.Commit().code(), absl::StatusCode::kResourceExhausted);
@@ -54,9 +54,9 @@ TEST(Turn, ThatFailsToCommitIsAsItWas) {
   EXPECT_EQ(*engine.Get("a").value(), "1");
 }
 
-TEST(Turn, ARangeDeletionHidesWhatIsBeforeItAndNotWhatFollows) {
+TEST(IndexedBatch, ARangeDeletionHidesWhatIsBeforeItAndNotWhatFollows) {
   MemoryEngine engine;
-  Turn turn(&engine);
+  IndexedBatch turn(&engine);
   turn.Put("a", "1");
   ASSERT_TRUE(turn.Commit().ok());
   turn.Put("b", "1");
@@ -68,10 +68,10 @@ TEST(Turn, ARangeDeletionHidesWhatIsBeforeItAndNotWhatFollows) {
   EXPECT_EQ(Collect(turn, "", ""), (Rows{{"b", "2"}}));
 }
 
-TEST(Turn, BehavesLikeAMapWhereverItIsCommitted) {
+TEST(IndexedBatch, BehavesLikeAMapWhereverItIsCommitted) {
   std::mt19937_64 random(3);
   MemoryEngine engine;
-  Turn turn(&engine);
+  IndexedBatch turn(&engine);
   std::map<std::string, std::string> model;
   const auto key = [&] { return "k" + std::to_string(random() % 30); };
   for (int step = 0; step < 20'000; ++step) {

@@ -22,7 +22,7 @@ namespace {
 
 constexpr int kKeys = 100'000;
 constexpr int kCommandsPerTurn = 64;
-constexpr Space kSpace{2, 10};
+constexpr RangeScope kSpace{2, 10};
 
 std::string KeyOf(uint64_t n) { return "key" + std::to_string(n * 7919 % kKeys + kKeys); }
 
@@ -48,7 +48,7 @@ std::unique_ptr<Engine> MakeEngine(bool rocks) {
 void ApplySets(benchmark::State& state, bool rocks, bool sessions) {
   const std::vector<absl::Cord> bodies = Bodies();
   const std::unique_ptr<Engine> engine = MakeEngine(rocks);
-  Turn turn(engine.get());
+  IndexedBatch turn(engine.get());
   uint64_t n = 0;
   for (auto _ : state) {
     Command command;
@@ -73,7 +73,7 @@ void ApplySets(benchmark::State& state, bool rocks, bool sessions) {
 void GetFromRocks(benchmark::State& state) {
   const std::vector<absl::Cord> bodies = Bodies();
   const std::unique_ptr<Engine> engine = MakeEngine(true);
-  Turn turn(engine.get());
+  IndexedBatch turn(engine.get());
   for (int i = 0; i < kKeys; ++i) {
     Command command;
     command.operation = Operation::kSet;

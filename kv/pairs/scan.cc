@@ -25,7 +25,7 @@ struct Page {
   uint64_t bytes_max = 0;
 };
 
-Page PageOf(const Space& space, absl::string_view start, absl::string_view end,
+Page PageOf(const RangeScope& space, absl::string_view start, absl::string_view end,
             const absl::Cord& request, const ParsedScan& scan) {
   const CordBytes bytes(request);
   std::string start_scratch;
@@ -124,9 +124,9 @@ absl::StatusOr<Rows> ReadRows(const Page& page, bool keys_only, uint64_t passes_
 
 }  // namespace
 
-absl::StatusOr<Outcome> ScanPage(const Space& space, absl::string_view start, absl::string_view end,
-                                 const absl::Cord& request, const Engine& engine,
-                                 uint64_t passes_max, EmptySpans* empty) {
+absl::StatusOr<Outcome> ScanPage(const RangeScope& space, absl::string_view start,
+                                 absl::string_view end, const absl::Cord& request,
+                                 const Engine& engine, uint64_t passes_max, EmptySpans* empty) {
   Outcome outcome;
   ParsedScan scan;
   const absl::Status status = ParseScan(request, &scan);

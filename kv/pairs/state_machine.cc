@@ -91,7 +91,7 @@ class BatchAnswer {
 // One command while it is applied.
 class Application {
  public:
-  Application(const Space& space, const Command& command, Turn* turn)
+  Application(const RangeScope& space, const Command& command, IndexedBatch* turn)
       : space_(space),
         command_(command),
         turn_(turn),
@@ -250,9 +250,9 @@ class Application {
     return Answer(encode(value.bytes.size() > budget ? omitted : value));
   }
 
-  const Space& space_;
+  const RangeScope& space_;
   const Command& command_;
-  Turn* const turn_;
+  IndexedBatch* const turn_;
   const CordBytes bytes_;
   SessionTable sessions_;
   ParsedRequest parsed_;
@@ -260,7 +260,7 @@ class Application {
 
 }  // namespace
 
-absl::StatusOr<Outcome> Apply(const Space& space, const Command& command, Turn* turn) {
+absl::StatusOr<Outcome> Apply(const RangeScope& space, const Command& command, IndexedBatch* turn) {
   switch (command.operation) {
     case Operation::kSet:
     case Operation::kCas:
@@ -273,7 +273,8 @@ absl::StatusOr<Outcome> Apply(const Space& space, const Command& command, Turn* 
   }
 }
 
-absl::StatusOr<Outcome> Get(const Space& space, const absl::Cord& request, const Engine& engine) {
+absl::StatusOr<Outcome> Get(const RangeScope& space, const absl::Cord& request,
+                            const Engine& engine) {
   ParsedRequest parsed;
   absl::Status status = ParseRequest(Operation::kGet, request, &parsed);
   if (!status.ok()) return Refuse(OutcomeCode::kInvalidArgument, status.message());
@@ -284,7 +285,7 @@ absl::StatusOr<Outcome> Get(const Space& space, const absl::Cord& request, const
       ~uint64_t{0});
 }
 
-absl::StatusOr<Outcome> GetBatch(const Space& space, const absl::Cord& request,
+absl::StatusOr<Outcome> GetBatch(const RangeScope& space, const absl::Cord& request,
                                  const Engine& engine) {
   ParsedRequest parsed;
   absl::Status status = ParseRequest(Operation::kBatch, request, &parsed);

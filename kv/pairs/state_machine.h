@@ -2,8 +2,8 @@
 //
 // Deterministic: the same commands in the same order give the same edits and the same outcomes on
 // every replica. Knows no consensus, no clock, no descriptors beyond the collection id and bounds
-// it is given. All ranges of a turn share one EngineBatch through a Turn (turn.h), which also lets
-// a command see the edits of earlier commands of the turn. Not thread-safe.
+// it is given. All ranges of a turn share one EngineBatch through a IndexedBatch (turn.h), which
+// also lets a command see the edits of earlier commands of the turn. Not thread-safe.
 
 #ifndef RASPUTIN_KV_PAIRS_STATE_MACHINE_H_
 #define RASPUTIN_KV_PAIRS_STATE_MACHINE_H_
@@ -24,7 +24,7 @@
 namespace rasputin::kv {
 
 // The part of a range that the state machine needs: where its keys and its own rows lie.
-struct Space {
+struct RangeScope {
   uint64_t range_id = 0;
   uint64_t collection_id = 0;
 };
@@ -34,16 +34,17 @@ struct Space {
 // The outcome holds the encoded response message of the operation, or the refusal; a body that is
 // not a request is refused alike by every replica and changes nothing. An error status (engine
 // failure, damaged data, an operation that is not of the kv type) stops the replica [H-18].
-absl::StatusOr<Outcome> Apply(const Space& space, const Command& command, Turn* turn);
+absl::StatusOr<Outcome> Apply(const RangeScope& space, const Command& command, IndexedBatch* turn);
 
 // The results of a batch together hold at most about so many bytes of values: further gets answer
 // RESOURCE_EXHAUSTED, further cas and delete `value_omitted`.
 inline constexpr uint64_t kBatchResponseBytesMax = 16 << 20;
 
 // Reads of the applied state. `request` is the encoded request message of the operation.
-absl::StatusOr<Outcome> Get(const Space& space, const absl::Cord& request, const Engine& engine);
+absl::StatusOr<Outcome> Get(const RangeScope& space, const absl::Cord& request,
+                            const Engine& engine);
 // A batch that only reads (RequestFields::mutates is false), without the log.
-absl::StatusOr<Outcome> GetBatch(const Space& space, const absl::Cord& request,
+absl::StatusOr<Outcome> GetBatch(const RangeScope& space, const absl::Cord& request,
                                  const Engine& engine);
 
 // A page of a scan: its defaults and upper limits. With the keys that say which part of the scan it
@@ -61,9 +62,10 @@ inline constexpr uint64_t kPagePassesMax = 2000;
 // collection). A page that has passed more than `passes_max` deleted entries ends as well, perhaps
 // with `more` and without a row; what was passed before the first row is noted in `empty`, and not
 // passed again. Null: neither is done.
-absl::StatusOr<Outcome> ScanPage(const Space& space, absl::string_view start, absl::string_view end,
-                                 const absl::Cord& request, const Engine& engine,
-                                 uint64_t passes_max = kPagePassesMax, EmptySpans* empty = nullptr);
+absl::StatusOr<Outcome> ScanPage(const RangeScope& space, absl::string_view start,
+                                 absl::string_view end, const absl::Cord& request,
+                                 const Engine& engine, uint64_t passes_max = kPagePassesMax,
+                                 EmptySpans* empty = nullptr);
 
 }  // namespace rasputin::kv
 

@@ -27,7 +27,7 @@ constexpr uint64_t kStartMs = 1'700'000'000'000;
 
 // One entry of the log that both ranges share in this test.
 struct Entry {
-  Space space;
+  RangeScope space;
   absl::Cord command;
   bool copy_sessions = false;  // Instead of a command: what a split does.
 };
@@ -148,7 +148,7 @@ class LogMaker {
 
 // Applies one entry, with its index as the applied row of a range of its own, so that a restart
 // knows where it was. The text tells everything a client would see.
-std::string ApplyEntry(const Entry& entry, uint64_t index, Turn* turn) {
+std::string ApplyEntry(const Entry& entry, uint64_t index, IndexedBatch* turn) {
   std::string text;
   if (entry.copy_sessions) {
     EXPECT_TRUE(CopySessions(entry.space.range_id, 100 + index, turn).ok());
@@ -165,7 +165,7 @@ std::string ApplyEntry(const Entry& entry, uint64_t index, Turn* turn) {
 }
 
 // As a store does it: a stalling engine is asked again.
-void Commit(Turn* turn) {
+void Commit(IndexedBatch* turn) {
   absl::Status status;
   do {
     status = turn->Commit();
@@ -181,7 +181,7 @@ struct Result {
 Result Reference(const std::vector<Entry>& log) {
   Result result;
   MemoryEngine engine;
-  Turn turn(&engine);
+  IndexedBatch turn(&engine);
   for (size_t i = 0; i < log.size(); ++i) {
     result.outcomes.push_back(ApplyEntry(log[i], i + 1, &turn));
     EXPECT_TRUE(turn.Commit().ok());
@@ -196,7 +196,7 @@ Result RandomTurns(const std::vector<Entry>& log, uint64_t seed, Engine* engine,
   std::mt19937_64 random(seed);
   Result result;
   result.outcomes.resize(log.size());
-  auto turn = std::make_unique<Turn>(engine);
+  auto turn = std::make_unique<IndexedBatch>(engine);
   for (size_t i = 0; i < log.size();) {
     result.outcomes[i] = ApplyEntry(log[i], i + 1, turn.get());
     ++i;
@@ -207,7 +207,7 @@ Result RandomTurns(const std::vector<Entry>& log, uint64_t seed, Engine* engine,
     if (random() % 150 == 0) {
       turn.reset();  // Its edits are lost too.
       engine = restart();
-      turn = std::make_unique<Turn>(engine);
+      turn = std::make_unique<IndexedBatch>(engine);
       i = ReadAppliedState(99, *engine).value().value_or(AppliedState()).index;
     }
   }

@@ -20,7 +20,7 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
-constexpr Space kSpace{7, 42};
+constexpr RangeScope kSpace{7, 42};
 constexpr uint64_t kStartMs = 1'700'000'000'000;
 
 class StateMachine : public ::testing::Test {
@@ -89,7 +89,7 @@ class StateMachine : public ::testing::Test {
   }
 
   MemoryEngine engine_;
-  Turn turn_;
+  IndexedBatch turn_;
   uint64_t version_ = kStartMs << 16;
   bool commit_each_ = false;
 };
@@ -144,7 +144,7 @@ TEST_F(StateMachine, CollectionsDoNotSeeEachOthersKeys) {
   ASSERT_TRUE(turn_.Commit().ok());
   v1::GetRequest request;
   request.set_key("a");
-  const Space other{7, 43};
+  const RangeScope other{7, 43};
   absl::StatusOr<Outcome> outcome =
       kv::Get(other, absl::Cord(request.SerializeAsString()), engine_);
   EXPECT_FALSE(Decode<v1::GetResponse>(*outcome).found());

@@ -51,7 +51,7 @@ absl::StatusOr<AppliedState> DecodeAppliedState(absl::string_view row) {
   return state;
 }
 
-void WriteAppliedState(uint64_t range_id, const AppliedState& state, Turn* turn) {
+void WriteAppliedState(uint64_t range_id, const AppliedState& state, IndexedBatch* turn) {
   turn->Put(RangeRowKey(range_id, kAppliedRow), EncodeAppliedState(state));
 }
 
@@ -67,7 +67,7 @@ absl::StatusOr<AppliedState> ReadPersistedAppliedState(uint64_t range_id, const 
   return state->value_or(AppliedState());
 }
 
-void WriteDescriptor(uint64_t range_id, std::string encoded, Turn* turn) {
+void WriteDescriptor(uint64_t range_id, std::string encoded, IndexedBatch* turn) {
   turn->Put(RangeRowKey(range_id, kDescriptorRow), std::move(encoded));
 }
 
@@ -127,7 +127,7 @@ std::string AbsorbedKey(uint64_t range_id) {
   return key;
 }
 
-void WriteAbsorbed(uint64_t range_id, std::string encoded, Turn* turn) {
+void WriteAbsorbed(uint64_t range_id, std::string encoded, IndexedBatch* turn) {
   turn->Put(AbsorbedKey(range_id), std::move(encoded));
 }
 
@@ -157,7 +157,7 @@ absl::StatusOr<bool> IsAbsorbedPersisted(uint64_t range_id, const Engine& engine
   return row->has_value();
 }
 
-absl::StatusOr<uint64_t> ReadHighestAbsorbed(uint64_t range_id, const Turn& turn) {
+absl::StatusOr<uint64_t> ReadHighestAbsorbed(uint64_t range_id, const IndexedBatch& turn) {
   const auto row = turn.Get(RangeRowKey(range_id, kHighestAbsorbedRow));
   if (!row.ok()) return row.status();
   if (!row->has_value()) return uint64_t{0};
@@ -168,18 +168,18 @@ absl::StatusOr<uint64_t> ReadHighestAbsorbed(uint64_t range_id, const Turn& turn
   return ReadFixed64(absl::string_view(**row).substr(1));
 }
 
-void WriteHighestAbsorbed(uint64_t range_id, uint64_t absorbed_range_id, Turn* turn) {
+void WriteHighestAbsorbed(uint64_t range_id, uint64_t absorbed_range_id, IndexedBatch* turn) {
   std::string row(1, kFormat);
   AppendFixed64(absorbed_range_id, &row);
   turn->Put(RangeRowKey(range_id, kHighestAbsorbedRow), std::move(row));
 }
 
-void DeleteRangeRows(uint64_t range_id, Turn* turn) {
+void DeleteRangeRows(uint64_t range_id, IndexedBatch* turn) {
   turn->DeleteRange(RangeRowKey(range_id, kAppliedRow), RangeRowsEnd(range_id));
 }
 
 void DeleteRangeData(uint64_t range_id, const std::string& start_key, const std::string& end_key,
-                     Turn* turn) {
+                     IndexedBatch* turn) {
   std::vector<KeySpan> spans = SpansOf({range_id, start_key, end_key});
   spans.pop_back();  // The range's own rows.
   for (KeySpan& span : spans) turn->DeleteRange(std::move(span.begin), std::move(span.end));
@@ -187,7 +187,7 @@ void DeleteRangeData(uint64_t range_id, const std::string& start_key, const std:
                     RangeRowKey(range_id, kSessionRowsEnd));
 }
 
-absl::Status CopySessions(uint64_t from_range_id, uint64_t to_range_id, Turn* turn) {
+absl::Status CopySessions(uint64_t from_range_id, uint64_t to_range_id, IndexedBatch* turn) {
   std::vector<std::pair<std::string, std::string>> rows;
   const std::string prefix = RangeRowKey(to_range_id, 0).substr(0, 9);
   absl::Status status = turn->ForEach(

@@ -36,7 +36,7 @@ TEST(AppliedState, OfANewerFormatOrAnotherLengthIsDataLoss) {
 
 TEST(AppliedState, PersistedLagsBehindUntilAFlush) {
   MemoryEngine engine;
-  Turn turn(&engine);
+  IndexedBatch turn(&engine);
   EXPECT_FALSE(ReadAppliedState(1, engine)->has_value());
   EXPECT_EQ(ReadPersistedAppliedState(1, engine).value(), AppliedState());
   WriteAppliedState(1, {10, 2, 5}, &turn);
@@ -50,7 +50,7 @@ TEST(AppliedState, PersistedLagsBehindUntilAFlush) {
 
 TEST(Descriptors, AreListedByRangeIdAmongAllOtherRows) {
   MemoryEngine engine;
-  Turn turn(&engine);
+  IndexedBatch turn(&engine);
   for (uint64_t id : {300, 2, 1, 255}) {
     WriteDescriptor(id, "range " + std::to_string(id), &turn);
     WriteAppliedState(id, {1, 1, 1}, &turn);
@@ -66,7 +66,7 @@ TEST(Descriptors, AreListedByRangeIdAmongAllOtherRows) {
 
 TEST(RangeRows, TombstonesAreListedAndAreNoDescriptors) {
   MemoryEngine engine;
-  Turn turn(&engine);
+  IndexedBatch turn(&engine);
   turn.Put(TombstoneKey(4), EncodeTombstone(9));
   turn.Put(TombstoneKey(7), EncodeTombstone(2));
   WriteDescriptor(4, "descriptor", &turn);
@@ -95,7 +95,7 @@ TEST(RangeRows, TombstonesAreListedAndAreNoDescriptors) {
 
 TEST(RangeRows, TheHighestAbsorbedRangeIsRemembered) {
   MemoryEngine engine;
-  Turn turn(&engine);
+  IndexedBatch turn(&engine);
   EXPECT_EQ(ReadHighestAbsorbed(4, turn).value(), 0u);
   WriteHighestAbsorbed(4, 258, &turn);
   EXPECT_EQ(ReadHighestAbsorbed(4, turn).value(), 258u);
@@ -106,7 +106,7 @@ TEST(RangeRows, TheHighestAbsorbedRangeIsRemembered) {
 
 TEST(RangeRows, DeletingTheDataOfARangeLeavesItsOwnRowsAndItsNeighbours) {
   MemoryEngine engine;
-  Turn turn(&engine);
+  IndexedBatch turn(&engine);
   for (const char* key : {"a", "b", "c", "d"}) turn.Put(DataKey(3, key), "data");
   WriteDescriptor(4, "descriptor", &turn);
   turn.Put(RangeRowKey(4, 0x13), "a session row");

@@ -64,7 +64,7 @@ struct SessionTable::Queue {
   uint64_t back = 0;
   uint64_t due_ms = 0;  // Of the front; meaningless if empty.
 
-  absl::Status Read(uint64_t range_id, const Turn& turn) {
+  absl::Status Read(uint64_t range_id, const IndexedBatch& turn) {
     absl::StatusOr<std::optional<std::string>> row =
         turn.Get(RangeRowKey(range_id, kSessionQueueRow));
     if (!row.ok()) return row.status();
@@ -79,7 +79,7 @@ struct SessionTable::Queue {
     return absl::OkStatus();
   }
 
-  void Write(uint64_t range_id, Turn* turn) const {
+  void Write(uint64_t range_id, IndexedBatch* turn) const {
     std::string row(1, kFormat);
     AppendFixed64(front, &row);
     AppendFixed64(back, &row);
@@ -87,7 +87,7 @@ struct SessionTable::Queue {
     turn->Put(RangeRowKey(range_id, kSessionQueueRow), std::move(row));
   }
 
-  void Push(uint64_t range_id, uint64_t client_id, uint64_t due, Turn* turn) {
+  void Push(uint64_t range_id, uint64_t client_id, uint64_t due, IndexedBatch* turn) {
     std::string row(1, kFormat);
     AppendFixed64(client_id, &row);
     AppendFixed64(due, &row);
@@ -97,7 +97,8 @@ struct SessionTable::Queue {
   }
 
   // Reads entry `front`; there must be one.
-  absl::Status ReadFront(uint64_t range_id, const Turn& turn, uint64_t* client_id, uint64_t* due) {
+  absl::Status ReadFront(uint64_t range_id, const IndexedBatch& turn, uint64_t* client_id,
+                         uint64_t* due) {
     CHECK_LT(front, back);
     absl::StatusOr<std::optional<std::string>> row = turn.Get(QueueEntryKey(range_id, front));
     if (!row.ok()) return row.status();
@@ -109,7 +110,7 @@ struct SessionTable::Queue {
     return absl::OkStatus();
   }
 
-  absl::Status Pop(uint64_t range_id, Turn* turn) {
+  absl::Status Pop(uint64_t range_id, IndexedBatch* turn) {
     turn->Delete(QueueEntryKey(range_id, front));
     ++front;
     if (front == back) return absl::OkStatus();
@@ -118,7 +119,7 @@ struct SessionTable::Queue {
   }
 };
 
-SessionTable::SessionTable(uint64_t range_id, uint64_t version, Turn* turn)
+SessionTable::SessionTable(uint64_t range_id, uint64_t version, IndexedBatch* turn)
     : range_id_(range_id), now_ms_(version >> 16), turn_(turn) {}
 
 absl::StatusOr<SessionTable::Admission> SessionTable::Admit(const RequestId& id) {
@@ -235,7 +236,7 @@ void SessionTable::Remember(uint64_t sequence, Operation kind, absl::string_view
 // ---- Merging.
 
 absl::StatusOr<SessionTable::Clients> SessionTable::ListClients(uint64_t range_id,
-                                                                const Turn& turn) {
+                                                                const IndexedBatch& turn) {
   Clients clients;
   absl::Status damage;
   const std::string begin = RangeRowKey(range_id, kSessionClientRow);
@@ -255,7 +256,7 @@ absl::StatusOr<SessionTable::Clients> SessionTable::ListClients(uint64_t range_i
 }
 
 // The higher sequence takes the place, as if it had come last: the other one is forgotten.
-absl::Status SessionTable::MergeOutcomes(uint64_t from, uint64_t into, Turn* turn) {
+absl::Status SessionTable::MergeOutcomes(uint64_t from, uint64_t into, IndexedBatch* turn) {
   const std::string begin = RangeRowKey(from, kSessionOutcomeRow);
   const std::string own = RangeRowKey(into, kSessionOutcomeRow);
   std::vector<std::pair<std::string, std::string>> rows;
@@ -290,7 +291,8 @@ absl::Status SessionTable::MergeOutcomes(uint64_t from, uint64_t into, Turn* tur
 //    M - kIssuedAgeMax. Counter-example without it: c goes on with the other range for an hour,
 //    which remembers it since long before s. If neither has c, it is admitted anew at a version
 //    above M, by which s is too old.
-absl::Status SessionTable::Merge(uint64_t from, uint64_t into, uint64_t version, Turn* turn) {
+absl::Status SessionTable::Merge(uint64_t from, uint64_t into, uint64_t version,
+                                 IndexedBatch* turn) {
   const absl::StatusOr<Clients> theirs = ListClients(from, *turn);
   if (!theirs.ok()) return theirs.status();
   const absl::StatusOr<Clients> ours = ListClients(into, *turn);

@@ -41,7 +41,7 @@ inline constexpr uint64_t kRememberedValueBytesMax = 4 << 10;
 class SessionTable {
  public:
   // For one command of the range; `version` is the command's. The turn must outlive it.
-  SessionTable(uint64_t range_id, uint64_t version, Turn* turn);
+  SessionTable(uint64_t range_id, uint64_t version, IndexedBatch* turn);
 
   enum class Admission : uint8_t {
     kAdmitted = 1,
@@ -67,7 +67,7 @@ class SessionTable {
   // this version, above all versions of both. What either has executed is never executed again
   // (the proof is at the definition). The rows of `from` stay. Sees the edits of the turn; costs a
   // walk over the session rows of `from`, the client rows of `into` and the edits of the turn.
-  static absl::Status Merge(uint64_t from, uint64_t into, uint64_t version, Turn* turn);
+  static absl::Status Merge(uint64_t from, uint64_t into, uint64_t version, IndexedBatch* turn);
 
  private:
   struct Client {
@@ -78,8 +78,8 @@ class SessionTable {
   using Clients = std::map<uint64_t, Client>;
 
   // All clients of a range, with the edits of the turn.
-  static absl::StatusOr<Clients> ListClients(uint64_t range_id, const Turn& turn);
-  static absl::Status MergeOutcomes(uint64_t from, uint64_t into, Turn* turn);
+  static absl::StatusOr<Clients> ListClients(uint64_t range_id, const IndexedBatch& turn);
+  static absl::Status MergeOutcomes(uint64_t from, uint64_t into, IndexedBatch* turn);
   absl::Status Enqueue(bool is_new);
   absl::Status DropIdleClients(Queue* queue);
   absl::StatusOr<bool> ReadClient(uint64_t client_id, Client* client) const;
@@ -88,7 +88,7 @@ class SessionTable {
 
   const uint64_t range_id_;
   const uint64_t now_ms_;  // Of the command's version.
-  Turn* const turn_;
+  IndexedBatch* const turn_;
   RequestId id_;
   Client client_;
 };

@@ -54,7 +54,7 @@ class Sessions : public ::testing::Test {
   }
 
   MemoryEngine engine_;
-  Turn turn_;
+  IndexedBatch turn_;
   uint64_t now_ms_ = 1'700'000'000'000;
   uint64_t version_ = 0;
   std::string remembered_;
@@ -197,7 +197,7 @@ TEST_F(Sessions, ACopyIsTheSameWhereverTheTurnBegan) {
   uint64_t hashes[2];
   for (int commit_between : {0, 1}) {
     MemoryEngine engine;
-    Turn turn(&engine);
+    IndexedBatch turn(&engine);
     for (uint64_t n = 1; n <= 40; ++n) {
       SessionTable table(kRange, (now_ms_ << 16) + n, &turn);
       ASSERT_EQ(table.Admit(Id(n % 4 + 1, n)).value(), Admission::kAdmitted);

@@ -81,7 +81,7 @@ class Run {
     first.set_collection_id(2);
     first.set_start_key(CollectionPrefix(2));
     *record.add_ranges() = first;
-    kv::Turn turn(&engine_);
+    kv::IndexedBatch turn(&engine_);
     CHECK(WriteFirstMetaState(record, &turn).ok());
     CHECK(turn.Commit().ok());
     live_[CollectionPrefix(2)] = first;
@@ -136,7 +136,7 @@ class Run {
   }
 
   void Apply(const MetaCommand& command) {
-    kv::Turn turn(&engine_);
+    kv::IndexedBatch turn(&engine_);
     CHECK(ApplyMetaCommand(absl::Cord(command.SerializeAsString()), &turn, mutants_).ok());
     CHECK(turn.Commit().ok());
   }

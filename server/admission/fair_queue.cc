@@ -122,14 +122,14 @@ std::optional<FairRefusal> FairQueue::RefuseByRange(Instant now, const FairItem&
   return Refuse({FairLimit::kWait, static_cast<uint64_t>(ms.count()), false}, lane);
 }
 
-Heaviest::Entry FairQueue::HeaviestRange(Tenant* tenant, bool of_bytes) {
-  Heaviest& ranges = of_bytes ? tenant->by_bytes : tenant->by_requests;
+LazyMaxHeap::Entry FairQueue::HeaviestRange(Tenant* tenant, bool of_bytes) {
+  LazyMaxHeap& ranges = of_bytes ? tenant->by_bytes : tenant->by_requests;
   const auto holds = [&](uint64_t range) {
     const Held held = HeldByRange(*tenant, range);
     return of_bytes ? held.bytes : held.requests;
   };
   if (!ranges.built()) {
-    std::vector<Heaviest::Entry> all;
+    std::vector<LazyMaxHeap::Entry> all;
     for (const auto& [key, lane] : tenant->lanes) {
       const uint64_t range = key / 2;
       if (!all.empty() && all.back().id == range) continue;
@@ -141,20 +141,20 @@ Heaviest::Entry FairQueue::HeaviestRange(Tenant* tenant, bool of_bytes) {
 }
 
 FairQueue::Tenant* FairQueue::HeaviestTenant(bool of_bytes) {
-  Heaviest& tenants = of_bytes ? by_bytes_ : by_requests_;
+  LazyMaxHeap& tenants = of_bytes ? by_bytes_ : by_requests_;
   const auto holds = [&](uint64_t collection) {
     const auto found = tenants_.find(collection);
     if (found == tenants_.end()) return uint64_t{0};
     return of_bytes ? found->second.held.bytes : found->second.held.requests;
   };
   if (!tenants.built()) {
-    std::vector<Heaviest::Entry> all;
+    std::vector<LazyMaxHeap::Entry> all;
     for (const auto& [collection, tenant] : tenants_) {
       if (const uint64_t much = holds(collection); much > 0) all.push_back({much, collection});
     }
     tenants.Build(std::move(all));
   }
-  const Heaviest::Entry top = tenants.Top(holds);
+  const LazyMaxHeap::Entry top = tenants.Top(holds);
   return top.holds == 0 ? nullptr : &tenants_.at(top.id);
 }
 

@@ -152,8 +152,8 @@ class FairQueue {
     int64_t as_of = 0;
     bool active = false;
     bool visited = false;
-    Heaviest by_requests;  // Its ranges; built while it is full.
-    Heaviest by_bytes;
+    LazyMaxHeap by_requests;  // Its ranges; built while it is full.
+    LazyMaxHeap by_bytes;
   };
   // A bound that a newcomer would break.
   struct Breach {
@@ -178,7 +178,7 @@ class FairQueue {
   // `newcomer`, a range, or nothing of it waits.
   bool EvictFrom(Tenant* tenant, uint64_t newcomer, const Breach& breach,
                  std::vector<Evicted>* evicted);
-  static Heaviest::Entry HeaviestRange(Tenant* tenant, bool of_bytes);
+  static LazyMaxHeap::Entry HeaviestRange(Tenant* tenant, bool of_bytes);
   Tenant* HeaviestTenant(bool of_bytes);
   // Keeps what is built up to date: the item's range, and collection, hold more.
   void Raise(const FairItem& item, Tenant* tenant);
@@ -207,8 +207,8 @@ class FairQueue {
   int64_t turn_left_ = 0;
   uint64_t waiting_ = 0;
   Held held_;
-  Heaviest by_requests_;  // Collections; built while the node is full.
-  Heaviest by_bytes_;
+  LazyMaxHeap by_requests_;  // Collections; built while the node is full.
+  LazyMaxHeap by_bytes_;
 };
 
 // What a request is thought to cost before it is executed: `bytes` of the request, or what earlier

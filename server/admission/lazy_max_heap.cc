@@ -14,36 +14,36 @@ namespace {
 constexpr size_t kGrowthMax = 4;
 constexpr size_t kEntriesMin = 1024;
 
-bool Lighter(const Heaviest::Entry& a, const Heaviest::Entry& b) {
+bool Lighter(const LazyMaxHeap::Entry& a, const LazyMaxHeap::Entry& b) {
   return std::tie(a.holds, a.id) < std::tie(b.holds, b.id);
 }
 
 }  // namespace
 
-void Heaviest::Build(std::vector<Entry> all) {
+void LazyMaxHeap::Build(std::vector<Entry> all) {
   heap_ = std::move(all);
   std::make_heap(heap_.begin(), heap_.end(), Lighter);
   entries_max_ = kGrowthMax * heap_.size() + kEntriesMin;
   built_ = true;
 }
 
-void Heaviest::Raise(uint64_t id, uint64_t holds) {
+void LazyMaxHeap::Raise(uint64_t id, uint64_t holds) {
   if (!built_) return;
   Push({holds, id});
   if (heap_.size() > entries_max_) Clear();
 }
 
-void Heaviest::Clear() {
+void LazyMaxHeap::Clear() {
   built_ = false;
   heap_.clear();
 }
 
-void Heaviest::Push(Entry entry) {
+void LazyMaxHeap::Push(Entry entry) {
   heap_.push_back(entry);
   std::push_heap(heap_.begin(), heap_.end(), Lighter);
 }
 
-void Heaviest::Pop() {
+void LazyMaxHeap::Pop() {
   std::pop_heap(heap_.begin(), heap_.end(), Lighter);
   heap_.pop_back();
 }

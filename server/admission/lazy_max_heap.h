@@ -12,7 +12,7 @@
 
 namespace rasputin::server {
 
-class Heaviest {
+class LazyMaxHeap {
  public:
   struct Entry {
     uint64_t holds = 0;

@@ -11,18 +11,18 @@
 namespace rasputin::server {
 namespace {
 
-TEST(Heaviest, NobodyHoldsTheMostOfNothing) {
-  Heaviest heaviest;
+TEST(LazyMaxHeap, NobodyHoldsTheMostOfNothing) {
+  LazyMaxHeap heaviest;
   EXPECT_FALSE(heaviest.built());
   heaviest.Build({});
   EXPECT_TRUE(heaviest.built());
   EXPECT_EQ(heaviest.Top([](uint64_t) { return uint64_t{0}; }).holds, 0u);
 }
 
-TEST(Heaviest, FindsTheGreatestWhoeverGetsMoreOrLess) {
+TEST(LazyMaxHeap, FindsTheGreatestWhoeverGetsMoreOrLess) {
   std::mt19937_64 random(1);
   std::map<uint64_t, uint64_t> holds;
-  Heaviest heaviest;
+  LazyMaxHeap heaviest;
   int built = 0;
   for (int step = 0; step < 200'000; ++step) {
     const uint64_t id = random() % 50;
@@ -36,7 +36,7 @@ TEST(Heaviest, FindsTheGreatestWhoeverGetsMoreOrLess) {
     if (random() % 3 != 0) continue;
     if (!heaviest.built()) {
       ++built;
-      std::vector<Heaviest::Entry> all;
+      std::vector<LazyMaxHeap::Entry> all;
       for (const auto& [each, much] : holds) {
         if (much > 0) all.push_back({much, each});
       }
@@ -44,7 +44,7 @@ TEST(Heaviest, FindsTheGreatestWhoeverGetsMoreOrLess) {
     }
     uint64_t most = 0;
     for (const auto& [each, much] : holds) most = std::max(most, much);
-    const Heaviest::Entry top = heaviest.Top([&](uint64_t each) { return holds.at(each); });
+    const LazyMaxHeap::Entry top = heaviest.Top([&](uint64_t each) { return holds.at(each); });
     ASSERT_EQ(top.holds, most) << "step " << step;
     if (most > 0) {
       ASSERT_EQ(holds.at(top.id), most) << "step " << step;

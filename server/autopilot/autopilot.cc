@@ -87,12 +87,12 @@ struct Autopilot::Candidate {
 };
 
 Autopilot::Autopilot(const AutopilotOptions& options, StorePort* store, DecisionsPort* port,
-                     Directory* directory, Dispatcher* dispatcher, RangeSplitter* splitter,
+                     MetaClient* meta, Dispatcher* dispatcher, RangeSplitter* splitter,
                      RangeMerger* merger, client::Router* router, DecisionLog* log)
     : options_(options),
       store_(store),
       port_(port),
-      directory_(directory),
+      meta_(meta),
       dispatcher_(dispatcher),
       splitter_(splitter),
       merger_(merger),
@@ -227,7 +227,7 @@ std::optional<type::v1::Decision> Autopilot::WhyNotMerged(const ClockReading& no
 
 void Autopilot::FindNeighbour(const ClockReading& now, std::shared_ptr<Candidate> candidate) {
   const uint64_t id = candidate->left.descriptor.range_id();
-  directory_->FindRange(
+  meta_->FindRange(
       now, candidate->left.descriptor.end_key(), now.boot + kQuestionDuration,
       [this, id, candidate](const ClockReading& when, const RangeAnswer& answer,
                             RangeDescriptor right) {

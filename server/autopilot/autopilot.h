@@ -33,8 +33,8 @@ class Autopilot {
  public:
   // `port` may be null.
   Autopilot(const AutopilotOptions& options, StorePort* store, DecisionsPort* port,
-            Directory* directory, Dispatcher* dispatcher, RangeSplitter* splitter,
-            RangeMerger* merger, client::Router* router, DecisionLog* log);
+            MetaClient* meta, Dispatcher* dispatcher, RangeSplitter* splitter, RangeMerger* merger,
+            client::Router* router, DecisionLog* log);
 
   // Looks at the ranges if it is time; true if it did.
   bool Run(const ClockReading& now);
@@ -87,7 +87,7 @@ class Autopilot {
   const AutopilotOptions options_;
   StorePort* const store_;
   DecisionsPort* const port_;
-  Directory* const directory_;
+  MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   RangeSplitter* const splitter_;
   RangeMerger* const merger_;
@@ -101,7 +101,7 @@ class Autopilot {
   std::set<uint64_t> splitting_;           // Ranges.
   std::set<uint64_t> merging_;             // Left ranges that merge, or whose neighbour is asked.
   std::map<uint64_t, Failures> failures_;  // Of merges, by left range.
-  MergeWishes wishes_;
+  ColocationRequests wishes_;
 };
 
 }  // namespace rasputin::server

@@ -7,8 +7,8 @@
 
 namespace rasputin::server {
 
-bool MergeWishes::Stands(Instant now, const RangeDescriptor& left,
-                         const RangeDescriptor& right) const {
+bool ColocationRequests::Stands(Instant now, const RangeDescriptor& left,
+                                const RangeDescriptor& right) const {
   const auto found = wishes_.find(left.range_id());
   if (found == wishes_.end() || found->second.HasEnded(now)) return false;
   const Wish& wish = found->second;
@@ -16,14 +16,14 @@ bool MergeWishes::Stands(Instant now, const RangeDescriptor& left,
          wish.end_key == right.end_key();
 }
 
-bool MergeWishes::HasPlace(Instant now, uint64_t left_range_id) const {
+bool ColocationRequests::HasPlace(Instant now, uint64_t left_range_id) const {
   if (wishes_.count(left_range_id) != 0) return true;
   const auto rests = rests_until_.find(left_range_id);
   return wishes_.size() < kMax && (rests == rests_until_.end() || now >= rests->second);
 }
 
-bool MergeWishes::Confirm(Instant now, const RangeDescriptor& left, const RangeDescriptor& right,
-                          const std::string& reason) {
+bool ColocationRequests::Confirm(Instant now, const RangeDescriptor& left,
+                                 const RangeDescriptor& right, const std::string& reason) {
   End(now);
   if (!HasPlace(now, left.range_id())) return false;
   const bool stands = Stands(now, left, right);
@@ -35,7 +35,7 @@ bool MergeWishes::Confirm(Instant now, const RangeDescriptor& left, const RangeD
   return !stands;
 }
 
-void MergeWishes::End(Instant now) {
+void ColocationRequests::End(Instant now) {
   for (auto it = rests_until_.begin(); it != rests_until_.end();) {
     it = now >= it->second ? rests_until_.erase(it) : std::next(it);
   }
@@ -49,7 +49,7 @@ void MergeWishes::End(Instant now) {
   }
 }
 
-std::vector<uint64_t> MergeWishes::TakeDue(Instant now) {
+std::vector<uint64_t> ColocationRequests::TakeDue(Instant now) {
   End(now);
   std::vector<uint64_t> due;
   for (auto& [left, wish] : wishes_) {
@@ -60,7 +60,7 @@ std::vector<uint64_t> MergeWishes::TakeDue(Instant now) {
   return due;
 }
 
-std::vector<type::v1::MergeWish> MergeWishes::List(Instant now) const {
+std::vector<type::v1::MergeWish> ColocationRequests::List(Instant now) const {
   std::vector<type::v1::MergeWish> list;
   for (const auto& [left, wish] : wishes_) {
     if (wish.HasEnded(now)) continue;

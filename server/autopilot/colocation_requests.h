@@ -20,7 +20,7 @@
 
 namespace rasputin::server {
 
-class MergeWishes {
+class ColocationRequests {
  public:
   using Instant = consensus::Instant;
   using RangeDescriptor = type::v1::RangeDescriptor;

@@ -25,7 +25,7 @@ type::v1::RangeDescriptor Range(uint64_t id, const std::string& start, const std
 struct MergeWishesTest : testing::Test {
   bool Confirm() { return wishes.Confirm(now, left, right, "both are small"); }
 
-  MergeWishes wishes;
+  ColocationRequests wishes;
   Instant now{seconds(1000)};
   type::v1::RangeDescriptor left = Range(7, "a", "m");
   type::v1::RangeDescriptor right = Range(8, "m", "z");
@@ -58,7 +58,7 @@ TEST_F(MergeWishesTest, StandsOnlyForTheBoundsThatItWasMadeFor) {
 
 TEST_F(MergeWishesTest, EndsIfNobodyConfirmsIt) {
   Confirm();
-  now += MergeWishes::kUnconfirmedMax;
+  now += ColocationRequests::kUnconfirmedMax;
   EXPECT_FALSE(wishes.Stands(now, left, right));
   EXPECT_TRUE(wishes.List(now).empty());
   EXPECT_TRUE(wishes.TakeDue(now).empty());
@@ -75,23 +75,24 @@ TEST_F(MergeWishesTest, IsLookedAtAgainEveryFewSeconds) {
 TEST_F(MergeWishesTest, EndsAfterTenMinutesAllTheSameAndRests) {
   Confirm();
   const Instant began = now;
-  for (; now < began + MergeWishes::kStandMax; now += minutes(1)) EXPECT_EQ(Confirm(), false);
+  for (; now < began + ColocationRequests::kStandMax; now += minutes(1))
+    EXPECT_EQ(Confirm(), false);
   EXPECT_TRUE(wishes.TakeDue(now).empty());
   EXPECT_TRUE(wishes.List(now).empty());
   EXPECT_FALSE(wishes.HasPlace(now, 7));
   EXPECT_FALSE(Confirm());
-  now += MergeWishes::kRest;
+  now += ColocationRequests::kRest;
   EXPECT_TRUE(wishes.HasPlace(now, 7));
   EXPECT_TRUE(Confirm());
 }
 
 TEST_F(MergeWishesTest, AreFew) {
-  for (uint64_t id = 100; id < 100 + MergeWishes::kMax; ++id) {
+  for (uint64_t id = 100; id < 100 + ColocationRequests::kMax; ++id) {
     EXPECT_TRUE(wishes.Confirm(now, Range(id, "a", "m"), right, ""));
   }
   EXPECT_FALSE(wishes.HasPlace(now, 7));
   EXPECT_FALSE(Confirm());
-  EXPECT_EQ(wishes.List(now).size(), MergeWishes::kMax);
+  EXPECT_EQ(wishes.List(now).size(), ColocationRequests::kMax);
   EXPECT_TRUE(wishes.HasPlace(now, 100));
 }
 

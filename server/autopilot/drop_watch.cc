@@ -20,8 +20,8 @@ constexpr Duration kReadDuration = std::chrono::seconds(10);
 
 }  // namespace
 
-DropWatch::DropWatch(Directory* directory, Dispatcher* dispatcher, CollectionDropper* dropper)
-    : directory_(directory), dispatcher_(dispatcher), dropper_(dropper) {}
+DropWatch::DropWatch(MetaClient* meta, Dispatcher* dispatcher, CollectionDropper* dropper)
+    : meta_(meta), dispatcher_(dispatcher), dropper_(dropper) {}
 
 void DropWatch::OnLeader(RangeId range, StoreId leader) {
   if (range.value() == client::kMetaRangeId) leads_ = leader == dispatcher_->self();
@@ -44,7 +44,7 @@ void DropWatch::LookLater(const ClockReading& now) {
 }
 
 void DropWatch::Look(const ClockReading& now) {
-  directory_->ReadCollections(
+  meta_->ReadCollections(
       now, now.boot + kReadDuration,
       [this, term = term_](const ClockReading& when, const RangeAnswer& answer,
                            const std::vector<type::v1::Collection>& collections) {

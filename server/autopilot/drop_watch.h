@@ -20,7 +20,7 @@ namespace rasputin::server {
 
 class DropWatch {
  public:
-  DropWatch(Directory* directory, Dispatcher* dispatcher, CollectionDropper* dropper);
+  DropWatch(MetaClient* meta, Dispatcher* dispatcher, CollectionDropper* dropper);
 
   // See range::Observer; may be called within the store's turn.
   void OnLeader(RangeId range, StoreId leader);
@@ -35,7 +35,7 @@ class DropWatch {
   // With those that were on the list for long enough.
   void GoOn(const ClockReading& now, const std::vector<type::v1::Collection>& collections);
 
-  Directory* const directory_;
+  MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   CollectionDropper* const dropper_;
   bool leads_ = false;               // By the last word of the store.

@@ -67,13 +67,13 @@ struct PlacementController::Running final : CallCompletion {
 };
 
 PlacementController::PlacementController(const FrontOptions& options, DecisionsPort* port,
-                                         CallTable* calls, Directory* directory,
-                                         Dispatcher* dispatcher, RangeCalls* range_calls,
-                                         DecisionLog* log, FrontCounters* counters)
+                                         CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
+                                         RangeCalls* range_calls, DecisionLog* log,
+                                         FrontCounters* counters)
     : options_(options),
       port_(port),
       calls_(calls),
-      directory_(directory),
+      meta_(meta),
       dispatcher_(dispatcher),
       range_calls_(range_calls),
       log_(log),
@@ -140,7 +140,7 @@ bool PlacementController::GoesOn(const ClockReading& now, uint64_t term,
 
 void PlacementController::Query(const ClockReading& now, const storage::v1::MetaQuery& query,
                                 Read read) {
-  directory_->Query(
+  meta_->Query(
       now, query, now.boot + kReadDuration,
       [this, term = term_, read = std::move(read)](const ClockReading& when, RangeAnswer answer,
                                                    storage::v1::MetaQueryResult result) {
@@ -162,7 +162,7 @@ void PlacementController::ReadChanges(const ClockReading& now) {
   query.set_limit(kRowsPerRead);
   Query(now, query, [this](const ClockReading& when, storage::v1::MetaQueryResult result) {
     view_.OnChanges(when, result);
-    const std::string next = result.everything() ? Directory::NextKey(result) : "";
+    const std::string next = result.everything() ? MetaClient::NextKey(result) : "";
     if (!next.empty()) {
       // A part of everything is not to be gone on from: the round may end before the last page.
       change_ = 0;
@@ -176,7 +176,7 @@ void PlacementController::ReadChanges(const ClockReading& now) {
 
 void PlacementController::ReadRanges(const ClockReading& now, const std::string& from,
                                      uint64_t change) {
-  Directory::RangeWalk walk;
+  MetaClient::RangeWalk walk;
   walk.from = from;
   walk.read_duration = kReadDuration;
   walk.page = [this, term = term_](const ClockReading& when,
@@ -190,24 +190,23 @@ void PlacementController::ReadRanges(const ClockReading& now, const std::string&
     change_ = change;
     ReadStores(when);
   };
-  directory_->WalkRanges(now, std::move(walk));
+  meta_->WalkRanges(now, std::move(walk));
 }
 
 void PlacementController::ReadStores(const ClockReading& now) {
-  directory_->ReadStores(
-      now, now.boot + kReadDuration,
-      [this, term = term_](const ClockReading& when, const RangeAnswer& answer,
-                           const std::vector<type::v1::StoreDescriptor>& stores) {
-        if (!GoesOn(when, term, answer)) return;
-        view_.OnStores(when, stores);
-        ReadCollections(when);
-      });
+  meta_->ReadStores(now, now.boot + kReadDuration,
+                    [this, term = term_](const ClockReading& when, const RangeAnswer& answer,
+                                         const std::vector<type::v1::StoreDescriptor>& stores) {
+                      if (!GoesOn(when, term, answer)) return;
+                      view_.OnStores(when, stores);
+                      ReadCollections(when);
+                    });
 }
 
 // After the ranges: the row of a collection is written before it has a range, so that of the ranges
 // that are known only those of a collection that was removed meanwhile lack it. They are empty.
 void PlacementController::ReadCollections(const ClockReading& now) {
-  directory_->ReadCollections(
+  meta_->ReadCollections(
       now, now.boot + kReadDuration,
       [this, term = term_](const ClockReading& when, const RangeAnswer& answer,
                            const std::vector<type::v1::Collection>& collections) {
@@ -456,7 +455,7 @@ void PlacementController::Retire(const ClockReading& now, StoreId store) {
   retiring.asked = true;
   storage::v1::MetaCommand command;
   command.mutable_retire_store()->set_store_id(store.value());
-  directory_->Command(
+  meta_->Command(
       now, command, /*repeatable=*/true, now.boot + kReadDuration,
       [this, store, term = term_](const ClockReading& when, RangeAnswer answer,
                                   storage::v1::MetaResult) {

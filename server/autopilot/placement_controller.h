@@ -34,7 +34,7 @@ class PlacementController {
  public:
   // `port` may be null.
   PlacementController(const FrontOptions& options, DecisionsPort* port, CallTable* calls,
-                      Directory* directory, Dispatcher* dispatcher, RangeCalls* range_calls,
+                      MetaClient* meta, Dispatcher* dispatcher, RangeCalls* range_calls,
                       DecisionLog* log, FrontCounters* counters);
   ~PlacementController();
 
@@ -112,7 +112,7 @@ class PlacementController {
   const FrontOptions options_;
   DecisionsPort* const port_;
   CallTable* const calls_;
-  Directory* const directory_;
+  MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   RangeCalls* const range_calls_;
   DecisionLog* const log_;

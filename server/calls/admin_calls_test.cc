@@ -407,7 +407,7 @@ TEST(GetStatus, CallsTheMetaRangeAvailableOnlyIfAllOfItWasRead) {
   }
 }
 
-TEST(Upkeep, WritesWhatTheLeaderKnowsOnceTheMetaRangeIsBack) {
+TEST(DescriptorPublisher, WritesWhatTheLeaderKnowsOnceTheMetaRangeIsBack) {
   FakeCluster cluster;
   cluster.SetLeader(1, 0);
   cluster.SplitSilently(client::FullKey(2, "m"), 50);
@@ -421,7 +421,7 @@ TEST(Upkeep, WritesWhatTheLeaderKnowsOnceTheMetaRangeIsBack) {
   EXPECT_EQ(cluster.InDirectory(client::FullKey(2, "a")).generation(), 2u);
 }
 
-TEST(Upkeep, IsDoneByANewLeaderForItsPredecessor) {
+TEST(DescriptorPublisher, IsDoneByANewLeaderForItsPredecessor) {
   FakeCluster cluster;
   cluster.SetLeader(2, 0);
   cluster.SplitSilently(client::FullKey(2, "m"), 50);

@@ -43,11 +43,11 @@ absl::Status CheckName(const std::string& name) {
 
 }  // namespace
 
-CollectionCalls::CollectionCalls(CallTable* calls, Directory* directory, Dispatcher* dispatcher,
+CollectionCalls::CollectionCalls(CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
                                  RangeSplitter* splitter, CollectionDropper* dropper,
                                  client::Router* router)
     : calls_(calls),
-      directory_(directory),
+      meta_(meta),
       dispatcher_(dispatcher),
       splitter_(splitter),
       dropper_(dropper),
@@ -70,7 +70,7 @@ void CollectionCalls::Create(const ClockReading& now, CallId id, const absl::Cor
   *collection.mutable_options() = wanted->options();
   storage::v1::MetaCommand command;
   *command.mutable_create_collection()->mutable_collection() = collection;
-  directory_->Command(
+  meta_->Command(
       now, command, /*repeatable=*/true, deadline,
       [this, id, collection, deadline](const ClockReading& when, RangeAnswer answer,
                                        storage::v1::MetaResult result) {
@@ -82,17 +82,16 @@ void CollectionCalls::Create(const ClockReading& now, CallId id, const absl::Cor
         }
         storage::v1::MetaQuery query;
         query.set_collection_name(collection.name());
-        directory_->Query(
-            when, query, deadline,
-            [this, id, collection, deadline](const ClockReading& later, RangeAnswer found,
-                                             storage::v1::MetaQueryResult rows) {
-              if (found.response.outcome != Outcome::kOk) {
-                return calls_->Finish(id, ToCallResult(found, *router_));
-              }
-              Collection there;
-              if (rows.collections_size() > 0) there = rows.collections(0);
-              OnRegistered(later, id, collection, there, deadline);
-            });
+        meta_->Query(when, query, deadline,
+                     [this, id, collection, deadline](const ClockReading& later, RangeAnswer found,
+                                                      storage::v1::MetaQueryResult rows) {
+                       if (found.response.outcome != Outcome::kOk) {
+                         return calls_->Finish(id, ToCallResult(found, *router_));
+                       }
+                       Collection there;
+                       if (rows.collections_size() > 0) there = rows.collections(0);
+                       OnRegistered(later, id, collection, there, deadline);
+                     });
       });
 }
 
@@ -134,19 +133,19 @@ void CollectionCalls::MarkReady(const ClockReading& now, CallId id, const Collec
                                 Instant deadline) {
   storage::v1::MetaCommand command;
   command.mutable_collection_ready()->set_collection_id(collection.id());
-  directory_->Command(now, command, /*repeatable=*/true, deadline,
-                      [this, id, collection, deadline](const ClockReading& when, RangeAnswer answer,
-                                                       storage::v1::MetaResult) {
-                        if (answer.response.outcome == Outcome::kNotFound) {
-                          return DropRange(when, id, collection, deadline, std::move(answer));
-                        }
-                        if (answer.response.outcome != Outcome::kOk) {
-                          return calls_->Finish(id, ToCallResult(answer, *router_));
-                        }
-                        Collection ready = collection;
-                        ready.set_ready(true);
-                        FinishCreate(id, ready);
-                      });
+  meta_->Command(now, command, /*repeatable=*/true, deadline,
+                 [this, id, collection, deadline](const ClockReading& when, RangeAnswer answer,
+                                                  storage::v1::MetaResult) {
+                   if (answer.response.outcome == Outcome::kNotFound) {
+                     return DropRange(when, id, collection, deadline, std::move(answer));
+                   }
+                   if (answer.response.outcome != Outcome::kOk) {
+                     return calls_->Finish(id, ToCallResult(answer, *router_));
+                   }
+                   Collection ready = collection;
+                   ready.set_ready(true);
+                   FinishCreate(id, ready);
+                 });
 }
 
 void CollectionCalls::DropRange(const ClockReading& now, CallId id, const Collection& collection,
@@ -169,17 +168,17 @@ void CollectionCalls::Get(const ClockReading& now, CallId id, const absl::Cord& 
                           Instant deadline) {
   const auto wanted = DecodeRequest<admin::v1::GetCollectionRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  directory_->ReadCollection(
-      now, wanted->name(), deadline,
-      [this, id](const ClockReading&, RangeAnswer answer, Collection collection) {
-        // One that is being created or dropped is shown as such; only its keys are not served.
-        if (answer.response.outcome != Outcome::kOk && collection.id() == 0) {
-          return calls_->Finish(id, ToCallResult(answer, *router_));
-        }
-        admin::v1::GetCollectionResponse response;
-        *response.mutable_collection() = std::move(collection);
-        calls_->Finish(id, OkResult(response));
-      });
+  meta_->ReadCollection(now, wanted->name(), deadline,
+                        [this, id](const ClockReading&, RangeAnswer answer, Collection collection) {
+                          // One that is being created or dropped is shown as such; only its keys
+                          // are not served.
+                          if (answer.response.outcome != Outcome::kOk && collection.id() == 0) {
+                            return calls_->Finish(id, ToCallResult(answer, *router_));
+                          }
+                          admin::v1::GetCollectionResponse response;
+                          *response.mutable_collection() = std::move(collection);
+                          calls_->Finish(id, OkResult(response));
+                        });
 }
 
 void CollectionCalls::List(const ClockReading& now, CallId id, const absl::Cord& request,
@@ -189,7 +188,7 @@ void CollectionCalls::List(const ClockReading& now, CallId id, const absl::Cord&
   storage::v1::MetaQuery query;
   query.set_collections(true);
   query.set_limit(kCollectionsListed);
-  directory_->Query(
+  meta_->Query(
       now, query, deadline,
       [this, id](const ClockReading&, RangeAnswer answer, storage::v1::MetaQueryResult result) {
         if (answer.response.outcome != Outcome::kOk) {
@@ -206,24 +205,23 @@ void CollectionCalls::Update(const ClockReading& now, CallId id, const absl::Cor
                              Instant deadline) {
   const auto wanted = DecodeRequest<admin::v1::UpdateCollectionRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  directory_->ReadCollection(
-      now, wanted->name(), deadline,
-      [this, id, options = wanted->options(), deadline](const ClockReading& when,
-                                                        RangeAnswer answer, Collection found) {
-        // One under creation may be changed already.
-        const bool there = found.id() != 0 && !found.dropping();
-        if (answer.response.outcome != Outcome::kOk && !there) {
-          return calls_->Finish(id, ToCallResult(answer, *router_));
-        }
-        storage::v1::MetaCommand command;
-        command.mutable_update_collection()->set_collection_id(found.id());
-        *command.mutable_update_collection()->mutable_options() = options;
-        directory_->Command(
-            when, command, /*repeatable=*/true, deadline,
-            [this, id](const ClockReading&, RangeAnswer updated, storage::v1::MetaResult result) {
-              FinishUpdate(id, updated, result.collection());
-            });
-      });
+  meta_->ReadCollection(now, wanted->name(), deadline,
+                        [this, id, options = wanted->options(), deadline](
+                            const ClockReading& when, RangeAnswer answer, Collection found) {
+                          // One under creation may be changed already.
+                          const bool there = found.id() != 0 && !found.dropping();
+                          if (answer.response.outcome != Outcome::kOk && !there) {
+                            return calls_->Finish(id, ToCallResult(answer, *router_));
+                          }
+                          storage::v1::MetaCommand command;
+                          command.mutable_update_collection()->set_collection_id(found.id());
+                          *command.mutable_update_collection()->mutable_options() = options;
+                          meta_->Command(when, command, /*repeatable=*/true, deadline,
+                                         [this, id](const ClockReading&, RangeAnswer updated,
+                                                    storage::v1::MetaResult result) {
+                                           FinishUpdate(id, updated, result.collection());
+                                         });
+                        });
 }
 
 void CollectionCalls::FinishUpdate(CallId id, const RangeAnswer& answer,

@@ -18,7 +18,7 @@ namespace rasputin::server {
 
 class CollectionCalls {
  public:
-  CollectionCalls(CallTable* calls, Directory* directory, Dispatcher* dispatcher,
+  CollectionCalls(CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
                   RangeSplitter* splitter, CollectionDropper* dropper, client::Router* router);
 
   void Create(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
@@ -44,7 +44,7 @@ class CollectionCalls {
   void FinishUpdate(CallId id, const RangeAnswer& answer, const Collection& collection);
 
   CallTable* const calls_;
-  Directory* const directory_;
+  MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   RangeSplitter* const splitter_;
   CollectionDropper* const dropper_;

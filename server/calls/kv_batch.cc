@@ -70,7 +70,7 @@ void KvCalls::DivideBatch(const ClockReading& now, CallId id) {
   // others find it, or their own, in the cache afterwards.
   if (!unknown.empty()) {
     const std::string key = client::FullKey(batch.collection, batch.keys[unknown.front()]);
-    directory_->FindRange(
+    meta_->FindRange(
         now, key, batch.deadline,
         [this, id, unknown](const ClockReading& when, RangeAnswer, range::RangeDescriptor) {
           const auto waiting = batches_.find(id);

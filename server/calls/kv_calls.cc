@@ -43,13 +43,13 @@ kv::Operation OperationOf(Method method) {
 
 }  // namespace
 
-KvCalls::KvCalls(const FrontOptions& options, CallTable* calls, Directory* directory,
+KvCalls::KvCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta,
                  Dispatcher* dispatcher, const client::Router* router, FrontCounters* counters)
     : limits_(options.limits),
       page_wait_(options.call_duration_max),
       mutants_(options.mutants),
       calls_(calls),
-      directory_(directory),
+      meta_(meta),
       dispatcher_(dispatcher),
       router_(router),
       counters_(counters) {}
@@ -71,7 +71,7 @@ void KvCalls::Start(const ClockReading& now, CallId id, Method method, absl::Cor
     return Begin(now, id, operation, std::move(request), *fields, known->id(), deadline);
   }
   const std::string collection = fields->collection;
-  directory_->FindCollection(
+  meta_->FindCollection(
       now, collection, WaitUntil(now, deadline),
       [this, id, operation, request = std::move(request), fields = *std::move(fields), deadline](
           const ClockReading& when, RangeAnswer answer, type::v1::Collection found) {

@@ -25,8 +25,8 @@ namespace rasputin::server {
 
 class KvCalls {
  public:
-  KvCalls(const FrontOptions& options, CallTable* calls, Directory* directory,
-          Dispatcher* dispatcher, const client::Router* router, FrontCounters* counters);
+  KvCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
+          const client::Router* router, FrontCounters* counters);
   ~KvCalls();
 
   // Carries out a call of KvService. `deadline` is finite, but for a scan, which then lasts as long
@@ -74,7 +74,7 @@ class KvCalls {
   const Duration page_wait_;  // Of a scan without a deadline.
   const consensus::Mutants mutants_;
   CallTable* const calls_;
-  Directory* const directory_;
+  MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   const client::Router* const router_;
   FrontCounters* const counters_;

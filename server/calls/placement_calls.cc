@@ -55,13 +55,9 @@ struct PlacementCalls::Drain {
   std::map<uint64_t, bool> others;  // That keep replicas; true: and take new ones.
 };
 
-PlacementCalls::PlacementCalls(const FrontOptions& options, CallTable* calls, Directory* directory,
+PlacementCalls::PlacementCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta,
                                Dispatcher* dispatcher, client::Router* router)
-    : options_(options),
-      calls_(calls),
-      directory_(directory),
-      dispatcher_(dispatcher),
-      router_(router) {}
+    : options_(options), calls_(calls), meta_(meta), dispatcher_(dispatcher), router_(router) {}
 
 void PlacementCalls::GetPlan(const ClockReading& now, CallId id, const absl::Cord& request,
                              Instant deadline) {
@@ -74,14 +70,14 @@ void PlacementCalls::FindController(const ClockReading& now, CallId id, Instant 
   if (!calls_->Contains(id)) return;
   storage::v1::MetaQuery query;
   query.set_placement(true);
-  directory_->Query(now, query, deadline,
-                    [this, id, deadline](const ClockReading& when, RangeAnswer answer,
-                                         storage::v1::MetaQueryResult) {
-                      if (answer.response.outcome != Outcome::kOk) {
-                        return calls_->Finish(id, ToCallResult(answer, *router_));
-                      }
-                      AskController(when, id, deadline);
-                    });
+  meta_->Query(now, query, deadline,
+               [this, id, deadline](const ClockReading& when, RangeAnswer answer,
+                                    storage::v1::MetaQueryResult) {
+                 if (answer.response.outcome != Outcome::kOk) {
+                   return calls_->Finish(id, ToCallResult(answer, *router_));
+                 }
+                 AskController(when, id, deadline);
+               });
 }
 
 void PlacementCalls::AskController(const ClockReading& now, CallId id, Instant deadline) {
@@ -124,13 +120,13 @@ void PlacementCalls::SetPlacement(const ClockReading& now, CallId id, const absl
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
   storage::v1::MetaCommand command;
   command.mutable_set_placement()->set_paused(wanted->paused());
-  directory_->Command(now, command, /*repeatable=*/true, deadline,
-                      [this, id](const ClockReading&, RangeAnswer answer, storage::v1::MetaResult) {
-                        if (answer.response.outcome != Outcome::kOk) {
-                          return calls_->Finish(id, ToCallResult(answer, *router_));
-                        }
-                        calls_->Finish(id, OkResult(admin::v1::SetPlacementResponse()));
-                      });
+  meta_->Command(now, command, /*repeatable=*/true, deadline,
+                 [this, id](const ClockReading&, RangeAnswer answer, storage::v1::MetaResult) {
+                   if (answer.response.outcome != Outcome::kOk) {
+                     return calls_->Finish(id, ToCallResult(answer, *router_));
+                   }
+                   calls_->Finish(id, OkResult(admin::v1::SetPlacementResponse()));
+                 });
 }
 
 void PlacementCalls::DrainStore(const ClockReading& now, CallId id, const absl::Cord& request,
@@ -153,14 +149,14 @@ void PlacementCalls::DrainStore(const ClockReading& now, CallId id, const absl::
 }
 
 void PlacementCalls::ReadStores(const ClockReading& now, std::shared_ptr<Drain> drain) {
-  directory_->ReadStores(now, drain->deadline,
-                         [this, drain](const ClockReading& when, const RangeAnswer& answer,
-                                       const std::vector<StoreDescriptor>& stores) {
-                           if (answer.response.outcome != Outcome::kOk) {
-                             return calls_->Finish(drain->id, ToCallResult(answer, *router_));
-                           }
-                           CheckStores(when, drain, stores);
-                         });
+  meta_->ReadStores(now, drain->deadline,
+                    [this, drain](const ClockReading& when, const RangeAnswer& answer,
+                                  const std::vector<StoreDescriptor>& stores) {
+                      if (answer.response.outcome != Outcome::kOk) {
+                        return calls_->Finish(drain->id, ToCallResult(answer, *router_));
+                      }
+                      CheckStores(when, drain, stores);
+                    });
 }
 
 void PlacementCalls::CheckStores(const ClockReading& now, std::shared_ptr<Drain> drain,
@@ -195,7 +191,7 @@ void PlacementCalls::CheckStores(const ClockReading& now, std::shared_ptr<Drain>
 
 // A store is decommissioned only if its replicas could go somewhere.
 void PlacementCalls::CheckRanges(const ClockReading& now, std::shared_ptr<Drain> drain) {
-  Directory::RangeWalk walk;
+  MetaClient::RangeWalk walk;
   walk.deadline = drain->deadline;
   walk.page = [this, drain](const ClockReading&, const storage::v1::MetaQueryResult& page) {
     for (const auto& range : page.ranges()) {
@@ -216,14 +212,14 @@ void PlacementCalls::CheckRanges(const ClockReading& now, std::shared_ptr<Drain>
     if (answer.response.outcome == Outcome::kOk) return SetState(when, drain);
     calls_->Finish(drain->id, ToCallResult(answer, *router_));
   };
-  directory_->WalkRanges(now, std::move(walk));
+  meta_->WalkRanges(now, std::move(walk));
 }
 
 void PlacementCalls::SetState(const ClockReading& now, std::shared_ptr<Drain> drain) {
   storage::v1::MetaCommand command;
   command.mutable_set_store_state()->set_store_id(drain->store.store_id());
   command.mutable_set_store_state()->set_state(drain->store.state());
-  directory_->Command(
+  meta_->Command(
       now, command, /*repeatable=*/true, drain->deadline,
       [this, drain](const ClockReading& when, RangeAnswer answer, storage::v1::MetaResult) {
         if (answer.response.outcome != Outcome::kOk) {

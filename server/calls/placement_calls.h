@@ -18,7 +18,7 @@ namespace rasputin::server {
 
 class PlacementCalls {
  public:
-  PlacementCalls(const FrontOptions& options, CallTable* calls, Directory* directory,
+  PlacementCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta,
                  Dispatcher* dispatcher, client::Router* router);
 
   void GetPlan(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
@@ -45,7 +45,7 @@ class PlacementCalls {
 
   const FrontOptions options_;
   CallTable* const calls_;
-  Directory* const directory_;
+  MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   client::Router* const router_;
 };

@@ -34,12 +34,12 @@ absl::Status CheckKey(const std::string& key) {
 
 }  // namespace
 
-RangeCalls::RangeCalls(const FrontOptions& options, CallTable* calls, Directory* directory,
+RangeCalls::RangeCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta,
                        Dispatcher* dispatcher, RangeSplitter* splitter, RangeMerger* merger,
                        client::Router* router)
     : options_(options),
       calls_(calls),
-      directory_(directory),
+      meta_(meta),
       dispatcher_(dispatcher),
       splitter_(splitter),
       merger_(merger),
@@ -58,32 +58,31 @@ void RangeCalls::Lookup(const ClockReading& now, CallId id, const absl::Cord& re
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
   const absl::Status key = CheckKey(wanted->key());
   if (!key.ok()) return calls_->Finish(id, RefuseInvalid(key));
-  directory_->FindCollection(
+  meta_->FindCollection(
       now, wanted->collection(), deadline,
       [this, id, key = wanted->key(), deadline](const ClockReading& when, RangeAnswer answer,
                                                 type::v1::Collection collection) {
         if (answer.response.outcome != Outcome::kOk) {
           return calls_->Finish(id, ToCallResult(answer, *router_));
         }
-        directory_->FindRange(
-            when, client::FullKey(collection.id(), key), deadline,
-            [this, id, deadline](const ClockReading& later, RangeAnswer found,
-                                 RangeDescriptor range) {
-              if (found.response.outcome != Outcome::kOk) {
-                return calls_->Finish(id, ToCallResult(found, *router_));
-              }
-              bool all_known = true;
-              for (const auto& replica : range.replicas()) {
-                all_known &= router_->FindStore(replica.store_id()) != nullptr;
-              }
-              if (all_known) return FinishLookup(id, range);
-              directory_->ReadStores(
-                  later, deadline,
-                  [this, id, range](const ClockReading&, const RangeAnswer&,
-                                    const std::vector<type::v1::StoreDescriptor>&) {
-                    FinishLookup(id, range);
-                  });
-            });
+        meta_->FindRange(when, client::FullKey(collection.id(), key), deadline,
+                         [this, id, deadline](const ClockReading& later, RangeAnswer found,
+                                              RangeDescriptor range) {
+                           if (found.response.outcome != Outcome::kOk) {
+                             return calls_->Finish(id, ToCallResult(found, *router_));
+                           }
+                           bool all_known = true;
+                           for (const auto& replica : range.replicas()) {
+                             all_known &= router_->FindStore(replica.store_id()) != nullptr;
+                           }
+                           if (all_known) return FinishLookup(id, range);
+                           meta_->ReadStores(
+                               later, deadline,
+                               [this, id, range](const ClockReading&, const RangeAnswer&,
+                                                 const std::vector<type::v1::StoreDescriptor>&) {
+                                 FinishLookup(id, range);
+                               });
+                         });
       });
 }
 
@@ -106,7 +105,7 @@ void RangeCalls::List(const ClockReading& now, CallId id, const absl::Cord& requ
   if (wanted->collection().empty()) {
     return ListFrom(now, id, wanted->from_key(), limit, 0, deadline);
   }
-  directory_->FindCollection(
+  meta_->FindCollection(
       now, wanted->collection(), deadline,
       [this, id, from = wanted->from_key(), limit, deadline](
           const ClockReading& when, RangeAnswer answer, type::v1::Collection collection) {
@@ -123,32 +122,32 @@ void RangeCalls::ListFrom(const ClockReading& now, CallId id, const std::string&
   storage::v1::MetaQuery query;
   query.set_ranges_from(from);
   query.set_limit(limit);
-  directory_->Query(now, query, deadline,
-                    [this, id, collection, deadline](const ClockReading& when, RangeAnswer answer,
-                                                     storage::v1::MetaQueryResult result) {
-                      if (answer.response.outcome != Outcome::kOk) {
-                        return calls_->Finish(id, ToCallResult(answer, *router_));
-                      }
-                      auto listing = std::make_shared<Listing>();
-                      listing->id = id;
-                      admin::v1::ListRangesResponse& response = listing->response;
-                      bool more = result.more();
-                      const RangeDescriptor* last = nullptr;
-                      size_t bytes = 0;
-                      for (const auto& range : result.ranges()) {
-                        if (bytes >= kPageBytesMax) {
-                          more = true;
-                          break;
-                        }
-                        last = &range;
-                        if (collection != 0 && range.collection_id() > collection) more = false;
-                        if (collection != 0 && range.collection_id() != collection) continue;
-                        *response.add_routes()->mutable_range() = range;
-                        bytes += range.ByteSizeLong();
-                      }
-                      if (more && last != nullptr) response.set_resume_key(last->end_key());
-                      FindLeaders(when, std::move(listing), deadline);
-                    });
+  meta_->Query(now, query, deadline,
+               [this, id, collection, deadline](const ClockReading& when, RangeAnswer answer,
+                                                storage::v1::MetaQueryResult result) {
+                 if (answer.response.outcome != Outcome::kOk) {
+                   return calls_->Finish(id, ToCallResult(answer, *router_));
+                 }
+                 auto listing = std::make_shared<Listing>();
+                 listing->id = id;
+                 admin::v1::ListRangesResponse& response = listing->response;
+                 bool more = result.more();
+                 const RangeDescriptor* last = nullptr;
+                 size_t bytes = 0;
+                 for (const auto& range : result.ranges()) {
+                   if (bytes >= kPageBytesMax) {
+                     more = true;
+                     break;
+                   }
+                   last = &range;
+                   if (collection != 0 && range.collection_id() > collection) more = false;
+                   if (collection != 0 && range.collection_id() != collection) continue;
+                   *response.add_routes()->mutable_range() = range;
+                   bytes += range.ByteSizeLong();
+                 }
+                 if (more && last != nullptr) response.set_resume_key(last->end_key());
+                 FindLeaders(when, std::move(listing), deadline);
+               });
 }
 
 // What this node's own calls have taught it is not enough: of a range that nobody uses, or whose
@@ -224,7 +223,7 @@ void RangeCalls::Describe(const ClockReading& now, CallId id, const absl::Cord& 
                           Instant deadline) {
   const auto wanted = DecodeRequest<admin::v1::DescribeRangeRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  directory_->FindRangeById(
+  meta_->FindRangeById(
       now, wanted->range_id(), deadline,
       [this, id, deadline](const ClockReading& when, RangeAnswer answer, RangeDescriptor range) {
         if (answer.response.outcome != Outcome::kOk) {
@@ -280,7 +279,7 @@ void RangeCalls::Split(const ClockReading& now, CallId id, const absl::Cord& req
   absl::Status key = CheckKey(wanted->split_key());
   if (wanted->split_key().empty()) key = absl::InvalidArgumentError("the split key is empty");
   if (!key.ok()) return calls_->Finish(id, RefuseInvalid(key));
-  directory_->FindCollection(
+  meta_->FindCollection(
       now, wanted->collection(), deadline,
       [this, id, key = wanted->split_key(), deadline](const ClockReading& when, RangeAnswer answer,
                                                       type::v1::Collection collection) {

@@ -21,7 +21,7 @@ namespace rasputin::server {
 
 class RangeCalls {
  public:
-  RangeCalls(const FrontOptions& options, CallTable* calls, Directory* directory,
+  RangeCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta,
              Dispatcher* dispatcher, RangeSplitter* splitter, RangeMerger* merger,
              client::Router* router);
 
@@ -79,7 +79,7 @@ class RangeCalls {
 
   const FrontOptions options_;
   CallTable* const calls_;
-  Directory* const directory_;
+  MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   RangeSplitter* const splitter_;
   RangeMerger* const merger_;

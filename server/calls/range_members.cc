@@ -67,7 +67,7 @@ void RangeCalls::CheckListing(const ClockReading& now, std::shared_ptr<Change> c
   query.set_stores(true);
   query.set_from_id(change->add);
   query.set_limit(1);
-  directory_->Query(
+  meta_->Query(
       now, query, change->deadline,
       [this, change](const ClockReading& when, RangeAnswer answer,
                      storage::v1::MetaQueryResult result) {
@@ -94,20 +94,20 @@ void RangeCalls::CheckPromotion(const ClockReading& now, std::shared_ptr<Change>
                                 const RangeDescriptor& range) {
   storage::v1::MetaCommand command;
   *command.mutable_put_ranges()->add_ranges() = range;
-  directory_->Command(now, command, /*repeatable=*/true, change->deadline,
-                      [this, change, generation = range.generation()](
-                          const ClockReading& when, RangeAnswer answer, storage::v1::MetaResult) {
-                        if (answer.response.outcome != Outcome::kOk) {
-                          return calls_->Finish(change->id, ToCallResult(answer, *router_));
-                        }
-                        change->listed_for = generation;
-                        CheckListing(when, change);
-                      });
+  meta_->Command(now, command, /*repeatable=*/true, change->deadline,
+                 [this, change, generation = range.generation()](
+                     const ClockReading& when, RangeAnswer answer, storage::v1::MetaResult) {
+                   if (answer.response.outcome != Outcome::kOk) {
+                     return calls_->Finish(change->id, ToCallResult(answer, *router_));
+                   }
+                   change->listed_for = generation;
+                   CheckListing(when, change);
+                 });
 }
 
 void RangeCalls::StepChange(const ClockReading& now, std::shared_ptr<Change> change) {
   if (!calls_->Contains(change->id)) return;
-  directory_->FindRangeById(
+  meta_->FindRangeById(
       now, change->range, change->deadline,
       [this, change](const ClockReading& when, RangeAnswer answer, RangeDescriptor range) {
         if (answer.response.outcome != Outcome::kOk) {
@@ -231,7 +231,7 @@ void RangeCalls::PublishChange(const ClockReading& now, std::shared_ptr<Change> 
                                const RangeDescriptor& range) {
   storage::v1::MetaCommand command;
   *command.mutable_put_ranges()->add_ranges() = range;
-  directory_->Command(
+  meta_->Command(
       now, command, /*repeatable=*/true, change->deadline,
       [this, change, range](const ClockReading&, RangeAnswer answer, storage::v1::MetaResult) {
         if (answer.response.outcome != Outcome::kOk) {

@@ -41,7 +41,7 @@ void RangeCalls::TransferLease(const ClockReading& now, CallId id, const absl::C
 
 void RangeCalls::StepTransfer(const ClockReading& now, std::shared_ptr<Transfer> transfer) {
   if (!calls_->Contains(transfer->id)) return;
-  directory_->FindRangeById(
+  meta_->FindRangeById(
       now, transfer->range.value(), transfer->deadline,
       [this, transfer](const ClockReading& when, RangeAnswer answer, RangeDescriptor range) {
         if (answer.response.outcome != Outcome::kOk) {

@@ -27,12 +27,12 @@ struct StatusCalls::Gathering {
 };
 
 StatusCalls::StatusCalls(const FrontOptions& options, const storage::v1::StoreManifest& manifest,
-                         CallTable* calls, Directory* directory, Dispatcher* dispatcher,
+                         CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
                          client::Router* router)
     : options_(options),
       cluster_id_(manifest.cluster_id()),
       calls_(calls),
-      directory_(directory),
+      meta_(meta),
       dispatcher_(dispatcher),
       router_(router) {}
 
@@ -51,32 +51,32 @@ void StatusCalls::GetStatus(const ClockReading& now, CallId id, const absl::Cord
 }
 
 void StatusCalls::GatherStores(const ClockReading& now, std::shared_ptr<Gathering> gathering) {
-  directory_->ReadStores(now, gathering->directory_ends,
-                         [this, gathering](const ClockReading& when, const RangeAnswer& answer,
-                                           const std::vector<type::v1::StoreDescriptor>& stores) {
-                           if (answer.response.outcome != Outcome::kOk) {
-                             return OnNoDirectory(when, gathering, answer);
-                           }
-                           router_->ReplaceStores(stores);
-                           if (gathering->list) return GatherRanges(when, gathering);
-                           GatherCollections(when, gathering);
-                         });
+  meta_->ReadStores(now, gathering->directory_ends,
+                    [this, gathering](const ClockReading& when, const RangeAnswer& answer,
+                                      const std::vector<type::v1::StoreDescriptor>& stores) {
+                      if (answer.response.outcome != Outcome::kOk) {
+                        return OnNoDirectory(when, gathering, answer);
+                      }
+                      router_->ReplaceStores(stores);
+                      if (gathering->list) return GatherRanges(when, gathering);
+                      GatherCollections(when, gathering);
+                    });
 }
 
 void StatusCalls::GatherCollections(const ClockReading& now, std::shared_ptr<Gathering> gathering) {
-  directory_->ReadCollections(now, gathering->directory_ends,
-                              [this, gathering](const ClockReading& when, const RangeAnswer& answer,
-                                                const std::vector<type::v1::Collection>& all) {
-                                if (answer.response.outcome != Outcome::kOk) {
-                                  return OnNoDirectory(when, gathering, answer);
-                                }
-                                gathering->response.set_collections(all.size());
-                                GatherRanges(when, gathering);
-                              });
+  meta_->ReadCollections(now, gathering->directory_ends,
+                         [this, gathering](const ClockReading& when, const RangeAnswer& answer,
+                                           const std::vector<type::v1::Collection>& all) {
+                           if (answer.response.outcome != Outcome::kOk) {
+                             return OnNoDirectory(when, gathering, answer);
+                           }
+                           gathering->response.set_collections(all.size());
+                           GatherRanges(when, gathering);
+                         });
 }
 
 void StatusCalls::GatherRanges(const ClockReading& now, std::shared_ptr<Gathering> gathering) {
-  Directory::RangeWalk walk;
+  MetaClient::RangeWalk walk;
   walk.deadline = gathering->directory_ends;
   walk.page = [gathering](const ClockReading&, const storage::v1::MetaQueryResult& page) {
     admin::v1::GetStatusResponse& response = gathering->response;
@@ -91,7 +91,7 @@ void StatusCalls::GatherRanges(const ClockReading& now, std::shared_ptr<Gatherin
     gathering->response.set_meta_available(true);
     AskStores(when, gathering);
   };
-  directory_->WalkRanges(now, std::move(walk));
+  meta_->WalkRanges(now, std::move(walk));
 }
 
 void StatusCalls::AskStores(const ClockReading& now, std::shared_ptr<Gathering> gathering) {

@@ -19,8 +19,7 @@ namespace rasputin::server {
 class StatusCalls {
  public:
   StatusCalls(const FrontOptions& options, const storage::v1::StoreManifest& manifest,
-              CallTable* calls, Directory* directory, Dispatcher* dispatcher,
-              client::Router* router);
+              CallTable* calls, MetaClient* meta, Dispatcher* dispatcher, client::Router* router);
 
   void GetStatus(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
   void ListStores(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
@@ -41,7 +40,7 @@ class StatusCalls {
   const FrontOptions options_;
   const uint64_t cluster_id_;
   CallTable* const calls_;
-  Directory* const directory_;
+  MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   client::Router* const router_;
 };

@@ -19,8 +19,8 @@ namespace rasputin::server {
 using range::Outcome;
 
 StoreCalls::StoreCalls(const storage::v1::StoreManifest& manifest, CallTable* calls,
-                       Directory* directory, client::Router* router)
-    : cluster_id_(manifest.cluster_id()), calls_(calls), directory_(directory), router_(router) {}
+                       MetaClient* meta, client::Router* router)
+    : cluster_id_(manifest.cluster_id()), calls_(calls), meta_(meta), router_(router) {}
 
 void StoreCalls::Join(const ClockReading& now, CallId id, const absl::Cord& request,
                       Instant deadline) {
@@ -41,35 +41,35 @@ void StoreCalls::Join(const ClockReading& now, CallId id, const absl::Cord& requ
   *command.mutable_put_store()->mutable_store() = wanted->store();
   command.mutable_put_store()->set_cluster_id(cluster_id_);
   command.mutable_put_store()->set_join_token(wanted->join_token());
-  directory_->Command(now, command, /*repeatable=*/true, deadline,
-                      [this, id, deadline](const ClockReading& when, RangeAnswer answer,
-                                           storage::v1::MetaResult result) {
-                        if (answer.response.outcome != Outcome::kOk) {
-                          return calls_->Finish(id, ToCallResult(answer, *router_));
-                        }
-                        DescribeCluster(when, id, result.first_id(), deadline);
-                      });
+  meta_->Command(now, command, /*repeatable=*/true, deadline,
+                 [this, id, deadline](const ClockReading& when, RangeAnswer answer,
+                                      storage::v1::MetaResult result) {
+                   if (answer.response.outcome != Outcome::kOk) {
+                     return calls_->Finish(id, ToCallResult(answer, *router_));
+                   }
+                   DescribeCluster(when, id, result.first_id(), deadline);
+                 });
 }
 
 void StoreCalls::DescribeCluster(const ClockReading& now, CallId id, uint64_t store_id,
                                  Instant deadline) {
-  directory_->ReadStores(now, deadline,
-                         [this, id, store_id](const ClockReading&, const RangeAnswer& answer,
-                                              std::vector<type::v1::StoreDescriptor> stores) {
-                           if (answer.response.outcome != Outcome::kOk) {
-                             return calls_->Finish(id, ToCallResult(answer, *router_));
-                           }
-                           peer::v1::JoinResponse response;
-                           storage::v1::StoreManifest* manifest = response.mutable_manifest();
-                           manifest->set_cluster_id(cluster_id_);
-                           manifest->set_store_id(store_id);
-                           manifest->set_joined(true);
-                           storage::v1::BootstrapRecord* record = manifest->mutable_bootstrap();
-                           record->set_cluster_id(cluster_id_);
-                           for (auto& store : stores) *record->add_stores() = std::move(store);
-                           *record->add_ranges() = directory_->MetaRange();
-                           calls_->Finish(id, OkResult(response));
-                         });
+  meta_->ReadStores(now, deadline,
+                    [this, id, store_id](const ClockReading&, const RangeAnswer& answer,
+                                         std::vector<type::v1::StoreDescriptor> stores) {
+                      if (answer.response.outcome != Outcome::kOk) {
+                        return calls_->Finish(id, ToCallResult(answer, *router_));
+                      }
+                      peer::v1::JoinResponse response;
+                      storage::v1::StoreManifest* manifest = response.mutable_manifest();
+                      manifest->set_cluster_id(cluster_id_);
+                      manifest->set_store_id(store_id);
+                      manifest->set_joined(true);
+                      storage::v1::BootstrapRecord* record = manifest->mutable_bootstrap();
+                      record->set_cluster_id(cluster_id_);
+                      for (auto& store : stores) *record->add_stores() = std::move(store);
+                      *record->add_ranges() = meta_->MetaRange();
+                      calls_->Finish(id, OkResult(response));
+                    });
 }
 
 void StoreCalls::Decommission(const ClockReading& now, CallId id, const absl::Cord& request,
@@ -78,13 +78,13 @@ void StoreCalls::Decommission(const ClockReading& now, CallId id, const absl::Co
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
   storage::v1::MetaCommand command;
   command.mutable_retire_store()->set_store_id(wanted->store_id());
-  directory_->Command(now, command, /*repeatable=*/true, deadline,
-                      [this, id](const ClockReading&, RangeAnswer answer, storage::v1::MetaResult) {
-                        if (answer.response.outcome != Outcome::kOk) {
-                          return calls_->Finish(id, ToCallResult(answer, *router_));
-                        }
-                        calls_->Finish(id, OkResult(admin::v1::DecommissionStoreResponse()));
-                      });
+  meta_->Command(now, command, /*repeatable=*/true, deadline,
+                 [this, id](const ClockReading&, RangeAnswer answer, storage::v1::MetaResult) {
+                   if (answer.response.outcome != Outcome::kOk) {
+                     return calls_->Finish(id, ToCallResult(answer, *router_));
+                   }
+                   calls_->Finish(id, OkResult(admin::v1::DecommissionStoreResponse()));
+                 });
 }
 
 }  // namespace rasputin::server

@@ -16,7 +16,7 @@ namespace rasputin::server {
 
 class StoreCalls {
  public:
-  StoreCalls(const storage::v1::StoreManifest& manifest, CallTable* calls, Directory* directory,
+  StoreCalls(const storage::v1::StoreManifest& manifest, CallTable* calls, MetaClient* meta,
              client::Router* router);
 
   // Gives the caller an id, and with it the manifest of a store that joined.
@@ -30,7 +30,7 @@ class StoreCalls {
 
   const uint64_t cluster_id_;
   CallTable* const calls_;
-  Directory* const directory_;
+  MetaClient* const meta_;
   client::Router* const router_;
 };
 

@@ -20,15 +20,15 @@ constexpr Duration kPauseAfterFailure = std::chrono::milliseconds(500);
 
 }  // namespace
 
-Upkeep::Upkeep(StorePort* store, Directory* directory, Dispatcher* dispatcher)
-    : store_(store), directory_(directory), dispatcher_(dispatcher) {}
+DescriptorPublisher::DescriptorPublisher(StorePort* store, MetaClient* meta, Dispatcher* dispatcher)
+    : store_(store), meta_(meta), dispatcher_(dispatcher) {}
 
-void Upkeep::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads) {
+void DescriptorPublisher::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads) {
   local_[descriptor.range_id()].here = descriptor.generation();
   if (leads) OnLeader(RangeId(descriptor.range_id()), dispatcher_->self());
 }
 
-void Upkeep::OnLeader(RangeId range, StoreId leader) {
+void DescriptorPublisher::OnLeader(RangeId range, StoreId leader) {
   const auto it = local_.find(range.value());
   if (it == local_.end()) return;
   if (leader != dispatcher_->self()) {
@@ -41,17 +41,17 @@ void Upkeep::OnLeader(RangeId range, StoreId leader) {
 
 // What an absorbed range was like is of no use to the directory; a range that lives on elsewhere
 // has a leader there.
-void Upkeep::OnRemoved(RangeId range) {
+void DescriptorPublisher::OnRemoved(RangeId range) {
   local_.erase(range.value());
   pending_.erase(range.value());
   removed_.push_back(range);
 }
 
-bool Upkeep::Run(const ClockReading& now) {
+bool DescriptorPublisher::Run(const ClockReading& now) {
   if (!HasWork()) return false;
   // The next split here may be of the range that has absorbed them.
   for (const RangeId range : std::exchange(removed_, {})) {
-    if (store_->FindAbsorbed(range).has_value()) directory_->OnAbsorbed(range);
+    if (store_->FindAbsorbed(range).has_value()) meta_->OnAbsorbed(range);
   }
   if (pending_.empty() || busy_) return true;
   storage::v1::MetaCommand command;
@@ -69,16 +69,17 @@ bool Upkeep::Run(const ClockReading& now) {
   }
   if (generations.empty()) return true;
   busy_ = true;
-  directory_->Command(now, command, /*repeatable=*/true, now.boot + kWriteDuration,
-                      [this, generations = std::move(generations)](
-                          const ClockReading& when, RangeAnswer answer, storage::v1::MetaResult) {
-                        OnWritten(when, generations, answer.response.outcome == Outcome::kOk);
-                      });
+  meta_->Command(now, command, /*repeatable=*/true, now.boot + kWriteDuration,
+                 [this, generations = std::move(generations)](
+                     const ClockReading& when, RangeAnswer answer, storage::v1::MetaResult) {
+                   OnWritten(when, generations, answer.response.outcome == Outcome::kOk);
+                 });
   return true;
 }
 
-void Upkeep::OnWritten(const ClockReading& now, const std::map<uint64_t, uint64_t>& generations,
-                       bool succeeded) {
+void DescriptorPublisher::OnWritten(const ClockReading& now,
+                                    const std::map<uint64_t, uint64_t>& generations,
+                                    bool succeeded) {
   if (!succeeded) {
     dispatcher_->After(now, kPauseAfterFailure, [this](const ClockReading&) { busy_ = false; });
     return;

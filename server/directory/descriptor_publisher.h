@@ -19,10 +19,10 @@
 
 namespace rasputin::server {
 
-class Upkeep {
+class DescriptorPublisher {
  public:
   // `store` knows the ranges as they are now: there is no copy of them here.
-  Upkeep(StorePort* store, Directory* directory, Dispatcher* dispatcher);
+  DescriptorPublisher(StorePort* store, MetaClient* meta, Dispatcher* dispatcher);
 
   // See range::Observer; may be called within the store's turn.
   void OnDescriptor(const range::RangeDescriptor& descriptor, bool leads);
@@ -45,7 +45,7 @@ class Upkeep {
   };
 
   StorePort* const store_;
-  Directory* const directory_;
+  MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   std::map<uint64_t, Known> local_;  // All ranges of this store, by id.
   std::set<uint64_t> pending_;       // Range ids to be written.

@@ -28,11 +28,11 @@ Duration WithJitter(Duration wait, uint64_t seed) {
 }  // namespace
 
 DirectoryFollower::DirectoryFollower(const FrontOptions& options, CallTable* calls,
-                                     Directory* directory, Dispatcher* dispatcher,
+                                     MetaClient* meta, Dispatcher* dispatcher,
                                      client::Router* router, const FrontCounters* counters)
     : period_(options.directory_period),
       seed_(options.seed),
-      directory_(directory),
+      meta_(meta),
       dispatcher_(dispatcher),
       router_(router),
       counters_(counters),
@@ -60,7 +60,7 @@ void DirectoryFollower::Read(const ClockReading& now) {
   storage::v1::MetaQuery query;
   query.set_changes_after(change_);
   query.set_limit(kRowsPerRead);
-  directory_->Query(
+  meta_->Query(
       now, query, now.boot + kReadDuration,
       [this](const ClockReading& when, RangeAnswer answer, storage::v1::MetaQueryResult result) {
         OnRead(when, answer.response.outcome == Outcome::kOk, result);
@@ -75,7 +75,7 @@ void DirectoryFollower::OnRead(const ClockReading& now, bool succeeded,
   if (result.everything()) {
     fresh_.clear();
     TakeRanges(result);
-    const std::string next = Directory::NextKey(result);
+    const std::string next = MetaClient::NextKey(result);
     return next.empty() ? ReadStores(now) : ReadRangesFrom(now, next);
   }
   for (const uint64_t id : result.gone_range_ids()) router_->Forget(id);
@@ -85,7 +85,7 @@ void DirectoryFollower::OnRead(const ClockReading& now, bool succeeded,
 }
 
 void DirectoryFollower::ReadRangesFrom(const ClockReading& now, const std::string& from) {
-  Directory::RangeWalk walk;
+  MetaClient::RangeWalk walk;
   walk.from = from;
   walk.read_duration = kReadDuration;
   walk.page = [this](const ClockReading&, const storage::v1::MetaQueryResult& page) {
@@ -96,7 +96,7 @@ void DirectoryFollower::ReadRangesFrom(const ClockReading& now, const std::strin
     if (answer.response.outcome != Outcome::kOk) return GiveUp(when);
     ReadStores(when);
   };
-  directory_->WalkRanges(now, std::move(walk));
+  meta_->WalkRanges(now, std::move(walk));
 }
 
 void DirectoryFollower::TakeRanges(const storage::v1::MetaQueryResult& page) {
@@ -107,29 +107,28 @@ void DirectoryFollower::TakeRanges(const storage::v1::MetaQueryResult& page) {
 }
 
 void DirectoryFollower::ReadStores(const ClockReading& now) {
-  directory_->ReadStores(now, now.boot + kReadDuration,
-                         [this](const ClockReading& when, const RangeAnswer& answer,
-                                const std::vector<type::v1::StoreDescriptor>& stores) {
-                           if (answer.response.outcome != Outcome::kOk) return GiveUp(when);
-                           copy_.Replace(std::exchange(fresh_, {}), stores);
-                           ReadCollections(when);
-                         });
+  meta_->ReadStores(now, now.boot + kReadDuration,
+                    [this](const ClockReading& when, const RangeAnswer& answer,
+                           const std::vector<type::v1::StoreDescriptor>& stores) {
+                      if (answer.response.outcome != Outcome::kOk) return GiveUp(when);
+                      copy_.Replace(std::exchange(fresh_, {}), stores);
+                      ReadCollections(when);
+                    });
 }
 
 // What was missed may be the end of a collection: those that are not listed are looked up by name
 // when somebody asks for them.
 void DirectoryFollower::ReadCollections(const ClockReading& now) {
-  directory_->ReadCollections(
-      now, now.boot + kReadDuration,
-      [this](const ClockReading& when, const RangeAnswer& answer,
-             const std::vector<type::v1::Collection>& collections) {
-        if (answer.response.outcome != Outcome::kOk) return GiveUp(when);
-        router_->ForgetCollections();
-        storage::v1::MetaQueryResult all;
-        *all.mutable_collections() = {collections.begin(), collections.end()};
-        directory_->Learn(all);
-        ReadAgainAfter(when, true);
-      });
+  meta_->ReadCollections(now, now.boot + kReadDuration,
+                         [this](const ClockReading& when, const RangeAnswer& answer,
+                                const std::vector<type::v1::Collection>& collections) {
+                           if (answer.response.outcome != Outcome::kOk) return GiveUp(when);
+                           router_->ForgetCollections();
+                           storage::v1::MetaQueryResult all;
+                           *all.mutable_collections() = {collections.begin(), collections.end()};
+                           meta_->Learn(all);
+                           ReadAgainAfter(when, true);
+                         });
 }
 
 void DirectoryFollower::GiveUp(const ClockReading& now) {

@@ -20,7 +20,7 @@ namespace rasputin::server {
 
 class DirectoryFollower {
  public:
-  DirectoryFollower(const FrontOptions& options, CallTable* calls, Directory* directory,
+  DirectoryFollower(const FrontOptions& options, CallTable* calls, MetaClient* meta,
                     Dispatcher* dispatcher, client::Router* router, const FrontCounters* counters);
 
   // Begins a read that is due, and hands out what is new; true if there was something to do.
@@ -46,7 +46,7 @@ class DirectoryFollower {
 
   const Duration period_;
   const uint64_t seed_;
-  Directory* const directory_;
+  MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   client::Router* const router_;
   const FrontCounters* const counters_;

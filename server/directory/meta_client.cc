@@ -96,8 +96,9 @@ std::string ShownName(const std::string& name) {
 
 }  // namespace
 
-Directory::Directory(const storage::v1::StoreManifest& manifest, const storage::v1::StoreBook& book,
-                     Dispatcher* dispatcher, client::Router* router, FrontCounters* counters)
+MetaClient::MetaClient(const storage::v1::StoreManifest& manifest,
+                       const storage::v1::StoreBook& book, Dispatcher* dispatcher,
+                       client::Router* router, FrontCounters* counters)
     : dispatcher_(dispatcher), router_(router), counters_(counters) {
   const storage::v1::BootstrapRecord& record = manifest.bootstrap();
   for (const auto& range : record.ranges()) {
@@ -121,7 +122,7 @@ Directory::Directory(const storage::v1::StoreManifest& manifest, const storage::
       });
 }
 
-void Directory::EnsureMeta() {
+void MetaClient::EnsureMeta() {
   const RangeDescriptor* known = router_->Find(client::kMetaRangeId);
   if (known == nullptr) {
     router_->Learn(meta_range_);
@@ -130,13 +131,13 @@ void Directory::EnsureMeta() {
   }
 }
 
-const RangeDescriptor& Directory::MetaRange() {
+const RangeDescriptor& MetaClient::MetaRange() {
   EnsureMeta();
   return meta_range_;
 }
 
-void Directory::Query(const ClockReading& now, const storage::v1::MetaQuery& query,
-                      Instant deadline, QueryDone done) {
+void MetaClient::Query(const ClockReading& now, const storage::v1::MetaQuery& query,
+                       Instant deadline, QueryDone done) {
   EnsureMeta();
   ++counters_->directory_reads;
   RangeCall call;
@@ -153,8 +154,8 @@ void Directory::Query(const ClockReading& now, const storage::v1::MetaQuery& que
                     });
 }
 
-void Directory::Command(const ClockReading& now, const storage::v1::MetaCommand& command,
-                        bool repeatable, Instant deadline, CommandDone done) {
+void MetaClient::Command(const ClockReading& now, const storage::v1::MetaCommand& command,
+                         bool repeatable, Instant deadline, CommandDone done) {
   EnsureMeta();
   RangeCall call;
   call.operation = kv::Operation::kMeta;
@@ -170,7 +171,7 @@ void Directory::Command(const ClockReading& now, const storage::v1::MetaCommand&
                     });
 }
 
-void Directory::Learn(const storage::v1::MetaQueryResult& result) {
+void MetaClient::Learn(const storage::v1::MetaQueryResult& result) {
   for (const uint64_t gone : result.gone_range_ids()) OnAbsorbed(RangeId(gone));
   // What was absorbed before that is not told any more.
   if (result.everything()) next_range_id_ = range_ids_end_;
@@ -186,7 +187,7 @@ void Directory::Learn(const storage::v1::MetaQueryResult& result) {
 }
 
 template <typename Row>
-void Directory::ReadRows(
+void MetaClient::ReadRows(
     const ClockReading& now, std::vector<Row> read, Instant deadline,
     std::function<void(const ClockReading&, RangeAnswer, std::vector<Row>)> done) {
   storage::v1::MetaQuery query;
@@ -211,24 +212,24 @@ void Directory::ReadRows(
         });
 }
 
-void Directory::ReadStores(const ClockReading& now, Instant deadline, StoresDone done) {
+void MetaClient::ReadStores(const ClockReading& now, Instant deadline, StoresDone done) {
   ReadRows<StoreDescriptor>(now, {}, deadline, std::move(done));
 }
 
-void Directory::ReadCollections(const ClockReading& now, Instant deadline, CollectionsDone done) {
+void MetaClient::ReadCollections(const ClockReading& now, Instant deadline, CollectionsDone done) {
   ReadRows<Collection>(now, {}, deadline, std::move(done));
 }
 
-std::string Directory::NextKey(const storage::v1::MetaQueryResult& page) {
+std::string MetaClient::NextKey(const storage::v1::MetaQueryResult& page) {
   if (!page.more() || page.ranges_size() == 0) return "";
   return page.ranges(page.ranges_size() - 1).end_key();
 }
 
-void Directory::WalkRanges(const ClockReading& now, RangeWalk walk) {
+void MetaClient::WalkRanges(const ClockReading& now, RangeWalk walk) {
   WalkOn(now, std::make_shared<RangeWalk>(std::move(walk)));
 }
 
-void Directory::WalkOn(const ClockReading& now, std::shared_ptr<RangeWalk> walk) {
+void MetaClient::WalkOn(const ClockReading& now, std::shared_ptr<RangeWalk> walk) {
   storage::v1::MetaQuery query;
   query.set_ranges_from(walk->from);
   query.set_limit(kPageRows);
@@ -244,7 +245,7 @@ void Directory::WalkOn(const ClockReading& now, std::shared_ptr<RangeWalk> walk)
 }
 
 template <typename Value>
-std::function<void(const ClockReading&, RangeAnswer, Value)> Directory::Until(
+std::function<void(const ClockReading&, RangeAnswer, Value)> MetaClient::Until(
     const ClockReading& now, Instant deadline,
     std::function<void(const ClockReading&, RangeAnswer, Value)> done) {
   auto waiting = std::make_shared<decltype(done)>(std::move(done));
@@ -263,13 +264,13 @@ std::function<void(const ClockReading&, RangeAnswer, Value)> Directory::Until(
   return answer_once;
 }
 
-void Directory::LookUp(const ClockReading& now, const std::string& full_key, Instant deadline,
-                       LookedUp done) {
+void MetaClient::LookUp(const ClockReading& now, const std::string& full_key, Instant deadline,
+                        LookedUp done) {
   waiting_.push_back({full_key, deadline, std::move(done)});
   if (!lookup_under_way_) StartLookup(now, full_key);
 }
 
-void Directory::StartLookup(const ClockReading& now, const std::string& full_key) {
+void MetaClient::StartLookup(const ClockReading& now, const std::string& full_key) {
   lookup_under_way_ = true;
   storage::v1::MetaQuery query;
   query.set_ranges_from(full_key);
@@ -300,8 +301,8 @@ void Directory::StartLookup(const ClockReading& now, const std::string& full_key
         });
 }
 
-void Directory::FindCollection(const ClockReading& now, const std::string& name, Instant deadline,
-                               CollectionDone done) {
+void MetaClient::FindCollection(const ClockReading& now, const std::string& name, Instant deadline,
+                                CollectionDone done) {
   const std::string wanted = name.empty() ? kDefaultCollection : name;
   if (const Collection* known = router_->FindCollection(wanted); known != nullptr) {
     const Collection copy = *known;
@@ -310,7 +311,7 @@ void Directory::FindCollection(const ClockReading& now, const std::string& name,
   ShareRead(now, wanted, {deadline, Until(now, deadline, std::move(done))});
 }
 
-void Directory::ShareRead(const ClockReading& now, const std::string& name, Sharing caller) {
+void MetaClient::ShareRead(const ClockReading& now, const std::string& name, Sharing caller) {
   auto& sharing = reading_[name];
   sharing.push_back(std::move(caller));
   if (sharing.size() > 1) return;
@@ -330,8 +331,8 @@ void Directory::ShareRead(const ClockReading& now, const std::string& name, Shar
       });
 }
 
-void Directory::ReadCollection(const ClockReading& now, const std::string& name, Instant deadline,
-                               CollectionDone done) {
+void MetaClient::ReadCollection(const ClockReading& now, const std::string& name, Instant deadline,
+                                CollectionDone done) {
   const std::string wanted = name.empty() ? kDefaultCollection : name;
   storage::v1::MetaQuery query;
   query.set_collection_name(wanted);
@@ -357,8 +358,8 @@ void Directory::ReadCollection(const ClockReading& now, const std::string& name,
         });
 }
 
-void Directory::FindRange(const ClockReading& now, const std::string& full_key, Instant deadline,
-                          RangeDone done) {
+void MetaClient::FindRange(const ClockReading& now, const std::string& full_key, Instant deadline,
+                           RangeDone done) {
   if (const RangeDescriptor* known = router_->Locate(full_key); known != nullptr) {
     const RangeDescriptor copy = *known;
     return done(now, RangeAnswer(), copy);
@@ -375,8 +376,8 @@ void Directory::FindRange(const ClockReading& now, const std::string& full_key, 
          });
 }
 
-void Directory::FindRangeById(const ClockReading& now, uint64_t range_id, Instant deadline,
-                              RangeDone done) {
+void MetaClient::FindRangeById(const ClockReading& now, uint64_t range_id, Instant deadline,
+                               RangeDone done) {
   if (const RangeDescriptor* known = router_->Find(range_id); known != nullptr) {
     const RangeDescriptor copy = *known;
     return done(now, RangeAnswer(), copy);
@@ -401,7 +402,7 @@ void Directory::FindRangeById(const ClockReading& now, uint64_t range_id, Instan
   WalkRanges(now, std::move(walk));
 }
 
-void Directory::AllocateRangeId(const ClockReading& now, Instant deadline, IdDone done) {
+void MetaClient::AllocateRangeId(const ClockReading& now, Instant deadline, IdDone done) {
   if (next_range_id_ < range_ids_end_ && next_range_id_ > youngest_absorbed_) {
     return done(now, RangeAnswer(), next_range_id_++);
   }
@@ -422,11 +423,11 @@ void Directory::AllocateRangeId(const ClockReading& now, Instant deadline, IdDon
           });
 }
 
-void Directory::OnAbsorbed(RangeId range) {
+void MetaClient::OnAbsorbed(RangeId range) {
   youngest_absorbed_ = std::max(youngest_absorbed_, range.value());
 }
 
-void Directory::OnOldRangeId(uint64_t range_id) {
+void MetaClient::OnOldRangeId(uint64_t range_id) {
   const bool of_this_block =
       range_id < range_ids_end_ && range_id + kRangeIdBlock >= range_ids_end_;
   if (of_this_block) next_range_id_ = range_ids_end_;

@@ -22,7 +22,7 @@
 
 namespace rasputin::server {
 
-class Directory {
+class MetaClient {
  public:
   using Collection = type::v1::Collection;
   using QueryDone = std::function<void(const ClockReading& now, RangeAnswer answer,
@@ -52,8 +52,8 @@ class Directory {
 
   // Learns the bootstrap record and the book, which may be empty and is newer if it is not, and
   // serves the dispatcher's lookups from here on.
-  Directory(const storage::v1::StoreManifest& manifest, const storage::v1::StoreBook& book,
-            Dispatcher* dispatcher, client::Router* router, FrontCounters* counters);
+  MetaClient(const storage::v1::StoreManifest& manifest, const storage::v1::StoreBook& book,
+             Dispatcher* dispatcher, client::Router* router, FrontCounters* counters);
 
   // One read of the meta range; linearizable. Learns what it brings.
   void Query(const ClockReading& now, const storage::v1::MetaQuery& query, Instant deadline,

@@ -30,13 +30,13 @@ bool SaysTheSame(const StoreDescriptor& a, const StoreDescriptor& b) {
 }  // namespace
 
 StoreWatch::StoreWatch(const FrontOptions& options, const storage::v1::StoreManifest& manifest,
-                       StoresPort* port, Directory* directory, Dispatcher* dispatcher,
+                       StoresPort* port, MetaClient* meta, Dispatcher* dispatcher,
                        client::Router* router)
     : period_(options.stores_period),
       own_(options.own_store),
       cluster_id_(manifest.cluster_id()),
       port_(port),
-      directory_(directory),
+      meta_(meta),
       dispatcher_(dispatcher),
       router_(router),
       wanted_(period_ > Duration::zero()) {}
@@ -46,11 +46,11 @@ bool StoreWatch::Run(const ClockReading& now) {
   wanted_ = false;
   busy_ = true;
   ++reads_;
-  directory_->ReadStores(now, now.boot + kReadDuration,
-                         [this](const ClockReading& when, const RangeAnswer& answer,
-                                const std::vector<StoreDescriptor>& stores) {
-                           OnRead(when, answer.response.outcome == Outcome::kOk, stores);
-                         });
+  meta_->ReadStores(now, now.boot + kReadDuration,
+                    [this](const ClockReading& when, const RangeAnswer& answer,
+                           const std::vector<StoreDescriptor>& stores) {
+                      OnRead(when, answer.response.outcome == Outcome::kOk, stores);
+                    });
   return true;
 }
 
@@ -62,7 +62,7 @@ void StoreWatch::OnRead(const ClockReading& now, bool succeeded,
   LookAfter(now, succeeded ? period_ : kPauseAfterRead);
   if (!succeeded) return;
   router_->ReplaceStores(stores);
-  if (port_ != nullptr) port_->OnStores(stores, directory_->MetaRange());
+  if (port_ != nullptr) port_->OnStores(stores, meta_->MetaRange());
   if (MustRegister(stores)) Register(now);
 }
 
@@ -85,11 +85,11 @@ void StoreWatch::Register(const ClockReading& now) {
   storage::v1::MetaCommand command;
   *command.mutable_put_store()->mutable_store() = own_;
   command.mutable_put_store()->set_cluster_id(cluster_id_);
-  directory_->Command(now, command, /*repeatable=*/true, now.boot + kReadDuration,
-                      [this](const ClockReading&, RangeAnswer, storage::v1::MetaResult) {
-                        busy_ = false;
-                        LookSoon();
-                      });
+  meta_->Command(now, command, /*repeatable=*/true, now.boot + kReadDuration,
+                 [this](const ClockReading&, RangeAnswer, storage::v1::MetaResult) {
+                   busy_ = false;
+                   LookSoon();
+                 });
 }
 
 }  // namespace rasputin::server

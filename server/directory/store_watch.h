@@ -19,8 +19,7 @@ class StoreWatch {
  public:
   // `port` may be null.
   StoreWatch(const FrontOptions& options, const storage::v1::StoreManifest& manifest,
-             StoresPort* port, Directory* directory, Dispatcher* dispatcher,
-             client::Router* router);
+             StoresPort* port, MetaClient* meta, Dispatcher* dispatcher, client::Router* router);
 
   // There may be news: reads the list, at most once a second.
   void LookSoon() { wanted_ = period_ > Duration::zero(); }
@@ -42,7 +41,7 @@ class StoreWatch {
   const type::v1::StoreDescriptor own_;
   const uint64_t cluster_id_;
   StoresPort* const port_;
-  Directory* const directory_;
+  MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   client::Router* const router_;
   bool wanted_;

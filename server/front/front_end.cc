@@ -40,27 +40,26 @@ class FrontEnd::Impl {
       : options(front_options),
         admission(options.fair, ports.store, &counters),
         dispatcher(options, ports, &admission, &router, &counters),
-        directory(ports.store->manifest(), options.book, &dispatcher, &router, &counters),
-        splitter(&directory, &dispatcher, &router),
-        merger(&directory, &dispatcher, &router),
+        meta(ports.store->manifest(), options.book, &dispatcher, &router, &counters),
+        splitter(&meta, &dispatcher, &router),
+        merger(&meta, &dispatcher, &router),
         decisions(ports.store->manifest().store_id()),
-        autopilot(options.autopilot, ports.store, ports.decisions, &directory, &dispatcher,
-                  &splitter, &merger, &router, &decisions),
-        kv_calls(options, &calls, &directory, &dispatcher, &router, &counters),
-        follower(options, &calls, &directory, &dispatcher, &router, &counters),
-        dropper(&directory, &dispatcher, &router),
-        collection_calls(&calls, &directory, &dispatcher, &splitter, &dropper, &router),
-        range_calls(options, &calls, &directory, &dispatcher, &splitter, &merger, &router),
-        status_calls(options, ports.store->manifest(), &calls, &directory, &dispatcher, &router),
+        autopilot(options.autopilot, ports.store, ports.decisions, &meta, &dispatcher, &splitter,
+                  &merger, &router, &decisions),
+        kv_calls(options, &calls, &meta, &dispatcher, &router, &counters),
+        follower(options, &calls, &meta, &dispatcher, &router, &counters),
+        dropper(&meta, &dispatcher, &router),
+        collection_calls(&calls, &meta, &dispatcher, &splitter, &dropper, &router),
+        range_calls(options, &calls, &meta, &dispatcher, &splitter, &merger, &router),
+        status_calls(options, ports.store->manifest(), &calls, &meta, &dispatcher, &router),
         load_calls(options, &calls, &dispatcher, &router),
-        store_calls(ports.store->manifest(), &calls, &directory, &router),
-        store_watch(options, ports.store->manifest(), ports.stores, &directory, &dispatcher,
-                    &router),
-        upkeep(ports.store, &directory, &dispatcher),
-        drop_watch(&directory, &dispatcher, &dropper),
-        placement(options, ports.decisions, &calls, &directory, &dispatcher, &range_calls,
-                  &decisions, &counters),
-        placement_calls(options, &calls, &directory, &dispatcher, &router) {
+        store_calls(ports.store->manifest(), &calls, &meta, &router),
+        store_watch(options, ports.store->manifest(), ports.stores, &meta, &dispatcher, &router),
+        publisher(ports.store, &meta, &dispatcher),
+        drop_watch(&meta, &dispatcher, &dropper),
+        placement(options, ports.decisions, &calls, &meta, &dispatcher, &range_calls, &decisions,
+                  &counters),
+        placement_calls(options, &calls, &meta, &dispatcher, &router) {
     dispatcher.SetDecisions(&decisions);
     dispatcher.SetUsualSource([this](const ClockReading& now, const range::RangeReview& review) {
       return autopilot.WhyNotMerged(now, review);
@@ -77,7 +76,7 @@ class FrontEnd::Impl {
   CallTable calls;
   Admission admission;
   Dispatcher dispatcher;
-  Directory directory;
+  MetaClient meta;
   RangeSplitter splitter;
   RangeMerger merger;
   DecisionLog decisions;
@@ -91,7 +90,7 @@ class FrontEnd::Impl {
   LoadCalls load_calls;
   StoreCalls store_calls;
   StoreWatch store_watch;
-  Upkeep upkeep;
+  DescriptorPublisher publisher;
   DropWatch drop_watch;
   PlacementController placement;
   PlacementCalls placement_calls;
@@ -199,7 +198,7 @@ void FrontEnd::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads
   if (leads) {
     impl_->router.LearnLeader(descriptor.range_id(), impl_->dispatcher.self().value());
   }
-  impl_->upkeep.OnDescriptor(descriptor, leads);
+  impl_->publisher.OnDescriptor(descriptor, leads);
   impl_->merger.OnDescriptor(descriptor, leads);
   if (leads) {
     impl_->drop_watch.OnLeader(RangeId(descriptor.range_id()), impl_->dispatcher.self());
@@ -209,14 +208,14 @@ void FrontEnd::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads
 
 void FrontEnd::OnLeader(RangeId range, StoreId leader) {
   impl_->router.LearnLeader(range.value(), leader.value());
-  impl_->upkeep.OnLeader(range, leader);
+  impl_->publisher.OnLeader(range, leader);
   impl_->merger.OnLeader(range, leader);
   impl_->drop_watch.OnLeader(range, leader);
   impl_->placement.OnLeader(range, leader);
 }
 
 void FrontEnd::OnRemoved(RangeId range) {
-  impl_->upkeep.OnRemoved(range);
+  impl_->publisher.OnRemoved(range);
   impl_->merger.OnRemoved(range);
 }
 
@@ -231,7 +230,7 @@ void FrontEnd::Run(const ClockReading& now) {
   while (worked) {
     worked = impl_->dispatcher.Run(now);
     worked |= impl_->admission.Run(now);
-    worked |= impl_->upkeep.Run(now);
+    worked |= impl_->publisher.Run(now);
     worked |= impl_->merger.Run(now);
     worked |= impl_->autopilot.Run(now);
     worked |= impl_->store_watch.Run(now);
@@ -245,7 +244,7 @@ void FrontEnd::Run(const ClockReading& now) {
 }
 
 Instant FrontEnd::NextDeadline() const {
-  if (impl_->admission.HasWork() || impl_->calls.HasFinished() || impl_->upkeep.HasWork() ||
+  if (impl_->admission.HasWork() || impl_->calls.HasFinished() || impl_->publisher.HasWork() ||
       impl_->merger.HasWork() || impl_->store_watch.HasWork() || impl_->follower.HasWork() ||
       impl_->drop_watch.HasWork() || impl_->placement.HasWork()) {
     return Instant::min();

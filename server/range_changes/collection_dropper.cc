@@ -65,18 +65,18 @@ struct CollectionDropper::Work {
   std::optional<RangeAnswer> failure;  // The first one: nothing more is begun.
 };
 
-CollectionDropper::CollectionDropper(Directory* directory, Dispatcher* dispatcher,
+CollectionDropper::CollectionDropper(MetaClient* meta, Dispatcher* dispatcher,
                                      client::Router* router)
-    : directory_(directory), dispatcher_(dispatcher), router_(router) {}
+    : meta_(meta), dispatcher_(dispatcher), router_(router) {}
 
 void CollectionDropper::Drop(const ClockReading& now, const std::string& name, Instant deadline,
                              Done done) {
   auto work = std::make_shared<Work>();
   work->deadline = deadline;
   work->done = std::move(done);
-  directory_->ReadCollection(
+  meta_->ReadCollection(
       now, name, deadline,
-      [this, work](const ClockReading& when, RangeAnswer answer, Directory::Collection found) {
+      [this, work](const ClockReading& when, RangeAnswer answer, MetaClient::Collection found) {
         // One under creation, or one that a call before this began to drop, is there too.
         if (found.id() == 0) return work->done(when, std::move(answer), 0);
         work->id = found.id();
@@ -98,7 +98,7 @@ void CollectionDropper::GoOnWith(const ClockReading& now, uint64_t collection_id
 void CollectionDropper::Mark(const ClockReading& now, std::shared_ptr<Work> work) {
   storage::v1::MetaCommand command;
   command.mutable_drop_collection()->set_collection_id(work->id);
-  directory_->Command(
+  meta_->Command(
       now, command, /*repeatable=*/true, work->deadline,
       [this, work](const ClockReading& when, RangeAnswer answer, storage::v1::MetaResult) {
         if (answer.response.outcome != Outcome::kOk) {
@@ -121,13 +121,13 @@ void CollectionDropper::Look(const ClockReading& now, const std::shared_ptr<Work
       continue;
     }
     work->looking = true;
-    directory_->FindRange(now, work->waiting.front().cursor, work->deadline,
-                          [this, work](const ClockReading& when, const RangeAnswer& answer,
-                                       const range::RangeDescriptor& range) {
-                            work->looking = false;
-                            OnFound(when, work, answer, range);
-                            Look(when, work);
-                          });
+    meta_->FindRange(now, work->waiting.front().cursor, work->deadline,
+                     [this, work](const ClockReading& when, const RangeAnswer& answer,
+                                  const range::RangeDescriptor& range) {
+                       work->looking = false;
+                       OnFound(when, work, answer, range);
+                       Look(when, work);
+                     });
   }
   work->in_look = false;
   if (work->looking || work->under_way > 0 || work->done == nullptr) return;
@@ -214,11 +214,11 @@ void CollectionDropper::Leave(const ClockReading& now, const std::shared_ptr<Wor
 void CollectionDropper::Remove(const ClockReading& now, const std::shared_ptr<Work>& work) {
   storage::v1::MetaCommand command;
   command.mutable_remove_collection()->set_collection_id(work->id);
-  directory_->Command(now, command, /*repeatable=*/true, work->deadline,
-                      [done = std::exchange(work->done, nullptr), emptied = work->emptied](
-                          const ClockReading& when, RangeAnswer answer, storage::v1::MetaResult) {
-                        done(when, std::move(answer), emptied);
-                      });
+  meta_->Command(now, command, /*repeatable=*/true, work->deadline,
+                 [done = std::exchange(work->done, nullptr), emptied = work->emptied](
+                     const ClockReading& when, RangeAnswer answer, storage::v1::MetaResult) {
+                   done(when, std::move(answer), emptied);
+                 });
 }
 
 }  // namespace rasputin::server

@@ -28,7 +28,7 @@ class CollectionDropper {
   using Done =
       std::function<void(const ClockReading& now, RangeAnswer answer, uint64_t ranges_emptied)>;
 
-  CollectionDropper(Directory* directory, Dispatcher* dispatcher, client::Router* router);
+  CollectionDropper(MetaClient* meta, Dispatcher* dispatcher, client::Router* router);
 
   // NOT_FOUND: no collection of this name. FAILED_PRECONDITION: `default` stays.
   void Drop(const ClockReading& now, const std::string& name, Instant deadline, Done done);
@@ -56,7 +56,7 @@ class CollectionDropper {
   void Leave(const ClockReading& now, const std::shared_ptr<Work>& work, Part part);
   void Remove(const ClockReading& now, const std::shared_ptr<Work>& work);
 
-  Directory* const directory_;
+  MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   client::Router* const router_;
 };

@@ -87,8 +87,8 @@ struct RangeMerger::Work {
   std::string failure;  // Why it was given up.
 };
 
-RangeMerger::RangeMerger(Directory* directory, Dispatcher* dispatcher, client::Router* router)
-    : directory_(directory), dispatcher_(dispatcher), router_(router) {}
+RangeMerger::RangeMerger(MetaClient* meta, Dispatcher* dispatcher, client::Router* router)
+    : meta_(meta), dispatcher_(dispatcher), router_(router) {}
 
 void RangeMerger::Merge(const ClockReading& now, const Wanted& wanted, Instant deadline,
                         Done done) {
@@ -113,21 +113,21 @@ void RangeMerger::TakeUp(const ClockReading& now, std::shared_ptr<Work> work) {
 
 // Both are read from the directory: what this node knows of the neighbour may be long out of date.
 void RangeMerger::FindBoth(const ClockReading& now, std::shared_ptr<Work> work) {
-  directory_->FindRangeById(
+  meta_->FindRangeById(
       now, work->left_id, work->deadline,
       [this, work](const ClockReading& when, RangeAnswer answer, RangeDescriptor range) {
         if (answer.response.outcome != Outcome::kOk) return Finish(when, work, std::move(answer));
         storage::v1::MetaQuery query;
         query.set_ranges_from(range.start_key());
         query.set_limit(2);
-        directory_->Query(when, query, work->deadline,
-                          [this, work](const ClockReading& later, RangeAnswer found,
-                                       const storage::v1::MetaQueryResult&) {
-                            if (found.response.outcome != Outcome::kOk) {
-                              return Finish(later, work, std::move(found));
-                            }
-                            OnFound(later, work);
-                          });
+        meta_->Query(when, query, work->deadline,
+                     [this, work](const ClockReading& later, RangeAnswer found,
+                                  const storage::v1::MetaQueryResult&) {
+                       if (found.response.outcome != Outcome::kOk) {
+                         return Finish(later, work, std::move(found));
+                       }
+                       OnFound(later, work);
+                     });
       });
 }
 
@@ -290,7 +290,7 @@ void RangeMerger::Absorb(const ClockReading& now, std::shared_ptr<Work> work) {
         work->left.set_end_key(frozen.end_key());
         work->left.set_generation(std::max(work->left.generation(), frozen.generation()) + 1);
         router_->Learn(work->left);
-        directory_->OnAbsorbed(RangeId(frozen.range_id()));
+        meta_->OnAbsorbed(RangeId(frozen.range_id()));
         Publish(when, work);
       });
 }
@@ -299,7 +299,7 @@ void RangeMerger::Absorb(const ClockReading& now, std::shared_ptr<Work> work) {
 void RangeMerger::Publish(const ClockReading& now, std::shared_ptr<Work> work) {
   storage::v1::MetaCommand command;
   *command.mutable_put_ranges()->add_ranges() = work->left;
-  directory_->Command(
+  meta_->Command(
       now, command, /*repeatable=*/true, now.boot + kPublishDuration,
       [this, work](const ClockReading& when, const RangeAnswer&, const storage::v1::MetaResult&) {
         Finish(when, work, RangeAnswer());
@@ -419,7 +419,7 @@ void RangeMerger::Resolve(const ClockReading& now, uint64_t left_range_id) {
     return GiveUp(now, std::move(work), Refusal("its driver has stopped"));
   }
   // The left range may have split since; the start of the right one never changes.
-  directory_->FindRangeById(
+  meta_->FindRangeById(
       now, work->right.range_id(), now.boot + kStepBackDuration,
       [this, work](const ClockReading& when, RangeAnswer answer, RangeDescriptor right) {
         if (answer.response.outcome != Outcome::kOk) return Finish(when, work, std::move(answer));

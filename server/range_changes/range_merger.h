@@ -31,7 +31,7 @@ class RangeMerger {
   using Done = std::function<void(const ClockReading& now, RangeAnswer answer,
                                   range::RangeDescriptor merged)>;
 
-  RangeMerger(Directory* directory, Dispatcher* dispatcher, client::Router* router);
+  RangeMerger(MetaClient* meta, Dispatcher* dispatcher, client::Router* router);
 
   struct Wanted {
     uint64_t left = 0;  // Id of the left range.
@@ -86,7 +86,7 @@ class RangeMerger {
   // Gives up what nobody here works at.
   void Resolve(const ClockReading& now, uint64_t left_range_id);
 
-  Directory* const directory_;
+  MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   client::Router* const router_;
   std::set<uint64_t> working_;       // Left ranges.

@@ -53,8 +53,8 @@ struct RangeSplitter::Work {
   SplitRanges ranges;
 };
 
-RangeSplitter::RangeSplitter(Directory* directory, Dispatcher* dispatcher, client::Router* router)
-    : directory_(directory), dispatcher_(dispatcher), router_(router) {}
+RangeSplitter::RangeSplitter(MetaClient* meta, Dispatcher* dispatcher, client::Router* router)
+    : meta_(meta), dispatcher_(dispatcher), router_(router) {}
 
 void RangeSplitter::Split(const ClockReading& now, const std::string& full_key,
                           uint64_t collection_id, Instant deadline, Done done) {
@@ -74,12 +74,13 @@ void RangeSplitter::Split(const ClockReading& now, const std::string& full_key,
 
 void RangeSplitter::Begin(const ClockReading& now, std::shared_ptr<Work> work) {
   ++work->ids_taken;
-  directory_->AllocateRangeId(
-      now, work->deadline, [this, work](const ClockReading& when, RangeAnswer answer, uint64_t id) {
-        if (answer.response.outcome != Outcome::kOk) return work->done(when, std::move(answer), {});
-        work->child_id = id;
-        SendSplit(when, work);
-      });
+  meta_->AllocateRangeId(now, work->deadline,
+                         [this, work](const ClockReading& when, RangeAnswer answer, uint64_t id) {
+                           if (answer.response.outcome != Outcome::kOk)
+                             return work->done(when, std::move(answer), {});
+                           work->child_id = id;
+                           SendSplit(when, work);
+                         });
 }
 
 void RangeSplitter::SendSplit(const ClockReading& now, std::shared_ptr<Work> work) {
@@ -133,7 +134,7 @@ void RangeSplitter::OnRefused(const ClockReading& now, std::shared_ptr<Work> wor
       return dispatcher_->After(now, kPause,
                                 [this, work](const ClockReading& when) { SendSplit(when, work); });
     case Reason::kIdIsOld:
-      directory_->OnOldRangeId(work->child_id);
+      meta_->OnOldRangeId(work->child_id);
       if (work->ids_taken >= kIdsMax) break;
       return Begin(now, std::move(work));
     case Reason::kStays:
@@ -148,11 +149,10 @@ void RangeSplitter::Publish(const ClockReading& now, std::shared_ptr<Work> work)
     *command.mutable_put_ranges()->add_ranges() = work->ranges.left;
   }
   *command.mutable_put_ranges()->add_ranges() = work->ranges.right;
-  directory_->Command(
-      now, command, /*repeatable=*/true, work->deadline,
-      [work](const ClockReading& when, RangeAnswer answer, storage::v1::MetaResult) {
-        work->done(when, std::move(answer), work->ranges);
-      });
+  meta_->Command(now, command, /*repeatable=*/true, work->deadline,
+                 [work](const ClockReading& when, RangeAnswer answer, storage::v1::MetaResult) {
+                   work->done(when, std::move(answer), work->ranges);
+                 });
 }
 
 }  // namespace rasputin::server

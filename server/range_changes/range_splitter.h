@@ -26,7 +26,7 @@ class RangeSplitter {
  public:
   using Done = std::function<void(const ClockReading& now, RangeAnswer answer, SplitRanges ranges)>;
 
-  RangeSplitter(Directory* directory, Dispatcher* dispatcher, client::Router* router);
+  RangeSplitter(MetaClient* meta, Dispatcher* dispatcher, client::Router* router);
 
   // Makes a range of `collection_id` begin at `full_key`, and the directory say so.
   // FAILED_PRECONDITION or INVALID_ARGUMENT: the range refuses, with its reason.
@@ -43,7 +43,7 @@ class RangeSplitter {
   // Writes the ranges to the directory, then answers.
   void Publish(const ClockReading& now, std::shared_ptr<Work> work);
 
-  Directory* const directory_;
+  MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   client::Router* const router_;
 };

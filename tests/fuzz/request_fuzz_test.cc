@@ -30,7 +30,7 @@ namespace {
 
 using kv::Operation;
 
-constexpr kv::Space kSpace{7, 2};
+constexpr kv::RangeScope kSpace{7, 2};
 constexpr uint64_t kFirstVersion = uint64_t{1'700'000'000'000} << 16;
 
 // The user keys that the generated parser finds: the lowest, the highest, and how many.
@@ -98,7 +98,7 @@ class Replicas {
     command.session = session;
     command.operation = operation;
     command.body = body;
-    kv::Turn turn(engine);
+    kv::IndexedBatch turn(engine);
     auto outcome = kv::Apply(kSpace, command, &turn);
     if (const absl::Status status = turn.Commit(); !status.ok()) return status;
     return outcome;

@@ -26,7 +26,7 @@
 namespace rasputin::fuzz {
 namespace {
 
-constexpr kv::Space kSpace{7, 2};
+constexpr kv::RangeScope kSpace{7, 2};
 constexpr uint64_t kFirstVersion = uint64_t{1'700'000'000'000} << 16;
 
 std::string AnyString(Random* random, uint64_t bytes_max) {
@@ -94,7 +94,7 @@ TEST(FuzzRows, DamagedOnesInUseAreNoticedOrHarmless) {
       request.set_key("key");
       request.set_value("value");
       command.body = absl::Cord(request.SerializeAsString());
-      kv::Turn turn(&engine);
+      kv::IndexedBatch turn(&engine);
       const auto outcome = kv::Apply(kSpace, command, &turn);
       EXPECT_TRUE(turn.Commit().ok());
       return outcome.ok();
@@ -114,7 +114,7 @@ TEST(FuzzRows, DamagedOnesInUseAreNoticedOrHarmless) {
     get.set_key("key");
     noticed = !kv::Get(kSpace, absl::Cord(get.SerializeAsString()), engine).ok() || noticed;
     noticed = !kv::ScanPage(kSpace, "", "", absl::Cord(), engine).ok() || noticed;
-    kv::Turn turn(&engine);
+    kv::IndexedBatch turn(&engine);
     noticed = !kv::CopySessions(7, 8, &turn).ok() || noticed;
     noticed = !kv::ListTombstones(engine).ok() || noticed;
     accepted += noticed ? 0 : 1;
@@ -218,11 +218,11 @@ TEST(FuzzMeta, CommandsAndQueries) {
       engine = std::make_unique<kv::MemoryEngine>();
       storage::v1::BootstrapRecord record;
       record.set_cluster_id(1);
-      kv::Turn turn(engine.get());
+      kv::IndexedBatch turn(engine.get());
       ASSERT_TRUE(range::WriteFirstMetaState(record, &turn).ok());
       ASSERT_TRUE(turn.Commit().ok());
     }
-    kv::Turn turn(engine.get());
+    kv::IndexedBatch turn(engine.get());
     const auto outcome =
         range::ApplyMetaCommand(Fragmented(random, AnyInput(random, &command)), &turn);
     ASSERT_TRUE(turn.Commit().ok());

@@ -281,7 +281,7 @@ FakeCluster::FakeCluster(uint64_t stores, FrontOptions options, uint64_t members
   collection->set_type(type::v1::COLLECTION_TYPE_KV);
   collection->set_ready(true);
 
-  kv::Turn turn(&engine_);
+  kv::IndexedBatch turn(&engine_);
   CHECK(range::WriteFirstMetaState(record_, &turn).ok());
   CHECK(turn.Commit().ok());
   for (uint64_t store = 1; store <= stores; ++store) RestartFront(store);
@@ -424,7 +424,7 @@ RangeDescriptor FakeCluster::InDirectory(const std::string& full_key) {
 }
 
 void FakeCluster::ApplyToMeta(const storage::v1::MetaCommand& command) {
-  kv::Turn turn(&engine_);
+  kv::IndexedBatch turn(&engine_);
   CHECK(range::ApplyMetaCommand(absl::Cord(command.SerializeAsString()), &turn).ok());
   CHECK(turn.Commit().ok());
 }
@@ -515,7 +515,7 @@ Response FakeCluster::Execute(StoreId store, const range::Request& request) {
     return response;
   }
   ++executed_[request.operation];
-  const kv::Space space{range.range_id(), range.collection_id()};
+  const kv::RangeScope space{range.range_id(), range.collection_id()};
   switch (request.operation) {
     case kv::Operation::kGet:
       return FromKv(kv::Get(space, request.body, engine_));
@@ -592,7 +592,7 @@ Response FakeCluster::ChangeReplicas(uint64_t store, RangeId range_id,
 }
 
 Response FakeCluster::ExecuteWrite(const range::Request& request, const RangeDescriptor& range) {
-  kv::Turn turn(&engine_);
+  kv::IndexedBatch turn(&engine_);
   Response response;
   if (request.operation == kv::Operation::kMeta) {
     response = FromKv(range::ApplyMetaCommand(request.body, &turn));
@@ -616,7 +616,7 @@ Response FakeCluster::ExecuteDrop(uint64_t range_id) {
   const std::string end = bounded
                               ? kv::DataKey(range.collection_id(), range::UserKey(range.end_key()))
                               : kv::DataKey(range.collection_id() + 1, "");
-  kv::Turn turn(&engine_);
+  kv::IndexedBatch turn(&engine_);
   turn.DeleteRange(begin, end);
   CHECK(turn.Commit().ok());
   range.set_dropped(true);
