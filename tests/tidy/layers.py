@@ -43,6 +43,8 @@ _SYSTEM_HEADERS = (
     ("grpc", re.compile(r"grpc(pp)?/|grpc\+\+/|.*\.grpc\.pb\.h$")),
     ("rocksdb", re.compile(r"rocksdb/")),
 )
+# Other projects may depend on targets of these packages.
+_MAY_BE_PUBLIC = re.compile(r"api(/|$)|client(/route|/compat)?$")
 _GENERATED = re.compile(r"(rasputin|google/rpc)/.*\.pb\.h$")
 _INCLUDE = re.compile(r'^\s*#\s*include\s*["<]([^">]+)[">]')
 _DEPENDENCY = re.compile(r'"((?://|@)[^"]*)"')
@@ -121,7 +123,7 @@ def check_build_file(source):
     findings = []
     for number, line in enumerate(source.lines, 1):
         code = line.split("#")[0]
-        if "//visibility:public" in code:
+        if "//visibility:public" in code and not _MAY_BE_PUBLIC.match(source.folder):
             findings.append(source.finding(number, "visibility", "use a package group of the root "
                                            "BUILD.bazel instead of //visibility:public"))
         for label in _DEPENDENCY.findall(code):

@@ -70,7 +70,8 @@ def main(arguments):
         formatting.fix_formatting(root, [source for source in source_file.read_tree(root)
                                          if source.path.startswith(prefixes or "")])
     sources = source_file.read_tree(root)
-    findings = check(sources) + formatting.check_formatting(root, sources)
+    chosen = [source for source in sources if source.path.startswith(prefixes or "")]
+    findings = check(sources) + formatting.check_formatting(root, chosen)
     if prefixes:
         findings = [finding for finding in findings if finding.path.startswith(prefixes)]
     for finding in sorted(findings):
