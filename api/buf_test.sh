@@ -4,6 +4,7 @@
 # buf is taken from $RASPUTIN_BUF (set by test.sh), else from where third_party/buf.sh puts it;
 # without it the test fails. Outside of Bazel: `api/buf_test.sh --update-baseline` accepts what the
 # protos are now as the new baseline, which must be the last step of a change that only adds.
+# `--update-baseline RULE` leaves out one rule of buf for that update, such as FILE_SAME_GO_PACKAGE.
 set -euo pipefail
 
 version=1.75.0
@@ -19,7 +20,11 @@ fi
 
 here="$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")" && pwd)"
 if [[ "${1:-}" == --update-baseline ]]; then
-  (cd "$here" && "$buf" breaking --against baseline.binpb && "$buf" build -o baseline.binpb)
+  cd "$here"
+  config=buf.yaml
+  [[ -z "${2:-}" ]] || config='{"version":"v2","breaking":{"use":["FILE"],"except":["'"$2"'"]}}'
+  "$buf" breaking --config "$config" --against baseline.binpb
+  "$buf" build -o baseline.binpb
   exit
 fi
 
@@ -43,6 +48,13 @@ present="$(cd "$here" && find . -name '*.proto' | sort)"
 status=google/rpc/status.proto
 cmp -s "$status" "$OLDPWD/third_party/googleapis/$status" ||
   fail "$status of api/ and of third_party/googleapis differ"
+
+address="$(cat "$OLDPWD/ADDRESS")"
+while read -r proto; do
+  go_package="$address/client/go/gen/$(dirname "$proto")"
+  grep -qF "\"$go_package;" "$proto" ||
+    fail "go_package of $proto must be $go_package; deploy/set_address.sh changes the address"
+done < <(find rasputin -name '*.proto')
 
 "$buf" lint || fail "the protos break a rule of api/buf.yaml"
 "$buf" breaking --against baseline.binpb ||
