@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/core/mutants.h"
 #include "range/meta_rows.h"
 
 namespace rasputin::range::meta {
@@ -216,12 +217,11 @@ absl::Status ReadGone(uint64_t after, uint64_t last, const kv::Engine& engine,
 
 }  // namespace
 
-absl::Status PutRange(const RangeDescriptor& descriptor, const consensus::Mutants& mutants,
-                      kv::IndexedBatch* turn) {
+absl::Status PutRange(const RangeDescriptor& descriptor, kv::IndexedBatch* turn) {
   absl::StatusOr<std::optional<RangeDescriptor>> old =
       Load<RangeDescriptor>(RangeIdRow(descriptor.range_id()), *turn);
   if (!old.ok()) return old.status();
-  const bool unchecked = mutants.Has(kMutantStaleDescriptor);
+  const bool unchecked = mutants::IsOn(kMutantStaleDescriptor);
   if (old->has_value() && (*old)->generation() >= descriptor.generation() && !unchecked) {
     return absl::OkStatus();
   }
@@ -229,7 +229,7 @@ absl::Status PutRange(const RangeDescriptor& descriptor, const consensus::Mutant
   if (!others.ok()) return others.status();
   for (const RangeDescriptor& other : *others) {
     const bool newer = other.generation() >= descriptor.generation();
-    if (newer && !unchecked && !mutants.Has(kMutantAbsorbedPutBack)) return absl::OkStatus();
+    if (newer && !unchecked && !mutants::IsOn(kMutantAbsorbedPutBack)) return absl::OkStatus();
   }
   if (old->has_value()) {
     if (absl::Status status = DeleteRows(**old, turn); !status.ok()) return status;

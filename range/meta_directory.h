@@ -14,7 +14,6 @@
 #include <cstdint>
 
 #include "absl/status/status.h"
-#include "consensus/core/mutants.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/indexed_batch.h"
 #include "range/descriptor.h"
@@ -29,8 +28,7 @@ inline constexpr uint64_t kGoneRangesKept = 1000;
 // Writes one descriptor. Ignored if the directory has the range, or another one that holds some of
 // its keys, at the same or a higher generation. What other ranges of a lower generation held of its
 // keys they lose; the one whose start key it holds was absorbed and goes.
-absl::Status PutRange(const RangeDescriptor& descriptor, const consensus::Mutants& mutants,
-                      kv::IndexedBatch* turn);
+absl::Status PutRange(const RangeDescriptor& descriptor, kv::IndexedBatch* turn);
 
 // Enters into the feed that a collection or a store was written or removed.
 absl::Status NoteCollection(uint64_t collection_id, kv::IndexedBatch* turn);

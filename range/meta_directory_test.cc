@@ -31,7 +31,7 @@ class MetaDirectoryTest : public testing::Test {
   void Put(const std::vector<RangeDescriptor>& descriptors) {
     kv::IndexedBatch turn(&engine_);
     for (const RangeDescriptor& one : descriptors) {
-      ASSERT_TRUE(meta::PutRange(one, {}, &turn).ok());
+      ASSERT_TRUE(meta::PutRange(one, &turn).ok());
     }
     ASSERT_TRUE(turn.Commit().ok());
   }

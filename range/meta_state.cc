@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "consensus/core/mutants.h"
 #include "range/descriptor.h"
 #include "range/meta_collections.h"
 #include "range/meta_directory.h"
@@ -231,8 +232,7 @@ absl::StatusOr<Survey> SurveyFor(uint64_t store_id, const kv::IndexedBatch& turn
 // Whoever gives a store a vote makes sure that the directory says of it, and only then that the
 // store is listed. So nothing on it is missed here, except where the directory does not know the
 // ranges: of a split the left half may be entered, and moved away, before the right one is.
-absl::StatusOr<kv::Outcome> RetireStore(uint64_t store_id, const consensus::Mutants& mutants,
-                                        kv::IndexedBatch* turn) {
+absl::StatusOr<kv::Outcome> RetireStore(uint64_t store_id, kv::IndexedBatch* turn) {
   absl::StatusOr<Allocator> ids = LoadAllocator(*turn);
   if (!ids.ok()) return ids.status();
   if (store_id == 0 || store_id >= ids->store) {
@@ -249,7 +249,7 @@ absl::StatusOr<kv::Outcome> RetireStore(uint64_t store_id, const consensus::Muta
                                 " a replica on store ", store_id,
                                 ": replace the store, or remove these replicas, first"));
   }
-  if (survey->before_hole.has_value() && !mutants.Has(kMutantRetiresOverAHole)) {
+  if (survey->before_hole.has_value() && !mutants::IsOn(kMutantRetiresOverAHole)) {
     return Refusal(
         kv::OutcomeCode::kFailedPrecondition,
         absl::StrCat("the directory does not know yet which range lies behind range ",
@@ -292,7 +292,7 @@ absl::Status WriteFirstMetaState(const BootstrapRecord& record, kv::IndexedBatch
     ids.collection = std::max(ids.collection, collection.id() + 1);
   }
   for (const RangeDescriptor& range : record.ranges()) {
-    if (absl::Status status = meta::PutRange(range, {}, turn); !status.ok()) return status;
+    if (absl::Status status = meta::PutRange(range, turn); !status.ok()) return status;
     ids.range = std::max(ids.range, range.range_id() + 1);
   }
   StoreAllocator(ids, turn);
@@ -300,8 +300,7 @@ absl::Status WriteFirstMetaState(const BootstrapRecord& record, kv::IndexedBatch
   return absl::OkStatus();
 }
 
-absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::IndexedBatch* turn,
-                                             const consensus::Mutants& mutants) {
+absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::IndexedBatch* turn) {
   MetaCommand command;
   if (!command.ParseFromString(std::string(body))) {
     return absl::DataLossError("meta range: a committed command does not parse");
@@ -309,7 +308,7 @@ absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Indexed
   switch (command.command_case()) {
     case MetaCommand::kPutRanges:
       for (const RangeDescriptor& range : command.put_ranges().ranges()) {
-        if (absl::Status status = meta::PutRange(range, mutants, turn); !status.ok()) {
+        if (absl::Status status = meta::PutRange(range, turn); !status.ok()) {
           return status;
         }
       }
@@ -333,7 +332,7 @@ absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Indexed
     case MetaCommand::kPutStore:
       return PutStore(command.put_store(), turn);
     case MetaCommand::kRetireStore:
-      return RetireStore(command.retire_store().store_id(), mutants, turn);
+      return RetireStore(command.retire_store().store_id(), turn);
     case MetaCommand::kSetStoreState:
       return SetStoreState(command.set_store_state(), turn);
     case MetaCommand::kSetPlacement:

@@ -10,7 +10,6 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
-#include "consensus/core/mutants.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/indexed_batch.h"
 #include "kv/format/outcome.h"
@@ -28,8 +27,7 @@ absl::Status WriteFirstMetaState(const storage::v1::BootstrapRecord& record,
 
 // `body` is an encoded MetaCommand. A refusal is an outcome; an error status (engine, undecodable
 // committed command) stops the replica.
-absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::IndexedBatch* turn,
-                                             const consensus::Mutants& mutants = {});
+absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::IndexedBatch* turn);
 
 // Moves every counter of the allocator on: what was given out by members of the meta range that are
 // lost is not given out again.

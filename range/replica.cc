@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "consensus/core/mutants.h"
 #include "kv/pairs/fields.h"
 #include "kv/range_state/session_table.h"
 #include "range/descriptor.h"
@@ -198,8 +199,8 @@ absl::StatusOr<kv::Command> Replica::MakeCommand(const ClockReading& now, const 
   if (IsMergeStep(request.operation)) {
     if (absl::Status status = CheckMergeStep(now, request); !status.ok()) return status;
   }
-  command.version = context_->versions->Next(
-      context_->mutants.Has(kMutantVersionGoesBackwards) ? 0 : highest_version_);
+  command.version =
+      context_->versions->Next(mutants::IsOn(kMutantVersionGoesBackwards) ? 0 : highest_version_);
   return command;
 }
 

@@ -55,7 +55,6 @@ struct ReplicaContext {
   uint64_t batch_bytes_max = 0;  // Of the turn; beyond it the next entry waits for another one.
   kv::EmptySpans* empty_spans = nullptr;  // Of the engine.
   uint64_t scan_passes_max = 0;           // See kv::ScanPage.
-  consensus::Mutants mutants;
 };
 
 // An answer that is due; given when the turn's effects are visible.

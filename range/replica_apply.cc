@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "consensus/core/mutants.h"
 #include "range/descriptor.h"
 #include "range/meta_state.h"
 #include "range/replica.h"
@@ -30,7 +31,7 @@ absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* turn, ApplyResult
   held_.clear();
   for (consensus::Entry& entry : group_->TakeApplicable()) entries.push_back(std::move(entry));
   if (entries.empty()) return false;
-  if (context_->mutants.Has(kMutantAppliedOutsideBatch)) {
+  if (mutants::IsOn(kMutantAppliedOutsideBatch)) {
     kv::WriteAppliedState(range().value(), applied_, turn);
   }
   size_t next = 0;
@@ -46,7 +47,7 @@ absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* turn, ApplyResult
                std::make_move_iterator(entries.end()));
   if (held_.empty()) awaited_.reset();
   if (next == 0) return false;
-  if (!context_->mutants.Has(kMutantAppliedOutsideBatch)) {
+  if (!mutants::IsOn(kMutantAppliedOutsideBatch)) {
     kv::WriteAppliedState(range().value(), applied_, turn);
   }
   return true;
@@ -90,15 +91,15 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
 
 // By a mutant.
 bool Replica::IsUnchecked(const kv::Command& command) const {
-  return context_->mutants.Has(kMutantGenerationUnchecked) ||
-         (context_->mutants.Has(kMutantMergeIgnoresAbandonment) &&
+  return mutants::IsOn(kMutantGenerationUnchecked) ||
+         (mutants::IsOn(kMutantMergeIgnoresAbandonment) &&
           command.operation == kv::Operation::kMerge);
 }
 
 // By term, index and origin, never by index alone [H-17]: another leader's entry may stand there.
 bool Replica::IsOf(const Waiter& waiter, const consensus::Entry& entry,
                    const kv::Command& command) const {
-  if (context_->mutants.Has(kMutantKeyedByIndexOnly)) return waiter.index == entry.index;
+  if (mutants::IsOn(kMutantKeyedByIndexOnly)) return waiter.index == entry.index;
   return waiter.index == entry.index && waiter.term == entry.term &&
          command.origin == context_->store.value() &&
          command.origin_sequence == waiter.origin_sequence;
@@ -119,7 +120,7 @@ absl::StatusOr<kv::Outcome> Replica::ApplyCommand(const kv::Command& command,
       return ApplySplit(command, ProposedHere(entry, command), turn, results);
     case kv::Operation::kMeta:
       CHECK_EQ(range().value(), kMetaRangeId) << "a meta command in another range";
-      return ApplyMetaCommand(command.body, turn, context_->mutants);
+      return ApplyMetaCommand(command.body, turn);
     case kv::Operation::kMergeBegin:
     case kv::Operation::kFreeze:
     case kv::Operation::kMerge:
@@ -163,10 +164,10 @@ absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool
   kv::WriteDescriptor(child, halves.right.SerializeAsString(), turn);
   kv::AppliedState first;
   first.index = kFirstIndex;
-  first.term = context_->mutants.Has(kMutantChildInTermZero) ? 0 : kFirstTerm;
+  first.term = mutants::IsOn(kMutantChildInTermZero) ? 0 : kFirstTerm;
   first.version_floor = std::max(applied_.version_floor, command.version);
   kv::WriteAppliedState(child, first, turn);
-  if (!context_->mutants.Has(kMutantSessionsLostAtSplit)) {
+  if (!mutants::IsOn(kMutantSessionsLostAtSplit)) {
     const absl::Status status = kv::CopySessions(range().value(), child, turn);
     if (!status.ok()) return status;
   }

@@ -9,6 +9,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "consensus/core/mutants.h"
 #include "kv/range_state/session_table.h"
 #include "range/descriptor.h"
 #include "range/merge.h"
@@ -49,7 +50,7 @@ Body Parse(const absl::Cord& encoded) {
 std::optional<Response> Replica::RefuseClosed(const Request& request) const {
   const Operation operation = request.operation;
   if (IsFrozen(descriptor_) && operation != Operation::kThaw && operation != Operation::kFreeze) {
-    const bool mutated = context_->mutants.Has(kMutantFrozenServesReads) && !kv::IsWrite(operation);
+    const bool mutated = mutants::IsOn(kMutantFrozenServesReads) && !kv::IsWrite(operation);
     if (mutated) return std::nullopt;
     Response response = NotLeader();
     response.message =
@@ -74,7 +75,7 @@ absl::Status Replica::CheckMergeStep(const ClockReading& now, const Request& req
   if (request.operation == Operation::kMerge) {
     // The version of the merge lies above all that the right range gave, and so do later ones.
     const uint64_t floor = Parse<MergeRanges>(request.body).frozen().version_floor();
-    if (!context_->mutants.Has(kMutantVersionFloorNotCarried)) {
+    if (!mutants::IsOn(kMutantVersionFloorNotCarried)) {
       highest_version_ = std::max(highest_version_, floor);
     }
   }
@@ -125,7 +126,7 @@ Instant Replica::FreezePatience(const ClockReading& now, const Request& request)
 // configuration stands behind the freeze, so these are the members for as long as it is frozen.
 bool Replica::IsHeldByAll(const consensus::LogPosition& position) const {
   const consensus::Core& core = group_->core();
-  if (context_->mutants.Has(kMutantFreezeWithoutAll)) return true;
+  if (mutants::IsOn(kMutantFreezeWithoutAll)) return true;
   return core.held_by_all() >= position.index &&
          core.configuration() == ToConfiguration(descriptor_);
 }
@@ -179,7 +180,7 @@ std::optional<AwaitedRange> Replica::Awaits(const kv::Command& command) const {
 
 absl::StatusOr<RangeDescriptor> Replica::AfterStep(Operation operation,
                                                    const absl::Cord& body) const {
-  const bool mutated = context_->mutants.Has(kMutantMergeIgnoresAbandonment) &&
+  const bool mutated = mutants::IsOn(kMutantMergeIgnoresAbandonment) &&
                        operation == Operation::kMerge && descriptor_.has_merge();
   if (!mutated) return AfterMergeStep(descriptor_, operation, std::string(body));
   RangeDescriptor before = descriptor_;
@@ -222,11 +223,11 @@ absl::Status Replica::Absorb(const kv::Command& command, const RangeDescriptor& 
   Replica* right = context_->find(RangeId(right_id));
   CHECK(right != nullptr && IsFrozenBy(right->descriptor_, range().value()))
       << "range " << right_id << " serves, and range " << range() << " absorbs it";
-  if (!context_->mutants.Has(kMutantSessionsLostAtMerge)) {
+  if (!mutants::IsOn(kMutantSessionsLostAtMerge)) {
     absl::Status status = kv::SessionTable::Merge(right_id, range().value(), command.version, turn);
     if (!status.ok()) return status;
   }
-  if (!context_->mutants.Has(kMutantVersionFloorNotCarried)) {
+  if (!mutants::IsOn(kMutantVersionFloorNotCarried)) {
     applied_.version_floor = std::max(applied_.version_floor, merge.frozen().version_floor());
     highest_version_ = std::max(highest_version_, applied_.version_floor);
   }

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "consensus/core/mutants.h"
 #include "range/descriptor.h"
 #include "range/store_impl.h"
 
@@ -135,7 +136,7 @@ void Store::Impl::Submit(const ClockReading& now, Request request) {
   const bool bounded =
       request.operation != kv::Operation::kMeta && request.operation != kv::Operation::kMetaRead;
   const bool unchecked =
-      options_.mutants.Has(kMutantReadInAnyGeneration) && !kv::IsWrite(request.operation);
+      mutants::IsOn(kMutantReadInAnyGeneration) && !kv::IsWrite(request.operation);
   const auto fits = [&](const RangeDescriptor& descriptor) {
     return descriptor.generation() == request.generation.value() &&
            (!bounded || (Contains(descriptor, request.first_key) &&

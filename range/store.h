@@ -62,7 +62,6 @@ struct StoreOptions {
   size_t apply_entries_max = 512;
   // Deleted entries that a page of a scan passes at most: kv::kPagePassesMax.
   uint64_t scan_passes_max = 2000;
-  consensus::Mutants mutants;
 };
 
 // Since the store was opened.

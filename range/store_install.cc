@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/core/mutants.h"
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
 #include "range/descriptor.h"
@@ -181,7 +182,7 @@ absl::StatusOr<bool> Store::Impl::Install(const ClockReading& now, Incoming* inc
   }
   if (!ingested.ok()) return ingested;
   turn_.ForgetRows();
-  if (options_.mutants.Has(kMutantSessionsLostAtSnapshot)) {
+  if (mutants::IsOn(kMutantSessionsLostAtSnapshot)) {
     turn_.DeleteRange(kv::RangeRowKey(range.value(), kv::kSessionRowsBegin),
                       kv::RangeRowKey(range.value(), kv::kSessionRowsEnd));
     if (absl::Status status = turn_.Commit(); !status.ok()) return status;

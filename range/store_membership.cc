@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "consensus/core/mutants.h"
 #include "range/descriptor.h"
 #include "range/store_impl.h"
 
@@ -163,7 +164,7 @@ void Store::Impl::TellDeparted(const ClockReading& now) {
 bool Store::Impl::IsRemoved(RangeId range, ReplicaId replica) const {
   const auto found = tombstones_.find(range);
   return found != tombstones_.end() && replica <= found->second &&
-         !options_.mutants.Has(kMutantTombstoneIgnored);
+         !mutants::IsOn(kMutantTombstoneIgnored);
 }
 
 // Ids are never used again: whoever asks and is not there any more has left for good.
@@ -221,7 +222,7 @@ bool Store::Impl::TakeMembershipMessage(const ClockReading& now, const Message& 
 // bound, and without a leader nobody sends it the child.
 void Store::Impl::ReleaseForNobody(const Message& message) {
   const auto* query = std::get_if<consensus::ReleaseQuery>(&message.body);
-  if (query == nullptr || options_.mutants.Has(kMutantStoppedKeepsBound)) return;
+  if (query == nullptr || mutants::IsOn(kMutantStoppedKeepsBound)) return;
   consensus::Release release;
   release.released_term = query->bound_term;
   effects_.messages.push_back(Reply(message, release));
@@ -317,7 +318,7 @@ void Store::Impl::RemoveLater(const ClockReading& now, const RangeDescriptor& de
 // supports this store is waited for longer than others, who withdraw what they promised, or are
 // dead; but not for ever: it may have left the range, too, and has nothing to answer with.
 bool Store::Impl::StillReleases(const ClockReading& now, Replica* replica, Removal* removal) {
-  if (!replica->started() || options_.mutants.Has(kMutantStoppedKeepsBound)) return false;
+  if (!replica->started() || mutants::IsOn(kMutantStoppedKeepsBound)) return false;
   const consensus::Core& core = replica->group().core();
   if (!core.releasing(/*alive=*/false)) return false;
   if (removal->waits_until == consensus::Instant{}) {
@@ -355,8 +356,7 @@ absl::Status Store::Impl::RemoveReplicas(const ClockReading& now) {
       ++it;
       continue;
     }
-    if (replica != nullptr && LeadsRange(range) &&
-        !options_.mutants.Has(kMutantStoppedKeepsBound)) {
+    if (replica != nullptr && LeadsRange(range) && !mutants::IsOn(kMutantStoppedKeepsBound)) {
       replica->group().core().Abdicate(now);  // [H-7]: nothing is served from here any more.
       Wake(replica);
       removal.at = now.boot + options_.lease_duration;

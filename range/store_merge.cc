@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/core/mutants.h"
 #include "range/descriptor.h"
 #include "range/store_impl.h"
 
@@ -67,7 +68,7 @@ void Store::Impl::ApplyMerge(const MergeEffect& effect) {
   LetGo(effect.absorbed, effect.left);
   // A crash may still undo the merge here, which then is replayed, and needs the right range's log.
   retired_.insert(right);
-  if (options_.mutants.Has(kMutantLogRemovedBeforeFlush)) log_->Append({RemovalOf(right)});
+  if (mutants::IsOn(kMutantLogRemovedBeforeFlush)) log_->Append({RemovalOf(right)});
   ports_.observer->OnDescriptor(effect.left, LeadsRange(RangeId(effect.left.range_id())));
 }
 
@@ -125,7 +126,7 @@ absl::Status Store::Impl::RecoverAbsorbed(consensus::log::Recovered* recovered) 
 
 bool Store::Impl::IsAbsorbed(RangeId range) const {
   return absorbed_.count(range) != 0 && Find(range) == nullptr &&
-         !options_.mutants.Has(kMutantAbsorbedRangeLivesAgain);
+         !mutants::IsOn(kMutantAbsorbedRangeLivesAgain);
 }
 
 std::optional<AbsorbedRange> Store::Impl::FindAbsorbed(RangeId range) const {
@@ -187,7 +188,7 @@ void Store::Impl::OnAbsorbed(const ClockReading& now, const Replica& replica,
 }
 
 bool Store::Impl::MayNotGoYet(const AbsorbedRange& absorbed) const {
-  return HasYetToMerge(absorbed, {}) && !options_.mutants.Has(kMutantLeftOverRemovedTooEarly);
+  return HasYetToMerge(absorbed, {}) && !mutants::IsOn(kMutantLeftOverRemovedTooEarly);
 }
 
 // A replica that is frozen for long is most likely left over: it asks often.

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "consensus/core/mutants.h"
 #include "range/descriptor.h"
 #include "range/meta_state.h"
 #include "range/store_impl.h"
@@ -51,7 +52,6 @@ consensus::lease::LeaseOptions ToLeaseOptions(const StoreOptions& options, Store
   lease.lease_duration = options.lease_duration;
   lease.clock_rate_error_max = options.clock_rate_error_max;
   lease.seed = options.seed;
-  lease.mutants = options.mutants;
   return lease;
 }
 
@@ -140,7 +140,6 @@ consensus::CoreOptions Store::Impl::GroupOptions() const {
   core.max_append_bytes = options_.append_bytes_max;
   core.seed = options_.seed;
   core.watches_lease_end = false;  // See WakeEndedLeases.
-  core.mutants = options_.mutants;
   return core;
 }
 
@@ -168,7 +167,6 @@ absl::Status Store::Impl::Recover(const ClockReading& now) {
   log_options.segment_bytes = options_.log_segment_bytes;
   log_options.reserve_bytes = options_.log_reserve_bytes;
   log_options.cache_bytes = options_.log_cache_bytes;
-  log_options.mutants = options_.mutants;
   Recovered recovered;
   absl::StatusOr<std::unique_ptr<consensus::log::SharedLog>> log =
       consensus::log::SharedLog::Open(log_options, ports_.directory, &recovered);
@@ -193,7 +191,6 @@ absl::Status Store::Impl::Recover(const ClockReading& now) {
   context_.apply_entries_max = options_.apply_entries_max;
   context_.scan_passes_max = options_.scan_passes_max;
   context_.empty_spans = turn_.empty_spans();
-  context_.mutants = options_.mutants;
 
   if (absl::Status status = OpenLeases(recovered, now); !status.ok()) return status;
   if (absl::Status status = CreateFirstRanges(); !status.ok()) return status;
@@ -373,7 +370,7 @@ absl::Status Store::Impl::StartAgain(const ClockReading& now, Replica* replica,
         [&](RangeId child) { return orphans_.count(child) != 0 && is_child(child); });
   }
   if (!committed.ok()) return committed.status();
-  const bool leads_first_term = options_.mutants.Has(kMutantLeadsFirstTermAgain) &&
+  const bool leads_first_term = mutants::IsOn(kMutantLeadsFirstTermAgain) &&
                                 hard_state.term == Term(kFirstTerm) &&
                                 hard_state.vote == replica->self();
   replica->Start(GroupOptions(), hard_state, leads_first_term, now, *committed);
@@ -391,14 +388,14 @@ absl::Status Store::Impl::CreateChild(const ClockReading& now, SplitEffect split
   ports_.observer->OnDescriptor(split.right, false);
   kv::AppliedState applied;
   applied.index = kFirstIndex;
-  applied.term = options_.mutants.Has(kMutantChildInTermZero) ? 0 : kFirstTerm;
+  applied.term = mutants::IsOn(kMutantChildInTermZero) ? 0 : kFirstTerm;
   applied.version_floor = split.version_floor;
   Replica* child = AddReplica(std::move(split.right), applied);
   Nascent nascent;
   nascent.hard_state.term = Term(kFirstTerm);
   nascent.hard_state.vote = split.child_leader;
   nascent.leads_first_term = split.proposed_here;
-  if (options_.mutants.Has(kMutantChildInTermZero) && !split.proposed_here) {
+  if (mutants::IsOn(kMutantChildInTermZero) && !split.proposed_here) {
     nascent.hard_state = HardState();
   }
   if (auto orphan = orphans_.find(range); orphan != orphans_.end()) {

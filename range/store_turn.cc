@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "consensus/core/mutants.h"
 #include "range/descriptor.h"
 #include "range/store_impl.h"
 
@@ -204,7 +205,7 @@ absl::Status Store::Impl::ApplyAll(const ClockReading& now) {
   }
   const bool had_stalled = pacer_.stalled();
   pacer_.OnWritten();
-  if (!committed.ok() && !options_.mutants.Has(kMutantStorageErrorIgnored)) return committed;
+  if (!committed.ok() && !mutants::IsOn(kMutantStorageErrorIgnored)) return committed;
   std::vector<RangeId> unsaid;
   for (Replica* replica : turn_replicas_) {
     if (had_stalled) unsaid.push_back(replica->range());
@@ -249,12 +250,12 @@ absl::Status Store::Impl::ServeReads(const ClockReading& now) {
       return status;
     }
   }
-  const bool check_again = !options_.mutants.Has(kMutantCheckThenRead);
+  const bool check_again = !mutants::IsOn(kMutantCheckThenRead);
   const ClockReading after = done.empty() || !check_again ? now : ports_.clock->Now();
   for (ReadAnswer& read : done) {
     const Replica& replica = *read.replica;
     const bool same_range = read.generation.value() == replica.descriptor().generation() ||
-                            options_.mutants.Has(kMutantReadInAnyGeneration);
+                            mutants::IsOn(kMutantReadInAnyGeneration);
     if (same_range && (!read.by_lease || replica.group().core().MayServeRead(after))) {
       read.replica->RecordRead(now, after, read);
       answers_.push_back(std::move(read.answer));
@@ -359,9 +360,8 @@ absl::StatusOr<bool> Store::Impl::CutLog(const ClockReading& now, Replica* repli
   absl::StatusOr<kv::AppliedState> flushed =
       kv::ReadPersistedAppliedState(range.value(), *ports_.engine);
   if (!flushed.ok()) return flushed.status();
-  const consensus::Index behind = options_.mutants.Has(kMutantCutBeforeFlush)
-                                      ? replica->applied()
-                                      : consensus::Index(flushed->index);
+  const consensus::Index behind =
+      mutants::IsOn(kMutantCutBeforeFlush) ? replica->applied() : consensus::Index(flushed->index);
   const consensus::Index start = log_->Start(range).index;
   if (behind > start) {
     consensus::Index safe = std::min(behind, replica->group().core().held_by_all());

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "consensus/core/core_impl.h"
+#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus {
 namespace {
@@ -196,11 +197,11 @@ Ready Core::Impl::TakeReady() {
     ready_.persist_sequence = ++persist_sequence_;
     if (hard_state_changed_) {
       ready_.hard_state = hs_;
-      if (options_.mutants.Has(7)) {
+      if (mutants::IsOn(7)) {
         ready_.hard_state->term = durable_vote_.term;
         ready_.hard_state->vote = durable_vote_.vote;
       }
-      if (options_.mutants.Has(67)) ready_.hard_state->bound_leader = ReplicaId();
+      if (mutants::IsOn(67)) ready_.hard_state->bound_leader = ReplicaId();
       hard_state_changed_ = false;
     }
     ready_.entries = log_.TakePending(persist_sequence_);
@@ -267,7 +268,7 @@ Instant Core::Impl::NextDeadline() const {
   } else if (!had_lease_) {
     deadline = std::min(deadline, leader_since_ + options_.lease_duration);
   }
-  if (commit_ < log_.Last().index && !options_.mutants.Has(20)) {
+  if (commit_ < log_.Last().index && !mutants::IsOn(20)) {
     deadline = std::min(deadline, progress_at_ + options_.lease_duration);
   }
   deadline = std::min({deadline, transfer_ends_, attempt_ends_, attempt_resend_});

@@ -20,7 +20,6 @@
 #include "consensus/core/lease_view.h"
 #include "consensus/core/log_view.h"
 #include "consensus/core/message.h"
-#include "consensus/core/mutants.h"
 #include "consensus/core/ready.h"
 #include "consensus/core/types.h"
 
@@ -52,7 +51,6 @@ struct CoreOptions {
   // whenever support of a store begins or ends, by either clock, for SupportFrom or
   // HeldSupportFrom: one look at the stores instead of a timer for each of many groups.
   bool watches_lease_end = true;
-  Mutants mutants;  // Test builds only; see mutants.h.
 };
 
 struct InitialState {

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "consensus/core/core_impl.h"
+#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus {
 
@@ -54,7 +55,7 @@ void Core::Impl::OnPullRequest(const Message& m, const PullRequest& request) {
 }
 
 void Core::Impl::OnPullReply(const Message& m, const PullReply& reply) {
-  if (options_.mutants.Has(53)) InstallLate(m, reply);
+  if (mutants::IsOn(53)) InstallLate(m, reply);
   // A late answer would overwrite what was acknowledged meanwhile to a new leader.
   if (role_ != Role::kPulling || reply.attempt != attempt_ || m.from != pull_donor_) return;
   CHECK(!IsBound()) << "[H-4] a bound replica pulls";

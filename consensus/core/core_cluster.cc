@@ -174,7 +174,6 @@ void CoreCluster::Start(int replica) {
   options.retry_interval = options_.lease_duration / 10;
   options.max_append_bytes = options_.append_bytes_max;
   options.seed = Random(UINT64_MAX);
-  options.mutants = options_.mutants;
   InitialState initial;
   initial.hard_state = node.durable;
   initial.configuration = node.durable_configuration;

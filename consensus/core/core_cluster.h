@@ -31,7 +31,6 @@ struct ClusterOptions {
   int replicas = 3;  // On the first stores.
   int stores = 0;    // 0: as many as replicas. The others are spare, for changes of members.
   uint64_t seed = 1;
-  Mutants mutants;
   Duration lease_duration = std::chrono::milliseconds(2000);
   double loss = 0;       // Per message.
   double duplicate = 0;  // Per message.

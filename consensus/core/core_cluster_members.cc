@@ -10,6 +10,7 @@
 
 #include "consensus/core/configuration_codec.h"
 #include "consensus/core/core_cluster.h"
+#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus {
 namespace {
@@ -65,8 +66,8 @@ void CoreCluster::RepeatSnapshots() {
 
 bool CoreCluster::InstallSnapshot(int at, const Snapshot& snapshot) {
   Node& node = nodes_[at];
-  const bool any = options_.mutants.Has(39);
-  if (snapshot.to <= node.tombstone && !options_.mutants.Has(61)) return false;
+  const bool any = mutants::IsOn(39);
+  if (snapshot.to <= node.tombstone && !mutants::IsOn(61)) return false;
   if (node.replica == snapshot.to) {
     const Core& core = *node.core;
     if (core.role() == Role::kLeader) return true;

@@ -9,6 +9,7 @@
 #include <algorithm>
 
 #include "consensus/core/core_impl.h"
+#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus {
 
@@ -137,7 +138,7 @@ void Core::Impl::SendProbes() {
 
 ProbeStatus Core::Impl::ProbeAnswerFor(ReplicaId from) const {
   if (role_ == Role::kLeader) return ProbeStatus::kBound;
-  if (IsBound() && hs_.bound_leader != from && !options_.mutants.Has(68)) {
+  if (IsBound() && hs_.bound_leader != from && !mutants::IsOn(68)) {
     return ProbeStatus::kBound;
   }
   if (!leases_->MayVote(now_)) return ProbeStatus::kNotNow;
@@ -199,7 +200,7 @@ void Core::Impl::OnProbeReply(const Message& m, const ProbeReply& reply) {
       best = answer.last;
     }
   }
-  if (donor != options_.self && !options_.mutants.Has(25)) return StartPull(donor);
+  if (donor != options_.self && !mutants::IsOn(25)) return StartPull(donor);
   StartVote(Term());
 }
 
@@ -246,7 +247,7 @@ void Core::Impl::SendVoteRequest(const Member& to) {
 }
 
 bool Core::Impl::NonceIsFresh(ReplicaId from, Nonce nonce) const {
-  if (options_.mutants.Has(24) || options_.mutants.Has(60)) return true;
+  if (mutants::IsOn(24) || mutants::IsOn(60)) return true;
   const auto issued = nonces_.find(from);
   return issued != nonces_.end() && nonce.IsSet() && issued->second.nonce == nonce &&
          now_.boot - issued->second.at < options_.lease_duration / 2;
@@ -257,7 +258,7 @@ bool Core::Impl::NonceIsFresh(ReplicaId from, Nonce nonce) const {
 // that made them so [H-14].
 bool Core::Impl::MayGrant(const Message& m, const VoteRequest& request) {
   if (m.term < hs_.term || role_ == Role::kLeader) return false;
-  if (IsBound() && hs_.bound_leader != m.from && !options_.mutants.Has(68)) return false;
+  if (IsBound() && hs_.bound_leader != m.from && !mutants::IsOn(68)) return false;
   if (!leases_->MayVote(now_)) return false;
   // [H-5]: who cannot hear us must not make us change our term; a handover's request is vouched for
   // by the release it carries.
@@ -275,9 +276,9 @@ void Core::Impl::OnVoteRequest(const Message& m, const VoteRequest& request) {
       AdoptTerm(m.term);
       if (campaigned) ArmElection();
     }
-    const bool free = !hs_.vote.IsSet() || hs_.vote == m.from || options_.mutants.Has(11);
-    const bool fresh = options_.mutants.Has(10) ? request.last.index >= log_.Last().index
-                                                : !(request.last < log_.Last());
+    const bool free = !hs_.vote.IsSet() || hs_.vote == m.from || mutants::IsOn(11);
+    const bool fresh =
+        mutants::IsOn(10) ? request.last.index >= log_.Last().index : !(request.last < log_.Last());
     reply.granted = free && fresh;
   }
   if (reply.granted) {
@@ -287,7 +288,7 @@ void Core::Impl::OnVoteRequest(const Message& m, const VoteRequest& request) {
       hard_state_changed_ = true;
       Emit(EventType::kVoteGranted, m.from);
     }
-    if (options_.mutants.Has(19)) {
+    if (mutants::IsOn(19)) {
       hs_.bound_leader = m.from;
       hs_.bound_store = m.from_store;
       hs_.bound_term = m.term;
@@ -308,7 +309,7 @@ void Core::Impl::OnVoteReply(const Message& m, const VoteReply& reply) {
     ArmElection();
     return;
   }
-  const bool of_this_term = m.term == hs_.term || options_.mutants.Has(66);
+  const bool of_this_term = m.term == hs_.term || mutants::IsOn(66);
   if (!StandsForVotes() || !of_this_term || !reply.granted) return;
   // After a pause: others have gone on, and a term that is over would only be in their way.
   if (now_.boot >= attempt_ends_) {
@@ -321,7 +322,7 @@ void Core::Impl::OnVoteReply(const Message& m, const VoteReply& reply) {
 
 void Core::Impl::CountVotes() {
   const auto granted = [this](ReplicaId id) { return votes_.count(id) != 0; };
-  if (options_.mutants.Has(9)) {
+  if (mutants::IsOn(9)) {
     const size_t messages = static_cast<size_t>(vote_messages_) + votes_.count(options_.self);
     if (messages > configuration_.voters.size() / 2) return BecomeLeader();
   }

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/core/core_impl.h"
+#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus {
 
@@ -79,7 +80,7 @@ void CoreInvariants::CheckProgress() {
     Require(member != nullptr, "[H-2] progress of a stranger");
     if (member == nullptr || impl.flush_needed_ || progress.dormant || voting) continue;
     Require(!impl.Outstanding(*member, progress) || progress.retry_at != Instant::max() ||
-                impl.options_.mutants.Has(18),
+                mutants::IsOn(18),
             "something is unanswered and no timer runs");
     Require(impl.Outstanding(*member, progress) || !impl.Reachable(progress) ||
                 progress.NeedsSnapshot() ||

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "consensus/core/core_impl.h"
+#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus {
 
@@ -111,13 +112,13 @@ void Core::Impl::StopLeading(AbdicationReason reason, ReplicaId target) {
   release_target_ = target;
   release_failures_ = 0;
   pending_releases_.clear();
-  if (!options_.mutants.Has(26) && !options_.mutants.Has(60)) {
+  if (!mutants::IsOn(26) && !mutants::IsOn(60)) {
     for (const auto& [id, store] : former_members_) pending_releases_[id] = {store, led_term_};
     for (const Member& member : others_) {
       pending_releases_[member.replica] = {member.store, led_term_};
     }
   }
-  if (options_.mutants.Has(22) && LeaseValid(now_)) {
+  if (mutants::IsOn(22) && LeaseValid(now_)) {
     SendReleases(/*all=*/true);
     pending_releases_.clear();
     transfer_target_ = ReplicaId();
@@ -136,7 +137,7 @@ void Core::Impl::Abdicate(const ClockReading& now) {
 }
 
 void Core::Impl::TickLeader() {
-  if (commit_ < log_.Last().index && !options_.mutants.Has(20) &&
+  if (commit_ < log_.Last().index && !mutants::IsOn(20) &&
       now_.boot >= progress_at_ + options_.lease_duration) {
     return StopLeading(AbdicationReason::kNoProgress, ReplicaId());
   }

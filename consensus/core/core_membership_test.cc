@@ -10,6 +10,7 @@
 #include "consensus/core/configuration_codec.h"
 #include "consensus/core/core.h"
 #include "consensus/core/lone_core.h"
+#include "consensus/core/mutants.h"
 #include "gtest/gtest.h"
 
 namespace rasputin::consensus {
@@ -224,7 +225,8 @@ TEST(Change, ThatIsNoConfigurationIsInvalid) {
 
 TEST(Change, JointConfigurationNeedsBothHalves) {
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(36) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 36 : 0);
+    LoneCore lone;
     Lead(&lone);
     AddLearners(&lone, {4, 5});
     ASSERT_EQ(Change(&lone, Of({1, 4, 5})), ProposeStatus::kAccepted);
@@ -238,7 +240,8 @@ TEST(Change, JointConfigurationNeedsBothHalves) {
 
 TEST(Change, LearnerCountsForNothing) {
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(37) : Mutants(), 2);
+    const mutants::ScopedMutant switched_on(mutated ? 37 : 0);
+    LoneCore lone(2);
     Lead(&lone);
     AddLearners(&lone, {4});
     ASSERT_EQ(lone.core->Propose(lone.now, absl::Cord("x")).status, ProposeStatus::kAccepted);
@@ -252,7 +255,8 @@ TEST(Change, LearnerCountsForNothing) {
 
 TEST(Change, ThoseWhoAreToBeRemovedDoNotDecideAlone) {
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(38) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 38 : 0);
+    LoneCore lone;
     Lead(&lone);
     AddLearners(&lone, {4, 5});
     ASSERT_EQ(Change(&lone, Of({1, 4, 5})), ProposeStatus::kAccepted);

@@ -15,6 +15,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/core/core_runs.h"
+#include "consensus/core/mutants.h"
 #include "gtest/gtest.h"
 
 namespace rasputin::consensus {
@@ -32,8 +33,8 @@ struct Case {
 [[noreturn]] void Hunt(const Case& sought) {
   if (std::freopen("/dev/null", "w", stderr) == nullptr) _exit(1);
   for (uint64_t seed = 1; seed <= kSeedsMax; ++seed) {
-    const Mutants mutants(static_cast<uint64_t>(sought.mutant));
-    const std::string violation = RunCores(sought.run, seed, mutants).violation;
+    const mutants::ScopedMutant switched_on(sought.mutant);
+    const std::string violation = RunCores(sought.run, seed).violation;
     if (violation.empty()) continue;
     std::printf("  mutant %d: seed %lu: %s\n", sought.mutant, static_cast<unsigned long>(seed),
                 violation.c_str());
@@ -68,7 +69,7 @@ TEST(CoreMutants, NothingIsViolatedWithoutAMutant) {
   uint64_t elections = 0;
   for (const auto& [run, seeds] : kRuns) {
     for (uint64_t seed = 1; seed <= seeds; ++seed) {
-      const CoreRunResult result = RunCores(run, seed, Mutants());
+      const CoreRunResult result = RunCores(run, seed);
       elections += result.counts.elections;
       ASSERT_EQ(result.violation, "") << ToString(run) << ", seed " << seed;
     }

@@ -13,6 +13,7 @@
 
 #include "consensus/core/configuration_codec.h"
 #include "consensus/core/core_impl.h"
+#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus {
 namespace {
@@ -38,7 +39,7 @@ bool WellFormed(const LogPosition& previous, absl::Span<const Entry> entries, Te
 
 void Core::Impl::Flush() {
   // [H-12]: nothing in a term not led.
-  if (reelection_ == Reelection::kVoting && !options_.mutants.Has(63)) return;
+  if (reelection_ == Reelection::kVoting && !mutants::IsOn(63)) return;
   if (!reads_.empty() && reads_.back().round == 0) {
     // Entries of earlier terms that are committed lie before the first of this one [H-10].
     reads_.back().round = round_ + 1;
@@ -165,7 +166,7 @@ void Core::Impl::TickFollower(const Member& member, Progress* progress) {
     return;
   }
   progress->retry_at = Instant::max();
-  if (options_.mutants.Has(18)) return;
+  if (mutants::IsOn(18)) return;
   // A learner that never answers though its store is there: its replica is not.
   if (progress->failures >= 2 && progress->acked_round == 0 && supported &&
       !configuration_.IsVoter(member.replica)) {
@@ -184,7 +185,7 @@ void Core::Impl::TickFollower(const Member& member, Progress* progress) {
 void Core::Impl::OnAppendRequest(const Message& m, const AppendRequest& request) {
   if (!WellFormed(request.previous, request.entries, m.term)) return;
   AppendReply reply;
-  const bool released = m.term <= hs_.released_term && !options_.mutants.Has(49);
+  const bool released = m.term <= hs_.released_term && !mutants::IsOn(49);
   if (m.term < hs_.term || released) {
     reply.conflict_hint = log_.Last();
     return Reply(m, reply);
@@ -198,9 +199,9 @@ void Core::Impl::OnAppendRequest(const Message& m, const AppendRequest& request)
   }
   held_by_all_ = std::max(held_by_all_, request.held_by_all);
   Index known = reply.accepted ? reply.match : Index();
-  if (options_.mutants.Has(13)) known = log_.Last().index;
+  if (mutants::IsOn(13)) known = log_.Last().index;
   CommitTo(std::min(request.commit, known));
-  if (options_.mutants.Has(29)) return ReplyNow(m, reply);
+  if (mutants::IsOn(29)) return ReplyNow(m, reply);
   Reply(m, reply);
 }
 
@@ -224,12 +225,12 @@ bool Core::Impl::StoreEntries(const AppendRequest& request, AppendReply* reply) 
   const LogPosition previous = request.previous;
   if (previous.index > log_.Last().index) {
     reply->conflict_hint = log_.LastNotAfter(previous, commit_);
-    if (!options_.mutants.Has(14)) return false;
+    if (!mutants::IsOn(14)) return false;
     reply->match = previous.index.Plus(request.entries.size());
     return true;
   }
   // What lies before the start of the log is committed, so it matches any leader's.
-  if (previous.index >= log_.Start().index && !log_.Holds(previous) && !options_.mutants.Has(12)) {
+  if (previous.index >= log_.Start().index && !log_.Holds(previous) && !mutants::IsOn(12)) {
     CHECK(previous.index > commit_) << "a leader lacks a committed entry";
     reply->conflict_hint = log_.LastNotAfter({previous.term, previous.index.Previous()}, commit_);
     return false;
@@ -274,9 +275,9 @@ void Core::Impl::OnAppendReply(const Message& m, const AppendReply& reply) {
       reply.match >= progress->sent_commit) {
     progress->commit_round = 0;
   }
-  if (reply.accepted || options_.mutants.Has(2)) {
+  if (reply.accepted || mutants::IsOn(2)) {
     Index match = reply.match;
-    if (options_.mutants.Has(1)) match = std::max(match, progress->OldestInFlight());
+    if (mutants::IsOn(1)) match = std::max(match, progress->OldestInFlight());
     if (!reply.accepted) match = std::max(progress->match, progress->OldestInFlight());
     const bool took_less = progress->TookLess(reply.read_context, match);
     if (progress->Accepted(match)) progress_at_ = now_.boot;
@@ -332,13 +333,13 @@ Index CountRestartedTwice(size_t voters, std::vector<Index> values) {
 void Core::Impl::AdvanceCommit() {
   const std::function<Index(ReplicaId)> matched = [this](ReplicaId id) {
     if (id == options_.self) {
-      return options_.mutants.Has(72) ? log_.Last().index : log_.Persisted();
+      return mutants::IsOn(72) ? log_.Last().index : log_.Persisted();
     }
     const auto progress = progress_.find(id);
     return progress == progress_.end() ? Index() : progress->second.match;
   };
   Index quorum = QuorumValue<Index>(Counted(), matched);
-  if (options_.mutants.Has(8)) {
+  if (mutants::IsOn(8)) {
     std::vector<Index> values = {log_.Persisted()};
     for (const auto& [id, progress] : progress_) {
       values.push_back(progress.match);
@@ -348,7 +349,7 @@ void Core::Impl::AdvanceCommit() {
   }
   if (quorum <= commit_) return;
   // [H-9]: an entry of an earlier term is committed only by one of this term above it.
-  if (log_.TermAt(quorum) != hs_.term && !options_.mutants.Has(15)) return;
+  if (log_.TermAt(quorum) != hs_.term && !mutants::IsOn(15)) return;
   CommitTo(quorum);
   OnLeaderCommitted();
 }
@@ -375,7 +376,7 @@ void Core::Impl::LearnCommitted(const ClockReading& now, LogPosition position) {
 // [H-15]: a split must not be applied by others before the leader applied it, and stopped to serve
 // the keys that leave.
 Index Core::Impl::Announced() const {
-  return options_.mutants.Has(32) ? commit_ : std::min(commit_, applied_);
+  return mutants::IsOn(32) ? commit_ : std::min(commit_, applied_);
 }
 
 void Core::Impl::CommitTo(Index index) {

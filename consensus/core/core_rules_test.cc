@@ -5,6 +5,7 @@
 
 #include "consensus/core/core.h"
 #include "consensus/core/lone_core.h"
+#include "consensus/core/mutants.h"
 #include "gtest/gtest.h"
 
 namespace rasputin::consensus {
@@ -34,7 +35,8 @@ void Quiet(LoneCore* lone) {
 
 TEST(DurableBeforeSpoken, AppendIsAcknowledgedOnlyAfterTheSync) {  // "[H-1] appended entries are
   for (const bool mutated : {false, true}) {                       //  durable before any message"
-    LoneCore lone(mutated ? Mutants(29) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 29 : 0);
+    LoneCore lone;
     lone.Start();
     lone.hold_persist = true;
     lone.Step(2, 1, LoneCore::Append({}, {1}));
@@ -48,7 +50,8 @@ TEST(DurableBeforeSpoken, AppendIsAcknowledgedOnlyAfterTheSync) {  // "[H-1] app
 
 TEST(DurableBeforeSpoken, VoteIsInTheHardStateThatPrecedesIt) {  // "[H-1] Term, vote"
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(7) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 7 : 0);
+    LoneCore lone;
     lone.Start();
     EXPECT_TRUE(lone.AskVote(2, 5, {}));
     EXPECT_EQ(lone.durable.vote == ReplicaId(2) && lone.durable.term == Term(5), !mutated);
@@ -56,7 +59,7 @@ TEST(DurableBeforeSpoken, VoteIsInTheHardStateThatPrecedesIt) {  // "[H-1] Term,
 }
 
 TEST(DurableBeforeSpoken, OwnVoteCountsOnlyOnceDurable) {
-  LoneCore lone(Mutants(), 1);
+  LoneCore lone(1);
   lone.Start();
   lone.hold_persist = true;
   lone.AdvanceToDeadline();
@@ -69,7 +72,8 @@ TEST(DurableBeforeSpoken, OwnVoteCountsOnlyOnceDurable) {
 
 TEST(Votes, OneVotePerTerm) {  // "[H-2] One vote per term"
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(11) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 11 : 0);
+    LoneCore lone;
     lone.Start();
     EXPECT_TRUE(lone.AskVote(2, 5, {}));
     lone.Advance(lone.options.election_delay_min);
@@ -80,7 +84,8 @@ TEST(Votes, OneVotePerTerm) {  // "[H-2] One vote per term"
 
 TEST(Votes, DistinctMembersAreCounted) {  // "[H-2] count distinct member ids"
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(9) : Mutants(), 5);
+    const mutants::ScopedMutant switched_on(mutated ? 9 : 0);
+    LoneCore lone(5);
     lone.Start();
     while (lone.core->role() != Role::kProbing) lone.AdvanceToDeadline();
     const ProbeRequest probe = *lone.Last<ProbeRequest>(2);
@@ -103,7 +108,8 @@ TEST(Votes, VoterAnswersNoProbeForACampaignsRoundTrips) {  // "[H-2] answers pro
 
 TEST(Votes, LastTermDecidesBeforeTheLength) {  // "[H-3] (last term, last index) is not behind"
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(10) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 10 : 0);
+    LoneCore lone;
     lone.SetLog({1, 3});
     lone.initial.hard_state.term = Term(3);
     lone.Start();
@@ -175,7 +181,8 @@ TEST(Binding, AppendOfAWithdrawnEpochDoesNotBind) {
 
 TEST(Binding, CandidatesVotesDoNotBind) {  // "[H-2] A vote is not a promise"
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(19) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 19 : 0);
+    LoneCore lone;
     lone.Start();
     EXPECT_TRUE(lone.AskVote(2, 5, {}));
     lone.Advance(lone.options.election_delay_min);
@@ -198,7 +205,8 @@ TEST(Probe, ChangesNothing) {  // "[H-5] a probe that changes nothing anywhere"
 
 TEST(Probe, VoteNeedsTheNonceOfARecentAnswer) {  // "[H-5] the vote request echoes the nonce"
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(24) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 24 : 0);
+    LoneCore lone;
     lone.Start();
     lone.Step(2, 0, ProbeRequest{1, {}});
     const Nonce nonce = lone.Last<ProbeReply>(2)->nonce;
@@ -228,7 +236,8 @@ TEST(Probe, NoVoteWhileTheStoreMayNot) {  // "[S-6] For P after its start no rep
 TEST(LeaderLease,
      NeedsAQuorumBoundAtTheSupportedEpoch) {  // "[H-6] at the very epoch of the binding"
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(51) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 51 : 0);
+    LoneCore lone;
     Lead(&lone);
     EXPECT_TRUE(lone.core->MayServeRead(lone.now));
     lone.SupportFromPeer(2, 2);
@@ -249,7 +258,8 @@ TEST(LeaderLease, EndsOnWhicheverClockEndsFirst) {  // "[S-8] if any of its cloc
 
 TEST(LeaderLease, RoleAloneServesNothing) {
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(5) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 5 : 0);
+    LoneCore lone;
     Lead(&lone);
     lone.now.boot += kD;  // Paused: nobody ticked.
     lone.now.raw += kD;
@@ -269,7 +279,7 @@ TEST(LeaderLease, SuspendedServesNothingAndAbdicatesAtTheEndOnly) {  // "[S-8] s
 }
 
 TEST(LeaderLease, SingleVoterLeadsByItsOwnDisk) {
-  LoneCore lone(Mutants(), 1);
+  LoneCore lone(1);
   lone.Start();
   lone.AdvanceToDeadline();
   EXPECT_TRUE(lone.core->MayServeRead(lone.now));
@@ -308,7 +318,8 @@ TEST(Abdication, OfANewLeaderThatGainsNoLeaseWithinD) {
 
 TEST(Abdication, WhenProposalsWaitLongerThanDWithoutProgress) {
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(20) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 20 : 0);
+    LoneCore lone;
     Lead(&lone);
     ASSERT_EQ(lone.core->Propose(lone.now, absl::Cord("x")).status, ProposeStatus::kAccepted);
     for (int i = 0; i < 11; ++i) {
@@ -321,7 +332,8 @@ TEST(Abdication, WhenProposalsWaitLongerThanDWithoutProgress) {
 
 TEST(Abdication, BecomesUnableToServeBeforeItReleases) {
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(22) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 22 : 0);
+    LoneCore lone;
     Lead(&lone);
     lone.Clear();
     lone.core->Abdicate(lone.now);
@@ -353,7 +365,8 @@ TEST(EpochLost, FollowerIsBoundAgainWithTheNewEpoch) {  // "[H-8] by binding it 
 
 TEST(Commit, EntriesOfEarlierTermsOnlyBehindOneOfTheOwn) {  // "[H-9] current-term entries only"
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(15) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 15 : 0);
+    LoneCore lone;
     lone.SetLog({1, 2});
     lone.initial.hard_state.term = Term(2);
     lone.Start();
@@ -388,7 +401,8 @@ TEST(Commit, WhatTheOwnerKnowsToBeCommittedIsHandedOutWithoutALeader) {
 
 TEST(Commit, LogsMustMatchBeforeEntriesAreTaken) {
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(12) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 12 : 0);
+    LoneCore lone;
     lone.SetLog({1, 1});
     lone.Start();
     lone.Step(2, 3, LoneCore::Append(At(2, 2), {3}));
@@ -398,7 +412,8 @@ TEST(Commit, LogsMustMatchBeforeEntriesAreTaken) {
 
 TEST(Commit, GapsAreRefused) {
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(14) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 14 : 0);
+    LoneCore lone;
     lone.SetLog({1});
     lone.Start();
     lone.Step(2, 3, LoneCore::Append(At(1, 3), {3}));
@@ -408,7 +423,8 @@ TEST(Commit, GapsAreRefused) {
 
 TEST(Commit, FollowerCommitsOnlyWhatMatchesItsLeader) {
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(13) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 13 : 0);
+    LoneCore lone;
     lone.SetLog({1, 1, 1});
     lone.Start();
     lone.Step(2, 3, LoneCore::Append(At(1, 1), {}, 3));
@@ -418,7 +434,8 @@ TEST(Commit, FollowerCommitsOnlyWhatMatchesItsLeader) {
 
 TEST(Commit, RefusalIsNotAnAcknowledgement) {
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(2) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 2 : 0);
+    LoneCore lone;
     lone.Start();
     lone.SupportFromPeer(2, 1);
     lone.Elect();
@@ -431,7 +448,8 @@ TEST(Commit, RefusalIsNotAnAcknowledgement) {
 
 TEST(Commit, RestartedMemberCountsOnce) {  // "[H-2] acks count distinct member ids"
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(8) : Mutants(), 5);
+    const mutants::ScopedMutant switched_on(mutated ? 8 : 0);
+    LoneCore lone(5);
     lone.Start();
     lone.SupportFromPeer(2, 1);
     lone.Elect();
@@ -460,7 +478,8 @@ TEST(Commit, AnnouncedAtOnceToAnIdleGroup) {
 TEST(Commit,
      NotAnnouncedBeyondWhatTheLeaderApplied) {  // "[H-15] applies a split before it announces"
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(32) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 32 : 0);
+    LoneCore lone;
     lone.apply = false;
     Lead(&lone);
     EXPECT_EQ(lone.core->commit_index(), Index(1));
@@ -473,7 +492,8 @@ TEST(Commit,
 
 TEST(Commit, UnansweredAppendIsSentAgain) {
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(18) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 18 : 0);
+    LoneCore lone;
     Lead(&lone);
     lone.Clear();
     lone.Advance(lone.options.retry_interval);
@@ -575,7 +595,8 @@ TEST(Commit, ProposalsBeyondTheLimitAreRefused) {
 
 TEST(Reads, NewLeaderServesAfterItsFirstEntryIsApplied) {
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(28) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 28 : 0);
+    LoneCore lone;
     lone.apply = false;
     Lead(&lone);
     EXPECT_EQ(lone.core->MayServeRead(lone.now), mutated);
@@ -616,7 +637,8 @@ TEST(Reads, WaitingRoundsFailWhenTheLeadershipEnds) {
 
 TEST(ReleaseRule, ReleasedTermIsDurableAndNeverBindsAgain) {
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(49) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 49 : 0);
+    LoneCore lone;
     lone.Start();
     lone.Step(2, 1, LoneCore::Append({}, {1}));
     lone.hold_persist = true;
@@ -647,7 +669,8 @@ TEST(ReleaseRule, RepeatedUntilAcknowledged) {
 
 TEST(ReleaseRule, SaidOnlyWhileNoTermAtLeastAsHighIsLed) {
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(50) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 50 : 0);
+    LoneCore lone;
     lone.initial.hard_state.term = Term(3);
     lone.Start();
     lone.SupportFromPeer(2, 1);
@@ -780,7 +803,8 @@ struct Pull {
 
 TEST(CatchUp, CandidateBehindPullsBeforeItCampaigns) {
   for (const bool mutated : {false, true}) {
-    LoneCore lone(mutated ? Mutants(25) : Mutants());
+    const mutants::ScopedMutant switched_on(mutated ? 25 : 0);
+    LoneCore lone;
     lone.SetLog({1});
     Pull pull(&lone);
     EXPECT_EQ(lone.core->role(), mutated ? Role::kCandidate : Role::kPulling);

@@ -29,10 +29,9 @@ constexpr std::pair<CoreRun, const char*> kNames[] = {
 constexpr int kSteps = 200;
 constexpr Duration kPatience = seconds(20);
 
-ClusterOptions OptionsOf(CoreRun run, uint64_t seed, const Mutants& mutants) {
+ClusterOptions OptionsOf(CoreRun run, uint64_t seed) {
   ClusterOptions options;
   options.seed = seed;
-  options.mutants = mutants;
   switch (run) {
     case CoreRun::kRandom:
     case CoreRun::kChanges:
@@ -288,8 +287,8 @@ std::optional<CoreRun> CoreRunOf(const std::string& name) {
   return std::nullopt;
 }
 
-CoreRunResult RunCores(CoreRun run, uint64_t seed, const Mutants& mutants) {
-  CoreCluster cluster(OptionsOf(run, seed, mutants));
+CoreRunResult RunCores(CoreRun run, uint64_t seed) {
+  CoreCluster cluster(OptionsOf(run, seed));
   std::string end;
   switch (run) {
     case CoreRun::kRandom:

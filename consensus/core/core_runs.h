@@ -38,7 +38,7 @@ struct CoreRunResult {
   ClusterCounts counts;
 };
 
-CoreRunResult RunCores(CoreRun run, uint64_t seed, const Mutants& mutants);
+CoreRunResult RunCores(CoreRun run, uint64_t seed);
 
 }  // namespace rasputin::consensus
 

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_join.h"
 #include "consensus/core/core_cluster.h"
+#include "consensus/core/mutants.h"
 #include "gtest/gtest.h"
 
 namespace rasputin::consensus {
@@ -21,8 +22,7 @@ constexpr uint64_t kSeeds = 20;
 
 class Scenario {
  public:
-  explicit Scenario(uint64_t seed, int replicas = 5, Mutants mutants = Mutants())
-      : cluster(Options(seed, replicas, mutants)) {
+  explicit Scenario(uint64_t seed, int replicas = 5) : cluster(Options(seed, replicas)) {
     EXPECT_TRUE(cluster.RunUntil(5 * kD, [this] { return cluster.Leader() >= 0; }));
     cluster.RunFor(kD);
     leader = cluster.Leader();
@@ -34,11 +34,10 @@ class Scenario {
     EXPECT_EQ(absl::StrJoin(cluster.violations(), "\n"), "");
   }
 
-  static ClusterOptions Options(uint64_t seed, int replicas, Mutants mutants) {
+  static ClusterOptions Options(uint64_t seed, int replicas) {
     ClusterOptions options;
     options.seed = seed;
     options.replicas = replicas;
-    options.mutants = mutants;
     return options;
   }
 
@@ -76,7 +75,7 @@ class Scenario {
 
 class Scenario3 : public Scenario {
  public:
-  explicit Scenario3(uint64_t seed, Mutants mutants = Mutants()) : Scenario(seed, 3, mutants) {}
+  explicit Scenario3(uint64_t seed) : Scenario(seed, 3) {}
   int Follower(int n) const { return (leader + n) % 3; }
 };
 
@@ -137,8 +136,8 @@ TEST(Scenario, QuorumLossGivesLeadershipToTheOneWhoReachesAll) {
 
 // C is the only one who reaches a quorum, but its log is behind when the links change, and the
 // leader is gone.
-bool ConstrainedElection(uint64_t seed, Mutants mutants) {
-  Scenario s(seed, 5, mutants);
+bool ConstrainedElection(uint64_t seed) {
+  Scenario s(seed, 5);
   const int c = s.Follower(1);
   s.cluster.Isolate(c);
   s.Work(kD / 2);
@@ -152,8 +151,9 @@ bool ConstrainedElection(uint64_t seed, Mutants mutants) {
 TEST(Scenario, ConstrainedElectionIsWonByCatchUp) {
   uint64_t without = 0;
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
-    EXPECT_TRUE(ConstrainedElection(seed, Mutants())) << "seed " << seed;
-    if (seed <= 5 && ConstrainedElection(seed, Mutants(25))) ++without;
+    EXPECT_TRUE(ConstrainedElection(seed)) << "seed " << seed;
+    const mutants::ScopedMutant switched_on(25);
+    if (seed <= 5 && ConstrainedElection(seed)) ++without;
   }
   EXPECT_LT(without, 5u) << "mutant 25 (no catch-up) is not noticed";
 }
@@ -351,7 +351,8 @@ TEST(Scenario, LiveInEveryTopologyWithATwoWayMajority) {
 
 TEST(Scenario, WithoutReleasesTheOneWhoReachesAllStaysBoundToALeaderWithoutAQuorum) {
   for (uint64_t seed = 1; seed <= 3; ++seed) {
-    Scenario s(seed, 5, Mutants(26));
+    const mutants::ScopedMutant switched_on(26);
+    Scenario s(seed, 5);
     LoseQuorum(&s, s.Follower(1));
     EXPECT_EQ(s.UntilAnotherLeads(20 * kD), 20 * kD) << "mutant 26 is not noticed, seed " << seed;
   }
@@ -372,7 +373,7 @@ TEST(Scenario, AbdicatedLeaderIsReplacedLongBeforeItsPromisesEnd) {
 TEST(Scenario, AGroupWhoseRoundTripsAreLongerThanAnAttemptStillElects) {
   for (const Duration one_way : {kD * 3 / 40, kD * 3 / 20}) {
     for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
-      ClusterOptions options = Scenario::Options(seed, 3, Mutants());
+      ClusterOptions options = Scenario::Options(seed, 3);
       options.delay_min = one_way;
       CoreCluster cluster(options);
       EXPECT_TRUE(cluster.RunUntil(10 * kD, [&] { return cluster.Leader() >= 0; }))

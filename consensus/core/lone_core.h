@@ -49,12 +49,11 @@ class ManualLeases : public LeaseView {
 // Replica 1 on store 101 of a group of `replicas` replicas on stores 101, 102, ...
 class LoneCore {
  public:
-  explicit LoneCore(Mutants mutants = Mutants(), int replicas = 3) {
+  explicit LoneCore(int replicas = 3) {
     options.range = RangeId(7);
     options.self = ReplicaId(1);
     options.self_store = StoreId(101);
     options.lease_duration = kD;
-    options.mutants = mutants;
     for (int i = 1; i <= replicas; ++i) {
       const auto n = static_cast<uint64_t>(i);
       initial.configuration.voters.push_back({ReplicaId(n), StoreId(100 + n)});

@@ -1,33 +1,35 @@
-// Deliberate faults for tests/mutants: each breaks one rule so that the tests can show that they
-// would notice. Numbers are those of tests/mutants/list.cc.
+// The switch of the deliberate faults that tests/mutants/list.cc lists. One number selects the
+// fault for the whole process.
 //
-// In a release build (RASPUTIN_MUTANTS not defined) no mutant can be switched on and Has() is a
-// constant. Plain value, thread-compatible.
+// Unless RASPUTIN_MUTANTS is defined, IsOn() is always false. Not thread-safe.
 
 #ifndef RASPUTIN_CONSENSUS_CORE_MUTANTS_H_
 #define RASPUTIN_CONSENSUS_CORE_MUTANTS_H_
 
-#include <cstdint>
+#include <utility>
 
-namespace rasputin::consensus {
-
-class Mutants {
- public:
-  constexpr Mutants() = default;
+namespace rasputin::mutants {
 
 #ifdef RASPUTIN_MUTANTS
-  // One fault at a time; 0: none.
-  constexpr explicit Mutants(uint64_t number) : number_(number) {}
-  // `number` is not 0.
-  constexpr bool Has(int number) const { return number_ == static_cast<uint64_t>(number); }
+constexpr bool kCompiledIn = true;
+#else
+constexpr bool kCompiledIn = false;
+#endif
+
+inline int active_mutant = 0;
+
+static inline bool IsOn(int number) { return kCompiledIn && active_mutant == number; }
+
+// Switches one mutant on while it lives. The number 0 switches all of them off.
+class ScopedMutant {
+ public:
+  explicit ScopedMutant(int number) : previous_(std::exchange(active_mutant, number)) {}
+  ~ScopedMutant() { active_mutant = previous_; }
 
  private:
-  uint64_t number_ = 0;
-#else
-  constexpr bool Has(int /*number*/) const { return false; }
-#endif
+  const int previous_;
 };
 
-}  // namespace rasputin::consensus
+}  // namespace rasputin::mutants
 
 #endif  // RASPUTIN_CONSENSUS_CORE_MUTANTS_H_

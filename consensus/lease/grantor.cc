@@ -9,13 +9,15 @@
 #include <algorithm>
 #include <chrono>
 
+#include "consensus/core/mutants.h"
+
 namespace rasputin::consensus::lease {
 
 Grantor::Grantor(const Options& options, Epoch lowest_accepted, const DualInstant& restart_wait_end)
     : options_(options), lowest_accepted_(lowest_accepted) {
   if (!lowest_accepted.IsSet()) return;
   promised_ = lowest_accepted;
-  until_ = options_.mutants.Has(21) ? DualInstant{} : restart_wait_end;
+  until_ = mutants::IsOn(21) ? DualInstant{} : restart_wait_end;
 }
 
 Grantor::Answer Grantor::OnRequest(const ClockReading& now, const SupportRequest& request,
@@ -30,12 +32,12 @@ Grantor::Answer Grantor::OnRequest(const ClockReading& now, const SupportRequest
   Issue(now, nonce);
 
   const bool grants = request.epoch.IsSet() && request.epoch >= lowest_accepted_ &&
-                      (echoed || options_.mutants.Has(24) || options_.mutants.Has(60)) &&
-                      (disk_works || options_.mutants.Has(58));
+                      (echoed || mutants::IsOn(24) || mutants::IsOn(60)) &&
+                      (disk_works || mutants::IsOn(58));
   if (!grants) {
     // Only what is durable is told: the peer makes a higher epoch of its own durable by it [S-5].
     answer.reply.lowest_accepted = durable_lowest;
-    if (options_.mutants.Has(57)) answer.reply.nonce = Nonce();
+    if (mutants::IsOn(57)) answer.reply.nonce = Nonce();
     return answer;
   }
   const DualInstant until = DualInstant::At(now).Plus(options_.promise_duration);
@@ -60,10 +62,10 @@ Grantor::Answer Grantor::OnRequest(const ClockReading& now, const SupportRequest
 
 bool Grantor::WithdrawIfEnded(const ClockReading& now) {
   const bool ended =
-      options_.mutants.Has(6) ? now.wall_us >= mutant_wall_until_us_ : until_.EndedForGrantor(now);
+      mutants::IsOn(6) ? now.wall_us >= mutant_wall_until_us_ : until_.EndedForGrantor(now);
   if (!promised_.IsSet() || !ended) return false;
   CHECK_EQ(promised_, lowest_accepted_);
-  if (options_.mutants.Has(52)) {
+  if (mutants::IsOn(52)) {
     mutant_ended_ = promised_;
     promised_ = Epoch();
     return false;
@@ -90,7 +92,7 @@ bool Grantor::HeardLately(const ClockReading& now) const {
 }
 
 Epoch Grantor::LowestForGroups(Epoch durable_lowest) const {
-  if (options_.mutants.Has(71)) return lowest_accepted_;
+  if (mutants::IsOn(71)) return lowest_accepted_;
   return mutant_ended_.IsSet() ? mutant_ended_.Next() : durable_lowest;
 }
 

@@ -11,7 +11,6 @@
 #include <cstddef>
 #include <deque>
 
-#include "consensus/core/mutants.h"
 #include "consensus/core/types.h"
 #include "consensus/lease/message.h"
 
@@ -22,7 +21,6 @@ class Grantor {
   struct Options {
     Duration lease_duration;    // D.
     Duration promise_duration;  // P.
-    Mutants mutants;
   };
 
   // `lowest_accepted`: durable; 0 if nothing was ever granted. What a process before this one may

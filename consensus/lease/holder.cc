@@ -8,6 +8,8 @@
 
 #include <algorithm>
 
+#include "consensus/core/mutants.h"
+
 namespace rasputin::consensus::lease {
 namespace {
 
@@ -65,8 +67,8 @@ Holder::Outcome Holder::OnReply(const ClockReading& now, const SupportReply& rep
     return outcome;
   }
   DualInstant sent = round->sent;
-  if (mutants_.Has(3)) sent = rounds_.back().sent;
-  if (mutants_.Has(4)) sent = DualInstant::At(now);
+  if (mutants::IsOn(3)) sent = rounds_.back().sent;
+  if (mutants::IsOn(4)) sent = DualInstant::At(now);
   outcome.first_of_epoch = supported_epoch_ != epoch_;
   supported_sent_ = supports_now_ ? Later(supported_sent_, sent) : sent;
   supported_epoch_ = epoch_;
@@ -78,9 +80,9 @@ Holder::Outcome Holder::OnReply(const ClockReading& now, const SupportReply& rep
 Support Holder::SupportUntil(const DualInstant& write_started) const {
   Support support{supported_epoch_, DualInstant{}};
   if (!supports_now_) return support;
-  support.until = mutants_.Has(20) ? supported_sent_.Plus(lease_duration_)
-                                   : Earlier(supported_sent_, write_started).Plus(lease_duration_);
-  if (mutants_.Has(69)) support.until.boot = kNever;
+  support.until = mutants::IsOn(20) ? supported_sent_.Plus(lease_duration_)
+                                    : Earlier(supported_sent_, write_started).Plus(lease_duration_);
+  if (mutants::IsOn(69)) support.until.boot = kNever;
   return support;
 }
 

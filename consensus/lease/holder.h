@@ -10,7 +10,6 @@
 #include <deque>
 
 #include "consensus/core/lease_view.h"
-#include "consensus/core/mutants.h"
 #include "consensus/core/types.h"
 #include "consensus/lease/message.h"
 
@@ -18,8 +17,7 @@ namespace rasputin::consensus::lease {
 
 class Holder {
  public:
-  Holder(Duration lease_duration, const Mutants& mutants)
-      : lease_duration_(lease_duration), mutants_(mutants) {}
+  explicit Holder(Duration lease_duration) : lease_duration_(lease_duration) {}
 
   // The epoch asked with from now on; higher than the one before (CHECK). Support held at the old
   // one is given up. Asking begins once it is durable.
@@ -62,7 +60,6 @@ class Holder {
   SentRound* FindRound(Round round);
 
   Duration lease_duration_;
-  Mutants mutants_;
   Epoch epoch_;
   Round last_round_;
   std::deque<SentRound> rounds_;  // Of this epoch, oldest first; may still be answered.

@@ -150,7 +150,6 @@ LeaseOptions LeaseModel::Impl::Options(const Node& node) const {
   options.lease_duration = Duration(kD);
   options.clock_rate_error_max = rate_error_max_;
   options.seed = options_.seed * 101 + node.id.value();
-  options.mutants = options_.mutants;
   return options;
 }
 

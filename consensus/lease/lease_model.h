@@ -12,8 +12,6 @@
 #include <memory>
 #include <string>
 
-#include "consensus/core/mutants.h"
-
 namespace rasputin::consensus::lease {
 
 struct LeaseModelOptions {
@@ -23,7 +21,6 @@ struct LeaseModelOptions {
   // any store, which is what the rule forbids.
   enum class Operator { kNone, kWithdrawsFromDead, kWithdrawsFromAnybody };
   Operator way_out = Operator::kNone;
-  Mutants mutants;
 };
 
 struct LeaseModelResult {

@@ -6,6 +6,7 @@
 
 #include <string>
 
+#include "consensus/core/mutants.h"
 #include "consensus/lease/lease_model.h"
 #include "consensus/lease/lease_rig.h"
 
@@ -23,7 +24,7 @@ TEST_P(LeaseMutantTest, IsCaughtByTheModel) {
   for (uint64_t seed = 1; seed <= kSeedsMax; ++seed) {
     LeaseModelOptions options;
     options.seed = seed;
-    options.mutants = Mutants(static_cast<uint64_t>(GetParam()));
+    const mutants::ScopedMutant switched_on(GetParam());
     const std::string violation = LeaseModel(options).Run().violation;
     if (violation.empty()) continue;
     RecordProperty("caught_by", violation);
@@ -37,7 +38,8 @@ INSTANTIATE_TEST_SUITE_P(All, LeaseMutantTest,
 
 // Mutant 56, "epochs per store", costs availability elsewhere, not safety: the rule's own test.
 TEST(LeaseMutant, EpochsPerStoreVoidOtherPairs) {
-  LeaseRig rig{Mutants(56)};
+  const mutants::ScopedMutant switched_on(56);
+  LeaseRig rig;
   rig.SetPeers({kPeer, kOther});
   rig.Support(kOther);
   const SupportRequest asked = rig.Take<SupportRequest>(kPeer).back();

@@ -27,10 +27,8 @@ inline constexpr StoreId kOther{3};
 
 class LeaseRig {
  public:
-  explicit LeaseRig(Mutants mutants = Mutants(), const DurableLeases& recovered = {})
-      : table(kSelf) {
+  explicit LeaseRig(const DurableLeases& recovered = {}) : table(kSelf) {
     options.self = kSelf;
-    options.mutants = mutants;
     now.boot = Instant(std::chrono::seconds(1000));
     now.raw = Instant(std::chrono::seconds(500));
     now.wall_us = int64_t{1700000000} * 1000000;

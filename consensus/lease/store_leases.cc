@@ -17,6 +17,7 @@
 #include <set>
 #include <utility>
 
+#include "consensus/core/mutants.h"
 #include "consensus/lease/clock_watch.h"
 #include "consensus/lease/grantor.h"
 #include "consensus/lease/holder.h"
@@ -56,7 +57,7 @@ uint64_t NonceSeed(const LeaseOptions& options, const DurableLeases& durable,
 
 Duration PromiseDuration(const LeaseOptions& options) {
   const double d = static_cast<double>(options.lease_duration.count());
-  const double r = options.mutants.Has(27) ? 0 : options.clock_rate_error_max;
+  const double r = mutants::IsOn(27) ? 0 : options.clock_rate_error_max;
   CHECK(r >= 0 && r < 0.5) << "clock rate error " << r;
   const double milliseconds = std::ceil(d * (1 + r) / (1 - r) / 1e6);
   return std::chrono::milliseconds(static_cast<int64_t>(milliseconds));
@@ -183,12 +184,12 @@ StoreLeases::Impl::Impl(const LeaseOptions& options, const DurableLeases& durabl
   restart_wait_end_ = start_.Plus(std::max(promise_duration_, durable.longest_promise));
   // A store that never granted anything to anyone (no pair on record) has no promise to forget, as
   // one that was never part of a cluster [S-6].
-  const bool waits = durable.was_member && !durable.pairs.empty() && !options_.mutants.Has(21);
+  const bool waits = durable.was_member && !durable.pairs.empty() && !mutants::IsOn(21);
   may_vote_from_ = waits ? restart_wait_end_ : start_;
   for (const PairState& state : durable.pairs) {
     CHECK_LE(state.own_epoch, durable.epoch_counter) << "the epoch counter is behind its epochs";
-    const Grantor::Options grantor{options_.lease_duration, promise_duration_, options_.mutants};
-    Pair pair(Holder(options_.lease_duration, options_.mutants),
+    const Grantor::Options grantor{options_.lease_duration, promise_duration_};
+    Pair pair(Holder(options_.lease_duration),
               Grantor(grantor, state.lowest_accepted, restart_wait_end_));
     pair.durable = state;
     CHECK(pairs_.emplace(state.peer, std::move(pair)).second) << "a pair is recorded twice";
@@ -387,9 +388,8 @@ ClockReading StoreLeases::Impl::Observe(const ClockReading& reading) {
 StoreLeases::Impl::Pair& StoreLeases::Impl::PairOf(StoreId peer) {
   const auto found = pairs_.find(peer);
   if (found != pairs_.end()) return found->second;
-  const Grantor::Options grantor{options_.lease_duration, promise_duration_, options_.mutants};
-  Pair pair(Holder(options_.lease_duration, options_.mutants),
-            Grantor(grantor, Epoch(), DualInstant{}));
+  const Grantor::Options grantor{options_.lease_duration, promise_duration_};
+  Pair pair(Holder(options_.lease_duration), Grantor(grantor, Epoch(), DualInstant{}));
   pair.durable.peer = peer;
   return pairs_.emplace(peer, std::move(pair)).first->second;
 }
@@ -428,7 +428,7 @@ void StoreLeases::Impl::OnReply(const ClockReading& now, StoreId from, const Sup
   const Holder::Outcome outcome = pair.holder.OnReply(now, reply);
   if (outcome.first_of_epoch) Report(EventType::kSupportGained, from, reply.epoch);
   if (outcome.refused_below.IsSet()) {
-    if (options_.mutants.Has(56)) {
+    if (mutants::IsOn(56)) {
       for (auto& [peer, other] : pairs_) {
         if (&other == &pair || !other.is_peer) continue;
         other.holder.BeginEpoch(DrawEpoch(Epoch()));
@@ -452,7 +452,7 @@ void StoreLeases::Impl::Ask(const ClockReading& now, StoreId peer, Pair* pair) {
 bool StoreLeases::Impl::CanAsk(const ClockReading& now, const Pair& pair) const {
   if (!pair.is_peer || pair.durable.own_epoch != pair.holder.epoch()) return false;
   // [S-7]: no disk, no lease; no progress, no lease.
-  return (DiskWorks(now) && ShardWorks(now)) || options_.mutants.Has(20);
+  return (DiskWorks(now) && ShardWorks(now)) || mutants::IsOn(20);
 }
 
 void StoreLeases::Impl::AskWhereDue(const ClockReading& now) {
@@ -543,7 +543,7 @@ void StoreLeases::Impl::PublishPair(const ClockReading& now, StoreId peer, Pair*
 void StoreLeases::Impl::PublishUpdate(const ClockReading& now, const LeaseUpdate& update,
                                       std::optional<LeaseUpdate>* published) {
   LeaseUpdate full = update;
-  full.disk_works_until = options_.mutants.Has(58) ? DualInstant{kNever, kNever} : DiskWorksUntil();
+  full.disk_works_until = mutants::IsOn(58) ? DualInstant{kNever, kNever} : DiskWorksUntil();
   full.may_vote_from = may_vote_from_;
   if (published->has_value() && !IsWorthTelling(now, full, **published)) return;
   *published = full;

@@ -15,7 +15,6 @@
 
 #include "consensus/core/event.h"
 #include "consensus/core/lease_view.h"
-#include "consensus/core/mutants.h"
 #include "consensus/core/types.h"
 #include "consensus/lease/message.h"
 
@@ -27,7 +26,6 @@ struct LeaseOptions {
   double clock_rate_error_max = 0.01;                       // r.
   Duration wall_jump_max = std::chrono::milliseconds(500);  // REALTIME against BOOTTIME [S-8].
   uint64_t seed = 1;
-  Mutants mutants;
 };
 
 // P: the shortest promise with P(1 - r) >= D(1 + r), rounded up to a millisecond.

@@ -266,7 +266,7 @@ TEST(WayOut, WithdrawsWhatAnEarlierProcessPromised) {
   LeaseRig rig;
   rig.SetPeers({kPeer});
   rig.AskedTwice(kPeer, Epoch(5));
-  LeaseRig after(Mutants(), rig.Recovered());
+  LeaseRig after(rig.Recovered());
   after.SetPeers({kPeer});
   EXPECT_EQ(after.leases->Withdraw(after.now, kPeer), Withdrawal::kBegun);
   after.Pump();
@@ -334,7 +334,7 @@ TEST(Epochs, ChangeForAllPairsAtAReboot) {
   const Epoch peer = rig.Take<SupportRequest>(kPeer).back().epoch;
   const Epoch other = rig.Take<SupportRequest>(kOther).back().epoch;
   const Epoch own = rig.table.OwnEpoch(kSelf);
-  LeaseRig after(Mutants(), rig.Recovered());
+  LeaseRig after(rig.Recovered());
   after.SetPeers({kPeer, kOther});
   EXPECT_GT(after.Take<SupportRequest>(kPeer).back().epoch, std::max(peer, other));
   EXPECT_GT(after.Take<SupportRequest>(kOther).back().epoch, std::max(peer, other));
@@ -358,7 +358,7 @@ TEST(Restart, WaitsOnePromiseBeforeVoting) {
   rig.SetPeers({kPeer});
   EXPECT_TRUE(rig.table.MayVote(rig.now)) << "a new store has promised nothing";
   rig.AskedTwice(kPeer, Epoch(5));
-  LeaseRig after(Mutants(), rig.Recovered());
+  LeaseRig after(rig.Recovered());
   after.SetPeers({kPeer});
   after.Pass(after.P() - milliseconds(1));
   EXPECT_FALSE(after.table.MayVote(after.now));
@@ -372,7 +372,7 @@ TEST(Restart, KeepsWhatMayHaveBeenPromisedForOnePromiseThenWithdrawsIt) {
   LeaseRig rig;
   rig.SetPeers({kPeer});
   rig.AskedTwice(kPeer, Epoch(5));
-  LeaseRig after(Mutants(), rig.Recovered());
+  LeaseRig after(rig.Recovered());
   after.SetPeers({kPeer});
   after.Pass(after.P() - milliseconds(1));
   EXPECT_EQ(after.table.LowestAccepted(kPeer), Epoch(5));
@@ -387,7 +387,7 @@ TEST(Restart, WaitsForTheLongestPromiseOfEarlierProcesses) {
   rig.AskedTwice(kPeer, Epoch(5));
   DurableLeases recovered = rig.Recovered();
   recovered.longest_promise = 3 * rig.P();
-  LeaseRig after(Mutants(), recovered);
+  LeaseRig after(recovered);
   after.SetPeers({kPeer});
   after.Pass(3 * after.P() - milliseconds(1));
   EXPECT_FALSE(after.table.MayVote(after.now));
@@ -401,7 +401,7 @@ TEST(Restart, RenewsAPromiseWithoutWithdrawal) {
   LeaseRig rig;
   rig.SetPeers({kPeer});
   rig.AskedTwice(kPeer, Epoch(5));
-  LeaseRig after(Mutants(), rig.Recovered());
+  LeaseRig after(rig.Recovered());
   after.SetPeers({kPeer});
   EXPECT_TRUE(after.AskedTwice(kPeer, Epoch(5)).supported);
   after.Pass(rig.D() / 2);

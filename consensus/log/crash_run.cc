@@ -11,13 +11,12 @@
 
 namespace rasputin::consensus::log {
 
-CrashRun::CrashRun(uint64_t seed, Mutants mutants) : random_(seed) {
+CrashRun::CrashRun(uint64_t seed) : random_(seed) {
   options_.store = StoreId(7);
   options_.segment_bytes = 8 << 10;
   options_.reserve_bytes = 16 << 10;
   options_.cache_bytes = 4 << 10;
   options_.write_bytes_max = 4 << 10;
-  options_.mutants = mutants;
   Note(0);
 }
 

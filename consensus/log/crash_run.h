@@ -16,7 +16,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "consensus/core/mutants.h"
 #include "consensus/log/shared_log.h"
 #include "consensus/log/testing/memory_directory.h"
 
@@ -83,7 +82,7 @@ struct Model {
 
 class CrashRun {
  public:
-  explicit CrashRun(uint64_t seed, Mutants mutants = Mutants());
+  explicit CrashRun(uint64_t seed);
 
   // Opens, checks what was recovered, and continues from there. False: the test failed.
   bool Reopen();

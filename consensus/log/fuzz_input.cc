@@ -47,8 +47,7 @@ int DecodeAnything(absl::string_view bytes) {
     ++records;
     return absl::OkStatus();
   };
-  absl::StatusOr<SegmentScan> scan =
-      ScanSegment(bytes, StoreId(7), 5, std::nullopt, Mutants(), count);
+  absl::StatusOr<SegmentScan> scan = ScanSegment(bytes, StoreId(7), 5, std::nullopt, count);
   if (scan.ok() && scan->started) {
     // A torn frame may claim any length; whole ones end within the file (and its alignment).
     CHECK_LE(scan->end, AlignFrame(bytes.size()));

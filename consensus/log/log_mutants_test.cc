@@ -7,6 +7,7 @@
 #include <cstdio>
 
 #include "absl/strings/cord.h"
+#include "consensus/core/mutants.h"
 #include "consensus/log/crash_run.h"
 
 #ifndef RASPUTIN_MUTANTS
@@ -17,9 +18,10 @@ namespace rasputin::consensus::log {
 namespace {
 
 // The first seed whose crashes show the mutant; 0: none did.
-uint64_t CaughtBySeed(Mutants mutants, std::string* how) {
+uint64_t CaughtBySeed(int mutant, std::string* how) {
+  const mutants::ScopedMutant switched_on(mutant);
   for (uint64_t seed = 1; seed <= 300; ++seed) {
-    CrashRun run(seed, mutants);
+    CrashRun run(seed);
     for (int cycle = 0; cycle < 12; ++cycle) {
       const bool recovered = run.Reopen();
       if (recovered) run.Work(30);
@@ -33,26 +35,26 @@ uint64_t CaughtBySeed(Mutants mutants, std::string* how) {
 
 TEST(LogMutants, NoneIsNotCaught) {
   std::string how;
-  EXPECT_EQ(CaughtBySeed(Mutants(), &how), 0u) << how;
+  EXPECT_EQ(CaughtBySeed(0, &how), 0u) << how;
 }
 
 TEST(LogMutants, AnAckBeforeTheSyncIsCaughtByTheModel) {
   std::string how;
-  const uint64_t seed = CaughtBySeed(Mutants(29), &how);
+  const uint64_t seed = CaughtBySeed(29, &how);
   EXPECT_NE(seed, 0u);
   std::printf("mutant 29: seed %lu\n%s\n", seed, how.substr(0, 200).c_str());
 }
 
 TEST(LogMutants, AKeptTornTailIsCaughtByTheModel) {
   std::string how;
-  const uint64_t seed = CaughtBySeed(Mutants(40), &how);
+  const uint64_t seed = CaughtBySeed(40, &how);
   EXPECT_NE(seed, 0u);
   std::printf("mutant 40: seed %lu\n%s\n", seed, how.substr(0, 200).c_str());
 }
 
 TEST(LogMutants, ALastWriteThatIsOnlySyncedAgainIsCaughtByTheModel) {
   std::string how;
-  const uint64_t seed = CaughtBySeed(Mutants(95), &how);
+  const uint64_t seed = CaughtBySeed(95, &how);
   EXPECT_NE(seed, 0u);
   std::printf("mutant 95: seed %lu\n%s\n", seed, how.substr(0, 200).c_str());
 }
@@ -80,7 +82,7 @@ TEST(LogMutants, CorruptionInTheMiddleIsTruncatedByMutant41Alone) {
     }
     log->reset();
     directory.Damage("segment-0000000000000001", 400);
-    if (mutant) options.mutants = Mutants(41);
+    const mutants::ScopedMutant switched_on(mutant ? 41 : 0);
     auto again = SharedLog::Open(options, &directory, &recovered);
     EXPECT_EQ(again.ok(), mutant) << again.status();
     if (mutant) {

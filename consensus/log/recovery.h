@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "consensus/core/mutants.h"
 #include "consensus/core/ready.h"
 #include "consensus/core/types.h"
 #include "consensus/lease/store_leases.h"
@@ -26,7 +25,6 @@ namespace rasputin::consensus::log {
 struct RecoveryOptions {
   StoreId store;
   uint64_t segment_bytes = 0;  // Spares of another size are removed.
-  Mutants mutants;
 };
 
 struct RecoveryResult {

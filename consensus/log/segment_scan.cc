@@ -4,6 +4,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "consensus/core/mutants.h"
 #include "consensus/log/last_frame.h"
 
 namespace rasputin::consensus::log {
@@ -69,8 +70,7 @@ absl::Status KeepTornRecords(absl::string_view body, uint64_t offset, RecordSink
 }  // namespace
 
 absl::StatusOr<SegmentScan> ScanSegment(absl::string_view bytes, StoreId store, uint64_t sequence,
-                                        std::optional<uint64_t> stated_end, const Mutants& mutants,
-                                        RecordSink sink) {
+                                        std::optional<uint64_t> stated_end, RecordSink sink) {
   SegmentScan scan;
   absl::StatusOr<SegmentHeader> header = DecodeSegmentHeader(bytes);
   if (absl::IsFailedPrecondition(header.status())) return header.status();
@@ -115,7 +115,7 @@ absl::StatusOr<SegmentScan> ScanSegment(absl::string_view bytes, StoreId store, 
   if (!scan.witness.has_value()) {
     scan.flipped = FindFlippedBit(bytes, sequence, scan.end, scan.chain);
   }
-  if (state == FrameState::kTorn && !scan.witness.has_value() && mutants.Has(40)) {
+  if (state == FrameState::kTorn && !scan.witness.has_value() && mutants::IsOn(40)) {
     const uint64_t body = scan.end + kFrameHeaderBytes;
     absl::Status kept = KeepTornRecords(bytes.substr(body, frame.body_bytes), body, sink);
     if (!kept.ok()) return kept;

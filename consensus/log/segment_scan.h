@@ -12,7 +12,6 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "consensus/core/mutants.h"
 #include "consensus/core/types.h"
 #include "consensus/log/frame.h"
 
@@ -43,8 +42,7 @@ using RecordSink = absl::FunctionRef<absl::Status(const RecordView& record, uint
 // segment says that this one ends; frames behind it are void. FAILED_PRECONDITION: of another store
 // or a newer format. DATA_LOSS: a frame with whole checksums holds what is no record.
 absl::StatusOr<SegmentScan> ScanSegment(absl::string_view bytes, StoreId store, uint64_t sequence,
-                                        std::optional<uint64_t> stated_end, const Mutants& mutants,
-                                        RecordSink sink);
+                                        std::optional<uint64_t> stated_end, RecordSink sink);
 
 }  // namespace rasputin::consensus::log
 

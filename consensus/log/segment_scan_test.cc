@@ -62,11 +62,11 @@ struct Segment {
 
 SegmentScan Scan(const std::string& bytes, uint64_t sequence = 5, int* records = nullptr) {
   int count = 0;
-  auto scan = ScanSegment(bytes, StoreId(7), sequence, std::nullopt, Mutants(),
-                          [&](const RecordView&, uint64_t) {
-                            ++count;
-                            return absl::OkStatus();
-                          });
+  auto scan =
+      ScanSegment(bytes, StoreId(7), sequence, std::nullopt, [&](const RecordView&, uint64_t) {
+        ++count;
+        return absl::OkStatus();
+      });
   EXPECT_TRUE(scan.ok()) << scan.status();
   if (records != nullptr) *records = count;
   return scan.ok() ? *scan : SegmentScan();
@@ -260,7 +260,7 @@ TEST(SegmentScan, ALostOrMisdirectedWriteIsCorruptionOnceTheNextIsThere) {
 
 TEST(SegmentScan, AnotherStoresSegmentIsRefused) {
   Segment segment(5);
-  auto scan = ScanSegment(segment.bytes, StoreId(8), 5, std::nullopt, Mutants(),
+  auto scan = ScanSegment(segment.bytes, StoreId(8), 5, std::nullopt,
                           [](const RecordView&, uint64_t) { return absl::OkStatus(); });
   EXPECT_EQ(scan.status().code(), absl::StatusCode::kFailedPrecondition);
   EXPECT_EQ(scan.status().message(),
@@ -273,11 +273,10 @@ TEST(SegmentScan, StopsWhereTheNextSegmentSaysThatItEnds) {
   const uint64_t end = segment.end;
   segment.Add("cut off");
   int records = 0;
-  auto scan =
-      ScanSegment(segment.bytes, StoreId(7), 5, end, Mutants(), [&](const RecordView&, uint64_t) {
-        ++records;
-        return absl::OkStatus();
-      });
+  auto scan = ScanSegment(segment.bytes, StoreId(7), 5, end, [&](const RecordView&, uint64_t) {
+    ++records;
+    return absl::OkStatus();
+  });
   ASSERT_TRUE(scan.ok());
   EXPECT_EQ(scan->end, end);
   EXPECT_EQ(records, 1);

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "consensus/core/mutants.h"
 #include "consensus/log/cleaner.h"
 #include "consensus/log/entry_cache.h"
 #include "consensus/log/frame.h"
@@ -158,7 +159,6 @@ absl::Status SharedLog::Impl::Open(Recovered* recovered) {
   RecoveryOptions recovery;
   recovery.store = options_.store;
   recovery.segment_bytes = options_.segment_bytes;
-  recovery.mutants = options_.mutants;
   absl::StatusOr<RecoveryResult> found = Recover(recovery, directory_, &index_);
   if (!found.ok()) return found.status();
   recovered->created = found->tail.sequence == 0;
@@ -418,7 +418,7 @@ absl::Status SharedLog::Impl::Execute(WriteJob::Body* job) {
   }
   const uint32_t records = static_cast<uint32_t>(job->chunk.keys.size() + job->copied.size());
   absl::Status status = segments_->WriteFrame(&job->chunk.bytes, records, job->chunk.next_sequence,
-                                              /*sync=*/!options_.mutants.Has(29), &job->written);
+                                              /*sync=*/!mutants::IsOn(29), &job->written);
   job->executed = status.ok();
   return status;
 }

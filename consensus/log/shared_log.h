@@ -20,7 +20,6 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "consensus/core/message.h"
-#include "consensus/core/mutants.h"
 #include "consensus/core/ready.h"
 #include "consensus/core/types.h"
 #include "consensus/lease/store_leases.h"
@@ -40,7 +39,6 @@ struct LogOptions {
   uint64_t reserve_bytes = 64 << 20;
   uint64_t cache_bytes = 64 << 20;     // Recent entries held in memory, over all ranges.
   uint64_t write_bytes_max = 8 << 20;  // Of one write job; at most half a segment.
-  Mutants mutants;
 };
 
 // What one range appends in one turn. Takes effect in the order hard state, log start, entries, and

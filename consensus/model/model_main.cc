@@ -14,6 +14,7 @@
 #include <map>
 #include <string>
 
+#include "consensus/core/mutants.h"
 #include "consensus/model/models.h"
 #include "consensus/model/report.h"
 
@@ -23,6 +24,7 @@ namespace {
 int Main(int argc, char** argv) {
   ModelOptions options;
   bool show_last = false;  // The way to the last state that was looked at.
+  int mutant = 0;
   Bounds& bounds = options.bounds;
   std::map<std::string, uint32_t*> small = {
       {"timeouts", &bounds.timeouts},     {"failures", &bounds.failures},
@@ -50,7 +52,7 @@ int Main(int argc, char** argv) {
         if (model.name == wanted) options = model.options;
       }
     } else if (name == "mutant") {
-      options.replicas.mutants = Mutants(value);
+      mutant = static_cast<int>(value);
     } else if (name == "lease-fault") {
       options.lease_fault = static_cast<LeaseFault>(value);
     } else if (name == "root") {
@@ -79,6 +81,7 @@ int Main(int argc, char** argv) {
       return 2;
     }
   }
+  const mutants::ScopedMutant switched_on(mutant);
   const ModelResult result = ExploreAloud(options);
   if (show_last && result.violation.empty()) PrintScript(result.script);
   return result.violation.empty() ? 0 : kViolationExitCode;

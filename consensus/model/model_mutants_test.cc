@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "consensus/core/mutants.h"
 #include "consensus/model/models.h"
 #include "consensus/model/report.h"
 #include "gtest/gtest.h"
@@ -19,6 +20,7 @@ TEST_P(ModelFault, HasACounterexample) {
   const pid_t child = fork();
   ASSERT_GE(child, 0);
   if (child == 0) {
+    const mutants::ScopedMutant switched_on(GetParam().mutant);
     _exit(ExploreAloud(GetParam().options).violation.empty() ? 0 : kViolationExitCode);
   }
   int status = 0;

@@ -60,8 +60,7 @@ ModelOptions WithShortMessages(ModelOptions options) {
   return options;
 }
 
-ModelOptions With(ModelOptions options, uint64_t mutant) {
-  options.replicas.mutants = Mutants(mutant);
+ModelOptions Unchecked(ModelOptions options) {
   options.replicas.core_invariants = false;
   return options;
 }
@@ -99,26 +98,30 @@ std::vector<NamedFault> FaultsFound() {
   const ModelOptions two_candidates = WithTimeouts(Base(Root::kNothing, 1, 8), 2);
   const ModelOptions diverged = Base(Root::kDiverged, 3, 2);
   return {
-      {"Mutant1AckForTheOldestPending", With(WithAbdications(Base(Root::kLed, 2, 5), 1, 2), 1)},
-      {"Mutant2RefusalIsAnAck", With(WithAbdications(Base(Root::kOldEntry, 4, 3), 1), 2)},
-      {"Mutant5RoleInsteadOfLease", With(WithLeases(Base(Root::kLed, 2, 4), 2, 0), 5)},
-      {"Mutant7VoteNotDurable", With(WithCrashes(two_candidates, 1), 7)},
-      {"Mutant10VoteIgnoresTheLastTerm", With(WithTimeouts(WithAbdications(diverged, 2), 2), 10)},
-      {"Mutant11TwoVotesInATerm", With(two_candidates, 11)},
-      {"Mutant12LogMatchingUnchecked", With(WithAbdications(Base(Root::kDiverged, 3, 1), 1), 12)},
+      {"Mutant1AckForTheOldestPending", Unchecked(WithAbdications(Base(Root::kLed, 2, 5), 1, 2)),
+       1},
+      {"Mutant2RefusalIsAnAck", Unchecked(WithAbdications(Base(Root::kOldEntry, 4, 3), 1)), 2},
+      {"Mutant5RoleInsteadOfLease", Unchecked(WithLeases(Base(Root::kLed, 2, 4), 2, 0)), 5},
+      {"Mutant7VoteNotDurable", Unchecked(WithCrashes(two_candidates, 1)), 7},
+      {"Mutant10VoteIgnoresTheLastTerm", Unchecked(WithTimeouts(WithAbdications(diverged, 2), 2)),
+       10},
+      {"Mutant11TwoVotesInATerm", Unchecked(two_candidates), 11},
+      {"Mutant12LogMatchingUnchecked", Unchecked(WithAbdications(Base(Root::kDiverged, 3, 1), 1)),
+       12},
       {"Mutant13AppliedUnderTheLeadersCommit",
-       With(WithShortMessages(WithAbdications(Base(Root::kOldEntry, 4, 4), 1)), 13)},
-      {"Mutant14GapsAccepted", With(WithAbdications(Base(Root::kLed, 2, 5), 1, 2), 14)},
+       Unchecked(WithShortMessages(WithAbdications(Base(Root::kOldEntry, 4, 4), 1))), 13},
+      {"Mutant14GapsAccepted", Unchecked(WithAbdications(Base(Root::kLed, 2, 5), 1, 2)), 14},
       {"Mutant15EarlierTermByCounting",
-       With(WithShortMessages(WithAbdications(Base(Root::kOldEntry, 4, 6), 1)), 15)},
-      {"Mutant19VoteBinds", With(Base(Root::kNothing, 1, 8), 19)},
-      {"Mutant22ReleaseBeforeGivingUp", With(WithAbdications(led, 1), 22)},
-      {"Mutant28ServesBeforeItsFirstEntry", With(WithAbdications(led, 1, 1), 28)},
+       Unchecked(WithShortMessages(WithAbdications(Base(Root::kOldEntry, 4, 6), 1))), 15},
+      {"Mutant19VoteBinds", Unchecked(Base(Root::kNothing, 1, 8)), 19},
+      {"Mutant22ReleaseBeforeGivingUp", Unchecked(WithAbdications(led, 1)), 22},
+      {"Mutant28ServesBeforeItsFirstEntry", Unchecked(WithAbdications(led, 1, 1)), 28},
       {"Mutant29AckBeforeSync",
-       With(WithCrashes(WithAbdications(Base(Root::kLed, 2, 4), 1, 1), 1), 29)},
-      {"Mutant49ReleasedTermBinds", With(WithLeases(WithAbdications(led, 1), 1, 1), 49)},
-      {"Mutant50ReleasedWhileLeadingAHigherTerm", With(WithQuery(Base(Root::kStranded, 4, 8)), 50)},
-      {"Mutant51BindingAtAnotherEpoch", With(WithLeases(led, 2, 1), 51)},
+       Unchecked(WithCrashes(WithAbdications(Base(Root::kLed, 2, 4), 1, 1), 1)), 29},
+      {"Mutant49ReleasedTermBinds", Unchecked(WithLeases(WithAbdications(led, 1), 1, 1)), 49},
+      {"Mutant50ReleasedWhileLeadingAHigherTerm", Unchecked(WithQuery(Base(Root::kStranded, 4, 8))),
+       50},
+      {"Mutant51BindingAtAnotherEpoch", Unchecked(WithLeases(led, 2, 1)), 51},
       {"Lease4HolderOutlivesThePromise",
        With(WithLeases(led, 2, 0), LeaseFault::kHolderOutlivesPromise)},
       {"Lease21PromiseForgottenAtRestart",

@@ -25,6 +25,7 @@ std::vector<NamedModel> SuiteModels();
 struct NamedFault {
   std::string name;  // Also says what is broken.
   ModelOptions options;
+  int mutant = 0;
 };
 std::vector<NamedFault> FaultsFound();
 

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "consensus/core/core_invariants.h"
 #include "consensus/core/core_script.h"
+#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus::model {
 namespace {
@@ -75,7 +76,6 @@ CoreOptions ReplicaStates::OptionsFor(size_t self) const {
   options.self = ReplicaId(self + 1);
   options.self_store = StoreId(self + 101);
   options.max_append_bytes = options_.append_bytes_max;
-  options.mutants = options_.mutants;
   return options;
 }
 
@@ -312,7 +312,7 @@ std::string ReplicaStates::EncodeBody(const Body& body, const StateBytes::Names&
   bytes.Number(body.attempt);
   bytes.Number(body.life);
   bytes.Number(body.writing.size());
-  if (!body.writing.empty() || options_.mutants.Has(7)) {
+  if (!body.writing.empty() || mutants::IsOn(7)) {
     bytes.State(body.durable);
     bytes.Entries(body.durable_log);
   }

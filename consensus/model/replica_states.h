@@ -74,7 +74,6 @@ struct Outcome {
 };
 
 struct ReplicaOptions {
-  Mutants mutants;
   uint64_t append_bytes_max = 1 << 20;
   // What is sent before it is durable may get out before it is, or without it ever being.
   bool slow_disk = true;

@@ -37,7 +37,7 @@ std::string Text(const RangeDescriptor& range) {
 
 class Run {
  public:
-  Run(uint64_t seed, const consensus::Mutants& mutants) : random_(seed), mutants_(mutants) {}
+  explicit Run(uint64_t seed) : random_(seed) {}
 
   std::string Go() {
     WriteFirst();
@@ -137,7 +137,7 @@ class Run {
 
   void Apply(const MetaCommand& command) {
     kv::IndexedBatch turn(&engine_);
-    CHECK(ApplyMetaCommand(absl::Cord(command.SerializeAsString()), &turn, mutants_).ok());
+    CHECK(ApplyMetaCommand(absl::Cord(command.SerializeAsString()), &turn).ok());
     CHECK(turn.Commit().ok());
   }
 
@@ -228,7 +228,6 @@ class Run {
   }
 
   uint64_t random_;
-  const consensus::Mutants mutants_;
   kv::MemoryEngine engine_;
   std::map<std::string, RangeDescriptor> live_;  // By start key.
   uint64_t next_id_ = 3;
@@ -241,8 +240,6 @@ class Run {
 
 }  // namespace
 
-std::string RunDirectory(uint64_t seed, const consensus::Mutants& mutants) {
-  return Run(seed, mutants).Go();
-}
+std::string RunDirectory(uint64_t seed) { return Run(seed).Go(); }
 
 }  // namespace rasputin::range

@@ -10,14 +10,12 @@
 #include <cstdint>
 #include <string>
 
-#include "consensus/core/mutants.h"
-
 namespace rasputin::range {
 
 // What was violated; empty: nothing. At all times: ranges are disjoint, by id and by key alike, and
 // no range that lives is called gone. At the end: directory and reader hold the newest, and no
 // more.
-std::string RunDirectory(uint64_t seed, const consensus::Mutants& mutants = {});
+std::string RunDirectory(uint64_t seed);
 
 }  // namespace rasputin::range
 

@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
+#include "consensus/core/mutants.h"
 #include "range/placement/reasons.h"
 
 namespace rasputin::server {
@@ -277,13 +278,13 @@ void PlacementController::AskLoad(const ClockReading& now, uint64_t store) {
                       type::v1::StoreLoad load;
                       const bool answered = answer.response.outcome == Outcome::kOk &&
                                             load.ParseFromString(std::string(answer.response.body));
-                      if (!answered && options_.mutants.Has(kMutantAskedIsHeard)) {
+                      if (!answered && mutants::IsOn(kMutantAskedIsHeard)) {
                         load.set_store_id(store);
                         view_.OnLoad(when, load);
                       }
                       if (answered && load.store_id() == store) {
                         view_.OnLoad(when, load);
-                      } else if (!options_.mutants.Has(kMutantAskedIsHeard)) {
+                      } else if (!mutants::IsOn(kMutantAskedIsHeard)) {
                         view_.OnNoAnswer(when, store);
                       }
                       if (awaiting_ && !AwaitsAnswers()) return OnAnswers(when);
@@ -310,7 +311,7 @@ bool PlacementController::Plan(const ClockReading& now) {
   GiveUpOnSilentStores(now);
   range::PlacementSnapshot snapshot = view_.Snapshot(now);
   for (const auto& [id, running] : running_) snapshot.under_way.push_back(running->move);
-  if (options_.mutants.Has(kMutantDrainForgotten)) {
+  if (mutants::IsOn(kMutantDrainForgotten)) {
     for (range::PlacementStore& store : snapshot.stores) store.state = type::v1::STORE_STATE_ACTIVE;
   }
   plan_ = PlanPlacement(snapshot, options_.placement_rules);
@@ -413,11 +414,10 @@ void PlacementController::Start(const ClockReading& now, const PlacementMove& mo
   request.set_range_id(move.range.value());
   request.set_add_store_id(move.to.value());
   request.set_remove_store_id(move.from.value());
-  if (options_.mutants.Has(kMutantRemovesFirst) && move.kind == MoveKind::kReplace) {
+  if (mutants::IsOn(kMutantRemovesFirst) && move.kind == MoveKind::kReplace) {
     request.clear_add_store_id();
   }
-  const bool assumed =
-      options_.mutants.Has(kMutantMembersAssumed) || options_.mutants.Has(kMutantRemovesFirst);
+  const bool assumed = mutants::IsOn(kMutantMembersAssumed) || mutants::IsOn(kMutantRemovesFirst);
   range_calls_->ChangeReplicas(now, running->call, absl::Cord(request.SerializeAsString()),
                                now.boot + kChangeDuration, assumed ? 0 : VotersAfter(move));
 }

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "client/route/full_key.h"
+#include "consensus/core/mutants.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/calls/call_status.h"
 #include "server/calls/kv_calls_internal.h"
@@ -47,7 +48,6 @@ KvCalls::KvCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta
                  Dispatcher* dispatcher, const client::Router* router, FrontCounters* counters)
     : limits_(options.limits),
       page_wait_(options.call_duration_max),
-      mutants_(options.mutants),
       calls_(calls),
       meta_(meta),
       dispatcher_(dispatcher),
@@ -200,7 +200,7 @@ void KvCalls::OnPage(const ClockReading& now, CallId id, RangeAnswer answer) {
     ++counters_->empty_pages;
   }
   if (last) return EndScan(id, CallResult());
-  if (told || !mutants_.Has(kMutantResponseOfTwoInstants)) {
+  if (told || !mutants::IsOn(kMutantResponseOfTwoInstants)) {
     scan.covered_start = scan.request.start();
   }
   if (ready) return NextPage(now, id);

@@ -72,7 +72,6 @@ class KvCalls {
 
   const kv::Limits limits_;
   const Duration page_wait_;  // Of a scan without a deadline.
-  const consensus::Mutants mutants_;
   CallTable* const calls_;
   MetaClient* const meta_;
   Dispatcher* const dispatcher_;

@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "consensus/core/mutants.h"
 #include "range/descriptor.h"
 #include "server/calls/admin_message.h"
 #include "server/calls/call_status.h"
@@ -127,7 +128,7 @@ void RangeCalls::StepChange(const ClockReading& now, std::shared_ptr<Change> cha
 
 void RangeCalls::TakeStep(const ClockReading& now, std::shared_ptr<Change> change,
                           const admin::v1::DescribeRangeResponse& report) {
-  const bool bounded = !options_.mutants.Has(kMutantMembersAssumed);
+  const bool bounded = !mutants::IsOn(kMutantMembersAssumed);
   if (bounded && !change->bounds.has_value() && !range::IsJoint(report.range())) {
     change->bounds = BoundsOf(report.range(), change->add, change->remove);
     change->bounds->min = std::max(change->bounds->min, change->voters_min);
@@ -150,8 +151,8 @@ void RangeCalls::TakeStep(const ClockReading& now, std::shared_ptr<Change> chang
   const auto& voters = step.change.voters;
   const bool promotes =
       change->add != 0 && std::count(voters.begin(), voters.end(), StoreId(change->add)) > 0;
-  const bool checked = change->listed_for == report.range().generation() ||
-                       options_.mutants.Has(kMutantUnlistedVotes);
+  const bool checked =
+      change->listed_for == report.range().generation() || mutants::IsOn(kMutantUnlistedVotes);
   if (promotes && !checked) {
     return CheckPromotion(now, std::move(change), report.range());
   }

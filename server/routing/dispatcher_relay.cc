@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "client/route/retry_policy.h"
+#include "consensus/core/mutants.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/load_report.h"
 #include "server/ports/replica_report.h"
@@ -127,7 +128,7 @@ void Dispatcher::OnForwardedAnswer(const ClockReading& now, Ticket* ticket, Resp
   const StoreId hint = response.leader_store;
   const Instant deadline = ticket->deadline;
   const bool far_enough =
-      (hint == from || request.hops >= client::kHopsMax) && !options_.mutants.Has(kMutantRelayLoop);
+      (hint == from || request.hops >= client::kHopsMax) && !mutants::IsOn(kMutantRelayLoop);
   const bool may_relay = request.kind == ForwardKind::kRange &&
                          response.outcome == Outcome::kNotLeader && hint.IsSet() && hint != self_ &&
                          !far_enough && now.boot < deadline;

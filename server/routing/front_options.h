@@ -10,7 +10,6 @@
 #include <functional>
 
 #include "client/route/retry_policy.h"
-#include "consensus/core/mutants.h"
 #include "kv/pairs/limits.h"
 #include "range/load/merge_decider.h"
 #include "range/placement/snapshot.h"
@@ -67,7 +66,6 @@ struct FrontOptions {
   // refused for overload; beyond it refusals are answered at once.
   uint64_t parked_requests_max = 512;
   uint64_t parked_bytes_max = 16 << 20;
-  consensus::Mutants mutants;  // Test builds only.
   // What an earlier process of the store read last; may be empty.
   storage::v1::StoreBook book;
   // While this store leads the meta range, it moves replicas and leaderships by itself; see

@@ -147,7 +147,6 @@ class Harpoon::Process {
     options.lease_duration = group_->options_.lease_duration;
     options.clock_rate_error_max = group_->options_.clock_rate_error_max;
     options.seed = seed;
-    options.mutants = group_->options_.mutants;
     return options;
   }
   // The shipped defaults, which are fractions of D.
@@ -161,7 +160,6 @@ class Harpoon::Process {
     options.election_delay_max = options.lease_duration / 2;
     options.retry_interval = options.lease_duration / 10;
     options.seed = seed;
-    options.mutants = group_->options_.mutants;
     return options;
   }
   consensus::InitialState Initial() const {

@@ -12,7 +12,6 @@
 #include <string>
 #include <vector>
 
-#include "consensus/core/mutants.h"
 #include "consensus/core/types.h"
 #include "tests/compare/protocol.h"
 #include "tests/compare/world.h"
@@ -22,7 +21,6 @@ namespace rasputin::compare {
 struct HarpoonOptions {
   consensus::Duration lease_duration = std::chrono::seconds(2);
   double clock_rate_error_max = 0.01;
-  consensus::Mutants mutants;
 };
 
 class Harpoon : public Protocol {

@@ -22,6 +22,7 @@
 #include "absl/flags/flag.h"
 #include "absl/flags/parse.h"
 #include "absl/flags/usage.h"
+#include "consensus/core/mutants.h"
 #include "tests/compare/scenarios.h"
 #include "tests/compare/tables.h"
 #include "tests/compare/trial.h"
@@ -40,14 +41,6 @@ ABSL_FLAG(bool, list, false, "print the scenarios and the rules that can be swit
 
 namespace rasputin::compare {
 namespace {
-
-#ifdef RASPUTIN_MUTANTS
-constexpr bool kBuiltWithMutants = true;
-consensus::Mutants Mutant(int number) { return consensus::Mutants(static_cast<uint64_t>(number)); }
-#else
-constexpr bool kBuiltWithMutants = false;
-consensus::Mutants Mutant(int) { return consensus::Mutants(); }
-#endif
 
 uint64_t SeedsOf(const Scenario& scenario) {
   return absl::GetFlag(&scenario == &RandomTopology() ? FLAGS_topologies : FLAGS_seeds);
@@ -137,9 +130,8 @@ int verdict_pipe = -1;
   const rlim_t seconds_max = kRunSecondsMax * SeedsOf(scenario);
   const rlimit limit{seconds_max, seconds_max + 1};
   CHECK_EQ(setrlimit(RLIMIT_CPU, &limit), 0);
-  TrialOptions options;
-  options.mutants = Mutant(mutant);
-  const Tally tally = Run(scenario, options);
+  const mutants::ScopedMutant switched_on(mutant);
+  const Tally tally = Run(scenario, TrialOptions());
   Verdict verdict;
   verdict.sound = tally.Meets(scenario.required);
   char slow[60];
@@ -178,7 +170,7 @@ Verdict Judge(const Scenario& scenario, int mutant) {
 }
 
 int WithoutRules(const std::vector<Scenario const*>& scenarios) {
-  if (!kBuiltWithMutants) {
+  if (!mutants::kCompiledIn) {
     std::fprintf(stderr, "built without the switches: run //tests/compare:compare\n");
     return 2;
   }

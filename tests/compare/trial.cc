@@ -67,7 +67,6 @@ Trial::Trial(const TrialOptions& options)
   if (options.kind == Kind::kHarpoon) {
     HarpoonOptions harpoon;
     harpoon.lease_duration = consensus::Duration(kD);
-    harpoon.mutants = options.mutants;
     protocol_ = std::make_unique<Harpoon>(harpoon, &world_, this);
   } else {
     RaftOptions raft;

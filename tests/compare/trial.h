@@ -14,7 +14,6 @@
 #include <unordered_map>
 #include <vector>
 
-#include "consensus/core/mutants.h"
 #include "tests/compare/protocol.h"
 #include "tests/compare/world.h"
 
@@ -32,7 +31,6 @@ struct TrialOptions {
   Kind kind = Kind::kHarpoon;
   uint64_t seed = 1;
   int replicas = 5;
-  consensus::Mutants mutants;            // Harpoon only.
   std::vector<sim::ClockErrors> clocks;  // Empty: within 1%, drawn.
   bool trace = false;                    // To standard error.
 };

@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "consensus/core/core_runs.h"
+#include "consensus/core/mutants.h"
 #include "consensus/lease/lease_model.h"
 #include "consensus/log/crash_run.h"
 #include "consensus/log/shared_log.h"
@@ -24,11 +25,10 @@ namespace {
 
 constexpr sim::RealTime kSimulatedLength = 30 * sim::kSecond;
 
-std::string Simulated(const Hunt& hunt, const consensus::Mutants& mutants, uint64_t seed) {
+std::string Simulated(const Hunt& hunt, uint64_t seed) {
   sim::SimulationOptions options;
   options.seed = seed;
   options.length = kSimulatedLength;
-  options.mutants = mutants;
   options.liveness = hunt.instrument == Instrument::kTopologies;
   options.adjust = FindProfile(hunt.with)->adjust;
   const sim::Report report = sim::Simulate(options);
@@ -36,8 +36,8 @@ std::string Simulated(const Hunt& hunt, const consensus::Mutants& mutants, uint6
   return report.violation->guarantee + ": " + report.violation->details;
 }
 
-std::string LogCrashes(const consensus::Mutants& mutants, uint64_t seed) {
-  consensus::log::CrashRun run(seed, mutants);
+std::string LogCrashes(uint64_t seed) {
+  consensus::log::CrashRun run(seed);
   for (int cycle = 0; cycle < 12; ++cycle) {
     const bool recovered = run.Reopen();
     if (recovered) run.Work(30);
@@ -49,7 +49,7 @@ std::string LogCrashes(const consensus::Mutants& mutants, uint64_t seed) {
 }
 
 // A byte of what was acknowledged is changed between two processes, with more behind it.
-std::string LogDamage(const consensus::Mutants& mutants, uint64_t seed) {
+std::string LogDamage(uint64_t seed) {
   using consensus::Index;
   constexpr uint64_t kEntries = 8;
   consensus::log::MemoryDirectory directory;
@@ -57,7 +57,6 @@ std::string LogDamage(const consensus::Mutants& mutants, uint64_t seed) {
   options.store = consensus::StoreId(7);
   options.segment_bytes = 8 << 10;
   options.reserve_bytes = 0;
-  options.mutants = mutants;
   consensus::log::Recovered recovered;
   auto log = consensus::log::SharedLog::Open(options, &directory, &recovered);
   CHECK(log.ok());
@@ -86,11 +85,10 @@ const compare::Scenario* FindScenario(const std::string& name) {
   return nullptr;
 }
 
-std::string Compared(const Hunt& hunt, const consensus::Mutants& mutants, uint64_t seed) {
+std::string Compared(const Hunt& hunt, uint64_t seed) {
   const compare::Scenario& scenario = *FindScenario(hunt.with);
   compare::TrialOptions options;
   options.seed = seed;
-  options.mutants = mutants;
   const std::string why = compare::Shortfall(scenario.required, compare::Play(scenario, options));
   return why.empty() ? "" : "Liveness: " + why;
 }
@@ -104,40 +102,29 @@ std::optional<consensus::model::ModelOptions> FindModel(const std::string& name)
 
 }  // namespace
 
-#ifdef RASPUTIN_MUTANTS
-consensus::Mutants MutantOf(int number) {
-  return consensus::Mutants(static_cast<uint64_t>(number));
-}
-bool BuiltWithMutants() { return true; }
-#else
-consensus::Mutants MutantOf(int) { return consensus::Mutants(); }
-bool BuiltWithMutants() { return false; }
-#endif
-
 std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
-  const consensus::Mutants mutants = MutantOf(mutant);
+  const ScopedMutant switched_on(mutant);
   switch (hunt.instrument) {
     case Instrument::kSimulator:
     case Instrument::kTopologies:
-      return Simulated(hunt, mutants, seed);
+      return Simulated(hunt, seed);
     case Instrument::kCores:
-      return consensus::RunCores(*consensus::CoreRunOf(hunt.with), seed, mutants).violation;
+      return consensus::RunCores(*consensus::CoreRunOf(hunt.with), seed).violation;
     case Instrument::kStores:
-      return FindStoreRun(hunt.with)->run(mutants, seed);
+      return FindStoreRun(hunt.with)->run(seed);
     case Instrument::kLeases: {
       consensus::lease::LeaseModelOptions options;
       options.seed = seed;
-      options.mutants = mutants;
       return consensus::lease::LeaseModel(options).Run().violation;
     }
     case Instrument::kDirectory:
-      return range::RunDirectory(seed, mutants);
+      return range::RunDirectory(seed);
     case Instrument::kLogCrashes:
-      return LogCrashes(mutants, seed);
+      return LogCrashes(seed);
     case Instrument::kLogDamage:
-      return LogDamage(mutants, seed);
+      return LogDamage(seed);
     case Instrument::kComparison:
-      return Compared(hunt, mutants, seed);
+      return Compared(hunt, seed);
     case Instrument::kModel:
       break;
   }
@@ -146,7 +133,7 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
 
 std::string Explore(const Hunt& hunt, int mutant, uint64_t states_max, uint64_t* states) {
   consensus::model::ModelOptions options = *FindModel(hunt.with);
-  options.replicas.mutants = MutantOf(mutant);
+  const ScopedMutant switched_on(mutant);
   options.bounds.states_max = states_max;
   options.on_depth = [states](uint64_t, uint64_t seen, uint64_t) { *states = seen; };
   consensus::model::Explorer explorer(options);

@@ -8,16 +8,9 @@
 #include <cstdint>
 #include <string>
 
-#include "consensus/core/mutants.h"
 #include "tests/mutants/list.h"
 
 namespace rasputin::mutants {
-
-// Number 0: none.
-consensus::Mutants MutantOf(int number);
-
-// Whether the faults are in this program at all.
-bool BuiltWithMutants();
 
 // What was found with this seed; empty: nothing. Not for Instrument::kModel.
 std::string Try(const Hunt& hunt, int mutant, uint64_t seed);

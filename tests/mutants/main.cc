@@ -18,6 +18,7 @@
 #include "absl/flags/flag.h"
 #include "absl/flags/parse.h"
 #include "absl/flags/usage.h"
+#include "consensus/core/mutants.h"
 #include "tests/mutants/hunt.h"
 #include "tests/mutants/instruments.h"
 #include "tests/mutants/list.h"
@@ -69,7 +70,7 @@ void PrintRow(const std::string& first, const Order& order, const Catch& found) 
 }
 
 int Main() {
-  if (!BuiltWithMutants()) {
+  if (!kCompiledIn) {
     std::fprintf(stderr, "built without the faults: run //tests/mutants:mutants_test\n");
     return 2;
   }

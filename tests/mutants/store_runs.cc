@@ -35,11 +35,10 @@ void AskForARead(range::TestCluster* cluster, int store) {
 // A leader leaves the range by its own last act, and not one of its releases arrives. Its store is
 // there and goes on to extend its promises and to be promised to, so nothing ends the bindings of
 // those who stay but a word of that store [H-7] [H-11].
-std::string LeaderLeaves(const consensus::Mutants& mutants, uint64_t seed) {
+std::string LeaderLeaves(uint64_t seed) {
   range::TestClusterOptions options;
   options.stores = 4;
   options.store.seed = seed;
-  options.store.mutants = mutants;
   range::TestCluster cluster(options);
   CHECK(cluster.RunUntil([&] { return cluster.Leader(kRange) != 0; }));
   CHECK(cluster.AddVoter(kRange, 4));
@@ -68,20 +67,18 @@ std::string LeaderLeaves(const consensus::Mutants& mutants, uint64_t seed) {
 constexpr uint64_t kRight = 10;
 
 struct MergeRun {
-  explicit MergeRun(const consensus::Mutants& mutants, uint64_t seed, int stores = 0)
-      : cluster(Options(mutants, seed, stores)), steps(&cluster) {
+  explicit MergeRun(uint64_t seed, int stores = 0)
+      : cluster(Options(seed, stores)), steps(&cluster) {
     CHECK(steps.Set(kRange, "z", "old").outcome == range::Outcome::kOk);
     CHECK(steps.Split(kRange, "m", kRight).outcome == range::Outcome::kOk);
     CHECK(steps.Lead(kRange, 1));
     CHECK(steps.Lead(kRight, 2));
   }
 
-  static range::TestClusterOptions Options(const consensus::Mutants& mutants, uint64_t seed,
-                                           int stores) {
+  static range::TestClusterOptions Options(uint64_t seed, int stores) {
     range::TestClusterOptions options;
     options.stores = stores;
     options.store.seed = seed;
-    options.store.mutants = mutants;
     return options;
   }
 
@@ -103,8 +100,8 @@ struct MergeRun {
 };
 
 // The right range's leader does not hear of the merge, and is asked.
-std::string AsksTheFrozenRange(const consensus::Mutants& mutants, uint64_t seed) {
-  MergeRun run(mutants, seed);
+std::string AsksTheFrozenRange(uint64_t seed) {
+  MergeRun run(seed);
   run.steps.CutOff(kRange, 2);
   CHECK(run.steps.Merge(kRange, kRight).outcome == range::Outcome::kOk);
   CHECK(run.steps.Set(kRange, "z", "new").outcome == range::Outcome::kOk);
@@ -115,8 +112,8 @@ std::string AsksTheFrozenRange(const consensus::Mutants& mutants, uint64_t seed)
 }
 
 // A write to the right range is repeated after the merge and after another write.
-std::string RepeatsAfterAMerge(const consensus::Mutants& mutants, uint64_t seed) {
-  MergeRun run(mutants, seed);
+std::string RepeatsAfterAMerge(uint64_t seed) {
+  MergeRun run(seed);
   const kv::RequestId id{7, 1, 0, static_cast<uint64_t>(run.cluster.Now().wall_us / 1000)};
   const std::string body = range::SetBody("z", "once");
   CHECK(run.Call(kRight, 2, kv::Operation::kSet, body, id).outcome == range::Outcome::kOk);
@@ -127,8 +124,8 @@ std::string RepeatsAfterAMerge(const consensus::Mutants& mutants, uint64_t seed)
 }
 
 // A member of the right range does not get the freeze.
-std::string FreezesWithoutAMember(const consensus::Mutants& mutants, uint64_t seed) {
-  MergeRun run(mutants, seed);
+std::string FreezesWithoutAMember(uint64_t seed) {
+  MergeRun run(seed);
   CHECK(run.steps.Note(kRange, kRight).outcome == range::Outcome::kOk);
   run.steps.CutOff(kRight, 3);
   const range::Response frozen = run.steps.Freeze(kRange, kRight);
@@ -140,8 +137,8 @@ std::string FreezesWithoutAMember(const consensus::Mutants& mutants, uint64_t se
 }
 
 // What was frozen is merged after the merge was given up and the right range went on.
-std::string MergesAfterGivingUp(const consensus::Mutants& mutants, uint64_t seed) {
-  MergeRun run(mutants, seed);
+std::string MergesAfterGivingUp(uint64_t seed) {
+  MergeRun run(seed);
   CHECK(run.steps.Note(kRange, kRight).outcome == range::Outcome::kOk);
   const auto frozen = range::MergeSteps::Frozen(run.steps.Freeze(kRange, kRight));
   const range::RangeDescriptor noted = run.steps.Of(kRange);
@@ -159,8 +156,8 @@ std::string MergesAfterGivingUp(const consensus::Mutants& mutants, uint64_t seed
 }
 
 // All stores lose what their engines have not flushed, the merge with it.
-std::string CrashesAfterAMerge(const consensus::Mutants& mutants, uint64_t seed) {
-  MergeRun run(mutants, seed);
+std::string CrashesAfterAMerge(uint64_t seed) {
+  MergeRun run(seed);
   for (int id = 1; id <= 3; ++id) {
     CHECK(run.cluster.engine(id).StartFlush().ok());
     run.cluster.engine(id).CompleteFlush();
@@ -177,8 +174,8 @@ std::string CrashesAfterAMerge(const consensus::Mutants& mutants, uint64_t seed)
 }
 
 // The right range's leader has a clock that is ahead.
-std::string MergesWithAWrongClock(const consensus::Mutants& mutants, uint64_t seed) {
-  MergeRun run(mutants, seed);
+std::string MergesWithAWrongClock(uint64_t seed) {
+  MergeRun run(seed);
   run.cluster.RunFor(3000);
   run.cluster.SetWallError(2, 40'000);
   const auto version = [](const range::Response& response) {
@@ -193,8 +190,8 @@ std::string MergesWithAWrongClock(const consensus::Mutants& mutants, uint64_t se
 }
 
 // A store has not got to the merge for a while; its replica of the right range asks meanwhile.
-std::string LagsBehindAMerge(const consensus::Mutants& mutants, uint64_t seed) {
-  MergeRun run(mutants, seed);
+std::string LagsBehindAMerge(uint64_t seed) {
+  MergeRun run(seed);
   run.steps.CutOff(kRange, 3);
   CHECK(run.steps.Merge(kRange, kRight).outcome == range::Outcome::kOk);
   run.cluster.RunFor(20'000);
@@ -203,8 +200,8 @@ std::string LagsBehindAMerge(const consensus::Mutants& mutants, uint64_t seed) {
 }
 
 // The store then leaves the merged range; its replica of the right one is left over.
-std::string LeavesAMergedRange(const consensus::Mutants& mutants, uint64_t seed) {
-  MergeRun run(mutants, seed, 4);
+std::string LeavesAMergedRange(uint64_t seed) {
+  MergeRun run(seed, 4);
   run.steps.CutOff(kRange, 3);
   CHECK(run.steps.Merge(kRange, kRight).outcome == range::Outcome::kOk);
   CHECK(run.cluster.AddVoter(kRange, 4));

@@ -9,13 +9,11 @@
 #include <cstdint>
 #include <string>
 
-#include "consensus/core/mutants.h"
-
 namespace rasputin::mutants {
 
 struct StoreRun {
   const char* name;
-  std::string (*run)(const consensus::Mutants& mutants, uint64_t seed);
+  std::string (*run)(uint64_t seed);
 };
 
 // nullptr: none is called so.

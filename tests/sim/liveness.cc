@@ -120,7 +120,6 @@ Report RunLiveness(const SimulationOptions& options) {
   shape.trace = options.trace;
   shape.stores = random.Chance(0.7) ? 5 : 3;
   shape.replicas = shape.stores;
-  shape.store.mutants = options.mutants;
   shape.store.log_segment_bytes = shape.store.log_reserve_bytes = 256 << 10;
   WorkloadOptions load;
   load.clients = 4;

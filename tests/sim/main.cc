@@ -15,6 +15,7 @@
 #include "absl/flags/flag.h"
 #include "absl/flags/parse.h"
 #include "absl/flags/usage.h"
+#include "consensus/core/mutants.h"
 #include "tests/linearizability/history.h"
 #include "tests/sim/coverage.h"
 #include "tests/sim/shrink.h"
@@ -38,7 +39,7 @@ ABSL_FLAG(bool, shrink, false, "make each failing seed's run smaller, which take
 ABSL_FLAG(std::vector<std::string>, without, {}, "faults and operations to leave out");
 ABSL_FLAG(int, stores, 0, "at most so many stores (0: as the seed says)");
 ABSL_FLAG(int, clients, 0, "at most so many clients (0: as the seed says)");
-ABSL_FLAG(uint64_t, mutant, 0, "switch this deliberate fault on (builds with --define mutants=1)");
+ABSL_FLAG(int, mutant, 0, "switch this deliberate fault on (builds with --define mutants=1)");
 
 namespace rasputin::sim {
 namespace {
@@ -222,22 +223,16 @@ SimulationOptions OptionsFromFlags(uint64_t seed) {
   options.stores_max = absl::GetFlag(FLAGS_stores);
   options.clients_max = absl::GetFlag(FLAGS_clients);
   options.keep_history = !absl::GetFlag(FLAGS_history).empty();
-#ifdef RASPUTIN_MUTANTS
-  if (absl::GetFlag(FLAGS_mutant) != 0) {
-    options.mutants = consensus::Mutants(absl::GetFlag(FLAGS_mutant));
-  }
-#endif
   return options;
 }
 
 int Main() {
   google::InstallFailureFunction(&OnCheckFailure);
-#ifndef RASPUTIN_MUTANTS
-  if (absl::GetFlag(FLAGS_mutant) != 0) {
+  if (absl::GetFlag(FLAGS_mutant) != 0 && !mutants::kCompiledIn) {
     std::fprintf(stderr, "--mutant needs a build with --define mutants=1\n");
     return 2;
   }
-#endif
+  const mutants::ScopedMutant switched_on(absl::GetFlag(FLAGS_mutant));
   const uint64_t only = absl::GetFlag(FLAGS_seed);
   const uint64_t first = only != 0 ? only : absl::GetFlag(FLAGS_first_seed);
   const uint64_t count = only != 0 ? 1 : absl::GetFlag(FLAGS_seeds);

@@ -70,7 +70,6 @@ consensus::log::LogOptions Node::LogOptions() const {
   options.store = range::StoreId(static_cast<uint64_t>(options_.number) + 1);
   options.segment_bytes = options_.store.log_segment_bytes;
   options.reserve_bytes = options_.store.log_reserve_bytes;
-  options.mutants = options_.store.mutants;
   return options;
 }
 
@@ -134,7 +133,6 @@ void Node::OpenFrontDesk() {
   };
   server::FrontOptions front = options_.front;
   front.seed = random_.Next();
-  front.mutants = options_.store.mutants;
   front.book = book_;
   front_desk_ = std::make_unique<FrontDesk>(store_.get(), front, std::move(hooks));
   front_seen_ = {};

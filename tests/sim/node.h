@@ -47,7 +47,7 @@ struct NodeOptions {
   ClockErrors clock;
   MachineSpeed speed;
   bool front_end = false;      // The process has one, which takes calls and forwards.
-  server::FrontOptions front;  // Seed, mutants and book are the node's own.
+  server::FrontOptions front;  // Seed and book are the node's own.
   // Called before a process opens the store.
   std::function<void(int node)> before_start;
 };

@@ -149,7 +149,6 @@ ClusterOptions DrawCluster(const SimulationOptions& options, Random* random) {
   cluster.stores = members + cluster.spares;
   if (options.stores_max != 0) cluster.stores = std::min(cluster.stores, options.stores_max);
   cluster.spares = cluster.stores - members;
-  cluster.store.mutants = options.mutants;
   // What commands come to does not depend on where batches end.
   Random batches = Random(options.seed).Fork(12);
   if (batches.Chance(0.3)) cluster.store.apply_entries_max = 1 + batches.Below(5);

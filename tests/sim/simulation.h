@@ -12,7 +12,6 @@
 #include <set>
 #include <string>
 
-#include "consensus/core/mutants.h"
 #include "tests/linearizability/history.h"
 #include "tests/sim/checkers.h"
 #include "tests/sim/coverage.h"
@@ -32,7 +31,6 @@ struct SimulationOptions {
   bool damage = false;     // Disks of a minority are damaged as well.
   bool placement = false;  // Placement controllers act in every seed, not just in some.
   bool trace = false;
-  consensus::Mutants mutants;
   // Changes what a seed of the safety mode drew, for hunts that need a situation; may be null.
   void (*adjust)(ClusterOptions*, WorkloadOptions*, FaultPlan*) = nullptr;
   bool keep_history = false;  // In the report.
