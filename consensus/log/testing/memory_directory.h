@@ -1,14 +1,11 @@
-// A log directory in memory with the faults of disks: the simulated disk of tests and the
-// simulator.
+// An in-memory log directory that fails the way disks do. Tests and the simulator use it.
 //
-// Files are byte strings; what was written since the last sync of a file may be lost at a crash,
-// per sector of 512 bytes and in any subset, the last one torn at any byte. What a failed sync left
-// is as on Linux (FailNextSync). Names are durable at once (the contract of SegmentDirectory).
-// Damage lies over what was written until it is written anew, so that both can be told apart.
-// Deterministic: what a crash leaves depends only on the calls made and the seed. Not responsible
-// for time: a stall is a wait in the hook of whoever simulates it.
+// A crash may lose or tear any 512-byte sector that was written since the file's last sync. File
+// names are durable at once, as SegmentDirectory requires. Injected damage is stored apart from the
+// written bytes, so that a test can detect it and undo it. The contents after a crash depend only
+// on the calls and the seed. The class does not model time: to simulate a stall, wait in the hook.
 //
-// Thread-safe by one mutex. Handles of before a crash fail every call afterwards.
+// The class is thread-safe. After a crash, every call on a file that was open before it fails.
 
 #ifndef RASPUTIN_CONSENSUS_LOG_TESTING_MEMORY_DIRECTORY_H_
 #define RASPUTIN_CONSENSUS_LOG_TESTING_MEMORY_DIRECTORY_H_
@@ -26,7 +23,7 @@
 
 namespace rasputin::consensus::log {
 
-// What the operating system is asked for, as seen by the fault hook.
+// The operation that the hook is called for.
 enum class DiskOperation : uint8_t {
   kList = 1,
   kOpen = 2,
@@ -40,14 +37,14 @@ enum class DiskOperation : uint8_t {
   kRead = 10,
 };
 
-// What becomes of the sectors written and not synced when the machine stops.
+// What a crash does to the sectors that were written but not synced.
 enum class CrashKind : uint8_t {
-  // The process alone died: everything written is kept (and stays unsynced). Of what a failed sync
-  // left some sectors may be read from the disk from now on.
+  // Only the process dies. Written data is kept and stays unsynced. Sectors that a failed sync did
+  // not store may go back to their contents on the disk.
   kProcess = 1,
-  kLoseAll = 2,     // Nothing unsynced reached the disk.
-  kAnySectors = 3,  // Each sector by itself: old, new, or new up to some byte.
-  kPrefix = 4,      // Per file: new up to some byte of what was written, old behind it.
+  kLoseAll = 2,     // No unsynced data reaches the disk.
+  kAnySectors = 3,  // Each sector is independently old, new, or new up to some byte.
+  kPrefix = 4,      // Each file keeps a prefix of its unsynced data.
 };
 
 class MemoryDirectory final : public SegmentDirectory {
@@ -67,35 +64,36 @@ class MemoryDirectory final : public SegmentDirectory {
   absl::StatusOr<std::string> ReadFile(const std::string& name) override;
   absl::StatusOr<uint64_t> FreeBytes() override;
 
-  // ---- Faults. All stay until changed, unless said otherwise.
+  // ---- Faults. A fault stays in effect until it is changed, unless its comment says otherwise.
 
   // Stops the machine or the process. The directory may be opened anew at once; the hook is kept.
   void Crash(CrashKind kind, uint64_t seed);
-  // Called before each operation with the file's name ("" for kList). An error is returned to the
-  // caller and nothing is done: EIO, a failed sync, a dead process. Null: none.
+  // The hook runs before each operation and gets the file's name ("" for kList). If it returns an
+  // error, the operation does nothing and returns that error. A null hook removes the hook.
   using Hook = std::function<absl::Status(DiskOperation operation, const std::string& name)>;
   void SetHook(Hook hook);
-  // Total size of all files, beyond which Create and ReplaceFile answer RESOURCE_EXHAUSTED.
+  // Limits the total size of all files. Beyond it, Create and ReplaceFile return
+  // RESOURCE_EXHAUSTED.
   void SetCapacity(uint64_t bytes);
-  // The next sync fails (once). Any part of what it was to write is on the disk, by `seed`. The
-  // rest is read as before, but counts as written: no later sync brings it to the disk, only
-  // another write does.
+  // Makes the next sync fail the way it does on Linux. `seed` chooses which part of the data
+  // reaches the disk. The rest stays readable, but no later sync stores it unless it is written
+  // again.
   void FailNextSync(uint64_t seed);
-  // The next write is reported as done and is not (once).
+  // Makes the next write report success without writing anything.
   void LoseNextWrite(bool lose = true);
-  // The next write lands `delta` bytes further on, if it fits there, else nowhere (once).
+  // Shifts the next write by `delta` bytes. The write is lost if it then lies outside the file.
   void MisdirectNextWrite(int64_t delta);
-  // Flips bits of a file, durably; CHECK: the file exists and is longer than `offset`.
+  // Flips bits of one byte durably. The file must exist and be longer than `offset`.
   void Damage(const std::string& name, uint64_t offset, uint8_t xor_mask = 1);
-  // The file ends at `size_bytes`; CHECK: it exists and is at least so long.
+  // Cuts the file to `size_bytes`. The file must exist and be at least that long.
   void Truncate(const std::string& name, uint64_t size_bytes);
-  // Whether some byte would be read otherwise than it was written; flips, truncations, lost and
-  // misdirected writes do that, crashes do not.
+  // Returns whether any byte reads differently from how it was written. Flipped bits, truncation,
+  // and lost or misdirected writes count as damage. Crashes do not.
   bool Damaged() const;
-  // Undoes all of it.
+  // Undoes all damage.
   void Mend();
 
-  // ---- For tests and counters.
+  // ---- Inspection.
 
   struct Stats {
     uint64_t writes = 0;
@@ -104,17 +102,17 @@ class MemoryDirectory final : public SegmentDirectory {
     uint64_t creates = 0;
     uint64_t renames = 0;
     uint64_t crashes = 0;
-    uint64_t writes_astray = 0;  // Lost or misdirected.
-    uint64_t sectors_lost = 0;   // Unsynced sectors of which nothing reached the disk.
-    uint64_t sectors_torn = 0;   // Of which a part did.
-    uint64_t sectors_kept = 0;   // Which reached it whole although never synced.
+    uint64_t writes_astray = 0;  // Writes that were lost or misdirected.
+    uint64_t sectors_lost = 0;   // Unsynced sectors that did not reach the disk.
+    uint64_t sectors_torn = 0;   // Unsynced sectors that reached the disk in part.
+    uint64_t sectors_kept = 0;   // Unsynced sectors that reached the disk whole.
     uint64_t syncs_failed = 0;
   };
   Stats stats() const;
   uint64_t UnsyncedSectors() const;
-  // A copy of everything, without hook, open handles and pending faults.
+  // Copies the directory without its hook, open files and pending faults.
   std::unique_ptr<MemoryDirectory> Clone() const;
-  // Of names and contents, unsynced ones included.
+  // Hashes the names and contents of all files, including unsynced data.
   uint64_t Hash() const;
 
  private:
