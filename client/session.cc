@@ -7,7 +7,7 @@
 namespace rasputin::client {
 namespace {
 
-// What a server keeps for one client (kSessionPlaces of kv/range_state/session_table.h): a sequence
+// What a server keeps for one client (kSessionSlots of kv/range_state/session_table.h): a sequence
 // so far above an unanswered one takes its place, and the older request is refused as
 // SESSION_EXPIRED.
 constexpr uint64_t kSequencesMax = 1024;

@@ -1,9 +1,10 @@
-// Where in the engine no row lies, as scans have found out by passing what was deleted.
+// A cache of key spans in which scans have found only deleted entries.
 //
-// The engine passes deleted entries one by one until it has compacted them away. A worker that
-// looks for the next job of a queue begins before all that were done, every time: so what one scan
-// has passed the next ones leave out. True of the engine's newest state as long as it is told of
-// every row that is written (turn.h). Bounded; forgetting is always right. Not thread-safe.
+// The engine steps over deleted entries one by one until a compaction removes them. A worker that
+// scans a queue for its next job would step over all finished jobs every time. With this cache,
+// later scans skip that span. The cache is correct for the engine's newest state as long as OnPut
+// is called for every row written; IndexedBatch does that. Dropping a span is always safe. Not
+// thread-safe.
 
 #ifndef RASPUTIN_KV_ENGINE_EMPTY_SPANS_H_
 #define RASPUTIN_KV_ENGINE_EMPTY_SPANS_H_
@@ -19,20 +20,22 @@ namespace rasputin::kv {
 
 class EmptySpans {
  public:
-  // Beyond it all are forgotten.
+  // The cache is cleared when it would grow beyond this many spans.
   static constexpr size_t kSpansMax = 256;
 
-  // No row lies in [begin, end), keys of the engine.
+  // Records that no row lies between the engine keys [begin, end).
   void Add(absl::string_view begin, absl::string_view end);
-  // The first key at or behind `key` where a row may lie. Valid until the next change.
+  // Returns the first key at or after `key` where a row may lie. The result is valid until the
+  // cache changes.
   absl::string_view Skip(absl::string_view key) const;
-  // A row was written.
+  // Records that a row was written at `key`.
   void OnPut(absl::string_view key);
   void Clear() { spans_.clear(); }
   size_t size() const { return spans_.size(); }
 
  private:
-  std::map<std::string, std::string, std::less<>> spans_;  // Begin to end; apart from each other.
+  // Maps the begin of each span to its end. The spans do not touch each other.
+  std::map<std::string, std::string, std::less<>> spans_;
 };
 
 }  // namespace rasputin::kv

@@ -1,9 +1,8 @@
-// The port to the state engine: an ordered map of bytes with atomic batches and snapshots.
+// The interface of the storage engine: an ordered map of bytes with atomic batches and snapshots.
 //
-// Implementations: RocksDB (kv/engine/rocks_engine.h, without its own log: the shared log is the
-// WAL) and memory (kv/engine/memory_engine.h, which loses everything unflushed at a simulated
-// crash). Keys carry a space and ids as laid down in kv/format/key.h. Reads and iterators may run
-// in any thread; Write from one thread at a time.
+// rocks_engine.h implements it on RocksDB, and memory_engine.h for the simulator. An engine has no
+// write-ahead log of its own, so a crash loses what was not flushed. The layout of keys is defined
+// in kv/format/key.h. Any thread may read and iterate, but only one thread at a time may write.
 
 #ifndef RASPUTIN_KV_ENGINE_ENGINE_H_
 #define RASPUTIN_KV_ENGINE_ENGINE_H_
@@ -20,14 +19,14 @@
 
 namespace rasputin::kv {
 
-// Ordered edits, applied atomically.
+// A list of edits that the engine applies atomically and in order.
 class EngineBatch {
  public:
   struct Edit {
     enum class Kind : uint8_t { kPut = 1, kDelete = 2, kDeleteRange = 3 };
     Kind kind;
-    std::string key;    // kDeleteRange: first key.
-    std::string value;  // kDeleteRange: end key, exclusive.
+    std::string key;    // For kDeleteRange, this is the first key.
+    std::string value;  // For kDeleteRange, this is the exclusive end key.
   };
 
   void Put(std::string key, std::string value);
@@ -43,7 +42,8 @@ class EngineBatch {
   uint64_t size_bytes_ = 0;
 };
 
-// A consistent, read-only view as of its creation; holds resources until destroyed.
+// Iterates over the rows as they were when the iterator was created. It holds resources of the
+// engine until it is destroyed.
 class EngineIterator {
  public:
   virtual ~EngineIterator() = default;
@@ -53,31 +53,32 @@ class EngineIterator {
   virtual absl::string_view key() const = 0;    // Valid until the next move.
   virtual absl::string_view value() const = 0;  // Valid until the next move.
   virtual absl::Status status() const = 0;
-  // Entries passed since its creation that were no rows: what was deleted or written over, and is
-  // not compacted away yet. A measure of work.
+  // Returns how many deleted or overwritten entries the iterator has stepped over since its
+  // creation. This measures work that produced no row.
   virtual uint64_t passed() const { return 0; }
-  // Of Engine::NewPausingIterator: it stopped here, on nothing. Between where it last stood, or was
-  // sent to, and this key lies no row; Seek(paused_at()) goes on. Meanwhile it is not valid, and
-  // status() is ABORTED, so that nobody takes this for the end. Empty: it did not pause.
+  // Returns the key at which an iterator from Engine::NewPausingIterator has paused, or "" if it
+  // has not. No row lies between the start of the last move and this key, and Seek(paused_at())
+  // continues. A paused iterator is not Valid(). Its status() is ABORTED, so that no caller
+  // mistakes the pause for the end.
   virtual std::string paused_at() const { return ""; }
 };
 
-// Keys from `begin` to before `end`, which is not empty.
+// The keys in [begin, end). `end` is never empty.
 struct KeySpan {
   std::string begin;
   std::string end;
 };
 
-// CHECK: each has an end behind its begin, and they ascend without overlapping.
+// CHECKs that each span ends after it begins, and that the spans ascend without overlapping.
 void CheckSpans(const std::vector<KeySpan>& spans);
 
-// Rows that are staged and not visible yet; Engine::Ingest puts them in place. One thread at a
-// time.
+// Stages rows that stay invisible until Engine::Ingest installs them. Only one thread at a time may
+// use it.
 class EngineIngest {
  public:
-  virtual ~EngineIngest() = default;  // Removes what was staged, unless it was put in place.
-  // Keys ascend and lie within the spans (CHECK). RESOURCE_EXHAUSTED: the disk is full. After an
-  // error it can only be destroyed.
+  virtual ~EngineIngest() = default;  // Removes the staged rows unless they were installed.
+  // Stages a row. Keys must ascend and lie within the spans (CHECK). Returns RESOURCE_EXHAUSTED if
+  // the disk is full. After any error the object may only be destroyed.
   virtual absl::Status Put(absl::string_view key, absl::string_view value) = 0;
 };
 
@@ -85,44 +86,46 @@ class Engine {
  public:
   virtual ~Engine() = default;
 
-  // Atomic; visible at once; durable only after a later Flush. RESOURCE_EXHAUSTED: the engine
-  // stalls and nothing was written (retry later); other errors stop the store.
+  // Applies the batch atomically. It is visible at once, but durable only after a later flush.
+  // RESOURCE_EXHAUSTED means that the engine is stalled and wrote nothing, so the caller tries
+  // again later. Any other error stops the store.
   virtual absl::Status Write(const EngineBatch& batch) = 0;
-  // nullopt: no such key.
+  // Returns nullopt if the key does not exist.
   virtual absl::StatusOr<std::optional<std::string>> Get(absl::string_view key) const = 0;
   // Iterates [begin, end) of a snapshot taken now. An empty `end` is unbounded.
   virtual std::unique_ptr<EngineIterator> NewIterator(absl::string_view begin,
                                                       absl::string_view end) const = 0;
-  // The same for whoever must not take long: a move that passes more than `passes_max` entries (at
-  // least 64) without a row pauses. An engine that never has many may never pause.
+  // Works like NewIterator, but bounds the work of each move. A move pauses when it has stepped
+  // over more than `passes_max` entries (at least 64) without finding a row. An engine that keeps
+  // few deleted entries need not pause.
   virtual std::unique_ptr<EngineIterator> NewPausingIterator(absl::string_view begin,
                                                              absl::string_view end,
                                                              uint64_t /*passes_max*/) const {
     return NewIterator(begin, end);
   }
-  // Starts writing everything so far to durable files; does not wait. While a flush is under way,
-  // the next one begins after it, at the latest with the next Write. In the thread of Write.
+  // Starts to make all writes so far durable, and does not wait. If a flush is already running, the
+  // new one begins after it, at the latest with the next Write. Call it from the writing thread.
   virtual absl::Status StartFlush() = 0;
-  // The value as of what has been flushed (what a crash would leave).
+  // Returns the flushed value, which is the value that a crash would leave.
   virtual absl::StatusOr<std::optional<std::string>> GetPersisted(absl::string_view key) const = 0;
-  // Bytes not yet flushed, for the decision to flush.
+  // Returns the number of bytes written but not yet flushed.
   virtual uint64_t UnflushedBytes() const = 0;
-  // The disk is full: flushes wait for space, and once memory is full Write stalls. Writes of
-  // clients should be refused before that; reads go on.
+  // Returns true while the disk is full. Flushes then wait for space, and Write stalls once memory
+  // is full. The caller should refuse clients' writes before that happens. Reads still work.
   virtual bool OutOfSpace() const { return false; }
-  // After Write was refused: what the engine takes of writes at present, to catch up. What it
-  // refuses counts as well, so it should not be asked again before there is room. 0: it does not
-  // slow writes down; it takes all of them or none.
+  // Returns the rate to which the engine throttles writes while it catches up. Refused writes count
+  // against the rate too, so a refused caller should wait until the rate allows its batch. 0 means
+  // that the engine does not throttle: it accepts either all writes or none.
   virtual uint64_t DelayedBytesPerSecond() const { return 0; }
-  // Begins to stage rows that replace whatever lies in `spans` (ascending, disjoint: CHECK). What a
-  // process that ended had staged is gone. The engine outlives it.
+  // Begins to stage rows that will replace the contents of `spans`. The spans must ascend and be
+  // disjoint (CHECK). Staged rows do not survive a restart. The engine must outlive the result.
   virtual absl::StatusOr<std::unique_ptr<EngineIngest>> NewIngest(std::vector<KeySpan> spans) = 0;
-  // Empties the spans and puts the staged rows there, atomically; visible and durable when it
-  // returns, with all that was written before: a crash then leaves at least that.
-  // RESOURCE_EXHAUSTED: the disk is full, nothing was changed, may be repeated; other errors stop
-  // the store. In the thread of Write; may take as long as a flush.
+  // Atomically replaces the contents of the spans by the staged rows. On return, these rows and all
+  // earlier writes are visible and durable. RESOURCE_EXHAUSTED means that the disk is full and
+  // nothing changed, so the call may be repeated. Any other error stops the store. Call it from the
+  // writing thread. It may take as long as a flush.
   virtual absl::Status Ingest(EngineIngest* staged) = 0;
-  // Approximate bytes of [begin, end).
+  // Estimates the size of the rows in [begin, end).
   virtual uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const = 0;
 };
 

@@ -10,8 +10,8 @@ namespace {
 
 using Edit = EngineBatch::Edit;
 
-// Rows kept for GetOften; beyond it all are dropped and read again.
-constexpr size_t kOftenRowsMax = 4096;
+// Rows kept for GetCached; beyond it all are dropped and read again.
+constexpr size_t kCachedRowsMax = 4096;
 // Walks over all edits of a turn before they are put in order.
 constexpr int kWalksMax = 4;
 
@@ -27,13 +27,13 @@ IndexedBatch::IndexedBatch(Engine* engine)
       ordered_(EditLess{{&batch_}}) {}
 
 // Sorts what it needs, or walks the turn's order where there is one.
-class IndexedBatch::OwnKeys {
+class IndexedBatch::PendingKeys {
  public:
-  OwnKeys(const IndexedBatch& turn, absl::string_view begin, absl::string_view end)
-      : ordered_(turn.walks_ > kWalksMax), edits_(turn.batch_.edits()), end_(end) {
+  PendingKeys(const IndexedBatch& batch, absl::string_view begin, absl::string_view end)
+      : ordered_(batch.walks_ > kWalksMax), edits_(batch.batch_.edits()), end_(end) {
     if (ordered_) {
-      next_ordered_ = turn.ordered_.lower_bound(begin);
-      ordered_end_ = turn.ordered_.end();
+      next_ordered_ = batch.ordered_.lower_bound(begin);
+      ordered_end_ = batch.ordered_.end();
       return;
     }
     for (const Edit& edit : edits_) {
@@ -89,20 +89,20 @@ absl::StatusOr<std::optional<std::string>> IndexedBatch::Get(absl::string_view k
   return engine_->Get(key);
 }
 
-absl::StatusOr<std::optional<std::string>> IndexedBatch::GetOften(absl::string_view key) {
+absl::StatusOr<std::optional<std::string>> IndexedBatch::GetCached(absl::string_view key) {
   if (Find(key) != nullptr) return Get(key);
-  if (const auto it = often_.find(key); it != often_.end()) {
+  if (const auto it = row_cache_.find(key); it != row_cache_.end()) {
     return std::optional<std::string>(it->second);
   }
   absl::StatusOr<std::optional<std::string>> row = engine_->Get(key);
   if (row.ok() && row->has_value()) {
-    if (often_.size() >= kOftenRowsMax) often_.clear();
-    often_.emplace(key, **row);
+    if (row_cache_.size() >= kCachedRowsMax) row_cache_.clear();
+    row_cache_.emplace(key, **row);
   }
   return row;
 }
 
-void IndexedBatch::Index() {
+void IndexedBatch::IndexLastEdit() {
   const uint32_t position = static_cast<uint32_t>(batch_.edits().size() - 1);
   if (const auto it = latest_.find(batch_.edits()[position].key); it != latest_.end()) {
     latest_.erase(it);
@@ -115,12 +115,12 @@ void IndexedBatch::Index() {
 
 void IndexedBatch::Put(std::string key, std::string value) {
   batch_.Put(std::move(key), std::move(value));
-  Index();
+  IndexLastEdit();
 }
 
 void IndexedBatch::Delete(std::string key) {
   batch_.Delete(std::move(key));
-  Index();
+  IndexLastEdit();
 }
 
 void IndexedBatch::DeleteRange(std::string begin, std::string end) {
@@ -146,7 +146,7 @@ absl::Status IndexedBatch::ForEachWhile(
       if (edits[i].kind == Edit::Kind::kPut) ordered_.insert(i);
     }
   }
-  OwnKeys own(*this, begin, end);
+  PendingKeys own(*this, begin, end);
   const auto visit_own = [&] {
     const Edit* edit = Find(own.key());
     own.Next();
@@ -182,9 +182,9 @@ absl::Status IndexedBatch::Commit() {
       if (edit.kind == Edit::Kind::kPut) empty_spans_.OnPut(edit.key);
     }
   }
-  if (!range_deletions_.empty()) often_.clear();
-  if (!often_.empty()) {
-    for (const Edit& edit : batch_.edits()) often_.erase(edit.key);
+  if (!range_deletions_.empty()) row_cache_.clear();
+  if (!row_cache_.empty()) {
+    for (const Edit& edit : batch_.edits()) row_cache_.erase(edit.key);
   }
   latest_.clear();
   ordered_.clear();

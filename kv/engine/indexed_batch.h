@@ -1,8 +1,8 @@
-// The edits of one turn: one engine batch over all ranges, readable while it is being built.
+// A write batch that can be read while it is being built. All ranges of a store share one.
 //
-// A command sees what earlier commands of the same turn wrote (overlay first, then the engine), so
-// that its outcome does not depend on where turns begin and end. Commit() writes everything
-// atomically, the ranges' applied indexes included. Not thread-safe.
+// A read looks at the pending edits first and then at the engine. A command therefore sees what
+// earlier commands wrote, and its outcome does not depend on how commands are grouped into batches.
+// Commit() writes all edits atomically, including the ranges' applied indexes. Not thread-safe.
 
 #ifndef RASPUTIN_KV_ENGINE_INDEXED_BATCH_H_
 #define RASPUTIN_KV_ENGINE_INDEXED_BATCH_H_
@@ -27,46 +27,47 @@ namespace rasputin::kv {
 
 class IndexedBatch {
  public:
-  // The engine must outlive the turn.
+  // The engine must outlive the batch.
   explicit IndexedBatch(Engine* engine);
   IndexedBatch(const IndexedBatch&) = delete;
   IndexedBatch& operator=(const IndexedBatch&) = delete;
 
   absl::StatusOr<std::optional<std::string>> Get(absl::string_view key) const;
-  // The same for a row that many commands ask for: remembered across turns, so nobody else may
-  // write it to the engine while the turn lives.
-  absl::StatusOr<std::optional<std::string>> GetOften(absl::string_view key);
-  // The engine was written past the turn (Engine::Ingest): forgets what is remembered of rows.
+  // Works like Get, but caches the row across commits. Use it for rows that many commands read.
+  // Such a row must only be written through this batch.
+  absl::StatusOr<std::optional<std::string>> GetCached(absl::string_view key);
+  // Clears the caches. Call it after the engine was changed directly, as by Engine::Ingest.
   void ForgetRows() {
-    often_.clear();
+    row_cache_.clear();
     empty_spans_.Clear();
   }
-  // For whoever reads the engine, and only as long as all rows are written through this turn.
+  // Returns the cache for scans of the engine. It is only correct while all rows are written
+  // through this batch.
   EmptySpans* empty_spans() { return &empty_spans_; }
   void Put(std::string key, std::string value);
   void Delete(std::string key);
   // All keys in [begin, end).
   void DeleteRange(std::string begin, std::string end);
-  // All rows of [begin, end), edits of this turn included, in the order of keys. `visit` must not
-  // change the turn. The first few times in a turn this walks over all its edits; after that they
-  // are kept in order, too.
+  // Visits the rows of [begin, end) in key order, including pending edits. `visit` must not change
+  // the batch. The first few calls after a commit each look at all pending edits. Later calls use a
+  // sorted index.
   absl::Status ForEach(
       absl::string_view begin, absl::string_view end,
       absl::FunctionRef<void(absl::string_view key, absl::string_view value)> visit) const;
-  // The same, until `visit` returns false.
+  // Works like ForEach, but stops when `visit` returns false.
   absl::Status ForEachWhile(
       absl::string_view begin, absl::string_view end,
       absl::FunctionRef<bool(absl::string_view key, absl::string_view value)> visit) const;
 
   bool Empty() const { return batch_.Empty(); }
   uint64_t SizeBytes() const { return batch_.SizeBytes(); }
-  // Writes the batch; on success the turn is empty again, on failure it is as before. See
-  // Engine::Write for errors.
+  // Writes the pending edits to the engine. The batch is empty after a success and unchanged after
+  // a failure. See Engine::Write for the errors.
   absl::Status Commit();
 
  private:
-  // The overlay is a set of positions in the batch, found by the key of the edit there: no second
-  // copy of keys or values.
+  // The indexes hold positions in `batch_` and compare them by the key of the edit at that
+  // position. This avoids a second copy of keys and values.
   struct EditKey {
     using is_transparent = void;
     const EngineBatch* batch;
@@ -92,24 +93,25 @@ class IndexedBatch {
     }
   };
 
-  // The keys of [begin, end) that were put in this turn, in order, each once.
-  class OwnKeys;
+  // Iterates in order over the distinct keys in [begin, end) that have a pending put.
+  class PendingKeys;
 
-  void Index();  // Makes the last edit the one that its key is found by.
-  // The edit that decides about `key`; null: none, ask the engine.
+  void IndexLastEdit();  // Adds the newest edit to the indexes.
+  // Returns the newest pending edit that affects `key`, or null if there is none.
   const EngineBatch::Edit* Find(absl::string_view key) const;
 
   Engine* const engine_;
   EngineBatch batch_;
-  // Looked up only; never iterated, since its order is not that of keys.
+  // The newest put or delete of each key. It is never iterated, because its order is arbitrary.
   absl::flat_hash_set<uint32_t, EditHash, EditEqual> latest_;
-  std::vector<uint32_t> range_deletions_;  // Positions, ascending.
-  // One put of each key, once ForEach was asked often enough (`walks_`): a directory that is
-  // applied again asks for each of its thousands of commands, and the turn must end.
+  std::vector<uint32_t> range_deletions_;  // The positions of all range deletions, ascending.
+  // One put of each key, in key order. It is only built once `walks_` has counted several calls of
+  // ForEach. Replaying the meta range's log calls ForEach for each of thousands of commands, which
+  // would take quadratic time without this index.
   mutable std::set<uint32_t, EditLess> ordered_;
   mutable int walks_ = 0;
-  // Rows of the engine that GetOften found; looked up only.
-  absl::flat_hash_map<std::string, std::string> often_;
+  // The rows that GetCached has read from the engine. It is never iterated.
+  absl::flat_hash_map<std::string, std::string> row_cache_;
   EmptySpans empty_spans_;
 };
 

@@ -1,10 +1,9 @@
-// The engine of the simulator and of tests: a map in memory that loses at a crash what was not
-// flushed.
+// An in-memory engine for the simulator and for tests. A simulated crash loses unflushed writes.
 //
-// Keeps several versions of a key, as many as the newest state, the flushed one, a flush under way
-// and the open iterators need; so a flush, a crash and a snapshot copy nothing. Deterministic:
-// flushes finish when the owner says so. Not thread-safe, unlike the port: one thread for
-// everything.
+// It keeps the versions of a key that the newest state, the flushed state, a running flush and open
+// iterators need. A flush, a crash and a snapshot therefore copy nothing. The engine is
+// deterministic: a flush finishes when the owner calls CompleteFlush. Unlike other engines, it must
+// be used by one thread only.
 
 #ifndef RASPUTIN_KV_ENGINE_MEMORY_ENGINE_H_
 #define RASPUTIN_KV_ENGINE_MEMORY_ENGINE_H_
@@ -27,53 +26,53 @@ namespace rasputin::kv {
 class MemoryEngine : public Engine {
  public:
   MemoryEngine();
-  ~MemoryEngine() override;  // No iterator may be left.
+  ~MemoryEngine() override;  // All iterators must have been destroyed.
 
   absl::Status Write(const EngineBatch& batch) override;
   absl::StatusOr<std::optional<std::string>> Get(absl::string_view key) const override;
   std::unique_ptr<EngineIterator> NewIterator(absl::string_view begin,
                                               absl::string_view end) const override;
-  // Pauses as exactly as it is asked to: simulated runs want pauses among few rows.
+  // Obeys even a very small `passes_max`, so that simulations with few rows see pauses.
   std::unique_ptr<EngineIterator> NewPausingIterator(absl::string_view begin, absl::string_view end,
                                                      uint64_t passes_max) const override;
-  // While a flush is under way: another one begins when it is complete.
+  // If a flush is running, another one begins when that one completes.
   absl::Status StartFlush() override;
   absl::StatusOr<std::optional<std::string>> GetPersisted(absl::string_view key) const override;
   uint64_t UnflushedBytes() const override;
   bool OutOfSpace() const override { return out_of_space_; }
   absl::StatusOr<std::unique_ptr<EngineIngest>> NewIngest(std::vector<KeySpan> spans) override;
-  // Ends a flush that is under way: all of it is durable.
+  // Also completes a running flush.
   absl::Status Ingest(EngineIngest* staged) override;
   uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const override;
 
-  // What StartFlush began is durable now. No flush under way: nothing happens.
+  // Completes the running flush, if there is one, and so makes its writes durable.
   void CompleteFlush();
   bool FlushUnderWay() const { return flushing_.has_value(); }
-  // Back to what has been flushed, as a new process would find it; a flush under way is lost. No
-  // iterator may be left.
+  // Returns to the flushed state, as a restarted process would find it. A running flush is lost.
+  // All iterators must have been destroyed.
   void Crash();
-  // Every later Write fails with this and changes nothing; OK: no more.
+  // Makes every later Write fail with `status` and change nothing. An OK status ends the failures.
   void FailWrites(absl::Status status) { write_failure_ = std::move(status); }
-  // Damages what is flushed of up to `rows` rows that follow each other, from the `first`-th on
-  // (modulo their number): as a block of RocksDB whose checksum fails, they answer DATA_LOSS when
-  // they are read, until they are written anew. Returns how many rows it met.
+  // Damages the flushed versions of up to `rows` consecutive rows, starting at row number `first`
+  // modulo the number of rows. This models a RocksDB block with a bad checksum: reading such a row
+  // gives DATA_LOSS until it is overwritten. Returns the number of rows hit.
   size_t Damage(size_t first, size_t rows);
-  // Rows that would answer so now.
+  // Returns how many rows would give DATA_LOSS now.
   size_t DamagedRows() const;
-  // What OutOfSpace answers; nothing can be staged or put in place meanwhile.
+  // Sets the result of OutOfSpace. While it is true, staging and ingesting fail.
   void SetOutOfSpace(bool out_of_space) { out_of_space_ = out_of_space; }
 
  private:
   class Iterator;
   class Staged;
   struct Version {
-    uint64_t sequence;  // Of the batch that wrote it.
+    uint64_t sequence;  // The number of the batch that wrote this version.
     std::optional<std::string> value;
     bool damaged = false;
   };
-  using Versions = std::vector<Version>;  // Ascending; never empty.
+  using Versions = std::vector<Version>;  // Sorted by sequence, and never empty.
 
-  // The one that is seen; nullptr: none that old.
+  // Returns the version that is visible at sequence `as_of`, or null if all are newer.
   static const Version* Find(const Versions& versions, uint64_t as_of);
   absl::StatusOr<std::optional<std::string>> GetAsOf(absl::string_view key, uint64_t as_of) const;
   void Add(Versions* versions, std::optional<std::string> value);
@@ -83,14 +82,14 @@ class MemoryEngine : public Engine {
   void Release(uint64_t snapshot) const;
 
   std::map<std::string, Versions, std::less<>> rows_;
-  std::vector<std::string> removed_;  // Keys whose newest version is a removal, and some more.
-  uint64_t sequence_ = 0;             // Of the last batch.
-  uint64_t flushed_ = 0;              // Everything up to here would survive a crash.
+  std::vector<std::string> removed_;  // Includes every key whose newest version is a deletion.
+  uint64_t sequence_ = 0;             // The number of the last batch.
+  uint64_t flushed_ = 0;              // Batches up to this number survive a crash.
   std::optional<uint64_t> flushing_;
   bool flush_again_ = false;
-  uint64_t flushing_bytes_ = 0;  // Part of unflushed_bytes_.
+  uint64_t flushing_bytes_ = 0;  // The part of `unflushed_bytes_` that is being flushed.
   uint64_t unflushed_bytes_ = 0;
-  mutable std::multiset<uint64_t> snapshots_;  // Of open iterators.
+  mutable std::multiset<uint64_t> snapshots_;  // The sequences at which open iterators read.
   absl::Status write_failure_;
   bool out_of_space_ = false;
 };

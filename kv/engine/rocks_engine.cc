@@ -58,12 +58,12 @@ rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size(
 
 // The files of one engine, see rocks_files.h.
 struct OwnFiles {
-  std::shared_ptr<SpaceWatch> watch = std::make_shared<SpaceWatch>();
+  std::shared_ptr<FileWaits> watch = std::make_shared<FileWaits>();
   std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(
       NewWaitingFileSystem(rocksdb::Env::Default()->GetFileSystem(), watch));
   // For staged files: a full disk is an error at once.
   std::unique_ptr<rocksdb::Env> staging_env = rocksdb::NewCompositeEnv(NewWaitingFileSystem(
-      rocksdb::Env::Default()->GetFileSystem(), std::make_shared<SpaceWatch>()));
+      rocksdb::Env::Default()->GetFileSystem(), std::make_shared<FileWaits>()));
 };
 
 class RocksEngine : public Engine {

@@ -1,8 +1,8 @@
-// The engine of a real store: RocksDB, one column family, without RocksDB's own log.
+// The engine of a real store: RocksDB with one column family and without its write-ahead log.
 //
-// The shared log is the write-ahead log: what was not flushed when the process ended is applied
-// again from it. A flush makes a prefix of the writes durable, never a part of a batch.
-// Thread-safety: as Engine; flushes and compactions run in RocksDB's own threads.
+// The store's shared log serves as the write-ahead log: after a restart, unflushed writes are
+// applied again from it. A flush makes a prefix of the batches durable, never a part of a batch.
+// The threading rules of Engine apply. Flushes and compactions run in RocksDB's own threads.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_ENGINE_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_ENGINE_H_
@@ -17,42 +17,43 @@
 namespace rasputin::kv {
 
 struct RocksOptions {
-  // Directory, created if it is missing (its parent must exist). Of this engine alone.
+  // A directory for this engine alone. It is created if it is missing, but its parent must exist.
   std::string path;
-  // One memtable. Small ones insert faster: they stay in the processor's cache.
+  // The size of one memtable. Small ones insert faster, because they fit the processor's cache.
   uint64_t memtable_bytes = 16 << 20;
-  // Memtables that may wait for their flush before writes are refused.
+  // Writes are refused when this many memtables wait to be flushed.
   int memtables_max = 6;
-  // Blocks of sorted files, index and filter blocks included; all of it may be used.
+  // The size of the cache for data, index and filter blocks. Expect all of it to be used.
   uint64_t block_cache_bytes = 64 << 20;
-  // One sorted file, a table; the first level above the last one has four times as much.
+  // The size of one table (a sorted file). The base level holds four times as much.
   uint64_t table_bytes = 64 << 20;
-  // Tables that are open, each with a descriptor. A process needs some more for the rest.
+  // Each open table takes a file descriptor. The process needs further ones for other purposes.
   int open_tables_max = 512;
-  // Threads for flush and compaction together; shared by all engines of a process.
+  // The number of threads for flushes and compactions. All engines of a process share them.
   int background_jobs = 2;
-  // Flush and compaction write at most so many bytes per second; 0: no limit.
+  // Limits the write rate of flushes and compactions. 0 means no limit.
   uint64_t background_bytes_per_second_max = 0;
-  // A deleted span that holds so much in tables is compacted at once.
+  // A deleted span that occupies at least this much in tables is compacted at once.
   uint64_t reclaim_bytes_min = 16 << 20;
-  // Rows that are staged (Engine::NewIngest) may take all of the disk but so much.
+  // Staging rows (Engine::NewIngest) fails if it would leave less than this free on the disk.
   uint64_t staging_leaves_free_bytes = 256 << 20;
-  // Flush when closed, so that the next start has less to apply again. False in tests of a crash.
+  // Flushing on close shortens the next start. Tests turn it off to simulate a crash.
   bool flush_on_close = true;
 };
 
-// Opens or creates. The text of an error says what to do. FAILED_PRECONDITION: the directory holds
-// something else, or a newer format (says which), or this program was built so that it would not
-// notice damage (rocks_read_watch.h); nothing was touched. UNAVAILABLE: another process uses it.
-// DATA_LOSS: damaged. PERMISSION_DENIED, NOT_FOUND, RESOURCE_EXHAUSTED or INTERNAL: the directory
-// cannot be used.
+// Opens or creates an engine. The message of an error says what to do.
+// - FAILED_PRECONDITION: the directory holds other files or a newer format, or this build cannot
+//   detect damage (see rocks_read_watch.h). Nothing was changed.
+// - UNAVAILABLE: another process uses the directory.
+// - DATA_LOSS: the files are damaged.
+// - PERMISSION_DENIED, NOT_FOUND, RESOURCE_EXHAUSTED, INTERNAL: the directory cannot be used.
 absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& options);
 
-// Reads the table that follows `*last` by name ("": the first) and compares it with its checksums;
-// sets `*last` to it, or to "" behind the last one. Reads the disk where the file system can, and
-// not what the system remembers of it. Returns the bytes read. DATA_LOSS: damaged, with the file.
-// In any thread, beside everything else; reads up to a whole table at once.
-// `engine`: of OpenRocksEngine.
+// Verifies the checksums of the table whose name follows `*last`, or of the first table if `*last`
+// is empty. Sets `*last` to that table's name, or to "" when no table is left. It bypasses the page
+// cache where the file system allows that. Returns the number of bytes read, or DATA_LOSS with the
+// name of a damaged file. Any thread may call it at any time, and a call reads up to one whole
+// table. `engine` must come from OpenRocksEngine.
 absl::StatusOr<uint64_t> VerifyNextTable(const Engine& engine, std::string* last);
 
 }  // namespace rasputin::kv

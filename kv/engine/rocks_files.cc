@@ -37,11 +37,11 @@ IOStatus WithQuota(IOStatus status) {
 // Repeats `attempt` while it answers that there is no space, or no descriptor, if the watch allows
 // waiting.
 template <typename Attempt>
-IOStatus WaitForSpace(SpaceWatch* watch, Attempt attempt) {
+IOStatus WaitForSpace(FileWaits* waits, Attempt attempt) {
   IOStatus status = WithQuota(attempt());
   std::atomic<int>* counted = nullptr;
-  while (watch->may_wait && (status.IsNoSpace() || LacksDescriptors(status))) {
-    std::atomic<int>* const wanted = status.IsNoSpace() ? &watch->waiting : &watch->waiting_to_open;
+  while (waits->may_wait && (status.IsNoSpace() || LacksDescriptors(status))) {
+    std::atomic<int>* const wanted = status.IsNoSpace() ? &waits->waiting : &waits->waiting_to_open;
     if (wanted != counted) {
       ++*wanted;
       if (counted != nullptr) --*counted;
@@ -56,8 +56,8 @@ IOStatus WaitForSpace(SpaceWatch* watch, Attempt attempt) {
 
 class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
  public:
-  WaitingFile(std::unique_ptr<FSWritableFile> file, std::shared_ptr<SpaceWatch> watch)
-      : FSWritableFileOwnerWrapper(std::move(file)), watch_(std::move(watch)) {}
+  WaitingFile(std::unique_ptr<FSWritableFile> file, std::shared_ptr<FileWaits> waits)
+      : FSWritableFileOwnerWrapper(std::move(file)), waits_(std::move(waits)) {}
 
   IOStatus Append(const Slice& data, const IOOptions& options, IODebugContext* debug) override {
     const IOStatus space = TakeSpace(data.size(), options, debug);
@@ -74,12 +74,12 @@ class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
  private:
   IOStatus TakeSpace(size_t bytes, const IOOptions& options, IODebugContext* debug) {
     if (bytes == 0) return IOStatus::OK();
-    return WaitForSpace(watch_.get(), [&] {
+    return WaitForSpace(waits_.get(), [&] {
       return target()->Allocate(target()->GetFileSize(options, debug), bytes, options, debug);
     });
   }
 
-  const std::shared_ptr<SpaceWatch> watch_;
+  const std::shared_ptr<FileWaits> waits_;
 };
 
 // Tells of reads that fail, and of those that get less than they were to. RocksDB reads beyond the
@@ -94,9 +94,9 @@ class TellingFile : public rocksdb::FSRandomAccessFileOwnerWrapper {
                 char* scratch, IODebugContext* debug) const override {
     IOStatus status = target()->Read(offset, size, options, result, scratch, debug);
     if (!status.ok()) {
-      ReadWatch::Tell(status);
+      ReadWatch::Report(status);
     } else if (result->size() < size && !IsRestOfLastPage(offset, size, result->size())) {
-      ReadWatch::Tell(rocksdb::Status::Corruption(path_, "a read beyond the end of the file"));
+      ReadWatch::Report(rocksdb::Status::Corruption(path_, "a read beyond the end of the file"));
     }
     return status;
   }
@@ -114,8 +114,8 @@ class TellingFile : public rocksdb::FSRandomAccessFileOwnerWrapper {
 class WaitingFileSystem : public rocksdb::FileSystemWrapper {
  public:
   WaitingFileSystem(const std::shared_ptr<rocksdb::FileSystem>& base,
-                    std::shared_ptr<SpaceWatch> watch)
-      : FileSystemWrapper(base), watch_(std::move(watch)) {}
+                    std::shared_ptr<FileWaits> waits)
+      : FileSystemWrapper(base), waits_(std::move(waits)) {}
 
   const char* Name() const override { return "WaitingFileSystem"; }
 
@@ -123,8 +123,8 @@ class WaitingFileSystem : public rocksdb::FileSystemWrapper {
                            std::unique_ptr<FSWritableFile>* file, IODebugContext* debug) override {
     std::unique_ptr<FSWritableFile> made;
     const IOStatus status = WaitForSpace(
-        watch_.get(), [&] { return target()->NewWritableFile(path, options, &made, debug); });
-    if (status.ok()) *file = std::make_unique<WaitingFile>(std::move(made), watch_);
+        waits_.get(), [&] { return target()->NewWritableFile(path, options, &made, debug); });
+    if (status.ok()) *file = std::make_unique<WaitingFile>(std::move(made), waits_);
     return status;
   }
 
@@ -141,12 +141,12 @@ class WaitingFileSystem : public rocksdb::FileSystemWrapper {
     }
     // RocksDB repeats a compaction that fails so; else only a restart would help.
     if (LacksDescriptors(status)) status.SetRetryable(true);
-    ReadWatch::Tell(status);
+    ReadWatch::Report(status);
     return status;
   }
 
  private:
-  const std::shared_ptr<SpaceWatch> watch_;
+  const std::shared_ptr<FileWaits> waits_;
 };
 
 class InfoLog : public rocksdb::Logger {
@@ -190,8 +190,8 @@ std::shared_ptr<rocksdb::Logger> NewInfoLog(const std::string& path) {
 }
 
 std::shared_ptr<rocksdb::FileSystem> NewWaitingFileSystem(
-    const std::shared_ptr<rocksdb::FileSystem>& base, std::shared_ptr<SpaceWatch> watch) {
-  return std::make_shared<WaitingFileSystem>(base, std::move(watch));
+    const std::shared_ptr<rocksdb::FileSystem>& base, std::shared_ptr<FileWaits> waits) {
+  return std::make_shared<WaitingFileSystem>(base, std::move(waits));
 }
 
 }  // namespace rasputin::kv

@@ -1,12 +1,12 @@
-// Files of RocksDB that wait when the disk is full, instead of failing, and that tell of reads that
-// fail.
+// A file system for RocksDB that waits when the disk is full and reports failed reads.
 //
-// A flush or compaction that meets a full disk would leave RocksDB with an error that only a
-// restart removes, or end the process (a build of RocksDB with assertions does). These files take
-// the space of each write first and, while there is none, wait in RocksDB's own thread and try
-// again; meanwhile memtables fill, and writes to the engine are refused as in any stall. An
-// exhausted quota is a full disk. Too few descriptors are waited for, too, where a file is made;
-// where one is opened, a reader is told, and RocksDB's own threads try again. Thread-safe.
+// If a flush or compaction met a full disk, RocksDB would keep the error until a restart, or abort
+// if it was built with assertions. These files therefore reserve the space for each write first,
+// and block RocksDB's background thread until that succeeds. Meanwhile the memtables fill up, and
+// the engine refuses writes as in any stall. An exhausted quota counts as a full disk.
+//
+// When file descriptors run out, creating a file waits too. Opening a file then fails for a
+// foreground read, while background threads try again. Thread-safe.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_FILES_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_FILES_H_
@@ -20,23 +20,23 @@
 
 namespace rasputin::kv {
 
-// Whether files wait, and which do; shared by an engine and its files.
-struct SpaceWatch {
-  // False (while the engine is opened): a full disk is an error at once.
+// The state that an engine shares with its files: whether they may wait, and how many do.
+struct FileWaits {
+  // While the engine is being opened this is false, and a full disk is an immediate error.
   std::atomic<bool> may_wait{false};
-  // Threads that wait for space at this moment.
+  // The number of threads that are waiting for disk space.
   std::atomic<int> waiting{0};
-  // Threads that wait for a descriptor.
+  // The number of threads that are waiting for a file descriptor.
   std::atomic<int> waiting_to_open{0};
 };
 
-// The files of `base`; new ones wait as `watch` says, and all tell the ReadWatch of the thread that
-// reads them.
+// Wraps `base`. Writable files wait if `waits` allows it. A failed read is reported to the
+// ReadWatch of the reading thread.
 std::shared_ptr<rocksdb::FileSystem> NewWaitingFileSystem(
-    const std::shared_ptr<rocksdb::FileSystem>& base, std::shared_ptr<SpaceWatch> watch);
+    const std::shared_ptr<rocksdb::FileSystem>& base, std::shared_ptr<FileWaits> waits);
 
-// RocksDB's own messages, in `path`; the last run's become `path`.old. What does not fit on the
-// disk is dropped (RocksDB's logger may end the process).
+// Returns a logger that writes RocksDB's messages to `path`, after renaming the previous file to
+// `path`.old. It drops messages when the disk is full, where RocksDB's own logger may abort.
 std::shared_ptr<rocksdb::Logger> NewInfoLog(const std::string& path);
 
 }  // namespace rasputin::kv

@@ -64,23 +64,23 @@ class RocksFilesTest : public ::testing::Test {
   IOStatus Append(const std::string& data) { return file_->Append(data, IOOptions(), nullptr); }
 
   const std::shared_ptr<FullDisk> disk_ = std::make_shared<FullDisk>();
-  const std::shared_ptr<SpaceWatch> watch_ = std::make_shared<SpaceWatch>();
-  const std::shared_ptr<rocksdb::FileSystem> files_ = NewWaitingFileSystem(disk_, watch_);
+  const std::shared_ptr<FileWaits> waits_ = std::make_shared<FileWaits>();
+  const std::shared_ptr<rocksdb::FileSystem> files_ = NewWaitingFileSystem(disk_, waits_);
   std::string path_;
   std::unique_ptr<FSWritableFile> file_;
 };
 
 TEST_F(RocksFilesTest, AnAppendWaitsForSpaceAndLosesNothing) {
-  watch_->may_wait = true;
+  waits_->may_wait = true;
   ASSERT_TRUE(Append("before ").ok());
   disk_->full = true;
   IOStatus status = IOStatus::Aborted();
   std::thread writer([&] { status = Append("after"); });
-  while (watch_->waiting == 0) std::this_thread::yield();
+  while (waits_->waiting == 0) std::this_thread::yield();
   disk_->full = false;
   writer.join();
   EXPECT_TRUE(status.ok()) << status.ToString();
-  EXPECT_EQ(watch_->waiting, 0);
+  EXPECT_EQ(waits_->waiting, 0);
   ASSERT_TRUE(file_->Close(IOOptions(), nullptr).ok());
   std::string content;
   ASSERT_TRUE(rocksdb::ReadFileToString(rocksdb::Env::Default(), path_, &content).ok());
@@ -90,22 +90,22 @@ TEST_F(RocksFilesTest, AnAppendWaitsForSpaceAndLosesNothing) {
 TEST_F(RocksFilesTest, AFullDiskIsAnErrorAtOnceWhereWaitingIsNotAllowed) {
   disk_->full = true;
   EXPECT_TRUE(Append("data").IsNoSpace());
-  EXPECT_EQ(watch_->waiting, 0);
+  EXPECT_EQ(waits_->waiting, 0);
 }
 
 TEST_F(RocksFilesTest, AFileThatIsToBeMadeWaitsForADescriptorAndNoDiskIsCalledFull) {
-  watch_->may_wait = true;
+  waits_->may_wait = true;
   disk_->without_descriptors = true;
   IOStatus status = IOStatus::Aborted();
   std::unique_ptr<FSWritableFile> other;
   std::thread maker(
       [&] { status = files_->NewWritableFile(path_ + "2", FileOptions(), &other, nullptr); });
-  while (watch_->waiting_to_open == 0) std::this_thread::yield();
-  EXPECT_EQ(watch_->waiting, 0);
+  while (waits_->waiting_to_open == 0) std::this_thread::yield();
+  EXPECT_EQ(waits_->waiting, 0);
   disk_->without_descriptors = false;
   maker.join();
   EXPECT_TRUE(status.ok()) << status.ToString();
-  EXPECT_EQ(watch_->waiting_to_open, 0);
+  EXPECT_EQ(waits_->waiting_to_open, 0);
 }
 
 TEST_F(RocksFilesTest, MessagesOfTheLastRunAreKept) {

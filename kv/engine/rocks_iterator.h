@@ -1,7 +1,8 @@
-// Iterators over a RocksDB engine that end only where the rows end.
+// An iterator over a RocksDB engine that never mistakes a failed read for the end of the rows.
 //
-// Each move is watched (rocks_read_watch.h). An iterator that met a failure stays failed: RocksDB
-// may not fail again at the same place. One thread at a time; the database outlives it.
+// Each move runs under a ReadWatch. After a failure the iterator stays failed, because RocksDB
+// might not report the failure a second time. Only one thread at a time may use it, and the
+// database must outlive it.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_ITERATOR_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_ITERATOR_H_
@@ -22,7 +23,7 @@ namespace rasputin::kv {
 
 class RocksIterator : public EngineIterator {
  public:
-  // As Engine::NewPausingIterator; `passes_max` 0: it never pauses.
+  // See Engine::NewPausingIterator. If `passes_max` is 0, the iterator never pauses.
   RocksIterator(rocksdb::DB* db, absl::string_view begin, absl::string_view end,
                 uint64_t passes_max);
 
@@ -42,7 +43,7 @@ class RocksIterator : public EngineIterator {
   const std::string end_;
   const rocksdb::Slice begin_slice_;
   const rocksdb::Slice end_slice_;
-  std::unique_ptr<rocksdb::Iterator> rows_;  // Null if it failed from the beginning.
+  std::unique_ptr<rocksdb::Iterator> rows_;  // Null if creating the iterator failed.
   rocksdb::Status failure_;
   uint64_t passed_ = 0;
 };

@@ -31,7 +31,7 @@ Status::Status(Code code, SubCode subcode, const Slice& message, const Slice& de
   memcpy(text + message.size() + separator_bytes, detail.data(), detail.size());
   text[bytes] = '\0';
   state_.reset(text);
-  rasputin::kv::ReadWatch::Tell(*this);
+  rasputin::kv::ReadWatch::Report(*this);
 }
 
 }  // namespace rocksdb
@@ -69,7 +69,7 @@ bool NoticesADamagedTable() {
 
 thread_local ReadWatch* ReadWatch::innermost_ = nullptr;
 
-void ReadWatch::Tell(const rocksdb::Status& status) {
+void ReadWatch::Report(const rocksdb::Status& status) {
   if (innermost_ == nullptr || !innermost_->failure_.ok() || IsAnswer(status)) return;
   innermost_->failure_ = status;
 }

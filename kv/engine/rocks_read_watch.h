@@ -1,12 +1,13 @@
-// Notices every read of a table that fails, whatever RocksDB makes of the failure.
+// Detects every failed read of a table, even if RocksDB swallows the error.
 //
-// RocksDB 7.8.3 forgets some: where an iterator enters the next table of a level, or leaps over
-// deleted keys, it drops a level that it cannot read and goes on as if there were no rows
-// (table/merging_iterator.cc; 8.7 does not). So whoever reads keeps a ReadWatch meanwhile, and
-// believes it rather than RocksDB. It is told by the constructor of rocksdb::Status with a text,
-// through which all that RocksDB calls damage comes: this program defines that constructor itself,
-// and the linker prefers it to the library's. Failures of the operating system are told by
-// rocks_files. Works() proves it. One thread reads and watches; other threads do not disturb it.
+// When an iterator of RocksDB 7.8.3 enters the next table of a level or skips a deleted span, it
+// drops a level that it cannot read and reports no error (its table/merging_iterator.cc; 8.7 is
+// correct). A reader therefore keeps a ReadWatch during each read and trusts it over RocksDB.
+//
+// RocksDB builds every corruption error with one constructor of rocksdb::Status. This program
+// defines that constructor itself so that it reports to the watch, and the linker prefers it to the
+// library's. rocks_files.h reports the errors of the operating system. A watch only sees the thread
+// that created it.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_READ_WATCH_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_READ_WATCH_H_
@@ -22,14 +23,14 @@ class ReadWatch {
   ReadWatch(const ReadWatch&) = delete;
   ReadWatch& operator=(const ReadWatch&) = delete;
 
-  // The first failure of this thread's reads since it began; OK: there was none.
+  // Returns the first failure in this thread since the watch was created, or OK.
   const rocksdb::Status& failure() const { return failure_; }
 
-  // This thread reads for somebody who waits, and not for RocksDB's own purposes.
+  // Returns true if this thread is in a foreground read, as opposed to RocksDB's background work.
   static bool Watching() { return innermost_ != nullptr; }
-  // A read of this thread has failed.
-  static void Tell(const rocksdb::Status& status);
-  // Whether damage is noticed in this build: reads a damaged table in memory, once in a process.
+  // Reports a failed read to this thread's innermost watch, if it has one.
+  static void Report(const rocksdb::Status& status);
+  // Returns whether this build detects damage. The first call reads a damaged table in memory.
   static bool Works();
 
  private:

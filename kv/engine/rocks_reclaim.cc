@@ -39,8 +39,8 @@ constexpr uint64_t kDeletionsMax = 3000;
 
 }  // namespace
 
-RocksReclaim::RocksReclaim(rocksdb::DB* db, uint64_t worth_bytes)
-    : db_(db), worth_bytes_(worth_bytes), thread_([this] { Run(); }) {}
+RocksReclaim::RocksReclaim(rocksdb::DB* db, uint64_t span_bytes_min)
+    : db_(db), span_bytes_min_(span_bytes_min), thread_([this] { Run(); }) {}
 
 RocksReclaim::~RocksReclaim() { thread_.join(); }
 
@@ -76,8 +76,8 @@ void RocksReclaim::AddKey(const std::string& key) {
 
 RocksReclaim::Spans RocksReclaim::TakeDeleted() {
   Spans spans;
-  if (deleted_.empty() || ++gathered_ < kRoundsOfKeys) return spans;
-  gathered_ = 0;
+  if (deleted_.empty() || ++rounds_collected_ < kRoundsOfKeys) return spans;
+  rounds_collected_ = 0;
   for (auto& [common, keys] : deleted_) {
     spans.emplace(std::move(keys.first), std::move(keys.second) + '\0');
   }
@@ -87,7 +87,7 @@ RocksReclaim::Spans RocksReclaim::TakeDeleted() {
 
 void RocksReclaim::LookForDeletions() {
   const std::lock_guard<std::mutex> lock(mutex_);
-  looks_left_ = kLooks;
+  table_checks_left_ = kLooks;
   wake_.notify_one();
 }
 
@@ -106,13 +106,13 @@ void RocksReclaim::Run() {
   std::unique_lock<std::mutex> lock(mutex_);
   while (!stopping_) {
     wake_.wait(lock, [this] {
-      return stopping_ || !spans_.empty() || !deleted_.empty() || looks_left_ > 0;
+      return stopping_ || !spans_.empty() || !deleted_.empty() || table_checks_left_ > 0;
     });
     wake_.wait_for(lock, kGather, [this] { return stopping_.load(); });
     const Spans spans = std::exchange(spans_, {});
     const Spans deleted = TakeDeleted();
-    const bool looks = looks_left_ > 0;
-    if (looks) --looks_left_;
+    const bool looks = table_checks_left_ > 0;
+    if (looks) --table_checks_left_;
     lock.unlock();
     for (const auto& [begin, end] : spans) {
       if (!stopping_) Compact(begin, end);
@@ -120,7 +120,7 @@ void RocksReclaim::Run() {
     for (const auto& [begin, end] : deleted) {
       if (!stopping_ && IsMostlyDeleted(begin, end)) Compact(begin, end);
     }
-    if (looks && !stopping_) CompactCrowdedTables();
+    if (looks && !stopping_) CompactTablesWithManyDeletions();
     lock.lock();
   }
   has_ended_ = true;
@@ -139,7 +139,7 @@ uint64_t RocksReclaim::BytesInTables(const std::string& begin, const std::string
 
 bool RocksReclaim::IsMostlyDeleted(const std::string& begin, const std::string& end) const {
   const uint64_t bytes = BytesInTables(begin, end);
-  if (bytes < worth_bytes_) return false;
+  if (bytes < span_bytes_min_) return false;
   const rocksdb::Slice upper(end);
   rocksdb::ReadOptions options;
   options.iterate_upper_bound = &upper;
@@ -160,7 +160,7 @@ bool RocksReclaim::IsMostlyDeleted(const std::string& begin, const std::string& 
 }
 
 void RocksReclaim::Compact(const std::string& begin, const std::string& end) {
-  if (BytesInTables(begin, end) < worth_bytes_) return;
+  if (BytesInTables(begin, end) < span_bytes_min_) return;
   rocksdb::CompactRangeOptions options;
   options.canceled = &stopping_;
   const rocksdb::Slice first(begin);
@@ -169,7 +169,7 @@ void RocksReclaim::Compact(const std::string& begin, const std::string& end) {
   db_->CompactRange(options, &first, &last).PermitUncheckedError();
 }
 
-void RocksReclaim::CompactCrowdedTables() {
+void RocksReclaim::CompactTablesWithManyDeletions() {
   std::vector<rocksdb::LiveFileMetaData> tables;
   db_->GetLiveFilesMetaData(&tables);
   int last_level = 1;

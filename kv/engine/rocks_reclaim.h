@@ -1,12 +1,13 @@
-// Has RocksDB compact soon what was deleted, for the space and for those who must pass it.
+// Compacts deleted data early, to free disk space and to keep scans fast.
 //
-// A span is deleted by one row, and what it covers stays in the tables until a compaction meets
-// both; behind a drop nothing may ever cause one. A thread, "reclaim", gathers such spans and has
-// those compacted that hold much, one after another, beside RocksDB's own compactions. It does the
-// same where single keys were deleted, if little else is left there. RocksDB's own compactions take
-// care of tables with many deletions of single keys (rocks_engine.cc), except where such a table
-// moves to the last level as it is; there the thread has it written anew. What a crash forgets is
-// left to later compactions. Thread-safe.
+// Deleting a span writes only a marker. The data stays in the tables until a compaction meets both,
+// which may never happen after a collection was dropped. The thread "reclaim" collects such spans
+// and compacts the large ones, one at a time. It also compacts spans in which most keys were
+// deleted individually.
+//
+// RocksDB itself compacts tables with many deletions (see rocks_engine.cc), unless it moves such a
+// table unchanged to the last level. The thread rewrites those tables. Work that is lost in a crash
+// is left to later compactions. Thread-safe.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_RECLAIM_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_RECLAIM_H_
@@ -27,45 +28,48 @@ namespace rasputin::kv {
 
 class RocksReclaim {
  public:
-  // Spans with less than `worth_bytes` in tables are left to the usual compactions. `db` outlives
-  // it.
-  RocksReclaim(rocksdb::DB* db, uint64_t worth_bytes);
-  ~RocksReclaim();  // After Stop.
+  // Spans that occupy less than `span_bytes_min` in tables are left to ordinary compactions. `db`
+  // must outlive this object.
+  RocksReclaim(rocksdb::DB* db, uint64_t span_bytes_min);
+  ~RocksReclaim();  // Stop must have returned true.
 
-  // The keys from `begin` to before `end` were deleted. Does not wait.
+  // Reports that the keys in [begin, end) were deleted. Does not block.
   void Add(std::string begin, std::string end);
-  // A key was deleted. Does not wait.
+  // Reports that one key was deleted. Does not block.
   void AddKey(const std::string& key);
-  // Many single keys were deleted. Does not wait.
+  // Makes the thread look for tables with many deletions for a while. Does not block.
   void LookForDeletions();
-  // Breaks off what is under way and ends the thread. False: RocksDB does not let go of it, and
-  // `stuck` says so; then neither this object nor the database may be destroyed.
+  // Cancels the running compaction and ends the thread. Returns false if `stuck` returns true
+  // before the thread has ended. In that case neither this object nor the database may be
+  // destroyed.
   bool Stop(const std::function<bool()>& stuck);
 
  private:
-  using Spans = std::map<std::string, std::string>;  // Ends by begins.
+  using Spans = std::map<std::string, std::string>;  // Maps the begin of each span to its end.
 
   void Run();
   void Compact(const std::string& begin, const std::string& end);
-  // The spans of deleted keys, once they were gathered for long enough. Under `mutex_`.
+  // Takes the spans of individually deleted keys once they have been collected for long enough. The
+  // caller holds `mutex_`.
   Spans TakeDeleted();
   uint64_t BytesInTables(const std::string& begin, const std::string& end) const;
-  // Whether what is left takes less than half of the span's bytes; false if that is much to read.
+  // Returns whether live rows take less than half of the span's bytes. Returns false if finding
+  // that out would take too much reading.
   bool IsMostlyDeleted(const std::string& begin, const std::string& end) const;
-  void CompactCrowdedTables();
+  void CompactTablesWithManyDeletions();
 
   rocksdb::DB* const db_;
-  const uint64_t worth_bytes_;
+  const uint64_t span_bytes_min_;
   std::atomic<bool> stopping_{false};
   std::mutex mutex_;
   std::condition_variable wake_;
   std::condition_variable ended_;
   bool has_ended_ = false;
-  Spans spans_;  // Disjoint.
-  // First and last deleted key, by how both begin: a collection has spans of its own.
+  Spans spans_;  // The deleted spans, which are disjoint.
+  // The lowest and highest deleted key for each key prefix, that is, for each collection.
   std::map<std::string, std::pair<std::string, std::string>> deleted_;
-  int gathered_ = 0;    // So many rounds.
-  int looks_left_ = 0;  // At the tables.
+  int rounds_collected_ = 0;   // The rounds for which `deleted_` has been collecting.
+  int table_checks_left_ = 0;  // The remaining rounds that look for tables with many deletions.
   std::thread thread_;
 };
 

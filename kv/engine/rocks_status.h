@@ -1,4 +1,4 @@
-// RocksDB's answers as statuses of this project.
+// Converts rocksdb::Status to absl::Status.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_STATUS_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_STATUS_H_
@@ -16,7 +16,8 @@
 
 namespace rasputin::kv {
 
-// `what` was being done. RESOURCE_EXHAUSTED: a stall or a full disk; DATA_LOSS: damage.
+// `what` names the action that failed. A stall or a full disk becomes RESOURCE_EXHAUSTED, and
+// corruption becomes DATA_LOSS.
 inline absl::Status ToStatus(const rocksdb::Status& status, absl::string_view what) {
   if (status.ok()) return absl::OkStatus();
   const std::string text = absl::StrCat(what, ": ", status.ToString());
@@ -30,8 +31,8 @@ inline absl::Status ToStatus(const rocksdb::Status& status, absl::string_view wh
   return absl::InternalError(text);
 }
 
-// RocksDB keeps the number of few errors of the system, but the text of all, behind everything
-// else.
+// Returns whether the errno `error_number` caused the failure. RocksDB rarely keeps the number, but
+// it always ends its message with the errno's text.
 inline bool IsCausedBy(const rocksdb::Status& status, int error_number) {
   if (status.ok() || status.getState() == nullptr) return false;
   return absl::EndsWith(status.getState(), std::generic_category().message(error_number));
@@ -41,7 +42,7 @@ inline bool LacksDescriptors(const rocksdb::Status& status) {
   return IsCausedBy(status, EMFILE) || IsCausedBy(status, ENFILE);
 }
 
-// The same of a table that was read: one that is missing is damage, too.
+// Converts the status of a read. A missing table counts as damage too.
 inline absl::Status ToReadStatus(const rocksdb::Status& status) {
   const absl::Status read = ToStatus(status, "reading the engine");
   if (status.IsPathNotFound()) return absl::DataLossError(read.message());

@@ -1,6 +1,6 @@
 // A fingerprint of rows, for checkers that compare replicas and runs.
 //
-// Pure function of the rows; the same on every platform and in every run.
+// The hash depends only on the rows. It is the same on every platform and in every run.
 
 #ifndef RASPUTIN_KV_ENGINE_STATE_HASH_H_
 #define RASPUTIN_KV_ENGINE_STATE_HASH_H_
@@ -13,8 +13,8 @@
 
 namespace rasputin::kv {
 
-// Of all rows in [begin, end) and their order; an empty `end` is unbounded. Equal rows give equal
-// hashes; different rows give different ones up to chance (64 bits; no defence against intent).
+// Hashes the rows in [begin, end) in order. An empty `end` is unbounded. The hash has 64 bits and
+// is not cryptographic.
 absl::StatusOr<uint64_t> StateHash(const Engine& engine, absl::string_view begin,
                                    absl::string_view end);
 

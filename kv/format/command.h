@@ -1,7 +1,7 @@
-// The command that a log entry holds: a small header, then the client's request, verbatim.
+// The command that a log entry holds: a small header followed by the client's request, verbatim.
 //
-// Encoding with a worked byte example: kv/README.md. Plain values; the operation bytes are
-// reference-counted, never copied. A newer format is refused.
+// "Formats" in kv/README.md gives the encoding with an example. The types are plain values. The
+// body is reference-counted and never copied.
 
 #ifndef RASPUTIN_KV_FORMAT_COMMAND_H_
 #define RASPUTIN_KV_FORMAT_COMMAND_H_
@@ -14,22 +14,23 @@
 
 namespace rasputin::kv {
 
-// What the operation bytes are. Never renumbered; a new one is gated by the cluster version.
+// Says what the body of a command or a read holds. The numbers are stored and never change. A new
+// operation must be gated by the cluster version.
 enum class Operation : uint8_t {
   kNone = 0,
-  // Reads; never in a log.
+  // Reads never appear in a log.
   kGet = 1,
   kScan = 2,
-  // rasputin.kv.v1 requests.
+  // The bodies of these writes are requests of rasputin.kv.v1.
   kSet = 16,
   kCas = 17,
   kDelete = 18,
   kBatch = 19,
-  // Of range/ (descriptor changes); opaque here.
-  kMetaRead = 3,  // Of range/: MetaQuery.
+  // The remaining operations belong to range/, and kv does not interpret their bodies.
+  kMetaRead = 3,  // The body is a MetaQuery.
   kSplit = 32,
   kMeta = 33,
-  // Steps of a merge (storage.proto); opaque here.
+  // These are the steps of merging and dropping ranges (see storage.proto).
   kMergeBegin = 34,
   kFreeze = 35,
   kMerge = 36,
@@ -39,9 +40,9 @@ enum class Operation : uint8_t {
   kDropRange = 40,
 };
 
-// True iff the operation goes through the log.
+// Returns whether the operation goes through the log.
 constexpr bool IsWrite(Operation operation) { return operation >= Operation::kSet; }
-// What clients ask of keys; everything else keeps ranges going.
+// Returns whether this is a client's operation on keys. All others manage ranges.
 constexpr bool IsOfClients(Operation operation) {
   switch (operation) {
     case Operation::kGet:
@@ -56,7 +57,7 @@ constexpr bool IsOfClients(Operation operation) {
   }
 }
 
-// From rasputin.type.v1.RequestId; absent: the request is not deduplicated.
+// The fields of rasputin.type.v1.RequestId. A request without one is not deduplicated.
 struct RequestId {
   uint64_t client_id = 0;
   uint64_t sequence = 0;
@@ -65,9 +66,9 @@ struct RequestId {
 };
 
 struct Command {
-  uint64_t generation = 0;  // Of the range's descriptor when proposed.
-  uint64_t version = 0;     // Hybrid logical: 48 bits of wall milliseconds, 16 bits of counter.
-  uint64_t origin = 0;      // Store that proposed it; with `origin_sequence` finds the waiter.
+  uint64_t generation = 0;  // The range's generation when the command was proposed.
+  uint64_t version = 0;     // A hybrid timestamp: 48 bits of Unix milliseconds, 16 of a counter.
+  uint64_t origin = 0;      // The proposing store, which finds the caller by `origin_sequence`.
   uint64_t origin_sequence = 0;
   std::optional<RequestId> session;
   Operation operation = Operation::kNone;
@@ -75,7 +76,7 @@ struct Command {
 };
 
 absl::Cord EncodeCommand(const Command& command);
-// INVALID_ARGUMENT: not a command, or a newer format (says which).
+// Returns INVALID_ARGUMENT if the bytes are malformed or have a newer format.
 absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded);
 
 }  // namespace rasputin::kv

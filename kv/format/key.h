@@ -1,7 +1,7 @@
-// Engine keys and rows: where everything lies in the engine, byte by byte.
+// Encodes the keys of the engine and the rows that hold users' data.
 //
-// Formats with worked examples: kv/README.md. Pure functions. Not responsible for what the rows of
-// the range-local space hold (range_rows.h, session_table.h).
+// "Formats" in kv/README.md gives the bytes with examples. All functions are pure. The values of
+// range-local rows are encoded in kv/range_state.
 
 #ifndef RASPUTIN_KV_FORMAT_KEY_H_
 #define RASPUTIN_KV_FORMAT_KEY_H_
@@ -15,40 +15,41 @@
 
 namespace rasputin::kv {
 
-// First byte of every engine key. `l` and `h` are reserved for transactions and retained history.
+// The first byte of an engine key names its key space. `l` and `h` are reserved for transactions
+// and retained history.
 inline constexpr char kDataSpace = 'd';
 inline constexpr char kLockSpace = 'l';
 inline constexpr char kHistorySpace = 'h';
 inline constexpr char kRangeSpace = 'r';
 
-// Big-endian, so that numbers sort as bytes.
+// Numbers are big-endian, so that their bytes sort in numeric order.
 void AppendFixed64(uint64_t value, std::string* out);
-uint64_t ReadFixed64(absl::string_view bytes);  // Of the first 8 bytes; there must be as many.
+uint64_t ReadFixed64(absl::string_view bytes);  // Reads the first 8 bytes, which must exist.
 
-// 'd', collection id, user key. An empty user key: where the collection begins.
+// Returns {'d', collection id, user key}. An empty user key gives the start of the collection.
 std::string DataKey(uint64_t collection_id, absl::string_view user_key);
-// Where the data of the collection ends, exclusive.
+// Returns the exclusive end of the collection's data keys.
 std::string DataEnd(uint64_t collection_id);
-// The user key in a key made by DataKey.
+// Returns the user key within a key made by DataKey.
 absl::string_view UserKeyOf(absl::string_view data_key);
 
-// Collection id, user key: the form of RangeDescriptor.start_key and of the directory.
+// Returns {collection id, user key}. Range descriptors and the directory use this form.
 std::string FullKey(uint64_t collection_id, absl::string_view user_key);
-// 'd' and a full key; the same bytes as DataKey.
+// Returns {'d', full key}, which is the same key that DataKey makes.
 std::string DataKeyOfFull(absl::string_view full_key);
 
-// For spaces `l` and `h`: the user key with 00 replaced by 00 FF, ended by 00 01, so that no key is
-// a prefix of another and the order is kept.
+// Appends a user key for the spaces `l` and `h`. Each 00 becomes 00 FF, and 00 01 ends the key.
+// Escaped keys keep their order, and none is a prefix of another.
 void AppendEscaped(absl::string_view user_key, std::string* out);
-// Takes an escaped key off the front of `*in`. False: not one.
+// Removes an escaped key from the front of `*in`. Returns false if there is no valid one.
 bool ConsumeEscaped(absl::string_view* in, std::string* user_key);
 
-// 'r', range id, kind of row; what follows is up to the kind.
+// Returns {'r', range id, kind of row}. Some kinds append further bytes.
 std::string RangeRowKey(uint64_t range_id, uint8_t kind);
-// Where the rows of the range end, exclusive.
+// Returns the exclusive end of the range's range-local keys.
 std::string RangeRowsEnd(uint64_t range_id);
 
-// A row of the data space: {format, flags, version, payload}; no flags are defined yet.
+// A data row is {format, flags, version, payload}. No flags are defined yet.
 inline constexpr size_t kRowHeaderBytes = 10;
 std::string EncodeRow(uint64_t version, const CordBytes& bytes, ByteSpan payload);
 
@@ -56,7 +57,7 @@ struct RowView {
   uint64_t version = 0;
   absl::string_view payload;
 };
-// DATA_LOSS: not a row, or of a newer format (says which).
+// Returns DATA_LOSS if the row is malformed or has a newer format.
 absl::Status DecodeRow(absl::string_view row, RowView* view);
 
 }  // namespace rasputin::kv

@@ -1,6 +1,6 @@
-// What became of an operation: a named value and the encoded response.
+// The result of an operation: a code, and either the encoded response or an error message.
 //
-// Plain value; thread-compatible.
+// It is a plain, thread-compatible value.
 
 #ifndef RASPUTIN_KV_FORMAT_OUTCOME_H_
 #define RASPUTIN_KV_FORMAT_OUTCOME_H_
@@ -15,8 +15,8 @@ namespace rasputin::kv {
 enum class OutcomeCode : uint8_t {
   kOk = 1,
   kInvalidArgument = 2,    // `message` names the limit and the actual value.
-  kSessionExpired = 3,     // Issued before what is still remembered: outcome unknown.
-  kResourceExhausted = 4,  // Too many outcomes remembered for the client, or the engine stalls.
+  kSessionExpired = 3,     // The session table has forgotten the request; its outcome is unknown.
+  kResourceExhausted = 4,  // A limit on resources was reached, or the engine is stalled.
   kFailedPrecondition = 5,
   kNotFound = 6,
   kAlreadyExists = 7,
@@ -24,9 +24,10 @@ enum class OutcomeCode : uint8_t {
 
 struct Outcome {
   OutcomeCode code = OutcomeCode::kOk;
-  absl::Cord response;  // kOk: the operation's encoded response message.
-  std::string message;  // Otherwise: one sentence for the user, without keys or values.
-  // Page of a scan: the user key before which it ended; empty: at the end of the range.
+  absl::Cord response;  // With kOk, this is the operation's encoded response message.
+  std::string message;  // With other codes, this is a sentence for the user without keys or values.
+  // For a scan, this is the user key before which the page ended. It is empty if the page reached
+  // the end of the collection.
   std::string scanned_to{};
 };
 

@@ -1,4 +1,4 @@
-// The byte behind the range id in a key of the range-local space. Never renumbered.
+// The kinds of range-local rows. The kind follows the range id in a key and never changes.
 
 #ifndef RASPUTIN_KV_FORMAT_RANGE_ROW_KIND_H_
 #define RASPUTIN_KV_FORMAT_RANGE_ROW_KIND_H_
@@ -7,14 +7,16 @@
 
 namespace rasputin::kv {
 
-// Of replicas that were removed; not part of the range's state: neither sent nor replaced with it.
+// The tombstone records which replicas were removed from this store. It is not replicated state, so
+// a snapshot neither carries nor replaces it.
 inline constexpr uint8_t kTombstoneRow = 0x00;
-// Behind kTombstoneRow: the range was absorbed by another one. Outlives the range in the same way.
+// This byte follows kTombstoneRow in the key of the row which records that a merge absorbed the
+// range. Like the tombstone, that row outlives the range.
 inline constexpr uint8_t kAbsorbedSuffix = 0x01;
 inline constexpr uint8_t kAppliedRow = 0x01;
 inline constexpr uint8_t kDescriptorRow = 0x02;
 inline constexpr uint8_t kHighestAbsorbedRow = 0x03;
-// The session table (session_table.h), in one contiguous part.
+// The rows of the session table (kv/range_state/session_table.h) are contiguous.
 inline constexpr uint8_t kSessionRowsBegin = 0x10;
 inline constexpr uint8_t kSessionQueueRow = 0x10;
 inline constexpr uint8_t kSessionQueueEntryRow = 0x11;

@@ -1,7 +1,8 @@
-// Protobuf's wire format, read from a Cord without copying and written to a string.
+// Reads protobuf's wire format from a Cord without copying, and writes it to a string.
 //
-// Knows tags, varints and lengths, no messages. Safe on any bytes: a reader that meets something
-// malformed stops and says so. Not thread-safe; a reader must not outlive its Cord.
+// This code knows tags, varints and lengths, but no message types. Any input is safe: a reader
+// stops at malformed bytes and reports them. A reader is not thread-safe and must not outlive its
+// Cord.
 
 #ifndef RASPUTIN_KV_FORMAT_WIRE_H_
 #define RASPUTIN_KV_FORMAT_WIRE_H_
@@ -23,16 +24,17 @@ struct ByteSpan {
   uint64_t size = 0;
 };
 
-// Access to parts of a Cord; views where it lies in one piece.
+// Gives access to parts of a Cord, without copying if the Cord is contiguous.
 class CordBytes {
  public:
   explicit CordBytes(const absl::Cord& cord) : cord_(cord), flat_(cord.TryFlat()) {}
 
-  // Copied to `scratch` only if the Cord is fragmented; valid as long as both.
+  // Returns the bytes of `span`, copying them to `scratch` only if the Cord is fragmented. The
+  // result is valid as long as both the Cord and `scratch` are.
   absl::string_view View(ByteSpan span, std::string* scratch) const;
   void AppendTo(ByteSpan span, std::string* out) const;
   bool Equals(ByteSpan span, absl::string_view other) const;
-  // References the bytes.
+  // Returns a Cord that shares the bytes of `span`.
   absl::Cord Sub(ByteSpan span) const { return cord_.Subcord(span.offset, span.size); }
 
  private:
@@ -45,31 +47,31 @@ class WireReader {
  public:
   explicit WireReader(const absl::Cord& cord);
 
-  // Moves to the next field; false at the end, or if the bytes are malformed: see ok().
+  // Moves to the next field. Returns false at the end or at malformed bytes; ok() tells which.
   bool Next();
   bool ok() const { return ok_; }
 
   uint32_t field() const { return field_; }
   WireType type() const { return type_; }
-  uint64_t number() const { return number_; }  // Any type but kBytes.
-  ByteSpan span() const { return span_; }      // kBytes: of the payload, in the whole Cord.
-  // kBytes: a reader of the payload as a message. Before the next Next() of this one.
+  uint64_t number() const { return number_; }  // The value of a field that is not kBytes.
+  ByteSpan span() const { return span_; }      // Locates a kBytes payload in the whole Cord.
+  // Returns a reader for the message in the current kBytes field. Call it before the next Next().
   WireReader Message() const { return At(span_); }
-  // A reader of `span` as a message; it must not begin before the current field.
+  // Returns a reader for the message in `span`, which must not begin before the current field.
   WireReader At(ByteSpan span) const;
 
  private:
   bool ReadByte(uint8_t* byte);
-  bool ReadVarint(int bytes_max, uint64_t* value);  // False: not one of at most so many bytes.
+  bool ReadVarint(int bytes_max, uint64_t* value);  // Fails if it is longer than `bytes_max`.
   bool ReadFixed(int bytes, uint64_t* value);
   void SkipTo(uint64_t position);
   bool Fail();
 
   absl::Cord::ChunkIterator chunks_;
   absl::string_view chunk_;
-  uint64_t chunk_offset_ = 0;  // Of `chunk_` in the Cord.
+  uint64_t chunk_offset_ = 0;  // Where `chunk_` begins in the Cord.
   uint64_t position_ = 0;
-  uint64_t end_ = 0;   // Of the message.
+  uint64_t end_ = 0;   // Where the message ends.
   uint64_t next_ = 0;  // Where the field after the current one begins.
   bool ok_ = true;
   uint32_t field_ = 0;
@@ -84,7 +86,7 @@ void AppendVarint(uint64_t value, std::string* out);
 // Fields with the default value are left out, as proto3 does.
 void AppendNumberField(uint32_t field, uint64_t value, std::string* out);
 void AppendBytesField(uint32_t field, absl::string_view value, std::string* out);
-// Tag and length only: `size` bytes of payload must follow.
+// Appends only the tag and the length. The caller must append `size` bytes of payload.
 void AppendBytesHeader(uint32_t field, uint64_t size, std::string* out);
 
 }  // namespace rasputin::kv

@@ -22,7 +22,7 @@ namespace {
 
 constexpr int kKeys = 100'000;
 constexpr int kCommandsPerTurn = 64;
-constexpr RangeScope kSpace{2, 10};
+constexpr RangeScope kScope{2, 10};
 
 std::string KeyOf(uint64_t n) { return "key" + std::to_string(n * 7919 % kKeys + kKeys); }
 
@@ -48,7 +48,7 @@ std::unique_ptr<Engine> MakeEngine(bool rocks) {
 void ApplySets(benchmark::State& state, bool rocks, bool sessions) {
   const std::vector<absl::Cord> bodies = Bodies();
   const std::unique_ptr<Engine> engine = MakeEngine(rocks);
-  IndexedBatch turn(engine.get());
+  IndexedBatch edits(engine.get());
   uint64_t n = 0;
   for (auto _ : state) {
     Command command;
@@ -56,37 +56,37 @@ void ApplySets(benchmark::State& state, bool rocks, bool sessions) {
     command.version = (1'700'000'000'000 << 16) + ++n;
     command.body = bodies[n % kKeys];
     if (sessions) command.session = RequestId{n % 64 + 1, n, 0, 1'700'000'000'000};
-    benchmark::DoNotOptimize(Apply(kSpace, command, &turn));
+    benchmark::DoNotOptimize(Apply(kScope, command, &edits));
     if (n % kCommandsPerTurn == 0) {
-      WriteAppliedState(kSpace.range_id, {n, 1, command.version}, &turn);
+      WriteAppliedState(kScope.range_id, {n, 1, command.version}, &edits);
       absl::Status status;
       do {
-        status = turn.Commit();
+        status = edits.Commit();
       } while (absl::IsResourceExhausted(status));
       CHECK(status.ok()) << status;
     }
   }
-  CHECK(turn.Empty() || turn.Commit().ok());
+  CHECK(edits.Empty() || edits.Commit().ok());
   state.SetItemsProcessed(state.iterations());
 }
 
 void GetFromRocks(benchmark::State& state) {
   const std::vector<absl::Cord> bodies = Bodies();
   const std::unique_ptr<Engine> engine = MakeEngine(true);
-  IndexedBatch turn(engine.get());
+  IndexedBatch edits(engine.get());
   for (int i = 0; i < kKeys; ++i) {
     Command command;
     command.operation = Operation::kSet;
     command.version = i + 1;
     command.body = bodies[i];
-    CHECK(Apply(kSpace, command, &turn).ok());
-    if (i % 1000 == 999) CHECK(turn.Commit().ok());
+    CHECK(Apply(kScope, command, &edits).ok());
+    if (i % 1000 == 999) CHECK(edits.Commit().ok());
   }
   v1::GetRequest request;
   uint64_t n = 0;
   for (auto _ : state) {
     request.set_key(KeyOf(++n));
-    benchmark::DoNotOptimize(Get(kSpace, absl::Cord(request.SerializeAsString()), *engine));
+    benchmark::DoNotOptimize(Get(kScope, absl::Cord(request.SerializeAsString()), *engine));
   }
   state.SetItemsProcessed(state.iterations());
 }

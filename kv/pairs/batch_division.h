@@ -1,8 +1,8 @@
-// A batch over several ranges: dividing the request, putting the answers together again.
+// Divides a batch request among several ranges and joins their responses.
 //
-// For the front end, which sends each part to its own range. Values are referenced, never copied.
-// Operations keep their position in the client's batch, so that RequestId means the same operation
-// however a batch is divided, before a split and after it. Pure functions.
+// The front end sends each part to its range. Every operation keeps its position in the client's
+// batch, so a RequestId identifies the same operation however the batch is divided, also after a
+// split. The functions are pure, and they share values instead of copying them.
 
 #ifndef RASPUTIN_KV_PAIRS_BATCH_DIVISION_H_
 #define RASPUTIN_KV_PAIRS_BATCH_DIVISION_H_
@@ -17,29 +17,29 @@
 
 namespace rasputin::kv {
 
-// What a client gets of a batch holds at most about so many bytes of values, however many ranges
-// answer. One range keeps to the same (kBatchResponseBytesMax).
+// The joined response holds at most about this many bytes of values. The response of a single range
+// has the same limit (kBatchResponseBytesMax).
 inline constexpr uint64_t kBatchAnswerBytesMax = 16 << 20;
 
-// The user key of each operation, in order. INVALID_ARGUMENT: not a BatchRequest.
+// Returns the user key of each operation in order, or INVALID_ARGUMENT for a malformed request.
 absl::StatusOr<std::vector<std::string>> BatchKeys(const absl::Cord& request);
 
-// The BatchRequest of the chosen operations: `indexes` into the operations of `request`, ascending,
-// not empty. Collection, RequestId and consistency are those of `request`. INVALID_ARGUMENT: not a
-// BatchRequest, or an index beyond its operations.
+// Returns a BatchRequest with the operations of `request` at `indexes`, which must ascend and not
+// be empty. It keeps the collection, the RequestId and the consistency. Returns INVALID_ARGUMENT if
+// the request is malformed or an index is out of range.
 absl::StatusOr<absl::Cord> SubBatch(const absl::Cord& request, absl::Span<const uint32_t> indexes);
 
-// The encoded results (BatchResult) of a BatchResponse, in order. INTERNAL: not one, or not
-// `count`.
+// Returns the encoded BatchResults of a BatchResponse in order. Returns INTERNAL if the response is
+// malformed or does not hold `count` results.
 absl::StatusOr<std::vector<absl::Cord>> BatchResults(const absl::Cord& response, uint32_t count);
-// A BatchResult that holds an OperationError. `code`: gRPC's, not 0;
-// `detail`: an encoded rasputin.v1.ErrorDetail, may be empty.
+// Returns a BatchResult that holds an OperationError. `code` is a gRPC code other than OK. `detail`
+// is an encoded rasputin.v1.ErrorDetail and may be empty.
 absl::Cord ErrorResult(int code, absl::string_view message, const absl::Cord& detail);
-// The same BatchResult without its value, for an answer that has no room for it. A get becomes
-// RESOURCE_EXHAUSTED; a cas or a delete was executed, and says `value_omitted`. What holds no value
-// stays as it is. `result` must be one of BatchResults.
+// Removes the value from a result of BatchResults, for a response that has no room for it. A get
+// becomes RESOURCE_EXHAUSTED. A cas or delete has already been executed, so it sets
+// `value_omitted`. A result without a value is returned unchanged.
 absl::Cord WithoutValue(const absl::Cord& result);
-// The BatchResponse of these results.
+// Joins encoded results into a BatchResponse.
 absl::Cord BatchResponseOf(absl::Span<const absl::Cord> results);
 
 }  // namespace rasputin::kv

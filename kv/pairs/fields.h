@@ -1,8 +1,8 @@
-// What routing needs to know of a request, read from its bytes without parsing or copying values.
+// Reads the fields that routing needs from an encoded request, without copying its values.
 //
-// Pure functions over an encoded request of rasputin.kv.v1. Any bytes may be given: what is not a
-// valid request is INVALID_ARGUMENT with a text for the user, which holds no keys and no values.
-// Not responsible for collections' names (the directory) nor for bounds of ranges (range/).
+// The functions are pure and accept any bytes. Anything but a valid request of rasputin.kv.v1 gives
+// INVALID_ARGUMENT, with a message for the user that contains no keys or values. They check neither
+// the name of the collection nor the bounds of ranges.
 
 #ifndef RASPUTIN_KV_PAIRS_FIELDS_H_
 #define RASPUTIN_KV_PAIRS_FIELDS_H_
@@ -20,35 +20,37 @@
 namespace rasputin::kv {
 
 struct RequestFields {
-  std::string collection;  // As given; empty: `default`.
+  std::string collection;  // The name as the client gave it. Empty means `default`.
   std::optional<RequestId> request_id;
-  bool read_index = false;  // CONSISTENCY_READ_INDEX.
-  // False: Get, Scan, or a batch that only reads; need not go through the log.
+  bool read_index = false;  // The request asks for CONSISTENCY_READ_INDEX.
+  // This is false for a get, a scan and a batch of gets, which need not go through the log.
   bool mutates = false;
-  // Lowest and highest user key. Scan: `start` and `end`, either may be empty (see ScanRequest).
+  // The lowest and highest user key. For a scan they are `start` and `end`, which may be empty.
   std::string first_key;
   std::string last_key;
-  uint32_t operations = 1;  // Of a batch: how many.
+  uint32_t operations = 1;  // The number of operations, if the request is a batch.
 
-  // For CheckLimits.
+  // CheckLimits uses these sizes.
   uint64_t request_bytes = 0;
-  uint64_t key_bytes_max = 0;    // Of the longest key.
-  uint64_t value_bytes_max = 0;  // Of the longest value, expected values included.
+  uint64_t key_bytes_max = 0;    // The size of the longest key.
+  uint64_t value_bytes_max = 0;  // The size of the longest value or expected value.
 };
 
-// `operation`: kGet, kScan, kSet, kCas, kDelete or kBatch. INVALID_ARGUMENT: not a request of that
-// kind, an unknown or repeated field, an empty key, a missing condition, a malformed RequestId.
+// `operation` must be kGet, kScan, kSet, kCas, kDelete or kBatch. Returns INVALID_ARGUMENT for
+// malformed bytes, an unknown or repeated field, an empty key, a missing condition or a malformed
+// RequestId.
 absl::StatusOr<RequestFields> ReadFields(Operation operation, const absl::Cord& request);
 
-// Operations of an encoded BatchRequest, for measuring: what does not parse ends the count.
+// Counts the operations of an encoded BatchRequest for statistics. Counting stops at malformed
+// bytes.
 struct BatchCount {
   uint32_t operations = 0;
-  uint32_t mutations = 0;  // Those that are no gets.
-  uint32_t deletes = 0;    // Of the mutations.
+  uint32_t mutations = 0;  // Counts all operations but gets.
+  uint32_t deletes = 0;    // Deletes count as mutations too.
 };
 BatchCount CountOperations(const absl::Cord& batch);
 
-// INVALID_ARGUMENT names the limit and the actual size.
+// Returns INVALID_ARGUMENT with the limit and the actual size if the request exceeds a limit.
 absl::Status CheckLimits(const RequestFields& fields, const Limits& limits);
 
 }  // namespace rasputin::kv

@@ -1,9 +1,9 @@
-// Requests of rasputin.kv.v1 in a form that refers to the encoded bytes instead of copying them.
+// Parses requests of rasputin.kv.v1 into structs that point into the encoded bytes.
 //
-// Stricter than protobuf: unknown fields, repeated singular fields and wrong types are refused, so
-// that a node never commits what it would not understand, and every reader of the bytes sees the
-// same request. Not responsible for limits (fields.h). Errors are INVALID_ARGUMENT with a text for
-// the user.
+// The parser is stricter than protobuf: it refuses unknown fields, repeated singular fields and
+// wrong types. A node therefore never commits a request that it does not understand, and all
+// readers of the bytes see the same request. Errors are INVALID_ARGUMENT with a message for the
+// user. Size limits are checked in fields.h.
 
 #ifndef RASPUTIN_KV_PAIRS_REQUEST_PARSER_H_
 #define RASPUTIN_KV_PAIRS_REQUEST_PARSER_H_
@@ -21,17 +21,17 @@ namespace rasputin::kv {
 
 enum class Expectation : uint8_t { kNone = 0, kValue = 1, kVersion = 2, kAbsent = 3 };
 
-// Spans are of the whole request.
+// One operation of a request. Its spans are relative to the whole request.
 struct ParsedOperation {
   Operation kind = Operation::kNone;             // kGet, kSet, kCas or kDelete.
   ByteSpan key;                                  // Never empty.
-  ByteSpan value;                                // kSet, kCas.
-  Expectation expectation = Expectation::kNone;  // kCas: never kNone.
+  ByteSpan value;                                // Used by kSet and kCas.
+  Expectation expectation = Expectation::kNone;  // Never kNone for kCas.
   ByteSpan expected_value;
   uint64_t expected_version = 0;
-  // What is added to RequestId.sequence: its position in the client's batch.
+  // The operation's position in the client's batch, which is added to RequestId.sequence.
   uint32_t position = 0;
-  ByteSpan message;  // In a batch: of the BatchOperation.
+  ByteSpan message;  // In a batch, this spans the whole BatchOperation.
 };
 
 struct ParsedRequest {
@@ -52,7 +52,7 @@ struct ParsedScan {
   uint64_t page_bytes_max = 0;
 };
 
-// `operation`: kGet, kSet, kCas, kDelete or kBatch. `parsed` must be as constructed.
+// `operation` must be kGet, kSet, kCas, kDelete or kBatch. `*parsed` must be newly constructed.
 absl::Status ParseRequest(Operation operation, const absl::Cord& request, ParsedRequest* parsed);
 absl::Status ParseScan(const absl::Cord& request, ParsedScan* parsed);
 

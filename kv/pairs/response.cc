@@ -44,26 +44,26 @@ void AppendValue(uint32_t field, const ResponseValue& value, absl::Cord* out) {
 
 }  // namespace
 
-absl::string_view HeldRow::payload() const {
+absl::string_view OwnedRow::payload() const {
   return absl::string_view(bytes).substr(kRowHeaderBytes);
 }
 
-absl::StatusOr<std::optional<HeldRow>> TakeRow(std::optional<std::string> row) {
-  if (!row) return std::optional<HeldRow>();
+absl::StatusOr<std::optional<OwnedRow>> TakeRow(std::optional<std::string> row) {
+  if (!row) return std::optional<OwnedRow>();
   RowView view;
   absl::Status status = DecodeRow(*row, &view);
   if (!status.ok()) return status;
-  return std::optional<HeldRow>(HeldRow{view.version, *std::move(row)});
+  return std::optional<OwnedRow>(OwnedRow{view.version, *std::move(row)});
 }
 
-ResponseValue ValueOf(HeldRow row) {
+ResponseValue ValueOf(OwnedRow row) {
   ResponseValue value;
   value.bytes = absl::Cord(std::move(row.bytes));
   value.bytes.RemovePrefix(kRowHeaderBytes);
   return value;
 }
 
-absl::Cord EncodeGetResponse(std::optional<HeldRow> row) {
+absl::Cord EncodeGetResponse(std::optional<OwnedRow> row) {
   if (!row) return absl::Cord();
   std::string head;
   AppendNumberField(1, 1, &head);

@@ -1,7 +1,7 @@
-// Responses of rasputin.kv.v1, encoded without a copy of the value where it is large.
+// Encodes responses of rasputin.kv.v1 without copying large values.
 //
-// Pure functions; rows are those of key.h. Not responsible for which response is due
-// (state_machine.h).
+// The functions are pure. Rows have the format of kv/format/key.h. state_machine.h decides which
+// response a request gets.
 
 #ifndef RASPUTIN_KV_PAIRS_RESPONSE_H_
 #define RASPUTIN_KV_PAIRS_RESPONSE_H_
@@ -18,34 +18,35 @@
 
 namespace rasputin::kv {
 
-// A row as read from the engine, taken apart; the payload is not copied.
-struct HeldRow {
+// A decoded data row that owns the bytes read from the engine.
+struct OwnedRow {
   uint64_t version = 0;
   std::string bytes;  // The whole row.
 
   absl::string_view payload() const;
 };
-// nullopt: no row. DATA_LOSS: see DecodeRow.
-absl::StatusOr<std::optional<HeldRow>> TakeRow(std::optional<std::string> row);
+// Decodes a row and takes over its bytes. Passes nullopt through, and fails as DecodeRow does.
+absl::StatusOr<std::optional<OwnedRow>> TakeRow(std::optional<std::string> row);
 
-// The value of a response: what to send, or that it is left out.
+// The value in a response, or the mark that it was left out.
 struct ResponseValue {
   absl::Cord bytes;
   bool omitted = false;
 };
-// References the row's bytes if they are many.
-ResponseValue ValueOf(HeldRow row);
+// Returns the row's payload. A large payload is not copied.
+ResponseValue ValueOf(OwnedRow row);
 
-absl::Cord EncodeGetResponse(std::optional<HeldRow> row);
+absl::Cord EncodeGetResponse(std::optional<OwnedRow> row);
 std::string EncodeSetResponse(uint64_t version);
-// `found` and `version`: of what the key holds now.
+// `found` and `version` describe the key after the operation.
 absl::Cord EncodeCasResponse(bool success, bool found, uint64_t version,
                              const ResponseValue& value);
-// `version`: of the removal.
+// `version` is the version of the deletion itself.
 absl::Cord EncodeDeleteResponse(uint64_t previous_version, const ResponseValue& previous,
                                 uint64_t version);
 
-// A BatchResult: the response under its field, or the error. `field`: of the oneof, 1 to 4.
+// Encodes a BatchResult with the outcome's error, or with its response in the oneof field `field`
+// (1 to 4).
 absl::Cord EncodeBatchResult(uint32_t field, const Outcome& outcome);
 
 }  // namespace rasputin::kv

@@ -25,7 +25,7 @@ struct Page {
   uint64_t bytes_max = 0;
 };
 
-Page PageOf(const RangeScope& space, absl::string_view start, absl::string_view end,
+Page PageOf(const RangeScope& scope, absl::string_view start, absl::string_view end,
             const absl::Cord& request, const ParsedScan& scan) {
   const CordBytes bytes(request);
   std::string start_scratch;
@@ -33,10 +33,10 @@ Page PageOf(const RangeScope& space, absl::string_view start, absl::string_view 
   const absl::string_view first = bytes.View(scan.start, &start_scratch);
   const absl::string_view stop = bytes.View(scan.end, &end_scratch);
   Page page;
-  page.begin = DataKey(space.collection_id, std::max(first, start));
+  page.begin = DataKey(scope.collection_id, std::max(first, start));
   page.range_ends_first = !end.empty() && (stop.empty() || end < stop);
   const absl::string_view last = page.range_ends_first ? end : stop;
-  page.end = last.empty() ? DataEnd(space.collection_id) : DataKey(space.collection_id, last);
+  page.end = last.empty() ? DataEnd(scope.collection_id) : DataKey(scope.collection_id, last);
   page.rows_max =
       scan.page_rows_max == 0 ? kPageRowsMax : std::min(scan.page_rows_max, kPageRowsMax);
   if (scan.limit != 0) page.rows_max = std::min(page.rows_max, scan.limit);
@@ -124,7 +124,7 @@ absl::StatusOr<Rows> ReadRows(const Page& page, bool keys_only, uint64_t passes_
 
 }  // namespace
 
-absl::StatusOr<Outcome> ScanPage(const RangeScope& space, absl::string_view start,
+absl::StatusOr<Outcome> ScanPage(const RangeScope& scope, absl::string_view start,
                                  absl::string_view end, const absl::Cord& request,
                                  const Engine& engine, uint64_t passes_max, EmptySpans* empty) {
   Outcome outcome;
@@ -135,7 +135,7 @@ absl::StatusOr<Outcome> ScanPage(const RangeScope& space, absl::string_view star
     outcome.message = std::string(status.message());
     return outcome;
   }
-  const Page page = PageOf(space, start, end, request, scan);
+  const Page page = PageOf(scope, start, end, request, scan);
   Rows rows;
   if (page.begin < page.end) {
     absl::StatusOr<Rows> read = ReadRows(page, scan.keys_only, passes_max, engine, empty);

@@ -1,7 +1,7 @@
-// What a front end needs to know of a page of a scan, read from its bytes: rows are neither parsed
-// nor copied on their way from the range to the client.
+// Inspects and amends an encoded page of a scan. The front end uses this to pass rows from a range
+// to the client without parsing or copying them.
 //
-// Pure functions over an encoded rasputin.kv.v1.ScanResponse; any bytes may be given.
+// A page is an encoded rasputin.kv.v1.ScanResponse. The functions are pure and accept any bytes.
 
 #ifndef RASPUTIN_KV_PAIRS_SCAN_PAGE_H_
 #define RASPUTIN_KV_PAIRS_SCAN_PAGE_H_
@@ -18,17 +18,16 @@ namespace rasputin::kv {
 struct ScanPageSummary {
   uint64_t rows = 0;
   bool more = false;
-  std::string resume_key;  // With `more`.
+  std::string resume_key;  // Only meaningful if `more` is set.
 };
 
-// DATA_LOSS: this is no page.
+// Returns DATA_LOSS if the page is malformed.
 absl::StatusOr<ScanPageSummary> SummarizeScanPage(const absl::Cord& page);
 
-// Makes the page say that there is more, from `resume_key` on. Appended: of a field that occurs
-// twice the last counts.
+// Sets `more` and `resume_key` by appending them. In protobuf, the last occurrence of a field wins.
 void SetMore(absl::string_view resume_key, absl::Cord* page);
 
-// Makes the page say which keys it speaks of: from `start` on and before `end`. Appended; once.
+// Appends the fields which say that the page covers [start, end). Call it at most once for a page.
 void SetCovered(absl::string_view start, absl::string_view end, absl::Cord* page);
 
 }  // namespace rasputin::kv

@@ -33,7 +33,7 @@ Outcome Answer(absl::Cord response) {
 Outcome SessionExpired() {
   return Refuse(OutcomeCode::kSessionExpired,
                 absl::StrCat("the request_id is older than what is remembered (",
-                             kIssuedAgeMaxMs / 60000, " minutes, ", kSessionPlaces,
+                             kIssuedAgeMaxMs / 60000, " minutes, ", kSessionSlots,
                              " sequences per client): whether it was executed is unknown"));
 }
 
@@ -52,13 +52,13 @@ uint32_t ResultField(Operation kind) {
 
 using ReadRow = absl::FunctionRef<absl::StatusOr<std::optional<std::string>>(absl::string_view)>;
 
-absl::StatusOr<std::optional<HeldRow>> Hold(absl::StatusOr<std::optional<std::string>> row) {
+absl::StatusOr<std::optional<OwnedRow>> Hold(absl::StatusOr<std::optional<std::string>> row) {
   if (!row.ok()) return row.status();
   return TakeRow(*std::move(row));
 }
 
 absl::StatusOr<Outcome> GetOne(absl::string_view key, ReadRow read, uint64_t budget) {
-  absl::StatusOr<std::optional<HeldRow>> row = Hold(read(key));
+  absl::StatusOr<std::optional<OwnedRow>> row = Hold(read(key));
   if (!row.ok()) return row.status();
   if (row->has_value() && (*row)->payload().size() > budget) {
     return Refuse(OutcomeCode::kResourceExhausted,
@@ -91,12 +91,12 @@ class BatchAnswer {
 // One command while it is applied.
 class Application {
  public:
-  Application(const RangeScope& space, const Command& command, IndexedBatch* turn)
-      : space_(space),
+  Application(const RangeScope& scope, const Command& command, IndexedBatch* edits)
+      : scope_(scope),
         command_(command),
-        turn_(turn),
+        edits_(edits),
         bytes_(command.body),
-        sessions_(space.range_id, command.version, turn) {}
+        sessions_(scope.range_id, command.version, edits) {}
 
   absl::StatusOr<Outcome> Run() {
     const absl::Status status = ParseRequest(command_.operation, command_.body, &parsed_);
@@ -131,21 +131,21 @@ class Application {
   }
 
   // Answers a repeat; nullopt: the operation is new.
-  absl::StatusOr<std::optional<Outcome>> Recall(const ParsedOperation& operation) {
+  absl::StatusOr<std::optional<Outcome>> Lookup(const ParsedOperation& operation) {
     std::string remembered;
-    absl::StatusOr<SessionTable::Memory> memory =
-        sessions_.Recall(SequenceOf(operation), operation.kind, &remembered);
+    absl::StatusOr<SessionTable::LookupResult> memory =
+        sessions_.Lookup(SequenceOf(operation), operation.kind, &remembered);
     if (!memory.ok()) return memory.status();
     switch (*memory) {
-      case SessionTable::Memory::kNew:
+      case SessionTable::LookupResult::kNew:
         return std::optional<Outcome>();
-      case SessionTable::Memory::kForgotten:
+      case SessionTable::LookupResult::kForgotten:
         return std::optional<Outcome>(SessionExpired());
-      case SessionTable::Memory::kMismatch:
+      case SessionTable::LookupResult::kMismatch:
         return std::optional<Outcome>(
             Refuse(OutcomeCode::kInvalidArgument,
                    "request_id.sequence was used before for a request of another kind"));
-      case SessionTable::Memory::kRepeat:
+      case SessionTable::LookupResult::kRepeat:
         break;
     }
     return std::optional<Outcome>(Answer(absl::Cord(std::move(remembered))));
@@ -161,13 +161,13 @@ class Application {
 
   absl::StatusOr<Outcome> RunOne(const ParsedOperation& operation, uint64_t budget) {
     std::string scratch;
-    std::string key = DataKey(space_.collection_id, bytes_.View(operation.key, &scratch));
+    std::string key = DataKey(scope_.collection_id, bytes_.View(operation.key, &scratch));
     if (operation.kind == Operation::kGet) {
       return GetOne(
-          key, [this](absl::string_view k) { return turn_->Get(k); }, budget);
+          key, [this](absl::string_view k) { return edits_->Get(k); }, budget);
     }
     if (command_.session) {
-      absl::StatusOr<std::optional<Outcome>> repeat = Recall(operation);
+      absl::StatusOr<std::optional<Outcome>> repeat = Lookup(operation);
       if (!repeat.ok()) return repeat.status();
       if (repeat->has_value()) return **std::move(repeat);
     }
@@ -182,13 +182,13 @@ class Application {
   }
 
   Outcome Set(const ParsedOperation& operation, std::string key) {
-    turn_->Put(std::move(key), EncodeRow(command_.version, bytes_, operation.value));
+    edits_->Put(std::move(key), EncodeRow(command_.version, bytes_, operation.value));
     std::string response = EncodeSetResponse(command_.version);
     Remember(operation, response);
     return Answer(absl::Cord(std::move(response)));
   }
 
-  bool Holds(const ParsedOperation& operation, const std::optional<HeldRow>& row) const {
+  bool Holds(const ParsedOperation& operation, const std::optional<OwnedRow>& row) const {
     switch (operation.expectation) {
       case Expectation::kAbsent:
         return !row.has_value();
@@ -203,14 +203,14 @@ class Application {
   }
 
   absl::StatusOr<Outcome> Cas(const ParsedOperation& operation, std::string key, uint64_t budget) {
-    absl::StatusOr<std::optional<HeldRow>> row = Hold(turn_->Get(key));
+    absl::StatusOr<std::optional<OwnedRow>> row = Hold(edits_->Get(key));
     if (!row.ok()) return row.status();
     const bool success = Holds(operation, *row);
     bool found = true;
     uint64_t version = command_.version;
     ResponseValue value;
     if (success) {
-      turn_->Put(std::move(key), EncodeRow(command_.version, bytes_, operation.value));
+      edits_->Put(std::move(key), EncodeRow(command_.version, bytes_, operation.value));
       value.bytes = bytes_.Sub(operation.value);
     } else {
       found = row->has_value();
@@ -224,13 +224,13 @@ class Application {
 
   absl::StatusOr<Outcome> Delete(const ParsedOperation& operation, std::string key,
                                  uint64_t budget) {
-    absl::StatusOr<std::optional<HeldRow>> row = Hold(turn_->Get(key));
+    absl::StatusOr<std::optional<OwnedRow>> row = Hold(edits_->Get(key));
     if (!row.ok()) return row.status();
     if (!row->has_value()) {
       Remember(operation, "");
       return Answer(absl::Cord());
     }
-    turn_->Delete(std::move(key));
+    edits_->Delete(std::move(key));
     const uint64_t previous_version = (*row)->version;
     return AnswerAndRemember(operation, ValueOf(**std::move(row)), budget,
                              [&](const ResponseValue& v) {
@@ -250,9 +250,9 @@ class Application {
     return Answer(encode(value.bytes.size() > budget ? omitted : value));
   }
 
-  const RangeScope& space_;
+  const RangeScope& scope_;
   const Command& command_;
-  IndexedBatch* const turn_;
+  IndexedBatch* const edits_;
   const CordBytes bytes_;
   SessionTable sessions_;
   ParsedRequest parsed_;
@@ -260,20 +260,21 @@ class Application {
 
 }  // namespace
 
-absl::StatusOr<Outcome> Apply(const RangeScope& space, const Command& command, IndexedBatch* turn) {
+absl::StatusOr<Outcome> Apply(const RangeScope& scope, const Command& command,
+                              IndexedBatch* edits) {
   switch (command.operation) {
     case Operation::kSet:
     case Operation::kCas:
     case Operation::kDelete:
     case Operation::kBatch:
-      return Application(space, command, turn).Run();
+      return Application(scope, command, edits).Run();
     default:
       return absl::InternalError(absl::StrCat("operation ", static_cast<int>(command.operation),
                                               " is not one of the kv type"));
   }
 }
 
-absl::StatusOr<Outcome> Get(const RangeScope& space, const absl::Cord& request,
+absl::StatusOr<Outcome> Get(const RangeScope& scope, const absl::Cord& request,
                             const Engine& engine) {
   ParsedRequest parsed;
   absl::Status status = ParseRequest(Operation::kGet, request, &parsed);
@@ -281,11 +282,11 @@ absl::StatusOr<Outcome> Get(const RangeScope& space, const absl::Cord& request,
   std::string scratch;
   const absl::string_view key = CordBytes(request).View(parsed.operations[0].key, &scratch);
   return GetOne(
-      DataKey(space.collection_id, key), [&](absl::string_view k) { return engine.Get(k); },
+      DataKey(scope.collection_id, key), [&](absl::string_view k) { return engine.Get(k); },
       ~uint64_t{0});
 }
 
-absl::StatusOr<Outcome> GetBatch(const RangeScope& space, const absl::Cord& request,
+absl::StatusOr<Outcome> GetBatch(const RangeScope& scope, const absl::Cord& request,
                                  const Engine& engine) {
   ParsedRequest parsed;
   absl::Status status = ParseRequest(Operation::kBatch, request, &parsed);
@@ -298,7 +299,7 @@ absl::StatusOr<Outcome> GetBatch(const RangeScope& space, const absl::Cord& requ
       return absl::InternalError("a batch that writes was given to be read");
     }
     absl::StatusOr<Outcome> outcome = GetOne(
-        DataKey(space.collection_id, bytes.View(operation.key, &scratch)),
+        DataKey(scope.collection_id, bytes.View(operation.key, &scratch)),
         [&](absl::string_view k) { return engine.Get(k); }, answer.budget());
     if (!outcome.ok()) return outcome.status();
     answer.Add(Operation::kGet, *outcome);

@@ -1,9 +1,8 @@
-// What a command means: applies committed commands of one range to the engine, and serves reads.
+// The state machine of key-value collections: it applies committed commands and serves reads.
 //
-// Deterministic: the same commands in the same order give the same edits and the same outcomes on
-// every replica. Knows no consensus, no clock, no descriptors beyond the collection id and bounds
-// it is given. All ranges of a turn share one EngineBatch through a IndexedBatch (turn.h), which
-// also lets a command see the edits of earlier commands of the turn. Not thread-safe.
+// It is deterministic: the same commands in the same order give the same edits and outcomes on
+// every replica. It knows nothing of consensus, clocks or descriptors. Commands write to an
+// IndexedBatch, through which they also see the pending edits of earlier commands. Not thread-safe.
 
 #ifndef RASPUTIN_KV_PAIRS_STATE_MACHINE_H_
 #define RASPUTIN_KV_PAIRS_STATE_MACHINE_H_
@@ -23,46 +22,48 @@
 
 namespace rasputin::kv {
 
-// The part of a range that the state machine needs: where its keys and its own rows lie.
+// The ids that locate a range's range-local rows and its data in the engine.
 struct RangeScope {
   uint64_t range_id = 0;
   uint64_t collection_id = 0;
 };
 
-// Applies one operation of the kv type (Set, Cas, Delete, Batch; formats.md "Command"): consults
-// and updates the session table [H-17], writes rows with `header.version`, adds edits to `turn`.
-// The outcome holds the encoded response message of the operation, or the refusal; a body that is
-// not a request is refused alike by every replica and changes nothing. An error status (engine
-// failure, damaged data, an operation that is not of the kv type) stops the replica [H-18].
-absl::StatusOr<Outcome> Apply(const RangeScope& space, const Command& command, IndexedBatch* turn);
+// Applies a Set, Cas, Delete or Batch command (see "Formats" in kv/README.md). It consults and
+// updates the session table [H-17], and adds rows with `command.version` to `edits`. The outcome
+// holds the encoded response or a refusal. Every replica refuses a malformed body in the same way
+// and changes nothing. An error status means an engine failure, damaged data or an operation of
+// another type, and it stops the replica [H-18].
+absl::StatusOr<Outcome> Apply(const RangeScope& scope, const Command& command, IndexedBatch* edits);
 
-// The results of a batch together hold at most about so many bytes of values: further gets answer
-// RESOURCE_EXHAUSTED, further cas and delete `value_omitted`.
+// The results of a batch hold at most about this many bytes of values. Beyond that, a get answers
+// RESOURCE_EXHAUSTED, and a cas or delete sets `value_omitted`.
 inline constexpr uint64_t kBatchResponseBytesMax = 16 << 20;
 
-// Reads of the applied state. `request` is the encoded request message of the operation.
-absl::StatusOr<Outcome> Get(const RangeScope& space, const absl::Cord& request,
+// Answers an encoded GetRequest from the applied state.
+absl::StatusOr<Outcome> Get(const RangeScope& scope, const absl::Cord& request,
                             const Engine& engine);
-// A batch that only reads (RequestFields::mutates is false), without the log.
-absl::StatusOr<Outcome> GetBatch(const RangeScope& space, const absl::Cord& request,
+// Answers an encoded BatchRequest that holds only gets (RequestFields::mutates is false).
+absl::StatusOr<Outcome> GetBatch(const RangeScope& scope, const absl::Cord& request,
                                  const Engine& engine);
 
-// A page of a scan: its defaults and upper limits. With the keys that say which part of the scan it
-// is (three at most), the largest page is an answer of 4 MiB, which gRPC clients take.
+// These are the defaults and limits for a page of a scan. kPageBytesMax leaves room for three keys
+// that describe the page, so that the response fits the 4 MiB that gRPC clients accept by default.
 inline constexpr uint64_t kPageRowsMax = 1000;
 inline constexpr uint64_t kPageBytesDefault = 1 << 20;
 inline constexpr uint64_t kPageBytesMax = (4 << 20) - (32 << 10);
-// Deleted entries that a page may pass: as much work as a page of rows (0.3 us each, measured).
+// A page may step over this many deleted entries. At a measured 0.3 us each, that is as much work
+// as a full page of rows.
 inline constexpr uint64_t kPagePassesMax = 2000;
 
-// One page: as many rows, and as many encoded bytes of them, as the request's `limit`,
-// `page_rows_max` and `page_bytes_max` allow, but always the first row. The response says whether
-// there may be more and the key to resume at, which is `end` where the range ends before the
-// request does. Bounded by [start, end) of the range (user keys; empty end: the end of the
-// collection). A page that has passed more than `passes_max` deleted entries ends as well, perhaps
-// with `more` and without a row; what was passed before the first row is noted in `empty`, and not
-// passed again. Null: neither is done.
-absl::StatusOr<Outcome> ScanPage(const RangeScope& space, absl::string_view start,
+// Reads one page of a scan within the range's user keys [start, end). An empty `end` is the end of
+// the collection. The request's `limit`, `page_rows_max` and `page_bytes_max` bound the page, but
+// the first row always fits. The response says whether more rows may follow and where to resume. If
+// the range ends before the scan does, the scan resumes at `end`.
+//
+// A page also ends after stepping over more than `passes_max` deleted entries, so it may have
+// `more` set and no rows. If `empty` is not null, the deleted span before the first row is recorded
+// there, and later scans skip it.
+absl::StatusOr<Outcome> ScanPage(const RangeScope& scope, absl::string_view start,
                                  absl::string_view end, const absl::Cord& request,
                                  const Engine& engine, uint64_t passes_max = kPagePassesMax,
                                  EmptySpans* empty = nullptr);

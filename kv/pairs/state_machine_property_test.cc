@@ -27,7 +27,7 @@ constexpr uint64_t kStartMs = 1'700'000'000'000;
 
 // One entry of the log that both ranges share in this test.
 struct Entry {
-  RangeScope space;
+  RangeScope scope;
   absl::Cord command;
   bool copy_sessions = false;  // Instead of a command: what a split does.
 };
@@ -40,7 +40,7 @@ class LogMaker {
     std::vector<Entry> log;
     for (int i = 0; i < entries; ++i) {
       Entry entry;
-      entry.space = {1 + Pick(2), 10};
+      entry.scope = {1 + Pick(2), 10};
       if (Pick(200) == 0) {
         entry.copy_sessions = true;
         log.push_back(entry);
@@ -148,27 +148,27 @@ class LogMaker {
 
 // Applies one entry, with its index as the applied row of a range of its own, so that a restart
 // knows where it was. The text tells everything a client would see.
-std::string ApplyEntry(const Entry& entry, uint64_t index, IndexedBatch* turn) {
+std::string ApplyEntry(const Entry& entry, uint64_t index, IndexedBatch* edits) {
   std::string text;
   if (entry.copy_sessions) {
-    EXPECT_TRUE(CopySessions(entry.space.range_id, 100 + index, turn).ok());
+    EXPECT_TRUE(CopySessions(entry.scope.range_id, 100 + index, edits).ok());
   } else {
     const absl::StatusOr<Command> command = DecodeCommand(entry.command);
     EXPECT_TRUE(command.ok());
-    const absl::StatusOr<Outcome> outcome = Apply(entry.space, *command, turn);
+    const absl::StatusOr<Outcome> outcome = Apply(entry.scope, *command, edits);
     EXPECT_TRUE(outcome.ok()) << outcome.status();
     text = std::to_string(static_cast<int>(outcome->code)) + outcome->message +
            std::string(outcome->response);
   }
-  WriteAppliedState(99, {index, 1, 0}, turn);
+  WriteAppliedState(99, {index, 1, 0}, edits);
   return text;
 }
 
 // As a store does it: a stalling engine is asked again.
-void Commit(IndexedBatch* turn) {
+void Commit(IndexedBatch* edits) {
   absl::Status status;
   do {
-    status = turn->Commit();
+    status = edits->Commit();
   } while (absl::IsResourceExhausted(status));
   EXPECT_TRUE(status.ok()) << status;
 }
@@ -181,10 +181,10 @@ struct Result {
 Result Reference(const std::vector<Entry>& log) {
   Result result;
   MemoryEngine engine;
-  IndexedBatch turn(&engine);
+  IndexedBatch edits(&engine);
   for (size_t i = 0; i < log.size(); ++i) {
-    result.outcomes.push_back(ApplyEntry(log[i], i + 1, &turn));
-    EXPECT_TRUE(turn.Commit().ok());
+    result.outcomes.push_back(ApplyEntry(log[i], i + 1, &edits));
+    EXPECT_TRUE(edits.Commit().ok());
   }
   result.hash = StateHash(engine, "", "").value();
   return result;
@@ -196,22 +196,22 @@ Result RandomTurns(const std::vector<Entry>& log, uint64_t seed, Engine* engine,
   std::mt19937_64 random(seed);
   Result result;
   result.outcomes.resize(log.size());
-  auto turn = std::make_unique<IndexedBatch>(engine);
+  auto edits = std::make_unique<IndexedBatch>(engine);
   for (size_t i = 0; i < log.size();) {
-    result.outcomes[i] = ApplyEntry(log[i], i + 1, turn.get());
+    result.outcomes[i] = ApplyEntry(log[i], i + 1, edits.get());
     ++i;
-    if (random() % 8 == 0 || i == log.size()) Commit(turn.get());
+    if (random() % 8 == 0 || i == log.size()) Commit(edits.get());
     if (random() % 50 == 0) {
       EXPECT_TRUE(engine->StartFlush().ok());
     }
     if (random() % 150 == 0) {
-      turn.reset();  // Its edits are lost too.
+      edits.reset();  // Its edits are lost too.
       engine = restart();
-      turn = std::make_unique<IndexedBatch>(engine);
+      edits = std::make_unique<IndexedBatch>(engine);
       i = ReadAppliedState(99, *engine).value().value_or(AppliedState()).index;
     }
   }
-  Commit(turn.get());
+  Commit(edits.get());
   result.hash = StateHash(*engine, "", "").value();
   return result;
 }

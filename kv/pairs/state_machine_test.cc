@@ -20,12 +20,12 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
-constexpr RangeScope kSpace{7, 42};
+constexpr RangeScope kScope{7, 42};
 constexpr uint64_t kStartMs = 1'700'000'000'000;
 
 class StateMachine : public ::testing::Test {
  protected:
-  StateMachine() : turn_(&engine_) {}
+  StateMachine() : edits_(&engine_) {}
 
   uint64_t NextVersion() { return version_ += 1; }
 
@@ -39,10 +39,10 @@ class StateMachine : public ::testing::Test {
       const auto& id = request.request_id();
       command.session = {id.client_id(), id.sequence(), id.acked_below(), id.issued_at_ms()};
     }
-    absl::StatusOr<Outcome> outcome = Apply(kSpace, command, &turn_);
+    absl::StatusOr<Outcome> outcome = Apply(kScope, command, &edits_);
     EXPECT_TRUE(outcome.ok()) << outcome.status();
     if (commit_each_) {
-      EXPECT_TRUE(turn_.Commit().ok());
+      EXPECT_TRUE(edits_.Commit().ok());
     }
     return *std::move(outcome);
   }
@@ -66,19 +66,19 @@ class StateMachine : public ::testing::Test {
     return Decode<v1::DeleteResponse>(Run(Operation::kDelete, request));
   }
   v1::GetResponse Read(const std::string& key) {
-    EXPECT_TRUE(turn_.Commit().ok());
+    EXPECT_TRUE(edits_.Commit().ok());
     v1::GetRequest request;
     request.set_key(key);
     absl::StatusOr<Outcome> outcome =
-        kv::Get(kSpace, absl::Cord(request.SerializeAsString()), engine_);
+        kv::Get(kScope, absl::Cord(request.SerializeAsString()), engine_);
     EXPECT_TRUE(outcome.ok());
     return Decode<v1::GetResponse>(*outcome);
   }
   v1::ScanResponse Page(const v1::ScanRequest& request, const std::string& start = "",
                         const std::string& end = "", uint64_t passes_max = kPagePassesMax) {
-    EXPECT_TRUE(turn_.Commit().ok());
+    EXPECT_TRUE(edits_.Commit().ok());
     absl::StatusOr<Outcome> outcome =
-        ScanPage(kSpace, start, end, absl::Cord(request.SerializeAsString()), engine_, passes_max);
+        ScanPage(kScope, start, end, absl::Cord(request.SerializeAsString()), engine_, passes_max);
     EXPECT_TRUE(outcome.ok());
     return Decode<v1::ScanResponse>(*outcome);
   }
@@ -89,7 +89,7 @@ class StateMachine : public ::testing::Test {
   }
 
   MemoryEngine engine_;
-  IndexedBatch turn_;
+  IndexedBatch edits_;
   uint64_t version_ = kStartMs << 16;
   bool commit_each_ = false;
 };
@@ -136,12 +136,12 @@ TEST_F(StateMachine, DeleteReturnsWhatItRemoved) {
 
 TEST_F(StateMachine, ASetWithoutRequestIdIsExactlyOnePut) {
   Set("a", "1");
-  EXPECT_EQ(turn_.SizeBytes(), DataKey(kSpace.collection_id, "a").size() + kRowHeaderBytes + 1);
+  EXPECT_EQ(edits_.SizeBytes(), DataKey(kScope.collection_id, "a").size() + kRowHeaderBytes + 1);
 }
 
 TEST_F(StateMachine, CollectionsDoNotSeeEachOthersKeys) {
   Set("a", "1");
-  ASSERT_TRUE(turn_.Commit().ok());
+  ASSERT_TRUE(edits_.Commit().ok());
   v1::GetRequest request;
   request.set_key("a");
   const RangeScope other{7, 43};
@@ -260,18 +260,18 @@ TEST_F(StateMachine, ABatchNeverAnswersMoreThanItsLimit) {
 
 TEST_F(StateMachine, ABatchThatOnlyReadsNeedsNoCommand) {
   Set("a", "1");
-  ASSERT_TRUE(turn_.Commit().ok());
+  ASSERT_TRUE(edits_.Commit().ok());
   v1::BatchRequest request;
   request.add_operations()->mutable_get()->set_key("a");
   request.add_operations()->mutable_get()->set_key("b");
   const absl::StatusOr<Outcome> outcome =
-      GetBatch(kSpace, absl::Cord(request.SerializeAsString()), engine_);
+      GetBatch(kScope, absl::Cord(request.SerializeAsString()), engine_);
   const auto response = Decode<v1::BatchResponse>(*outcome);
   EXPECT_EQ(response.results(0).get().value(), "1");
   EXPECT_FALSE(response.results(1).get().found());
   EXPECT_TRUE(response.results(1).has_get());
   request.add_operations()->mutable_set()->set_key("a");
-  EXPECT_FALSE(GetBatch(kSpace, absl::Cord(request.SerializeAsString()), engine_).ok());
+  EXPECT_FALSE(GetBatch(kScope, absl::Cord(request.SerializeAsString()), engine_).ok());
 }
 
 TEST_F(StateMachine, ABodyThatIsNoRequestIsRefusedAndChangesNothing) {
@@ -281,24 +281,24 @@ TEST_F(StateMachine, ABodyThatIsNoRequestIsRefusedAndChangesNothing) {
        {Operation::kSet, Operation::kCas, Operation::kDelete, Operation::kBatch}) {
     command.operation = operation;
     command.body = absl::Cord("\xff\xff garbage");
-    absl::StatusOr<Outcome> outcome = Apply(kSpace, command, &turn_);
+    absl::StatusOr<Outcome> outcome = Apply(kScope, command, &edits_);
     ASSERT_TRUE(outcome.ok());
     EXPECT_EQ(outcome->code, OutcomeCode::kInvalidArgument);
   }
-  EXPECT_TRUE(turn_.Empty());
+  EXPECT_TRUE(edits_.Empty());
   command.operation = Operation::kSplit;
-  EXPECT_FALSE(Apply(kSpace, command, &turn_).ok());
+  EXPECT_FALSE(Apply(kScope, command, &edits_).ok());
 }
 
 TEST_F(StateMachine, ADamagedRowIsDataLossAndNotAnAnswer) {
   EngineBatch batch;
-  batch.Put(DataKey(kSpace.collection_id, "a"), "short");
-  batch.Put(DataKey(kSpace.collection_id, "b"), std::string("\x02\x00 of a newer format", 20));
+  batch.Put(DataKey(kScope.collection_id, "a"), "short");
+  batch.Put(DataKey(kScope.collection_id, "b"), std::string("\x02\x00 of a newer format", 20));
   ASSERT_TRUE(engine_.Write(batch).ok());
   for (const char* key : {"a", "b"}) {
     v1::GetRequest request;
     request.set_key(key);
-    EXPECT_EQ(kv::Get(kSpace, absl::Cord(request.SerializeAsString()), engine_).status().code(),
+    EXPECT_EQ(kv::Get(kScope, absl::Cord(request.SerializeAsString()), engine_).status().code(),
               absl::StatusCode::kDataLoss);
   }
 }
@@ -447,8 +447,8 @@ class Scans : public StateMachine {
     for (const char* key : {"a", "b", "ba", "c", "d"}) Set(key, std::string("value of ") + key);
     // Neighbours on both sides, which no scan may see.
     EngineBatch batch;
-    batch.Put(DataKey(kSpace.collection_id - 1, "z"), "not a row");
-    batch.Put(DataKey(kSpace.collection_id + 1, "a"), "not a row");
+    batch.Put(DataKey(kScope.collection_id - 1, "z"), "not a row");
+    batch.Put(DataKey(kScope.collection_id + 1, "a"), "not a row");
     EXPECT_TRUE(engine_.Write(batch).ok());
   }
 };
@@ -565,9 +565,9 @@ TEST_F(Scans, WhatWasPassedOnceIsNotPassedAgainUntilARowIsWrittenThere) {
     request.set_start("job");
     request.set_limit(1);
     for (*pages = 1;; ++*pages) {
-      EXPECT_TRUE(turn_.Commit().ok());
-      const auto outcome = ScanPage(kSpace, "", "", absl::Cord(request.SerializeAsString()),
-                                    engine_, 10, turn_.empty_spans());
+      EXPECT_TRUE(edits_.Commit().ok());
+      const auto outcome = ScanPage(kScope, "", "", absl::Cord(request.SerializeAsString()),
+                                    engine_, 10, edits_.empty_spans());
       EXPECT_TRUE(outcome.ok());
       const auto page = Decode<v1::ScanResponse>(*outcome);
       if (page.rows_size() > 0) return page.rows(0).key();
@@ -598,7 +598,7 @@ TEST_F(Scans, LeavesValuesOutIfAskedTo) {
 }
 
 TEST_F(Scans, RefusesWhatIsNoScanRequest) {
-  absl::StatusOr<Outcome> outcome = ScanPage(kSpace, "", "", absl::Cord("\x08\x01"), engine_);
+  absl::StatusOr<Outcome> outcome = ScanPage(kScope, "", "", absl::Cord("\x08\x01"), engine_);
   ASSERT_TRUE(outcome.ok());
   EXPECT_EQ(outcome->code, OutcomeCode::kInvalidArgument);
 }

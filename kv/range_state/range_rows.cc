@@ -51,8 +51,8 @@ absl::StatusOr<AppliedState> DecodeAppliedState(absl::string_view row) {
   return state;
 }
 
-void WriteAppliedState(uint64_t range_id, const AppliedState& state, IndexedBatch* turn) {
-  turn->Put(RangeRowKey(range_id, kAppliedRow), EncodeAppliedState(state));
+void WriteAppliedState(uint64_t range_id, const AppliedState& state, IndexedBatch* batch) {
+  batch->Put(RangeRowKey(range_id, kAppliedRow), EncodeAppliedState(state));
 }
 
 absl::StatusOr<std::optional<AppliedState>> ReadAppliedState(uint64_t range_id,
@@ -67,8 +67,8 @@ absl::StatusOr<AppliedState> ReadPersistedAppliedState(uint64_t range_id, const 
   return state->value_or(AppliedState());
 }
 
-void WriteDescriptor(uint64_t range_id, std::string encoded, IndexedBatch* turn) {
-  turn->Put(RangeRowKey(range_id, kDescriptorRow), std::move(encoded));
+void WriteDescriptor(uint64_t range_id, std::string encoded, IndexedBatch* batch) {
+  batch->Put(RangeRowKey(range_id, kDescriptorRow), std::move(encoded));
 }
 
 absl::StatusOr<std::vector<std::string>> ListDescriptors(const Engine& engine) {
@@ -127,8 +127,8 @@ std::string AbsorbedKey(uint64_t range_id) {
   return key;
 }
 
-void WriteAbsorbed(uint64_t range_id, std::string encoded, IndexedBatch* turn) {
-  turn->Put(AbsorbedKey(range_id), std::move(encoded));
+void WriteAbsorbed(uint64_t range_id, std::string encoded, IndexedBatch* batch) {
+  batch->Put(AbsorbedKey(range_id), std::move(encoded));
 }
 
 absl::StatusOr<std::vector<std::string>> ListAbsorbed(const Engine& engine) {
@@ -157,8 +157,8 @@ absl::StatusOr<bool> IsAbsorbedPersisted(uint64_t range_id, const Engine& engine
   return row->has_value();
 }
 
-absl::StatusOr<uint64_t> ReadHighestAbsorbed(uint64_t range_id, const IndexedBatch& turn) {
-  const auto row = turn.Get(RangeRowKey(range_id, kHighestAbsorbedRow));
+absl::StatusOr<uint64_t> ReadHighestAbsorbed(uint64_t range_id, const IndexedBatch& batch) {
+  const auto row = batch.Get(RangeRowKey(range_id, kHighestAbsorbedRow));
   if (!row.ok()) return row.status();
   if (!row->has_value()) return uint64_t{0};
   if ((*row)->size() != kTombstoneBytes || (**row)[0] != kFormat) {
@@ -168,35 +168,35 @@ absl::StatusOr<uint64_t> ReadHighestAbsorbed(uint64_t range_id, const IndexedBat
   return ReadFixed64(absl::string_view(**row).substr(1));
 }
 
-void WriteHighestAbsorbed(uint64_t range_id, uint64_t absorbed_range_id, IndexedBatch* turn) {
+void WriteHighestAbsorbed(uint64_t range_id, uint64_t absorbed_range_id, IndexedBatch* batch) {
   std::string row(1, kFormat);
   AppendFixed64(absorbed_range_id, &row);
-  turn->Put(RangeRowKey(range_id, kHighestAbsorbedRow), std::move(row));
+  batch->Put(RangeRowKey(range_id, kHighestAbsorbedRow), std::move(row));
 }
 
-void DeleteRangeRows(uint64_t range_id, IndexedBatch* turn) {
-  turn->DeleteRange(RangeRowKey(range_id, kAppliedRow), RangeRowsEnd(range_id));
+void DeleteRangeRows(uint64_t range_id, IndexedBatch* batch) {
+  batch->DeleteRange(RangeRowKey(range_id, kAppliedRow), RangeRowsEnd(range_id));
 }
 
 void DeleteRangeData(uint64_t range_id, const std::string& start_key, const std::string& end_key,
-                     IndexedBatch* turn) {
+                     IndexedBatch* batch) {
   std::vector<KeySpan> spans = SpansOf({range_id, start_key, end_key});
   spans.pop_back();  // The range's own rows.
-  for (KeySpan& span : spans) turn->DeleteRange(std::move(span.begin), std::move(span.end));
-  turn->DeleteRange(RangeRowKey(range_id, kSessionRowsBegin),
-                    RangeRowKey(range_id, kSessionRowsEnd));
+  for (KeySpan& span : spans) batch->DeleteRange(std::move(span.begin), std::move(span.end));
+  batch->DeleteRange(RangeRowKey(range_id, kSessionRowsBegin),
+                     RangeRowKey(range_id, kSessionRowsEnd));
 }
 
-absl::Status CopySessions(uint64_t from_range_id, uint64_t to_range_id, IndexedBatch* turn) {
+absl::Status CopySessions(uint64_t from_range_id, uint64_t to_range_id, IndexedBatch* batch) {
   std::vector<std::pair<std::string, std::string>> rows;
   const std::string prefix = RangeRowKey(to_range_id, 0).substr(0, 9);
-  absl::Status status = turn->ForEach(
+  absl::Status status = batch->ForEach(
       RangeRowKey(from_range_id, kSessionRowsBegin), RangeRowKey(from_range_id, kSessionRowsEnd),
       [&](absl::string_view key, absl::string_view value) {
         rows.emplace_back(absl::StrCat(prefix, key.substr(9)), std::string(value));
       });
   if (!status.ok()) return status;
-  for (auto& [key, value] : rows) turn->Put(std::move(key), std::move(value));
+  for (auto& [key, value] : rows) batch->Put(std::move(key), std::move(value));
   return absl::OkStatus();
 }
 

@@ -1,7 +1,7 @@
-// The rows that belong to a range rather than to a key: applied state, descriptor, sessions.
+// Reads and writes the rows that belong to a range as a whole, such as its applied state.
 //
-// They lie in the `r` space under the range id (kv/README.md). The descriptor is opaque here. Pure
-// functions over an engine or a turn.
+// These rows lie in the key space `r` under the range id (see "Formats" in kv/README.md).
+// Descriptors are opaque bytes here. The functions keep no state of their own.
 
 #ifndef RASPUTIN_KV_RANGE_STATE_RANGE_ROWS_H_
 #define RASPUTIN_KV_RANGE_STATE_RANGE_ROWS_H_
@@ -20,11 +20,11 @@
 
 namespace rasputin::kv {
 
-// How far the state machine of a range has come; written in the same batch as what was applied.
+// Records how far a range has applied its log. It is written in the same batch as the commands.
 struct AppliedState {
   uint64_t index = 0;
   uint64_t term = 0;
-  uint64_t version_floor = 0;  // Highest version applied in this range or inherited at a split.
+  uint64_t version_floor = 0;  // The highest version applied here or inherited at a split.
 
   friend bool operator==(const AppliedState& a, const AppliedState& b) {
     return a.index == b.index && a.term == b.term && a.version_floor == b.version_floor;
@@ -32,50 +32,50 @@ struct AppliedState {
 };
 
 std::string EncodeAppliedState(const AppliedState& state);
-// DATA_LOSS: not such a row, or of a newer format (says which).
+// Returns DATA_LOSS if the row is malformed or has a newer format.
 absl::StatusOr<AppliedState> DecodeAppliedState(absl::string_view row);
 
-void WriteAppliedState(uint64_t range_id, const AppliedState& state, IndexedBatch* turn);
-// nullopt: the engine knows nothing of the range. DATA_LOSS: a damaged row.
+void WriteAppliedState(uint64_t range_id, const AppliedState& state, IndexedBatch* batch);
+// Returns nullopt if the engine does not hold the range, and DATA_LOSS if the row is damaged.
 absl::StatusOr<std::optional<AppliedState>> ReadAppliedState(uint64_t range_id,
                                                              const Engine& engine);
-// As of what has been flushed; all zero: nothing yet.
+// Returns the flushed applied state. All fields are zero if none has been flushed yet.
 absl::StatusOr<AppliedState> ReadPersistedAppliedState(uint64_t range_id, const Engine& engine);
 
-void WriteDescriptor(uint64_t range_id, std::string encoded, IndexedBatch* turn);
-// The encoded descriptors of all ranges, by range id.
+void WriteDescriptor(uint64_t range_id, std::string encoded, IndexedBatch* batch);
+// Returns the encoded descriptors of all ranges, ordered by range id.
 absl::StatusOr<std::vector<std::string>> ListDescriptors(const Engine& engine);
 
-// The highest replica id of the range that was removed from this store: neither it nor a lower one
-// ever lives here again. It outlives all other rows of the range.
+// A tombstone holds the highest id of a replica of the range that was removed from this store. No
+// replica with that id or a lower one may be created here again. The tombstone outlives the range.
 std::string TombstoneKey(uint64_t range_id);
 std::string EncodeTombstone(uint64_t replica_id);
-// Of all ranges: range id, replica id. DATA_LOSS: a damaged row.
+// Returns {range id, replica id} for every tombstone, or DATA_LOSS if one is damaged.
 absl::StatusOr<std::vector<std::pair<uint64_t, uint64_t>>> ListTombstones(const Engine& engine);
 
-// What is remembered of a range that was absorbed by another one; opaque here. It outlives all
-// other rows of the range, beside the tombstone.
+// The absorbed row records that a merge absorbed the range. Its value is opaque here. Like the
+// tombstone, it outlives the range.
 std::string AbsorbedKey(uint64_t range_id);
-void WriteAbsorbed(uint64_t range_id, std::string encoded, IndexedBatch* turn);
-// Of all ranges, by range id.
+void WriteAbsorbed(uint64_t range_id, std::string encoded, IndexedBatch* batch);
+// Returns the values of all absorbed rows, ordered by range id.
 absl::StatusOr<std::vector<std::string>> ListAbsorbed(const Engine& engine);
-// Whether a crash would leave the row.
+// Returns whether the range's absorbed row would survive a crash.
 absl::StatusOr<bool> IsAbsorbedPersisted(uint64_t range_id, const Engine& engine);
-// The highest id of a range that was absorbed into keys of this one; 0: none. Part of the range's
-// state, inherited at a split.
-absl::StatusOr<uint64_t> ReadHighestAbsorbed(uint64_t range_id, const IndexedBatch& turn);
-void WriteHighestAbsorbed(uint64_t range_id, uint64_t absorbed_range_id, IndexedBatch* turn);
+// Returns the highest id of any range that was merged into this range's keys, or 0 if none was. The
+// value is replicated state, and the child of a split inherits it.
+absl::StatusOr<uint64_t> ReadHighestAbsorbed(uint64_t range_id, const IndexedBatch& batch);
+void WriteHighestAbsorbed(uint64_t range_id, uint64_t absorbed_range_id, IndexedBatch* batch);
 
-// Removes all rows of a range but those that outlive it.
-void DeleteRangeRows(uint64_t range_id, IndexedBatch* turn);
-// Removes all keys in the bounds (full keys; an empty end is the end of the keyspace) and the
-// sessions of the range.
+// Deletes the range-local rows of a range, except for the tombstone and the absorbed row.
+void DeleteRangeRows(uint64_t range_id, IndexedBatch* batch);
+// Deletes the range's sessions and all data between the full keys [start_key, end_key). An empty
+// `end_key` is unbounded.
 void DeleteRangeData(uint64_t range_id, const std::string& start_key, const std::string& end_key,
-                     IndexedBatch* turn);
+                     IndexedBatch* batch);
 
-// Gives a child, which must have none, the session table of its parent. Sees the edits of the
-// turn. Deterministic; costs a walk over the parent's session rows and the edits of the turn.
-absl::Status CopySessions(uint64_t from_range_id, uint64_t to_range_id, IndexedBatch* turn);
+// Copies the session table of a splitting range to its child, which must have none. Pending
+// edits are included. The cost is one pass over the parent's session rows and the pending edits.
+absl::Status CopySessions(uint64_t from_range_id, uint64_t to_range_id, IndexedBatch* batch);
 
 }  // namespace rasputin::kv
 

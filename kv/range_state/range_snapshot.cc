@@ -110,28 +110,28 @@ absl::StatusOr<std::string> RangeSnapshotReader::Next() {
 }
 
 RangeSnapshotWriter::RangeSnapshotWriter(const RangeBounds& bounds,
-                                         std::map<std::string, std::string> others,
+                                         std::map<std::string, std::string> extra_rows,
                                          std::unique_ptr<EngineIngest> staged, Engine* engine)
     : range_id_(bounds.range_id),
       spans_(SpansOf(bounds)),
-      others_(std::move(others)),
+      extra_rows_(std::move(extra_rows)),
       staged_(std::move(staged)),
       engine_(engine) {}
 
 absl::StatusOr<std::unique_ptr<RangeSnapshotWriter>> RangeSnapshotWriter::Begin(
     const RangeBounds& bounds, std::vector<KeySpan> replaced,
-    std::map<std::string, std::string> others, Engine* engine) {
+    std::map<std::string, std::string> extra_rows, Engine* engine) {
   absl::StatusOr<std::unique_ptr<EngineIngest>> staged = engine->NewIngest(std::move(replaced));
   if (!staged.ok()) return staged.status();
   return std::unique_ptr<RangeSnapshotWriter>(
-      new RangeSnapshotWriter(bounds, std::move(others), *std::move(staged), engine));
+      new RangeSnapshotWriter(bounds, std::move(extra_rows), *std::move(staged), engine));
 }
 
-absl::Status RangeSnapshotWriter::PutOthers(const std::string* key) {
-  while (!others_.empty() && (key == nullptr || others_.begin()->first < *key)) {
-    const auto& [other, value] = *others_.begin();
+absl::Status RangeSnapshotWriter::PutExtraRows(const std::string* key) {
+  while (!extra_rows_.empty() && (key == nullptr || extra_rows_.begin()->first < *key)) {
+    const auto& [other, value] = *extra_rows_.begin();
     if (absl::Status status = staged_->Put(other, value); !status.ok()) return status;
-    others_.erase(others_.begin());
+    extra_rows_.erase(extra_rows_.begin());
   }
   return absl::OkStatus();
 }
@@ -159,7 +159,7 @@ absl::Status RangeSnapshotWriter::Add(absl::string_view chunk) {
           "a snapshot has rows that are not the range's, or not in their order");
     }
     last_key_ = std::string(key);
-    if (absl::Status status = PutOthers(&last_key_); !status.ok()) return status;
+    if (absl::Status status = PutExtraRows(&last_key_); !status.ok()) return status;
     if (last_key_ == RangeRowKey(range_id_, kAppliedRow)) applied_row_ = std::string(value);
     if (last_key_ == RangeRowKey(range_id_, kDescriptorRow)) descriptor_row_ = std::string(value);
     if (absl::Status status = staged_->Put(key, value); !status.ok()) return status;

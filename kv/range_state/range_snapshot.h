@@ -1,10 +1,10 @@
-// All rows of one range as chunks of bytes, and back: what a replica is sent that the log cannot
-// bring up to date.
+// Converts all rows of a range to chunks of bytes and back. A replica receives such a snapshot when
+// it cannot catch up from the log.
 //
-// Reader: one consistent view of the engine as of its creation, in the order of engine keys.
-// Writer: stages the rows and puts them in place at once. A chunk is a format byte and rows, each
-// {key length (4), value length (4), key, value}, big-endian. Not responsible for how chunks
-// travel, nor for who may install what (range/). Not thread-safe; the engine outlives both.
+// The reader produces the rows in key order, as they were when it was created. The writer stages
+// the rows and installs them atomically. "Formats" in kv/README.md gives the bytes of a chunk.
+// range/ sends the chunks and decides which snapshot may be installed. Neither class is
+// thread-safe, and the engine must outlive both.
 
 #ifndef RASPUTIN_KV_RANGE_STATE_RANGE_SNAPSHOT_H_
 #define RASPUTIN_KV_RANGE_STATE_RANGE_SNAPSHOT_H_
@@ -22,18 +22,18 @@
 
 namespace rasputin::kv {
 
-// A chunk holds at most so many bytes; a row that is larger travels alone.
+// The size limit of a chunk. A larger row gets a chunk of its own.
 inline constexpr uint64_t kSnapshotChunkBytesMax = 128 << 10;
 
-// A range's id and bounds: full keys; an empty end is the end of the keyspace.
+// A range's id and its bounds as full keys. An empty `end_key` is unbounded.
 struct RangeBounds {
   uint64_t range_id = 0;
   std::string start_key;
   std::string end_key;
 };
 
-// Where the rows of a range lie, in order: data, history, locks, its own rows. Not the row that
-// remembers removed replicas: it survives them (range_rows.h).
+// Returns the spans that hold a range's rows, in this order: data, history, locks, range-local
+// rows. They exclude the tombstone and the absorbed row, which outlive the range (range_rows.h).
 std::vector<KeySpan> SpansOf(const RangeBounds& bounds);
 
 class RangeSnapshotReader {
@@ -41,43 +41,47 @@ class RangeSnapshotReader {
   RangeSnapshotReader(const Engine& engine, const RangeBounds& bounds,
                       uint64_t chunk_bytes_max = kSnapshotChunkBytesMax);
 
-  // The next chunk, which may have no rows; empty: there is none. An error is the engine's.
+  // Returns the next chunk, or "" after the last one. A chunk may hold no rows. Errors come from
+  // the engine.
   absl::StatusOr<std::string> Next();
 
  private:
   const uint64_t chunk_bytes_max_;
-  std::vector<std::unique_ptr<EngineIterator>> rows_;  // One for each span; all of one moment.
+  // There is one iterator for each span, and all see the same state.
+  std::vector<std::unique_ptr<EngineIterator>> rows_;
   size_t span_ = 0;
 };
 
 class RangeSnapshotWriter {
  public:
-  // `bounds`: of the range as it is in the snapshot. Everything in `replaced` (ascending, disjoint)
-  // gives way to it, and holds all of SpansOf(bounds) and the keys of `others`: rows that come with
-  // it and are not the range's.
+  // Begins to stage a snapshot of the range with `bounds`. The snapshot will replace the contents
+  // of `replaced`, whose spans must ascend and be disjoint. `extra_rows` are installed together
+  // with it although they do not belong to the range. `replaced` must cover SpansOf(bounds) and the
+  // keys of `extra_rows`.
   static absl::StatusOr<std::unique_ptr<RangeSnapshotWriter>> Begin(
       const RangeBounds& bounds, std::vector<KeySpan> replaced,
-      std::map<std::string, std::string> others, Engine* engine);
+      std::map<std::string, std::string> extra_rows, Engine* engine);
 
-  // Chunks in order. DATA_LOSS: not a chunk of this range; RESOURCE_EXHAUSTED: see EngineIngest.
+  // Stages the next chunk. Returns DATA_LOSS if it is not a valid chunk of this range, and
+  // RESOURCE_EXHAUSTED if the disk is full (see EngineIngest).
   absl::Status Add(absl::string_view chunk);
-  // There are no more chunks. RESOURCE_EXHAUSTED: see EngineIngest.
-  absl::Status Finish() { return PutOthers(nullptr); }
-  // See Engine::Ingest; may be repeated after RESOURCE_EXHAUSTED.
+  // Ends the staging after the last chunk. Returns RESOURCE_EXHAUSTED if the disk is full.
+  absl::Status Finish() { return PutExtraRows(nullptr); }
+  // Installs the snapshot (see Engine::Ingest). It may be called again after RESOURCE_EXHAUSTED.
   absl::Status Ingest();
-  // The rows that say what the snapshot is; empty: not seen yet.
+  // These rows identify the snapshot. Each is empty until its chunk has been added.
   const std::string& applied_row() const { return applied_row_; }
   const std::string& descriptor_row() const { return descriptor_row_; }
 
  private:
-  RangeSnapshotWriter(const RangeBounds& bounds, std::map<std::string, std::string> others,
+  RangeSnapshotWriter(const RangeBounds& bounds, std::map<std::string, std::string> extra_rows,
                       std::unique_ptr<EngineIngest> staged, Engine* engine);
-  // Those before `key`; null: all.
-  absl::Status PutOthers(const std::string* key);
+  // Stages the extra rows that sort before `*key`, or all of them if `key` is null.
+  absl::Status PutExtraRows(const std::string* key);
 
   const uint64_t range_id_;
   const std::vector<KeySpan> spans_;
-  std::map<std::string, std::string> others_;  // Not staged yet.
+  std::map<std::string, std::string> extra_rows_;  // Holds only rows that are not staged yet.
   const std::unique_ptr<EngineIngest> staged_;
   Engine* const engine_;
   size_t span_ = 0;

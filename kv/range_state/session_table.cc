@@ -64,9 +64,9 @@ struct SessionTable::Queue {
   uint64_t back = 0;
   uint64_t due_ms = 0;  // Of the front; meaningless if empty.
 
-  absl::Status Read(uint64_t range_id, const IndexedBatch& turn) {
+  absl::Status Read(uint64_t range_id, const IndexedBatch& batch) {
     absl::StatusOr<std::optional<std::string>> row =
-        turn.Get(RangeRowKey(range_id, kSessionQueueRow));
+        batch.Get(RangeRowKey(range_id, kSessionQueueRow));
     if (!row.ok()) return row.status();
     if (!row->has_value()) return absl::OkStatus();
     const absl::string_view bytes = **row;
@@ -79,28 +79,28 @@ struct SessionTable::Queue {
     return absl::OkStatus();
   }
 
-  void Write(uint64_t range_id, IndexedBatch* turn) const {
+  void Write(uint64_t range_id, IndexedBatch* batch) const {
     std::string row(1, kFormat);
     AppendFixed64(front, &row);
     AppendFixed64(back, &row);
     AppendFixed64(due_ms, &row);
-    turn->Put(RangeRowKey(range_id, kSessionQueueRow), std::move(row));
+    batch->Put(RangeRowKey(range_id, kSessionQueueRow), std::move(row));
   }
 
-  void Push(uint64_t range_id, uint64_t client_id, uint64_t due, IndexedBatch* turn) {
+  void Push(uint64_t range_id, uint64_t client_id, uint64_t due, IndexedBatch* batch) {
     std::string row(1, kFormat);
     AppendFixed64(client_id, &row);
     AppendFixed64(due, &row);
-    turn->Put(QueueEntryKey(range_id, back), std::move(row));
+    batch->Put(QueueEntryKey(range_id, back), std::move(row));
     if (front == back) due_ms = due;
     ++back;
   }
 
   // Reads entry `front`; there must be one.
-  absl::Status ReadFront(uint64_t range_id, const IndexedBatch& turn, uint64_t* client_id,
+  absl::Status ReadFront(uint64_t range_id, const IndexedBatch& batch, uint64_t* client_id,
                          uint64_t* due) {
     CHECK_LT(front, back);
-    absl::StatusOr<std::optional<std::string>> row = turn.Get(QueueEntryKey(range_id, front));
+    absl::StatusOr<std::optional<std::string>> row = batch.Get(QueueEntryKey(range_id, front));
     if (!row.ok()) return row.status();
     absl::Status status =
         CheckRow(row->has_value() ? absl::string_view(**row) : "", 17, "session queue entry");
@@ -110,17 +110,17 @@ struct SessionTable::Queue {
     return absl::OkStatus();
   }
 
-  absl::Status Pop(uint64_t range_id, IndexedBatch* turn) {
-    turn->Delete(QueueEntryKey(range_id, front));
+  absl::Status Pop(uint64_t range_id, IndexedBatch* batch) {
+    batch->Delete(QueueEntryKey(range_id, front));
     ++front;
     if (front == back) return absl::OkStatus();
     uint64_t client_id;
-    return ReadFront(range_id, *turn, &client_id, &due_ms);
+    return ReadFront(range_id, *batch, &client_id, &due_ms);
   }
 };
 
-SessionTable::SessionTable(uint64_t range_id, uint64_t version, IndexedBatch* turn)
-    : range_id_(range_id), now_ms_(version >> 16), turn_(turn) {}
+SessionTable::SessionTable(uint64_t range_id, uint64_t version, IndexedBatch* batch)
+    : range_id_(range_id), now_ms_(version >> 16), batch_(batch) {}
 
 absl::StatusOr<SessionTable::Admission> SessionTable::Admit(const RequestId& id) {
   id_ = id;
@@ -142,13 +142,13 @@ absl::StatusOr<SessionTable::Admission> SessionTable::Admit(const RequestId& id)
 // Adds the client if it is new and drops idle ones: twice as many as can be added.
 absl::Status SessionTable::Enqueue(bool is_new) {
   Queue queue;
-  absl::Status status = queue.Read(range_id_, *turn_);
+  absl::Status status = queue.Read(range_id_, *batch_);
   if (!status.ok()) return status;
   const bool is_due = queue.front < queue.back && queue.due_ms <= now_ms_;
   if (is_due) status = DropIdleClients(&queue);
   if (!status.ok()) return status;
-  if (is_new) queue.Push(range_id_, id_.client_id, now_ms_ + kIdleDropMs, turn_);
-  if (is_due || is_new) queue.Write(range_id_, turn_);
+  if (is_new) queue.Push(range_id_, id_.client_id, now_ms_ + kIdleDropMs, batch_);
+  if (is_due || is_new) queue.Write(range_id_, batch_);
   return absl::OkStatus();
 }
 
@@ -157,7 +157,7 @@ absl::Status SessionTable::DropIdleClients(Queue* queue) {
     if (queue->front == queue->back || queue->due_ms > now_ms_) break;
     uint64_t client_id;
     uint64_t due;
-    absl::Status status = queue->ReadFront(range_id_, *turn_, &client_id, &due);
+    absl::Status status = queue->ReadFront(range_id_, *batch_, &client_id, &due);
     if (!status.ok()) return status;
     Client client;
     absl::StatusOr<bool> known = ReadClient(client_id, &client);
@@ -165,21 +165,22 @@ absl::Status SessionTable::DropIdleClients(Queue* queue) {
     if (!*known) return absl::DataLossError("a client in the session queue has no row");
     const uint64_t idle_until = client.last_used_ms + kIdleDropMs;
     if (idle_until <= now_ms_) {
-      turn_->Delete(ClientKey(range_id_, client_id));
+      batch_->Delete(ClientKey(range_id_, client_id));
       std::string end = OutcomesBegin(range_id_, client_id);
       end.append("\xff\xff\xff", 3);  // Beyond any place.
-      turn_->DeleteRange(OutcomesBegin(range_id_, client_id), std::move(end));
+      batch_->DeleteRange(OutcomesBegin(range_id_, client_id), std::move(end));
     } else {
-      queue->Push(range_id_, client_id, idle_until, turn_);
+      queue->Push(range_id_, client_id, idle_until, batch_);
     }
-    status = queue->Pop(range_id_, turn_);
+    status = queue->Pop(range_id_, batch_);
     if (!status.ok()) return status;
   }
   return absl::OkStatus();
 }
 
 absl::StatusOr<bool> SessionTable::ReadClient(uint64_t client_id, Client* client) const {
-  absl::StatusOr<std::optional<std::string>> row = turn_->GetOften(ClientKey(range_id_, client_id));
+  absl::StatusOr<std::optional<std::string>> row =
+      batch_->GetCached(ClientKey(range_id_, client_id));
   if (!row.ok()) return row.status();
   if (!row->has_value()) return false;
   absl::Status status = CheckRow(**row, 17, "session client");
@@ -193,34 +194,36 @@ void SessionTable::WriteClient(uint64_t client_id, const Client& client) {
   std::string row(1, kFormat);
   AppendFixed64(client.remembered_since_ms, &row);
   AppendFixed64(client.last_used_ms, &row);
-  turn_->Put(ClientKey(range_id_, client_id), std::move(row));
+  batch_->Put(ClientKey(range_id_, client_id), std::move(row));
 }
 
 std::string SessionTable::OutcomeKey(uint64_t client_id, uint64_t sequence) const {
-  const uint64_t place = sequence % kSessionPlaces;
+  const uint64_t place = sequence % kSessionSlots;
   std::string key = OutcomesBegin(range_id_, client_id);
   key.push_back(static_cast<char>(place >> 8));
   key.push_back(static_cast<char>(place));
   return key;
 }
 
-absl::StatusOr<SessionTable::Memory> SessionTable::Recall(uint64_t sequence, Operation kind,
-                                                          std::string* remembered) {
-  absl::StatusOr<std::optional<std::string>> row = turn_->Get(OutcomeKey(id_.client_id, sequence));
+absl::StatusOr<SessionTable::LookupResult> SessionTable::Lookup(uint64_t sequence, Operation kind,
+                                                                std::string* remembered) {
+  absl::StatusOr<std::optional<std::string>> row = batch_->Get(OutcomeKey(id_.client_id, sequence));
   if (!row.ok()) return row.status();
   if (row->has_value()) {
     const absl::string_view bytes = **row;
     absl::Status status = CheckRow(bytes, kOutcomeHeaderBytes, "session outcome");
     if (!status.ok()) return status;
     const uint64_t held = ReadFixed64(bytes.substr(2));
-    if (held > sequence) return Memory::kForgotten;
+    if (held > sequence) return LookupResult::kForgotten;
     if (held == sequence) {
-      if (static_cast<uint8_t>(bytes[1]) != static_cast<uint8_t>(kind)) return Memory::kMismatch;
+      if (static_cast<uint8_t>(bytes[1]) != static_cast<uint8_t>(kind))
+        return LookupResult::kMismatch;
       *remembered = std::string(bytes.substr(kOutcomeHeaderBytes));
-      return Memory::kRepeat;
+      return LookupResult::kRepeat;
     }
   }
-  return id_.issued_at_ms <= client_.remembered_since_ms ? Memory::kForgotten : Memory::kNew;
+  return id_.issued_at_ms <= client_.remembered_since_ms ? LookupResult::kForgotten
+                                                         : LookupResult::kNew;
 }
 
 void SessionTable::Remember(uint64_t sequence, Operation kind, absl::string_view outcome) {
@@ -230,37 +233,37 @@ void SessionTable::Remember(uint64_t sequence, Operation kind, absl::string_view
   row.push_back(static_cast<char>(kind));
   AppendFixed64(sequence, &row);
   row.append(outcome.data(), outcome.size());
-  turn_->Put(OutcomeKey(id_.client_id, sequence), std::move(row));
+  batch_->Put(OutcomeKey(id_.client_id, sequence), std::move(row));
 }
 
 // ---- Merging.
 
 absl::StatusOr<SessionTable::Clients> SessionTable::ListClients(uint64_t range_id,
-                                                                const IndexedBatch& turn) {
+                                                                const IndexedBatch& batch) {
   Clients clients;
   absl::Status damage;
   const std::string begin = RangeRowKey(range_id, kSessionClientRow);
-  absl::Status status = turn.ForEach(begin, RangeRowKey(range_id, kSessionClientRow + 1),
-                                     [&](absl::string_view key, absl::string_view row) {
-                                       if (key.size() != begin.size() + 8)
-                                         damage = CheckRow("", 1, "session client");
-                                       if (damage.ok())
-                                         damage = CheckRow(row, 17, "session client");
-                                       if (!damage.ok()) return;
-                                       clients[ReadFixed64(key.substr(begin.size()))] = {
-                                           ReadFixed64(row.substr(1)), ReadFixed64(row.substr(9))};
-                                     });
+  absl::Status status = batch.ForEach(begin, RangeRowKey(range_id, kSessionClientRow + 1),
+                                      [&](absl::string_view key, absl::string_view row) {
+                                        if (key.size() != begin.size() + 8)
+                                          damage = CheckRow("", 1, "session client");
+                                        if (damage.ok())
+                                          damage = CheckRow(row, 17, "session client");
+                                        if (!damage.ok()) return;
+                                        clients[ReadFixed64(key.substr(begin.size()))] = {
+                                            ReadFixed64(row.substr(1)), ReadFixed64(row.substr(9))};
+                                      });
   if (!status.ok()) return status;
   if (!damage.ok()) return damage;
   return clients;
 }
 
 // The higher sequence takes the place, as if it had come last: the other one is forgotten.
-absl::Status SessionTable::MergeOutcomes(uint64_t from, uint64_t into, IndexedBatch* turn) {
+absl::Status SessionTable::MergeOutcomes(uint64_t from, uint64_t into, IndexedBatch* batch) {
   const std::string begin = RangeRowKey(from, kSessionOutcomeRow);
   const std::string own = RangeRowKey(into, kSessionOutcomeRow);
   std::vector<std::pair<std::string, std::string>> rows;
-  absl::Status status = turn->ForEach(
+  absl::Status status = batch->ForEach(
       begin, RangeRowKey(from, kSessionOutcomeRow + 1),
       [&](absl::string_view key, absl::string_view row) {
         rows.emplace_back(absl::StrCat(own, key.substr(begin.size())), std::string(row));
@@ -268,7 +271,7 @@ absl::Status SessionTable::MergeOutcomes(uint64_t from, uint64_t into, IndexedBa
   for (auto& [key, row] : rows) {
     if (status.ok()) status = CheckRow(row, kOutcomeHeaderBytes, "session outcome");
     if (!status.ok()) return status;
-    const absl::StatusOr<std::optional<std::string>> held = turn->Get(key);
+    const absl::StatusOr<std::optional<std::string>> held = batch->Get(key);
     if (!held.ok()) return held.status();
     if (held->has_value()) {
       status = CheckRow(**held, kOutcomeHeaderBytes, "session outcome");
@@ -276,7 +279,7 @@ absl::Status SessionTable::MergeOutcomes(uint64_t from, uint64_t into, IndexedBa
       const uint64_t sequence = ReadFixed64(absl::string_view(**held).substr(2));
       if (sequence >= ReadFixed64(absl::string_view(row).substr(2))) continue;
     }
-    turn->Put(std::move(key), std::move(row));
+    batch->Put(std::move(key), std::move(row));
   }
   return status;
 }
@@ -292,16 +295,16 @@ absl::Status SessionTable::MergeOutcomes(uint64_t from, uint64_t into, IndexedBa
 //    which remembers it since long before s. If neither has c, it is admitted anew at a version
 //    above M, by which s is too old.
 absl::Status SessionTable::Merge(uint64_t from, uint64_t into, uint64_t version,
-                                 IndexedBatch* turn) {
-  const absl::StatusOr<Clients> theirs = ListClients(from, *turn);
+                                 IndexedBatch* batch) {
+  const absl::StatusOr<Clients> theirs = ListClients(from, *batch);
   if (!theirs.ok()) return theirs.status();
-  const absl::StatusOr<Clients> ours = ListClients(into, *turn);
+  const absl::StatusOr<Clients> ours = ListClients(into, *batch);
   if (!ours.ok()) return ours.status();
   const uint64_t now_ms = version >> 16;
   const uint64_t unknown_since_ms = Before(now_ms, kIssuedAgeMaxMs);
   Queue queue;
-  if (absl::Status status = queue.Read(into, *turn); !status.ok()) return status;
-  SessionTable table(into, version, turn);
+  if (absl::Status status = queue.Read(into, *batch); !status.ok()) return status;
+  SessionTable table(into, version, batch);
   for (const auto& [id, client] : *ours) {
     Client merged = client;
     const auto other = theirs->find(id);
@@ -319,10 +322,10 @@ absl::Status SessionTable::Merge(uint64_t from, uint64_t into, uint64_t version,
     merged.remembered_since_ms = std::max(client.remembered_since_ms, unknown_since_ms);
     table.WriteClient(id, merged);
     // Behind all others, as late as any can be due: the queue stays in order.
-    queue.Push(into, id, now_ms + kIdleDropMs, turn);
+    queue.Push(into, id, now_ms + kIdleDropMs, batch);
   }
-  if (!theirs->empty()) queue.Write(into, turn);
-  return MergeOutcomes(from, into, turn);
+  if (!theirs->empty()) queue.Write(into, batch);
+  return MergeOutcomes(from, into, batch);
 }
 
 }  // namespace rasputin::kv

@@ -1,11 +1,12 @@
-// Exactly once [H-17]: the outcomes of a range's recent commands, by client and sequence.
+// Stores the outcomes of a range's recent commands, so that a repeated request runs once [H-17].
 //
-// Replicated state: rows of the range-local space, changed only by commands and judged only by
-// their versions, never by a clock, so every replica remembers and forgets alike. Each client has
-// 1,024 places; sequence s takes place s mod 1,024, and a place that holds a higher sequence proves
-// that s was forgotten. Nothing has to be deleted while a client is active: an acknowledged outcome
-// stays until its place is taken. Clients idle for 12 minutes are dropped, at most two at a time,
-// when another client comes or is seen to be in use still. Not thread-safe.
+// The table is replicated state in range-local rows. Only commands change it, and it takes the time
+// from their versions instead of a clock, so all replicas remember and forget the same requests.
+//
+// Each client has 1,024 slots, and sequence s uses slot s mod 1,024. An outcome stays until its
+// slot is reused, so nothing is deleted while a client is active. A higher sequence in the slot
+// proves that s was forgotten. Clients that were idle for 12 minutes are dropped, at most two at a
+// time, whenever another client's row is created or refreshed. Not thread-safe.
 
 #ifndef RASPUTIN_KV_RANGE_STATE_SESSION_TABLE_H_
 #define RASPUTIN_KV_RANGE_STATE_SESSION_TABLE_H_
@@ -22,52 +23,53 @@
 
 namespace rasputin::kv {
 
-inline constexpr uint64_t kSessionPlaces = 1024;
-// A repeat is answered for at least so long after the client's last request.
+inline constexpr uint64_t kSessionSlots = 1024;
+// A repeat is answered for at least this long after the client's last request.
 inline constexpr uint64_t kIssuedAgeMaxMs = 10 * 60 * 1000;
-// How far a client's clock may be ahead of the version of its command.
+// A client's clock may be this far ahead of the version of its command.
 inline constexpr uint64_t kClockAheadMaxMs = 60 * 1000;
-// `last used` is written again only when it is older than this: most commands write no client row.
+// A client's `last_used_ms` is only refreshed at this age, so most commands write no client row.
 inline constexpr uint64_t kLastUsedGrainMs = 60 * 1000;
-// Why a forgotten request is never executed again: it ran at a version before the client was
-// dropped, that is kIdleDrop before any later command at V; its issued_at_ms is at most
-// kClockAheadMax above its version and `last used` at most kLastUsedGrain stale, so issued_at_ms <=
-// V - kIssuedAgeMax, which is refused. Hence kIdleDrop >= kIssuedAgeMax + kClockAheadMax +
-// kLastUsedGrain.
+// A client is dropped after being idle for this long. The sum ensures that none of its requests
+// runs a second time. Suppose that a repeat arrives at time V, after the drop. Then `last_used_ms`
+// was at most V - kIdleDropMs. The request first ran at most kLastUsedGrainMs after that, and its
+// `issued_at_ms` is at most kClockAheadMaxMs later still. So `issued_at_ms` is at most V -
+// kIssuedAgeMaxMs, and the repeat is refused as expired.
 inline constexpr uint64_t kIdleDropMs = kIssuedAgeMaxMs + kClockAheadMaxMs + kLastUsedGrainMs;
-// Values above it are not remembered: a repeat says `value_omitted`.
+// Larger values are not stored in the table. The answer to a repeat then sets `value_omitted`.
 inline constexpr uint64_t kRememberedValueBytesMax = 4 << 10;
 
 class SessionTable {
  public:
-  // For one command of the range; `version` is the command's. The turn must outlive it.
-  SessionTable(uint64_t range_id, uint64_t version, IndexedBatch* turn);
+  // Opens the range's table for one command with this `version`. `batch` must outlive the object.
+  SessionTable(uint64_t range_id, uint64_t version, IndexedBatch* batch);
 
   enum class Admission : uint8_t {
     kAdmitted = 1,
-    kExpired = 2,     // Issued before what is remembered.
-    kClockAhead = 3,  // Issued too far in the future to tell when it will have expired.
+    kExpired = 2,     // The request was issued before the time that the table covers.
+    kClockAhead = 3,  // The request was issued too far in the future to expire safely.
   };
-  // First of all for a command with a session: finds or makes the client's row, drops idle clients.
-  // Only after kAdmitted: what follows.
+  // Finds or creates the client's row and drops idle clients. Call it first. Lookup and Remember
+  // may only be called if it returns kAdmitted.
   absl::StatusOr<Admission> Admit(const RequestId& id);
 
-  enum class Memory : uint8_t {
-    kNew = 1,        // Never executed.
-    kRepeat = 2,     // Executed: `remembered`.
-    kForgotten = 3,  // May have been executed.
+  enum class LookupResult : uint8_t {
+    kNew = 1,        // The operation was never executed.
+    kRepeat = 2,     // The operation was executed, and `remembered` holds its response.
+    kForgotten = 3,  // The operation may have been executed.
     kMismatch = 4,   // The sequence was used for an operation of another kind.
   };
-  // An error is the engine's, or DATA_LOSS.
-  absl::StatusOr<Memory> Recall(uint64_t sequence, Operation kind, std::string* remembered);
-  // Only after Recall said kNew.
+  // Looks up an operation of the admitted client. Fails with DATA_LOSS or an error of the engine.
+  absl::StatusOr<LookupResult> Lookup(uint64_t sequence, Operation kind, std::string* remembered);
+  // Stores the outcome of an operation for which Lookup returned kNew.
   void Remember(uint64_t sequence, Operation kind, absl::string_view outcome);
 
-  // Adds what range `from` remembers to what range `into` does, which absorbs it by a command of
-  // this version, above all versions of both. What either has executed is never executed again
-  // (the proof is at the definition). The rows of `from` stay. Sees the edits of the turn; costs a
-  // walk over the session rows of `from`, the client rows of `into` and the edits of the turn.
-  static absl::Status Merge(uint64_t from, uint64_t into, uint64_t version, IndexedBatch* turn);
+  // Adds the table of range `from` to the table of range `into`, which absorbs it. `version`
+  // belongs to the merge command and exceeds all versions of both ranges. No request that either
+  // range has executed can run again; the proof is at the definition. The rows of `from` are kept,
+  // and pending edits are included. The cost is one pass over the session rows of `from`, the
+  // client rows of `into` and the pending edits.
+  static absl::Status Merge(uint64_t from, uint64_t into, uint64_t version, IndexedBatch* batch);
 
  private:
   struct Client {
@@ -77,9 +79,9 @@ class SessionTable {
   struct Queue;
   using Clients = std::map<uint64_t, Client>;
 
-  // All clients of a range, with the edits of the turn.
-  static absl::StatusOr<Clients> ListClients(uint64_t range_id, const IndexedBatch& turn);
-  static absl::Status MergeOutcomes(uint64_t from, uint64_t into, IndexedBatch* turn);
+  // Returns all clients of a range, including pending edits.
+  static absl::StatusOr<Clients> ListClients(uint64_t range_id, const IndexedBatch& batch);
+  static absl::Status MergeOutcomes(uint64_t from, uint64_t into, IndexedBatch* batch);
   absl::Status Enqueue(bool is_new);
   absl::Status DropIdleClients(Queue* queue);
   absl::StatusOr<bool> ReadClient(uint64_t client_id, Client* client) const;
@@ -87,8 +89,8 @@ class SessionTable {
   std::string OutcomeKey(uint64_t client_id, uint64_t sequence) const;
 
   const uint64_t range_id_;
-  const uint64_t now_ms_;  // Of the command's version.
-  IndexedBatch* const turn_;
+  const uint64_t now_ms_;  // The time in the command's version.
+  IndexedBatch* const batch_;
   RequestId id_;
   Client client_;
 };

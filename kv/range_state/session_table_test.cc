@@ -22,31 +22,31 @@ namespace rasputin::kv {
 namespace {
 
 using Admission = SessionTable::Admission;
-using Memory = SessionTable::Memory;
+using LookupResult = SessionTable::LookupResult;
 
 constexpr uint64_t kRange = 5;
 constexpr uint64_t kMinuteMs = 60 * 1000;
 
 class Sessions : public ::testing::Test {
  protected:
-  Sessions() : turn_(&engine_) {}
+  Sessions() : batch_(&engine_) {}
 
   RequestId Id(uint64_t client, uint64_t sequence) const { return {client, sequence, 0, now_ms_}; }
 
   // Executes as a command would; what the table said.
-  Memory Execute(const RequestId& id, uint64_t range = kRange) {
-    SessionTable table(range, ++version_ + (now_ms_ << 16), &turn_);
+  LookupResult Execute(const RequestId& id, uint64_t range = kRange) {
+    SessionTable table(range, ++version_ + (now_ms_ << 16), &batch_);
     const Admission admission = table.Admit(id).value();
-    if (admission != Admission::kAdmitted) return Memory::kForgotten;
-    const Memory memory = table.Recall(id.sequence, Operation::kSet, &remembered_).value();
-    if (memory == Memory::kNew) {
+    if (admission != Admission::kAdmitted) return LookupResult::kForgotten;
+    const LookupResult memory = table.Lookup(id.sequence, Operation::kSet, &remembered_).value();
+    if (memory == LookupResult::kNew) {
       table.Remember(id.sequence, Operation::kSet, "outcome " + std::to_string(id.sequence));
     }
     return memory;
   }
   int CountRows() {
     int rows = 0;
-    EXPECT_TRUE(turn_
+    EXPECT_TRUE(batch_
                     .ForEach(RangeRowKey(kRange, 0), RangeRowsEnd(kRange),
                              [&](absl::string_view, absl::string_view) { ++rows; })
                     .ok());
@@ -54,7 +54,7 @@ class Sessions : public ::testing::Test {
   }
 
   MemoryEngine engine_;
-  IndexedBatch turn_;
+  IndexedBatch batch_;
   uint64_t now_ms_ = 1'700'000'000'000;
   uint64_t version_ = 0;
   std::string remembered_;
@@ -62,27 +62,29 @@ class Sessions : public ::testing::Test {
 
 TEST_F(Sessions, ARepeatIsAnsweredAndCommandsOfOthersAreNot) {
   const RequestId id = Id(1, 7);
-  EXPECT_EQ(Execute(id), Memory::kNew);
-  EXPECT_EQ(Execute(Id(1, 8)), Memory::kNew);
-  EXPECT_EQ(Execute(Id(2, 7)), Memory::kNew);
-  EXPECT_EQ(Execute(id), Memory::kRepeat);
+  EXPECT_EQ(Execute(id), LookupResult::kNew);
+  EXPECT_EQ(Execute(Id(1, 8)), LookupResult::kNew);
+  EXPECT_EQ(Execute(Id(2, 7)), LookupResult::kNew);
+  EXPECT_EQ(Execute(id), LookupResult::kRepeat);
   EXPECT_EQ(remembered_, "outcome 7");
 }
 
 TEST_F(Sessions, SequencesMayArriveInAnyOrder) {
-  for (uint64_t sequence : {900, 3, 500, 1}) EXPECT_EQ(Execute(Id(1, sequence)), Memory::kNew);
-  for (uint64_t sequence : {1, 900, 3, 500}) EXPECT_EQ(Execute(Id(1, sequence)), Memory::kRepeat);
+  for (uint64_t sequence : {900, 3, 500, 1})
+    EXPECT_EQ(Execute(Id(1, sequence)), LookupResult::kNew);
+  for (uint64_t sequence : {1, 900, 3, 500})
+    EXPECT_EQ(Execute(Id(1, sequence)), LookupResult::kRepeat);
 }
 
 TEST_F(Sessions, TheLast1024SequencesAreRemembered) {
   for (uint64_t sequence = 1; sequence <= 1024 + 10; ++sequence) {
-    ASSERT_EQ(Execute(Id(1, sequence)), Memory::kNew);
+    ASSERT_EQ(Execute(Id(1, sequence)), LookupResult::kNew);
   }
   for (uint64_t sequence = 1; sequence <= 10; ++sequence) {
-    EXPECT_EQ(Execute(Id(1, sequence)), Memory::kForgotten);
+    EXPECT_EQ(Execute(Id(1, sequence)), LookupResult::kForgotten);
   }
   for (uint64_t sequence = 11; sequence <= 1024 + 10; ++sequence) {
-    ASSERT_EQ(Execute(Id(1, sequence)), Memory::kRepeat);
+    ASSERT_EQ(Execute(Id(1, sequence)), LookupResult::kRepeat);
   }
 }
 
@@ -91,9 +93,9 @@ TEST_F(Sessions, AClientThatStaysActiveIsRememberedForHours) {
   Execute(first);
   for (int minute = 0; minute < 300; ++minute) {
     now_ms_ += kMinuteMs;
-    ASSERT_EQ(Execute(Id(1, 2 + minute)), Memory::kNew);
+    ASSERT_EQ(Execute(Id(1, 2 + minute)), LookupResult::kNew);
   }
-  EXPECT_EQ(Execute(first), Memory::kRepeat);
+  EXPECT_EQ(Execute(first), LookupResult::kRepeat);
 }
 
 TEST_F(Sessions, AnOutcomeIsKeptForTenIdleMinutes) {
@@ -101,7 +103,7 @@ TEST_F(Sessions, AnOutcomeIsKeptForTenIdleMinutes) {
   Execute(id);
   now_ms_ += 10 * kMinuteMs;
   Execute(Id(2, 1));
-  EXPECT_EQ(Execute(id), Memory::kRepeat);
+  EXPECT_EQ(Execute(id), LookupResult::kRepeat);
 }
 
 TEST_F(Sessions, ARequestIsNeverExecutedAgainHoweverLongItsClientIsIdle) {
@@ -112,15 +114,15 @@ TEST_F(Sessions, ARequestIsNeverExecutedAgainHoweverLongItsClientIsIdle) {
     now_ms_ += kLastUsedGrainMs - 1;
     RequestId last = Id(1, 2);
     last.issued_at_ms += kClockAheadMaxMs;
-    ASSERT_EQ(Execute(last, range), Memory::kNew);
+    ASSERT_EQ(Execute(last, range), LookupResult::kNew);
     now_ms_ += idle_ms;
     Execute(Id(2, 1), range);  // Drops the client, as soon as that is possible.
-    const Memory memory = Execute(last, range);
-    ASSERT_NE(memory, Memory::kNew) << "idle for " << idle_ms << " ms";
+    const LookupResult memory = Execute(last, range);
+    ASSERT_NE(memory, LookupResult::kNew) << "idle for " << idle_ms << " ms";
     if (idle_ms <= 10 * kMinuteMs) {
-      ASSERT_EQ(memory, Memory::kRepeat);
+      ASSERT_EQ(memory, LookupResult::kRepeat);
     } else if (idle_ms >= 12 * kMinuteMs) {
-      ASSERT_EQ(memory, Memory::kForgotten);
+      ASSERT_EQ(memory, LookupResult::kForgotten);
     }
   }
 }
@@ -130,8 +132,8 @@ TEST_F(Sessions, AClientThatComesBackDoesNotReviveItsOldRequests) {
   Execute(old);
   now_ms_ += 30 * kMinuteMs;
   Execute(Id(2, 1));
-  EXPECT_EQ(Execute(Id(1, 2)), Memory::kNew);
-  EXPECT_EQ(Execute(old), Memory::kForgotten);
+  EXPECT_EQ(Execute(Id(1, 2)), LookupResult::kNew);
+  EXPECT_EQ(Execute(old), LookupResult::kForgotten);
 }
 
 TEST_F(Sessions, IdleClientsLeaveNoRowsBehind) {
@@ -142,7 +144,7 @@ TEST_F(Sessions, IdleClientsLeaveNoRowsBehind) {
   now_ms_ += 13 * kMinuteMs;
   for (uint64_t client = 1001; client <= 1050; ++client) Execute(Id(client, 1));
   EXPECT_EQ(CountRows(), 1 + 50 * (2 + 1));
-  ASSERT_TRUE(turn_.Commit().ok());
+  ASSERT_TRUE(batch_.Commit().ok());
   EXPECT_EQ(CountRows(), 1 + 50 * (2 + 1));
 }
 
@@ -165,49 +167,49 @@ TEST_F(Sessions, AClientThatStaysDropsTheOthersInTime) {
 
 TEST_F(Sessions, ACommandOfAKnownClientWritesOneRow) {
   Execute(Id(1, 1));
-  ASSERT_TRUE(turn_.Commit().ok());
+  ASSERT_TRUE(batch_.Commit().ok());
   Execute(Id(1, 2));
   const uint64_t key_bytes = 1 + 8 + 1 + 8 + 2;
-  EXPECT_EQ(turn_.SizeBytes(), key_bytes + 2 + 8 + std::string("outcome 2").size());
+  EXPECT_EQ(batch_.SizeBytes(), key_bytes + 2 + 8 + std::string("outcome 2").size());
 }
 
 TEST_F(Sessions, RangesRememberApart) {
   Execute(Id(1, 1));
-  EXPECT_EQ(Execute(Id(1, 1), kRange + 1), Memory::kNew);
+  EXPECT_EQ(Execute(Id(1, 1), kRange + 1), LookupResult::kNew);
 }
 
 TEST_F(Sessions, ACopyForASplitChildAnswersWhatTheParentAnswered) {
   Execute(Id(1, 1));
-  ASSERT_TRUE(turn_.Commit().ok());
+  ASSERT_TRUE(batch_.Commit().ok());
   Execute(Id(1, 2));  // Not committed: the copy sees the turn.
   Execute(Id(2, 5));
   const uint64_t child = 77;
-  ASSERT_TRUE(CopySessions(kRange, child, &turn_).ok());
+  ASSERT_TRUE(CopySessions(kRange, child, &batch_).ok());
   for (bool committed : {false, true}) {
-    EXPECT_EQ(Execute(Id(1, 1), child), Memory::kRepeat) << committed;
-    EXPECT_EQ(Execute(Id(1, 2), child), Memory::kRepeat) << committed;
-    EXPECT_EQ(Execute(Id(2, 5), child), Memory::kRepeat) << committed;
-    ASSERT_TRUE(turn_.Commit().ok());
+    EXPECT_EQ(Execute(Id(1, 1), child), LookupResult::kRepeat) << committed;
+    EXPECT_EQ(Execute(Id(1, 2), child), LookupResult::kRepeat) << committed;
+    EXPECT_EQ(Execute(Id(2, 5), child), LookupResult::kRepeat) << committed;
+    ASSERT_TRUE(batch_.Commit().ok());
   }
-  EXPECT_EQ(Execute(Id(2, 6), child), Memory::kNew);
-  EXPECT_EQ(Execute(Id(2, 6)), Memory::kNew);
+  EXPECT_EQ(Execute(Id(2, 6), child), LookupResult::kNew);
+  EXPECT_EQ(Execute(Id(2, 6)), LookupResult::kNew);
 }
 
 TEST_F(Sessions, ACopyIsTheSameWhereverTheTurnBegan) {
   uint64_t hashes[2];
   for (int commit_between : {0, 1}) {
     MemoryEngine engine;
-    IndexedBatch turn(&engine);
+    IndexedBatch batch(&engine);
     for (uint64_t n = 1; n <= 40; ++n) {
-      SessionTable table(kRange, (now_ms_ << 16) + n, &turn);
+      SessionTable table(kRange, (now_ms_ << 16) + n, &batch);
       ASSERT_EQ(table.Admit(Id(n % 4 + 1, n)).value(), Admission::kAdmitted);
       table.Remember(n, Operation::kSet, "x");
       if (commit_between == 1 && n % 7 == 0) {
-        ASSERT_TRUE(turn.Commit().ok());
+        ASSERT_TRUE(batch.Commit().ok());
       }
     }
-    ASSERT_TRUE(CopySessions(kRange, 6, &turn).ok());
-    ASSERT_TRUE(turn.Commit().ok());
+    ASSERT_TRUE(CopySessions(kRange, 6, &batch).ok());
+    ASSERT_TRUE(batch.Commit().ok());
     hashes[commit_between] = StateHash(engine, "", "").value();
   }
   EXPECT_EQ(hashes[0], hashes[1]);
@@ -217,8 +219,8 @@ TEST_F(Sessions, ADamagedRowIsDataLoss) {
   Execute(Id(1, 1));
   std::string key = RangeRowKey(kRange, kSessionClientRow);
   AppendFixed64(1, &key);
-  turn_.Put(key, "?");
-  SessionTable table(kRange, now_ms_ << 16, &turn_);
+  batch_.Put(key, "?");
+  SessionTable table(kRange, now_ms_ << 16, &batch_);
   EXPECT_EQ(table.Admit(Id(1, 2)).status().code(), absl::StatusCode::kDataLoss);
 }
 
@@ -227,14 +229,14 @@ TEST_F(Sessions, AQueueThatDoesNotFitItsClientsIsDataLoss) {
   Execute(Id(1, 1));
   std::string client = RangeRowKey(kRange, kSessionClientRow);
   AppendFixed64(1, &client);
-  turn_.Delete(client);
+  batch_.Delete(client);
   now_ms_ += kIdleDropMs;
-  SessionTable table(kRange, now_ms_ << 16, &turn_);
+  SessionTable table(kRange, now_ms_ << 16, &batch_);
   EXPECT_EQ(table.Admit(Id(2, 1)).status().code(), absl::StatusCode::kDataLoss);
 
   std::string queue(1, 1);
   for (const uint64_t number : {9, 8, 0}) AppendFixed64(number, &queue);  // Front behind back.
-  turn_.Put(RangeRowKey(kRange, kSessionQueueRow), queue);
+  batch_.Put(RangeRowKey(kRange, kSessionQueueRow), queue);
   EXPECT_EQ(table.Admit(Id(3, 1)).status().code(), absl::StatusCode::kDataLoss);
 }
 
@@ -246,8 +248,8 @@ class MergedSessions : public Sessions {
 
   void MergeRight() {
     const uint64_t version = ++version_ + (now_ms_ << 16);
-    ASSERT_TRUE(SessionTable::Merge(kRight, kLeft, version, &turn_).ok());
-    DeleteRangeRows(kRight, &turn_);
+    ASSERT_TRUE(SessionTable::Merge(kRight, kLeft, version, &batch_).ok());
+    DeleteRangeRows(kRight, &batch_);
   }
 };
 
@@ -255,22 +257,23 @@ TEST_F(MergedSessions, OutcomesOfBothRangesAreRemembered) {
   const RequestId left = Id(1, 7);
   const RequestId right = Id(1, 8);
   const RequestId other = Id(2, 7);
-  EXPECT_EQ(Execute(left, kLeft), Memory::kNew);
-  EXPECT_EQ(Execute(right, kRight), Memory::kNew);
-  EXPECT_EQ(Execute(other, kRight), Memory::kNew);
+  EXPECT_EQ(Execute(left, kLeft), LookupResult::kNew);
+  EXPECT_EQ(Execute(right, kRight), LookupResult::kNew);
+  EXPECT_EQ(Execute(other, kRight), LookupResult::kNew);
   MergeRight();
-  for (const RequestId& id : {left, right, other}) EXPECT_EQ(Execute(id, kLeft), Memory::kRepeat);
-  EXPECT_EQ(Execute(Id(2, 9), kLeft), Memory::kNew);
+  for (const RequestId& id : {left, right, other})
+    EXPECT_EQ(Execute(id, kLeft), LookupResult::kRepeat);
+  EXPECT_EQ(Execute(Id(2, 9), kLeft), LookupResult::kNew);
 }
 
 TEST_F(MergedSessions, TheHigherSequenceTakesThePlaceAndTheOtherIsForgotten) {
   const RequestId low = Id(1, 7);
-  const RequestId high = Id(1, 7 + kSessionPlaces);
-  EXPECT_EQ(Execute(low, kLeft), Memory::kNew);
-  EXPECT_EQ(Execute(high, kRight), Memory::kNew);
+  const RequestId high = Id(1, 7 + kSessionSlots);
+  EXPECT_EQ(Execute(low, kLeft), LookupResult::kNew);
+  EXPECT_EQ(Execute(high, kRight), LookupResult::kNew);
   MergeRight();
-  EXPECT_EQ(Execute(high, kLeft), Memory::kRepeat);
-  EXPECT_EQ(Execute(low, kLeft), Memory::kForgotten);
+  EXPECT_EQ(Execute(high, kLeft), LookupResult::kRepeat);
+  EXPECT_EQ(Execute(low, kLeft), LookupResult::kForgotten);
 }
 
 // The counter-example at SessionTable::Merge.
@@ -281,14 +284,14 @@ TEST_F(MergedSessions, WhatTheOtherRangeHasForgottenIsNotExecutedAgain) {
     Execute(Id(1, 1), busy);
     now_ms_ += kMinuteMs;
     const RequestId once = Id(1, 2);
-    ASSERT_EQ(Execute(once, idle), Memory::kNew);
+    ASSERT_EQ(Execute(once, idle), LookupResult::kNew);
     for (uint64_t minute = 0; minute < 60; ++minute) {
       now_ms_ += kMinuteMs;
-      ASSERT_EQ(Execute(Id(1, 3 + minute), busy), Memory::kNew);
+      ASSERT_EQ(Execute(Id(1, 3 + minute), busy), LookupResult::kNew);
       Execute(Id(2, 1 + minute), idle);  // Drops client 1 there once it is idle for long enough.
     }
     MergeRight();
-    EXPECT_EQ(Execute(once, kLeft), Memory::kForgotten) << in_right;
+    EXPECT_EQ(Execute(once, kLeft), LookupResult::kForgotten) << in_right;
     now_ms_ += 20 * kMinuteMs;
   }
 }
@@ -319,9 +322,9 @@ TEST_F(MergedSessions, NoRequestIsExecutedTwiceThroughSplitsAndMerges) {
   bool divided = false;
   int repeats = 0;
   const auto execute = [&](const Sent& request) {
-    const Memory memory = Execute(request.id, divided && request.right ? kRight : kLeft);
-    if (memory == Memory::kRepeat) ++repeats;
-    if (memory == Memory::kNew) {
+    const LookupResult memory = Execute(request.id, divided && request.right ? kRight : kLeft);
+    if (memory == LookupResult::kRepeat) ++repeats;
+    if (memory == LookupResult::kNew) {
       ++executions[std::make_pair(request.id.client_id, request.id.sequence)];
     }
     return memory;
@@ -332,17 +335,17 @@ TEST_F(MergedSessions, NoRequestIsExecutedTwiceThroughSplitsAndMerges) {
       if (divided) {
         MergeRight();
       } else {
-        ASSERT_TRUE(CopySessions(kLeft, kRight, &turn_).ok());
+        ASSERT_TRUE(CopySessions(kLeft, kRight, &batch_).ok());
       }
       divided = !divided;
-      ASSERT_TRUE(turn_.Commit().ok());
+      ASSERT_TRUE(batch_.Commit().ok());
     }
     if (sent.empty() || random() % 2 == 0) {
       const uint64_t client = random() % 6;
       sequences[client] += random() % 100 == 0 ? 1000 : 1;
       sent.push_back({Id(client, sequences[client]), random() % 2 == 0});
       execute(sent.back());
-      ASSERT_NE(execute(sent.back()), Memory::kNew);
+      ASSERT_NE(execute(sent.back()), LookupResult::kNew);
     } else {
       execute(sent[sent.size() - 1 - random() % std::min<size_t>(sent.size(), 600)]);
     }
