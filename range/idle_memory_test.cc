@@ -16,9 +16,9 @@
 #include <vector>
 
 #include "kv/range_state/range_rows.h"
-#include "range/descriptor.h"
 #include "range/testing/merge_steps.h"
 #include "range/testing/test_cluster.h"
+#include "range/types/descriptor.h"
 
 namespace {
 

@@ -14,9 +14,9 @@
 #include <utility>
 #include <vector>
 
-#include "range/descriptor.h"
 #include "range/load/merge_decider.h"
 #include "range/testing/test_cluster.h"
+#include "range/types/descriptor.h"
 #include "rasputin/kv/v1/kv.pb.h"
 
 namespace rasputin::range {

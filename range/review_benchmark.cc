@@ -11,8 +11,8 @@
 #include <memory>
 #include <string>
 
-#include "range/descriptor.h"
 #include "range/testing/test_cluster.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

@@ -28,8 +28,8 @@
 #include "kv/engine/engine.h"
 #include "range/load/review.h"
 #include "range/load/split_rules.h"
-#include "range/ports.h"
-#include "range/request.h"
+#include "range/types/ports.h"
+#include "range/types/request.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {

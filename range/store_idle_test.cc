@@ -7,8 +7,8 @@
 #include <algorithm>
 #include <set>
 
-#include "range/descriptor.h"
 #include "range/testing/test_cluster.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

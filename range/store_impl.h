@@ -24,12 +24,12 @@
 #include "consensus/lease/lease_table.h"
 #include "kv/range_state/range_snapshot.h"
 #include "range/load/split_decider.h"
-#include "range/replica.h"
-#include "range/snapshot_receiver.h"
-#include "range/snapshot_sender.h"
+#include "range/replica/replica.h"
+#include "range/snapshot/snapshot_receiver.h"
+#include "range/snapshot/snapshot_sender.h"
+#include "range/snapshot/token_bucket.h"
 #include "range/store.h"
-#include "range/token_bucket.h"
-#include "range/write_pacer.h"
+#include "range/turn/write_pacer.h"
 
 namespace rasputin::range {
 

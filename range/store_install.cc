@@ -15,8 +15,8 @@
 #include "consensus/core/mutants.h"
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
-#include "range/descriptor.h"
 #include "range/store_impl.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

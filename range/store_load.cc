@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "kv/range_state/range_snapshot.h"
-#include "range/descriptor.h"
 #include "range/load/load_book.h"
 #include "range/load/middle_key.h"
 #include "range/load/split_decider.h"
 #include "range/store_impl.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

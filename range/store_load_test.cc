@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "range/descriptor.h"
 #include "range/testing/merge_steps.h"
 #include "range/testing/test_cluster.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

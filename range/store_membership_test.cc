@@ -7,9 +7,9 @@
 #include <variant>
 
 #include "kv/range_state/range_snapshot.h"
-#include "range/descriptor.h"
 #include "range/store.h"
 #include "range/testing/test_cluster.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

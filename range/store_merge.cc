@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "consensus/core/mutants.h"
-#include "range/descriptor.h"
 #include "range/store_impl.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

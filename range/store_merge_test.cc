@@ -10,11 +10,11 @@
 #include <variant>
 #include <vector>
 
-#include "range/descriptor.h"
-#include "range/merge.h"
 #include "range/store.h"
 #include "range/testing/merge_steps.h"
 #include "range/testing/test_cluster.h"
+#include "range/types/descriptor.h"
+#include "range/types/merge.h"
 #include "rasputin/kv/v1/kv.pb.h"
 
 namespace rasputin::range {

@@ -8,9 +8,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/core/mutants.h"
-#include "range/descriptor.h"
-#include "range/meta_state.h"
+#include "range/meta/meta_state.h"
 #include "range/store_impl.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

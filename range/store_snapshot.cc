@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "kv/format/key.h"
-#include "range/descriptor.h"
 #include "range/store_impl.h"
+#include "range/types/descriptor.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {

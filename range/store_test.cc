@@ -5,8 +5,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "range/descriptor.h"
 #include "range/testing/test_cluster.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

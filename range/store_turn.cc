@@ -8,8 +8,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/core/mutants.h"
-#include "range/descriptor.h"
 #include "range/store_impl.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

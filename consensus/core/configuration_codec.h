@@ -25,7 +25,7 @@ inline constexpr size_t kConfigurationMembersMax = 64;
 absl::Cord EncodeConfiguration(const Configuration& configuration);
 
 // The same, marked as not the group's own decision: an operator made it offline, of a survivor
-// alone, after the group lost its majority (range/offline_store.h). It counts as any other.
+// alone, after the group lost its majority (range/offline/offline_store.h). It counts as any other.
 absl::Cord EncodeForcedConfiguration(const Configuration& configuration);
 bool IsForcedConfiguration(const absl::Cord& bytes);
 

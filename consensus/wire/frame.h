@@ -87,7 +87,7 @@ struct ForwardRequest {
 
 struct ForwardReply {
   uint64_t id = 0;
-  uint32_t outcome = 0;  // Numbered as in range/request.h.
+  uint32_t outcome = 0;  // Numbered as in range/types/request.h.
   absl::Cord body;
   std::string message;  // Valid UTF-8, or the generated parser refuses it (this one does not look).
   std::vector<type::v1::RangeDescriptor> descriptors;

@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "range/descriptor.h"
 #include "range/load/figures.h"
 #include "range/load/load_window.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

@@ -6,7 +6,7 @@
 
 #include <functional>
 
-#include "range/descriptor.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

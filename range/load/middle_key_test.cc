@@ -16,7 +16,7 @@
 
 #include "kv/engine/memory_engine.h"
 #include "kv/format/key.h"
-#include "range/descriptor.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

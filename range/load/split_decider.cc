@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "range/descriptor.h"
 #include "range/load/figures.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "range/descriptor.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
-#include "range/descriptor.h"
 #include "range/placement/model.h"
 #include "range/placement/needs.h"
 #include "range/placement/reasons.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

@@ -12,9 +12,9 @@
 #include "absl/strings/str_cat.h"
 #include "kv/engine/indexed_batch.h"
 #include "kv/engine/memory_engine.h"
-#include "range/descriptor.h"
-#include "range/meta_rows.h"
-#include "range/meta_state.h"
+#include "range/meta/meta_rows.h"
+#include "range/meta/meta_state.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

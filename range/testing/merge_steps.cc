@@ -4,7 +4,7 @@
 
 #include <glog/logging.h>
 
-#include "range/descriptor.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {

@@ -9,7 +9,7 @@
 #include "consensus/wire/frame.h"
 #include "kv/engine/state_hash.h"
 #include "kv/range_state/range_snapshot.h"
-#include "range/descriptor.h"
+#include "range/types/descriptor.h"
 #include "rasputin/kv/v1/kv.pb.h"
 
 namespace rasputin::range {

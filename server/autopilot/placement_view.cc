@@ -7,7 +7,7 @@
 
 #include <algorithm>
 
-#include "range/descriptor.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::server {
 

@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/core/mutants.h"
-#include "range/descriptor.h"
+#include "range/types/descriptor.h"
 #include "server/calls/admin_message.h"
 #include "server/calls/call_status.h"
 #include "server/calls/range_calls.h"

@@ -18,7 +18,7 @@
 #include "consensus/core/types.h"
 #include "kv/format/command.h"
 #include "range/load/review.h"
-#include "range/request.h"
+#include "range/types/request.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::server {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "range/descriptor.h"
+#include "range/types/descriptor.h"
 #include "rasputin/peer/v1/peer.pb.h"
 
 namespace rasputin::server {

@@ -12,7 +12,7 @@
 #include <memory>
 #include <utility>
 
-#include "range/descriptor.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::server {
 

@@ -1,8 +1,9 @@
 // `rasputind recover`: looks at the directory of a stopped store, and makes ranges live again that
 // lost their majority for good, from this survivor.
 //
-// Says in plain words what is lost and what to do next. The judgement is range/recovery_plan.h, the
-// surgery range/offline_store.h. Needs no network. For the main thread.
+// Says in plain words what is lost and what to do next. The judgement is
+// range/offline/recovery_plan.h, the surgery range/offline/offline_store.h. Needs no network. For
+// the main thread.
 
 #ifndef RASPUTIN_SERVER_RECOVERY_RECOVER_COMMAND_H_
 #define RASPUTIN_SERVER_RECOVERY_RECOVER_COMMAND_H_

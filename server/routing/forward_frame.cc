@@ -1,7 +1,7 @@
 // Conversions of forwarded requests; see forward_frame.h. No state.
 //
-// Numbers of operations and outcomes are those of kv/format/command.h and range/request.h, never
-// renumbered.
+// Numbers of operations and outcomes are those of kv/format/command.h and range/types/request.h,
+// never renumbered.
 
 #include "server/routing/forward_frame.h"
 

@@ -10,7 +10,7 @@ REPRESENTATIVES = {
     "consensus/lease": "//consensus/lease:message",
     "consensus/wire": "//consensus/wire:frame",
     "kv": "//kv/format:command",
-    "range": "//range:request",
+    "range": "//range/types:request",
     "server": "//server/ports:ports",
     "grpc": "@grpc//:grpc++",
     "protobuf": "@protobuf//:protobuf",

@@ -19,7 +19,7 @@
 #include "client/route/retry_policy.h"
 #include "client/route/router.h"
 #include "client/status.h"
-#include "range/request.h"
+#include "range/types/request.h"
 #include "server/ports/ports.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/random.h"

@@ -8,7 +8,7 @@
 
 #include "client/route/full_key.h"
 #include "kv/format/command.h"
-#include "range/descriptor.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::sim {
 namespace {

@@ -11,7 +11,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "consensus/log/shared_log.h"
-#include "range/descriptor.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::sim {
 namespace {

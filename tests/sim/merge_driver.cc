@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "client/route/full_key.h"
-#include "range/merge.h"
+#include "range/types/merge.h"
 
 namespace rasputin::sim {
 namespace {

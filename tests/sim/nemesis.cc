@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "client/route/full_key.h"
-#include "range/descriptor.h"
+#include "range/types/descriptor.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
 

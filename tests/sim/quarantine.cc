@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "client/route/full_key.h"
-#include "range/descriptor.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::sim {
 namespace {

@@ -10,7 +10,7 @@
 #include "client/route/full_key.h"
 #include "kv/engine/state_hash.h"
 #include "kv/range_state/range_snapshot.h"
-#include "range/descriptor.h"
+#include "range/types/descriptor.h"
 #include "tests/linearizability/checker.h"
 #include "tests/linearizability/instants.h"
 #include "tests/sim/cluster.h"

@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
-#include "range/descriptor.h"
+#include "range/types/descriptor.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
 namespace rasputin::sim {

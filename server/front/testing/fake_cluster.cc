@@ -15,8 +15,8 @@
 #include "kv/format/key.h"
 #include "kv/pairs/fields.h"
 #include "kv/pairs/state_machine.h"
-#include "range/descriptor.h"
-#include "range/meta_state.h"
+#include "range/meta/meta_state.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::server {
 
