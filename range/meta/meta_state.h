@@ -1,8 +1,8 @@
-// The state of the meta range: stores, the id allocator, and what meta_directory.h (descriptors,
-// the feed of changes) and meta_collections.h keep there.
+// The state machine of the meta range. It holds the stores, the id allocator, the directory
+// (meta_directory.h) and the collections (meta_collections.h).
 //
-// Applies MetaCommands to the rows of the meta collection and answers MetaQueries from them.
-// Deterministic; knows no consensus. Row layout: range/README.md "Meta range". Not thread-safe.
+// It applies MetaCommands and answers MetaQueries. range/README.md, "Meta range", lists the rows.
+// It is deterministic, knows nothing of consensus and is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_META_META_STATE_H_
 #define RASPUTIN_RANGE_META_META_STATE_H_
@@ -29,11 +29,11 @@ absl::Status WriteFirstMetaState(const storage::v1::BootstrapRecord& record,
 // committed command) stops the replica.
 absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::IndexedBatch* turn);
 
-// Moves every counter of the allocator on: what was given out by members of the meta range that are
-// lost is not given out again.
+// Advances every counter of the allocator, so that ids which lost members of the meta range gave
+// out are not given out again.
 absl::Status SkipIds(uint64_t count, kv::IndexedBatch* turn);
 
-// `body` is an encoded MetaQuery; the response an encoded MetaQueryResult.
+// `body` is an encoded MetaQuery. The response is an encoded MetaQueryResult.
 absl::StatusOr<kv::Outcome> AnswerMetaQuery(const absl::Cord& body, const kv::Engine& engine);
 
 }  // namespace rasputin::range

@@ -1,10 +1,10 @@
-// The directory of a store whose process is stopped: what its replicas hold, and the surgery that
-// makes a range live again that lost its majority for good.
+// Inspects the storage directory of a stopped store, and revives ranges that have lost their
+// majority for good.
 //
-// It breaks the protocol's promise on purpose: what was acknowledged by the lost replicas and is
-// not in the survivor's log is gone. Who may be operated on decides recovery_plan.h, and who asks
-// for it is an operator (server/recovery). Every step is durable when it returns and may be
-// repeated; a crash between two leaves replicas as they were or as they are to be. Not thread-safe.
+// Reviving breaks the protocol's promise on purpose: acknowledged writes that the survivor's log
+// lacks are lost. An operator asks for it (server/recovery), and recovery_plan.h chooses the
+// survivor. Every step is durable when it returns and may be repeated. A crash leaves each replica
+// in its old or its new state. The class is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_OFFLINE_OFFLINE_STORE_H_
 #define RASPUTIN_RANGE_OFFLINE_OFFLINE_STORE_H_
@@ -24,8 +24,9 @@ namespace rasputin::range {
 
 class OfflineStore {
  public:
-  // Recovers log and state as a start does; directory and engine outlive it. `now`: of the wall
-  // clock at least. NOT_FOUND: the directory belongs to no cluster. Others as Store::Open.
+  // Recovers the log and the state, and fails, as Store::Open does. `directory` and `engine` must
+  // outlive the result. `now` needs at least the wall clock. Returns NOT_FOUND if the directory
+  // belongs to no cluster.
   static absl::StatusOr<std::unique_ptr<OfflineStore>> Open(
       const StoreOptions& options, consensus::log::SegmentDirectory* directory, kv::Engine* engine,
       const ClockReading& now);
@@ -33,10 +34,10 @@ class OfflineStore {
   const storage::v1::StoreManifest& manifest() const { return manifest_; }
   absl::StatusOr<storage::v1::StoreReport> Inspect() const;
 
-  // Appends a configuration of this store's replica alone, in a term above any that it knows, and
-  // ends its binding. NOT_FOUND: no replica of the range here.
+  // Appends a configuration whose only member is the local replica, in a term above any that it
+  // knows, and ends its binding. Returns NOT_FOUND if there is no such replica.
   absl::Status MakeLone(RangeId range);
-  // Removes the replica and its state, and leaves a tombstone. Nothing if there is none.
+  // Removes the replica, if there is one, with its state, and leaves a tombstone.
   absl::Status Remove(RangeId range);
 
  private:
@@ -47,7 +48,7 @@ class OfflineStore {
   absl::StatusOr<consensus::Configuration> InForce(const RangeDescriptor& descriptor,
                                                    consensus::Index applied) const;
   absl::StatusOr<storage::v1::ReplicaReport> Report(const RangeDescriptor& descriptor) const;
-  // Of this store's replicas.
+  // Returns the descriptors of this store's replicas.
   absl::StatusOr<std::vector<RangeDescriptor>> Descriptors() const;
 
   consensus::log::SegmentDirectory* const directory_;

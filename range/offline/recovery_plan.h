@@ -1,9 +1,8 @@
-// Which ranges have lost their majority for good, and from which survivor each is to be recovered:
-// a pure function of what the surviving stores report and of the stores that an operator calls
-// lost.
+// Decides which ranges have lost their majority for good, and from which survivor to recover each.
+// The inputs are the reports of the surviving stores and the operator's list of lost stores.
 //
-// Every survivor decides by the same reports and so alike. Not responsible for the surgery
-// (offline_store.h) nor for the words (server/recovery). Thread-safe.
+// The function is pure, so every survivor reaches the same plan. offline_store.h carries the plan
+// out, and server/recovery explains it to the operator.
 
 #ifndef RASPUTIN_RANGE_OFFLINE_RECOVERY_PLAN_H_
 #define RASPUTIN_RANGE_OFFLINE_RECOVERY_PLAN_H_
@@ -18,12 +17,11 @@ namespace rasputin::range {
 
 struct RangeVerdict {
   consensus::RangeId range;
-  // Some replica's members in force have a quorum among the stores that are not lost: the range
-  // elects a leader by itself, and nothing may be done to it.
+  // This is true if the surviving stores form a quorum of some replica's current configuration. The
+  // range then elects a leader by itself and must be left alone.
   bool keeps_majority = false;
-  // Otherwise: the store whose replica is to go on alone, that with the greatest (last term, last
-  // index), of equals the lowest store id; where that log ends; and who else has a replica, which
-  // is to be removed.
+  // Otherwise the replica on `survivor` goes on alone. It has the greatest (last term, last index),
+  // which is `position`; the lowest store id breaks a tie. The replicas on `others` are removed.
   consensus::StoreId survivor;
   consensus::LogPosition position;
   std::vector<consensus::StoreId> others;
@@ -31,10 +29,10 @@ struct RangeVerdict {
   friend bool operator==(const RangeVerdict& a, const RangeVerdict& b);
 };
 
-// By range id. `reports`: of survivors, of each at most one. INVALID_ARGUMENT: no report, two of
-// one store, a report of a store that is called lost. FAILED_PRECONDITION: the reports are of
-// different clusters, or a range would be recovered though a store that holds a replica of it is
-// neither lost nor reported (says which): it might hold more.
+// Returns the verdicts sorted by range id. Returns INVALID_ARGUMENT if there is no report, a store
+// reports twice, or a lost store reports. Returns FAILED_PRECONDITION if the reports come from
+// different clusters, or if a range to be recovered has a replica on a store that is neither lost
+// nor reported, because that replica might hold more.
 absl::StatusOr<std::vector<RangeVerdict>> PlanRecovery(
     const std::vector<storage::v1::StoreReport>& reports,
     const std::vector<consensus::StoreId>& lost);

@@ -1,7 +1,7 @@
-// The last chunk of a snapshot, which vouches for all others, and the checksum that chunks carry.
+// The trailer is the last chunk of a snapshot. It lets the receiver check all earlier chunks.
 //
-// Format: format byte, CRC-32C of all data before it (4 bytes), number of chunks before it (8),
-// big-endian. Pure functions.
+// It holds a format byte, the CRC-32C of all earlier data (4 bytes) and the number of earlier
+// chunks (8 bytes), both big-endian. The functions are pure.
 
 #ifndef RASPUTIN_RANGE_SNAPSHOT_SNAPSHOT_TRAILER_H_
 #define RASPUTIN_RANGE_SNAPSHOT_SNAPSHOT_TRAILER_H_
@@ -23,7 +23,7 @@ struct SnapshotTrailer {
 };
 
 absl::Cord EncodeTrailer(const SnapshotTrailer& trailer);
-// nullopt: not one, or of a newer format.
+// Returns nullopt if `data` is not a trailer or has a newer format.
 std::optional<SnapshotTrailer> DecodeTrailer(const absl::Cord& data);
 
 // CRC-32C (Castagnoli) of `data`, continuing from `crc`.

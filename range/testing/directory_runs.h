@@ -1,8 +1,7 @@
 // Random histories of a keyspace, told to the directory late, twice, in any order or never.
 //
-// Ranges split, merge with their right neighbours and change; of each range at least the newest
-// descriptor arrives. Beside it a reader of the feed of changes goes by what that says alone. For
-// meta_directory_test and tests/mutants. Not thread-safe.
+// Ranges split, merge and change. At least the newest descriptor of each range arrives. A reader
+// builds its own copy of the directory from the feed of changes alone.
 
 #ifndef RASPUTIN_RANGE_TESTING_DIRECTORY_RUNS_H_
 #define RASPUTIN_RANGE_TESTING_DIRECTORY_RUNS_H_
@@ -12,9 +11,9 @@
 
 namespace rasputin::range {
 
-// What was violated; empty: nothing. At all times: ranges are disjoint, by id and by key alike, and
-// no range that lives is called gone. At the end: directory and reader hold the newest, and no
-// more.
+// Runs one history and describes the first violation, or returns an empty string. Ranges must
+// always be disjoint, the rows by id and by key must agree, and no live range may be reported as
+// gone. At the end the directory and the reader must hold exactly the newest descriptors.
 std::string RunDirectory(uint64_t seed);
 
 }  // namespace rasputin::range

@@ -1,7 +1,7 @@
 // A few real stores in one thread, over a perfect network and disks in memory, in virtual time.
 //
-// For tests of range/ that need a whole store; faults belong to tests/sim. Time moves in steps of
-// one millisecond; a message takes one step, a log write as well.
+// It serves tests that need whole stores; random faults belong to tests/sim. Time moves in steps of
+// one millisecond. A message and a log write each take one step.
 
 #ifndef RASPUTIN_RANGE_TESTING_TEST_CLUSTER_H_
 #define RASPUTIN_RANGE_TESTING_TEST_CLUSTER_H_
@@ -23,21 +23,21 @@ namespace rasputin::range {
 
 struct TestClusterOptions {
   int members = 3;  // Stores 1..members hold ranges 1 and 2.
-  int stores = 0;   // In all; fewer than `members`: as many as those.
+  int stores = 0;   // The total number of stores. At least `members` are made.
   StoreOptions store;
-  // Flushes of engines are complete within a millisecond; otherwise the test completes them.
+  // If true, an engine's flush completes within a millisecond. Otherwise the test completes it.
   bool complete_flushes = false;
 };
 
 class TestCluster {
  public:
-  // Stores 1..n; ranges 1 and 2 on all of them.
+  // Makes stores 1 to n, which all hold ranges 1 and 2.
   explicit TestCluster(int n);
   explicit TestCluster(const TestClusterOptions& options);
   ~TestCluster();
 
   ClockReading Now() const;
-  // With the wall clock of that store's machine.
+  // Returns the time with the wall clock of that store's machine.
   ClockReading NowAt(int id) const;
   // From now on that wall clock differs so much from Now()'s.
   void SetWallError(int id, int64_t milliseconds) { wall_error_ms_[id] = milliseconds; }
@@ -45,7 +45,7 @@ class TestCluster {
   // Runs until `done`, at most `milliseconds`; returns whether it was reached.
   bool RunUntil(const std::function<bool()>& done, int milliseconds = 20000);
 
-  // Id of the store that serves `range`; 0: none.
+  // Returns the id of the store that serves `range`, or 0.
   int Leader(uint64_t range) const;
   Store& store(int id);
   kv::MemoryEngine& engine(int id);
@@ -53,27 +53,25 @@ class TestCluster {
 
   // Submits to a store and runs until it is answered.
   Response Call(int store, Request request);
-  // To the leader of the range, by the descriptor that it has; repeats while not leader.
+  // Calls the leader of the range with its own descriptor, and retries after kNotLeader.
   Response CallLeader(uint64_t range, kv::Operation operation, const std::string& key,
                       const std::string& body);
   std::optional<RangeDescriptor> Descriptor(int store, uint64_t range) const;
   // What the store's observer was told of the range last.
   struct Reported {
-    uint64_t generation = 0;  // 0: nothing.
+    uint64_t generation = 0;  // This is 0 if nothing was reported.
     bool leads = false;
   };
   Reported LastReported(int store, uint64_t range) const;
 
-  // Asks the leader of the range for a change of its members, until it is made. False: it was not
-  // within half a minute.
+  // Asks the leader for a change of members until it is made. Returns false after half a minute.
   bool Change(uint64_t range, const ReplicaChange& change);
-  // A replica on `store`, caught up and voting.
+  // Adds a replica on `store`, lets it catch up and makes it a voter.
   bool AddVoter(uint64_t range, int store);
   bool SetVoters(uint64_t range, const std::vector<int>& stores);
   bool AddLearner(uint64_t range, int store);
   bool RemoveLearner(uint64_t range, int store);
-  // Runs until all replicas of the leader's descriptor hold the same rows of the range. False: not
-  // within half a minute.
+  // Runs until all members hold the same rows of the range. Returns false after half a minute.
   bool Converges(uint64_t range);
 
   // Unsynced data and unflushed state are lost.
@@ -84,7 +82,7 @@ class TestCluster {
   void HoldFlushes(int id, bool held) { flushes_held_[id] = held; }
   // Until undone, no write of this log is begun.
   void StallLog(int id, bool stalled) { logs_stalled_[id] = stalled; }
-  // Length D of the leases of stores that are started from now on.
+  // Sets the lease duration D of stores that start from now on.
   void SetLeaseDuration(consensus::Duration duration) { lease_duration_ = duration; }
   // Until undone, nothing goes from or to the store.
   void Isolate(int id, bool isolated) { isolated_[id] = isolated; }
@@ -92,13 +90,13 @@ class TestCluster {
   void Suspend(int milliseconds);
   // Called in each turn of each store, when its inputs are in and before anything is done.
   std::function<void(int id)> before_turn;
-  // Called for each message between replicas; true: it is lost.
+  // Is called for each group message. The message is lost if it returns true.
   std::function<bool(const consensus::Message& message)> drop;
-  // Called when a store ends by itself, which is a failure of the test otherwise.
+  // Is called when a store stops with an error. Without it such a stop fails the test.
   std::function<void(int id, const absl::Status& status)> on_failure;
 
   const std::vector<consensus::Event>& events() const { return events_; }
-  // Between groups, of all stores together.
+  // Counts the group messages of all stores.
   uint64_t messages_sent() const { return messages_sent_; }
 
  private:
@@ -137,7 +135,7 @@ class TestCluster {
 std::string SetBody(const std::string& key, const std::string& value);
 std::string GetBody(const std::string& key);
 std::string SplitBody(const std::string& full_key, uint64_t child, uint64_t collection);
-// The value in an encoded GetResponse; nullopt: not found.
+// Returns the value in an encoded GetResponse, or nullopt if the key was not found.
 std::optional<std::string> ValueOf(const Response& response);
 
 }  // namespace rasputin::range

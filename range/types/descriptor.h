@@ -1,8 +1,7 @@
-// Arithmetic on range descriptors and full keys: containment, validity, splitting. Pure.
+// Pure functions on range descriptors and full keys: containment, splitting and members.
 //
-// A full key is the collection id as 8 bytes big-endian, then the user key; the empty string as an
-// end key means the end of the keyspace. Not responsible for who may change a descriptor
-// (replica.h).
+// A full key is the collection id as 8 bytes big-endian, followed by the user key. An empty end key
+// means the end of the keyspace. Replica decides when a descriptor changes.
 
 #ifndef RASPUTIN_RANGE_TYPES_DESCRIPTOR_H_
 #define RASPUTIN_RANGE_TYPES_DESCRIPTOR_H_
@@ -23,8 +22,8 @@ using RangeDescriptor = type::v1::RangeDescriptor;
 inline constexpr uint64_t kMetaRangeId = 1;
 inline constexpr uint64_t kMetaCollectionId = 1;
 inline constexpr uint64_t kDefaultCollectionId = 2;
-// How far generations and ids move on where an operator made a range live again from a survivor
-// [H-14]: beyond whatever was given out and is lost.
+// When an operator recovers a range from one survivor [H-14], generations and ids jump by this
+// much, to get past any that the lost replicas gave out.
 inline constexpr uint64_t kIdsSkipped = 1'000'000;
 
 // The first full key of a collection.
@@ -35,9 +34,9 @@ absl::string_view UserKey(absl::string_view full_key);
 bool Contains(const RangeDescriptor& descriptor, absl::string_view full_key);
 bool Overlaps(const RangeDescriptor& a, const RangeDescriptor& b);
 
-// OK iff `split_key` lies inside the range, is not its start, and is a legal start of a range of
-// `child_collection_id`: in the collection of the parent anywhere, in another one only its very
-// prefix, and no merge is under way. FAILED_PRECONDITION or INVALID_ARGUMENT otherwise.
+// Checks that no merge is under way and that `split_key` lies inside the range, after its start. A
+// child in another collection must start exactly at that collection's prefix. Returns
+// FAILED_PRECONDITION or INVALID_ARGUMENT otherwise.
 absl::Status ValidateSplit(const RangeDescriptor& parent, absl::string_view split_key,
                            uint64_t child_collection_id);
 
@@ -45,29 +44,29 @@ struct SplitDescriptors {
   RangeDescriptor left;
   RangeDescriptor right;
 };
-// Both halves at generation + 1; members and replica ids are inherited. The note of a merge
-// that was abandoned stays with the left one.
+// Returns both halves at the next generation. They inherit members and replica ids. The note
+// of an abandoned merge stays with the left half.
 SplitDescriptors Split(const RangeDescriptor& parent, absl::string_view split_key,
                        uint64_t child_range_id, uint64_t child_collection_id);
 
 consensus::Configuration ToConfiguration(const RangeDescriptor& descriptor);
-// The reverse: members and their roles as in `configuration`, sorted by replica id; next_replica_id
-// above all of them. Nothing else of the descriptor is changed.
+// Sets the members and their roles from `configuration`, sorted by replica id, and raises
+// next_replica_id above all of them.
 void SetMembers(const consensus::Configuration& configuration, RangeDescriptor* descriptor);
 
-// The member with this id, or on this store; null: none.
+// These return the member with this id, or on this store, or null if there is none.
 const type::v1::ReplicaDescriptor* FindReplica(const RangeDescriptor& descriptor,
                                                consensus::ReplicaId replica);
 const type::v1::ReplicaDescriptor* FindStore(const RangeDescriptor& descriptor,
                                              consensus::StoreId store);
 
-// What roles mean; a member without one is a plain voter.
+// A member without a role is a plain voter.
 bool IsLearner(const type::v1::ReplicaDescriptor& replica);
-// Votes are counted of it, in either half: all but learners.
+// Every member but a learner is a voter, in either half of a joint configuration.
 bool IsVoter(const type::v1::ReplicaDescriptor& replica);
-// A voter whom no change concerns.
+// A plain voter is neither joining nor leaving.
 bool IsPlainVoter(const type::v1::ReplicaDescriptor& replica);
-// A voter once the change that is under way, if there is one, is over.
+// Returns whether the member votes after the current change, if any, has ended.
 bool WillVote(const type::v1::ReplicaDescriptor& replica);
 size_t CountFutureVoters(const RangeDescriptor& descriptor);
 // A change of voters is under way: the configuration is joint.

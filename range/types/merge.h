@@ -1,8 +1,7 @@
-// The steps of a merge of a range (left) with its right neighbour, on descriptors alone. Pure.
+// Pure functions that say how each step of a merge changes a range's descriptor.
 //
-// Each step is one command in the log of one of the two ranges; what a step makes of the range's
-// descriptor is decided here, alike on every replica. README.md "Merge" has the protocol and why
-// it is safe. Not responsible for state and replicas (replica_merge.cc, store_merge.cc).
+// A range (left) absorbs its right neighbour. Each step is one command in the log of one of the
+// two. range/README.md, "Merge", explains the protocol. Replica applies the steps to the state.
 
 #ifndef RASPUTIN_RANGE_TYPES_MERGE_H_
 #define RASPUTIN_RANGE_TYPES_MERGE_H_
@@ -17,25 +16,25 @@ namespace rasputin::range {
 
 using RangeDescriptor = type::v1::RangeDescriptor;
 
-// kMergeBegin to kDropRange.
+// Returns true for the operations from kMergeBegin to kDropRange.
 bool IsMergeStep(kv::Operation operation);
 
-// A merge is noted and not abandoned: the range is not split, its members do not change, and it is
-// not frozen for another one.
+// Returns whether a merge is noted and not abandoned. Such a range cannot split, change its members
+// or be frozen for another merge.
 bool IsMerging(const RangeDescriptor& descriptor);
-// The range serves nothing until it is absorbed or thawed.
+// A frozen range serves nothing until it is absorbed or thawed.
 bool IsFrozen(const RangeDescriptor& descriptor);
-// It is frozen for that left neighbour.
+// Returns whether the range is frozen for that left neighbour.
 bool IsFrozenBy(const RangeDescriptor& descriptor, uint64_t left_range_id);
 
-// The descriptor after the step, whose encoded command is `body`. With the same generation: there
-// is nothing (more) to be done, and nothing changes. FAILED_PRECONDITION: the step cannot be taken,
-// says why; INVALID_ARGUMENT: not a step.
+// Returns the descriptor after the step whose encoded command is `body`. An unchanged generation
+// means that the step has nothing to do. Returns FAILED_PRECONDITION, with the reason, if the step
+// cannot be taken, and INVALID_ARGUMENT if the command is not a step.
 absl::StatusOr<RangeDescriptor> AfterMergeStep(const RangeDescriptor& before,
                                                kv::Operation operation, absl::string_view body);
 
-// What is remembered for good of the range that `merge` absorbs; `after` is the left range's
-// descriptor from then on.
+// Returns the permanent record of the range that `merge` absorbs. `after` is the left range's
+// descriptor after the merge.
 storage::v1::AbsorbedRange AbsorbedBy(const storage::v1::MergeRanges& merge,
                                       const RangeDescriptor& after);
 

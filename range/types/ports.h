@@ -1,8 +1,8 @@
 // The ports through which a store acts on the world: transport, observer, clock, engine, log
 // directory.
 //
-// Real ones are in server/, simulated ones in tests/sim. All are called within a store's turn, in
-// its thread; none may block for long nor call back into the store.
+// The real ports are in server/, and the simulated ones in tests/sim. The store calls them in the
+// thread of its turn. A port must not block for long or call back into the store.
 
 #ifndef RASPUTIN_RANGE_TYPES_PORTS_H_
 #define RASPUTIN_RANGE_TYPES_PORTS_H_
@@ -21,21 +21,21 @@ namespace rasputin::range {
 
 using consensus::ClockReading;
 
-// Where group messages go. Called during RunTurn; must not block nor call back.
+// Carries group messages to other stores.
 class Transport {
  public:
   virtual ~Transport() = default;
-  // All messages of a turn for one store; may be lost or delayed, not altered.
+  // Sends all messages of a turn for one store. They may be lost or delayed, but not altered.
   virtual void Send(StoreId to, std::vector<consensus::Message> messages) = 0;
 };
 
-// What happened, in order; called during a turn; must not block nor call back.
+// Is told what happens in the store, in order.
 class Observer {
  public:
   virtual ~Observer() = default;
   virtual void OnEvent(const consensus::Event& event) = 0;
-  // The descriptor of a range of this store is new or has changed (also once for each at start).
-  // `leads`: this store's replica leads it at this moment. Generations of a range never go back.
+  // A local range is new or its descriptor has changed. Open also reports each range once. `leads`
+  // says whether the local replica leads it now. The generations of a range never go back.
   virtual void OnDescriptor(const RangeDescriptor& descriptor, bool leads) = 0;
   // This store's replica of `range` learnt of a leader (0: none known).
   virtual void OnLeader(RangeId range, StoreId leader) = 0;
@@ -43,7 +43,7 @@ class Observer {
   virtual void OnRemoved(RangeId /*range*/) {}
   // This store's replica of `range` now stands where a snapshot put it.
   virtual void OnInstalled(RangeId /*range*/, consensus::LogPosition /*position*/) {}
-  // A command was applied; for the simulator's checkers. `state_hash` is 0 unless asked for.
+  // A command was applied. The simulator's checkers use this.
   virtual void OnApplied(RangeId /*range*/, consensus::Index /*index*/, consensus::Term /*term*/,
                          const absl::Cord& /*command*/) {}
 };

@@ -1,7 +1,7 @@
 // Requests to a store and their answers: the boundary between a front end and the ranges.
 //
-// Plain values, except Completion, which is how an answer leaves. Bodies are the clients' encoded
-// messages, verbatim and reference-counted.
+// All are plain values, except Completion, which receives the answer. A body is the client's
+// encoded message, unchanged and reference-counted.
 
 #ifndef RASPUTIN_RANGE_TYPES_REQUEST_H_
 #define RASPUTIN_RANGE_TYPES_REQUEST_H_
@@ -26,30 +26,30 @@ using RangeDescriptor = type::v1::RangeDescriptor;
 
 enum class Outcome : uint8_t {
   kOk = 1,
-  // Not executed, safe to try again:
-  kNotLeader = 2,  // `leader_store` is a hint, 0 if unknown; see `retry_after`.
-  kRangeMismatch =
-      3,            // Routed by an old descriptor: `descriptors` are what this store knows.
-  kOverloaded = 4,  // Back-pressure or a full disk: `message` says whose.
-  // Final:
-  kOutcomeUnknown = 5,  // May or may not have been, or be, executed.
+  // After these three the request was not executed, and it is safe to try again.
+  kNotLeader = 2,      // `leader_store` is a hint, 0 if unknown; see `retry_after`.
+  kRangeMismatch = 3,  // The route was stale; see `descriptors`.
+  kOverloaded = 4,     // Back-pressure or a full disk; `message` says where.
+  // The remaining outcomes are final.
+  kOutcomeUnknown = 5,  // The request may have been executed, or may be later.
   kInvalidArgument = 6,
   kNotFound = 7,
   kAlreadyExists = 8,
   kFailedPrecondition = 9,
   kSessionExpired = 10,
-  kDeadlineExceeded = 11,  // Not executed.
+  kDeadlineExceeded = 11,  // The request was not executed.
   kDataLoss = 12,          // The replica is damaged [H-18].
 };
 
 struct Response {
   Outcome outcome = Outcome::kOk;
-  absl::Cord body;      // kOk: the encoded response message of the operation.
-  std::string message;  // Otherwise: one sentence for the user; no keys, no values.
-  std::vector<RangeDescriptor> descriptors;  // kRangeMismatch, and of the serving range on demand.
-  StoreId leader_store;                      // kNotLeader; 0: unknown.
-  consensus::Duration retry_after{};         // 0: no advice.
-  consensus::Duration took{};                // A scan: what it cost the store; not told to others.
+  absl::Cord body;      // With kOk, this is the operation's encoded response.
+  std::string message;  // Explains a failure to the user. It holds no keys or values.
+  // These are the descriptors that the store knows after a mismatch or a change of members.
+  std::vector<RangeDescriptor> descriptors;
+  StoreId leader_store;               // With kNotLeader, this is the leader, or 0 if unknown.
+  consensus::Duration retry_after{};  // This is 0 if the store has no advice.
+  consensus::Duration took{};         // The time that a scan took. It is not sent to other nodes.
 };
 
 // Receives exactly one answer, in the thread that runs the store's turn; must not call back into
@@ -62,7 +62,7 @@ class Completion {
   ~Completion() = default;
 };
 
-// A change of the members of a range. One that was made already is OK and changes nothing.
+// A change of the members of a range. Repeating a finished change succeeds and does nothing.
 struct ReplicaChange {
   enum class Kind : uint8_t {
     kAddLearner = 1,     // A new replica on `store`, which receives everything and does not vote.
@@ -75,17 +75,17 @@ struct ReplicaChange {
 };
 
 struct Request {
-  RangeId range;          // Routed by; must be set.
-  Generation generation;  // Routed by; must equal the descriptor's.
+  RangeId range;          // The range that the request was routed to. It must be set.
+  Generation generation;  // It must equal the generation of the range's descriptor.
   kv::Operation operation = kv::Operation::kNone;
   absl::Cord body;
   std::optional<kv::RequestId> id;
-  // Full keys (collection id, 8 bytes big-endian, then the user key) of the first and last key that
-  // the operation touches; checked against the range's bounds. Scan: the first key only.
+  // These are the first and last full key (see descriptor.h) that the operation touches. The store
+  // checks them against the range's bounds. A scan sets only the first.
   std::string first_key;
   std::string last_key;
   bool read_index = false;  // Read with a quorum round even if the lease is valid [H-10].
-  // Not proposed any more from here on; Instant::max(): none.
+  // The request is not proposed at or after this instant.
   consensus::Instant deadline = consensus::Instant::max();
   Completion* completion = nullptr;
 };

@@ -1,0 +1,48 @@
+// The settings of a store.
+//
+// They are plain values and do not change while the store is open.
+
+#ifndef RASPUTIN_RANGE_STATE_STORE_OPTIONS_H_
+#define RASPUTIN_RANGE_STATE_STORE_OPTIONS_H_
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+#include "consensus/core/types.h"
+#include "range/load/split_rules.h"
+
+namespace rasputin::range {
+
+struct StoreOptions {
+  consensus::Duration lease_duration = std::chrono::seconds(2);  // D.
+  double clock_rate_error_max = 0.01;                            // r.
+  uint64_t seed = 1;
+  uint64_t log_segment_bytes = 16 << 20;
+  uint64_t log_reserve_bytes = 64 << 20;
+  uint64_t log_cache_bytes = 64 << 20;
+  uint64_t append_bytes_max = 1 << 20;    // Limits the payload of one message to a follower.
+  uint64_t flush_bytes = 32 << 20;        // More unflushed engine bytes start a flush.
+  uint64_t log_live_bytes_max = 1 << 30;  // More live log bytes start a flush.
+  // A range keeps this much log for members that lag; beyond it they get a snapshot. The second
+  // limit applies once a member's store has been silent for `dead_after`.
+  uint64_t log_retain_bytes = 64 << 20;
+  uint64_t log_retain_dead_bytes = 4 << 20;
+  consensus::Duration dead_after = std::chrono::seconds(10);
+  uint64_t snapshot_bytes_per_second = 32 << 20;  // All outgoing snapshots share this rate.
+  size_t snapshots_max = 2;                       // Limits concurrent transfers in each direction.
+  SplitRules split;
+  // Limits how many replicas campaign at once. The meta range is exempt, because all routing needs
+  // it. An election takes about 10 ms and an attempt fails after D/10. The default allows about
+  // 10,000 elections a second, which still finish in time on a busy processor.
+  size_t campaigns_max = 128;
+  // Limits the entries of one range in one engine batch, so that a replica with a long replay does
+  // not starve the others.
+  size_t apply_entries_max = 512;
+  // Limits the deleted entries that one page of a scan skips; see kv::kPagePassesMax.
+  uint64_t scan_passes_max = 2000;
+};
+
+}  // namespace rasputin::range
+
+#endif  // RASPUTIN_RANGE_STATE_STORE_OPTIONS_H_

@@ -1,0 +1,34 @@
+// What a store reports about one of its replicas.
+//
+// It is a plain value that was true when it was asked for.
+
+#ifndef RASPUTIN_RANGE_TYPES_REPLICA_STATUS_H_
+#define RASPUTIN_RANGE_TYPES_REPLICA_STATUS_H_
+
+#include <cstdint>
+#include <vector>
+
+#include "consensus/core/core.h"
+#include "range/types/request.h"
+
+namespace rasputin::range {
+
+struct ReplicaStatus {
+  RangeDescriptor descriptor;
+  ReplicaId replica;
+  consensus::Role role = consensus::Role::kFollower;
+  consensus::Term term;
+  consensus::Index committed;
+  consensus::Index applied;
+  consensus::Index last;
+  StoreId leader_store;
+  bool serving = false;              // The replica leads with a valid lease.
+  consensus::Duration lease_left{};  // This is 0 without a leader lease.
+  uint64_t approximate_bytes = 0;    // The engine's last estimate, or 0 if there is none.
+  // A leader lists the progress of the other members here.
+  std::vector<consensus::MemberProgress> members;
+};
+
+}  // namespace rasputin::range
+
+#endif  // RASPUTIN_RANGE_TYPES_REPLICA_STATUS_H_
