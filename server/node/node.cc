@@ -13,8 +13,8 @@
 #include "client/route/host_port.h"
 #include "kv/engine/rocks_engine.h"
 #include "range/load/split_rules.h"
+#include "server/bootstrap/bootstrap_plan.h"
 #include "server/clock/clock.h"
-#include "server/node/bootstrap_plan.h"
 
 namespace rasputin::server {
 namespace {

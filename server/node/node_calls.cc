@@ -11,8 +11,8 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/clock/clock.h"
 #include "server/flags/text.h"
+#include "server/intake/call_result.h"
 #include "server/metrics/load_text.h"
-#include "server/node/call_result.h"
 #include "server/node/node.h"
 #include "server/peer/peer_client.h"
 

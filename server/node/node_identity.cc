@@ -13,7 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
-#include "server/node/bootstrap_plan.h"
+#include "server/bootstrap/bootstrap_plan.h"
 #include "server/node/node.h"
 #include "server/peer/peer_client.h"
 

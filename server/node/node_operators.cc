@@ -14,7 +14,7 @@
 #include "rasputin/peer/v1/peer.pb.h"
 #include "server/calls/strict_request.h"
 #include "server/clock/clock.h"
-#include "server/node/call_result.h"
+#include "server/intake/call_result.h"
 #include "server/node/node.h"
 #include "server/peer/peer_client.h"
 #include "server/recovery/audit_file.h"

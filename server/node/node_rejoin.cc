@@ -17,7 +17,7 @@
 #include "kv/engine/rocks_engine.h"
 #include "server/clock/clock.h"
 #include "server/node/node.h"
-#include "server/node/peer_call.h"
+#include "server/runtime/callback_completion.h"
 
 namespace rasputin::server {
 namespace {

@@ -13,11 +13,11 @@
 #include "absl/strings/str_join.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
+#include "server/bootstrap/bootstrap_plan.h"
 #include "server/clock/clock.h"
-#include "server/node/bootstrap_plan.h"
 #include "server/node/node.h"
-#include "server/node/peer_call.h"
 #include "server/peer/peer_client.h"
+#include "server/runtime/callback_completion.h"
 
 namespace rasputin::server {
 namespace {

@@ -28,9 +28,9 @@
 #include "range/offline/recovery_plan.h"
 #include "server/clock/clock.h"
 #include "server/disk/posix_directory.h"
-#include "server/node/quarantine.h"
-#include "server/node/storage_dir.h"
 #include "server/recovery/audit_file.h"
+#include "server/storage/quarantine.h"
+#include "server/storage/storage_dir.h"
 
 namespace rasputin::server {
 namespace {

@@ -1,0 +1,163 @@
+// Calls of initialisation: one attempt at a time, and everybody who waits is answered. And what a
+// store that was taken off the list refuses.
+
+#include "server/intake/call_dispatch.h"
+
+#include <gtest/gtest.h>
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "google/rpc/status.pb.h"
+#include "server/clock/clock.h"
+
+namespace rasputin::server {
+namespace {
+
+class AnyCall final : public ServerCall {
+ public:
+  explicit AnyCall(const std::string& method = "admin.v1.ClusterService/Init") {
+    path_ = "/rasputin." + method;
+  }
+  AnyCall(const std::string& method, consensus::Duration time) : AnyCall(method) {
+    started_ = Now();
+    deadline_ = started_ + time;
+  }
+  bool Page(absl::Cord) override { return false; }
+  void Done(CallResult answer) override { result = std::move(answer); }
+
+  std::optional<CallResult> result;
+};
+
+class CallDispatchTest : public ::testing::Test {
+ protected:
+  MetricsRegistry registry_;
+  EventRecorder recorder_{&registry_};
+  Catalog catalog_;
+  Shard shard_{&registry_, &recorder_, [](const absl::Status&) {}};
+  int started_ = 0;
+  bool accepts_ = true;
+  CallDispatch dispatch_{&catalog_, &registry_, &shard_, [this] {
+                           ++started_;
+                           return accepts_;
+                         }};
+};
+
+TEST_F(CallDispatchTest, AnInitThatCannotBeStartedIsAnsweredAndMayBeRepeated) {
+  accepts_ = false;
+  AnyCall refused;
+  dispatch_.OnCall(&refused);
+  ASSERT_TRUE(refused.result.has_value());
+  EXPECT_EQ(refused.result->code, absl::StatusCode::kUnavailable);
+  accepts_ = true;
+  AnyCall second;
+  dispatch_.OnCall(&second);
+  EXPECT_EQ(started_, 2);
+  EXPECT_FALSE(second.result.has_value());
+  dispatch_.FinishInit({});
+  EXPECT_TRUE(second.result.has_value());
+}
+
+// Each attempt takes one of the two slow threads: callers that give up must not take both.
+TEST_F(CallDispatchTest, ACallerThatLeavesDoesNotLetASecondInitStart) {
+  AnyCall gone;
+  dispatch_.OnCall(&gone);
+  dispatch_.OnGone(&gone);
+  AnyCall waiting;
+  dispatch_.OnCall(&waiting);
+  EXPECT_EQ(started_, 1);
+  dispatch_.FinishInit({});
+  EXPECT_TRUE(waiting.result.has_value());
+  EXPECT_FALSE(gone.result.has_value());
+  AnyCall later;
+  dispatch_.OnCall(&later);
+  EXPECT_EQ(started_, 2);
+}
+
+TEST_F(CallDispatchTest, AStoreThatWasTakenOffTheListRefusesEveryCallAtOnceWithTheReason) {
+  dispatch_.SetRetired("store 3 was taken off the list");
+  for (const char* method : {"kv.v1.KvService/Get", "admin.v1.ClusterService/GetStatus",
+                             "admin.v1.ClusterService/ListAudit"}) {
+    AnyCall call(method);
+    dispatch_.OnCall(&call);
+    ASSERT_TRUE(call.result.has_value()) << method;
+    EXPECT_EQ(call.result->code, absl::StatusCode::kFailedPrecondition);
+    EXPECT_EQ(call.result->message, "store 3 was taken off the list");
+  }
+}
+
+constexpr char kGet[] = "kv.v1.KvService/Get";
+constexpr consensus::Duration kTime = std::chrono::minutes(1);
+
+class HeldCallsTest : public CallDispatchTest {
+ protected:
+  HeldCallsTest() {
+    dispatch_.SetWakeForHeld([this](consensus::Instant at) { wakes_.push_back(at); });
+  }
+  std::vector<consensus::Instant> wakes_;
+};
+
+TEST_F(HeldCallsTest, ACallWaitsForTheStoreForHalfOfItsTimeAndForAllOfItIfNobodyElseCanAnswer) {
+  for (const bool alone : {false, true}) {
+    dispatch_.ExpectStore(alone);
+    AnyCall call(kGet, kTime);
+    AnyCall slow("admin.v1.ClusterService/ListAudit", 2 * kTime);
+    dispatch_.OnCall(&call);
+    dispatch_.OnCall(&slow);
+    ASSERT_FALSE(call.result.has_value()) << call.result->message;
+    ASSERT_EQ(wakes_.size(), 1u) << "the next one to end is enough";
+    const consensus::Duration held = wakes_[0] - call.started();
+    EXPECT_EQ(held, alone ? kTime - std::chrono::milliseconds(50) : kTime / 2);
+    dispatch_.ExpireHeld(wakes_[0] - consensus::Duration(1));
+    EXPECT_FALSE(call.result.has_value());
+    wakes_.clear();
+    dispatch_.ExpireHeld(call.started() + held);
+    ASSERT_TRUE(call.result.has_value());
+    EXPECT_EQ(call.result->code, absl::StatusCode::kUnavailable) << "as safe to repeat";
+    EXPECT_FALSE(slow.result.has_value());
+    EXPECT_EQ(wakes_.size(), 1u) << "for the other one";
+    dispatch_.OnGone(&slow);
+    wakes_.clear();
+    dispatch_.ExpireHeld(consensus::Instant::max());
+    EXPECT_FALSE(slow.result.has_value());
+    EXPECT_TRUE(wakes_.empty());
+  }
+}
+
+TEST_F(HeldCallsTest, ANodeThatJoinsHoldsCallsUntilOnlyAnOperatorCanHelp) {
+  dispatch_.SetAwaited("joins", /*soon=*/true);
+  AnyCall call(kGet, kTime);
+  dispatch_.OnCall(&call);
+  EXPECT_FALSE(call.result.has_value());
+  dispatch_.SetAwaited("run `rasputin cluster init`", /*soon=*/false);
+  ASSERT_TRUE(call.result.has_value());
+  EXPECT_EQ(call.result->code, absl::StatusCode::kFailedPrecondition);
+  EXPECT_EQ(call.result->message, "run `rasputin cluster init`");
+  dispatch_.SetAwaited("joins", /*soon=*/true);
+  AnyCall second(kGet, kTime);
+  dispatch_.OnCall(&second);
+  dispatch_.SetLost("restore m\xfcnchen");
+  ASSERT_TRUE(second.result.has_value());
+  google::rpc::Status status;
+  EXPECT_TRUE(status.ParseFromString(second.result->details)) << "no client could read the reason";
+}
+
+TEST_F(HeldCallsTest, HeldCallsCountAmongAllCalls) {
+  dispatch_.SetLimits(1, 1 << 20);
+  dispatch_.ExpectStore(false);
+  AnyCall held(kGet, kTime);
+  AnyCall refused(kGet, kTime);
+  dispatch_.OnCall(&held);
+  dispatch_.OnCall(&refused);
+  ASSERT_TRUE(refused.result.has_value());
+  EXPECT_EQ(refused.result->code, absl::StatusCode::kResourceExhausted);
+  dispatch_.OnGone(&held);
+  AnyCall next(kGet, kTime);
+  dispatch_.OnCall(&next);
+  EXPECT_FALSE(next.result.has_value());
+}
+
+}  // namespace
+}  // namespace rasputin::server
