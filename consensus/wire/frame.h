@@ -23,6 +23,7 @@
 #include "consensus/core/message.h"
 #include "consensus/core/types.h"
 #include "consensus/lease/message.h"
+#include "consensus/wire/forward_request.h"
 #include "rasputin/type/v1/range.pb.h"
 
 namespace rasputin::consensus::wire {
@@ -50,17 +51,6 @@ struct Hello {
   std::string peer_address{};             // Valid UTF-8; empty: not said.
 };
 
-// As peer.v1.ForwardKind.
-enum class ForwardKind : uint8_t {
-  kRange = 1,
-  kDescribeRange = 2,
-  kTransferLease = 3,
-  kStoreStatus = 4,
-  kChangeReplicas = 5,
-  kStoreLoad = 6,
-  kPlan = 7,
-};
-
 struct ForwardRequestId {
   uint64_t client_id = 0;
   uint64_t sequence = 0;
@@ -68,22 +58,8 @@ struct ForwardRequestId {
   uint64_t issued_at_ms = 0;
 };
 
-// A client's request on its way to the leader; numbers as in kv/format/command.h and server/front.
-struct ForwardRequest {
-  uint64_t id = 0;
-  uint32_t hops = 0;
-  ForwardKind kind = ForwardKind::kRange;
-  RangeId range;
-  Generation generation;
-  uint32_t operation = 0;
-  absl::Cord body;
-  std::optional<ForwardRequestId> request_id;
-  std::string first_key;
-  std::string last_key;
-  bool read_index = false;
-  StoreId target;
-  Duration time_left{};  // Sent in whole microseconds, rounded down; negative: 0.
-};
+// The operation is numbered as in kv/format/command.h. A newer store may send any number.
+using ForwardRequest = BasicForwardRequest<uint32_t, ForwardRequestId>;
 
 struct ForwardReply {
   uint64_t id = 0;

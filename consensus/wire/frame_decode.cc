@@ -500,16 +500,16 @@ bool ReadRequestNumber(WireReader& reader, uint32_t number, ForwardRequest* requ
       request->kind = ReadEnum(reader, ForwardKind::kPlan);
       return true;
     case 4:
-      request->range = ReadId<RangeId>(reader);
+      request->payload.range = ReadId<RangeId>(reader);
       return true;
     case 5:
-      request->generation = ReadId<Generation>(reader);
+      request->payload.generation = ReadId<Generation>(reader);
       return true;
     case 6:
-      request->operation = ReadUint32(reader);
+      request->payload.operation = ReadUint32(reader);
       return true;
     case 11:
-      request->read_index = reader.ReadVarint() != 0;
+      request->payload.read_index = reader.ReadVarint() != 0;
       return true;
     case 12:
       request->target = ReadId<StoreId>(reader);
@@ -529,13 +529,13 @@ ForwardRequest ReadRequest(WireReader& reader) {
     if (field.type == kWireVarint && ReadRequestNumber(reader, field.number, &request)) {
       has_kind = has_kind || field.number == 3;
     } else if (field.type == kWireBytes && field.number == 7) {
-      request.body = reader.ReadBytes();
+      request.payload.body = reader.ReadBytes();
     } else if (field.type == kWireBytes && field.number == 8) {
-      request.request_id = ReadRequestId(reader);
+      request.payload.id = ReadRequestId(reader);
     } else if (field.type == kWireBytes && field.number == 9) {
-      request.first_key = reader.ReadString();
+      request.payload.first_key = reader.ReadString();
     } else if (field.type == kWireBytes && field.number == 10) {
-      request.last_key = reader.ReadString();
+      request.payload.last_key = reader.ReadString();
     } else {
       reader.Skip(field.type);
     }

@@ -198,21 +198,21 @@ void PutRequest(Sink& sink, const ForwardRequest& request) {
   sink.Varint(1, request.id);
   sink.Varint(2, request.hops);
   sink.Varint(3, static_cast<uint64_t>(request.kind));
-  sink.Varint(4, request.range.value());
-  sink.Varint(5, request.generation.value());
-  sink.Varint(6, request.operation);
-  sink.Bytes(7, request.body);
-  if (request.request_id.has_value()) {
+  sink.Varint(4, request.payload.range.value());
+  sink.Varint(5, request.payload.generation.value());
+  sink.Varint(6, request.payload.operation);
+  sink.Bytes(7, request.payload.body);
+  if (request.payload.id.has_value()) {
     sink.Nested(8, [&](auto& inner) {
-      inner.Varint(1, request.request_id->client_id);
-      inner.Varint(2, request.request_id->sequence);
-      inner.Varint(3, request.request_id->acked_below);
-      inner.Varint(4, request.request_id->issued_at_ms);
+      inner.Varint(1, request.payload.id->client_id);
+      inner.Varint(2, request.payload.id->sequence);
+      inner.Varint(3, request.payload.id->acked_below);
+      inner.Varint(4, request.payload.id->issued_at_ms);
     });
   }
-  sink.Bytes(9, request.first_key);
-  sink.Bytes(10, request.last_key);
-  sink.Varint(11, request.read_index ? 1 : 0);
+  sink.Bytes(9, request.payload.first_key);
+  sink.Bytes(10, request.payload.last_key);
+  sink.Varint(11, request.payload.read_index ? 1 : 0);
   sink.Varint(12, request.target.value());
   sink.Varint(13, ToMicroseconds(request.time_left));
 }

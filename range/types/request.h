@@ -13,6 +13,7 @@
 
 #include "absl/strings/cord.h"
 #include "consensus/core/types.h"
+#include "consensus/wire/forward_request.h"
 #include "kv/format/command.h"
 #include "rasputin/type/v1/range.pb.h"
 
@@ -74,17 +75,13 @@ struct ReplicaChange {
   std::vector<StoreId> voters;
 };
 
-struct Request {
-  RangeId range;          // The range that the request was routed to. It must be set.
-  Generation generation;  // It must equal the generation of the range's descriptor.
-  kv::Operation operation = kv::Operation::kNone;
-  absl::Cord body;
-  std::optional<kv::RequestId> id;
-  // These are the first and last full key (see descriptor.h) that the operation touches. The store
-  // checks them against the range's bounds. A scan sets only the first.
-  std::string first_key;
-  std::string last_key;
-  bool read_index = false;  // Read with a quorum round even if the lease is valid [H-10].
+// What is asked of a range. The front end passes this struct on whole, from the client's call to
+// the leader's store.
+using RangeRequest = consensus::wire::BasicRangeRequest<kv::Operation, kv::RequestId>;
+
+// A RangeRequest as it is submitted to the local store. `range` must be set, and `generation` must
+// equal that of the range's descriptor.
+struct Request : RangeRequest {
   // The request is not proposed at or after this instant.
   consensus::Instant deadline = consensus::Instant::max();
   Completion* completion = nullptr;

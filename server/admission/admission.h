@@ -45,7 +45,7 @@ class Admission {
   // When something that waits may go on without an event of the store; Instant::max(): never.
   consensus::Instant NextDeadline() const;
   // Something waits only for the next turn.
-  bool HeldBack() const { return queue_.HeldBack(); }
+  bool WaitsForNextTurn() const { return queue_.WaitsForNextTurn(); }
   const FairQueue& queue() const { return queue_; }
 
  private:

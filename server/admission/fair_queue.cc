@@ -26,7 +26,7 @@ namespace {
 
 // Over how long the drain of a lane is measured.
 constexpr Duration kMeasureTime = std::chrono::milliseconds(50);
-constexpr Duration kAdviceUnknown = std::chrono::milliseconds(50);
+constexpr Duration kRetryAfterDefault = std::chrono::milliseconds(50);
 // Measured with three servers and the generator on two cores: a get of 256 bytes took 15 us, a scan
 // of 500 such rows 370 us, a set of one 120 us on all servers together, one of 256 KiB 2.1 ms, a
 // batch of 100 sets 670 us. About half of the work of a write is its leader's.
@@ -53,19 +53,19 @@ int64_t CostOfWrite(uint64_t request_bytes) {
 
 int64_t CostOfTime(Duration took) { return std::min(took / kTimePerUnit, kTimeUnitsMax); }
 
-void FairQueue::Held::Add(const FairItem& item) {
+void FairQueue::Usage::Add(const FairItem& item) {
   ++requests;
   bytes += item.bytes;
 }
 
-void FairQueue::Held::Remove(const FairItem& item) {
+void FairQueue::Usage::Remove(const FairItem& item) {
   CHECK(requests > 0 && bytes >= item.bytes);
   --requests;
   bytes -= item.bytes;
 }
 
-FairQueue::Held FairQueue::HeldByRange(const Tenant& tenant, uint64_t range) {
-  Held held;
+FairQueue::Usage FairQueue::UsageOfRange(const Tenant& tenant, uint64_t range) {
+  Usage held;
   for (auto it = tenant.lanes.lower_bound(2 * range);
        it != tenant.lanes.end() && it->first / 2 == range; ++it) {
     held.requests += it->second.held.requests;
@@ -80,13 +80,13 @@ size_t FairQueue::lanes() const {
   return lanes;
 }
 
-std::optional<FairQueue::Breach> FairQueue::BreachOf(const Held& held, const FairItem& item,
-                                                     FairLimit requests, uint64_t requests_max,
-                                                     FairLimit bytes, uint64_t bytes_max) {
-  if (held.requests + 1 > requests_max) return Breach{requests, requests_max, false};
+std::optional<FairQueue::ExceededLimit> FairQueue::FindExceededLimit(
+    const Usage& held, const FairItem& item, FairLimit requests, uint64_t requests_max,
+    FairLimit bytes, uint64_t bytes_max) {
+  if (held.requests + 1 > requests_max) return ExceededLimit{requests, requests_max, false};
   // The first one passes, however large.
   if (held.requests > 0 && held.bytes + item.bytes > bytes_max) {
-    return Breach{bytes, bytes_max, true};
+    return ExceededLimit{bytes, bytes_max, true};
   }
   return std::nullopt;
 }
@@ -99,10 +99,10 @@ Duration FairQueue::ExpectedWait(const Lane& lane) {
 }
 
 // When about half of what waits will have left.
-FairRefusal FairQueue::Refuse(const Breach& breach, const Lane* lane) const {
+FairRefusal FairQueue::Refuse(const ExceededLimit& exceeded, const Lane* lane) const {
   Duration wait = lane == nullptr ? Duration{} : ExpectedWait(*lane) / 2;
-  if (wait == Duration{}) wait = kAdviceUnknown;
-  return {breach.limit, breach.limit_value, std::clamp(wait, kAdviceMin, kAdviceMax)};
+  if (wait == Duration{}) wait = kRetryAfterDefault;
+  return {exceeded.limit, exceeded.limit_value, std::clamp(wait, kRetryAfterMin, kRetryAfterMax)};
 }
 
 std::optional<FairRefusal> FairQueue::RefuseByRange(Instant now, const FairItem& item) const {
@@ -110,67 +110,68 @@ std::optional<FairRefusal> FairQueue::RefuseByRange(Instant now, const FairItem&
   if (tenant == tenants_.end()) return std::nullopt;
   const auto found = tenant->second.lanes.find(KeyOf(item));
   const Lane* lane = found == tenant->second.lanes.end() ? nullptr : &found->second;
-  const std::optional<Breach> breach =
-      BreachOf(HeldByRange(tenant->second, item.range), item, FairLimit::kRangeRequests,
-               options_.range_requests_max, FairLimit::kRangeBytes, options_.range_bytes_max);
-  if (breach.has_value()) return Refuse(*breach, lane);
+  const std::optional<ExceededLimit> exceeded = FindExceededLimit(
+      UsageOfRange(tenant->second, item.range), item, FairLimit::kRangeRequests,
+      options_.range_requests_max, FairLimit::kRangeBytes, options_.range_bytes_max);
+  if (exceeded.has_value()) return Refuse(*exceeded, lane);
   if (lane == nullptr) return std::nullopt;
-  const Duration patience =
+  const Duration wait_max =
       std::min(options_.wait_max, std::max(Duration::zero(), item.deadline - now));
-  if (ExpectedWait(*lane) <= patience) return std::nullopt;
-  const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(patience);
+  if (ExpectedWait(*lane) <= wait_max) return std::nullopt;
+  const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(wait_max);
   return Refuse({FairLimit::kWait, static_cast<uint64_t>(ms.count()), false}, lane);
 }
 
-LazyMaxHeap::Entry FairQueue::HeaviestRange(Tenant* tenant, bool of_bytes) {
-  LazyMaxHeap& ranges = of_bytes ? tenant->by_bytes : tenant->by_requests;
-  const auto holds = [&](uint64_t range) {
-    const Held held = HeldByRange(*tenant, range);
-    return of_bytes ? held.bytes : held.requests;
+LazyMaxHeap::Entry FairQueue::LargestRange(Tenant* tenant, bool in_bytes) {
+  LazyMaxHeap& ranges = in_bytes ? tenant->by_bytes : tenant->by_requests;
+  const auto weight = [&](uint64_t range) {
+    const Usage held = UsageOfRange(*tenant, range);
+    return in_bytes ? held.bytes : held.requests;
   };
   if (!ranges.built()) {
     std::vector<LazyMaxHeap::Entry> all;
     for (const auto& [key, lane] : tenant->lanes) {
       const uint64_t range = key / 2;
       if (!all.empty() && all.back().id == range) continue;
-      if (const uint64_t much = holds(range); much > 0) all.push_back({much, range});
+      if (const uint64_t amount = weight(range); amount > 0) all.push_back({amount, range});
     }
     ranges.Build(std::move(all));
   }
-  return ranges.Top(holds);
+  return ranges.Top(weight);
 }
 
-FairQueue::Tenant* FairQueue::HeaviestTenant(bool of_bytes) {
-  LazyMaxHeap& tenants = of_bytes ? by_bytes_ : by_requests_;
-  const auto holds = [&](uint64_t collection) {
+FairQueue::Tenant* FairQueue::LargestTenant(bool in_bytes) {
+  LazyMaxHeap& tenants = in_bytes ? by_bytes_ : by_requests_;
+  const auto weight = [&](uint64_t collection) {
     const auto found = tenants_.find(collection);
     if (found == tenants_.end()) return uint64_t{0};
-    return of_bytes ? found->second.held.bytes : found->second.held.requests;
+    return in_bytes ? found->second.held.bytes : found->second.held.requests;
   };
   if (!tenants.built()) {
     std::vector<LazyMaxHeap::Entry> all;
     for (const auto& [collection, tenant] : tenants_) {
-      if (const uint64_t much = holds(collection); much > 0) all.push_back({much, collection});
+      if (const uint64_t amount = weight(collection); amount > 0)
+        all.push_back({amount, collection});
     }
     tenants.Build(std::move(all));
   }
-  const LazyMaxHeap::Entry top = tenants.Top(holds);
-  return top.holds == 0 ? nullptr : &tenants_.at(top.id);
+  const LazyMaxHeap::Entry top = tenants.Top(weight);
+  return top.weight == 0 ? nullptr : &tenants_.at(top.id);
 }
 
-void FairQueue::Raise(const FairItem& item, Tenant* tenant) {
+void FairQueue::UpdateHeaps(const FairItem& item, Tenant* tenant) {
   if (tenant->by_requests.built() || tenant->by_bytes.built()) {
-    const Held held = HeldByRange(*tenant, item.range);
-    tenant->by_requests.Raise(item.range, held.requests);
-    tenant->by_bytes.Raise(item.range, held.bytes);
+    const Usage held = UsageOfRange(*tenant, item.range);
+    tenant->by_requests.Increase(item.range, held.requests);
+    tenant->by_bytes.Increase(item.range, held.bytes);
     if (tenant->held.requests < options_.collection_requests_max / 2 &&
         tenant->held.bytes < options_.collection_bytes_max / 2) {
       tenant->by_requests.Clear();
       tenant->by_bytes.Clear();
     }
   }
-  by_requests_.Raise(item.collection, tenant->held.requests);
-  by_bytes_.Raise(item.collection, tenant->held.bytes);
+  by_requests_.Increase(item.collection, tenant->held.requests);
+  by_bytes_.Increase(item.collection, tenant->held.bytes);
   if (held_.requests < options_.node_requests_max / 2 &&
       held_.bytes < options_.node_bytes_max / 2) {
     by_requests_.Clear();
@@ -178,11 +179,11 @@ void FairQueue::Raise(const FairItem& item, Tenant* tenant) {
   }
 }
 
-bool FairQueue::EvictFrom(Tenant* tenant, uint64_t newcomer, const Breach& breach,
+bool FairQueue::EvictFrom(Tenant* tenant, uint64_t newcomer, const ExceededLimit& exceeded,
                           std::vector<Evicted>* evicted) {
-  const auto [most, range] = HeaviestRange(tenant, breach.of_bytes);
-  const Held own = HeldByRange(*tenant, newcomer);
-  if (range == newcomer || (breach.of_bytes ? own.bytes : own.requests) >= most) return false;
+  const auto [most, range] = LargestRange(tenant, exceeded.in_bytes);
+  const Usage own = UsageOfRange(*tenant, newcomer);
+  if (range == newcomer || (exceeded.in_bytes ? own.bytes : own.requests) >= most) return false;
   LaneKey fullest = 2 * range;
   const auto waiting_of = [&](LaneKey key) {
     const auto lane = tenant->lanes.find(key);
@@ -192,7 +193,7 @@ bool FairQueue::EvictFrom(Tenant* tenant, uint64_t newcomer, const Breach& breac
   if (waiting_of(fullest) == 0) return false;
   Lane& lane = tenant->lanes.at(fullest);
   const FairItem item = lane.waiting.back();
-  evicted->push_back({item.id, Refuse(breach, &lane)});
+  evicted->push_back({item.id, Refuse(exceeded, &lane)});
   lane.waiting.pop_back();
   lane.waiting_cost -= item.cost;
   --waiting_;
@@ -209,22 +210,23 @@ std::optional<FairRefusal> FairQueue::MakeRoom(const FairItem& item,
   const auto found = own.lanes.find(KeyOf(item));
   const Lane* lane = found == own.lanes.end() ? nullptr : &found->second;
   while (true) {
-    const std::optional<Breach> breach =
-        BreachOf(own.held, item, FairLimit::kCollectionRequests, options_.collection_requests_max,
-                 FairLimit::kCollectionBytes, options_.collection_bytes_max);
-    if (!breach.has_value()) break;
-    if (!EvictFrom(&own, item.range, *breach, evicted)) return Refuse(*breach, lane);
+    const std::optional<ExceededLimit> exceeded = FindExceededLimit(
+        own.held, item, FairLimit::kCollectionRequests, options_.collection_requests_max,
+        FairLimit::kCollectionBytes, options_.collection_bytes_max);
+    if (!exceeded.has_value()) break;
+    if (!EvictFrom(&own, item.range, *exceeded, evicted)) return Refuse(*exceeded, lane);
   }
   while (true) {
-    const std::optional<Breach> breach =
-        BreachOf(held_, item, FairLimit::kNodeRequests, options_.node_requests_max,
-                 FairLimit::kNodeBytes, options_.node_bytes_max);
-    if (!breach.has_value()) return std::nullopt;
-    Tenant* heaviest = HeaviestTenant(breach->of_bytes);
-    const bool own_is =
-        heaviest == nullptr || (breach->of_bytes ? own.held.bytes >= heaviest->held.bytes
-                                                 : own.held.requests >= heaviest->held.requests);
-    if (own_is || !EvictFrom(heaviest, 0, *breach, evicted)) return Refuse(*breach, lane);
+    const std::optional<ExceededLimit> exceeded =
+        FindExceededLimit(held_, item, FairLimit::kNodeRequests, options_.node_requests_max,
+                          FairLimit::kNodeBytes, options_.node_bytes_max);
+    if (!exceeded.has_value()) return std::nullopt;
+    Tenant* largest = LargestTenant(exceeded->in_bytes);
+    const bool own_is_largest =
+        largest == nullptr || (exceeded->in_bytes ? own.held.bytes >= largest->held.bytes
+                                                  : own.held.requests >= largest->held.requests);
+    if (own_is_largest || !EvictFrom(largest, 0, *exceeded, evicted))
+      return Refuse(*exceeded, lane);
   }
 }
 
@@ -253,21 +255,21 @@ std::optional<FairRefusal> FairQueue::Push(Instant now, const FairItem& item,
   lane.held.Add(item);
   tenant.held.Add(item);
   held_.Add(item);
-  Raise(item, &tenant);
-  if (!lane.active && MayLeave(lane)) Activate(item.collection, &tenant, KeyOf(item), &lane);
+  UpdateHeaps(item, &tenant);
+  if (!lane.active && CanDispatch(lane)) Activate(item.collection, &tenant, KeyOf(item), &lane);
   return std::nullopt;
 }
 
-bool FairQueue::MayLeave(const Lane& lane) const {
-  return !lane.waiting.empty() && (lane.under_way < options_.lane_requests_min ||
-                                   lane.cost_under_way < options_.lane_cost_max);
+bool FairQueue::CanDispatch(const Lane& lane) const {
+  return !lane.waiting.empty() &&
+         (lane.running < options_.lane_requests_min || lane.running_cost < options_.lane_cost_max);
 }
 
 void FairQueue::Activate(uint64_t collection, Tenant* tenant, LaneKey key, Lane* lane) {
   lane->active = true;
   tenant->round.push_back(key);
   if (tenant->active) return;
-  Age(tenant);
+  DecayDebt(tenant);
   tenant->active = true;
   active_.push_back(collection);
 }
@@ -275,7 +277,7 @@ void FairQueue::Activate(uint64_t collection, Tenant* tenant, LaneKey key, Lane*
 // A stall says nothing of what follows it: what comes in the 50 ms behind one of 300 ms would be
 // refused, though the lane flows again. So the first measurement is believed together with the
 // second only, and a later one takes at most half of what was known.
-void FairQueue::Measure(Instant now, int64_t cost, Lane* lane) {
+void FairQueue::MeasureDrainRate(Instant now, int64_t cost, Lane* lane) {
   if (!lane->measured_from.has_value()) {
     lane->measured_from = now;
     return;
@@ -313,12 +315,12 @@ FairQueue::Popped FairQueue::Take(Instant now, uint64_t collection, Tenant* tena
     ForgetIfIdle(collection, tenant, key);
     return popped;
   }
-  ++lane.under_way;
-  lane.cost_under_way += item.cost;
+  ++lane.running;
+  lane.running_cost += item.cost;
   lane.deficit -= item.cost;
   tenant->deficit -= item.cost;
   turn_left_ -= item.cost;
-  Measure(now, item.cost, &lane);
+  MeasureDrainRate(now, item.cost, &lane);
   lane.visited = lane.deficit > 0;
   if (!lane.visited) ToBack(&tenant->round);
   tenant->visited = tenant->deficit > 0;
@@ -335,7 +337,7 @@ std::optional<FairQueue::Popped> FairQueue::Pop(Instant now) {
     Tenant& tenant = tenants_.at(collection);
     const auto found =
         tenant.round.empty() ? tenant.lanes.end() : tenant.lanes.find(tenant.round.front());
-    if (found == tenant.lanes.end() || !MayLeave(found->second)) {
+    if (found == tenant.lanes.end() || !CanDispatch(found->second)) {
       // It is empty, or full of what is under way: Push or Done let it in again.
       if (!tenant.round.empty()) tenant.round.pop_front();
       if (found != tenant.lanes.end()) {
@@ -378,16 +380,16 @@ void FairQueue::Done(const FairItem& item, int64_t cost) {
   const auto tenant = tenants_.find(item.collection);
   CHECK(tenant != tenants_.end());
   Lane& lane = tenant->second.lanes.at(KeyOf(item));
-  CHECK_GT(lane.under_way, 0u);
-  --lane.under_way;
-  lane.cost_under_way -= item.cost;
+  CHECK_GT(lane.running, 0u);
+  --lane.running;
+  lane.running_cost -= item.cost;
   lane.deficit -= cost - item.cost;
-  if (!tenant->second.active) Age(&tenant->second);
+  if (!tenant->second.active) DecayDebt(&tenant->second);
   tenant->second.deficit -= cost - item.cost;
   lane.held.Remove(item);
   tenant->second.held.Remove(item);
   held_.Remove(item);
-  if (!lane.active && MayLeave(lane)) {
+  if (!lane.active && CanDispatch(lane)) {
     Activate(item.collection, &tenant->second, KeyOf(item), &lane);
   }
   ForgetIfIdle(item.collection, &tenant->second, KeyOf(item));
@@ -409,7 +411,7 @@ void FairQueue::EndVisit(int64_t unspent) {
   }
 }
 
-void FairQueue::Age(Tenant* tenant) const {
+void FairQueue::DecayDebt(Tenant* tenant) const {
   CHECK(!tenant->active);
   if (tenant->deficit < 0) {
     tenant->deficit = std::min<int64_t>(tenant->deficit + virtual_time_ - tenant->as_of, 0);

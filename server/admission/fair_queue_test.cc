@@ -104,7 +104,7 @@ TEST_F(FairQueueTest, ATurnGivesOutItsCostAndAtMostOneRequestMore) {
   while (const auto popped = queue.Pop(now_)) cost += popped->item.cost;
   EXPECT_GE(cost, options_.turn_cost);
   EXPECT_LT(cost, options_.turn_cost + 7);
-  EXPECT_TRUE(queue.HeldBack());
+  EXPECT_TRUE(queue.WaitsForNextTurn());
   EXPECT_FALSE(queue.Ready());
 }
 
@@ -124,7 +124,7 @@ TEST_F(FairQueueTest, OfALaneOnlySoMuchIsUnderWay) {
   }
   EXPECT_EQ(writes.size(), 5u);
   EXPECT_EQ(reads, 1) << "reads of the range do not wait for its writes";
-  EXPECT_FALSE(queue.HeldBack()) << "the next turn changes nothing";
+  EXPECT_FALSE(queue.WaitsForNextTurn()) << "the next turn changes nothing";
   queue.Done(writes[0], 10);
   EXPECT_TRUE(queue.Pop(now_).has_value());
   EXPECT_FALSE(queue.Pop(now_).has_value());
@@ -311,8 +311,8 @@ TEST_F(FairQueueTest, BoundsNameWhoseTheyAre) {
     const FairRefusal said = refusal.has_value() ? *refusal : evicted_[0].refusal;
     EXPECT_EQ(said.limit, one.limit) << one.name;
     EXPECT_EQ(said.limit_value, one.value) << one.name;
-    EXPECT_GE(said.retry_after, FairQueue::kAdviceMin) << one.name;
-    EXPECT_LE(said.retry_after, FairQueue::kAdviceMax) << one.name;
+    EXPECT_GE(said.retry_after, FairQueue::kRetryAfterMin) << one.name;
+    EXPECT_LE(said.retry_after, FairQueue::kRetryAfterMax) << one.name;
     evicted_.clear();
   }
 }
@@ -383,7 +383,7 @@ TEST_F(FairQueueTest, AStallSaysNothingOfWhatFollowsIt) {
   for (const bool flows_before : {true, false}) {
     options_.turn_cost = 1 << 20;
     FairQueue queue(options_);
-    std::deque<FairItem> under_way;
+    std::deque<FairItem> running;
     uint64_t refused = 0;
     const auto come = [&](int count) {
       for (int i = 0; i < count; ++i) {
@@ -392,10 +392,10 @@ TEST_F(FairQueueTest, AStallSaysNothingOfWhatFollowsIt) {
     };
     const auto give_out = [&] {
       queue.BeginTurn();
-      while (const auto popped = queue.Pop(now_)) under_way.push_back(popped->item);
+      while (const auto popped = queue.Pop(now_)) running.push_back(popped->item);
     };
     const auto sync = [&] {
-      for (const FairItem& item : std::exchange(under_way, {})) queue.Done(item, 2);
+      for (const FairItem& item : std::exchange(running, {})) queue.Done(item, 2);
     };
     const auto flow = [&](int rounds) {
       for (int i = 0; i < rounds; ++i) {
@@ -420,7 +420,7 @@ TEST_F(FairQueueTest, AStallSaysNothingOfWhatFollowsIt) {
 
 // Who is refused, of a thousand ranges that hold more or less, is always of those that hold the
 // most.
-TEST_F(FairQueueTest, AFullCollectionRefusesItsHeaviestRangeOfAnyNumber) {
+TEST_F(FairQueueTest, AFullCollectionRefusesItsLargestRange) {
   constexpr uint64_t kRanges = 1000;
   options_.collection_requests_max = 3000;
   FairQueue queue(options_);
@@ -480,7 +480,7 @@ TEST_F(FairQueueTest, NothingIsLostStarvedOrBeyondItsBoundUnderAnyTraffic) {
     options.node_requests_max = 1 + below(80);
     FairQueue queue(options);
     std::map<uint64_t, FairItem> waiting;
-    std::map<uint64_t, FairItem> under_way;
+    std::map<uint64_t, FairItem> running;
     std::map<uint64_t, int> waited_turns;
     uint64_t left = 0, refused = 0, pushed = 0;
     for (int turn = 0; turn < 400; ++turn) {
@@ -508,19 +508,19 @@ TEST_F(FairQueueTest, NothingIsLostStarvedOrBeyondItsBoundUnderAnyTraffic) {
       while (const auto popped = queue.Pop(now_)) {
         ASSERT_EQ(waiting.erase(popped->item.id), 1u);
         ++left;
-        if (!popped->expired) under_way[popped->item.id] = popped->item;
+        if (!popped->expired) running[popped->item.id] = popped->item;
       }
       ASSERT_FALSE(queue.Ready());
-      for (auto it = under_way.begin(); it != under_way.end();) {
+      for (auto it = running.begin(); it != running.end();) {
         if (!drain && below(3) == 0) {
           ++it;
           continue;
         }
         queue.Done(it->second, 1 + static_cast<int64_t>(below(40)));
-        it = under_way.erase(it);
+        it = running.erase(it);
       }
       for (const auto& [id, item] : waiting) ASSERT_LE(++waited_turns[id], 250) << "seed " << seed;
-      ASSERT_EQ(queue.held_requests(), waiting.size() + under_way.size());
+      ASSERT_EQ(queue.held_requests(), waiting.size() + running.size());
       ASSERT_EQ(queue.waiting(), waiting.size());
     }
     EXPECT_EQ(left + refused, pushed) << "seed " << seed;

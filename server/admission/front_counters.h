@@ -15,17 +15,17 @@ namespace rasputin::server {
 struct FrontCounters {
   uint64_t calls_started = 0;
   uint64_t calls_done = 0;
-  uint64_t served_locally = 0;  // Requests submitted to the local store.
-  uint64_t forwarded = 0;       // Requests sent to another store.
-  uint64_t relayed = 0;         // Requests of other front ends sent on.
+  uint64_t served_locally = 0;  // Counts requests submitted to the local store.
+  uint64_t forwarded = 0;       // Counts requests sent to another store.
+  uint64_t relayed = 0;         // Counts requests of other front ends that were sent on.
   uint64_t retries = 0;
-  uint64_t stale_routes = 0;  // Answers that corrected a descriptor.
+  uint64_t stale_routes = 0;  // Counts answers that reported a range mismatch.
   uint64_t directory_reads = 0;
-  uint64_t empty_pages = 0;  // Of scans, which ended among deletions before they had a row.
-  uint64_t moves_done = 0;   // By the placement controller.
+  uint64_t empty_pages = 0;  // Counts scan pages that ended among deletions without a row.
+  uint64_t moves_done = 0;   // Counts the placement controller's successful moves.
   uint64_t moves_failed = 0;
-  std::array<uint64_t, kFairLimits> refused{};  // By FairLimit, at this store.
-  uint64_t expired = 0;  // Their deadline passed while they waited at this store.
+  std::array<uint64_t, kFairLimits> refused{};  // Counts this store's refusals by FairLimit.
+  uint64_t expired = 0;  // Counts requests whose deadline passed in this store's queue.
 };
 
 }  // namespace rasputin::server

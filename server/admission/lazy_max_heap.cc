@@ -15,7 +15,7 @@ constexpr size_t kGrowthMax = 4;
 constexpr size_t kEntriesMin = 1024;
 
 bool Lighter(const LazyMaxHeap::Entry& a, const LazyMaxHeap::Entry& b) {
-  return std::tie(a.holds, a.id) < std::tie(b.holds, b.id);
+  return std::tie(a.weight, a.id) < std::tie(b.weight, b.id);
 }
 
 }  // namespace
@@ -27,9 +27,9 @@ void LazyMaxHeap::Build(std::vector<Entry> all) {
   built_ = true;
 }
 
-void LazyMaxHeap::Raise(uint64_t id, uint64_t holds) {
+void LazyMaxHeap::Increase(uint64_t id, uint64_t weight) {
   if (!built_) return;
-  Push({holds, id});
+  Push({weight, id});
   if (heap_.size() > entries_max_) Clear();
 }
 

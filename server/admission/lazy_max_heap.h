@@ -1,7 +1,7 @@
-// Who of many holds the most: nothing while nobody asks, cheap while somebody asks again and again.
+// Finds the id with the greatest weight while weights keep changing.
 //
-// A heap that is built when it is asked for first. Who gets more is told (Raise); who holds less is
-// found out when it comes to the top. Not thread-safe.
+// The heap costs nothing until it is built. After that the owner reports each increase of a weight.
+// A decrease is noticed only when its entry reaches the top. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_ADMISSION_LAZY_MAX_HEAP_H_
 #define RASPUTIN_SERVER_ADMISSION_LAZY_MAX_HEAP_H_
@@ -15,30 +15,30 @@ namespace rasputin::server {
 class LazyMaxHeap {
  public:
   struct Entry {
-    uint64_t holds = 0;
+    uint64_t weight = 0;
     uint64_t id = 0;
   };
 
   bool built() const { return built_; }
-  // Everybody who holds anything.
+  // Builds the heap. `all` must hold every id whose weight is not 0.
   void Build(std::vector<Entry> all);
-  // `id` holds more than before. Without effect unless it is built.
-  void Raise(uint64_t id, uint64_t holds);
-  // Of those who hold the most, the one with the highest id; holds 0: nobody holds anything.
-  // `holds_now`: by id.
-  template <typename HoldsNow>
-  Entry Top(const HoldsNow& holds_now) {
+  // Reports that the weight of `id` has grown. Does nothing unless the heap is built.
+  void Increase(uint64_t id, uint64_t weight);
+  // Returns the entry with the greatest weight, or weight 0 if there is none. The higher id wins a
+  // tie. `current_weight` maps an id to its present weight.
+  template <typename CurrentWeight>
+  Entry Top(const CurrentWeight& current_weight) {
     while (!heap_.empty()) {
       Entry top = heap_.front();
-      const uint64_t now = holds_now(top.id);
-      if (now == top.holds) return top;
+      const uint64_t now = current_weight(top.id);
+      if (now == top.weight) return top;
       Pop();
-      // Who holds more now has been told, and has another entry.
-      if (now > 0 && now < top.holds) Push({now, top.id});
+      // A weight that has grown was reported, so it has another entry already.
+      if (now > 0 && now < top.weight) Push({now, top.id});
     }
     return Entry();
   }
-  // Nobody asks any more.
+  // Returns to the state before Build.
   void Clear();
 
  private:

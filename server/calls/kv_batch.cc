@@ -92,7 +92,7 @@ void KvCalls::SendPart(const ClockReading& now, CallId id, std::vector<uint32_t>
   RangeCall call;
   call.operation = kv::Operation::kBatch;
   call.body = *std::move(body);
-  call.request_id = fields->request_id;
+  call.id = fields->request_id;
   call.first_key = client::FullKey(batch.collection, fields->first_key);
   call.last_key = client::FullKey(batch.collection, fields->last_key);
   call.read_index = fields->read_index;

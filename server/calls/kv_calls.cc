@@ -102,7 +102,7 @@ void KvCalls::SendWhole(const ClockReading& now, CallId id, kv::Operation operat
   RangeCall call;
   call.operation = operation;
   call.body = request;
-  call.request_id = fields.request_id;
+  call.id = fields.request_id;
   call.first_key = client::FullKey(collection, fields.first_key);
   call.last_key = client::FullKey(collection, fields.last_key);
   call.read_index = fields.read_index;

@@ -223,7 +223,7 @@ void FrontEnd::LookForStores() { impl_->store_watch.LookSoon(); }
 
 void FrontEnd::BeginTurn() { impl_->admission.BeginTurn(); }
 
-bool FrontEnd::HeldBack() const { return impl_->admission.HeldBack(); }
+bool FrontEnd::WaitsForNextTurn() const { return impl_->admission.WaitsForNextTurn(); }
 
 void FrontEnd::Run(const ClockReading& now) {
   bool worked = true;

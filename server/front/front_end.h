@@ -1,14 +1,13 @@
-// The front end: takes any client's call at any node and brings it to the ranges concerned.
+// The front end takes any client's call at any node and brings it to the ranges concerned.
 //
-// Validates, resolves names and keys, serves from the local store or forwards to the leader's,
-// heals stale routes within the call's deadline, turns outcomes into gRPC's terms, carries out the
-// calls of operators, and keeps the directory up to date for the ranges that this store leads
-// . Not responsible for sockets, encoding of peer frames, nor for what operations mean (kv/,
-// range/).
+// It validates the call, finds the range, and submits to the local store or forwards to the
+// leader's. It corrects stale routes within the call's deadline. It also carries out the calls of
+// operators, and keeps the directory up to date for the ranges that this store leads. It is
+// not responsible for sockets, peer frames or the meaning of operations (kv/, range/).
 //
-// A deterministic function of its inputs: time comes as an argument, randomness from a seed,
-// effects leave through ports. Not thread-safe: runs under the lock of the shard it belongs to.
-// After any inputs, and after each turn of the store, Run() must be called.
+// The front end is deterministic: time is an argument, randomness comes from a seed, and effects
+// leave through ports. It is not thread-safe and runs under the lock of its shard. The owner must
+// call Run after any input and after each turn of the store.
 
 #ifndef RASPUTIN_SERVER_FRONT_FRONT_END_H_
 #define RASPUTIN_SERVER_FRONT_FRONT_END_H_
@@ -23,52 +22,52 @@
 
 namespace rasputin::server {
 
-// What the store has of requests of clients.
+// The requests of clients that this store holds at present.
 struct FrontLoad {
   uint64_t waiting_requests = 0;
-  uint64_t held_requests = 0;  // Waiting or under way.
+  uint64_t held_requests = 0;  // Counts both waiting and running requests.
   uint64_t held_bytes = 0;
 };
 
 class FrontEnd {
  public:
   FrontEnd(const FrontOptions& options, const FrontPorts& ports);
-  ~FrontEnd();  // Drops calls unanswered; the store must not answer any more.
+  ~FrontEnd();  // Drops open calls unanswered. The store must not answer afterwards.
 
-  // ---- Clients.
-  // Takes a call. Done comes from Run(), never from here.
+  // Starts a client's call. Its completion is called from Run, never from here.
   CallId Start(const ClockReading& now, ClientCall call);
-  // The completion is ready for the next page.
+  // Reports that the call's completion is ready for the next page.
   void Resume(const ClockReading& now, CallId call);
-  // The client has gone: its completion is not called any more. What was submitted may still
-  // happen.
+  // Forgets a call whose client has gone. Requests that were already submitted may still be
+  // executed.
   void Cancel(CallId call);
 
-  // ---- Peers.
+  // These two take the requests and replies that arrive from other stores.
   void OnForward(const ClockReading& now, StoreId from, ForwardRequest request);
   void OnForwardReply(const ClockReading& now, StoreId from, ForwardReply reply);
-  // The connection to a store broke: requests sent to it that were not answered may or may not have
-  // arrived, and no reply to them will come. `not_sent`: ids of those that certainly have not.
+  // Reports that the connection to a store broke, so that no more replies will come. Unanswered
+  // requests may or may not have arrived. `not_sent` holds the ids of those that certainly did not.
   void OnPeerBroken(const ClockReading& now, StoreId peer,
                     const std::vector<uint64_t>& not_sent = {});
 
-  // ---- The local store's observer; may be called within its turn.
+  // These three pass on the events of range::Observer. They may be called within the store's turn.
   void OnDescriptor(const range::RangeDescriptor& descriptor, bool leads);
   void OnLeader(RangeId range, StoreId leader);
   void OnRemoved(RangeId range);
 
-  // A store was met that is not known here, or a connection ended: the list of stores is read soon.
+  // Has the list of stores read soon. Call it when an unknown store appears or a connection ends.
   void LookForStores();
 
-  // A turn of the store begins: Run gives it a bounded amount of clients' work.
+  // Starts a turn of the store. In each turn, Run submits a bounded amount of clients' work.
   void BeginTurn();
-  // Does everything that is due: answers, retries, timeouts. Submits to the store and sends to
+  // Handles the answers, retries and timeouts that are due, submits to the store and sends to
   // peers.
   void Run(const ClockReading& now);
-  // Earliest instant at which Run has something to do without further input; may be in the past.
+  // Returns the earliest instant at which Run has work without further input. It may be in the
+  // past.
   Instant NextDeadline() const;
-  // Requests wait for nothing but the next turn, which is due at once.
-  bool HeldBack() const;
+  // Returns true if requests wait only for the next turn, which should then begin at once.
+  bool WaitsForNextTurn() const;
 
   const FrontCounters& counters() const;
   FrontLoad load() const;

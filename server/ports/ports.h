@@ -1,9 +1,9 @@
-// The ports of the front end, and the values that cross them: calls of clients, the local store,
-// the front ends of other stores.
+// The interfaces through which the front end reaches clients, the local store and other stores, and
+// the values that cross them.
 //
-// Real ones are in server/ (gRPC, peer streams), simulated ones in tests/. All ports are called by
-// the front end in its own thread, outlive it, must not block, and must not call back into it, with
-// one exception: StorePort::Submit may answer before it returns.
+// The server implements them with gRPC and peer streams, and tests simulate them. The front end
+// calls all ports in its own thread. A port outlives the front end, must not block, and must not
+// call back into it. The one exception is that a StorePort may call a completion before it returns.
 
 #ifndef RASPUTIN_SERVER_PORTS_PORTS_H_
 #define RASPUTIN_SERVER_PORTS_PORTS_H_
@@ -16,8 +16,10 @@
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
 #include "consensus/core/types.h"
+#include "consensus/wire/forward_request.h"
 #include "kv/format/command.h"
 #include "range/load/review.h"
+#include "range/store_summary.h"
 #include "range/types/request.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
@@ -28,9 +30,11 @@ using consensus::Duration;
 using consensus::Instant;
 using consensus::RangeId;
 using consensus::StoreId;
+using range::LedRange;
+using range::ReplicaCounts;
 
-// The calls of the services that the front end carries out, named as in api/: those of clients, and
-// Join of PeerService. Not among them: Init (where there is no store yet), health, reflection.
+// The calls that the front end serves, named as in api/. Init, health checks and reflection are not
+// among them, because they must work before the node has a store.
 enum class Method : uint8_t {
   kGet = 1,
   kSet = 2,
@@ -63,20 +67,20 @@ enum class Method : uint8_t {
 
 // How a call ended, in gRPC's terms.
 struct CallResult {
-  absl::StatusCode code = absl::StatusCode::kOk;  // Numerically gRPC's.
-  std::string message;  // One sentence for the user; without keys and values.
-  absl::Cord body;      // kOk: the encoded response; empty where the responses are pages.
-  // Otherwise: an encoded google.rpc.Status with an ErrorDetail, for `grpc-status-details-bin`.
+  absl::StatusCode code = absl::StatusCode::kOk;  // The numbers are those of gRPC.
+  std::string message;  // One sentence for the user. It contains no keys or values.
+  absl::Cord body;      // The encoded response on success. It is empty for a stream.
+  // On failure, an encoded google.rpc.Status with an ErrorDetail, for `grpc-status-details-bin`.
   std::string details;
 };
 
-// Receives what a call answers. Not owned by the front end, which forgets it after Done.
+// Receives the answer to a call. The front end does not own it, and forgets it after Done.
 class CallCompletion {
  public:
-  // Scan and FollowRanges only: one encoded response. True: the next page may follow at once;
-  // false: it is held back until FrontEnd::Resume.
+  // Takes one encoded response of Scan or FollowRanges. Returns true if the next page may follow at
+  // once. After false, the next page waits for FrontEnd::Resume.
   virtual bool Page(absl::Cord response) = 0;
-  // Exactly once, last; never after FrontEnd::Cancel.
+  // Ends the call. The front end calls this exactly once, unless the call was cancelled.
   virtual void Done(CallResult result) = 0;
 
  protected:
@@ -86,7 +90,7 @@ class CallCompletion {
 struct ClientCall {
   Method method = Method::kGet;
   absl::Cord request;                 // The encoded request message, verbatim.
-  Instant deadline = Instant::max();  // max(): FrontOptions::call_duration_max.
+  Instant deadline = Instant::max();  // With max(), FrontOptions::call_duration_max applies.
   CallCompletion* completion = nullptr;
 };
 
@@ -103,44 +107,32 @@ struct MemberSummary {
 // What a front end needs to know of one local replica.
 struct ReplicaSummary {
   range::RangeDescriptor descriptor;
-  StoreId leader_store;  // 0: none known.
-  bool serving = false;  // Leads with a valid lease.
+  StoreId leader_store;  // Not set if no leader is known.
+  bool serving = false;  // The replica leads and has a valid lease.
   uint64_t term = 0;
   uint64_t committed_index = 0;
   uint64_t applied_index = 0;
   uint64_t last_index = 0;
   Duration lease_left{};
   uint64_t approximate_bytes = 0;
-  std::vector<MemberSummary> members;  // Empty unless it leads.
-};
-
-// A range that the store leads.
-struct LedRange {
-  RangeId range;
-  uint64_t approximate_bytes = 0;
-  std::vector<StoreId> lagging;  // Of members that lack what only a snapshot can bring.
-};
-
-struct ReplicaCounts {
-  uint64_t replicas = 0;
-  uint64_t serving = 0;  // Of which lead with a valid lease.
+  std::vector<MemberSummary> members;  // Empty unless the replica leads.
 };
 
 // The local store.
 class StorePort {
  public:
   virtual ~StorePort() = default;
-  // Exactly one answer to request.completion, during this call or later.
+  // Answers to request.completion exactly once, during this call or later.
   virtual void Submit(const ClockReading& now, range::Request request) = 0;
   // See range::Store::TransferLease.
   virtual absl::Status TransferLease(const ClockReading& now, RangeId range, StoreId target) = 0;
-  // Makes the step, if the store leads the range at this generation. Exactly one answer, as Submit:
-  // kOk when it is in force; kFailedPrecondition: not now (a copy catches up, another change is
-  // under way), try again; kInvalidArgument: never.
+  // Applies the change if the store leads the range at this generation, and answers exactly once.
+  // kOk means that the change is in force. kFailedPrecondition means that a later attempt may
+  // succeed, for example after a learner has caught up. kInvalidArgument is final.
   virtual void ChangeReplicas(const ClockReading& now, RangeId range,
                               consensus::Generation generation, const range::ReplicaChange& change,
                               range::Completion* completion) = 0;
-  // nullopt: the store holds no replica of the range.
+  // Returns nullopt if the store holds no replica of the range.
   virtual std::optional<ReplicaSummary> FindReplica(const ClockReading& now,
                                                     RangeId range) const = 0;
   // See range::Store::FindAbsorbed.
@@ -156,55 +148,20 @@ class StorePort {
                          const type::v1::RangeLoad& before) = 0;
   virtual std::vector<type::v1::RangeLoad> ListLoads(const ClockReading& now, size_t max) = 0;
   virtual type::v1::RangeLoad TotalLoad(const ClockReading& now) = 0;
-  // Those with a valid lease, by id.
+  // Lists the ranges that the store leads with a valid lease, ordered by id.
   virtual std::vector<LedRange> ListLed(const ClockReading& now) const = 0;
   // See range::Store::ListSupporting.
   virtual std::vector<StoreId> ListSupporting(const ClockReading& now) const = 0;
   virtual const storage::v1::StoreManifest& manifest() const = 0;
 };
 
-enum class ForwardKind : uint8_t {
-  kRange = 1,  // A range::Request.
-  // `range`; answered with an encoded admin.v1.DescribeRangeResponse. `body` is not empty: briefly,
-  // without operations and decisions. kNotFound: the store holds no replica; where it remembers
-  // that the range was absorbed, the one descriptor has id, bounds and generation of the range that
-  // absorbed it.
-  kDescribeRange = 2,
-  kTransferLease = 3,  // `range`, `target`; answered when the handover has begun.
-  kStoreStatus = 4,    // Answered with an encoded admin.v1.StoreStatus without the descriptor.
-  // `range`, `generation`, `body` (an encoded peer.v1.ReplicaChange); see
-  // StorePort::ChangeReplicas.
-  kChangeReplicas = 5,
-  kStoreLoad = 6,  // Answered with an encoded type.v1.StoreLoad.
-  // Answered with an encoded admin.v1.GetPlanResponse by whoever leads the meta range, by others
-  // with kNotLeader. With `range`: of that range alone, `done` being what that store decided of it
-  // last.
-  kPlan = 7,
-};
+using consensus::wire::ForwardKind;
 
-// A body of kDescribeRange.
+// The body of a kDescribeRange request that asks for the short answer.
 inline constexpr char kBriefly[] = "briefly";
 
-// A request on its way to the store that is believed to lead the range.
-struct ForwardRequest {
-  uint64_t id = 0;    // Given by the sender; the reply carries it.
-  uint32_t hops = 0;  // Stores it was sent to, this one included; at most client::kHopsMax.
-  ForwardKind kind = ForwardKind::kRange;
-  // kRange: as in range::Request. Others: what their kind says.
-  RangeId range;
-  consensus::Generation generation;
-  kv::Operation operation = kv::Operation::kNone;
-  absl::Cord body;
-  std::optional<kv::RequestId> request_id;
-  std::string first_key;
-  std::string last_key;
-  bool read_index = false;
-  // kTransferLease: who is to lead. Kinds that are for one store (all but that and kRange): the
-  // store, if the one that gets it is to relay it there.
-  StoreId target;
-  // Time until the deadline when it was sent: instants of different stores cannot be compared.
-  Duration time_left{};
-};
+// A request on its way to another store. It travels at most client::kHopsMax hops.
+using ForwardRequest = consensus::wire::BasicForwardRequest<kv::Operation, kv::RequestId>;
 
 struct ForwardReply {
   uint64_t id = 0;
@@ -215,10 +172,11 @@ struct ForwardReply {
 class PeerPort {
  public:
   virtual ~PeerPort() = default;
-  // Sends. False: there is no connection, or too much waits for it; nothing was written. True: it
-  // may have been written; a reply, or FrontEnd::OnPeerBroken, will follow.
+  // Sends a request. Returns false if nothing was written, because there is no connection or its
+  // queue is full. After true the request may have been written, and either a reply or
+  // FrontEnd::OnPeerBroken follows.
   virtual bool Forward(StoreId to, ForwardRequest request) = 0;
-  // Answers a request that came by FrontEnd::OnForward; best effort.
+  // Answers a request that came through FrontEnd::OnForward. The reply may get lost.
   virtual void Reply(StoreId to, ForwardReply reply) = 0;
 };
 
@@ -226,16 +184,17 @@ class PeerPort {
 class StoresPort {
  public:
   virtual ~StoresPort() = default;
-  // All stores as the meta range has them, and the meta range as this front end knows it.
+  // Reports all stores that the meta range lists, and the newest known descriptor of the meta
+  // range.
   virtual void OnStores(const std::vector<type::v1::StoreDescriptor>& stores,
                         const range::RangeDescriptor& meta_range) = 0;
 };
 
-// Learns what was decided without being asked, for the log and counters.
+// Receives the automatic decisions of this store, for the server's log and metrics.
 class DecisionsPort {
  public:
   virtual ~DecisionsPort() = default;
-  // News only; see decision_log.h.
+  // Reports a new decision. Repetitions are left out; see server/autopilot/decision_log.h.
   virtual void OnDecision(const type::v1::Decision& decision) = 0;
 };
 

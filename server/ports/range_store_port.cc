@@ -65,8 +65,7 @@ std::optional<storage::v1::AbsorbedRange> RangeStorePort::FindAbsorbed(RangeId r
 }
 
 ReplicaCounts RangeStorePort::CountReplicas(const ClockReading& now) const {
-  const range::ReplicaCounts counts = store_->CountReplicas(now);
-  return {counts.replicas, counts.serving};
+  return store_->CountReplicas(now);
 }
 
 std::vector<range::RangeReview> RangeStorePort::ReviewRanges(const ClockReading& now,
@@ -94,11 +93,7 @@ type::v1::RangeLoad RangeStorePort::TotalLoad(const ClockReading& now) {
 }
 
 std::vector<LedRange> RangeStorePort::ListLed(const ClockReading& now) const {
-  std::vector<LedRange> led;
-  for (range::LedRange& one : store_->ListLed(now)) {
-    led.push_back({one.range, one.approximate_bytes, std::move(one.lagging)});
-  }
-  return led;
+  return store_->ListLed(now);
 }
 
 std::vector<StoreId> RangeStorePort::ListSupporting(const ClockReading& now) const {

@@ -1,7 +1,7 @@
-// StorePort over a real range::Store.
+// Implements StorePort with a real range::Store.
 //
-// Adds nothing: only converts what a front end sees of replicas. Used by the server and the
-// simulator, under the lock of the store's shard side.
+// It only passes calls on and converts their results. The server and the simulator both use it. It
+// is not thread-safe: the caller holds the lock of the store's shard.
 
 #ifndef RASPUTIN_SERVER_PORTS_RANGE_STORE_PORT_H_
 #define RASPUTIN_SERVER_PORTS_RANGE_STORE_PORT_H_
@@ -16,7 +16,7 @@ namespace rasputin::server {
 
 class RangeStorePort final : public StorePort {
  public:
-  // `store` outlives this.
+  // `store` must outlive the port.
   explicit RangeStorePort(range::Store* store) : store_(store) {}
 
   void Submit(const ClockReading& now, range::Request request) override;

@@ -79,8 +79,6 @@ void Dispatcher::Send(const ClockReading& now, RangeCall call, Done done) {
   if (flight->call.kind == ForwardKind::kRange) {
     TrySend(now, flight, nullptr);
   } else {
-    flight->range = flight->call.range;
-    flight->generation = flight->call.generation;
     flight->meant = flight->call.store;
     SendTo(now, flight, WayTo(now, flight->call));
   }
@@ -97,8 +95,8 @@ void Dispatcher::TrySend(const ClockReading& now, Flight* flight,
   if (range == nullptr) range = found;
   if (range == nullptr) return LookUp(now, flight);
 
-  flight->range = RangeId(range->range_id());
-  flight->generation = consensus::Generation(range->generation());
+  flight->call.range = RangeId(range->range_id());
+  flight->call.generation = consensus::Generation(range->generation());
   if (flight->call.collection != 0 && range->collection_id() != flight->call.collection) {
     Response other;
     other.outcome = Outcome::kRangeMismatch;
@@ -197,7 +195,7 @@ void Dispatcher::OnSilence(const ClockReading& now, const Flight& flight) {
   const bool news = flight.meant == flight.asked ? reach_.OnSilent(now.boot, flight.asked)
                                                  : reach_.OnRelaySilent(flight.meant, flight.asked);
   if (flight.call.kind != ForwardKind::kRange) return;
-  const range::RangeDescriptor* range = router_->Find(flight.range.value());
+  const range::RangeDescriptor* range = router_->Find(flight.call.range.value());
   if (!news || range == nullptr) return;
   // Who answers can relay; whoever else is cut off from here should not be tried a second each.
   for (const auto& replica : range->replicas()) {
@@ -225,24 +223,13 @@ void Dispatcher::SubmitLocally(const ClockReading& now, Flight* flight) {
   flight->admission = 0;
   flight->waits_for = ticket->id;
   if (call.kind == ForwardKind::kChangeReplicas) {
-    return ChangeReplicas(now, flight->range, flight->generation, call.body, ticket);
+    return ChangeReplicas(now, flight->call.range, flight->call.generation, call.body, ticket);
   }
   if (call.kind != ForwardKind::kRange) {
     ticket->Done(ExecuteHere(now, call.kind, call.range, call.target, call.body));
     return;
   }
-  range::Request request;
-  request.range = flight->range;
-  request.generation = flight->generation;
-  request.operation = call.operation;
-  request.body = call.body;
-  request.id = call.request_id;
-  request.first_key = call.first_key;
-  request.last_key = call.last_key;
-  request.read_index = call.read_index;
-  request.deadline = call.deadline;
-  request.completion = ticket;
-  flight->admission = admission_->Submit(now, std::move(request));
+  flight->admission = admission_->Submit(now, range::Request{call, call.deadline, ticket});
 }
 
 void Dispatcher::ForwardTo(const ClockReading& now, Flight* flight, StoreId store) {
@@ -251,14 +238,7 @@ void Dispatcher::ForwardTo(const ClockReading& now, Flight* flight, StoreId stor
   request.id = next_id_++;
   request.hops = 1;
   request.kind = call.kind;
-  request.range = flight->range;
-  request.generation = flight->generation;
-  request.operation = call.operation;
-  request.body = call.body;
-  request.request_id = call.request_id;
-  request.first_key = call.first_key;
-  request.last_key = call.last_key;
-  request.read_index = call.read_index;
+  request.payload = call;
   const bool for_store =
       call.kind != ForwardKind::kRange && call.kind != ForwardKind::kTransferLease;
   request.target = for_store && store != flight->meant ? flight->meant : call.target;
@@ -314,9 +294,9 @@ void Dispatcher::OnAnswer(const ClockReading& now, Flight* flight, StoreId from,
   }
   switch (response.outcome) {
     case Outcome::kOk:
-      router_->LearnLeader(flight->range.value(), response.leader_store.IsSet()
-                                                      ? response.leader_store.value()
-                                                      : from.value());
+      router_->LearnLeader(flight->call.range.value(), response.leader_store.IsSet()
+                                                           ? response.leader_store.value()
+                                                           : from.value());
       return Finish(flight, std::move(response));
     case Outcome::kNotLeader:
       return OnNotLeader(now, flight, from, std::move(response));
@@ -343,7 +323,7 @@ void Dispatcher::OnNotLeader(const ClockReading& now, Flight* flight, StoreId fr
   if (better && hint == flight->meant) reach_.OnRelayRefused(hint, from);
   // It leads and serves nothing for a moment: frozen for a merge.
   const bool closed = hint.IsSet() && hint == from && response.retry_after > Duration::zero();
-  router_->LearnLeader(flight->range.value(), better || closed ? hint.value() : 0);
+  router_->LearnLeader(flight->call.range.value(), better || closed ? hint.value() : 0);
   OnFailure(now, flight, Failure::kNotLeader, better, std::move(response));
 }
 
@@ -351,15 +331,15 @@ void Dispatcher::OnMismatch(const ClockReading& now, Flight* flight, Response re
   ++counters_->stale_routes;
   if (flight->call.pinned.has_value()) return Finish(flight, std::move(response));
   const range::RangeDescriptor* range = router_->Locate(flight->call.first_key);
-  const bool better = range != nullptr && (range->range_id() != flight->range.value() ||
-                                           range->generation() != flight->generation.value());
+  const bool better = range != nullptr && (range->range_id() != flight->call.range.value() ||
+                                           range->generation() != flight->call.generation.value());
   // Whoever was asked holds the range as it is now, or leads it no more, if it ever did.
-  const range::RangeDescriptor* known = router_->Find(flight->range.value());
+  const range::RangeDescriptor* known = router_->Find(flight->call.range.value());
   const bool holds = better && known != nullptr && client::HasMember(*known, flight->asked.value());
-  if (!holds) router_->LearnLeader(flight->range.value(), 0);
+  if (!holds) router_->LearnLeader(flight->call.range.value(), 0);
   // Without anything better the directory is asked. The meta range has none above it: it stays.
-  if (!better && flight->range.value() != client::kMetaRangeId) {
-    router_->Forget(flight->range.value());
+  if (!better && flight->call.range.value() != client::kMetaRangeId) {
+    router_->Forget(flight->call.range.value());
   }
   OnFailure(now, flight, Failure::kRangeMismatch, better, std::move(response));
 }
@@ -447,7 +427,7 @@ void Dispatcher::Finish(Flight* flight, Response response) {
   answer.must_split = flight->must_split;
   answer.wrong_collection = flight->wrong_collection;
   answer.unreachable = flight->unreachable && response.outcome != Outcome::kOk;
-  answer.range = flight->range;
+  answer.range = flight->call.range;
   answer.descriptor = std::move(flight->descriptor);
   const bool not_executed =
       IsNotExecuted(response.outcome) || response.outcome == Outcome::kOutcomeUnknown;

@@ -34,28 +34,21 @@
 
 namespace rasputin::server {
 
-// A request to one range, or to one store.
-struct RangeCall {
+// A request with instructions for its delivery. For kind kRange the dispatcher routes by
+// `first_key`, and sets `range` and `generation` for each attempt. For a store request (any other
+// kind) the caller sets `store` and the fields that the kind uses.
+struct RangeCall : range::RangeRequest {
   ForwardKind kind = ForwardKind::kRange;
-  kv::Operation operation = kv::Operation::kNone;
-  absl::Cord body;
-  std::optional<kv::RequestId> request_id;
-  std::string first_key;  // kRange: what it is routed by.
-  std::string last_key;   // Must lie in the same range; empty: not checked.
-  bool read_index = false;
   bool mutates = false;
-  bool repeatable = false;  // Does not mutate, has a RequestId, or repeating it changes nothing.
+  bool repeatable = false;        // The call only reads, has a RequestId, or is idempotent.
   bool maybe_executed = false;    // An earlier attempt had an unknown outcome.
-  bool wants_descriptor = false;  // RangeAnswer.descriptor is filled in.
-  // kRange: meant for this range at this generation alone; a mismatch is final.
+  bool wants_descriptor = false;  // Asks for RangeAnswer::descriptor.
+  // If set, the call goes only to this range at this generation, and a mismatch is final.
   std::optional<range::RangeDescriptor> pinned;
-  uint64_t collection = 0;  // Only to ranges of this collection; 0: whatever the keys say.
-  // Other kinds: the store to ask, and no other, if need be through one that reaches it; no
-  // retries.
+  uint64_t collection = 0;  // If not 0, the call goes only to ranges of this collection.
+  // A store request goes to this store, through a relay if necessary. It is never retried.
   StoreId store;
-  RangeId range;                     // Other kinds: the range concerned.
-  consensus::Generation generation;  // kChangeReplicas.
-  StoreId target;                    // kTransferLease.
+  StoreId target;  // The new leader, for kTransferLease.
   Instant deadline;
 };
 

@@ -36,8 +36,6 @@ struct Dispatcher::Flight {
   StoreId asked;                   // The last one.
   StoreId meant;                   // For whom: another store than `asked` if that is to relay.
   Instant asked_at;
-  RangeId range;  // As last routed.
-  consensus::Generation generation;
   range::RangeDescriptor descriptor;
   uint32_t members_tried = 0;  // Without a leader hint.
   bool must_split = false;

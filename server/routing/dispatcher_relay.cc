@@ -48,20 +48,11 @@ void Dispatcher::OnForward(const ClockReading& now, StoreId from, ForwardRequest
   ticket->deadline = now.boot + std::min(request.time_left, kTimeLeftMax);
   if (changes_replicas) {
     ticket->forwarded = std::move(request);
-    return ChangeReplicas(now, ticket->forwarded->range, ticket->forwarded->generation,
-                          ticket->forwarded->body, ticket);
+    return ChangeReplicas(now, ticket->forwarded->payload.range,
+                          ticket->forwarded->payload.generation, ticket->forwarded->payload.body,
+                          ticket);
   }
-  range::Request local;
-  local.range = request.range;
-  local.generation = request.generation;
-  local.operation = request.operation;
-  local.body = request.body;
-  local.id = request.request_id;
-  local.first_key = request.first_key;
-  local.last_key = request.last_key;
-  local.read_index = request.read_index;
-  local.deadline = ticket->deadline;
-  local.completion = ticket;
+  range::Request local{request.payload, ticket->deadline, ticket};
   ticket->forwarded = std::move(request);
   admission_->Submit(now, std::move(local));
 }
@@ -75,7 +66,8 @@ void Dispatcher::OnDirectForward(const ClockReading& now, StoreId from, ForwardR
     reply.response = Unreachable(request.target);
     reply.response.leader_store = request.target;
   } else {
-    reply.response = ExecuteHere(now, request.kind, request.range, request.target, request.body);
+    reply.response =
+        ExecuteHere(now, request.kind, request.payload.range, request.target, request.payload.body);
   }
   const StoreId hint = reply.response.leader_store;
   const bool may_relay = reply.response.outcome == Outcome::kNotLeader && hint.IsSet() &&
@@ -142,9 +134,9 @@ void Dispatcher::OnForwardedAnswer(const ClockReading& now, Ticket* ticket, Resp
 }
 
 void Dispatcher::AddKnownRange(const ForwardRequest& request, Response* response) const {
-  const range::RangeDescriptor* known = router_->Locate(request.first_key);
-  const bool news = known != nullptr && (known->range_id() != request.range.value() ||
-                                         known->generation() > request.generation.value());
+  const range::RangeDescriptor* known = router_->Locate(request.payload.first_key);
+  const bool news = known != nullptr && (known->range_id() != request.payload.range.value() ||
+                                         known->generation() > request.payload.generation.value());
   if (!news) return;
   for (const auto& descriptor : response->descriptors) {
     if (descriptor.range_id() == known->range_id()) return;

@@ -6,6 +6,7 @@
 #include "server/routing/forward_frame.h"
 
 #include <string>
+#include <utility>
 
 namespace rasputin::server {
 
@@ -39,26 +40,8 @@ bool IsKnownOperation(uint32_t number) {
 
 }  // namespace
 
-wire::ForwardRequest ToFrame(const ForwardRequest& request) {
-  wire::ForwardRequest frame;
-  frame.id = request.id;
-  frame.hops = request.hops;
-  frame.kind = static_cast<wire::ForwardKind>(request.kind);
-  frame.range = request.range;
-  frame.generation = request.generation;
-  frame.operation = static_cast<uint32_t>(request.operation);
-  frame.body = request.body;
-  if (request.request_id.has_value()) {
-    const kv::RequestId& id = *request.request_id;
-    frame.request_id =
-        wire::ForwardRequestId{id.client_id, id.sequence, id.acked_below, id.issued_at_ms};
-  }
-  frame.first_key = request.first_key;
-  frame.last_key = request.last_key;
-  frame.read_index = request.read_index;
-  frame.target = request.target;
-  frame.time_left = request.time_left;
-  return frame;
+wire::ForwardRequest ToFrame(ForwardRequest request) {
+  return wire::ConvertRequest<uint32_t, wire::ForwardRequestId>(std::move(request));
 }
 
 wire::ForwardReply ToFrame(const ForwardReply& reply) {
@@ -73,33 +56,17 @@ wire::ForwardReply ToFrame(const ForwardReply& reply) {
   return frame;
 }
 
-absl::StatusOr<ForwardRequest> FromFrame(const wire::ForwardRequest& frame) {
+absl::StatusOr<ForwardRequest> FromFrame(wire::ForwardRequest frame) {
   if (frame.kind < wire::ForwardKind::kRange || frame.kind > wire::ForwardKind::kPlan) {
     return absl::InvalidArgumentError("a forwarded request of an unknown kind");
   }
   const bool needs_operation = frame.kind == wire::ForwardKind::kRange;
-  if (!IsKnownOperation(frame.operation) || (needs_operation && frame.operation == 0)) {
-    return absl::InvalidArgumentError("operation " + std::to_string(frame.operation) +
+  if (!IsKnownOperation(frame.payload.operation) ||
+      (needs_operation && frame.payload.operation == 0)) {
+    return absl::InvalidArgumentError("operation " + std::to_string(frame.payload.operation) +
                                       " is not known to this version");
   }
-  ForwardRequest request;
-  request.id = frame.id;
-  request.hops = frame.hops;
-  request.kind = static_cast<ForwardKind>(frame.kind);
-  request.range = frame.range;
-  request.generation = frame.generation;
-  request.operation = static_cast<kv::Operation>(frame.operation);
-  request.body = frame.body;
-  if (frame.request_id.has_value()) {
-    const wire::ForwardRequestId& id = *frame.request_id;
-    request.request_id = kv::RequestId{id.client_id, id.sequence, id.acked_below, id.issued_at_ms};
-  }
-  request.first_key = frame.first_key;
-  request.last_key = frame.last_key;
-  request.read_index = frame.read_index;
-  request.target = frame.target;
-  request.time_left = frame.time_left;
-  return request;
+  return wire::ConvertRequest<kv::Operation, kv::RequestId>(std::move(frame));
 }
 
 ForwardReply FromFrame(const wire::ForwardReply& frame) {

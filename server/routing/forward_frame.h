@@ -1,7 +1,8 @@
-// Forwarded requests and replies as the values that peer frames carry, and back.
+// Converts forwarded requests and replies to and from the values that peer frames carry.
 //
-// Pure conversions between server/front and consensus/wire, whose types know neither kv nor range;
-// bodies are passed by reference. What is out of range after decoding is refused. Thread-safe.
+// Frames hold operations and outcomes as plain numbers, because consensus/wire knows neither kv/
+// nor range/. The functions check those numbers and never copy a body. They are pure and
+// thread-safe.
 
 #ifndef RASPUTIN_SERVER_ROUTING_FORWARD_FRAME_H_
 #define RASPUTIN_SERVER_ROUTING_FORWARD_FRAME_H_
@@ -12,12 +13,11 @@
 
 namespace rasputin::server {
 
-consensus::wire::ForwardRequest ToFrame(const ForwardRequest& request);
+consensus::wire::ForwardRequest ToFrame(ForwardRequest request);
 consensus::wire::ForwardReply ToFrame(const ForwardReply& reply);
 
-// INVALID_ARGUMENT: a kind or an operation that this version does not know; not executed. The id is
-// that of the frame, so that a refusal can be sent.
-absl::StatusOr<ForwardRequest> FromFrame(const consensus::wire::ForwardRequest& frame);
+// Returns INVALID_ARGUMENT if this version does not know the kind or the operation.
+absl::StatusOr<ForwardRequest> FromFrame(consensus::wire::ForwardRequest frame);
 // An outcome that this version does not know counts as unknown.
 ForwardReply FromFrame(const consensus::wire::ForwardReply& frame);
 

@@ -18,14 +18,14 @@ ForwardRequest FullRequest() {
   request.id = 11;
   request.hops = 2;
   request.kind = ForwardKind::kRange;
-  request.range = RangeId(5);
-  request.generation = consensus::Generation(6);
-  request.operation = kv::Operation::kCas;
-  request.body = absl::Cord(std::string(5000, 'b'));
-  request.request_id = kv::RequestId{1, 2, 3, 4};
-  request.first_key = std::string("\0first", 6);
-  request.last_key = "last";
-  request.read_index = true;
+  request.payload.range = RangeId(5);
+  request.payload.generation = consensus::Generation(6);
+  request.payload.operation = kv::Operation::kCas;
+  request.payload.body = absl::Cord(std::string(5000, 'b'));
+  request.payload.id = kv::RequestId{1, 2, 3, 4};
+  request.payload.first_key = std::string("\0first", 6);
+  request.payload.last_key = "last";
+  request.payload.read_index = true;
   request.target = StoreId(9);
   request.time_left = std::chrono::milliseconds(1500);
   return request;
@@ -41,17 +41,17 @@ TEST(ForwardFrame, ARequestArrivesAsItWasSent) {
   EXPECT_EQ(got->id, sent.id);
   EXPECT_EQ(got->hops, sent.hops);
   EXPECT_EQ(got->kind, sent.kind);
-  EXPECT_EQ(got->range, sent.range);
-  EXPECT_EQ(got->generation, sent.generation);
-  EXPECT_EQ(got->operation, sent.operation);
-  EXPECT_EQ(got->body, sent.body);
-  EXPECT_EQ(got->request_id->client_id, 1u);
-  EXPECT_EQ(got->request_id->sequence, 2u);
-  EXPECT_EQ(got->request_id->acked_below, 3u);
-  EXPECT_EQ(got->request_id->issued_at_ms, 4u);
-  EXPECT_EQ(got->first_key, sent.first_key);
-  EXPECT_EQ(got->last_key, sent.last_key);
-  EXPECT_EQ(got->read_index, sent.read_index);
+  EXPECT_EQ(got->payload.range, sent.payload.range);
+  EXPECT_EQ(got->payload.generation, sent.payload.generation);
+  EXPECT_EQ(got->payload.operation, sent.payload.operation);
+  EXPECT_EQ(got->payload.body, sent.payload.body);
+  EXPECT_EQ(got->payload.id->client_id, 1u);
+  EXPECT_EQ(got->payload.id->sequence, 2u);
+  EXPECT_EQ(got->payload.id->acked_below, 3u);
+  EXPECT_EQ(got->payload.id->issued_at_ms, 4u);
+  EXPECT_EQ(got->payload.first_key, sent.payload.first_key);
+  EXPECT_EQ(got->payload.last_key, sent.payload.last_key);
+  EXPECT_EQ(got->payload.read_index, sent.payload.read_index);
   EXPECT_EQ(got->target, sent.target);
   EXPECT_EQ(got->time_left, sent.time_left);
 }
@@ -80,7 +80,7 @@ TEST(ForwardFrame, AReplyArrivesAsItWasSent) {
 TEST(ForwardFrame, AnOperationOrKindOfANewerVersionIsRefused) {
   for (const uint32_t operation : {0u, 4u, 99u, 257u}) {
     wire::ForwardRequest frame = ToFrame(FullRequest());
-    frame.operation = operation;
+    frame.payload.operation = operation;
     EXPECT_FALSE(FromFrame(frame).ok()) << operation;
   }
   wire::ForwardRequest frame = ToFrame(FullRequest());

@@ -18,21 +18,21 @@
 
 namespace rasputin::server {
 
-// What a store does about the ranges that it leads without being asked; see autopilot.h.
+// Settings for automatic splits and merges; see server/autopilot/autopilot.h.
 struct AutopilotOptions {
   bool enabled = false;
-  // From one look at the ranges to the next.
+  // The time from one review of all led ranges to the next.
   Duration period = std::chrono::seconds(1);
-  // Splits and merges under way at a time; 0: none.
+  // How many splits and merges may run at once. 0 turns them off.
   uint32_t splits_max = 4;
   uint32_t merges_max = 1;
-  // See range::ReviewOptions. So many ranges take about half a millisecond of a turn.
+  // See range::ReviewOptions. Reviewing this many ranges takes about half a millisecond of a turn.
   size_t ranges_max = 64;
   size_t quiet_max = 32;
   range::MergeRules merge_rules;
 };
 
-// Of the disk that the store is on, in bytes; 0: not known.
+// The space on the store's disk. 0 means unknown.
 struct DiskSpace {
   uint64_t capacity_bytes = 0;
   uint64_t available_bytes = 0;
@@ -42,37 +42,36 @@ struct FrontOptions {
   uint64_t seed = 1;
   kv::Limits limits;
   client::RetryOptions retry;
-  // Calls without a deadline end after this long; a scan only if it waits for a page for so long.
+  // A call without a deadline ends after this long. For a scan the limit applies to each page.
   Duration call_duration_max = std::chrono::seconds(60);
-  // A call is answered this long before its deadline, or a tenth of its time if that is less: at
-  // the deadline gRPC cuts it off, and the client would not learn what became of it. Some round
-  // trips.
+  // A call is answered this long before its deadline, or a tenth of its time if that is less. At
+  // the deadline gRPC cuts the call off, and the client would not learn the outcome. The default
+  // allows for a few round trips.
   Duration answer_reserve_max = std::chrono::milliseconds(50);
   // How long a peer may be silent before a request that may be repeated is sent elsewhere.
   Duration attempt_wait = std::chrono::seconds(1);
   // How long GetStatus waits for each other store and for the meta range.
   Duration status_wait = std::chrono::seconds(1);
-  // How often the list of stores is read again; zero: never, then nothing of store_watch.h happens.
+  // How often StoreWatch reads the list of stores. Zero turns it off.
   Duration stores_period{};
-  // How often the feed of changes of the directory is read; zero: never, then nothing of
-  // directory_follower.h happens.
+  // How often DirectoryFollower reads the directory's change feed. Zero turns it off.
   Duration directory_period{};
-  // How others reach this node: written to the meta range if it says otherwise.
+  // This node's addresses and labels. They are written to the meta range if it lists others.
   type::v1::StoreDescriptor own_store;
   AutopilotOptions autopilot;
-  // What clients' requests may take of this store; see admission.h.
+  // Limits the requests of clients at this store; see server/admission/admission.h.
   FairOptions fair;
-  // Requests to a collection, and bytes of them, that wait here to be tried again after they were
-  // refused for overload; beyond it refusals are answered at once.
+  // A request that was refused for overload is *parked* until its retry. These limits apply to the
+  // parked requests of each collection. Beyond them the client gets the refusal at once.
   uint64_t parked_requests_max = 512;
   uint64_t parked_bytes_max = 16 << 20;
-  // What an earlier process of the store read last; may be empty.
+  // The stores and the meta range as this store's previous process knew them. It may be empty.
   storage::v1::StoreBook book;
-  // While this store leads the meta range, it moves replicas and leaderships by itself; see
-  // placement_controller.h.
+  // Whether this store moves replicas and leases while it leads the meta range; see
+  // server/autopilot/placement_controller.h.
   bool placement = false;
   range::PlacementRules placement_rules;
-  // May be empty. Must not block.
+  // Measures the disk. The function may be null, and must not block.
   std::function<DiskSpace()> disk_space;
 };
 

@@ -53,9 +53,9 @@ void ReplicateLink::Send(std::vector<consensus::Message> messages) {
   DropOldest(&messages_, kQueuedBytesMax, &message_bytes_, dropped_.messages);
 }
 
-bool ReplicateLink::Send(const ForwardRequest& request) {
+bool ReplicateLink::Send(ForwardRequest request) {
   if (!stream_->Up()) return false;
-  wire::ForwardRequest frame = ToFrame(request);
+  wire::ForwardRequest frame = ToFrame(std::move(request));
   const size_t bytes = wire::EncodedBytes(frame);
   if (!requests_.empty() && request_bytes_ + bytes > kQueuedBytesMax) {
     dropped_.requests->Increment();

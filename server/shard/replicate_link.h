@@ -52,7 +52,7 @@ class ReplicateLink final : public FrameSource {
 
   void Send(std::vector<consensus::Message> messages);
   // False: the stream is not up, or kQueuedBytesMax wait; nothing was queued.
-  bool Send(const ForwardRequest& request);
+  bool Send(ForwardRequest request);
   // Waits until a stream is up; the oldest are dropped beyond kQueuedBytesMax.
   void Send(const ForwardReply& reply);
   // Gives what is queued to the stream if it is free.

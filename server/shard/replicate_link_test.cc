@@ -79,7 +79,7 @@ class ReplicateLinkTest : public ::testing::Test {
   static ForwardRequest Request(uint64_t id, size_t body_bytes) {
     ForwardRequest request;
     request.id = id;
-    request.body = absl::Cord(std::string(body_bytes, 'x'));
+    request.payload.body = absl::Cord(std::string(body_bytes, 'x'));
     return request;
   }
 

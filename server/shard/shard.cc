@@ -184,7 +184,7 @@ void Shard::Turn() {
 }
 
 consensus::Instant Shard::NextDeadline() const {
-  if (front_->HeldBack()) return consensus::Instant::min();
+  if (front_->WaitsForNextTurn()) return consensus::Instant::min();
   consensus::Instant at = std::min(store_->NextDeadline(), front_->NextDeadline());
   for (const auto& [store, link] : links_) at = std::min(at, link->stream()->NextDeadline());
   return at;
@@ -322,7 +322,7 @@ ClockReading Shard::Now() { return ReadClocks(); }
 
 bool Shard::Forward(StoreId to, ForwardRequest request) {
   ReplicateLink* link = LinkTo(to);
-  return link != nullptr && link->Send(request);
+  return link != nullptr && link->Send(std::move(request));
 }
 
 void Shard::Reply(StoreId to, ForwardReply reply) {
@@ -369,13 +369,14 @@ absl::Status Shard::OnFrame(uint64_t stream, bool first, const absl::Cord& frame
   for (const wire::ForwardReply& reply : decoded->replies) {
     front_->OnForwardReply(now, from, FromFrame(reply));
   }
-  for (const wire::ForwardRequest& request : decoded->requests) {
-    absl::StatusOr<ForwardRequest> converted = FromFrame(request);
+  for (wire::ForwardRequest& request : decoded->requests) {
+    const uint64_t id = request.id;
+    absl::StatusOr<ForwardRequest> converted = FromFrame(std::move(request));
     if (converted.ok()) {
       front_->OnForward(now, from, *std::move(converted));
     } else {
       ForwardReply refusal;
-      refusal.id = request.id;
+      refusal.id = id;
       refusal.response.outcome = range::Outcome::kInvalidArgument;
       refusal.response.message = std::string(converted.status().message());
       Reply(from, std::move(refusal));

@@ -196,12 +196,12 @@ TEST(FuzzCalls, Forwarded) {
       auto request = server::FromFrame(forwarded);
       // The meta range's rows and commands, splits and the steps of merges are the nodes' own, not
       // clients'.
-      if (!request.ok() || request->operation >= kv::Operation::kSplit) continue;
+      if (!request.ok() || request->payload.operation >= kv::Operation::kSplit) continue;
       // The fake stores do what they are asked for; a real one judges the target.
       if (request->kind == server::ForwardKind::kChangeReplicas) continue;
       request->target = server::StoreId(1 + (*random)() % 3);
-      request->range = server::RangeId((*random)() % 2 == 0 ? 2 : 50 + (*random)() % 3);
-      request->generation = consensus::Generation(1 + (*random)() % 3);
+      request->payload.range = server::RangeId((*random)() % 2 == 0 ? 2 : 50 + (*random)() % 3);
+      request->payload.generation = consensus::Generation(1 + (*random)() % 3);
       front.OnForward(cluster->now, from, *std::move(request));
       *accepted = true;
     }

@@ -68,10 +68,10 @@ class FrontDesk : private server::PeerPort,
   void TakeInputs(const consensus::ClockReading& now);
   void Run(const consensus::ClockReading& now);
   consensus::Instant NextDeadline() const {
-    return front_.HeldBack() ? consensus::Instant::min() : front_.NextDeadline();
+    return front_.WaitsForNextTurn() ? consensus::Instant::min() : front_.NextDeadline();
   }
   const server::FrontCounters& counters() const { return front_.counters(); }
-  bool HeldBack() const { return front_.HeldBack(); }
+  bool WaitsForNextTurn() const { return front_.WaitsForNextTurn(); }
 
  private:
   struct Completion;

@@ -156,7 +156,7 @@ void Node::TellOfFrontEnd() {
   }
   const uint64_t empty_pages = counters.empty_pages - front_seen_.empty_pages;
   front_seen_ = counters;
-  listener_->OnFrontEndRan(refused, front_desk_->HeldBack(), empty_pages);
+  listener_->OnFrontEndRan(refused, front_desk_->WaitsForNextTurn(), empty_pages);
 }
 
 // A connection over which an answer does not come for a second or two is broken.

@@ -332,7 +332,7 @@ void FakeCluster::RunFront(uint64_t store) {
   do {
     front(store).BeginTurn();
     front(store).Run(now);
-  } while (front(store).HeldBack());
+  } while (front(store).WaitsForNextTurn());
 }
 
 bool FakeCluster::DeliverOne() {
