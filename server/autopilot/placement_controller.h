@@ -24,7 +24,7 @@
 #include "server/autopilot/decision_log.h"
 #include "server/autopilot/placement_view.h"
 #include "server/calls/call_table.h"
-#include "server/calls/range_calls.h"
+#include "server/calls/cluster_range_calls.h"
 #include "server/directory/meta_client.h"
 #include "server/routing/dispatcher.h"
 

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "server/calls/range_calls.h"
+#include "server/calls/cluster_range_calls.h"
 #include "server/range_changes/member_change.h"
 
 namespace rasputin::server {

@@ -11,7 +11,7 @@
 
 #include <cstdint>
 
-#include "server/calls/range_follow.h"
+#include "server/calls/directory_follow_calls.h"
 #include "server/directory/directory_copy.h"
 #include "server/directory/meta_client.h"
 #include "server/routing/dispatcher.h"

@@ -3,7 +3,7 @@
 //
 // A description is asked of the believed leader first, then of each member until one serves.
 
-#include "server/calls/range_calls.h"
+#include "server/calls/cluster_range_calls.h"
 
 #include <algorithm>
 #include <utility>

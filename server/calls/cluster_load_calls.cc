@@ -2,7 +2,7 @@
 //
 // A leadership that moves meanwhile shows a range twice or not at all; the higher load is kept.
 
-#include "server/calls/load_calls.h"
+#include "server/calls/cluster_load_calls.h"
 
 #include <algorithm>
 #include <map>

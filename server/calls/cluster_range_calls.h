@@ -3,8 +3,8 @@
 //
 // Not responsible for the state of the whole cluster (status_calls.h). Not thread-safe.
 
-#ifndef RASPUTIN_SERVER_CALLS_RANGE_CALLS_H_
-#define RASPUTIN_SERVER_CALLS_RANGE_CALLS_H_
+#ifndef RASPUTIN_SERVER_CALLS_CLUSTER_RANGE_CALLS_H_
+#define RASPUTIN_SERVER_CALLS_CLUSTER_RANGE_CALLS_H_
 
 #include <functional>
 #include <memory>
@@ -88,4 +88,4 @@ class RangeCalls {
 
 }  // namespace rasputin::server
 
-#endif  // RASPUTIN_SERVER_CALLS_RANGE_CALLS_H_
+#endif  // RASPUTIN_SERVER_CALLS_CLUSTER_RANGE_CALLS_H_

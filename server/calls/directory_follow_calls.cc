@@ -1,6 +1,6 @@
 // See range_follow.h.
 
-#include "server/calls/range_follow.h"
+#include "server/calls/directory_follow_calls.h"
 
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/calls/admin_message.h"

@@ -3,8 +3,8 @@
 // Both are gathered: the directory from the meta range, the rest from every store, each with a time
 // limit, so that the status also answers while half of the cluster is down. Not thread-safe.
 
-#ifndef RASPUTIN_SERVER_CALLS_STATUS_CALLS_H_
-#define RASPUTIN_SERVER_CALLS_STATUS_CALLS_H_
+#ifndef RASPUTIN_SERVER_CALLS_CLUSTER_STATUS_CALLS_H_
+#define RASPUTIN_SERVER_CALLS_CLUSTER_STATUS_CALLS_H_
 
 #include <memory>
 #include <string>
@@ -47,4 +47,4 @@ class StatusCalls {
 
 }  // namespace rasputin::server
 
-#endif  // RASPUTIN_SERVER_CALLS_STATUS_CALLS_H_
+#endif  // RASPUTIN_SERVER_CALLS_CLUSTER_STATUS_CALLS_H_

@@ -1,6 +1,6 @@
 // What operators say about placement, and what they ask; see placement_calls.h. Not thread-safe.
 
-#include "server/calls/placement_calls.h"
+#include "server/calls/cluster_placement_calls.h"
 
 #include <algorithm>
 #include <map>

@@ -3,8 +3,8 @@
 // What an operator wants is a row in the meta range; the plan is asked of whoever leads it. Not
 // responsible for moving anything (placement_controller.h). Not thread-safe.
 
-#ifndef RASPUTIN_SERVER_CALLS_PLACEMENT_CALLS_H_
-#define RASPUTIN_SERVER_CALLS_PLACEMENT_CALLS_H_
+#ifndef RASPUTIN_SERVER_CALLS_CLUSTER_PLACEMENT_CALLS_H_
+#define RASPUTIN_SERVER_CALLS_CLUSTER_PLACEMENT_CALLS_H_
 
 #include <memory>
 #include <string>
@@ -52,4 +52,4 @@ class PlacementCalls {
 
 }  // namespace rasputin::server
 
-#endif  // RASPUTIN_SERVER_CALLS_PLACEMENT_CALLS_H_
+#endif  // RASPUTIN_SERVER_CALLS_CLUSTER_PLACEMENT_CALLS_H_

@@ -2,7 +2,7 @@
 //
 // If the meta range does not answer, the stores that this node knows of are asked all the same.
 
-#include "server/calls/status_calls.h"
+#include "server/calls/cluster_status_calls.h"
 
 #include <algorithm>
 #include <map>

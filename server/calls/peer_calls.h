@@ -3,8 +3,8 @@
 //
 // Both are commands of the meta range and idempotent. Not thread-safe.
 
-#ifndef RASPUTIN_SERVER_CALLS_STORE_CALLS_H_
-#define RASPUTIN_SERVER_CALLS_STORE_CALLS_H_
+#ifndef RASPUTIN_SERVER_CALLS_PEER_CALLS_H_
+#define RASPUTIN_SERVER_CALLS_PEER_CALLS_H_
 
 #include <cstdint>
 
@@ -36,4 +36,4 @@ class StoreCalls {
 
 }  // namespace rasputin::server
 
-#endif  // RASPUTIN_SERVER_CALLS_STORE_CALLS_H_
+#endif  // RASPUTIN_SERVER_CALLS_PEER_CALLS_H_

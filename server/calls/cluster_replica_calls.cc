@@ -12,7 +12,7 @@
 #include "range/types/descriptor.h"
 #include "server/calls/admin_message.h"
 #include "server/calls/call_status.h"
-#include "server/calls/range_calls.h"
+#include "server/calls/cluster_range_calls.h"
 #include "server/calls/range_calls_internal.h"
 #include "server/range_changes/member_change.h"
 

@@ -8,7 +8,7 @@
 
 #include "server/calls/admin_message.h"
 #include "server/calls/call_status.h"
-#include "server/calls/range_calls.h"
+#include "server/calls/cluster_range_calls.h"
 #include "server/calls/range_calls_internal.h"
 
 namespace rasputin::server {

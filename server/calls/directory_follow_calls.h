@@ -4,8 +4,8 @@
 // begins again with all pages once those that it lacks are forgotten. Not responsible for the copy
 // (directory_follower.h). Not thread-safe.
 
-#ifndef RASPUTIN_SERVER_CALLS_RANGE_FOLLOW_H_
-#define RASPUTIN_SERVER_CALLS_RANGE_FOLLOW_H_
+#ifndef RASPUTIN_SERVER_CALLS_DIRECTORY_FOLLOW_CALLS_H_
+#define RASPUTIN_SERVER_CALLS_DIRECTORY_FOLLOW_CALLS_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -51,4 +51,4 @@ class RangeFollow {
 
 }  // namespace rasputin::server
 
-#endif  // RASPUTIN_SERVER_CALLS_RANGE_FOLLOW_H_
+#endif  // RASPUTIN_SERVER_CALLS_DIRECTORY_FOLLOW_CALLS_H_

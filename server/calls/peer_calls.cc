@@ -3,7 +3,7 @@
 // A joining store is registered before it exists: until it has written its manifest it is only a
 // row that nobody answers for.
 
-#include "server/calls/store_calls.h"
+#include "server/calls/peer_calls.h"
 
 #include <string>
 #include <utility>

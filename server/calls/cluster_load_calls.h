@@ -3,8 +3,8 @@
 // Asked of every store, each with a time limit, so that it also answers while some are down. The
 // stores are those that this node knows of. Not thread-safe.
 
-#ifndef RASPUTIN_SERVER_CALLS_LOAD_CALLS_H_
-#define RASPUTIN_SERVER_CALLS_LOAD_CALLS_H_
+#ifndef RASPUTIN_SERVER_CALLS_CLUSTER_LOAD_CALLS_H_
+#define RASPUTIN_SERVER_CALLS_CLUSTER_LOAD_CALLS_H_
 
 #include <memory>
 
@@ -36,4 +36,4 @@ class LoadCalls {
 
 }  // namespace rasputin::server
 
-#endif  // RASPUTIN_SERVER_CALLS_LOAD_CALLS_H_
+#endif  // RASPUTIN_SERVER_CALLS_CLUSTER_LOAD_CALLS_H_
