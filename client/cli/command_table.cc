@@ -236,7 +236,7 @@ std::vector<CommandRow> LoadCommands() {
 }
 
 // Those that act against the protocol's own judgement.
-std::vector<CommandRow> WayOutCommands() {
+std::vector<CommandRow> WithdrawCommands() {
   return {
       {"store withdraw",
        "STORE",
@@ -304,7 +304,7 @@ CommandTable MakeTable() {
       {"version", "", "", "Shows the version."},
   };
   for (const auto& commands : {KvCommands(), BulkCommands(), CollectionCommands(), AdminCommands(),
-                               LoadCommands(), StoreCommands(), WayOutCommands()}) {
+                               LoadCommands(), StoreCommands(), WithdrawCommands()}) {
     table.commands.insert(table.commands.end(), commands.begin(), commands.end());
   }
   table.commands.push_back(BenchCommand());

@@ -22,7 +22,7 @@
 #include "client/cli/member_commands.h"
 #include "client/cli/output.h"
 #include "client/cli/placement_commands.h"
-#include "client/cli/way_out_commands.h"
+#include "client/cli/withdraw_commands.h"
 #include "client/route/host_port.h"
 
 namespace rasputin::client {

@@ -1,8 +1,8 @@
-// The commands that act against the protocol's own judgement; see way_out_commands.h.
+// The commands that act against the protocol's own judgement; see withdraw_commands.h.
 //
 // They are loud on purpose: whoever uses them must have said that he knows what he does.
 
-#include "client/cli/way_out_commands.h"
+#include "client/cli/withdraw_commands.h"
 
 #include <unistd.h>
 

@@ -1,7 +1,7 @@
 // `store withdraw` and `store audit`: the operator's way out and its trace.
 
-#ifndef RASPUTIN_CLIENT_CLI_WAY_OUT_COMMANDS_H_
-#define RASPUTIN_CLIENT_CLI_WAY_OUT_COMMANDS_H_
+#ifndef RASPUTIN_CLIENT_CLI_WITHDRAW_COMMANDS_H_
+#define RASPUTIN_CLIENT_CLI_WITHDRAW_COMMANDS_H_
 
 #include "client/cli/context.h"
 
@@ -12,4 +12,4 @@ int StoreAudit(const Context& context);
 
 }  // namespace rasputin::client
 
-#endif  // RASPUTIN_CLIENT_CLI_WAY_OUT_COMMANDS_H_
+#endif  // RASPUTIN_CLIENT_CLI_WITHDRAW_COMMANDS_H_
