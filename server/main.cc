@@ -10,9 +10,12 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstddef>
 #include <filesystem>
 #include <iostream>
 #include <string>
@@ -21,7 +24,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/mutex.h"
+#include "api/version/commit.h"
+#include "api/version/version.h"
 #include "client/route/host_port.h"
+#include "consensus/log/frame.h"
+#include "consensus/wire/frame.h"
 #include "server/flags/flags.h"
 #include "server/node/node.h"
 #include "server/recovery/recover_command.h"
@@ -31,7 +38,13 @@ namespace {
 using rasputin::server::Flags;
 using rasputin::server::Node;
 
-constexpr char kVersion[] = "rasputind 0.1.0";
+// Scripts take the second word of this one line as the version. Each number is the newest format of
+// its kind that this program reads.
+std::string VersionLine() {
+  return absl::StrCat("rasputind ", rasputin::api::Version(), " (commit ", rasputin::api::Commit(),
+                      "; reads formats: log ", rasputin::consensus::log::kFormat, ", peer frames ",
+                      rasputin::consensus::wire::kFormat, ")\n");
+}
 
 // Where errors of the start go, also if standard error has become a log file.
 int g_terminal = STDERR_FILENO;
@@ -139,7 +152,7 @@ Flags ReadFlags(int argc, char** argv) {
       rasputin::server::ParseFlags(std::vector<std::string>(argv + 1, argv + argc));
   if (!flags.ok()) Die(std::string(flags.status().message()), 2);
   if (flags->help || flags->version) {
-    std::cout << (flags->help ? rasputin::server::DescribeFlags() : absl::StrCat(kVersion, "\n"));
+    std::cout << (flags->help ? rasputin::server::DescribeFlags() : VersionLine());
     std::cout.flush();
     _exit(0);
   }
@@ -167,6 +180,25 @@ std::string MakeTemporaryDirectory() {
   Die(absl::StrCat("cannot make a temporary directory, not in /tmp either (", strerror(cause),
                    "): say --storage-dir"),
       1);
+}
+
+// Tells systemd that the node has started, so that `systemctl start` waits for that and reports a
+// failed start. sd_notify(3) describes the message. Without systemd this does nothing.
+void NotifyServiceManager() {
+  const char* path = getenv("NOTIFY_SOCKET");
+  sockaddr_un address = {};
+  const size_t length = path == nullptr ? 0 : strlen(path);
+  if (length == 0 || length >= sizeof(address.sun_path)) return;
+  address.sun_family = AF_UNIX;
+  memcpy(address.sun_path, path, length);
+  if (path[0] == '@') address.sun_path[0] = '\0';  // The socket has an abstract name.
+  constexpr char kReady[] = "READY=1";
+  const int sender = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  if (sender < 0 || sendto(sender, kReady, strlen(kReady), 0, reinterpret_cast<sockaddr*>(&address),
+                           offsetof(sockaddr_un, sun_path) + length) < 0) {
+    PLOG(WARNING) << "systemd was not told of the start; correct or unset NOTIFY_SOCKET";
+  }
+  if (sender >= 0) close(sender);
 }
 
 }  // namespace
@@ -205,11 +237,12 @@ int main(int argc, char** argv) {
   });
   const absl::Status status = node->Start();
   if (!status.ok()) Die(std::string(status.message()), 1);
-  if (flags.dev) {
-    std::cout << "rasputind --dev serves clients at "
+  if (flags.single_node) {
+    std::cout << "rasputind " << (flags.dev ? "--dev" : "--single-node") << " serves clients at "
               << rasputin::client::JoinHostPort(flags.advertise_host, flags.cli_port)
               << ", data in " << flags.storage_dir << std::endl;
   }
+  NotifyServiceManager();
   AwaitEnd(flags.logfile, ends_with_terminal);
   // A second signal ends the process at once.
   const sigset_t ending = EndingSignals();

@@ -301,7 +301,7 @@ CommandTable MakeTable() {
        "How long to try, for example 500ms or 1m. Unless it is given, nodes to which no connection "
        "can be made are given up after 5 s, and commands that say so wait longer."},
       {"output", "FORMAT", "table", "table, or json: one JSON value on standard output."},
-      {"version", "", "", "Shows the version."},
+      {"version", "", "", "Shows the version, the commit and the formats that can be read."},
   };
   for (const auto& commands : {KvCommands(), BulkCommands(), CollectionCommands(), AdminCommands(),
                                LoadCommands(), StoreCommands(), WithdrawCommands()}) {

@@ -11,6 +11,8 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/version/commit.h"
+#include "api/version/version.h"
 #include "client/cli/admin_commands.h"
 #include "client/cli/bench_command.h"
 #include "client/cli/bulk_commands.h"
@@ -34,9 +36,6 @@ constexpr std::chrono::milliseconds kConnectTimeMax = std::chrono::seconds(5);
 constexpr std::chrono::milliseconds kInitTimeout = std::chrono::seconds(60);
 // For each range whose members change: its data may have to be copied.
 constexpr std::chrono::milliseconds kCopyTimeout = std::chrono::minutes(10);
-
-// The release of rasputind (server/main.cc).
-constexpr char kVersion[] = "rasputin 0.1.0";
 
 using Command = int (*)(const Context&);
 
@@ -153,7 +152,8 @@ int RunProgram(const std::vector<std::string>& arguments, const std::string& end
   if (!line.ok()) return context.FailUsage(line.status());
   context.line = *std::move(line);
   if (context.line.Has("version")) {
-    *streams.out << kVersion << "\n";
+    *streams.out << "rasputin " << api::Version() << " (commit " << api::Commit()
+                 << "; reads formats: API v1, rows as jsonl and csv)\n";
     return streams.out->flush().good() ? kDone : kRefused;
   }
   if (context.line.help) {

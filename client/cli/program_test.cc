@@ -458,7 +458,7 @@ TEST_F(ProgramTest, LeavesOutOfTheStatusWhatNobodyKnows) {
 TEST_F(ProgramTest, ShowsItsVersion) {
   const Outcome run = Rasputin({"--version"});
   EXPECT_EQ(run.code, 0);
-  EXPECT_THAT(run.out, testing::MatchesRegex("rasputin [0-9.]+\n"));
+  EXPECT_THAT(run.out, testing::MatchesRegex("rasputin [0-9.]+ .commit [-a-z0-9]+; reads .*\n"));
   EXPECT_EQ(run.err, "");
 }
 

@@ -1,6 +1,7 @@
-// The commands that act against the protocol's own judgement; see withdraw_commands.h.
+// The commands `store withdraw` and `store audit`; see withdraw_commands.h.
 //
-// They are loud on purpose: whoever uses them must have said that he knows what he does.
+// A wrong withdrawal allows stale reads, so the command demands a confirmation and prints a
+// warning.
 
 #include "client/cli/withdraw_commands.h"
 
@@ -21,22 +22,22 @@
 namespace rasputin::client {
 namespace {
 
-constexpr char kProof[] = "i-proved-that-this-store-is-dead";
+constexpr char kConfirmationFlag[] = "i-proved-that-this-store-is-dead";
 constexpr char kWarning[] =
     "if it is alive it may serve STALE READS for about a lease; writes are never lost";
 
-// Who asks, for the trace.
-std::string Asker() {
+// Returns USER@HOST for the audit log.
+std::string OperatorName() {
   const char* user = std::getenv("USER");
   std::array<char, 65> host{};
   if (gethostname(host.data(), host.size() - 1) != 0) host[0] = '\0';
   const std::string name =
       absl::StrCat(user == nullptr ? "uid " : user, user == nullptr ? absl::StrCat(getuid()) : "",
                    "@", host.data());
-  return Show(name.substr(0, 200), /*hex=*/false);  // What is no UTF-8 cannot be sent.
+  return Show(name.substr(0, 200), /*hex=*/false);  // The field takes only valid UTF-8.
 }
 
-const char* Word(admin::v1::WithdrawalOutcome outcome) {
+const char* OutcomeText(admin::v1::WithdrawalOutcome outcome) {
   switch (outcome) {
     case admin::v1::WITHDRAWAL_OUTCOME_WITHDRAWN:
       return "withdrawn";
@@ -56,15 +57,15 @@ const char* Word(admin::v1::WithdrawalOutcome outcome) {
 int StoreWithdraw(const Context& context) {
   const absl::StatusOr<uint64_t> store = context.line.OperandNumber(0, "STORE");
   if (!store.ok()) return context.FailUsage(store.status());
-  if (context.line.Text(kProof) != absl::StrCat(*store)) {
+  if (context.line.Text(kConfirmationFlag) != absl::StrCat(*store)) {
     return context.FailUsage(absl::InvalidArgumentError(absl::StrCat(
         "store ", *store, " must be proved dead (its process gone, or its machine off); ", kWarning,
-        ". If it is proved, add --", kProof, "=", *store)));
+        ". If it is proved, add --", kConfirmationFlag, "=", *store)));
   }
   admin::v1::WithdrawPromisesRequest request;
   request.set_store_id(*store);
   request.set_proved_dead_store_id(*store);
-  request.set_asked_by(Asker());
+  request.set_asked_by(OperatorName());
   const auto response = Admin(context.options).WithdrawPromises(request);
   if (!response.ok()) return context.Fail(response.status(), true);
   Json json = Json::array();
@@ -74,10 +75,10 @@ int StoreWithdraw(const Context& context) {
     refused = refused || one.outcome() == admin::v1::WITHDRAWAL_OUTCOME_REFUSED;
     Json row;
     row["store_id"] = one.store_id();
-    row["outcome"] = Word(one.outcome());
+    row["outcome"] = OutcomeText(one.outcome());
     row["message"] = one.message();
     json.push_back(std::move(row));
-    rows.push_back({absl::StrCat(one.store_id()), Word(one.outcome()),
+    rows.push_back({absl::StrCat(one.store_id()), OutcomeText(one.outcome()),
                     one.message().empty() ? "-" : one.message()});
   }
   context.Write(json, AlignedTable(rows));

@@ -28,7 +28,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: rasputin
-          image: rasputin:0.1.0
+          image: rasputin:0.2.0
           imagePullPolicy: IfNotPresent
           command:
             - /usr/bin/rasputin

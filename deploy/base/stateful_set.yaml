@@ -58,7 +58,7 @@ spec:
                     app.kubernetes.io/component: server
       containers:
         - name: rasputind
-          image: rasputin:0.1.0
+          image: rasputin:0.2.0
           imagePullPolicy: IfNotPresent
           # Names end in "svc": the resolver's search list adds the cluster's domain, whatever it
           # is. What a node advertises must be, letter by letter, its entry in --seed-peers.

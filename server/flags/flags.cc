@@ -196,7 +196,7 @@ std::vector<Flag> AddressFlags() {
       Host(
           "listen-host", &Flags::listen_host,
           "Address to listen on (default: 127.0.0.1 if --advertise-host is of the loopback or with "
-          "--dev, otherwise 0.0.0.0)."),
+          "--dev or --single-node alone, otherwise 0.0.0.0)."),
       Locality(),
   };
 }
@@ -333,6 +333,10 @@ std::vector<Flag> AllFlags() {
   flags.push_back(Switch("quarantine-rejoin", &Flags::quarantine_rejoin,
                          "Sets a damaged store aside and joins the cluster as a new store that "
                          "replaces it (default: true; if false, the node waits for an operator)."));
+  flags.push_back(Switch("single-node", &Flags::single_node,
+                         "Makes a durable cluster of this node alone if --storage-dir holds no "
+                         "store yet. It serves on the loopback unless --listen-host or "
+                         "--advertise-host is given. Nodes that name it in --seed-peers join it."));
   flags.push_back(Switch("dev", &Flags::dev,
                          "One node, initialised, on the loopback; in a temporary directory unless "
                          "--storage-dir is given."));
@@ -355,7 +359,8 @@ std::vector<Flag> AllFlags() {
   flags.push_back(Number("shutdown-timeout-ms", "MS", &Flags::shutdown_timeout_ms, 0, 60000,
                          "How long a stop waits for leaderships to be handed over."));
   flags.push_back(Switch("help", &Flags::help, "Shows this text."));
-  flags.push_back(Switch("version", &Flags::version, "Shows the version."));
+  flags.push_back(Switch("version", &Flags::version,
+                         "Shows the version, the commit and the formats that can be read."));
   return flags;
 }
 
@@ -482,8 +487,24 @@ bool IsLoopback(const std::string& host) {
   return host == "localhost" || host == "::1" || host.rfind("127.", 0) == 0;
 }
 
+// A single node that listens on every address advertises its host name, like any other node. If a
+// container advertised the loopback, clients would follow that to whatever runs on their machine.
+std::string SingleNodeHost(const std::string& listen_host) {
+  if (listen_host.empty()) return "127.0.0.1";
+  return listen_host == "0.0.0.0" || listen_host == "::" ? "" : listen_host;
+}
+
 absl::Status Complete(Flags* flags) {
+  if (flags->single_node && !flags->seed_peers.empty()) {
+    return absl::InvalidArgumentError(
+        "--single-node makes a cluster of its own and --seed-peers names another: remove one of "
+        "them");
+  }
   if (flags->dev && flags->advertise_host.empty()) flags->advertise_host = "127.0.0.1";
+  if (flags->dev) flags->single_node = true;
+  if (flags->single_node && flags->advertise_host.empty()) {
+    flags->advertise_host = SingleNodeHost(flags->listen_host);
+  }
   if (flags->listen_host.empty()) {
     flags->listen_host = IsLoopback(flags->advertise_host) ? flags->advertise_host : "0.0.0.0";
   }
@@ -536,6 +557,7 @@ std::string DescribeFlags() {
   std::string text =
       "rasputind, the server of Rasputin.\n\n"
       "  rasputind --seed-peers=node1:7770,node2:7770,node3:7770 --storage-dir=DIR\n"
+      "  rasputind --single-node --storage-dir=DIR\n"
       "  rasputind --dev\n"
       "  rasputind recover --help    (for ranges whose majority is lost for good; the node stopped)"
       "\n\nFlags (--name=value or --name value):\n";

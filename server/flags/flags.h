@@ -92,6 +92,7 @@ struct Flags {
   bool placement = true;
   bool join_as_new_store = false;
   bool quarantine_rejoin = true;
+  bool single_node = false;  // After parsing, `dev` implies it.
   bool dev = false;
   bool help = false;
   bool version = false;

@@ -32,6 +32,31 @@ TEST(Flags, DefaultsAreThoseOfTheSeed) {
   EXPECT_EQ(flags->listen_host, "0.0.0.0");
 }
 
+TEST(Flags, SingleNodeIsDurableAndAdvertisesTheLoopbackOnlyIfItListensThere) {
+  struct Case {
+    std::string flag, listen_host, advertise_host;
+  };
+  const std::vector<Case> cases = {
+      {"--cli-port=1", "127.0.0.1", "127.0.0.1"},
+      {"--listen-host=0.0.0.0", "0.0.0.0", ""},
+      {"--listen-host=::", "::", ""},
+      {"--listen-host=192.0.2.1", "192.0.2.1", "192.0.2.1"},
+      {"--advertise-host=node1", "0.0.0.0", "node1"},
+  };
+  for (const Case& one : cases) {
+    const absl::StatusOr<Flags> flags = ParseFlags({"--single-node", one.flag});
+    ASSERT_TRUE(flags.ok()) << one.flag;
+    EXPECT_EQ(flags->listen_host, one.listen_host) << one.flag;
+    EXPECT_EQ(flags->advertise_host, one.advertise_host) << one.flag;
+    EXPECT_EQ(flags->storage_dir, "rasputin-data") << one.flag;
+  }
+}
+
+TEST(Flags, SingleNodeRefusesSeedsButDevStillTakesThem) {
+  EXPECT_THAT(ErrorOf({"--single-node", "--seed-peers=a:1"}), HasSubstr("remove one of them"));
+  EXPECT_TRUE(ParseFlags({"--dev", "--seed-peers=a:1"}).value().single_node);
+}
+
 TEST(Flags, BothFormsOfAValueAreTaken) {
   const absl::StatusOr<Flags> flags = ParseFlags(
       {"--peer-port", "1", "--cli-port=2", "--seed-peers=a:1, b:2", "--locality=zone=x"});

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/version/version.h"
 #include "client/route/host_port.h"
 #include "kv/engine/rocks_engine.h"
 #include "range/load/split_rules.h"
@@ -163,7 +164,7 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
             self.as_new_store = flags_.join_as_new_store;
             self.probe.set_peer_address(peer_address_);
             self.probe.set_client_address(client_address_);
-            self.probe.set_version("0.1.0");
+            self.probe.set_version(api::Version());
             for (const std::string& seed : seeds_) self.probe.add_seed_peers(seed);
             for (const auto& [label, value] : flags_.locality) {
               (*self.probe.mutable_locality())[label] = value;
@@ -204,7 +205,7 @@ void Node::SayWhatIsMissing(bool has_manifest) const {
         << ", is not in --seed-peers: it joins the cluster of these nodes; to be a first node, "
            "--advertise-host:--peer-port must be written there exactly like this";
   }
-  if (flags_.seed_peers.empty() && !flags_.dev) {
+  if (flags_.seed_peers.empty() && !flags_.single_node) {
     LOG(INFO) << "no --seed-peers: `cluster init` here makes a cluster of this node alone";
   }
 }
@@ -228,7 +229,7 @@ absl::Status Node::Start() {
   if (manifest.has_value() || rejoins) {
     dispatch_.ExpectStore(manifest.has_value() && ReadBook(*manifest).stores_size() <= 1);
   } else {
-    Await("", /*soon=*/flags_.dev || !flags_.seed_peers.empty());
+    Await("", /*soon=*/flags_.single_node || !flags_.seed_peers.empty());
   }
   SayWhatIsMissing(manifest.has_value());
   status = BeginToServe(manifest);
@@ -243,7 +244,7 @@ absl::Status Node::Start() {
   if (rejoins) {
     first_probes_.clear();  // It may take long.
     status = BeginRejoin(damage, manifest);
-  } else if (!manifest.has_value() && flags_.dev) {
+  } else if (!manifest.has_value() && flags_.single_node) {
     status = cluster_init_.Init().status();
   }
   if (!status.ok()) return status;

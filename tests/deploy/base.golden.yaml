@@ -24,7 +24,7 @@ spec:
         - init
         command:
         - /usr/bin/rasputin
-        image: rasputin:0.1.0
+        image: rasputin:0.2.0
         imagePullPolicy: IfNotPresent
         name: rasputin
         resources:
@@ -160,7 +160,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.namespace
-        image: rasputin:0.1.0
+        image: rasputin:0.2.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
