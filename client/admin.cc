@@ -11,8 +11,8 @@
 #include <type_traits>
 #include <utility>
 
-#include "client/attempts.h"
-#include "client/endpoints.h"
+#include "client/internal/attempts.h"
+#include "client/internal/endpoints.h"
 #include "client/status.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 

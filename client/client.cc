@@ -14,11 +14,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/attempts.h"
-#include "client/endpoints.h"
+#include "client/internal/attempts.h"
+#include "client/internal/endpoints.h"
+#include "client/internal/session.h"
 #include "client/route/full_key.h"
 #include "client/route/router.h"
-#include "client/session.h"
 #include "client/status.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"

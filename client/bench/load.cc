@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/endpoints.h"
+#include "client/internal/endpoints.h"
 
 namespace rasputin::client {
 namespace {

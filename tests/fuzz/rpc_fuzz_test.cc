@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "client/client.h"
-#include "client/endpoints.h"
+#include "client/internal/endpoints.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"

@@ -19,8 +19,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/endpoints.h"
-#include "client/grpc_error.h"
+#include "client/internal/endpoints.h"
+#include "client/internal/grpc_error.h"
 
 namespace rasputin::neighbour {
 namespace {

@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
-#include "client/endpoints.h"
-#include "client/grpc_error.h"
-#include "client/session.h"
+#include "client/internal/endpoints.h"
+#include "client/internal/grpc_error.h"
+#include "client/internal/session.h"
 #include "client/status.h"
 #include "etcd/etcd.pb.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"

@@ -11,8 +11,8 @@
 #include <thread>
 #include <vector>
 
-#include "client/endpoints.h"
-#include "client/grpc_error.h"
+#include "client/internal/endpoints.h"
+#include "client/internal/grpc_error.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
 #include "tests/process/server_cluster.h"

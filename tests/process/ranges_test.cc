@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "client/client.h"
-#include "client/endpoints.h"
+#include "client/internal/endpoints.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
 #include "tests/process/server_cluster.h"

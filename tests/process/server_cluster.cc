@@ -20,7 +20,7 @@
 #include <thread>
 #include <utility>
 
-#include "client/endpoints.h"
+#include "client/internal/endpoints.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 
 namespace rasputin::process {

@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "absl/strings/str_format.h"
-#include "client/endpoints.h"
+#include "client/internal/endpoints.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 
 namespace rasputin::scale {

@@ -20,7 +20,7 @@ using range::RangeDescriptor;
 
 constexpr RealTime kAttemptTimeoutMin = 200 * kMillisecond;
 constexpr RealTime kAttemptTimeoutMax = 1500 * kMillisecond;
-// As the client library has it (client/attempts.cc).
+// As the client library has it (client/internal/attempts.cc).
 constexpr client::RetryDuration kAttemptTimeMin = std::chrono::milliseconds(50);
 
 Failure FailureOf(Outcome outcome) {

@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "client/attempt_judge.h"
+#include "client/internal/attempt_judge.h"
 #include "client/route/retry_policy.h"
 #include "client/route/router.h"
 #include "client/status.h"

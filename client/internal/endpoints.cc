@@ -1,6 +1,6 @@
 // See endpoints.h.
 
-#include "client/endpoints.h"
+#include "client/internal/endpoints.h"
 
 #include <errno.h>
 #include <glog/logging.h>

@@ -1,6 +1,6 @@
 // See session.h.
 
-#include "client/session.h"
+#include "client/internal/session.h"
 
 #include <utility>
 

@@ -1,6 +1,6 @@
 // What follows from attempts, and what a call is said to have come to.
 
-#include "client/attempt_judge.h"
+#include "client/internal/attempt_judge.h"
 
 #include <gtest/gtest.h>
 

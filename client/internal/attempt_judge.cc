@@ -1,6 +1,6 @@
 // See attempt_judge.h.
 
-#include "client/attempt_judge.h"
+#include "client/internal/attempt_judge.h"
 
 #include <chrono>
 #include <optional>

@@ -4,8 +4,8 @@
 // sequences in flight of one client id never span more than what servers remember of a client: a
 // request that would go beyond begins a new id. Thread-safe.
 
-#ifndef RASPUTIN_CLIENT_SESSION_H_
-#define RASPUTIN_CLIENT_SESSION_H_
+#ifndef RASPUTIN_CLIENT_INTERNAL_SESSION_H_
+#define RASPUTIN_CLIENT_INTERNAL_SESSION_H_
 
 #include <cstdint>
 #include <functional>
@@ -38,4 +38,4 @@ class Session {
 
 }  // namespace rasputin::client
 
-#endif  // RASPUTIN_CLIENT_SESSION_H_
+#endif  // RASPUTIN_CLIENT_INTERNAL_SESSION_H_

@@ -2,8 +2,8 @@
 //
 // Pure; the one place where the two meet, so that what is decided from an error needs no gRPC.
 
-#ifndef RASPUTIN_CLIENT_GRPC_ERROR_H_
-#define RASPUTIN_CLIENT_GRPC_ERROR_H_
+#ifndef RASPUTIN_CLIENT_INTERNAL_GRPC_ERROR_H_
+#define RASPUTIN_CLIENT_INTERNAL_GRPC_ERROR_H_
 
 #include <grpcpp/support/status.h>
 
@@ -20,4 +20,4 @@ inline CallError ErrorOf(const grpc::Status& status) {
 
 }  // namespace rasputin::client
 
-#endif  // RASPUTIN_CLIENT_GRPC_ERROR_H_
+#endif  // RASPUTIN_CLIENT_INTERNAL_GRPC_ERROR_H_

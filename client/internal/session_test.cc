@@ -1,6 +1,6 @@
 // Request ids: unique, and acknowledged only when the results are there.
 
-#include "client/session.h"
+#include "client/internal/session.h"
 
 #include <gtest/gtest.h>
 

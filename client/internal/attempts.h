@@ -6,8 +6,8 @@
 // is not `repeatable`. Blocking; the
 // functions are thread-safe as far as the hooks are.
 
-#ifndef RASPUTIN_CLIENT_ATTEMPTS_H_
-#define RASPUTIN_CLIENT_ATTEMPTS_H_
+#ifndef RASPUTIN_CLIENT_INTERNAL_ATTEMPTS_H_
+#define RASPUTIN_CLIENT_INTERNAL_ATTEMPTS_H_
 
 #include <grpcpp/channel.h>
 #include <grpcpp/client_context.h>
@@ -20,7 +20,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "client/endpoints.h"
+#include "client/internal/endpoints.h"
 #include "rasputin/v1/error.pb.h"
 
 namespace rasputin::client {
@@ -61,4 +61,4 @@ std::string TimeText(std::chrono::nanoseconds time);
 
 }  // namespace rasputin::client
 
-#endif  // RASPUTIN_CLIENT_ATTEMPTS_H_
+#endif  // RASPUTIN_CLIENT_INTERNAL_ATTEMPTS_H_

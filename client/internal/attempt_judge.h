@@ -4,8 +4,8 @@
 // the code that ships. Not responsible for connections, deadlines of attempts, routes (the caller
 // says whether it has a better one) and waiting. An object belongs to one call; not thread-safe.
 
-#ifndef RASPUTIN_CLIENT_ATTEMPT_JUDGE_H_
-#define RASPUTIN_CLIENT_ATTEMPT_JUDGE_H_
+#ifndef RASPUTIN_CLIENT_INTERNAL_ATTEMPT_JUDGE_H_
+#define RASPUTIN_CLIENT_INTERNAL_ATTEMPT_JUDGE_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -68,4 +68,4 @@ class AttemptJudge {
 
 }  // namespace rasputin::client
 
-#endif  // RASPUTIN_CLIENT_ATTEMPT_JUDGE_H_
+#endif  // RASPUTIN_CLIENT_INTERNAL_ATTEMPT_JUDGE_H_

@@ -1,6 +1,6 @@
 // See attempts.h.
 
-#include "client/attempts.h"
+#include "client/internal/attempts.h"
 
 #include <grpcpp/support/status.h>
 
@@ -9,8 +9,8 @@
 #include <thread>
 
 #include "absl/strings/str_cat.h"
-#include "client/attempt_judge.h"
-#include "client/grpc_error.h"
+#include "client/internal/attempt_judge.h"
+#include "client/internal/grpc_error.h"
 #include "client/route/retry_policy.h"
 #include "client/status.h"
 

@@ -3,8 +3,8 @@
 // gRPC moves a connection on only while some thread waits for it (otherwise every 5 s: its issue
 // 28866), so whoever has nothing better to do waits in Connect. Thread-safe.
 
-#ifndef RASPUTIN_CLIENT_ENDPOINTS_H_
-#define RASPUTIN_CLIENT_ENDPOINTS_H_
+#ifndef RASPUTIN_CLIENT_INTERNAL_ENDPOINTS_H_
+#define RASPUTIN_CLIENT_INTERNAL_ENDPOINTS_H_
 
 #include <grpcpp/channel.h>
 
@@ -66,4 +66,4 @@ bool AcceptsConnections(const std::string& address, std::chrono::milliseconds pa
 
 }  // namespace rasputin::client
 
-#endif  // RASPUTIN_CLIENT_ENDPOINTS_H_
+#endif  // RASPUTIN_CLIENT_INTERNAL_ENDPOINTS_H_
