@@ -26,9 +26,9 @@ void EmptySpans::Add(absl::string_view begin, absl::string_view end) {
 }
 
 absl::string_view EmptySpans::Skip(absl::string_view key) const {
-  const auto behind = spans_.upper_bound(key);
-  if (behind == spans_.begin()) return key;
-  return std::max(key, absl::string_view(std::prev(behind)->second));
+  const auto after = spans_.upper_bound(key);
+  if (after == spans_.begin()) return key;
+  return std::max(key, absl::string_view(std::prev(after)->second));
 }
 
 void EmptySpans::OnPut(absl::string_view key) {
@@ -38,9 +38,9 @@ void EmptySpans::OnPut(absl::string_view key) {
   if (absl::string_view(span->second) <= key) return;
   const std::string end = std::exchange(span->second, std::string(key));
   if (span->first == span->second) spans_.erase(span);
-  std::string behind(key);
-  behind.push_back('\0');
-  if (behind < end && spans_.size() < kSpansMax) spans_.emplace(std::move(behind), end);
+  std::string after(key);
+  after.push_back('\0');
+  if (after < end && spans_.size() < kSpansMax) spans_.emplace(std::move(after), end);
 }
 
 }  // namespace rasputin::kv

@@ -1,4 +1,4 @@
-// Claims about spans without rows, and a comparison with a plain set of keys.
+// Tests EmptySpans with examples and against a plain set of keys.
 
 #include "kv/engine/empty_spans.h"
 

@@ -1,5 +1,5 @@
-// What every engine promises, run against each of them. The engines' own matters:
-// memory_engine_test, rocks_engine_test.
+// Tests the contract of Engine against every implementation. Behaviour specific to one of them is
+// tested in memory_engine_test.cc and rocks_engine_test.cc.
 
 #include <gtest/gtest.h>
 #include <stdlib.h>
@@ -20,13 +20,13 @@ namespace {
 
 using Rows = std::vector<std::pair<std::string, std::string>>;
 
-// An engine, and how to make its flush durable and to end its process.
+// Owns an engine and lets a test flush it, crash it and fill its disk.
 class Host {
  public:
   virtual ~Host() = default;
   virtual Engine* engine() = 0;
   virtual void Flush() = 0;  // Returns when everything so far is durable.
-  virtual void Crash() = 0;  // What was not flushed is gone; engine() is a new one.
+  virtual void Crash() = 0;  // Loses unflushed writes. engine() may change.
   virtual void FillDisk() = 0;
 };
 
@@ -54,15 +54,15 @@ class RocksHost : public Host {
   }
   Engine* engine() override { return engine_.get(); }
   void Flush() override {
-    // A row written last: when it is durable, so is everything before it. Outside of what tests
-    // scan.
+    // Once this last row is durable, all earlier rows are too. Its key lies outside the tests'
+    // scans.
     const std::string marker = std::to_string(++flushes_);
     EngineBatch batch;
     batch.Put("~marker", marker);
     ASSERT_TRUE(engine_->Write(batch).ok());
     ASSERT_TRUE(engine_->StartFlush().ok());
     while (engine_->GetPersisted("~marker")->value_or("") != marker) {
-      ASSERT_TRUE(engine_->StartFlush().ok());  // One under way may have come before the marker.
+      ASSERT_TRUE(engine_->StartFlush().ok());  // A running flush may not include the marker.
     }
   }
   void Crash() override {
@@ -70,7 +70,7 @@ class RocksHost : public Host {
     Open();
   }
   void FillDisk() override {
-    options_.staging_leaves_free_bytes = ~uint64_t{0};  // More than is free.
+    options_.staging_leaves_free_bytes = ~uint64_t{0};  // No disk has this much free.
     Crash();
   }
 
@@ -209,7 +209,7 @@ TEST_P(EngineConformance, IteratorsSeeTheMomentOfTheirCreation) {
   EXPECT_EQ(Scan("", "~"), Rows());
 }
 
-// Each row once, and never an end that is none.
+// The iterator must return each row once, and a pause must not look like the end.
 TEST_P(EngineConformance, AnIteratorThatPausesAmongDeletionsGoesOnWhereItStopped) {
   constexpr int kDeleted = 1000;
   const auto key = [](int i) { return "k" + std::to_string(10000 + i); };
@@ -280,7 +280,7 @@ TEST_P(EngineConformance, APrefixOfTheBatchesSurvivesACrashWhole) {
     batch.Put("row" + std::to_string(i), std::string(1000, 'x'));
     ASSERT_TRUE(engine().Write(batch).ok());
     if (i % 100 == 50) {
-      ASSERT_TRUE(engine().StartFlush().ok());  // Finished or not.
+      ASSERT_TRUE(engine().StartFlush().ok());  // The flush may or may not finish.
     }
   }
   host_->Crash();
@@ -332,7 +332,7 @@ TEST_P(EngineConformance, AnIngestIsDurableAtOnceWithAllThatWasWrittenBefore) {
   Put("b", "1");
   Flush();
   Put("a", "1");
-  ASSERT_TRUE(engine().StartFlush().ok());  // Finished or not.
+  ASSERT_TRUE(engine().StartFlush().ok());  // The flush may or may not finish.
   Put("z", "1");
   Ingest({{"b", "c"}}, {{"bb", "new"}});
   EXPECT_EQ(Persisted("bb"), "new");

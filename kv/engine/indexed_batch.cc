@@ -1,4 +1,4 @@
-// See turn.h.
+// See indexed_batch.h.
 
 #include "kv/engine/indexed_batch.h"
 
@@ -10,9 +10,9 @@ namespace {
 
 using Edit = EngineBatch::Edit;
 
-// Rows kept for GetCached; beyond it all are dropped and read again.
+// The cache of GetCached is cleared when it reaches this many rows.
 constexpr size_t kCachedRowsMax = 4096;
-// Walks over all edits of a turn before they are put in order.
+// After this many calls of ForEach, the batch builds its sorted index.
 constexpr int kWalksMax = 4;
 
 bool InRange(absl::string_view key, absl::string_view begin, absl::string_view end) {
@@ -26,7 +26,7 @@ IndexedBatch::IndexedBatch(Engine* engine)
       latest_(0, EditHash{{&batch_}}, EditEqual{{&batch_}}),
       ordered_(EditLess{{&batch_}}) {}
 
-// Sorts what it needs, or walks the turn's order where there is one.
+// Uses the batch's sorted index if there is one, and otherwise sorts the keys that it needs.
 class IndexedBatch::PendingKeys {
  public:
   PendingKeys(const IndexedBatch& batch, absl::string_view begin, absl::string_view end)
@@ -75,7 +75,7 @@ const Edit* IndexedBatch::Find(absl::string_view key) const {
   if (const auto it = latest_.find(key); it != latest_.end()) found = &edits[*it];
   for (auto it = range_deletions_.rbegin(); it != range_deletions_.rend(); ++it) {
     const Edit& deletion = edits[*it];
-    if (found != nullptr && found > &deletion) break;  // Written after it.
+    if (found != nullptr && found > &deletion) break;  // The key was written after the deletion.
     if (InRange(key, deletion.key, deletion.value)) return &deletion;
   }
   return found;
@@ -146,28 +146,28 @@ absl::Status IndexedBatch::ForEachWhile(
       if (edits[i].kind == Edit::Kind::kPut) ordered_.insert(i);
     }
   }
-  PendingKeys own(*this, begin, end);
-  const auto visit_own = [&] {
-    const Edit* edit = Find(own.key());
-    own.Next();
+  PendingKeys pending(*this, begin, end);
+  const auto visit_pending = [&] {
+    const Edit* edit = Find(pending.key());
+    pending.Next();
     return edit->kind != Edit::Kind::kPut || visit(edit->key, edit->value);
   };
   const std::unique_ptr<EngineIterator> rows = engine_->NewIterator(begin, end);
   for (rows->Seek(begin); rows->Valid(); rows->Next()) {
-    while (!own.AtEnd() && own.key() < rows->key()) {
-      if (!visit_own()) return absl::OkStatus();
+    while (!pending.AtEnd() && pending.key() < rows->key()) {
+      if (!visit_pending()) return absl::OkStatus();
     }
     bool go_on = true;
-    if (!own.AtEnd() && own.key() == rows->key()) {
-      go_on = visit_own();
+    if (!pending.AtEnd() && pending.key() == rows->key()) {
+      go_on = visit_pending();
     } else if (Find(rows->key()) == nullptr) {
       go_on = visit(rows->key(), rows->value());
     }
     if (!go_on) return absl::OkStatus();
   }
   if (!rows->status().ok()) return rows->status();
-  while (!own.AtEnd()) {
-    if (!visit_own()) return absl::OkStatus();
+  while (!pending.AtEnd()) {
+    if (!visit_pending()) return absl::OkStatus();
   }
   return absl::OkStatus();
 }
@@ -176,7 +176,7 @@ absl::Status IndexedBatch::Commit() {
   if (batch_.Empty()) return absl::OkStatus();
   absl::Status status = engine_->Write(batch_);
   if (!status.ok()) return status;
-  // Not when they are put: until now a scan would have found nothing there.
+  // This cannot be done in Put: until the commit, a scan could record the span as empty again.
   if (empty_spans_.size() > 0) {
     for (const Edit& edit : batch_.edits()) {
       if (edit.kind == Edit::Kind::kPut) empty_spans_.OnPut(edit.key);

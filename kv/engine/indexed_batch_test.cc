@@ -1,4 +1,4 @@
-// A turn reads its own edits as if they were committed, and commits all or nothing.
+// Tests that a batch reads its pending edits as if they were committed, and commits atomically.
 
 #include "kv/engine/indexed_batch.h"
 
@@ -94,7 +94,7 @@ TEST(IndexedBatch, BehavesLikeAMapWhereverItIsCommitted) {
         batch.Put(a, b);
         model[a] = b;
     }
-    // Short turns, and long ones in which it is asked for all rows again and again.
+    // The first half commits often. The second builds long batches, which use the sorted index.
     if (random() % (step < 10'000 ? 20 : 400) == 0) {
       ASSERT_TRUE(batch.Commit().ok());
     }

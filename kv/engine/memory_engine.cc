@@ -14,11 +14,11 @@ absl::Status DamageFound() { return absl::DataLossError("simulated: a block is d
 
 }  // namespace
 
-// Sees the newest version at or below its snapshot. Moves in the live map: inserting and erasing of
-// other keys do not disturb it, and the key it stands on keeps the version it pins.
+// Sees the newest version of each key at or below its snapshot. It walks the live map, which is
+// safe because its snapshot keeps the current key and version from being erased.
 class MemoryEngine::Iterator : public EngineIterator {
  public:
-  // `passes_max`: 0: it never pauses.
+  // If `passes_max` is 0, the iterator never pauses.
   Iterator(const MemoryEngine* engine, absl::string_view begin, absl::string_view end,
            uint64_t passes_max)
       : engine_(engine),
@@ -60,7 +60,7 @@ class MemoryEngine::Iterator : public EngineIterator {
       }
       valid_ = version != nullptr && version->value.has_value();
       if (valid_) return;
-      // Behind the first one, so that whoever goes on from here gets further.
+      // A move never pauses at its first entry, so resuming always makes progress.
       if (passes_max_ > 0 && ++passes > passes_max_) {
         status_ = absl::AbortedError("the iterator paused: see paused_at()");
         return;
@@ -246,7 +246,7 @@ void MemoryEngine::CompleteFlush() {
   }
 }
 
-// Erases rows that are deleted in every state that is left. No iterator may stand on one.
+// Erases rows whose deletion has been flushed. No iterator may point at such a row.
 void MemoryEngine::DropRemovedRows() {
   std::vector<std::string> left;
   for (std::string& key : removed_) {
@@ -268,11 +268,11 @@ absl::StatusOr<std::unique_ptr<EngineIngest>> MemoryEngine::NewIngest(std::vecto
 absl::Status MemoryEngine::Ingest(EngineIngest* staged) {
   if (!write_failure_.ok()) return write_failure_;
   if (out_of_space_) return absl::ResourceExhaustedError("the disk is full");
-  auto* const own = static_cast<Staged*>(staged);
+  auto* const ingest = static_cast<Staged*>(staged);
   ++sequence_;
-  for (const KeySpan& span : own->spans()) RemoveRange(span.begin, span.end);
-  for (auto& [key, value] : own->rows()) Add(&rows_[std::move(key)], std::move(value));
-  own->rows().clear();
+  for (const KeySpan& span : ingest->spans()) RemoveRange(span.begin, span.end);
+  for (auto& [key, value] : ingest->rows()) Add(&rows_[std::move(key)], std::move(value));
+  ingest->rows().clear();
   flushing_.reset();
   flush_again_ = false;
   flushed_ = sequence_;

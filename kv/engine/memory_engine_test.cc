@@ -1,5 +1,4 @@
-// What is particular to the engine in memory: flushes that its owner completes, failures it is told
-// of.
+// Tests behaviour specific to the in-memory engine: manual flushes and injected failures.
 
 #include "kv/engine/memory_engine.h"
 
@@ -103,7 +102,7 @@ TEST(StateHash, TellsDifferentRowsApartAndNothingElse) {
   EXPECT_EQ(*StateHash(a, "", "k2"), *StateHash(b, "", "k2"));
   Put(&b, "k2", "v2");
   EXPECT_EQ(*StateHash(a, "", ""), *StateHash(b, "", ""));
-  // Where a key ends and its value begins counts.
+  // The boundary between key and value affects the hash.
   MemoryEngine c;
   MemoryEngine d;
   Put(&c, "k", "1v");

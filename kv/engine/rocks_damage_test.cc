@@ -1,5 +1,5 @@
-// No read of a damaged engine is wrong or short: it is right, or it says DATA_LOSS. The engines
-// here have several levels with several tables each, and deletions of spans.
+// Tests that every read of a damaged engine is either correct and complete or gives DATA_LOSS. The
+// engines have range deletions and several levels with several tables each.
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -49,7 +49,7 @@ class RocksDamageTest : public ::testing::Test {
     return *std::move(engine);
   }
 
-  // Random writes, and the rows that are there after them.
+  // Makes random writes and records the expected rows in `rows_`.
   void Fill() {
     const std::unique_ptr<Engine> engine = Open();
     for (int i = 0; i < 20'000; ++i) {
@@ -87,13 +87,13 @@ class RocksDamageTest : public ::testing::Test {
     return tables;
   }
 
-  // Of what is there now.
-  void Keep() { fs::copy(options_.path, Kept(), fs::copy_options::recursive); }
+  // Copies the engine's directory for Restore.
+  void BackUp() { fs::copy(options_.path, BackupPath(), fs::copy_options::recursive); }
   void Restore() {
     fs::remove_all(options_.path);
-    fs::copy(Kept(), options_.path, fs::copy_options::recursive);
+    fs::copy(BackupPath(), options_.path, fs::copy_options::recursive);
   }
-  std::string Kept() const { return options_.path + ".kept"; }
+  std::string BackupPath() const { return options_.path + ".kept"; }
 
   static void Flip(const std::string& path, uint64_t offset, int bit) {
     std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
@@ -103,8 +103,8 @@ class RocksDamageTest : public ::testing::Test {
     file.put(static_cast<char>(byte ^ (1 << bit)));
   }
 
-  // Reads everything, with new seeks in between, as a scan by pages does. True: it was all right;
-  // false: DATA_LOSS, and right up to there.
+  // Reads all rows and seeks again now and then, as a paged scan does. Every row must be correct.
+  // Returns true if the scan was complete, and false if it ended with DATA_LOSS.
   bool ScanIsWhole(const Engine& engine) {
     std::unique_ptr<EngineIterator> rows = engine.NewIterator("", "");
     auto expected = rows_.begin();
@@ -150,13 +150,13 @@ TEST_F(RocksDamageTest, AScanOverATableWhoseFirstBlockIsDamagedSaysSo) {
   Fill();
   const std::vector<std::string> tables = Tables();
   ASSERT_GT(tables.size(), 12u) << "not several levels of several tables";
-  Keep();
+  BackUp();
   for (size_t i = 0; i < tables.size(); i += 3) {
     const std::string& table = tables[i];
     Flip(table, 10, 3);
     if (absl::StatusOr<std::unique_ptr<Engine>> engine = OpenRocksEngine(options_); engine.ok()) {
       EXPECT_FALSE(ScanIsWhole(**engine)) << table;
-      // Nor does another iterator of the same engine believe it.
+      // A second iterator of the same engine must report the damage too.
       EXPECT_FALSE(ScanIsWhole(**engine)) << table;
     } else {
       EXPECT_TRUE(absl::IsDataLoss(engine.status())) << engine.status();
@@ -181,13 +181,13 @@ TEST_F(RocksDamageTest, AfterAnyFlippedBitReadsAreRightOrSayDataLoss) {
     ExpectRightLookups(**engine, 50);
     ++(ScanIsWhole(**engine) ? whole : found);
   };
-  Keep();
+  BackUp();
   const std::vector<std::string> tables = Tables();
   constexpr int kFlips = 60;
   for (int i = 0; i < kFlips; ++i) {
     const std::string& table = tables[random_() % tables.size()];
     const uint64_t size = fs::file_size(table);
-    // Every third one where no checksum is: in the footer.
+    // Every third flip hits the footer, which has no checksum.
     const uint64_t offset = i % 3 == 0 ? size - 1 - random_() % 53 : random_() % size;
     const int bit = static_cast<int>(random_() % 8);
     SCOPED_TRACE(table + ", bit " + std::to_string(bit) + " of byte " + std::to_string(offset) +
@@ -220,7 +220,7 @@ TEST_F(RocksDamageTest, WithoutDescriptorsReadsFailAndNothingCountsAsDamaged) {
   rlimit before{};
   ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &before), 0);
   absl::Status status;
-  // A compaction that is still under way closes tables, whose descriptors are free then.
+  // A running compaction may close tables and so free descriptors. The test then tries again.
   for (int attempt = 0; attempt < 1000 && status.ok(); ++attempt) {
     const int first_free = open("/dev/null", O_RDONLY | O_CLOEXEC);
     ASSERT_GE(first_free, 0);

@@ -1,5 +1,5 @@
-// See rocks_engine.h. The directory holds RocksDB's files and FORMAT, which is written first and
-// says whose they are.
+// See rocks_engine.h. Besides RocksDB's files, the directory holds the file FORMAT. It is written
+// first and marks the directory as Rasputin's.
 
 #include "kv/engine/rocks_engine.h"
 
@@ -38,37 +38,38 @@ constexpr char kFormatFile[] = "/FORMAT";
 constexpr char kCurrentFile[] = "/CURRENT";
 constexpr char kStagingDirectory[] = "/staged";
 constexpr char kFormatText[] = "rasputin engine, format 1\n";
-// Four shards: one thread looks up most, and each shard must hold what is hot in it.
+// The cache has only four shards: one thread does most lookups, and each shard must be large enough
+// for its hot blocks.
 constexpr int kCacheShardBits = 2;
-// Bits of bloom filter per key: about 1% of lookups of missing keys read a block.
+// With this many bloom filter bits per key, about 1% of lookups of missing keys read a block.
 constexpr double kBloomBits = 10;
-// Opening writes a few small files; an engine that runs out of space in between cannot wait.
+// Opening writes a few small files and cannot wait for space, so it needs this much to be free.
 constexpr uint64_t kFreeBytesToOpen = 1 << 20;
-// Closing flushes only into so much more space than the unflushed state has.
+// A flush on close or before an ingest needs this much free space beyond the unflushed bytes.
 constexpr uint64_t kFreeBytesToClose = 16 << 20;
 constexpr int kFlushPollMicroseconds = 500;
-// Whoever reads passes each deleted key until it is compacted away. A table with so many deletions
-// among so many neighbours is compacted at once, and so many deletions are not kept in memory,
-// where nothing removes them.
-constexpr size_t kCrowdedKeys = 4096;
-constexpr size_t kCrowdedDeletions = 3072;
+// Readers step over each deleted key until a compaction removes it. A table is therefore compacted
+// at once if any kDeletionWindowKeys consecutive keys include kDeletionsPerWindowMax deletions.
+// Memtables are never compacted, so they are flushed after kDeletionsUnflushedMax deletions.
+constexpr size_t kDeletionWindowKeys = 4096;
+constexpr size_t kDeletionsPerWindowMax = 3072;
 constexpr uint64_t kDeletionsUnflushedMax = 50'000;
 
 rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size()}; }
 
-// The files of one engine, see rocks_files.h.
-struct OwnFiles {
-  std::shared_ptr<FileWaits> watch = std::make_shared<FileWaits>();
+// The environments through which one engine reaches its files (see rocks_files.h).
+struct Environments {
+  std::shared_ptr<FileWaits> waits = std::make_shared<FileWaits>();
   std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(
-      NewWaitingFileSystem(rocksdb::Env::Default()->GetFileSystem(), watch));
-  // For staged files: a full disk is an error at once.
+      NewWaitingFileSystem(rocksdb::Env::Default()->GetFileSystem(), waits));
+  // Staged files do not wait for space. A full disk is an immediate error for them.
   std::unique_ptr<rocksdb::Env> staging_env = rocksdb::NewCompositeEnv(NewWaitingFileSystem(
       rocksdb::Env::Default()->GetFileSystem(), std::make_shared<FileWaits>()));
 };
 
 class RocksEngine : public Engine {
  public:
-  RocksEngine(std::unique_ptr<rocksdb::DB> db, const RocksOptions& options, OwnFiles files)
+  RocksEngine(std::unique_ptr<rocksdb::DB> db, const RocksOptions& options, Environments files)
       : files_(std::move(files)),
         db_(std::move(db)),
         reclaim_(std::make_unique<RocksReclaim>(db_.get(), options.reclaim_bytes_min)),
@@ -81,13 +82,13 @@ class RocksEngine : public Engine {
   }
 
   ~RocksEngine() override {
-    const bool let_go = reclaim_->Stop([this] { return IsStuck(); });
-    if (let_go && flush_on_close_ && HasSpaceToFlush()) FlushAndWait().IgnoreError();
-    if (!let_go || IsStuck()) {
-      // Closing would wait for a thread that waits for space. The process is about to end; what was
-      // not flushed is applied again from the log.
-      if (!let_go) reclaim_.release();
-      new OwnFiles(std::move(files_));
+    const bool stopped = reclaim_->Stop([this] { return IsStuck(); });
+    if (stopped && flush_on_close_ && HasSpaceToFlush()) FlushAndWait().IgnoreError();
+    if (!stopped || IsStuck()) {
+      // Closing would block on a thread that waits for space, so the database is leaked instead.
+      // The process is about to end, and unflushed writes will be applied again from the log.
+      if (!stopped) reclaim_.release();
+      new Environments(std::move(files_));
       db_.release();
       return;
     }
@@ -122,7 +123,7 @@ class RocksEngine : public Engine {
       flush_wanted_ = true;
       reclaim_->LookForDeletions();
     }
-    if (flush_wanted_) StartFlush().IgnoreError();  // It is wanted still if this fails.
+    if (flush_wanted_) StartFlush().IgnoreError();  // After a failure the next write tries again.
     status = db_->Write(write_, &buffer_);
     if (status.ok() && (deletes_spans || buffer_.HasDelete())) Reclaim(batch);
     return ToStatus(status, "writing to the engine");
@@ -143,16 +144,16 @@ class RocksEngine : public Engine {
     return std::make_unique<RocksIterator>(db_.get(), begin, end, passes_max);
   }
 
-  // Each flush takes a memtable, and too many at once would stop writes: while one is under way,
-  // the next begins with a later write or call.
+  // Each flush takes a memtable, and too many at once would stall writes. While a flush is running,
+  // the next one is therefore left to a later Write or StartFlush.
   absl::Status StartFlush() override {
     flush_wanted_ = true;
     if (Property(rocksdb::DB::Properties::kNumImmutableMemTable) > 0) return absl::OkStatus();
     rocksdb::FlushOptions options;
     options.wait = false;
-    options.allow_write_stall = true;  // Otherwise it would wait until no stall is near.
+    options.allow_write_stall = true;  // Otherwise Flush would block while a stall is near.
     const rocksdb::Status status = db_->Flush(options);
-    if (status.IsTryAgain()) return absl::OkStatus();  // One is being scheduled.
+    if (status.IsTryAgain()) return absl::OkStatus();  // A flush is already being scheduled.
     flush_wanted_ = !status.ok();
     if (status.ok()) unflushed_deletions_ = 0;
     return ToStatus(status, "starting a flush of the engine");
@@ -162,7 +163,7 @@ class RocksEngine : public Engine {
     return Read(persisted_, key);
   }
 
-  bool OutOfSpace() const override { return files_.watch->waiting > 0; }
+  bool OutOfSpace() const override { return files_.waits->waiting > 0; }
 
   uint64_t DelayedBytesPerSecond() const override {
     return Property(rocksdb::DB::Properties::kActualDelayedWriteRate);
@@ -175,35 +176,35 @@ class RocksEngine : public Engine {
   absl::StatusOr<std::unique_ptr<EngineIngest>> NewIngest(std::vector<KeySpan> spans) override {
     rocksdb::Options options = db_->GetOptions();
     options.env = files_.staging_env.get();
-    options.rate_limiter = nullptr;  // Of the background's writes.
+    options.rate_limiter = nullptr;  // The limit is meant for background writes only.
     const std::string prefix = absl::StrCat(db_->GetName(), kStagingDirectory, "/", ++staged_, "-");
     return std::unique_ptr<EngineIngest>(
         std::make_unique<RocksIngest>(options, prefix, leave_free_bytes_, std::move(spans)));
   }
 
-  // All that was written before is flushed first, so that a crash leaves a prefix of what was done,
-  // whole: a range that came with its state must not meet a forgotten split of its parent.
+  // Earlier writes are flushed first, so that a crash leaves a prefix of all changes. Otherwise a
+  // range's snapshot could survive a crash that loses the split which created the range.
   absl::Status Ingest(EngineIngest* staged) override {
-    auto* const own = static_cast<RocksIngest*>(staged);
+    auto* const ingest = static_cast<RocksIngest*>(staged);
     if (!HasSpaceToFlush()) return absl::ResourceExhaustedError("the engine's disk is full");
-    if (absl::Status status = own->Finish(); !status.ok()) return status;
+    if (absl::Status status = ingest->Finish(); !status.ok()) return status;
     if (absl::Status status = FlushAndWait(); !status.ok()) return status;
     std::vector<KeySpan> replaced;
-    for (const KeySpan& span : own->spans()) {
-      if (BytesOf(span.begin, span.end, /*of_memory=*/false) < reclaim_bytes_min_) continue;
+    for (const KeySpan& span : ingest->spans()) {
+      if (BytesOf(span.begin, span.end, /*with_memtables=*/false) < reclaim_bytes_min_) continue;
       replaced.push_back(span);
     }
     rocksdb::IngestExternalFileOptions options;
     options.move_files = true;
     options.write_global_seqno = false;
-    const rocksdb::Status status = db_->IngestExternalFile(own->files(), options);
+    const rocksdb::Status status = db_->IngestExternalFile(ingest->files(), options);
     if (!status.ok()) return ToStatus(status, "putting rows in place");
     for (KeySpan& span : replaced) reclaim_->Add(std::move(span.begin), std::move(span.end));
     return absl::OkStatus();
   }
 
   uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const override {
-    return BytesOf(begin, end, /*of_memory=*/true);
+    return BytesOf(begin, end, /*with_memtables=*/true);
   }
 
   absl::StatusOr<uint64_t> VerifyNext(std::string* last) const {
@@ -212,28 +213,28 @@ class RocksEngine : public Engine {
     *last = table.has_value() ? table->name : "";
     if (!table.has_value()) return 0;
     const std::string path = absl::StrCat(table->db_path, table->name);
-    rocksdb::Status status = VerifyTable(path, /*of_disk=*/true);
-    // Some file systems know no other way than through the page cache.
-    if (IsCausedBy(status, EINVAL)) status = VerifyTable(path, /*of_disk=*/false);
+    rocksdb::Status status = VerifyTable(path, /*direct_reads=*/true);
+    // Some file systems do not support direct reads.
+    if (IsCausedBy(status, EINVAL)) status = VerifyTable(path, /*direct_reads=*/false);
     if (status.ok()) return table->size;
-    // A compaction may have removed it meanwhile.
+    // A compaction may have removed the table in the meantime.
     if (!FindTable([last](const std::string& name) { return name == *last; }).has_value()) return 0;
     return ToStatus(status, absl::StrCat("checking ", path));
   }
 
  private:
-  static rocksdb::Status VerifyTable(const std::string& path, bool of_disk) {
+  static rocksdb::Status VerifyTable(const std::string& path, bool direct_reads) {
     rocksdb::BlockBasedTableOptions uncached;
     uncached.no_block_cache = true;
     rocksdb::Options options;
-    options.use_direct_reads = of_disk;
+    options.use_direct_reads = direct_reads;
     options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(uncached));
     rocksdb::SstFileReader reader(options);
     const rocksdb::Status status = reader.Open(path);
     return status.ok() ? reader.VerifyChecksum() : status;
   }
 
-  // Has the space come back of what the batch deleted.
+  // Reports the batch's deletions, so that their disk space is reclaimed.
   void Reclaim(const EngineBatch& batch) {
     for (const EngineBatch::Edit& edit : batch.edits()) {
       if (edit.kind == EngineBatch::Edit::Kind::kDelete) reclaim_->AddKey(edit.key);
@@ -242,11 +243,11 @@ class RocksEngine : public Engine {
     }
   }
 
-  uint64_t BytesOf(absl::string_view begin, absl::string_view end, bool of_memory) const {
+  uint64_t BytesOf(absl::string_view begin, absl::string_view end, bool with_memtables) const {
     static constexpr char kBeyondAll[] = "\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff";
     rocksdb::SizeApproximationOptions options;
     options.include_files = true;
-    options.include_memtables = of_memory;
+    options.include_memtables = with_memtables;
     const rocksdb::Range range(ToSlice(begin),
                                end.empty() ? rocksdb::Slice(kBeyondAll) : ToSlice(end));
     uint64_t bytes = 0;
@@ -255,7 +256,7 @@ class RocksEngine : public Engine {
     return bytes;
   }
 
-  // The first table in use, by name, of which `wanted` is true.
+  // Returns the live table with the lowest name that satisfies `wanted`.
   template <typename Wanted>
   std::optional<rocksdb::LiveFileMetaData> FindTable(const Wanted& wanted) const {
     std::vector<rocksdb::LiveFileMetaData> tables;
@@ -274,11 +275,11 @@ class RocksEngine : public Engine {
     return !OutOfSpace() && free >= UnflushedBytes() + kFreeBytesToClose;
   }
 
-  // A thread of RocksDB waits for something that may never come.
-  bool IsStuck() const { return OutOfSpace() || files_.watch->waiting_to_open > 0; }
+  // Returns whether a thread of RocksDB waits for space or a descriptor, which may never come.
+  bool IsStuck() const { return OutOfSpace() || files_.waits->waiting_to_open > 0; }
 
-  // RESOURCE_EXHAUSTED: the flush waits for space, and goes on when there is some. A quota may be
-  // exhausted while the disk has space, so that only the flush itself can tell.
+  // Returns RESOURCE_EXHAUSTED if the flush has to wait for space; it then continues in the
+  // background. Checking the free space first is not enough, because a quota may be exhausted.
   absl::Status FlushAndWait() {
     rocksdb::FlushOptions options;
     options.allow_write_stall = true;
@@ -290,7 +291,7 @@ class RocksEngine : public Engine {
       if (IsStuck()) return absl::ResourceExhaustedError("the engine's disk is full");
       files_.env->SleepForMicroseconds(kFlushPollMicroseconds);
     }
-    options.wait = true;  // Nothing is left to wait for; an error is told.
+    options.wait = true;  // The flush is over, so this call only fetches its error.
     unflushed_deletions_ = 0;
     return ToStatus(db_->Flush(options), "flushing the engine");
   }
@@ -312,18 +313,18 @@ class RocksEngine : public Engine {
     return std::optional<std::string>(std::move(value));
   }
 
-  OwnFiles files_;  // Outlive the database.
+  Environments files_;  // These must outlive the database.
   std::unique_ptr<rocksdb::DB> db_;
   std::unique_ptr<RocksReclaim> reclaim_;
   const bool flush_on_close_;
   const uint64_t leave_free_bytes_;
   const uint64_t reclaim_bytes_min_;
-  uint64_t staged_ = 0;        // Names staged files of this process.
-  bool flush_wanted_ = false;  // Of Write and StartFlush, like what follows.
+  uint64_t staged_ = 0;        // Numbers the staged files of this process.
+  bool flush_wanted_ = false;  // Only the writing thread uses this field and the next.
   uint64_t unflushed_deletions_ = 0;
   rocksdb::WriteOptions write_;
   rocksdb::ReadOptions persisted_;
-  rocksdb::WriteBatch buffer_;  // Of Write, which one thread at a time calls.
+  rocksdb::WriteBatch buffer_;  // Write reuses it, and only one thread at a time writes.
 };
 
 rocksdb::Options RocksDbOptions(const RocksOptions& options) {
@@ -331,8 +332,8 @@ rocksdb::Options RocksDbOptions(const RocksOptions& options) {
   table.block_cache = rocksdb::NewLRUCache(options.block_cache_bytes, kCacheShardBits);
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(kBloomBits));
   table.data_block_index_type = rocksdb::BlockBasedTableOptions::kDataBlockBinaryAndHash;
-  // In partitions: the index of a table of well compressed rows is megabytes, and one that finds no
-  // room in its shard of the cache is read, checked and decompressed again for every lookup.
+  // Indexes and filters are partitioned. A table of well compressed rows has an index of megabytes.
+  // If that did not fit its cache shard, every lookup would read and decompress it again.
   table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
   table.partition_filters = true;
   table.enable_index_compression = false;
@@ -348,18 +349,18 @@ rocksdb::Options RocksDbOptions(const RocksOptions& options) {
   db.write_buffer_size = options.memtable_bytes;
   db.max_write_buffer_number = options.memtables_max;
   db.max_background_jobs = options.background_jobs;
-  db.allow_concurrent_memtable_write = false;  // One writer.
+  db.allow_concurrent_memtable_write = false;  // There is only one writer.
   db.enable_write_thread_adaptive_yield = false;
   db.level_compaction_dynamic_level_bytes = true;
   db.target_file_size_base = options.table_bytes;
   db.max_bytes_for_level_base = 4 * options.table_bytes;
   db.table_properties_collector_factories.push_back(
-      rocksdb::NewCompactOnDeletionCollectorFactory(kCrowdedKeys, kCrowdedDeletions));
+      rocksdb::NewCompactOnDeletionCollectorFactory(kDeletionWindowKeys, kDeletionsPerWindowMax));
   db.bytes_per_sync = 1 << 20;
   db.max_open_files = options.open_tables_max;
   db.stats_dump_period_sec = 0;
   db.stats_persist_period_sec = 0;
-  db.avoid_flush_during_shutdown = true;  // The destructor decides.
+  db.avoid_flush_during_shutdown = true;  // ~RocksEngine decides whether to flush.
   if (options.background_bytes_per_second_max > 0) {
     db.rate_limiter.reset(rocksdb::NewGenericRateLimiter(
         static_cast<int64_t>(options.background_bytes_per_second_max)));
@@ -379,8 +380,8 @@ absl::Status Unusable(const RocksOptions& options, const rocksdb::Status& status
   return absl::InternalError(text);
 }
 
-// Whether an error of opening means that another process, or this one, has the directory open. The
-// text begins with what was done and ends with the system's; a path may say anything.
+// Returns whether opening failed because some process already has the directory open. It matches
+// only the start and the end of the message, because the path in between may contain any text.
 bool IsLocked(const rocksdb::Status& status) {
   if (!status.IsIOError() || status.getState() == nullptr) return false;
   const absl::string_view text = status.getState();
@@ -389,8 +390,8 @@ bool IsLocked(const rocksdb::Status& status) {
   return is_held && absl::StartsWith(text, "While lock file");
 }
 
-// Whether FORMAT names a format that this program does not know, rather than being damaged. Formats
-// 0, 3, 5 and 9 are never given: they are one bit away from 1.
+// Returns whether FORMAT names an unknown format, as opposed to being damaged. Formats 0, 3, 5 and
+// 9 are never assigned, because they are one flipped bit away from 1.
 bool IsOtherFormat(absl::string_view text) {
   const absl::string_view known(kFormatText);
   const absl::string_view title = known.substr(0, known.rfind(' ') + 1);
@@ -400,8 +401,8 @@ bool IsOtherFormat(absl::string_view text) {
   return format != 0 && format != 3 && format != 5 && format != 9;
 }
 
-// RocksDB takes a directory without CURRENT for a new one and removes what it finds there. A first
-// opening that broke off leaves at most the very first MANIFEST.
+// RocksDB treats a directory without CURRENT as new and removes the files in it. That is only right
+// after an interrupted first start, which leaves at most the first MANIFEST.
 absl::Status CheckCurrentIsThere(const RocksOptions& options, rocksdb::Env* env) {
   if (env->FileExists(options.path + kCurrentFile).ok()) return absl::OkStatus();
   std::vector<std::string> children;
@@ -417,7 +418,7 @@ absl::Status CheckCurrentIsThere(const RocksOptions& options, rocksdb::Env* env)
   return absl::OkStatus();
 }
 
-// Makes sure that the directory is ours; makes a missing or empty one ours.
+// Checks that the directory is Rasputin's. A missing or empty directory is given a FORMAT file.
 absl::Status ClaimDirectory(const RocksOptions& options, rocksdb::Env* env) {
   const std::string format_path = options.path + kFormatFile;
   std::string format;
@@ -472,7 +473,7 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& opti
         "this program would not notice damaged tables, and opens none: build it with "
         "librocksdb-dev 7.8.3 of Debian 12");
   }
-  OwnFiles files;
+  Environments files;
   rocksdb::Options db_options = RocksDbOptions(options);
   db_options.env = files.env.get();
   absl::Status claimed = ClaimDirectory(options, db_options.env);
@@ -488,7 +489,7 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& opti
           absl::StrCat("the engine directory ", options.path,
                        " is in use by another process: stop it, or give another directory"));
     }
-    // FORMAT was there: the directory is, and a file that others name is not.
+    // The directory exists, so "not found" means that one of the database's files is missing.
     if (status.IsCorruption() || status.IsNotFound() || status.IsPathNotFound()) {
       return absl::DataLossError(
           absl::StrCat("the engine directory ", options.path, " is damaged: ", status.ToString()));
@@ -496,11 +497,11 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& opti
     return Unusable(options, status);
   }
   std::unique_ptr<rocksdb::DB> opened(db);
-  // Now that it is known that no other process uses the directory.
+  // Staged files may only be removed now that this process holds the directory's lock.
   const rocksdb::Status staging =
       PrepareStaging(options.path + kStagingDirectory, files.staging_env.get());
   if (!staging.ok()) return Unusable(options, staging);
-  files.watch->may_wait = true;
+  files.waits->may_wait = true;
   return std::unique_ptr<Engine>(
       std::make_unique<RocksEngine>(std::move(opened), options, std::move(files)));
 }

@@ -1,4 +1,4 @@
-// What is particular to the RocksDB engine: directories that cannot be used, stalls, reopening.
+// Tests behaviour specific to the RocksDB engine: unusable directories, stalls and reopening.
 
 #include "kv/engine/rocks_engine.h"
 
@@ -41,7 +41,7 @@ class RocksEngineTest : public ::testing::Test {
     std::ofstream(options_.path + "/" + name) << text;
   }
 
-  // Small tables, so that little has to be written.
+  // Makes tables small, so that a test has to write little data.
   void ReclaimSoon() {
     options_.memtable_bytes = 1 << 20;
     options_.table_bytes = 1 << 20;
@@ -50,7 +50,7 @@ class RocksEngineTest : public ::testing::Test {
 
   uint64_t BytesOnDisk() const {
     uint64_t bytes = 0;
-    std::error_code error;  // A file may go meanwhile.
+    std::error_code error;  // A compaction may remove a file during the loop.
     for (const auto& entry : std::filesystem::directory_iterator(options_.path)) {
       const uint64_t size = entry.is_regular_file(error) ? entry.file_size(error) : 0;
       if (!error) bytes += size;
@@ -154,7 +154,7 @@ TEST_F(RocksEngineTest, SaysWhyAFileIsNotADirectory) {
   EXPECT_THAT(std::string(status.message()), HasSubstr("writable directory"));
 }
 
-// [H-18] What is missing, cut short or flipped is damage, and never taken for a new directory.
+// [H-18] A missing, truncated or altered file is damage. It is never mistaken for a new directory.
 TEST_F(RocksEngineTest, DamageIsToldFromWhatAnOperatorHasToMend) {
   EngineBatch batch;
   for (int i = 0; i < 100; ++i) batch.Put("key" + std::to_string(i), std::string(1000, 'x'));
@@ -181,7 +181,8 @@ TEST_F(RocksEngineTest, DamageIsToldFromWhatAnOperatorHasToMend) {
   };
   for (const char* name : {"CURRENT", "MANIFEST-", "sst"}) {
     for (const bool removed : {false, true}) {
-      // RocksDB opens an earlier state then; the store notices by its log, if anything is missing.
+      // With a truncated MANIFEST, RocksDB opens an earlier state. The store detects any loss by
+      // comparing that state with its log.
       if (!removed && std::string(name) == "MANIFEST-") continue;
       const absl::Status status = damaged(name, "", removed);
       EXPECT_TRUE(absl::IsDataLoss(status)) << name << " removed: " << removed << ", " << status;
@@ -211,7 +212,7 @@ TEST_F(RocksEngineTest, AFlippedBitOfARowIsDamageWhenItIsRead) {
   EXPECT_TRUE(absl::IsDataLoss(Open()->Get("key").status()));
 }
 
-// What nobody reads is found by looking for it.
+// Verification finds damage in data that nobody reads.
 TEST_F(RocksEngineTest, EachTableIsVerifiedInTurnAndADamagedOneIsFound) {
   for (int i = 0; i < 3; ++i) {
     EngineBatch batch;
@@ -244,7 +245,7 @@ TEST_F(RocksEngineTest, EachTableIsVerifiedInTurnAndADamagedOneIsFound) {
 TEST_F(RocksEngineTest, RefusesWritesInsteadOfStalling) {
   options_.memtable_bytes = 64 << 10;
   options_.memtables_max = 2;
-  options_.background_bytes_per_second_max = 200 << 10;  // Slower than the writes below.
+  options_.background_bytes_per_second_max = 200 << 10;  // This is slower than the writes below.
   options_.flush_on_close = false;
   const std::unique_ptr<Engine> engine = Open();
   absl::Status status;
@@ -255,7 +256,7 @@ TEST_F(RocksEngineTest, RefusesWritesInsteadOfStalling) {
     status = engine->Write(batch);
   }
   EXPECT_EQ(status.code(), absl::StatusCode::kResourceExhausted) << status;
-  // Nothing of the refused batch was written, everything before was.
+  // The refused batch was not written, but the one before it was.
   EXPECT_FALSE(engine->Get("key" + std::to_string(written - 1))->has_value());
   EXPECT_TRUE(engine->Get("key" + std::to_string(written - 2))->has_value());
 }
@@ -280,9 +281,9 @@ TEST_F(RocksEngineTest, LeavesNoStagedFileBehindAnIngest) {
   EXPECT_EQ(engine->Get("aa")->value_or("(none)"), "1");
 }
 
-// What the system counts of this process. "rchar:" are bytes read from files, of the page cache or
-// not, "read_bytes:" those that the disk was asked for.
-uint64_t Counted(const std::string& wanted) {
+// Returns an I/O counter of this process. "rchar:" counts all bytes read from files, and
+// "read_bytes:" only those that came from the disk instead of the page cache.
+uint64_t IoCounter(const std::string& wanted) {
   std::ifstream file("/proc/self/io");
   std::string name;
   uint64_t number = 0;
@@ -293,10 +294,10 @@ uint64_t Counted(const std::string& wanted) {
   return 0;
 }
 
-uint64_t BytesRead() { return Counted("rchar:"); }
+uint64_t BytesRead() { return IoCounter("rchar:"); }
 
-// Rows that compress well make tables of millions of rows, with an index of megabytes. Once each
-// lookup read all of it: it found no room in its shard of the cache.
+// Rows that compress well make tables with millions of rows and an index of megabytes. Unless the
+// index is partitioned, it does not fit its cache shard and every lookup reads all of it.
 TEST_F(RocksEngineTest, ALookupReadsNotTheWholeIndexOfATableThatIsLargerThanTheCache) {
   options_.block_cache_bytes = 1 << 20;
   constexpr int kRows = 300'000;
@@ -320,7 +321,7 @@ TEST_F(RocksEngineTest, ALookupReadsNotTheWholeIndexOfATableThatIsLargerThanTheC
   EXPECT_LT((BytesRead() - before) / kLookups, 64u << 10);
 }
 
-// Not to be compressed away.
+// Returns a value that does not compress.
 std::string RandomValue(size_t bytes, std::mt19937_64* random) {
   std::string value(bytes, '\0');
   for (char& c : value) c = static_cast<char>((*random)());
@@ -336,20 +337,20 @@ TEST_F(RocksEngineTest, ATableIsVerifiedFromTheDiskAndNotFromThePageCache) {
   if (direct < 0) GTEST_SKIP() << "SKIPPED: this file system only reads through the page cache";
   close(direct);
   const std::unique_ptr<Engine> engine = Open();
-  const uint64_t before = Counted("read_bytes:");
+  const uint64_t before = IoCounter("read_bytes:");
   std::string last;
   const absl::StatusOr<uint64_t> bytes = VerifyNextTable(*engine, &last);
   ASSERT_TRUE(bytes.ok()) << bytes.status();
   EXPECT_GT(*bytes, 3'000'000u);
-  EXPECT_GE(Counted("read_bytes:") - before, *bytes);
+  EXPECT_GE(IoCounter("read_bytes:") - before, *bytes);
 }
 
-// Beside rows that stay, and with an iterator open that began before.
+// The deleted span shares its tables with rows that must stay.
 TEST_F(RocksEngineTest, TheSpaceOfADeletedSpanComesBackWithoutFurtherWrites) {
   ReclaimSoon();
   std::mt19937_64 random(1);
   const std::unique_ptr<Engine> engine = Open();
-  const auto key = [](char space, int n) { return space + std::to_string(10'000 + n); };
+  const auto key = [](char key_space, int n) { return key_space + std::to_string(10'000 + n); };
   for (int i = 0; i < 1000; ++i) {
     EngineBatch batch;
     batch.Put(key('d', i), RandomValue(20'000, &random));
@@ -358,7 +359,7 @@ TEST_F(RocksEngineTest, TheSpaceOfADeletedSpanComesBackWithoutFurtherWrites) {
   }
   ASSERT_GT(BytesOnDisk(), 15'000'000u);
   EngineBatch batch;
-  batch.DeleteRange(key('d', 0), key('d', 500));  // As a drop does it: range by range.
+  batch.DeleteRange(key('d', 0), key('d', 500));  // A drop also deletes range by range.
   batch.DeleteRange(key('d', 500), "e");
   ASSERT_TRUE(engine->Write(batch).ok());
   AwaitBytesOnDisk(4'000'000);
@@ -379,7 +380,7 @@ TEST_F(RocksEngineTest, TheSpaceOfDeletedKeysComesBackWithoutFurtherWrites) {
     MustWrite(batch, engine.get());
   }
   ASSERT_GT(BytesOnDisk(), 15'000'000u);
-  // Few of them: their values are what takes the space.
+  // Only a few keys are deleted, but their values take most of the space.
   EngineBatch batch;
   for (int i = 20; i < 180; ++i) batch.Delete(key(i));
   batch.Delete("another space");

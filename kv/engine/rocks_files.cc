@@ -1,7 +1,7 @@
-// See rocks_files.h. Only what makes a file longer can need space: creating it and appending to it.
+// See rocks_files.h. Only creating a file and appending to it can need space.
 //
-// An append that fails half-way could not be repeated, so its blocks are allocated before it. File
-// systems that cannot allocate ahead answer with another error; there the append itself decides.
+// An append that failed half-way could not be repeated, so its blocks are allocated first. If the
+// file system cannot allocate ahead, that error is ignored and the append is tried anyway.
 
 #include "kv/engine/rocks_files.h"
 
@@ -28,14 +28,13 @@ using rocksdb::Slice;
 
 constexpr int kRetryMicroseconds = 100'000;
 
-// An exhausted quota as the full disk that it is.
+// Converts an exhausted quota to the status of a full disk.
 IOStatus WithQuota(IOStatus status) {
   if (!IsCausedBy(status, EDQUOT)) return status;
   return IOStatus::NoSpace(status.getState());
 }
 
-// Repeats `attempt` while it answers that there is no space, or no descriptor, if the watch allows
-// waiting.
+// Repeats `attempt` while it fails for lack of space or descriptors and `waits` allows waiting.
 template <typename Attempt>
 IOStatus WaitForSpace(FileWaits* waits, Attempt attempt) {
   IOStatus status = WithQuota(attempt());
@@ -60,19 +59,19 @@ class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
       : FSWritableFileOwnerWrapper(std::move(file)), waits_(std::move(waits)) {}
 
   IOStatus Append(const Slice& data, const IOOptions& options, IODebugContext* debug) override {
-    const IOStatus space = TakeSpace(data.size(), options, debug);
+    const IOStatus space = ReserveSpace(data.size(), options, debug);
     return space.IsNoSpace() ? space : WithQuota(target()->Append(data, options, debug));
   }
   IOStatus Append(const Slice& data, const IOOptions& options,
                   const rocksdb::DataVerificationInfo& verification,
                   IODebugContext* debug) override {
-    const IOStatus space = TakeSpace(data.size(), options, debug);
+    const IOStatus space = ReserveSpace(data.size(), options, debug);
     if (space.IsNoSpace()) return space;
     return WithQuota(target()->Append(data, options, verification, debug));
   }
 
  private:
-  IOStatus TakeSpace(size_t bytes, const IOOptions& options, IODebugContext* debug) {
+  IOStatus ReserveSpace(size_t bytes, const IOOptions& options, IODebugContext* debug) {
     if (bytes == 0) return IOStatus::OK();
     return WaitForSpace(waits_.get(), [&] {
       return target()->Allocate(target()->GetFileSize(options, debug), bytes, options, debug);
@@ -82,12 +81,11 @@ class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
   const std::shared_ptr<FileWaits> waits_;
 };
 
-// Tells of reads that fail, and of those that get less than they were to. RocksDB reads beyond the
-// end of a table where a damaged one names a place there, and in health only the rest of the last
-// page, ahead, by whole pages.
-class TellingFile : public rocksdb::FSRandomAccessFileOwnerWrapper {
+// Reports failed and short reads to the ReadWatch. A read is short if a damaged table points beyond
+// its own end. In a healthy table, only page-aligned read-ahead of the last page is short.
+class ReportingFile : public rocksdb::FSRandomAccessFileOwnerWrapper {
  public:
-  TellingFile(std::unique_ptr<FSRandomAccessFile> file, std::string path, uint64_t bytes)
+  ReportingFile(std::unique_ptr<FSRandomAccessFile> file, std::string path, uint64_t bytes)
       : FSRandomAccessFileOwnerWrapper(std::move(file)), path_(std::move(path)), bytes_(bytes) {}
 
   IOStatus Read(uint64_t offset, size_t size, const IOOptions& options, Slice* result,
@@ -108,7 +106,7 @@ class TellingFile : public rocksdb::FSRandomAccessFileOwnerWrapper {
   }
 
   const std::string path_;
-  const uint64_t bytes_;  // When it was opened.
+  const uint64_t bytes_;  // The size of the file when it was opened.
 };
 
 class WaitingFileSystem : public rocksdb::FileSystemWrapper {
@@ -136,10 +134,10 @@ class WaitingFileSystem : public rocksdb::FileSystemWrapper {
     uint64_t bytes = 0;
     if (status.ok()) status = target()->GetFileSize(path, options.io_options, &bytes, debug);
     if (status.ok()) {
-      *file = std::make_unique<TellingFile>(std::move(opened), path, bytes);
+      *file = std::make_unique<ReportingFile>(std::move(opened), path, bytes);
       return status;
     }
-    // RocksDB repeats a compaction that fails so; else only a restart would help.
+    // RocksDB repeats a compaction after a retryable error. Any other error lasts until a restart.
     if (LacksDescriptors(status)) status.SetRetryable(true);
     ReadWatch::Report(status);
     return status;
@@ -163,8 +161,8 @@ class InfoLog : public rocksdb::Logger {
                  static_cast<unsigned>(now_us % 1'000'000));
     vsnprintf(line + head, sizeof(line) - static_cast<size_t>(head) - 1, format, arguments);
     size_t length = strlen(line);
-    if (line[length - 1] != '\n') line[length++] = '\n';  // Some messages bring their own.
-    fwrite(line, 1, length, file_);  // One call: lines of several threads do not mix.
+    if (line[length - 1] != '\n') line[length++] = '\n';  // Some messages already end the line.
+    fwrite(line, 1, length, file_);  // A single call keeps lines of different threads apart.
     fflush(file_);
   }
   using Logger::Logv;

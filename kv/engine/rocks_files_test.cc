@@ -1,5 +1,4 @@
-// Claims about RocksDB's files on a disk whose quota is exhausted, on a file system that pretends
-// it.
+// Tests RocksDB's files on a fake file system that runs out of quota or of file descriptors.
 
 #include "kv/engine/rocks_files.h"
 
@@ -26,7 +25,7 @@ class FullFile : public rocksdb::FSWritableFileOwnerWrapper {
   FullFile(std::unique_ptr<FSWritableFile> file, const std::atomic<bool>* full)
       : FSWritableFileOwnerWrapper(std::move(file)), full_(full) {}
   IOStatus Allocate(uint64_t, uint64_t, const IOOptions&, IODebugContext*) override {
-    // A quota has no number in RocksDB, only the system's text.
+    // RocksDB has no code for an exhausted quota. It only keeps the system's message.
     const std::string quota = std::generic_category().message(EDQUOT);
     return *full_ ? IOStatus::IOError("While fallocate", quota) : IOStatus::OK();
   }

@@ -12,7 +12,7 @@
 namespace rasputin::kv {
 namespace {
 
-// How much is staged between two looks at the free space.
+// The free space is checked each time this much has been staged.
 constexpr uint64_t kSpaceCheckBytes = 1 << 20;
 
 rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size()}; }
@@ -43,7 +43,7 @@ RocksIngest::RocksIngest(const rocksdb::Options& options, std::string prefix,
 
 RocksIngest::~RocksIngest() {
   writer_.reset();
-  // Those in place are gone from here.
+  // Ingested files have been moved away, so deleting them fails harmlessly.
   for (const std::string& file : files_) options_.env->DeleteFile(file).PermitUncheckedError();
 }
 

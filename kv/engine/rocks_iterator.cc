@@ -14,13 +14,14 @@
 namespace rasputin::kv {
 namespace {
 
-// A pause is only safe beyond the versions of one key that RocksDB passes before it seeks.
+// RocksDB steps over several versions of one key before it seeks past them. The limit must exceed
+// that number, or a resumed iterator could pause at the same key forever.
 constexpr uint64_t kPassesMin = 64;
 
 rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size()}; }
 absl::string_view ToView(const rocksdb::Slice& slice) { return {slice.data(), slice.size()}; }
 
-// Of this thread.
+// Returns how many entries the iterators of this thread have stepped over.
 uint64_t PassedSoFar() {
   const rocksdb::PerfContext& counted = *rocksdb::get_perf_context();
   return counted.internal_key_skipped_count + counted.internal_delete_skipped_count +
@@ -36,9 +37,9 @@ RocksIterator::RocksIterator(rocksdb::DB* db, absl::string_view begin, absl::str
   if (passes_max > 0) options.max_skippable_internal_keys = std::max(passes_max, kPassesMin);
   if (!begin_.empty()) options.iterate_lower_bound = &begin_slice_;
   if (!end_.empty()) options.iterate_upper_bound = &end_slice_;
-  // Where a table of level 0 cannot be opened, and an earlier one has deletions of spans, RocksDB
-  // makes an iterator that frees something twice. One that ignores these deletions is well; it
-  // opens the tables and keeps them open until the second one has them.
+  // RocksDB frees memory twice if it cannot open a level-0 table while an earlier table holds range
+  // deletions. An iterator that ignores range deletions is safe. Such an iterator therefore opens
+  // the tables first, and keeps them open until the real iterator has them.
   const ReadWatch watch;
   options.ignore_range_deletions = true;
   const std::unique_ptr<rocksdb::Iterator> opener(db->NewIterator(options));
@@ -58,7 +59,7 @@ void RocksIterator::Seek(absl::string_view key) {
 }
 
 void RocksIterator::Next() {
-  const uint64_t before = PassedSoFar() + 1;  // It counts the row that it leaves.
+  const uint64_t before = PassedSoFar() + 1;  // RocksDB also counts the row that it leaves.
   const ReadWatch watch;
   rows_->Next();
   if (!watch.failure().ok()) failure_ = watch.failure();
@@ -75,14 +76,14 @@ absl::Status RocksIterator::status() const {
   return ToReadStatus(rows_->status());
 }
 
-// The last key that was passed: another version of it may still be a row.
+// Returns the last key that was stepped over, because another version of it may still be live.
 std::string RocksIterator::paused_at() const {
   std::string key;
   if (Paused()) CHECK(rows_->GetProperty("rocksdb.iterator.internal-key", &key).ok());
   return key;
 }
 
-// Reads from memory alone, which would say the same, are not asked for.
+// A cache-only read would also give Incomplete, but this iterator never asks for one.
 bool RocksIterator::Paused() const {
   return failure_.ok() && !rows_->Valid() && rows_->status().IsIncomplete();
 }

@@ -13,7 +13,7 @@
 
 namespace rocksdb {
 
-// In place of the library's, which does the same but for the last line.
+// This replaces the library's constructor, and differs from it only in the last line.
 Status::Status(Code code, SubCode subcode, const Slice& message, const Slice& detail,
                Severity severity)
     : code_(code),
@@ -39,8 +39,8 @@ Status::Status(Code code, SubCode subcode, const Slice& message, const Slice& de
 namespace rasputin::kv {
 namespace {
 
-// Answers that are no failures.
-bool IsAnswer(const rocksdb::Status& status) {
+// Returns whether the status is an ordinary result of a read, as opposed to a failure.
+bool IsOrdinaryResult(const rocksdb::Status& status) {
   return status.ok() || status.IsNotFound() || status.IsIncomplete() || status.IsTryAgain();
 }
 
@@ -55,7 +55,7 @@ bool NoticesADamagedTable() {
                     writer.Finish().ok() &&
                     rocksdb::ReadFileToString(memory.get(), kPath, &table).ok();
   if (!made || table.empty()) return false;
-  table[0] = static_cast<char>(table[0] ^ 1);  // Of its first row.
+  table[0] = static_cast<char>(table[0] ^ 1);  // This damages the first row.
   if (!rocksdb::WriteStringToFile(memory.get(), table, kPath).ok()) return false;
   rocksdb::SstFileReader reader(options);
   if (!reader.Open(kPath).ok()) return false;
@@ -70,7 +70,7 @@ bool NoticesADamagedTable() {
 thread_local ReadWatch* ReadWatch::innermost_ = nullptr;
 
 void ReadWatch::Report(const rocksdb::Status& status) {
-  if (innermost_ == nullptr || !innermost_->failure_.ok() || IsAnswer(status)) return;
+  if (innermost_ == nullptr || !innermost_->failure_.ok() || IsOrdinaryResult(status)) return;
   innermost_->failure_ = status;
 }
 

@@ -16,25 +16,25 @@
 namespace rasputin::kv {
 namespace {
 
-// Behind the first span: a collection is dropped range by range, and neighbours are compacted as
-// one.
-constexpr std::chrono::seconds kGather(1);
-// Each as long, behind the first deleted key: whoever removes many goes on for a while.
-constexpr int kRoundsOfKeys = 5;
-// More are left to the usual compactions.
+// The thread collects spans for this long in each round. A collection is dropped range by range,
+// and the wait lets neighbouring spans be compacted together.
+constexpr std::chrono::seconds kRoundDuration(1);
+// Deleted keys are collected for this many rounds, because a mass deletion takes a while.
+constexpr int kKeyRounds = 5;
+// Spans beyond these limits are left to ordinary compactions.
 constexpr size_t kSpansMax = 4096;
 constexpr size_t kDeletedSpansMax = 64;
-// Keys that begin alike belong together: the letter of their space, and the collection's number.
-constexpr size_t kCommonBytes = 9;
-// Read to find out whether much is left of a span.
+// Deleted keys are grouped by a prefix of this length: the key space and the collection id.
+constexpr size_t kPrefixBytes = 9;
+// IsMostlyDeleted reads at most this much.
 constexpr uint64_t kReadRowsMax = 10'000;
 constexpr uint64_t kReadBytesMax = 64 << 20;
-// So many deletions without a row between them are reason enough, and nothing waits for the search.
+// A span with this many consecutive deletions counts as mostly deleted, and the search ends.
 constexpr uint64_t kPassesMax = 200'000;
 constexpr std::chrono::milliseconds kStuckCheck(10);
-// A second apart, until what was deleted has been flushed and moved down.
-constexpr int kLooks = 30;
-// In a table of the last level, whose compactions leave none.
+// Tables are checked for this many rounds, so that deletions have time to reach the last level.
+constexpr int kTableChecks = 30;
+// A table of the last level with more deletions is rewritten, which removes all of them.
 constexpr uint64_t kDeletionsMax = 3000;
 
 }  // namespace
@@ -63,22 +63,22 @@ void RocksReclaim::Add(std::string begin, std::string end) {
 void RocksReclaim::AddKey(const std::string& key) {
   const std::lock_guard<std::mutex> lock(mutex_);
   const bool first = deleted_.empty();
-  const auto found = deleted_.find(key.substr(0, kCommonBytes));
+  const auto found = deleted_.find(key.substr(0, kPrefixBytes));
   if (found != deleted_.end()) {
     auto& [low, high] = found->second;
     if (key < low) low = key;
     if (key > high) high = key;
   } else if (deleted_.size() < kDeletedSpansMax) {
-    deleted_.emplace(key.substr(0, kCommonBytes), std::make_pair(key, key));
+    deleted_.emplace(key.substr(0, kPrefixBytes), std::make_pair(key, key));
   }
   if (first) wake_.notify_one();
 }
 
 RocksReclaim::Spans RocksReclaim::TakeDeleted() {
   Spans spans;
-  if (deleted_.empty() || ++rounds_collected_ < kRoundsOfKeys) return spans;
+  if (deleted_.empty() || ++rounds_collected_ < kKeyRounds) return spans;
   rounds_collected_ = 0;
-  for (auto& [common, keys] : deleted_) {
+  for (auto& [prefix, keys] : deleted_) {
     spans.emplace(std::move(keys.first), std::move(keys.second) + '\0');
   }
   deleted_.clear();
@@ -87,7 +87,7 @@ RocksReclaim::Spans RocksReclaim::TakeDeleted() {
 
 void RocksReclaim::LookForDeletions() {
   const std::lock_guard<std::mutex> lock(mutex_);
-  table_checks_left_ = kLooks;
+  table_checks_left_ = kTableChecks;
   wake_.notify_one();
 }
 
@@ -108,11 +108,11 @@ void RocksReclaim::Run() {
     wake_.wait(lock, [this] {
       return stopping_ || !spans_.empty() || !deleted_.empty() || table_checks_left_ > 0;
     });
-    wake_.wait_for(lock, kGather, [this] { return stopping_.load(); });
+    wake_.wait_for(lock, kRoundDuration, [this] { return stopping_.load(); });
     const Spans spans = std::exchange(spans_, {});
     const Spans deleted = TakeDeleted();
-    const bool looks = table_checks_left_ > 0;
-    if (looks) --table_checks_left_;
+    const bool checks_tables = table_checks_left_ > 0;
+    if (checks_tables) --table_checks_left_;
     lock.unlock();
     for (const auto& [begin, end] : spans) {
       if (!stopping_) Compact(begin, end);
@@ -120,7 +120,7 @@ void RocksReclaim::Run() {
     for (const auto& [begin, end] : deleted) {
       if (!stopping_ && IsMostlyDeleted(begin, end)) Compact(begin, end);
     }
-    if (looks && !stopping_) CompactTablesWithManyDeletions();
+    if (checks_tables && !stopping_) CompactTablesWithManyDeletions();
     lock.lock();
   }
   has_ended_ = true;
@@ -165,7 +165,7 @@ void RocksReclaim::Compact(const std::string& begin, const std::string& end) {
   options.canceled = &stopping_;
   const rocksdb::Slice first(begin);
   const rocksdb::Slice last(end);
-  // What fails is seen by the next write, as after any compaction.
+  // As with any compaction, the next write reports a failure.
   db_->CompactRange(options, &first, &last).PermitUncheckedError();
 }
 
@@ -177,9 +177,10 @@ void RocksReclaim::CompactTablesWithManyDeletions() {
     last_level = std::max(last_level, table.level);
   }
   for (const rocksdb::LiveFileMetaData& table : tables) {
-    const bool crowded = table.level == last_level && table.num_deletions > kDeletionsMax;
-    if (!crowded || table.being_compacted || stopping_) continue;
-    // One that another compaction takes meanwhile is looked at again.
+    const bool has_many_deletions =
+        table.level == last_level && table.num_deletions > kDeletionsMax;
+    if (!has_many_deletions || table.being_compacted || stopping_) continue;
+    // This fails if another compaction has taken the table. The next round checks it again.
     db_->CompactFiles(rocksdb::CompactionOptions(), {table.name}, last_level)
         .PermitUncheckedError();
   }

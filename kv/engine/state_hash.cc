@@ -1,6 +1,5 @@
-// See state_hash.h. FNV-1a (offset basis and prime of its 64-bit form) over length-prefixed keys
-// and values, 8 bytes at a time, with a multiply-shift at the end of each step to spread the upper
-// bits.
+// See state_hash.h. The hash is a variant of 64-bit FNV-1a over length-prefixed keys and values. It
+// takes 8 bytes at a time, and each step folds the upper bits into the lower ones.
 
 #include "kv/engine/state_hash.h"
 

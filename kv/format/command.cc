@@ -13,7 +13,7 @@ namespace {
 
 constexpr uint8_t kFormat = 1;
 constexpr uint8_t kHasSession = 1;
-// Format, operation, flags and at most eight varints.
+// A header has three single bytes (format, operation, flags) and at most eight varints.
 constexpr size_t kHeaderBytesMax = 3 + 8 * 10;
 
 bool IsMutation(uint8_t operation) {

@@ -1,5 +1,4 @@
-// The format of log entries: the documented bytes, every field there and back, and no crash on
-// garbage.
+// Tests the encoding of commands: the documented bytes, round trips and malformed input.
 
 #include "kv/format/command.h"
 

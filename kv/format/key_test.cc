@@ -1,5 +1,4 @@
-// The formats of keys and rows: the documented bytes, and that their order is that of what they
-// hold.
+// Tests that keys and rows have the documented bytes, and that encoding preserves the key order.
 
 #include "kv/format/key.h"
 

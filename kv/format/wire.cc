@@ -9,8 +9,8 @@ namespace rasputin::kv {
 namespace {
 
 constexpr int kVarintBytesMax = 10;
-// Of tags and lengths: the generated parser refuses longer ones, and every reader of a request must
-// see the same.
+// Protobuf's generated parser refuses longer tags and lengths. This reader does too, so that both
+// agree on every request.
 constexpr int kShortVarintBytesMax = 5;
 
 }  // namespace
@@ -82,7 +82,7 @@ bool WireReader::ReadVarint(int bytes_max, uint64_t* value) {
   for (int shift = 0; shift < 7 * bytes_max; shift += 7) {
     uint8_t byte;
     if (!ReadByte(&byte)) return false;
-    if (shift == 63 && byte > 1) return false;  // Beyond 64 bits.
+    if (shift == 63 && byte > 1) return false;  // The value would exceed 64 bits.
     result |= static_cast<uint64_t>(byte & 0x7f) << shift;
     if (byte < 0x80) {
       *value = result;

@@ -1,5 +1,4 @@
-// The wire format: the same fields however a Cord is cut, malformed bytes noticed, protobuf's own
-// bytes.
+// Tests the wire format with fragmented Cords, with malformed bytes and against protobuf itself.
 
 #include "kv/format/wire.h"
 
@@ -22,7 +21,7 @@ absl::Cord Fragmented(const std::string& bytes, size_t piece) {
   return cord;
 }
 
-// Every field, nested messages too where the bytes allow it; "!" if they are malformed.
+// Prints every field, and also nested messages down to `depth`. "!" marks malformed bytes.
 std::string Describe(WireReader reader, const CordBytes& bytes, int depth) {
   std::string text;
   std::string scratch;
@@ -60,7 +59,7 @@ TEST(WireReader, NoticesMalformedBytes) {
        {std::string("\x08"), std::string("\x08\x80"), std::string("\x12\x03hi"),
         std::string("\x00\x01", 2), std::string("\x0b"), std::string("\x19\1\2\3"),
         std::string("\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\x02"),
-        // A tag and a length in six bytes, which the generated parser refuses.
+        // These have a tag or a length of six bytes, which the generated parser refuses.
         std::string("\x88\x80\x80\x80\x80\0\1", 7), std::string("\x12\x82\x80\x80\x80\x80\0hi", 9),
         std::string("\x12\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"
                     "a")}) {

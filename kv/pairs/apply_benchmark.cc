@@ -1,6 +1,7 @@
-// What applying costs: 256-byte sets of 100,000 keys in turns of 64, on each engine, with and
-// without a RequestId. By hand: bazel run -c opt //kv/pairs:apply_benchmark. Not a test; figures
-// depend on the machine.
+// Measures the cost of applying 256-byte sets to 100,000 keys, with 64 commands per commit.
+//
+// It covers both engines, and RocksDB with and without a RequestId. Run it with `bazel run -c opt
+// //kv/pairs:apply_benchmark`.
 
 #include <benchmark/benchmark.h>
 #include <glog/logging.h>
@@ -21,7 +22,7 @@ namespace rasputin::kv {
 namespace {
 
 constexpr int kKeys = 100'000;
-constexpr int kCommandsPerTurn = 64;
+constexpr int kCommandsPerCommit = 64;
 constexpr RangeScope kScope{2, 10};
 
 std::string KeyOf(uint64_t n) { return "key" + std::to_string(n * 7919 % kKeys + kKeys); }
@@ -57,7 +58,7 @@ void ApplySets(benchmark::State& state, bool rocks, bool sessions) {
     command.body = bodies[n % kKeys];
     if (sessions) command.session = RequestId{n % 64 + 1, n, 0, 1'700'000'000'000};
     benchmark::DoNotOptimize(Apply(kScope, command, &edits));
-    if (n % kCommandsPerTurn == 0) {
+    if (n % kCommandsPerCommit == 0) {
       WriteAppliedState(kScope.range_id, {n, 1, command.version}, &edits);
       absl::Status status;
       do {

@@ -52,7 +52,7 @@ absl::StatusOr<absl::Cord> SubBatch(const absl::Cord& request, absl::Span<const 
           absl::StrCat("no operation ", index, " in a batch of ", parsed.operations.size()));
     }
     const ParsedOperation& operation = parsed.operations[index];
-    // The oneof's field is kept as it is; a position of before is replaced.
+    // Copy the operation unchanged, but replace any position that it already has.
     absl::Cord message;
     WireReader reader = WireReader(request).At(operation.message);
     while (reader.Next()) {
@@ -98,7 +98,7 @@ absl::Cord WithoutValue(const absl::Cord& result) {
   constexpr uint32_t kGet = 1;
   constexpr uint32_t kCas = 3;
   constexpr uint32_t kDelete = 4;
-  constexpr uint32_t kOmitted = 5;  // Of CasResponse and DeleteResponse.
+  constexpr uint32_t kOmitted = 5;  // This is `value_omitted` in CasResponse and DeleteResponse.
   WireReader reader(result);
   if (!reader.Next()) return result;
   const uint32_t kind = reader.field();

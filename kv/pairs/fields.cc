@@ -31,7 +31,7 @@ absl::StatusOr<RequestFields> ScanFields(const absl::Cord& request) {
   return fields;
 }
 
-// Finds the lowest and the highest key; views while the Cord is in one piece.
+// Finds the lowest and the highest key. If the Cord is contiguous, no other key is copied.
 void FindBounds(const CordBytes& bytes, const ParsedRequest& parsed, RequestFields* fields) {
   std::string scratch;
   size_t first = 0;

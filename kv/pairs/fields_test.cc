@@ -1,5 +1,4 @@
-// The scanner of requests: what it finds, what it refuses, and that no bytes make it crash or
-// disagree with protobuf.
+// Tests which fields are read from requests, which requests are refused, and the size limits.
 
 #include "kv/pairs/fields.h"
 
@@ -21,12 +20,12 @@ absl::Cord Encode(const Request& request) {
   return absl::Cord(request.SerializeAsString());
 }
 
-// The same bytes in many pieces.
+// Returns the bytes as a Cord with fragments of `piece` bytes.
 absl::Cord Fragmented(const std::string& bytes, size_t piece) {
   absl::Cord cord;
   for (size_t at = 0; at < bytes.size(); at += piece) {
     const absl::string_view part = absl::string_view(bytes).substr(at, piece);
-    // A piece of its own, referenced rather than copied into the tail of the Cord.
+    // External memory keeps the Cord from joining this fragment with the previous one.
     cord.Append(absl::MakeCordFromExternal(part, [] {}));
   }
   return cord;

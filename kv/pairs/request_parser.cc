@@ -9,10 +9,10 @@
 namespace rasputin::kv {
 namespace {
 
-// Fields that each occur at most once, of one message.
+// Tracks which singular fields of a message have been seen.
 class FieldSet {
  public:
-  // False: seen before.
+  // Returns false if the field was seen before.
   bool Add(uint32_t field) {
     const uint32_t bit = 1u << (field & 31);
     if ((seen_ & bit) != 0) return false;
@@ -88,8 +88,8 @@ absl::Status ParseConsistency(const WireReader& reader, bool* read_index) {
   return absl::OkStatus();
 }
 
-// Fields 2 and 4 to 7, which Set, Cas and the operations of a batch share.
-// False: not such a field of this kind of operation.
+// Parses one of the fields 2 and 4 to 7, which single requests and the operations of a batch share.
+// Returns false if this kind of operation has no such field.
 bool ParseOperationField(const WireReader& reader, ParsedOperation* operation, int* expectations) {
   const bool writes = operation->kind == Operation::kSet || operation->kind == Operation::kCas;
   const bool compares = operation->kind == Operation::kCas;
@@ -184,7 +184,7 @@ absl::Status ParseSingle(Operation kind, const absl::Cord& request, ParsedReques
   return CheckOperation(operation, expectations);
 }
 
-// The message within the oneof of a BatchOperation.
+// Parses the message in the oneof of a BatchOperation.
 absl::Status ParseInner(WireReader reader, ParsedOperation* operation) {
   int expectations = 0;
   FieldSet seen;

@@ -10,7 +10,7 @@
 namespace rasputin::kv {
 namespace {
 
-// gRPC's codes and the ErrorReasons of the outcomes that are errors.
+// The gRPC code and the ErrorReason of a failed outcome.
 struct ErrorCodes {
   int code;
   uint64_t reason;
@@ -19,7 +19,7 @@ struct ErrorCodes {
 ErrorCodes CodesOf(OutcomeCode code) {
   switch (code) {
     case OutcomeCode::kSessionExpired:
-      return {2, 9};  // UNKNOWN: it may have been executed.
+      return {2, 9};  // The code is UNKNOWN, because the operation may have been executed.
     case OutcomeCode::kFailedPrecondition:
       return {9, 8};
     case OutcomeCode::kResourceExhausted:

@@ -1,7 +1,7 @@
-// ScanPage of state_machine.h: one page of a scan, read from one snapshot of the engine.
+// Implements ScanPage of state_machine.h, which reads one page from one snapshot of the engine.
 //
-// Pure but for the engine's iterator; not responsible for which range a page belongs to. Field
-// numbers are those of rasputin/kv/v1/kv.proto.
+// The caller decides which range serves the page. Field numbers are those of
+// rasputin/kv/v1/kv.proto.
 
 #include <algorithm>
 #include <memory>
@@ -16,9 +16,9 @@
 namespace rasputin::kv {
 namespace {
 
-// What a page may hold and which keys it covers.
+// The key bounds and size limits of a page.
 struct Page {
-  std::string begin;  // Data keys.
+  std::string begin;  // Both bounds are engine keys.
   std::string end;
   bool range_ends_first = false;
   uint64_t rows_max = 0;
@@ -45,7 +45,7 @@ Page PageOf(const RangeScope& scope, absl::string_view start, absl::string_view 
   return page;
 }
 
-// The fields of a row before its value; `value` is empty if it is left out.
+// Encodes the fields of a KeyValue that precede its value.
 std::string RowHead(absl::string_view key, uint64_t version) {
   std::string head;
   AppendBytesField(1, key, &head);
@@ -53,10 +53,10 @@ std::string RowHead(absl::string_view key, uint64_t version) {
   return head;
 }
 
-// Of a field of the page or of a row; an empty one takes no room.
+// Returns the encoded size of a field with this many bytes. An empty field is not encoded.
 uint64_t FieldSize(uint64_t bytes) { return bytes == 0 ? 0 : 1 + VarintSize(bytes) + bytes; }
 
-// Adds the row to the page unless that becomes too large by it; the first row always fits.
+// Adds the row and returns true, unless the page would become too large. The first row always fits.
 bool AddRow(absl::string_view key, const RowView& row, bool keys_only, uint64_t bytes_max,
             std::string* page) {
   const std::string head = RowHead(key, row.version);
@@ -69,19 +69,19 @@ bool AddRow(absl::string_view key, const RowView& row, bool keys_only, uint64_t 
   return true;
 }
 
-// The rows of a page, and where it ended if there may be more behind it.
+// The rows of a page, and the key to resume at if more may follow.
 struct Rows {
   std::string encoded;
   std::optional<std::string> resume_key;
 };
 
-// What is not worth remembering, in parts of what a page may pass.
-constexpr uint64_t kFewPasses = 8;
+// An empty span is only cached if crossing it took at least `passes_max` divided by this number.
+constexpr uint64_t kEmptySpanDivisor = 8;
 
-// Notes that there is no row before the one on which the iterator stands after its first move.
+// Records the span that the iterator crossed in its first move as empty.
 void NoteEmpty(const Page& page, const EngineIterator& rows, uint64_t passes_max,
                EmptySpans* empty) {
-  if (empty == nullptr || rows.passed() * kFewPasses < passes_max) return;
+  if (empty == nullptr || rows.passed() * kEmptySpanDivisor < passes_max) return;
   const std::string paused_at = rows.paused_at();
   if (rows.Valid()) {
     empty->Add(page.begin, rows.key());

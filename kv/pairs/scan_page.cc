@@ -1,4 +1,4 @@
-// Field numbers are those of rasputin/kv/v1/kv.proto.
+// See scan_page.h. Field numbers are those of rasputin/kv/v1/kv.proto.
 
 #include "kv/pairs/scan_page.h"
 
@@ -20,29 +20,29 @@ absl::StatusOr<ScanPageSummary> SummarizeScanPage(const absl::Cord& page) {
   ScanPageSummary summary;
   const CordBytes bytes(page);
   WireReader reader(page);
-  bool well = true;
-  while (well && reader.Next()) {
+  bool well_formed = true;
+  while (well_formed && reader.Next()) {
     const bool is_bytes = reader.type() == WireType::kBytes;
     switch (reader.field()) {
       case kRows:
-        well = is_bytes;
+        well_formed = is_bytes;
         ++summary.rows;
         break;
       case kMore:
-        well = reader.type() == WireType::kVarint;
+        well_formed = reader.type() == WireType::kVarint;
         summary.more = reader.number() != 0;
         break;
       case kResumeKey:
-        well = is_bytes;
-        if (!well) break;
+        well_formed = is_bytes;
+        if (!well_formed) break;
         summary.resume_key.clear();
         bytes.AppendTo(reader.span(), &summary.resume_key);
         break;
-      default:  // Of a store that is newer.
+      default:  // A newer store may send further fields.
         break;
     }
   }
-  if (!well || !reader.ok()) {
+  if (!well_formed || !reader.ok()) {
     return absl::DataLossError("the range answered with something that is no page of a scan");
   }
   return summary;

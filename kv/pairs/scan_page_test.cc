@@ -1,4 +1,4 @@
-// Pages as protobuf writes and reads them, and bytes that are none.
+// Tests the functions on scan pages against protobuf's own encoding and with malformed bytes.
 
 #include "kv/pairs/scan_page.h"
 

@@ -52,13 +52,13 @@ uint32_t ResultField(Operation kind) {
 
 using ReadRow = absl::FunctionRef<absl::StatusOr<std::optional<std::string>>(absl::string_view)>;
 
-absl::StatusOr<std::optional<OwnedRow>> Hold(absl::StatusOr<std::optional<std::string>> row) {
+absl::StatusOr<std::optional<OwnedRow>> DecodeRead(absl::StatusOr<std::optional<std::string>> row) {
   if (!row.ok()) return row.status();
   return TakeRow(*std::move(row));
 }
 
 absl::StatusOr<Outcome> GetOne(absl::string_view key, ReadRow read, uint64_t budget) {
-  absl::StatusOr<std::optional<OwnedRow>> row = Hold(read(key));
+  absl::StatusOr<std::optional<OwnedRow>> row = DecodeRead(read(key));
   if (!row.ok()) return row.status();
   if (row->has_value() && (*row)->payload().size() > budget) {
     return Refuse(OutcomeCode::kResourceExhausted,
@@ -68,7 +68,7 @@ absl::StatusOr<Outcome> GetOne(absl::string_view key, ReadRow read, uint64_t bud
   return Answer(EncodeGetResponse(*std::move(row)));
 }
 
-// The results of a batch, and how many bytes of values it may still answer.
+// Collects the results of a batch and tracks how many more bytes of values fit.
 class BatchAnswer {
  public:
   uint64_t budget() const {
@@ -88,10 +88,10 @@ class BatchAnswer {
   absl::Cord response_;
 };
 
-// One command while it is applied.
-class Application {
+// Holds the state needed to apply one command.
+class CommandApplier {
  public:
-  Application(const RangeScope& scope, const Command& command, IndexedBatch* edits)
+  CommandApplier(const RangeScope& scope, const Command& command, IndexedBatch* edits)
       : scope_(scope),
         command_(command),
         edits_(edits),
@@ -130,13 +130,13 @@ class Application {
                                " ms are allowed: set the client's clock"));
   }
 
-  // Answers a repeat; nullopt: the operation is new.
+  // Returns the session table's answer for the operation, or nullopt if the operation is new.
   absl::StatusOr<std::optional<Outcome>> Lookup(const ParsedOperation& operation) {
     std::string remembered;
-    absl::StatusOr<SessionTable::LookupResult> memory =
+    absl::StatusOr<SessionTable::LookupResult> lookup =
         sessions_.Lookup(SequenceOf(operation), operation.kind, &remembered);
-    if (!memory.ok()) return memory.status();
-    switch (*memory) {
+    if (!lookup.ok()) return lookup.status();
+    switch (*lookup) {
       case SessionTable::LookupResult::kNew:
         return std::optional<Outcome>();
       case SessionTable::LookupResult::kForgotten:
@@ -188,7 +188,7 @@ class Application {
     return Answer(absl::Cord(std::move(response)));
   }
 
-  bool Holds(const ParsedOperation& operation, const std::optional<OwnedRow>& row) const {
+  bool ConditionHolds(const ParsedOperation& operation, const std::optional<OwnedRow>& row) const {
     switch (operation.expectation) {
       case Expectation::kAbsent:
         return !row.has_value();
@@ -203,9 +203,9 @@ class Application {
   }
 
   absl::StatusOr<Outcome> Cas(const ParsedOperation& operation, std::string key, uint64_t budget) {
-    absl::StatusOr<std::optional<OwnedRow>> row = Hold(edits_->Get(key));
+    absl::StatusOr<std::optional<OwnedRow>> row = DecodeRead(edits_->Get(key));
     if (!row.ok()) return row.status();
-    const bool success = Holds(operation, *row);
+    const bool success = ConditionHolds(operation, *row);
     bool found = true;
     uint64_t version = command_.version;
     ResponseValue value;
@@ -224,7 +224,7 @@ class Application {
 
   absl::StatusOr<Outcome> Delete(const ParsedOperation& operation, std::string key,
                                  uint64_t budget) {
-    absl::StatusOr<std::optional<OwnedRow>> row = Hold(edits_->Get(key));
+    absl::StatusOr<std::optional<OwnedRow>> row = DecodeRead(edits_->Get(key));
     if (!row.ok()) return row.status();
     if (!row->has_value()) {
       Remember(operation, "");
@@ -238,8 +238,8 @@ class Application {
                              });
   }
 
-  // The first answer leaves a value out only if the batch has no room for it, what is remembered
-  // leaves out a long one.
+  // The response omits the value only if the batch has no room for it. The copy in the session
+  // table omits any value above kRememberedValueBytesMax.
   Outcome AnswerAndRemember(const ParsedOperation& operation, ResponseValue value, uint64_t budget,
                             absl::FunctionRef<absl::Cord(const ResponseValue&)> encode) {
     const ResponseValue omitted{absl::Cord(), true};
@@ -267,7 +267,7 @@ absl::StatusOr<Outcome> Apply(const RangeScope& scope, const Command& command,
     case Operation::kCas:
     case Operation::kDelete:
     case Operation::kBatch:
-      return Application(scope, command, edits).Run();
+      return CommandApplier(scope, command, edits).Run();
     default:
       return absl::InternalError(absl::StrCat("operation ", static_cast<int>(command.operation),
                                               " is not one of the kv type"));

@@ -1,8 +1,8 @@
-// Replicas that apply the same commands agree, whatever their turns, flushes, crashes and engines.
+// Tests that replicas of the same log agree, regardless of commits, flushes, crashes and engines.
 //
-// Each seed makes a log of random commands, good and bad, repeated and new, over two ranges. A
-// reference applies them one per turn; the other replicas cut turns at random, crash, and apply
-// again from what their engine had kept. Hashes of the state and all outcomes must be the same.
+// Each seed generates a log for two ranges with valid, malformed and repeated commands. A reference
+// replica commits after every command. The others commit at random, crash, and resume from the
+// state that their engine kept. All outcomes and the final state hashes must be equal.
 
 #include <gtest/gtest.h>
 #include <stdlib.h>
@@ -29,7 +29,8 @@ constexpr uint64_t kStartMs = 1'700'000'000'000;
 struct Entry {
   RangeScope scope;
   absl::Cord command;
-  bool copy_sessions = false;  // Instead of a command: what a split does.
+  // The entry copies the sessions, as a split does, and has no command.
+  bool copy_sessions = false;
 };
 
 class LogMaker {
@@ -146,8 +147,8 @@ class LogMaker {
   std::vector<Command> sent_;
 };
 
-// Applies one entry, with its index as the applied row of a range of its own, so that a restart
-// knows where it was. The text tells everything a client would see.
+// Applies one entry and returns everything that a client would see of it. The index goes into the
+// applied row of a separate range, so that a restart knows where to resume.
 std::string ApplyEntry(const Entry& entry, uint64_t index, IndexedBatch* edits) {
   std::string text;
   if (entry.copy_sessions) {
@@ -164,7 +165,7 @@ std::string ApplyEntry(const Entry& entry, uint64_t index, IndexedBatch* edits) 
   return text;
 }
 
-// As a store does it: a stalling engine is asked again.
+// Retries while the engine stalls, as a store does.
 void Commit(IndexedBatch* edits) {
   absl::Status status;
   do {
@@ -190,9 +191,11 @@ Result Reference(const std::vector<Entry>& log) {
   return result;
 }
 
-// `restart` ends the process now and then; returns the engine of the next one.
+// Applies the log with random commits and crashes. `restart` simulates a crash and returns the
+// reopened engine.
 template <typename Restart>
-Result RandomTurns(const std::vector<Entry>& log, uint64_t seed, Engine* engine, Restart restart) {
+Result ApplyWithRandomCommits(const std::vector<Entry>& log, uint64_t seed, Engine* engine,
+                              Restart restart) {
   std::mt19937_64 random(seed);
   Result result;
   result.outcomes.resize(log.size());
@@ -205,7 +208,7 @@ Result RandomTurns(const std::vector<Entry>& log, uint64_t seed, Engine* engine,
       EXPECT_TRUE(engine->StartFlush().ok());
     }
     if (random() % 150 == 0) {
-      edits.reset();  // Its edits are lost too.
+      edits.reset();  // The pending edits are lost too.
       engine = restart();
       edits = std::make_unique<IndexedBatch>(engine);
       i = ReadAppliedState(99, *engine).value().value_or(AppliedState()).index;
@@ -216,12 +219,12 @@ Result RandomTurns(const std::vector<Entry>& log, uint64_t seed, Engine* engine,
   return result;
 }
 
-TEST(Replicas, AgreeWhateverTheirTurnsAndCrashes) {
+TEST(Replicas, AgreeWhateverTheirCommitsAndCrashes) {
   for (uint64_t seed = 1; seed <= 40; ++seed) {
     const std::vector<Entry> log = LogMaker(seed).Make(400);
     const Result reference = Reference(log);
     MemoryEngine engine;
-    const Result other = RandomTurns(log, seed, &engine, [&]() -> Engine* {
+    const Result other = ApplyWithRandomCommits(log, seed, &engine, [&]() -> Engine* {
       if (seed % 2 == 0) engine.CompleteFlush();
       engine.Crash();
       return &engine;
@@ -240,7 +243,7 @@ TEST(Replicas, AgreeWhateverTheirEngine) {
     ASSERT_NE(mkdtemp(options.path.data()), nullptr);
     options.flush_on_close = false;
     std::unique_ptr<Engine> engine = OpenRocksEngine(options).value();
-    const Result other = RandomTurns(log, seed, engine.get(), [&] {
+    const Result other = ApplyWithRandomCommits(log, seed, engine.get(), [&] {
       engine.reset();
       engine = OpenRocksEngine(options).value();
       return engine.get();
@@ -254,7 +257,7 @@ TEST(Replicas, OfDifferentLogsDiffer) {
   EXPECT_NE(Reference(LogMaker(1).Make(300)).hash, Reference(LogMaker(2).Make(300)).hash);
 }
 
-// The random logs are worth something: every kind of outcome occurs.
+// Checks that the random logs produce successes, refusals and expired sessions.
 TEST(Replicas, MeetEveryKindOfOutcome) {
   int by_code[10] = {};
   for (uint64_t seed = 1; seed <= 5; ++seed) {

@@ -1,4 +1,4 @@
-// The semantics of the kv type, operation by operation, as tables where it has cases.
+// Tests the semantics of each operation on a key-value collection.
 
 #include "kv/pairs/state_machine.h"
 
@@ -150,10 +150,10 @@ TEST_F(StateMachine, CollectionsDoNotSeeEachOthersKeys) {
   EXPECT_FALSE(Decode<v1::GetResponse>(*outcome).found());
 }
 
-// Compare and set: what is there, what is expected, what happens.
+// One case of compare-and-set: the state of the key, the condition and the expected result.
 struct CasCase {
   const char* name;
-  bool exists;           // With value "old".
+  bool exists;           // The key exists with the value "old".
   const char* expected;  // A value, or "@version", "@other version", "@absent".
   bool success;
 };
@@ -164,7 +164,7 @@ TEST_P(CasTable, SucceedsIfAndOnlyIfTheConditionHolds) {
   const CasCase& c = GetParam();
   for (bool commit : {false, true}) {
     commit_each_ = commit;
-    const std::string key = commit ? "committed" : "in the same turn";
+    const std::string key = commit ? "committed" : "pending";
     const uint64_t before = c.exists ? Set(key, "old").version() : 0;
     v1::CasRequest request;
     request.set_key(key);
@@ -303,7 +303,7 @@ TEST_F(StateMachine, ADamagedRowIsDataLossAndNotAnAnswer) {
   }
 }
 
-// Sessions: what a client sees. The table's own rules: session_table_test.
+// Tests retries as a client sees them. session_table_test.cc tests the table's own rules.
 
 class Retries : public StateMachine {
  protected:
@@ -372,7 +372,7 @@ TEST_F(Retries, ARepeatedBatchExecutesOnlyWhatIsNew) {
     cas->set_key(key);
     cas->set_expected_absent(true);
   }
-  // Operation 1 arrived before by itself, as part of a batch that was divided otherwise.
+  // Operation 1 arrives first on its own, as if the batch had been divided differently.
   v1::BatchRequest part;
   Identify(10, &part);
   *part.add_operations() = request.operations(1);
@@ -439,13 +439,11 @@ TEST_F(Retries, AClockFarAheadIsRefusedAndNamed) {
   EXPECT_FALSE(Read("a").found());
 }
 
-// Scans.
-
 class Scans : public StateMachine {
  protected:
   Scans() {
     for (const char* key : {"a", "b", "ba", "c", "d"}) Set(key, std::string("value of ") + key);
-    // Neighbours on both sides, which no scan may see.
+    // No scan may see these rows of the neighbouring collections.
     EngineBatch batch;
     batch.Put(DataKey(kScope.collection_id - 1, "z"), "not a row");
     batch.Put(DataKey(kScope.collection_id + 1, "a"), "not a row");
@@ -465,7 +463,7 @@ TEST_F(Scans, HonoursTheBoundsOfRequestAndRange) {
   struct {
     const char *start, *end, *range_start, *range_end;
     std::vector<std::string> keys;
-    const char* resume;  // Null: no more.
+    const char* resume;  // Null if no rows follow the page.
   } const cases[] = {
       {"b", "c", "", "", {"b", "ba"}, nullptr}, {"b", "", "", "", {"b", "ba", "c", "d"}, nullptr},
       {"bb", "cc", "", "", {"c"}, nullptr},     {"c", "b", "", "", {}, nullptr},
@@ -502,8 +500,7 @@ TEST_F(Scans, PagesJoinWithoutGapOrRepetition) {
   }
 }
 
-// Of 4 MiB, which gRPC's clients take, whatever the rows are like and with what is said of the
-// page.
+// gRPC clients accept 4 MiB by default. A page of several rows must fit that with its metadata.
 TEST_F(Scans, NoPageButThatOfALargeRowIsTooLargeForAClient) {
   constexpr size_t kTaken = 4 << 20;
   for (const auto& [key, bytes] : std::map<std::string, size_t>{
@@ -528,7 +525,7 @@ TEST_F(Scans, NoPageButThatOfALargeRowIsTooLargeForAClient) {
   }
 }
 
-// Where many rows were deleted a page may end without one, and the next goes on.
+// After many deleted entries a page may end without a row. The next page continues from there.
 TEST_F(Scans, APagePassesSoManyDeletionsAndNoMore) {
   for (int i = 0; i < 100; ++i) Set("job" + std::to_string(100 + i), "done");
   for (int i = 0; i < 99; ++i) Delete("job" + std::to_string(100 + i));
@@ -544,13 +541,13 @@ TEST_F(Scans, APagePassesSoManyDeletionsAndNoMore) {
   }
   EXPECT_THAT(Keys(page), ElementsAre("job199"));
   EXPECT_EQ(empty, 9);
-  // The row that was found is told though many follow it that were deleted.
+  // A row that was found is returned even if many deleted entries follow it.
   for (int i = 0; i < 100; ++i) Set("k" + std::to_string(100 + i), "done");
   for (int i = 0; i < 100; ++i) Delete("k" + std::to_string(100 + i));
   page = Page(request, "", "", 10);
   EXPECT_THAT(Keys(page), ElementsAre("job199"));
   EXPECT_TRUE(page.more());
-  // Rows between deletions count as well.
+  // Deleted entries between rows count towards the limit too.
   for (int i = 0; i < 100; i += 2) Set("k" + std::to_string(100 + i), "kept");
   request.set_limit(0);
   request.set_start("k");

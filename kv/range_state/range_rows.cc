@@ -1,4 +1,4 @@
-// See range_rows.h. Numbers are big-endian, 8 bytes each, behind a format byte.
+// See range_rows.h. A row is a format byte followed by big-endian numbers of 8 bytes each.
 
 #include "kv/range_state/range_rows.h"
 
@@ -85,7 +85,7 @@ absl::StatusOr<std::vector<std::string>> ListDescriptors(const Engine& engine) {
       continue;
     }
     if (rows->key() == absl::string_view(key)) descriptors.emplace_back(rows->value());
-    rows->Seek(RangeRowsEnd(id));  // Past the sessions, which may be many.
+    rows->Seek(RangeRowsEnd(id));  // This skips the session rows, which may be many.
   }
   if (!rows->status().ok()) return rows->status();
   return descriptors;
@@ -181,7 +181,7 @@ void DeleteRangeRows(uint64_t range_id, IndexedBatch* batch) {
 void DeleteRangeData(uint64_t range_id, const std::string& start_key, const std::string& end_key,
                      IndexedBatch* batch) {
   std::vector<KeySpan> spans = SpansOf({range_id, start_key, end_key});
-  spans.pop_back();  // The range's own rows.
+  spans.pop_back();  // The last span holds the range-local rows.
   for (KeySpan& span : spans) batch->DeleteRange(std::move(span.begin), std::move(span.end));
   batch->DeleteRange(RangeRowKey(range_id, kSessionRowsBegin),
                      RangeRowKey(range_id, kSessionRowsEnd));

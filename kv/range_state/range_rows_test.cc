@@ -1,5 +1,4 @@
-// The rows of a range: the documented bytes, what a crash leaves, and the list of ranges at a
-// start.
+// Tests range-local rows: their documented bytes, what survives a crash, and how they are listed.
 
 #include "kv/range_state/range_rows.h"
 
@@ -56,7 +55,7 @@ TEST(Descriptors, AreListedByRangeIdAmongAllOtherRows) {
     WriteAppliedState(id, {1, 1, 1}, &batch);
     batch.Put(RangeRowKey(id, 0x13), "a session row");
   }
-  WriteAppliedState(5, {1, 1, 1}, &batch);  // No descriptor.
+  WriteAppliedState(5, {1, 1, 1}, &batch);  // This range has no descriptor.
   batch.Put(RangeRowKey(6, 0x13), "a session row");
   batch.Put(DataKey(1, "k"), "data");
   ASSERT_TRUE(batch.Commit().ok());
@@ -76,7 +75,7 @@ TEST(RangeRows, TombstonesAreListedAndAreNoDescriptors) {
   ASSERT_TRUE(tombstones.ok());
   EXPECT_EQ(*tombstones, (std::vector<std::pair<uint64_t, uint64_t>>{{4, 9}, {7, 2}}));
   EXPECT_EQ(*ListDescriptors(engine), (std::vector<std::string>{"descriptor"}));
-  // What remembers an absorbed range stands beside it, and outlives the range as well.
+  // The absorbed row lies next to the tombstone and also outlives the range.
   WriteAbsorbed(4, "absorbed", &batch);
   WriteAbsorbed(6, "absorbed too", &batch);
   DeleteRangeRows(4, &batch);

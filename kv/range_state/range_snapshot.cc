@@ -16,22 +16,23 @@ namespace {
 constexpr char kChunkFormat = 1;
 constexpr size_t kCollectionBytes = 8;
 constexpr size_t kLengthBytes = 4;
-// Of deleted entries, for a chunk: a transfer is made in turns of the store, which must end. What
-// is passed costs about a third of a microsecond.
+// A chunk ends after stepping over this many deleted entries, at about 0.3 us each. The store's
+// thread builds the chunks and must not be held up for long.
 constexpr uint64_t kPassesMax = 4000;
 
 void AppendLength(size_t length, std::string* out) {
   for (int shift = 24; shift >= 0; shift -= 8) out->push_back(static_cast<char>(length >> shift));
 }
 
-// Where the keys at or behind a full key begin in a space; an empty full key: where the space ends.
-std::string Boundary(char space, absl::string_view full_key) {
-  if (full_key.empty()) return std::string(1, static_cast<char>(space + 1));
-  std::string key(1, space);
+// Returns the engine key in `key_space` that corresponds to the bound `full_key`. An empty bound
+// gives the end of the key space.
+std::string Boundary(char key_space, absl::string_view full_key) {
+  if (full_key.empty()) return std::string(1, static_cast<char>(key_space + 1));
+  std::string key(1, key_space);
   absl::StrAppend(&key, full_key.substr(0, kCollectionBytes));
   if (full_key.size() <= kCollectionBytes) return key;
   const absl::string_view user_key = full_key.substr(kCollectionBytes);
-  if (space == kDataSpace) {
+  if (key_space == kDataSpace) {
     absl::StrAppend(&key, user_key);
   } else {
     AppendEscaped(user_key, &key);
@@ -62,8 +63,8 @@ bool ConsumeBytes(absl::string_view* in, uint32_t length, absl::string_view* byt
 std::vector<KeySpan> SpansOf(const RangeBounds& bounds) {
   CHECK_GE(bounds.start_key.size(), kCollectionBytes);
   std::vector<KeySpan> spans;
-  for (const char space : {kDataSpace, kHistorySpace, kLockSpace}) {
-    spans.push_back({Boundary(space, bounds.start_key), Boundary(space, bounds.end_key)});
+  for (const char key_space : {kDataSpace, kHistorySpace, kLockSpace}) {
+    spans.push_back({Boundary(key_space, bounds.start_key), Boundary(key_space, bounds.end_key)});
   }
   spans.push_back({RangeRowKey(bounds.range_id, kAppliedRow), RangeRowsEnd(bounds.range_id)});
   return spans;
@@ -84,7 +85,7 @@ absl::StatusOr<std::string> RangeSnapshotReader::Next() {
   while (span_ < rows_.size()) {
     EngineIterator& row = *rows_[span_];
     if (!row.Valid()) {
-      // Where only deletions lie, chunks have no rows.
+      // A long run of deleted entries produces chunks without rows.
       if (const std::string paused_at = row.paused_at(); !paused_at.empty()) {
         if (!chunk.empty()) return chunk;
         chunk.push_back(kChunkFormat);
@@ -129,8 +130,8 @@ absl::StatusOr<std::unique_ptr<RangeSnapshotWriter>> RangeSnapshotWriter::Begin(
 
 absl::Status RangeSnapshotWriter::PutExtraRows(const std::string* key) {
   while (!extra_rows_.empty() && (key == nullptr || extra_rows_.begin()->first < *key)) {
-    const auto& [other, value] = *extra_rows_.begin();
-    if (absl::Status status = staged_->Put(other, value); !status.ok()) return status;
+    const auto& [extra_key, value] = *extra_rows_.begin();
+    if (absl::Status status = staged_->Put(extra_key, value); !status.ok()) return status;
     extra_rows_.erase(extra_rows_.begin());
   }
   return absl::OkStatus();

@@ -1,4 +1,4 @@
-// Claims about snapshots of ranges: all rows and no others, chunk by chunk, and what is refused.
+// Tests that a snapshot carries exactly the rows of its range, and that bad chunks are refused.
 
 #include "kv/range_state/range_snapshot.h"
 
@@ -28,14 +28,14 @@ void Put(MemoryEngine* engine, const std::string& key, const std::string& value)
   ASSERT_TRUE(engine->Write(batch).ok());
 }
 
-// Rows of the range [b, d) and around it, in every space.
+// Writes rows inside and around the range [b, d) in every key space.
 void FillEngine(MemoryEngine* engine) {
   for (const char* key : {"a", "b", "bb", "c", "d", "e"}) {
     Put(engine, DataKey(3, key), std::string("data of ") + key);
-    for (const char space : {kLockSpace, kHistorySpace}) {
-      std::string escaped = space + FullKey(3, "");
+    for (const char key_space : {kLockSpace, kHistorySpace}) {
+      std::string escaped = key_space + FullKey(3, "");
       AppendEscaped(key, &escaped);
-      Put(engine, escaped, std::string(1, space) + " of " + key);
+      Put(engine, escaped, std::string(1, key_space) + " of " + key);
     }
   }
   for (const uint64_t range : {kRange - 1, kRange, kRange + 1}) {
@@ -212,7 +212,7 @@ TEST(RangeSnapshot, WhatIsReplacedMayBeWiderThanTheRange) {
   EXPECT_EQ(to.Get(DataKey(3, "z"))->value_or(""), "old");
 }
 
-// As in README.md.
+// This is the example in kv/README.md.
 TEST(RangeSnapshot, WritesTheDocumentedBytes) {
   MemoryEngine from;
   Put(&from, DataKey(10, "k1"), "v");

@@ -1,10 +1,4 @@
-// See session_table.h.
-//
-// Rows (each begins with a format byte; numbers are fixed 64-bit):
-//   queue          {front, back, due_ms of the front}: entries front <= n < back exist
-//   queue entry n  {client, due_ms}: when to look at the client again
-//   client         {remembered_since_ms, last_used_ms}
-//   outcome        {kind, sequence, bytes}; key: client, place (2 bytes)
+// See session_table.h. "Formats" in kv/README.md lists the four kinds of rows.
 
 #include "kv/range_state/session_table.h"
 
@@ -58,11 +52,12 @@ std::string OutcomesBegin(uint64_t range_id, uint64_t client_id) {
 
 }  // namespace
 
-// Clients in the order in which they have to be looked at; every client with a row has one entry.
+// Lists the clients in the order in which they are checked for being idle. Every client with a row
+// has one entry, which holds the time of its next check. Entries are numbered [front, back).
 struct SessionTable::Queue {
   uint64_t front = 0;
   uint64_t back = 0;
-  uint64_t due_ms = 0;  // Of the front; meaningless if empty.
+  uint64_t due_ms = 0;  // When the front entry is due, if there is one.
 
   absl::Status Read(uint64_t range_id, const IndexedBatch& batch) {
     absl::StatusOr<std::optional<std::string>> row =
@@ -139,7 +134,8 @@ absl::StatusOr<SessionTable::Admission> SessionTable::Admit(const RequestId& id)
   return Admission::kAdmitted;
 }
 
-// Adds the client if it is new and drops idle ones: twice as many as can be added.
+// Queues the client if it is new, and drops idle clients. A call adds at most one client and can
+// drop two, so idle clients do not pile up.
 absl::Status SessionTable::Enqueue(bool is_new) {
   Queue queue;
   absl::Status status = queue.Read(range_id_, *batch_);
@@ -167,7 +163,7 @@ absl::Status SessionTable::DropIdleClients(Queue* queue) {
     if (idle_until <= now_ms_) {
       batch_->Delete(ClientKey(range_id_, client_id));
       std::string end = OutcomesBegin(range_id_, client_id);
-      end.append("\xff\xff\xff", 3);  // Beyond any place.
+      end.append("\xff\xff\xff", 3);  // This sorts after every slot.
       batch_->DeleteRange(OutcomesBegin(range_id_, client_id), std::move(end));
     } else {
       queue->Push(range_id_, client_id, idle_until, batch_);
@@ -198,10 +194,10 @@ void SessionTable::WriteClient(uint64_t client_id, const Client& client) {
 }
 
 std::string SessionTable::OutcomeKey(uint64_t client_id, uint64_t sequence) const {
-  const uint64_t place = sequence % kSessionSlots;
+  const uint64_t slot = sequence % kSessionSlots;
   std::string key = OutcomesBegin(range_id_, client_id);
-  key.push_back(static_cast<char>(place >> 8));
-  key.push_back(static_cast<char>(place));
+  key.push_back(static_cast<char>(slot >> 8));
+  key.push_back(static_cast<char>(slot));
   return key;
 }
 

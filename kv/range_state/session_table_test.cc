@@ -1,5 +1,4 @@
-// The rules by which outcomes are remembered and forgotten [H-17], in the time of commands'
-// versions.
+// Tests when outcomes are remembered and forgotten [H-17]. Time comes from the commands' versions.
 
 #include "kv/range_state/session_table.h"
 
@@ -33,16 +32,16 @@ class Sessions : public ::testing::Test {
 
   RequestId Id(uint64_t client, uint64_t sequence) const { return {client, sequence, 0, now_ms_}; }
 
-  // Executes as a command would; what the table said.
+  // Uses the table as a command would, and returns the result of the lookup.
   LookupResult Execute(const RequestId& id, uint64_t range = kRange) {
     SessionTable table(range, ++version_ + (now_ms_ << 16), &batch_);
     const Admission admission = table.Admit(id).value();
     if (admission != Admission::kAdmitted) return LookupResult::kForgotten;
-    const LookupResult memory = table.Lookup(id.sequence, Operation::kSet, &remembered_).value();
-    if (memory == LookupResult::kNew) {
+    const LookupResult lookup = table.Lookup(id.sequence, Operation::kSet, &remembered_).value();
+    if (lookup == LookupResult::kNew) {
       table.Remember(id.sequence, Operation::kSet, "outcome " + std::to_string(id.sequence));
     }
-    return memory;
+    return lookup;
   }
   int CountRows() {
     int rows = 0;
@@ -108,21 +107,22 @@ TEST_F(Sessions, AnOutcomeIsKeptForTenIdleMinutes) {
 
 TEST_F(Sessions, ARequestIsNeverExecutedAgainHoweverLongItsClientIsIdle) {
   for (uint64_t idle_ms = 9 * kMinuteMs; idle_ms < 15 * kMinuteMs; idle_ms += 501) {
-    const uint64_t range = idle_ms;  // A table of its own.
-    // The worst client: its clock as far ahead as is admitted, `last used` as stale as it can be.
+    const uint64_t range = idle_ms;  // Each iteration has its own table.
+    // This is the worst case: the client's clock is as far ahead as allowed, and `last_used_ms` is
+    // as stale as possible.
     Execute(Id(1, 1), range);
     now_ms_ += kLastUsedGrainMs - 1;
     RequestId last = Id(1, 2);
     last.issued_at_ms += kClockAheadMaxMs;
     ASSERT_EQ(Execute(last, range), LookupResult::kNew);
     now_ms_ += idle_ms;
-    Execute(Id(2, 1), range);  // Drops the client, as soon as that is possible.
-    const LookupResult memory = Execute(last, range);
-    ASSERT_NE(memory, LookupResult::kNew) << "idle for " << idle_ms << " ms";
+    Execute(Id(2, 1), range);  // This drops client 1 if it has been idle for long enough.
+    const LookupResult lookup = Execute(last, range);
+    ASSERT_NE(lookup, LookupResult::kNew) << "idle for " << idle_ms << " ms";
     if (idle_ms <= 10 * kMinuteMs) {
-      ASSERT_EQ(memory, LookupResult::kRepeat);
+      ASSERT_EQ(lookup, LookupResult::kRepeat);
     } else if (idle_ms >= 12 * kMinuteMs) {
-      ASSERT_EQ(memory, LookupResult::kForgotten);
+      ASSERT_EQ(lookup, LookupResult::kForgotten);
     }
   }
 }
@@ -181,7 +181,7 @@ TEST_F(Sessions, RangesRememberApart) {
 TEST_F(Sessions, ACopyForASplitChildAnswersWhatTheParentAnswered) {
   Execute(Id(1, 1));
   ASSERT_TRUE(batch_.Commit().ok());
-  Execute(Id(1, 2));  // Not committed: the copy sees the turn.
+  Execute(Id(1, 2));  // This is not committed, so the copy must include pending edits.
   Execute(Id(2, 5));
   const uint64_t child = 77;
   ASSERT_TRUE(CopySessions(kRange, child, &batch_).ok());
@@ -195,7 +195,7 @@ TEST_F(Sessions, ACopyForASplitChildAnswersWhatTheParentAnswered) {
   EXPECT_EQ(Execute(Id(2, 6)), LookupResult::kNew);
 }
 
-TEST_F(Sessions, ACopyIsTheSameWhereverTheTurnBegan) {
+TEST_F(Sessions, ACopyDoesNotDependOnWhenTheBatchWasCommitted) {
   uint64_t hashes[2];
   for (int commit_between : {0, 1}) {
     MemoryEngine engine;
@@ -224,7 +224,7 @@ TEST_F(Sessions, ADamagedRowIsDataLoss) {
   EXPECT_EQ(table.Admit(Id(1, 2)).status().code(), absl::StatusCode::kDataLoss);
 }
 
-// Found by fuzzing: the first ended the process.
+// An inconsistent queue must give an error instead of failing a CHECK.
 TEST_F(Sessions, AQueueThatDoesNotFitItsClientsIsDataLoss) {
   Execute(Id(1, 1));
   std::string client = RangeRowKey(kRange, kSessionClientRow);
@@ -235,12 +235,13 @@ TEST_F(Sessions, AQueueThatDoesNotFitItsClientsIsDataLoss) {
   EXPECT_EQ(table.Admit(Id(2, 1)).status().code(), absl::StatusCode::kDataLoss);
 
   std::string queue(1, 1);
-  for (const uint64_t number : {9, 8, 0}) AppendFixed64(number, &queue);  // Front behind back.
+  // The front of this queue lies after its back.
+  for (const uint64_t number : {9, 8, 0}) AppendFixed64(number, &queue);
   batch_.Put(RangeRowKey(kRange, kSessionQueueRow), queue);
   EXPECT_EQ(table.Admit(Id(3, 1)).status().code(), absl::StatusCode::kDataLoss);
 }
 
-// What a request's executions are, whatever ranges it met.
+// Tests that a request runs at most once when ranges merge.
 class MergedSessions : public Sessions {
  protected:
   static constexpr uint64_t kLeft = 5;
@@ -266,7 +267,7 @@ TEST_F(MergedSessions, OutcomesOfBothRangesAreRemembered) {
   EXPECT_EQ(Execute(Id(2, 9), kLeft), LookupResult::kNew);
 }
 
-TEST_F(MergedSessions, TheHigherSequenceTakesThePlaceAndTheOtherIsForgotten) {
+TEST_F(MergedSessions, TheHigherSequenceTakesTheSlotAndTheOtherIsForgotten) {
   const RequestId low = Id(1, 7);
   const RequestId high = Id(1, 7 + kSessionSlots);
   EXPECT_EQ(Execute(low, kLeft), LookupResult::kNew);
@@ -276,7 +277,7 @@ TEST_F(MergedSessions, TheHigherSequenceTakesThePlaceAndTheOtherIsForgotten) {
   EXPECT_EQ(Execute(low, kLeft), LookupResult::kForgotten);
 }
 
-// The counter-example at SessionTable::Merge.
+// This is the last case of the proof at SessionTable::Merge.
 TEST_F(MergedSessions, WhatTheOtherRangeHasForgottenIsNotExecutedAgain) {
   for (const bool in_right : {true, false}) {
     const uint64_t idle = in_right ? kRight : kLeft;
@@ -304,17 +305,16 @@ TEST_F(MergedSessions, ClientsOfTheRightRangeAreDroppedWhenTheyAreIdle) {
     now_ms_ += kMinuteMs;
     Execute(Id(100 + static_cast<uint64_t>(minute), 1), kLeft);
   }
-  // Those of the last 12 minutes, with an entry in the queue and an outcome each.
+  // Only clients of about the last 12 minutes remain, each with three rows.
   EXPECT_LE(CountRows(), 3 * 14 + 1);
 }
 
-// Random requests to ranges that split and merge: each is executed at most once, and one that is
-// repeated at once is answered.
+// Sends random requests to ranges that split and merge. Each must be executed at most once.
 TEST_F(MergedSessions, NoRequestIsExecutedTwiceThroughSplitsAndMerges) {
   std::mt19937_64 random(20);
   struct Sent {
     RequestId id;
-    bool right;  // Where its key lies.
+    bool right;  // The request's key belongs to the right range.
   };
   std::vector<Sent> sent;
   std::map<std::pair<uint64_t, uint64_t>, int> executions;
@@ -322,12 +322,12 @@ TEST_F(MergedSessions, NoRequestIsExecutedTwiceThroughSplitsAndMerges) {
   bool divided = false;
   int repeats = 0;
   const auto execute = [&](const Sent& request) {
-    const LookupResult memory = Execute(request.id, divided && request.right ? kRight : kLeft);
-    if (memory == LookupResult::kRepeat) ++repeats;
-    if (memory == LookupResult::kNew) {
+    const LookupResult lookup = Execute(request.id, divided && request.right ? kRight : kLeft);
+    if (lookup == LookupResult::kRepeat) ++repeats;
+    if (lookup == LookupResult::kNew) {
       ++executions[std::make_pair(request.id.client_id, request.id.sequence)];
     }
-    return memory;
+    return lookup;
   };
   for (int step = 0; step < 30000; ++step) {
     now_ms_ += random() % (random() % 50 == 0 ? 3 * kMinuteMs : 2000);
