@@ -27,7 +27,7 @@ namespace rasputin::client {
 struct BulkOptions {
   std::string collection;
   // Of a batch. All that are under way together have no more operations than a server remembers of
-  // one client (session.h).
+  // one client (internal/session.h).
   size_t operations_max = 128;
   // Of a batch of more than one operation.
   size_t bytes_max = 512 << 10;

@@ -1,7 +1,7 @@
-// The command line program: hands arguments, environment and streams to client/cli.
+// The entry point of `rasputin`. It passes arguments, environment and streams to RunProgram.
 //
-// Also for what standard output is: where its reader has gone away, the program ends as by SIGPIPE,
-// like others; where its disk is full, what was written must not pass for the whole.
+// It also handles failures of standard output. If the reader has gone away, the program dies of
+// SIGPIPE as other tools do. If the disk is full, it makes the output recognizably incomplete.
 
 #include <fcntl.h>
 #include <poll.h>
@@ -24,14 +24,16 @@ bool ReaderGone() {
   return poll(&out, 1, 0) == 1 && (out.revents & (POLLERR | POLLHUP)) != 0;
 }
 
-// The size of standard output if it is a file of which only this program writes the end; -1: no.
+// Returns the size of standard output, or -1 if that is not a regular file or is in append mode,
+// where other programs may write to it too.
 off_t OutputSize() {
   struct stat file = {};
   const bool is_file = fstat(STDOUT_FILENO, &file) == 0 && S_ISREG(file.st_mode);
   return is_file && (fcntl(STDOUT_FILENO, F_GETFL) & O_APPEND) == 0 ? file.st_size : -1;
 }
 
-// A full disk may cut the output just between two rows: then the last one loses its end.
+// A full disk may end the output exactly between two rows, so that it looks complete. Cutting off
+// the end of the last row prevents that.
 void CutLastRow(off_t size_before) {
   constexpr off_t kEndOfRow = 2;
   const off_t size = OutputSize();
@@ -44,11 +46,11 @@ void CutLastRow(off_t size_before) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  // The system's Abseil watches every lock of gRPC's for deadlocks, which costs about 5% of the
-  // program's CPU time; none of the locks is ours. Before the first of them is taken.
+  // The system's Abseil checks all of gRPC's locks for deadlocks, which costs about 5% of the
+  // program's CPU time. This must be turned off before the first lock is taken.
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   signal(SIGPIPE, SIG_IGN);
-  // gRPC's own log would stand beside the one line that says what happened.
+  // gRPC's own log would distract from the program's one-line error message.
   setenv("GRPC_VERBOSITY", "NONE", 0);
   std::ios::sync_with_stdio(false);
   const char* endpoints = getenv("RASPUTIN_ENDPOINTS");

@@ -16,7 +16,7 @@ bool HasReason(const CallError& error, v1::ErrorReason reason) {
 }
 
 Failure FailureOfAttempt(const CallError& error) {
-  // The time of this attempt is over, not that of the call.
+  // Only this attempt has timed out. The call may still have time.
   if (error.code == absl::StatusCode::kDeadlineExceeded) {
     return error.detail.has_value() ? Failure::kNoRoute : Failure::kBroken;
   }
@@ -46,7 +46,7 @@ AttemptJudge::Next AttemptJudge::OnNotReached(const std::string& message, bool b
 AttemptJudge::Next AttemptJudge::OnError(const CallError& error, const std::string& address,
                                          bool better_route, RetryDuration time_left) {
   reached_ = true;
-  if (ExecutesNothing(error)) return PassOver(error, address, time_left);
+  if (ExecutesNothing(error)) return SkipNode(error, address, time_left);
   AttemptResult result;
   result.failure = FailureOfAttempt(error);
   result.repeatable = options_.repeatable;
@@ -56,7 +56,7 @@ AttemptJudge::Next AttemptJudge::OnError(const CallError& error, const std::stri
     result.retry_after = std::chrono::seconds(error.detail->retry_after().seconds()) +
                          std::chrono::nanoseconds(error.detail->retry_after().nanos());
   }
-  if (OutcomeIsUnknown(result.failure)) lost_ = true;
+  if (OutcomeIsUnknown(result.failure)) outcome_unknown_ = true;
   if (error.detail.has_value() && SaysNoLeader(*error.detail)) {
     no_leader_ = NoLeaderError(*error.detail);
   } else if (result.failure == Failure::kFinal ||
@@ -66,12 +66,12 @@ AttemptJudge::Next AttemptJudge::OnError(const CallError& error, const std::stri
   return {Decide(result), !error.detail.has_value(), ToAbslStatus(error)};
 }
 
-// Another node may execute it; if none does, each has been asked by the time that so many have said
-// so, because nodes that are down are passed over.
-AttemptJudge::Next AttemptJudge::PassOver(const CallError& error, const std::string& address,
+// Moves on from a node that serves no requests. The call fails after as many such answers as there
+// are nodes. By then every reachable node has been asked, because unreachable ones are skipped.
+AttemptJudge::Next AttemptJudge::SkipNode(const CallError& error, const std::string& address,
                                           RetryDuration time_left) {
   AttemptResult result;
-  result.failure = ++passed_over_ < options_.nodes ? Failure::kNoRoute : Failure::kFinal;
+  result.failure = ++nodes_skipped_ < options_.nodes ? Failure::kNoRoute : Failure::kFinal;
   result.repeatable = options_.repeatable;
   result.better_route = true;
   result.time_left = time_left;
@@ -86,11 +86,11 @@ RetryDecision AttemptJudge::Decide(const AttemptResult& result) {
   return decision;
 }
 
-// What is known of the range says more than that the last attempt got no answer.
+// The report that the range has no leader helps the user more than a final timeout does.
 absl::Status AttemptJudge::Conclude(const absl::Status& last) const {
   const absl::Status& status = no_leader_.ok() ? last : no_leader_;
-  if (!lost_ || !options_.mutation || OutcomeIsUnknown(status)) return status;
-  // What breaks a rule breaks it in every attempt.
+  if (!outcome_unknown_ || !options_.mutation || OutcomeIsUnknown(status)) return status;
+  // An invalid request is refused in every attempt, so it was never executed.
   if (ReasonOf(status) == v1::ERROR_REASON_INVALID_ARGUMENT) return status;
   return OutcomeUnknownError(absl::StrCat(
       "an attempt got no answer and may have been executed; the last one: ", status.message()));

@@ -1,8 +1,8 @@
-// What follows from each failed attempt of one call, and what became of the call in the end.
+// Decides after each failed attempt of a call whether to retry, and which error the call ends with.
 //
-// Deterministic: what happened and the time left come in, so that the simulator's callers decide by
-// the code that ships. Not responsible for connections, deadlines of attempts, routes (the caller
-// says whether it has a better one) and waiting. An object belongs to one call; not thread-safe.
+// It is deterministic: the failure and the remaining time are arguments, so the simulator's clients
+// run this same code. The caller handles connections, routes, deadlines and waiting. An object
+// serves one call and is not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_INTERNAL_ATTEMPT_JUDGE_H_
 #define RASPUTIN_CLIENT_INTERNAL_ATTEMPT_JUDGE_H_
@@ -18,15 +18,15 @@
 namespace rasputin::client {
 
 struct JudgeOptions {
-  // It changes something: a lost attempt leaves the outcome unknown.
+  // The call changes data, so an unanswered attempt leaves its outcome unknown.
   bool mutation = false;
-  // A repetition changes nothing: a read, or a mutation with a request id.
+  // The call is safe to repeat, as a read or a mutation with a request id is.
   bool repeatable = true;
-  // Nodes that can be asked.
+  // The number of nodes that the client can ask.
   size_t nodes = 1;
   // No attempt begins with less time left.
   RetryDuration time_min{};
-  // Of the random part of waits.
+  // Seeds the jitter of the waits between attempts.
   uint64_t seed = 0;
 };
 
@@ -34,36 +34,38 @@ class AttemptJudge {
  public:
   struct Next {
     RetryDecision decision;
-    bool elsewhere = false;  // Another node is to be asked unless a route names one.
-    absl::Status status;     // What this attempt says; Conclude says what the call does.
+    bool elsewhere = false;  // Ask another node next, unless a route names one.
+    absl::Status status;     // The error of this attempt. Conclude gives the error of the call.
   };
 
   explicit AttemptJudge(const JudgeOptions& options);
 
-  // The node that says this executes nothing for anyone: the detail tells nothing of routes.
+  // Returns whether the node serves no requests at all, because it is not initialized or the port
+  // is not a client port. Such an error carries no routing information.
   static bool ExecutesNothing(const CallError& error);
 
-  // No connection, so nothing was sent. `better_route`: there is a route not tried yet.
+  // Handles an attempt that was never sent because there was no connection. `better_route` says
+  // that the caller knows a route that it has not tried yet.
   Next OnNotReached(const std::string& message, bool better_route, RetryDuration time_left);
-  // `address`: of the node asked, for a sentence.
+  // Handles an attempt that was sent and failed. `address` names the node in error messages.
   Next OnError(const CallError& error, const std::string& address, bool better_route,
                RetryDuration time_left);
 
-  // Whether some attempt was sent.
+  // Returns whether any attempt was sent.
   bool reached() const { return reached_; }
-  // What the call failed with; `last` as the last attempt said it.
+  // Returns the error of the whole call, given the error of its last attempt.
   absl::Status Conclude(const absl::Status& last) const;
 
  private:
   RetryDecision Decide(const AttemptResult& result);
-  Next PassOver(const CallError& error, const std::string& address, RetryDuration time_left);
+  Next SkipNode(const CallError& error, const std::string& address, RetryDuration time_left);
 
   const JudgeOptions options_;
   Backoff backoff_;
   bool reached_ = false;
-  bool lost_ = false;       // Some attempt may have been executed.
-  absl::Status no_leader_;  // Not OK: what was last said of the range.
-  size_t passed_over_ = 0;  // Attempts at nodes that execute nothing.
+  bool outcome_unknown_ = false;  // Some attempt may have been executed.
+  absl::Status no_leader_;        // Holds an error while the range is reported to have no leader.
+  size_t nodes_skipped_ = 0;      // Counts the attempts for which ExecutesNothing was true.
 };
 
 }  // namespace rasputin::client

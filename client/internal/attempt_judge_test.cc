@@ -1,4 +1,4 @@
-// What follows from attempts, and what a call is said to have come to.
+// Tests when a failed attempt is retried, and which error the call ends with.
 
 #include "client/internal/attempt_judge.h"
 

@@ -19,8 +19,8 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-// The longest look at what else listens at an endpoint.
-constexpr auto kLookPatience = std::chrono::milliseconds(200);
+// Limits the check whether another kind of service listens at an endpoint.
+constexpr auto kProbeTimeout = std::chrono::milliseconds(200);
 
 constexpr auto kHalfMillisecond = std::chrono::microseconds(500);
 
@@ -29,8 +29,8 @@ std::chrono::system_clock::time_point ToSystem(Clock::time_point time) {
          std::chrono::duration_cast<std::chrono::system_clock::duration>(time - Clock::now());
 }
 
-// An attempt that has not so much time left is not begun: gRPC would most likely cut it off, and a
-// definite refusal would become an unknown outcome.
+// No attempt begins with less time left. gRPC would probably cut it off, which would turn a
+// definite refusal into an unknown outcome.
 constexpr std::chrono::nanoseconds kAttemptTimeMin = std::chrono::milliseconds(50);
 
 class Attempts {
@@ -76,7 +76,7 @@ class Attempts {
     return std::min(options_.deadline, now + options_.attempt_time_max);
   }
 
-  // Until then a connection is waited for.
+  // Returns the time until which to wait for a connection.
   Clock::time_point ConnectUntil() const {
     const Clock::time_point last = options_.deadline - time_min_;
     if (judge_.reached() || options_.connect_time_max.count() == 0) return last;
@@ -86,21 +86,21 @@ class Attempts {
   absl::Status NotReached() const {
     const std::string where = absl::StrCat("no node could be reached at ", endpoints_->ToString());
     if (judge_.reached()) return NotReachedError(where);
-    return NotReachedError(absl::StrCat(where, " within ", Patience(), WhatAnswersElse()));
+    return NotReachedError(absl::StrCat(where, " within ", ConnectTimeoutText(), WrongPortHint()));
   }
 
-  // How long a connection was waited for at most.
-  std::string Patience() const {
-    auto patience = options_.deadline - started_;
+  // Formats the longest time that the call could wait for a connection.
+  std::string ConnectTimeoutText() const {
+    auto timeout = options_.deadline - started_;
     const auto limit = options_.connect_time_max;
-    if (limit.count() != 0 && limit < patience) patience = limit;
-    return TimeText(patience);
+    if (limit.count() != 0 && limit < timeout) timeout = limit;
+    return TimeText(timeout);
   }
 
-  // Where something accepts connections and does not speak gRPC, the port is most likely wrong.
-  std::string WhatAnswersElse() const {
+  // If an endpoint accepts connections but does not speak gRPC, its port is probably wrong.
+  std::string WrongPortHint() const {
     for (const std::string& address : endpoints_->addresses()) {
-      if (!AcceptsConnections(address, kLookPatience)) continue;
+      if (!AcceptsConnections(address, kProbeTimeout)) continue;
       return absl::StrCat(", though something listens at ", address,
                           " that does not answer as a client port does (9090 is for HTTP)");
     }
@@ -109,9 +109,9 @@ class Attempts {
 
   AttemptJudge::Next Failed(const CallError& error, const grpc::Channel* channel) {
     const std::string address = endpoints_->AddressOf(channel);
-    const bool says_routes = !AttemptJudge::ExecutesNothing(error);
+    const bool has_routes = !AttemptJudge::ExecutesNothing(error);
     const bool better_route =
-        hooks_.learn && hooks_.learn(says_routes ? error.detail : std::nullopt, address);
+        hooks_.learn && hooks_.learn(has_routes ? error.detail : std::nullopt, address);
     return judge_.OnError(error, address, better_route, options_.deadline - Clock::now());
   }
 

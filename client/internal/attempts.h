@@ -1,10 +1,8 @@
-// One call with all its attempts: connects, calls, learns from errors, waits, tries again, and says
-// what became of it.
+// The retry loop of one call: it connects, sends, learns from errors, waits and tries again.
 //
-// Not responsible for knowing routes (the hooks do) nor for request ids. A repetition must be safe:
-// the caller passes reads, idempotent calls, and mutations with a request id, or says that the call
-// is not `repeatable`. Blocking; the
-// functions are thread-safe as far as the hooks are.
+// The caller supplies routes through hooks and sets request ids itself. A call must be safe to
+// repeat (a read, an idempotent call or a mutation with a request id), or else `repeatable` must be
+// false. RunAttempts blocks, and it is thread-safe if the hooks are.
 
 #ifndef RASPUTIN_CLIENT_INTERNAL_ATTEMPTS_H_
 #define RASPUTIN_CLIENT_INTERNAL_ATTEMPTS_H_
@@ -26,37 +24,38 @@
 namespace rasputin::client {
 
 struct AttemptOptions {
-  // Of the call with all its attempts.
+  // The deadline of the whole call, including all attempts.
   std::chrono::steady_clock::time_point deadline;
-  // Of one attempt, so that a node that hangs does not take the whole deadline; 0: no limit.
+  // Limits one attempt, so that a hanging node does not use up the deadline. 0 means no limit.
   std::chrono::nanoseconds attempt_time_max{0};
-  // After so long without a connection to any node the call ends; 0: only at the deadline.
+  // The call fails if it has reached no node after this long. With 0 it tries until the deadline.
   std::chrono::nanoseconds connect_time_max{0};
-  // It changes something: a lost attempt leaves the outcome unknown.
+  // The call changes data, so an unanswered attempt leaves its outcome unknown.
   bool mutation = false;
-  // A repetition changes nothing. Otherwise a lost attempt is the last one.
+  // The call is safe to repeat. If it is not, an unanswered attempt ends the call.
   bool repeatable = true;
-  // Of the random part of waits.
+  // Seeds the jitter of the waits between attempts.
   uint64_t seed = 0;
 };
 
 struct AttemptHooks {
-  // The address to try next; "": any.
+  // Returns the address to try next, or "" if any node will do.
   std::function<std::string()> address;
-  // Takes over what an error from `address` says (no detail: the node could not be reached or the
-  // connection broke). True: `address` has now another answer. Optional.
+  // Updates the routes after an error from a node. There is no detail if the node was unreachable
+  // or the connection broke. Returns true if the hook `address` now gives another result. This hook
+  // is optional.
   std::function<bool(const std::optional<v1::ErrorDetail>&, const std::string& address)> learn;
-  // The call itself; the context has its deadline.
+  // Makes one attempt. The context already has its deadline.
   std::function<grpc::Status(const std::shared_ptr<grpc::Channel>&, grpc::ClientContext*)> call;
 };
 
-// OK, or the last error as ToAbslStatus gives it, except: NotReachedError if no attempt was ever
-// sent, and OutcomeUnknownError if an earlier attempt of a mutation may have been executed and the
-// last one does not tell.
+// Returns OK, or the last error as ToAbslStatus converts it, with two exceptions. It returns
+// NotReachedError if no attempt was ever sent. It returns OutcomeUnknownError if an earlier attempt
+// of a mutation may have been executed and the last error does not settle that.
 absl::Status RunAttempts(const AttemptOptions& options, Endpoints* endpoints,
                          const AttemptHooks& hooks);
 
-// For sentences: "10 s" or "300 ms".
+// Formats a duration for error messages, such as "10 s" or "300 ms".
 std::string TimeText(std::chrono::nanoseconds time);
 
 }  // namespace rasputin::client

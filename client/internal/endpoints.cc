@@ -24,17 +24,17 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-constexpr int kReconnectMinMs = 100;  // gRPC takes no less.
+constexpr int kReconnectMinMs = 100;  // This is the lowest value that gRPC accepts.
 constexpr int kReconnectMaxMs = 1000;
-// gRPC's GRPC_ARG_MIN_RECONNECT_BACKOFF_MS is the time for a connection to be made, which takes two
-// round trips. Not its default of 20 s: a node whose machine was off and has come back is asked
-// anew by then, while the kernel asks less and less often.
+// Despite its name, GRPC_ARG_MIN_RECONNECT_BACKOFF_MS is the timeout for making a connection, which
+// takes two round trips. Its default of 20 s is too long: the kernel resends SYN less and less
+// often, so a machine that comes back would be noticed late.
 constexpr int kConnectTimeMs = 5000;
 
-// How long one node is waited for before the next is tried as well (RFC 8305 recommends it).
+// A node has this long to connect before the next one is tried as well, as RFC 8305 recommends.
 constexpr auto kHeadStart = std::chrono::milliseconds(250);
-// The first channel that is not connected yet is watched; the others are looked at so often.
-constexpr auto kLookInterval = std::chrono::milliseconds(10);
+// Connect blocks on one channel and polls the others at this interval.
+constexpr auto kPollInterval = std::chrono::milliseconds(10);
 
 bool IsReady(const std::shared_ptr<grpc::Channel>& channel) {
   return channel->GetState(/*try_to_connect=*/true) == GRPC_CHANNEL_READY;
@@ -86,7 +86,7 @@ std::shared_ptr<grpc::Channel> Endpoints::Connect(const std::string& preferred,
                                                   Clock::time_point until) {
   bool late = false;
   const std::vector<std::shared_ptr<grpc::Channel>> channels = Candidates(preferred, &late);
-  size_t begun = 0;  // So many are being connected to.
+  size_t begun = 0;  // The number of channels that have started to connect.
   Clock::time_point next_begins = Clock::now();
   while (true) {
     const auto end = channels.begin() + static_cast<ptrdiff_t>(begun);
@@ -103,11 +103,11 @@ std::shared_ptr<grpc::Channel> Endpoints::Connect(const std::string& preferred,
       continue;
     }
     if (now >= until) return nullptr;
-    Clock::time_point look = std::min(until, now + kLookInterval);
-    if (begun < channels.size()) look = std::min(look, next_begins);
+    Clock::time_point poll_at = std::min(until, now + kPollInterval);
+    if (begun < channels.size()) poll_at = std::min(poll_at, next_begins);
     const auto& watched = channels[begun - 1];
     watched->WaitForStateChange(watched->GetState(/*try_to_connect=*/true),
-                                std::chrono::system_clock::now() + (look - now));
+                                std::chrono::system_clock::now() + (poll_at - now));
   }
 }
 
@@ -143,7 +143,7 @@ void Endpoints::Advance() {
 
 std::string Endpoints::ToString() const { return absl::StrJoin(addresses_, ","); }
 
-bool AcceptsConnections(const std::string& address, std::chrono::milliseconds patience) {
+bool AcceptsConnections(const std::string& address, std::chrono::milliseconds timeout) {
   const std::optional<HostPort> where = SplitHostPort(address);
   if (!where.has_value()) return false;
   addrinfo wanted = {};
@@ -158,7 +158,7 @@ bool AcceptsConnections(const std::string& address, std::chrono::milliseconds pa
     pollfd waiting = {fd, POLLOUT, 0};
     int error = 0;
     socklen_t size = sizeof(error);
-    accepted = poll(&waiting, 1, static_cast<int>(patience.count())) == 1 &&
+    accepted = poll(&waiting, 1, static_cast<int>(timeout.count())) == 1 &&
                getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) == 0 && error == 0;
   }
   if (fd >= 0) close(fd);

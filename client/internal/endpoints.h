@@ -1,7 +1,7 @@
-// Channels to nodes by address, and which of them is connected first.
+// Keeps one gRPC channel for each node and chooses a connected one for a call.
 //
-// gRPC moves a connection on only while some thread waits for it (otherwise every 5 s: its issue
-// 28866), so whoever has nothing better to do waits in Connect. Thread-safe.
+// gRPC only makes progress on a connection while some thread waits for it, and otherwise every 5 s
+// (gRPC's issue 28866). Callers that may block should therefore use Connect. Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_INTERNAL_ENDPOINTS_H_
 #define RASPUTIN_CLIENT_INTERNAL_ENDPOINTS_H_
@@ -19,22 +19,23 @@ namespace rasputin::client {
 
 class Endpoints {
  public:
-  // At least one address (CHECK).
+  // There must be at least one address (CHECK).
   explicit Endpoints(std::vector<std::string> addresses);
 
-  // A connected channel: to `preferred` ("": none) if it is connected soon, else to the first of
-  // the given addresses that is. One that comes back while this waits is noticed at once. Null:
-  // none until then.
+  // Waits for a connected channel. It chooses `preferred` if that is not empty and connects soon,
+  // and otherwise the first configured address that connects. A node that comes back during the
+  // wait is noticed at once. Returns null if no channel has connected by `until`.
   std::shared_ptr<grpc::Channel> Connect(const std::string& preferred,
                                          std::chrono::steady_clock::time_point until);
-  // For those who do not wait: the channel to `preferred` ("": none) unless it is failing, else the
-  // next of the given addresses that is not, else simply the next. Connecting begins at once.
+  // Chooses a channel without waiting, and starts to connect it. The candidates are `preferred`,
+  // unless it is empty, and then the configured addresses. Returns the first candidate that is not
+  // failing, or the very first if all are failing.
   std::shared_ptr<grpc::Channel> Pick(const std::string& preferred);
-  // The address of a channel that Connect or Pick gave.
+  // Returns the address of a channel from Connect or Pick.
   std::string AddressOf(const grpc::Channel* channel);
-  // Passes on to the next address for calls without preference.
+  // Makes calls without a preferred node start with the next address.
   void Advance();
-  // The given addresses, separated by commas.
+  // Returns the configured addresses, separated by commas.
   std::string ToString() const;
   size_t size() const { return addresses_.size(); }
   const std::vector<std::string>& addresses() const { return addresses_; }
@@ -42,11 +43,11 @@ class Endpoints {
  private:
   struct Node {
     std::shared_ptr<grpc::Channel> channel;
-    bool late = false;  // Was waited for in vain, and is not connected since.
+    bool late = false;  // The last wait for this node failed, so it gets no head start.
   };
 
-  Node* NodeAt(const std::string& address);  // Under `mutex_`.
-  // In the order in which they are tried. The first one may be waited for unless it is `late`.
+  Node* NodeAt(const std::string& address);  // The caller holds `mutex_`.
+  // Returns the channels in the order in which to try them, and sets `*late` for the first one.
   std::vector<std::shared_ptr<grpc::Channel>> Candidates(const std::string& preferred, bool* late);
   void SetLate(const grpc::Channel* channel, bool late);
 
@@ -56,13 +57,13 @@ class Endpoints {
   std::map<std::string, Node> nodes_;
 };
 
-// A channel with the settings that every client of ours uses: no size limit below the server's,
-// quick reconnection (at most 1 s between attempts), 5 s for a connection to be made.
+// Creates a channel with the settings of all our clients. It accepts responses of any size, waits
+// at most 1 s between attempts to reconnect, and allows 5 s for a connection to be made.
 std::shared_ptr<grpc::Channel> NewChannel(const std::string& address);
 
-// Whether anything at all takes a TCP connection at HOST:PORT. Waits at most `patience`, besides
-// the time to look the name up.
-bool AcceptsConnections(const std::string& address, std::chrono::milliseconds patience);
+// Returns whether anything accepts a TCP connection at HOST:PORT. It waits at most `timeout`, plus
+// the time to resolve the name.
+bool AcceptsConnections(const std::string& address, std::chrono::milliseconds timeout);
 
 }  // namespace rasputin::client
 

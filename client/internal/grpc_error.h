@@ -1,6 +1,6 @@
-// The error of a gRPC call as status.h takes it.
+// Converts a grpc::Status to the CallError of client/status.h.
 //
-// Pure; the one place where the two meet, so that what is decided from an error needs no gRPC.
+// The conversion has its own header so that code which judges errors does not depend on gRPC.
 
 #ifndef RASPUTIN_CLIENT_INTERNAL_GRPC_ERROR_H_
 #define RASPUTIN_CLIENT_INTERNAL_GRPC_ERROR_H_
@@ -12,7 +12,7 @@
 
 namespace rasputin::client {
 
-// Must not be OK.
+// `status` must not be OK.
 inline CallError ErrorOf(const grpc::Status& status) {
   return MakeCallError(static_cast<absl::StatusCode>(status.error_code()), status.error_message(),
                        status.error_details());

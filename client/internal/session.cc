@@ -7,9 +7,8 @@
 namespace rasputin::client {
 namespace {
 
-// What a server keeps for one client (kSessionSlots of kv/range_state/session_table.h): a sequence
-// so far above an unanswered one takes its place, and the older request is refused as
-// SESSION_EXPIRED.
+// This equals kSessionSlots in kv/range_state/session_table.h. A sequence this far above an
+// unanswered one would take its slot, and the older request would fail with SESSION_EXPIRED.
 constexpr uint64_t kSequencesMax = 1024;
 
 }  // namespace
@@ -20,7 +19,7 @@ Session::Session(NewClientId new_client_id)
 type::v1::RequestId Session::Begin(uint64_t operations, uint64_t now_ms) {
   const std::lock_guard<std::mutex> lock(mutex_);
   if (!open_.empty() && next_sequence_ + operations - *open_.begin() > kSequencesMax) {
-    // The requests of the old id keep it; nothing new will be asked in its name.
+    // Open requests keep the old client id, but no new request will use it.
     client_id_ = new_client_id_();
     next_sequence_ = 1;
     open_.clear();

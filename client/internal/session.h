@@ -1,8 +1,7 @@
-// Gives request ids: who we are, which request this is, which results we have.
+// Issues the request ids of one client, with which a repeated mutation is executed once [H-17].
 //
-// One per client object; with it a mutation may be sent again and is executed once [H-17]. The
-// sequences in flight of one client id never span more than what servers remember of a client: a
-// request that would go beyond begins a new id. Thread-safe.
+// Servers remember only a window of sequence numbers for each client id. If a new request would
+// push an unanswered one out of that window, the session switches to a new client id. Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_INTERNAL_SESSION_H_
 #define RASPUTIN_CLIENT_INTERNAL_SESSION_H_
@@ -18,14 +17,14 @@ namespace rasputin::client {
 
 class Session {
  public:
-  // Gives a random number, not 0, that no client had before.
+  // Returns a random number other than 0 that no client has used before.
   using NewClientId = std::function<uint64_t()>;
   explicit Session(NewClientId new_client_id);
 
-  // The id of a new request of `operations` operations (a batch takes one number for each; at most
-  // 1,024). Valid until Done is called with it.
+  // Returns the id for a new request. Each of its `operations` (at most 1,024) takes one sequence
+  // number. The id is valid until it is passed to Done.
   type::v1::RequestId Begin(uint64_t operations, uint64_t now_ms);
-  // The result of the request has arrived, or nobody will ask for it again.
+  // Reports that the request was answered or will not be sent again.
   void Done(const type::v1::RequestId& id);
 
  private:
@@ -33,7 +32,7 @@ class Session {
   std::mutex mutex_;
   uint64_t client_id_;
   uint64_t next_sequence_ = 1;
-  std::set<uint64_t> open_;  // First numbers of requests of this id under way.
+  std::set<uint64_t> open_;  // The first sequence of each open request of `client_id_`.
 };
 
 }  // namespace rasputin::client

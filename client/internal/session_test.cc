@@ -1,4 +1,4 @@
-// Request ids: unique, and acknowledged only when the results are there.
+// Tests that request ids are unique and are only acknowledged once their results have arrived.
 
 #include "client/internal/session.h"
 
@@ -29,8 +29,8 @@ TEST(Session, AcknowledgesOnlyBelowTheOldestRequestStillOpen) {
   EXPECT_EQ(session.Begin(1, 1).acked_below(), 3u);
 }
 
-// A server keeps 1,024 outcomes of a client by sequence mod 1,024; beyond that the request that is
-// still open would be answered as expired, though it was never executed.
+// A server keeps a client's outcomes in 1,024 slots. With a wider window, a request that is still
+// open would be refused as expired although it was never executed.
 TEST(Session, TakesANewIdRatherThanSpanMoreThanServersRemember) {
   uint64_t last_id = 0;
   Session session([&] { return ++last_id; });

@@ -1,4 +1,4 @@
-// See fake_server.h. One lock around everything; calls that hang wait outside of it.
+// See fake_server.h. One mutex guards all state. A hanging call releases it while it waits.
 
 #include "client/testing/fake_server.h"
 
@@ -69,7 +69,7 @@ grpc::Status ToStatus(const FakeFailure& failure) {
   return {code, failure.message, rich.SerializeAsString()};
 }
 
-// What the services share.
+// The state that all services share.
 struct State {
   struct Stored {
     std::string value;
@@ -81,7 +81,8 @@ struct State {
   bool stopping = false;
   std::map<std::string, Stored> rows;
   uint64_t version = 100;
-  std::map<std::pair<uint64_t, uint64_t>, std::string> outcomes;  // By client and sequence.
+  // The encoded responses, keyed by client id and sequence.
+  std::map<std::pair<uint64_t, uint64_t>, std::string> outcomes;
   std::map<std::string, std::deque<FakeFailure>> failures;
   std::map<std::string, int> calls;
   int break_scan_after = -1;
@@ -90,7 +91,7 @@ struct State {
   bool initialized = true;
   bool meta_available = true;
   bool paused = false;
-  type::v1::RangeDescriptor range = FakeRange();  // As changes of its members left it.
+  type::v1::RangeDescriptor range = FakeRange();  // Replica changes and merges update it.
 
   // Executes the call unless it was told to fail.
   grpc::Status Call(grpc::ServerContext* context, const std::string& method,
@@ -111,14 +112,14 @@ struct State {
     return ToStatus(failure);
   }
 
-  // Between two rows of a scan. False: the server stops.
+  // Waits between two rows of a scan. Returns false if the server is stopping.
   bool Pause() {
     std::unique_lock<std::mutex> lock(mutex);
     if (scan_pause.count() == 0) return !stopping;
     return !stopping_changed.wait_for(lock, scan_pause, [this] { return stopping; });
   }
 
-  // As Call, for a mutation, which is executed once for each RequestId.
+  // Works like Call, but executes a mutation only once for each RequestId.
   template <typename Request, typename Response>
   grpc::Status Mutate(grpc::ServerContext* context, const std::string& method,
                       const Request& request, Response* response,
@@ -375,7 +376,8 @@ class FakeClusterService : public ClusterService::Service {
                         [&] { state_->paused = request->paused(); });
   }
 
-  // Store 1 withdraws; store 2 has just heard the one that is called dead, if that is store 9.
+  // Store 1 always withdraws. If the request names store 9, store 2 refuses as if it had just heard
+  // from that store.
   grpc::Status WithdrawPromises(grpc::ServerContext* context,
                                 const admin::v1::WithdrawPromisesRequest* request,
                                 admin::v1::WithdrawPromisesResponse* response) override {
@@ -540,7 +542,7 @@ class FakeServer::Impl {
     server_->Shutdown();
   }
 
-  // Runs `use` with everything under the lock.
+  // Calls `use` with the state while holding the mutex.
   template <typename Use>
   auto With(const Use& use) {
     const std::lock_guard<std::mutex> lock(state_.mutex);
@@ -606,7 +608,7 @@ std::string FakeServer::Value(const std::string& key) const {
 
 namespace {
 
-// A socket that is bound to a free port of the loopback, and its address.
+// Binds a socket to a free loopback port, and returns it with its address.
 std::pair<int, std::string> BindAnywhere() {
   const int bound = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   sockaddr_in address = {};

@@ -1,7 +1,7 @@
-// A node made for tests: one range in memory, answers and failures as the test wants them.
+// A fake node for tests of clients. It holds one range in memory and fails calls on request.
 //
-// Listens on the loopback at a port of its own. Executes each RequestId once, as a real range does.
-// Thread-safe. Not responsible for replication, leases or limits.
+// It listens on the loopback and executes each RequestId once, as a real range does. It has no
+// replication, leases or limits. Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_TESTING_FAKE_SERVER_H_
 #define RASPUTIN_CLIENT_TESTING_FAKE_SERVER_H_
@@ -14,44 +14,44 @@
 
 namespace rasputin::client {
 
-// What a call gets instead of its answer.
+// Describes the error that a call gets instead of its response.
 struct FakeFailure {
-  int code = 14;                                          // gRPC's; 14 is UNAVAILABLE.
-  v1::ErrorReason reason = v1::ERROR_REASON_UNSPECIFIED;  // Unspecified: no ErrorDetail.
+  int code = 14;                                          // A gRPC code; 14 is UNAVAILABLE.
+  v1::ErrorReason reason = v1::ERROR_REASON_UNSPECIFIED;  // By default there is no ErrorDetail.
   std::string message = "made by the test";
-  std::string hint_address;     // Client address of the store to try, of store 2.
-  bool names_range = false;     // Names the range although there is no hint.
-  bool executed = false;        // The operation happens all the same; only its answer is lost.
-  int retry_after_seconds = 0;  // Advice that comes with a reason.
-  bool hangs = false;           // No answer before the deadline.
+  std::string hint_address;     // If set, the error points to store 2 at this client address.
+  bool names_range = false;     // The error names the range even without a hint.
+  bool executed = false;        // The operation is executed, and only its response is lost.
+  int retry_after_seconds = 0;  // This advice is only sent together with a reason.
+  bool hangs = false;           // The server does not answer before the deadline.
 };
 
 class FakeServer {
  public:
-  // `address`: where to listen, HOST:PORT; by default at a free port of the loopback.
+  // Listens at `address` (HOST:PORT). The default is a free port on the loopback.
   explicit FakeServer(const std::string& address = "127.0.0.1:0");
   ~FakeServer();
   FakeServer(const FakeServer&) = delete;
   FakeServer& operator=(const FakeServer&) = delete;
 
   const std::string& address() const;
-  // Methods by name: "Get", "Set", "LookupRange", ... The next `times` calls fail like this, after
-  // those that were told to fail before. "Batch:KEY" is the operation on KEY in a batch.
+  // Queues `failure` for `times` calls of `method`, such as "Get" or "LookupRange", after any
+  // failures that are already queued. "Batch:KEY" names the operation on KEY within a batch.
   void Fail(const std::string& method, const FakeFailure& failure, int times = 1);
   int Calls(const std::string& method) const;
-  // A scan breaks once after so many rows.
+  // Makes one scan break off after this many rows.
   void BreakScanAfter(int rows);
-  // The next two scans after the break fail like this.
+  // Makes the next two scans after that break fail with `failure`.
   void FailAfterBreak(const FakeFailure& failure);
-  // Each row of a scan comes so long after the one before.
+  // Makes scans pause before each row.
   void SlowDownScans(std::chrono::milliseconds pause);
-  // What the directory says; by default this server.
+  // Sets the leader's address in the directory's answers. The default is this server.
   void SetLeader(const std::string& client_address);
-  // Without: the status counts no ranges, and no store but the one that answers can be reached.
+  // If false, GetStatus reports no ranges and only this store as reachable.
   void SetMetaAvailable(bool available);
   void SetInitialized(bool initialized);
   void Put(const std::string& key, const std::string& value);
-  // "" if the key is missing.
+  // Returns "" if the key is missing.
   std::string Value(const std::string& key) const;
 
  private:
@@ -59,10 +59,10 @@ class FakeServer {
   std::unique_ptr<Impl> impl_;
 };
 
-// An address on which nothing listens.
+// Returns a loopback address at which nothing listens.
 std::string DeadAddress();
 
-// Accepts connections at an address of its own and never says a word.
+// Accepts connections at a free loopback port and never sends anything.
 class SilentListener {
  public:
   SilentListener();
