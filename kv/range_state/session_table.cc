@@ -232,8 +232,6 @@ void SessionTable::Remember(uint64_t sequence, Operation kind, absl::string_view
   batch_->Put(OutcomeKey(id_.client_id, sequence), std::move(row));
 }
 
-// ---- Merging.
-
 absl::StatusOr<SessionTable::Clients> SessionTable::ListClients(uint64_t range_id,
                                                                 const IndexedBatch& batch) {
   Clients clients;
@@ -254,7 +252,8 @@ absl::StatusOr<SessionTable::Clients> SessionTable::ListClients(uint64_t range_i
   return clients;
 }
 
-// The higher sequence takes the place, as if it had come last: the other one is forgotten.
+// If both ranges use a slot, the higher sequence wins as if it had come last. The lower one is
+// forgotten.
 absl::Status SessionTable::MergeOutcomes(uint64_t from, uint64_t into, IndexedBatch* batch) {
   const std::string begin = RangeRowKey(from, kSessionOutcomeRow);
   const std::string own = RangeRowKey(into, kSessionOutcomeRow);
@@ -280,16 +279,17 @@ absl::Status SessionTable::MergeOutcomes(uint64_t from, uint64_t into, IndexedBa
   return status;
 }
 
-// Why nothing is executed again. Let one of the two ranges have executed sequence s of client c.
-//  - It remembers the outcome: the place holds s afterwards, or a higher sequence, which proves
-//    that s was forgotten.
-//  - It has c, but not the outcome: then the place holds a higher sequence, or s was issued at or
-//    before its `remembered since`, of which the later one counts afterwards.
-//  - It has dropped c, at a version V at or below the merge's version M: s was issued at or before
-//    V - kIssuedAgeMax (see kIdleDropMs). If the other range has c, `remembered since` is raised to
-//    M - kIssuedAgeMax. Counter-example without it: c goes on with the other range for an hour,
-//    which remembers it since long before s. If neither has c, it is admitted anew at a version
-//    above M, by which s is too old.
+// No request runs again after a merge. Suppose that one of the two ranges has executed sequence s
+// of client c. There are three cases.
+// - The range still has the outcome. After the merge the slot holds s, or a higher sequence, which
+//   proves that s was forgotten.
+// - The range has c but not the outcome. Then the slot holds a higher sequence, or s was issued no
+//   later than remembered_since_ms. The merge keeps the higher value of each.
+// - The range dropped c at a time V, no later than the time M of the merge. Then s was issued no
+//   later than V - kIssuedAgeMaxMs (see kIdleDropMs). If neither range has c, c is admitted anew
+//   after M, when s is too old. If the other range has c, the merge raises remembered_since_ms to M
+//   - kIssuedAgeMaxMs. Without that step, s would look new if c had kept using the other range
+//   since before s.
 absl::Status SessionTable::Merge(uint64_t from, uint64_t into, uint64_t version,
                                  IndexedBatch* batch) {
   const absl::StatusOr<Clients> theirs = ListClients(from, *batch);
@@ -317,7 +317,7 @@ absl::Status SessionTable::Merge(uint64_t from, uint64_t into, uint64_t version,
     Client merged = client;
     merged.remembered_since_ms = std::max(client.remembered_since_ms, unknown_since_ms);
     table.WriteClient(id, merged);
-    // Behind all others, as late as any can be due: the queue stays in order.
+    // No entry is due later than this, so the queue stays in order.
     queue.Push(into, id, now_ms + kIdleDropMs, batch);
   }
   if (!theirs->empty()) queue.Write(into, batch);
