@@ -4,7 +4,7 @@
 REPRESENTATIVES = {
     "api": "//api/rasputin/type/v1:type",
     "client": "//client/internal:session",
-    "client/route": "//client/route:full_key",
+    "client/route": "//client/route:host_port",
     "consensus": "//consensus/log:segment_file",
     "consensus/core": "//consensus/core:types",
     "consensus/lease": "//consensus/lease:message",

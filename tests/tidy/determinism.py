@@ -98,7 +98,7 @@ _BANNED_CALLS = (
 )
 
 # The programs may tell the system's Abseil, whose mutexes gRPC uses, to leave deadlocks unwatched.
-_MAINS = ("client/main.cc", "server/main.cc")
+_MAINS = ("client/cli/main.cc", "server/main.cc")
 _DETECTION_OFF = re.compile(
     r'#include "absl/synchronization/mutex\.h"'
     r"|absl::SetMutexDeadlockDetectionMode\(absl::OnDeadlockCycle::kIgnore\)")

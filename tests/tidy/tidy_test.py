@@ -261,7 +261,7 @@ class DeterminismTest(unittest.TestCase):
     def test_lets_only_mains_turn_deadlock_detection_off(self):
         text = ('#include "absl/synchronization/mutex.h"\n'
                 "absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);\n")
-        for path, rules in (("server/main.cc", []), ("client/main.cc", []),
+        for path, rules in (("server/main.cc", []), ("client/cli/main.cc", []),
                             ("server/a.cc", ["mutex", "mutex"])):
             findings = determinism.check_banned_calls(SourceFile(path, text))
             self.assertEqual(rules, [finding.rule for finding in findings], path)
