@@ -22,7 +22,7 @@ ABSL_FLAG(int, patience, 1800, "seconds after which a phase counts as not finish
 ABSL_FLAG(std::string, show, "all", "lost, drained, or all");
 
 int main(int argc, char** argv) {
-  absl::SetProgramUsageMessage("a cluster that looks after itself; see tests/README.md");
+  absl::SetProgramUsageMessage("loses and retires stores; see range/placement/README.md");
   absl::ParseCommandLine(argc, argv);
   rasputin::process::PlacementShowOptions options;
   options.binary = absl::GetFlag(FLAGS_rasputind);
