@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "consensus/core/core_impl.h"
-#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus {
 namespace {
@@ -28,7 +27,6 @@ Core::Impl::Impl(const CoreOptions& options, const InitialState& initial, const 
       leases_(leases),
       log_(log),
       hs_(initial.hard_state),
-      durable_vote_(initial.hard_state),
       commit_(std::max(initial.applied, initial.committed)),
       applied_(initial.applied),
       handed_out_(initial.applied),
@@ -59,7 +57,6 @@ Core::Impl::Impl(const CoreOptions& options, const InitialState& initial, const 
   asks_for_commit_ = was_bound_ && commit_ < log_.Last().index;
   if (initial.leads_first_term) {
     CHECK(hs_.term == Term(1) && hs_.vote == options_.self) << "[H-15]";
-    born_leading_ = true;
     BecomeLeader();
   } else if (!was_bound_) {
     ArmElection();
@@ -197,11 +194,6 @@ Ready Core::Impl::TakeReady() {
     ready_.persist_sequence = ++persist_sequence_;
     if (hard_state_changed_) {
       ready_.hard_state = hs_;
-      if (mutants::IsOn(7)) {
-        ready_.hard_state->term = durable_vote_.term;
-        ready_.hard_state->vote = durable_vote_.vote;
-      }
-      if (mutants::IsOn(67)) ready_.hard_state->bound_leader = ReplicaId();
       hard_state_changed_ = false;
     }
     ready_.entries = log_.TakePending(persist_sequence_);
@@ -268,7 +260,7 @@ Instant Core::Impl::NextDeadline() const {
   } else if (!had_lease_) {
     deadline = std::min(deadline, leader_since_ + options_.lease_duration);
   }
-  if (commit_ < log_.Last().index && !mutants::IsOn(20)) {
+  if (commit_ < log_.Last().index) {
     deadline = std::min(deadline, progress_at_ + options_.lease_duration);
   }
   deadline = std::min({deadline, transfer_ends_, attempt_ends_, attempt_resend_});

@@ -8,7 +8,6 @@
 #include <variant>
 
 #include "consensus/core/core_impl.h"
-#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus {
 namespace {
@@ -212,7 +211,6 @@ void CoreAccess::Encode(const Core& core, StateBytes* out) {
   out->Replica(impl.options_.self);
   out->Number(static_cast<uint64_t>(impl.role_));
   out->State(impl.hs_);
-  if (mutants::IsOn(7)) out->State(impl.durable_vote_);
   out->Number(impl.damaged_ ? 1 : 0);
   for (const Index index : {impl.commit_, impl.applied_, impl.handed_out_, impl.log_.Persisted()}) {
     out->Number(index.value());
@@ -237,7 +235,6 @@ void CoreAccess::Encode(const Core& core, StateBytes* out) {
     out->Number(issued == impl.nonces_.end() ? 0 : issued->second.attempt);
     out->Number(impl.votes_.count(id));
   }
-  out->Number(mutants::IsOn(9) ? static_cast<uint64_t>(impl.vote_messages_) : 0);
   if (impl.StandsForVotes()) {
     out->Number(impl.own_vote_sequence_ > impl.persisted_sequence_ ? 1 : 0);
     out->Number(impl.campaign_released_.value());
@@ -278,8 +275,7 @@ void CoreAccess::EncodeLeader(const Core& core, StateBytes* out) {
          {progress.sent_round, progress.probe_round, progress.refusals_from_round}) {
       out->Number(round);
     }
-    out->Number((progress.must_send ? 1 : 0) + (progress.below_log_start ? 2 : 0) +
-                (progress.rebound && mutants::IsOn(8) ? 4 : 0));
+    out->Number((progress.must_send ? 1 : 0) + (progress.below_log_start ? 2 : 0));
     out->Number(progress.in_flight_.size());
     for (const auto& flight : progress.in_flight_) {
       out->Number(flight.last.value());

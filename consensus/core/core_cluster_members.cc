@@ -10,7 +10,6 @@
 
 #include "consensus/core/configuration_codec.h"
 #include "consensus/core/core_cluster.h"
-#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus {
 namespace {
@@ -66,17 +65,16 @@ void CoreCluster::RepeatSnapshots() {
 
 bool CoreCluster::InstallSnapshot(int at, const Snapshot& snapshot) {
   Node& node = nodes_[at];
-  const bool any = mutants::IsOn(39);
-  if (snapshot.to <= node.tombstone && !mutants::IsOn(61)) return false;
+  if (snapshot.to <= node.tombstone) return false;
   if (node.replica == snapshot.to) {
     const Core& core = *node.core;
     if (core.role() == Role::kLeader) return true;
-    if (core.applied_index() >= snapshot.position.index && !any) return true;
+    if (core.applied_index() >= snapshot.position.index) return true;
     const LogPosition last = node.log->Last();
     const bool holds = snapshot.position.index <= last.index &&
                        snapshot.position.index >= node.log->Start().index &&
                        node.log->TermAt(snapshot.position.index) == snapshot.position.term;
-    if (holds && !any) return true;
+    if (holds) return true;
     if (core.applied_index() > snapshot.position.index) {
       Violation("State Machine Safety: a snapshot replaced a newer state");
     }

@@ -9,7 +9,6 @@
 #include <algorithm>
 
 #include "consensus/core/core_impl.h"
-#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus {
 
@@ -19,7 +18,7 @@ bool Core::Impl::CampaignAllowed() const {
 
 // A hint only: with fewer stores in two-way contact than a quorum needs, probing is in vain.
 bool Core::Impl::HasContactQuorum() const {
-  return HasQuorum(Counted(), [this](ReplicaId id) {
+  return HasQuorum(configuration_, [this](ReplicaId id) {
     return id == options_.self || !leases_->SupportFrom(StoreOf(id)).until.EndedForHolder(now_);
   });
 }
@@ -84,7 +83,6 @@ void Core::Impl::StopCampaign() {
   attempt_ends_ = attempt_resend_ = Instant::max();
   probe_answers_.clear();
   votes_.clear();
-  vote_messages_ = 0;
   own_vote_pending_ = false;
   campaign_released_ = Term();
   pulled_.clear();
@@ -121,7 +119,7 @@ void Core::Impl::StartProbe() {
   election_at_ = Instant::max();
   attempt_ends_ = now_.boot + AttemptWait();
   SendProbes();
-  if (HasQuorum(Counted(), [this](ReplicaId id) { return id == options_.self; })) {
+  if (HasQuorum(configuration_, [this](ReplicaId id) { return id == options_.self; })) {
     StartVote(Term());
   }
 }
@@ -129,7 +127,7 @@ void Core::Impl::StartProbe() {
 void Core::Impl::SendProbes() {
   Emit(EventType::kCampaignProbing, ReplicaId(), Index(), log_.Last().index.value());
   for (const Member& member : others_) {
-    if (Counted().IsVoter(member.replica)) {
+    if (configuration_.IsVoter(member.replica)) {
       SendNow(member, ProbeRequest{attempt_, log_.Last()});
     }
   }
@@ -138,9 +136,7 @@ void Core::Impl::SendProbes() {
 
 ProbeStatus Core::Impl::ProbeAnswerFor(ReplicaId from) const {
   if (role_ == Role::kLeader) return ProbeStatus::kBound;
-  if (IsBound() && hs_.bound_leader != from && !mutants::IsOn(68)) {
-    return ProbeStatus::kBound;
-  }
+  if (IsBound() && hs_.bound_leader != from) return ProbeStatus::kBound;
   if (!leases_->MayVote(now_)) return ProbeStatus::kNotNow;
   // [H-2]: a campaign of another, or one's own, is under way.
   if (now_.boot < vote_hold_until_ || role_ == Role::kCandidate) return ProbeStatus::kNotNow;
@@ -185,7 +181,7 @@ void Core::Impl::OnProbeReply(const Message& m, const ProbeReply& reply) {
     return;
   }
   if (role_ == Role::kLeader) return OnReelectionProbeReply();
-  if (!HasQuorum(Counted(), [this](ReplicaId id) {
+  if (!HasQuorum(configuration_, [this](ReplicaId id) {
         const auto answer = probe_answers_.find(id);
         return answer != probe_answers_.end() && answer->second.status == ProbeStatus::kOk;
       })) {
@@ -200,7 +196,7 @@ void Core::Impl::OnProbeReply(const Message& m, const ProbeReply& reply) {
       best = answer.last;
     }
   }
-  if (donor != options_.self && !mutants::IsOn(25)) return StartPull(donor);
+  if (donor != options_.self) return StartPull(donor);
   StartVote(Term());
 }
 
@@ -233,7 +229,7 @@ void Core::Impl::StartVote(Term released_term) {
 }
 
 void Core::Impl::SendVoteRequest(const Member& to) {
-  if (!Counted().IsVoter(to.replica)) return;
+  if (!configuration_.IsVoter(to.replica)) return;
   VoteRequest request;
   request.last = log_.Last();
   request.released_term = campaign_released_;
@@ -247,7 +243,6 @@ void Core::Impl::SendVoteRequest(const Member& to) {
 }
 
 bool Core::Impl::NonceIsFresh(ReplicaId from, Nonce nonce) const {
-  if (mutants::IsOn(24) || mutants::IsOn(60)) return true;
   const auto issued = nonces_.find(from);
   return issued != nonces_.end() && nonce.IsSet() && issued->second.nonce == nonce &&
          now_.boot - issued->second.at < options_.lease_duration / 2;
@@ -258,7 +253,7 @@ bool Core::Impl::NonceIsFresh(ReplicaId from, Nonce nonce) const {
 // that made them so [H-14].
 bool Core::Impl::MayGrant(const Message& m, const VoteRequest& request) {
   if (m.term < hs_.term || role_ == Role::kLeader) return false;
-  if (IsBound() && hs_.bound_leader != m.from && !mutants::IsOn(68)) return false;
+  if (IsBound() && hs_.bound_leader != m.from) return false;
   if (!leases_->MayVote(now_)) return false;
   // [H-5]: who cannot hear us must not make us change our term; a handover's request is vouched for
   // by the release it carries.
@@ -276,9 +271,8 @@ void Core::Impl::OnVoteRequest(const Message& m, const VoteRequest& request) {
       AdoptTerm(m.term);
       if (campaigned) ArmElection();
     }
-    const bool free = !hs_.vote.IsSet() || hs_.vote == m.from || mutants::IsOn(11);
-    const bool fresh =
-        mutants::IsOn(10) ? request.last.index >= log_.Last().index : !(request.last < log_.Last());
+    const bool free = !hs_.vote.IsSet() || hs_.vote == m.from;
+    const bool fresh = !(request.last < log_.Last());
     reply.granted = free && fresh;
   }
   if (reply.granted) {
@@ -287,13 +281,6 @@ void Core::Impl::OnVoteRequest(const Message& m, const VoteRequest& request) {
       hs_.vote = m.from;
       hard_state_changed_ = true;
       Emit(EventType::kVoteGranted, m.from);
-    }
-    if (mutants::IsOn(19)) {
-      hs_.bound_leader = m.from;
-      hs_.bound_store = m.from_store;
-      hs_.bound_term = m.term;
-      hs_.bound_epoch = leases_->LowestAccepted(m.from_store);
-      was_bound_ = true;
     }
     failed_attempts_ = 0;
     vote_hold_until_ = now_.boot + options_.election_delay_min;
@@ -309,25 +296,19 @@ void Core::Impl::OnVoteReply(const Message& m, const VoteReply& reply) {
     ArmElection();
     return;
   }
-  const bool of_this_term = m.term == hs_.term || mutants::IsOn(66);
-  if (!StandsForVotes() || !of_this_term || !reply.granted) return;
+  if (!StandsForVotes() || m.term != hs_.term || !reply.granted) return;
   // After a pause: others have gone on, and a term that is over would only be in their way.
   if (now_.boot >= attempt_ends_) {
     return role_ == Role::kLeader ? TickReelection() : FailCampaign();
   }
   votes_[m.from] = true;
-  ++vote_messages_;
   CountVotes();
 }
 
 void Core::Impl::CountVotes() {
   const auto granted = [this](ReplicaId id) { return votes_.count(id) != 0; };
-  if (mutants::IsOn(9)) {
-    const size_t messages = static_cast<size_t>(vote_messages_) + votes_.count(options_.self);
-    if (messages > configuration_.voters.size() / 2) return BecomeLeader();
-  }
   // [H-2]: distinct members, one's own vote among them and durable.
-  if (granted(options_.self) && HasQuorum(Counted(), granted)) BecomeLeader();
+  if (granted(options_.self) && HasQuorum(configuration_, granted)) BecomeLeader();
 }
 
 }  // namespace rasputin::consensus

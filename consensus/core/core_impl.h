@@ -113,8 +113,6 @@ class Core::Impl {
   void Emit(EventType type, ReplicaId peer = {}, Index index = {}, uint64_t detail = 0);
   void EmitCommitted();
   bool AmVoter() const { return configuration_.IsVoter(options_.self); }
-  // Configuration as quorums are counted over it (mutants 36 and 37 differ).
-  const Configuration& Counted() const { return counted_; }
   StoreId StoreOf(ReplicaId id) const;
   StoreId LeaderStoreHint() const;
   uint64_t Random();
@@ -150,15 +148,13 @@ class Core::Impl {
   void OnPullRequest(const Message& m, const PullRequest& request);
   void OnPullReply(const Message& m, const PullReply& reply);
   void InstallPulled(Term donor_term);
-  void InstallLate(const Message& m, const PullReply& reply);
 
   // ---- core_lease.cc
   bool IsBound() const;
   void CheckBinding();
   void BindTo(const Message& m, Epoch epoch);
-  DualInstant LeaseEndBy(bool held) const { return LeaseEndOver(Counted(), held); }
+  DualInstant LeaseEndBy(bool held) const { return LeaseEndOver(configuration_, held); }
   DualInstant LeaseEndOver(const Configuration& configuration, bool held) const;
-  bool InheritsLease(const ClockReading& now) const;
   bool LeaseValid(const ClockReading& now) const;
   void CheckLease();
   void ApplyRelease(Term released, ReplicaId target);
@@ -236,12 +232,10 @@ class Core::Impl {
   // [H-14]. Never empty; indexes rise.
   ShortQueue<AppendedConfiguration> configurations_;
   Configuration configuration_;  // configurations_.back().
-  Configuration counted_;
-  std::vector<Member> others_;  // All members but this one, sorted.
+  std::vector<Member> others_;   // All members but this one, sorted.
 
   // Durable after the Ready that carries it; `hard_state_changed_` until it was handed out.
   HardState hs_;
-  HardState durable_vote_;  // Mutant 7 only: what a store without rule [H-2] would have kept.
   bool hard_state_changed_ = false;
 
   Role role_ = Role::kFollower;
@@ -270,7 +264,6 @@ class Core::Impl {
   Term highest_seen_term_;
   LogPosition highest_seen_last_;  // Among those whose probes or answers we saw.
   std::map<ReplicaId, bool> votes_;
-  int vote_messages_ = 0;                     // Mutant 9 only.
   bool own_vote_pending_ = false;             // Not handed out yet.
   uint64_t own_vote_sequence_ = 0;            // Becomes durable with this Ready.
   Term campaign_released_;                    // Handover: the term that its leader released for us.
@@ -302,9 +295,8 @@ class Core::Impl {
   uint64_t round_ = 0;
   Term led_term_;  // hs_.term, but while kVoting the one below [H-12].
   Reelection reelection_ = Reelection::kNone;
-  Index term_start_;           // The empty entry of this term [H-9].
-  Index read_floor_;           // To be applied before a read: term_start_, or that of [H-12].
-  bool born_leading_ = false;  // Leads, or led, a child's first term [H-15].
+  Index term_start_;  // The empty entry of this term [H-9].
+  Index read_floor_;  // To be applied before a read: term_start_, or that of [H-12].
   Instant leader_since_;
   bool had_lease_ = false;
   Instant progress_at_;  // Last commit or progress of a follower, or when waiting began [H-7].

@@ -7,7 +7,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/core/core_impl.h"
-#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus {
 
@@ -79,8 +78,7 @@ void CoreInvariants::CheckProgress() {
     const Member* member = impl.configuration_.Find(id);
     Require(member != nullptr, "[H-2] progress of a stranger");
     if (member == nullptr || impl.flush_needed_ || progress.dormant || voting) continue;
-    Require(!impl.Outstanding(*member, progress) || progress.retry_at != Instant::max() ||
-                mutants::IsOn(18),
+    Require(!impl.Outstanding(*member, progress) || progress.retry_at != Instant::max(),
             "something is unanswered and no timer runs");
     Require(impl.Outstanding(*member, progress) || !impl.Reachable(progress) ||
                 progress.NeedsSnapshot() ||

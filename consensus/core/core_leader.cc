@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "consensus/core/core_impl.h"
-#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus {
 
@@ -112,18 +111,9 @@ void Core::Impl::StopLeading(AbdicationReason reason, ReplicaId target) {
   release_target_ = target;
   release_failures_ = 0;
   pending_releases_.clear();
-  if (!mutants::IsOn(26) && !mutants::IsOn(60)) {
-    for (const auto& [id, store] : former_members_) pending_releases_[id] = {store, led_term_};
-    for (const Member& member : others_) {
-      pending_releases_[member.replica] = {member.store, led_term_};
-    }
-  }
-  if (mutants::IsOn(22) && LeaseValid(now_)) {
-    SendReleases(/*all=*/true);
-    pending_releases_.clear();
-    transfer_target_ = ReplicaId();
-    transfer_ends_ = Instant::max();
-    return;
+  for (const auto& [id, store] : former_members_) pending_releases_[id] = {store, led_term_};
+  for (const Member& member : others_) {
+    pending_releases_[member.replica] = {member.store, led_term_};
   }
   ForgetLeadership();
   Emit(EventType::kAbdicated, target, Index(), static_cast<uint64_t>(reason));
@@ -137,8 +127,7 @@ void Core::Impl::Abdicate(const ClockReading& now) {
 }
 
 void Core::Impl::TickLeader() {
-  if (commit_ < log_.Last().index && !mutants::IsOn(20) &&
-      now_.boot >= progress_at_ + options_.lease_duration) {
+  if (commit_ < log_.Last().index && now_.boot >= progress_at_ + options_.lease_duration) {
     return StopLeading(AbdicationReason::kNoProgress, ReplicaId());
   }
   if (now_.boot >= transfer_ends_) {

@@ -8,7 +8,6 @@
 #include <functional>
 
 #include "consensus/core/core_impl.h"
-#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus {
 
@@ -30,7 +29,7 @@ void Core::Impl::CheckBinding() {
 
 // The message is from the elected leader of the current term.
 void Core::Impl::BindTo(const Message& m, Epoch epoch) {
-  if (m.term <= hs_.released_term && !mutants::IsOn(49)) return;
+  if (m.term <= hs_.released_term) return;
   if (!epoch.IsSet() || epoch < leases_->LowestAccepted(m.from_store)) {
     // Binds nobody, but a leader of a higher term ends the binding to another.
     if (hs_.bound_leader.IsSet() && hs_.bound_leader != m.from && hs_.bound_term < m.term) {
@@ -68,7 +67,7 @@ DualInstant Core::Impl::LeaseEndOver(const Configuration& configuration, bool he
     if (progress == progress_.end()) return never;
     const Epoch bound = progress->second.bound_epoch;
     // At the very epoch of the binding: support for another epoch says nothing about it.
-    if (!bound.IsSet() || (bound != support.epoch && !mutants::IsOn(51))) return never;
+    if (!bound.IsSet() || bound != support.epoch) return never;
     return support.until;
   };
   const std::function<Instant(ReplicaId)> boot = [&until](ReplicaId id) { return until(id).boot; };
@@ -78,14 +77,7 @@ DualInstant Core::Impl::LeaseEndOver(const Configuration& configuration, bool he
 
 DualInstant Core::Impl::LeaseEnd() const { return LeaseEndBy(/*held=*/false); }
 
-// Mutant 31 only: a child is taken to hold what its parent held.
-bool Core::Impl::InheritsLease(const ClockReading& now) const {
-  return mutants::IsOn(31) && role_ == Role::kLeader && born_leading_ && hs_.term == Term(1) &&
-         now.boot < leader_since_ + options_.lease_duration;
-}
-
 bool Core::Impl::LeaseValid(const ClockReading& now) const {
-  if (InheritsLease(now)) return true;
   return role_ == Role::kLeader && !LeaseEnd().EndedForHolder(now);
 }
 
@@ -143,7 +135,6 @@ void Core::Impl::OnReleaseAck(const Message& m, const ReleaseAck& ack) {
 }
 
 void Core::Impl::OnReleaseQuery(const Message& m, const ReleaseQuery& query) {
-  if (mutants::IsOn(26) || mutants::IsOn(60)) return;
   // Only if no term >= the one asked for is led here; a term above ours was never ours to release.
   if (query.bound_term > hs_.term) return;
   const bool leads = role_ == Role::kLeader;
@@ -153,7 +144,7 @@ void Core::Impl::OnReleaseQuery(const Message& m, const ReleaseQuery& query) {
     progress->second.must_send = true;
     flush_needed_ = true;
   }
-  if (leads && !(mutants::IsOn(50) && hs_.term > query.bound_term)) return;
+  if (leads) return;
   ReplyNow(m, Release{query.bound_term, ReplicaId()});
 }
 

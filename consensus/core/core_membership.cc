@@ -12,28 +12,12 @@
 
 #include "consensus/core/configuration_codec.h"
 #include "consensus/core/core_impl.h"
-#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus {
 namespace {
 
 // How far behind the commit index a new voter may be, in entries: what is on its way.
 constexpr uint64_t kCaughtUpEntries = 1024;
-
-// What mutants 36 to 38 take for the configuration: the new half of a joint one, learners as
-// voters, the half that is to be removed.
-Configuration CountedOver(const Configuration& configuration) {
-  Configuration counted = configuration;
-  if (mutants::IsOn(36)) counted.outgoing.clear();
-  if (mutants::IsOn(37)) {
-    counted.voters.insert(counted.voters.end(), counted.learners.begin(), counted.learners.end());
-  }
-  if (mutants::IsOn(38) && configuration.IsJoint()) {
-    counted.voters = configuration.outgoing;
-    counted.outgoing.clear();
-  }
-  return counted;
-}
 
 void Sort(std::vector<Member>* members) {
   std::sort(members->begin(), members->end(),
@@ -109,7 +93,6 @@ void Core::Impl::ContinueLog(std::vector<Entry> entries) {
 
 void Core::Impl::SetConfiguration() {
   configuration_ = configurations_.back().configuration;
-  counted_ = CountedOver(configuration_);
   others_.clear();
   for (const Member& member : configuration_.AllMembers()) {
     if (member.replica != options_.self) others_.push_back(member);
@@ -236,14 +219,13 @@ ProposeResult Core::Impl::ProposeConfiguration(const ClockReading& now,
   AppendOwn(EntryType::kConfig, EncodeConfiguration(next));
   result.term = hs_.term;
   result.index = log_.Last().index;
-  if (mutants::IsOn(64)) LeaveJoint();
   return result;
 }
 
 // The joint configuration is applied: whoever leads goes on to the one that was wanted.
 void Core::Impl::LeaveJoint() {
   if (role_ != Role::kLeader || reelection_ == Reelection::kVoting) return;
-  const bool applied = configurations_.size() == 1 || mutants::IsOn(64);
+  const bool applied = configurations_.size() == 1;
   if (!configuration_.IsJoint() || !applied) return;
   Configuration final = configuration_;
   final.outgoing.clear();

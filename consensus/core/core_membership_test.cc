@@ -1,5 +1,5 @@
 // Rules of membership [H-14], of snapshots [H-13] and of stranded terms [H-12], one short test
-// each, with the mutants that break them.
+// each.
 //
 // Not responsible for what only several replicas show: core_cluster_test.cc.
 
@@ -10,7 +10,6 @@
 #include "consensus/core/configuration_codec.h"
 #include "consensus/core/core.h"
 #include "consensus/core/lone_core.h"
-#include "consensus/core/mutants.h"
 #include "gtest/gtest.h"
 
 namespace rasputin::consensus {
@@ -224,48 +223,39 @@ TEST(Change, ThatIsNoConfigurationIsInvalid) {
 }
 
 TEST(Change, JointConfigurationNeedsBothHalves) {
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 36 : 0);
-    LoneCore lone;
-    Lead(&lone);
-    AddLearners(&lone, {4, 5});
-    ASSERT_EQ(Change(&lone, Of({1, 4, 5})), ProposeStatus::kAccepted);
-    const Index joint = lone.core->last_index();
-    AcknowledgeAll(&lone, {4, 5});
-    EXPECT_EQ(lone.core->commit_index() >= joint, mutated);
-    lone.Acknowledge(2);
-    EXPECT_GE(lone.core->commit_index(), joint);
-  }
+  LoneCore lone;
+  Lead(&lone);
+  AddLearners(&lone, {4, 5});
+  ASSERT_EQ(Change(&lone, Of({1, 4, 5})), ProposeStatus::kAccepted);
+  const Index joint = lone.core->last_index();
+  AcknowledgeAll(&lone, {4, 5});
+  EXPECT_LT(lone.core->commit_index(), joint);
+  lone.Acknowledge(2);
+  EXPECT_GE(lone.core->commit_index(), joint);
 }
 
 TEST(Change, LearnerCountsForNothing) {
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 37 : 0);
-    LoneCore lone(2);
-    Lead(&lone);
-    AddLearners(&lone, {4});
-    ASSERT_EQ(lone.core->Propose(lone.now, absl::Cord("x")).status, ProposeStatus::kAccepted);
-    lone.Settle();
-    lone.Acknowledge(4);
-    EXPECT_EQ(lone.core->commit_index() == lone.core->last_index(), mutated);
-    lone.leases.support.erase(StoreId(102));
-    EXPECT_EQ(lone.core->MayServeRead(lone.now), mutated);
-  }
+  LoneCore lone(2);
+  Lead(&lone);
+  AddLearners(&lone, {4});
+  ASSERT_EQ(lone.core->Propose(lone.now, absl::Cord("x")).status, ProposeStatus::kAccepted);
+  lone.Settle();
+  lone.Acknowledge(4);
+  EXPECT_NE(lone.core->commit_index(), lone.core->last_index());
+  lone.leases.support.erase(StoreId(102));
+  EXPECT_FALSE(lone.core->MayServeRead(lone.now));
 }
 
 TEST(Change, ThoseWhoAreToBeRemovedDoNotDecideAlone) {
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 38 : 0);
-    LoneCore lone;
-    Lead(&lone);
-    AddLearners(&lone, {4, 5});
-    ASSERT_EQ(Change(&lone, Of({1, 4, 5})), ProposeStatus::kAccepted);
-    const Index joint = lone.core->last_index();
-    lone.Acknowledge(2);
-    EXPECT_EQ(lone.core->commit_index() >= joint, mutated);
-    lone.Acknowledge(4);
-    EXPECT_GE(lone.core->commit_index(), joint);
-  }
+  LoneCore lone;
+  Lead(&lone);
+  AddLearners(&lone, {4, 5});
+  ASSERT_EQ(Change(&lone, Of({1, 4, 5})), ProposeStatus::kAccepted);
+  const Index joint = lone.core->last_index();
+  lone.Acknowledge(2);
+  EXPECT_LT(lone.core->commit_index(), joint);
+  lone.Acknowledge(4);
+  EXPECT_GE(lone.core->commit_index(), joint);
 }
 
 TEST(Change, ThoseWhoWereRemovedCountForNothing) {

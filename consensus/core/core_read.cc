@@ -6,17 +6,15 @@
 #include <utility>
 
 #include "consensus/core/core_impl.h"
-#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus {
 
 bool Core::Impl::MayServeRead(const ClockReading& now) const {
   if (role_ != Role::kLeader || damaged_) return false;
-  if (InheritsLease(now)) return true;
   // Entries committed by earlier terms are known to be applied only behind the first of this one.
   // (of the one before it, if [H-12] kept that one's lease).
-  if (applied_ < read_floor_ && !mutants::IsOn(28)) return false;
-  return mutants::IsOn(5) || LeaseValid(now);
+  if (applied_ < read_floor_) return false;
+  return LeaseValid(now);
 }
 
 bool Core::Impl::IsServingLeader(const ClockReading& now) const {
@@ -42,7 +40,7 @@ void Core::Impl::CompleteReads() {
     const auto progress = progress_.find(id);
     return progress == progress_.end() ? 0 : progress->second.acked_round;
   };
-  const uint64_t confirmed = mutants::IsOn(65) ? round_ : QuorumValue<uint64_t>(Counted(), acked);
+  const uint64_t confirmed = QuorumValue<uint64_t>(configuration_, acked);
   while (!reads_.empty() && reads_.front().round != 0 && reads_.front().round <= confirmed) {
     for (const uint64_t context : reads_.front().contexts) {
       ready_.reads.push_back({context, reads_.front().index, false});

@@ -13,7 +13,6 @@
 
 #include "consensus/core/configuration_codec.h"
 #include "consensus/core/core_impl.h"
-#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus {
 namespace {
@@ -39,7 +38,7 @@ bool WellFormed(const LogPosition& previous, absl::Span<const Entry> entries, Te
 
 void Core::Impl::Flush() {
   // [H-12]: nothing in a term not led.
-  if (reelection_ == Reelection::kVoting && !mutants::IsOn(63)) return;
+  if (reelection_ == Reelection::kVoting) return;
   if (!reads_.empty() && reads_.back().round == 0) {
     // Entries of earlier terms that are committed lie before the first of this one [H-10].
     reads_.back().round = round_ + 1;
@@ -166,7 +165,6 @@ void Core::Impl::TickFollower(const Member& member, Progress* progress) {
     return;
   }
   progress->retry_at = Instant::max();
-  if (mutants::IsOn(18)) return;
   // A learner that never answers though its store is there: its replica is not.
   if (progress->failures >= 2 && progress->acked_round == 0 && supported &&
       !configuration_.IsVoter(member.replica)) {
@@ -185,7 +183,7 @@ void Core::Impl::TickFollower(const Member& member, Progress* progress) {
 void Core::Impl::OnAppendRequest(const Message& m, const AppendRequest& request) {
   if (!WellFormed(request.previous, request.entries, m.term)) return;
   AppendReply reply;
-  const bool released = m.term <= hs_.released_term && !mutants::IsOn(49);
+  const bool released = m.term <= hs_.released_term;
   if (m.term < hs_.term || released) {
     reply.conflict_hint = log_.Last();
     return Reply(m, reply);
@@ -198,10 +196,8 @@ void Core::Impl::OnAppendRequest(const Message& m, const AppendRequest& request)
     reply.bound_epoch = hs_.bound_epoch;
   }
   held_by_all_ = std::max(held_by_all_, request.held_by_all);
-  Index known = reply.accepted ? reply.match : Index();
-  if (mutants::IsOn(13)) known = log_.Last().index;
+  const Index known = reply.accepted ? reply.match : Index();
   CommitTo(std::min(request.commit, known));
-  if (mutants::IsOn(29)) return ReplyNow(m, reply);
   Reply(m, reply);
 }
 
@@ -210,7 +206,6 @@ void Core::Impl::OnAppendRequest(const Message& m, const AppendRequest& request)
 void Core::Impl::AcceptLeader(const Message& m, const AppendRequest& request) {
   CHECK(role_ != Role::kLeader || m.term > led_term_) << "two leaders in one term";
   if (role_ == Role::kLeader) StopLeading(AbdicationReason::kHigherTermFailed, ReplicaId());
-  if (role_ == Role::kLeader) ForgetLeadership();  // Mutant 22 only.
   if (m.term > hs_.term) AdoptTerm(m.term);
   StopCampaign();
   CheckBinding();
@@ -225,12 +220,10 @@ bool Core::Impl::StoreEntries(const AppendRequest& request, AppendReply* reply) 
   const LogPosition previous = request.previous;
   if (previous.index > log_.Last().index) {
     reply->conflict_hint = log_.LastNotAfter(previous, commit_);
-    if (!mutants::IsOn(14)) return false;
-    reply->match = previous.index.Plus(request.entries.size());
-    return true;
+    return false;
   }
   // What lies before the start of the log is committed, so it matches any leader's.
-  if (previous.index >= log_.Start().index && !log_.Holds(previous) && !mutants::IsOn(12)) {
+  if (previous.index >= log_.Start().index && !log_.Holds(previous)) {
     CHECK(previous.index > commit_) << "a leader lacks a committed entry";
     reply->conflict_hint = log_.LastNotAfter({previous.term, previous.index.Previous()}, commit_);
     return false;
@@ -265,22 +258,16 @@ void Core::Impl::OnAppendReply(const Message& m, const AppendReply& reply) {
   progress->failures = 0;
   progress->dormant = false;
   progress->retry_at = Instant::max();
-  if (reply.bound_epoch > progress->bound_epoch) {
-    progress->rebound = progress->bound_epoch.IsSet();
-    progress->bound_epoch = reply.bound_epoch;
-  }
+  progress->bound_epoch = std::max(progress->bound_epoch, reply.bound_epoch);
   progress->acked_round = std::max(progress->acked_round, reply.read_context);
   // A later append that reached less far told it of less: then the one that told it may be lost.
   if (reply.accepted && reply.read_context >= progress->commit_round &&
       reply.match >= progress->sent_commit) {
     progress->commit_round = 0;
   }
-  if (reply.accepted || mutants::IsOn(2)) {
-    Index match = reply.match;
-    if (mutants::IsOn(1)) match = std::max(match, progress->OldestInFlight());
-    if (!reply.accepted) match = std::max(progress->match, progress->OldestInFlight());
-    const bool took_less = progress->TookLess(reply.read_context, match);
-    if (progress->Accepted(match)) progress_at_ = now_.boot;
+  if (reply.accepted) {
+    const bool took_less = progress->TookLess(reply.read_context, reply.match);
+    if (progress->Accepted(reply.match)) progress_at_ = now_.boot;
     if (took_less) {
       // Its disk is full: the rest is offered again on the timer, not at once and for ever.
       progress->Probe(progress->match.Next(), round_);
@@ -320,36 +307,16 @@ void Core::Impl::OnAppendRefused(Progress* progress, const AppendReply& reply) {
   }
 }
 
-namespace {
-
-// Mutant 8: a member that was bound anew counts twice.
-Index CountRestartedTwice(size_t voters, std::vector<Index> values) {
-  std::sort(values.rbegin(), values.rend());
-  return values[voters / 2];
-}
-
-}  // namespace
-
 void Core::Impl::AdvanceCommit() {
   const std::function<Index(ReplicaId)> matched = [this](ReplicaId id) {
-    if (id == options_.self) {
-      return mutants::IsOn(72) ? log_.Last().index : log_.Persisted();
-    }
+    if (id == options_.self) return log_.Persisted();
     const auto progress = progress_.find(id);
     return progress == progress_.end() ? Index() : progress->second.match;
   };
-  Index quorum = QuorumValue<Index>(Counted(), matched);
-  if (mutants::IsOn(8)) {
-    std::vector<Index> values = {log_.Persisted()};
-    for (const auto& [id, progress] : progress_) {
-      values.push_back(progress.match);
-      if (progress.rebound) values.push_back(progress.match);
-    }
-    quorum = CountRestartedTwice(configuration_.voters.size(), std::move(values));
-  }
+  const Index quorum = QuorumValue<Index>(configuration_, matched);
   if (quorum <= commit_) return;
   // [H-9]: an entry of an earlier term is committed only by one of this term above it.
-  if (log_.TermAt(quorum) != hs_.term && !mutants::IsOn(15)) return;
+  if (log_.TermAt(quorum) != hs_.term) return;
   CommitTo(quorum);
   OnLeaderCommitted();
 }
@@ -375,9 +342,7 @@ void Core::Impl::LearnCommitted(const ClockReading& now, LogPosition position) {
 
 // [H-15]: a split must not be applied by others before the leader applied it, and stopped to serve
 // the keys that leave.
-Index Core::Impl::Announced() const {
-  return mutants::IsOn(32) ? commit_ : std::min(commit_, applied_);
-}
+Index Core::Impl::Announced() const { return std::min(commit_, applied_); }
 
 void Core::Impl::CommitTo(Index index) {
   if (index <= commit_) return;

@@ -1,11 +1,9 @@
-// One short test per rule of consensus/README.md, quoting it; where a mutant breaks the rule, the
-// same test shows that it would notice.
+// One short test per rule of consensus/README.md, quoting it.
 //
 // Not responsible for what only several replicas show: core_cluster_test.cc.
 
 #include "consensus/core/core.h"
 #include "consensus/core/lone_core.h"
-#include "consensus/core/mutants.h"
 #include "gtest/gtest.h"
 
 namespace rasputin::consensus {
@@ -33,29 +31,24 @@ void Quiet(LoneCore* lone) {
 
 // ---- [H-1]
 
-TEST(DurableBeforeSpoken, AppendIsAcknowledgedOnlyAfterTheSync) {  // "[H-1] appended entries are
-  for (const bool mutated : {false, true}) {                       //  durable before any message"
-    const mutants::ScopedMutant switched_on(mutated ? 29 : 0);
-    LoneCore lone;
-    lone.Start();
-    lone.hold_persist = true;
-    lone.Step(2, 1, LoneCore::Append({}, {1}));
-    EXPECT_EQ(lone.Last<AppendReply>(2) != nullptr, mutated);
-    EXPECT_EQ(!lone.violations.empty(), mutated);
-    lone.FinishPersist();
-    ASSERT_NE(lone.Last<AppendReply>(2), nullptr);
-    EXPECT_EQ(lone.Last<AppendReply>(2)->match, Index(1));
-  }
+// "[H-1] appended entries are durable before any message"
+TEST(DurableBeforeSpoken, AppendIsAcknowledgedOnlyAfterTheSync) {
+  LoneCore lone;
+  lone.Start();
+  lone.hold_persist = true;
+  lone.Step(2, 1, LoneCore::Append({}, {1}));
+  EXPECT_EQ(lone.Last<AppendReply>(2), nullptr);
+  EXPECT_TRUE(lone.violations.empty());
+  lone.FinishPersist();
+  ASSERT_NE(lone.Last<AppendReply>(2), nullptr);
+  EXPECT_EQ(lone.Last<AppendReply>(2)->match, Index(1));
 }
 
 TEST(DurableBeforeSpoken, VoteIsInTheHardStateThatPrecedesIt) {  // "[H-1] Term, vote"
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 7 : 0);
-    LoneCore lone;
-    lone.Start();
-    EXPECT_TRUE(lone.AskVote(2, 5, {}));
-    EXPECT_EQ(lone.durable.vote == ReplicaId(2) && lone.durable.term == Term(5), !mutated);
-  }
+  LoneCore lone;
+  lone.Start();
+  EXPECT_TRUE(lone.AskVote(2, 5, {}));
+  EXPECT_TRUE(lone.durable.vote == ReplicaId(2) && lone.durable.term == Term(5));
 }
 
 TEST(DurableBeforeSpoken, OwnVoteCountsOnlyOnceDurable) {
@@ -71,31 +64,25 @@ TEST(DurableBeforeSpoken, OwnVoteCountsOnlyOnceDurable) {
 // ---- [H-2] [H-3]
 
 TEST(Votes, OneVotePerTerm) {  // "[H-2] One vote per term"
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 11 : 0);
-    LoneCore lone;
-    lone.Start();
-    EXPECT_TRUE(lone.AskVote(2, 5, {}));
-    lone.Advance(lone.options.election_delay_min);
-    EXPECT_EQ(lone.AskVote(3, 5, {}), mutated);
-    EXPECT_EQ(!lone.violations.empty(), mutated);
-  }
+  LoneCore lone;
+  lone.Start();
+  EXPECT_TRUE(lone.AskVote(2, 5, {}));
+  lone.Advance(lone.options.election_delay_min);
+  EXPECT_FALSE(lone.AskVote(3, 5, {}));
+  EXPECT_TRUE(lone.violations.empty());
 }
 
 TEST(Votes, DistinctMembersAreCounted) {  // "[H-2] count distinct member ids"
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 9 : 0);
-    LoneCore lone(5);
-    lone.Start();
-    while (lone.core->role() != Role::kProbing) lone.AdvanceToDeadline();
-    const ProbeRequest probe = *lone.Last<ProbeRequest>(2);
-    for (const uint64_t peer : {2, 3}) {
-      lone.Step(peer, 0, ProbeReply{probe.attempt, ProbeStatus::kOk, {}, {}, Nonce(1), {}, {}});
-    }
-    lone.Step(2, lone.core->term().value(), VoteReply{true});
-    lone.Step(2, lone.core->term().value(), VoteReply{true});
-    EXPECT_EQ(lone.core->role() == Role::kLeader, mutated);
+  LoneCore lone(5);
+  lone.Start();
+  while (lone.core->role() != Role::kProbing) lone.AdvanceToDeadline();
+  const ProbeRequest probe = *lone.Last<ProbeRequest>(2);
+  for (const uint64_t peer : {2, 3}) {
+    lone.Step(peer, 0, ProbeReply{probe.attempt, ProbeStatus::kOk, {}, {}, Nonce(1), {}, {}});
   }
+  lone.Step(2, lone.core->term().value(), VoteReply{true});
+  lone.Step(2, lone.core->term().value(), VoteReply{true});
+  EXPECT_NE(lone.core->role(), Role::kLeader);
 }
 
 TEST(Votes, VoterAnswersNoProbeForACampaignsRoundTrips) {  // "[H-2] answers probes with no"
@@ -107,15 +94,12 @@ TEST(Votes, VoterAnswersNoProbeForACampaignsRoundTrips) {  // "[H-2] answers pro
 }
 
 TEST(Votes, LastTermDecidesBeforeTheLength) {  // "[H-3] (last term, last index) is not behind"
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 10 : 0);
-    LoneCore lone;
-    lone.SetLog({1, 3});
-    lone.initial.hard_state.term = Term(3);
-    lone.Start();
-    EXPECT_EQ(lone.AskVote(2, 5, At(2, 9)), mutated);
-    EXPECT_FALSE(lone.AskVote(2, 6, At(3, 1)));
-  }
+  LoneCore lone;
+  lone.SetLog({1, 3});
+  lone.initial.hard_state.term = Term(3);
+  lone.Start();
+  EXPECT_FALSE(lone.AskVote(2, 5, At(2, 9)));
+  EXPECT_FALSE(lone.AskVote(2, 6, At(3, 1)));
 }
 
 // ---- [H-4]
@@ -180,14 +164,11 @@ TEST(Binding, AppendOfAWithdrawnEpochDoesNotBind) {
 }
 
 TEST(Binding, CandidatesVotesDoNotBind) {  // "[H-2] A vote is not a promise"
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 19 : 0);
-    LoneCore lone;
-    lone.Start();
-    EXPECT_TRUE(lone.AskVote(2, 5, {}));
-    lone.Advance(lone.options.election_delay_min);
-    EXPECT_EQ(lone.AskVote(3, 6, {}), !mutated);
-  }
+  LoneCore lone;
+  lone.Start();
+  EXPECT_TRUE(lone.AskVote(2, 5, {}));
+  lone.Advance(lone.options.election_delay_min);
+  EXPECT_TRUE(lone.AskVote(3, 6, {}));
 }
 
 // ---- [H-5]
@@ -204,18 +185,15 @@ TEST(Probe, ChangesNothing) {  // "[H-5] a probe that changes nothing anywhere"
 }
 
 TEST(Probe, VoteNeedsTheNonceOfARecentAnswer) {  // "[H-5] the vote request echoes the nonce"
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 24 : 0);
-    LoneCore lone;
-    lone.Start();
-    lone.Step(2, 0, ProbeRequest{1, {}});
-    const Nonce nonce = lone.Last<ProbeReply>(2)->nonce;
-    lone.Step(2, 5, VoteRequest{{}, Nonce(nonce.value() + 1), {}});
-    EXPECT_EQ(lone.core->term() == Term(5), mutated);
-    lone.Advance(kD);
-    lone.Step(2, 6, VoteRequest{{}, nonce, {}});
-    EXPECT_EQ(lone.Last<VoteReply>(2)->granted, mutated) << "a late request";
-  }
+  LoneCore lone;
+  lone.Start();
+  lone.Step(2, 0, ProbeRequest{1, {}});
+  const Nonce nonce = lone.Last<ProbeReply>(2)->nonce;
+  lone.Step(2, 5, VoteRequest{{}, Nonce(nonce.value() + 1), {}});
+  EXPECT_NE(lone.core->term(), Term(5));
+  lone.Advance(kD);
+  lone.Step(2, 6, VoteRequest{{}, nonce, {}});
+  EXPECT_FALSE(lone.Last<VoteReply>(2)->granted) << "a late request";
 }
 
 TEST(Probe, NoVoteWhileTheStoreMayNot) {  // "[S-6] For P after its start no replica votes"
@@ -235,14 +213,11 @@ TEST(Probe, NoVoteWhileTheStoreMayNot) {  // "[S-6] For P after its start no rep
 
 TEST(LeaderLease,
      NeedsAQuorumBoundAtTheSupportedEpoch) {  // "[H-6] at the very epoch of the binding"
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 51 : 0);
-    LoneCore lone;
-    Lead(&lone);
-    EXPECT_TRUE(lone.core->MayServeRead(lone.now));
-    lone.SupportFromPeer(2, 2);
-    EXPECT_EQ(lone.core->MayServeRead(lone.now), mutated);
-  }
+  LoneCore lone;
+  Lead(&lone);
+  EXPECT_TRUE(lone.core->MayServeRead(lone.now));
+  lone.SupportFromPeer(2, 2);
+  EXPECT_FALSE(lone.core->MayServeRead(lone.now));
 }
 
 TEST(LeaderLease, EndsOnWhicheverClockEndsFirst) {  // "[S-8] if any of its clocks says so"
@@ -257,14 +232,11 @@ TEST(LeaderLease, EndsOnWhicheverClockEndsFirst) {  // "[S-8] if any of its cloc
 }
 
 TEST(LeaderLease, RoleAloneServesNothing) {
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 5 : 0);
-    LoneCore lone;
-    Lead(&lone);
-    lone.now.boot += kD;  // Paused: nobody ticked.
-    lone.now.raw += kD;
-    EXPECT_EQ(lone.core->MayServeRead(lone.now), mutated);
-  }
+  LoneCore lone;
+  Lead(&lone);
+  lone.now.boot += kD;  // Paused: nobody ticked.
+  lone.now.raw += kD;
+  EXPECT_FALSE(lone.core->MayServeRead(lone.now));
 }
 
 TEST(LeaderLease, SuspendedServesNothingAndAbdicatesAtTheEndOnly) {  // "[S-8] suspended"
@@ -317,30 +289,24 @@ TEST(Abdication, OfANewLeaderThatGainsNoLeaseWithinD) {
 }
 
 TEST(Abdication, WhenProposalsWaitLongerThanDWithoutProgress) {
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 20 : 0);
-    LoneCore lone;
-    Lead(&lone);
-    ASSERT_EQ(lone.core->Propose(lone.now, absl::Cord("x")).status, ProposeStatus::kAccepted);
-    for (int i = 0; i < 11; ++i) {
-      lone.SupportFromPeer(2, 1);
-      lone.Advance(kD / 10);
-    }
-    EXPECT_EQ(lone.core->role() == Role::kLeader, mutated);
+  LoneCore lone;
+  Lead(&lone);
+  ASSERT_EQ(lone.core->Propose(lone.now, absl::Cord("x")).status, ProposeStatus::kAccepted);
+  for (int i = 0; i < 11; ++i) {
+    lone.SupportFromPeer(2, 1);
+    lone.Advance(kD / 10);
   }
+  EXPECT_NE(lone.core->role(), Role::kLeader);
 }
 
 TEST(Abdication, BecomesUnableToServeBeforeItReleases) {
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 22 : 0);
-    LoneCore lone;
-    Lead(&lone);
-    lone.Clear();
-    lone.core->Abdicate(lone.now);
-    lone.Settle();
-    ASSERT_NE(lone.Last<Release>(2), nullptr);
-    EXPECT_EQ(lone.core->MayServeRead(lone.now), mutated);
-  }
+  LoneCore lone;
+  Lead(&lone);
+  lone.Clear();
+  lone.core->Abdicate(lone.now);
+  lone.Settle();
+  ASSERT_NE(lone.Last<Release>(2), nullptr);
+  EXPECT_FALSE(lone.core->MayServeRead(lone.now));
 }
 
 // ---- [H-8]
@@ -364,21 +330,18 @@ TEST(EpochLost, FollowerIsBoundAgainWithTheNewEpoch) {  // "[H-8] by binding it 
 // ---- [H-9]
 
 TEST(Commit, EntriesOfEarlierTermsOnlyBehindOneOfTheOwn) {  // "[H-9] current-term entries only"
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 15 : 0);
-    LoneCore lone;
-    lone.SetLog({1, 2});
-    lone.initial.hard_state.term = Term(2);
-    lone.Start();
-    lone.SupportFromPeer(2, 1);
-    lone.Elect();
-    AppendReply reply;
-    reply.accepted = true;
-    reply.match = Index(2);  // Holds what the term before left, not yet the empty entry of term 3.
-    reply.read_context = 1;
-    lone.Step(2, 3, reply);
-    EXPECT_EQ(lone.core->commit_index() == Index(2), mutated);
-  }
+  LoneCore lone;
+  lone.SetLog({1, 2});
+  lone.initial.hard_state.term = Term(2);
+  lone.Start();
+  lone.SupportFromPeer(2, 1);
+  lone.Elect();
+  AppendReply reply;
+  reply.accepted = true;
+  reply.match = Index(2);  // Holds what the term before left, not yet the empty entry of term 3.
+  reply.read_context = 1;
+  lone.Step(2, 3, reply);
+  EXPECT_NE(lone.core->commit_index(), Index(2));
 }
 
 // A merge: the other range's log vouches for the entry, and every member holds it.
@@ -400,69 +363,54 @@ TEST(Commit, WhatTheOwnerKnowsToBeCommittedIsHandedOutWithoutALeader) {
 }
 
 TEST(Commit, LogsMustMatchBeforeEntriesAreTaken) {
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 12 : 0);
-    LoneCore lone;
-    lone.SetLog({1, 1});
-    lone.Start();
-    lone.Step(2, 3, LoneCore::Append(At(2, 2), {3}));
-    EXPECT_EQ(lone.Last<AppendReply>(2)->accepted, mutated);
-  }
+  LoneCore lone;
+  lone.SetLog({1, 1});
+  lone.Start();
+  lone.Step(2, 3, LoneCore::Append(At(2, 2), {3}));
+  EXPECT_FALSE(lone.Last<AppendReply>(2)->accepted);
 }
 
 TEST(Commit, GapsAreRefused) {
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 14 : 0);
-    LoneCore lone;
-    lone.SetLog({1});
-    lone.Start();
-    lone.Step(2, 3, LoneCore::Append(At(1, 3), {3}));
-    EXPECT_EQ(lone.Last<AppendReply>(2)->accepted, mutated);
-  }
+  LoneCore lone;
+  lone.SetLog({1});
+  lone.Start();
+  lone.Step(2, 3, LoneCore::Append(At(1, 3), {3}));
+  EXPECT_FALSE(lone.Last<AppendReply>(2)->accepted);
 }
 
 TEST(Commit, FollowerCommitsOnlyWhatMatchesItsLeader) {
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 13 : 0);
-    LoneCore lone;
-    lone.SetLog({1, 1, 1});
-    lone.Start();
-    lone.Step(2, 3, LoneCore::Append(At(1, 1), {}, 3));
-    EXPECT_EQ(lone.core->commit_index(), Index(mutated ? 3 : 1));
-  }
+  LoneCore lone;
+  lone.SetLog({1, 1, 1});
+  lone.Start();
+  lone.Step(2, 3, LoneCore::Append(At(1, 1), {}, 3));
+  EXPECT_EQ(lone.core->commit_index(), Index(1));
 }
 
 TEST(Commit, RefusalIsNotAnAcknowledgement) {
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 2 : 0);
-    LoneCore lone;
-    lone.Start();
-    lone.SupportFromPeer(2, 1);
-    lone.Elect();
-    AppendReply reply;
-    reply.read_context = 1;
-    lone.Step(2, 1, reply);
-    EXPECT_EQ(lone.core->commit_index() == Index(1), mutated);
-  }
+  LoneCore lone;
+  lone.Start();
+  lone.SupportFromPeer(2, 1);
+  lone.Elect();
+  AppendReply reply;
+  reply.read_context = 1;
+  lone.Step(2, 1, reply);
+  EXPECT_NE(lone.core->commit_index(), Index(1));
 }
 
 TEST(Commit, RestartedMemberCountsOnce) {  // "[H-2] acks count distinct member ids"
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 8 : 0);
-    LoneCore lone(5);
-    lone.Start();
-    lone.SupportFromPeer(2, 1);
-    lone.Elect();
-    AppendReply reply;
-    reply.read_context = 1;
-    for (const uint64_t epoch : {1, 2}) {
-      reply.accepted = epoch == 2;
-      reply.match = Index(epoch - 1);
-      reply.bound_epoch = Epoch(epoch);
-      lone.Step(2, 1, reply);
-    }
-    EXPECT_EQ(lone.core->commit_index() == Index(1), mutated);
+  LoneCore lone(5);
+  lone.Start();
+  lone.SupportFromPeer(2, 1);
+  lone.Elect();
+  AppendReply reply;
+  reply.read_context = 1;
+  for (const uint64_t epoch : {1, 2}) {
+    reply.accepted = epoch == 2;
+    reply.match = Index(epoch - 1);
+    reply.bound_epoch = Epoch(epoch);
+    lone.Step(2, 1, reply);
   }
+  EXPECT_NE(lone.core->commit_index(), Index(1));
 }
 
 TEST(Commit, AnnouncedAtOnceToAnIdleGroup) {
@@ -477,28 +425,22 @@ TEST(Commit, AnnouncedAtOnceToAnIdleGroup) {
 
 TEST(Commit,
      NotAnnouncedBeyondWhatTheLeaderApplied) {  // "[H-15] applies a split before it announces"
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 32 : 0);
-    LoneCore lone;
-    lone.apply = false;
-    Lead(&lone);
-    EXPECT_EQ(lone.core->commit_index(), Index(1));
-    EXPECT_EQ(lone.Last<AppendRequest>(2)->commit == Index(1), mutated);
-    lone.core->OnApplied(Index(1));
-    lone.Settle();
-    EXPECT_EQ(lone.Last<AppendRequest>(2)->commit, Index(1));
-  }
+  LoneCore lone;
+  lone.apply = false;
+  Lead(&lone);
+  EXPECT_EQ(lone.core->commit_index(), Index(1));
+  EXPECT_NE(lone.Last<AppendRequest>(2)->commit, Index(1));
+  lone.core->OnApplied(Index(1));
+  lone.Settle();
+  EXPECT_EQ(lone.Last<AppendRequest>(2)->commit, Index(1));
 }
 
 TEST(Commit, UnansweredAppendIsSentAgain) {
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 18 : 0);
-    LoneCore lone;
-    Lead(&lone);
-    lone.Clear();
-    lone.Advance(lone.options.retry_interval);
-    EXPECT_EQ(lone.Last<AppendRequest>(3) == nullptr, mutated);
-  }
+  LoneCore lone;
+  Lead(&lone);
+  lone.Clear();
+  lone.Advance(lone.options.retry_interval);
+  EXPECT_NE(lone.Last<AppendRequest>(3), nullptr);
 }
 
 // Five steps: the entry is sent, is committed without that follower, is sent again together with
@@ -594,15 +536,12 @@ TEST(Commit, ProposalsBeyondTheLimitAreRefused) {
 // ---- [H-10]
 
 TEST(Reads, NewLeaderServesAfterItsFirstEntryIsApplied) {
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 28 : 0);
-    LoneCore lone;
-    lone.apply = false;
-    Lead(&lone);
-    EXPECT_EQ(lone.core->MayServeRead(lone.now), mutated);
-    lone.core->OnApplied(Index(1));
-    EXPECT_TRUE(lone.core->MayServeRead(lone.now));
-  }
+  LoneCore lone;
+  lone.apply = false;
+  Lead(&lone);
+  EXPECT_FALSE(lone.core->MayServeRead(lone.now));
+  lone.core->OnApplied(Index(1));
+  EXPECT_TRUE(lone.core->MayServeRead(lone.now));
 }
 
 TEST(Reads, IndexRoundNeedsAnswersToAppendsSentAfterIt) {
@@ -636,23 +575,20 @@ TEST(Reads, WaitingRoundsFailWhenTheLeadershipEnds) {
 // ---- [H-11]
 
 TEST(ReleaseRule, ReleasedTermIsDurableAndNeverBindsAgain) {
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 49 : 0);
-    LoneCore lone;
-    lone.Start();
-    lone.Step(2, 1, LoneCore::Append({}, {1}));
-    lone.hold_persist = true;
-    lone.Step(2, 1, Release{Term(1), {}});
-    EXPECT_EQ(lone.Last<ReleaseAck>(2), nullptr);
-    lone.FinishPersist();
-    EXPECT_NE(lone.Last<ReleaseAck>(2), nullptr);
-    EXPECT_EQ(lone.durable.released_term, Term(1));
-    lone.hold_persist = false;
-    lone.Step(2, 1, LoneCore::Append(At(1, 1), {1}));
-    EXPECT_EQ(lone.Last<AppendReply>(2)->accepted, mutated);
-    lone.Step(3, 0, ProbeRequest{1, At(1, 9)});
-    EXPECT_EQ(lone.Last<ProbeReply>(3)->status, ProbeStatus::kOk);
-  }
+  LoneCore lone;
+  lone.Start();
+  lone.Step(2, 1, LoneCore::Append({}, {1}));
+  lone.hold_persist = true;
+  lone.Step(2, 1, Release{Term(1), {}});
+  EXPECT_EQ(lone.Last<ReleaseAck>(2), nullptr);
+  lone.FinishPersist();
+  EXPECT_NE(lone.Last<ReleaseAck>(2), nullptr);
+  EXPECT_EQ(lone.durable.released_term, Term(1));
+  lone.hold_persist = false;
+  lone.Step(2, 1, LoneCore::Append(At(1, 1), {1}));
+  EXPECT_FALSE(lone.Last<AppendReply>(2)->accepted);
+  lone.Step(3, 0, ProbeRequest{1, At(1, 9)});
+  EXPECT_EQ(lone.Last<ProbeReply>(3)->status, ProbeStatus::kOk);
 }
 
 TEST(ReleaseRule, RepeatedUntilAcknowledged) {
@@ -668,24 +604,21 @@ TEST(ReleaseRule, RepeatedUntilAcknowledged) {
 }
 
 TEST(ReleaseRule, SaidOnlyWhileNoTermAtLeastAsHighIsLed) {
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 50 : 0);
-    LoneCore lone;
-    lone.initial.hard_state.term = Term(3);
-    lone.Start();
-    lone.SupportFromPeer(2, 1);
-    lone.Elect();
-    lone.Step(2, 3, ReleaseQuery{Term(3)});
-    EXPECT_EQ(lone.Last<Release>(2) != nullptr, mutated);
-    lone.Clear();
-    lone.Step(2, 4, ReleaseQuery{Term(4)});
-    EXPECT_EQ(lone.Last<Release>(2), nullptr);
-    lone.core->Abdicate(lone.now);
-    lone.Settle();
-    lone.Clear();
-    lone.Step(2, 4, ReleaseQuery{Term(4)});
-    EXPECT_NE(lone.Last<Release>(2), nullptr);
-  }
+  LoneCore lone;
+  lone.initial.hard_state.term = Term(3);
+  lone.Start();
+  lone.SupportFromPeer(2, 1);
+  lone.Elect();
+  lone.Step(2, 3, ReleaseQuery{Term(3)});
+  EXPECT_EQ(lone.Last<Release>(2), nullptr);
+  lone.Clear();
+  lone.Step(2, 4, ReleaseQuery{Term(4)});
+  EXPECT_EQ(lone.Last<Release>(2), nullptr);
+  lone.core->Abdicate(lone.now);
+  lone.Settle();
+  lone.Clear();
+  lone.Step(2, 4, ReleaseQuery{Term(4)});
+  EXPECT_NE(lone.Last<Release>(2), nullptr);
 }
 
 TEST(ReleaseRule, BoundReplicaThatIsProbedAsksItsLeader) {
@@ -802,19 +735,15 @@ struct Pull {
 };
 
 TEST(CatchUp, CandidateBehindPullsBeforeItCampaigns) {
-  for (const bool mutated : {false, true}) {
-    const mutants::ScopedMutant switched_on(mutated ? 25 : 0);
-    LoneCore lone;
-    lone.SetLog({1});
-    Pull pull(&lone);
-    EXPECT_EQ(lone.core->role(), mutated ? Role::kCandidate : Role::kPulling);
-    if (mutated) continue;
-    EXPECT_TRUE(lone.Last<PullRequest>(2)->after == At(1, 1));
-    lone.Step(2, 4, pull.Chunk(At(1, 1), {4, 4, 4}));
-    EXPECT_EQ(lone.core->last_index(), Index(4));
-    EXPECT_EQ(lone.durable.term, Term(4)) << "the donor's term is durable first";
-    EXPECT_EQ(lone.core->role(), Role::kProbing);
-  }
+  LoneCore lone;
+  lone.SetLog({1});
+  Pull pull(&lone);
+  ASSERT_EQ(lone.core->role(), Role::kPulling);
+  EXPECT_TRUE(lone.Last<PullRequest>(2)->after == At(1, 1));
+  lone.Step(2, 4, pull.Chunk(At(1, 1), {4, 4, 4}));
+  EXPECT_EQ(lone.core->last_index(), Index(4));
+  EXPECT_EQ(lone.durable.term, Term(4)) << "the donor's term is durable first";
+  EXPECT_EQ(lone.core->role(), Role::kProbing);
 }
 
 TEST(CatchUp, HalfOfADivergingLogThatRanksLowerWaitsForTheRest) {

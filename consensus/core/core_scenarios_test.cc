@@ -8,70 +8,16 @@
 
 #include "absl/strings/str_join.h"
 #include "consensus/core/core_cluster.h"
-#include "consensus/core/mutants.h"
+#include "consensus/core/scenario.h"
 #include "gtest/gtest.h"
 
 namespace rasputin::consensus {
 namespace {
 
 using std::chrono::milliseconds;
-using std::chrono::seconds;
 
-constexpr Duration kD = seconds(2);
+constexpr Duration kD = Scenario::kD;
 constexpr uint64_t kSeeds = 20;
-
-class Scenario {
- public:
-  explicit Scenario(uint64_t seed, int replicas = 5) : cluster(Options(seed, replicas)) {
-    EXPECT_TRUE(cluster.RunUntil(5 * kD, [this] { return cluster.Leader() >= 0; }));
-    cluster.RunFor(kD);
-    leader = cluster.Leader();
-    EXPECT_GE(leader, 0) << "seed " << seed;
-    elections = cluster.counts().elections;
-  }
-  ~Scenario() {
-    cluster.CheckLogs();
-    EXPECT_EQ(absl::StrJoin(cluster.violations(), "\n"), "");
-  }
-
-  static ClusterOptions Options(uint64_t seed, int replicas) {
-    ClusterOptions options;
-    options.seed = seed;
-    options.replicas = replicas;
-    return options;
-  }
-
-  // The n-th replica that is not the leader of the beginning, n from 1.
-  int Follower(int n) const { return (leader + n) % static_cast<int>(count()); }
-  size_t count() const { return cluster.up(4) ? 5 : 3; }
-  uint64_t Changes() const { return cluster.counts().elections - elections; }
-
-  // Proposes at whoever leads, for `duration`; returns what was acknowledged.
-  uint64_t Work(Duration duration) {
-    const uint64_t before = cluster.counts().acknowledged;
-    for (Duration end = cluster.now() + duration; cluster.now() < end;) {
-      if (const int at = cluster.Leader(); at >= 0) {
-        cluster.Propose(at);
-        cluster.TryRead(at);
-      }
-      cluster.RunFor(milliseconds(50));
-    }
-    return cluster.counts().acknowledged - before;
-  }
-  // Until another than the first leader serves; the time it took, or `limit`.
-  Duration UntilAnotherLeads(Duration limit) {
-    const Duration start = cluster.now();
-    cluster.RunUntil(limit, [this] {
-      const int at = cluster.Leader();
-      return at >= 0 && at != leader;
-    });
-    return cluster.now() - start;
-  }
-
-  CoreCluster cluster;
-  int leader = -1;
-  uint64_t elections = 0;
-};
 
 class Scenario3 : public Scenario {
  public:
@@ -106,19 +52,6 @@ TEST(Scenario, ChainChangesNoLeader) {
   }
 }
 
-void LoseQuorum(Scenario* s, int c) {
-  for (int i = 1; i <= 4; ++i) {
-    if (s->Follower(i) != c) s->cluster.CutBoth(s->leader, s->Follower(i));
-  }
-  for (int i = 1; i <= 4; ++i) {
-    for (int j = 1; j < i; ++j) {
-      const int a = s->Follower(i);
-      const int b = s->Follower(j);
-      if (a != c && b != c) s->cluster.CutBoth(a, b);
-    }
-  }
-}
-
 TEST(Scenario, QuorumLossGivesLeadershipToTheOneWhoReachesAll) {
   std::vector<Duration> times;
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
@@ -134,28 +67,10 @@ TEST(Scenario, QuorumLossGivesLeadershipToTheOneWhoReachesAll) {
   ExpectP95(times, 2 * kD);
 }
 
-// C is the only one who reaches a quorum, but its log is behind when the links change, and the
-// leader is gone.
-bool ConstrainedElection(uint64_t seed) {
-  Scenario s(seed, 5);
-  const int c = s.Follower(1);
-  s.cluster.Isolate(c);
-  s.Work(kD / 2);
-  s.cluster.HealAll();
-  LoseQuorum(&s, c);
-  s.cluster.CutBoth(s.leader, c);
-  s.UntilAnotherLeads(10 * kD);
-  return s.cluster.Leader() == c && s.Work(5 * kD) > 50;
-}
-
 TEST(Scenario, ConstrainedElectionIsWonByCatchUp) {
-  uint64_t without = 0;
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
     EXPECT_TRUE(ConstrainedElection(seed)) << "seed " << seed;
-    const mutants::ScopedMutant switched_on(25);
-    if (seed <= 5 && ConstrainedElection(seed)) ++without;
   }
-  EXPECT_LT(without, 5u) << "mutant 25 (no catch-up) is not noticed";
 }
 
 TEST(Scenario, OneWayLinksCauseNoChurn) {
@@ -346,15 +261,6 @@ TEST(Scenario, LiveInEveryTopologyWithATwoWayMajority) {
     for (int i = 0; i < 3; ++i) EXPECT_GT(s.Work(kD), 0u) << "not live: seed " << seed;
     s.Work(5 * kD);
     EXPECT_EQ(cluster.counts().elections, settled) << "churn: seed " << seed;
-  }
-}
-
-TEST(Scenario, WithoutReleasesTheOneWhoReachesAllStaysBoundToALeaderWithoutAQuorum) {
-  for (uint64_t seed = 1; seed <= 3; ++seed) {
-    const mutants::ScopedMutant switched_on(26);
-    Scenario s(seed, 5);
-    LoseQuorum(&s, s.Follower(1));
-    EXPECT_EQ(s.UntilAnotherLeads(20 * kD), 20 * kD) << "mutant 26 is not noticed, seed " << seed;
   }
 }
 

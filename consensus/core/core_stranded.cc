@@ -34,7 +34,7 @@ void Core::Impl::OnReelectionProbeReply() {
   };
   // The leader may have changed its mind since, or its members.
   if (transfer_target_.IsSet() || !AmVoter() || !leases_->MayVote(now_)) return;
-  if (!HasQuorum(Counted(), ok)) return;
+  if (!HasQuorum(configuration_, ok)) return;
   for (const auto& [id, answer] : probe_answers_) {
     // Somebody else led in between; only a new leader without a lease can find that.
     if (ok(id) && log_.Last() < answer.last) {

@@ -54,7 +54,6 @@ struct Progress {
   // update (Tick) or an answer wakes it.
   bool dormant = false;
   bool must_send = false;  // Even if there is nothing new.
-  bool rebound = false;    // Bound at a later epoch than at first.
 
   // Index of the entry that added it; nothing is sent to it before that entry is applied [H-14].
   Index added_at;
@@ -80,8 +79,6 @@ struct Progress {
     return false;
   }
   uint64_t in_flight_bytes() const { return in_flight_bytes_; }
-  // Last index of the oldest append with entries that is not answered; 0: none.
-  Index OldestInFlight() const { return in_flight_.empty() ? Index() : in_flight_.front().last; }
 
   // Returns whether `match` grew.
   bool Accepted(Index accepted_match) {

@@ -7,9 +7,6 @@
 #include <glog/logging.h>
 
 #include <algorithm>
-#include <chrono>
-
-#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus::lease {
 
@@ -17,7 +14,7 @@ Grantor::Grantor(const Options& options, Epoch lowest_accepted, const DualInstan
     : options_(options), lowest_accepted_(lowest_accepted) {
   if (!lowest_accepted.IsSet()) return;
   promised_ = lowest_accepted;
-  until_ = mutants::IsOn(21) ? DualInstant{} : restart_wait_end;
+  until_ = restart_wait_end;
 }
 
 Grantor::Answer Grantor::OnRequest(const ClockReading& now, const SupportRequest& request,
@@ -31,13 +28,11 @@ Grantor::Answer Grantor::OnRequest(const ClockReading& now, const SupportRequest
   const bool echoed = IsFreshEcho(now, request.echo);
   Issue(now, nonce);
 
-  const bool grants = request.epoch.IsSet() && request.epoch >= lowest_accepted_ &&
-                      (echoed || mutants::IsOn(24) || mutants::IsOn(60)) &&
-                      (disk_works || mutants::IsOn(58));
+  const bool grants =
+      request.epoch.IsSet() && request.epoch >= lowest_accepted_ && echoed && disk_works;
   if (!grants) {
     // Only what is durable is told: the peer makes a higher epoch of its own durable by it [S-5].
     answer.reply.lowest_accepted = durable_lowest;
-    if (mutants::IsOn(57)) answer.reply.nonce = Nonce();
     return answer;
   }
   const DualInstant until = DualInstant::At(now).Plus(options_.promise_duration);
@@ -50,10 +45,6 @@ Grantor::Answer Grantor::OnRequest(const ClockReading& now, const SupportRequest
     answer.first_of_epoch = true;
   }
   lowest_accepted_ = request.epoch;
-  mutant_ended_ = Epoch();
-  mutant_wall_until_us_ =
-      now.wall_us +
-      std::chrono::duration_cast<std::chrono::microseconds>(options_.promise_duration).count();
   CHECK_EQ(promised_, lowest_accepted_);
   answer.reply.supported = true;
   answer.reply.lowest_accepted = lowest_accepted_;
@@ -61,15 +52,8 @@ Grantor::Answer Grantor::OnRequest(const ClockReading& now, const SupportRequest
 }
 
 bool Grantor::WithdrawIfEnded(const ClockReading& now) {
-  const bool ended =
-      mutants::IsOn(6) ? now.wall_us >= mutant_wall_until_us_ : until_.EndedForGrantor(now);
-  if (!promised_.IsSet() || !ended) return false;
+  if (!promised_.IsSet() || !until_.EndedForGrantor(now)) return false;
   CHECK_EQ(promised_, lowest_accepted_);
-  if (mutants::IsOn(52)) {
-    mutant_ended_ = promised_;
-    promised_ = Epoch();
-    return false;
-  }
   lowest_accepted_ = promised_.Next();
   promised_ = Epoch();
   return true;
@@ -89,11 +73,6 @@ bool Grantor::WithdrawEarly(const ClockReading& now) {
 bool Grantor::HeardLately(const ClockReading& now) const {
   return !issued_.empty() &&
          !issued_.back().at.Plus(options_.lease_duration / 2).EndedForHolder(now);
-}
-
-Epoch Grantor::LowestForGroups(Epoch durable_lowest) const {
-  if (mutants::IsOn(71)) return lowest_accepted_;
-  return mutant_ended_.IsSet() ? mutant_ended_.Next() : durable_lowest;
 }
 
 bool Grantor::IsFreshEcho(const ClockReading& now, Nonce echo) const {

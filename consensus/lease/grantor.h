@@ -48,8 +48,6 @@ class Grantor {
 
   // In memory; ahead of what is durable while a change is being written.
   Epoch lowest_accepted() const { return lowest_accepted_; }
-  // What groups may act on, given what is durable.
-  Epoch LowestForGroups(Epoch durable_lowest) const;
   Epoch promised_epoch() const { return promised_; }  // 0: no promise.
   const DualInstant& promised_until() const { return until_; }
 
@@ -70,8 +68,6 @@ class Grantor {
   Epoch promised_;
   DualInstant until_;          // Valid while promised_ is set; never moves backwards for an epoch.
   std::deque<Issued> issued_;  // Oldest first.
-  Epoch mutant_ended_;         // Mutant 52 only.
-  int64_t mutant_wall_until_us_ = 0;  // Mutant 6 only.
 };
 
 }  // namespace rasputin::consensus::lease

@@ -8,13 +8,8 @@
 
 #include <algorithm>
 
-#include "consensus/core/mutants.h"
-
 namespace rasputin::consensus::lease {
 namespace {
-
-// Mutant 69 only.
-constexpr Instant kNever{Duration(int64_t{1} << 62)};
 
 DualInstant Earlier(const DualInstant& a, const DualInstant& b) {
   return {std::min(a.boot, b.boot), std::min(a.raw, b.raw)};
@@ -66,9 +61,7 @@ Holder::Outcome Holder::OnReply(const ClockReading& now, const SupportReply& rep
     }
     return outcome;
   }
-  DualInstant sent = round->sent;
-  if (mutants::IsOn(3)) sent = rounds_.back().sent;
-  if (mutants::IsOn(4)) sent = DualInstant::At(now);
+  const DualInstant sent = round->sent;
   outcome.first_of_epoch = supported_epoch_ != epoch_;
   supported_sent_ = supports_now_ ? Later(supported_sent_, sent) : sent;
   supported_epoch_ = epoch_;
@@ -80,9 +73,7 @@ Holder::Outcome Holder::OnReply(const ClockReading& now, const SupportReply& rep
 Support Holder::SupportUntil(const DualInstant& write_started) const {
   Support support{supported_epoch_, DualInstant{}};
   if (!supports_now_) return support;
-  support.until = mutants::IsOn(20) ? supported_sent_.Plus(lease_duration_)
-                                    : Earlier(supported_sent_, write_started).Plus(lease_duration_);
-  if (mutants::IsOn(69)) support.until.boot = kNever;
+  support.until = Earlier(supported_sent_, write_started).Plus(lease_duration_);
   return support;
 }
 

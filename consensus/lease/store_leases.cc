@@ -17,7 +17,6 @@
 #include <set>
 #include <utility>
 
-#include "consensus/core/mutants.h"
 #include "consensus/lease/clock_watch.h"
 #include "consensus/lease/grantor.h"
 #include "consensus/lease/holder.h"
@@ -57,7 +56,7 @@ uint64_t NonceSeed(const LeaseOptions& options, const DurableLeases& durable,
 
 Duration PromiseDuration(const LeaseOptions& options) {
   const double d = static_cast<double>(options.lease_duration.count());
-  const double r = mutants::IsOn(27) ? 0 : options.clock_rate_error_max;
+  const double r = options.clock_rate_error_max;
   CHECK(r >= 0 && r < 0.5) << "clock rate error " << r;
   const double milliseconds = std::ceil(d * (1 + r) / (1 - r) / 1e6);
   return std::chrono::milliseconds(static_cast<int64_t>(milliseconds));
@@ -184,7 +183,7 @@ StoreLeases::Impl::Impl(const LeaseOptions& options, const DurableLeases& durabl
   restart_wait_end_ = start_.Plus(std::max(promise_duration_, durable.longest_promise));
   // A store that never granted anything to anyone (no pair on record) has no promise to forget, as
   // one that was never part of a cluster [S-6].
-  const bool waits = durable.was_member && !durable.pairs.empty() && !mutants::IsOn(21);
+  const bool waits = durable.was_member && !durable.pairs.empty();
   may_vote_from_ = waits ? restart_wait_end_ : start_;
   for (const PairState& state : durable.pairs) {
     CHECK_LE(state.own_epoch, durable.epoch_counter) << "the epoch counter is behind its epochs";
@@ -428,13 +427,6 @@ void StoreLeases::Impl::OnReply(const ClockReading& now, StoreId from, const Sup
   const Holder::Outcome outcome = pair.holder.OnReply(now, reply);
   if (outcome.first_of_epoch) Report(EventType::kSupportGained, from, reply.epoch);
   if (outcome.refused_below.IsSet()) {
-    if (mutants::IsOn(56)) {
-      for (auto& [peer, other] : pairs_) {
-        if (&other == &pair || !other.is_peer) continue;
-        other.holder.BeginEpoch(DrawEpoch(Epoch()));
-        changed_.insert(peer);
-      }
-    }
     // [S-5]: only this pair's epoch changes, and it is asked with once it is durable.
     pair.holder.BeginEpoch(DrawEpoch(outcome.refused_below));
     pair.asked_at.reset();
@@ -452,7 +444,7 @@ void StoreLeases::Impl::Ask(const ClockReading& now, StoreId peer, Pair* pair) {
 bool StoreLeases::Impl::CanAsk(const ClockReading& now, const Pair& pair) const {
   if (!pair.is_peer || pair.durable.own_epoch != pair.holder.epoch()) return false;
   // [S-7]: no disk, no lease; no progress, no lease.
-  return (DiskWorks(now) && ShardWorks(now)) || mutants::IsOn(20);
+  return DiskWorks(now) && ShardWorks(now);
 }
 
 void StoreLeases::Impl::AskWhereDue(const ClockReading& now) {
@@ -531,8 +523,7 @@ void StoreLeases::Impl::PublishPair(const ClockReading& now, StoreId peer, Pair*
   // An epoch that the peer may not have on record would bind its replicas for ever if both stores
   // stopped: groups see it only once it was supported.
   update.own_epoch = update.support.epoch;
-  update.lowest_accepted =
-      std::max(Epoch(1), pair->grantor.LowestForGroups(pair->durable.lowest_accepted));
+  update.lowest_accepted = std::max(Epoch(1), pair->durable.lowest_accepted);
   update.suspended = pair->holder.suspended();
   const bool holds = !update.support.until.EndedForHolder(now);
   if (pair->holds && !holds) Report(EventType::kSupportLost, peer, update.support.epoch);
@@ -543,7 +534,7 @@ void StoreLeases::Impl::PublishPair(const ClockReading& now, StoreId peer, Pair*
 void StoreLeases::Impl::PublishUpdate(const ClockReading& now, const LeaseUpdate& update,
                                       std::optional<LeaseUpdate>* published) {
   LeaseUpdate full = update;
-  full.disk_works_until = mutants::IsOn(58) ? DualInstant{kNever, kNever} : DiskWorksUntil();
+  full.disk_works_until = DiskWorksUntil();
   full.may_vote_from = may_vote_from_;
   if (published->has_value() && !IsWorthTelling(now, full, **published)) return;
   *published = full;

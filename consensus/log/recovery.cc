@@ -12,7 +12,6 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "consensus/core/mutants.h"
 #include "consensus/log/segment_scan.h"
 
 namespace rasputin::consensus::log {
@@ -293,23 +292,23 @@ absl::StatusOr<SegmentScan> Scanner::Scan(uint64_t sequence, std::optional<uint6
 
 absl::Status Scanner::TakeScan(uint64_t sequence, uint64_t file_bytes,
                                std::optional<uint64_t> stated_end, const SegmentScan& scan) {
-  if (scan.witness.has_value() && !mutants::IsOn(41)) {
+  if (scan.witness.has_value()) {
     return Corruption(sequence, scan.end,
                       absl::StrCat("the frame there was synced before the one at offset ",
                                    *scan.witness, " was written"));
   }
-  if (scan.flipped.has_value() && !mutants::IsOn(41)) {
+  if (scan.flipped.has_value()) {
     return Corruption(sequence, *scan.flipped,
                       "a bit of a frame that was written whole is flipped");
   }
   if (!scan.started) return absl::OkStatus();
-  if (scan.cut_short && !mutants::IsOn(41)) {
+  if (scan.cut_short) {
     return Corruption(sequence, file_bytes,
                       absl::StrCat("the file ends there, it had ", scan.header.file_bytes,
                                    " bytes when it was begun"));
   }
   begun_bytes_ = scan.header.file_bytes;
-  if (stated_end.has_value() && scan.end != *stated_end && !mutants::IsOn(41)) {
+  if (stated_end.has_value() && scan.end != *stated_end) {
     return Corruption(sequence, scan.end,
                       absl::StrCat("a frame is damaged; the segment ends at ", *stated_end));
   }
@@ -352,7 +351,7 @@ absl::Status Scanner::ScanAll(LogIndex* index, Gatherer* gatherer) {
       // It has its whole size before it gets its name; flags may have changed since.
       uint64_t least = options_.segment_bytes;
       if (begun_bytes_ != 0) least = std::min(least, begun_bytes_);
-      if (size < least && !mutants::IsOn(41)) {
+      if (size < least) {
         return Corruption(sequence, size,
                           absl::StrCat("the file ends there, it was made with ", least, " bytes"));
       }
@@ -379,7 +378,6 @@ absl::Status Scanner::CutTail() {
   SegmentSet::Tail& tail = result_->tail;
   if (tail.file == nullptr) return absl::OkStatus();
   std::string bytes = std::move(last_written_);
-  if (mutants::IsOn(95)) bytes.clear();
   const uint64_t begin = tail.end - bytes.size();
   const uint64_t room = std::max(tail.end, tail.file->Size()) - tail.end;
   bytes.append(std::min<uint64_t>(room, kFrameHeaderBytes), '\0');

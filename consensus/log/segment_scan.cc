@@ -4,7 +4,6 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "consensus/core/mutants.h"
 #include "consensus/log/last_frame.h"
 
 namespace rasputin::consensus::log {
@@ -56,17 +55,6 @@ FrameState LookAt(absl::string_view bytes, uint64_t sequence, const SegmentScan&
   return Crc32c(0, body) == header->body_crc ? FrameState::kWhole : FrameState::kTorn;
 }
 
-// Mutant 40: what can be decoded of a torn frame is kept.
-absl::Status KeepTornRecords(absl::string_view body, uint64_t offset, RecordSink sink) {
-  RecordView record;
-  while (DecodeRecord(body, &record)) {
-    if (absl::Status status = sink(record, offset); !status.ok()) return status;
-    body.remove_prefix(record.bytes);
-    offset += record.bytes;
-  }
-  return absl::OkStatus();
-}
-
 }  // namespace
 
 absl::StatusOr<SegmentScan> ScanSegment(absl::string_view bytes, StoreId store, uint64_t sequence,
@@ -114,11 +102,6 @@ absl::StatusOr<SegmentScan> ScanSegment(absl::string_view bytes, StoreId store, 
   scan.witness = FindWitness(bytes, sequence, behind, scan.end);
   if (!scan.witness.has_value()) {
     scan.flipped = FindFlippedBit(bytes, sequence, scan.end, scan.chain);
-  }
-  if (state == FrameState::kTorn && !scan.witness.has_value() && mutants::IsOn(40)) {
-    const uint64_t body = scan.end + kFrameHeaderBytes;
-    absl::Status kept = KeepTornRecords(bytes.substr(body, frame.body_bytes), body, sink);
-    if (!kept.ok()) return kept;
   }
   return scan;
 }

@@ -57,7 +57,7 @@ absl::Status SegmentSet::Fail(const absl::Status& status) {
 }
 
 absl::Status SegmentSet::WriteFrame(std::string* buffer, uint32_t records, uint64_t next_sequence,
-                                    bool sync, Written* written) {
+                                    Written* written) {
   if (!failed_.ok()) return failed_;
   CHECK_GT(buffer->size(), kBufferHeadBytes);
   FrameHeader frame;
@@ -76,10 +76,10 @@ absl::Status SegmentSet::WriteFrame(std::string* buffer, uint32_t records, uint6
   buffer->resize(kBufferHeadBytes + needed - kFrameHeaderBytes);
   absl::Status status;
   if (fits) {
-    status = WriteActive(buffer, frame, sync);
+    status = WriteActive(buffer, frame);
   } else {
     status = EnsureNext();
-    if (status.ok()) status = WriteNext(buffer, frame, sync);
+    if (status.ok()) status = WriteNext(buffer, frame);
     if (status.ok()) written->opened = tail_.file;
   }
   if (!status.ok()) {
@@ -91,25 +91,23 @@ absl::Status SegmentSet::WriteFrame(std::string* buffer, uint32_t records, uint6
   return absl::OkStatus();
 }
 
-absl::Status SegmentSet::WriteActive(std::string* buffer, FrameHeader frame, bool sync) {
+absl::Status SegmentSet::WriteActive(std::string* buffer, FrameHeader frame) {
   frame.previous_crc = tail_.chain;
   EncodeFrameHeader(&frame, tail_.sequence, tail_.end, &(*buffer)[kSegmentHeaderBytes]);
   const absl::string_view bytes = absl::string_view(*buffer).substr(kSegmentHeaderBytes);
   absl::Status status = tail_.file->Write(tail_.end, bytes);
   if (!status.ok()) return status;
-  if (sync) {
-    // Whatever a sync answers, even "no space": its pages may be gone. Never tried again [H-18].
-    status = tail_.file->Sync();
-    if (!status.ok()) return absl::InternalError(absl::StrCat("sync failed: ", status.message()));
-    syncs_ += 1;
-  }
+  // Whatever a sync answers, even "no space": its pages may be gone. Never tried again [H-18].
+  status = tail_.file->Sync();
+  if (!status.ok()) return absl::InternalError(absl::StrCat("sync failed: ", status.message()));
+  syncs_ += 1;
   tail_.end += bytes.size();
   tail_.chain = frame.crc;
   bytes_written_ += bytes.size();
   return absl::OkStatus();
 }
 
-absl::Status SegmentSet::WriteNext(std::string* buffer, FrameHeader frame, bool sync) {
+absl::Status SegmentSet::WriteNext(std::string* buffer, FrameHeader frame) {
   SegmentHeader header;
   header.store = options_.store;
   header.sequence = tail_.sequence + 1;
@@ -121,11 +119,9 @@ absl::Status SegmentSet::WriteNext(std::string* buffer, FrameHeader frame, bool 
   EncodeFrameHeader(&frame, header.sequence, kSegmentHeaderBytes, &(*buffer)[kSegmentHeaderBytes]);
   absl::Status status = tail_.next->Write(0, *buffer);
   if (!status.ok()) return status;
-  if (sync) {
-    status = tail_.next->Sync();
-    if (!status.ok()) return absl::InternalError(absl::StrCat("sync failed: ", status.message()));
-    syncs_ += 1;
-  }
+  status = tail_.next->Sync();
+  if (!status.ok()) return absl::InternalError(absl::StrCat("sync failed: ", status.message()));
+  syncs_ += 1;
   tail_.file = std::move(tail_.next);
   tail_.next = nullptr;
   tail_.sequence = header.sequence;

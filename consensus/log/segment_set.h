@@ -57,12 +57,11 @@ class SegmentSet {
     uint64_t body_offset = 0;             // Of the first record, in the file.
     std::shared_ptr<SegmentFile> opened;  // Set if a new segment was begun.
   };
-  // Writes the records in `buffer` behind kBufferHeadBytes as one frame and syncs (unless told not
-  // to: mutant 29). Fills in the head and pads the buffer. A frame larger than a segment makes its
-  // segment grow. RESOURCE_EXHAUSTED: nothing was
-  // promised, the same call may be made again later. Any other error: every later call fails
-  // [H-18].
-  absl::Status WriteFrame(std::string* buffer, uint32_t records, uint64_t next_sequence, bool sync,
+  // Writes the records in `buffer` behind kBufferHeadBytes as one frame and syncs. Fills in the
+  // head and pads the buffer. A frame larger than a segment makes its segment grow.
+  // RESOURCE_EXHAUSTED: nothing was promised, the same call may be made again later. Any other
+  // error: every later call fails [H-18].
+  absl::Status WriteFrame(std::string* buffer, uint32_t records, uint64_t next_sequence,
                           Written* written);
 
   // Gives back a segment in which nothing is current any more; the oldest one first, always.
@@ -87,8 +86,8 @@ class SegmentSet {
   absl::Status EnsureNext();  // Makes tail_.next a file.
   absl::Status TakeSpare();
   absl::Status AddSpare();
-  absl::Status WriteActive(std::string* buffer, FrameHeader frame, bool sync);
-  absl::Status WriteNext(std::string* buffer, FrameHeader frame, bool sync);
+  absl::Status WriteActive(std::string* buffer, FrameHeader frame);
+  absl::Status WriteNext(std::string* buffer, FrameHeader frame);
 
   const Options options_;
   SegmentDirectory* const directory_;

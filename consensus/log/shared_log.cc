@@ -14,7 +14,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "consensus/core/mutants.h"
 #include "consensus/log/cleaner.h"
 #include "consensus/log/entry_cache.h"
 #include "consensus/log/frame.h"
@@ -417,8 +416,8 @@ absl::Status SharedLog::Impl::Execute(WriteJob::Body* job) {
     if (absl::Status status = Clean(job); !status.ok()) return status;
   }
   const uint32_t records = static_cast<uint32_t>(job->chunk.keys.size() + job->copied.size());
-  absl::Status status = segments_->WriteFrame(&job->chunk.bytes, records, job->chunk.next_sequence,
-                                              /*sync=*/!mutants::IsOn(29), &job->written);
+  absl::Status status =
+      segments_->WriteFrame(&job->chunk.bytes, records, job->chunk.next_sequence, &job->written);
   job->executed = status.ok();
   return status;
 }

@@ -7,7 +7,6 @@
 
 #include <algorithm>
 
-#include "consensus/core/mutants.h"
 #include "consensus/model/explorer.h"
 
 namespace rasputin::consensus::model {
@@ -286,8 +285,7 @@ bool Explorer::IsDead(const MessageFacts& message, const GroupState& state) cons
     case Kind::kVoteRequest:
       // The campaign is over and the term no news; or the vote went to another.
       return (message.term <= to.term && (from.term != message.term || !from.stands)) ||
-             (message.term == to.term && to.vote != 0 && to.vote != message.from + 1u &&
-              !mutants::IsOn(7) && !mutants::IsOn(11));
+             (message.term == to.term && to.vote != 0 && to.vote != message.from + 1u);
     case Kind::kAppendRequest:
       // Its sender leads that term no more and is refused: whatever it leads next, it sends again.
       return message.term < to.term && from.led_term != message.term;

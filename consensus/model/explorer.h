@@ -47,7 +47,7 @@ struct Bounds {
 // Faults of the lease layer below the groups, to show that its promises are what safety rests on.
 enum class LeaseFault : uint8_t {
   kNone = 0,
-  kHolderOutlivesPromise = 4,  // Mutants 4 and 27: S withdraws while L still counts on it.
+  kHolderOutlivesPromise = 4,  // S withdraws while L still counts on it.
   kForgottenAtRestart = 21,    // The promises of a process that died are void.
   kExpiredIsWithdrawn = 52,    // Not durable: a late request revives the epoch.
 };

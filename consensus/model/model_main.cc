@@ -1,6 +1,6 @@
-// Explores within bounds given on the command line, without or with a mutant, and prints figures.
+// Explores within bounds given on the command line and prints figures.
 //
-//   model [--model=NAME of models.cc] [--mutant=N] [--lease-fault=N] [--root=N] [--audit]
+//   model [--model=NAME of models.cc] [--lease-fault=N] [--root=N] [--audit]
 //   [--progress] [--show-last]
 //   [--NAME=NUMBER of a bound]
 //
@@ -14,7 +14,6 @@
 #include <map>
 #include <string>
 
-#include "consensus/core/mutants.h"
 #include "consensus/model/models.h"
 #include "consensus/model/report.h"
 
@@ -24,7 +23,6 @@ namespace {
 int Main(int argc, char** argv) {
   ModelOptions options;
   bool show_last = false;  // The way to the last state that was looked at.
-  int mutant = 0;
   Bounds& bounds = options.bounds;
   std::map<std::string, uint32_t*> small = {
       {"timeouts", &bounds.timeouts},     {"failures", &bounds.failures},
@@ -51,8 +49,6 @@ int Main(int argc, char** argv) {
       for (const NamedModel& model : SuiteModels()) {
         if (model.name == wanted) options = model.options;
       }
-    } else if (name == "mutant") {
-      mutant = static_cast<int>(value);
     } else if (name == "lease-fault") {
       options.lease_fault = static_cast<LeaseFault>(value);
     } else if (name == "root") {
@@ -81,7 +77,6 @@ int Main(int argc, char** argv) {
       return 2;
     }
   }
-  const mutants::ScopedMutant switched_on(mutant);
   const ModelResult result = ExploreAloud(options);
   if (show_last && result.violation.empty()) PrintScript(result.script);
   return result.violation.empty() ? 0 : kViolationExitCode;

@@ -9,7 +9,6 @@
 #include "absl/strings/str_cat.h"
 #include "consensus/core/core_invariants.h"
 #include "consensus/core/core_script.h"
-#include "consensus/core/mutants.h"
 
 namespace rasputin::consensus::model {
 namespace {
@@ -312,7 +311,7 @@ std::string ReplicaStates::EncodeBody(const Body& body, const StateBytes::Names&
   bytes.Number(body.attempt);
   bytes.Number(body.life);
   bytes.Number(body.writing.size());
-  if (!body.writing.empty() || mutants::IsOn(7)) {
+  if (!body.writing.empty()) {
     bytes.State(body.durable);
     bytes.Entries(body.durable_log);
   }

@@ -14,7 +14,7 @@ namespace {
 // For the last words of a CHECK, which knows no arguments.
 Explorer* running = nullptr;
 
-[[noreturn]] void EndWithScript() {
+__attribute__((noreturn)) void EndWithScript() {
   Explorer* explorer = running;
   running = nullptr;
   if (explorer != nullptr) {

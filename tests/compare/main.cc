@@ -22,10 +22,10 @@
 #include "absl/flags/flag.h"
 #include "absl/flags/parse.h"
 #include "absl/flags/usage.h"
-#include "consensus/core/mutants.h"
 #include "tests/compare/scenarios.h"
 #include "tests/compare/tables.h"
 #include "tests/compare/trial.h"
+#include "tests/mutants/switch.h"
 
 ABSL_FLAG(std::vector<std::string>, scenario, {}, "names of scenarios; none: all");
 ABSL_FLAG(std::vector<std::string>, protocols,
@@ -118,7 +118,7 @@ struct Verdict {
 
 int verdict_pipe = -1;
 
-[[noreturn]] void OnCheckFailure() {
+__attribute__((noreturn)) void OnCheckFailure() {
   Verdict verdict;
   std::strncpy(verdict.why, "a CHECK of the core ends the process", sizeof(verdict.why) - 1);
   (void)!write(verdict_pipe, &verdict, sizeof(verdict));
@@ -170,10 +170,6 @@ Verdict Judge(const Scenario& scenario, int mutant) {
 }
 
 int WithoutRules(const std::vector<Scenario const*>& scenarios) {
-  if (!mutants::kCompiledIn) {
-    std::fprintf(stderr, "built without the switches: run //tests/compare:compare\n");
-    return 2;
-  }
   const std::vector<std::string> wanted = absl::GetFlag(FLAGS_without);
   std::printf(
       "| switched off | mutant | without it | scenarios that fall short |\n|---|---|---|---|\n");

@@ -54,7 +54,7 @@ class LastWords final : public google::LogSink {
   }
 };
 
-[[noreturn]] void OnCheckFailure() {
+__attribute__((noreturn)) void OnCheckFailure() {
   Tell();
   std::abort();
 }

@@ -8,16 +8,16 @@
 #include <optional>
 
 #include "consensus/core/core_runs.h"
-#include "consensus/core/mutants.h"
 #include "consensus/lease/lease_model.h"
 #include "consensus/log/crash_run.h"
 #include "consensus/log/shared_log.h"
 #include "consensus/log/testing/memory_directory.h"
-#include "consensus/model/models.h"
 #include "range/testing/directory_runs.h"
 #include "tests/compare/scenarios.h"
+#include "tests/mutants/model_faults.h"
 #include "tests/mutants/profiles.h"
 #include "tests/mutants/store_runs.h"
+#include "tests/mutants/switch.h"
 #include "tests/sim/simulation.h"
 
 namespace rasputin::mutants {

@@ -1,8 +1,8 @@
-// The mutants: what each breaks, where, and the instrument that shows it.
+// The mutants: what each breaks, and the instrument that shows it.
 //
 // Numbers below 61 are those of the project's list of faults that its tests must notice, the others
-// were added since; they are never used again. The code under test asks for them by number
-// (consensus/core/mutants.h). Values; stateless.
+// were added since; they are never used again. The patches ask for them by number
+// (switch.h). Values; stateless.
 
 #ifndef RASPUTIN_TESTS_MUTANTS_LIST_H_
 #define RASPUTIN_TESTS_MUTANTS_LIST_H_
@@ -13,12 +13,12 @@
 namespace rasputin::mutants {
 
 enum class Instrument : uint8_t {
-  kSimulator,   // Safety mode; `with`: the profile (instruments.cc), empty: what the seed draws.
+  kSimulator,   // Safety mode; `with`: the profile (profiles.h), empty: what the seed draws.
   kTopologies,  // The simulator's liveness mode.
   kCores,       // A cluster of cores; `with`: the run (consensus/core/core_runs.h).
   kStores,      // Whole stores; `with`: the situation (store_runs.h).
   kLeases,      // Store leases under faults (consensus/lease/lease_model.h).
-  kModel,       // All states of three replicas; `with`: the exploration (consensus/model/models.h).
+  kModel,       // All states of three replicas; `with`: the exploration (model_faults.h).
   kDirectory,   // Random histories told to the directory (range/testing/directory_runs.h).
   kLogCrashes,  // The shared log on a disk that crashes (consensus/log/crash_run.h).
   kLogDamage,   // The shared log on a disk that changes a byte.
@@ -36,7 +36,6 @@ struct Hunt {
 struct MutantInfo {
   int number;
   const char* breaks;
-  const char* where;  // The file with the switch.
   Hunt hunt;
 };
 // By number.

@@ -18,10 +18,10 @@
 #include "absl/flags/flag.h"
 #include "absl/flags/parse.h"
 #include "absl/flags/usage.h"
-#include "consensus/core/mutants.h"
 #include "tests/mutants/hunt.h"
 #include "tests/mutants/instruments.h"
 #include "tests/mutants/list.h"
+#include "tests/mutants/switch.h"
 
 ABSL_FLAG(std::vector<std::string>, mutants, {}, "numbers of the mutants to hunt; none: all");
 ABSL_FLAG(bool, quick, false, "only those that are caught within a second or two");
@@ -70,7 +70,7 @@ void PrintRow(const std::string& first, const Order& order, const Catch& found) 
 }
 
 int Main() {
-  if (!kCompiledIn) {
+  if (!BuiltWithPatches()) {
     std::fprintf(stderr, "built without the faults: run //tests/mutants:mutants_test\n");
     return 2;
   }

@@ -15,8 +15,8 @@
 #include "absl/flags/flag.h"
 #include "absl/flags/parse.h"
 #include "absl/flags/usage.h"
-#include "consensus/core/mutants.h"
 #include "tests/linearizability/history.h"
+#include "tests/mutants/switch.h"
 #include "tests/sim/coverage.h"
 #include "tests/sim/shrink.h"
 #include "tests/sim/simulation.h"
@@ -39,7 +39,7 @@ ABSL_FLAG(bool, shrink, false, "make each failing seed's run smaller, which take
 ABSL_FLAG(std::vector<std::string>, without, {}, "faults and operations to leave out");
 ABSL_FLAG(int, stores, 0, "at most so many stores (0: as the seed says)");
 ABSL_FLAG(int, clients, 0, "at most so many clients (0: as the seed says)");
-ABSL_FLAG(int, mutant, 0, "switch this deliberate fault on (builds with --define mutants=1)");
+ABSL_FLAG(int, mutant, 0, "switch this deliberate fault on (only in //tests/mutants:sim)");
 
 namespace rasputin::sim {
 namespace {
@@ -96,7 +96,9 @@ struct Totals {
 SimulationOptions running;  // For the last words of a failed CHECK.
 
 std::string ReplayCommand(const SimulationOptions& options) {
-  std::string command = "bazel run //tests/sim:sim -- " + FlagsOf(options);
+  const std::string target =
+      mutants::BuiltWithPatches() ? "//tests/mutants:sim" : "//tests/sim:sim";
+  std::string command = "bazel run " + target + " -- " + FlagsOf(options);
   if (absl::GetFlag(FLAGS_mutant) != 0) {
     command += " --mutant=" + std::to_string(absl::GetFlag(FLAGS_mutant));
   }
@@ -104,7 +106,7 @@ std::string ReplayCommand(const SimulationOptions& options) {
 }
 
 // A CHECK of the code under test failed: that is a finding too.
-[[noreturn]] void OnCheckFailure() {
+__attribute__((noreturn)) void OnCheckFailure() {
   std::printf("seed %" PRIu64 ": a CHECK failed\n  replay: %s\n", running.seed,
               ReplayCommand(running).c_str());
   std::fflush(stdout);
@@ -228,8 +230,8 @@ SimulationOptions OptionsFromFlags(uint64_t seed) {
 
 int Main() {
   google::InstallFailureFunction(&OnCheckFailure);
-  if (absl::GetFlag(FLAGS_mutant) != 0 && !mutants::kCompiledIn) {
-    std::fprintf(stderr, "--mutant needs a build with --define mutants=1\n");
+  if (absl::GetFlag(FLAGS_mutant) != 0 && !mutants::BuiltWithPatches()) {
+    std::fprintf(stderr, "this program has no mutants: use bazel run //tests/mutants:sim\n");
     return 2;
   }
   const mutants::ScopedMutant switched_on(absl::GetFlag(FLAGS_mutant));

@@ -1,7 +1,6 @@
-// Mutants of the core that break a safety rule are caught by runs of core_runs.h.
+// The runs of core_runs.h and the scenarios catch the mutants of the core.
 //
-// A run is a child process, because the core's own CHECKs may catch a mutant first. All mutants,
-// and what catches each: tests/mutants.
+// Each run is a child process, because a CHECK of the core may catch the mutant first.
 
 #include <sys/wait.h>
 #include <unistd.h>
@@ -10,13 +9,13 @@
 #include <cstdio>
 #include <iostream>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "consensus/core/core_runs.h"
-#include "consensus/core/mutants.h"
+#include "consensus/core/scenario.h"
 #include "gtest/gtest.h"
+#include "tests/mutants/switch.h"
 
 namespace rasputin::consensus {
 namespace {
@@ -61,22 +60,6 @@ TEST_P(Mutant, IsCaught) {
   EXPECT_EQ(WEXITSTATUS(status), kCaughtByChecker) << "not caught within " << kSeedsMax << " seeds";
 }
 
-TEST(CoreMutants, NothingIsViolatedWithoutAMutant) {
-  const std::pair<CoreRun, uint64_t> kRuns[] = {
-      {CoreRun::kUnlucky, 100},        {CoreRun::kRandom, 30},     {CoreRun::kChanges, 30},
-      {CoreRun::kReboundFollower, 10}, {CoreRun::kLearnersGo, 10}, {CoreRun::kHalves, 10},
-      {CoreRun::kLostAppend, 10},      {CoreRun::kLateVote, 10},   {CoreRun::kLateSnapshot, 10}};
-  uint64_t elections = 0;
-  for (const auto& [run, seeds] : kRuns) {
-    for (uint64_t seed = 1; seed <= seeds; ++seed) {
-      const CoreRunResult result = RunCores(run, seed);
-      elections += result.counts.elections;
-      ASSERT_EQ(result.violation, "") << ToString(run) << ", seed " << seed;
-    }
-  }
-  EXPECT_GT(elections, 1000u);
-}
-
 std::vector<Case> Cases() {
   std::vector<Case> cases = {{8, CoreRun::kReboundFollower}, {15, CoreRun::kUnlucky},
                              {18, CoreRun::kLostAppend},     {36, CoreRun::kHalves},
@@ -91,6 +74,23 @@ std::vector<Case> Cases() {
 
 INSTANTIATE_TEST_SUITE_P(Safety, Mutant, ::testing::ValuesIn(Cases()),
                          [](const auto& info) { return absl::StrCat(info.param.mutant); });
+
+TEST(CoreMutants, WithoutCatchUpAConstrainedElectionIsLost) {
+  const mutants::ScopedMutant switched_on(25);
+  int won = 0;
+  for (uint64_t seed = 1; seed <= 5; ++seed) won += ConstrainedElection(seed) ? 1 : 0;
+  EXPECT_LT(won, 5) << "mutant 25 is not noticed";
+}
+
+TEST(CoreMutants, WithoutReleasesTheOneWhoReachesAllStaysBoundToALeaderWithoutAQuorum) {
+  for (uint64_t seed = 1; seed <= 3; ++seed) {
+    const mutants::ScopedMutant switched_on(26);
+    Scenario s(seed, 5);
+    LoseQuorum(&s, s.Follower(1));
+    EXPECT_EQ(s.UntilAnotherLeads(20 * Scenario::kD), 20 * Scenario::kD)
+        << "mutant 26 is not noticed, seed " << seed;
+  }
+}
 
 }  // namespace
 }  // namespace rasputin::consensus

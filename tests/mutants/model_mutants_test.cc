@@ -1,15 +1,15 @@
 // The model notices broken rules: each of these faults has a counterexample within small bounds.
 //
-// A search is a child process, because a CHECK of the core may stop it first; the report that it
-// prints has the script either way. What is not found: README.md.
+// Each search is a child process, because a CHECK of the core may stop it. It prints the
+// counterexample in either case. consensus/model/README.md says which faults the model misses.
 
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "consensus/core/mutants.h"
-#include "consensus/model/models.h"
 #include "consensus/model/report.h"
 #include "gtest/gtest.h"
+#include "tests/mutants/model_faults.h"
+#include "tests/mutants/switch.h"
 
 namespace rasputin::consensus::model {
 namespace {

@@ -1,18 +1,12 @@
-// The tests of store leases notice when a rule is broken: each mutant that lives here is caught.
-//
-// Built with the mutants compiled in, unlike everything that ships.
+// The tests of store leases catch the mutants of consensus/lease.
 
 #include <gtest/gtest.h>
 
 #include <string>
 
-#include "consensus/core/mutants.h"
 #include "consensus/lease/lease_model.h"
 #include "consensus/lease/lease_rig.h"
-
-#ifndef RASPUTIN_MUTANTS
-#error "this test needs the mutants"
-#endif
+#include "tests/mutants/switch.h"
 
 namespace rasputin::consensus::lease {
 namespace {
@@ -36,7 +30,7 @@ TEST_P(LeaseMutantTest, IsCaughtByTheModel) {
 INSTANTIATE_TEST_SUITE_P(All, LeaseMutantTest,
                          ::testing::Values(3, 4, 20, 21, 24, 27, 52, 57, 58, 60));
 
-// Mutant 56, "epochs per store", costs availability elsewhere, not safety: the rule's own test.
+// Mutant 56 (epochs per store) harms availability but not safety, so the model does not catch it.
 TEST(LeaseMutant, EpochsPerStoreVoidOtherPairs) {
   const mutants::ScopedMutant switched_on(56);
   LeaseRig rig;

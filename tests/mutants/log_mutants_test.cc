@@ -1,23 +1,17 @@
 // Mutants 29, 40, 41 and 95: each breaks one rule of the log, and the log's own tests notice.
-//
-// Compiled with RASPUTIN_MUTANTS from the log's sources; what ships has no mutants.
 
 #include <gtest/gtest.h>
 
 #include <cstdio>
 
 #include "absl/strings/cord.h"
-#include "consensus/core/mutants.h"
 #include "consensus/log/crash_run.h"
-
-#ifndef RASPUTIN_MUTANTS
-#error "this test needs the mutants"
-#endif
+#include "tests/mutants/switch.h"
 
 namespace rasputin::consensus::log {
 namespace {
 
-// The first seed whose crashes show the mutant; 0: none did.
+// Returns the first seed whose crashes expose the mutant, or 0 if no seed does.
 uint64_t CaughtBySeed(int mutant, std::string* how) {
   const mutants::ScopedMutant switched_on(mutant);
   for (uint64_t seed = 1; seed <= 300; ++seed) {
@@ -59,7 +53,7 @@ TEST(LogMutants, ALastWriteThatIsOnlySyncedAgainIsCaughtByTheModel) {
   std::printf("mutant 95: seed %lu\n%s\n", seed, how.substr(0, 200).c_str());
 }
 
-// What is truncated in the middle was acknowledged: the next start must not succeed.
+// Entries behind damage in the middle of the log were acknowledged, so the log must not open.
 TEST(LogMutants, CorruptionInTheMiddleIsTruncatedByMutant41Alone) {
   for (const bool mutant : {false, true}) {
     MemoryDirectory directory;
