@@ -3,7 +3,7 @@
 // CORE_CLUSTER_SEEDS=first:count in the environment replays or extends a run. Not responsible for
 // whole stores: tests/sim.
 
-#include "consensus/core/core_cluster.h"
+#include "consensus/core/testing/core_cluster.h"
 
 #include <cstdlib>
 #include <iostream>

@@ -11,7 +11,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "consensus/core/core_script.h"
+#include "consensus/core/testing/core_script.h"
 #include "gtest/gtest.h"
 
 namespace rasputin::consensus {

@@ -9,7 +9,7 @@
 
 #include "consensus/core/configuration_codec.h"
 #include "consensus/core/core.h"
-#include "consensus/core/lone_core.h"
+#include "consensus/core/testing/lone_core.h"
 #include "gtest/gtest.h"
 
 namespace rasputin::consensus {

@@ -3,7 +3,7 @@
 // Not responsible for what only several replicas show: core_cluster_test.cc.
 
 #include "consensus/core/core.h"
-#include "consensus/core/lone_core.h"
+#include "consensus/core/testing/lone_core.h"
 #include "gtest/gtest.h"
 
 namespace rasputin::consensus {

@@ -1,6 +1,6 @@
 // The core passes every run of core_runs.h.
 
-#include "consensus/core/core_runs.h"
+#include "consensus/core/testing/core_runs.h"
 
 #include <cstdint>
 #include <utility>

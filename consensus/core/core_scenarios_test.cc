@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "absl/strings/str_join.h"
-#include "consensus/core/core_cluster.h"
-#include "consensus/core/scenario.h"
+#include "consensus/core/testing/core_cluster.h"
+#include "consensus/core/testing/scenario.h"
 #include "gtest/gtest.h"
 
 namespace rasputin::consensus {

@@ -2,7 +2,7 @@
 //
 // A failure prints the seed; replay it alone with --gtest_filter and RASPUTIN_LEASE_SEED.
 
-#include "consensus/lease/lease_model.h"
+#include "consensus/lease/testing/lease_model.h"
 
 #include <gtest/gtest.h>
 

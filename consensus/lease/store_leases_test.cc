@@ -7,7 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "consensus/lease/clock_watch.h"
-#include "consensus/lease/lease_rig.h"
+#include "consensus/lease/testing/lease_rig.h"
 
 namespace rasputin::consensus::lease {
 namespace {

@@ -7,7 +7,7 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "consensus/log/crash_run.h"
+#include "consensus/log/testing/crash_run.h"
 
 namespace rasputin::consensus::log {
 namespace {

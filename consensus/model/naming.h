@@ -12,7 +12,7 @@
 #include <cstdint>
 #include <string>
 
-#include "consensus/core/core_access.h"
+#include "consensus/core/testing/core_access.h"
 
 namespace rasputin::consensus::model {
 

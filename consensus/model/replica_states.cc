@@ -7,8 +7,8 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "consensus/core/core_invariants.h"
-#include "consensus/core/core_script.h"
+#include "consensus/core/testing/core_invariants.h"
+#include "consensus/core/testing/core_script.h"
 
 namespace rasputin::consensus::model {
 namespace {

@@ -18,8 +18,8 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "consensus/core/core.h"
-#include "consensus/core/core_access.h"
-#include "consensus/core/vector_log.h"
+#include "consensus/core/testing/core_access.h"
+#include "consensus/core/testing/vector_log.h"
 #include "consensus/model/message_table.h"
 #include "consensus/model/naming.h"
 #include "consensus/model/pair_leases.h"

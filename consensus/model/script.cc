@@ -4,7 +4,7 @@
 // thread-safe.
 
 #include "absl/strings/str_cat.h"
-#include "consensus/core/core_script.h"
+#include "consensus/core/testing/core_script.h"
 #include "consensus/model/explorer.h"
 
 namespace rasputin::consensus::model {

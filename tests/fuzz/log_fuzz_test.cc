@@ -12,7 +12,7 @@
 
 #include "absl/strings/cord.h"
 #include "consensus/log/frame.h"
-#include "consensus/log/fuzz_input.h"
+#include "consensus/log/testing/fuzz_input.h"
 #include "tests/fuzz/inputs.h"
 #include "tests/fuzz/trial.h"
 

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "consensus/core/core_runs.h"
-#include "consensus/core/scenario.h"
+#include "consensus/core/testing/core_runs.h"
+#include "consensus/core/testing/scenario.h"
 #include "gtest/gtest.h"
 #include "tests/mutants/switch.h"
 

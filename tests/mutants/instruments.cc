@@ -7,10 +7,10 @@
 #include <memory>
 #include <optional>
 
-#include "consensus/core/core_runs.h"
-#include "consensus/lease/lease_model.h"
-#include "consensus/log/crash_run.h"
+#include "consensus/core/testing/core_runs.h"
+#include "consensus/lease/testing/lease_model.h"
 #include "consensus/log/shared_log.h"
+#include "consensus/log/testing/crash_run.h"
 #include "consensus/log/testing/memory_directory.h"
 #include "range/testing/directory_runs.h"
 #include "tests/compare/scenarios.h"

@@ -4,8 +4,8 @@
 
 #include <string>
 
-#include "consensus/lease/lease_model.h"
-#include "consensus/lease/lease_rig.h"
+#include "consensus/lease/testing/lease_model.h"
+#include "consensus/lease/testing/lease_rig.h"
 #include "tests/mutants/switch.h"
 
 namespace rasputin::consensus::lease {

@@ -5,7 +5,7 @@
 #include <cstdio>
 
 #include "absl/strings/cord.h"
-#include "consensus/log/crash_run.h"
+#include "consensus/log/testing/crash_run.h"
 #include "tests/mutants/switch.h"
 
 namespace rasputin::consensus::log {

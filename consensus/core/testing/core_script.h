@@ -4,8 +4,8 @@
 // Deterministic; time moves only by verbs. The verbs are listed in testdata/README.md. Not
 // thread-safe.
 
-#ifndef RASPUTIN_CONSENSUS_CORE_CORE_SCRIPT_H_
-#define RASPUTIN_CONSENSUS_CORE_CORE_SCRIPT_H_
+#ifndef RASPUTIN_CONSENSUS_CORE_TESTING_CORE_SCRIPT_H_
+#define RASPUTIN_CONSENSUS_CORE_TESTING_CORE_SCRIPT_H_
 
 #include <map>
 #include <memory>
@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "consensus/core/core.h"
-#include "consensus/core/core_invariants.h"
-#include "consensus/core/lone_core.h"
-#include "consensus/core/vector_log.h"
+#include "consensus/core/testing/core_invariants.h"
+#include "consensus/core/testing/lone_core.h"
+#include "consensus/core/testing/vector_log.h"
 
 namespace rasputin::consensus {
 
@@ -74,4 +74,4 @@ std::string ToString(const Message& message);
 
 }  // namespace rasputin::consensus
 
-#endif  // RASPUTIN_CONSENSUS_CORE_CORE_SCRIPT_H_
+#endif  // RASPUTIN_CONSENSUS_CORE_TESTING_CORE_SCRIPT_H_

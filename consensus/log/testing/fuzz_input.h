@@ -3,8 +3,8 @@
 // Shared by the fuzz target (libFuzzer) and by the test that mutates real segments. Aborts if a
 // decoder reads outside of its input (sanitizers) or contradicts itself.
 
-#ifndef RASPUTIN_CONSENSUS_LOG_FUZZ_INPUT_H_
-#define RASPUTIN_CONSENSUS_LOG_FUZZ_INPUT_H_
+#ifndef RASPUTIN_CONSENSUS_LOG_TESTING_FUZZ_INPUT_H_
+#define RASPUTIN_CONSENSUS_LOG_TESTING_FUZZ_INPUT_H_
 
 #include "absl/strings/string_view.h"
 
@@ -15,4 +15,4 @@ int DecodeAnything(absl::string_view bytes);
 
 }  // namespace rasputin::consensus::log
 
-#endif  // RASPUTIN_CONSENSUS_LOG_FUZZ_INPUT_H_
+#endif  // RASPUTIN_CONSENSUS_LOG_TESTING_FUZZ_INPUT_H_

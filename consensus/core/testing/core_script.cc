@@ -1,6 +1,6 @@
 // Verbs and the texts of messages; see core_script.h.
 
-#include "consensus/core/core_script.h"
+#include "consensus/core/testing/core_script.h"
 
 #include <glog/logging.h>
 

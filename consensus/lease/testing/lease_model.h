@@ -5,8 +5,8 @@
 // is, apart from some links that stay cut. Checks after every event that nobody counts on a promise
 // that was withdrawn; at the end that two-way links, and only they, carry support. Not thread-safe.
 
-#ifndef RASPUTIN_CONSENSUS_LEASE_LEASE_MODEL_H_
-#define RASPUTIN_CONSENSUS_LEASE_LEASE_MODEL_H_
+#ifndef RASPUTIN_CONSENSUS_LEASE_TESTING_LEASE_MODEL_H_
+#define RASPUTIN_CONSENSUS_LEASE_TESTING_LEASE_MODEL_H_
 
 #include <cstdint>
 #include <memory>
@@ -49,4 +49,4 @@ class LeaseModel {
 
 }  // namespace rasputin::consensus::lease
 
-#endif  // RASPUTIN_CONSENSUS_LEASE_LEASE_MODEL_H_
+#endif  // RASPUTIN_CONSENSUS_LEASE_TESTING_LEASE_MODEL_H_

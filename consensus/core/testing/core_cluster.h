@@ -6,8 +6,8 @@
 // the invariants of each core. Violations are collected, not fatal, so that mutants can be judged.
 // Also plays the owner in what membership needs: snapshots, removal of replicas, cutting of logs.
 
-#ifndef RASPUTIN_CONSENSUS_CORE_CORE_CLUSTER_H_
-#define RASPUTIN_CONSENSUS_CORE_CORE_CLUSTER_H_
+#ifndef RASPUTIN_CONSENSUS_CORE_TESTING_CORE_CLUSTER_H_
+#define RASPUTIN_CONSENSUS_CORE_TESTING_CORE_CLUSTER_H_
 
 #include <cstdint>
 #include <functional>
@@ -21,9 +21,9 @@
 #include <vector>
 
 #include "consensus/core/core.h"
-#include "consensus/core/core_invariants.h"
-#include "consensus/core/fake_store_leases.h"
-#include "consensus/core/vector_log.h"
+#include "consensus/core/testing/core_invariants.h"
+#include "consensus/core/testing/fake_store_leases.h"
+#include "consensus/core/testing/vector_log.h"
 
 namespace rasputin::consensus {
 
@@ -240,4 +240,4 @@ class CoreCluster {
 
 }  // namespace rasputin::consensus
 
-#endif  // RASPUTIN_CONSENSUS_CORE_CORE_CLUSTER_H_
+#endif  // RASPUTIN_CONSENSUS_CORE_TESTING_CORE_CLUSTER_H_

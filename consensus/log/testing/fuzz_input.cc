@@ -1,6 +1,6 @@
 // Runs every decoder over the same bytes and checks what must hold whatever they are.
 
-#include "consensus/log/fuzz_input.h"
+#include "consensus/log/testing/fuzz_input.h"
 
 #include <glog/logging.h>
 

@@ -2,7 +2,7 @@
 //
 // Thread-safety: see the header.
 
-#include "consensus/lease/lease_model.h"
+#include "consensus/lease/testing/lease_model.h"
 
 #include <algorithm>
 #include <deque>

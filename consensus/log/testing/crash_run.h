@@ -5,8 +5,8 @@
 // shows must be one of those states, not older than the newest that was reported as durable: what
 // durable() reported is recovered, in order, and nothing is invented. Deterministic by seed.
 
-#ifndef RASPUTIN_CONSENSUS_LOG_CRASH_RUN_H_
-#define RASPUTIN_CONSENSUS_LOG_CRASH_RUN_H_
+#ifndef RASPUTIN_CONSENSUS_LOG_TESTING_CRASH_RUN_H_
+#define RASPUTIN_CONSENSUS_LOG_TESTING_CRASH_RUN_H_
 
 #include <cstdint>
 #include <map>
@@ -125,4 +125,4 @@ class CrashRun {
 
 }  // namespace rasputin::consensus::log
 
-#endif  // RASPUTIN_CONSENSUS_LOG_CRASH_RUN_H_
+#endif  // RASPUTIN_CONSENSUS_LOG_TESTING_CRASH_RUN_H_

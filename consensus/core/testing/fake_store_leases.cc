@@ -1,6 +1,6 @@
 // See fake_store_leases.h.
 
-#include "consensus/core/fake_store_leases.h"
+#include "consensus/core/testing/fake_store_leases.h"
 
 #include <algorithm>
 

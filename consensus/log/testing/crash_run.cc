@@ -1,6 +1,6 @@
 // Random work, crashes and the comparison of crash_run.h.
 
-#include "consensus/log/crash_run.h"
+#include "consensus/log/testing/crash_run.h"
 
 #include <gtest/gtest.h>
 

@@ -4,8 +4,8 @@
 // that was durable). Not responsible for what holds between replicas: core_cluster.h. Not
 // thread-safe.
 
-#ifndef RASPUTIN_CONSENSUS_CORE_CORE_INVARIANTS_H_
-#define RASPUTIN_CONSENSUS_CORE_CORE_INVARIANTS_H_
+#ifndef RASPUTIN_CONSENSUS_CORE_TESTING_CORE_INVARIANTS_H_
+#define RASPUTIN_CONSENSUS_CORE_TESTING_CORE_INVARIANTS_H_
 
 #include <string>
 #include <vector>
@@ -41,4 +41,4 @@ class CoreInvariants {
 
 }  // namespace rasputin::consensus
 
-#endif  // RASPUTIN_CONSENSUS_CORE_CORE_INVARIANTS_H_
+#endif  // RASPUTIN_CONSENSUS_CORE_TESTING_CORE_INVARIANTS_H_

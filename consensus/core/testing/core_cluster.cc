@@ -1,6 +1,6 @@
 // Events, faults and checks of the cluster of cores; see core_cluster.h.
 
-#include "consensus/core/core_cluster.h"
+#include "consensus/core/testing/core_cluster.h"
 
 #include <algorithm>
 #include <set>

@@ -2,8 +2,8 @@
 //
 // Persists at once unless told not to. Not thread-safe.
 
-#ifndef RASPUTIN_CONSENSUS_CORE_LONE_CORE_H_
-#define RASPUTIN_CONSENSUS_CORE_LONE_CORE_H_
+#ifndef RASPUTIN_CONSENSUS_CORE_TESTING_LONE_CORE_H_
+#define RASPUTIN_CONSENSUS_CORE_TESTING_LONE_CORE_H_
 
 #include <map>
 #include <memory>
@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "consensus/core/core.h"
-#include "consensus/core/core_invariants.h"
-#include "consensus/core/vector_log.h"
+#include "consensus/core/testing/core_invariants.h"
+#include "consensus/core/testing/vector_log.h"
 
 namespace rasputin::consensus {
 
@@ -239,4 +239,4 @@ class LoneCore {
 
 }  // namespace rasputin::consensus
 
-#endif  // RASPUTIN_CONSENSUS_CORE_LONE_CORE_H_
+#endif  // RASPUTIN_CONSENSUS_CORE_TESTING_LONE_CORE_H_

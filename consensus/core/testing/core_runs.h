@@ -5,14 +5,14 @@
 // CHECK of the core may end the process first. Not responsible for judging mutants:
 // core_mutants_test and tests/mutants do.
 
-#ifndef RASPUTIN_CONSENSUS_CORE_CORE_RUNS_H_
-#define RASPUTIN_CONSENSUS_CORE_CORE_RUNS_H_
+#ifndef RASPUTIN_CONSENSUS_CORE_TESTING_CORE_RUNS_H_
+#define RASPUTIN_CONSENSUS_CORE_TESTING_CORE_RUNS_H_
 
 #include <cstdint>
 #include <optional>
 #include <string>
 
-#include "consensus/core/core_cluster.h"
+#include "consensus/core/testing/core_cluster.h"
 
 namespace rasputin::consensus {
 
@@ -42,4 +42,4 @@ CoreRunResult RunCores(CoreRun run, uint64_t seed);
 
 }  // namespace rasputin::consensus
 
-#endif  // RASPUTIN_CONSENSUS_CORE_CORE_RUNS_H_
+#endif  // RASPUTIN_CONSENSUS_CORE_TESTING_CORE_RUNS_H_

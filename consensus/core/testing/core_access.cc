@@ -1,6 +1,6 @@
 // Saving, normalising and encoding of cores for the executable model; see core_access.h.
 
-#include "consensus/core/core_access.h"
+#include "consensus/core/testing/core_access.h"
 
 #include <glog/logging.h>
 

@@ -2,15 +2,15 @@
 //
 // The destructor fails the current test if the cluster saw a violation. Not thread-safe.
 
-#ifndef RASPUTIN_CONSENSUS_CORE_SCENARIO_H_
-#define RASPUTIN_CONSENSUS_CORE_SCENARIO_H_
+#ifndef RASPUTIN_CONSENSUS_CORE_TESTING_SCENARIO_H_
+#define RASPUTIN_CONSENSUS_CORE_TESTING_SCENARIO_H_
 
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 
 #include "absl/strings/str_join.h"
-#include "consensus/core/core_cluster.h"
+#include "consensus/core/testing/core_cluster.h"
 #include "gtest/gtest.h"
 
 namespace rasputin::consensus {
@@ -101,4 +101,4 @@ inline bool ConstrainedElection(uint64_t seed) {
 
 }  // namespace rasputin::consensus
 
-#endif  // RASPUTIN_CONSENSUS_CORE_SCENARIO_H_
+#endif  // RASPUTIN_CONSENSUS_CORE_TESTING_SCENARIO_H_

@@ -1,6 +1,6 @@
 // The runs of core_runs.h.
 
-#include "consensus/core/core_runs.h"
+#include "consensus/core/testing/core_runs.h"
 
 #include <algorithm>
 #include <array>

@@ -3,8 +3,8 @@
 // Effects are carried out by Pump(): updates go to a LeaseTable, messages to `sent`, and records
 // become durable at once unless `disk_works` is false. Not thread-safe.
 
-#ifndef RASPUTIN_CONSENSUS_LEASE_LEASE_RIG_H_
-#define RASPUTIN_CONSENSUS_LEASE_LEASE_RIG_H_
+#ifndef RASPUTIN_CONSENSUS_LEASE_TESTING_LEASE_RIG_H_
+#define RASPUTIN_CONSENSUS_LEASE_TESTING_LEASE_RIG_H_
 
 #include <algorithm>
 #include <chrono>
@@ -174,4 +174,4 @@ class LeaseRig {
 
 }  // namespace rasputin::consensus::lease
 
-#endif  // RASPUTIN_CONSENSUS_LEASE_LEASE_RIG_H_
+#endif  // RASPUTIN_CONSENSUS_LEASE_TESTING_LEASE_RIG_H_

@@ -9,7 +9,7 @@
 #include <variant>
 
 #include "consensus/core/configuration_codec.h"
-#include "consensus/core/core_cluster.h"
+#include "consensus/core/testing/core_cluster.h"
 
 namespace rasputin::consensus {
 namespace {

@@ -5,8 +5,8 @@
 // that the core can be tested alone and compiled with mutants. Time comes in through the arguments,
 // on this store's clock. Not thread-safe.
 
-#ifndef RASPUTIN_CONSENSUS_CORE_FAKE_STORE_LEASES_H_
-#define RASPUTIN_CONSENSUS_CORE_FAKE_STORE_LEASES_H_
+#ifndef RASPUTIN_CONSENSUS_CORE_TESTING_FAKE_STORE_LEASES_H_
+#define RASPUTIN_CONSENSUS_CORE_TESTING_FAKE_STORE_LEASES_H_
 
 #include <cstdint>
 #include <map>
@@ -80,4 +80,4 @@ class FakeStoreLeases : public LeaseView {
 
 }  // namespace rasputin::consensus
 
-#endif  // RASPUTIN_CONSENSUS_CORE_FAKE_STORE_LEASES_H_
+#endif  // RASPUTIN_CONSENSUS_CORE_TESTING_FAKE_STORE_LEASES_H_

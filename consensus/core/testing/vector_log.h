@@ -2,8 +2,8 @@
 //
 // Never cut unless CutTo() is called; not responsible for durability. Not thread-safe.
 
-#ifndef RASPUTIN_CONSENSUS_CORE_VECTOR_LOG_H_
-#define RASPUTIN_CONSENSUS_CORE_VECTOR_LOG_H_
+#ifndef RASPUTIN_CONSENSUS_CORE_TESTING_VECTOR_LOG_H_
+#define RASPUTIN_CONSENSUS_CORE_TESTING_VECTOR_LOG_H_
 
 #include <glog/logging.h>
 
@@ -73,4 +73,4 @@ class VectorLog : public LogView {
 
 }  // namespace rasputin::consensus
 
-#endif  // RASPUTIN_CONSENSUS_CORE_VECTOR_LOG_H_
+#endif  // RASPUTIN_CONSENSUS_CORE_TESTING_VECTOR_LOG_H_

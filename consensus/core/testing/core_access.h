@@ -5,8 +5,8 @@
 // why no behaviour depends on it; the model's audit notices a field that was forgotten. Not
 // thread-safe.
 
-#ifndef RASPUTIN_CONSENSUS_CORE_CORE_ACCESS_H_
-#define RASPUTIN_CONSENSUS_CORE_CORE_ACCESS_H_
+#ifndef RASPUTIN_CONSENSUS_CORE_TESTING_CORE_ACCESS_H_
+#define RASPUTIN_CONSENSUS_CORE_TESTING_CORE_ACCESS_H_
 
 #include <array>
 #include <cstdint>
@@ -85,4 +85,4 @@ class CoreAccess {
 
 }  // namespace rasputin::consensus
 
-#endif  // RASPUTIN_CONSENSUS_CORE_CORE_ACCESS_H_
+#endif  // RASPUTIN_CONSENSUS_CORE_TESTING_CORE_ACCESS_H_

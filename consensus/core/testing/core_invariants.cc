@@ -1,6 +1,6 @@
 // The list of invariants; see core_invariants.h.
 
-#include "consensus/core/core_invariants.h"
+#include "consensus/core/testing/core_invariants.h"
 
 #include <algorithm>
 #include <variant>
