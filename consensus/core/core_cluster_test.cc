@@ -92,7 +92,7 @@ TEST(CoreCluster, IsSafeUnderAnyFaultsAndLiveAfterThem) {
   for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; ++seed) {
     CoreCluster cluster(Swarm(seed));
     for (int step = 0; step < 200; ++step) cluster.RandomStep(0.3);
-    cluster.Calm();
+    cluster.EndAllFaults();
     const Duration calm = cluster.now();
     const bool live = BecomesLive(&cluster);
     if (cluster.now() - calm > seconds(6)) ++slow;
@@ -130,7 +130,7 @@ TEST(CoreCluster, IsSafeWhileMembersComeAndGo) {
       cluster.RandomStep(0.15);
       cluster.RandomChange();
     }
-    cluster.Calm();
+    cluster.EndAllFaults();
     const bool live = BecomesLive(&cluster);
     cluster.CheckLogs();
     ASSERT_EQ(Violations(cluster), "");

@@ -9,7 +9,7 @@
 //   core_stranded.cc     a leader that meets a higher term         [H-12]
 //   core_membership.cc   configurations in force, changes          [H-14]
 //   core_snapshot.cc     who needs a snapshot                      [H-13]
-// Not thread-safe. Invariants that hold between calls are written down in core_invariants.cc.
+// Not thread-safe. Invariants that hold between calls are in testing/core_invariants.cc.
 
 #ifndef RASPUTIN_CONSENSUS_CORE_CORE_IMPL_H_
 #define RASPUTIN_CONSENSUS_CORE_CORE_IMPL_H_

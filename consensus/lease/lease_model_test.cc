@@ -60,7 +60,7 @@ TEST(LeaseModel, NobodyCountsOnWhatWasWithdrawnFromADeadStore) {
   for (uint64_t seed = 1; seed <= 500; ++seed) {
     LeaseModelOptions options;
     options.seed = seed;
-    options.way_out = LeaseModelOptions::Operator::kWithdrawsFromDead;
+    options.operator_action = LeaseModelOptions::Operator::kWithdrawsFromDead;
     const LeaseModelResult result = LeaseModel(options).Run();
     ASSERT_EQ(result.violation, "");
     withdrawn += result.withdrawn_early;
@@ -73,7 +73,7 @@ TEST(LeaseModel, SomebodyCountsOnWhatWasWithdrawnFromALivingStore) {
   for (uint64_t seed = 1; seed <= 500; ++seed) {
     LeaseModelOptions options;
     options.seed = seed;
-    options.way_out = LeaseModelOptions::Operator::kWithdrawsFromAnybody;
+    options.operator_action = LeaseModelOptions::Operator::kWithdrawsFromAnybody;
     if (!LeaseModel(options).Run().violation.empty()) return;
   }
   FAIL() << "the model does not notice that a living store loses what it counts on";

@@ -12,7 +12,7 @@
 namespace rasputin::consensus {
 namespace {
 
-// Of a timer that is running: later than any instant that a model without time reaches.
+// Armed timers are moved this far ahead, so that they never fire by themselves.
 constexpr Duration kLater = std::chrono::hours(1);
 
 void MoveToLater(Instant now, Instant* timer) {
@@ -93,12 +93,12 @@ void CoreAccess::MakeDue(Core* core, Timer timer) {
   if (timer == Timer::kTransfer) impl->transfer_ends_ = impl->now_.boot;
 }
 
-// ---- What no behaviour depends on.
+// ---- Normalising.
 
 void CoreAccess::Normalise(Core* core, uint64_t* attempt) {
   Core::Impl* impl = core->impl_.get();
   const Instant now = impl->now_.boot;
-  // Chance decides only how long timers run.
+  // These values affect only how long timers run.
   impl->random_state_ = 1;
   impl->failed_attempts_ = 0;
   impl->patient_ = false;
@@ -107,14 +107,14 @@ void CoreAccess::Normalise(Core* core, uint64_t* attempt) {
                          &impl->transfer_ends_, &impl->release_retry_at_}) {
     MoveToLater(now, timer);
   }
-  // Waits that only keep a replica from answering or asking for a while.
+  // These deadlines only delay an answer or a query.
   impl->vote_hold_until_ = Instant::min();
   impl->query_after_ = Instant::min();
   for (auto& [id, issued] : impl->nonces_) issued.at = now;
-  // Hints to clients and to the log's owner.
+  // These values are only hints for clients and for the log's owner.
   if (impl->role_ != Role::kLeader) impl->leader_ = ReplicaId();
   impl->held_by_all_ = Index();
-  // Repetitions: where no message is forgotten, they add nothing.
+  // Retransmissions add nothing, because the model never forgets a message.
   impl->pending_releases_.clear();
   impl->release_target_ = ReplicaId();
   impl->release_failures_ = 0;
@@ -133,7 +133,7 @@ void CoreAccess::Normalise(Core* core, uint64_t* attempt) {
     impl->pull_after_ = LogPosition();
     impl->pulled_.clear();
   }
-  // A term that no campaign would be above because of it.
+  // The highest term seen matters only if it would raise the term of the next campaign.
   if (impl->highest_seen_term_ <= std::max(impl->hs_.term, impl->hs_.released_term)) {
     impl->highest_seen_term_ = Term();
   }
@@ -155,7 +155,7 @@ void CoreAccess::RenumberRounds(const Saved& before, Core* core, std::vector<Mes
   Core::Impl* impl = core->impl_.get();
   uint64_t highest = 0;
   for (const Member& member : impl->others_) {
-    // What was numbered before this call stays as it is.
+    // Rounds from before this call keep their numbers.
     uint64_t base = 0;
     uint64_t sent_before = 0;
     std::vector<uint64_t> rounds;
@@ -187,7 +187,7 @@ void CoreAccess::RenumberRounds(const Saved& before, Core* core, std::vector<Mes
                             &progress->refusals_from_round, &progress->commit_round}) {
       *round = renumbered(*round);
     }
-    for (auto& flight : progress->in_flight_) flight.round = renumbered(flight.round);
+    for (auto& append : progress->in_flight_) append.round = renumbered(append.round);
     highest = std::max(highest, progress->sent_round);
   }
   impl->round_ = highest;
@@ -247,8 +247,8 @@ void CoreAccess::Encode(const Core& core, StateBytes* out) {
   if (impl.role_ == Role::kLeader) EncodeLeader(core, out);
 }
 
-// Left out: which rounds were answered, and timers of retransmissions, as nothing is retransmitted;
-// sizes of what is under way, far below their limits.
+// Acknowledged rounds and retry timers are omitted, because the model retransmits nothing. The
+// bytes in append are omitted, because they stay far below their limits.
 void CoreAccess::EncodeLeader(const Core& core, StateBytes* out) {
   const Core::Impl& impl = *core.impl_;
   CHECK(impl.reads_.empty() && impl.former_members_.empty() && impl.configurations_.size() == 1)
@@ -277,9 +277,9 @@ void CoreAccess::EncodeLeader(const Core& core, StateBytes* out) {
     }
     out->Number((progress.must_send ? 1 : 0) + (progress.below_log_start ? 2 : 0));
     out->Number(progress.in_flight_.size());
-    for (const auto& flight : progress.in_flight_) {
-      out->Number(flight.last.value());
-      out->Number(flight.round);
+    for (const auto& append : progress.in_flight_) {
+      out->Number(append.last.value());
+      out->Number(append.round);
     }
   }
 }

@@ -1,9 +1,8 @@
-// The inside of a core for the executable model (consensus/model): saved, restored, encoded, its
-// timers fired by hand.
+// Gives consensus/model access to a core's private state. The model saves, restores and encodes
+// that state, and fires the core's timers itself.
 //
-// Test builds only. Whoever adds a field to Core::Impl adds it to Encode(), or says in Normalise()
-// why no behaviour depends on it; the model's audit notices a field that was forgotten. Not
-// thread-safe.
+// When you add a field to Core::Impl, add it to Encode(), or reset it in Normalise() if no
+// behaviour depends on it. The model's audit notices a forgotten field. Not thread-safe.
 
 #ifndef RASPUTIN_CONSENSUS_CORE_TESTING_CORE_ACCESS_H_
 #define RASPUTIN_CONSENSUS_CORE_TESTING_CORE_ACCESS_H_
@@ -18,8 +17,8 @@
 
 namespace rasputin::consensus {
 
-// Writes values as bytes, with replicas renamed: replica r (1 to 3) is written as names[r - 1], its
-// store, 100 + r, with it. Two states that differ only by a renaming are thus seen to be the same.
+// Encodes values as bytes while renaming replicas. Replica r (1 to 3) and its store 100 + r are
+// written as names[r - 1]. This lets the model recognise states that differ only by a renaming.
 class StateBytes {
  public:
   static constexpr int kReplicas = 3;
@@ -36,7 +35,7 @@ class StateBytes {
   }
   void Entries(const std::vector<Entry>& entries);
   void State(const HardState& state);
-  // The replica that is written as `name` in [1, kReplicas].
+  // Returns the replica that is written as `name`, which is in [1, kReplicas].
   ReplicaId Named(uint8_t name) const;
   const std::string& bytes() const { return bytes_; }
 
@@ -47,35 +46,35 @@ class StateBytes {
 
 class CoreAccess {
  public:
-  // Everything of a core but what it refers to: its log and its store leases.
+  // A copy of a core's state, without the log and the store leases that it points to.
   using Saved = std::shared_ptr<const void>;
   static Saved Save(const Core& core);
   static void Restore(const Saved& saved, Core* core);
 
-  // What a model without time fires by hand. A timer is armed or not; its instant has no meaning.
+  // The timers that the model fires. It has no clock, so only whether a timer is armed matters.
   enum class Timer : uint8_t {
     kElection = 1,  // An unbound follower campaigns.
-    kAttempt = 2,   // A campaign failed, also one of a leader [H-12].
+    kAttempt = 2,   // A campaign or a leader's re-election [H-12] times out.
     kTransfer = 3,  // A handover is given up.
   };
   static bool IsArmed(const Core& core, Timer timer);
-  // The timer is due now: the next Tick fires it, and no other.
+  // Makes the next Tick fire this timer and no other.
   static void MakeDue(Core* core, Timer timer);
 
-  // Brings values that no behaviour depends on to the same, and timers that are running to the
-  // future. `attempt` is the number of the last campaign that began; kept up to date.
+  // Resets the values that no behaviour depends on, and moves armed timers into the future. Keeps
+  // `attempt` equal to the number of the latest campaign.
   static void Normalise(Core* core, uint64_t* attempt);
-  // Nonces are numbers of the model's choice: the next one that is issued is `value`.
+  // Makes `value` the next nonce that the core issues.
   static void SetNextNonce(Core* core, uint64_t value);
-  // A leader numbers its appends one by one whoever they go to. Renumbers those of the last call,
-  // `sent`, per follower, so that the order among followers leaves no trace. `before` is the core
-  // before the call.
+  // A leader numbers its appends across all followers. This renumbers the appends in `sent` per
+  // follower, so that the order of followers does not distinguish states. `before` is the state
+  // before the call that sent them.
   static void RenumberRounds(const Saved& before, Core* core, std::vector<Message>* sent);
 
-  // The term that it leads, which may be below its own [H-12]; 0 unless leader.
+  // Returns the term that the core leads, or 0. It may be below the current term [H-12].
   static Term LedTerm(const Core& core);
   static bool StandsForVotes(const Core& core);
-  // Of the leader's appends to any follower; 0 unless leader.
+  // Returns the highest round of any append that the leader sent, or 0 if the core does not lead.
   static uint64_t HighestRound(const Core& core);
   static void Encode(const Core& core, StateBytes* out);
 

@@ -56,7 +56,7 @@ uint64_t CoreCluster::Random(uint64_t below) {
   return (x ^ (x >> 31)) % below;
 }
 
-void CoreCluster::Mix(uint64_t value) { hash_ = (hash_ ^ value) * 1099511628211ULL; }
+void CoreCluster::AddToHash(uint64_t value) { hash_ = (hash_ ^ value) * 1099511628211ULL; }
 
 void CoreCluster::Violation(const std::string& what) {
   if (violations_.size() < 20) {
@@ -89,7 +89,7 @@ void CoreCluster::AtProcess(int replica, Duration delay, std::function<void()> r
 void CoreCluster::Pause(int replica, Duration duration) {
   Node& node = nodes_[replica];
   if (node.paused_until > now_) return;
-  // Whoever asked before the pause is answered right after it.
+  // Try a read first thing after the pause, when the lease may have expired unnoticed.
   AtProcess(replica, duration, [this, replica] { TryRead(replica); });
   node.paused_until = now_ + duration;
 }
@@ -139,7 +139,7 @@ void CoreCluster::Deliver(Message message) {
   for (int i = 0; i < copies; ++i) {
     AtProcess(to, NetworkDelay(), [this, to, message] {
       if (!nodes_[to].running || cut_[IndexOf(message.from_store)][to]) return;
-      if (HandleStray(to, message)) return;
+      if (HandleNonMemberMessage(to, message)) return;
       nodes_[to].core->Step(Now(to), message);
       TakeReadies(to);
     });
@@ -189,10 +189,10 @@ void CoreCluster::Crash(int replica) {
   if (!node.running) return;
   ++counts_.crashes;
   node.running = false;
-  // Of what was being written any prefix may have reached the disk.
+  // Any prefix of the pending writes may have reached the disk.
   const size_t written = Random(node.persisting.size() + 1);
   for (size_t i = 0; i < written; ++i) {
-    const Persist& persist = node.persisting[i];
+    const PendingWrite& persist = node.persisting[i];
     if (persist.hard_state.has_value()) node.durable = *persist.hard_state;
     VectorLog::Continue(&node.durable_entries, node.durable_start, persist.entries);
   }
@@ -203,7 +203,7 @@ void CoreCluster::Crash(int replica) {
   node.invariants.reset();
   node.core.reset();
   node.paused_until = Duration();
-  ++node.life;
+  ++node.incarnation;
   node.wake_at = Instant::max();
 }
 
@@ -227,16 +227,16 @@ void CoreCluster::StartSync(int replica) {
   node.sync_running = true;
   const Duration time =
       Duration(static_cast<int64_t>(Random(static_cast<uint64_t>(options_.sync_max.count()) + 1)));
-  AtProcess(replica, time, [this, replica, life = node.life] {
-    if (nodes_[replica].life == life) FinishSync(replica);
+  AtProcess(replica, time, [this, replica, incarnation = node.incarnation] {
+    if (nodes_[replica].incarnation == incarnation) FinishSync(replica);
   });
 }
 
 void CoreCluster::FinishSync(int replica) {
   Node& node = nodes_[replica];
   node.sync_running = false;
-  const std::vector<Persist> done = std::exchange(node.persisting, {});
-  for (const Persist& persist : done) {
+  const std::vector<PendingWrite> done = std::exchange(node.persisting, {});
+  for (const PendingWrite& persist : done) {
     if (persist.hard_state.has_value()) node.durable = *persist.hard_state;
     VectorLog::Continue(&node.durable_entries, node.durable_start, persist.entries);
     for (const Message& message : persist.send_after) Deliver(message);
@@ -251,7 +251,7 @@ void CoreCluster::TakeReadies(int replica) {
   Node& node = nodes_[replica];
   node.invariants->Check();
   while (node.core->HasReady()) {
-    Carry(replica, node.core->TakeReady());
+    ProcessReady(replica, node.core->TakeReady());
     node.invariants->Check();
   }
   if (node.removed) return RemoveReplica(replica);
@@ -259,7 +259,7 @@ void CoreCluster::TakeReadies(int replica) {
   ScheduleWake(replica);
 }
 
-void CoreCluster::Carry(int replica, Ready ready) {
+void CoreCluster::ProcessReady(int replica, Ready ready) {
   Node& node = nodes_[replica];
   node.invariants->CheckReady(ready);
   for (const Message& message : ready.send_now) Deliver(message);
@@ -295,7 +295,7 @@ void CoreCluster::Apply(int replica, const std::vector<Entry>& entries) {
     const Term in = nodes_[replica].core->term();
     const auto [since, first] = committed_in_.emplace(entry.index, in);
     if (!first) since->second = std::min(since->second, in);
-    Mix(entry.index.value() * 31 + entry.term.value());
+    AddToHash(entry.index.value() * 31 + entry.term.value());
     if (entry.type == EntryType::kConfig) ApplyConfiguration(replica, entry);
     const auto proposed = proposed_.find({entry.term, entry.index});
     if (proposed != proposed_.end() && proposed->second == replica) {
@@ -307,8 +307,8 @@ void CoreCluster::Apply(int replica, const std::vector<Entry>& entries) {
 }
 
 void CoreCluster::Observe(const rasputin::consensus::Event& event, int replica) {
-  Mix(static_cast<uint64_t>(event.type) * 1000003 + event.term.value() * 101 +
-      static_cast<uint64_t>(replica));
+  AddToHash(static_cast<uint64_t>(event.type) * 1000003 + event.term.value() * 101 +
+            static_cast<uint64_t>(replica));
   switch (event.type) {
     case EventType::kBecameLeader: {
       ++counts_.elections;
@@ -352,9 +352,10 @@ void CoreCluster::ScheduleWake(int replica) {
       Duration(static_cast<int64_t>(static_cast<double>(std::max(local, Duration::zero()).count()) /
                                     node.rate)) +
       Duration(1000);
-  AtProcess(replica, real, [this, replica, life = node.life, deadline] {
+  AtProcess(replica, real, [this, replica, incarnation = node.incarnation, deadline] {
     Node& woken = nodes_[replica];
-    if (woken.life != life || woken.core == nullptr || woken.wake_at != deadline) return;
+    if (woken.incarnation != incarnation || woken.core == nullptr || woken.wake_at != deadline)
+      return;
     woken.wake_at = Instant::max();
     if (woken.core->NextDeadline() <= Now(replica).boot) woken.core->Tick(Now(replica));
     TakeReadies(replica);
@@ -381,7 +382,7 @@ void CoreCluster::SendLeaseRequest(int from, int to) {
   nodes_[from].leases->Advance(Now(from));
   const FakeLeaseRequest request = nodes_[from].leases->MakeRequest(StoreAt(to));
   if (Lost(from, to)) return;
-  AtProcess(to, NetworkDelay(), [this, from, to, request, life = nodes_[from].life] {
+  AtProcess(to, NetworkDelay(), [this, from, to, request, incarnation = nodes_[from].incarnation] {
     if (!nodes_[to].running || cut_[from][to]) return;
     bool wake = nodes_[to].leases->Advance(Now(to));
     const Epoch before = nodes_[to].leases->LowestAccepted(StoreAt(from));
@@ -392,8 +393,9 @@ void CoreCluster::SendLeaseRequest(int from, int to) {
       TakeReadies(to);
     }
     if (Lost(to, from)) return;
-    AtProcess(from, NetworkDelay(), [this, from, to, reply, life] {
-      if (!nodes_[from].running || cut_[to][from] || nodes_[from].life != life) return;
+    AtProcess(from, NetworkDelay(), [this, from, to, reply, incarnation] {
+      if (!nodes_[from].running || cut_[to][from] || nodes_[from].incarnation != incarnation)
+        return;
       bool again = false;
       nodes_[from].leases->Advance(Now(from));
       const bool wake_holder = nodes_[from].leases->OnReply(StoreAt(to), reply, &again);
@@ -515,7 +517,7 @@ void CoreCluster::RandomStep(double fault_rate) {
   }
 }
 
-void CoreCluster::Calm() {
+void CoreCluster::EndAllFaults() {
   HealAll();
   loss_ = 0;
   for (int i = 0; i < stores(); ++i) {
@@ -537,8 +539,8 @@ void CoreCluster::CheckAll() {
   if (serving > 1) Violation("Lease Disjointness: two valid leader leases");
 }
 
-// Of every entry committed in an earlier term. (A candidate that was paused may yet win a term that
-// is over, and lacks what later ones committed.)
+// A new leader must hold every entry that was committed in an earlier term. Later terms are exempt,
+// because a paused candidate may still win a term that is already over.
 void CoreCluster::CheckLeaderIsComplete(int replica, Term term) {
   const VectorLog& log = *nodes_[replica].log;
   for (const auto& [index, value] : committed_) {

@@ -1,10 +1,10 @@
-// A cluster of cores for tests: vector logs, store leases, a network and disks under one seed.
+// A simulated cluster of cores, with in-memory logs, store leases, a network and disks.
 //
-// Deterministic: one thread, a queue of events in simulated real time, clocks that run at different
-// rates. Checks after each event what no run may violate (Election Safety, Log Matching, Leader
-// Completeness, State Machine Safety, Lease Disjointness, reads that miss nothing acknowledged) and
-// the invariants of each core. Violations are collected, not fatal, so that mutants can be judged.
-// Also plays the owner in what membership needs: snapshots, removal of replicas, cutting of logs.
+// A run depends only on the seed. One thread works through a queue of events in simulated time, and
+// each store's clock runs at its own rate. The cluster checks Election Safety, Log Matching, Leader
+// Completeness, State Machine Safety, Lease Disjointness, the freshness of reads and the invariants
+// of each core. It collects violations instead of aborting. It also does the work of a core's
+// owner: it sends snapshots, removes replicas and cuts logs. Not thread-safe.
 
 #ifndef RASPUTIN_CONSENSUS_CORE_TESTING_CORE_CLUSTER_H_
 #define RASPUTIN_CONSENSUS_CORE_TESTING_CORE_CLUSTER_H_
@@ -28,20 +28,20 @@
 namespace rasputin::consensus {
 
 struct ClusterOptions {
-  int replicas = 3;  // On the first stores.
-  int stores = 0;    // 0: as many as replicas. The others are spare, for changes of members.
+  int replicas = 3;  // The initial replicas are placed on the first stores.
+  int stores = 0;    // 0 means one per replica. Further stores are spares for new members.
   uint64_t seed = 1;
   Duration lease_duration = std::chrono::milliseconds(2000);
-  double loss = 0;       // Per message.
-  double duplicate = 0;  // Per message.
+  double loss = 0;       // The probability that a message is lost.
+  double duplicate = 0;  // The probability that a message arrives twice.
   Duration delay_min = std::chrono::microseconds(100);
-  Duration delay_max = std::chrono::milliseconds(5);  // On top of delay_min.
-  double long_delay = 0;                              // Share of messages delayed by up to D.
+  Duration delay_max = std::chrono::milliseconds(5);  // This is added to delay_min.
+  double long_delay = 0;  // The share of messages that are delayed by up to the lease duration.
   Duration sync_max = std::chrono::milliseconds(5);
-  double rate_error = 0.01;      // Clocks run at 1 +- this.
-  double part_at_change = 0.15;  // Share of changes of members at which the network parts.
+  double rate_error = 0.01;           // Clocks run at 1 +- this.
+  double partition_at_change = 0.15;  // The share of membership changes with a partition.
   size_t payload_bytes = 8;
-  size_t append_bytes_max = 32;  // Payload of one message.
+  size_t append_bytes_max = 32;  // The payload limit of one append message.
 };
 
 struct ClusterCounts {
@@ -58,12 +58,12 @@ struct ClusterCounts {
   uint64_t transfers = 0;
   uint64_t releases = 0;
   uint64_t bindings_ended = 0;
-  uint64_t changes = 0;        // Of members, accepted.
-  uint64_t joint_changes = 0;  // Of voters among them.
-  uint64_t removals = 0;       // Replicas that went.
-  uint64_t snapshots = 0;      // Installed.
-  uint64_t created = 0;        // Of them: made a replica.
-  uint64_t reelections = 0;    // [H-12] Terms in which the same leader went on without a pause.
+  uint64_t changes = 0;        // Accepted membership changes.
+  uint64_t joint_changes = 0;  // Accepted changes that needed a joint configuration.
+  uint64_t removals = 0;       // Removed replicas.
+  uint64_t snapshots = 0;      // Installed snapshots.
+  uint64_t created = 0;        // Snapshots that created a replica.
+  uint64_t reelections = 0;    // New terms that a leader entered without a pause [H-12].
   uint64_t leader_changes = 0;
 };
 
@@ -72,62 +72,63 @@ class CoreCluster {
   explicit CoreCluster(const ClusterOptions& options);
   ~CoreCluster();
 
-  // Replicas are numbered from 0. Simulated time only moves in here.
+  // Simulated time advances only in these two functions. Everywhere in this class, `replica` is the
+  // index of a store, counting from 0.
   void RunFor(Duration duration);
   bool RunUntil(Duration limit, const std::function<bool()>& done);
 
   // ---- Faults.
-  void Cut(int from, int to);  // One way.
+  void Cut(int from, int to);  // Cuts one direction only.
   void CutBoth(int a, int b);
   void Isolate(int replica);
   void HealAll();
   void Crash(int replica);
   void Restart(int replica);
   void StallDisk(int replica, bool stalled);
-  // The replica, if it is bound to nobody, has campaigned in `terms` terms of which nobody heard.
+  // Raises an unbound replica's term as if it had campaigned `terms` times without being heard.
+  // Returns false if the replica is bound, leading, paused or down.
   bool RaiseTermAlone(int replica, uint64_t terms);
-  // The process stands still; what arrives meanwhile is handled after its clocks have jumped.
+  // Pauses the process while its clocks keep running. It handles waiting messages afterwards.
   void Pause(int replica, Duration duration);
-  // A step of a random run: proposals, reads, and now and then a fault.
+  // Makes proposals and reads, and injects a fault with the probability `fault_rate`.
   void RandomStep(double fault_rate);
-  // A change of members at whoever leads, now and then with the network parted at the same time; or
-  // a log that is cut, a term that is stranded.
+  // May cut a log, raise one replica's term, and propose a membership change at the leader. Some
+  // changes come with a network partition.
   void RandomChange();
-  // All faults end.
-  void Calm();
+  void EndAllFaults();
 
   // ---- Work.
-  int Leader() const;  // -1 unless exactly one serves.
+  int Leader() const;  // Returns -1 unless exactly one replica may serve reads.
   ProposeStatus Change(int replica, const Configuration& target);
-  // Forgets the log up to what was applied, if that is durable.
+  // Discards the log up to the applied index, if those entries are durable.
   void CutLog(int replica);
-  // A learner on this store with an id never used before.
+  // Returns a member on `store` whose id is above all that `leader` knows.
   Member NewMember(int leader, int store) const;
   bool Propose(int replica);
   bool Transfer(int replica, int target);
   void AbdicateLeader(int replica);
   void TryRead(int replica);
-  // Every snapshot that ever left arrives once more.
+  // Delivers every snapshot that was ever sent once more.
   void RepeatSnapshots();
-  // Clients' requests went unserved at every replica [H-11].
+  // Makes each replica ask whether it is still bound, as unserved client requests do [H-11].
   void QueryBindings();
   Core& core(int replica) { return *nodes_[replica].core; }
   bool up(int replica) const { return nodes_[replica].core != nullptr; }
   ClockReading Now(int replica) const;
   Duration now() const { return now_; }
   uint64_t Random(uint64_t below);
-  // Called for each group message; true: it is lost.
+  // This is called for each message between cores. If it returns true, the message is lost.
   std::function<bool(const Message&)> drop;
 
   int stores() const { return static_cast<int>(nodes_.size()); }
   void CheckLogs();
   const std::vector<std::string>& violations() const { return violations_; }
   const ClusterCounts& counts() const { return counts_; }
-  // Over everything that happened: the same seed gives the same value.
+  // Returns a hash of all events and applied entries. The same seed gives the same hash.
   uint64_t hash() const { return hash_; }
 
  private:
-  struct Persist {
+  struct PendingWrite {
     uint64_t sequence = 0;
     std::optional<HardState> hard_state;
     std::vector<Entry> entries;
@@ -135,30 +136,30 @@ class CoreCluster {
   };
   struct Node {
     StoreId store;
-    ReplicaId replica;  // 0: none on this store.
+    ReplicaId replica;  // Unset if the store has no replica.
     bool running = true;
-    ReplicaId tombstone;  // The highest one that was removed from here.
+    ReplicaId tombstone;  // The highest replica id that was removed from this store.
     bool removed = false;
-    std::set<ReplicaId> transfers;  // Snapshots under way from here.
-    // As of what was applied, and the highest replica id in it or before it.
+    std::set<ReplicaId> transfers;  // The receivers of the snapshots that are being sent.
+    // The last applied configuration, and the highest replica id in any applied configuration.
     Configuration applied_configuration;
     ReplicaId applied_highest;
-    LogPosition durable_start;  // Also the position of the durable state.
+    LogPosition durable_start;  // The durable log starts where the durable state ends.
     Configuration durable_configuration;
     ReplicaId durable_highest;
     double rate = 0;
     Duration base{};
     std::unique_ptr<FakeStoreLeases> leases;
-    std::unique_ptr<VectorLog> log;  // As the process sees it.
+    std::unique_ptr<VectorLog> log;  // The log including its unsynced entries.
     std::vector<Entry> durable_entries;
     HardState durable;
     std::unique_ptr<Core> core;
     std::unique_ptr<CoreInvariants> invariants;
-    std::vector<Persist> persisting;
+    std::vector<PendingWrite> persisting;
     bool sync_running = false;
     bool disk_stalled = false;
     Duration paused_until{};
-    uint64_t life = 0;  // Grows at each crash: events of an earlier life are void.
+    uint64_t incarnation = 0;  // This grows when the core is destroyed, to cancel its events.
     Instant wake_at = Instant::max();
     std::map<uint64_t, Index> read_index_floor;
   };
@@ -174,13 +175,13 @@ class CoreCluster {
   };
 
   void At(Duration delay, std::function<void()> run);
-  // Like At(), but if the process is paused then, once it runs again.
+  // Schedules `run` like At(), but defers it while the process is paused.
   void AtProcess(int replica, Duration delay, std::function<void()> run);
   Duration NetworkDelay();
   bool Lost(int from, int to);
   void Start(int replica);
   void TakeReadies(int replica);
-  void Carry(int replica, Ready ready);
+  void ProcessReady(int replica, Ready ready);
   void Deliver(Message message);
   void StartSync(int replica);
   void FinishSync(int replica);
@@ -200,13 +201,13 @@ class CoreCluster {
   };
   void ApplyConfiguration(int replica, const Entry& entry);
   void SendSnapshot(int from, ReplicaId to);
-  // Whether the receiver holds that state, or a newer one.
+  // Returns whether the receiver now holds the snapshot's state or a newer one.
   bool InstallSnapshot(int at, const Snapshot& snapshot);
   void RemoveReplica(int replica);
-  void PartAround(int leader, const Configuration& target);
-  // A message for or from a replica that is no member any more; true: dealt with.
-  bool HandleStray(int to, const Message& message);
-  void TellRemoved(int from, const Message& message);
+  void PartitionAround(int leader, const Configuration& target);
+  // Handles a message to or from a former member. Returns false if the core should get the message.
+  bool HandleNonMemberMessage(int to, const Message& message);
+  void NotifyRemoved(int from, const Message& message);
   void Apply(int replica, const std::vector<Entry>& entries);
   void Observe(const rasputin::consensus::Event& event, int replica);
   void CheckLeaderIsComplete(int replica, Term term);
@@ -214,7 +215,7 @@ class CoreCluster {
   void Violation(const std::string& what);
   static int IndexOf(StoreId store) { return static_cast<int>(store.value()) - 101; }
   Configuration MakeConfiguration() const;
-  void Mix(uint64_t value);
+  void AddToHash(uint64_t value);
 
   const ClusterOptions options_;
   std::vector<Node> nodes_;
@@ -233,9 +234,10 @@ class CoreCluster {
   std::map<Term, ReplicaId> leaders_;
   ReplicaId last_leader_;
   std::map<Index, std::pair<Term, std::string>> committed_;
-  std::map<Index, Term> committed_in_;  // The lowest term in which each was known to be committed.
-  std::map<std::pair<Term, Index>, int> proposed_;  // By which replica.
-  Index acknowledged_;                              // Highest index whose proposer was answered.
+  // The lowest term in which each entry was known to be committed.
+  std::map<Index, Term> committed_in_;
+  std::map<std::pair<Term, Index>, int> proposed_;  // The replica that proposed each entry.
+  Index acknowledged_;  // The highest index whose proposer got an answer.
 };
 
 }  // namespace rasputin::consensus

@@ -1,7 +1,7 @@
-// The owner's part of membership in the cluster of cores: changes, snapshots, removals, cut logs.
+// Membership in the cluster of cores: changes, snapshots, removals and log cuts.
 //
-// Works as range/ does: a replica begins with a snapshot, a newer state is never replaced by an
-// older one, and whoever learns from a leader's applied configuration that it is no member is gone.
+// It follows the same rules as range/. A replica begins with a snapshot. An older state never
+// replaces a newer one. A replica is removed when a leader's applied configuration excludes it.
 
 #include <algorithm>
 #include <memory>
@@ -42,18 +42,19 @@ void CoreCluster::SendSnapshot(int from, ReplicaId to) {
   AtProcess(at, transfer, [this, from, at, snapshot, installed] {
     if (!Lost(from, at) && nodes_[at].running) *installed = InstallSnapshot(at, snapshot);
   });
-  if (Random(4) == 0) {  // Late, and perhaps for the second time.
+  if (Random(4) == 0) {  // Deliver a late copy as well.
     AtProcess(at, transfer + options_.lease_duration, [this, from, at, snapshot] {
       if (!Lost(from, at) && nodes_[at].running) InstallSnapshot(at, snapshot);
     });
   }
-  AtProcess(from, transfer + options_.delay_max, [this, from, to, installed, life = node.life] {
-    Node& sender = nodes_[from];
-    if (sender.life != life || sender.core == nullptr) return;
-    sender.transfers.erase(to);
-    sender.core->OnSnapshotSent(Now(from), to, *installed);
-    TakeReadies(from);
-  });
+  AtProcess(from, transfer + options_.delay_max,
+            [this, from, to, installed, incarnation = node.incarnation] {
+              Node& sender = nodes_[from];
+              if (sender.incarnation != incarnation || sender.core == nullptr) return;
+              sender.transfers.erase(to);
+              sender.core->OnSnapshotSent(Now(from), to, *installed);
+              TakeReadies(from);
+            });
 }
 
 void CoreCluster::RepeatSnapshots() {
@@ -80,8 +81,8 @@ bool CoreCluster::InstallSnapshot(int at, const Snapshot& snapshot) {
     }
     node.durable = core.hard_state();
   } else {
-    // A lower id on this store is no member any more: a store holds one member of a configuration,
-    // and the one that has the new id is applied at the sender.
+    // A store holds at most one member of a configuration, and the sender has applied the one with
+    // the new id. A replica with a lower id on this store is therefore no longer a member.
     if (node.replica > snapshot.to) return false;
     if (node.replica.IsSet()) RemoveReplica(at);
     node.replica = snapshot.to;
@@ -94,7 +95,7 @@ bool CoreCluster::InstallSnapshot(int at, const Snapshot& snapshot) {
   node.sync_running = false;
   node.read_index_floor.clear();
   node.transfers.clear();
-  ++node.life;
+  ++node.incarnation;
   node.wake_at = Instant::max();
   node.durable_entries.clear();
   node.durable_start = snapshot.position;
@@ -137,11 +138,11 @@ void CoreCluster::RemoveReplica(int replica) {
   node.sync_running = false;
   node.read_index_floor.clear();
   node.transfers.clear();
-  ++node.life;
+  ++node.incarnation;
   node.wake_at = Instant::max();
 }
 
-bool CoreCluster::HandleStray(int to, const Message& message) {
+bool CoreCluster::HandleNonMemberMessage(int to, const Message& message) {
   Node& node = nodes_[to];
   if (node.core == nullptr || message.to != node.replica) {
     const auto* query = std::get_if<ReleaseQuery>(&message.body);
@@ -160,11 +161,11 @@ bool CoreCluster::HandleStray(int to, const Message& message) {
       node.core->configuration().Find(message.from) != nullptr) {
     return false;
   }
-  TellRemoved(to, message);
+  NotifyRemoved(to, message);
   return true;
 }
 
-void CoreCluster::TellRemoved(int from, const Message& message) {
+void CoreCluster::NotifyRemoved(int from, const Message& message) {
   const int to = IndexOf(message.from_store);
   if (Lost(from, to)) return;
   AtProcess(to, NetworkDelay(), [this, to, replica = message.from] {
@@ -183,7 +184,7 @@ ProposeStatus CoreCluster::Change(int replica, const Configuration& target) {
   return status;
 }
 
-// Above those that the leader knows of: an id of a change that came to nothing may come again.
+// The id of a change that was never committed may be used again.
 Member CoreCluster::NewMember(int leader, int store) const {
   ReplicaId highest = nodes_[leader].applied_highest;
   for (const Member& member : nodes_[leader].core->configuration().AllMembers()) {
@@ -192,8 +193,9 @@ Member CoreCluster::NewMember(int leader, int store) const {
   return {highest.Next(), nodes_[store].store};
 }
 
-// Two sides for a while: the new voters and the others, or any two.
-void CoreCluster::PartAround(int leader, const Configuration& target) {
+// Partitions the network for three lease durations, either at random or with the leader and the new
+// voters on one side.
+void CoreCluster::PartitionAround(int leader, const Configuration& target) {
   std::vector<bool> side(nodes_.size());
   const bool any = Random(2) == 0;
   for (size_t i = 0; i < nodes_.size(); ++i) {
@@ -220,7 +222,7 @@ void CoreCluster::RandomChange() {
   };
   switch (Random(12)) {
     case 0:
-    case 1: {  // A learner, or two.
+    case 1: {  // Add up to three learners.
       Member next = NewMember(leader, 0);
       for (uint64_t more = 1 + Random(3); more > 0; --more) {
         next.store = nodes_[Random(nodes_.size())].store;
@@ -237,7 +239,7 @@ void CoreCluster::RandomChange() {
     case 2:
     case 3:
     case 4:
-    case 5: {  // Learners become voters, and some voters go.
+    case 5: {  // Promote the learners and remove some voters.
       target.voters.insert(target.voters.end(), target.learners.begin(), target.learners.end());
       target.learners.clear();
       for (uint64_t less = Random(4); less > 0 && target.voters.size() > 2; --less) {
@@ -246,7 +248,7 @@ void CoreCluster::RandomChange() {
       }
       break;
     }
-    case 6: {  // A voter goes.
+    case 6: {  // Remove one voter.
       const Member gone = one_of(target.voters);
       if (target.voters.size() > 1) {
         Keep(&target.voters, [&](const Member& m) { return !(m == gone); });
@@ -261,8 +263,8 @@ void CoreCluster::RandomChange() {
   }
   if (target == core(leader).configuration()) return;
   if (Change(leader, target) == ProposeStatus::kAccepted &&
-      Random(100) < options_.part_at_change * 100) {
-    PartAround(leader, target);
+      Random(100) < options_.partition_at_change * 100) {
+    PartitionAround(leader, target);
   }
 }
 
@@ -301,7 +303,7 @@ void CoreCluster::CutLog(int replica) {
   const Index applied = node.core->applied_index();
   const uint64_t cut = applied.value() - node.durable_start.index.value();
   if (cut == 0 || cut > node.durable_entries.size()) return;
-  // What is on its way to the disk may overwrite only what lies behind.
+  // Do not cut while a pending write has yet to replace one of these entries on the disk.
   if (node.durable_entries[cut - 1].term != node.log->TermAt(applied)) return;
   node.durable_start = {node.log->TermAt(applied), applied};
   node.durable_entries.erase(node.durable_entries.begin(),

@@ -100,7 +100,7 @@ void CoreInvariants::CheckIndexes() {
   Require(!configurations.empty() && configurations.back().configuration == impl.configuration_ &&
               configurations.back().index <= impl.log_.Last().index,
           "[H-14] another configuration is in force than the last one appended");
-  // At most the last one is uncommitted, as a leader knows once it has committed in its term.
+  // Once a leader has committed in its term, only the last configuration may be uncommitted.
   Require(configurations.size() < 2 ||
               configurations[configurations.size() - 2].index <= impl.commit_ ||
               impl.role_ != Role::kLeader || impl.commit_ < impl.term_start_,

@@ -1,8 +1,7 @@
-// What holds of one core between any two calls, checked by tests after each step.
+// Checks the invariants that hold for one core between any two calls.
 //
-// One object follows one core for its lifetime (a restart begins a new one, with the hard state
-// that was durable). Not responsible for what holds between replicas: core_cluster.h. Not
-// thread-safe.
+// One checker follows one core for its lifetime, so a restarted core needs a new checker.
+// core_cluster.h checks the guarantees that span replicas. Not thread-safe.
 
 #ifndef RASPUTIN_CONSENSUS_CORE_TESTING_CORE_INVARIANTS_H_
 #define RASPUTIN_CONSENSUS_CORE_TESTING_CORE_INVARIANTS_H_
@@ -17,12 +16,12 @@ namespace rasputin::consensus {
 
 class CoreInvariants {
  public:
-  // Appends what is violated, with the rule's id, to `violations`. Both outlive this object.
+  // Violations are appended to `violations`. Both arguments must outlive the checker.
   CoreInvariants(const Core* core, std::vector<std::string>* violations);
 
-  // After any call on the core.
+  // Call this after every call on the core.
   void Check();
-  // Of each Ready taken.
+  // Call this with every Ready that is taken from the core.
   void CheckReady(const Ready& ready);
 
  private:

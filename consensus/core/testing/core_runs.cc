@@ -27,7 +27,7 @@ constexpr std::pair<CoreRun, const char*> kNames[] = {
     {CoreRun::kLateSnapshot, "late-snapshot"},
 };
 constexpr int kSteps = 200;
-constexpr Duration kPatience = seconds(20);
+constexpr Duration kTimeout = seconds(20);
 
 ClusterOptions OptionsOf(CoreRun run, uint64_t seed) {
   ClusterOptions options;
@@ -63,7 +63,7 @@ ClusterOptions OptionsOf(CoreRun run, uint64_t seed) {
   if (run == CoreRun::kChanges) {
     options.replicas = 3;
     options.stores = 6;
-    options.part_at_change = 0.6;
+    options.partition_at_change = 0.6;
   }
   return options;
 }
@@ -75,13 +75,13 @@ int AnyLeader(CoreCluster* cluster) {
   return -1;
 }
 
-// Somebody serves; -1: nobody came to, which is not what these runs are about.
+// Waits until a leader serves and returns it. Returns -1 on a timeout, which is not a violation.
 int AwaitLeader(CoreCluster* cluster) {
-  cluster->RunUntil(kPatience, [cluster] { return cluster->Leader() >= 0; });
+  cluster->RunUntil(kTimeout, [cluster] { return cluster->Leader() >= 0; });
   return cluster->Leader();
 }
 
-void Part(CoreCluster* cluster, const std::vector<int>& side) {
+void Partition(CoreCluster* cluster, const std::vector<int>& side) {
   const auto within = [&side](int i) {
     return std::find(side.begin(), side.end(), i) != side.end();
   };
@@ -99,10 +99,10 @@ void ProposeSome(CoreCluster* cluster, int leader) {
   }
 }
 
-// All faults have ended: before long somebody leads, and all members know all that is committed.
-// With clients at every replica that does not serve, or without any.
-std::string Settle(CoreCluster* cluster, bool clients) {
-  cluster->Calm();
+// Ends all faults and checks that a leader emerges and that every voter learns the commit index.
+// With `clients`, replicas query their bindings as they do when clients are waiting.
+std::string CheckConvergence(CoreCluster* cluster, bool clients) {
+  cluster->EndAllFaults();
   for (int i = 0; i < 20; ++i) {
     cluster->RunFor(seconds(1));
     if (clients) cluster->QueryBindings();
@@ -119,7 +119,7 @@ std::string Settle(CoreCluster* cluster, bool clients) {
   return "";
 }
 
-// Three of five are up; once one of them leads and has sent a little, another three are.
+// Keeps three of five replicas up, and picks three again soon after each election.
 void RunUnlucky(CoreCluster* cluster) {
   for (int round = 0; round < 40 && cluster->violations().empty(); ++round) {
     std::array<int, 5> order = {0, 1, 2, 3, 4};
@@ -142,17 +142,17 @@ void RunReboundFollower(CoreCluster* cluster) {
   cluster->RunFor(seconds(5));
   cluster->HealAll();
   cluster->RunFor(seconds(2));
-  Part(cluster, {leader, follower});
+  Partition(cluster, {leader, follower});
   ProposeSome(cluster, leader);
   cluster->RunFor(seconds(10));
 }
 
-bool HasAll(CoreCluster* cluster, int store, int leader) {
+bool IsCaughtUp(CoreCluster* cluster, int store, int leader) {
   return cluster->up(store) &&
          cluster->core(store).commit_index() >= cluster->core(leader).last_index();
 }
 
-// A learner on each store without a replica, caught up.
+// Adds a learner on each spare store and waits until all have caught up.
 bool AddLearners(CoreCluster* cluster, int leader) {
   Configuration target = cluster->core(leader).configuration();
   Member next = cluster->NewMember(leader, 3);
@@ -161,9 +161,9 @@ bool AddLearners(CoreCluster* cluster, int leader) {
     next.replica = next.replica.Next();
   }
   if (cluster->Change(leader, target) != ProposeStatus::kAccepted) return false;
-  return cluster->RunUntil(kPatience, [&] {
+  return cluster->RunUntil(kTimeout, [&] {
     for (int store = 3; store < cluster->stores(); ++store) {
-      if (!HasAll(cluster, store, leader)) return false;
+      if (!IsCaughtUp(cluster, store, leader)) return false;
     }
     return true;
   });
@@ -172,8 +172,8 @@ bool AddLearners(CoreCluster* cluster, int leader) {
 void RunLearnersGo(CoreCluster* cluster) {
   const int leader = AwaitLeader(cluster);
   if (leader < 0 || !AddLearners(cluster, leader)) return;
-  const int fellow = (leader + 1 + static_cast<int>(cluster->Random(2))) % 3;
-  Part(cluster, {leader, fellow});
+  const int follower = (leader + 1 + static_cast<int>(cluster->Random(2))) % 3;
+  Partition(cluster, {leader, follower});
   Configuration target = cluster->core(leader).configuration();
   target.learners.clear();
   cluster->Change(leader, target);
@@ -191,21 +191,21 @@ void RunHalves(CoreCluster* cluster, uint64_t seed) {
     if (voter.replica == cluster->core(leader).self()) target.voters.push_back(voter);
   }
   target.voters.insert(target.voters.end(), before.learners.begin(), before.learners.end());
-  // With the links cut before anybody heard of the change, or when the leader goes on to the end of
-  // it, of which the old half has not heard yet.
+  // Even seeds partition the network before anyone hears of the change. Odd seeds do so when the
+  // leader leaves the joint configuration, before the old voters hear of that.
   const bool at_once = seed % 2 == 0;
-  if (at_once) Part(cluster, {leader, 3, 4});
+  if (at_once) Partition(cluster, {leader, 3, 4});
   if (cluster->Change(leader, target) != ProposeStatus::kAccepted) return;
   if (!at_once) {
-    cluster->RunUntil(kPatience, [&] { return !cluster->core(leader).configuration().IsJoint(); });
-    Part(cluster, {leader, 3, 4});
+    cluster->RunUntil(kTimeout, [&] { return !cluster->core(leader).configuration().IsJoint(); });
+    Partition(cluster, {leader, 3, 4});
   }
   cluster->RunFor(seconds(10));
 }
 
-// `gone` got a snapshot, took part in the change that removed it, and has been told; `behind` has
-// heard of none of that. If the snapshot brought `gone` back, without what it has acknowledged
-// since, the two would be a majority of the voters that both know.
+// The replica `gone` gets a snapshot, acknowledges its own removal and is removed. The replica
+// `behind` does not hear of the removal. If a late copy of the snapshot recreated `gone`, the two
+// would form a majority of the old voters.
 void RunLateSnapshot(CoreCluster* cluster) {
   const int leader = AwaitLeader(cluster);
   if (leader < 0) return;
@@ -215,7 +215,7 @@ void RunLateSnapshot(CoreCluster* cluster) {
   ProposeSome(cluster, leader);
   cluster->CutLog(leader);
   cluster->Restart(gone);
-  if (!cluster->RunUntil(kPatience, [&] { return HasAll(cluster, gone, leader); })) return;
+  if (!cluster->RunUntil(kTimeout, [&] { return IsCaughtUp(cluster, gone, leader); })) return;
   if (!AddLearners(cluster, leader)) return;
   cluster->RunFor(seconds(3));
   cluster->Isolate(behind);
@@ -228,15 +228,15 @@ void RunLateSnapshot(CoreCluster* cluster) {
   if (cluster->Change(leader, target) != ProposeStatus::kAccepted) return;
   cluster->RunFor(seconds(1));
   cluster->QueryBindings();
-  if (!cluster->RunUntil(kPatience, [&] { return !cluster->up(gone); })) return;
+  if (!cluster->RunUntil(kTimeout, [&] { return !cluster->up(gone); })) return;
   cluster->HealAll();
-  Part(cluster, {behind, gone});
+  Partition(cluster, {behind, gone});
   cluster->RepeatSnapshots();
   cluster->RunFor(seconds(10));
 }
 
-// The candidate's requests of the next term reach nobody, so that the others may elect another in
-// it.
+// Delays a vote until the candidate's next campaign. That campaign reaches nobody, so the other
+// replicas may elect a different leader in the same term.
 void RunLateVote(CoreCluster* cluster) {
   std::optional<Message> vote;
   cluster->drop = [&vote](const Message& message) {
@@ -245,16 +245,16 @@ void RunLateVote(CoreCluster* cluster) {
     return reply != nullptr || (vote.has_value() && message.from == vote->to &&
                                 std::holds_alternative<VoteRequest>(message.body));
   };
-  if (!cluster->RunUntil(kPatience, [&] { return vote.has_value(); })) return;
+  if (!cluster->RunUntil(kTimeout, [&] { return vote.has_value(); })) return;
   const int candidate = static_cast<int>(vote->to_store.value()) - 101;
-  const bool stands_again = cluster->RunUntil(kPatience, [&] {
+  const bool stands_again = cluster->RunUntil(kTimeout, [&] {
     const Core& core = cluster->core(candidate);
     return core.role() == Role::kCandidate && core.term() > vote->term;
   });
   if (!stands_again) return;
   cluster->Isolate(candidate);
   cluster->drop = nullptr;
-  cluster->RunFor(milliseconds(10));  // Its own vote is durable.
+  cluster->RunFor(milliseconds(10));  // Let the candidate's own vote become durable.
   cluster->core(candidate).Step(cluster->Now(candidate), *vote);
   cluster->RunFor(seconds(10));
 }
@@ -268,7 +268,7 @@ std::string RunLostAppend(CoreCluster* cluster) {
   cluster->Propose(leader);
   cluster->RunFor(milliseconds(100));
   cluster->drop = nullptr;
-  return Settle(cluster, /*clients=*/false);
+  return CheckConvergence(cluster, /*clients=*/false);
 }
 
 }  // namespace
@@ -297,7 +297,7 @@ CoreRunResult RunCores(CoreRun run, uint64_t seed) {
         cluster.RandomStep(run == CoreRun::kChanges ? 0.2 : 0.4);
         if (run == CoreRun::kChanges) cluster.RandomChange();
       }
-      if (cluster.violations().empty()) end = Settle(&cluster, /*clients=*/true);
+      if (cluster.violations().empty()) end = CheckConvergence(&cluster, /*clients=*/true);
       break;
     case CoreRun::kUnlucky:
       RunUnlucky(&cluster);

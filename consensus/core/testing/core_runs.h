@@ -1,9 +1,8 @@
-// Runs of a cluster of cores under faults, by name: random ones, and situations in which one rule
-// matters.
+// Named runs of a cluster of cores. Some inject random faults, and the others stage the situation
+// in which one rule matters.
 //
-// A run is a function of its seed. It says what was violated; without a mutant nothing may be. A
-// CHECK of the core may end the process first. Not responsible for judging mutants:
-// core_mutants_test and tests/mutants do.
+// A run depends only on its seed and reports the first violation. A CHECK of the core may end the
+// process before the run returns.
 
 #ifndef RASPUTIN_CONSENSUS_CORE_TESTING_CORE_RUNS_H_
 #define RASPUTIN_CONSENSUS_CORE_TESTING_CORE_RUNS_H_
@@ -17,24 +16,25 @@
 namespace rasputin::consensus {
 
 enum class CoreRun : uint8_t {
-  kRandom,   // Any fault at any time; then all must come to agree.
-  kUnlucky,  // Leaders come and go before they have finished anything; one entry to a message.
-  kChanges,  // Members come and go, logs are cut, terms stranded.
-  // A follower is bound anew after a cut, then leader and follower are alone together [H-8] [H-9].
+  kRandom,   // Faults strike at random. Afterwards all replicas must converge.
+  kUnlucky,  // Leaders crash soon after their election. A message holds one entry.
+  kChanges,  // Members change, logs are cut, and single replicas raise their terms.
+  // A follower is bound again after a cut link heals. Then it is partitioned away together with the
+  // leader [H-8] [H-9].
   kReboundFollower,
-  kLearnersGo,    // Two learners leave in one step, of which they do not hear [H-14].
-  kHalves,        // Old and new voters part during a change of all but one voter [H-14].
+  kLearnersGo,    // Two learners are removed at once and do not hear of it [H-14].
+  kHalves,        // A partition separates the old voters from their replacements [H-14].
   kLateSnapshot,  // A snapshot arrives once more after its receiver was removed [H-14].
-  kLateVote,      // A vote arrives when its candidate stands in the next term already [H-2].
-  kLostAppend,    // Appends before a silence are lost [H-9].
+  kLateVote,      // A vote arrives during the candidate's next campaign [H-2].
+  kLostAppend,    // The last appends before the group goes idle are lost [H-9].
 };
 
-// As in tables and on the command line.
+// These convert between a run and the name under which it is printed.
 const char* ToString(CoreRun run);
 std::optional<CoreRun> CoreRunOf(const std::string& name);
 
 struct CoreRunResult {
-  std::string violation;  // The first; empty: none.
+  std::string violation;  // The first violation, or empty if there was none.
   ClusterCounts counts;
 };
 

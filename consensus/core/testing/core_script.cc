@@ -99,7 +99,7 @@ struct BodyText {
   std::string operator()(const ReleaseQuery& b) {
     return absl::StrCat("ReleaseQuery term=", b.bound_term.value());
   }
-  // The owner's, never a core's.
+  // Only a core's owner sends these messages.
   std::string operator()(const SnapshotChunk&) { return "SnapshotChunk"; }
   std::string operator()(const SnapshotAck&) { return "SnapshotAck"; }
   std::string operator()(const Removed&) { return "Removed"; }
@@ -250,7 +250,7 @@ void CoreScript::Wait(const Words& words) {
   }
 }
 
-// The clocks go on until the replica's election timer fires; nobody else is woken.
+// Advances the clocks until the replica's election timer fires. No other replica is ticked.
 void CoreScript::Campaign(const Words& words) {
   Node& node = At(words[1]);
   CHECK(node.core->NextDeadline() != Instant::max()) << "no timer runs";
@@ -260,7 +260,8 @@ void CoreScript::Campaign(const Words& words) {
   node.core->Tick(now_);
 }
 
-// deliver: what is under way now, in order. deliver A->B: only that. deliver all: until silence.
+// `deliver` delivers the queued messages in order, and `deliver A->B` only those from A to B.
+// `deliver all` goes on until no message is left.
 void CoreScript::Deliver(const Words& words, bool drop) {
   const std::string which = words.size() > 1 ? words[1] : "";
   do {
@@ -364,7 +365,7 @@ void CoreScript::CutLog(const Words& words) {
   node.log->CutTo(applied);
 }
 
-// snapshot A B [lost]: the state of A is installed at B, whose replica begins anew with it.
+// snapshot A B [lost]: B installs the state of A and restarts from it.
 void CoreScript::SendSnapshot(const Words& words) {
   Node& from = At(words[1]);
   const uint64_t to = Number(words[2]);

@@ -1,8 +1,8 @@
-// Interpreter of the golden scripts in testdata/: verbs drive a few cores by hand, effects are
-// printed.
+// Interprets the golden scripts in consensus/core/testdata. Each line drives a few cores, and the
+// interpreter prints the effects.
 //
-// Deterministic; time moves only by verbs. The verbs are listed in testdata/README.md. Not
-// thread-safe.
+// A script is deterministic, because only its verbs advance the time.
+// consensus/core/testdata/README.md lists the verbs. Not thread-safe.
 
 #ifndef RASPUTIN_CONSENSUS_CORE_TESTING_CORE_SCRIPT_H_
 #define RASPUTIN_CONSENSUS_CORE_TESTING_CORE_SCRIPT_H_
@@ -21,7 +21,7 @@ namespace rasputin::consensus {
 
 class CoreScript {
  public:
-  // Runs one line, words separated by spaces; returns what it caused, one line per effect.
+  // Runs one line of words separated by spaces. Returns one line for each effect.
   std::vector<std::string> Run(const std::string& line);
   const std::vector<std::string>& violations() const { return violations_; }
 
@@ -31,14 +31,14 @@ class CoreScript {
     std::unique_ptr<VectorLog> log;
     std::vector<Entry> durable_entries;
     HardState durable;
-    // Where the log begins, and the configuration there; and as of what was applied.
+    // The start of the log, the configuration at that point, and the last applied configuration.
     LogPosition start;
     Configuration start_configuration;
     Configuration configuration;
     std::unique_ptr<Core> core;
     std::unique_ptr<CoreInvariants> invariants;
     bool hold = false;
-    std::vector<Ready> held;  // Not durable yet.
+    std::vector<Ready> held;  // The writes that are not durable yet.
   };
   using Words = std::vector<std::string>;
 
@@ -69,7 +69,7 @@ class CoreScript {
   std::vector<std::string> violations_;
 };
 
-// One line; stable.
+// Formats a message as one line. The golden files depend on this format.
 std::string ToString(const Message& message);
 
 }  // namespace rasputin::consensus

@@ -20,7 +20,7 @@ bool FakeStoreLeases::Advance(const ClockReading& now) {
   now_ = now;
   bool changed = false;
   for (auto& [peer, promise] : granted_) {
-    // [S-4]: over, so withdrawn; only then does anybody act on it.
+    // An expired promise is withdrawn before anybody acts on its end [S-4].
     if (promise.granted.IsSet() && now.boot >= promise.expiry &&
         promise.lowest <= promise.granted) {
       promise.lowest = promise.granted.Next();
@@ -31,7 +31,7 @@ bool FakeStoreLeases::Advance(const ClockReading& now) {
 }
 
 FakeLeaseRequest FakeStoreLeases::MakeRequest(StoreId peer) {
-  Asked& asked = asked_[peer];
+  HolderState& asked = asked_[peer];
   FakeLeaseRequest request{asked.epoch, ++round_, asked.heard_nonce};
   asked.sent_at[request.round] = now_.boot;
   if (asked.sent_at.size() > 32) asked.sent_at.erase(asked.sent_at.begin());
@@ -39,7 +39,7 @@ FakeLeaseRequest FakeStoreLeases::MakeRequest(StoreId peer) {
 }
 
 FakeLeaseReply FakeStoreLeases::Answer(StoreId from, const FakeLeaseRequest& request) {
-  Granted& promise = granted_[from];
+  GrantorState& promise = granted_[from];
   FakeLeaseReply reply{request.epoch, request.round, false, promise.lowest, ++nonce_};
   const auto echoed = promise.nonces.find(request.echo);
   const bool two_way =
@@ -48,14 +48,14 @@ FakeLeaseReply FakeStoreLeases::Answer(StoreId from, const FakeLeaseRequest& req
   if (promise.nonces.size() > 16) promise.nonces.erase(promise.nonces.begin());
   if (request.epoch < promise.lowest || !two_way || !disk_works_) return reply;
   reply.supported = true;
-  promise.lowest = promise.granted = request.epoch;  // Withdraws all lower ones [S-5].
+  promise.lowest = promise.granted = request.epoch;  // This withdraws all lower epochs [S-5].
   reply.lowest_accepted = promise.lowest;
   promise.expiry = std::max(promise.expiry, now_.boot + promise_);
   return reply;
 }
 
 bool FakeStoreLeases::OnReply(StoreId from, const FakeLeaseReply& reply, bool* again) {
-  Asked& asked = asked_[from];
+  HolderState& asked = asked_[from];
   const bool first_nonce = asked.heard_nonce < reply.nonce;
   asked.heard_nonce = std::max(asked.heard_nonce, reply.nonce);
   *again = !reply.supported && first_nonce && asked.support.until.EndedForHolder(now_);
@@ -70,7 +70,8 @@ bool FakeStoreLeases::OnReply(StoreId from, const FakeLeaseReply& reply, bool* a
   const auto sent = asked.sent_at.find(reply.round);
   if (sent == asked.sent_at.end() || !disk_works_) return false;
   const bool held = asked.support.epoch == reply.epoch && !asked.support.until.EndedForHolder(now_);
-  const Instant until = sent->second + lease_duration_;  // [S-3]: from the sending.
+  // Support is counted from the time at which the request was sent [S-3].
+  const Instant until = sent->second + lease_duration_;
   if (asked.support.epoch != reply.epoch || until > asked.support.until.boot) {
     asked.support = {reply.epoch, {until, until}};
   }
@@ -83,7 +84,7 @@ void FakeStoreLeases::Restart(const ClockReading& now) {
   may_vote_from_ = now.boot + promise_;
   counter_ = counter_.Next();
   for (auto& [peer, asked] : asked_) {
-    asked = Asked();
+    asked = HolderState();
     asked.epoch = counter_;
   }
   for (auto& [peer, promise] : granted_) {

@@ -1,9 +1,8 @@
-// Store leases of one store for tests of the core: the rules of [S-1] to [S-7], none of the
-// plumbing.
+// A minimal implementation of the store lease rules [S-1] to [S-7], which lets tests run the core
+// without consensus/lease.
 //
-// Withdrawals and epochs are durable at once. Not a replacement for consensus/lease: it exists so
-// that the core can be tested alone and compiled with mutants. Time comes in through the arguments,
-// on this store's clock. Not thread-safe.
+// Withdrawals and epochs are durable at once. The caller passes in readings of this store's clock.
+// Not thread-safe.
 
 #ifndef RASPUTIN_CONSENSUS_CORE_TESTING_FAKE_STORE_LEASES_H_
 #define RASPUTIN_CONSENSUS_CORE_TESTING_FAKE_STORE_LEASES_H_
@@ -34,14 +33,14 @@ class FakeStoreLeases : public LeaseView {
  public:
   FakeStoreLeases(StoreId self, Duration lease_duration, const std::vector<StoreId>& peers);
 
-  // The instant of all that follows; ends promises that are over [S-4]. Returns whether groups must
-  // be ticked.
+  // Sets the time for the following calls and withdraws expired promises [S-4]. Returns whether the
+  // cores must be ticked.
   bool Advance(const ClockReading& now);
   FakeLeaseRequest MakeRequest(StoreId peer);
   FakeLeaseReply Answer(StoreId from, const FakeLeaseRequest& request);
-  // Whether groups must be ticked; `again` is set when the peer is to be asked at once.
+  // Returns whether the cores must be ticked. Sets `again` if the peer should be asked at once.
   bool OnReply(StoreId from, const FakeLeaseReply& reply, bool* again);
-  // The process stops and starts: what is not durable is lost [S-6].
+  // Simulates a restart, which loses all state that is not durable [S-6].
   void Restart(const ClockReading& now);
   void SetDiskWorks(bool works) { disk_works_ = works; }
 
@@ -51,18 +50,18 @@ class FakeStoreLeases : public LeaseView {
   bool MayVote(const ClockReading& now) const override;
 
  private:
-  struct Asked {  // We hold.
+  struct HolderState {  // The support that this store holds from one peer.
     Epoch epoch;
     Epoch supported_epoch;
     Support support;
     uint64_t heard_nonce = 0;
     std::map<uint64_t, Instant> sent_at;
   };
-  struct Granted {  // We promise.
+  struct GrantorState {  // The promise that this store gave to one peer.
     Epoch lowest{1};
     Epoch granted;
     Instant expiry = Instant::min();
-    std::map<uint64_t, Instant> nonces;  // Issued lately, with their instants.
+    std::map<uint64_t, Instant> nonces;  // When each recent nonce was issued.
   };
 
   const StoreId self_;
@@ -74,8 +73,8 @@ class FakeStoreLeases : public LeaseView {
   uint64_t nonce_ = 0;
   uint64_t round_ = 0;
   bool disk_works_ = true;
-  std::map<StoreId, Asked> asked_;
-  std::map<StoreId, Granted> granted_;
+  std::map<StoreId, HolderState> asked_;
+  std::map<StoreId, GrantorState> granted_;
 };
 
 }  // namespace rasputin::consensus

@@ -1,10 +1,11 @@
-// One core with its log, hand-set store leases and a clock, for tests that play its peers by hand.
+// One core with its log and a clock. The test sets the store leases and plays the peers.
 //
-// Persists at once unless told not to. Not thread-safe.
+// Writes become durable at once unless `hold_persist` is set. Not thread-safe.
 
 #ifndef RASPUTIN_CONSENSUS_CORE_TESTING_LONE_CORE_H_
 #define RASPUTIN_CONSENSUS_CORE_TESTING_LONE_CORE_H_
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <string>
@@ -46,7 +47,7 @@ class ManualLeases : public LeaseView {
   bool suspended = false;
 };
 
-// Replica 1 on store 101 of a group of `replicas` replicas on stores 101, 102, ...
+// The core is replica 1 of a group in which replica n is on store 100 + n.
 class LoneCore {
  public:
   explicit LoneCore(int replicas = 3) {
@@ -62,7 +63,7 @@ class LoneCore {
     now.boot = now.raw = Instant(std::chrono::seconds(1000));
   }
 
-  // Replaces the log before the start: one entry per term given.
+  // Fills the log with one entry for each of `terms`. Call it before Start().
   void SetLog(const std::vector<uint64_t>& terms) {
     std::vector<Entry> entries;
     for (const uint64_t term : terms) {
@@ -103,7 +104,7 @@ class LoneCore {
     Settle();
   }
 
-  // Carries out Readys; what is persisted is reported at once unless `hold_persist`.
+  // Processes every pending Ready. Writes are reported as durable unless `hold_persist` is set.
   void Settle() {
     invariants->Check();
     while (core->HasReady()) {
@@ -138,7 +139,7 @@ class LoneCore {
     Settle();
   }
 
-  // The last message of this type sent to `to`, nullptr: none since the last Clear().
+  // Returns the last message of type T sent to `to` since Clear(), or nullptr.
   template <typename T>
   const T* Last(uint64_t to) const {
     for (auto m = sent.rbegin(); m != sent.rend(); ++m) {
@@ -161,7 +162,7 @@ class LoneCore {
     wanted.clear();
   }
 
-  // ---- Shorthands of peers.
+  // ---- Actions of the peers.
   void SupportFromPeer(uint64_t peer, uint64_t epoch, Duration left = kD) {
     leases.support[StoreId(100 + peer)] = {Epoch(epoch), {now.boot + left, now.raw + left}};
     leases.own_epoch[StoreId(100 + peer)] = Epoch(epoch);
@@ -182,7 +183,7 @@ class LoneCore {
     request.read_context = 1;
     return request;
   }
-  // A voter's request to this core, with a fresh nonce.
+  // Probes the core for a fresh nonce and asks for its vote. Returns whether it was granted.
   bool AskVote(uint64_t from, uint64_t term, LogPosition last) {
     Step(from, 0, ProbeRequest{99, last});
     const ProbeReply* probe = Last<ProbeReply>(from);
@@ -192,7 +193,7 @@ class LoneCore {
     Step(from, term, request);
     return Last<VoteReply>(from)->granted;
   }
-  // Probes, collects ok and votes from `peers`, and leads.
+  // Makes the core the leader by answering its probes and vote requests from `peers`.
   void Elect(const std::vector<uint64_t>& peers = {2, 3}) {
     while (core->role() != Role::kProbing) AdvanceToDeadline();
     const ProbeRequest probe = *Last<ProbeRequest>(peers[0]);
@@ -205,7 +206,7 @@ class LoneCore {
     }
     for (const uint64_t peer : peers) Step(peer, core->term().value(), VoteReply{true});
   }
-  // The answer to the last append sent to `from`, durable and bound.
+  // Acknowledges the last append sent to `from`, and reports that peer as bound at `epoch`.
   void Acknowledge(uint64_t from, uint64_t epoch = 1) {
     const AppendRequest* request = Last<AppendRequest>(from);
     AppendReply reply;

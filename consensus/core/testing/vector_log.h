@@ -1,6 +1,6 @@
 // A LogView over a vector, for tests.
 //
-// Never cut unless CutTo() is called; not responsible for durability. Not thread-safe.
+// The log keeps all entries until CutTo() is called. It does not model durability. Not thread-safe.
 
 #ifndef RASPUTIN_CONSENSUS_CORE_TESTING_VECTOR_LOG_H_
 #define RASPUTIN_CONSENSUS_CORE_TESTING_VECTOR_LOG_H_
@@ -21,7 +21,7 @@ class VectorLog : public LogView {
   explicit VectorLog(std::vector<Entry> entries, LogPosition start = LogPosition())
       : start_(start), entries_(std::move(entries)) {}
 
-  // Continues (or overwrites) from entries.front() on.
+  // Appends `entries`, replacing any existing entries from the index of the first one on.
   void Append(const std::vector<Entry>& entries) { Continue(&entries_, start_, entries); }
   static void Continue(std::vector<Entry>* log, LogPosition start,
                        const std::vector<Entry>& entries) {

@@ -20,7 +20,7 @@
 namespace rasputin::consensus::lease {
 namespace {
 
-using RealTime = int64_t;  // Nanoseconds; what no store can read.
+using RealTime = int64_t;  // The true time in nanoseconds, which no store can read.
 
 constexpr RealTime kD = 400'000'000;
 constexpr RealTime kFaultyTime = 14 * kD;
@@ -36,7 +36,7 @@ class LeaseModel::Impl {
   LeaseModelResult Run();
 
  private:
-  // A clock: its reading is a linear function of real time, with steps where a machine slept.
+  // A clock's reading is a linear function of real time. The offset changes when a machine sleeps.
   struct Clock {
     double rate = 1;
     RealTime offset = 0;
@@ -52,11 +52,11 @@ class LeaseModel::Impl {
   struct Node {
     StoreId id;
     Clock boot, raw;
-    std::unique_ptr<StoreLeases> leases;  // Null: crashed.
+    std::unique_ptr<StoreLeases> leases;  // Null while the store is down.
     std::unique_ptr<LeaseTable> table;
-    std::deque<LeaseUpdate> lagging;  // Not yet applied to the table.
-    uint64_t life = 0;                // Grows at each crash; events of former lives are void.
-    RealTime frozen_until = 0;        // The process is paused.
+    std::deque<LeaseUpdate> lagging;  // Updates that the table has not seen yet.
+    uint64_t incarnation = 0;         // This grows at each crash, to cancel older events.
+    RealTime paused_until = 0;
     uint64_t wake_generation = 0;
     // The disk.
     std::map<StoreId, PairState> durable;
@@ -65,7 +65,7 @@ class LeaseModel::Impl {
     std::optional<Write> writing;
     DualInstant write_started;
     RealTime stalled_until = 0;
-    // Of this life, in real time; kNever: no write yet.
+    // The real times of this process's writes, or kNever before its first write.
     RealTime real_write_begun = kNever;
     RealTime last_write_begun = kNever;
     RealTime last_write_done = kNever;
@@ -81,7 +81,7 @@ class LeaseModel::Impl {
     }
   };
 
-  // A seeded generator of its own (splitmix64): the same numbers everywhere.
+  // SplitMix64 gives the same numbers on every platform.
   uint64_t Draw() {
     uint64_t x = random_ += 0x9e3779b97f4a7c15;
     x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9;
@@ -89,19 +89,19 @@ class LeaseModel::Impl {
     return x ^ (x >> 31);
   }
   bool Chance(double p) { return static_cast<double>(Draw() >> 11) < p * 9007199254740992.0; }
-  RealTime Between(RealTime low, RealTime high) {  // Both included.
+  RealTime Between(RealTime low, RealTime high) {  // Both bounds are inclusive.
     return low + static_cast<RealTime>(Draw() % static_cast<uint64_t>(high - low + 1));
   }
   size_t AnyStore() { return static_cast<size_t>(Between(0, options_.stores - 1)); }
 
   ClockReading Read(const Node& node) const;
   void At(RealTime at, std::function<void()> run) { events_.push({at, ++order_, std::move(run)}); }
-  // Runs `run` in the node's process, then carries out what follows: after its pause, and never if
-  // it crashed meanwhile.
+  // Runs `run` in the node's process and then carries out the effects. A pause defers the call, and
+  // a crash cancels it.
   void InProcess(Node* node, RealTime at, std::function<void()> run);
   void Start(Node* node);
   void Crash(Node* node);
-  void Pump(Node* node);
+  void ProcessEffects(Node* node);
   void ApplyUpdates(Node* node, size_t count);
   void ScheduleWake(Node* node);
   void BeginWrite(Node* node);
@@ -109,15 +109,15 @@ class LeaseModel::Impl {
   void Deliver(const LeaseMessage& message, RealTime sent);
   void InjectFault();
   void WithdrawByOperator();
-  void Freeze();
+  void StopFaults();
   void Check();
   void CheckGrant(const Node& grantor, const consensus::Event& event);
   void CheckEnd();
   // The longest real time that a clock within the bound takes for `duration`.
-  RealTime Longest(RealTime duration) const {
+  RealTime RealDurationMax(RealTime duration) const {
     return static_cast<RealTime>(static_cast<double>(duration) / (1 - rate_error_max_)) + 1;
   }
-  bool Counts(const Node& holder, const Node& grantor, Epoch* epoch) const;
+  bool HoldsSupport(const Node& holder, const Node& grantor, Epoch* epoch) const;
   void Violation(const std::string& what, const Node& holder, const Node& grantor, Epoch epoch);
   void RunUntil(RealTime end);
   LeaseOptions Options(const Node& node) const;
@@ -130,9 +130,11 @@ class LeaseModel::Impl {
   std::vector<Node> nodes_;
   double rate_error_max_ = 0.01;
   bool faults_ = true;
-  std::set<std::pair<size_t, size_t>> cut_;                   // Ordered pairs.
-  std::map<std::pair<StoreId, StoreId>, Epoch> ever_lowest_;  // (grantor, holder): acted upon.
-  std::map<std::pair<StoreId, StoreId>, RealTime> heard_;     // (hearer, speaker): newest sending.
+  std::set<std::pair<size_t, size_t>> cut_;  // The cut links, as (sender, receiver).
+  // For each (grantor, holder), the highest `lowest_accepted` epoch that groups have ever seen.
+  std::map<std::pair<StoreId, StoreId>, Epoch> withdrawn_below_;
+  // For each (receiver, sender), when the newest delivered message was sent.
+  std::map<std::pair<StoreId, StoreId>, RealTime> heard_;
   LeaseModelResult result_;
 };
 
@@ -154,15 +156,15 @@ LeaseOptions LeaseModel::Impl::Options(const Node& node) const {
 }
 
 void LeaseModel::Impl::InProcess(Node* node, RealTime at, std::function<void()> run) {
-  const uint64_t life = node->life;
-  At(at, [this, node, life, run = std::move(run)] {
-    if (node->life != life || node->leases == nullptr) return;
-    if (now_ < node->frozen_until) {
-      InProcess(node, node->frozen_until, run);
+  const uint64_t incarnation = node->incarnation;
+  At(at, [this, node, incarnation, run = std::move(run)] {
+    if (node->incarnation != incarnation || node->leases == nullptr) return;
+    if (now_ < node->paused_until) {
+      InProcess(node, node->paused_until, run);
       return;
     }
     run();
-    Pump(node);
+    ProcessEffects(node);
   });
 }
 
@@ -179,7 +181,7 @@ void LeaseModel::Impl::Start(Node* node) {
   std::vector<StoreId> peers;
   for (const Node& other : nodes_) peers.push_back(other.id);
   node->leases->SetPeers(peers);
-  Pump(node);
+  ProcessEffects(node);
 }
 
 void LeaseModel::Impl::Crash(Node* node) {
@@ -193,14 +195,14 @@ void LeaseModel::Impl::Crash(Node* node) {
   node->writing.reset();
   node->queued.clear();
   node->leases.reset();
-  ++node->life;
-  const uint64_t life = node->life;
-  At(std::max(now_ + Between(0, 3 * kD), node->frozen_until), [this, node, life] {
-    if (node->life == life && node->leases == nullptr) Start(node);
+  ++node->incarnation;
+  const uint64_t incarnation = node->incarnation;
+  At(std::max(now_ + Between(0, 3 * kD), node->paused_until), [this, node, incarnation] {
+    if (node->incarnation == incarnation && node->leases == nullptr) Start(node);
   });
 }
 
-void LeaseModel::Impl::Pump(Node* node) {
+void LeaseModel::Impl::ProcessEffects(Node* node) {
   LeaseEffects effects = node->leases->TakeEffects();
   for (LeaseMessage& message : effects.send) {
     const int copies = faults_ && Chance(0.1) ? 2 : 1;
@@ -232,7 +234,7 @@ void LeaseModel::Impl::ApplyUpdates(Node* node, size_t count) {
   for (; count > 0; --count) {
     const LeaseUpdate& update = node->lagging.front();
     node->table->Apply(update);
-    Epoch& lowest = ever_lowest_[{node->id, update.peer}];
+    Epoch& lowest = withdrawn_below_[{node->id, update.peer}];
     lowest = std::max(lowest, update.lowest_accepted);
     node->lagging.pop_front();
   }
@@ -298,12 +300,12 @@ void LeaseModel::Impl::InjectFault() {
       node->stalled_until = now_ + Between(0, 3 * kD);
       break;
     case 2:
-      node->frozen_until = now_ + Between(0, 2 * kD);
+      node->paused_until = now_ + Between(0, 2 * kD);
       break;
     case 3: {
       // The machine sleeps: MONOTONIC_RAW stands still, BOOTTIME does not.
       const RealTime sleep = Between(0, 2 * kD);
-      node->frozen_until = now_ + sleep;
+      node->paused_until = now_ + sleep;
       At(now_ + sleep, [node, sleep] {
         node->raw.offset -= static_cast<RealTime>(node->raw.rate * static_cast<double>(sleep));
       });
@@ -324,12 +326,14 @@ void LeaseModel::Impl::InjectFault() {
 void LeaseModel::Impl::WithdrawByOperator() {
   if (!faults_) return;
   const Node* victim = &nodes_[AnyStore()];
-  const bool errs = options_.way_out == LeaseModelOptions::Operator::kWithdrawsFromAnybody;
-  if (errs || victim->leases == nullptr) {
+  const bool breaks_rule =
+      options_.operator_action == LeaseModelOptions::Operator::kWithdrawsFromAnybody;
+  if (breaks_rule || victim->leases == nullptr) {
     for (Node& node : nodes_) {
       if (node.id == victim->id) continue;
-      InProcess(&node, now_, [this, &node, victim, life = victim->life, errs] {
-        if (!errs && (victim->leases != nullptr || victim->life != life)) return;
+      InProcess(&node, now_, [this, &node, victim, incarnation = victim->incarnation, breaks_rule] {
+        if (!breaks_rule && (victim->leases != nullptr || victim->incarnation != incarnation))
+          return;
         const Withdrawal done = node.leases->Withdraw(Read(node), victim->id);
         result_.withdrawn_early += done == Withdrawal::kBegun;
       });
@@ -338,7 +342,7 @@ void LeaseModel::Impl::WithdrawByOperator() {
   At(now_ + Between(0, kD / 4), [this] { WithdrawByOperator(); });
 }
 
-bool LeaseModel::Impl::Counts(const Node& holder, const Node& grantor, Epoch* epoch) const {
+bool LeaseModel::Impl::HoldsSupport(const Node& holder, const Node& grantor, Epoch* epoch) const {
   if (holder.table == nullptr || holder.leases == nullptr) return false;
   const Support support = holder.table->SupportFrom(grantor.id);
   *epoch = support.epoch;
@@ -357,19 +361,20 @@ void LeaseModel::Impl::Violation(const std::string& what, const Node& holder, co
 void LeaseModel::Impl::Check() {
   for (const Node& holder : nodes_) {
     // A machine that sleeps reads no clock and serves nothing.
-    if (now_ < holder.frozen_until || holder.leases == nullptr) continue;
-    if (holder.table->MayVote(Read(holder)) && now_ - holder.last_write_done > Longest(kD / 2)) {
+    if (now_ < holder.paused_until || holder.leases == nullptr) continue;
+    if (holder.table->MayVote(Read(holder)) &&
+        now_ - holder.last_write_done > RealDurationMax(kD / 2)) {
       Violation("may vote with a disk that does not work [S-7]", holder, holder, Epoch());
     }
     for (const Node& grantor : nodes_) {
       Epoch epoch;
-      if (&holder == &grantor || !Counts(holder, grantor, &epoch)) continue;
+      if (&holder == &grantor || !HoldsSupport(holder, grantor, &epoch)) continue;
       ++result_.checks_supported;
-      const auto lowest = ever_lowest_.find({grantor.id, holder.id});
-      if (lowest != ever_lowest_.end() && lowest->second > epoch) {
+      const auto lowest = withdrawn_below_.find({grantor.id, holder.id});
+      if (lowest != withdrawn_below_.end() && lowest->second > epoch) {
         Violation("counted on after its withdrawal", holder, grantor, epoch);
       }
-      if (now_ - holder.last_write_begun > Longest(kD)) {
+      if (now_ - holder.last_write_begun > RealDurationMax(kD)) {
         Violation("holds a lease that its disk did not pay for [S-3]", holder, grantor, epoch);
       }
       if (holder.table->OwnEpoch(grantor.id) != epoch) {
@@ -382,17 +387,17 @@ void LeaseModel::Impl::Check() {
 void LeaseModel::Impl::CheckGrant(const Node& grantor, const consensus::Event& event) {
   const Node& holder = nodes_[event.peer_store.value() - 1];
   const auto heard = heard_.find({holder.id, grantor.id});
-  if (heard == heard_.end() || now_ - heard->second > Longest(4 * kD)) {
+  if (heard == heard_.end() || now_ - heard->second > RealDurationMax(4 * kD)) {
     Violation("granted to a store that does not hear the grantor [S-2]", holder, grantor,
               event.epoch);
   }
-  if (now_ - grantor.last_write_done > Longest(kD / 2)) {
+  if (now_ - grantor.last_write_done > RealDurationMax(kD / 2)) {
     Violation("granted with a disk that does not work [S-7]", holder, grantor, event.epoch);
   }
 }
 
-// From here on nothing new fails; what has failed ends by itself, but some links stay cut.
-void LeaseModel::Impl::Freeze() {
+// Stops injecting faults. Current faults end by themselves, but some links stay cut.
+void LeaseModel::Impl::StopFaults() {
   faults_ = false;
   std::set<std::pair<size_t, size_t>> kept;
   for (const auto& link : cut_) {
@@ -409,7 +414,7 @@ void LeaseModel::Impl::CheckEnd() {
       const size_t g = grantor.id.value() - 1;
       const bool two_way = cut_.count({h, g}) == 0 && cut_.count({g, h}) == 0;
       Epoch epoch;
-      const bool counts = Counts(holder, grantor, &epoch);
+      const bool counts = HoldsSupport(holder, grantor, &epoch);
       if (two_way && !counts) Violation("no support over a two-way link", holder, grantor, epoch);
       if (!two_way && counts) Violation("support over a one-way link", holder, grantor, epoch);
       const bool accepted = grantor.table->LowestAccepted(holder.id) <= epoch;
@@ -440,19 +445,21 @@ LeaseModelResult LeaseModel::Impl::Run() {
     Node& node = nodes_[i];
     node.id = StoreId(i + 1);
     for (Clock* clock : {&node.boot, &node.raw}) {
-      clock->rate = 1 + (Between(0, 2) - 1) * rate_error_max_;  // Right, or at the bound.
+      // The rate is exact or at one of its bounds.
+      clock->rate = 1 + (Between(0, 2) - 1) * rate_error_max_;
       clock->offset = Between(kD, kLongest);
     }
   }
   for (Node& node : nodes_) Start(&node);
   At(0, [this] { InjectFault(); });
-  if (options_.way_out != LeaseModelOptions::Operator::kNone) {
+  if (options_.operator_action != LeaseModelOptions::Operator::kNone) {
     At(0, [this] { WithdrawByOperator(); });
   }
   RunUntil(kFaultyTime);
   if (!result_.violation.empty()) return result_;
-  Freeze();
-  // Messages, stalls and crashes of before last up to 3 D, pauses 2 D, and then a restart waits P.
+  StopFaults();
+  // Earlier delays, stalls and crashes last up to 3 D and pauses up to 2 D. A restarted store then
+  // waits for the promise duration.
   RunUntil(now_ + 7 * kD);
   for (int i = 0; i < 20 && result_.violation.empty(); ++i) {
     CheckEnd();

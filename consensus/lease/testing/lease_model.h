@@ -1,9 +1,9 @@
-// A randomized model for tests: real StoreLeases objects over faulty simulated networks, clocks and
-// disks, in real time that only the model knows.
+// A randomized test model that runs real StoreLeases objects over faulty networks, clocks and
+// disks. Only the model knows the real time.
 //
-// One run is a function of its options: first any faults at any time, then everything freezes as it
-// is, apart from some links that stay cut. Checks after every event that nobody counts on a promise
-// that was withdrawn; at the end that two-way links, and only they, carry support. Not thread-safe.
+// A run depends only on its options. It first injects random faults and then stops, leaving some
+// links cut. After every event it checks that no store relies on a withdrawn promise. At the end it
+// checks that exactly the two-way links carry support. Not thread-safe.
 
 #ifndef RASPUTIN_CONSENSUS_LEASE_TESTING_LEASE_MODEL_H_
 #define RASPUTIN_CONSENSUS_LEASE_TESTING_LEASE_MODEL_H_
@@ -17,22 +17,22 @@ namespace rasputin::consensus::lease {
 struct LeaseModelOptions {
   uint64_t seed = 1;
   int stores = 3;
-  // [S-9]: an operator withdraws, now and then, what is promised to a store that has crashed; or to
-  // any store, which is what the rule forbids.
+  // An operator may withdraw the promises given to a crashed store [S-9]. kWithdrawsFromAnybody
+  // also withdraws them from live stores, which the rule forbids.
   enum class Operator { kNone, kWithdrawsFromDead, kWithdrawsFromAnybody };
-  Operator way_out = Operator::kNone;
+  Operator operator_action = Operator::kNone;
 };
 
 struct LeaseModelResult {
-  std::string violation;  // Empty: none.
-  // What happened, so that a model in which nothing happens is noticed.
+  std::string violation;  // Empty if nothing was violated.
+  // These counters let a test notice a run in which nothing happens.
   uint64_t events = 0;
   uint64_t checks_supported = 0;  // Checks made while some store counted on another.
   uint64_t withdrawals = 0;
   uint64_t crashes = 0;
   uint64_t suspensions = 0;
   uint64_t disk_stalls = 0;
-  uint64_t withdrawn_early = 0;  // [S-9].
+  uint64_t withdrawn_early = 0;  // Promises that the operator withdrew [S-9].
 };
 
 class LeaseModel {

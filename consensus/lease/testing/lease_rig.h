@@ -1,4 +1,4 @@
-// A bench for tests: one StoreLeases (store 1) whose peers, disk and clocks are the test's hands.
+// One StoreLeases object, for store 1, whose peers, disk and clocks the test controls.
 //
 // Effects are carried out by Pump(): updates go to a LeaseTable, messages to `sent`, and records
 // become durable at once unless `disk_works` is false. Not thread-safe.
@@ -82,7 +82,7 @@ class LeaseRig {
       FinishWrites();
     }
   }
-  // The disk answers for everything handed to it so far.
+  // Completes all writes that are pending.
   void FinishWrites() {
     const uint64_t sequence = std::exchange(waiting_sequence, 0);
     probes += probe_wanted ? 1 : 0;
@@ -91,7 +91,7 @@ class LeaseRig {
     if (sequence != 0) leases->OnPersisted(now, sequence);
   }
 
-  // The store as it would come back after a crash now, with everything written so far durable.
+  // Returns the state that a restart would recover if all writes so far were durable.
   DurableLeases Recovered() const {
     DurableLeases durable = written;
     durable.was_member = true;
@@ -101,7 +101,7 @@ class LeaseRig {
   void Receive(StoreId from, SupportRequest request) { Deliver({from, kSelf, request}); }
   void Receive(StoreId from, SupportReply reply) { Deliver({from, kSelf, reply}); }
 
-  // Requests (or replies) sent to `to` since the last call, in order.
+  // Removes and returns the requests or replies that were sent to `to`, in order.
   template <typename Body>
   std::vector<Body> Take(StoreId to) {
     std::vector<Body> bodies;
@@ -118,14 +118,14 @@ class LeaseRig {
     return bodies;
   }
 
-  // Answers the newest request to `from` in its favour; returns that request.
+  // Grants the newest request that was sent to `from`, and returns that request.
   SupportRequest Support(StoreId from) {
     const SupportRequest request = Take<SupportRequest>(from).back();
     Receive(from, SupportReply{request.epoch, request.round, true, request.epoch, NewNonce()});
     return request;
   }
 
-  // `from` asks with `epoch`, hears our nonce and asks again; returns the second answer.
+  // Lets `from` ask for `epoch`, and ask again with the nonce it got. Returns the second reply.
   SupportReply AskedTwice(StoreId from, Epoch epoch) {
     Receive(from, SupportRequest{epoch, Round(++round), Nonce()});
     const Nonce heard = Take<SupportReply>(from).back().nonce;

@@ -17,22 +17,22 @@ CrashRun::CrashRun(uint64_t seed) : random_(seed) {
   options_.reserve_bytes = 16 << 10;
   options_.cache_bytes = 4 << 10;
   options_.write_bytes_max = 4 << 10;
-  Note(0);
+  RecordState(0);
 }
 
-void CrashRun::Note(uint64_t lsn) {
+void CrashRun::RecordState(uint64_t lsn) {
   states_.push_back({model_.Text(), model_});
   if (lsn != 0) lsns_[lsn] = states_.size() - 1;
 }
 
-void CrashRun::AppendSome() {
+void CrashRun::RandomAppend() {
   RangeAppend append;
   append.range = RangeId(1 + Below(6));
   const uint64_t kind = Below(40);
   if (kind == 0 && model_.ranges.count(append.range) != 0) {
     append.removed = true;
     model_.ranges.erase(append.range);
-    Note(0);
+    RecordState(0);
   } else {
     if (Below(3) == 0) {
       HardState& state = model_.ranges[append.range].hard_state;
@@ -41,18 +41,18 @@ void CrashRun::AppendSome() {
       state.bound_epoch = Epoch(Below(9));
       state.released_term = Term(Below(4));
       append.hard_state = state;
-      Note(0);
+      RecordState(0);
     }
     const LogPosition last = model_.Last(append.range);
     if (kind == 1) {
       const LogPosition start{Term(last.term.value() + Below(2)), last.index.Plus(Below(9))};
       append.log_start = start;
       model_.SetStart(append.range, start);
-      Note(0);
+      RecordState(0);
     }
     const uint64_t count = Below(6);
-    Model::Range& range = model_.ranges[append.range];
-    Note(0);
+    LogContents::Range& range = model_.ranges[append.range];
+    RecordState(0);
     uint64_t index = model_.Last(append.range).index.value() + 1;
     if (Below(4) == 0) index -= Below(range.entries.size() + 1);
     Term term = range.start.term;
@@ -66,38 +66,39 @@ void CrashRun::AppendSome() {
       Entry entry{term, Index(index + i), EntryType(1 + Below(3)), absl::Cord(payload)};
       append.entries.push_back(entry);
       model_.AppendEntry(append.range, entry);
-      Note(0);
+      RecordState(0);
     }
     if (!append.hard_state && !append.log_start && append.entries.empty()) {
-      model_.ranges[append.range];  // Nothing is appended: the log does not know it either.
+      // The log learns of a range only through a record, so write its hard state.
+      model_.ranges[append.range];
       append.hard_state = model_.ranges[append.range].hard_state;
-      Note(0);
+      RecordState(0);
     }
   }
   const Lsn lsn = log_->Append({append});
   lsns_[lsn.value()] = states_.size() - 1;
 }
 
-void CrashRun::CutSome() {
+void CrashRun::RandomCut() {
   for (auto& [id, range] : model_.ranges) {
     if (range.entries.empty() || Below(3) == 0) continue;
     const Entry& entry = range.entries[Below(range.entries.size())];
     const LogPosition start{entry.term, entry.index};
     log_->Cut(id, start.index);
     model_.SetStart(id, start);
-    Note(0);
+    RecordState(0);
   }
 }
 
-void CrashRun::LeaseSome() {
+void CrashRun::RandomLeaseRecord() {
   lease::PairState pair;
   pair.peer = StoreId(1 + Below(4));
   pair.own_epoch = Epoch(Below(100));
   pair.lowest_accepted = Epoch(Below(100));
   model_.counter = model_.counter.Next();
-  Note(0);
+  RecordState(0);
   model_.pairs[pair.peer] = pair;
-  Note(log_->AppendLeases({pair}, model_.counter).value());
+  RecordState(log_->AppendLeases({pair}, model_.counter).value());
 }
 
 void CrashRun::Write() {
@@ -105,7 +106,7 @@ void CrashRun::Write() {
   if (job == nullptr) return;
   EXPECT_EQ(log_->TakeWrite(), nullptr) << "two jobs in flight";
   // While the job is under way, more may be queued.
-  if (Below(3) == 0) AppendSome();
+  if (Below(3) == 0) RandomAppend();
   if (Below(8) == 0) directory_.FailNextSync(random_());
   uint64_t left = Below(4) == 0 ? Below(5) : UINT64_MAX;
   directory_.SetHook([left](DiskOperation operation, const std::string&) mutable {
@@ -118,14 +119,14 @@ void CrashRun::Write() {
   directory_.SetHook(nullptr);
   if (!status.ok()) {
     if (!absl::IsUnavailable(status) && !absl::IsInternal(status)) failure_ = status.ToString();
-    dead_ = true;
+    disk_failed_ = true;
     return;
   }
   const Lsn durable = log_->FinishWrite(std::move(job));
   EXPECT_EQ(durable, log_->durable());
   auto reported = lsns_.upper_bound(durable.value());
   if (reported == lsns_.begin()) return;
-  // States before the newest durable one are of no interest any more.
+  // A recovery must no longer produce a state older than the newest durable one.
   const size_t state = std::prev(reported)->second;
   states_.erase(states_.begin(), states_.begin() + static_cast<ptrdiff_t>(state));
   std::map<uint64_t, size_t> shifted;
@@ -144,22 +145,22 @@ void CrashRun::CheckReads() {
     }
     std::string read;
     std::string expected;
-    for (const Entry& entry : *entries) read += Model::Text(entry);
+    for (const Entry& entry : *entries) read += LogContents::Text(entry);
     for (size_t i = first; i < range.entries.size(); ++i) {
-      expected += Model::Text(range.entries[i]);
+      expected += LogContents::Text(range.entries[i]);
     }
     if (read != expected) failure_ = absl::StrCat("read ", read, "\ninstead of ", expected);
   }
 }
 
 void CrashRun::Work(int steps) {
-  for (int i = 0; i < steps && !dead_ && failure_.empty(); ++i) {
+  for (int i = 0; i < steps && !disk_failed_ && failure_.empty(); ++i) {
     switch (Below(8)) {
       case 0:
-        LeaseSome();
+        RandomLeaseRecord();
         break;
       case 1:
-        CutSome();
+        RandomCut();
         break;
       case 2:
       case 3:
@@ -169,7 +170,7 @@ void CrashRun::Work(int steps) {
         CheckReads();
         break;
       default:
-        AppendSome();
+        RandomAppend();
     }
   }
 }
@@ -179,14 +180,14 @@ void CrashRun::Crash() {
   copied_ += log_->stats().bytes_copied;
   directory_.Crash(static_cast<CrashKind>(1 + Below(4)), random_());
   log_ = nullptr;
-  dead_ = false;
+  disk_failed_ = false;
 }
 
-std::string CrashRun::RecoveredText(const Recovered& recovered, Model* model) {
+std::string CrashRun::RecoveredText(const Recovered& recovered, LogContents* model) {
   model->counter = recovered.leases.epoch_counter;
   for (const lease::PairState& pair : recovered.leases.pairs) model->pairs[pair.peer] = pair;
   for (const auto& [id, known] : recovered.ranges) {
-    Model::Range& range = model->ranges[id];
+    LogContents::Range& range = model->ranges[id];
     range.hard_state = known.hard_state;
     range.start = known.start;
     if (known.last.index == known.start.index) continue;
@@ -221,15 +222,14 @@ bool CrashRun::Reopen() {
     directory_.Crash(static_cast<CrashKind>(1 + Below(4)), random_());
   }
   torn_tails_ += recovered.torn_tail_bytes != 0;
-  Model model;
+  LogContents model;
   const std::string text = RecoveredText(recovered, &model);
   for (size_t i = 0; i < states_.size(); ++i) {
-    // A range of which nothing was ever written is unknown to a log.
     if (states_[i].text != text) continue;
     model_ = std::move(model);
     states_.clear();
     lsns_.clear();
-    Note(0);
+    RecordState(0);
     return true;
   }
   failure_ = absl::StrCat("recovered:\n", text, "\n\nnewest durable:\n", states_.front().text,

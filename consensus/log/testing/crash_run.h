@@ -1,9 +1,9 @@
-// A shared log on a simulated disk that crashes at every kind of moment and whose syncs fail,
-// judged by a model.
+// Runs a shared log on a simulated disk with random crashes and failed syncs, and compares it with
+// a model.
 //
-// The model applies each record in turn and remembers what the log held after each; what a recovery
-// shows must be one of those states, not older than the newest that was reported as durable: what
-// durable() reported is recovered, in order, and nothing is invented. Deterministic by seed.
+// The model remembers the log's contents after each record. A recovery must produce one of these
+// states, and none older than the last that was reported as durable. A run depends only on its
+// seed. Not thread-safe.
 
 #ifndef RASPUTIN_CONSENSUS_LOG_TESTING_CRASH_RUN_H_
 #define RASPUTIN_CONSENSUS_LOG_TESTING_CRASH_RUN_H_
@@ -21,8 +21,8 @@
 
 namespace rasputin::consensus::log {
 
-// What a log holds, as text that can be compared.
-struct Model {
+// The contents of a log. Text() formats them for comparison.
+struct LogContents {
   struct Range {
     HardState hard_state;
     LogPosition start;
@@ -84,7 +84,7 @@ class CrashRun {
  public:
   explicit CrashRun(uint64_t seed);
 
-  // Opens, checks what was recovered, and continues from there. False: the test failed.
+  // Opens the log and checks what was recovered. If it returns false, failure() says why.
   bool Reopen();
   void Work(int steps);
   void Crash();
@@ -97,25 +97,25 @@ class CrashRun {
  private:
   struct State {
     std::string text;
-    Model model;
+    LogContents model;
   };
   uint64_t Below(uint64_t n) { return random_() % n; }
-  void Note(uint64_t lsn);
-  void AppendSome();
-  void CutSome();
-  void LeaseSome();
+  void RecordState(uint64_t lsn);
+  void RandomAppend();
+  void RandomCut();
+  void RandomLeaseRecord();
   void Write();
   void CheckReads();
-  std::string RecoveredText(const Recovered& recovered, Model* model);
+  std::string RecoveredText(const Recovered& recovered, LogContents* model);
 
   std::mt19937_64 random_;
   MemoryDirectory directory_;
   LogOptions options_;
   std::unique_ptr<SharedLog> log_;
-  Model model_;
-  std::vector<State> states_;        // Since the newest that is durable.
-  std::map<uint64_t, size_t> lsns_;  // LSN -> state that it completed.
-  bool dead_ = false;                // The disk answers no more.
+  LogContents model_;
+  std::vector<State> states_;        // The newest durable state and all later ones.
+  std::map<uint64_t, size_t> lsns_;  // The index in states_ that each LSN completed.
+  bool disk_failed_ = false;
   uint64_t payload_ = 0;
   uint64_t torn_tails_ = 0;
   uint64_t recycled_ = 0;

@@ -1,4 +1,4 @@
-// Runs every decoder over the same bytes and checks what must hold whatever they are.
+// Runs every decoder over the same bytes and checks the properties that hold for any input.
 
 #include "consensus/log/testing/fuzz_input.h"
 

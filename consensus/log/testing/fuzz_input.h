@@ -1,7 +1,7 @@
-// What a fuzzer does with any bytes: decode them as header, frame, record and whole segment.
+// Feeds arbitrary bytes to the log's decoders of headers, frames, records and whole segments.
 //
-// Shared by the fuzz target (libFuzzer) and by the test that mutates real segments. Aborts if a
-// decoder reads outside of its input (sanitizers) or contradicts itself.
+// The libFuzzer target and tests/fuzz both use it. It aborts if a decoder contradicts itself or,
+// under a sanitizer, reads outside its input.
 
 #ifndef RASPUTIN_CONSENSUS_LOG_TESTING_FUZZ_INPUT_H_
 #define RASPUTIN_CONSENSUS_LOG_TESTING_FUZZ_INPUT_H_

@@ -1,8 +1,7 @@
 // Entry point of libFuzzer for the decoders of the shared log.
 //
-// By hand: bazel build --config=clang --copt=-fsanitize=fuzzer-no-link
-// //consensus/log/testing:fuzz_target, then run the binary with a folder for its corpus. What is
-// checked: fuzz_input.cc.
+// Build this target with `--config=clang --copt=-fsanitize=fuzzer-no-link`, then run it with a
+// folder for its corpus. The checks are in fuzz_input.cc.
 
 #include <cstddef>
 #include <cstdint>

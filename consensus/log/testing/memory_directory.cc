@@ -1,7 +1,7 @@
-// The file system of memory_directory.h: per file the bytes as written, what the disk holds in
-// those sectors where it is something else, and where something else is read by now.
+// Implements memory_directory.h. Each file keeps the bytes as they were written, the disk's older
+// contents of the unsynced sectors, and an overlay of damage.
 //
-// Everything is under one mutex; the hook is called without it.
+// One mutex guards all state. The hook is called without it.
 
 #include "consensus/log/testing/memory_directory.h"
 
@@ -18,7 +18,7 @@
 namespace rasputin::consensus::log {
 namespace {
 
-// SplitMix64 (public domain algorithm by S. Vigna): enough to choose sectors, the same everywhere.
+// SplitMix64 (a public domain algorithm by S. Vigna) gives the same numbers on every platform.
 class Random {
  public:
   explicit Random(uint64_t seed) : state_(seed) {}
@@ -29,7 +29,7 @@ class Random {
     return z ^ (z >> 31);
   }
   uint64_t Below(uint64_t n) { return Next() % n; }
-  // How much of an unsynced sector reached the disk.
+  // Draws how many bytes of an unsynced sector reached the disk.
   uint64_t Kept(uint64_t size) {
     const uint64_t choice = Below(8);
     return choice < 4 ? size : choice < 7 ? 0 : Below(size + 1);
@@ -52,12 +52,12 @@ absl::Status NotFound(const std::string& name) {
 
 struct MemoryDirectory::FileState {
   std::string name;
-  std::string bytes;                         // As written.
-  std::map<uint64_t, std::string> unsynced;  // Sector -> what the disk holds there.
-  // The same of sectors that a failed sync was to write: no later one will.
+  std::string bytes;                         // The contents as they were written.
+  std::map<uint64_t, std::string> unsynced;  // The disk's contents of each unsynced sector.
+  // The disk's contents of the sectors that a failed sync left out. No later sync writes them.
   std::map<uint64_t, std::string> abandoned;
-  std::map<uint64_t, std::string> damage;  // Offset -> what is read there; disjoint.
-  std::optional<uint64_t> cut;             // Nothing is read from here on.
+  std::map<uint64_t, std::string> damage;  // Disjoint runs of damaged bytes, by offset.
+  std::optional<uint64_t> cut;             // The size to which the file was truncated.
 
   uint64_t Size() const { return cut.value_or(bytes.size()); }
 
@@ -77,7 +77,7 @@ struct MemoryDirectory::FileState {
     });
   }
 
-  // No damage in [begin, end) any more.
+  // Removes the damage in [begin, end).
   void ForgetDamage(uint64_t begin, uint64_t end) {
     std::map<uint64_t, std::string> left;
     for (auto& [offset, data] : damage) {
@@ -91,8 +91,8 @@ struct MemoryDirectory::FileState {
     damage = std::move(left);
   }
 
-  // From now on this is read at `offset`.
-  void Show(uint64_t offset, std::string data) {
+  // Makes reads at `offset` return `data` instead of the written bytes.
+  void AddDamage(uint64_t offset, std::string data) {
     if (data.empty()) return;
     ForgetDamage(offset, offset + data.size());
     damage[offset] = std::move(data);
@@ -103,7 +103,7 @@ struct MemoryDirectory::FileState {
     if (bytes.size() < offset + data.size()) bytes.resize(offset + data.size());
     if (const uint64_t end = offset + data.size(); cut.has_value() && end > *cut) {
       // The file grows again, without what was cut off.
-      Show(*cut, std::string(end - *cut, '\0'));
+      AddDamage(*cut, std::string(end - *cut, '\0'));
       cut = end < bytes.size() ? std::optional<uint64_t>(end) : std::nullopt;
     }
     ForgetDamage(offset, offset + data.size());
@@ -125,7 +125,7 @@ struct MemoryDirectory::FileState {
     unsynced.clear();
   }
 
-  // What was abandoned is read from the disk from now on, each sector if `forget` says so.
+  // Reverts each abandoned sector to the disk's contents if `forget` returns true.
   template <typename Forget>
   void ForgetAbandoned(Forget forget) {
     for (auto it = abandoned.begin(); it != abandoned.end();) {
@@ -148,9 +148,9 @@ struct MemoryDirectory::State {
   mutable std::mutex mutex;
   std::map<std::string, std::shared_ptr<FileState>> files;
   std::shared_ptr<Hook> hook;  // Called without the mutex.
-  uint64_t incarnation = 0;    // Grows at each crash; older handles are dead.
+  uint64_t incarnation = 0;    // This grows at each crash, to invalidate open files.
   uint64_t capacity = UINT64_MAX;
-  std::optional<uint64_t> fail_next_sync;  // By this seed.
+  std::optional<uint64_t> fail_next_sync;  // The seed of the pending sync failure.
   bool lose_next_write = false;
   int64_t misdirect_next_write = 0;
   Stats stats;
@@ -160,13 +160,13 @@ struct MemoryDirectory::State {
     for (const auto& [name, file] : files) used += file->bytes.size();
     return used;
   }
-  absl::Status Ask(DiskOperation operation, const std::string& name) {
-    std::shared_ptr<Hook> ask;
+  absl::Status CallHook(DiskOperation operation, const std::string& name) {
+    std::shared_ptr<Hook> current;
     {
       std::lock_guard<std::mutex> lock(mutex);
-      ask = hook;
+      current = hook;
     }
-    return ask != nullptr ? (*ask)(operation, name) : absl::OkStatus();
+    return current != nullptr ? (*current)(operation, name) : absl::OkStatus();
   }
 };
 
@@ -176,9 +176,9 @@ class MemoryDirectory::File final : public SegmentFile {
       : state_(std::move(state)), file_(std::move(file)), incarnation_(incarnation) {}
 
   absl::Status Write(uint64_t offset, absl::string_view data) override {
-    if (absl::Status asked = Ask(DiskOperation::kWrite); !asked.ok()) return asked;
+    if (absl::Status status = CallHook(DiskOperation::kWrite); !status.ok()) return status;
     std::lock_guard<std::mutex> lock(state_->mutex);
-    if (absl::Status alive = Alive(); !alive.ok()) return alive;
+    if (absl::Status alive = CheckStillOpen(); !alive.ok()) return alive;
     state_->stats.writes += 1;
     state_->stats.bytes_written += data.size();
     const bool lost = std::exchange(state_->lose_next_write, false);
@@ -192,9 +192,9 @@ class MemoryDirectory::File final : public SegmentFile {
   }
 
   absl::Status Sync() override {
-    if (absl::Status asked = Ask(DiskOperation::kSync); !asked.ok()) return asked;
+    if (absl::Status status = CallHook(DiskOperation::kSync); !status.ok()) return status;
     std::lock_guard<std::mutex> lock(state_->mutex);
-    if (absl::Status alive = Alive(); !alive.ok()) return alive;
+    if (absl::Status alive = CheckStillOpen(); !alive.ok()) return alive;
     if (state_->fail_next_sync.has_value()) {
       Random random(*std::exchange(state_->fail_next_sync, std::nullopt));
       file_->FailSync(&random);
@@ -207,9 +207,9 @@ class MemoryDirectory::File final : public SegmentFile {
   }
 
   absl::Status Read(uint64_t offset, uint64_t length, std::string* out) const override {
-    if (absl::Status asked = Ask(DiskOperation::kRead); !asked.ok()) return asked;
+    if (absl::Status status = CallHook(DiskOperation::kRead); !status.ok()) return status;
     std::lock_guard<std::mutex> lock(state_->mutex);
-    if (absl::Status alive = Alive(); !alive.ok()) return alive;
+    if (absl::Status alive = CheckStillOpen(); !alive.ok()) return alive;
     const uint64_t size = file_->Size();
     if (offset > size || length > size - offset) {
       return absl::OutOfRangeError(
@@ -229,28 +229,28 @@ class MemoryDirectory::File final : public SegmentFile {
   }
 
  private:
-  // `delta` bytes further on, or nowhere. What should be there is known, what is read is not that.
+  // Records the write, but makes its data appear `delta` bytes away, or nowhere if `delta` is 0.
   void WriteElsewhere(uint64_t offset, absl::string_view data, int64_t delta) {
     state_->stats.writes_astray += 1;
     std::string before = file_->Visible();
     before.resize(std::max<uint64_t>(before.size(), offset + data.size()));
     file_->Write(offset, data);
-    file_->Show(offset, before.substr(offset, data.size()));
+    file_->AddDamage(offset, before.substr(offset, data.size()));
     const int64_t there = static_cast<int64_t>(offset) + delta;
     if (delta == 0 || there < 0 || static_cast<uint64_t>(there) + data.size() > file_->Size()) {
       return;
     }
-    file_->Show(static_cast<uint64_t>(there), std::string(data));
+    file_->AddDamage(static_cast<uint64_t>(there), std::string(data));
   }
-  absl::Status Ask(DiskOperation operation) const {
+  absl::Status CallHook(DiskOperation operation) const {
     std::string name;
     {
       std::lock_guard<std::mutex> lock(state_->mutex);
       name = file_->name;
     }
-    return state_->Ask(operation, name);
+    return state_->CallHook(operation, name);
   }
-  absl::Status Alive() const {
+  absl::Status CheckStillOpen() const {
     if (incarnation_ == state_->incarnation) return absl::OkStatus();
     return absl::AbortedError("the file was opened before the crash");
   }
@@ -264,7 +264,7 @@ MemoryDirectory::MemoryDirectory() : state_(std::make_shared<State>()) {}
 MemoryDirectory::~MemoryDirectory() = default;
 
 absl::StatusOr<std::vector<std::string>> MemoryDirectory::List() {
-  if (absl::Status asked = state_->Ask(DiskOperation::kList, ""); !asked.ok()) return asked;
+  if (absl::Status status = state_->CallHook(DiskOperation::kList, ""); !status.ok()) return status;
   std::lock_guard<std::mutex> lock(state_->mutex);
   std::vector<std::string> names;
   for (const auto& [name, file] : state_->files) names.push_back(name);
@@ -272,7 +272,8 @@ absl::StatusOr<std::vector<std::string>> MemoryDirectory::List() {
 }
 
 absl::StatusOr<std::unique_ptr<SegmentFile>> MemoryDirectory::Open(const std::string& name) {
-  if (absl::Status asked = state_->Ask(DiskOperation::kOpen, name); !asked.ok()) return asked;
+  if (absl::Status status = state_->CallHook(DiskOperation::kOpen, name); !status.ok())
+    return status;
   std::lock_guard<std::mutex> lock(state_->mutex);
   auto found = state_->files.find(name);
   if (found == state_->files.end()) return NotFound(name);
@@ -281,7 +282,8 @@ absl::StatusOr<std::unique_ptr<SegmentFile>> MemoryDirectory::Open(const std::st
 
 absl::StatusOr<std::unique_ptr<SegmentFile>> MemoryDirectory::Create(const std::string& name,
                                                                      uint64_t size_bytes) {
-  if (absl::Status asked = state_->Ask(DiskOperation::kCreate, name); !asked.ok()) return asked;
+  if (absl::Status status = state_->CallHook(DiskOperation::kCreate, name); !status.ok())
+    return status;
   std::lock_guard<std::mutex> lock(state_->mutex);
   if (state_->files.count(name) != 0) {
     return absl::AlreadyExistsError(absl::StrCat("file ", name, " exists"));
@@ -299,7 +301,8 @@ absl::StatusOr<std::unique_ptr<SegmentFile>> MemoryDirectory::Create(const std::
 }
 
 absl::Status MemoryDirectory::Rename(const std::string& from, const std::string& to) {
-  if (absl::Status asked = state_->Ask(DiskOperation::kRename, from); !asked.ok()) return asked;
+  if (absl::Status status = state_->CallHook(DiskOperation::kRename, from); !status.ok())
+    return status;
   std::lock_guard<std::mutex> lock(state_->mutex);
   auto found = state_->files.find(from);
   if (found == state_->files.end()) return NotFound(from);
@@ -312,14 +315,16 @@ absl::Status MemoryDirectory::Rename(const std::string& from, const std::string&
 }
 
 absl::Status MemoryDirectory::Remove(const std::string& name) {
-  if (absl::Status asked = state_->Ask(DiskOperation::kRemove, name); !asked.ok()) return asked;
+  if (absl::Status status = state_->CallHook(DiskOperation::kRemove, name); !status.ok())
+    return status;
   std::lock_guard<std::mutex> lock(state_->mutex);
   if (state_->files.erase(name) == 0) return NotFound(name);
   return absl::OkStatus();
 }
 
 absl::Status MemoryDirectory::ReplaceFile(const std::string& name, absl::string_view content) {
-  if (absl::Status asked = state_->Ask(DiskOperation::kReplace, name); !asked.ok()) return asked;
+  if (absl::Status status = state_->CallHook(DiskOperation::kReplace, name); !status.ok())
+    return status;
   std::lock_guard<std::mutex> lock(state_->mutex);
   const uint64_t used = state_->Used();
   if (used > state_->capacity || content.size() > state_->capacity - used) {
@@ -333,7 +338,8 @@ absl::Status MemoryDirectory::ReplaceFile(const std::string& name, absl::string_
 }
 
 absl::StatusOr<std::string> MemoryDirectory::ReadFile(const std::string& name) {
-  if (absl::Status asked = state_->Ask(DiskOperation::kReadFile, name); !asked.ok()) return asked;
+  if (absl::Status status = state_->CallHook(DiskOperation::kReadFile, name); !status.ok())
+    return status;
   std::lock_guard<std::mutex> lock(state_->mutex);
   auto found = state_->files.find(name);
   if (found == state_->files.end()) return NotFound(name);
@@ -357,12 +363,13 @@ void MemoryDirectory::Crash(CrashKind kind, uint64_t seed) {
   Random random(seed);
   for (auto& [name, file] : state_->files) {
     if (kind == CrashKind::kProcess) {
-      const uint64_t forgotten = random.Below(4) * random.Below(2);  // Of three parts.
+      // The page cache drops an abandoned sector with the probability forgotten / 3.
+      const uint64_t forgotten = random.Below(4) * random.Below(2);
       file->ForgetAbandoned([&] { return random.Below(3) < forgotten; });
       continue;
     }
     file->ForgetAbandoned([] { return true; });
-    // What is left to persist, for kPrefix: files are written front to back between syncs.
+    // For kPrefix, this many bytes reach the disk. Files are written front to back between syncs.
     uint64_t budget =
         kind == CrashKind::kPrefix ? random.Below(file->unsynced.size() * kSectorBytes + 1) : 0;
     for (const auto& [sector, old] : file->unsynced) {
@@ -414,7 +421,7 @@ void MemoryDirectory::Damage(const std::string& name, uint64_t offset, uint8_t x
   FileState& file = *found->second;
   CHECK_LT(offset, file.Size()) << name;
   const auto old = static_cast<uint8_t>(file.Visible()[offset]);
-  file.Show(offset, std::string(1, static_cast<char>(old ^ xor_mask)));
+  file.AddDamage(offset, std::string(1, static_cast<char>(old ^ xor_mask)));
 }
 
 void MemoryDirectory::Truncate(const std::string& name, uint64_t size_bytes) {

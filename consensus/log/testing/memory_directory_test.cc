@@ -51,8 +51,8 @@ TEST(MemoryDirectory, EachUnsyncedByteIsOldOrNew) {
   EXPECT_GT(torn, 0u);
 }
 
-// As on Linux: the pages count as written, so that only another write brings them to the disk.
-TEST(MemoryDirectory, WhatAFailedSyncLeftIsReadButNoLaterSyncWritesIt) {
+// Linux marks the pages as clean after a failed sync, so only another write stores them.
+TEST(MemoryDirectory, DataOfAFailedSyncStaysReadableButIsNeverSynced) {
   std::set<std::string> outcomes;
   for (uint64_t seed = 0; seed < 100; ++seed) {
     MemoryDirectory directory;
@@ -84,7 +84,7 @@ TEST(MemoryDirectory, TheSameSeedLeavesTheSameBytes) {
   EXPECT_EQ(hashes[0], hashes[1]);
 }
 
-TEST(MemoryDirectory, HandlesOfBeforeACrashAreDead) {
+TEST(MemoryDirectory, ACrashInvalidatesOpenFiles) {
   MemoryDirectory directory;
   auto file = directory.Create("a", 512).value();
   directory.Crash(CrashKind::kProcess, 1);
@@ -143,7 +143,7 @@ TEST(MemoryDirectory, DamageIsReadUntilItIsWrittenAnewOrMended) {
   EXPECT_EQ(Content(&directory, "a").substr(108), "xxnew" + std::string(911, 'x'));
 }
 
-TEST(MemoryDirectory, WritesThatGoAstrayAreAcknowledgedAndNotThere) {
+TEST(MemoryDirectory, LostAndMisdirectedWritesReportSuccess) {
   MemoryDirectory directory;
   auto file = directory.Create("a", 64).value();
   directory.LoseNextWrite();
