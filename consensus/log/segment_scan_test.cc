@@ -33,9 +33,9 @@ struct Segment {
   uint64_t Add(const std::string& payload, int entries = 1) {
     std::string body;
     for (int i = 0; i < entries; ++i) {
-      AppendEntryRecord(RangeId(1), next_sequence++,
-                        {Term(1), Index(next_sequence), EntryType::kCommand, absl::Cord(payload)},
-                        &body);
+      const uint64_t record = next_sequence++;
+      AppendEntryRecord(RangeId(1), record,
+                        {Term(1), Index(record), EntryType::kCommand, absl::Cord(payload)}, &body);
     }
     FrameHeader frame;
     frame.body_bytes = static_cast<uint32_t>(body.size());
