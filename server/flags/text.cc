@@ -25,7 +25,8 @@ std::string Escape(absl::string_view bytes, const Escapes& escapes) {
     if (length == 0) {
       absl::StrAppendFormat(&text, "\\x%02x", static_cast<uint8_t>(bytes[0]));
     } else if (escapes(character)) {
-      absl::StrAppendFormat(&text, character < 0x80 ? "\\x%02x" : "\\u%04x",
+      const bool ascii = character < 0x80;
+      absl::StrAppendFormat(&text, "\\%c%0*x", ascii ? 'x' : 'u', ascii ? 2 : 4,
                             static_cast<uint32_t>(character));
     } else {
       text.append(bytes.data(), length);

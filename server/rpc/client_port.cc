@@ -67,9 +67,10 @@ class UnaryCall final : public ServerCall, public Event {
 
  private:
   struct Rpc {
+    Rpc() : responder(&context) {}
     grpc::ServerContext context;
     grpc::ByteBuffer request;
-    RawUnaryResponder responder{&context};
+    RawUnaryResponder responder;
   };
   enum class State { kIdle, kArmed, kServing, kFinishing };
 
