@@ -29,6 +29,13 @@ absl::Status Unusable(const std::string& path, const std::string& why) {
       absl::StrCat("--storage-dir ", path, " cannot be used: ", why));
 }
 
+// The advice names the user by number, because the host of a container knows no name for it.
+absl::Status Unwritable(const std::string& path, int cause) {
+  if (cause != EACCES) return Unusable(path, strerror(cause));
+  return Unusable(path, absl::StrCat(strerror(cause), "; give the folder or its volume to user ",
+                                     geteuid(), " with chown -R"));
+}
+
 absl::Status SyncDirectory(const std::string& path) {
   const int fd = open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   const bool synced = fd >= 0 && fsync(fd) == 0;
@@ -52,10 +59,10 @@ bool HoldsName(const std::string& folder, absl::string_view prefix) {
 absl::StatusOr<std::unique_ptr<StorageDir>> StorageDir::Open(const std::string& path) {
   std::error_code error;
   const bool made = std::filesystem::create_directories(path, error);
-  if (error) return Unusable(path, error.message());
+  if (error) return Unwritable(path, error.value());
   const std::string lock = path + "/LOCK";
   const int fd = open(lock.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-  if (fd < 0) return Unusable(path, strerror(errno));
+  if (fd < 0) return Unwritable(path, errno);
   if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
     close(fd);
     return absl::UnavailableError(
