@@ -44,7 +44,7 @@ class Autopilot {
   std::optional<type::v1::Decision> WhyNotMerged(const ClockReading& now,
                                                  const range::RangeReview& review) const;
   // For the placement controller.
-  std::vector<type::v1::MergeWish> Wishes(const ClockReading& now) const {
+  std::vector<type::v1::MergeWish> ListColocationRequests(const ClockReading& now) const {
     return wishes_.List(now.boot);
   }
 

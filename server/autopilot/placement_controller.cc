@@ -69,14 +69,16 @@ struct PlacementController::Running final : CallCompletion {
 
 PlacementController::PlacementController(const FrontOptions& options, DecisionsPort* port,
                                          CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
-                                         RangeCalls* range_calls, DecisionLog* log,
+                                         ClusterLeaseCalls* lease_calls,
+                                         ClusterReplicaCalls* replica_calls, DecisionLog* log,
                                          FrontCounters* counters)
     : options_(options),
       port_(port),
       calls_(calls),
       meta_(meta),
       dispatcher_(dispatcher),
-      range_calls_(range_calls),
+      lease_calls_(lease_calls),
+      replica_calls_(replica_calls),
       log_(log),
       counters_(counters) {}
 
@@ -407,7 +409,7 @@ void PlacementController::Start(const ClockReading& now, const PlacementMove& mo
     admin::v1::TransferLeaseRequest request;
     request.set_range_id(move.range.value());
     request.set_target_store_id(move.to.value());
-    return range_calls_->TransferLease(now, running->call, absl::Cord(request.SerializeAsString()),
+    return lease_calls_->TransferLease(now, running->call, absl::Cord(request.SerializeAsString()),
                                        now.boot + kTransferDuration);
   }
   admin::v1::ChangeReplicasRequest request;
@@ -418,8 +420,8 @@ void PlacementController::Start(const ClockReading& now, const PlacementMove& mo
     request.clear_add_store_id();
   }
   const bool assumed = mutants::IsOn(kMutantMembersAssumed) || mutants::IsOn(kMutantRemovesFirst);
-  range_calls_->ChangeReplicas(now, running->call, absl::Cord(request.SerializeAsString()),
-                               now.boot + kChangeDuration, assumed ? 0 : VotersAfter(move));
+  replica_calls_->ChangeReplicas(now, running->call, absl::Cord(request.SerializeAsString()),
+                                 now.boot + kChangeDuration, assumed ? 0 : VotersAfter(move));
 }
 
 void PlacementController::OnEnded(const ClockReading& now, const Ended& ended) {

@@ -24,7 +24,8 @@
 #include "server/autopilot/decision_log.h"
 #include "server/autopilot/placement_view.h"
 #include "server/calls/call_table.h"
-#include "server/calls/cluster_range_calls.h"
+#include "server/calls/cluster_lease_calls.h"
+#include "server/calls/cluster_replica_calls.h"
 #include "server/directory/meta_client.h"
 #include "server/routing/dispatcher.h"
 
@@ -34,8 +35,9 @@ class PlacementController {
  public:
   // `port` may be null.
   PlacementController(const FrontOptions& options, DecisionsPort* port, CallTable* calls,
-                      MetaClient* meta, Dispatcher* dispatcher, RangeCalls* range_calls,
-                      DecisionLog* log, FrontCounters* counters);
+                      MetaClient* meta, Dispatcher* dispatcher, ClusterLeaseCalls* lease_calls,
+                      ClusterReplicaCalls* replica_calls, DecisionLog* log,
+                      FrontCounters* counters);
   ~PlacementController();
 
   // See range::Observer; may be called within the store's turn.
@@ -114,7 +116,8 @@ class PlacementController {
   CallTable* const calls_;
   MetaClient* const meta_;
   Dispatcher* const dispatcher_;
-  RangeCalls* const range_calls_;
+  ClusterLeaseCalls* const lease_calls_;
+  ClusterReplicaCalls* const replica_calls_;
   DecisionLog* const log_;
   FrontCounters* const counters_;
 

@@ -11,7 +11,6 @@
 #include "gtest/gtest.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/autopilot/placement_view.h"
-#include "server/front/front_end.h"
 #include "server/front/testing/fake_cluster.h"
 
 namespace rasputin::server {

@@ -8,7 +8,6 @@
 #include "gtest/gtest.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
-#include "server/front/front_end.h"
 #include "server/front/testing/fake_cluster.h"
 
 namespace rasputin::server {

@@ -10,6 +10,8 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
+#include "client/route/router.h"
+#include "rasputin/admin/v1/admin.pb.h"
 #include "server/calls/strict_request.h"
 #include "server/ports/ports.h"
 
@@ -30,6 +32,12 @@ CallResult OkResult(const Message& response) {
   result.body = absl::Cord(response.SerializeAsString());
   return result;
 }
+
+// Returns INVALID_ARGUMENT if a key in a request is too long.
+absl::Status CheckKey(const std::string& key);
+
+// Returns the range together with the leader that `router` knows for it.
+admin::v1::RangeRoute RouteOf(const range::RangeDescriptor& range, const client::Router& router);
 
 }  // namespace rasputin::server
 

@@ -3,13 +3,14 @@
 // A loop until the target leads: ask who leads, ask that store to hand over, look again. Each round
 // is idempotent, so a leader that changes or crashes meanwhile costs a round, not the call.
 
+#include "server/calls/cluster_lease_calls.h"
+
 #include <algorithm>
 #include <utility>
 
+#include "rasputin/admin/v1/admin.pb.h"
 #include "server/calls/admin_message.h"
 #include "server/calls/call_status.h"
-#include "server/calls/cluster_range_calls.h"
-#include "server/calls/range_calls_internal.h"
 
 namespace rasputin::server {
 
@@ -27,8 +28,28 @@ constexpr int kRefusedMax = 10;
 
 }  // namespace
 
-void RangeCalls::TransferLease(const ClockReading& now, CallId id, const absl::Cord& request,
-                               Instant deadline) {
+// A handover that is not finished yet.
+struct ClusterLeaseCalls::Transfer {
+  CallId id = 0;
+  RangeId range;
+  StoreId target;
+  Instant deadline;
+  int refused = 0;  // By the leader.
+  uint32_t rounds = 0;
+};
+
+ClusterLeaseCalls::ClusterLeaseCalls(const FrontOptions& options, CallTable* calls,
+                                     MetaClient* meta, Dispatcher* dispatcher,
+                                     LeaderFinder* leader_finder, client::Router* router)
+    : attempt_wait_(options.attempt_wait),
+      calls_(calls),
+      meta_(meta),
+      dispatcher_(dispatcher),
+      leader_finder_(leader_finder),
+      router_(router) {}
+
+void ClusterLeaseCalls::TransferLease(const ClockReading& now, CallId id, const absl::Cord& request,
+                                      Instant deadline) {
   const auto wanted = DecodeRequest<admin::v1::TransferLeaseRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
   auto transfer = std::make_shared<Transfer>();
@@ -39,7 +60,7 @@ void RangeCalls::TransferLease(const ClockReading& now, CallId id, const absl::C
   StepTransfer(now, std::move(transfer));
 }
 
-void RangeCalls::StepTransfer(const ClockReading& now, std::shared_ptr<Transfer> transfer) {
+void ClusterLeaseCalls::StepTransfer(const ClockReading& now, std::shared_ptr<Transfer> transfer) {
   if (!calls_->Contains(transfer->id)) return;
   meta_->FindRangeById(
       now, transfer->range.value(), transfer->deadline,
@@ -55,22 +76,22 @@ void RangeCalls::StepTransfer(const ClockReading& now, std::shared_ptr<Transfer>
                                                " holds no replica of range " +
                                                std::to_string(transfer->range.value())));
         }
-        AskMembers(when, range, transfer->deadline, /*briefly=*/true,
-                   [this, transfer](const ClockReading& later, RangeAnswer,
-                                    admin::v1::DescribeRangeResponse report) {
-                     if (!report.serving()) return RetryTransfer(later, transfer);
-                     if (report.store_id() != transfer->target.value()) {
-                       return AskForHandover(later, transfer, StoreId(report.store_id()));
-                     }
-                     admin::v1::TransferLeaseResponse response;
-                     *response.mutable_route() = RouteOf(report.range());
-                     calls_->Finish(transfer->id, OkResult(response));
-                   });
+        leader_finder_->Find(when, range, transfer->deadline, /*briefly=*/true,
+                             [this, transfer](const ClockReading& later, RangeAnswer,
+                                              admin::v1::DescribeRangeResponse report) {
+                               if (!report.serving()) return RetryTransfer(later, transfer);
+                               if (report.store_id() != transfer->target.value()) {
+                                 return AskForHandover(later, transfer, StoreId(report.store_id()));
+                               }
+                               admin::v1::TransferLeaseResponse response;
+                               *response.mutable_route() = RouteOf(report.range(), *router_);
+                               calls_->Finish(transfer->id, OkResult(response));
+                             });
       });
 }
 
-void RangeCalls::AskForHandover(const ClockReading& now, std::shared_ptr<Transfer> transfer,
-                                StoreId leader) {
+void ClusterLeaseCalls::AskForHandover(const ClockReading& now, std::shared_ptr<Transfer> transfer,
+                                       StoreId leader) {
   RangeCall call;
   call.kind = ForwardKind::kTransferLease;
   call.range = transfer->range;
@@ -78,7 +99,7 @@ void RangeCalls::AskForHandover(const ClockReading& now, std::shared_ptr<Transfe
   call.target = transfer->target;
   call.mutates = true;
   call.repeatable = true;
-  call.deadline = std::min(transfer->deadline, now.boot + options_.attempt_wait);
+  call.deadline = std::min(transfer->deadline, now.boot + attempt_wait_);
   dispatcher_->Send(now, std::move(call),
                     [this, transfer](const ClockReading& when, RangeAnswer answer) {
                       if (answer.response.outcome == Outcome::kFailedPrecondition &&
@@ -89,7 +110,7 @@ void RangeCalls::AskForHandover(const ClockReading& now, std::shared_ptr<Transfe
                     });
 }
 
-void RangeCalls::RetryTransfer(const ClockReading& now, std::shared_ptr<Transfer> transfer) {
+void ClusterLeaseCalls::RetryTransfer(const ClockReading& now, std::shared_ptr<Transfer> transfer) {
   Duration wait = kRoundMin;
   for (uint32_t i = 0; i < transfer->rounds && wait < kRoundMax; ++i) wait *= 2;
   ++transfer->rounds;

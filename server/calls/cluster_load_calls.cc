@@ -33,7 +33,7 @@ double RequestsOf(const RangeActivity& activity) {
 
 }  // namespace
 
-struct LoadCalls::Gathering {
+struct ClusterLoadCalls::Gathering {
   CallId id = 0;
   size_t limit = 0;
   int left = 0;  // Stores that have not answered.
@@ -42,12 +42,12 @@ struct LoadCalls::Gathering {
   std::vector<Decision> decisions;
 };
 
-LoadCalls::LoadCalls(const FrontOptions& options, CallTable* calls, Dispatcher* dispatcher,
-                     client::Router* router)
+ClusterLoadCalls::ClusterLoadCalls(const FrontOptions& options, CallTable* calls,
+                                   Dispatcher* dispatcher, client::Router* router)
     : options_(options), calls_(calls), dispatcher_(dispatcher), router_(router) {}
 
-void LoadCalls::List(const ClockReading& now, CallId id, const absl::Cord& request,
-                     Instant deadline) {
+void ClusterLoadCalls::List(const ClockReading& now, CallId id, const absl::Cord& request,
+                            Instant deadline) {
   const auto wanted = DecodeRequest<admin::v1::ListLoadsRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
   auto gathering = std::make_shared<Gathering>();
@@ -73,8 +73,8 @@ void LoadCalls::List(const ClockReading& now, CallId id, const absl::Cord& reque
   if (gathering->stores.empty()) Finish(*gathering);
 }
 
-void LoadCalls::Take(const std::shared_ptr<Gathering>& gathering, int place,
-                     const RangeAnswer& answer) {
+void ClusterLoadCalls::Take(const std::shared_ptr<Gathering>& gathering, int place,
+                            const RangeAnswer& answer) {
   type::v1::StoreLoad load;
   if (answer.response.outcome != Outcome::kOk ||
       !load.ParseFromString(std::string(answer.response.body))) {
@@ -107,7 +107,7 @@ void LoadCalls::Take(const std::shared_ptr<Gathering>& gathering, int place,
   *status.mutable_load() = std::move(load);
 }
 
-void LoadCalls::Finish(const Gathering& gathering) {
+void ClusterLoadCalls::Finish(const Gathering& gathering) {
   admin::v1::ListLoadsResponse response;
   std::vector<RangeActivity> ranges;
   for (const auto& [id, activity] : gathering.ranges) ranges.push_back(activity);

@@ -15,10 +15,10 @@
 
 namespace rasputin::server {
 
-class LoadCalls {
+class ClusterLoadCalls {
  public:
-  LoadCalls(const FrontOptions& options, CallTable* calls, Dispatcher* dispatcher,
-            client::Router* router);
+  ClusterLoadCalls(const FrontOptions& options, CallTable* calls, Dispatcher* dispatcher,
+                   client::Router* router);
 
   void List(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
 

@@ -48,25 +48,26 @@ CallResult RefusePrecondition(std::string text) {
 }  // namespace
 
 // A wish about a store on its way into the meta range.
-struct PlacementCalls::Drain {
+struct ClusterPlacementCalls::Drain {
   CallId id = 0;
   StoreDescriptor store;
   Instant deadline;
   std::map<uint64_t, bool> others;  // That keep replicas; true: and take new ones.
 };
 
-PlacementCalls::PlacementCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta,
-                               Dispatcher* dispatcher, client::Router* router)
+ClusterPlacementCalls::ClusterPlacementCalls(const FrontOptions& options, CallTable* calls,
+                                             MetaClient* meta, Dispatcher* dispatcher,
+                                             client::Router* router)
     : options_(options), calls_(calls), meta_(meta), dispatcher_(dispatcher), router_(router) {}
 
-void PlacementCalls::GetPlan(const ClockReading& now, CallId id, const absl::Cord& request,
-                             Instant deadline) {
+void ClusterPlacementCalls::GetPlan(const ClockReading& now, CallId id, const absl::Cord& request,
+                                    Instant deadline) {
   const auto wanted = DecodeRequest<admin::v1::GetPlanRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
   FindController(now, id, deadline);
 }
 
-void PlacementCalls::FindController(const ClockReading& now, CallId id, Instant deadline) {
+void ClusterPlacementCalls::FindController(const ClockReading& now, CallId id, Instant deadline) {
   if (!calls_->Contains(id)) return;
   storage::v1::MetaQuery query;
   query.set_placement(true);
@@ -80,7 +81,7 @@ void PlacementCalls::FindController(const ClockReading& now, CallId id, Instant 
                });
 }
 
-void PlacementCalls::AskController(const ClockReading& now, CallId id, Instant deadline) {
+void ClusterPlacementCalls::AskController(const ClockReading& now, CallId id, Instant deadline) {
   const StoreId leader(router_->Leader(client::kMetaRangeId));
   if (!leader.IsSet()) return AskAgain(now, id, deadline, RangeAnswer());
   RangeCall call;
@@ -99,8 +100,8 @@ void PlacementCalls::AskController(const ClockReading& now, CallId id, Instant d
                     });
 }
 
-void PlacementCalls::AskAgain(const ClockReading& now, CallId id, Instant deadline,
-                              const RangeAnswer& answer) {
+void ClusterPlacementCalls::AskAgain(const ClockReading& now, CallId id, Instant deadline,
+                                     const RangeAnswer& answer) {
   if (now.boot + kRound < deadline) {
     return dispatcher_->After(now, kRound, [this, id, deadline](const ClockReading& when) {
       FindController(when, id, deadline);
@@ -114,8 +115,8 @@ void PlacementCalls::AskAgain(const ClockReading& now, CallId id, Instant deadli
                                 "the directory (range 1) has no leader"));
 }
 
-void PlacementCalls::SetPlacement(const ClockReading& now, CallId id, const absl::Cord& request,
-                                  Instant deadline) {
+void ClusterPlacementCalls::SetPlacement(const ClockReading& now, CallId id,
+                                         const absl::Cord& request, Instant deadline) {
   const auto wanted = DecodeRequest<admin::v1::SetPlacementRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
   storage::v1::MetaCommand command;
@@ -129,8 +130,8 @@ void PlacementCalls::SetPlacement(const ClockReading& now, CallId id, const absl
                  });
 }
 
-void PlacementCalls::DrainStore(const ClockReading& now, CallId id, const absl::Cord& request,
-                                Instant deadline) {
+void ClusterPlacementCalls::DrainStore(const ClockReading& now, CallId id,
+                                       const absl::Cord& request, Instant deadline) {
   const auto wanted = DecodeRequest<admin::v1::DrainStoreRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
   if (wanted->state() != type::v1::STORE_STATE_ACTIVE &&
@@ -148,7 +149,7 @@ void PlacementCalls::DrainStore(const ClockReading& now, CallId id, const absl::
   ReadStores(now, std::move(drain));
 }
 
-void PlacementCalls::ReadStores(const ClockReading& now, std::shared_ptr<Drain> drain) {
+void ClusterPlacementCalls::ReadStores(const ClockReading& now, std::shared_ptr<Drain> drain) {
   meta_->ReadStores(now, drain->deadline,
                     [this, drain](const ClockReading& when, const RangeAnswer& answer,
                                   const std::vector<StoreDescriptor>& stores) {
@@ -159,8 +160,8 @@ void PlacementCalls::ReadStores(const ClockReading& now, std::shared_ptr<Drain> 
                     });
 }
 
-void PlacementCalls::CheckStores(const ClockReading& now, std::shared_ptr<Drain> drain,
-                                 const std::vector<StoreDescriptor>& stores) {
+void ClusterPlacementCalls::CheckStores(const ClockReading& now, std::shared_ptr<Drain> drain,
+                                        const std::vector<StoreDescriptor>& stores) {
   const type::v1::StoreState state = drain->store.state();
   bool known = false;
   bool other_leads = false;
@@ -190,7 +191,7 @@ void PlacementCalls::CheckStores(const ClockReading& now, std::shared_ptr<Drain>
 }
 
 // A store is decommissioned only if its replicas could go somewhere.
-void PlacementCalls::CheckRanges(const ClockReading& now, std::shared_ptr<Drain> drain) {
+void ClusterPlacementCalls::CheckRanges(const ClockReading& now, std::shared_ptr<Drain> drain) {
   MetaClient::RangeWalk walk;
   walk.deadline = drain->deadline;
   walk.page = [this, drain](const ClockReading&, const storage::v1::MetaQueryResult& page) {
@@ -215,7 +216,7 @@ void PlacementCalls::CheckRanges(const ClockReading& now, std::shared_ptr<Drain>
   meta_->WalkRanges(now, std::move(walk));
 }
 
-void PlacementCalls::SetState(const ClockReading& now, std::shared_ptr<Drain> drain) {
+void ClusterPlacementCalls::SetState(const ClockReading& now, std::shared_ptr<Drain> drain) {
   storage::v1::MetaCommand command;
   command.mutable_set_store_state()->set_store_id(drain->store.store_id());
   command.mutable_set_store_state()->set_state(drain->store.state());
@@ -229,7 +230,7 @@ void PlacementCalls::SetState(const ClockReading& now, std::shared_ptr<Drain> dr
       });
 }
 
-void PlacementCalls::AskIfDone(const ClockReading& now, std::shared_ptr<Drain> drain) {
+void ClusterPlacementCalls::AskIfDone(const ClockReading& now, std::shared_ptr<Drain> drain) {
   RangeCall call;
   call.kind = ForwardKind::kPlan;
   // It has just answered the command.
@@ -258,6 +259,21 @@ void PlacementCalls::AskIfDone(const ClockReading& now, std::shared_ptr<Drain> d
   RangeAnswer none;
   none.response.outcome = Outcome::kNotLeader;
   finish(now, none);
+}
+
+void ClusterPlacementCalls::DecommissionStore(const ClockReading& now, CallId id,
+                                              const absl::Cord& request, Instant deadline) {
+  const auto wanted = DecodeRequest<admin::v1::DecommissionStoreRequest>(request);
+  if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
+  storage::v1::MetaCommand command;
+  command.mutable_retire_store()->set_store_id(wanted->store_id());
+  meta_->Command(now, command, /*repeatable=*/true, deadline,
+                 [this, id](const ClockReading&, RangeAnswer answer, storage::v1::MetaResult) {
+                   if (answer.response.outcome != Outcome::kOk) {
+                     return calls_->Finish(id, ToCallResult(answer, *router_));
+                   }
+                   calls_->Finish(id, OkResult(admin::v1::DecommissionStoreResponse()));
+                 });
 }
 
 }  // namespace rasputin::server

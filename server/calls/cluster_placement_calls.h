@@ -16,15 +16,17 @@
 
 namespace rasputin::server {
 
-class PlacementCalls {
+class ClusterPlacementCalls {
  public:
-  PlacementCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta,
-                 Dispatcher* dispatcher, client::Router* router);
+  ClusterPlacementCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta,
+                        Dispatcher* dispatcher, client::Router* router);
 
   void GetPlan(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
   void SetPlacement(const ClockReading& now, CallId id, const absl::Cord& request,
                     Instant deadline);
   void DrainStore(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
+  void DecommissionStore(const ClockReading& now, CallId id, const absl::Cord& request,
+                         Instant deadline);
 
  private:
   struct Drain;

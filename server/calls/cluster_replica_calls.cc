@@ -5,15 +5,17 @@
 // another node that does the same at the same time, costs rounds, not the call. The directory is
 // written before the answer, so that whoever asks it next sees the change.
 
+#include "server/calls/cluster_replica_calls.h"
+
 #include <algorithm>
+#include <chrono>
+#include <optional>
 
 #include "absl/strings/str_cat.h"
 #include "consensus/core/mutants.h"
 #include "range/types/descriptor.h"
 #include "server/calls/admin_message.h"
 #include "server/calls/call_status.h"
-#include "server/calls/cluster_range_calls.h"
-#include "server/calls/range_calls_internal.h"
 #include "server/range_changes/member_change.h"
 
 namespace rasputin::server {
@@ -26,6 +28,8 @@ namespace {
 // Configurations are committed in a round trip or two; a copy takes as long as it takes.
 constexpr Duration kRoundMin = std::chrono::milliseconds(10);
 constexpr Duration kRoundMax = std::chrono::milliseconds(200);
+// A store that does not answer is asked for this long, because it may have only just joined.
+constexpr Duration kAnswerWaitMax = std::chrono::seconds(2);
 
 constexpr int kMutantMembersAssumed = 83;
 constexpr int kMutantUnlistedVotes = 84;
@@ -37,15 +41,43 @@ CallResult RefusePrecondition(std::string text) {
 
 }  // namespace
 
+// A change of members that is not finished yet.
+struct ClusterReplicaCalls::Change {
+  CallId id = 0;
+  uint64_t range = 0;
+  uint64_t add = 0;
+  uint64_t remove = 0;
+  size_t voters_min = 0;              // By whoever asks.
+  std::optional<VoterBounds> bounds;  // By the range, as it was when the change began.
+  Instant deadline;
+  bool answered = false;  // The store to be added did.
+  std::optional<Instant> asked_since;
+  // The store to be added cannot leave the list while the range has this generation.
+  uint64_t listed_for = 0;
+  uint32_t rounds = 0;
+  std::string waits_for;  // For the user.
+};
+
+ClusterReplicaCalls::ClusterReplicaCalls(const FrontOptions& options, CallTable* calls,
+                                         MetaClient* meta, Dispatcher* dispatcher,
+                                         LeaderFinder* leader_finder, client::Router* router)
+    : attempt_wait_(options.attempt_wait),
+      calls_(calls),
+      meta_(meta),
+      dispatcher_(dispatcher),
+      leader_finder_(leader_finder),
+      router_(router) {}
+
 // What becomes of the copy that a store has got before it was taken off the list.
-std::string RangeCalls::LeftCopyText(const Change& change) {
+std::string ClusterReplicaCalls::LeftCopyText(const Change& change) {
   return absl::StrCat(" any more; its copy of range ", change.range,
                       " goes by itself where placement is on, or by `rasputin range replicas ",
                       change.range, " remove ", change.add, "`");
 }
 
-void RangeCalls::ChangeReplicas(const ClockReading& now, CallId id, const absl::Cord& request,
-                                Instant deadline, size_t voters_min) {
+void ClusterReplicaCalls::ChangeReplicas(const ClockReading& now, CallId id,
+                                         const absl::Cord& request, Instant deadline,
+                                         size_t voters_min) {
   const auto wanted = DecodeRequest<admin::v1::ChangeReplicasRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
   if (wanted->add_store_id() == wanted->remove_store_id()) {
@@ -63,7 +95,7 @@ void RangeCalls::ChangeReplicas(const ClockReading& now, CallId id, const absl::
   CheckListing(now, std::move(change));
 }
 
-void RangeCalls::CheckListing(const ClockReading& now, std::shared_ptr<Change> change) {
+void ClusterReplicaCalls::CheckListing(const ClockReading& now, std::shared_ptr<Change> change) {
   storage::v1::MetaQuery query;
   query.set_stores(true);
   query.set_from_id(change->add);
@@ -91,8 +123,8 @@ void RangeCalls::CheckListing(const ClockReading& now, std::shared_ptr<Change> c
 // holds, and the step is refused under another one. Counter-example: a change was begun, its node
 // cut off; the next controller found nothing on the store and retired it; the change went on and
 // gave a range a voter that no other store speaks to.
-void RangeCalls::CheckPromotion(const ClockReading& now, std::shared_ptr<Change> change,
-                                const RangeDescriptor& range) {
+void ClusterReplicaCalls::CheckPromotion(const ClockReading& now, std::shared_ptr<Change> change,
+                                         const RangeDescriptor& range) {
   storage::v1::MetaCommand command;
   *command.mutable_put_ranges()->add_ranges() = range;
   meta_->Command(now, command, /*repeatable=*/true, change->deadline,
@@ -106,7 +138,7 @@ void RangeCalls::CheckPromotion(const ClockReading& now, std::shared_ptr<Change>
                  });
 }
 
-void RangeCalls::StepChange(const ClockReading& now, std::shared_ptr<Change> change) {
+void ClusterReplicaCalls::StepChange(const ClockReading& now, std::shared_ptr<Change> change) {
   if (!calls_->Contains(change->id)) return;
   meta_->FindRangeById(
       now, change->range, change->deadline,
@@ -114,20 +146,20 @@ void RangeCalls::StepChange(const ClockReading& now, std::shared_ptr<Change> cha
         if (answer.response.outcome != Outcome::kOk) {
           return calls_->Finish(change->id, ToCallResult(answer, *router_));
         }
-        AskMembers(when, range, change->deadline, /*briefly=*/true,
-                   [this, change](const ClockReading& later, RangeAnswer,
-                                  admin::v1::DescribeRangeResponse report) {
-                     if (report.serving()) return TakeStep(later, change, report);
-                     // What this node knows of the members may be old.
-                     router_->Forget(change->range);
-                     change->waits_for = "the range has no leader";
-                     RetryChange(later, change);
-                   });
+        leader_finder_->Find(when, range, change->deadline, /*briefly=*/true,
+                             [this, change](const ClockReading& later, RangeAnswer,
+                                            admin::v1::DescribeRangeResponse report) {
+                               if (report.serving()) return TakeStep(later, change, report);
+                               // What this node knows of the members may be old.
+                               router_->Forget(change->range);
+                               change->waits_for = "the range has no leader";
+                               RetryChange(later, change);
+                             });
       });
 }
 
-void RangeCalls::TakeStep(const ClockReading& now, std::shared_ptr<Change> change,
-                          const admin::v1::DescribeRangeResponse& report) {
+void ClusterReplicaCalls::TakeStep(const ClockReading& now, std::shared_ptr<Change> change,
+                                   const admin::v1::DescribeRangeResponse& report) {
   const bool bounded = !mutants::IsOn(kMutantMembersAssumed);
   if (bounded && !change->bounds.has_value() && !range::IsJoint(report.range())) {
     change->bounds = BoundsOf(report.range(), change->add, change->remove);
@@ -164,21 +196,21 @@ void RangeCalls::TakeStep(const ClockReading& now, std::shared_ptr<Change> chang
   call.store = StoreId(report.store_id());
   call.mutates = true;
   call.repeatable = true;
-  call.deadline = std::min(change->deadline, now.boot + options_.attempt_wait);
+  call.deadline = std::min(change->deadline, now.boot + attempt_wait_);
   dispatcher_->Send(now, std::move(call),
                     [this, change](const ClockReading& when, RangeAnswer answer) {
                       OnStepTaken(when, change, std::move(answer));
                     });
 }
 
-void RangeCalls::AskAddedStore(const ClockReading& now, std::shared_ptr<Change> change) {
+void ClusterReplicaCalls::AskAddedStore(const ClockReading& now, std::shared_ptr<Change> change) {
   if (!change->asked_since.has_value()) change->asked_since = now.boot;
   RangeCall call;
   // Unlike its status it comes through another store if need be: others may reach it.
   call.kind = ForwardKind::kStoreLoad;
   call.store = StoreId(change->add);
   call.repeatable = true;
-  call.deadline = std::min(change->deadline, now.boot + options_.attempt_wait);
+  call.deadline = std::min(change->deadline, now.boot + attempt_wait_);
   dispatcher_->Send(
       now, std::move(call), [this, change](const ClockReading& when, RangeAnswer answer) {
         change->answered = answer.response.outcome == Outcome::kOk;
@@ -193,8 +225,8 @@ void RangeCalls::AskAddedStore(const ClockReading& now, std::shared_ptr<Change> 
       });
 }
 
-void RangeCalls::OnStepTaken(const ClockReading& now, std::shared_ptr<Change> change,
-                             RangeAnswer answer) {
+void ClusterReplicaCalls::OnStepTaken(const ClockReading& now, std::shared_ptr<Change> change,
+                                      RangeAnswer answer) {
   switch (answer.response.outcome) {
     case Outcome::kOk:
       change->rounds = 0;
@@ -211,7 +243,7 @@ void RangeCalls::OnStepTaken(const ClockReading& now, std::shared_ptr<Change> ch
   }
 }
 
-void RangeCalls::RetryChange(const ClockReading& now, std::shared_ptr<Change> change) {
+void ClusterReplicaCalls::RetryChange(const ClockReading& now, std::shared_ptr<Change> change) {
   Duration wait = kRoundMin;
   for (uint32_t i = 0; i < change->rounds && wait < kRoundMax; ++i) wait *= 2;
   ++change->rounds;
@@ -228,8 +260,8 @@ void RangeCalls::RetryChange(const ClockReading& now, std::shared_ptr<Change> ch
                      [this, change](const ClockReading& when) { StepChange(when, change); });
 }
 
-void RangeCalls::PublishChange(const ClockReading& now, std::shared_ptr<Change> change,
-                               const RangeDescriptor& range) {
+void ClusterReplicaCalls::PublishChange(const ClockReading& now, std::shared_ptr<Change> change,
+                                        const RangeDescriptor& range) {
   storage::v1::MetaCommand command;
   *command.mutable_put_ranges()->add_ranges() = range;
   meta_->Command(

@@ -16,7 +16,7 @@ namespace rasputin::server {
 
 using range::Outcome;
 
-struct StatusCalls::Gathering {
+struct ClusterStatusCalls::Gathering {
   CallId id = 0;
   Instant directory_ends;  // The meta range is waited for until then,
   Instant deadline;        // and the stores until then.
@@ -26,9 +26,10 @@ struct StatusCalls::Gathering {
   std::map<uint64_t, uint64_t> ranges_on;  // By store.
 };
 
-StatusCalls::StatusCalls(const FrontOptions& options, const storage::v1::StoreManifest& manifest,
-                         CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
-                         client::Router* router)
+ClusterStatusCalls::ClusterStatusCalls(const FrontOptions& options,
+                                       const storage::v1::StoreManifest& manifest, CallTable* calls,
+                                       MetaClient* meta, Dispatcher* dispatcher,
+                                       client::Router* router)
     : options_(options),
       cluster_id_(manifest.cluster_id()),
       calls_(calls),
@@ -36,8 +37,8 @@ StatusCalls::StatusCalls(const FrontOptions& options, const storage::v1::StoreMa
       dispatcher_(dispatcher),
       router_(router) {}
 
-void StatusCalls::GetStatus(const ClockReading& now, CallId id, const absl::Cord& request,
-                            Instant deadline) {
+void ClusterStatusCalls::GetStatus(const ClockReading& now, CallId id, const absl::Cord& request,
+                                   Instant deadline) {
   const auto wanted = DecodeRequest<admin::v1::GetStatusRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
   auto gathering = std::make_shared<Gathering>();
@@ -50,7 +51,8 @@ void StatusCalls::GetStatus(const ClockReading& now, CallId id, const absl::Cord
   GatherStores(now, std::move(gathering));
 }
 
-void StatusCalls::GatherStores(const ClockReading& now, std::shared_ptr<Gathering> gathering) {
+void ClusterStatusCalls::GatherStores(const ClockReading& now,
+                                      std::shared_ptr<Gathering> gathering) {
   meta_->ReadStores(now, gathering->directory_ends,
                     [this, gathering](const ClockReading& when, const RangeAnswer& answer,
                                       const std::vector<type::v1::StoreDescriptor>& stores) {
@@ -63,7 +65,8 @@ void StatusCalls::GatherStores(const ClockReading& now, std::shared_ptr<Gatherin
                     });
 }
 
-void StatusCalls::GatherCollections(const ClockReading& now, std::shared_ptr<Gathering> gathering) {
+void ClusterStatusCalls::GatherCollections(const ClockReading& now,
+                                           std::shared_ptr<Gathering> gathering) {
   meta_->ReadCollections(now, gathering->directory_ends,
                          [this, gathering](const ClockReading& when, const RangeAnswer& answer,
                                            const std::vector<type::v1::Collection>& all) {
@@ -75,7 +78,8 @@ void StatusCalls::GatherCollections(const ClockReading& now, std::shared_ptr<Gat
                          });
 }
 
-void StatusCalls::GatherRanges(const ClockReading& now, std::shared_ptr<Gathering> gathering) {
+void ClusterStatusCalls::GatherRanges(const ClockReading& now,
+                                      std::shared_ptr<Gathering> gathering) {
   MetaClient::RangeWalk walk;
   walk.deadline = gathering->directory_ends;
   walk.page = [gathering](const ClockReading&, const storage::v1::MetaQueryResult& page) {
@@ -94,7 +98,7 @@ void StatusCalls::GatherRanges(const ClockReading& now, std::shared_ptr<Gatherin
   meta_->WalkRanges(now, std::move(walk));
 }
 
-void StatusCalls::AskStores(const ClockReading& now, std::shared_ptr<Gathering> gathering) {
+void ClusterStatusCalls::AskStores(const ClockReading& now, std::shared_ptr<Gathering> gathering) {
   for (const auto& store : router_->Stores()) {
     admin::v1::StoreStatus* status = gathering->response.add_stores();
     *status->mutable_store() = store;
@@ -120,8 +124,8 @@ void StatusCalls::AskStores(const ClockReading& now, std::shared_ptr<Gathering> 
   }
 }
 
-void StatusCalls::ListStores(const ClockReading& now, CallId id, const absl::Cord& request,
-                             Instant deadline) {
+void ClusterStatusCalls::ListStores(const ClockReading& now, CallId id, const absl::Cord& request,
+                                    Instant deadline) {
   const auto wanted = DecodeRequest<admin::v1::ListStoresRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
   auto gathering = std::make_shared<Gathering>();
@@ -132,14 +136,15 @@ void StatusCalls::ListStores(const ClockReading& now, CallId id, const absl::Cor
   GatherStores(now, std::move(gathering));
 }
 
-void StatusCalls::OnNoDirectory(const ClockReading& now, std::shared_ptr<Gathering> gathering,
-                                const RangeAnswer& answer) {
+void ClusterStatusCalls::OnNoDirectory(const ClockReading& now,
+                                       std::shared_ptr<Gathering> gathering,
+                                       const RangeAnswer& answer) {
   if (gathering->list) return calls_->Finish(gathering->id, ToCallResult(answer, *router_));
   gathering->ranges_on.clear();
   AskStores(now, std::move(gathering));
 }
 
-void StatusCalls::Finish(const Gathering& gathering) {
+void ClusterStatusCalls::Finish(const Gathering& gathering) {
   if (!gathering.list) return calls_->Finish(gathering.id, OkResult(gathering.response));
   admin::v1::ListStoresResponse response;
   *response.mutable_statuses() = gathering.response.stores();

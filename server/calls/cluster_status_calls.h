@@ -16,10 +16,11 @@
 
 namespace rasputin::server {
 
-class StatusCalls {
+class ClusterStatusCalls {
  public:
-  StatusCalls(const FrontOptions& options, const storage::v1::StoreManifest& manifest,
-              CallTable* calls, MetaClient* meta, Dispatcher* dispatcher, client::Router* router);
+  ClusterStatusCalls(const FrontOptions& options, const storage::v1::StoreManifest& manifest,
+                     CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
+                     client::Router* router);
 
   void GetStatus(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
   void ListStores(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);

@@ -12,7 +12,6 @@
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/directory/directory_copy.h"
-#include "server/front/front_end.h"
 #include "server/front/testing/fake_cluster.h"
 
 namespace rasputin::server {

@@ -8,31 +8,39 @@
 
 namespace rasputin::server {
 
-void RangeFollow::Start(CallId id, const absl::Cord& request) {
+void DirectoryFollowCalls::Start(CallId id, const absl::Cord& request) {
   const auto wanted = DecodeRequest<admin::v1::FollowRangesRequest>(request);
-  if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  streams_[id] = Stream();
-  woken_ = true;
+  if (wanted.ok()) {
+    streams_[id] = Stream();
+    woken_ = true;
+    follower_->OnSubscriberCount(streams_.size());
+  } else {
+    calls_->Finish(id, RefuseInvalid(wanted.status()));
+  }
+  // The follower reads rarely while nobody subscribes. The first subscriber should not wait that
+  // long.
+  if (streams_.size() == 1) follower_->ReadSoon();
 }
 
-void RangeFollow::Resume(CallId id) {
+void DirectoryFollowCalls::Resume(CallId id) {
   const auto it = streams_.find(id);
   if (it == streams_.end()) return;
   it->second.ready = true;
   woken_ = true;
 }
 
-void RangeFollow::Cancel(CallId id) {
+void DirectoryFollowCalls::Cancel(CallId id) {
   streams_.erase(id);
+  follower_->OnSubscriberCount(streams_.size());
   if (streams_.empty()) copy_->ForgetSnapshot();
 }
 
-bool RangeFollow::HasWork() const {
+bool DirectoryFollowCalls::HasWork() const {
   if (streams_.empty() || !copy_->loaded()) return false;
   return woken_ || handed_out_ != copy_->version();
 }
 
-bool RangeFollow::Run() {
+bool DirectoryFollowCalls::Run() {
   if (!HasWork()) return false;
   woken_ = false;
   handed_out_ = copy_->version();
@@ -41,7 +49,7 @@ bool RangeFollow::Run() {
   return worked;
 }
 
-bool RangeFollow::Pump(CallId id, Stream* stream) {
+bool DirectoryFollowCalls::Pump(CallId id, Stream* stream) {
   bool worked = false;
   while (stream->ready) {
     if (!stream->begun) {

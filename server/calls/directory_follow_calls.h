@@ -15,12 +15,14 @@
 #include "absl/strings/cord.h"
 #include "server/calls/call_table.h"
 #include "server/directory/directory_copy.h"
+#include "server/directory/directory_follower.h"
 
 namespace rasputin::server {
 
-class RangeFollow {
+class DirectoryFollowCalls {
  public:
-  RangeFollow(CallTable* calls, DirectoryCopy* copy) : calls_(calls), copy_(copy) {}
+  DirectoryFollowCalls(CallTable* calls, DirectoryFollower* follower)
+      : calls_(calls), follower_(follower), copy_(follower->copy()) {}
 
   void Start(CallId id, const absl::Cord& request);
   void Resume(CallId id);
@@ -29,7 +31,6 @@ class RangeFollow {
   // Hands out what is there; true if there was anything. Streams end only by Cancel.
   bool Run();
   bool HasWork() const;
-  size_t FollowerCount() const { return streams_.size(); }
 
  private:
   struct Stream {
@@ -43,6 +44,7 @@ class RangeFollow {
   bool Pump(CallId id, Stream* stream);
 
   CallTable* const calls_;
+  DirectoryFollower* const follower_;
   DirectoryCopy* const copy_;
   std::map<CallId, Stream> streams_;
   bool woken_ = false;       // A stream began or was resumed.

@@ -7,7 +7,6 @@
 #include "client/route/full_key.h"
 #include "gtest/gtest.h"
 #include "rasputin/kv/v1/kv.pb.h"
-#include "server/front/front_end.h"
 #include "server/front/testing/fake_cluster.h"
 
 namespace rasputin::server {

@@ -18,12 +18,12 @@ namespace rasputin::server {
 
 using range::Outcome;
 
-StoreCalls::StoreCalls(const storage::v1::StoreManifest& manifest, CallTable* calls,
-                       MetaClient* meta, client::Router* router)
+PeerCalls::PeerCalls(const storage::v1::StoreManifest& manifest, CallTable* calls, MetaClient* meta,
+                     client::Router* router)
     : cluster_id_(manifest.cluster_id()), calls_(calls), meta_(meta), router_(router) {}
 
-void StoreCalls::Join(const ClockReading& now, CallId id, const absl::Cord& request,
-                      Instant deadline) {
+void PeerCalls::Join(const ClockReading& now, CallId id, const absl::Cord& request,
+                     Instant deadline) {
   const auto wanted = DecodeRequest<peer::v1::JoinRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
   if (wanted->store().store_id() != 0 || wanted->store().peer_address().empty() ||
@@ -51,8 +51,8 @@ void StoreCalls::Join(const ClockReading& now, CallId id, const absl::Cord& requ
                  });
 }
 
-void StoreCalls::DescribeCluster(const ClockReading& now, CallId id, uint64_t store_id,
-                                 Instant deadline) {
+void PeerCalls::DescribeCluster(const ClockReading& now, CallId id, uint64_t store_id,
+                                Instant deadline) {
   meta_->ReadStores(now, deadline,
                     [this, id, store_id](const ClockReading&, const RangeAnswer& answer,
                                          std::vector<type::v1::StoreDescriptor> stores) {
@@ -70,21 +70,6 @@ void StoreCalls::DescribeCluster(const ClockReading& now, CallId id, uint64_t st
                       *record->add_ranges() = meta_->MetaRange();
                       calls_->Finish(id, OkResult(response));
                     });
-}
-
-void StoreCalls::Decommission(const ClockReading& now, CallId id, const absl::Cord& request,
-                              Instant deadline) {
-  const auto wanted = DecodeRequest<admin::v1::DecommissionStoreRequest>(request);
-  if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  storage::v1::MetaCommand command;
-  command.mutable_retire_store()->set_store_id(wanted->store_id());
-  meta_->Command(now, command, /*repeatable=*/true, deadline,
-                 [this, id](const ClockReading&, RangeAnswer answer, storage::v1::MetaResult) {
-                   if (answer.response.outcome != Outcome::kOk) {
-                     return calls_->Finish(id, ToCallResult(answer, *router_));
-                   }
-                   calls_->Finish(id, OkResult(admin::v1::DecommissionStoreResponse()));
-                 });
 }
 
 }  // namespace rasputin::server

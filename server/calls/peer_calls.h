@@ -14,15 +14,13 @@
 
 namespace rasputin::server {
 
-class StoreCalls {
+class PeerCalls {
  public:
-  StoreCalls(const storage::v1::StoreManifest& manifest, CallTable* calls, MetaClient* meta,
-             client::Router* router);
+  PeerCalls(const storage::v1::StoreManifest& manifest, CallTable* calls, MetaClient* meta,
+            client::Router* router);
 
   // Gives the caller an id, and with it the manifest of a store that joined.
   void Join(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
-  void Decommission(const ClockReading& now, CallId id, const absl::Cord& request,
-                    Instant deadline);
 
  private:
   // Step 2 of Join: what the store needs to find the others.

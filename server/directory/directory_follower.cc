@@ -27,9 +27,9 @@ Duration WithJitter(Duration wait, uint64_t seed) {
 
 }  // namespace
 
-DirectoryFollower::DirectoryFollower(const FrontOptions& options, CallTable* calls,
-                                     MetaClient* meta, Dispatcher* dispatcher,
-                                     client::Router* router, const FrontCounters* counters)
+DirectoryFollower::DirectoryFollower(const FrontOptions& options, MetaClient* meta,
+                                     Dispatcher* dispatcher, client::Router* router,
+                                     const FrontCounters* counters)
     : period_(options.directory_period),
       seed_(options.seed),
       meta_(meta),
@@ -37,20 +37,13 @@ DirectoryFollower::DirectoryFollower(const FrontOptions& options, CallTable* cal
       router_(router),
       counters_(counters),
       copy_([router](uint64_t range_id) { return router->Leader(range_id); }),
-      follow_(calls, &copy_),
       due_(period_ > Duration::zero()),
       wait_(period_) {}
 
 bool DirectoryFollower::Run(const ClockReading& now) {
-  const bool reads = due_ && !busy_;
-  if (reads) Read(now);
-  return follow_.Run() || reads;
-}
-
-void DirectoryFollower::Follow(CallId id, const absl::Cord& request) {
-  follow_.Start(id, request);
-  // The first one does not wait for as long as it took while nobody was there.
-  if (follow_.FollowerCount() == 1 && period_ > Duration::zero()) due_ = true;
+  if (!HasWork()) return false;
+  Read(now);
+  return true;
 }
 
 void DirectoryFollower::Read(const ClockReading& now) {
@@ -139,7 +132,7 @@ void DirectoryFollower::GiveUp(const ClockReading& now) {
 void DirectoryFollower::ReadAgainAfter(const ClockReading& now, bool news) {
   busy_ = false;
   const uint64_t stale = counters_->stale_routes;
-  const bool wanted = news || follow_.FollowerCount() > 0 || stale != stale_routes_seen_;
+  const bool wanted = news || subscribers_ > 0 || stale != stale_routes_seen_;
   stale_routes_seen_ = stale;
   wait_ = wanted ? period_ : std::min(wait_ * 2, period_ * kPeriodsMax);
   dispatcher_->After(now, WithJitter(wait_, seed_ ^ reads_),

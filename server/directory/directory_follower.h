@@ -9,9 +9,9 @@
 #ifndef RASPUTIN_SERVER_DIRECTORY_DIRECTORY_FOLLOWER_H_
 #define RASPUTIN_SERVER_DIRECTORY_DIRECTORY_FOLLOWER_H_
 
+#include <cstddef>
 #include <cstdint>
 
-#include "server/calls/directory_follow_calls.h"
 #include "server/directory/directory_copy.h"
 #include "server/directory/meta_client.h"
 #include "server/routing/dispatcher.h"
@@ -20,17 +20,18 @@ namespace rasputin::server {
 
 class DirectoryFollower {
  public:
-  DirectoryFollower(const FrontOptions& options, CallTable* calls, MetaClient* meta,
-                    Dispatcher* dispatcher, client::Router* router, const FrontCounters* counters);
+  DirectoryFollower(const FrontOptions& options, MetaClient* meta, Dispatcher* dispatcher,
+                    client::Router* router, const FrontCounters* counters);
 
   // Begins a read that is due, and hands out what is new; true if there was something to do.
   bool Run(const ClockReading& now);
-  bool HasWork() const { return (due_ && !busy_) || follow_.HasWork(); }
+  bool HasWork() const { return due_ && !busy_; }
 
-  // Begins a stream; see range_follow.h.
-  void Follow(CallId id, const absl::Cord& request);
-  RangeFollow& follow() { return follow_; }
-  const DirectoryCopy& copy() const { return copy_; }
+  // While clients subscribe to the copy, the feed is read every period.
+  void OnSubscriberCount(size_t count) { subscribers_ = count; }
+  // Makes a read due now, unless the follower is turned off.
+  void ReadSoon() { due_ |= period_ > Duration::zero(); }
+  DirectoryCopy* copy() { return &copy_; }
 
  private:
   void Read(const ClockReading& now);
@@ -51,7 +52,7 @@ class DirectoryFollower {
   client::Router* const router_;
   const FrontCounters* const counters_;
   DirectoryCopy copy_;
-  RangeFollow follow_;
+  size_t subscribers_ = 0;
   DirectoryCopy::Ranges fresh_;  // While everything is read.
   uint64_t change_ = 0;          // The feed was read up to here; 0: not at all.
   bool due_ = false;

@@ -113,13 +113,13 @@ MetaClient::MetaClient(const storage::v1::StoreManifest& manifest,
     meta_range_ = book.meta_range();
     router_->Learn(meta_range_);
   }
-  dispatcher_->SetLookup(
-      [this](const ClockReading& now, const std::string& full_key, Dispatcher::Found found) {
-        // It asks again by itself.
-        LookUp(now, full_key, Instant::min(),
-               [found = std::move(found)](const ClockReading& when, const RangeAnswer&,
-                                          const RangeDescriptor* range) { found(when, range); });
-      });
+}
+
+void MetaClient::LookUpOnce(const ClockReading& now, const std::string& full_key,
+                            Dispatcher::Found found) {
+  LookUp(now, full_key, Instant::min(),
+         [found = std::move(found)](const ClockReading& when, const RangeAnswer&,
+                                    const RangeDescriptor* range) { found(when, range); });
 }
 
 void MetaClient::EnsureMeta() {

@@ -87,6 +87,9 @@ class MetaClient {
   // The range that holds a full key, from the cache or the meta range.
   void FindRange(const ClockReading& now, const std::string& full_key, Instant deadline,
                  RangeDone done);
+  // Serves as the Dispatcher::Lookup. It does not repeat a failed read, because the dispatcher
+  // retries.
+  void LookUpOnce(const ClockReading& now, const std::string& full_key, Dispatcher::Found found);
   // The range of this id, from the cache, else by walking the directory. NOT_FOUND if there is
   // none.
   void FindRangeById(const ClockReading& now, uint64_t range_id, Instant deadline, RangeDone done);

@@ -8,6 +8,7 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <string>
 #include <utility>
 
 #include "client/route/router.h"
@@ -17,20 +18,27 @@
 #include "server/autopilot/drop_watch.h"
 #include "server/autopilot/placement_controller.h"
 #include "server/calls/call_table.h"
+#include "server/calls/cluster_lease_calls.h"
 #include "server/calls/cluster_load_calls.h"
 #include "server/calls/cluster_placement_calls.h"
 #include "server/calls/cluster_range_calls.h"
+#include "server/calls/cluster_replica_calls.h"
 #include "server/calls/cluster_status_calls.h"
 #include "server/calls/collection_calls.h"
+#include "server/calls/directory_calls.h"
+#include "server/calls/directory_follow_calls.h"
 #include "server/calls/kv_calls.h"
 #include "server/calls/peer_calls.h"
 #include "server/directory/descriptor_publisher.h"
 #include "server/directory/directory_follower.h"
 #include "server/directory/meta_client.h"
 #include "server/directory/store_watch.h"
+#include "server/front/store_responder.h"
+#include "server/range_changes/collection_dropper.h"
 #include "server/range_changes/range_merger.h"
 #include "server/range_changes/range_splitter.h"
 #include "server/routing/dispatcher.h"
+#include "server/routing/leader_finder.h"
 
 namespace rasputin::server {
 
@@ -38,34 +46,53 @@ class FrontEnd::Impl {
  public:
   Impl(const FrontOptions& front_options, const FrontPorts& ports)
       : options(front_options),
-        admission(options.fair, ports.store, &counters),
-        dispatcher(options, ports, &admission, &router, &counters),
-        meta(ports.store->manifest(), options.book, &dispatcher, &router, &counters),
-        splitter(&meta, &dispatcher, &router),
-        merger(&meta, &dispatcher, &router),
         decisions(ports.store->manifest().store_id()),
-        autopilot(options.autopilot, ports.store, ports.decisions, &meta, &dispatcher, &splitter,
-                  &merger, &router, &decisions),
-        kv_calls(options, &calls, &meta, &dispatcher, &router, &counters),
-        follower(options, &calls, &meta, &dispatcher, &router, &counters),
-        dropper(&meta, &dispatcher, &router),
-        collection_calls(&calls, &meta, &dispatcher, &splitter, &dropper, &router),
-        range_calls(options, &calls, &meta, &dispatcher, &splitter, &merger, &router),
-        status_calls(options, ports.store->manifest(), &calls, &meta, &dispatcher, &router),
-        load_calls(options, &calls, &dispatcher, &router),
-        store_calls(ports.store->manifest(), &calls, &meta, &router),
+        responder(&options, ports.store, &decisions, ReportsOfAutopilot()),
+        admission(options.fair, ports.store, &counters),
+        dispatcher(options, ports, &admission, &router, &counters, &responder, LookupInDirectory()),
+        leader_finder(options, &dispatcher, &router),
+        meta(ports.store->manifest(), options.book, &dispatcher, &router, &counters),
+        follower(options, &meta, &dispatcher, &router, &counters),
         store_watch(options, ports.store->manifest(), ports.stores, &meta, &dispatcher, &router),
         publisher(ports.store, &meta, &dispatcher),
+        splitter(&meta, &dispatcher, &router),
+        merger(&meta, &dispatcher, &router),
+        dropper(&meta, &dispatcher, &router),
+        kv_calls(options, &calls, &meta, &dispatcher, &router, &counters),
+        collection_calls(&calls, &meta, &dispatcher, &splitter, &dropper, &router),
+        directory_calls(options, &calls, &meta, &leader_finder, &router),
+        follow_calls(&calls, &follower),
+        range_calls(options, &calls, &meta, &dispatcher, &leader_finder, &splitter, &merger,
+                    &router),
+        lease_calls(options, &calls, &meta, &dispatcher, &leader_finder, &router),
+        replica_calls(options, &calls, &meta, &dispatcher, &leader_finder, &router),
+        status_calls(options, ports.store->manifest(), &calls, &meta, &dispatcher, &router),
+        load_calls(options, &calls, &dispatcher, &router),
+        placement_calls(options, &calls, &meta, &dispatcher, &router),
+        peer_calls(ports.store->manifest(), &calls, &meta, &router),
+        autopilot(options.autopilot, ports.store, ports.decisions, &meta, &dispatcher, &splitter,
+                  &merger, &router, &decisions),
         drop_watch(&meta, &dispatcher, &dropper),
-        placement(options, ports.decisions, &calls, &meta, &dispatcher, &range_calls, &decisions,
-                  &counters),
-        placement_calls(options, &calls, &meta, &dispatcher, &router) {
-    dispatcher.SetDecisions(&decisions);
-    dispatcher.SetUsualSource([this](const ClockReading& now, const range::RangeReview& review) {
+        placement(options, ports.decisions, &calls, &meta, &dispatcher, &lease_calls,
+                  &replica_calls, &decisions, &counters) {}
+
+  // These two return functions that use members which are constructed later. No constructor calls
+  // those functions.
+  AutopilotReports ReportsOfAutopilot() {
+    AutopilotReports reports;
+    reports.plan = [this](const ClockReading& now) { return placement.Describe(now); };
+    reports.why_not_merged = [this](const ClockReading& now, const range::RangeReview& review) {
       return autopilot.WhyNotMerged(now, review);
-    });
-    dispatcher.SetPlanSource([this](const ClockReading& now) { return placement.Describe(now); });
-    dispatcher.SetWishSource([this](const ClockReading& now) { return autopilot.Wishes(now); });
+    };
+    reports.colocation_requests = [this](const ClockReading& now) {
+      return autopilot.ListColocationRequests(now);
+    };
+    return reports;
+  }
+  Dispatcher::Lookup LookupInDirectory() {
+    return [this](const ClockReading& now, const std::string& full_key, Dispatcher::Found found) {
+      meta.LookUpOnce(now, full_key, std::move(found));
+    };
   }
 
   void Start(const ClockReading& now, CallId id, ClientCall call, Instant deadline);
@@ -73,27 +100,38 @@ class FrontEnd::Impl {
   const FrontOptions options;
   FrontCounters counters;
   client::Router router;
-  CallTable calls;
+  DecisionLog decisions;
+  StoreResponder responder;
+
   Admission admission;
   Dispatcher dispatcher;
+  LeaderFinder leader_finder;
+
   MetaClient meta;
-  RangeSplitter splitter;
-  RangeMerger merger;
-  DecisionLog decisions;
-  Autopilot autopilot;
-  KvCalls kv_calls;
   DirectoryFollower follower;
-  CollectionDropper dropper;
-  CollectionCalls collection_calls;
-  RangeCalls range_calls;
-  StatusCalls status_calls;
-  LoadCalls load_calls;
-  StoreCalls store_calls;
   StoreWatch store_watch;
   DescriptorPublisher publisher;
+
+  RangeSplitter splitter;
+  RangeMerger merger;
+  CollectionDropper dropper;
+
+  CallTable calls;
+  KvCalls kv_calls;
+  CollectionCalls collection_calls;
+  DirectoryCalls directory_calls;
+  DirectoryFollowCalls follow_calls;
+  ClusterRangeCalls range_calls;
+  ClusterLeaseCalls lease_calls;
+  ClusterReplicaCalls replica_calls;
+  ClusterStatusCalls status_calls;
+  ClusterLoadCalls load_calls;
+  ClusterPlacementCalls placement_calls;
+  PeerCalls peer_calls;
+
+  Autopilot autopilot;
   DropWatch drop_watch;
   PlacementController placement;
-  PlacementCalls placement_calls;
 };
 
 void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, Instant deadline) {
@@ -116,11 +154,11 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
     case Method::kDropCollection:
       return collection_calls.Drop(now, id, call.request, deadline);
     case Method::kLookupRange:
-      return range_calls.Lookup(now, id, call.request, deadline);
+      return directory_calls.Lookup(now, id, call.request, deadline);
     case Method::kListRanges:
-      return range_calls.List(now, id, call.request, deadline);
+      return directory_calls.List(now, id, call.request, deadline);
     case Method::kFollowRanges:
-      return follower.Follow(id, call.request);
+      return follow_calls.Start(id, call.request);
     case Method::kGetStatus:
       return status_calls.GetStatus(now, id, call.request, deadline);
     case Method::kListStores:
@@ -134,11 +172,11 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
     case Method::kMergeRanges:
       return range_calls.Merge(now, id, call.request, deadline);
     case Method::kTransferLease:
-      return range_calls.TransferLease(now, id, call.request, deadline);
+      return lease_calls.TransferLease(now, id, call.request, deadline);
     case Method::kChangeReplicas:
-      return range_calls.ChangeReplicas(now, id, call.request, deadline);
+      return replica_calls.ChangeReplicas(now, id, call.request, deadline);
     case Method::kDecommissionStore:
-      return store_calls.Decommission(now, id, call.request, deadline);
+      return placement_calls.DecommissionStore(now, id, call.request, deadline);
     case Method::kGetPlan:
       return placement_calls.GetPlan(now, id, call.request, deadline);
     case Method::kSetPlacement:
@@ -146,7 +184,7 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
     case Method::kDrainStore:
       return placement_calls.DrainStore(now, id, call.request, deadline);
     case Method::kJoin:
-      return store_calls.Join(now, id, call.request, deadline);
+      return peer_calls.Join(now, id, call.request, deadline);
   }
   LOG(FATAL) << "no such method: " << static_cast<int>(call.method);
 }
@@ -171,13 +209,13 @@ CallId FrontEnd::Start(const ClockReading& now, ClientCall call) {
 
 void FrontEnd::Resume(const ClockReading& now, CallId call) {
   impl_->kv_calls.Resume(now, call);
-  impl_->follower.follow().Resume(call);
+  impl_->follow_calls.Resume(call);
 }
 
 void FrontEnd::Cancel(CallId call) {
   impl_->calls.Cancel(call);
   impl_->kv_calls.Cancel(call);
-  impl_->follower.follow().Cancel(call);
+  impl_->follow_calls.Cancel(call);
 }
 
 void FrontEnd::OnForward(const ClockReading& now, StoreId from, ForwardRequest request) {
@@ -235,6 +273,7 @@ void FrontEnd::Run(const ClockReading& now) {
     worked |= impl_->autopilot.Run(now);
     worked |= impl_->store_watch.Run(now);
     worked |= impl_->follower.Run(now);
+    worked |= impl_->follow_calls.Run();
     worked |= impl_->drop_watch.Run(now);
     worked |= impl_->placement.Run(now);
     const size_t delivered = impl_->calls.Deliver();
@@ -246,7 +285,7 @@ void FrontEnd::Run(const ClockReading& now) {
 Instant FrontEnd::NextDeadline() const {
   if (impl_->admission.HasWork() || impl_->calls.HasFinished() || impl_->publisher.HasWork() ||
       impl_->merger.HasWork() || impl_->store_watch.HasWork() || impl_->follower.HasWork() ||
-      impl_->drop_watch.HasWork() || impl_->placement.HasWork()) {
+      impl_->follow_calls.HasWork() || impl_->drop_watch.HasWork() || impl_->placement.HasWork()) {
     return Instant::min();
   }
   return std::min({impl_->dispatcher.NextDeadline(), impl_->autopilot.NextDeadline(),

@@ -33,13 +33,16 @@ uint64_t FirstId(uint64_t seed) {
 }  // namespace
 
 Dispatcher::Dispatcher(const FrontOptions& options, const FrontPorts& ports, Admission* admission,
-                       client::Router* router, FrontCounters* counters)
+                       client::Router* router, FrontCounters* counters,
+                       StoreRequestHandler* handler, Lookup lookup)
     : options_(options),
       ports_(ports),
       admission_(admission),
       self_(ports.store->manifest().store_id()),
       router_(router),
       counters_(counters),
+      handler_(handler),
+      lookup_(std::move(lookup)),
       reach_(self_, options.attempt_wait / 2),
       next_id_(FirstId(options.seed)) {}
 
@@ -223,10 +226,10 @@ void Dispatcher::SubmitLocally(const ClockReading& now, Flight* flight) {
   flight->admission = 0;
   flight->waits_for = ticket->id;
   if (call.kind == ForwardKind::kChangeReplicas) {
-    return ChangeReplicas(now, flight->call.range, flight->call.generation, call.body, ticket);
+    return handler_->ChangeReplicas(now, call, ticket);
   }
   if (call.kind != ForwardKind::kRange) {
-    ticket->Done(ExecuteHere(now, call.kind, call.range, call.target, call.body));
+    ticket->Done(handler_->Answer(now, call.kind, call, call.target));
     return;
   }
   flight->admission = admission_->Submit(now, range::Request{call, call.deadline, ticket});
@@ -261,7 +264,6 @@ void Dispatcher::ForwardTo(const ClockReading& now, Flight* flight, StoreId stor
 }
 
 void Dispatcher::LookUp(const ClockReading& now, Flight* flight) {
-  CHECK(lookup_ != nullptr);
   flight->state = Flight::State::kLooksUp;
   SetTimer(flight, flight->call.deadline);
   lookup_(now, flight->call.first_key,

@@ -24,13 +24,12 @@
 #include "absl/container/flat_hash_map.h"
 #include "client/route/retry_policy.h"
 #include "client/route/router.h"
-#include "rasputin/admin/v1/admin.pb.h"
 #include "server/admission/admission.h"
 #include "server/admission/front_counters.h"
-#include "server/autopilot/decision_log.h"
 #include "server/ports/ports.h"
 #include "server/routing/front_options.h"
 #include "server/routing/peer_reach.h"
+#include "server/routing/store_request_handler.h"
 
 namespace rasputin::server {
 
@@ -91,21 +90,9 @@ class Dispatcher {
 
   // All of it outlives the dispatcher. `admission` is the way to the local store for requests.
   Dispatcher(const FrontOptions& options, const FrontPorts& ports, Admission* admission,
-             client::Router* router, FrontCounters* counters);
+             client::Router* router, FrontCounters* counters, StoreRequestHandler* handler,
+             Lookup lookup);
   ~Dispatcher();
-  void SetLookup(Lookup lookup) { lookup_ = std::move(lookup); }
-  // Shown where this store describes itself or a range.
-  void SetDecisions(const DecisionLog* decisions) { decisions_ = decisions; }
-  // Says what the placement controller here does; nullopt: it is somewhere else.
-  using PlanSource = std::function<std::optional<admin::v1::GetPlanResponse>(const ClockReading&)>;
-  void SetPlanSource(PlanSource source) { plan_source_ = std::move(source); }
-  // Says why nothing is done with a range that was reviewed, where that is noted nowhere.
-  using UsualSource = std::function<std::optional<type::v1::Decision>(const ClockReading& now,
-                                                                      const range::RangeReview&)>;
-  void SetUsualSource(UsualSource source) { usual_source_ = std::move(source); }
-  // Says which merges wait for placement; a part of what this store reports of itself.
-  using WishSource = std::function<std::vector<type::v1::MergeWish>(const ClockReading&)>;
-  void SetWishSource(WishSource source) { wish_source_ = std::move(source); }
 
   // `done` is called exactly once, from Run, with the final outcome.
   void Send(const ClockReading& now, RangeCall call, Done done);
@@ -174,15 +161,6 @@ class Dispatcher {
   // Sends the request on; the reply goes to `from`. False: `to` cannot be reached.
   bool Relay(const ClockReading& now, StoreId from, StoreId to, Instant deadline,
              ForwardRequest request);
-  void ChangeReplicas(const ClockReading& now, RangeId range, consensus::Generation generation,
-                      const absl::Cord& body, Ticket* ticket);
-  // `replica` as this store sees it, with its load and what was decided about it.
-  admin::v1::DescribeRangeResponse DescribeHere(const ClockReading& now,
-                                                const ReplicaSummary& replica, bool briefly);
-  admin::v1::GetPlanResponse PlanOf(RangeId range, const admin::v1::GetPlanResponse& plan) const;
-  // Executes what is not a request to a range and can be answered at once.
-  range::Response ExecuteHere(const ClockReading& now, ForwardKind kind, RangeId range,
-                              StoreId target, const absl::Cord& body);
   Flight* Find(uint64_t id);
   Ticket* NewTicket();
 
@@ -192,11 +170,8 @@ class Dispatcher {
   const StoreId self_;
   client::Router* const router_;
   FrontCounters* const counters_;
-  Lookup lookup_;
-  const DecisionLog* decisions_ = nullptr;
-  UsualSource usual_source_;
-  PlanSource plan_source_;
-  WishSource wish_source_;
+  StoreRequestHandler* const handler_;
+  const Lookup lookup_;
 
   PeerReach reach_;
   uint64_t next_id_;  // Of flights, tickets, outbound requests and timers alike.

@@ -15,10 +15,6 @@
 
 #include "client/route/retry_policy.h"
 #include "consensus/core/mutants.h"
-#include "rasputin/admin/v1/admin.pb.h"
-#include "server/front/load_report.h"
-#include "server/ports/replica_report.h"
-#include "server/range_changes/member_change.h"
 #include "server/routing/dispatcher.h"
 #include "server/routing/dispatcher_internal.h"
 
@@ -30,7 +26,6 @@ using range::Response;
 namespace {
 
 constexpr int kMutantRelayLoop = 45;
-constexpr size_t kDecisionsReported = 100;
 // Whatever another node says: a client's deadline is its own business.
 constexpr Duration kTimeLeftMax = std::chrono::hours(24);
 
@@ -48,9 +43,7 @@ void Dispatcher::OnForward(const ClockReading& now, StoreId from, ForwardRequest
   ticket->deadline = now.boot + std::min(request.time_left, kTimeLeftMax);
   if (changes_replicas) {
     ticket->forwarded = std::move(request);
-    return ChangeReplicas(now, ticket->forwarded->payload.range,
-                          ticket->forwarded->payload.generation, ticket->forwarded->payload.body,
-                          ticket);
+    return handler_->ChangeReplicas(now, ticket->forwarded->payload, ticket);
   }
   range::Request local{request.payload, ticket->deadline, ticket};
   ticket->forwarded = std::move(request);
@@ -66,8 +59,7 @@ void Dispatcher::OnDirectForward(const ClockReading& now, StoreId from, ForwardR
     reply.response = Unreachable(request.target);
     reply.response.leader_store = request.target;
   } else {
-    reply.response =
-        ExecuteHere(now, request.kind, request.payload.range, request.target, request.payload.body);
+    reply.response = handler_->Answer(now, request.kind, request.payload, request.target);
   }
   const StoreId hint = reply.response.leader_store;
   const bool may_relay = reply.response.outcome == Outcome::kNotLeader && hint.IsSet() &&
@@ -192,121 +184,6 @@ void Dispatcher::OnPeerBroken(const ClockReading& now, StoreId peer,
       OnFailure(now, flight, failure, false, Unreachable(peer));
     }
   }
-}
-
-void Dispatcher::ChangeReplicas(const ClockReading& now, RangeId range,
-                                consensus::Generation generation, const absl::Cord& body,
-                                Ticket* ticket) {
-  const std::optional<range::ReplicaChange> change = DecodeReplicaChange(body);
-  if (change.has_value()) {
-    return ports_.store->ChangeReplicas(now, range, generation, *change, ticket);
-  }
-  Response response;
-  response.outcome = Outcome::kInvalidArgument;
-  response.message = "the step is not known to this version";
-  ticket->Done(std::move(response));
-}
-
-admin::v1::DescribeRangeResponse Dispatcher::DescribeHere(const ClockReading& now,
-                                                          const ReplicaSummary& replica,
-                                                          bool briefly) {
-  admin::v1::DescribeRangeResponse report = ReportReplica(self_, replica);
-  const RangeId range(replica.descriptor.range_id());
-  std::vector<type::v1::Decision> decisions;
-  if (decisions_ != nullptr && !briefly) decisions = decisions_->OfRange(range.value());
-  if (auto review = ports_.store->DescribeLoad(now, range, briefly); review.has_value()) {
-    if (usual_source_ != nullptr && !briefly) {
-      const std::optional<type::v1::Decision> usual = usual_source_(now, *review);
-      if (usual.has_value()) DecisionLog::PutNotTaken(*usual, &decisions);
-    }
-    report.set_approximate_bytes(review->load.size_bytes());
-    *report.mutable_load() = std::move(review->load);
-    *report.mutable_thresholds() = std::move(review->thresholds);
-    *report.mutable_operations() = {review->operations.begin(), review->operations.end()};
-  }
-  for (auto& decision : decisions) *report.add_decisions() = std::move(decision);
-  return report;
-}
-
-admin::v1::GetPlanResponse Dispatcher::PlanOf(RangeId range,
-                                              const admin::v1::GetPlanResponse& plan) const {
-  admin::v1::GetPlanResponse of_range;
-  of_range.set_controller_store_id(plan.controller_store_id());
-  for (const auto& one : plan.planned()) {
-    if (one.range_id() == range.value()) *of_range.add_planned() = one;
-  }
-  for (const auto& one : plan.under_way()) {
-    if (one.range_id() == range.value()) *of_range.add_under_way() = one;
-  }
-  if (decisions_ == nullptr) return of_range;
-  for (auto& one : decisions_->OfRange(range.value())) *of_range.add_done() = std::move(one);
-  return of_range;
-}
-
-Response Dispatcher::ExecuteHere(const ClockReading& now, ForwardKind kind, RangeId range,
-                                 StoreId target, const absl::Cord& body) {
-  Response response;
-  if (kind == ForwardKind::kStoreLoad) {
-    type::v1::StoreLoad load = ReportLoad(now, options_, ports_.store);
-    if (decisions_ != nullptr) {
-      for (auto& decision : decisions_->Newest(kDecisionsReported)) {
-        *load.add_decisions() = std::move(decision);
-      }
-    }
-    if (wish_source_ != nullptr) {
-      for (auto& wish : wish_source_(now)) *load.add_merge_wishes() = std::move(wish);
-    }
-    response.body = absl::Cord(load.SerializeAsString());
-    return response;
-  }
-  if (kind == ForwardKind::kPlan) {
-    std::optional<admin::v1::GetPlanResponse> plan =
-        plan_source_ == nullptr ? std::nullopt : plan_source_(now);
-    if (plan.has_value()) {
-      if (range.IsSet()) *plan = PlanOf(range, *plan);
-      response.body = absl::Cord(plan->SerializeAsString());
-    } else {
-      response.outcome = Outcome::kNotLeader;
-    }
-    return response;
-  }
-  if (kind == ForwardKind::kStoreStatus) {
-    const ReplicaCounts counts = ports_.store->CountReplicas(now);
-    admin::v1::StoreStatus status;
-    status.set_reachable(true);
-    status.set_replicas(counts.replicas);
-    status.set_leaders(counts.serving);
-    response.body = absl::Cord(status.SerializeAsString());
-    return response;
-  }
-  const std::optional<ReplicaSummary> replica = ports_.store->FindReplica(now, range);
-  if (!replica.has_value()) {
-    response.outcome = Outcome::kNotFound;
-    response.message = "the store holds no replica of the range";
-    const auto absorbed = ports_.store->FindAbsorbed(range);
-    if (absorbed.has_value()) {
-      range::RangeDescriptor left;
-      left.set_range_id(absorbed->left_range_id());
-      left.set_generation(absorbed->generation());
-      left.set_start_key(absorbed->start_key());
-      left.set_end_key(absorbed->end_key());
-      response.descriptors.push_back(std::move(left));
-      response.message = absl::StrCat("range ", range.value(), " was absorbed by range ",
-                                      absorbed->left_range_id());
-    }
-  } else if (kind == ForwardKind::kDescribeRange) {
-    response.body = absl::Cord(DescribeHere(now, *replica, !body.empty()).SerializeAsString());
-  } else if (!replica->serving) {
-    response.outcome = Outcome::kNotLeader;
-    response.leader_store = replica->leader_store;
-  } else {
-    const absl::Status begun = ports_.store->TransferLease(now, range, target);
-    if (!begun.ok()) {
-      response.outcome = Outcome::kFailedPrecondition;
-      response.message = std::string(begun.message());
-    }
-  }
-  return response;
 }
 
 }  // namespace rasputin::server

@@ -291,6 +291,8 @@ FakeCluster::~FakeCluster() = default;
 
 FrontEnd& FakeCluster::front(uint64_t store) { return *nodes_.at(store)->front; }
 
+StorePort* FakeCluster::store_port(uint64_t store) { return nodes_.at(store).get(); }
+
 storage::v1::StoreManifest FakeCluster::ManifestOf(uint64_t store) const {
   storage::v1::StoreManifest manifest;
   manifest.set_format(1);

@@ -57,6 +57,8 @@ class FakeCluster {
   ~FakeCluster();
 
   FrontEnd& front(uint64_t store);
+  // Returns the port of a fake store. It is valid until RestartFront.
+  StorePort* store_port(uint64_t store);
   // Starts a call at the node of `store` without running it.
   void Start(uint64_t store, Method method, const std::string& request, FakeCall* call,
              Duration timeout = std::chrono::seconds(10));

@@ -1,0 +1,166 @@
+// See store_responder.h.
+
+#include "server/front/store_responder.h"
+
+#include <glog/logging.h>
+
+#include <cstddef>
+#include <string>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/strings/cord.h"
+#include "absl/strings/str_cat.h"
+#include "server/front/load_report.h"
+#include "server/ports/replica_report.h"
+#include "server/range_changes/member_change.h"
+
+namespace rasputin::server {
+
+using range::Outcome;
+using range::Response;
+
+namespace {
+
+constexpr size_t kDecisionsReported = 100;
+
+template <typename Message>
+Response Success(const Message& message) {
+  Response response;
+  response.body = absl::Cord(message.SerializeAsString());
+  return response;
+}
+
+Response Refusal(Outcome outcome, std::string message = "") {
+  Response response;
+  response.outcome = outcome;
+  response.message = std::move(message);
+  return response;
+}
+
+}  // namespace
+
+StoreResponder::StoreResponder(const FrontOptions* options, StorePort* store,
+                               const DecisionLog* decisions, AutopilotReports autopilot)
+    : options_(options), store_(store), decisions_(decisions), autopilot_(std::move(autopilot)) {}
+
+Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
+                                const range::RangeRequest& request, StoreId target) {
+  switch (kind) {
+    case ForwardKind::kStoreStatus:
+      return DescribeStatus(now);
+    case ForwardKind::kStoreLoad:
+      return DescribeLoad(now);
+    case ForwardKind::kPlan:
+      return DescribePlan(now, request.range);
+    case ForwardKind::kDescribeRange:
+      return DescribeRange(now, request.range, /*briefly=*/!request.body.empty());
+    case ForwardKind::kTransferLease:
+      return TransferLease(now, request.range, target);
+    case ForwardKind::kRange:
+    case ForwardKind::kChangeReplicas:
+      break;
+  }
+  LOG(FATAL) << "this kind cannot be answered at once: " << static_cast<int>(kind);
+}
+
+void StoreResponder::ChangeReplicas(const ClockReading& now, const range::RangeRequest& request,
+                                    range::Completion* completion) {
+  const std::optional<range::ReplicaChange> change = DecodeReplicaChange(request.body);
+  if (!change.has_value()) {
+    return completion->Done(
+        Refusal(Outcome::kInvalidArgument, "the step is not known to this version"));
+  }
+  store_->ChangeReplicas(now, request.range, request.generation, *change, completion);
+}
+
+Response StoreResponder::DescribeStatus(const ClockReading& now) const {
+  const ReplicaCounts counts = store_->CountReplicas(now);
+  admin::v1::StoreStatus status;
+  status.set_reachable(true);
+  status.set_replicas(counts.replicas);
+  status.set_leaders(counts.serving);
+  return Success(status);
+}
+
+Response StoreResponder::DescribeLoad(const ClockReading& now) {
+  type::v1::StoreLoad load = ReportLoad(now, *options_, store_);
+  for (auto& decision : decisions_->Newest(kDecisionsReported)) {
+    *load.add_decisions() = std::move(decision);
+  }
+  for (auto& request : autopilot_.colocation_requests(now)) {
+    *load.add_merge_wishes() = std::move(request);
+  }
+  return Success(load);
+}
+
+Response StoreResponder::DescribePlan(const ClockReading& now, RangeId range) const {
+  const std::optional<admin::v1::GetPlanResponse> plan = autopilot_.plan(now);
+  if (!plan.has_value()) return Refusal(Outcome::kNotLeader);
+  if (!range.IsSet()) return Success(*plan);
+  admin::v1::GetPlanResponse filtered;
+  filtered.set_controller_store_id(plan->controller_store_id());
+  for (const auto& move : plan->planned()) {
+    if (move.range_id() == range.value()) *filtered.add_planned() = move;
+  }
+  for (const auto& move : plan->under_way()) {
+    if (move.range_id() == range.value()) *filtered.add_under_way() = move;
+  }
+  for (auto& decision : decisions_->OfRange(range.value())) {
+    *filtered.add_done() = std::move(decision);
+  }
+  return Success(filtered);
+}
+
+Response StoreResponder::DescribeRange(const ClockReading& now, RangeId range, bool briefly) {
+  const std::optional<ReplicaSummary> replica = store_->FindReplica(now, range);
+  if (!replica.has_value()) return NoReplica(range);
+  admin::v1::DescribeRangeResponse report =
+      ReportReplica(StoreId(store_->manifest().store_id()), *replica);
+  const RangeId described(replica->descriptor.range_id());
+  std::vector<type::v1::Decision> decisions;
+  if (!briefly) decisions = decisions_->OfRange(described.value());
+  if (auto review = store_->DescribeLoad(now, described, briefly); review.has_value()) {
+    if (!briefly) {
+      const std::optional<type::v1::Decision> obstacle = autopilot_.why_not_merged(now, *review);
+      if (obstacle.has_value()) DecisionLog::PutNotTaken(*obstacle, &decisions);
+    }
+    report.set_approximate_bytes(review->load.size_bytes());
+    *report.mutable_load() = std::move(review->load);
+    *report.mutable_thresholds() = std::move(review->thresholds);
+    *report.mutable_operations() = {review->operations.begin(), review->operations.end()};
+  }
+  for (auto& decision : decisions) *report.add_decisions() = std::move(decision);
+  return Success(report);
+}
+
+Response StoreResponder::TransferLease(const ClockReading& now, RangeId range, StoreId target) {
+  const std::optional<ReplicaSummary> replica = store_->FindReplica(now, range);
+  if (!replica.has_value()) return NoReplica(range);
+  if (!replica->serving) {
+    Response response = Refusal(Outcome::kNotLeader);
+    response.leader_store = replica->leader_store;
+    return response;
+  }
+  const absl::Status begun = store_->TransferLease(now, range, target);
+  if (!begun.ok()) return Refusal(Outcome::kFailedPrecondition, std::string(begun.message()));
+  return Response();
+}
+
+Response StoreResponder::NoReplica(RangeId range) const {
+  const auto absorbed = store_->FindAbsorbed(range);
+  if (!absorbed.has_value()) {
+    return Refusal(Outcome::kNotFound, "the store holds no replica of the range");
+  }
+  Response response = Refusal(
+      Outcome::kNotFound,
+      absl::StrCat("range ", range.value(), " was absorbed by range ", absorbed->left_range_id()));
+  range::RangeDescriptor& left = response.descriptors.emplace_back();
+  left.set_range_id(absorbed->left_range_id());
+  left.set_generation(absorbed->generation());
+  left.set_start_key(absorbed->start_key());
+  left.set_end_key(absorbed->end_key());
+  return response;
+}
+
+}  // namespace rasputin::server

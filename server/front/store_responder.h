@@ -1,0 +1,64 @@
+// Answers what other stores ask of this one: its status and load, the state of a replica, the
+// placement plan, and requests to transfer a lease or change members.
+//
+// ForwardKind describes each request. This store's own calls get their answers here too. The class
+// is not responsible for delivering or relaying requests (server/routing/dispatcher.h). It keeps no
+// state of its own and is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_STORE_RESPONDER_H_
+#define RASPUTIN_SERVER_FRONT_STORE_RESPONDER_H_
+
+#include <functional>
+#include <optional>
+#include <vector>
+
+#include "range/types/request.h"
+#include "rasputin/admin/v1/admin.pb.h"
+#include "server/autopilot/decision_log.h"
+#include "server/ports/ports.h"
+#include "server/routing/front_options.h"
+#include "server/routing/store_request_handler.h"
+
+namespace rasputin::server {
+
+// The state of server/autopilot that appears in answers. All three functions must be set.
+struct AutopilotReports {
+  // See PlacementController::Describe.
+  std::function<std::optional<admin::v1::GetPlanResponse>(const ClockReading&)> plan;
+  // See Autopilot::WhyNotMerged.
+  std::function<std::optional<type::v1::Decision>(const ClockReading&, const range::RangeReview&)>
+      why_not_merged;
+  // See Autopilot::ListColocationRequests.
+  std::function<std::vector<type::v1::MergeWish>(const ClockReading&)> colocation_requests;
+};
+
+class StoreResponder final : public StoreRequestHandler {
+ public:
+  // `options`, `store` and `decisions` must outlive the responder.
+  StoreResponder(const FrontOptions* options, StorePort* store, const DecisionLog* decisions,
+                 AutopilotReports autopilot);
+
+  range::Response Answer(const ClockReading& now, ForwardKind kind,
+                         const range::RangeRequest& request, StoreId target) override;
+  void ChangeReplicas(const ClockReading& now, const range::RangeRequest& request,
+                      range::Completion* completion) override;
+
+ private:
+  range::Response DescribeStatus(const ClockReading& now) const;
+  range::Response DescribeLoad(const ClockReading& now);
+  // If `range` is set, the answer covers only that range.
+  range::Response DescribePlan(const ClockReading& now, RangeId range) const;
+  range::Response DescribeRange(const ClockReading& now, RangeId range, bool briefly);
+  range::Response TransferLease(const ClockReading& now, RangeId range, StoreId target);
+  // Returns kNotFound, and names the range that absorbed `range` if the store knows of one.
+  range::Response NoReplica(RangeId range) const;
+
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  const DecisionLog* const decisions_;
+  const AutopilotReports autopilot_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_STORE_RESPONDER_H_
