@@ -19,27 +19,27 @@ using range::Response;
 namespace {
 
 constexpr uint64_t kScanBytesAtFirst = 64 << 10;
-// An average over about so many pages, in parts of a unit.
+// The cost of scans is averaged over about kCostsAveraged pages, in 1/kCostParts of a unit.
 constexpr int64_t kCostsAveraged = 8;
 constexpr int64_t kCostParts = 64;
 constexpr size_t kFreeMax = 1024;
-// Beyond so many, what their scans have answered is forgotten and learnt again.
+// With more collections than this, the averages are forgotten and learnt again.
 constexpr size_t kCollectionsMax = 4096;
 
 }  // namespace
 
-// A request that waits, or that the store has.
-struct Admission::Held final : range::Completion {
-  explicit Held(Admission* admission) : owner(admission) {}
+// A request that waits in the queue or runs in the store.
+struct Admission::Entry final : range::Completion {
+  explicit Entry(Admission* admission) : owner(admission) {}
   void Done(Response response) override { owner->OnDone(this, std::move(response)); }
 
   Admission* const owner;
   FairItem item;
-  range::Request request;  // Its completion is the caller's; moved from once the store has it.
+  range::Request request;  // Empty once it was moved to the store.
   range::Completion* completion = nullptr;
   kv::Operation operation = kv::Operation::kNone;
-  bool waits = true;
-  int64_t cost = 0;  // Once it is answered: what it has turned out to be.
+  bool queued = true;
+  int64_t cost = 0;  // The actual cost, which is known once the store has answered.
 };
 
 Admission::Admission(const FairOptions& options, StorePort* store, FrontCounters* counters)
@@ -71,53 +71,53 @@ uint64_t Admission::Submit(const ClockReading& now, range::Request request) {
     return 0;
   }
   now_ = now.boot;
-  std::unique_ptr<Held> held;
+  std::unique_ptr<Entry> entry;
   if (free_.empty()) {
-    held = std::make_unique<Held>(this);
+    entry = std::make_unique<Entry>(this);
   } else {
-    held = std::move(free_.back());
+    entry = std::move(free_.back());
     free_.pop_back();
   }
-  held->item = ItemOf(request);
-  held->item.id = next_id_++;
-  held->completion = request.completion;
-  held->operation = request.operation;
-  held->waits = true;
-  held->request = std::move(request);
-  const std::optional<FairRefusal> refusal = queue_.Push(now.boot, held->item, &evicted_);
+  entry->item = ItemOf(request);
+  entry->item.id = next_id_++;
+  entry->completion = request.completion;
+  entry->operation = request.operation;
+  entry->queued = true;
+  entry->request = std::move(request);
+  const std::optional<FairRefusal> refusal = queue_.Push(now.boot, entry->item, &evicted_);
   for (const FairQueue::Evicted& evicted : std::exchange(evicted_, {})) {
-    const std::unique_ptr<Held> victim = Remove(evicted.id);
+    const std::unique_ptr<Entry> victim = Remove(evicted.id);
     Refuse(victim.get(), evicted.refusal);
   }
-  const uint64_t id = held->item.id;
+  const uint64_t id = entry->item.id;
   if (refusal.has_value()) {
-    Refuse(held.get(), *refusal);
+    Refuse(entry.get(), *refusal);
     return id;
   }
-  held_.emplace(id, std::move(held));
+  entries_.emplace(id, std::move(entry));
   return id;
 }
 
-bool Admission::StillWaits(uint64_t id) const {
-  const auto it = held_.find(id);
-  return it != held_.end() && it->second->waits;
+bool Admission::IsQueued(uint64_t id) const {
+  const auto it = entries_.find(id);
+  return it != entries_.end() && it->second->queued;
 }
 
-std::unique_ptr<Admission::Held> Admission::Remove(uint64_t id) {
-  const auto it = held_.find(id);
-  CHECK(it != held_.end()) << "answered twice";
-  std::unique_ptr<Held> held = std::move(it->second);
-  held_.erase(it);
-  return held;
+std::unique_ptr<Admission::Entry> Admission::Remove(uint64_t id) {
+  const auto it = entries_.find(id);
+  CHECK(it != entries_.end()) << "answered twice";
+  std::unique_ptr<Entry> entry = std::move(it->second);
+  entries_.erase(it);
+  return entry;
 }
 
-void Admission::Refuse(Held* held, const FairRefusal& refusal) {
+void Admission::Refuse(Entry* entry, const FairRefusal& refusal) {
   ++counters_->refused[static_cast<size_t>(refusal.limit)];
   Response response;
   response.outcome = Outcome::kOverloaded;
   response.retry_after = refusal.retry_after;
-  response.message = DescribeRefusal(refusal, held->item, StoreId(store_->manifest().store_id()));
-  held->completion->Done(std::move(response));
+  response.message = DescribeRefusal(refusal, entry->item, StoreId(store_->manifest().store_id()));
+  entry->completion->Done(std::move(response));
 }
 
 Instant Admission::NextDeadline() const {
@@ -126,7 +126,7 @@ Instant Admission::NextDeadline() const {
 
 bool Admission::Run(const ClockReading& now) {
   now_ = now.boot;
-  for (const uint64_t id : answers_.TakeOver(now.boot)) End(id);
+  for (const uint64_t id : answers_.TakeFinished(now.boot)) Release(id);
   bool worked = false;
   while (const std::optional<FairQueue::Popped> popped = queue_.Pop(now.boot)) {
     worked = true;
@@ -139,38 +139,38 @@ bool Admission::Run(const ClockReading& now) {
       Remove(popped->item.id)->completion->Done(std::move(response));
       continue;
     }
-    Held* held = held_.at(popped->item.id).get();
-    held->waits = false;
-    held->request.completion = held;
-    store_->Submit(now, std::exchange(held->request, {}));
+    Entry* entry = entries_.at(popped->item.id).get();
+    entry->queued = false;
+    entry->request.completion = entry;
+    store_->Submit(now, std::exchange(entry->request, {}));
   }
   return worked;
 }
 
-void Admission::OnDone(Held* held, Response response) {
-  held->cost = held->item.cost;
-  const uint64_t id = held->item.id;
+void Admission::OnDone(Entry* entry, Response response) {
+  entry->cost = entry->item.cost;
+  const uint64_t id = entry->item.id;
   bool ends = true;
-  if (!held->item.writes && response.outcome == Outcome::kOk) {
+  if (!entry->item.writes && response.outcome == Outcome::kOk) {
     const uint64_t bytes = response.body.size();
-    held->cost = std::max(CostOfRead(bytes), CostOfTime(response.took));
-    if (held->operation == kv::Operation::kScan) {
-      const int64_t before = ScanCost(held->item.collection);
+    entry->cost = std::max(CostOfRead(bytes), CostOfTime(response.took));
+    if (entry->operation == kv::Operation::kScan) {
+      const int64_t before = ScanCost(entry->item.collection);
       if (scan_costs_.size() >= kCollectionsMax) scan_costs_.clear();
-      scan_costs_[held->item.collection] =
-          before + (kCostParts * held->cost - before) / kCostsAveraged;
+      scan_costs_[entry->item.collection] =
+          before + (kCostParts * entry->cost - before) / kCostsAveraged;
     }
     ends = bytes < AnswerGauge::kBytesMin;
     if (!ends) response.body = answers_.Watch(now_, id, response.body);
   }
-  held->completion->Done(std::move(response));
-  if (ends) End(id);
+  entry->completion->Done(std::move(response));
+  if (ends) Release(id);
 }
 
-void Admission::End(uint64_t id) {
-  std::unique_ptr<Held> held = Remove(id);
-  queue_.Done(held->item, held->cost);
-  if (free_.size() < kFreeMax) free_.push_back(std::move(held));
+void Admission::Release(uint64_t id) {
+  std::unique_ptr<Entry> entry = Remove(id);
+  queue_.Done(entry->item, entry->cost);
+  if (free_.size() < kFreeMax) free_.push_back(std::move(entry));
 }
 
 std::string DescribeRefusal(const FairRefusal& refusal, const FairItem& item, StoreId store) {

@@ -1,5 +1,5 @@
-// Back-pressure as clients meet it: whose limit, when to retry, what was executed. Over FakeCluster
-// in virtual time; the order in which requests leave is tested with fair_queue.h.
+// Tests back-pressure as clients see it: which limit is named, when to retry, and what was
+// executed. The tests run over FakeCluster. fair_queue_test.cc covers the order of requests.
 
 #include "server/admission/admission.h"
 
@@ -34,13 +34,13 @@ FrontOptions RangeOf(uint64_t requests_max) {
 
 class AdmissionTest : public testing::Test {
  protected:
-  // A store that keeps what it gets, and has `sets` requests of its own clients.
+  // Starts a cluster whose store 1 answers nothing and already holds `sets` requests.
   void Open(const FrontOptions& options, int sets) {
     cluster_.emplace(3, options);
     cluster_->SetLeader(kDefaultRange, 1);
     kv::v1::GetRequest get;
     get.set_key("k");
-    for (uint64_t store = 1; store <= 3; ++store) {  // Everybody knows the way.
+    for (uint64_t store = 1; store <= 3; ++store) {  // Every node learns the route.
       ASSERT_TRUE(cluster_->Call(store, Method::kGet, get).ok());
     }
     cluster_->stores_that_hold.insert(1);
@@ -61,8 +61,8 @@ class AdmissionTest : public testing::Test {
 
 TEST_F(AdmissionTest, ARefusalNamesTheLimitTheRangeAndWhenToRetry) {
   FrontOptions options = RangeOf(2);
-  options.retry.overloaded_max = 1;  // The first refusal is told.
-  // Wherever the client comes in: at the leader, or at a node that forwards.
+  options.retry.overloaded_max = 1;  // The client gets the first refusal.
+  // The client calls the leader, and then a node that forwards.
   for (const uint64_t store : {1, 3}) {
     calls_.clear();
     Open(options, 2);
@@ -114,7 +114,7 @@ TEST_F(AdmissionTest, OnlySoManyRefusedOnesOfACollectionWaitToBeTriedAgain) {
     EXPECT_TRUE(call.ok());
   }
   EXPECT_EQ(Executed(), 3u);
-  // Their places are free again.
+  // There is room to park requests again.
   cluster_->stores_that_hold.insert(1);
   FakeCall held, parked_again;
   StartSet(1, &held);
@@ -124,7 +124,8 @@ TEST_F(AdmissionTest, OnlySoManyRefusedOnesOfACollectionWaitToBeTriedAgain) {
 
 TEST_F(AdmissionTest, WhatExpiresWhileItWaitsIsNotExecutedAndTheClientIsToldSo) {
   FrontOptions options;
-  options.fair.lane_cost_max = options.fair.lane_requests_min = 1;  // One of a range at a time.
+  // Each lane runs one request at a time.
+  options.fair.lane_cost_max = options.fair.lane_requests_min = 1;
   Open(options, 1);
   FakeCall waits;
   StartSet(1, &waits, milliseconds(100));
@@ -150,7 +151,7 @@ TEST_F(AdmissionTest, WhatTheStoreHasMayBeExecutedAfterTheDeadline) {
   EXPECT_EQ(call.Detail().reason(), rasputin::v1::ERROR_REASON_OUTCOME_UNKNOWN);
 }
 
-// Two gets of a large value, of which a range may have one under way.
+// Three gets read a large value from a range that may run only one at a time.
 TEST_F(AdmissionTest, AReadIsUnderWayUntilTheNetworkHasTakenItsLargeAnswer) {
   FrontOptions options;
   options.fair.lane_cost_max = options.fair.lane_requests_min = 1;
@@ -183,7 +184,7 @@ TEST_F(AdmissionTest, AReadIsUnderWayUntilTheNetworkHasTakenItsLargeAnswer) {
   EXPECT_EQ(cluster_->front(1).load().held_requests, 0u);
 }
 
-// What a scan has passed is not seen in its answer, but in its time.
+// The deletions that a scan has skipped show in its time, not in the size of its answer.
 TEST_F(AdmissionTest, AScanThatTookLongLetsOthersGoFirst) {
   Open({}, 0);
   cluster_->stores_that_hold.clear();
@@ -197,7 +198,7 @@ TEST_F(AdmissionTest, AScanThatTookLongLetsOthersGoFirst) {
   ASSERT_TRUE(cluster_->Call(1, Method::kGet, get).ok());
   for (const auto took : {milliseconds(0), milliseconds(5)}) {
     int gets = 0;
-    std::vector<int> gets_before;  // For each scan.
+    std::vector<int> gets_before;  // Counts the gets that ran before each scan.
     cluster_->intercept = [&](StoreId, const range::Request& request) {
       std::optional<range::Response> answer;
       if (request.operation == kv::Operation::kGet) ++gets;

@@ -13,35 +13,36 @@ namespace rasputin::server {
 
 using consensus::Instant;
 
-// Shared with the bytes.
-struct AnswerGauge::Gone {
+// The gauge shares this list with the tokens, which may outlive it.
+struct AnswerGauge::ReleasedIds {
   std::mutex mutex;
   std::vector<uint64_t> ids;
 };
 
-// One for an answer, held by each piece of it.
+// All chunks of an answer share one token. Its destruction reports the answer as released.
 class AnswerGauge::Token {
  public:
-  Token(std::shared_ptr<Gone> gone, uint64_t id) : gone_(std::move(gone)), id_(id) {}
+  Token(std::shared_ptr<ReleasedIds> released, uint64_t id)
+      : released_(std::move(released)), id_(id) {}
   ~Token() {
-    const std::lock_guard<std::mutex> lock(gone_->mutex);
-    gone_->ids.push_back(id_);
+    const std::lock_guard<std::mutex> lock(released_->mutex);
+    released_->ids.push_back(id_);
   }
   Token(const Token&) = delete;
   Token& operator=(const Token&) = delete;
 
  private:
-  const std::shared_ptr<Gone> gone_;
+  const std::shared_ptr<ReleasedIds> released_;
   const uint64_t id_;
 };
 
-AnswerGauge::AnswerGauge() : gone_(std::make_shared<Gone>()) {}
+AnswerGauge::AnswerGauge() : released_(std::make_shared<ReleasedIds>()) {}
 AnswerGauge::~AnswerGauge() = default;
 
 absl::Cord AnswerGauge::Watch(Instant now, uint64_t id, const absl::Cord& answer) {
   CHECK(counted_.insert(id).second) << "id " << id << " counts already";
-  until_.emplace_back(now + kCountsMax, id);
-  const auto token = std::make_shared<Token>(gone_, id);
+  expiries_.emplace_back(now + kWatchDurationMax, id);
+  const auto token = std::make_shared<Token>(released_, id);
   absl::Cord watched;
   size_t offset = 0;
   for (const absl::string_view chunk : answer.Chunks()) {
@@ -49,7 +50,7 @@ absl::Cord AnswerGauge::Watch(Instant now, uint64_t id, const absl::Cord& answer
     offset += chunk.size();
     const auto bytes = part.TryFlat();
     CHECK(bytes.has_value()) << "a chunk is in one piece";
-    if (bytes->data() != chunk.data()) {  // Small: the part holds a copy.
+    if (bytes->data() != chunk.data()) {  // The chunk is small, so Subcord has copied it.
       watched.Append(part);
       continue;
     }
@@ -58,29 +59,29 @@ absl::Cord AnswerGauge::Watch(Instant now, uint64_t id, const absl::Cord& answer
   return watched;
 }
 
-std::vector<uint64_t> AnswerGauge::TakeOver(Instant now) {
-  std::vector<uint64_t> gone;
+std::vector<uint64_t> AnswerGauge::TakeFinished(Instant now) {
+  std::vector<uint64_t> released;
   {
-    const std::lock_guard<std::mutex> lock(gone_->mutex);
-    gone.swap(gone_->ids);
+    const std::lock_guard<std::mutex> lock(released_->mutex);
+    released.swap(released_->ids);
   }
-  std::vector<uint64_t> over;
-  for (const uint64_t id : gone) {
-    if (counted_.erase(id) != 0) over.push_back(id);
+  std::vector<uint64_t> finished;
+  for (const uint64_t id : released) {
+    if (counted_.erase(id) != 0) finished.push_back(id);
   }
-  while (!until_.empty()) {
-    const auto [until, id] = until_.front();
+  while (!expiries_.empty()) {
+    const auto [expiry, id] = expiries_.front();
     const bool counts = counted_.count(id) != 0;
-    if (counts && until > now) break;
-    if (counts) over.push_back(id);
+    if (counts && expiry > now) break;
+    if (counts) finished.push_back(id);
     counted_.erase(id);
-    until_.pop_front();
+    expiries_.pop_front();
   }
-  return over;
+  return finished;
 }
 
 Instant AnswerGauge::due() const {
-  return counted_.empty() ? Instant::max() : until_.front().first;
+  return counted_.empty() ? Instant::max() : expiries_.front().first;
 }
 
 }  // namespace rasputin::server

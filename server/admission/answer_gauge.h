@@ -1,12 +1,12 @@
-// Large answers that the network has not taken yet: what a range was asked for costs the server
-// until then, whatever the range's own part of it took.
+// Tracks large answers until the network has taken them, because they cost the server until then.
 //
-// Without this a busy range of scans is ahead of everybody else in the sockets: its requests are
-// few and small, its answers hundreds of megabytes a second, all written by the thread that serves
-// the others too. An answer is watched by its bytes: they are let go when they were written. Those
-// of a client that does not read count for a while only, so that it holds up nobody.
+// Without this, a range with many scans would crowd out all others in the sockets: its requests are
+// few and small, but its answers are hundreds of megabytes a second, and one thread writes for all.
+// An answer counts until its bytes are released, which happens when they were written. It counts
+// only for a limited time, so that a client that does not read holds up nobody.
 //
-// Not thread-safe, but the bytes may be let go in any thread, also after the gauge is gone.
+// The class is not thread-safe. The bytes may be released in any thread, even after the gauge is
+// destroyed.
 
 #ifndef RASPUTIN_SERVER_ADMISSION_ANSWER_GAUGE_H_
 #define RASPUTIN_SERVER_ADMISSION_ANSWER_GAUGE_H_
@@ -25,29 +25,31 @@ namespace rasputin::server {
 
 class AnswerGauge {
  public:
-  // Smaller answers cost little beyond what their request did.
+  // Smaller answers cost too little to be worth watching.
   static constexpr uint64_t kBytesMin = 16 << 10;
-  // Several times what a busy client takes to read what is ahead of it.
-  static constexpr consensus::Duration kCountsMax = std::chrono::milliseconds(100);
+  // This is several times what a busy client needs to read its pending answers.
+  static constexpr consensus::Duration kWatchDurationMax = std::chrono::milliseconds(100);
 
   AnswerGauge();
   ~AnswerGauge();
 
-  // The same bytes, not copied. `id` is of the caller, not used before among those that count.
+  // Starts to count an answer, and returns the same bytes without a copy. `id` must differ from
+  // those of all answers that still count.
   absl::Cord Watch(consensus::Instant now, uint64_t id, const absl::Cord& answer);
-  // Ids that count no more since the last call: taken by the network, or for kCountsMax not.
-  std::vector<uint64_t> TakeOver(consensus::Instant now);
-  // When TakeOver returns something at the latest; Instant::max(): nothing counts.
+  // Returns the ids of answers that were released or have timed out since the last call.
+  std::vector<uint64_t> TakeFinished(consensus::Instant now);
+  // Returns when the oldest answer times out, or Instant::max() if none counts.
   consensus::Instant due() const;
   size_t counted() const { return counted_.size(); }
 
  private:
-  struct Gone;
+  struct ReleasedIds;
   class Token;
 
-  std::shared_ptr<Gone> gone_;
+  std::shared_ptr<ReleasedIds> released_;
   absl::flat_hash_set<uint64_t> counted_;
-  std::deque<std::pair<consensus::Instant, uint64_t>> until_;  // In order; some may be over.
+  // Ordered by time. It may include answers that were already released.
+  std::deque<std::pair<consensus::Instant, uint64_t>> expiries_;
 };
 
 }  // namespace rasputin::server

@@ -1,4 +1,4 @@
-// How long an answer counts: until its bytes are let go, wherever they went, but not for ever.
+// Tests that an answer counts until its bytes are released or its time runs out.
 
 #include "server/admission/answer_gauge.h"
 
@@ -24,9 +24,9 @@ TEST(AnswerGauge, AnAnswerCountsUntilItsLastPieceIsLetGo) {
   EXPECT_EQ(*answer, Answer());
   std::optional<absl::Cord> part = answer->Subcord(50'000, 40'000);
   answer.reset();
-  EXPECT_TRUE(gauge.TakeOver(kNow).empty());
+  EXPECT_TRUE(gauge.TakeFinished(kNow).empty());
   part.reset();
-  EXPECT_EQ(gauge.TakeOver(kNow), std::vector<uint64_t>{7});
+  EXPECT_EQ(gauge.TakeFinished(kNow), std::vector<uint64_t>{7});
   EXPECT_EQ(gauge.counted(), 0u);
   EXPECT_EQ(gauge.due(), Instant::max());
 }
@@ -45,19 +45,19 @@ TEST(AnswerGauge, WatchesAnswersInPieces) {
   pieces.Append("end");
   std::optional<absl::Cord> answer = gauge.Watch(kNow, 1, pieces);
   EXPECT_EQ(*answer, pieces);
-  EXPECT_TRUE(gauge.TakeOver(kNow).empty());
+  EXPECT_TRUE(gauge.TakeFinished(kNow).empty());
   answer.reset();
-  EXPECT_EQ(gauge.TakeOver(kNow).size(), 1u);
+  EXPECT_EQ(gauge.TakeFinished(kNow).size(), 1u);
 }
 
 TEST(AnswerGauge, WhatNobodyReadsCountsForAWhileOnly) {
   AnswerGauge gauge;
   std::optional<absl::Cord> answer = gauge.Watch(kNow, 1, Answer());
-  EXPECT_EQ(gauge.due(), kNow + AnswerGauge::kCountsMax);
-  EXPECT_TRUE(gauge.TakeOver(gauge.due() - milliseconds(1)).empty());
-  EXPECT_EQ(gauge.TakeOver(gauge.due()), std::vector<uint64_t>{1});
+  EXPECT_EQ(gauge.due(), kNow + AnswerGauge::kWatchDurationMax);
+  EXPECT_TRUE(gauge.TakeFinished(gauge.due() - milliseconds(1)).empty());
+  EXPECT_EQ(gauge.TakeFinished(gauge.due()), std::vector<uint64_t>{1});
   answer.reset();
-  EXPECT_TRUE(gauge.TakeOver(kNow + std::chrono::hours(1)).empty()) << "told once";
+  EXPECT_TRUE(gauge.TakeFinished(kNow + std::chrono::hours(1)).empty()) << "told once";
 }
 
 TEST(AnswerGauge, BytesMayBeLetGoElsewhereAndLater) {

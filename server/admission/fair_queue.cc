@@ -1,13 +1,12 @@
 // See fair_queue.h.
 //
-// A deficit may go below zero: what is next leaves while it is above, whatever it costs, and what
-// it cost beyond is paid in later rounds. So a request larger than a quantum needs no waiting for
-// credit, and a wrong estimate is set right afterwards.
+// A deficit may go below zero. While it is positive, the next item leaves whatever it costs, and
+// later rounds pay for the excess. So a request larger than a quantum need not save up credit, and
+// a wrong estimate can be corrected afterwards.
 //
-// Who is away with a debt is treated as start-time fair queueing does (Goyal, Vin and Cheng 1996):
-// a clock shows what each collection in the round has been given, and whoever returns is taken to
-// have been given as much. Once the clock has passed what a collection owes, nothing is known of
-// it.
+// An idle tenant with a debt is treated as in start-time fair queueing (Goyal, Vin and Cheng 1996).
+// A virtual clock shows how much credit each active tenant has received, and a returning tenant is
+// assumed to have received as much. Once that covers its debt, an idle tenant is forgotten.
 
 #include "server/admission/fair_queue.h"
 
@@ -24,7 +23,7 @@ using consensus::Instant;
 
 namespace {
 
-// Over how long the drain of a lane is measured.
+// One measurement of a lane's drain rate lasts at least this long.
 constexpr Duration kMeasureTime = std::chrono::milliseconds(50);
 constexpr Duration kRetryAfterDefault = std::chrono::milliseconds(50);
 // Measured with three servers and the generator on two cores: a get of 256 bytes took 15 us, a scan
@@ -84,7 +83,7 @@ std::optional<FairQueue::ExceededLimit> FairQueue::FindExceededLimit(
     const Usage& held, const FairItem& item, FairLimit requests, uint64_t requests_max,
     FairLimit bytes, uint64_t bytes_max) {
   if (held.requests + 1 > requests_max) return ExceededLimit{requests, requests_max, false};
-  // The first one passes, however large.
+  // The first request is accepted however large it is.
   if (held.requests > 0 && held.bytes + item.bytes > bytes_max) {
     return ExceededLimit{bytes, bytes_max, true};
   }
@@ -98,7 +97,7 @@ Duration FairQueue::ExpectedWait(const Lane& lane) {
       std::chrono::duration<double>(std::min(seconds, 3600.0)));
 }
 
-// When about half of what waits will have left.
+// Advises a retry when about half of the lane will have drained.
 FairRefusal FairQueue::Refuse(const ExceededLimit& exceeded, const Lane* lane) const {
   Duration wait = lane == nullptr ? Duration{} : ExpectedWait(*lane) / 2;
   if (wait == Duration{}) wait = kRetryAfterDefault;
@@ -274,9 +273,9 @@ void FairQueue::Activate(uint64_t collection, Tenant* tenant, LaneKey key, Lane*
   active_.push_back(collection);
 }
 
-// A stall says nothing of what follows it: what comes in the 50 ms behind one of 300 ms would be
-// refused, though the lane flows again. So the first measurement is believed together with the
-// second only, and a later one takes at most half of what was known.
+// A stall must not dominate the rate. After a stall of 300 ms, the requests of the next 50 ms would
+// otherwise be refused although the lane flows again. So the first measurement counts only together
+// with the second, and a later one can at most halve the rate.
 void FairQueue::MeasureDrainRate(Instant now, int64_t cost, Lane* lane) {
   if (!lane->measured_from.has_value()) {
     lane->measured_from = now;
@@ -338,7 +337,7 @@ std::optional<FairQueue::Popped> FairQueue::Pop(Instant now) {
     const auto found =
         tenant.round.empty() ? tenant.lanes.end() : tenant.lanes.find(tenant.round.front());
     if (found == tenant.lanes.end() || !CanDispatch(found->second)) {
-      // It is empty, or full of what is under way: Push or Done let it in again.
+      // The lane is empty or runs all that it may. Push or Done will activate it again.
       if (!tenant.round.empty()) tenant.round.pop_front();
       if (found != tenant.lanes.end()) {
         found->second.active = found->second.visited = false;
@@ -356,7 +355,7 @@ std::optional<FairQueue::Popped> FairQueue::Pop(Instant now) {
       continue;
     }
     Lane& lane = found->second;
-    // Alone, it owes nobody anything.
+    // A tenant or lane without competitors need not pay off its debt.
     if (active_.size() == 1 && tenant.deficit <= 0) {
       Credit(options_.quantum - tenant.deficit, &tenant);
     }

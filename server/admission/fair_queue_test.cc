@@ -1,4 +1,4 @@
-// Order and bounds of what waits for the store.
+// Tests the order and the limits of the queue.
 
 #include "server/admission/fair_queue.h"
 
@@ -38,8 +38,8 @@ class FairQueueTest : public testing::Test {
     return item;
   }
 
-  // Turns until nothing may leave; each item ends at the end of its turn. Collections in the order
-  // in which their items left.
+  // Runs turns until the queue is empty, and ends each item with its turn. Returns the items'
+  // collections in the order in which they left.
   std::vector<uint64_t> Drain(FairQueue* queue, int turns_max = 1000) {
     std::vector<uint64_t> order;
     for (int turn = 0; turn < turns_max; ++turn) {
@@ -141,12 +141,13 @@ TEST_F(FairQueueTest, LargeRequestsOfALaneDoNotWaitForEachOther) {
   EXPECT_FALSE(queue.Pop(now_).has_value());
 }
 
-// Collections with very different requests get the same share of the cost; so do ranges of one.
+// Collections get equal shares of the cost however their requests differ. So do a collection's
+// ranges.
 TEST_F(FairQueueTest, SharesAreEqualByCostBetweenCollectionsAndBetweenRanges) {
   struct Case {
     const char* name;
     std::vector<std::pair<uint64_t, uint64_t>> lanes;  // Collection and range.
-    std::vector<int64_t> costs;                        // Of a request of that lane.
+    std::vector<int64_t> costs;                        // The cost of one request in each lane.
     std::vector<double> shares;
   };
   const std::vector<Case> cases = {
@@ -203,7 +204,7 @@ TEST_F(FairQueueTest, WhatTurnedOutToCostMoreIsPaidLater) {
   while (total < 100000) {
     queue.BeginTurn();
     while (const auto popped = queue.Pop(now_)) {
-      // Both are thought to cost 1; those of collection 1 cost 50.
+      // All requests are estimated at 1, but those of collection 1 cost 50.
       const int64_t cost = popped->item.collection == 1 ? 50 : 1;
       real_cost[popped->item.collection] += cost;
       total += cost;
@@ -214,12 +215,12 @@ TEST_F(FairQueueTest, WhatTurnedOutToCostMoreIsPaidLater) {
   EXPECT_NEAR(static_cast<double>(real_cost[1]) / static_cast<double>(total), 0.5, 0.02);
 }
 
-// Collection 1 owes a lot when it leaves. Collection 2 is served meanwhile, alone or beside a third
-// one, and what 1 owes falls as it would if it were there.
+// Collection 1 goes idle with a large debt. While one or two others are served, its debt falls as
+// if it were active.
 TEST_F(FairQueueTest, WhatACollectionOwesFallsWhileItIsAway) {
   constexpr int64_t kDebt = 10'000;
   for (const uint64_t others : {1, 2}) {
-    for (const int64_t share : {0, 5'000, 11'000}) {  // Of each of them.
+    for (const int64_t share : {0, 5'000, 11'000}) {  // Each other collection spends this much.
       FairQueue queue(options_);
       const auto push = [&](uint64_t collection) {
         ASSERT_FALSE(queue.Push(now_, Item(collection, collection), &evicted_));
@@ -234,7 +235,7 @@ TEST_F(FairQueueTest, WhatACollectionOwesFallsWhileItIsAway) {
       push(1);
       for (uint64_t other = 0; other < 2 * others; ++other) push(2 + other / 2);
       while (pop() != 1) continue;
-      // It leaves the round only when its next turn comes.
+      // Collection 1 leaves the round only when its next turn comes.
       for (uint64_t i = 0; i < others * static_cast<uint64_t>(2 * options_.quantum); ++i) pop();
       for (int64_t i = 0; i < share * static_cast<int64_t>(others); ++i) pop();
       push(1);
@@ -305,7 +306,7 @@ TEST_F(FairQueueTest, BoundsNameWhoseTheyAre) {
     for (int i = 0; i < one.count; ++i) {
       ASSERT_FALSE(queue.Push(now_, next(i), &evicted_)) << one.name << " " << i;
     }
-    // Whoever comes now is refused, or somebody who holds more is in its stead.
+    // Either the next item is refused, or one of a larger user is evicted.
     const auto refusal = queue.Push(now_, next(one.count), &evicted_);
     ASSERT_TRUE(refusal.has_value() || evicted_.size() == 1) << one.name;
     const FairRefusal said = refusal.has_value() ? *refusal : evicted_[0].refusal;
@@ -350,14 +351,14 @@ TEST_F(FairQueueTest, ALaneThatDrainsTooSlowlyRefusesWithAdviceFromItsRate) {
   options_.turn_cost = 1;
   options_.wait_max = seconds(1);
   FairQueue queue(options_);
-  const auto step = [&] {  // 100 a second.
+  const auto step = [&] {  // The lane drains 100 items a second.
     now_ += milliseconds(10);
     queue.BeginTurn();
     const auto popped = queue.Pop(now_);
     if (popped.has_value()) queue.Done(popped->item, 1);
   };
   for (int i = 0; i < 92; ++i) ASSERT_FALSE(queue.Push(now_, Item(1, 1), &evicted_));
-  for (int i = 0; i < 12; ++i) step();  // Two measurements.
+  for (int i = 0; i < 12; ++i) step();  // That is enough for two measurements.
   std::optional<FairRefusal> refusal;
   int accepted = 0;
   while (!(refusal = queue.Push(now_, Item(1, 1), &evicted_)).has_value()) ++accepted;
@@ -372,13 +373,13 @@ TEST_F(FairQueueTest, ALaneThatDrainsTooSlowlyRefusesWithAdviceFromItsRate) {
   hurried.deadline = now_ + milliseconds(500);
   ASSERT_TRUE(queue.Push(now_, hurried, &evicted_).has_value());
   EXPECT_FALSE(queue.Push(now_, Item(1, 1), &evicted_).has_value());
-  // Others are not concerned.
+  // Other ranges are not affected.
   hurried.range = 2;
   EXPECT_FALSE(queue.Push(now_, hurried, &evicted_).has_value());
 }
 
-// Writes at 20,000 a second, 256 of them under way; then a sync takes 300 ms, or all begins with
-// one.
+// 20,000 writes arrive each second, and 256 run at once. One sync takes 300 ms, either in the
+// middle or at the very start.
 TEST_F(FairQueueTest, AStallSaysNothingOfWhatFollowsIt) {
   for (const bool flows_before : {true, false}) {
     options_.turn_cost = 1 << 20;
@@ -418,8 +419,7 @@ TEST_F(FairQueueTest, AStallSaysNothingOfWhatFollowsIt) {
   }
 }
 
-// Who is refused, of a thousand ranges that hold more or less, is always of those that hold the
-// most.
+// Among a thousand ranges of different usage, the refused request always belongs to a largest one.
 TEST_F(FairQueueTest, AFullCollectionRefusesItsLargestRange) {
   constexpr uint64_t kRanges = 1000;
   options_.collection_requests_max = 3000;
@@ -465,8 +465,8 @@ TEST_F(FairQueueTest, WhatHasExpiredComesOutUnexecutedAndCostsNothing) {
   EXPECT_EQ(queue.held_requests(), 1u);
 }
 
-// Whatever comes and ends in whatever order: everything leaves once, or is refused; bounds hold;
-// nothing is left over; and nobody who waits is passed over for ever.
+// Under random traffic every item leaves once or is refused, the limits hold, no state is left
+// over, and no item starves.
 TEST_F(FairQueueTest, NothingIsLostStarvedOrBeyondItsBoundUnderAnyTraffic) {
   for (uint64_t seed = 1; seed <= 60; ++seed) {
     std::mt19937_64 random(seed);

@@ -1,4 +1,4 @@
-// See heaviest.h.
+// See lazy_max_heap.h.
 
 #include "server/admission/lazy_max_heap.h"
 
@@ -9,8 +9,8 @@
 namespace rasputin::server {
 namespace {
 
-// Entries of those who were told again and again may be so many times those of all at first, and
-// then the heap is built anew.
+// Each increase adds an entry. When the heap has grown by this factor, it is cleared, and the owner
+// builds it again.
 constexpr size_t kGrowthMax = 4;
 constexpr size_t kEntriesMin = 1024;
 

@@ -1,4 +1,4 @@
-// Against a plain search of the greatest, over long random histories.
+// Compares the heap with a linear search over long random histories.
 
 #include "server/admission/lazy_max_heap.h"
 

@@ -1,8 +1,8 @@
-// See autopilot.h. Not thread-safe.
+// See autopilot.h.
 //
-// A merge is decided from what both leaders measure. Most ranges are ruled out by what is known
-// here already: the decider is asked as if the neighbour were empty, idle and old, and what it
-// refuses even then needs no question.
+// A merge is decided from what both leaders measure. Local figures rule out most ranges: the
+// decider is first asked as if the neighbour were ideal, and if it refuses even then, no message is
+// needed.
 
 #include "server/autopilot/autopilot.h"
 
@@ -30,27 +30,27 @@ using type::v1::DECISION_OUTCOME_NOT_TAKEN;
 
 namespace {
 
-// As long as the pause from one attempt to the next (SplitRules::pause): a range that grows on must
-// not wait for the next one because what stood in its way passed too late for this one.
+// An attempt lasts until the next may begin (SplitRules::pause). So a growing range splits as soon
+// as its obstacle has gone.
 constexpr Duration kSplitDuration = std::chrono::seconds(60);
-// Longer than an election: what is begun should come to its end.
+// This is longer than an election, so that a merge survives a change of leader.
 constexpr Duration kMergeDuration = std::chrono::seconds(20);
 constexpr Duration kQuestionDuration = std::chrono::seconds(2);
-// A merge that failed is not tried again before: whatever stood in its way stays for a while. Twice
-// as long after each further one, since every attempt is written down at both ranges.
+// The obstacle of a failed merge usually stays for a while. The pause doubles with each failure,
+// because every attempt writes to the logs of both ranges.
 constexpr Duration kPauseAfterFailure = std::chrono::minutes(1);
 constexpr Duration kPauseAfterFailureMax = std::chrono::minutes(64);
-// From some ranges of a review to the next, so that requests are served between.
+// A review pauses between its batches of ranges, so that requests are served.
 constexpr Duration kPauseInReview = std::chrono::milliseconds(2);
-// Merges under way and questions to neighbours together.
+// This limits running merges and questions to neighbours together.
 constexpr size_t kQuestionsMax = 8;
 
-constexpr uint64_t kAgesSeconds = 1'000'000'000;
+constexpr uint64_t kVeryOldSeconds = 1'000'000'000;
 
 type::v1::RangeLoad EmptyIdleAndOld() {
   type::v1::RangeLoad load;
-  load.set_observed_seconds(kAgesSeconds);
-  load.set_age_seconds(kAgesSeconds);
+  load.set_observed_seconds(kVeryOldSeconds);
+  load.set_age_seconds(kVeryOldSeconds);
   return load;
 }
 
@@ -60,9 +60,9 @@ std::string FailureOf(const std::string& reason, const RangeAnswer& answer) {
       answer.response.message.empty() ? "no answer in time" : answer.response.message);
 }
 
-// Of the range's members those that could not take part in a merge, as its leader sees them; empty:
-// none. Such a merge would be begun, and abandoned at the freeze.
-std::string WhoIsAway(const char* which, const admin::v1::DescribeRangeResponse& range) {
+// Describes a member that the leader sees as absent or lagging, or returns "" if there is none. A
+// merge with such a member would have to be abandoned at the freeze.
+std::string DescribeAbsentMember(const char* which, const admin::v1::DescribeRangeResponse& range) {
   for (const admin::v1::MemberStatus& member : range.members()) {
     if (member.supported() && !member.needs_snapshot()) continue;
     return absl::StrCat("store ", member.store_id(), ", which holds a replica of the ", which,
@@ -74,7 +74,7 @@ std::string WhoIsAway(const char* which, const admin::v1::DescribeRangeResponse&
 
 }  // namespace
 
-struct Autopilot::Candidate {
+struct Autopilot::MergeCandidate {
   // Asks the store next, if it is one that is still to be asked.
   void Prefer(StoreId store) {
     const auto at = std::find(stores.begin(), stores.end(), store);
@@ -83,7 +83,7 @@ struct Autopilot::Candidate {
 
   RangeReview left;
   RangeDescriptor right;
-  std::vector<StoreId> stores;  // Members of the right range that were not asked.
+  std::vector<StoreId> stores;  // The members of the right range that were not yet asked.
 };
 
 Autopilot::Autopilot(const AutopilotOptions& options, StorePort* store, DecisionsPort* port,
@@ -137,11 +137,11 @@ void Autopilot::Review(const ClockReading& now) {
       ConsiderMerge(now, review);
     }
   }
-  for (const uint64_t left : wishes_.TakeDue(now.boot)) {
+  for (const uint64_t left : colocations_.TakeDue(now.boot)) {
     const std::optional<RangeReview> review =
         store_->DescribeLoad(now, RangeId(left), /*briefly=*/false);
     if (!review.has_value() || !review->split.reason.empty()) {
-      wishes_.Drop(left);
+      colocations_.Drop(left);
     } else {
       ConsiderMerge(now, *review);
     }
@@ -152,32 +152,33 @@ void Autopilot::ConsiderSplit(const ClockReading& now, const RangeReview& review
   const uint64_t id = review.descriptor.range_id();
   const std::string& reason = review.split.reason;
   if (!review.split.split) {
-    return Tell(now, DECISION_KIND_SPLIT, DECISION_OUTCOME_NOT_TAKEN, id, reason);
+    return Announce(now, DECISION_KIND_SPLIT, DECISION_OUTCOME_NOT_TAKEN, id, reason);
   }
   if (splitting_.count(id) != 0) return;
   if (review.descriptor.has_merge() || review.descriptor.has_frozen_by()) {
-    return Tell(now, DECISION_KIND_SPLIT, DECISION_OUTCOME_NOT_TAKEN, id,
-                absl::StrCat(reason, "; it waits for the end of a merge"));
+    return Announce(now, DECISION_KIND_SPLIT, DECISION_OUTCOME_NOT_TAKEN, id,
+                    absl::StrCat(reason, "; it waits for the end of a merge"));
   }
   splitting_.insert(id);
-  Tell(now, DECISION_KIND_SPLIT, DECISION_OUTCOME_BEGUN, id, reason);
+  Announce(now, DECISION_KIND_SPLIT, DECISION_OUTCOME_BEGUN, id, reason);
   splitter_->Split(
       now, review.split.split_key, review.descriptor.collection_id(), now.boot + kSplitDuration,
       [this, id, reason](const ClockReading& when, RangeAnswer answer, const SplitRanges& ranges) {
         splitting_.erase(id);
-        // A split that only the directory was not told of has happened: its leader tells
-        // (upkeep.h).
+        // The split has happened even if the directory was not updated. DescriptorPublisher makes
+        // up for that.
         const bool split = ranges.right.range_id() != 0;
         if (answer.response.outcome != Outcome::kOk && !split) {
-          return Tell(when, DECISION_KIND_SPLIT, DECISION_OUTCOME_FAILED, id,
-                      FailureOf(reason, answer));
+          return Announce(when, DECISION_KIND_SPLIT, DECISION_OUTCOME_FAILED, id,
+                          FailureOf(reason, answer));
         }
         const uint64_t right = ranges.right.range_id();
-        Tell(when, DECISION_KIND_SPLIT, DECISION_OUTCOME_DONE, id,
-             absl::StrCat(reason, "; the right half is range ", right));
-        // Whoever asks why there is this range, asks for it.
-        log_->AddQuietly(Of(when, DECISION_KIND_SPLIT, DECISION_OUTCOME_DONE, right,
-                            absl::StrCat("it was split off range ", id, ": ", reason)));
+        Announce(when, DECISION_KIND_SPLIT, DECISION_OUTCOME_DONE, id,
+                 absl::StrCat(reason, "; the right half is range ", right));
+        // An operator who wonders about the new range looks at that range's decisions.
+        log_->AddToRangeOnly(
+            MakeDecision(when, DECISION_KIND_SPLIT, DECISION_OUTCOME_DONE, right,
+                         absl::StrCat("it was split off range ", id, ": ", reason)));
       });
 }
 
@@ -188,24 +189,25 @@ void Autopilot::ConsiderMerge(const ClockReading& now, const RangeReview& review
   if (splitting_.count(id) != 0) return;
   const auto failed = failures_.find(id);
   if (failed != failures_.end() && now.boot < failed->second.not_before) return;
-  // Why not, WhyNotMerged says to whoever asks.
-  if (!Hope(review).merge) {
-    wishes_.Drop(id);
+  // The reason is not logged here. WhyNotMerged computes it on demand.
+  if (!BestCaseVerdict(review).merge) {
+    colocations_.Drop(id);
     return;
   }
   const std::optional<ReplicaSummary> replica = store_->FindReplica(now, RangeId(id));
   if (!replica.has_value()) return;
-  if (const std::string away = WhoIsAway("left", ReportReplica(dispatcher_->self(), *replica));
+  if (const std::string away =
+          DescribeAbsentMember("left", ReportReplica(dispatcher_->self(), *replica));
       !away.empty()) {
-    return NoteUsual(now, id, away);
+    return RecordRoutineRefusal(now, id, away);
   }
-  auto candidate = std::make_shared<Candidate>();
+  auto candidate = std::make_shared<MergeCandidate>();
   candidate->left = review;
   merging_.insert(id);
   FindNeighbour(now, std::move(candidate));
 }
 
-range::MergeVerdict Autopilot::Hope(const RangeReview& review) const {
+range::MergeVerdict Autopilot::BestCaseVerdict(const RangeReview& review) const {
   RangeDescriptor best = review.descriptor;
   best.set_range_id(UINT64_MAX);
   best.set_start_key(review.descriptor.end_key());
@@ -219,24 +221,25 @@ std::optional<type::v1::Decision> Autopilot::WhyNotMerged(const ClockReading& no
   const bool considered = options_.enabled && options_.merges_max != 0 &&
                           review.split.reason.empty() && !review.descriptor.end_key().empty();
   if (!considered) return std::nullopt;
-  const range::MergeVerdict hope = Hope(review);
-  if (hope.merge) return std::nullopt;
-  return Of(now, DECISION_KIND_MERGE, DECISION_OUTCOME_NOT_TAKEN, review.descriptor.range_id(),
-            hope.reason);
+  const range::MergeVerdict best_case = BestCaseVerdict(review);
+  if (best_case.merge) return std::nullopt;
+  return MakeDecision(now, DECISION_KIND_MERGE, DECISION_OUTCOME_NOT_TAKEN,
+                      review.descriptor.range_id(), best_case.reason);
 }
 
-void Autopilot::FindNeighbour(const ClockReading& now, std::shared_ptr<Candidate> candidate) {
+void Autopilot::FindNeighbour(const ClockReading& now, std::shared_ptr<MergeCandidate> candidate) {
   const uint64_t id = candidate->left.descriptor.range_id();
   meta_->FindRange(
       now, candidate->left.descriptor.end_key(), now.boot + kQuestionDuration,
       [this, id, candidate](const ClockReading& when, const RangeAnswer& answer,
                             RangeDescriptor right) {
         merging_.erase(id);
-        if (answer.response.outcome != Outcome::kOk) return;  // Another time.
+        if (answer.response.outcome != Outcome::kOk) return;  // A later review tries again.
         const std::string obstacle = range::MergeObstacle(candidate->left.descriptor, right);
-        if (!obstacle.empty()) return NoteUsual(when, id, obstacle);
+        if (!obstacle.empty()) return RecordRoutineRefusal(when, id, obstacle);
         const std::string apart = range::StoresObstacle(candidate->left.descriptor, right);
-        if (!apart.empty() && !wishes_.HasPlace(when.boot, id)) return NoteUsual(when, id, apart);
+        if (!apart.empty() && !colocations_.HasRoom(when.boot, id))
+          return RecordRoutineRefusal(when, id, apart);
         merging_.insert(id);
         for (const auto& replica : right.replicas()) {
           candidate->stores.push_back(StoreId(replica.store_id()));
@@ -248,9 +251,9 @@ void Autopilot::FindNeighbour(const ClockReading& now, std::shared_ptr<Candidate
       });
 }
 
-void Autopilot::AskNeighbour(const ClockReading& now, std::shared_ptr<Candidate> candidate) {
+void Autopilot::AskNeighbour(const ClockReading& now, std::shared_ptr<MergeCandidate> candidate) {
   if (candidate->stores.empty()) {
-    merging_.erase(candidate->left.descriptor.range_id());  // Another time.
+    merging_.erase(candidate->left.descriptor.range_id());  // A later review tries again.
     return;
   }
   RangeCall call;
@@ -261,72 +264,75 @@ void Autopilot::AskNeighbour(const ClockReading& now, std::shared_ptr<Candidate>
   call.repeatable = true;
   call.deadline = now.boot + kQuestionDuration;
   candidate->stores.erase(candidate->stores.begin());
-  dispatcher_->Send(now, std::move(call),
-                    [this, candidate](const ClockReading& when, const RangeAnswer& answer) {
-                      admin::v1::DescribeRangeResponse report;
-                      const bool told = answer.response.outcome == Outcome::kOk &&
-                                        report.ParseFromString(std::string(answer.response.body));
-                      if (told) router_->Learn(report.range());
-                      if (told && report.serving()) {
-                        router_->LearnLeader(report.range().range_id(), report.store_id());
-                        if (const std::string away = WhoIsAway("right", report); !away.empty()) {
-                          const uint64_t id = candidate->left.descriptor.range_id();
-                          merging_.erase(id);
-                          return NoteUsual(when, id, away);
-                        }
-                        return Decide(when, candidate, report.range(), report.load());
-                      }
-                      if (told) candidate->Prefer(StoreId(report.leader_store_id()));
-                      AskNeighbour(when, candidate);
-                    });
+  dispatcher_->Send(
+      now, std::move(call), [this, candidate](const ClockReading& when, const RangeAnswer& answer) {
+        admin::v1::DescribeRangeResponse report;
+        const bool answered = answer.response.outcome == Outcome::kOk &&
+                              report.ParseFromString(std::string(answer.response.body));
+        if (answered) router_->Learn(report.range());
+        if (answered && report.serving()) {
+          router_->LearnLeader(report.range().range_id(), report.store_id());
+          if (const std::string away = DescribeAbsentMember("right", report); !away.empty()) {
+            const uint64_t id = candidate->left.descriptor.range_id();
+            merging_.erase(id);
+            return RecordRoutineRefusal(when, id, away);
+          }
+          return Decide(when, candidate, report.range(), report.load());
+        }
+        if (answered) candidate->Prefer(StoreId(report.leader_store_id()));
+        AskNeighbour(when, candidate);
+      });
 }
 
-void Autopilot::Decide(const ClockReading& now, std::shared_ptr<Candidate> candidate,
+void Autopilot::Decide(const ClockReading& now, std::shared_ptr<MergeCandidate> candidate,
                        const RangeDescriptor& right, const type::v1::RangeLoad& right_load) {
   const RangeDescriptor& left = candidate->left.descriptor;
   const uint64_t id = left.range_id();
   merging_.erase(id);
-  // What is under way with one of them passes; an alignment changes members, too.
+  // Such an obstacle is temporary, and may be the colocation itself. So the request is kept.
   if (const std::string obstacle = range::MergeObstacle(left, right); !obstacle.empty()) {
-    return NoteUsual(now, id, obstacle);
+    return RecordRoutineRefusal(now, id, obstacle);
   }
   range::MergeRules rules = options_.merge_rules;
-  const bool stands = wishes_.Stands(now.boot, left, right);
-  if (stands) rules.age_min = rules.observed_min = Duration::zero();
+  const bool active = colocations_.IsActive(now.boot, left, right);
+  if (active) rules.age_min = rules.observed_min = Duration::zero();
   const range::MergeVerdict verdict =
       range::DecideMerge(candidate->left, right, right_load, candidate->left.thresholds, rules);
-  if (verdict.align) return Wish(now, left, right, verdict.reason);
+  if (verdict.align) return RequestColocation(now, left, right, verdict.reason);
   if (!verdict.merge) {
-    wishes_.Drop(id);
-    return NoteUsual(now, id, verdict.reason);
+    colocations_.Drop(id);
+    return RecordRoutineRefusal(now, id, verdict.reason);
   }
-  // The stores are the same by now: the two are still left alone until they are one.
-  if (stands) wishes_.Confirm(now.boot, left, right, verdict.reason);
+  // The ranges share their stores now. The request keeps placement from parting them before the
+  // merge.
+  if (active) colocations_.AddOrRenew(now.boot, left, right, verdict.reason);
   size_t under_way = 0;
   for (const uint64_t one : merging_) under_way += merger_->IsBusy(one);
-  if (under_way >= options_.merges_max || merger_->IsBusy(id)) return;  // Another time.
+  // If too many merges are running, a later review tries again.
+  if (under_way >= options_.merges_max || merger_->IsBusy(id)) return;
   type::v1::RangeLoad both = range::LoadOfBoth(candidate->left, right, right_load);
-  // The right range's age may be that of the leader which the alignment gave it.
-  if (stands) both.set_age_seconds(candidate->left.load.age_seconds());
+  // The colocation may have given the right range a new leader, which reports too low an age.
+  if (active) both.set_age_seconds(candidate->left.load.age_seconds());
   Merge(now, right, both, verdict.reason);
 }
 
-void Autopilot::Wish(const ClockReading& now, const RangeDescriptor& left,
-                     const RangeDescriptor& right, const std::string& reason) {
+void Autopilot::RequestColocation(const ClockReading& now, const RangeDescriptor& left,
+                                  const RangeDescriptor& right, const std::string& reason) {
   const std::string text = absl::StrCat(reason, "; ", range::StoresObstacle(left, right));
-  if (wishes_.Confirm(now.boot, left, right, reason)) {
-    return Tell(now, DECISION_KIND_MERGE, DECISION_OUTCOME_NOT_TAKEN, left.range_id(), text);
+  if (colocations_.AddOrRenew(now.boot, left, right, reason)) {
+    return Announce(now, DECISION_KIND_MERGE, DECISION_OUTCOME_NOT_TAKEN, left.range_id(), text);
   }
-  NoteUsual(now, left.range_id(), text);
+  RecordRoutineRefusal(now, left.range_id(), text);
 }
 
-// The verdict is about these two: where somebody else has merged them meanwhile, the next range is
-// not absorbed in their place. What the range has become since then is not as old as they were.
+// The merge names both ranges, because the verdict applies only to them. If somebody else has
+// merged them meanwhile, the next neighbour is not absorbed instead. Their load and age are carried
+// over only if the merged range has exactly their bounds.
 void Autopilot::Merge(const ClockReading& now, const RangeDescriptor& right,
                       const type::v1::RangeLoad& load, const std::string& reason) {
   const uint64_t id = load.range_id();
   merging_.insert(id);
-  Tell(now, DECISION_KIND_MERGE, DECISION_OUTCOME_BEGUN, id, reason);
+  Announce(now, DECISION_KIND_MERGE, DECISION_OUTCOME_BEGUN, id, reason);
   merger_->Merge(
       now, {id, right.range_id(), /*waits=*/false}, now.boot + kMergeDuration,
       [this, id, end = right.end_key(), load, reason](
@@ -334,24 +340,24 @@ void Autopilot::Merge(const ClockReading& now, const RangeDescriptor& right,
         merging_.erase(id);
         if (answer.response.outcome == Outcome::kOk) {
           failures_.erase(id);
-          wishes_.Drop(id);
+          colocations_.Drop(id);
           if (merged.end_key() == end) store_->CarryLoad(when, merged, load);
-          return Tell(when, DECISION_KIND_MERGE, DECISION_OUTCOME_DONE, id, reason);
+          return Announce(when, DECISION_KIND_MERGE, DECISION_OUTCOME_DONE, id, reason);
         }
-        PutOff(when, &failures_[id]);
-        Tell(when, DECISION_KIND_MERGE, DECISION_OUTCOME_FAILED, id, FailureOf(reason, answer));
+        BackOff(when, &failures_[id]);
+        Announce(when, DECISION_KIND_MERGE, DECISION_OUTCOME_FAILED, id, FailureOf(reason, answer));
       });
 }
 
-void Autopilot::PutOff(const ClockReading& now, Failures* failures) {
+void Autopilot::BackOff(const ClockReading& now, Failures* failures) {
   const Duration pause = kPauseAfterFailure * (1 << std::min(failures->count, 6));
   failures->not_before = now.boot + std::min(kPauseAfterFailureMax, pause);
   ++failures->count;
 }
 
-type::v1::Decision Autopilot::Of(const ClockReading& now, type::v1::DecisionKind kind,
-                                 type::v1::DecisionOutcome outcome, uint64_t range_id,
-                                 const std::string& reason) const {
+type::v1::Decision Autopilot::MakeDecision(const ClockReading& now, type::v1::DecisionKind kind,
+                                           type::v1::DecisionOutcome outcome, uint64_t range_id,
+                                           const std::string& reason) const {
   type::v1::Decision decision;
   decision.set_at_ms(static_cast<uint64_t>(now.wall_us / 1000));
   decision.set_kind(kind);
@@ -362,15 +368,17 @@ type::v1::Decision Autopilot::Of(const ClockReading& now, type::v1::DecisionKind
   return decision;
 }
 
-void Autopilot::Tell(const ClockReading& now, type::v1::DecisionKind kind,
-                     type::v1::DecisionOutcome outcome, uint64_t range_id,
-                     const std::string& reason) {
-  const type::v1::Decision decision = Of(now, kind, outcome, range_id, reason);
+void Autopilot::Announce(const ClockReading& now, type::v1::DecisionKind kind,
+                         type::v1::DecisionOutcome outcome, uint64_t range_id,
+                         const std::string& reason) {
+  const type::v1::Decision decision = MakeDecision(now, kind, outcome, range_id, reason);
   if (log_->Add(decision) && port_ != nullptr) port_->OnDecision(decision);
 }
 
-void Autopilot::NoteUsual(const ClockReading& now, uint64_t range_id, const std::string& reason) {
-  log_->AddUsual(Of(now, DECISION_KIND_MERGE, DECISION_OUTCOME_NOT_TAKEN, range_id, reason));
+void Autopilot::RecordRoutineRefusal(const ClockReading& now, uint64_t range_id,
+                                     const std::string& reason) {
+  log_->AddRoutine(
+      MakeDecision(now, DECISION_KIND_MERGE, DECISION_OUTCOME_NOT_TAKEN, range_id, reason));
 }
 
 }  // namespace rasputin::server

@@ -1,11 +1,10 @@
-// Splits and merges that nobody asked for: looks at the ranges that this store leads about every
-// second and carries out what the deciders of range/load/ say.
+// Splits and merges ranges automatically. About once a second it reviews the ranges that this store
+// leads, and carries out the verdicts of range/load.
 //
-// Each decision, taken or not, goes with its reason into the decision log, and to a port if it is
-// news. Where only the stores stand against a merge, placement is told (merge_wishes.h). Bounded:
-// so many splits and merges at a time, so many questions to other stores a second. Not responsible
-// for when to split or merge (range/load/), for the steps (range_splitter.h, range_merger.h), nor
-// for placement. Not thread-safe.
+// Every decision goes into the decision log with its reason, even a decision to do nothing. If two
+// ranges could merge but lie on different stores, placement is asked to move them together
+// (colocation_requests.h). The numbers of concurrent splits, merges and questions to other stores
+// are limited. The steps themselves are in server/range_changes. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_AUTOPILOT_AUTOPILOT_H_
 #define RASPUTIN_SERVER_AUTOPILOT_AUTOPILOT_H_
@@ -36,53 +35,53 @@ class Autopilot {
             MetaClient* meta, Dispatcher* dispatcher, RangeSplitter* splitter, RangeMerger* merger,
             client::Router* router, DecisionLog* log);
 
-  // Looks at the ranges if it is time; true if it did.
+  // Reviews some ranges if that is due, and returns whether it did.
   bool Run(const ClockReading& now);
-  // When it is time next; max(): never.
+  // Returns when the next review is due, or Instant::max() if the autopilot is off.
   Instant NextDeadline() const { return next_review_; }
-  // What stands against a merge with whatever neighbour; nullopt: nothing of the kind.
+  // Returns why the range cannot merge with any neighbour, or nullopt if there is no such reason.
   std::optional<type::v1::Decision> WhyNotMerged(const ClockReading& now,
                                                  const range::RangeReview& review) const;
-  // For the placement controller.
+  // Returns the merges that wait for the placement controller.
   std::vector<type::v1::MergeWish> ListColocationRequests(const ClockReading& now) const {
-    return wishes_.List(now.boot);
+    return colocations_.List(now.boot);
   }
 
  private:
-  struct Candidate;
-  // Merges of a range that failed one after the other.
+  struct MergeCandidate;
+  // Counts the consecutive failed merges of a range.
   struct Failures {
     int count = 0;
-    Instant not_before;  // It is tried again then.
+    Instant not_before;  // The earliest time for the next attempt.
   };
 
   void BeginReview(const ClockReading& now);
   void Review(const ClockReading& now);
   void ConsiderSplit(const ClockReading& now, const range::RangeReview& review);
-  // Asks the cheap questions first; the last one is for the leader of the right neighbour.
+  // Makes the cheap local checks first, and asks the right neighbour's leader last.
   void ConsiderMerge(const ClockReading& now, const range::RangeReview& review);
-  void FindNeighbour(const ClockReading& now, std::shared_ptr<Candidate> candidate);
-  // Its members in turn, until the one that leads answers: what is known here of who leads an idle
+  void FindNeighbour(const ClockReading& now, std::shared_ptr<MergeCandidate> candidate);
+  // Asks the neighbour's members in turn until its leader answers. The cached leader of an idle
   // range may be long out of date.
-  void AskNeighbour(const ClockReading& now, std::shared_ptr<Candidate> candidate);
-  void Decide(const ClockReading& now, std::shared_ptr<Candidate> candidate,
+  void AskNeighbour(const ClockReading& now, std::shared_ptr<MergeCandidate> candidate);
+  void Decide(const ClockReading& now, std::shared_ptr<MergeCandidate> candidate,
               const range::RangeDescriptor& right, const type::v1::RangeLoad& right_load);
-  // Only the stores stand against the merge.
-  void Wish(const ClockReading& now, const range::RangeDescriptor& left,
-            const range::RangeDescriptor& right, const std::string& reason);
-  // `load` is of both together.
+  // Asks placement to move two ranges onto the same stores, so that they can merge.
+  void RequestColocation(const ClockReading& now, const range::RangeDescriptor& left,
+                         const range::RangeDescriptor& right, const std::string& reason);
+  // `load` is the combined load of both ranges.
   void Merge(const ClockReading& now, const range::RangeDescriptor& right,
              const type::v1::RangeLoad& load, const std::string& reason);
-  // Another merge of the range has failed.
-  static void PutOff(const ClockReading& now, Failures* failures);
-  void Tell(const ClockReading& now, type::v1::DecisionKind kind, type::v1::DecisionOutcome outcome,
-            uint64_t range_id, const std::string& reason);
-  // The verdict on a merge with the best of all neighbours.
-  range::MergeVerdict Hope(const range::RangeReview& review) const;
-  type::v1::Decision Of(const ClockReading& now, type::v1::DecisionKind kind,
-                        type::v1::DecisionOutcome outcome, uint64_t range_id,
-                        const std::string& reason) const;
-  void NoteUsual(const ClockReading& now, uint64_t range_id, const std::string& reason);
+  // Counts a failed merge, and doubles the pause before the next attempt.
+  static void BackOff(const ClockReading& now, Failures* failures);
+  void Announce(const ClockReading& now, type::v1::DecisionKind kind,
+                type::v1::DecisionOutcome outcome, uint64_t range_id, const std::string& reason);
+  // Returns the verdict on a merge with a neighbour that is empty, idle and old.
+  range::MergeVerdict BestCaseVerdict(const range::RangeReview& review) const;
+  type::v1::Decision MakeDecision(const ClockReading& now, type::v1::DecisionKind kind,
+                                  type::v1::DecisionOutcome outcome, uint64_t range_id,
+                                  const std::string& reason) const;
+  void RecordRoutineRefusal(const ClockReading& now, uint64_t range_id, const std::string& reason);
 
   const AutopilotOptions options_;
   StorePort* const store_;
@@ -94,14 +93,14 @@ class Autopilot {
   client::Router* const router_;
   DecisionLog* const log_;
   Instant next_review_;
-  // Of the review that is under way, which looks at some ranges at a time.
+  // These describe the running review, which covers a few ranges in each Run.
   bool reviewing_ = false;
   Instant review_began_;
   range::ReviewOptions review_options_;
-  std::set<uint64_t> splitting_;           // Ranges.
-  std::set<uint64_t> merging_;             // Left ranges that merge, or whose neighbour is asked.
-  std::map<uint64_t, Failures> failures_;  // Of merges, by left range.
-  ColocationRequests wishes_;
+  std::set<uint64_t> splitting_;  // The ids of the ranges that are being split.
+  std::set<uint64_t> merging_;    // The left ranges that are merging or asking their neighbour.
+  std::map<uint64_t, Failures> failures_;  // The key is the id of the left range.
+  ColocationRequests colocations_;
 };
 
 }  // namespace rasputin::server

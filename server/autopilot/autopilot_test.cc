@@ -1,5 +1,5 @@
-// What a store does about its ranges without being asked: splits, merges, limits, and what it says
-// of them. Runs over FakeCluster, with the loads that a test makes up.
+// Tests automatic splits and merges, their limits and their reported reasons. The tests run over
+// FakeCluster with made-up loads.
 
 #include "server/autopilot/autopilot.h"
 
@@ -76,7 +76,7 @@ std::vector<type::v1::DecisionOutcome> OutcomesOf(const admin::v1::DescribeRange
   return outcomes;
 }
 
-// Range 2 cut in two, the right one led by store 2.
+// Splits range 2, lets store 2 lead the right half, and returns its id.
 uint64_t SplitInTwo(FakeCluster* cluster) {
   admin::v1::SplitRangeRequest split;
   split.set_split_key("m");
@@ -170,7 +170,7 @@ TEST(Autopilot, WhatWaitsIsSplitAsSoonAsAnotherSplitIsDone) {
   EXPECT_EQ(cluster.RangeOf(Full("t"))->start_key(), Full("t"));
 }
 
-// The next attempt would come after a minute, in which a range that is too large takes no data.
+// Otherwise the next attempt would come a minute later, and until then a full range takes no data.
 TEST(Autopilot, AnAttemptLastsUntilTheNextOneMayBeMade) {
   FakeCluster cluster(3, WithAutopilot());
   cluster.intercept = [](StoreId, const range::Request& request) -> std::optional<range::Response> {
@@ -223,7 +223,7 @@ TEST(Autopilot, MergesQuietNeighboursWhoeverLeadsThem) {
   EXPECT_EQ(cluster.carried[2].age_seconds(), 100'000u) << "the next merge need not wait";
 }
 
-// The verdict is about two ranges: the next one is not absorbed in the place of one that is gone.
+// The verdict applies to two ranges. If the right one has gone, the next is not absorbed instead.
 TEST(Autopilot, WhatSomebodyElseHasMergedMeanwhileIsNotFollowedByOneMore) {
   FakeCluster cluster(3, WithAutopilot());
   const uint64_t right = SplitInTwo(&cluster);
@@ -236,7 +236,7 @@ TEST(Autopilot, WhatSomebodyElseHasMergedMeanwhileIsNotFollowedByOneMore) {
   cluster.reviews[next] = Quiet();
   cluster.reviews[next].load.set_peak_requests_per_second(2000);
   bool merged = false;
-  // Between the verdict and the merge, when its driver looks for both.
+  // The other merge happens after the verdict, when the driver looks both ranges up.
   cluster.intercept = [&](StoreId,
                           const range::Request& request) -> std::optional<range::Response> {
     storage::v1::MetaQuery query;
@@ -322,7 +322,7 @@ TEST(Autopilot, AMergeThatFailsAgainAndAgainIsTriedLessAndLess) {
   cluster.reviews[2] = Quiet();
   cluster.reviews[right] = Quiet();
   cluster.members_hold_freezes = false;
-  // After 1, 3, 7, 15, 31 and 63 minutes.
+  // The retries come after 1, 3, 7, 15, 31 and 63 minutes.
   for (int i = 0; i < 60; ++i) {
     for (int j = 0; j < 60; ++j) cluster.Advance(seconds(1));
   }
@@ -353,7 +353,7 @@ TEST(Autopilot, TheRightRangesLeaderIsAskedWhoIsAway) {
   const uint64_t right = SplitInTwo(&cluster);
   cluster.reviews[2] = Quiet();
   cluster.reviews[right] = Quiet();
-  // As the right range's leader sees it, which the left one's does not lack.
+  // Store 1 leads the left range, so only the right range's leader can report it as away.
   cluster.stores_away = {1};
   for (int i = 0; i < 90; ++i) cluster.Advance(seconds(1));
   EXPECT_EQ(cluster.requests_executed(kv::Operation::kMergeBegin), 0u);
@@ -368,8 +368,7 @@ TEST(Autopilot, NeverMergesIfItMustNot) {
   EXPECT_EQ(cluster.RangeCount(), 3u);
 }
 
-// Four stores; range 2 is on the first three, its right neighbour on the second to the fourth,
-// which leads it.
+// Puts range 2 on stores 1 to 3, and its right neighbour on stores 2 to 4, with store 4 as leader.
 uint64_t SplitApart(FakeCluster* cluster) {
   const uint64_t right = SplitInTwo(cluster);
   admin::v1::ChangeReplicasRequest change;
@@ -378,7 +377,7 @@ uint64_t SplitApart(FakeCluster* cluster) {
   change.set_remove_store_id(1);
   EXPECT_TRUE(cluster->Call(1, Method::kChangeReplicas, change).ok());
   cluster->SetLeader(right, 4);
-  cluster->SetLeader(2, 3);  // Leaderships are even: balance moves none.
+  cluster->SetLeader(2, 3);  // The leases are spread evenly, so balancing moves none.
   for (uint64_t node = 1; node <= 4; ++node) {
     cluster->front(node).OnLeader(RangeId(1), StoreId(1));
     cluster->front(node).OnLeader(RangeId(right), StoreId(4));
@@ -426,7 +425,7 @@ TEST(Autopilot, SaysThatTheStoresStandAgainstAMerge) {
   EXPECT_NE(report.decisions(0).reason().find("replicas have to be moved first"),
             std::string::npos);
   EXPECT_EQ(cluster.requests_executed(kv::Operation::kMergeBegin), 0u);
-  // The wish ends with its reason: a new leader that has measured nothing is not believed.
+  // Load ends the colocation request. After that, a new leader's short measurement is not trusted.
   cluster.reviews[right].load.set_peak_requests_per_second(2000);
   for (int i = 0; i < 6; ++i) cluster.Advance(seconds(1));
   cluster.reviews[right] = Quiet();

@@ -1,10 +1,10 @@
-// Merges that only the stores of the two ranges stand against, as the left range's leader wants
-// them; reported to the placement controller, which moves the right range's replicas.
+// The requests of this store to move a range's right neighbour onto the same stores, so that the
+// two can merge. The placement controller receives them as MergeWish messages.
 //
-// A wish stands while it is confirmed again and again and both ranges keep their bounds, but not
-// for ever: balance leaves the two ranges alone meanwhile. While it stands it also vouches for the
-// past: the alignment may hand the right range to another leader, which has measured nothing yet.
-// Decides nothing (range/load/merge_decider.h). Deterministic; not thread-safe.
+// A request stays active while it is renewed and both ranges keep their bounds. Its lifetime is
+// limited, because balancing leaves the two ranges alone meanwhile. An active request also proves
+// that the right range was quiet, which a new leader of that range could not know. The class
+// decides nothing (range/load/merge_decider.h does). It is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_AUTOPILOT_COLOCATION_REQUESTS_H_
 #define RASPUTIN_SERVER_AUTOPILOT_COLOCATION_REQUESTS_H_
@@ -26,50 +26,51 @@ class ColocationRequests {
   using RangeDescriptor = type::v1::RangeDescriptor;
 
   static constexpr size_t kMax = 8;
-  // Without a confirmation a wish ends; longer than the first pauses after merges that failed.
-  static constexpr consensus::Duration kUnconfirmedMax = std::chrono::minutes(2);
-  // Somebody should look so often whether it is still wanted.
-  static constexpr consensus::Duration kLookEach = std::chrono::seconds(5);
-  // A wish that was not fulfilled in this time ends, and the left range rests.
-  static constexpr consensus::Duration kStandMax = std::chrono::minutes(10);
-  static constexpr consensus::Duration kRest = std::chrono::minutes(30);
+  // A request expires unless it is renewed in this time, which outlasts the pause after a failed
+  // merge.
+  static constexpr consensus::Duration kRenewalTimeout = std::chrono::minutes(2);
+  // The owner should check this often whether the merge is still wanted.
+  static constexpr consensus::Duration kRecheckInterval = std::chrono::seconds(5);
+  // A request expires after this time in any case. Its left range must then wait for kCooldown.
+  static constexpr consensus::Duration kLifetimeMax = std::chrono::minutes(10);
+  static constexpr consensus::Duration kCooldown = std::chrono::minutes(30);
 
-  // The merge is wanted now. Begins a wish if none of these two stands and there is a place for it;
-  // true if it did.
-  bool Confirm(Instant now, const RangeDescriptor& left, const RangeDescriptor& right,
-               const std::string& reason);
-  // It is not wanted any more, or has happened.
-  void Drop(uint64_t left_range_id) { wishes_.erase(left_range_id); }
+  // Renews the request for these two ranges, or adds one if there is room. Returns true if it added
+  // one.
+  bool AddOrRenew(Instant now, const RangeDescriptor& left, const RangeDescriptor& right,
+                  const std::string& reason);
+  // Ends a request whose merge has happened or is no longer wanted.
+  void Drop(uint64_t left_range_id) { requests_.erase(left_range_id); }
 
-  // A wish of exactly these two, with these bounds, stands.
-  bool Stands(Instant now, const RangeDescriptor& left, const RangeDescriptor& right) const;
-  // Whether Confirm would find a wish of the left range, or a place for one.
-  bool HasPlace(Instant now, uint64_t left_range_id) const;
+  // Returns true if a request for exactly these two ranges and bounds is active.
+  bool IsActive(Instant now, const RangeDescriptor& left, const RangeDescriptor& right) const;
+  // Returns true if the left range has a request, or may add one.
+  bool HasRoom(Instant now, uint64_t left_range_id) const;
 
-  // Left ranges to be looked at again; each is named once in kLookEach. Ends what has stood or gone
-  // unconfirmed for too long.
+  // Removes expired requests, and returns the left ranges that are due for a check. Each is
+  // returned once in kRecheckInterval.
   std::vector<uint64_t> TakeDue(Instant now);
   std::vector<type::v1::MergeWish> List(Instant now) const;
 
  private:
-  void End(Instant now);
+  void RemoveExpired(Instant now);
 
-  struct Wish {
+  struct Request {
     uint64_t right_range_id = 0;
-    std::string middle_key;  // Where the left one ends.
+    std::string middle_key;  // The end key of the left range.
     std::string end_key;
     Instant since;
-    Instant confirmed;
-    Instant looked_at;
+    Instant renewed_at;
+    Instant checked_at;
     std::string reason;
 
-    bool HasEnded(Instant now) const {
-      return now >= since + kStandMax || now >= confirmed + kUnconfirmedMax;
+    bool HasExpired(Instant now) const {
+      return now >= since + kLifetimeMax || now >= renewed_at + kRenewalTimeout;
     }
   };
 
-  std::map<uint64_t, Wish> wishes_;          // By left range.
-  std::map<uint64_t, Instant> rests_until_;  // Left ranges.
+  std::map<uint64_t, Request> requests_;        // The key is the id of the left range.
+  std::map<uint64_t, Instant> cooldown_until_;  // The key is the id of the left range.
 };
 
 }  // namespace rasputin::server

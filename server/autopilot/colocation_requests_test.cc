@@ -1,4 +1,4 @@
-// When a wish stands, vouches, ends and rests.
+// Tests when a colocation request is active, when it expires, and its cooldown.
 
 #include "server/autopilot/colocation_requests.h"
 
@@ -22,20 +22,20 @@ type::v1::RangeDescriptor Range(uint64_t id, const std::string& start, const std
   return range;
 }
 
-struct MergeWishesTest : testing::Test {
-  bool Confirm() { return wishes.Confirm(now, left, right, "both are small"); }
+struct ColocationRequestsTest : testing::Test {
+  bool AddOrRenew() { return requests.AddOrRenew(now, left, right, "both are small"); }
 
-  ColocationRequests wishes;
+  ColocationRequests requests;
   Instant now{seconds(1000)};
   type::v1::RangeDescriptor left = Range(7, "a", "m");
   type::v1::RangeDescriptor right = Range(8, "m", "z");
 };
 
-TEST_F(MergeWishesTest, IsNewsOnceAndIsReportedWithItsAge) {
-  EXPECT_TRUE(Confirm());
+TEST_F(ColocationRequestsTest, IsAddedOnceAndIsReportedWithItsAge) {
+  EXPECT_TRUE(AddOrRenew());
   now += seconds(3);
-  EXPECT_FALSE(Confirm());
-  const auto list = wishes.List(now);
+  EXPECT_FALSE(AddOrRenew());
+  const auto list = requests.List(now);
   ASSERT_EQ(list.size(), 1u);
   EXPECT_EQ(list[0].left_range_id(), 7u);
   EXPECT_EQ(list[0].right_range_id(), 8u);
@@ -43,57 +43,57 @@ TEST_F(MergeWishesTest, IsNewsOnceAndIsReportedWithItsAge) {
   EXPECT_EQ(list[0].reason(), "both are small");
 }
 
-TEST_F(MergeWishesTest, StandsOnlyForTheBoundsThatItWasMadeFor) {
-  Confirm();
-  EXPECT_TRUE(wishes.Stands(now, left, right));
-  EXPECT_FALSE(wishes.Stands(now, left, Range(9, "m", "z")));
-  EXPECT_FALSE(wishes.Stands(now, left, Range(8, "m", "t"))) << "the right range has split";
-  EXPECT_FALSE(wishes.Stands(now, Range(7, "a", "k"), Range(8, "m", "z")));
+TEST_F(ColocationRequestsTest, IsActiveOnlyForTheBoundsThatItWasMadeFor) {
+  AddOrRenew();
+  EXPECT_TRUE(requests.IsActive(now, left, right));
+  EXPECT_FALSE(requests.IsActive(now, left, Range(9, "m", "z")));
+  EXPECT_FALSE(requests.IsActive(now, left, Range(8, "m", "t"))) << "the right range has split";
+  EXPECT_FALSE(requests.IsActive(now, Range(7, "a", "k"), Range(8, "m", "z")));
   right = Range(8, "m", "t");
-  EXPECT_TRUE(Confirm()) << "it begins anew";
-  wishes.Drop(7);
-  EXPECT_FALSE(wishes.Stands(now, left, right));
-  EXPECT_TRUE(wishes.List(now).empty());
+  EXPECT_TRUE(AddOrRenew()) << "it begins anew";
+  requests.Drop(7);
+  EXPECT_FALSE(requests.IsActive(now, left, right));
+  EXPECT_TRUE(requests.List(now).empty());
 }
 
-TEST_F(MergeWishesTest, EndsIfNobodyConfirmsIt) {
-  Confirm();
-  now += ColocationRequests::kUnconfirmedMax;
-  EXPECT_FALSE(wishes.Stands(now, left, right));
-  EXPECT_TRUE(wishes.List(now).empty());
-  EXPECT_TRUE(wishes.TakeDue(now).empty());
-  EXPECT_TRUE(Confirm()) << "it does not rest";
+TEST_F(ColocationRequestsTest, ExpiresUnlessItIsRenewed) {
+  AddOrRenew();
+  now += ColocationRequests::kRenewalTimeout;
+  EXPECT_FALSE(requests.IsActive(now, left, right));
+  EXPECT_TRUE(requests.List(now).empty());
+  EXPECT_TRUE(requests.TakeDue(now).empty());
+  EXPECT_TRUE(AddOrRenew()) << "it does not rest";
 }
 
-TEST_F(MergeWishesTest, IsLookedAtAgainEveryFewSeconds) {
-  Confirm();
-  EXPECT_TRUE(wishes.TakeDue(now + seconds(4)).empty());
-  EXPECT_EQ(wishes.TakeDue(now + seconds(5)), std::vector<uint64_t>{7});
-  EXPECT_TRUE(wishes.TakeDue(now + seconds(6)).empty());
+TEST_F(ColocationRequestsTest, IsLookedAtAgainEveryFewSeconds) {
+  AddOrRenew();
+  EXPECT_TRUE(requests.TakeDue(now + seconds(4)).empty());
+  EXPECT_EQ(requests.TakeDue(now + seconds(5)), std::vector<uint64_t>{7});
+  EXPECT_TRUE(requests.TakeDue(now + seconds(6)).empty());
 }
 
-TEST_F(MergeWishesTest, EndsAfterTenMinutesAllTheSameAndRests) {
-  Confirm();
+TEST_F(ColocationRequestsTest, ExpiresAfterTenMinutesAndCoolsDown) {
+  AddOrRenew();
   const Instant began = now;
-  for (; now < began + ColocationRequests::kStandMax; now += minutes(1))
-    EXPECT_EQ(Confirm(), false);
-  EXPECT_TRUE(wishes.TakeDue(now).empty());
-  EXPECT_TRUE(wishes.List(now).empty());
-  EXPECT_FALSE(wishes.HasPlace(now, 7));
-  EXPECT_FALSE(Confirm());
-  now += ColocationRequests::kRest;
-  EXPECT_TRUE(wishes.HasPlace(now, 7));
-  EXPECT_TRUE(Confirm());
+  for (; now < began + ColocationRequests::kLifetimeMax; now += minutes(1))
+    EXPECT_EQ(AddOrRenew(), false);
+  EXPECT_TRUE(requests.TakeDue(now).empty());
+  EXPECT_TRUE(requests.List(now).empty());
+  EXPECT_FALSE(requests.HasRoom(now, 7));
+  EXPECT_FALSE(AddOrRenew());
+  now += ColocationRequests::kCooldown;
+  EXPECT_TRUE(requests.HasRoom(now, 7));
+  EXPECT_TRUE(AddOrRenew());
 }
 
-TEST_F(MergeWishesTest, AreFew) {
+TEST_F(ColocationRequestsTest, AreLimitedInNumber) {
   for (uint64_t id = 100; id < 100 + ColocationRequests::kMax; ++id) {
-    EXPECT_TRUE(wishes.Confirm(now, Range(id, "a", "m"), right, ""));
+    EXPECT_TRUE(requests.AddOrRenew(now, Range(id, "a", "m"), right, ""));
   }
-  EXPECT_FALSE(wishes.HasPlace(now, 7));
-  EXPECT_FALSE(Confirm());
-  EXPECT_EQ(wishes.List(now).size(), ColocationRequests::kMax);
-  EXPECT_TRUE(wishes.HasPlace(now, 100));
+  EXPECT_FALSE(requests.HasRoom(now, 7));
+  EXPECT_FALSE(AddOrRenew());
+  EXPECT_EQ(requests.List(now).size(), ColocationRequests::kMax);
+  EXPECT_TRUE(requests.HasRoom(now, 100));
 }
 
 }  // namespace

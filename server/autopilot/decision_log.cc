@@ -14,8 +14,8 @@ bool IsNotTaken(const type::v1::Decision& decision) {
   return decision.outcome() == type::v1::DECISION_OUTCOME_NOT_TAKEN;
 }
 
-// The reason without its figures.
-std::string ShapeOf(const std::string& reason) {
+// Returns the reason without its figures.
+std::string WithoutFigures(const std::string& reason) {
   std::string shape;
   for (const char c : reason) {
     if ((c < '0' || c > '9') && c != '.' && c != ',') shape.push_back(c);
@@ -31,10 +31,10 @@ bool DecisionLog::Add(Decision decision) {
     const auto same = std::find_if(newest_.begin(), newest_.end(), [&](const Decision& one) {
       return one.range_id() == decision.range_id() && one.kind() == decision.kind();
     });
-    const bool told = same != newest_.end() && IsNotTaken(*same) &&
-                      decision.at_ms() < same->at_ms() + kRepeatMs &&
-                      ShapeOf(same->reason()) == ShapeOf(decision.reason());
-    if (told) {
+    const bool repeated = same != newest_.end() && IsNotTaken(*same) &&
+                          decision.at_ms() < same->at_ms() + kRepeatMs &&
+                          WithoutFigures(same->reason()) == WithoutFigures(decision.reason());
+    if (repeated) {
       Remember(decision);
       return false;
     }
@@ -45,25 +45,25 @@ bool DecisionLog::Add(Decision decision) {
   return true;
 }
 
-void DecisionLog::AddUsual(Decision decision) {
+void DecisionLog::AddRoutine(Decision decision) {
   decision.set_store_id(store_id_);
-  std::deque<Decision>& usual = usual_.Touch(decision.range_id())->decisions;
-  usual.assign(1, std::move(decision));
+  std::deque<Decision>& routine = routine_.Touch(decision.range_id())->decisions;
+  routine.assign(1, std::move(decision));
 }
 
-void DecisionLog::AddQuietly(Decision decision) {
+void DecisionLog::AddToRangeOnly(Decision decision) {
   decision.set_store_id(store_id_);
   Remember(decision);
 }
 
-DecisionLog::OfOneRange* DecisionLog::Lately::Touch(uint64_t range_id) {
+DecisionLog::RangeHistory* DecisionLog::RecentRanges::Touch(uint64_t range_id) {
   const auto it = ranges.find(range_id);
   if (it != ranges.end()) {
     order.splice(order.begin(), order, it->second.place);
     return &it->second;
   }
   order.push_front(range_id);
-  OfOneRange& added = ranges[range_id];
+  RangeHistory& added = ranges[range_id];
   added.place = order.begin();
   if (ranges.size() > kRangesMax) {
     ranges.erase(order.back());
@@ -72,7 +72,7 @@ DecisionLog::OfOneRange* DecisionLog::Lately::Touch(uint64_t range_id) {
   return &ranges.at(range_id);
 }
 
-std::vector<type::v1::Decision> DecisionLog::Lately::OfRange(uint64_t range_id) const {
+std::vector<type::v1::Decision> DecisionLog::RecentRanges::OfRange(uint64_t range_id) const {
   const auto it = ranges.find(range_id);
   if (it == ranges.end()) return {};
   return {it->second.decisions.begin(), it->second.decisions.end()};
@@ -88,7 +88,7 @@ void DecisionLog::Remember(const Decision& decision) {
     if (last != decisions.end() && IsNotTaken(*last)) decisions.erase(last);
   }
   decisions.push_front(decision);
-  if (decisions.size() > kOfRangeMax) decisions.pop_back();
+  if (decisions.size() > kPerRangeMax) decisions.pop_back();
 }
 
 std::vector<type::v1::Decision> DecisionLog::Newest(size_t max) const {
@@ -97,8 +97,8 @@ std::vector<type::v1::Decision> DecisionLog::Newest(size_t max) const {
 
 std::vector<type::v1::Decision> DecisionLog::OfRange(uint64_t range_id) const {
   std::vector<Decision> decisions = decided_.OfRange(range_id);
-  for (const Decision& usual : usual_.OfRange(range_id)) {
-    PutNotTaken(usual, &decisions);
+  for (const Decision& routine : routine_.OfRange(range_id)) {
+    PutNotTaken(routine, &decisions);
   }
   return decisions;
 }

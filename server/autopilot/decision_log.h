@@ -1,10 +1,10 @@
-// What this store decided by itself lately, and why: for whoever asks, the log and the counters.
+// Keeps this store's recent automatic decisions with their reasons, for operators.
 //
-// Bounded: the newest decisions of the store, and of each range the last ones of each kind, the
-// ranges least recently decided about being forgotten first. What is usual (too large to be merged)
-// is said of most ranges all the time, and displaces nothing else. What is decided not to be done
-// would be decided again every second: it is told once, and again when the reason is another or a
-// minute has passed. Not thread-safe.
+// It holds the newest decisions of the store and the last few of each range. The range with the
+// oldest last decision is forgotten first. *Routine* refusals, such as "too large to merge", apply
+// to most ranges all the time, so they are kept apart and displace nothing else. Any other refusal
+// recurs every second. It counts as new only if its reason has changed or a minute has passed. The
+// class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_AUTOPILOT_DECISION_LOG_H_
 #define RASPUTIN_SERVER_AUTOPILOT_DECISION_LOG_H_
@@ -25,50 +25,49 @@ class DecisionLog {
  public:
   using Decision = type::v1::Decision;
 
-  // The newest of the store, and ranges whose last decisions are kept.
+  // These limit the store's list of decisions, and the number of ranges that have a history.
   static constexpr size_t kNewestMax = 256;
   static constexpr size_t kRangesMax = 1024;
-  // Of one range.
-  static constexpr size_t kOfRangeMax = 8;
+  // This limits the history of one range.
+  static constexpr size_t kPerRangeMax = 8;
 
   explicit DecisionLog(uint64_t store_id) : store_id_(store_id) {}
 
-  // Sets the store. True: it is news, to be told.
+  // Records a decision under this store's id. Returns true if it is new and should be announced.
   bool Add(Decision decision);
-  // For one that is not taken because of what is usual (too young, too large): the last one of the
-  // range is kept, beside what Add keeps, and it is never news.
-  void AddUsual(Decision decision);
-  // Of the range alone, and no news: it was told of another one.
-  void AddQuietly(Decision decision);
+  // Records a routine refusal. Only the last one of each range is kept.
+  void AddRoutine(Decision decision);
+  // Records a decision only in its range's history, because it was announced for another range.
+  void AddToRangeOnly(Decision decision);
 
-  // Newest first.
+  // Both return the newest decision first.
   std::vector<Decision> Newest(size_t max) const;
   std::vector<Decision> OfRange(uint64_t range_id) const;
-  // Into decisions of one range, newest first: instead of older ones of its kind that were not
-  // taken either.
+  // Inserts a refusal into one range's decisions, which are ordered newest first. It replaces older
+  // refusals of its kind.
   static void PutNotTaken(const Decision& decision, std::vector<Decision>* decisions);
 
  private:
-  struct OfOneRange {
-    std::deque<Decision> decisions;  // Newest first.
+  struct RangeHistory {
+    std::deque<Decision> decisions;  // The newest comes first.
     std::list<uint64_t>::iterator place;
   };
-  // Of at most kRangesMax ranges.
-  struct Lately {
-    OfOneRange* Touch(uint64_t range_id);
+  // The histories of at most kRangesMax ranges.
+  struct RecentRanges {
+    RangeHistory* Touch(uint64_t range_id);
     std::vector<Decision> OfRange(uint64_t range_id) const;
 
-    absl::flat_hash_map<uint64_t, OfOneRange> ranges;  // Looked up only, never iterated.
-    std::list<uint64_t> order;  // Of `ranges`: the most recently decided about first.
+    absl::flat_hash_map<uint64_t, RangeHistory> ranges;  // This map is never iterated.
+    std::list<uint64_t> order;  // The most recently used range comes first.
   };
 
-  // Replaces a decision of the same kind that was not taken either.
+  // Adds a decision to its range's history. A refusal replaces a preceding refusal of its kind.
   void Remember(const Decision& decision);
 
   const uint64_t store_id_;
-  std::deque<Decision> newest_;  // Newest first.
-  Lately decided_;
-  Lately usual_;  // One of each range.
+  std::deque<Decision> newest_;  // The newest comes first.
+  RecentRanges decided_;
+  RecentRanges routine_;  // Holds one decision for each range.
 };
 
 }  // namespace rasputin::server

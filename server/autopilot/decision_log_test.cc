@@ -1,4 +1,4 @@
-// What is kept of decisions, and what is told again.
+// Tests which decisions are kept, and which count as new.
 
 #include "server/autopilot/decision_log.h"
 
@@ -11,8 +11,9 @@ namespace {
 
 using type::v1::Decision;
 
-Decision Of(uint64_t range, type::v1::DecisionKind kind, type::v1::DecisionOutcome outcome,
-            const std::string& reason, uint64_t at_ms) {
+Decision MakeDecision(uint64_t range, type::v1::DecisionKind kind,
+                      type::v1::DecisionOutcome outcome, const std::string& reason,
+                      uint64_t at_ms) {
   Decision decision;
   decision.set_range_id(range);
   decision.set_kind(kind);
@@ -23,8 +24,8 @@ Decision Of(uint64_t range, type::v1::DecisionKind kind, type::v1::DecisionOutco
 }
 
 Decision NotSplit(uint64_t range, const std::string& reason, uint64_t at_ms) {
-  return Of(range, type::v1::DECISION_KIND_SPLIT, type::v1::DECISION_OUTCOME_NOT_TAKEN, reason,
-            at_ms);
+  return MakeDecision(range, type::v1::DECISION_KIND_SPLIT, type::v1::DECISION_OUTCOME_NOT_TAKEN,
+                      reason, at_ms);
 }
 
 TEST(DecisionLog, TellsWhatIsNotDoneOnceAMinuteOrWhenTheReasonIsAnother) {
@@ -50,12 +51,12 @@ TEST(DecisionLog, KeepsTheLastFiguresThoughTheyAreNoNews) {
 
 TEST(DecisionLog, KeepsWhatWasDoneBesideWhatWasNot) {
   DecisionLog log(1);
-  log.Add(Of(7, type::v1::DECISION_KIND_SPLIT, type::v1::DECISION_OUTCOME_BEGUN, "a", 1));
-  log.Add(Of(7, type::v1::DECISION_KIND_SPLIT, type::v1::DECISION_OUTCOME_DONE, "a", 2));
-  log.AddUsual(
-      Of(7, type::v1::DECISION_KIND_MERGE, type::v1::DECISION_OUTCOME_NOT_TAKEN, "young", 3));
-  log.AddUsual(
-      Of(7, type::v1::DECISION_KIND_MERGE, type::v1::DECISION_OUTCOME_NOT_TAKEN, "young", 4));
+  log.Add(MakeDecision(7, type::v1::DECISION_KIND_SPLIT, type::v1::DECISION_OUTCOME_BEGUN, "a", 1));
+  log.Add(MakeDecision(7, type::v1::DECISION_KIND_SPLIT, type::v1::DECISION_OUTCOME_DONE, "a", 2));
+  log.AddRoutine(MakeDecision(7, type::v1::DECISION_KIND_MERGE,
+                              type::v1::DECISION_OUTCOME_NOT_TAKEN, "young", 3));
+  log.AddRoutine(MakeDecision(7, type::v1::DECISION_KIND_MERGE,
+                              type::v1::DECISION_OUTCOME_NOT_TAKEN, "young", 4));
   const auto decisions = log.OfRange(7);
   ASSERT_EQ(decisions.size(), 3u);
   EXPECT_EQ(decisions[0].at_ms(), 4u);
@@ -65,13 +66,14 @@ TEST(DecisionLog, KeepsWhatWasDoneBesideWhatWasNot) {
   EXPECT_EQ(log.Newest(1)[0].at_ms(), 2u);
 }
 
-TEST(DecisionLog, WhatIsUsualDisplacesNothing) {
+TEST(DecisionLog, RoutineRefusalsDisplaceNothing) {
   DecisionLog log(1);
-  log.Add(Of(1, type::v1::DECISION_KIND_SPLIT, type::v1::DECISION_OUTCOME_DONE, "a", 1));
-  log.AddQuietly(Of(2, type::v1::DECISION_KIND_SPLIT, type::v1::DECISION_OUTCOME_DONE, "a", 1));
+  log.Add(MakeDecision(1, type::v1::DECISION_KIND_SPLIT, type::v1::DECISION_OUTCOME_DONE, "a", 1));
+  log.AddToRangeOnly(
+      MakeDecision(2, type::v1::DECISION_KIND_SPLIT, type::v1::DECISION_OUTCOME_DONE, "a", 1));
   for (uint64_t range = 1; range <= 3 * DecisionLog::kRangesMax; ++range) {
-    log.AddUsual(
-        Of(range, type::v1::DECISION_KIND_MERGE, type::v1::DECISION_OUTCOME_NOT_TAKEN, "young", 2));
+    log.AddRoutine(MakeDecision(range, type::v1::DECISION_KIND_MERGE,
+                                type::v1::DECISION_OUTCOME_NOT_TAKEN, "young", 2));
   }
   EXPECT_EQ(log.OfRange(1).size(), 1u);
   EXPECT_EQ(log.OfRange(2).size(), 1u);
@@ -91,9 +93,10 @@ TEST(DecisionLog, ForgetsTheOldestDecisionsAndTheRangesLeastRecentlyDecidedAbout
   EXPECT_TRUE(log.OfRange(2).empty());
   EXPECT_EQ(log.OfRange(3).size(), 1u);
   for (uint64_t i = 0; i < 100; ++i) {
-    log.Add(Of(3, type::v1::DECISION_KIND_SPLIT, type::v1::DECISION_OUTCOME_FAILED, "f", i));
+    log.Add(
+        MakeDecision(3, type::v1::DECISION_KIND_SPLIT, type::v1::DECISION_OUTCOME_FAILED, "f", i));
   }
-  EXPECT_EQ(log.OfRange(3).size(), DecisionLog::kOfRangeMax);
+  EXPECT_EQ(log.OfRange(3).size(), DecisionLog::kPerRangeMax);
 }
 
 }  // namespace

@@ -13,7 +13,7 @@ using range::Outcome;
 namespace {
 
 constexpr Duration kPeriod = std::chrono::seconds(10);
-// From the look that found it: whoever has begun it has ended by then.
+// This counts from the read that first saw the mark. The original call has ended by then.
 constexpr Duration kDropAfter = std::chrono::seconds(80);
 constexpr Duration kDropDuration = std::chrono::seconds(60);
 constexpr Duration kReadDuration = std::chrono::seconds(10);
@@ -29,34 +29,34 @@ void DropWatch::OnLeader(RangeId range, StoreId leader) {
 
 bool DropWatch::Run(const ClockReading& now) {
   if (!HasWork()) return false;
-  in_charge_ = leads_;
-  ++term_;
+  active_ = leads_;
+  ++epoch_;
   due_.clear();
-  goes_on_ = false;
-  if (in_charge_) LookLater(now);
+  resuming_ = false;
+  if (active_) ScheduleRead(now);
   return true;
 }
 
-void DropWatch::LookLater(const ClockReading& now) {
-  dispatcher_->After(now, kPeriod, [this, term = term_](const ClockReading& when) {
-    if (term == term_ && in_charge_) Look(when);
+void DropWatch::ScheduleRead(const ClockReading& now) {
+  dispatcher_->After(now, kPeriod, [this, epoch = epoch_](const ClockReading& when) {
+    if (epoch == epoch_ && active_) ReadCollections(when);
   });
 }
 
-void DropWatch::Look(const ClockReading& now) {
+void DropWatch::ReadCollections(const ClockReading& now) {
   meta_->ReadCollections(
       now, now.boot + kReadDuration,
-      [this, term = term_](const ClockReading& when, const RangeAnswer& answer,
-                           const std::vector<type::v1::Collection>& collections) {
-        if (term != term_ || !in_charge_) return;
-        if (answer.response.outcome == Outcome::kOk) GoOn(when, collections);
-        LookLater(when);
+      [this, epoch = epoch_](const ClockReading& when, const RangeAnswer& answer,
+                             const std::vector<type::v1::Collection>& collections) {
+        if (epoch != epoch_ || !active_) return;
+        if (answer.response.outcome == Outcome::kOk) ResumeOverdue(when, collections);
+        ScheduleRead(when);
       });
 }
 
-// By id: the name may be another collection's by the time the range is asked.
-void DropWatch::GoOn(const ClockReading& now,
-                     const std::vector<type::v1::Collection>& collections) {
+// Drops are resumed by id, because the name may belong to a new collection by then.
+void DropWatch::ResumeOverdue(const ClockReading& now,
+                              const std::vector<type::v1::Collection>& collections) {
   std::map<uint64_t, Instant> due;
   for (const type::v1::Collection& one : collections) {
     if (!one.dropping()) continue;
@@ -64,13 +64,13 @@ void DropWatch::GoOn(const ClockReading& now,
     const auto known = due_.find(id);
     const Instant at = known == due_.end() ? now.boot + kDropAfter : known->second;
     due[id] = at;
-    if (now.boot < at || goes_on_) continue;
+    if (now.boot < at || resuming_) continue;
     due[id] = now.boot + kDropAfter;
-    goes_on_ = true;
-    dropper_->GoOnWith(now, id, now.boot + kDropDuration,
-                       [this, term = term_](const ClockReading&, const RangeAnswer&, uint64_t) {
-                         if (term == term_) goes_on_ = false;
-                       });
+    resuming_ = true;
+    dropper_->Resume(now, id, now.boot + kDropDuration,
+                     [this, epoch = epoch_](const ClockReading&, const RangeAnswer&, uint64_t) {
+                       if (epoch == epoch_) resuming_ = false;
+                     });
   }
   due_ = std::move(due);
 }

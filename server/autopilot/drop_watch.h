@@ -1,9 +1,9 @@
-// Goes on with drops of collections that nobody finishes, while this store leads the meta range.
+// Finishes interrupted drops of collections while this store leads the meta range.
 //
-// Whoever was asked to drop a collection may have crashed, or its call have ended, with ranges left
-// to be emptied: the collection stays marked in the meta range. Reads the list every 10 s, and goes
-// on with what has been on it for 80 s. Two of them at once, for the time of a change of leaders,
-// cost repeated steps. Not thread-safe.
+// If the node that drops a collection crashes or runs out of time, the collection stays marked in
+// the meta range. This class reads the collections every 10 s, and resumes a drop that has been
+// marked for 80 s. During a change of leader two nodes may do so at once, which only repeats steps.
+// The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_AUTOPILOT_DROP_WATCH_H_
 #define RASPUTIN_SERVER_AUTOPILOT_DROP_WATCH_H_
@@ -22,27 +22,27 @@ class DropWatch {
  public:
   DropWatch(MetaClient* meta, Dispatcher* dispatcher, CollectionDropper* dropper);
 
-  // See range::Observer; may be called within the store's turn.
+  // Takes the event of range::Observer. It may be called within the store's turn.
   void OnLeader(RangeId range, StoreId leader);
 
-  // Begins or ends; true if it did.
+  // Starts or stops watching after a change of leadership, and returns whether it did.
   bool Run(const ClockReading& now);
-  bool HasWork() const { return leads_ != in_charge_; }
+  bool HasWork() const { return leads_ != active_; }
 
  private:
-  void LookLater(const ClockReading& now);
-  void Look(const ClockReading& now);
-  // With those that were on the list for long enough.
-  void GoOn(const ClockReading& now, const std::vector<type::v1::Collection>& collections);
+  void ScheduleRead(const ClockReading& now);
+  void ReadCollections(const ClockReading& now);
+  // Resumes a drop that has been marked for long enough.
+  void ResumeOverdue(const ClockReading& now, const std::vector<type::v1::Collection>& collections);
 
   MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   CollectionDropper* const dropper_;
-  bool leads_ = false;               // By the last word of the store.
-  bool in_charge_ = false;           // Follows leads_ at the next Run.
-  uint64_t term_ = 0;                // Of being in charge: what an earlier one has begun ends.
-  std::map<uint64_t, Instant> due_;  // When to go on with each, unless it is gone by then.
-  bool goes_on_ = false;             // With one of them: one at a time.
+  bool leads_ = false;   // The store last reported that it leads the meta range.
+  bool active_ = false;  // Follows leads_ at the next Run.
+  uint64_t epoch_ = 0;   // Grows with each start and stop, so that older callbacks do nothing.
+  std::map<uint64_t, Instant> due_;  // When to resume each drop, by collection id.
+  bool resuming_ = false;            // Only one drop is resumed at a time.
 };
 
 }  // namespace rasputin::server

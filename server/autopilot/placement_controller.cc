@@ -1,7 +1,7 @@
-// Rounds and moves; see placement_controller.h. Not thread-safe.
+// See placement_controller.h.
 //
-// A round is a chain of reads, so its steps are in the order in which they stand here. Everything
-// that is asked for comes back with the term in which it was asked.
+// A round is a chain of reads, whose steps stand here in order. Every callback carries the epoch in
+// which it was created, and does nothing in a later one.
 
 #include "server/autopilot/placement_controller.h"
 
@@ -24,27 +24,27 @@ namespace {
 
 constexpr uint32_t kRowsPerRead = 1000;
 constexpr Duration kReadDuration = std::chrono::seconds(5);
-// While something moves, is to move or is missing, and otherwise.
+// The pause between rounds depends on IsBusy.
 constexpr Duration kRoundBusy = std::chrono::seconds(1);
 constexpr Duration kRoundIdle = std::chrono::seconds(2);
 // Moves that end together are followed by one round.
 constexpr Duration kRoundAfterMove = std::chrono::milliseconds(100);
 constexpr Duration kLoadsBusy = std::chrono::seconds(1);
 constexpr Duration kLoadsIdle = std::chrono::seconds(5);
-// Who is slower does not answer.
+// A store that takes longer counts as not answering.
 constexpr Duration kLoadDuration = std::chrono::seconds(2);
-// Moves are begun by answers to questions that are no older.
+// Moves start only from load reports that were requested within this time.
 constexpr Duration kAnswerAgeMax = std::chrono::milliseconds(700);
-// Without an answer of every store, a new controller begins all the same after so long.
+// A new controller waits at most this long for all stores to answer.
 constexpr Duration kFirstLoadsMax = std::chrono::seconds(3);
-// Some rules wait for time to pass.
+// A plan is made this often even without changes, because some rules depend on time.
 constexpr Duration kPlanAnyway = std::chrono::seconds(10);
-// A large copy takes as long as it takes; what broke off is gone on with.
+// Copying a large range may take longer. A later round then continues the change.
 constexpr Duration kChangeDuration = std::chrono::minutes(10);
 constexpr Duration kTransferDuration = std::chrono::seconds(10);
-// A range whose move failed rests, twice as long each time.
-constexpr Duration kRestMin = std::chrono::seconds(2);
-constexpr Duration kRestMax = std::chrono::minutes(2);
+// After a failed move the range is left alone, twice as long after each further failure.
+constexpr Duration kBackoffMin = std::chrono::seconds(2);
+constexpr Duration kBackoffMax = std::chrono::minutes(2);
 constexpr size_t kDoneMax = 100;
 
 constexpr int kMutantRemovesFirst = 80;
@@ -54,14 +54,14 @@ constexpr int kMutantMembersAssumed = 83;
 
 }  // namespace
 
-struct PlacementController::Running final : CallCompletion {
-  Running(uint64_t running_id, std::vector<Ended>* sink) : id(running_id), ended(sink) {}
+struct PlacementController::RunningMove final : CallCompletion {
+  RunningMove(uint64_t running_id, std::vector<EndedMove>* sink) : id(running_id), ended(sink) {}
 
   bool Page(absl::Cord) override { return true; }
   void Done(CallResult result) override { ended->push_back({id, std::move(result)}); }
 
   const uint64_t id;
-  std::vector<Ended>* const ended;
+  std::vector<EndedMove>* const ended;
   PlacementMove move;
   Decision decision;
   CallId call = 0;
@@ -89,33 +89,33 @@ void PlacementController::OnLeader(RangeId range, StoreId leader) {
 }
 
 bool PlacementController::HasWork() const {
-  return leads_ != in_charge_ || !ended_.empty() || (round_wanted_ && !round_busy_);
+  return leads_ != active_ || !ended_.empty() || (round_wanted_ && !round_busy_);
 }
 
 bool PlacementController::Run(const ClockReading& now) {
   if (!HasWork()) return false;
-  if (leads_ != in_charge_) {
+  if (leads_ != active_) {
     if (leads_) {
-      Begin(now);
+      Activate(now);
     } else {
-      End();
+      Deactivate();
     }
   }
-  for (const Ended& ended : std::exchange(ended_, {})) OnEnded(now, ended);
+  for (const EndedMove& ended : std::exchange(ended_, {})) OnMoveEnded(now, ended);
   if (round_wanted_ && !round_busy_) StartRound(now);
   return true;
 }
 
-void PlacementController::Begin(const ClockReading& now) {
-  in_charge_ = true;
-  ++term_;
+void PlacementController::Activate(const ClockReading& now) {
+  active_ = true;
+  ++epoch_;
   began_ = now.boot;
   view_ = PlacementView();
-  change_ = 0;
+  feed_position_ = 0;
   plan_ = {};
   loads_asked_ = Instant::min();
   planned_at_ = Instant::min();
-  rest_ends_ = now.boot;
+  backoff_ends_ = now.boot;
   load_awaited_.clear();
   awaiting_ = false;
   failures_.clear();
@@ -124,18 +124,18 @@ void PlacementController::Begin(const ClockReading& now) {
   round_wanted_ = options_.placement;
 }
 
-// What is under way is left as it is: the next controller finds it in the directory.
-void PlacementController::End() {
-  in_charge_ = false;
+// Running moves are not undone. The next controller finds them in the directory.
+void PlacementController::Deactivate() {
+  active_ = false;
   round_wanted_ = false;
   for (const auto& [id, running] : running_) calls_->Cancel(running->call);
   running_.clear();
   ended_.clear();
 }
 
-bool PlacementController::GoesOn(const ClockReading& now, uint64_t term,
-                                 const RangeAnswer& answer) {
-  if (term != term_ || !in_charge_) return false;
+bool PlacementController::RoundContinues(const ClockReading& now, uint64_t epoch,
+                                         const RangeAnswer& answer) {
+  if (epoch != epoch_ || !active_) return false;
   if (answer.response.outcome == Outcome::kOk) return true;
   EndRound(now);
   return false;
@@ -145,9 +145,9 @@ void PlacementController::Query(const ClockReading& now, const storage::v1::Meta
                                 Read read) {
   meta_->Query(
       now, query, now.boot + kReadDuration,
-      [this, term = term_, read = std::move(read)](const ClockReading& when, RangeAnswer answer,
-                                                   storage::v1::MetaQueryResult result) {
-        if (GoesOn(when, term, answer)) read(when, std::move(result));
+      [this, epoch = epoch_, read = std::move(read)](const ClockReading& when, RangeAnswer answer,
+                                                     storage::v1::MetaQueryResult result) {
+        if (RoundContinues(when, epoch, answer)) read(when, std::move(result));
       });
 }
 
@@ -161,17 +161,17 @@ void PlacementController::StartRound(const ClockReading& now) {
 
 void PlacementController::ReadChanges(const ClockReading& now) {
   storage::v1::MetaQuery query;
-  query.set_changes_after(change_);
+  query.set_changes_after(feed_position_);
   query.set_limit(kRowsPerRead);
   Query(now, query, [this](const ClockReading& when, storage::v1::MetaQueryResult result) {
     view_.OnChanges(when, result);
     const std::string next = result.everything() ? MetaClient::NextKey(result) : "";
     if (!next.empty()) {
-      // A part of everything is not to be gone on from: the round may end before the last page.
-      change_ = 0;
+      // If the round fails before the last page, the next one must read everything again.
+      feed_position_ = 0;
       return ReadRanges(when, next, result.last_change());
     }
-    change_ = result.last_change();
+    feed_position_ = result.last_change();
     if (result.more()) return ReadChanges(when);
     ReadStores(when);
   });
@@ -182,15 +182,15 @@ void PlacementController::ReadRanges(const ClockReading& now, const std::string&
   MetaClient::RangeWalk walk;
   walk.from = from;
   walk.read_duration = kReadDuration;
-  walk.page = [this, term = term_](const ClockReading& when,
-                                   const storage::v1::MetaQueryResult& page) {
-    if (term != term_ || !in_charge_) return false;
+  walk.page = [this, epoch = epoch_](const ClockReading& when,
+                                     const storage::v1::MetaQueryResult& page) {
+    if (epoch != epoch_ || !active_) return false;
     view_.OnRanges(when, page);
     return true;
   };
-  walk.done = [this, change, term = term_](const ClockReading& when, const RangeAnswer& answer) {
-    if (!GoesOn(when, term, answer)) return;
-    change_ = change;
+  walk.done = [this, change, epoch = epoch_](const ClockReading& when, const RangeAnswer& answer) {
+    if (!RoundContinues(when, epoch, answer)) return;
+    feed_position_ = change;
     ReadStores(when);
   };
   meta_->WalkRanges(now, std::move(walk));
@@ -198,22 +198,22 @@ void PlacementController::ReadRanges(const ClockReading& now, const std::string&
 
 void PlacementController::ReadStores(const ClockReading& now) {
   meta_->ReadStores(now, now.boot + kReadDuration,
-                    [this, term = term_](const ClockReading& when, const RangeAnswer& answer,
-                                         const std::vector<type::v1::StoreDescriptor>& stores) {
-                      if (!GoesOn(when, term, answer)) return;
+                    [this, epoch = epoch_](const ClockReading& when, const RangeAnswer& answer,
+                                           const std::vector<type::v1::StoreDescriptor>& stores) {
+                      if (!RoundContinues(when, epoch, answer)) return;
                       view_.OnStores(when, stores);
                       ReadCollections(when);
                     });
 }
 
-// After the ranges: the row of a collection is written before it has a range, so that of the ranges
-// that are known only those of a collection that was removed meanwhile lack it. They are empty.
+// Collections are read after ranges, because a collection's row is written before it has a range.
+// So a known range lacks its collection only if that was dropped, and then the range is empty.
 void PlacementController::ReadCollections(const ClockReading& now) {
   meta_->ReadCollections(
       now, now.boot + kReadDuration,
-      [this, term = term_](const ClockReading& when, const RangeAnswer& answer,
-                           const std::vector<type::v1::Collection>& collections) {
-        if (!GoesOn(when, term, answer)) return;
+      [this, epoch = epoch_](const ClockReading& when, const RangeAnswer& answer,
+                             const std::vector<type::v1::Collection>& collections) {
+        if (!RoundContinues(when, epoch, answer)) return;
         view_.OnCollections(collections);
         ReadPlacement(when);
       });
@@ -224,15 +224,15 @@ void PlacementController::ReadPlacement(const ClockReading& now) {
   query.set_placement(true);
   Query(now, query, [this](const ClockReading& when, storage::v1::MetaQueryResult result) {
     paused_ = result.placement().paused();
-    AskLoads(when, IsBusy(when) ? kLoadsBusy : Quiet(kLoadsIdle));
+    AskLoads(when, IsBusy(when) ? kLoadsBusy : IdleInterval(kLoadsIdle));
     AwaitAnswers(when);
   });
 }
 
-// Of those that did not answer last time nothing is expected.
+// The round does not wait for stores that failed to answer last time.
 bool PlacementController::AwaitsAnswers() const {
   return std::any_of(load_awaited_.begin(), load_awaited_.end(),
-                     [this](uint64_t store) { return !view_.IsDeaf(store); });
+                     [this](uint64_t store) { return !view_.IsUnresponsive(store); });
 }
 
 void PlacementController::AwaitAnswers(const ClockReading& now) {
@@ -248,14 +248,15 @@ void PlacementController::OnAnswers(const ClockReading& now) {
   AwaitAnswers(now);
 }
 
-Duration PlacementController::Quiet(Duration usual) const {
+Duration PlacementController::IdleInterval(Duration usual) const {
   return std::min(usual, options_.placement_rules.store_suspect_after / 3);
 }
 
 bool PlacementController::IsBusy(const ClockReading& now) const {
-  if (!running_.empty() || !plan_.moves.empty() || now.boot < rest_ends_ + kRoundBusy) return true;
+  if (!running_.empty() || !plan_.moves.empty() || now.boot < backoff_ends_ + kRoundBusy)
+    return true;
   return std::any_of(view_.stores().begin(), view_.stores().end(), [&](const auto& store) {
-    return view_.Silent(now, store.first) > Quiet(kLoadsIdle) + Quiet(kRoundIdle);
+    return view_.SilentFor(now, store.first) > IdleInterval(kLoadsIdle) + IdleInterval(kRoundIdle);
   });
 }
 
@@ -274,8 +275,8 @@ void PlacementController::AskLoad(const ClockReading& now, uint64_t store) {
   call.repeatable = true;
   call.deadline = now.boot + kLoadDuration;
   dispatcher_->Send(now, std::move(call),
-                    [this, store, term = term_](const ClockReading& when, RangeAnswer answer) {
-                      if (term != term_ || !in_charge_) return;
+                    [this, store, epoch = epoch_](const ClockReading& when, RangeAnswer answer) {
+                      if (epoch != epoch_ || !active_) return;
                       load_awaited_.erase(store);
                       type::v1::StoreLoad load;
                       const bool answered = answer.response.outcome == Outcome::kOk &&
@@ -290,10 +291,10 @@ void PlacementController::AskLoad(const ClockReading& now, uint64_t store) {
                         view_.OnNoAnswer(when, store);
                       }
                       if (awaiting_ && !AwaitsAnswers()) return OnAnswers(when);
-                      // The first plan waits for the last of them.
+                      // The first plan is made as soon as the last store has answered.
                       const bool first = load_awaited_.empty() && plan_.moves.empty();
                       if (first && running_.empty() && when.boot < began_ + kFirstLoadsMax) {
-                        RoundAfter(when, Duration::zero());
+                        ScheduleRound(when, Duration::zero());
                       }
                     });
 }
@@ -306,9 +307,9 @@ bool PlacementController::Ready(const ClockReading& now) const {
 
 bool PlacementController::Plan(const ClockReading& now) {
   if (!Ready(now)) return true;
-  // A plan looks at every range; without news it would say the same.
+  // Planning visits every range, so it is skipped while nothing has changed.
   const bool due = planned_at_ == Instant::min() || now.boot >= planned_at_ + kPlanAnyway;
-  if (!view_.TakeNews() && !due && !IsBusy(now)) return true;
+  if (!view_.TakeChanged() && !due && !IsBusy(now)) return true;
   planned_at_ = now.boot;
   GiveUpOnSilentStores(now);
   range::PlacementSnapshot snapshot = view_.Snapshot(now);
@@ -325,9 +326,9 @@ bool PlacementController::Plan(const ClockReading& now) {
                                   [](const PlacementMove& move) { return move.start; });
   if (begins && !asked_again_ && now.boot > loads_asked_ + kAnswerAgeMax) return false;
   for (const PlacementMove& move : plan_.moves) {
-    if (move.start) Start(now, move);
+    if (move.start) StartMove(now, move);
   }
-  std::map<uint64_t, Retiring> retiring;
+  std::map<uint64_t, Retirement> retiring;
   for (const StoreId store : plan_.retire) {
     retiring[store.value()] = std::move(retiring_[store.value()]);
   }
@@ -338,12 +339,12 @@ bool PlacementController::Plan(const ClockReading& now) {
 
 void PlacementController::EndRound(const ClockReading& now) {
   round_busy_ = false;
-  RoundAfter(now, IsBusy(now) ? kRoundBusy : Quiet(kRoundIdle));
+  ScheduleRound(now, IsBusy(now) ? kRoundBusy : IdleInterval(kRoundIdle));
 }
 
-void PlacementController::RoundAfter(const ClockReading& now, Duration wait) {
-  dispatcher_->After(now, wait, [this, term = term_, rounds = rounds_](const ClockReading&) {
-    if (term == term_ && in_charge_ && rounds == rounds_) round_wanted_ = true;
+void PlacementController::ScheduleRound(const ClockReading& now, Duration wait) {
+  dispatcher_->After(now, wait, [this, epoch = epoch_, rounds = rounds_](const ClockReading&) {
+    if (epoch == epoch_ && active_ && rounds == rounds_) round_wanted_ = true;
   });
 }
 
@@ -353,16 +354,16 @@ uint64_t PlacementController::SilentStoreOf(const ClockReading& now,
   for (const uint64_t store : {move.to.value(), leader}) {
     if (store == 0) continue;
     const bool silent = view_.stores().count(store) == 0 ||
-                        view_.Silent(now, store) >= options_.placement_rules.store_suspect_after;
+                        view_.SilentFor(now, store) >= options_.placement_rules.store_suspect_after;
     if (silent) return store;
   }
   return 0;
 }
 
-// A copy on a store that went silent would never catch up, a range whose leader did takes no step
-// before another one leads it; until then both would hold their places in the limits.
+// A learner on a silent store never catches up, and a range with a silent leader takes no step.
+// Such moves are cancelled, because they would count against the limits and block others.
 void PlacementController::GiveUpOnSilentStores(const ClockReading& now) {
-  std::map<uint64_t, uint64_t> given_up;  // With the store that is silent.
+  std::map<uint64_t, uint64_t> given_up;  // Maps each move to its silent store.
   for (const auto& [id, running] : running_) {
     const uint64_t silent = SilentStoreOf(now, running->move);
     if (silent != 0) given_up[id] = silent;
@@ -372,7 +373,7 @@ void PlacementController::GiveUpOnSilentStores(const ClockReading& now) {
     CallResult result;
     result.code = absl::StatusCode::kUnavailable;
     result.message = absl::StrCat("store ", silent, " does not answer any more");
-    OnEnded(now, {id, std::move(result)});
+    OnMoveEnded(now, {id, std::move(result)});
   }
 }
 
@@ -394,15 +395,15 @@ size_t PlacementController::VotersAfter(const PlacementMove& move) const {
   return less ? voters - 1 : voters;
 }
 
-void PlacementController::Start(const ClockReading& now, const PlacementMove& move) {
+void PlacementController::StartMove(const ClockReading& now, const PlacementMove& move) {
   const uint64_t id = next_running_++;
-  auto owned = std::make_unique<Running>(id, &ended_);
-  Running* running = owned.get();
+  auto owned = std::make_unique<RunningMove>(id, &ended_);
+  RunningMove* running = owned.get();
   running_.emplace(id, std::move(owned));
   running->move = move;
   running->decision = DecisionOf(now, move);
   running->decision.set_outcome(type::v1::DECISION_OUTCOME_BEGUN);
-  Tell(running->decision);
+  Announce(running->decision);
   ++counters_->calls_started;
   running->call = calls_->Add(running);
   if (move.kind == MoveKind::kTransferLease) {
@@ -424,10 +425,10 @@ void PlacementController::Start(const ClockReading& now, const PlacementMove& mo
                                  now.boot + kChangeDuration, assumed ? 0 : VotersAfter(move));
 }
 
-void PlacementController::OnEnded(const ClockReading& now, const Ended& ended) {
+void PlacementController::OnMoveEnded(const ClockReading& now, const EndedMove& ended) {
   const auto at = running_.find(ended.running);
   if (at == running_.end()) return;
-  const std::unique_ptr<Running> running = std::move(at->second);
+  const std::unique_ptr<RunningMove> running = std::move(at->second);
   running_.erase(at);
   const PlacementMove& move = running->move;
   Decision decision = std::move(running->decision);
@@ -439,29 +440,30 @@ void PlacementController::OnEnded(const ClockReading& now, const Ended& ended) {
   } else {
     decision.set_outcome(type::v1::DECISION_OUTCOME_FAILED);
     decision.set_reason(absl::StrCat(decision.reason(), "; failed: ", ended.result.message));
-    Duration rest = kRestMin;
-    for (uint32_t i = 0; i < failures_[move.range.value()] && rest < kRestMax; ++i) rest *= 2;
+    Duration backoff = kBackoffMin;
+    for (uint32_t i = 0; i < failures_[move.range.value()] && backoff < kBackoffMax; ++i)
+      backoff *= 2;
     ++failures_[move.range.value()];
-    const Instant rest_ends = now.boot + std::min(rest, kRestMax);
-    view_.OnFailed(move.range, rest_ends);
-    rest_ends_ = std::max(rest_ends_, rest_ends);
+    const Instant backoff_ends = now.boot + std::min(backoff, kBackoffMax);
+    view_.OnFailed(move.range, backoff_ends);
+    backoff_ends_ = std::max(backoff_ends_, backoff_ends);
     ++counters_->moves_failed;
   }
-  Note(std::move(decision));
-  RoundAfter(now, kRoundAfterMove);
+  AnnounceFinished(std::move(decision));
+  ScheduleRound(now, kRoundAfterMove);
 }
 
 void PlacementController::Retire(const ClockReading& now, StoreId store) {
-  Retiring& retiring = retiring_[store.value()];
-  if (retiring.asked || now.boot < retiring.again) return;
+  Retirement& retiring = retiring_[store.value()];
+  if (retiring.asked || now.boot < retiring.retry_at) return;
   retiring.asked = true;
   storage::v1::MetaCommand command;
   command.mutable_retire_store()->set_store_id(store.value());
   meta_->Command(
       now, command, /*repeatable=*/true, now.boot + kReadDuration,
-      [this, store, term = term_](const ClockReading& when, RangeAnswer answer,
-                                  storage::v1::MetaResult) {
-        if (term != term_ || !in_charge_) return;
+      [this, store, epoch = epoch_](const ClockReading& when, RangeAnswer answer,
+                                    storage::v1::MetaResult) {
+        if (epoch != epoch_ || !active_) return;
         if (answer.response.outcome != Outcome::kOk) {
           retiring_[store.value()] = {false, when.boot + kPlanAnyway, answer.response.message};
           return;
@@ -475,16 +477,16 @@ void PlacementController::Retire(const ClockReading& now, StoreId store) {
         decision.set_reason(absl::StrCat("store ", store.value(),
                                          " was taken off the list for good; it was being "
                                          "decommissioned and holds nothing any more"));
-        Note(std::move(decision));
+        AnnounceFinished(std::move(decision));
       });
 }
 
-void PlacementController::Tell(const Decision& decision) {
+void PlacementController::Announce(const Decision& decision) {
   if (log_->Add(decision) && port_ != nullptr) port_->OnDecision(decision);
 }
 
-void PlacementController::Note(Decision decision) {
-  Tell(decision);
+void PlacementController::AnnounceFinished(Decision decision) {
+  Announce(decision);
   done_.push_front(std::move(decision));
   if (done_.size() > kDoneMax) done_.pop_back();
 }

@@ -1,11 +1,13 @@
-// Moves replicas and leaderships to where they belong, while this store leads the meta range.
+// Moves replicas and leases to where they belong, while this store leads the meta range.
 //
-// In rounds: reads what changed in the directory, asks the stores for their load, plans
-// (range/placement), and begins the moves that the limits allow, each as the call that an operator
-// would make (range_calls.h). Nothing is begun by a plan that is older than the stores' answers:
-// who does not answer gets nothing. Keeps no state that matters: whoever leads the meta range next
-// reads the same directory and goes on. Two controllers at once, for the time of a change of
-// leaders, cost refused steps, never safety. Not thread-safe.
+// Each round reads the changes of the directory, asks the stores for their load, plans
+// (range/placement), and starts the moves that the limits allow. A move is the same call that an
+// operator would make. Moves start only from fresh answers, so a store that does not answer
+// receives nothing.
+//
+// The controller has no durable state: its successor reads the same directory and continues. During
+// a change of leader two may run at once, which costs refused steps but never safety. The class is
+// not thread-safe.
 
 #ifndef RASPUTIN_SERVER_AUTOPILOT_PLACEMENT_CONTROLLER_H_
 #define RASPUTIN_SERVER_AUTOPILOT_PLACEMENT_CONTROLLER_H_
@@ -40,75 +42,75 @@ class PlacementController {
                       FrontCounters* counters);
   ~PlacementController();
 
-  // See range::Observer; may be called within the store's turn.
+  // Takes the event of range::Observer. It may be called within the store's turn.
   void OnLeader(RangeId range, StoreId leader);
 
-  // Begins, ends or goes on, if that is due; true if it did.
+  // Handles changes of leadership, ended moves and due rounds. Returns true if there were any.
   bool Run(const ClockReading& now);
   bool HasWork() const;
 
-  // nullopt: this store does not lead the meta range.
+  // Returns the plan, or nullopt if this store does not lead the meta range.
   std::optional<admin::v1::GetPlanResponse> Describe(const ClockReading& now) const;
 
  private:
-  // A move under way; ends when the call that it is made of does.
-  struct Running;
-  struct Retiring {
-    bool asked = false;  // The meta range, and it has not answered.
-    Instant again = Instant::min();
-    std::string refused;  // Why it was; empty: it was not.
+  // A running move. It ends when its call ends.
+  struct RunningMove;
+  struct Retirement {
+    bool asked = false;  // The command was sent to the meta range and is not yet answered.
+    Instant retry_at = Instant::min();
+    std::string refused;  // The reason for the last refusal, if there was one.
   };
-  struct Ended {
+  struct EndedMove {
     uint64_t running = 0;
     CallResult result;
   };
 
-  void Begin(const ClockReading& now);
-  void End();
-  // The steps of a round, in order.
+  void Activate(const ClockReading& now);
+  void Deactivate();
+  // These are the steps of a round, in order.
   void StartRound(const ClockReading& now);
   void ReadChanges(const ClockReading& now);
-  // `change`: what everything is known up to once the last page is read.
+  // `change` becomes the position in the change feed once the last page is read.
   void ReadRanges(const ClockReading& now, const std::string& from, uint64_t change);
   void ReadStores(const ClockReading& now);
   void ReadCollections(const ClockReading& now);
   void ReadPlacement(const ClockReading& now);
   void AskLoads(const ClockReading& now, Duration pause);
   void AskLoad(const ClockReading& now, uint64_t store);
-  // Goes on when all have answered, or failed to, of whom an answer can be expected.
+  // Continues the round when every responsive store has answered or timed out.
   void AwaitAnswers(const ClockReading& now);
   bool AwaitsAnswers() const;
   void OnAnswers(const ClockReading& now);
-  // False: it would begin something, and asks for newer answers first.
+  // Plans and starts moves. Returns false instead if the stores' answers are too old to start one.
   bool Plan(const ClockReading& now);
   void EndRound(const ClockReading& now);
-  void RoundAfter(const ClockReading& now, Duration wait);
+  void ScheduleRound(const ClockReading& now, Duration wait);
 
-  // What was asked in `term` was answered while this controller is in charge; else the round ends.
-  bool GoesOn(const ClockReading& now, uint64_t term, const RangeAnswer& answer);
+  // Returns true if the answer is a success and belongs to the current epoch. A failure ends the
+  // round.
+  bool RoundContinues(const ClockReading& now, uint64_t epoch, const RangeAnswer& answer);
   using Read = std::function<void(const ClockReading& now, storage::v1::MetaQueryResult result)>;
-  // `read` follows if the round goes on.
+  // Reads the meta range, and calls `read` if the round continues.
   void Query(const ClockReading& now, const storage::v1::MetaQuery& query, Read read);
 
-  // Something moves or is to move, or a store is missing.
+  // Returns true if a move is running or planned, or a store is missing.
   bool IsBusy(const ClockReading& now) const;
-  // Every store answered, or was waited for.
+  // Returns true once every store has answered, or the first wait for them is over.
   bool Ready(const ClockReading& now) const;
   void GiveUpOnSilentStores(const ClockReading& now);
-  // The store that keeps the move from going on: its target, or the range's leader; 0: none does.
+  // Returns the move's target or the range's leader if that store is silent, and 0 otherwise.
   uint64_t SilentStoreOf(const ClockReading& now, const range::PlacementMove& move) const;
-  void Start(const ClockReading& now, const range::PlacementMove& move);
-  // As the directory has the range: how many are to be left by the move.
+  void StartMove(const ClockReading& now, const range::PlacementMove& move);
+  // Returns how many voters the move should leave, going by the directory.
   size_t VotersAfter(const range::PlacementMove& move) const;
-  void OnEnded(const ClockReading& now, const Ended& ended);
+  void OnMoveEnded(const ClockReading& now, const EndedMove& ended);
   void Retire(const ClockReading& now, StoreId store);
-  // For the decision log, and the port.
-  void Tell(const type::v1::Decision& decision);
-  // The same for what is over, and for whoever asks for the plan.
-  void Note(type::v1::Decision decision);
-  // How long to wait while nothing goes on: a store must be asked several times before it counts as
-  // silent.
-  Duration Quiet(Duration usual) const;
+  // Records a decision in the log, and passes it to the port if it is new.
+  void Announce(const type::v1::Decision& decision);
+  // Announces a finished decision, and keeps it for Describe.
+  void AnnounceFinished(type::v1::Decision decision);
+  // Shortens an idle interval, so that a store is asked several times before it counts as silent.
+  Duration IdleInterval(Duration usual) const;
   type::v1::Decision DecisionOf(const ClockReading& now, const range::PlacementMove& move) const;
 
   const FrontOptions options_;
@@ -121,29 +123,30 @@ class PlacementController {
   DecisionLog* const log_;
   FrontCounters* const counters_;
 
-  bool leads_ = false;      // By the last word of the store.
-  bool in_charge_ = false;  // Follows leads_ at the next Run.
-  uint64_t term_ = 0;  // Of being in charge: answers to questions of an earlier one are dropped.
+  bool leads_ = false;   // The store last reported that it leads the meta range.
+  bool active_ = false;  // Follows leads_ at the next Run.
+  uint64_t epoch_ = 0;   // Grows with each activation, so that older answers are ignored.
   Instant began_;
   bool round_wanted_ = false;
   bool round_busy_ = false;
-  uint64_t rounds_ = 0;  // Tells the newest timer from older ones.
-  uint64_t change_ = 0;  // The directory is known up to here; 0: nothing, or only a part.
+  uint64_t rounds_ = 0;  // Lets a timer notice that a later round has made it obsolete.
+  // The position in the change feed. It is 0 until a full read has ended.
+  uint64_t feed_position_ = 0;
   PlacementView view_;
   Instant loads_asked_ = Instant::min();
-  std::set<uint64_t> load_awaited_;  // Stores that were asked and did not answer yet.
-  bool awaiting_ = false;            // The round waits for them.
-  bool asked_again_ = false;         // In this round, before something is begun.
+  std::set<uint64_t> load_awaited_;  // The stores that were asked and have not yet answered.
+  bool awaiting_ = false;            // The round waits for load reports.
+  bool asked_again_ = false;         // This round has already asked for fresher reports.
   Instant planned_at_ = Instant::min();
-  Instant rest_ends_;  // Of the last range that rests after a failure.
+  Instant backoff_ends_;  // When the last backoff after a failed move ends.
   bool paused_ = false;
   range::PlacementPlan plan_;
   uint64_t next_running_ = 1;
-  std::map<uint64_t, std::unique_ptr<Running>> running_;
-  std::vector<Ended> ended_;
-  std::map<uint64_t, uint32_t> failures_;  // In a row, by range.
-  std::map<uint64_t, Retiring> retiring_;  // Stores that are to be taken off the list.
-  std::deque<type::v1::Decision> done_;    // Newest first.
+  std::map<uint64_t, std::unique_ptr<RunningMove>> running_;
+  std::vector<EndedMove> ended_;
+  std::map<uint64_t, uint32_t> failures_;    // Counts the consecutive failures of each range.
+  std::map<uint64_t, Retirement> retiring_;  // Stores that are to be taken off the list.
+  std::deque<type::v1::Decision> done_;      // The newest comes first.
 };
 
 }  // namespace rasputin::server

@@ -1,5 +1,5 @@
-// The placement controller over FakeCluster: what it does by itself, and what operators say to it
-// at any node.
+// Tests the placement controller over FakeCluster: its automatic moves, and operators' calls at any
+// node.
 
 #include <algorithm>
 #include <optional>
@@ -41,12 +41,12 @@ admin::v1::DrainStoreRequest Want(uint64_t store, type::v1::StoreState state) {
   return request;
 }
 
-// Four stores, of which the first three hold the ranges; the first leads them.
+// The first three of four stores hold the ranges. Store 1 leads them.
 class PlacementTest : public ::testing::Test {
  protected:
   void SetUp() override { Lead(1); }
 
-  // The store leads the meta range, and every node is told so.
+  // Makes the store the leader of the meta range, and tells every node.
   void Lead(uint64_t store) {
     cluster_.SetLeader(1, store);
     for (uint64_t node = 1; node <= 4; ++node) {
@@ -71,7 +71,7 @@ class PlacementTest : public ::testing::Test {
     cluster_.BreakConnectionsOf(store);
   }
 
-  // The stores of the members, ascending.
+  // Returns the stores of the members in ascending order.
   std::vector<uint64_t> Members(uint64_t range) {
     std::vector<uint64_t> stores;
     for (const auto& one : cluster_.RangeOf(client::KeyPrefix(range))->replicas()) {
@@ -87,7 +87,7 @@ class PlacementTest : public ::testing::Test {
     return call.Body<admin::v1::GetPlanResponse>();
   }
 
-  // Of all stores' decisions about the range, as an operator at this node is shown them.
+  // Returns all stores' decisions about the range, as an operator at this node sees them.
   std::vector<type::v1::Decision> DecisionsOf(uint64_t node, uint64_t range) {
     admin::v1::DescribeRangeRequest request;
     request.set_range_id(range);
@@ -97,7 +97,7 @@ class PlacementTest : public ::testing::Test {
     return {report.decisions().begin(), report.decisions().end()};
   }
 
-  // The two do not hear each other; all others hear both.
+  // Cuts the link between two stores. All others still hear both.
   void Cut(uint64_t a, uint64_t b) {
     cluster_.disconnected.insert({a, b});
     cluster_.disconnected.insert({b, a});
@@ -141,7 +141,7 @@ TEST_F(PlacementTest, AStoreThatComesBackInTimeKeepsItsReplicas) {
   EXPECT_EQ(Members(2), before);
 }
 
-// Of nine ranges store 1 leads eight: some of them would go to a store that leads nothing.
+// Store 1 leads eight of nine ranges, so some leases should go to a store that leads nothing.
 TEST_F(PlacementTest, AStoreThatHasJustDiedGetsNoLeadershipAndIsNotFavouredWhenItIsBack) {
   RunFor(seconds(5));
   Pause(true);
@@ -298,7 +298,7 @@ TEST_F(PlacementTest, WhatIsLedOutOfTheControllersReachIsMovedThroughOthers) {
   }
 }
 
-// Of a split the directory knows the left half alone; the plan says what the store waits for.
+// The directory knows only the left half of a split. The plan says what the store waits for.
 TEST_F(PlacementTest, AStoreThatMayNotBeTakenOffTheListYetIsAnObstacle) {
   Lead(1);
   RunFor(seconds(3));
@@ -338,12 +338,12 @@ TEST(PlacementView, AStoreThatOthersHearIsNotSilent) {
   load.set_store_id(1);
   load.add_supporting_store_ids(2);
   view.OnLoad(now, load);
-  EXPECT_EQ(view.Silent(now, 1), Duration::zero());
-  EXPECT_EQ(view.Silent(now, 2), Duration::zero());
-  EXPECT_EQ(view.Silent(now, 3), Duration(seconds(100)));
+  EXPECT_EQ(view.SilentFor(now, 1), Duration::zero());
+  EXPECT_EQ(view.SilentFor(now, 2), Duration::zero());
+  EXPECT_EQ(view.SilentFor(now, 3), Duration(seconds(100)));
 }
 
-// Store 1 led the range and said who lags; store 2 leads it now and has said so, too.
+// Store 1 led the range and reported a lagging member. Store 2 leads it now and reports the same.
 TEST(PlacementView, ALateReportOfAnEarlierLeaderTakesNothingBack) {
   ClockReading now;
   now.boot = Instant(seconds(1));
@@ -616,7 +616,7 @@ TEST_F(PlacementTest, AStoreThatDrainsIsNoHomeForReplicas) {
   EXPECT_THAT(call.result->message, HasSubstr("2 stores would be left"));
 }
 
-// Whoever answers whenever it is asked is never taken for silent, however soon that would be.
+// A store that always answers is never suspected, however short the timeout is.
 TEST(PlacementImpatient, StoresThatAnswerAreNotSuspected) {
   FrontOptions options;
   options.placement = true;

@@ -1,7 +1,7 @@
-// Keeping and converting; see placement_view.h. Not thread-safe.
+// See placement_view.h.
 //
-// Of two stores that both say that they lead a range, the one heard last is believed: a handover
-// lies between their reports.
+// If two stores claim to lead a range, the later report is believed, because the lease has moved
+// between the two.
 
 #include "server/autopilot/placement_view.h"
 
@@ -19,15 +19,15 @@ using type::v1::ReplicaDescriptor;
 
 namespace {
 
-// What a store wanted before it went silent counts for so long.
-constexpr Duration kWishSilenceMax = std::chrono::seconds(30);
-// What balance has moved it does not take back for so long: loads that go up and down in minutes
-// are no reason.
+// The colocation requests of a silent store count for this long.
+constexpr Duration kColocationSilenceMax = std::chrono::seconds(30);
+// Balancing does not undo a move within this time, so that short swings of load move nothing back.
 constexpr Duration kReturnPause = std::chrono::minutes(10);
-// A new leader measures a range anew. For so long what it had to do before counts, if it is more.
-constexpr Duration kCarriedFor = std::chrono::seconds(10);
-// A store counts as one that was away if it has not answered for so long: then others lead what it
-// led. One that has just joined is reached by the second question at the latest.
+// A new leader measures its range from zero. For this long the previous load counts if it is
+// higher.
+constexpr Duration kPreviousLoadDuration = std::chrono::seconds(10);
+// A store counts as away after this long without an answer, because others then lead its ranges. A
+// store that has just joined answers sooner, by the second request at the latest.
 constexpr Duration kAwayAfter = std::chrono::seconds(3);
 
 bool HasLearner(const RangeDescriptor& range) {
@@ -44,7 +44,7 @@ void PlacementView::PutRange(const ClockReading& now, const RangeDescriptor& ran
   RangeDescriptor& known = ranges_[range.range_id()];
   if (known.range_id() != 0 && known.generation() >= range.generation()) return;
   known = range;
-  news_ = true;
+  changed_ = true;
   if (HasLearner(range)) {
     learner_since_[range.range_id()] = now.boot;
   } else {
@@ -56,7 +56,8 @@ void PlacementView::OnChanges(const ClockReading& now,
                               const storage::v1::MetaQueryResult& changes) {
   if (changes.everything()) ranges_.clear();
   for (const auto& range : changes.ranges()) PutRange(now, range);
-  news_ |= changes.stores_size() + changes.collections_size() + changes.gone_range_ids_size() > 0;
+  changed_ |=
+      changes.stores_size() + changes.collections_size() + changes.gone_range_ids_size() > 0;
   for (const uint64_t gone : changes.gone_range_ids()) {
     ranges_.erase(gone);
     leaders_.erase(gone);
@@ -64,11 +65,11 @@ void PlacementView::OnChanges(const ClockReading& now,
     range_loads_.erase(gone);
     learner_since_.erase(gone);
     moved_at_.erase(gone);
-    leaderships_left_.erase(gone);
-    replicas_left_.erase(gone);
-    carried_.erase(gone);
+    lease_departures_.erase(gone);
+    replica_departures_.erase(gone);
+    previous_loads_.erase(gone);
     lagging_.erase(gone);
-    rests_until_.erase(gone);
+    backoff_until_.erase(gone);
   }
 }
 
@@ -98,8 +99,8 @@ void PlacementView::PutLeader(const ClockReading& now, uint64_t range, StoreId l
   StoreId& known = leaders_[range];
   const auto load = range_loads_.find(range);
   if (known != leader && load != range_loads_.end()) {
-    carried_[range] = {load->second.reads_per_second() + load->second.writes_per_second(),
-                       load->second.cpu_cores(), now.boot + kCarriedFor};
+    previous_loads_[range] = {load->second.reads_per_second() + load->second.writes_per_second(),
+                              load->second.cpu_cores(), now.boot + kPreviousLoadDuration};
   }
   known = leader;
 }
@@ -108,7 +109,7 @@ void PlacementView::OnMoved(const ClockReading& now, const range::PlacementMove&
   const uint64_t range = move.range.value();
   moved_at_[range] = now.boot;
   const bool hands_over = move.kind == range::MoveKind::kTransferLease;
-  std::map<uint64_t, Left>& left = hands_over ? leaderships_left_ : replicas_left_;
+  std::map<uint64_t, Departure>& left = hands_over ? lease_departures_ : replica_departures_;
   left.erase(range);
   if (move.cause == range::MoveCause::kBalance) left[range] = {move.from, now.boot};
   if (hands_over) PutLeader(now, range, move.to);
@@ -128,7 +129,7 @@ void PlacementView::LearnMoves(const ClockReading& now, const type::v1::StoreLoa
 }
 
 void PlacementView::OnNoAnswer(const ClockReading& now, uint64_t store) {
-  news_ |= deaf_.insert(store).second;
+  changed_ |= unresponsive_.insert(store).second;
   const bool away = now.boot >= answered_at_.emplace(store, now.boot).first->second + kAwayAfter;
   if (away) back_at_[store] = Instant::max();
 }
@@ -137,13 +138,13 @@ void PlacementView::OnLoad(const ClockReading& now, const type::v1::StoreLoad& l
   const StoreId store(load.store_id());
   heard_at_[store.value()] = now.boot;
   answered_at_[store.value()] = now.boot;
-  news_ |= deaf_.erase(store.value()) != 0;
+  changed_ |= unresponsive_.erase(store.value()) != 0;
   if (const auto back = back_at_.find(store.value()); back != back_at_.end()) {
     back->second = std::min(back->second, now.boot);
   }
   const auto before = loads_.find(store.value());
   if (before == loads_.end()) LearnMoves(now, load);
-  news_ |=
+  changed_ |=
       before == loads_.end() || load.ranges_size() > 0 || load.merge_wishes_size() > 0 ||
       before->second.merge_wishes_size() > 0 || before->second.ranges_size() > 0 ||
       !std::equal(load.led_range_ids().begin(), load.led_range_ids().end(),
@@ -158,7 +159,7 @@ void PlacementView::OnLoad(const ClockReading& now, const type::v1::StoreLoad& l
       PutLeader(now, range, StoreId());
       leaders_.erase(range);
       range_loads_.erase(range);
-      lagging_.erase(range);  // Whoever leads it by now has told, or will.
+      lagging_.erase(range);  // The new leader reports which members lag.
     }
   }
   for (int i = 0; i < load.led_range_ids_size(); ++i) {
@@ -189,7 +190,7 @@ bool PlacementView::IsVoter(RangeId range, StoreId store) const {
   return replica != nullptr && range::WillVote(*replica);
 }
 
-Duration PlacementView::Silent(const ClockReading& now, uint64_t store) const {
+Duration PlacementView::SilentFor(const ClockReading& now, uint64_t store) const {
   const auto heard = heard_at_.find(store);
   return heard == heard_at_.end() ? Duration::zero() : now.boot - heard->second;
 }
@@ -199,11 +200,12 @@ StoreId PlacementView::Leader(RangeId range) const {
   return leader == leaders_.end() ? StoreId() : leader->second;
 }
 
-StoreId PlacementView::StoreLeft(const ClockReading& now, const std::map<uint64_t, Left>& left,
-                                 uint64_t range) const {
+StoreId PlacementView::RecentlyLeftStore(const ClockReading& now,
+                                         const std::map<uint64_t, Departure>& left,
+                                         uint64_t range) const {
   const auto at = left.find(range);
   if (at == left.end() || now.boot >= at->second.at + kReturnPause) return StoreId();
-  // A store that was away since then, and so leads nothing, is a new reason.
+  // A store that has been away since then leads nothing, which is a good reason to move back.
   const auto back = back_at_.find(at->second.store.value());
   const bool was_away = back != back_at_.end() && back->second > at->second.at;
   return was_away ? StoreId() : at->second.store;
@@ -216,8 +218,8 @@ PlacementStore PlacementView::StoreOf(const ClockReading& now,
   store.id = StoreId(id);
   store.labels.insert(descriptor.locality().begin(), descriptor.locality().end());
   store.state = descriptor.state();
-  store.silent = Silent(now, id);
-  store.answers = Answered(id) && !IsDeaf(id);
+  store.silent = SilentFor(now, id);
+  store.answers = Answered(id) && !IsUnresponsive(id);
   if (const auto back = back_at_.find(id); back != back_at_.end()) {
     store.back_for = back->second == Instant::max() ? Duration::zero() : now.boot - back->second;
   }
@@ -245,7 +247,8 @@ PlacementRange PlacementView::RangeOf(const ClockReading& now,
     range.cpu_cores = it->second.cpu_cores();
     range.size_bytes = std::max(range.size_bytes, it->second.size_bytes());
   }
-  if (const auto it = carried_.find(id); it != carried_.end() && now.boot < it->second.until) {
+  if (const auto it = previous_loads_.find(id);
+      it != previous_loads_.end() && now.boot < it->second.until) {
     range.requests_per_second = std::max(range.requests_per_second, it->second.requests_per_second);
     range.cpu_cores = std::max(range.cpu_cores, it->second.cpu_cores);
   }
@@ -253,13 +256,13 @@ PlacementRange PlacementView::RangeOf(const ClockReading& now,
   if (const auto it = moved_at_.find(id); it != moved_at_.end()) {
     range.since_move = now.boot - it->second;
   }
-  range.leadership_left = StoreLeft(now, leaderships_left_, id);
-  range.replica_left = StoreLeft(now, replicas_left_, id);
+  range.leadership_left = RecentlyLeftStore(now, lease_departures_, id);
+  range.replica_left = RecentlyLeftStore(now, replica_departures_, id);
   if (const auto it = learner_since_.find(id); it != learner_since_.end()) {
     range.learner_for = now.boot - it->second;
   }
-  const auto rests = rests_until_.find(id);
-  if (rests != rests_until_.end() && now.boot < rests->second) range.blocked = true;
+  const auto backoff = backoff_until_.find(id);
+  if (backoff != backoff_until_.end() && now.boot < backoff->second) range.blocked = true;
   return range;
 }
 
@@ -276,24 +279,25 @@ PlacementSnapshot PlacementView::Snapshot(const ClockReading& now) const {
   }
   snapshot.ranges.reserve(ranges_.size());
   for (const auto& [id, descriptor] : ranges_) snapshot.ranges.push_back(RangeOf(now, descriptor));
-  snapshot.pairs = Pairs(now);
+  snapshot.pairs = ColocationPairs(now);
   return snapshot;
 }
 
-std::vector<range::PlacementPair> PlacementView::Pairs(const ClockReading& now) const {
+std::vector<range::PlacementPair> PlacementView::ColocationPairs(const ClockReading& now) const {
   std::vector<std::pair<Instant, range::PlacementPair>> found;
   for (const auto& [store, load] : loads_) {
-    if (Silent(now, store) >= kWishSilenceMax) continue;
-    for (const auto& wish : load.merge_wishes()) {
-      const auto left = ranges_.find(wish.left_range_id());
-      const auto right = ranges_.find(wish.right_range_id());
-      const auto leader = leaders_.find(wish.left_range_id());
+    if (SilentFor(now, store) >= kColocationSilenceMax) continue;
+    for (const auto& request : load.merge_wishes()) {
+      const auto left = ranges_.find(request.left_range_id());
+      const auto right = ranges_.find(request.right_range_id());
+      const auto leader = leaders_.find(request.left_range_id());
       if (left == ranges_.end() || right == ranges_.end() || leader == leaders_.end()) continue;
       if (leader->second.value() != store) continue;
       if (left->second.end_key() != right->second.start_key()) continue;
-      const Instant since = heard_at_.at(store) - std::chrono::milliseconds(wish.standing_ms());
-      found.push_back(
-          {since, {RangeId(wish.left_range_id()), RangeId(wish.right_range_id()), wish.reason()}});
+      const Instant since = heard_at_.at(store) - std::chrono::milliseconds(request.standing_ms());
+      found.push_back({since,
+                       {RangeId(request.left_range_id()), RangeId(request.right_range_id()),
+                        request.reason()}});
     }
   }
   std::sort(found.begin(), found.end(), [](const auto& a, const auto& b) {
@@ -314,7 +318,7 @@ std::vector<admin::v1::StoreStatus> PlacementView::Statuses(const ClockReading& 
   for (const auto& [id, descriptor] : stores_) {
     admin::v1::StoreStatus status;
     *status.mutable_store() = descriptor;
-    status.set_reachable(Silent(now, id) < suspect_after);
+    status.set_reachable(SilentFor(now, id) < suspect_after);
     status.set_ranges(ranges_on[id]);
     if (const auto load = loads_.find(id); load != loads_.end()) {
       status.set_replicas(ranges_on[id]);

@@ -1,8 +1,8 @@
-// What the placement controller knows of the cluster: the directory, what the stores report, and
-// when each was heard last.
+// What the placement controller knows about the cluster: the directory, the reports of the stores,
+// and when each store was last heard.
 //
-// Turns it into the planner's snapshot. Not responsible for asking (placement_controller.h) nor for
-// deciding (range/placement). Deterministic. Not thread-safe.
+// The view turns this into the planner's snapshot. It neither asks (placement_controller.h) nor
+// decides (range/placement). It is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_AUTOPILOT_PLACEMENT_VIEW_H_
 #define RASPUTIN_SERVER_AUTOPILOT_PLACEMENT_VIEW_H_
@@ -24,54 +24,51 @@ namespace rasputin::server {
 
 class PlacementView {
  public:
-  // ---- The directory.
-  // An answer to MetaQuery.changes_after; if it is the beginning of everything, the ranges that are
-  // known are forgotten first.
+  // Applies an answer to MetaQuery.changes_after. If that starts a full read, all known ranges are
+  // forgotten first.
   void OnChanges(const ClockReading& now, const storage::v1::MetaQueryResult& changes);
-  // More of everything, from MetaQuery.ranges_from.
+  // Applies a further page of a full read.
   void OnRanges(const ClockReading& now, const storage::v1::MetaQueryResult& page);
   void OnStores(const ClockReading& now, const std::vector<type::v1::StoreDescriptor>& stores);
   void OnCollections(const std::vector<type::v1::Collection>& collections);
 
-  // ---- The stores.
+  // Applies a store's load report.
   void OnLoad(const ClockReading& now, const type::v1::StoreLoad& load);
-  // The store was asked and did not answer, in time or at all.
+  // Reports that the store did not answer in time.
   void OnNoAnswer(const ClockReading& now, uint64_t store);
-  // The range was moved, or could not be and rests until `until`. That a leadership is elsewhere
-  // the next report will say too.
+  // These report the end of a move. After a failure the range is not moved before `until`.
   void OnMoved(const ClockReading& now, const range::PlacementMove& move);
-  void OnFailed(RangeId range, Instant until) { rests_until_[range.value()] = until; }
+  void OnFailed(RangeId range, Instant until) { backoff_until_[range.value()] = until; }
 
   range::PlacementSnapshot Snapshot(const ClockReading& now) const;
-  // Whether something that a plan could depend on, but for the passing of time, is other than at
-  // the last call.
-  bool TakeNews() { return std::exchange(news_, false); }
+  // Returns true if any input of the planner, other than time, has changed since the last call.
+  bool TakeChanged() { return std::exchange(changed_, false); }
 
   const std::map<uint64_t, type::v1::StoreDescriptor>& stores() const { return stores_; }
-  // As the directory has the range; of a change under way, as it is to be.
+  // These two go by the directory. During a change of voters they describe the new configuration.
   size_t CountVoters(RangeId range) const;
   bool IsVoter(RangeId range, StoreId store) const;
   size_t range_count() const { return ranges_.size(); }
-  // Whether it answered since it is known here, and how long ago it was heard last, here or by a
-  // store that answered: one that this store alone does not hear is not silent.
+  // Answered returns true if the store has ever sent a report. SilentFor returns the time since
+  // this store or any reporting store last heard it.
   bool Answered(uint64_t store) const { return loads_.count(store) != 0; }
-  Duration Silent(const ClockReading& now, uint64_t store) const;
-  // The last question to it has failed.
-  bool IsDeaf(uint64_t store) const { return deaf_.count(store) != 0; }
-  // The store that said last that it leads the range; not set: none did.
+  Duration SilentFor(const ClockReading& now, uint64_t store) const;
+  // Returns true if the last request to the store has failed.
+  bool IsUnresponsive(uint64_t store) const { return unresponsive_.count(store) != 0; }
+  // Returns the store that last claimed to lead the range. The result is not set if none does.
   StoreId Leader(RangeId range) const;
-  // All stores with their reports, ranges by the directory.
+  // Returns all stores with their reports. The counts of ranges come from the directory.
   std::vector<admin::v1::StoreStatus> Statuses(const ClockReading& now,
                                                Duration suspect_after) const;
 
  private:
-  // A leadership or replica that balance took away from a store.
-  struct Left {
+  // Records that balancing took a lease or replica away from a store.
+  struct Departure {
     StoreId store;
     Instant at;
   };
-  // What a range had to do at an earlier leader.
-  struct Carried {
+  // The load that a range had at its previous leader.
+  struct PreviousLoad {
     double requests_per_second = 0;
     double cpu_cores = 0;
     Instant until;
@@ -79,40 +76,42 @@ class PlacementView {
 
   void PutRange(const ClockReading& now, const range::RangeDescriptor& range);
   void PutLeader(const ClockReading& now, uint64_t range, StoreId leader);
-  // Moves that another controller made, as the store tells that was one.
+  // Learns the moves of an earlier controller from the decisions in its store's report.
   void LearnMoves(const ClockReading& now, const type::v1::StoreLoad& load);
-  // Where it was, if that is a reason not to take it back.
-  StoreId StoreLeft(const ClockReading& now, const std::map<uint64_t, Left>& left,
-                    uint64_t range) const;
+  // Returns the store that the range has recently left and should not return to, if there is one.
+  StoreId RecentlyLeftStore(const ClockReading& now, const std::map<uint64_t, Departure>& left,
+                            uint64_t range) const;
   range::PlacementStore StoreOf(const ClockReading& now,
                                 const type::v1::StoreDescriptor& descriptor) const;
   range::PlacementRange RangeOf(const ClockReading& now,
                                 const range::RangeDescriptor& descriptor) const;
-  // Of neighbours, as those who lead the left ones want them, the oldest wish first.
-  std::vector<range::PlacementPair> Pairs(const ClockReading& now) const;
+  // Returns the neighbours whose colocation is requested, the oldest request first.
+  std::vector<range::PlacementPair> ColocationPairs(const ClockReading& now) const;
 
   std::map<uint64_t, range::RangeDescriptor> ranges_;
   std::map<uint64_t, type::v1::Collection> collections_;
   std::map<uint64_t, type::v1::StoreDescriptor> stores_;
-  // By store: when it answered, or another that answered said that it is supported by it; since it
-  // is known here if neither ever happened.
+  // When each store last answered, or was named as a supporter by another. The initial value is the
+  // time at which the store became known.
   std::map<uint64_t, Instant> heard_at_;
-  std::map<uint64_t, Instant> answered_at_;  // Or since when it is known here.
-  std::set<uint64_t> deaf_;
-  // By store that was away since it is known here: when it answered again; max(): not yet.
+  // Like heard_at_, but counts only the store's own answers.
+  std::map<uint64_t, Instant> answered_at_;
+  std::set<uint64_t> unresponsive_;
+  // When each store that was away answered again. The value is max() while it is still away.
   std::map<uint64_t, Instant> back_at_;
   std::map<uint64_t, type::v1::StoreLoad> loads_;
-  std::map<uint64_t, StoreId> leaders_;  // By range.
-  std::map<uint64_t, uint64_t> bytes_;   // By range.
+  // The key of this map and of all that follow is the range id.
+  std::map<uint64_t, StoreId> leaders_;
+  std::map<uint64_t, uint64_t> bytes_;
   std::map<uint64_t, type::v1::RangeLoad> range_loads_;
-  std::map<uint64_t, Carried> carried_;               // By range.
-  std::map<uint64_t, std::vector<StoreId>> lagging_;  // By range.
-  std::map<uint64_t, Instant> learner_since_;         // Ranges with a learner, at this generation.
+  std::map<uint64_t, PreviousLoad> previous_loads_;
+  std::map<uint64_t, std::vector<StoreId>> lagging_;
+  std::map<uint64_t, Instant> learner_since_;  // Restarts with each generation.
   std::map<uint64_t, Instant> moved_at_;
-  std::map<uint64_t, Left> leaderships_left_;  // By range.
-  std::map<uint64_t, Left> replicas_left_;     // By range.
-  std::map<uint64_t, Instant> rests_until_;
-  bool news_ = true;
+  std::map<uint64_t, Departure> lease_departures_;
+  std::map<uint64_t, Departure> replica_departures_;
+  std::map<uint64_t, Instant> backoff_until_;
+  bool changed_ = true;
 };
 
 }  // namespace rasputin::server

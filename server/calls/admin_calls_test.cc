@@ -1,6 +1,5 @@
-// The operators' calls at the front end: creating collections through crashes, splitting,
-// describing, handing leases over, listing, status, and the upkeep of the directory. Runs over
-// FakeCluster.
+// Tests the admin services over FakeCluster: creating collections through crashes, splitting,
+// describing and listing ranges, lease transfers, status, and the publishing of descriptors.
 
 #include <string>
 
@@ -94,7 +93,7 @@ TEST_P(CreationCrash, IsFinishedByRepeatingTheCallAtAnotherNode) {
   }
 }
 
-// Steps: register, take ids, split, put ranges, mark ready.
+// The steps are: register, take ids, split, put ranges, mark ready.
 INSTANTIATE_TEST_SUITE_P(AfterStep, CreationCrash, ::testing::Range(1, 6));
 
 TEST(CreateCollection, RefusesBadNamesAndTypes) {

@@ -1,7 +1,7 @@
-// Requests and responses of the admin services as messages: decoding at the edge, encoding the
-// answer.
+// Decodes and checks the requests of the admin services, and builds their responses.
 //
-// Pure; thread-safe. Requests of KvService are never decoded like this (kv/pairs/fields.h).
+// The functions are pure and thread-safe. KvService reads its requests with kv/pairs/fields.h
+// instead.
 
 #ifndef RASPUTIN_SERVER_CALLS_ADMIN_MESSAGE_H_
 #define RASPUTIN_SERVER_CALLS_ADMIN_MESSAGE_H_
@@ -17,7 +17,7 @@
 
 namespace rasputin::server {
 
-// INVALID_ARGUMENT: see strict_request.h.
+// Returns INVALID_ARGUMENT in the cases that strict_request.h lists.
 template <typename Message>
 absl::StatusOr<Message> DecodeRequest(const absl::Cord& request) {
   Message message;

@@ -1,7 +1,7 @@
-// Translation of outcomes; see call_status.h. No state.
+// See call_status.h.
 //
-// A mutation that may have been executed is never given a code that says otherwise: the dispatcher
-// has made it kOutcomeUnknown before it comes here.
+// A mutation that may have been executed never gets a code that says otherwise, because the
+// dispatcher has already changed its outcome to kOutcomeUnknown.
 
 #include "server/calls/call_status.h"
 
@@ -15,8 +15,8 @@ using rasputin::v1::ErrorReason;
 
 namespace {
 
-// Both bounds of a range together, beyond which it is left out of a detail. Clients refuse trailers
-// over 8 KiB (gRPC's default), and with them the error itself; base64 makes of this 2.7 KiB.
+// A range whose two bounds together exceed this is left out of the detail. By default gRPC clients
+// refuse trailers over 8 KiB, and would lose the error with them. In base64 this limit is 2.7 KiB.
 constexpr size_t kDetailKeyBytesMax = 2 << 10;
 constexpr int64_t kNanosPerSecond = 1'000'000'000;
 
@@ -45,7 +45,7 @@ ErrorDetail DetailOf(const RangeAnswer& answer, ErrorReason reason, const client
   ErrorDetail detail;
   detail.set_reason(reason);
   if (answer.range.IsSet()) {
-    // All or nothing: without its keys the range would be taken for the whole key space.
+    // The range is included whole or not at all. Without its bounds it would seem to hold all keys.
     const auto* range = router.Find(answer.range.value());
     if (range != nullptr &&
         range->start_key().size() + range->end_key().size() <= kDetailKeyBytesMax) {

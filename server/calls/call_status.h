@@ -1,6 +1,6 @@
-// How outcomes look to clients: gRPC code, ErrorDetail, sentence. The table of api/README.md.
+// Translates outcomes into what clients see: a gRPC code, an ErrorDetail and a message.
 //
-// Pure functions; thread-safe. Not responsible for deciding outcomes.
+// api/README.md has the table. The functions are pure and thread-safe.
 
 #ifndef RASPUTIN_SERVER_CALLS_CALL_STATUS_H_
 #define RASPUTIN_SERVER_CALLS_CALL_STATUS_H_
@@ -24,15 +24,15 @@ struct CodeAndReason {
 // kOk gives kOk and ERROR_REASON_UNSPECIFIED.
 CodeAndReason ClassifyOutcome(range::Outcome outcome, bool unreachable);
 
-// The answer of a call that a range's answer ended: the body as it is, or the error with the range
-// and the hint as far as `router` knows them.
+// Turns a range's answer into the result of a call. A body is passed on unchanged. An error names
+// the range and its leader, as far as `router` knows them.
 CallResult ToCallResult(const RangeAnswer& answer, const client::Router& router);
-// The same as a status message with its detail, for one operation of a batch. Not for kOk.
+// Returns the error for one operation of a batch. The outcome must not be kOk.
 google::rpc::Status ToRpcStatus(const RangeAnswer& answer, const client::Router& router);
 
-// An error that the front end finds by itself.
+// Returns an error that the front end has found itself.
 CallResult RefuseCall(absl::StatusCode code, rasputin::v1::ErrorReason reason, std::string message);
-// INVALID_ARGUMENT with the status's message.
+// Returns INVALID_ARGUMENT with the message of `status`.
 CallResult RefuseInvalid(const absl::Status& status);
 
 }  // namespace rasputin::server

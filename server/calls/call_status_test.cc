@@ -1,4 +1,4 @@
-// Errors as clients receive them: they must fit into the trailers of a call.
+// Tests errors as clients receive them. They must fit into the trailers of a call.
 
 #include "server/calls/call_status.h"
 
@@ -9,11 +9,12 @@
 namespace rasputin::server {
 namespace {
 
-constexpr size_t kTrailerBytesMax = 8 << 10;  // What gRPC clients accept by default.
+constexpr size_t kTrailerBytesMax = 8 << 10;  // gRPC clients accept this much by default.
 
 class CallStatusTest : public ::testing::Test {
  protected:
-  // The answer "not leader, try store 3 in 50 ms" of range 2 with these bounds, as sent.
+  // Returns the detail of the answer "not leader, try store 3 in 50 ms" from range 2 with these
+  // bounds.
   rasputin::v1::ErrorDetail DetailWith(const std::string& start, const std::string& end) {
     type::v1::RangeDescriptor range;
     range.set_range_id(2);
@@ -32,7 +33,7 @@ class CallStatusTest : public ::testing::Test {
     answer.response.retry_after = std::chrono::milliseconds(50);
     const CallResult result = ToCallResult(answer, router_);
     EXPECT_EQ(result.code, absl::StatusCode::kUnavailable);
-    // Metadata of binary value travels as base64, beside the message.
+    // Binary metadata travels as base64, beside the message.
     EXPECT_LT(result.details.size() * 4 / 3 + result.message.size(), kTrailerBytesMax / 2);
     google::rpc::Status status;
     EXPECT_TRUE(status.ParseFromString(result.details));
@@ -51,8 +52,8 @@ TEST_F(CallStatusTest, NamesTheRangeTheHintAndTheDelay) {
   EXPECT_EQ(detail.retry_after().nanos(), 50'000'000);
 }
 
-// After a split at a key of the greatest size every error came as "received initial metadata size
-// exceeds limit", and clients stopped trying.
+// With the longest keys in the detail, clients would see only "received initial metadata size
+// exceeds limit", and would stop retrying.
 TEST_F(CallStatusTest, ARangeWithLongBoundsIsLeftOutAsAWhole) {
   const std::string key(8 << 10, 'k');
   for (const auto& [start, end] : {std::pair(std::string("a"), key), std::pair(key, key + "l")}) {

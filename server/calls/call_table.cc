@@ -1,6 +1,6 @@
-// The table of calls under way; see call_table.h. Not thread-safe.
+// See call_table.h.
 //
-// A call stays in the table until its completion has been called, so that Cancel works until then.
+// A call stays in the table until its completion is called, so that Cancel works until then.
 
 #include "server/calls/call_table.h"
 

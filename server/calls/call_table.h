@@ -1,7 +1,7 @@
-// The clients' calls that are under way, and the way their results take back to them.
+// Tracks the open calls of clients, and delivers their results.
 //
-// Results are held until Deliver, so that no completion is called from within the call's start. Not
-// responsible for carrying anything out. Not thread-safe.
+// Results are held until Deliver, so that no completion is called from within the start of its
+// call. The class executes nothing, and is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_CALLS_CALL_TABLE_H_
 #define RASPUTIN_SERVER_CALLS_CALL_TABLE_H_
@@ -16,11 +16,11 @@ namespace rasputin::server {
 
 class CallTable {
  public:
-  // Returns the call's id; never 0, never given twice.
+  // Returns the id of the new call. Ids are never 0 and never reused.
   CallId Add(CallCompletion* completion);
-  // Whether somebody still waits for the call.
+  // Returns true if the client still waits for the call.
   bool Contains(CallId call) const { return calls_.count(call) != 0; }
-  // Hands one page over; see CallCompletion::Page. False also if nobody waits any more.
+  // Passes one page to CallCompletion::Page and returns its result, or false if the call has gone.
   bool Page(CallId call, absl::Cord response);
   // Sets the call's result; does nothing if nobody waits any more.
   void Finish(CallId call, CallResult result);
@@ -37,7 +37,7 @@ class CallTable {
   };
 
   CallId next_call_ = 1;
-  absl::flat_hash_map<CallId, CallCompletion*> calls_;  // Looked up only, never iterated.
+  absl::flat_hash_map<CallId, CallCompletion*> calls_;  // This map is never iterated.
   std::vector<Finished> finished_;
 };
 

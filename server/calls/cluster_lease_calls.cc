@@ -1,7 +1,7 @@
-// TransferLease at the front end; see range_calls.h.
+// See cluster_lease_calls.h.
 //
-// A loop until the target leads: ask who leads, ask that store to hand over, look again. Each round
-// is idempotent, so a leader that changes or crashes meanwhile costs a round, not the call.
+// Each round finds the leader and asks it to hand over, until the target leads. Rounds are
+// idempotent, so a leader that changes or crashes costs a round but does not fail the call.
 
 #include "server/calls/cluster_lease_calls.h"
 
@@ -19,22 +19,22 @@ using range::RangeDescriptor;
 
 namespace {
 
-// A handover takes a round trip or two; looking more often only costs.
+// A transfer takes a round trip or two, so shorter pauses would not help.
 constexpr Duration kRoundMin = std::chrono::milliseconds(10);
 constexpr Duration kRoundMax = std::chrono::milliseconds(500);
-// A leader that refuses is asked so often, within some two seconds: a store that has only just
-// started supports it a moment later, and another handover comes to its end.
+// A leader may refuse this often, which takes about two seconds. That is enough for a newly started
+// target to support it, or for another transfer to end.
 constexpr int kRefusedMax = 10;
 
 }  // namespace
 
-// A handover that is not finished yet.
+// The state of one TransferLease call.
 struct ClusterLeaseCalls::Transfer {
   CallId id = 0;
   RangeId range;
   StoreId target;
   Instant deadline;
-  int refused = 0;  // By the leader.
+  int refused = 0;  // Counts the leader's refusals.
   uint32_t rounds = 0;
 };
 

@@ -1,6 +1,7 @@
-// Gathering the loads of all stores; see load_calls.h. Not thread-safe.
+// See cluster_load_calls.h.
 //
-// A leadership that moves meanwhile shows a range twice or not at all; the higher load is kept.
+// If a lease moves during the call, its range may be reported twice or not at all. When there are
+// two reports, the higher load is kept.
 
 #include "server/calls/cluster_load_calls.h"
 
@@ -33,10 +34,10 @@ double RequestsOf(const RangeActivity& activity) {
 
 }  // namespace
 
-struct ClusterLoadCalls::Gathering {
+struct ClusterLoadCalls::CallState {
   CallId id = 0;
   size_t limit = 0;
-  int left = 0;  // Stores that have not answered.
+  int remaining = 0;  // Counts the stores that have not answered.
   std::vector<admin::v1::StoreStatus> stores;
   std::map<uint64_t, RangeActivity> ranges;
   std::vector<Decision> decisions;
@@ -50,31 +51,30 @@ void ClusterLoadCalls::List(const ClockReading& now, CallId id, const absl::Cord
                             Instant deadline) {
   const auto wanted = DecodeRequest<admin::v1::ListLoadsRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  auto gathering = std::make_shared<Gathering>();
-  gathering->id = id;
-  gathering->limit =
-      wanted->limit() == 0 ? kRangesListed : std::min(wanted->limit(), kRangesListedMax);
+  auto state = std::make_shared<CallState>();
+  state->id = id;
+  state->limit = wanted->limit() == 0 ? kRangesListed : std::min(wanted->limit(), kRangesListedMax);
   for (const type::v1::StoreDescriptor& store : router_->Stores()) {
-    gathering->stores.emplace_back();
-    *gathering->stores.back().mutable_store() = store;
+    state->stores.emplace_back();
+    *state->stores.back().mutable_store() = store;
   }
-  gathering->left = static_cast<int>(gathering->stores.size());
-  for (int place = 0; place < static_cast<int>(gathering->stores.size()); ++place) {
+  state->remaining = static_cast<int>(state->stores.size());
+  for (int index = 0; index < static_cast<int>(state->stores.size()); ++index) {
     RangeCall call;
     call.kind = ForwardKind::kStoreLoad;
-    call.store = StoreId(gathering->stores[static_cast<size_t>(place)].store().store_id());
+    call.store = StoreId(state->stores[static_cast<size_t>(index)].store().store_id());
     call.deadline = std::min(deadline, now.boot + options_.status_wait);
     dispatcher_->Send(now, std::move(call),
-                      [this, gathering, place](const ClockReading&, const RangeAnswer& answer) {
-                        Take(gathering, place, answer);
-                        if (--gathering->left == 0) Finish(*gathering);
+                      [this, state, index](const ClockReading&, const RangeAnswer& answer) {
+                        AddReport(state, index, answer);
+                        if (--state->remaining == 0) Finish(*state);
                       });
   }
-  if (gathering->stores.empty()) Finish(*gathering);
+  if (state->stores.empty()) Finish(*state);
 }
 
-void ClusterLoadCalls::Take(const std::shared_ptr<Gathering>& gathering, int place,
-                            const RangeAnswer& answer) {
+void ClusterLoadCalls::AddReport(const std::shared_ptr<CallState>& state, int index,
+                                 const RangeAnswer& answer) {
   type::v1::StoreLoad load;
   if (answer.response.outcome != Outcome::kOk ||
       !load.ParseFromString(std::string(answer.response.body))) {
@@ -88,13 +88,13 @@ void ClusterLoadCalls::Take(const std::shared_ptr<Gathering>& gathering, int pla
     if (const auto* range = router_->Find(one.range_id()); range != nullptr) {
       *activity.mutable_route()->mutable_range() = *range;
     }
-    const auto known = gathering->ranges.find(one.range_id());
-    if (known == gathering->ranges.end() || RequestsOf(known->second) < RequestsOf(activity)) {
-      gathering->ranges[one.range_id()] = std::move(activity);
+    const auto known = state->ranges.find(one.range_id());
+    if (known == state->ranges.end() || RequestsOf(known->second) < RequestsOf(activity)) {
+      state->ranges[one.range_id()] = std::move(activity);
     }
   }
-  for (const Decision& decision : load.decisions()) gathering->decisions.push_back(decision);
-  admin::v1::StoreStatus& status = gathering->stores[static_cast<size_t>(place)];
+  for (const Decision& decision : load.decisions()) state->decisions.push_back(decision);
+  admin::v1::StoreStatus& status = state->stores[static_cast<size_t>(index)];
   status.set_reachable(true);
   status.set_replicas(load.replicas());
   status.set_leaders(load.leaders());
@@ -107,16 +107,16 @@ void ClusterLoadCalls::Take(const std::shared_ptr<Gathering>& gathering, int pla
   *status.mutable_load() = std::move(load);
 }
 
-void ClusterLoadCalls::Finish(const Gathering& gathering) {
+void ClusterLoadCalls::Finish(const CallState& state) {
   admin::v1::ListLoadsResponse response;
   std::vector<RangeActivity> ranges;
-  for (const auto& [id, activity] : gathering.ranges) ranges.push_back(activity);
+  for (const auto& [id, activity] : state.ranges) ranges.push_back(activity);
   std::stable_sort(ranges.begin(), ranges.end(),
                    [](const RangeActivity& one, const RangeActivity& other) {
                      return RequestsOf(one) > RequestsOf(other);
                    });
-  if (ranges.size() > gathering.limit) ranges.resize(gathering.limit);
-  std::vector<Decision> decisions = gathering.decisions;
+  if (ranges.size() > state.limit) ranges.resize(state.limit);
+  std::vector<Decision> decisions = state.decisions;
   std::stable_sort(
       decisions.begin(), decisions.end(),
       [](const Decision& one, const Decision& other) { return one.at_ms() > other.at_ms(); });
@@ -132,8 +132,8 @@ void ClusterLoadCalls::Finish(const Gathering& gathering) {
   }
   if (decisions.size() > kDecisionsListed) decisions.resize(kDecisionsListed);
   for (Decision& decision : decisions) *response.add_decisions() = std::move(decision);
-  for (const admin::v1::StoreStatus& store : gathering.stores) *response.add_stores() = store;
-  calls_->Finish(gathering.id, OkResult(response));
+  for (const admin::v1::StoreStatus& store : state.stores) *response.add_stores() = store;
+  calls_->Finish(state.id, OkResult(response));
 }
 
 }  // namespace rasputin::server

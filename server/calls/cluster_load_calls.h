@@ -1,7 +1,7 @@
-// ListLoads of ClusterService at the front end: what the ranges of all stores have to do.
+// Serves ListLoads of ClusterService, which shows the busiest ranges of the cluster.
 //
-// Asked of every store, each with a time limit, so that it also answers while some are down. The
-// stores are those that this node knows of. Not thread-safe.
+// It asks every store that this node knows. Each has a time limit, so the call also succeeds while
+// stores are down. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_CALLS_CLUSTER_LOAD_CALLS_H_
 #define RASPUTIN_SERVER_CALLS_CLUSTER_LOAD_CALLS_H_
@@ -23,10 +23,10 @@ class ClusterLoadCalls {
   void List(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
 
  private:
-  struct Gathering;
+  struct CallState;
 
-  void Take(const std::shared_ptr<Gathering>& gathering, int place, const RangeAnswer& answer);
-  void Finish(const Gathering& gathering);
+  void AddReport(const std::shared_ptr<CallState>& state, int index, const RangeAnswer& answer);
+  void Finish(const CallState& state);
 
   const FrontOptions options_;
   CallTable* const calls_;

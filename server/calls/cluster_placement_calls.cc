@@ -1,4 +1,4 @@
-// What operators say about placement, and what they ask; see placement_calls.h. Not thread-safe.
+// See cluster_placement_calls.h.
 
 #include "server/calls/cluster_placement_calls.h"
 
@@ -20,8 +20,8 @@ using type::v1::StoreDescriptor;
 
 namespace {
 
-// Between two questions while the meta range changes its leader.
-constexpr Duration kRound = std::chrono::milliseconds(100);
+// The pause between two attempts while the meta range changes its leader.
+constexpr Duration kRetryPause = std::chrono::milliseconds(100);
 
 bool IsLeaving(const StoreDescriptor& store) {
   return store.state() == type::v1::STORE_STATE_DECOMMISSIONING;
@@ -32,7 +32,8 @@ bool IsActive(const StoreDescriptor& store) {
          store.state() == type::v1::STORE_STATE_ACTIVE;
 }
 
-// Stores that could have a replica: one that drains keeps what it has and takes nothing new.
+// Counts the stores that could hold a replica. A draining store keeps its replicas but takes no new
+// ones.
 size_t CountStoresFor(const range::RangeDescriptor& range, const std::map<uint64_t, bool>& stores) {
   return static_cast<size_t>(
       std::count_if(stores.begin(), stores.end(), [&range](const auto& store) {
@@ -47,12 +48,13 @@ CallResult RefusePrecondition(std::string text) {
 
 }  // namespace
 
-// A wish about a store on its way into the meta range.
+// The state of one DrainStore call.
 struct ClusterPlacementCalls::Drain {
   CallId id = 0;
   StoreDescriptor store;
   Instant deadline;
-  std::map<uint64_t, bool> others;  // That keep replicas; true: and take new ones.
+  // Maps each other store that keeps its replicas to whether it also takes new ones.
+  std::map<uint64_t, bool> others;
 };
 
 ClusterPlacementCalls::ClusterPlacementCalls(const FrontOptions& options, CallTable* calls,
@@ -102,8 +104,8 @@ void ClusterPlacementCalls::AskController(const ClockReading& now, CallId id, In
 
 void ClusterPlacementCalls::AskAgain(const ClockReading& now, CallId id, Instant deadline,
                                      const RangeAnswer& answer) {
-  if (now.boot + kRound < deadline) {
-    return dispatcher_->After(now, kRound, [this, id, deadline](const ClockReading& when) {
+  if (now.boot + kRetryPause < deadline) {
+    return dispatcher_->After(now, kRetryPause, [this, id, deadline](const ClockReading& when) {
       FindController(when, id, deadline);
     });
   }
@@ -226,14 +228,14 @@ void ClusterPlacementCalls::SetState(const ClockReading& now, std::shared_ptr<Dr
         if (answer.response.outcome != Outcome::kOk) {
           return calls_->Finish(drain->id, ToCallResult(answer, *router_));
         }
-        AskIfDone(when, drain);
+        FinishDrain(when, drain);
       });
 }
 
-void ClusterPlacementCalls::AskIfDone(const ClockReading& now, std::shared_ptr<Drain> drain) {
+void ClusterPlacementCalls::FinishDrain(const ClockReading& now, std::shared_ptr<Drain> drain) {
   RangeCall call;
   call.kind = ForwardKind::kPlan;
-  // It has just answered the command.
+  // The leader is known, because it has just answered the command.
   call.store = StoreId(router_->Leader(client::kMetaRangeId));
   call.repeatable = true;
   call.deadline = std::min(drain->deadline, now.boot + options_.status_wait);
@@ -241,9 +243,9 @@ void ClusterPlacementCalls::AskIfDone(const ClockReading& now, std::shared_ptr<D
     admin::v1::DrainStoreResponse response;
     *response.mutable_store() = drain->store;
     admin::v1::GetPlanResponse plan;
-    const bool told = answer.response.outcome == Outcome::kOk &&
-                      plan.ParseFromString(std::string(answer.response.body));
-    if (!told) {
+    const bool answered = answer.response.outcome == Outcome::kOk &&
+                          plan.ParseFromString(std::string(answer.response.body));
+    if (!answered) {
       response.add_obstacles(
           "the store that leads the meta range, and so moves everything, does not answer now");
     } else if (plan.off()) {

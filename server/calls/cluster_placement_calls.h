@@ -1,7 +1,8 @@
-// GetPlan, SetPlacement and DrainStore of ClusterService at the front end of any node.
+// Serves GetPlan, SetPlacement, DrainStore and DecommissionStore of ClusterService.
 //
-// What an operator wants is a row in the meta range; the plan is asked of whoever leads it. Not
-// responsible for moving anything (placement_controller.h). Not thread-safe.
+// An operator's request is written to the meta range, and the plan comes from that range's leader.
+// The class moves nothing itself; server/autopilot/placement_controller.h does. It is not
+// thread-safe.
 
 #ifndef RASPUTIN_SERVER_CALLS_CLUSTER_PLACEMENT_CALLS_H_
 #define RASPUTIN_SERVER_CALLS_CLUSTER_PLACEMENT_CALLS_H_
@@ -31,19 +32,19 @@ class ClusterPlacementCalls {
  private:
   struct Drain;
 
-  // Finds the leader of the meta range by reading something there, then asks it; again and again.
+  // Learns the meta range's leader from a read, then asks it for the plan. Repeats both on failure.
   void FindController(const ClockReading& now, CallId id, Instant deadline);
   void AskController(const ClockReading& now, CallId id, Instant deadline);
   void AskAgain(const ClockReading& now, CallId id, Instant deadline, const RangeAnswer& answer);
 
-  // The steps of DrainStore, in order.
+  // These are the steps of DrainStore, in order.
   void ReadStores(const ClockReading& now, std::shared_ptr<Drain> drain);
   void CheckStores(const ClockReading& now, std::shared_ptr<Drain> drain,
                    const std::vector<type::v1::StoreDescriptor>& stores);
   void CheckRanges(const ClockReading& now, std::shared_ptr<Drain> drain);
   void SetState(const ClockReading& now, std::shared_ptr<Drain> drain);
-  // Whether somebody does what is wanted.
-  void AskIfDone(const ClockReading& now, std::shared_ptr<Drain> drain);
+  // Asks the controller whether placement is running, and warns in the response if it is not.
+  void FinishDrain(const ClockReading& now, std::shared_ptr<Drain> drain);
 
   const FrontOptions options_;
   CallTable* const calls_;

@@ -1,7 +1,4 @@
-// Looking ranges up, listing, describing, splitting and merging them; see range_calls.h. Handovers
-// are in range_transfer.cc.
-//
-// A description is asked of the believed leader first, then of each member until one serves.
+// See cluster_range_calls.h.
 
 #include "server/calls/cluster_range_calls.h"
 
@@ -55,7 +52,8 @@ void ClusterRangeCalls::AddPlacement(const ClockReading& now, CallId id,
                                      admin::v1::DescribeRangeResponse report, Instant deadline) {
   const uint64_t controller = router_->Leader(client::kMetaRangeId);
   if (controller == 0) return calls_->Finish(id, OkResult(report));
-  // The store that answered has told what it did itself, but not what it plans.
+  // If the controller's store gave the report, it already includes the finished moves, but not the
+  // plan.
   const bool knows_done = controller == report.store_id();
   RangeCall call;
   call.kind = ForwardKind::kPlan;
@@ -68,9 +66,9 @@ void ClusterRangeCalls::AddPlacement(const ClockReading& now, CallId id,
       [this, id, knows_done, report = std::move(report)](const ClockReading&,
                                                          RangeAnswer answer) mutable {
         admin::v1::GetPlanResponse plan;
-        const bool told = answer.response.outcome == Outcome::kOk &&
-                          plan.ParseFromString(std::string(answer.response.body));
-        if (told) {
+        const bool answered = answer.response.outcome == Outcome::kOk &&
+                              plan.ParseFromString(std::string(answer.response.body));
+        if (answered) {
           std::vector<type::v1::Decision> all(report.decisions().begin(), report.decisions().end());
           all.insert(all.end(), plan.planned().begin(), plan.planned().end());
           if (!knows_done) all.insert(all.end(), plan.done().begin(), plan.done().end());
@@ -114,7 +112,7 @@ void ClusterRangeCalls::Merge(const ClockReading& now, CallId id, const absl::Co
                               Instant deadline) {
   const auto wanted = DecodeRequest<admin::v1::MergeRangesRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  // Who names both may repeat the call: the first one may still be at work.
+  // A caller that names both ranges may be repeating a call that is still running.
   const bool waits = wanted->right_range_id() != 0;
   merger_->Merge(now, {wanted->range_id(), wanted->right_range_id(), waits}, deadline,
                  [this, id](const ClockReading&, RangeAnswer answer, RangeDescriptor merged) {

@@ -1,9 +1,9 @@
-// ChangeReplicas at the front end; see range_calls.h.
+// See cluster_replica_calls.h.
 //
-// A loop until the range is as asked for: see who leads and which members there are, ask the leader
-// for the next step, look again. Each round is idempotent, so a leader that changes or crashes, or
-// another node that does the same at the same time, costs rounds, not the call. The directory is
-// written before the answer, so that whoever asks it next sees the change.
+// Each round finds the leader and the present members, and asks the leader for the next step.
+// Rounds are idempotent. So a change of leader, or another node that drives the same change, costs
+// rounds but does not fail the call. The directory is written before the answer, so that the next
+// lookup sees the change.
 
 #include "server/calls/cluster_replica_calls.h"
 
@@ -25,7 +25,8 @@ using range::RangeDescriptor;
 
 namespace {
 
-// Configurations are committed in a round trip or two; a copy takes as long as it takes.
+// The pause between rounds grows: a configuration commits in a round trip or two, but a learner may
+// need long to catch up.
 constexpr Duration kRoundMin = std::chrono::milliseconds(10);
 constexpr Duration kRoundMax = std::chrono::milliseconds(200);
 // A store that does not answer is asked for this long, because it may have only just joined.
@@ -41,21 +42,21 @@ CallResult RefusePrecondition(std::string text) {
 
 }  // namespace
 
-// A change of members that is not finished yet.
+// The state of one ChangeReplicas call.
 struct ClusterReplicaCalls::Change {
   CallId id = 0;
   uint64_t range = 0;
   uint64_t add = 0;
   uint64_t remove = 0;
-  size_t voters_min = 0;              // By whoever asks.
-  std::optional<VoterBounds> bounds;  // By the range, as it was when the change began.
+  size_t voters_min = 0;              // The caller's bound.
+  std::optional<VoterBounds> bounds;  // Derived from the range as it was when the change began.
   Instant deadline;
-  bool answered = false;  // The store to be added did.
+  bool answered = false;  // The store to be added has answered.
   std::optional<Instant> asked_since;
   // The store to be added cannot leave the list while the range has this generation.
-  uint64_t listed_for = 0;
+  uint64_t published_generation = 0;
   uint32_t rounds = 0;
-  std::string waits_for;  // For the user.
+  std::string waits_for;  // Tells the user what the change waits for.
 };
 
 ClusterReplicaCalls::ClusterReplicaCalls(const FrontOptions& options, CallTable* calls,
@@ -68,8 +69,8 @@ ClusterReplicaCalls::ClusterReplicaCalls(const FrontOptions& options, CallTable*
       leader_finder_(leader_finder),
       router_(router) {}
 
-// What becomes of the copy that a store has got before it was taken off the list.
-std::string ClusterReplicaCalls::LeftCopyText(const Change& change) {
+// Tells the user what becomes of a learner whose store was decommissioned during the change.
+std::string ClusterReplicaCalls::OrphanedLearnerText(const Change& change) {
   return absl::StrCat(" any more; its copy of range ", change.range,
                       " goes by itself where placement is on, or by `rasputin range replicas ",
                       change.range, " remove ", change.add, "`");
@@ -92,10 +93,11 @@ void ClusterReplicaCalls::ChangeReplicas(const ClockReading& now, CallId id,
   change->voters_min = voters_min;
   change->deadline = deadline;
   if (change->add == 0) return StepChange(now, std::move(change));
-  CheckListing(now, std::move(change));
+  CheckStoreIsListed(now, std::move(change));
 }
 
-void ClusterReplicaCalls::CheckListing(const ClockReading& now, std::shared_ptr<Change> change) {
+void ClusterReplicaCalls::CheckStoreIsListed(const ClockReading& now,
+                                             std::shared_ptr<Change> change) {
   storage::v1::MetaQuery query;
   query.set_stores(true);
   query.set_from_id(change->add);
@@ -110,20 +112,22 @@ void ClusterReplicaCalls::CheckListing(const ClockReading& now, std::shared_ptr<
         if (result.stores_size() == 0 || result.stores(0).store_id() != change->add) {
           return calls_->Finish(
               change->id,
-              RefuseCall(absl::StatusCode::kNotFound, rasputin::v1::ERROR_REASON_NOT_FOUND,
-                         absl::StrCat("there is no store ", change->add, " on the list of stores",
-                                      change->listed_for == 0 ? "" : LeftCopyText(*change))));
+              RefuseCall(
+                  absl::StatusCode::kNotFound, rasputin::v1::ERROR_REASON_NOT_FOUND,
+                  absl::StrCat(
+                      "there is no store ", change->add, " on the list of stores",
+                      change->published_generation == 0 ? "" : OrphanedLearnerText(*change))));
         }
         StepChange(when, change);
       });
 }
 
-// A store is taken off the list when no range in the directory names it [ranges.md]. So the range
-// goes there with its learner first: from then on the store stays listed while this generation
-// holds, and the step is refused under another one. Counter-example: a change was begun, its node
-// cut off; the next controller found nothing on the store and retired it; the change went on and
-// gave a range a voter that no other store speaks to.
-void ClusterReplicaCalls::CheckPromotion(const ClockReading& now, std::shared_ptr<Change> change,
+// A store may be taken off the list when no range in the directory names it. So the range is
+// published with its learner before the promotion. The store then stays listed during this
+// generation, and the promotion is refused at any other. Counter-example: a node begins a change
+// and is cut off. The next controller finds nothing on the store and retires it. The change
+// continues and gives the range a voter that no other store speaks to.
+void ClusterReplicaCalls::PublishLearner(const ClockReading& now, std::shared_ptr<Change> change,
                                          const RangeDescriptor& range) {
   storage::v1::MetaCommand command;
   *command.mutable_put_ranges()->add_ranges() = range;
@@ -133,8 +137,8 @@ void ClusterReplicaCalls::CheckPromotion(const ClockReading& now, std::shared_pt
                    if (answer.response.outcome != Outcome::kOk) {
                      return calls_->Finish(change->id, ToCallResult(answer, *router_));
                    }
-                   change->listed_for = generation;
-                   CheckListing(when, change);
+                   change->published_generation = generation;
+                   CheckStoreIsListed(when, change);
                  });
 }
 
@@ -150,7 +154,7 @@ void ClusterReplicaCalls::StepChange(const ClockReading& now, std::shared_ptr<Ch
                              [this, change](const ClockReading& later, RangeAnswer,
                                             admin::v1::DescribeRangeResponse report) {
                                if (report.serving()) return TakeStep(later, change, report);
-                               // What this node knows of the members may be old.
+                               // The cached members may be out of date.
                                router_->Forget(change->range);
                                change->waits_for = "the range has no leader";
                                RetryChange(later, change);
@@ -183,10 +187,10 @@ void ClusterReplicaCalls::TakeStep(const ClockReading& now, std::shared_ptr<Chan
   const auto& voters = step.change.voters;
   const bool promotes =
       change->add != 0 && std::count(voters.begin(), voters.end(), StoreId(change->add)) > 0;
-  const bool checked =
-      change->listed_for == report.range().generation() || mutants::IsOn(kMutantUnlistedVotes);
+  const bool checked = change->published_generation == report.range().generation() ||
+                       mutants::IsOn(kMutantUnlistedVotes);
   if (promotes && !checked) {
-    return CheckPromotion(now, std::move(change), report.range());
+    return PublishLearner(now, std::move(change), report.range());
   }
   RangeCall call;
   call.kind = ForwardKind::kChangeReplicas;
@@ -206,7 +210,7 @@ void ClusterReplicaCalls::TakeStep(const ClockReading& now, std::shared_ptr<Chan
 void ClusterReplicaCalls::AskAddedStore(const ClockReading& now, std::shared_ptr<Change> change) {
   if (!change->asked_since.has_value()) change->asked_since = now.boot;
   RangeCall call;
-  // Unlike its status it comes through another store if need be: others may reach it.
+  // Unlike a status request, a load request is relayed if only other stores can reach the store.
   call.kind = ForwardKind::kStoreLoad;
   call.store = StoreId(change->add);
   call.repeatable = true;

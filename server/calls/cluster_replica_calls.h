@@ -34,10 +34,10 @@ class ClusterReplicaCalls {
  private:
   struct Change;
 
-  static std::string LeftCopyText(const Change& change);
+  static std::string OrphanedLearnerText(const Change& change);
   // Checks that the store to be added is on the list of stores.
-  void CheckListing(const ClockReading& now, std::shared_ptr<Change> change);
-  void CheckPromotion(const ClockReading& now, std::shared_ptr<Change> change,
+  void CheckStoreIsListed(const ClockReading& now, std::shared_ptr<Change> change);
+  void PublishLearner(const ClockReading& now, std::shared_ptr<Change> change,
                       const range::RangeDescriptor& range);
   // Starts a round by asking the leader for the range's present members.
   void StepChange(const ClockReading& now, std::shared_ptr<Change> change);

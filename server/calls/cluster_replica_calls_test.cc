@@ -1,5 +1,5 @@
-// Stores and members at the front end: changing a range's replicas, joining, leaving, and following
-// the list of stores. Runs over FakeCluster.
+// Tests changes of a range's replicas, stores that join and leave, and the list of stores, over
+// FakeCluster.
 
 #include <string>
 
@@ -26,7 +26,7 @@ admin::v1::ChangeReplicasRequest Change(uint64_t range, uint64_t add, uint64_t r
   return request;
 }
 
-// "1 2 4": the stores of the voters; other roles are marked.
+// Returns the members' stores in the form "1 2 4(learner)".
 std::string Members(const range::RangeDescriptor& range) {
   std::string text;
   for (const auto& replica : range.replicas()) {
@@ -37,7 +37,7 @@ std::string Members(const range::RangeDescriptor& range) {
   return text;
 }
 
-// Four stores, of which the first three hold the ranges.
+// The first three of four stores hold the ranges.
 class ChangeReplicasTest : public ::testing::Test {
  protected:
   std::string Members(uint64_t range) {
@@ -47,7 +47,7 @@ class ChangeReplicasTest : public ::testing::Test {
     return server::Members(cluster_.InDirectory(client::KeyPrefix(range)));
   }
 
-  // A change of range 2 that has given store 4 a copy, which does not catch up for now.
+  // Starts a change of range 2 whose learner on store 4 does not catch up for now.
   void BeginReplacing(FakeCall* call) {
     cluster_.copies_catch_up = false;
     cluster_.Start(4, Method::kChangeReplicas, Change(2, 4, 3).SerializeAsString(), call);
@@ -166,7 +166,7 @@ TEST_F(ChangeReplicasTest, AStoreThatHoldsAReplicaTakesNobodysPlace) {
   EXPECT_EQ(Members(2), "1 2 3");
 }
 
-// Both see three voters, and wait until their steps can be taken.
+// Both calls see three voters, and wait until their steps can be taken.
 TEST_F(ChangeReplicasTest, OfTwoRemovalsAtOnceTheSecondIsRefused) {
   cluster_.copies_catch_up = false;
   FakeCall first;
@@ -315,13 +315,13 @@ FrontOptions Watching() {
 TEST(StoreWatch, EveryNodeLearnsOfANewStoreWithinThePeriod) {
   FakeCluster cluster(3, Watching());
   cluster.Settle();
-  ASSERT_EQ(cluster.stores_told[2].size(), 3u);
+  ASSERT_EQ(cluster.reported_stores[2].size(), 3u);
   ASSERT_TRUE(cluster.Call(1, Method::kJoin, Join(5)).ok());
   for (int second = 0; second <= 10; ++second) cluster.Advance(seconds(1));
-  for (uint64_t node = 1; node <= 3; ++node) EXPECT_EQ(cluster.stores_told[node].size(), 4u);
+  for (uint64_t node = 1; node <= 3; ++node) EXPECT_EQ(cluster.reported_stores[node].size(), 4u);
 }
 
-// A list longer than a page.
+// The list is longer than a page.
 TEST(ListOfStores, IsReadWholeByWhoeverReadsIt) {
   constexpr int kStores = 1203;
   FakeCluster cluster(3, Watching());
@@ -331,7 +331,7 @@ TEST(ListOfStores, IsReadWholeByWhoeverReadsIt) {
     cluster.ApplyToMeta(put);
   }
   for (int second = 0; second <= 11; ++second) cluster.Advance(seconds(1));
-  EXPECT_EQ(cluster.stores_told[2].size(), size_t{kStores});
+  EXPECT_EQ(cluster.reported_stores[2].size(), size_t{kStores});
   const FakeCall join = cluster.Call(2, Method::kJoin, Join(5));
   const auto manifest = join.Body<peer::v1::JoinResponse>().manifest();
   EXPECT_EQ(manifest.store_id(), uint64_t{kStores + 1});
@@ -354,7 +354,7 @@ TEST(StoreWatch, AStoreThatIsMetIsLookedForSoonButNotOftenerThanOnceASecond) {
     cluster.front(2).LookForStores();
     cluster.Advance(milliseconds(10));
   }
-  EXPECT_EQ(cluster.stores_told[2].size(), 4u);
+  EXPECT_EQ(cluster.reported_stores[2].size(), 4u);
   EXPECT_LE(cluster.front(2).counters().directory_reads, reads + 2);
 }
 
@@ -369,7 +369,7 @@ TEST(StoreWatch, ANodeThatMovedWritesItsNewAddress) {
   const auto stores = call.Body<admin::v1::ListStoresResponse>();
   ASSERT_EQ(stores.stores_size(), 3);
   EXPECT_EQ(stores.stores(1).peer_address(), "elsewhere:7770");
-  EXPECT_EQ(cluster.stores_told[1][1].client_address(), "elsewhere:8880");
+  EXPECT_EQ(cluster.reported_stores[1][1].client_address(), "elsewhere:8880");
 }
 
 }  // namespace

@@ -1,6 +1,6 @@
-// Gathering the state of the cluster; see status_calls.h. Not thread-safe.
+// See cluster_status_calls.h.
 //
-// If the meta range does not answer, the stores that this node knows of are asked all the same.
+// If the meta range does not answer, GetStatus still asks the stores that this node knows.
 
 #include "server/calls/cluster_status_calls.h"
 
@@ -16,14 +16,14 @@ namespace rasputin::server {
 
 using range::Outcome;
 
-struct ClusterStatusCalls::Gathering {
+struct ClusterStatusCalls::CallState {
   CallId id = 0;
-  Instant directory_ends;  // The meta range is waited for until then,
-  Instant deadline;        // and the stores until then.
+  Instant directory_deadline;  // The deadline for reading the meta range.
+  Instant deadline;            // The deadline of the whole call.
   admin::v1::GetStatusResponse response;
   int stores_left = 0;
-  bool list = false;  // It is ListStores: without the directory there is no answer.
-  std::map<uint64_t, uint64_t> ranges_on;  // By store.
+  bool list = false;  // The call is ListStores, which fails without the directory.
+  std::map<uint64_t, uint64_t> ranges_on;  // Counts the ranges of each store.
 };
 
 ClusterStatusCalls::ClusterStatusCalls(const FrontOptions& options,
@@ -41,85 +41,83 @@ void ClusterStatusCalls::GetStatus(const ClockReading& now, CallId id, const abs
                                    Instant deadline) {
   const auto wanted = DecodeRequest<admin::v1::GetStatusRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  auto gathering = std::make_shared<Gathering>();
-  gathering->id = id;
-  gathering->directory_ends = std::min(deadline, now.boot + options_.status_wait);
-  gathering->deadline = deadline;
-  gathering->response.set_initialized(true);
-  gathering->response.set_cluster_id(cluster_id_);
-  gathering->response.set_store_id(dispatcher_->self().value());
-  GatherStores(now, std::move(gathering));
+  auto state = std::make_shared<CallState>();
+  state->id = id;
+  state->directory_deadline = std::min(deadline, now.boot + options_.status_wait);
+  state->deadline = deadline;
+  state->response.set_initialized(true);
+  state->response.set_cluster_id(cluster_id_);
+  state->response.set_store_id(dispatcher_->self().value());
+  GatherStores(now, std::move(state));
 }
 
-void ClusterStatusCalls::GatherStores(const ClockReading& now,
-                                      std::shared_ptr<Gathering> gathering) {
-  meta_->ReadStores(now, gathering->directory_ends,
-                    [this, gathering](const ClockReading& when, const RangeAnswer& answer,
-                                      const std::vector<type::v1::StoreDescriptor>& stores) {
+void ClusterStatusCalls::GatherStores(const ClockReading& now, std::shared_ptr<CallState> state) {
+  meta_->ReadStores(now, state->directory_deadline,
+                    [this, state](const ClockReading& when, const RangeAnswer& answer,
+                                  const std::vector<type::v1::StoreDescriptor>& stores) {
                       if (answer.response.outcome != Outcome::kOk) {
-                        return OnNoDirectory(when, gathering, answer);
+                        return OnNoDirectory(when, state, answer);
                       }
                       router_->ReplaceStores(stores);
-                      if (gathering->list) return GatherRanges(when, gathering);
-                      GatherCollections(when, gathering);
+                      if (state->list) return GatherRanges(when, state);
+                      GatherCollections(when, state);
                     });
 }
 
 void ClusterStatusCalls::GatherCollections(const ClockReading& now,
-                                           std::shared_ptr<Gathering> gathering) {
-  meta_->ReadCollections(now, gathering->directory_ends,
-                         [this, gathering](const ClockReading& when, const RangeAnswer& answer,
-                                           const std::vector<type::v1::Collection>& all) {
+                                           std::shared_ptr<CallState> state) {
+  meta_->ReadCollections(now, state->directory_deadline,
+                         [this, state](const ClockReading& when, const RangeAnswer& answer,
+                                       const std::vector<type::v1::Collection>& all) {
                            if (answer.response.outcome != Outcome::kOk) {
-                             return OnNoDirectory(when, gathering, answer);
+                             return OnNoDirectory(when, state, answer);
                            }
-                           gathering->response.set_collections(all.size());
-                           GatherRanges(when, gathering);
+                           state->response.set_collections(all.size());
+                           GatherRanges(when, state);
                          });
 }
 
-void ClusterStatusCalls::GatherRanges(const ClockReading& now,
-                                      std::shared_ptr<Gathering> gathering) {
+void ClusterStatusCalls::GatherRanges(const ClockReading& now, std::shared_ptr<CallState> state) {
   MetaClient::RangeWalk walk;
-  walk.deadline = gathering->directory_ends;
-  walk.page = [gathering](const ClockReading&, const storage::v1::MetaQueryResult& page) {
-    admin::v1::GetStatusResponse& response = gathering->response;
+  walk.deadline = state->directory_deadline;
+  walk.page = [state](const ClockReading&, const storage::v1::MetaQueryResult& page) {
+    admin::v1::GetStatusResponse& response = state->response;
     response.set_ranges(response.ranges() + page.ranges_size());
     for (const auto& range : page.ranges()) {
-      for (const auto& one : range.replicas()) ++gathering->ranges_on[one.store_id()];
+      for (const auto& one : range.replicas()) ++state->ranges_on[one.store_id()];
     }
     return true;
   };
-  walk.done = [this, gathering](const ClockReading& when, const RangeAnswer& answer) {
-    if (answer.response.outcome != Outcome::kOk) return OnNoDirectory(when, gathering, answer);
-    gathering->response.set_meta_available(true);
-    AskStores(when, gathering);
+  walk.done = [this, state](const ClockReading& when, const RangeAnswer& answer) {
+    if (answer.response.outcome != Outcome::kOk) return OnNoDirectory(when, state, answer);
+    state->response.set_meta_available(true);
+    AskStores(when, state);
   };
   meta_->WalkRanges(now, std::move(walk));
 }
 
-void ClusterStatusCalls::AskStores(const ClockReading& now, std::shared_ptr<Gathering> gathering) {
+void ClusterStatusCalls::AskStores(const ClockReading& now, std::shared_ptr<CallState> state) {
   for (const auto& store : router_->Stores()) {
-    admin::v1::StoreStatus* status = gathering->response.add_stores();
+    admin::v1::StoreStatus* status = state->response.add_stores();
     *status->mutable_store() = store;
-    status->set_ranges(gathering->ranges_on[store.store_id()]);
+    status->set_ranges(state->ranges_on[store.store_id()]);
   }
-  gathering->stores_left = gathering->response.stores_size();
-  if (gathering->stores_left == 0) return Finish(*gathering);
-  for (int i = 0; i < gathering->response.stores_size(); ++i) {
+  state->stores_left = state->response.stores_size();
+  if (state->stores_left == 0) return Finish(*state);
+  for (int i = 0; i < state->response.stores_size(); ++i) {
     RangeCall call;
     call.kind = ForwardKind::kStoreStatus;
-    call.store = StoreId(gathering->response.stores(i).store().store_id());
-    call.deadline = std::min(gathering->deadline, now.boot + options_.status_wait);
+    call.store = StoreId(state->response.stores(i).store().store_id());
+    call.deadline = std::min(state->deadline, now.boot + options_.status_wait);
     dispatcher_->Send(now, std::move(call),
-                      [this, gathering, i](const ClockReading&, RangeAnswer answer) {
+                      [this, state, i](const ClockReading&, RangeAnswer answer) {
                         admin::v1::StoreStatus status;
                         if (answer.response.outcome == Outcome::kOk &&
                             status.ParseFromString(std::string(answer.response.body))) {
-                          gathering->response.mutable_stores(i)->MergeFrom(status);
+                          state->response.mutable_stores(i)->MergeFrom(status);
                         }
-                        if (--gathering->stores_left > 0) return;
-                        Finish(*gathering);
+                        if (--state->stores_left > 0) return;
+                        Finish(*state);
                       });
   }
 }
@@ -128,28 +126,27 @@ void ClusterStatusCalls::ListStores(const ClockReading& now, CallId id, const ab
                                     Instant deadline) {
   const auto wanted = DecodeRequest<admin::v1::ListStoresRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  auto gathering = std::make_shared<Gathering>();
-  gathering->id = id;
-  gathering->list = true;
-  gathering->directory_ends = deadline;
-  gathering->deadline = deadline;
-  GatherStores(now, std::move(gathering));
+  auto state = std::make_shared<CallState>();
+  state->id = id;
+  state->list = true;
+  state->directory_deadline = deadline;
+  state->deadline = deadline;
+  GatherStores(now, std::move(state));
 }
 
-void ClusterStatusCalls::OnNoDirectory(const ClockReading& now,
-                                       std::shared_ptr<Gathering> gathering,
+void ClusterStatusCalls::OnNoDirectory(const ClockReading& now, std::shared_ptr<CallState> state,
                                        const RangeAnswer& answer) {
-  if (gathering->list) return calls_->Finish(gathering->id, ToCallResult(answer, *router_));
-  gathering->ranges_on.clear();
-  AskStores(now, std::move(gathering));
+  if (state->list) return calls_->Finish(state->id, ToCallResult(answer, *router_));
+  state->ranges_on.clear();
+  AskStores(now, std::move(state));
 }
 
-void ClusterStatusCalls::Finish(const Gathering& gathering) {
-  if (!gathering.list) return calls_->Finish(gathering.id, OkResult(gathering.response));
+void ClusterStatusCalls::Finish(const CallState& state) {
+  if (!state.list) return calls_->Finish(state.id, OkResult(state.response));
   admin::v1::ListStoresResponse response;
-  *response.mutable_statuses() = gathering.response.stores();
+  *response.mutable_statuses() = state.response.stores();
   for (const auto& status : response.statuses()) *response.add_stores() = status.store();
-  calls_->Finish(gathering.id, OkResult(response));
+  calls_->Finish(state.id, OkResult(response));
 }
 
 }  // namespace rasputin::server

@@ -1,7 +1,7 @@
-// GetStatus and ListStores of ClusterService at the front end.
+// Serves GetStatus and ListStores of ClusterService.
 //
-// Both are gathered: the directory from the meta range, the rest from every store, each with a time
-// limit, so that the status also answers while half of the cluster is down. Not thread-safe.
+// Both read the directory and then ask every store. GetStatus limits the time for each part, so it
+// also answers while half of the cluster is down. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_CALLS_CLUSTER_STATUS_CALLS_H_
 #define RASPUTIN_SERVER_CALLS_CLUSTER_STATUS_CALLS_H_
@@ -26,17 +26,17 @@ class ClusterStatusCalls {
   void ListStores(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
 
  private:
-  struct Gathering;
+  struct CallState;
 
-  // The steps, in order; ListStores leaves collections out.
-  void GatherStores(const ClockReading& now, std::shared_ptr<Gathering> gathering);
-  void GatherCollections(const ClockReading& now, std::shared_ptr<Gathering> gathering);
-  void GatherRanges(const ClockReading& now, std::shared_ptr<Gathering> gathering);
-  void AskStores(const ClockReading& now, std::shared_ptr<Gathering> gathering);
-  // The meta range did not answer.
-  void OnNoDirectory(const ClockReading& now, std::shared_ptr<Gathering> gathering,
+  // These are the steps, in order. ListStores skips the collections.
+  void GatherStores(const ClockReading& now, std::shared_ptr<CallState> state);
+  void GatherCollections(const ClockReading& now, std::shared_ptr<CallState> state);
+  void GatherRanges(const ClockReading& now, std::shared_ptr<CallState> state);
+  void AskStores(const ClockReading& now, std::shared_ptr<CallState> state);
+  // Handles a failed read of the meta range.
+  void OnNoDirectory(const ClockReading& now, std::shared_ptr<CallState> state,
                      const RangeAnswer& answer);
-  void Finish(const Gathering& gathering);
+  void Finish(const CallState& state);
 
   const FrontOptions options_;
   const uint64_t cluster_id_;

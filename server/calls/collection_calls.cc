@@ -1,7 +1,6 @@
-// Creating, finding and listing collections; see collection_calls.h. Not thread-safe.
+// See collection_calls.h.
 //
-// Nothing is kept between the steps: what a step needs is read from the meta range, so any node can
-// finish what another has begun.
+// Each step reads what it needs from the meta range, so any node can finish what another has begun.
 
 #include "server/calls/collection_calls.h"
 
@@ -22,8 +21,8 @@ namespace {
 
 constexpr size_t kNameBytesMax = 128;
 constexpr uint32_t kCollectionsListed = 1000;
-// A creation goes on for so long after its call has ended: a split that is on its way may still
-// happen, and its range must not be left to a collection that was dropped meanwhile.
+// A creation continues this long after its call has ended. A split that was already sent may still
+// happen, and its range must be emptied if the collection was dropped meanwhile.
 constexpr Duration kAfterDeadline = std::chrono::seconds(20);
 
 absl::Status CheckName(const std::string& name) {
@@ -170,8 +169,7 @@ void CollectionCalls::Get(const ClockReading& now, CallId id, const absl::Cord& 
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
   meta_->ReadCollection(now, wanted->name(), deadline,
                         [this, id](const ClockReading&, RangeAnswer answer, Collection collection) {
-                          // One that is being created or dropped is shown as such; only its keys
-                          // are not served.
+                          // A collection that is being created or dropped is shown too.
                           if (answer.response.outcome != Outcome::kOk && collection.id() == 0) {
                             return calls_->Finish(id, ToCallResult(answer, *router_));
                           }
@@ -208,7 +206,7 @@ void CollectionCalls::Update(const ClockReading& now, CallId id, const absl::Cor
   meta_->ReadCollection(now, wanted->name(), deadline,
                         [this, id, options = wanted->options(), deadline](
                             const ClockReading& when, RangeAnswer answer, Collection found) {
-                          // One under creation may be changed already.
+                          // A collection may be updated while it is being created.
                           const bool there = found.id() != 0 && !found.dropping();
                           if (answer.response.outcome != Outcome::kOk && !there) {
                             return calls_->Finish(id, ToCallResult(answer, *router_));

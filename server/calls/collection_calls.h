@@ -1,8 +1,8 @@
-// CollectionService at the front end.
+// Serves CollectionService.
 //
-// A creation is three steps: the name and id in the meta range, the range, the mark that it is
-// there. Each is idempotent, so a creation that a crash interrupted is finished by repeating it.
-// Not thread-safe.
+// A creation has three steps: register name and id in the meta range, split off the first range,
+// and mark the collection as ready. Each step is idempotent, so an interrupted creation is finished
+// by repeating the call. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_CALLS_COLLECTION_CALLS_H_
 #define RASPUTIN_SERVER_CALLS_COLLECTION_CALLS_H_
@@ -30,12 +30,12 @@ class CollectionCalls {
  private:
   using Collection = type::v1::Collection;
 
-  // Step 2 for a collection that is registered; step 3 follows.
+  // Splits off the first range of a registered collection, then calls MarkReady.
   void CreateRange(const ClockReading& now, CallId id, const Collection& collection,
                    Instant deadline);
   void MarkReady(const ClockReading& now, CallId id, const Collection& collection,
                  Instant deadline);
-  // The collection was dropped before it had a range: nobody else would drop the range.
+  // Empties the new range of a collection that was dropped during its creation. Nobody else would.
   void DropRange(const ClockReading& now, CallId id, const Collection& collection, Instant deadline,
                  RangeAnswer refused);
   void OnRegistered(const ClockReading& now, CallId id, const Collection& wanted,

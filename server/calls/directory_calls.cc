@@ -29,7 +29,7 @@ constexpr size_t kPageBytesMax = 2 << 20;
 struct DirectoryCalls::Listing {
   CallId id = 0;
   admin::v1::ListRangesResponse response;
-  int left = 0;  // Ranges without an answer.
+  int remaining = 0;  // Counts the ranges whose search is running.
 };
 
 DirectoryCalls::DirectoryCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta,
@@ -138,14 +138,14 @@ void DirectoryCalls::ListFrom(const ClockReading& now, CallId id, const std::str
                });
 }
 
-// What this node's own calls have taught it is not enough: of a range that nobody uses, or whose
-// leader died since, it would be nothing or wrong.
+// The route cache is not enough here. It knows no leader for an unused range, and a wrong one if
+// the leader has died.
 void DirectoryCalls::FindLeaders(const ClockReading& now, std::shared_ptr<Listing> listing,
                                  Instant deadline) {
-  listing->left = listing->response.routes_size();
-  if (listing->left == 0) return calls_->Finish(listing->id, OkResult(listing->response));
+  listing->remaining = listing->response.routes_size();
+  if (listing->remaining == 0) return calls_->Finish(listing->id, OkResult(listing->response));
   const Instant ends = std::min(deadline, now.boot + status_wait_);
-  for (int i = 0, routes = listing->left; i < routes; ++i) {
+  for (int i = 0, routes = listing->remaining; i < routes; ++i) {
     leader_finder_->Find(
         now, listing->response.routes(i).range(), ends, /*briefly=*/true,
         [this, listing, i](const ClockReading&, RangeAnswer,
@@ -153,7 +153,7 @@ void DirectoryCalls::FindLeaders(const ClockReading& now, std::shared_ptr<Listin
           if (report.serving()) {
             listing->response.mutable_routes(i)->set_leader_store_id(report.store_id());
           }
-          if (--listing->left > 0) return;
+          if (--listing->remaining > 0) return;
           calls_->Finish(listing->id, OkResult(listing->response));
         });
   }

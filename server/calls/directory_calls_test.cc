@@ -1,5 +1,5 @@
-// The directory at the front end: following it, being asked by many at once, finding the meta range
-// again, and collections that are changed and dropped. Runs over FakeCluster.
+// Tests the directory over FakeCluster: following it, many lookups at once, finding a meta range
+// that has moved, and updating and dropping collections.
 
 #include <map>
 #include <optional>
@@ -68,11 +68,11 @@ FrontOptions Following() {
   return options;
 }
 
-// What a client that follows has come to know.
+// Collects what a client of FollowRanges has received.
 struct Follower {
   FakeCall call;
   std::map<uint64_t, type::v1::RangeDescriptor> ranges;
-  uint64_t stores = 0;  // Rows of them that came.
+  uint64_t stores = 0;  // Counts the received rows of stores.
   size_t pages_read = 0;
   int completions = 0;
 
@@ -155,7 +155,7 @@ TEST(FollowRanges, CountsNodesAtTheMetaRangeNotFollowers) {
   }
 }
 
-// Both longer than a page.
+// Both lists are longer than a page.
 TEST(FollowRanges, SendsAllRangesAndAllStores) {
   constexpr uint64_t kMore = 1200;
   FakeCluster cluster(3, Following());
@@ -207,7 +207,7 @@ TEST(DirectoryFollower, ANodeRoutesByWhatItReadWithoutAsking) {
   EXPECT_EQ(cluster.front(3).counters().stale_routes, 0u);
 }
 
-// Nothing is known at first but what the manifest says.
+// At first the nodes know only their manifests.
 TEST(DirectoryHotSpot, TenThousandClientsAtOnceCostTheMetaRangeAHandfulOfReads) {
   FakeCluster cluster;
   ASSERT_TRUE(cluster.Call(1, Method::kCreateCollection, Create("orders")).ok());
@@ -231,19 +231,18 @@ TEST(DirectoryHotSpot, TenThousandClientsAtOnceCostTheMetaRangeAHandfulOfReads) 
     cluster.RunUntilDone(call);
     ASSERT_TRUE(call.ok()) << call.result->message;
   }
-  // For each node: the collection, its ranges, and what a wrong route at first costs.
+  // Each node reads the collection and its ranges, and may first follow a wrong route.
   EXPECT_LE(cluster.requests_executed(kv::Operation::kMetaRead) - before, 3u * 4);
 }
 
-// The read of the collection, or of the range, that the first caller began ends before the second
-// one's time does.
+// The shared read that the first caller started times out before the later callers' deadlines.
 TEST(DirectoryHotSpot, WhoSharesAReadFailsAtItsOwnDeadlineAlone) {
   using storage::v1::MetaQuery;
   for (const auto unanswered : {MetaQuery::kCollectionName, MetaQuery::kRangesFrom}) {
     FakeCluster cluster;
     ASSERT_TRUE(cluster.Call(1, Method::kCreateCollection, Create("orders")).ok());
     cluster.RestartFront(3);
-    cluster.TellObservers(2);  // It ends before the collection by now.
+    cluster.TellObservers(2);  // Node 3 learns that range 2 ends before the collection.
     cluster.intercept = [unanswered](StoreId, const range::Request& request) {
       std::optional<range::Response> answer;
       MetaQuery query;
@@ -289,8 +288,7 @@ TEST(MetaRange, IsFoundAgainThroughAnyNodeThatKnowsWhereItWent) {
     const FakeCall moved = cluster.Call(4, Method::kChangeReplicas, request);
     ASSERT_TRUE(moved.ok()) << moved.result->message;
   }
-  // Node 6 knows only those that had it at first, and reaches none that have it now but 5, which
-  // does not lead it.
+  // Node 6 knows only the original members of the meta range, and can reach none of them.
   cluster.RestartFront(6);
   for (const uint64_t gone : {1, 2, 3}) {
     cluster.disconnected.insert({6, gone});
@@ -306,7 +304,7 @@ TEST(MetaRange, IsFoundAgainThoughTheStoreThatLedItLivesOnWithoutIt) {
   ASSERT_TRUE(cluster.Call(4, Method::kListCollections, admin::v1::ListCollectionsRequest()).ok());
   const uint64_t left = cluster.Leader(1);
   cluster.SetLeader(1, left % 3 + 1);
-  // It knows nothing newer than who asks.
+  // The former leader knows no newer descriptor than the caller.
   cluster.intercept = [left](StoreId store, const range::Request& request) {
     std::optional<range::Response> answer;
     if (store == StoreId(left) && request.range == RangeId(1)) {
@@ -398,7 +396,7 @@ TEST(DropCollection, FreesTheNameAndNeverTheId) {
   ASSERT_TRUE(again.ok()) << again.result->message;
   const auto second = again.Body<admin::v1::CreateCollectionResponse>().collection();
   EXPECT_GT(second.id(), first.id());
-  // Node 2 believes in the old one until a range has told it otherwise.
+  // Node 2 uses the old id until a range refuses it.
   EXPECT_EQ(cluster.Call(2, Method::kGet, GetIn("orders", "a")).result->code,
             absl::StatusCode::kNotFound);
   const FakeCall get = cluster.Call(2, Method::kGet, GetIn("orders", "a"));
@@ -432,7 +430,7 @@ TEST(DropCollection, FollowsSplitsThatItsRoutesDoNotKnow) {
   }
 }
 
-// A collection "orders", id 3, of 20 ranges.
+// Creates the collection "orders" with id 3 and 20 ranges.
 void CreateOfManyRanges(FakeCluster* cluster) {
   ASSERT_TRUE(cluster->Call(1, Method::kCreateCollection, Create("orders")).ok());
   for (char key = 'b'; key < 'u'; ++key) {
@@ -457,7 +455,7 @@ TEST(DropCollection, EmptiesEightRangesAtOnce) {
   cluster.stores_that_hold = {2};
   FakeCall call;
   cluster.Start(3, Method::kDropCollection, Drop("orders").SerializeAsString(), &call);
-  // Node 3 knows one range only, until that has answered what has become of it.
+  // Node 3 knows only one range until that range reports a mismatch.
   for (const uint64_t emptied : {0, 0, 8, 16, 20}) {
     cluster.Settle();
     EXPECT_EQ(cluster.requests_executed(kv::Operation::kDropRange), emptied);
@@ -472,7 +470,7 @@ TEST(DropCollection, EmptiesEightRangesAtOnce) {
   ExpectAllDropped(cluster);
 }
 
-// The call says how far it came, and what is repeated goes on from there.
+// The error says how far the call came, and a repeated call continues from there.
 TEST(DropCollection, ThatFailsHalfwaySaysSoAndIsRepeated) {
   FakeCluster cluster;
   CreateOfManyRanges(&cluster);
@@ -600,7 +598,7 @@ TEST_P(DropCrash, OfManyRangesIsFinishedByRepeatingTheCallAtAnotherNode) {
   EXPECT_TRUE(cluster.Call(3, Method::kCreateCollection, Create("orders")).ok());
 }
 
-// Steps: read, mark, look the ranges up, empty them, remove.
+// The steps are: read, mark, look the ranges up, empty them, remove.
 INSTANTIATE_TEST_SUITE_P(AfterStep, DropCrash, ::testing::Range(1, 9));
 
 }  // namespace

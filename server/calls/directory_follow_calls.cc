@@ -1,4 +1,4 @@
-// See range_follow.h.
+// See directory_follow_calls.h.
 
 #include "server/calls/directory_follow_calls.h"
 
@@ -37,19 +37,19 @@ void DirectoryFollowCalls::Cancel(CallId id) {
 
 bool DirectoryFollowCalls::HasWork() const {
   if (streams_.empty() || !copy_->loaded()) return false;
-  return woken_ || handed_out_ != copy_->version();
+  return woken_ || offered_version_ != copy_->version();
 }
 
 bool DirectoryFollowCalls::Run() {
   if (!HasWork()) return false;
   woken_ = false;
-  handed_out_ = copy_->version();
+  offered_version_ = copy_->version();
   bool worked = false;
-  for (auto& [id, stream] : streams_) worked |= Pump(id, &stream);
+  for (auto& [id, stream] : streams_) worked |= SendPages(id, &stream);
   return worked;
 }
 
-bool DirectoryFollowCalls::Pump(CallId id, Stream* stream) {
+bool DirectoryFollowCalls::SendPages(CallId id, Stream* stream) {
   bool worked = false;
   while (stream->ready) {
     if (!stream->begun) {

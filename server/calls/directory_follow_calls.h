@@ -1,8 +1,8 @@
-// DirectoryService.FollowRanges: streams the node's copy of the directory to those who follow it.
+// Serves FollowRanges of DirectoryService, which streams the node's copy of the directory.
 //
-// A follower costs a position in shared pages. One that does not take its pages is waited for, and
-// begins again with all pages once those that it lacks are forgotten. Not responsible for the copy
-// (directory_follower.h). Not thread-safe.
+// Each subscriber costs only a position in shared pages. A slow subscriber is waited for, and
+// starts again from a snapshot once the pages that it lacks are forgotten. The copy is kept up to
+// date by server/directory/directory_follower.h. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_CALLS_DIRECTORY_FOLLOW_CALLS_H_
 #define RASPUTIN_SERVER_CALLS_DIRECTORY_FOLLOW_CALLS_H_
@@ -28,27 +28,28 @@ class DirectoryFollowCalls {
   void Resume(CallId id);
   void Cancel(CallId id);
 
-  // Hands out what is there; true if there was anything. Streams end only by Cancel.
+  // Sends new pages to all ready streams, and returns true if it sent any. Only Cancel ends a
+  // stream.
   bool Run();
   bool HasWork() const;
 
  private:
   struct Stream {
-    std::shared_ptr<const DirectoryCopy::Snapshot> snapshot;  // Null: between changes.
-    size_t next_page = 0;                                     // Of the snapshot.
-    uint64_t version = 0;                                     // Seen; without a snapshot.
+    std::shared_ptr<const DirectoryCopy::Snapshot> snapshot;  // Null once it was sent whole.
+    size_t next_page = 0;                                     // An index into the snapshot's pages.
+    uint64_t version = 0;  // The last version sent. It is valid while `snapshot` is null.
     bool begun = false;
-    bool ready = true;  // It takes the next page.
+    bool ready = true;  // The client can take the next page.
   };
 
-  bool Pump(CallId id, Stream* stream);
+  bool SendPages(CallId id, Stream* stream);
 
   CallTable* const calls_;
   DirectoryFollower* const follower_;
   DirectoryCopy* const copy_;
   std::map<CallId, Stream> streams_;
-  bool woken_ = false;       // A stream began or was resumed.
-  uint64_t handed_out_ = 0;  // The copy's version that was offered to all streams.
+  bool woken_ = false;            // A stream began or was resumed.
+  uint64_t offered_version_ = 0;  // The copy's version that was offered to all streams.
 };
 
 }  // namespace rasputin::server

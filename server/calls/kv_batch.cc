@@ -1,10 +1,9 @@
-// Batches over several ranges; see kv_calls.h.
+// Serves batches that span several ranges; see kv_calls.h.
 //
-// Operations are grouped by the range that the route cache names; a part that turns out to lie in
-// several ranges comes back and is divided again. Operations keep their position in the client's
-// batch, so their RequestIds mean the same however often a batch is divided. Each range keeps its
-// answer within a bound; all of them together are kept within the same one as they arrive, so that
-// neither this node nor the client receives more because there are more ranges.
+// Operations are grouped into parts by the range that the route cache names. A part that turns out
+// to span several ranges is divided again. Operations keep their position in the client's batch, so
+// their RequestIds mean the same however the batch is divided. The size limit of one range's answer
+// also applies to all answers together, so more ranges do not mean a larger response.
 
 #include <glog/logging.h>
 
@@ -66,8 +65,8 @@ void KvCalls::DivideBatch(const ClockReading& now, CallId id) {
       by_range[range->range_id()].push_back(index);
     }
   }
-  // Of the operations without a route one goes alone: the dispatcher looks its range up, and the
-  // others find it, or their own, in the cache afterwards.
+  // The first operation without a route is looked up and sent alone. That lookup fills the cache,
+  // and the others are then divided again.
   if (!unknown.empty()) {
     const std::string key = client::FullKey(batch.collection, batch.keys[unknown.front()]);
     meta_->FindRange(
@@ -134,7 +133,7 @@ void KvCalls::OnPart(const ClockReading& now, CallId id, const std::vector<uint3
     std::optional<absl::Cord>& result = batch.results[indexes[i]];
     CHECK(!result.has_value()) << "one result for each operation";
     result = std::move((*results)[i]);
-    // What was executed stays executed: it is said without the value.
+    // The operation was executed, so its result is still reported, but without the value.
     if (answered + result->size() > kv::kBatchAnswerBytesMax) result = kv::WithoutValue(*result);
     answered += result->size();
     --batch.missing;

@@ -1,5 +1,5 @@
-// What a client is told of a batch whose answer is large or whose outcome is unknown. Runs over
-// FakeCluster; how batches are divided is shown in kv_calls_test.cc.
+// Tests batches whose answer is large or whose outcome is unknown, over FakeCluster.
+// kv_calls_test.cc covers how batches are divided.
 
 #include <string>
 
@@ -15,10 +15,10 @@ using range::Outcome;
 
 constexpr size_t kValueBytes = 3 << 20;
 constexpr uint64_t kAnswerBytesMax = 16 << 20;
-// What clients are told to accept, see api/README.md.
+// api/README.md tells clients to accept this much.
 constexpr uint64_t kClientBytesMax = 20 << 20;
 
-// Keys a to i with values of 3 MiB in three ranges, each led by another store.
+// Three ranges with different leaders hold the keys a to i, with values of 3 MiB.
 class LargeValues : public ::testing::Test {
  protected:
   LargeValues() {
@@ -114,15 +114,14 @@ TEST_F(LargeValues, OfReadsAreToBeReadAlone) {
   EXPECT_TRUE(response.results(9).has_get()) << "what has no value needs no room";
 }
 
-// A request that is older than what is remembered: first alone, then as a batch of one range, then
-// of several.
+// A request with an expired id is sent alone, then in a batch for one range, then for several.
 TEST_F(LargeValues, AnOutcomeThatIsForgottenHasTheCodeOfTheSingleCall) {
   const auto id = [](uint64_t sequence, type::v1::RequestId* request_id) {
     request_id->set_client_id(9);
     request_id->set_sequence(sequence);
     request_id->set_issued_at_ms(1);
   };
-  for (const char* key : {"a", "d"}) {  // The place of 1 is taken by 1,025.
+  for (const char* key : {"a", "d"}) {  // Sequence 1,025 evicts sequence 1.
     kv::v1::SetRequest newer;
     newer.set_key(key);
     id(1025, newer.mutable_request_id());

@@ -1,6 +1,4 @@
-// Validation, single keys and scans; see kv_calls.h. Batches are in kv_batch.cc.
-//
-// The request of a single key goes to the range as the very bytes that the client sent.
+// Validates requests, and serves single keys and scans; see kv_calls.h. Batches are in kv_batch.cc.
 
 #include "server/calls/kv_calls.h"
 
@@ -165,7 +163,7 @@ bool KvCalls::Advance(const kv::ScanPageSummary& read, const range::RangeDescrip
     scan->request.set_start(read.resume_key);
     return true;
   }
-  // The range has no more: the scan goes on where the range ended, if that is still in its bounds.
+  // The range is exhausted. The scan continues at its end, if that is within the scan's bounds.
   if (client::CollectionOf(range.end_key()) != scan->collection) return false;
   const absl::string_view next = client::UserKeyOf(range.end_key());
   const std::string& end = scan->request.end();
@@ -188,11 +186,11 @@ void KvCalls::OnPage(const ClockReading& now, CallId id, RangeAnswer answer) {
   if (scan.rows_left != 0) scan.rows_left -= std::min(read->rows, scan.rows_left);
   const bool more = Advance(*read, answer.descriptor, &scan, &page);
   const bool last = !more || limit_reached;
-  const bool told = read->rows > 0 || last;
+  const bool sends_page = read->rows > 0 || last;
   bool ready = true;
-  // Of the responses that clients get only the last may be empty. What an empty page has told of
-  // its keys was true then, not when the next page is read: that one speaks of its own keys alone.
-  if (told) {
+  // An empty page is not sent unless it is the last. The next response must not claim to cover its
+  // keys, because they may have been written by the time that the next page is read.
+  if (sends_page) {
     kv::SetCovered(scan.covered_start, more ? scan.request.start() : scan.request.end(), &page);
     ready = calls_->Page(id, std::move(page));
   } else if (client::FullKey(scan.collection, scan.request.start()) !=
@@ -200,7 +198,7 @@ void KvCalls::OnPage(const ClockReading& now, CallId id, RangeAnswer answer) {
     ++counters_->empty_pages;
   }
   if (last) return EndScan(id, CallResult());
-  if (told || !mutants::IsOn(kMutantResponseOfTwoInstants)) {
+  if (sends_page || !mutants::IsOn(kMutantResponseOfTwoInstants)) {
     scan.covered_start = scan.request.start();
   }
   if (ready) return NextPage(now, id);

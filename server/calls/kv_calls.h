@@ -1,9 +1,9 @@
-// KvService at the front end: single keys, scans and batches.
+// Serves KvService: single keys, scans and batches.
 //
-// Reads the few fields that routing needs, checks limits, and sends each request verbatim to its
-// range; a scan goes from range to range a page at a time, a batch is divided by range and put
-// together again. Not responsible for what operations mean (kv/) nor for retries (dispatcher.h).
-// Not thread-safe.
+// It reads only the fields that routing needs, checks the limits, and sends the request verbatim to
+// its range. A scan goes from range to range, one page at a time. A batch is divided by range, and
+// its results are joined again. The class is not responsible for the meaning of operations (kv/) or
+// for retries (server/routing). It is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_CALLS_KV_CALLS_H_
 #define RASPUTIN_SERVER_CALLS_KV_CALLS_H_
@@ -29,11 +29,11 @@ class KvCalls {
           const client::Router* router, FrontCounters* counters);
   ~KvCalls();
 
-  // Carries out a call of KvService. `deadline` is finite, but for a scan, which then lasts as long
-  // as its pages come.
+  // Starts a call. Only a scan may have the deadline Instant::max(); it then lasts while pages
+  // arrive.
   void Start(const ClockReading& now, CallId id, Method method, absl::Cord request,
              Instant deadline);
-  // A scan's completion is ready for the next page.
+  // Reports that a scan's completion is ready for the next page.
   void Resume(const ClockReading& now, CallId id);
   void Cancel(CallId id);
 
@@ -43,11 +43,11 @@ class KvCalls {
 
   void Begin(const ClockReading& now, CallId id, kv::Operation operation, absl::Cord request,
              const kv::RequestFields& fields, uint64_t collection, Instant deadline);
-  // A request that may lie in one range.
+  // Sends the request undivided. A batch is divided only if it turns out to span several ranges.
   void SendWhole(const ClockReading& now, CallId id, kv::Operation operation, absl::Cord request,
                  const kv::RequestFields& fields, uint64_t collection, Instant deadline);
 
-  // For one answer of a call.
+  // Returns the deadline for the next single answer of a call.
   Instant WaitUntil(const ClockReading& now, Instant deadline) const {
     return deadline == Instant::max() ? now.boot + page_wait_ : deadline;
   }
@@ -55,7 +55,7 @@ class KvCalls {
                  const kv::RequestFields& fields, uint64_t collection, Instant deadline);
   void NextPage(const ClockReading& now, CallId id);
   void OnPage(const ClockReading& now, CallId id, RangeAnswer answer);
-  // Takes the scan on behind the page. False: that was its last.
+  // Moves the scan's start behind the page. Returns false if that was the last page.
   bool Advance(const kv::ScanPageSummary& read, const range::RangeDescriptor& range, Scan* scan,
                absl::Cord* page);
   void EndScan(CallId id, CallResult result);
@@ -63,7 +63,7 @@ class KvCalls {
   void BeginBatch(const ClockReading& now, CallId id, absl::Cord request,
                   const kv::RequestFields& fields, uint64_t collection, Instant deadline,
                   bool maybe_executed);
-  // Sends all operations that have no route yet, grouped by range.
+  // Groups the operations that are not yet sent by range, and sends them.
   void DivideBatch(const ClockReading& now, CallId id);
   void SendPart(const ClockReading& now, CallId id, std::vector<uint32_t> indexes);
   void OnPart(const ClockReading& now, CallId id, const std::vector<uint32_t>& indexes,
@@ -71,7 +71,7 @@ class KvCalls {
   void EndBatchIfComplete(CallId id);
 
   const kv::Limits limits_;
-  const Duration page_wait_;  // Of a scan without a deadline.
+  const Duration page_wait_;  // Limits each page of a scan that has no deadline.
   CallTable* const calls_;
   MetaClient* const meta_;
   Dispatcher* const dispatcher_;

@@ -1,7 +1,6 @@
-// The records of scans and batches that kv_calls.cc and kv_batch.cc share; included by nothing
-// else.
+// The state of scans and batches, which kv_calls.cc and kv_batch.cc share.
 //
-// Plain values that belong to a KvCalls. Not thread-safe.
+// No other file includes this header. The records belong to a KvCalls and are not thread-safe.
 
 #ifndef RASPUTIN_SERVER_CALLS_KV_CALLS_INTERNAL_H_
 #define RASPUTIN_SERVER_CALLS_KV_CALLS_INTERNAL_H_
@@ -20,10 +19,10 @@ struct KvCalls::Scan {
   kv::v1::ScanRequest request;
   uint64_t collection = 0;
   bool read_index = false;
-  Instant deadline;           // Instant::max(): none.
-  uint64_t rows_left = 0;     // 0: no limit.
-  bool held = false;          // Waits for Resume.
-  std::string covered_start;  // Of the response that the next page may become.
+  Instant deadline;           // Instant::max() means no deadline.
+  uint64_t rows_left = 0;     // 0 means no limit.
+  bool held = false;          // The scan waits for Resume.
+  std::string covered_start;  // The first key that the next response covers.
 };
 
 // A batch whose operations lie in several ranges.
@@ -33,10 +32,10 @@ struct KvCalls::Batch {
   uint64_t collection = 0;
   Instant deadline;
   bool maybe_executed = false;
-  std::vector<std::string> keys;                   // User keys, by operation.
-  std::vector<std::optional<absl::Cord>> results;  // Encoded BatchResults, by operation.
-  std::vector<uint32_t> undivided;                 // Operations that are in no part, ascending.
-  uint32_t missing = 0;                            // Operations without a result.
+  std::vector<std::string> keys;                   // The user key of each operation.
+  std::vector<std::optional<absl::Cord>> results;  // The encoded BatchResult of each operation.
+  std::vector<uint32_t> undivided;                 // The positions of unsent operations, ascending.
+  uint32_t missing = 0;                            // Counts the operations without a result.
 };
 
 }  // namespace rasputin::server

@@ -1,5 +1,5 @@
-// Scans and batches over several ranges, whole and while ranges split under them. Runs over
-// FakeCluster; not responsible for the meaning of single operations, which kv/ tests.
+// Tests scans and batches over several ranges, also while those split, over FakeCluster. kv/ tests
+// the meaning of single operations.
 
 #include <string>
 #include <vector>
@@ -14,8 +14,8 @@ namespace {
 
 using range::Outcome;
 
-// Keys a to j with values A to J in three ranges, [.., d), [d, h), [h, ..), each led by another
-// store.
+// The ranges [.., d), [d, h) and [h, ..) have different leaders, and hold the keys a to j with the
+// values A to J.
 class ThreeRanges : public ::testing::Test {
  protected:
   ThreeRanges() {
@@ -158,7 +158,7 @@ TEST_F(ThreeRanges, AResponseSpeaksOfWhatWasReadAtOneInstant) {
   cluster_.intercept = [&](StoreId, const range::Request& request) {
     if (request.operation == kv::Operation::kScan && request.range == RangeId(51) && !written) {
       written = true;
-      for (const char* key : {"e", "z"}) {  // In this order: who sees z sees e.
+      for (const char* key : {"e", "z"}) {  // A reader at one instant that sees z also sees e.
         kv::v1::SetRequest set;
         set.set_key(key);
         EXPECT_TRUE(cluster_.Call(3, Method::kSet, set).ok());
@@ -190,8 +190,7 @@ TEST_F(ThreeRanges, WhatAScanIsAskedForEndsWhatItsResponsesSpeakOf) {
   EXPECT_EQ(limited.pages[0].covered().end(), limited.pages[0].resume_key());
 }
 
-// Pages that end among deletions have no row and go on; of the responses that clients get only the
-// last may be empty.
+// A page that ends among deletions has no rows. Clients get an empty response only at the end.
 TEST_F(ThreeRanges, EmptyPagesInTheMiddleAreNotShown) {
   int empty = 0;
   cluster_.intercept = [&](StoreId, const range::Request& request) {
@@ -238,7 +237,7 @@ TEST_F(ThreeRanges, AScanLastsAsLongAsItGetsOnOrItsDeadlineAllows) {
   EXPECT_EQ(run(cluster_.now.boot + std::chrono::minutes(5), 3), absl::StatusCode::kOk);
   EXPECT_EQ(run(cluster_.now.boot + std::chrono::seconds(90), 3),
             absl::StatusCode::kDeadlineExceeded);
-  // It waits for a page no longer than other calls without a deadline wait.
+  // A scan waits for each page no longer than any other call without a deadline.
   cluster_.SetLeader(50, 0);
   FakeCall call;
   ClientCall scan;
@@ -335,8 +334,8 @@ TEST_F(ThreeRanges, ABatchFindsRangesThatItsNodeDoesNotKnow) {
   EXPECT_EQ(response.results(2).get().value(), "J");
 }
 
-// Found by fuzzing: a length in six bytes, which one parser took and the other did not, ended the
-// process.
+// The two parsers that read a scan must not crash if only one of them accepts a length of six
+// bytes.
 TEST_F(ThreeRanges, AScanWithALengthOfSixBytesIsRefused) {
   kv::v1::ScanRequest request;
   request.set_start("a");

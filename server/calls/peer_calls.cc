@@ -1,7 +1,7 @@
-// Joining and leaving; see store_calls.h. Not thread-safe.
+// See peer_calls.h.
 //
-// A joining store is registered before it exists: until it has written its manifest it is only a
-// row that nobody answers for.
+// A joining store is registered before it exists. Until it has written its manifest, it is only a
+// row in the list of stores.
 
 #include "server/calls/peer_calls.h"
 

@@ -1,7 +1,7 @@
-// Stores that come and go, at the front end: Join of PeerService, DecommissionStore of
-// ClusterService.
+// Serves Join of PeerService, by which a new store enters the cluster.
 //
-// Both are commands of the meta range and idempotent. Not thread-safe.
+// The call is idempotent: the same join token gives the same store id. The class is not
+// thread-safe.
 
 #ifndef RASPUTIN_SERVER_CALLS_PEER_CALLS_H_
 #define RASPUTIN_SERVER_CALLS_PEER_CALLS_H_
@@ -19,11 +19,11 @@ class PeerCalls {
   PeerCalls(const storage::v1::StoreManifest& manifest, CallTable* calls, MetaClient* meta,
             client::Router* router);
 
-  // Gives the caller an id, and with it the manifest of a store that joined.
+  // Registers the new store in the meta range, and answers with its manifest.
   void Join(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
 
  private:
-  // Step 2 of Join: what the store needs to find the others.
+  // Answers with the manifest, which tells the store its id and where the other stores are.
   void DescribeCluster(const ClockReading& now, CallId id, uint64_t store_id, Instant deadline);
 
   const uint64_t cluster_id_;

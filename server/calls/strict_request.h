@@ -1,8 +1,8 @@
-// Decoding of requests that refuses what this version does not know.
+// Decodes a request, and refuses fields that this version does not know.
 //
-// Protobuf passes over unknown fields, and what it passes over may be the condition without which
-// the client would not have asked. Pure; thread-safe. KvService has a parser of its own
-// (kv/pairs/request_parser.h) with the same rules.
+// Protobuf skips unknown fields, but such a field may be a condition on which the client relies.
+// The function is pure and thread-safe. KvService has a parser of its own with the same rules
+// (kv/pairs/request_parser.h).
 
 #ifndef RASPUTIN_SERVER_CALLS_STRICT_REQUEST_H_
 #define RASPUTIN_SERVER_CALLS_STRICT_REQUEST_H_
@@ -13,10 +13,9 @@
 
 namespace rasputin::server {
 
-// INVALID_ARGUMENT: `encoded` is no such message, or it, or a message within it, has a field that
-// is unknown, of another type, or given twice though it is single; the text names the field.
-// Requests of other nodes (rasputin.peer) may have unknown fields: they are newer during an
-// upgrade.
+// Returns INVALID_ARGUMENT if `encoded` does not parse, or if a field at any depth is unknown, has
+// the wrong type, or is singular but given twice. The error names the field. Requests of other
+// nodes (rasputin.peer) may have unknown fields, because those nodes are newer during an upgrade.
 absl::Status ParseRequest(absl::string_view encoded, google::protobuf::Message* request);
 
 }  // namespace rasputin::server

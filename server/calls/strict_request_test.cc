@@ -1,4 +1,4 @@
-// Which requests of the admin services are refused for what they say besides.
+// Tests which unknown or malformed fields make the admin services refuse a request.
 
 #include "server/calls/strict_request.h"
 
@@ -49,7 +49,7 @@ TEST(StrictRequest, NamesAnUnknownFieldAtAnyDepth) {
   }
 }
 
-// Protobuf's own parser drops them without a trace.
+// Protobuf's own parser drops such fields without a trace.
 TEST(StrictRequest, NamesAnUnknownFieldOfAnEntryOfAMap) {
   // options (3) > placement (3) > required_labels (1) > field 3, the number 1.
   EXPECT_TRUE(absl::IsInvalidArgument(Check("\x1a\x06\x1a\x04\x0a\x02\x18\x01")));

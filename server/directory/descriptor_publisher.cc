@@ -1,7 +1,7 @@
-// Writing descriptors to the directory; see upkeep.h. Not thread-safe.
+// See descriptor_publisher.h.
 //
-// One write at a time, of up to a hundred ranges: after a split storm or a restart the directory
-// follows in few commands.
+// One write runs at a time and carries up to a hundred ranges. So the directory catches up in a few
+// commands after many splits or a restart.
 
 #include "server/directory/descriptor_publisher.h"
 
@@ -24,7 +24,7 @@ DescriptorPublisher::DescriptorPublisher(StorePort* store, MetaClient* meta, Dis
     : store_(store), meta_(meta), dispatcher_(dispatcher) {}
 
 void DescriptorPublisher::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads) {
-  local_[descriptor.range_id()].here = descriptor.generation();
+  local_[descriptor.range_id()].current = descriptor.generation();
   if (leads) OnLeader(RangeId(descriptor.range_id()), dispatcher_->self());
 }
 
@@ -35,12 +35,12 @@ void DescriptorPublisher::OnLeader(RangeId range, StoreId leader) {
     pending_.erase(range.value());
     return;
   }
-  if (it->second.written >= it->second.here) return;
+  if (it->second.published >= it->second.current) return;
   pending_.insert(range.value());
 }
 
-// What an absorbed range was like is of no use to the directory; a range that lives on elsewhere
-// has a leader there.
+// A removed replica needs no publishing. Either its range was absorbed, or it has a leader
+// elsewhere.
 void DescriptorPublisher::OnRemoved(RangeId range) {
   local_.erase(range.value());
   pending_.erase(range.value());
@@ -49,7 +49,7 @@ void DescriptorPublisher::OnRemoved(RangeId range) {
 
 bool DescriptorPublisher::Run(const ClockReading& now) {
   if (!HasWork()) return false;
-  // The next split here may be of the range that has absorbed them.
+  // The next split must use an id above those of absorbed ranges; see MetaClient::AllocateRangeId.
   for (const RangeId range : std::exchange(removed_, {})) {
     if (store_->FindAbsorbed(range).has_value()) meta_->OnAbsorbed(range);
   }
@@ -59,7 +59,7 @@ bool DescriptorPublisher::Run(const ClockReading& now) {
   for (auto it = pending_.begin(); it != pending_.end() && generations.size() < kRangesPerWrite;) {
     const uint64_t id = *it;
     std::optional<ReplicaSummary> replica = store_->FindReplica(now, RangeId(id));
-    if (!replica.has_value()) {  // Removed in this very turn.
+    if (!replica.has_value()) {  // The replica was removed in this turn.
       it = pending_.erase(it);
       continue;
     }
@@ -87,9 +87,9 @@ void DescriptorPublisher::OnWritten(const ClockReading& now,
   busy_ = false;
   for (const auto& [id, generation] : generations) {
     const auto it = local_.find(id);
-    if (it == local_.end()) continue;  // Removed meanwhile.
-    it->second.written = generation;
-    if (generation >= it->second.here) pending_.erase(id);
+    if (it == local_.end()) continue;  // The replica was removed meanwhile.
+    it->second.published = generation;
+    if (generation >= it->second.current) pending_.erase(id);
   }
 }
 

@@ -1,9 +1,8 @@
 // Keeps the directory up to date for the ranges that this store leads.
 //
-// Whoever leads a range writes its descriptor to the meta range: when it changes, and once after
-// gaining the leadership, because the previous leader may have crashed in between. Writes are
-// idempotent (the higher generation wins) and are repeated until the meta range has them. Not
-// thread-safe.
+// A leader writes its range's descriptor to the meta range whenever it changes. A new leader writes
+// it too, because the previous one may have crashed before it could. Writes are idempotent (the
+// higher generation wins) and are repeated until they succeed. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_DIRECTORY_DESCRIPTOR_PUBLISHER_H_
 #define RASPUTIN_SERVER_DIRECTORY_DESCRIPTOR_PUBLISHER_H_
@@ -21,15 +20,16 @@ namespace rasputin::server {
 
 class DescriptorPublisher {
  public:
-  // `store` knows the ranges as they are now: there is no copy of them here.
+  // Descriptors are read from `store` when they are written, so the publisher keeps no copies.
   DescriptorPublisher(StorePort* store, MetaClient* meta, Dispatcher* dispatcher);
 
-  // See range::Observer; may be called within the store's turn.
+  // These take the events of range::Observer. They may be called within the store's turn.
   void OnDescriptor(const range::RangeDescriptor& descriptor, bool leads);
   void OnLeader(RangeId range, StoreId leader);
   void OnRemoved(RangeId range);
 
-  // Begins to write what is pending, unless a write is under way; true if it did anything.
+  // Starts to write the pending descriptors, unless a write is running. Returns true if it had
+  // work.
   bool Run(const ClockReading& now);
   bool HasWork() const { return !removed_.empty() || (!pending_.empty() && !busy_); }
   size_t PendingCount() const { return pending_.size(); }
@@ -38,19 +38,18 @@ class DescriptorPublisher {
   void OnWritten(const ClockReading& now, const std::map<uint64_t, uint64_t>& generations,
                  bool succeeded);
 
-  // Generations.
-  struct Known {
-    uint64_t here = 0;
-    uint64_t written = 0;  // That the directory has from here; 0: none.
+  struct Generations {
+    uint64_t current = 0;
+    uint64_t published = 0;  // This is 0 until this store has published the range.
   };
 
   StorePort* const store_;
   MetaClient* const meta_;
   Dispatcher* const dispatcher_;
-  std::map<uint64_t, Known> local_;  // All ranges of this store, by id.
-  std::set<uint64_t> pending_;       // Range ids to be written.
-  std::vector<RangeId> removed_;     // Since the last Run.
-  bool busy_ = false;                // A write or the wait after a failed one is under way.
+  std::map<uint64_t, Generations> local_;  // Holds all ranges of this store, by id.
+  std::set<uint64_t> pending_;             // The ids of the ranges to be published.
+  std::vector<RangeId> removed_;           // The ranges removed since the last Run.
+  bool busy_ = false;                      // A write or the wait after a failed one is under way.
 };
 
 }  // namespace rasputin::server

@@ -1,12 +1,12 @@
-// A node's copy of the whole directory, as pages that any number of followers share.
+// A node's copy of the whole directory, as encoded pages that all subscribers share.
 //
-// Every change has a number of this copy's own (`version`). Whoever has seen a version is given the
-// pages after it as long as those are kept, else all pages of a snapshot: so nothing is queued for
-// a slow follower, and ten thousand followers cost ten thousand positions. Bounded by the number of
-// ranges and kDeltaBytesMax. Pure; not thread-safe.
+// Each change raises the copy's version. A subscriber receives the pages after its version while
+// those are kept, and a whole snapshot otherwise. So nothing is queued for a slow subscriber, and
+// each costs only its position. Memory is bounded by the number of ranges and kDeltaBytesMax. The
+// class is not thread-safe.
 //
-// A range that went while a follower was too slow is not told to it again: in the snapshot the
-// range that absorbed it holds its keys at a higher generation.
+// A snapshot does not list ranges that have gone. A subscriber notices them because the absorbing
+// range holds their keys at a higher generation.
 
 #ifndef RASPUTIN_SERVER_DIRECTORY_DIRECTORY_COPY_H_
 #define RASPUTIN_SERVER_DIRECTORY_DIRECTORY_COPY_H_
@@ -29,35 +29,35 @@ namespace rasputin::server {
 class DirectoryCopy {
  public:
   using Ranges = std::map<uint64_t, type::v1::RangeDescriptor>;
-  // All that was known at a version: encoded FollowRangesResponses. Never changes.
+  // The whole directory at one version, as encoded FollowRangesResponses. It never changes.
   struct Snapshot {
     uint64_t version = 0;
     std::vector<absl::Cord> pages;
   };
 
-  // Of the pages after which followers can go on; older ones are forgotten.
+  // These limit the pages of changes that are kept. The oldest are forgotten first.
   static constexpr size_t kDeltaBytesMax = size_t{4} << 20;
   static constexpr size_t kDeltasMax = 256;
 
-  // `leader_of`: the store believed to lead a range, 0 if unknown; asked when a page is made.
+  // `leader_of` returns the presumed leader of a range, or 0. It is called when a page is encoded.
   explicit DirectoryCopy(std::function<uint64_t(uint64_t range_id)> leader_of);
 
-  // An answer to MetaQuery.changes_after that is not everything.
+  // Applies an incremental answer to MetaQuery.changes_after.
   void Apply(const storage::v1::MetaQueryResult& changes);
-  // Everything, read afresh. Ranges and stores that are not among them have gone.
+  // Replaces the whole copy. Ranges and stores that are missing from the arguments have gone.
   void Replace(const Ranges& ranges, const std::vector<type::v1::StoreDescriptor>& stores);
 
-  // False until the first Replace: there is nothing to follow yet.
+  // Returns false until the first Replace.
   bool loaded() const { return loaded_; }
   uint64_t version() const { return version_; }
   size_t RangeCount() const { return ranges_.size(); }
 
-  // The page that leads from this version to the next; null: forgotten. `version` is below
-  // version(). Valid until the next change.
+  // Returns the page that leads from `version` to the next version, or null if it was forgotten.
+  // `version` must be below version(). The pointer is valid until the next change.
   const absl::Cord* PageAfter(uint64_t version) const;
-  // From its version on, pages are kept: shared, made anew only if those are forgotten or many.
+  // Returns a snapshot after which all pages are still kept. Callers share it until it is too old.
   std::shared_ptr<const Snapshot> TakeSnapshot();
-  // Nobody follows: the memory of the snapshot is given back once its readers are done.
+  // Releases the snapshot's memory once its readers are done. Call it when nobody subscribes.
   void ForgetSnapshot() { snapshot_.reset(); }
 
  private:
@@ -66,7 +66,7 @@ class DirectoryCopy {
   const std::function<uint64_t(uint64_t)> leader_of_;
   bool loaded_ = false;
   uint64_t version_ = 0;
-  std::map<uint64_t, std::string> ranges_;  // Id to encoded descriptor.
+  std::map<uint64_t, std::string> ranges_;  // Maps ids to encoded descriptors.
   std::map<uint64_t, type::v1::StoreDescriptor> stores_;
   std::deque<absl::Cord> deltas_;  // The last one leads to version_.
   size_t delta_bytes_ = 0;

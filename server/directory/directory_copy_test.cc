@@ -1,4 +1,4 @@
-// What followers of a node's copy of the directory are given.
+// Tests the pages that subscribers receive from a node's copy of the directory.
 
 #include "server/directory/directory_copy.h"
 

@@ -1,7 +1,7 @@
-// Reading the feed of changes; see directory_follower.h. Not thread-safe.
+// See directory_follower.h.
 //
-// While everything is read afresh, pages may be of different times. That does no harm: the number
-// to go on with is as of before the first page, so that whatever changed meanwhile is told again.
+// The pages of a reload are read at different times. That does no harm: the position in the feed is
+// taken before the first page, so the feed repeats whatever changed meanwhile.
 
 #include "server/directory/directory_follower.h"
 
@@ -18,7 +18,7 @@ constexpr uint32_t kRowsPerRead = 1000;
 constexpr Duration kReadDuration = std::chrono::seconds(5);
 constexpr int kPeriodsMax = 4;
 
-// Up to a tenth more, so that nodes that started together do not read together for good.
+// Adds up to a tenth, so that nodes that started together do not keep reading at the same time.
 Duration WithJitter(Duration wait, uint64_t seed) {
   seed = (seed + 0x9e3779b97f4a7c15) * 0xbf58476d1ce4e5b9;
   seed = (seed ^ (seed >> 31)) * 0x94d049bb133111eb;
@@ -51,7 +51,7 @@ void DirectoryFollower::Read(const ClockReading& now) {
   busy_ = true;
   ++reads_;
   storage::v1::MetaQuery query;
-  query.set_changes_after(change_);
+  query.set_changes_after(feed_position_);
   query.set_limit(kRowsPerRead);
   meta_->Query(
       now, query, now.boot + kReadDuration,
@@ -62,19 +62,19 @@ void DirectoryFollower::Read(const ClockReading& now) {
 
 void DirectoryFollower::OnRead(const ClockReading& now, bool succeeded,
                                const storage::v1::MetaQueryResult& result) {
-  if (!succeeded) return ReadAgainAfter(now, false);
-  const bool news = result.last_change() != change_;
-  change_ = result.last_change();
+  if (!succeeded) return ScheduleRead(now, false);
+  const bool changed = result.last_change() != feed_position_;
+  feed_position_ = result.last_change();
   if (result.everything()) {
-    fresh_.clear();
-    TakeRanges(result);
+    reloaded_.clear();
+    CollectRanges(result);
     const std::string next = MetaClient::NextKey(result);
     return next.empty() ? ReadStores(now) : ReadRangesFrom(now, next);
   }
   for (const uint64_t id : result.gone_range_ids()) router_->Forget(id);
   copy_.Apply(result);
   if (result.more()) return Read(now);
-  ReadAgainAfter(now, news);
+  ScheduleRead(now, changed);
 }
 
 void DirectoryFollower::ReadRangesFrom(const ClockReading& now, const std::string& from) {
@@ -82,19 +82,19 @@ void DirectoryFollower::ReadRangesFrom(const ClockReading& now, const std::strin
   walk.from = from;
   walk.read_duration = kReadDuration;
   walk.page = [this](const ClockReading&, const storage::v1::MetaQueryResult& page) {
-    TakeRanges(page);
+    CollectRanges(page);
     return true;
   };
   walk.done = [this](const ClockReading& when, const RangeAnswer& answer) {
-    if (answer.response.outcome != Outcome::kOk) return GiveUp(when);
+    if (answer.response.outcome != Outcome::kOk) return AbortReload(when);
     ReadStores(when);
   };
   meta_->WalkRanges(now, std::move(walk));
 }
 
-void DirectoryFollower::TakeRanges(const storage::v1::MetaQueryResult& page) {
+void DirectoryFollower::CollectRanges(const storage::v1::MetaQueryResult& page) {
   for (const auto& range : page.ranges()) {
-    type::v1::RangeDescriptor& known = fresh_[range.range_id()];
+    type::v1::RangeDescriptor& known = reloaded_[range.range_id()];
     if (known.generation() <= range.generation()) known = range;
   }
 }
@@ -103,36 +103,36 @@ void DirectoryFollower::ReadStores(const ClockReading& now) {
   meta_->ReadStores(now, now.boot + kReadDuration,
                     [this](const ClockReading& when, const RangeAnswer& answer,
                            const std::vector<type::v1::StoreDescriptor>& stores) {
-                      if (answer.response.outcome != Outcome::kOk) return GiveUp(when);
-                      copy_.Replace(std::exchange(fresh_, {}), stores);
+                      if (answer.response.outcome != Outcome::kOk) return AbortReload(when);
+                      copy_.Replace(std::exchange(reloaded_, {}), stores);
                       ReadCollections(when);
                     });
 }
 
-// What was missed may be the end of a collection: those that are not listed are looked up by name
-// when somebody asks for them.
+// The missed changes may include a dropped collection, so the router's collections are replaced.
+// One that is not listed is looked up by name when a client asks for it.
 void DirectoryFollower::ReadCollections(const ClockReading& now) {
   meta_->ReadCollections(now, now.boot + kReadDuration,
                          [this](const ClockReading& when, const RangeAnswer& answer,
                                 const std::vector<type::v1::Collection>& collections) {
-                           if (answer.response.outcome != Outcome::kOk) return GiveUp(when);
+                           if (answer.response.outcome != Outcome::kOk) return AbortReload(when);
                            router_->ForgetCollections();
                            storage::v1::MetaQueryResult all;
                            *all.mutable_collections() = {collections.begin(), collections.end()};
                            meta_->Learn(all);
-                           ReadAgainAfter(when, true);
+                           ScheduleRead(when, true);
                          });
 }
 
-void DirectoryFollower::GiveUp(const ClockReading& now) {
-  change_ = 0;
-  ReadAgainAfter(now, false);
+void DirectoryFollower::AbortReload(const ClockReading& now) {
+  feed_position_ = 0;
+  ScheduleRead(now, false);
 }
 
-void DirectoryFollower::ReadAgainAfter(const ClockReading& now, bool news) {
+void DirectoryFollower::ScheduleRead(const ClockReading& now, bool changed) {
   busy_ = false;
   const uint64_t stale = counters_->stale_routes;
-  const bool wanted = news || subscribers_ > 0 || stale != stale_routes_seen_;
+  const bool wanted = changed || subscribers_ > 0 || stale != stale_routes_seen_;
   stale_routes_seen_ = stale;
   wait_ = wanted ? period_ : std::min(wait_ * 2, period_ * kPeriodsMax);
   dispatcher_->After(now, WithJitter(wait_, seed_ ^ reads_),

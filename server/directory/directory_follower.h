@@ -1,10 +1,9 @@
-// Keeps this node's copy of the whole directory: reads the meta range's feed of changes, a small
-// read each period, and lets the router and the followers have what it brings.
+// Keeps this node's copy of the directory and its router up to date by polling the meta range's
+// change feed. So the meta range has one reader for each node, however many clients there are.
 //
-// Reads every FrontOptions::directory_period after a change, while somebody follows, or while
-// routes turn out to be stale; else less and less often, down to a quarter of that. A period of
-// zero: never, and then followers are told nothing. So the meta range sees as many readers as there
-// are nodes, however many clients they have. Not thread-safe.
+// The feed is read every FrontOptions::directory_period after a change, while clients subscribe, or
+// while routes turn out to be stale. Otherwise the wait grows to four periods. With a period of
+// zero the feed is never read, and subscribers receive nothing. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_DIRECTORY_DIRECTORY_FOLLOWER_H_
 #define RASPUTIN_SERVER_DIRECTORY_DIRECTORY_FOLLOWER_H_
@@ -23,7 +22,7 @@ class DirectoryFollower {
   DirectoryFollower(const FrontOptions& options, MetaClient* meta, Dispatcher* dispatcher,
                     client::Router* router, const FrontCounters* counters);
 
-  // Begins a read that is due, and hands out what is new; true if there was something to do.
+  // Starts a read if one is due, and returns whether it did.
   bool Run(const ClockReading& now);
   bool HasWork() const { return due_ && !busy_; }
 
@@ -36,14 +35,14 @@ class DirectoryFollower {
  private:
   void Read(const ClockReading& now);
   void OnRead(const ClockReading& now, bool succeeded, const storage::v1::MetaQueryResult& result);
-  // Everything is read afresh: ranges, stores, then collections.
+  // These steps reload the whole directory: ranges, then stores, then collections.
   void ReadRangesFrom(const ClockReading& now, const std::string& from);
-  void TakeRanges(const storage::v1::MetaQueryResult& page);
+  void CollectRanges(const storage::v1::MetaQueryResult& page);
   void ReadStores(const ClockReading& now);
   void ReadCollections(const ClockReading& now);
-  // A part of everything is not to be gone on from.
-  void GiveUp(const ClockReading& now);
-  void ReadAgainAfter(const ClockReading& now, bool news);
+  // Discards a partial reload, so that the next read starts from the beginning.
+  void AbortReload(const ClockReading& now);
+  void ScheduleRead(const ClockReading& now, bool changed);
 
   const Duration period_;
   const uint64_t seed_;
@@ -53,8 +52,8 @@ class DirectoryFollower {
   const FrontCounters* const counters_;
   DirectoryCopy copy_;
   size_t subscribers_ = 0;
-  DirectoryCopy::Ranges fresh_;  // While everything is read.
-  uint64_t change_ = 0;          // The feed was read up to here; 0: not at all.
+  DirectoryCopy::Ranges reloaded_;  // Collects the ranges during a reload.
+  uint64_t feed_position_ = 0;      // The position in the feed. It is 0 before the first read.
   bool due_ = false;
   bool busy_ = false;
   Duration wait_;

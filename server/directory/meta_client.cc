@@ -1,7 +1,7 @@
-// Reads and commands of the meta range; see directory.h. Not thread-safe.
+// See meta_client.h.
 //
-// The first lookup in flight serves all that queue behind it: its answer holds up to 100 ranges, so
-// that a cold start costs a handful of reads, not one per request.
+// One lookup serves all callers that queue behind it. Its answer holds up to 100 ranges, so a cold
+// start costs a handful of reads instead of one for each request.
 
 #include "server/directory/meta_client.h"
 
@@ -29,16 +29,16 @@ constexpr uint32_t kPageRows = 1000;
 constexpr uint32_t kRangeIdBlock = 1000;
 constexpr char kDefaultCollection[] = "default";
 constexpr size_t kCollectionNameBytesMax = 128;
-// Longer than an election: a lookup serves many calls, whose own deadlines end their waiting. Who
-// still has time when it has brought nothing shares the next one.
+// A shared read lasts longer than an election. Its callers stop waiting at their own deadlines, and
+// those with time left after it share the next read.
 constexpr Duration kLookupDuration = std::chrono::seconds(10);
-// A read that is advised to try again after its time ends at once: no advice is longer.
-constexpr Duration kAdviceMax = std::chrono::seconds(1);
+// The longest `retry_after`. A read ends early if its next retry would come after its deadline.
+constexpr Duration kRetryAfterMax = std::chrono::seconds(1);
 
-// A shared read took its time and brought nothing. Another one is begun only then: one that ended
-// early was refused, as the next would be, and at once.
-bool EndedInVain(const ClockReading& now, Instant ends, const RangeAnswer& answer) {
-  return IsNotExecuted(answer.response.outcome) && now.boot + kAdviceMax >= ends;
+// Returns true if a shared read used up its time. Only such a read is repeated. One that failed
+// earlier was refused, and the next would be refused just as quickly.
+bool TimedOut(const ClockReading& now, Instant ends, const RangeAnswer& answer) {
+  return IsNotExecuted(answer.response.outcome) && now.boot + kRetryAfterMax >= ends;
 }
 
 template <typename Message>
@@ -57,27 +57,27 @@ Message DecodeAnswer(RangeAnswer* answer) {
   return message;
 }
 
-const RangeDescriptor* Holding(const storage::v1::MetaQueryResult& result,
-                               const std::string& full_key) {
+const RangeDescriptor* RangeHolding(const storage::v1::MetaQueryResult& result,
+                                    const std::string& full_key) {
   for (const auto& range : result.ranges()) {
     if (client::KeyInBounds(full_key, range.start_key(), range.end_key())) return &range;
   }
   return nullptr;
 }
 
-// What of the meta range is listed by id.
+// Describes how to query one kind of row that the meta range lists by id.
 template <typename Row>
-struct Listed;
+struct RowTraits;
 
 template <>
-struct Listed<StoreDescriptor> {
+struct RowTraits<StoreDescriptor> {
   static void Ask(storage::v1::MetaQuery* query) { query->set_stores(true); }
   static const auto& Rows(const storage::v1::MetaQueryResult& result) { return result.stores(); }
   static uint64_t Id(const StoreDescriptor& store) { return store.store_id(); }
 };
 
 template <>
-struct Listed<Collection> {
+struct RowTraits<Collection> {
   static void Ask(storage::v1::MetaQuery* query) { query->set_collections(true); }
   static const auto& Rows(const storage::v1::MetaQueryResult& result) {
     return result.collections();
@@ -85,8 +85,8 @@ struct Listed<Collection> {
   static uint64_t Id(const Collection& collection) { return collection.id(); }
 };
 
-// A name that users gave, for a message: nothing in it can confuse a terminal.
-std::string ShownName(const std::string& name) {
+// Escapes a name that a user gave, so that it is safe to print in a terminal.
+std::string PrintableName(const std::string& name) {
   if (name.size() > kCollectionNameBytesMax) {
     return absl::StrCat("with a name of ", name.size(), " bytes; names have at most ",
                         kCollectionNameBytesMax);
@@ -122,7 +122,7 @@ void MetaClient::LookUpOnce(const ClockReading& now, const std::string& full_key
                                     const RangeDescriptor* range) { found(when, range); });
 }
 
-void MetaClient::EnsureMeta() {
+void MetaClient::EnsureMetaRoute() {
   const RangeDescriptor* known = router_->Find(client::kMetaRangeId);
   if (known == nullptr) {
     router_->Learn(meta_range_);
@@ -132,13 +132,13 @@ void MetaClient::EnsureMeta() {
 }
 
 const RangeDescriptor& MetaClient::MetaRange() {
-  EnsureMeta();
+  EnsureMetaRoute();
   return meta_range_;
 }
 
 void MetaClient::Query(const ClockReading& now, const storage::v1::MetaQuery& query,
                        Instant deadline, QueryDone done) {
-  EnsureMeta();
+  EnsureMetaRoute();
   ++counters_->directory_reads;
   RangeCall call;
   call.operation = kv::Operation::kMetaRead;
@@ -156,7 +156,7 @@ void MetaClient::Query(const ClockReading& now, const storage::v1::MetaQuery& qu
 
 void MetaClient::Command(const ClockReading& now, const storage::v1::MetaCommand& command,
                          bool repeatable, Instant deadline, CommandDone done) {
-  EnsureMeta();
+  EnsureMetaRoute();
   RangeCall call;
   call.operation = kv::Operation::kMeta;
   call.body = Encode(command);
@@ -173,7 +173,7 @@ void MetaClient::Command(const ClockReading& now, const storage::v1::MetaCommand
 
 void MetaClient::Learn(const storage::v1::MetaQueryResult& result) {
   for (const uint64_t gone : result.gone_range_ids()) OnAbsorbed(RangeId(gone));
-  // What was absorbed before that is not told any more.
+  // A full reload does not say which ranges were absorbed, so the block of ids may be too low.
   if (result.everything()) next_range_id_ = range_ids_end_;
   for (const auto& range : result.ranges()) router_->Learn(range);
   for (const auto& store : result.stores()) router_->LearnStore(store);
@@ -191,8 +191,8 @@ void MetaClient::ReadRows(
     const ClockReading& now, std::vector<Row> read, Instant deadline,
     std::function<void(const ClockReading&, RangeAnswer, std::vector<Row>)> done) {
   storage::v1::MetaQuery query;
-  Listed<Row>::Ask(&query);
-  const uint64_t from = read.empty() ? 0 : Listed<Row>::Id(read.back()) + 1;
+  RowTraits<Row>::Ask(&query);
+  const uint64_t from = read.empty() ? 0 : RowTraits<Row>::Id(read.back()) + 1;
   query.set_from_id(from);
   query.set_limit(kPageRows);
   Query(now, query, deadline,
@@ -201,13 +201,14 @@ void MetaClient::ReadRows(
             storage::v1::MetaQueryResult result) mutable {
           if (answer.response.outcome != Outcome::kOk) return done(when, std::move(answer), {});
           // A store of an older version answers with the first page whatever it is asked for.
-          bool news = false;
-          for (const Row& row : Listed<Row>::Rows(result)) {
-            if (Listed<Row>::Id(row) < from) continue;
+          bool has_new_rows = false;
+          for (const Row& row : RowTraits<Row>::Rows(result)) {
+            if (RowTraits<Row>::Id(row) < from) continue;
             read.push_back(row);
-            news = true;
+            has_new_rows = true;
           }
-          if (!result.more() || !news) return done(when, std::move(answer), std::move(read));
+          if (!result.more() || !has_new_rows)
+            return done(when, std::move(answer), std::move(read));
           ReadRows<Row>(when, std::move(read), deadline, std::move(done));
         });
 }
@@ -226,10 +227,10 @@ std::string MetaClient::NextKey(const storage::v1::MetaQueryResult& page) {
 }
 
 void MetaClient::WalkRanges(const ClockReading& now, RangeWalk walk) {
-  WalkOn(now, std::make_shared<RangeWalk>(std::move(walk)));
+  ReadNextPage(now, std::make_shared<RangeWalk>(std::move(walk)));
 }
 
-void MetaClient::WalkOn(const ClockReading& now, std::shared_ptr<RangeWalk> walk) {
+void MetaClient::ReadNextPage(const ClockReading& now, std::shared_ptr<RangeWalk> walk) {
   storage::v1::MetaQuery query;
   query.set_ranges_from(walk->from);
   query.set_limit(kPageRows);
@@ -240,12 +241,12 @@ void MetaClient::WalkOn(const ClockReading& now, std::shared_ptr<RangeWalk> walk
           if (!walk->page(when, result)) return;
           walk->from = NextKey(result);
           if (walk->from.empty()) return walk->done(when, std::move(answer));
-          WalkOn(when, walk);
+          ReadNextPage(when, walk);
         });
 }
 
 template <typename Value>
-std::function<void(const ClockReading&, RangeAnswer, Value)> MetaClient::Until(
+std::function<void(const ClockReading&, RangeAnswer, Value)> MetaClient::WithDeadline(
     const ClockReading& now, Instant deadline,
     std::function<void(const ClockReading&, RangeAnswer, Value)> done) {
   auto waiting = std::make_shared<decltype(done)>(std::move(done));
@@ -266,7 +267,7 @@ std::function<void(const ClockReading&, RangeAnswer, Value)> MetaClient::Until(
 
 void MetaClient::LookUp(const ClockReading& now, const std::string& full_key, Instant deadline,
                         LookedUp done) {
-  waiting_.push_back({full_key, deadline, std::move(done)});
+  range_waiters_.push_back({full_key, deadline, std::move(done)});
   if (!lookup_under_way_) StartLookup(now, full_key);
 }
 
@@ -280,13 +281,13 @@ void MetaClient::StartLookup(const ClockReading& now, const std::string& full_ke
         [this, full_key, ends](const ClockReading& when, RangeAnswer answer,
                                storage::v1::MetaQueryResult result) {
           lookup_under_way_ = false;
-          auto waiting = std::exchange(waiting_, {});
-          for (Waiting& one : waiting) {
+          auto waiting = std::exchange(range_waiters_, {});
+          for (RangeWaiter& one : waiting) {
             const RangeDescriptor* known = router_->Locate(one.full_key);
-            if (known == nullptr) known = Holding(result, one.full_key);
-            // Keys beyond this answer are looked up next; the key asked for has had its answer.
+            if (known == nullptr) known = RangeHolding(result, one.full_key);
+            // Other keys may lie beyond this page, so they get a lookup of their own.
             const bool beyond = one.full_key != full_key && answer.response.outcome == Outcome::kOk;
-            const bool again = EndedInVain(when, ends, answer) && when.boot < one.deadline;
+            const bool again = TimedOut(when, ends, answer) && when.boot < one.deadline;
             if (known == nullptr && (beyond || again)) {
               LookUp(when, one.full_key, one.deadline, std::move(one.done));
               continue;
@@ -308,21 +309,22 @@ void MetaClient::FindCollection(const ClockReading& now, const std::string& name
     const Collection copy = *known;
     return done(now, RangeAnswer(), copy);
   }
-  ShareRead(now, wanted, {deadline, Until(now, deadline, std::move(done))});
+  ShareRead(now, wanted, {deadline, WithDeadline(now, deadline, std::move(done))});
 }
 
-void MetaClient::ShareRead(const ClockReading& now, const std::string& name, Sharing caller) {
-  auto& sharing = reading_[name];
-  sharing.push_back(std::move(caller));
-  if (sharing.size() > 1) return;
+void MetaClient::ShareRead(const ClockReading& now, const std::string& name,
+                           CollectionWaiter caller) {
+  auto& waiters = collection_waiters_[name];
+  waiters.push_back(std::move(caller));
+  if (waiters.size() > 1) return;
   const Instant ends = now.boot + kLookupDuration;
   ReadCollection(
       now, name, ends,
       [this, name, ends](const ClockReading& when, RangeAnswer answer, Collection found) {
-        auto shared = reading_.extract(name);
-        const bool in_vain = EndedInVain(when, ends, answer);
-        for (Sharing& one : shared.mapped()) {
-          if (in_vain && when.boot < one.deadline) {
+        auto shared = collection_waiters_.extract(name);
+        const bool timed_out = TimedOut(when, ends, answer);
+        for (CollectionWaiter& one : shared.mapped()) {
+          if (timed_out && when.boot < one.deadline) {
             ShareRead(when, name, std::move(one));
           } else {
             one.done(when, answer, found);
@@ -337,7 +339,7 @@ void MetaClient::ReadCollection(const ClockReading& now, const std::string& name
   storage::v1::MetaQuery query;
   query.set_collection_name(wanted);
   Query(now, query, deadline,
-        [done = std::move(done), shown = ShownName(wanted)](
+        [done = std::move(done), shown = PrintableName(wanted)](
             const ClockReading& when, RangeAnswer answer, storage::v1::MetaQueryResult result) {
           Collection collection;
           if (result.collections_size() > 0) collection = result.collections(0);
@@ -365,7 +367,7 @@ void MetaClient::FindRange(const ClockReading& now, const std::string& full_key,
     return done(now, RangeAnswer(), copy);
   }
   LookUp(now, full_key, deadline,
-         [once = Until(now, deadline, std::move(done))](
+         [once = WithDeadline(now, deadline, std::move(done))](
              const ClockReading& when, RangeAnswer answer, const RangeDescriptor* range) {
            if (range != nullptr) return once(when, RangeAnswer(), *range);
            if (answer.response.outcome == Outcome::kOk) {
@@ -403,7 +405,7 @@ void MetaClient::FindRangeById(const ClockReading& now, uint64_t range_id, Insta
 }
 
 void MetaClient::AllocateRangeId(const ClockReading& now, Instant deadline, IdDone done) {
-  if (next_range_id_ < range_ids_end_ && next_range_id_ > youngest_absorbed_) {
+  if (next_range_id_ < range_ids_end_ && next_range_id_ > highest_absorbed_) {
     return done(now, RangeAnswer(), next_range_id_++);
   }
   storage::v1::MetaCommand command;
@@ -412,7 +414,7 @@ void MetaClient::AllocateRangeId(const ClockReading& now, Instant deadline, IdDo
           [this, done = std::move(done)](const ClockReading& when, RangeAnswer answer,
                                          storage::v1::MetaResult result) {
             if (answer.response.outcome != Outcome::kOk) return done(when, std::move(answer), 0);
-            // Of two blocks taken at the same time the younger one stays; ids that are lost are
+            // If two blocks were taken at once, the higher one stays. The rest of the other is
             // never used.
             const uint64_t end = result.first_id() + kRangeIdBlock;
             if (end > range_ids_end_) {
@@ -424,7 +426,7 @@ void MetaClient::AllocateRangeId(const ClockReading& now, Instant deadline, IdDo
 }
 
 void MetaClient::OnAbsorbed(RangeId range) {
-  youngest_absorbed_ = std::max(youngest_absorbed_, range.value());
+  highest_absorbed_ = std::max(highest_absorbed_, range.value());
 }
 
 void MetaClient::OnOldRangeId(uint64_t range_id) {

@@ -1,10 +1,13 @@
-// The front end's access to the meta range: lookups of ranges and collections, commands, ids.
+// The front end's client of the meta range: it looks up ranges and collections, sends commands and
+// allocates range ids.
 //
-// Fills the route cache from what it reads. Lookups of ranges, and of one collection, that are
-// asked for while one is under way share its answer: of ten thousand clients that start at once the
-// meta range sees one. Each of them waits until its own deadline, through several reads if need be.
-// The meta range's own place comes from the store's bootstrap record and is then learnt like any
-// other. Not responsible for keeping the directory up to date (upkeep.h). Not thread-safe.
+// Everything that it reads goes into the route cache. Concurrent lookups of ranges, or of the same
+// collection, share one read, so ten thousand new clients cost the meta range as much as one. Each
+// caller waits until its own deadline, through several reads if necessary. The location of the meta
+// range comes from the bootstrap record and is then learnt like any other.
+//
+// The class is not responsible for updating the directory (descriptor_publisher.h). It is not
+// thread-safe.
 
 #ifndef RASPUTIN_SERVER_DIRECTORY_META_CLIENT_H_
 #define RASPUTIN_SERVER_DIRECTORY_META_CLIENT_H_
@@ -29,7 +32,7 @@ class MetaClient {
                                        storage::v1::MetaQueryResult result)>;
   using CommandDone = std::function<void(const ClockReading& now, RangeAnswer answer,
                                          storage::v1::MetaResult result)>;
-  // `answer.response.outcome` is kOk exactly if the other argument is meaningful.
+  // The last argument of these callbacks is valid if `answer.response.outcome` is kOk.
   using CollectionDone =
       std::function<void(const ClockReading& now, RangeAnswer answer, Collection collection)>;
   using RangeDone = std::function<void(const ClockReading& now, RangeAnswer answer,
@@ -40,115 +43,116 @@ class MetaClient {
   using CollectionsDone = std::function<void(const ClockReading& now, RangeAnswer answer,
                                              std::vector<Collection> collections)>;
   struct RangeWalk {
-    std::string from;  // Full key.
-    // The whole walk ends at the first, each of its reads after the second.
+    std::string from;  // The full key at which the walk starts.
+    // `deadline` limits the whole walk, and `read_duration` limits each read.
     Instant deadline = Instant::max();
     Duration read_duration = std::chrono::hours(1);
-    // False: the walk is over, and `done` is not called.
+    // Receives each page. If it returns false, the walk ends and `done` is not called.
     std::function<bool(const ClockReading& now, const storage::v1::MetaQueryResult& page)> page;
-    // After the last page, or the first read that failed.
+    // This is called after the last page, or after the first read that fails.
     std::function<void(const ClockReading& now, RangeAnswer answer)> done;
   };
 
-  // Learns the bootstrap record and the book, which may be empty and is newer if it is not, and
-  // serves the dispatcher's lookups from here on.
+  // Fills the router from the manifest's bootstrap record, and then from `book`, which is newer but
+  // may be empty.
   MetaClient(const storage::v1::StoreManifest& manifest, const storage::v1::StoreBook& book,
              Dispatcher* dispatcher, client::Router* router, FrontCounters* counters);
 
-  // One read of the meta range; linearizable. Learns what it brings.
+  // Makes one linearizable read of the meta range, and lets the router learn the result.
   void Query(const ClockReading& now, const storage::v1::MetaQuery& query, Instant deadline,
              QueryDone done);
-  // One command to the meta range. `repeatable`: a repetition changes nothing.
+  // Sends one command to the meta range. Set `repeatable` if executing it twice does no harm.
   void Command(const ClockReading& now, const storage::v1::MetaCommand& command, bool repeatable,
                Instant deadline, CommandDone done);
 
-  // The list of stores, and all collections, by id; read page by page, however many there are. Rows
-  // that change meanwhile are as before or as after that.
+  // These read all stores or all collections, page by page in the order of ids. A row that changes
+  // meanwhile appears in either its old or its new state.
   void ReadStores(const ClockReading& now, Instant deadline, StoresDone done);
   void ReadCollections(const ClockReading& now, Instant deadline, CollectionsDone done);
-  // Ranges that end beyond a key, in key order, page by page. Of ranges that change meanwhile both
-  // states may be seen.
+  // Reads the ranges that end after a key, page by page in key order. A range that changes
+  // meanwhile may appear in both states.
   void WalkRanges(const ClockReading& now, RangeWalk walk);
-  // Of a page of ranges: the full key to go on from; empty: it was the last one.
+  // Returns the full key at which the next page of ranges starts, or "" after the last page.
   static std::string NextKey(const storage::v1::MetaQueryResult& page);
 
-  // Takes over what a read brought: ranges, stores, collections.
+  // Lets the router learn the ranges, stores and collections of a result.
   void Learn(const storage::v1::MetaQueryResult& result);
 
-  // The collection of this name (empty: `default`), from the cache or the meta range. NOT_FOUND if
-  // there is none or it is being dropped, FAILED_PRECONDITION if its creation has not been
-  // finished; in the last two cases it is told all the same. Calls back before it returns if the
-  // cache knows.
+  // Finds a collection in the cache or the meta range. An empty name means `default`. The outcome
+  // is kNotFound if it does not exist or is being dropped, and kFailedPrecondition if it is being
+  // created. A collection that exists is passed to `done` even then. On a cache hit, `done` is
+  // called at once.
   void FindCollection(const ClockReading& now, const std::string& name, Instant deadline,
                       CollectionDone done);
-  // The same, always from the meta range.
+  // Works like FindCollection, but always reads the meta range.
   void ReadCollection(const ClockReading& now, const std::string& name, Instant deadline,
                       CollectionDone done);
-  // The range that holds a full key, from the cache or the meta range.
+  // Finds the range that holds a full key, in the cache or the meta range.
   void FindRange(const ClockReading& now, const std::string& full_key, Instant deadline,
                  RangeDone done);
   // Serves as the Dispatcher::Lookup. It does not repeat a failed read, because the dispatcher
   // retries.
   void LookUpOnce(const ClockReading& now, const std::string& full_key, Dispatcher::Found found);
-  // The range of this id, from the cache, else by walking the directory. NOT_FOUND if there is
+  // Finds a range in the cache, or by walking the directory. The outcome is kNotFound if there is
   // none.
   void FindRangeById(const ClockReading& now, uint64_t range_id, Instant deadline, RangeDone done);
-  // The meta range, as new as it is known here.
+  // Returns the newest known descriptor of the meta range.
   const range::RangeDescriptor& MetaRange();
-  // A range id that nobody else gets, out of a block taken from the meta range, and above that of
-  // every range that is known to have been absorbed: a range takes no older one for its right half
-  // than what it absorbed (range/README.md "Ids"). So a block is given up when a range of a younger
-  // one was absorbed, and the meta range is asked only for the first split after that.
+  // Allocates a unique range id from a block that this node has taken from the meta range. A
+  // range refuses to split off a child whose id is below one that it has absorbed (see
+  // range/README.md). So a new block is taken when a range with a higher id is known to have been
+  // absorbed.
   void AllocateRangeId(const ClockReading& now, Instant deadline, IdDone done);
-  // A range was absorbed by its left neighbour.
+  // Reports that a range was absorbed by its left neighbour.
   void OnAbsorbed(RangeId range);
-  // A range has refused the id as older than what it absorbed: so it would the rest of its block.
+  // Reports that a range has refused the id as too low. The rest of its block is discarded.
   void OnOldRangeId(uint64_t range_id);
 
  private:
-  // `range` is null if there is none, or none was told of.
+  // `range` is null if the directory names none or the read failed.
   using LookedUp = std::function<void(const ClockReading& now, const RangeAnswer& answer,
                                       const range::RangeDescriptor* range)>;
-  struct Waiting {
+  struct RangeWaiter {
     std::string full_key;
     Instant deadline;
     LookedUp done;
   };
-  struct Sharing {
+  struct CollectionWaiter {
     Instant deadline;
     CollectionDone done;
   };
 
-  // `done` is told of a failure by the first shared read that ends in one at the deadline or later,
-  // or was refused.
+  // Joins the running lookup or starts one. A read that times out is repeated until `deadline`. A
+  // read that is refused is reported at once.
   void LookUp(const ClockReading& now, const std::string& full_key, Instant deadline,
               LookedUp done);
   void StartLookup(const ClockReading& now, const std::string& full_key);
-  // Reads the collection for whoever shares the read of this name.
-  void ShareRead(const ClockReading& now, const std::string& name, Sharing caller);
-  // The same call that is answered with an error at its deadline, if nothing came before.
+  // Joins the running read of this collection, or starts one.
+  void ShareRead(const ClockReading& now, const std::string& name, CollectionWaiter caller);
+  // Wraps `done` so that it is called exactly once: with the answer, or with an error at the
+  // deadline.
   template <typename Value>
-  std::function<void(const ClockReading&, RangeAnswer, Value)> Until(
+  std::function<void(const ClockReading&, RangeAnswer, Value)> WithDeadline(
       const ClockReading& now, Instant deadline,
       std::function<void(const ClockReading&, RangeAnswer, Value)> done);
   template <typename Row>
   void ReadRows(const ClockReading& now, std::vector<Row> read, Instant deadline,
                 std::function<void(const ClockReading&, RangeAnswer, std::vector<Row>)> done);
-  void WalkOn(const ClockReading& now, std::shared_ptr<RangeWalk> walk);
-  // The route to the meta range is always there, and as new as it ever was.
-  void EnsureMeta();
+  void ReadNextPage(const ClockReading& now, std::shared_ptr<RangeWalk> walk);
+  // Makes sure that the router has a route to the meta range, and remembers the newest one.
+  void EnsureMetaRoute();
 
   range::RangeDescriptor meta_range_;
   Dispatcher* const dispatcher_;
   client::Router* const router_;
   FrontCounters* const counters_;
-  std::vector<Waiting> waiting_;
+  std::vector<RangeWaiter> range_waiters_;
   bool lookup_under_way_ = false;
-  std::map<std::string, std::vector<Sharing>> reading_;  // By name.
-  uint64_t next_range_id_ = 0;  // Of the block; none left if equal to the end.
+  // The callers that wait for each collection, by name.
+  std::map<std::string, std::vector<CollectionWaiter>> collection_waiters_;
+  uint64_t next_range_id_ = 0;  // The block is used up when this equals range_ids_end_.
   uint64_t range_ids_end_ = 0;
-  uint64_t youngest_absorbed_ =
-      0;  // The highest id of a range that is known to have been absorbed.
+  uint64_t highest_absorbed_ = 0;  // The highest id of a range that is known to have been absorbed.
 };
 
 }  // namespace rasputin::server

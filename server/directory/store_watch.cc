@@ -1,7 +1,7 @@
-// Reading and renewing the list of stores; see store_watch.h. Not thread-safe.
+// See store_watch.h.
 //
-// A store whose row is gone was taken off the list for good: it is not written again, and the meta
-// range would refuse it.
+// A store without a row was decommissioned. It does not write its row again, and the meta range
+// would refuse that.
 
 #include "server/directory/store_watch.h"
 
@@ -20,7 +20,7 @@ namespace {
 constexpr Duration kReadDuration = std::chrono::seconds(5);
 constexpr Duration kPauseAfterRead = std::chrono::seconds(1);
 
-bool SaysTheSame(const StoreDescriptor& a, const StoreDescriptor& b) {
+bool SameAddressesAndLabels(const StoreDescriptor& a, const StoreDescriptor& b) {
   using Labels = std::map<std::string, std::string>;
   return a.peer_address() == b.peer_address() && a.client_address() == b.client_address() &&
          Labels(a.locality().begin(), a.locality().end()) ==
@@ -39,11 +39,11 @@ StoreWatch::StoreWatch(const FrontOptions& options, const storage::v1::StoreMani
       meta_(meta),
       dispatcher_(dispatcher),
       router_(router),
-      wanted_(period_ > Duration::zero()) {}
+      due_(period_ > Duration::zero()) {}
 
 bool StoreWatch::Run(const ClockReading& now) {
   if (!HasWork()) return false;
-  wanted_ = false;
+  due_ = false;
   busy_ = true;
   ++reads_;
   meta_->ReadStores(now, now.boot + kReadDuration,
@@ -59,16 +59,16 @@ void StoreWatch::OnRead(const ClockReading& now, bool succeeded,
   busy_ = false;
   pausing_ = true;
   dispatcher_->After(now, kPauseAfterRead, [this](const ClockReading&) { pausing_ = false; });
-  LookAfter(now, succeeded ? period_ : kPauseAfterRead);
+  ScheduleRead(now, succeeded ? period_ : kPauseAfterRead);
   if (!succeeded) return;
   router_->ReplaceStores(stores);
   if (port_ != nullptr) port_->OnStores(stores, meta_->MetaRange());
   if (MustRegister(stores)) Register(now);
 }
 
-void StoreWatch::LookAfter(const ClockReading& now, Duration wait) {
+void StoreWatch::ScheduleRead(const ClockReading& now, Duration wait) {
   dispatcher_->After(now, wait, [this, reads = reads_](const ClockReading&) {
-    if (reads == reads_) LookSoon();
+    if (reads == reads_) ReadSoon();
   });
 }
 
@@ -77,7 +77,7 @@ bool StoreWatch::MustRegister(const std::vector<StoreDescriptor>& stores) const 
   const auto row = std::find_if(stores.begin(), stores.end(), [this](const auto& store) {
     return store.store_id() == own_.store_id();
   });
-  return row != stores.end() && !SaysTheSame(*row, own_);
+  return row != stores.end() && !SameAddressesAndLabels(*row, own_);
 }
 
 void StoreWatch::Register(const ClockReading& now) {
@@ -88,7 +88,7 @@ void StoreWatch::Register(const ClockReading& now) {
   meta_->Command(now, command, /*repeatable=*/true, now.boot + kReadDuration,
                  [this](const ClockReading&, RangeAnswer, storage::v1::MetaResult) {
                    busy_ = false;
-                   LookSoon();
+                   ReadSoon();
                  });
 }
 

@@ -1,8 +1,9 @@
 // Follows the list of stores in the meta range, so that every node knows where every store is.
 //
-// Reads it at the start, every FrontOptions::stores_period, and soon after a store was met that is
-// not known; tells the router and StoresPort. Writes this store's own row if its addresses or
-// labels are others than the list says. Not responsible for connections. Not thread-safe.
+// It reads the list at the start, every FrontOptions::stores_period, and soon after an unknown
+// store appears. It passes the list to the router and to StoresPort. If this store's row has
+// outdated addresses or labels, it rewrites the row. It is not responsible for connections and is
+// not thread-safe.
 
 #ifndef RASPUTIN_SERVER_DIRECTORY_STORE_WATCH_H_
 #define RASPUTIN_SERVER_DIRECTORY_STORE_WATCH_H_
@@ -21,19 +22,19 @@ class StoreWatch {
   StoreWatch(const FrontOptions& options, const storage::v1::StoreManifest& manifest,
              StoresPort* port, MetaClient* meta, Dispatcher* dispatcher, client::Router* router);
 
-  // There may be news: reads the list, at most once a second.
-  void LookSoon() { wanted_ = period_ > Duration::zero(); }
+  // Has the list read soon. Reads are at least a second apart.
+  void ReadSoon() { due_ = period_ > Duration::zero(); }
 
-  // Begins to read if that is due; true if it did.
+  // Starts a read if one is due, and returns whether it did.
   bool Run(const ClockReading& now);
-  bool HasWork() const { return wanted_ && !busy_ && !pausing_; }
+  bool HasWork() const { return due_ && !busy_ && !pausing_; }
 
  private:
   void OnRead(const ClockReading& now, bool succeeded,
               const std::vector<type::v1::StoreDescriptor>& stores);
-  // Looks again at the end of `wait`, unless that happened before.
-  void LookAfter(const ClockReading& now, Duration wait);
-  // Whether the list lacks what this node says of itself and could be told.
+  // Schedules a read after `wait`, unless another read starts before.
+  void ScheduleRead(const ClockReading& now, Duration wait);
+  // Returns true if the list has a row for this store and that row is outdated.
   bool MustRegister(const std::vector<type::v1::StoreDescriptor>& stores) const;
   void Register(const ClockReading& now);
 
@@ -44,10 +45,10 @@ class StoreWatch {
   MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   client::Router* const router_;
-  bool wanted_;
+  bool due_;
   bool busy_ = false;     // A read or write is under way.
-  bool pausing_ = false;  // The last read is too young.
-  uint64_t reads_ = 0;    // Tells the newest timer from older ones.
+  bool pausing_ = false;  // The last read ended less than a second ago.
+  uint64_t reads_ = 0;    // Lets a timer notice that a later read has made it obsolete.
 };
 
 }  // namespace rasputin::server

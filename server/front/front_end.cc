@@ -1,7 +1,7 @@
-// Puts the parts of the front end together; see front_end.h. Not thread-safe.
+// Puts the parts of the front end together; see front_end.h.
 //
-// Each part is a class of its own; this file only hands calls and events to the one concerned, and
-// runs them until nothing is left to do.
+// This file only hands each call and event to the part concerned, and runs the parts until none has
+// work left.
 
 #include "server/front/front_end.h"
 
@@ -257,7 +257,7 @@ void FrontEnd::OnRemoved(RangeId range) {
   impl_->merger.OnRemoved(range);
 }
 
-void FrontEnd::LookForStores() { impl_->store_watch.LookSoon(); }
+void FrontEnd::LookForStores() { impl_->store_watch.ReadSoon(); }
 
 void FrontEnd::BeginTurn() { impl_->admission.BeginTurn(); }
 

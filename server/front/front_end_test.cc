@@ -1,6 +1,5 @@
-// Routing at the front end: what clients see while routes are stale, leaders change, connections
-// break and stores refuse. Runs over FakeCluster in virtual time; not responsible for scans,
-// batches and admin calls, which have tests of their own.
+// Tests what clients see while routes are stale, leaders change, connections break and stores
+// refuse. The tests run over FakeCluster. server/calls tests scans, batches and admin calls.
 
 #include "server/front/front_end.h"
 
@@ -219,7 +218,7 @@ TEST(FrontEnd, ARelayBringsTheRequestToTheLeaderOnTheSecondHop) {
   EXPECT_EQ((cluster.forwards[{1, 3}]), 1) << "the answer teaches the origin the leader";
 }
 
-// A request from node 1 to the leader at 2 that is executed there, whose answer is lost.
+// Node 1 forwards a request to the leader at node 2. It is executed, but its answer is lost.
 class LostAnswer : public ::testing::Test {
  protected:
   void Run(const kv::v1::SetRequest& request) {
@@ -501,7 +500,7 @@ TEST(FrontEnd, AnUnknownCollectionIsNotFound) {
   EXPECT_EQ(call.result->code, absl::StatusCode::kNotFound);
 }
 
-// A peer answers a store, whatever process that has by then.
+// A reply is addressed to a store, so it may reach a later process of that store.
 TEST(FrontEnd, AReplyToTheProcessBeforeIsNoAnswerToARequestOfThisOne) {
   FakeCluster cluster;
   cluster.SetLeader(kDefaultRange, 2);

@@ -1,4 +1,4 @@
-// See load_report.h. No state.
+// See load_report.h.
 
 #include "server/front/load_report.h"
 

@@ -1,6 +1,7 @@
-// What a store says of itself to the controller that decides where replicas belong.
+// Builds the load report that a store sends to the placement controller.
 //
-// Without the ranges that are idle, but for their number, their sizes and who lags. No state.
+// The report has detailed figures only for ranges with traffic. For idle ranges it gives the size
+// and the lagging members. The function keeps no state.
 
 #ifndef RASPUTIN_SERVER_FRONT_LOAD_REPORT_H_
 #define RASPUTIN_SERVER_FRONT_LOAD_REPORT_H_

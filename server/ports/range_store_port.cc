@@ -1,4 +1,4 @@
-// The adapter of a front end to its store; see range_store_port.h. No state of its own.
+// See range_store_port.h.
 //
 // Ids and indexes lose their strong types here, because they go straight into messages.
 

@@ -1,6 +1,4 @@
-// Conversion of a replica's summary; see replica_report.h. No state.
-//
-// A lease that has ended is reported as nothing left, never as a negative duration.
+// See replica_report.h. An expired lease is reported as zero, never as a negative duration.
 
 #include "server/ports/replica_report.h"
 

@@ -1,6 +1,6 @@
-// What a store tells operators about one of its replicas, as a message of the admin API.
+// Converts the summary of a replica to the message that operators receive.
 //
-// A pure conversion; thread-safe. Not responsible for finding the replica.
+// The function is pure and thread-safe. It is not responsible for finding the replica.
 
 #ifndef RASPUTIN_SERVER_PORTS_REPLICA_REPORT_H_
 #define RASPUTIN_SERVER_PORTS_REPLICA_REPORT_H_

@@ -1,11 +1,10 @@
-// The steps of a drop; see collection_dropper.h. Not thread-safe.
+// See collection_dropper.h.
 //
-// A request is executed at one generation of a range, which has these bounds and no others: so a
-// walk from the end of what was emptied to the next range misses nothing, however old the routes
-// are that it goes by, and whatever was split meanwhile. What the routes show as one range is a
-// part of its own; where its range ends earlier by now, the rest is looked at again. So all parts
-// leave no key out. What was emptied stays so: a range that is not yet emptied absorbs none of its
-// collection that is (range/load/merge_decider.h).
+// No key is missed, however stale the routes are. A request executes only at the generation that it
+// names, and that generation fixes the range's bounds. Each range that the routes show becomes a
+// span. If the range ends earlier by now, the rest of the span is queued again. Emptied keys stay
+// empty, because a range that is not yet emptied never absorbs an emptied one of its collection
+// (range/load/merge_decider.h).
 
 #include "server/range_changes/collection_dropper.h"
 
@@ -22,9 +21,9 @@ using range::Outcome;
 
 namespace {
 
-// So many ranges are emptied at once: their round trips overlap, and other requests have their
-// turn.
-constexpr size_t kPartsMax = 8;
+// This many ranges are emptied at once. Their round trips overlap, and other requests still get
+// through.
+constexpr size_t kSpansMax = 8;
 
 }  // namespace
 
@@ -41,28 +40,28 @@ RangeCall EmptyRangeCall(uint64_t collection_id, std::string key, Instant deadli
   return call;
 }
 
-// Keys that are not known to be empty.
-struct CollectionDropper::Part {
+// A span of keys that is not yet known to be empty.
+struct CollectionDropper::KeySpan {
   std::string cursor;
-  std::string end;  // Empty: of the keyspace.
+  std::string end;  // An empty key means the end of the key space.
 };
 
-struct CollectionDropper::Work {
-  // Something of the collection may be in it.
-  bool IsOpen(const Part& part) const {
-    return !part.cursor.empty() && client::CollectionOf(part.cursor) == id &&
-           (part.end.empty() || part.cursor < part.end);
+struct CollectionDropper::DropState {
+  // Returns true if the span may still hold keys of the collection.
+  bool MayHoldKeys(const KeySpan& span) const {
+    return !span.cursor.empty() && client::CollectionOf(span.cursor) == id &&
+           (span.end.empty() || span.cursor < span.end);
   }
 
   uint64_t id = 0;
   Instant deadline;
   Done done;
-  std::deque<Part> waiting;
-  size_t under_way = 0;  // Parts.
-  bool looking = false;  // For the range at the first part's cursor.
-  bool in_look = false;
+  std::deque<KeySpan> waiting;
+  size_t under_way = 0;     // Counts the spans with a running request.
+  bool looking_up = false;  // The range at the first span's cursor is being looked up.
+  bool starting = false;
   uint64_t emptied = 0;
-  std::optional<RangeAnswer> failure;  // The first one: nothing more is begun.
+  std::optional<RangeAnswer> failure;  // After the first failure nothing new is started.
 };
 
 CollectionDropper::CollectionDropper(MetaClient* meta, Dispatcher* dispatcher,
@@ -71,151 +70,154 @@ CollectionDropper::CollectionDropper(MetaClient* meta, Dispatcher* dispatcher,
 
 void CollectionDropper::Drop(const ClockReading& now, const std::string& name, Instant deadline,
                              Done done) {
-  auto work = std::make_shared<Work>();
-  work->deadline = deadline;
-  work->done = std::move(done);
+  auto state = std::make_shared<DropState>();
+  state->deadline = deadline;
+  state->done = std::move(done);
   meta_->ReadCollection(
       now, name, deadline,
-      [this, work](const ClockReading& when, RangeAnswer answer, MetaClient::Collection found) {
-        // One under creation, or one that a call before this began to drop, is there too.
-        if (found.id() == 0) return work->done(when, std::move(answer), 0);
-        work->id = found.id();
-        work->waiting.push_back({client::KeyPrefix(found.id()), ""});
-        Mark(when, work);
+      [this, state](const ClockReading& when, RangeAnswer answer, MetaClient::Collection found) {
+        // A collection that is being created or already being dropped can be dropped too.
+        if (found.id() == 0) return state->done(when, std::move(answer), 0);
+        state->id = found.id();
+        state->waiting.push_back({client::KeyPrefix(found.id()), ""});
+        Mark(when, state);
       });
 }
 
-void CollectionDropper::GoOnWith(const ClockReading& now, uint64_t collection_id, Instant deadline,
-                                 Done done) {
-  auto work = std::make_shared<Work>();
-  work->id = collection_id;
-  work->waiting.push_back({client::KeyPrefix(collection_id), ""});
-  work->deadline = deadline;
-  work->done = std::move(done);
-  Mark(now, std::move(work));
+void CollectionDropper::Resume(const ClockReading& now, uint64_t collection_id, Instant deadline,
+                               Done done) {
+  auto state = std::make_shared<DropState>();
+  state->id = collection_id;
+  state->waiting.push_back({client::KeyPrefix(collection_id), ""});
+  state->deadline = deadline;
+  state->done = std::move(done);
+  Mark(now, std::move(state));
 }
 
-void CollectionDropper::Mark(const ClockReading& now, std::shared_ptr<Work> work) {
+void CollectionDropper::Mark(const ClockReading& now, std::shared_ptr<DropState> state) {
   storage::v1::MetaCommand command;
-  command.mutable_drop_collection()->set_collection_id(work->id);
+  command.mutable_drop_collection()->set_collection_id(state->id);
   meta_->Command(
-      now, command, /*repeatable=*/true, work->deadline,
-      [this, work](const ClockReading& when, RangeAnswer answer, storage::v1::MetaResult) {
+      now, command, /*repeatable=*/true, state->deadline,
+      [this, state](const ClockReading& when, RangeAnswer answer, storage::v1::MetaResult) {
         if (answer.response.outcome != Outcome::kOk) {
-          return work->done(when, std::move(answer), 0);
+          return state->done(when, std::move(answer), 0);
         }
-        router_->ForgetCollectionById(work->id);
-        Look(when, work);
+        router_->ForgetCollectionById(state->id);
+        StartSpans(when, state);
       });
 }
 
-// A loop, since what is known here is found at once: a drop that is repeated meets many ranges that
-// are empty already.
-void CollectionDropper::Look(const ClockReading& now, const std::shared_ptr<Work>& work) {
-  if (work->in_look) return;
-  work->in_look = true;
-  while (!work->looking && work->under_way < kPartsMax && !work->failure.has_value() &&
-         !work->waiting.empty()) {
-    if (!work->IsOpen(work->waiting.front())) {
-      work->waiting.pop_front();
+// Cached lookups call back at once, and a repeated drop meets many ranges that are already empty.
+// So this function loops instead of recursing.
+void CollectionDropper::StartSpans(const ClockReading& now,
+                                   const std::shared_ptr<DropState>& state) {
+  if (state->starting) return;
+  state->starting = true;
+  while (!state->looking_up && state->under_way < kSpansMax && !state->failure.has_value() &&
+         !state->waiting.empty()) {
+    if (!state->MayHoldKeys(state->waiting.front())) {
+      state->waiting.pop_front();
       continue;
     }
-    work->looking = true;
-    meta_->FindRange(now, work->waiting.front().cursor, work->deadline,
-                     [this, work](const ClockReading& when, const RangeAnswer& answer,
-                                  const range::RangeDescriptor& range) {
-                       work->looking = false;
-                       OnFound(when, work, answer, range);
-                       Look(when, work);
+    state->looking_up = true;
+    meta_->FindRange(now, state->waiting.front().cursor, state->deadline,
+                     [this, state](const ClockReading& when, const RangeAnswer& answer,
+                                   const range::RangeDescriptor& range) {
+                       state->looking_up = false;
+                       OnFound(when, state, answer, range);
+                       StartSpans(when, state);
                      });
   }
-  work->in_look = false;
-  if (work->looking || work->under_way > 0 || work->done == nullptr) return;
-  if (!work->failure.has_value()) return Remove(now, work);
-  std::exchange(work->done, nullptr)(now, *std::move(work->failure), work->emptied);
+  state->starting = false;
+  if (state->looking_up || state->under_way > 0 || state->done == nullptr) return;
+  if (!state->failure.has_value()) return Remove(now, state);
+  std::exchange(state->done, nullptr)(now, *std::move(state->failure), state->emptied);
 }
 
-void CollectionDropper::OnFound(const ClockReading& now, const std::shared_ptr<Work>& work,
+void CollectionDropper::OnFound(const ClockReading& now, const std::shared_ptr<DropState>& state,
                                 const RangeAnswer& answer, const range::RangeDescriptor& range) {
   if (answer.response.outcome != Outcome::kOk) {
-    if (!work->failure.has_value()) work->failure = answer;
+    if (!state->failure.has_value()) state->failure = answer;
     return;
   }
-  Part& first = work->waiting.front();
-  Part part = first;
+  KeySpan& first = state->waiting.front();
+  KeySpan span = first;
   const bool is_shorter =
-      part.end.empty() || (!range.end_key().empty() && range.end_key() < part.end);
-  if (is_shorter) part.end = range.end_key();
-  first.cursor = part.end;
-  const bool ours = range.collection_id() == work->id;
+      span.end.empty() || (!range.end_key().empty() && range.end_key() < span.end);
+  if (is_shorter) span.end = range.end_key();
+  first.cursor = span.end;
+  const bool ours = range.collection_id() == state->id;
   if (ours && range.dropped()) return;
-  ++work->under_way;
+  ++state->under_way;
   if (ours) {
-    Empty(now, work, part);
+    EmptyRange(now, state, span);
   } else {
-    Confirm(now, work, part);
+    ConfirmForeignRange(now, state, span);
   }
 }
 
-void CollectionDropper::Empty(const ClockReading& now, const std::shared_ptr<Work>& work,
-                              const Part& part) {
-  dispatcher_->Send(now, EmptyRangeCall(work->id, part.cursor, work->deadline),
-                    [this, work, part](const ClockReading& when, const RangeAnswer& answer) {
-                      // The route was old: the range at the cursor is another collection's.
-                      if (answer.wrong_collection) return Leave(when, work, part);
-                      if (answer.response.outcome == Outcome::kOk) ++work->emptied;
-                      Advance(when, work, part, answer);
+void CollectionDropper::EmptyRange(const ClockReading& now, const std::shared_ptr<DropState>& state,
+                                   const KeySpan& span) {
+  dispatcher_->Send(now, EmptyRangeCall(state->id, span.cursor, state->deadline),
+                    [this, state, span](const ClockReading& when, const RangeAnswer& answer) {
+                      // The route was stale, and the range at the cursor belongs to another
+                      // collection.
+                      if (answer.wrong_collection) return Requeue(when, state, span);
+                      if (answer.response.outcome == Outcome::kOk) ++state->emptied;
+                      Advance(when, state, span, answer);
                     });
 }
 
-// A creation that broke off left no range, or the route is old. Whatever the range answers to a
-// read of the key, NOT_FOUND included, it answers at the generation that it was asked at.
-void CollectionDropper::Confirm(const ClockReading& now, const std::shared_ptr<Work>& work,
-                                const Part& part) {
+// Either an interrupted creation left the collection without a range, or the route is stale. A read
+// decides it: any answer of the range, even kNotFound, confirms the generation that was asked for.
+void CollectionDropper::ConfirmForeignRange(const ClockReading& now,
+                                            const std::shared_ptr<DropState>& state,
+                                            const KeySpan& span) {
   kv::v1::GetRequest get;
   get.set_key("k");
   RangeCall call;
   call.operation = kv::Operation::kGet;
   call.body = absl::Cord(get.SerializeAsString());
-  call.first_key = part.cursor;
+  call.first_key = span.cursor;
   call.repeatable = true;
   call.wants_descriptor = true;
-  call.deadline = work->deadline;
+  call.deadline = state->deadline;
   dispatcher_->Send(now, std::move(call),
-                    [this, work, part](const ClockReading& when, RangeAnswer answer) {
+                    [this, state, span](const ClockReading& when, RangeAnswer answer) {
                       if (answer.response.outcome == Outcome::kNotFound) {
                         answer.response.outcome = Outcome::kOk;
                       }
-                      const bool ours = answer.descriptor.collection_id() == work->id;
+                      const bool ours = answer.descriptor.collection_id() == state->id;
                       if (ours && answer.response.outcome == Outcome::kOk) {
-                        return Leave(when, work, part);
+                        return Requeue(when, state, span);
                       }
-                      Advance(when, work, part, answer);
+                      Advance(when, state, span, answer);
                     });
 }
 
-void CollectionDropper::Advance(const ClockReading& now, const std::shared_ptr<Work>& work,
-                                Part part, const RangeAnswer& answer) {
+void CollectionDropper::Advance(const ClockReading& now, const std::shared_ptr<DropState>& state,
+                                KeySpan span, const RangeAnswer& answer) {
   if (answer.response.outcome == Outcome::kOk) {
-    part.cursor = answer.descriptor.end_key();
-  } else if (!work->failure.has_value()) {
-    work->failure = answer;
+    span.cursor = answer.descriptor.end_key();
+  } else if (!state->failure.has_value()) {
+    state->failure = answer;
   }
-  Leave(now, work, std::move(part));
+  Requeue(now, state, std::move(span));
 }
 
-void CollectionDropper::Leave(const ClockReading& now, const std::shared_ptr<Work>& work,
-                              Part part) {
-  --work->under_way;
-  work->waiting.push_back(std::move(part));
-  Look(now, work);
+void CollectionDropper::Requeue(const ClockReading& now, const std::shared_ptr<DropState>& state,
+                                KeySpan span) {
+  --state->under_way;
+  state->waiting.push_back(std::move(span));
+  StartSpans(now, state);
 }
 
-void CollectionDropper::Remove(const ClockReading& now, const std::shared_ptr<Work>& work) {
+void CollectionDropper::Remove(const ClockReading& now, const std::shared_ptr<DropState>& state) {
   storage::v1::MetaCommand command;
-  command.mutable_remove_collection()->set_collection_id(work->id);
-  meta_->Command(now, command, /*repeatable=*/true, work->deadline,
-                 [done = std::exchange(work->done, nullptr), emptied = work->emptied](
+  command.mutable_remove_collection()->set_collection_id(state->id);
+  meta_->Command(now, command, /*repeatable=*/true, state->deadline,
+                 [done = std::exchange(state->done, nullptr), emptied = state->emptied](
                      const ClockReading& when, RangeAnswer answer, storage::v1::MetaResult) {
                    done(when, std::move(answer), emptied);
                  });

@@ -1,8 +1,8 @@
-// The steps of DropCollection: marked in the meta range, its ranges emptied, eight at a time,
-// removed.
+// Drops a collection: marks it in the meta range, empties its ranges eight at a time, and removes
+// it.
 //
-// Nothing is kept between the steps and each may be repeated, so any node finishes what another has
-// begun. Not responsible for the empty ranges, which their left neighbours absorb by and by. Not
+// Every step is idempotent and no node keeps durable state, so any node can finish what another has
+// begun. The empty ranges remain until their left neighbours absorb them. The class is not
 // thread-safe.
 
 #ifndef RASPUTIN_SERVER_RANGE_CHANGES_COLLECTION_DROPPER_H_
@@ -18,43 +18,45 @@
 
 namespace rasputin::server {
 
-// Empties the range that holds `key` of a collection that is being dropped; its descriptor comes
-// with the answer.
+// Returns the call that empties the collection's range at `key`. The answer carries its descriptor.
 RangeCall EmptyRangeCall(uint64_t collection_id, std::string key, Instant deadline);
 
 class CollectionDropper {
  public:
-  // kOk: it is gone. `ranges_emptied`: by this call.
+  // kOk means that the collection is gone. `ranges_emptied` counts only the work of this call.
   using Done =
       std::function<void(const ClockReading& now, RangeAnswer answer, uint64_t ranges_emptied)>;
 
   CollectionDropper(MetaClient* meta, Dispatcher* dispatcher, client::Router* router);
 
-  // NOT_FOUND: no collection of this name. FAILED_PRECONDITION: `default` stays.
+  // Fails with kNotFound for an unknown name, and with kFailedPrecondition for `default`.
   void Drop(const ClockReading& now, const std::string& name, Instant deadline, Done done);
-  // Goes on with one that is being dropped, whose name may be another's by now. NOT_FOUND: it is
-  // gone already.
-  void GoOnWith(const ClockReading& now, uint64_t collection_id, Instant deadline, Done done);
+  // Continues an interrupted drop. It takes the id, because the name may have been reused.
+  // kNotFound means that the collection is already gone.
+  void Resume(const ClockReading& now, uint64_t collection_id, Instant deadline, Done done);
 
  private:
-  struct Work;
-  struct Part;
+  struct DropState;
+  struct KeySpan;
 
-  void Mark(const ClockReading& now, std::shared_ptr<Work> work);
-  // Begins with what waits, range by range, as far as there may be more at once.
-  void Look(const ClockReading& now, const std::shared_ptr<Work>& work);
-  void OnFound(const ClockReading& now, const std::shared_ptr<Work>& work,
+  void Mark(const ClockReading& now, std::shared_ptr<DropState> state);
+  // Starts work on waiting spans, one range each, up to the limit. Ends the drop when none is left.
+  void StartSpans(const ClockReading& now, const std::shared_ptr<DropState>& state);
+  void OnFound(const ClockReading& now, const std::shared_ptr<DropState>& state,
                const RangeAnswer& answer, const range::RangeDescriptor& range);
-  // Empties the range that holds the part's cursor.
-  void Empty(const ClockReading& now, const std::shared_ptr<Work>& work, const Part& part);
-  // A range of another collection at the cursor: asks itself whether it still is.
-  void Confirm(const ClockReading& now, const std::shared_ptr<Work>& work, const Part& part);
-  // The range at the cursor is done with: moves the cursor to its end.
-  void Advance(const ClockReading& now, const std::shared_ptr<Work>& work, Part part,
+  // Empties the range that holds the span's cursor.
+  void EmptyRange(const ClockReading& now, const std::shared_ptr<DropState>& state,
+                  const KeySpan& span);
+  // The route names a range of another collection at the cursor. Asks that range whether it is
+  // true.
+  void ConfirmForeignRange(const ClockReading& now, const std::shared_ptr<DropState>& state,
+                           const KeySpan& span);
+  // Moves the cursor to the end of the range that has answered, or records the failure.
+  void Advance(const ClockReading& now, const std::shared_ptr<DropState>& state, KeySpan span,
                const RangeAnswer& answer);
-  // What is left of the part waits again.
-  void Leave(const ClockReading& now, const std::shared_ptr<Work>& work, Part part);
-  void Remove(const ClockReading& now, const std::shared_ptr<Work>& work);
+  // Puts the rest of the span back into the queue.
+  void Requeue(const ClockReading& now, const std::shared_ptr<DropState>& state, KeySpan span);
+  void Remove(const ClockReading& now, const std::shared_ptr<DropState>& state);
 
   MetaClient* const meta_;
   Dispatcher* const dispatcher_;

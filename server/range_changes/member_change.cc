@@ -1,4 +1,4 @@
-// The order of the steps; see member_change.h.
+// See member_change.h.
 
 #include "server/range_changes/member_change.h"
 
@@ -31,7 +31,7 @@ MemberStep Ask(Kind kind, uint64_t store, std::string text) {
 
 MemberStep Refuse(std::string text) { return {MemberStep::Kind::kRefuse, {}, std::move(text)}; }
 
-// `voters`: that would be left.
+// `voters` is the number that the change would leave.
 MemberStep RefuseTooFew(const range::RangeDescriptor& range, uint64_t add, uint64_t remove,
                         size_t voters, size_t voters_min) {
   const std::string fewer =
@@ -75,7 +75,7 @@ MemberStep NextMemberStep(const range::RangeDescriptor& range, uint64_t add, uin
       [remove](const auto& one) { return IsVoter(one) && one.store_id() != remove; }));
   const bool votes = added != nullptr && IsVoter(*added);
   if (add != 0 && !votes && stay >= bounds.max) {
-    // Others have added a replica meanwhile: it takes the place.
+    // Somebody else has added a voter meanwhile, which serves as the replacement.
     if (added == nullptr) return NextMemberStep(range, 0, remove, bounds);
     return Ask(Kind::kRemoveLearner, add,
                absl::StrCat("another store has taken the place of store ", remove,

@@ -1,8 +1,8 @@
-// Which step brings a range's members nearer to what an operator asked for [H-14].
+// Chooses the next step of a change of a range's members [H-14].
 //
-// Pure functions; thread-safe. Every step is chosen from the range's own descriptor alone, so that
-// whoever comes back after a crash, at any node, goes on where the last one ended. Not responsible
-// for making the step (range/) nor for repeating it (range_members.cc).
+// The step depends only on the range's descriptor and the goal, so any node can continue after a
+// crash. range/ executes the step, and server/calls/cluster_replica_calls.h drives the loop. The
+// functions are pure and thread-safe.
 
 #ifndef RASPUTIN_SERVER_RANGE_CHANGES_MEMBER_CHANGE_H_
 #define RASPUTIN_SERVER_RANGE_CHANGES_MEMBER_CHANGE_H_
@@ -18,14 +18,14 @@ namespace rasputin::server {
 
 struct MemberStep {
   enum class Kind : uint8_t {
-    kDone = 1,    // The range is as asked for.
+    kDone = 1,    // The range has the requested members.
     kWait = 2,    // The leader finishes a step by itself.
-    kAsk = 3,     // The leader is to be asked for `change`.
-    kRefuse = 4,  // It must not be done; `text` says why.
+    kAsk = 3,     // The caller must ask the leader for `change`.
+    kRefuse = 4,  // The change is not allowed; `text` says why.
   };
   Kind kind = Kind::kDone;
   range::ReplicaChange change;
-  std::string text;  // What is being done or waited for, for the user.
+  std::string text;  // Tells the user what is being done or waited for.
 };
 
 // How many voters a change may leave, whoever else changes the range meanwhile.
@@ -34,19 +34,19 @@ struct VoterBounds {
   size_t max = SIZE_MAX;
 };
 
-// `add`: the store that shall hold a voter, `remove`: that shall hold no replica; 0: none. With
-// both the one takes the place of the other. Refused are a removal that leaves fewer voters than
-// `bounds.min`, and a replacement of nothing. A copy whose vote would make more than `bounds.max`,
-// since others have replaced the store meanwhile, is taken away again.
+// Returns the next step towards a voter on the store `add` and no replica on the store `remove`.
+// Either may be 0. With both, the one replaces the other. A removal that leaves fewer than
+// `bounds.min` voters is refused, and so is replacing a store without a replica. If somebody else
+// has replaced the store meanwhile, a learner that would exceed `bounds.max` is removed again.
 MemberStep NextMemberStep(const range::RangeDescriptor& range, uint64_t add, uint64_t remove,
                           const VoterBounds& bounds);
-// Of a change that begins now. What is replaced leaves as many voters as there were, what is
-// removed one less.
+// Returns the bounds for a change that begins now. A replacement keeps the number of voters, and a
+// removal lowers it by one.
 VoterBounds BoundsOf(const range::RangeDescriptor& range, uint64_t add, uint64_t remove);
 
-// The body of a forwarded step.
+// Encodes the body of a ForwardKind::kChangeReplicas request.
 absl::Cord EncodeReplicaChange(const range::ReplicaChange& change);
-// nullopt: not a step that this version knows.
+// Returns nullopt if the body is not a step that this version knows.
 std::optional<range::ReplicaChange> DecodeReplicaChange(const absl::Cord& body);
 
 }  // namespace rasputin::server

@@ -1,4 +1,4 @@
-// The steps of a change of members as a table: range, what is asked for, next step.
+// Tests which step follows from a range's members and the requested change.
 
 #include "server/range_changes/member_change.h"
 
@@ -16,7 +16,8 @@ using range::ReplicaChange;
 using Kind = MemberStep::Kind;
 using Step = ReplicaChange::Kind;
 
-// A letter for each replica on stores 1, 2, ...: v(oter), i(ncoming), o(utgoing), l(earner), -.
+// Each letter is the role on store 1, 2 and so on: v(oter), i(ncoming), o(utgoing), l(earner), or -
+// for no replica.
 range::RangeDescriptor Range(const std::string& members) {
   range::RangeDescriptor range;
   range.set_range_id(7);
@@ -44,17 +45,17 @@ struct Case {
 
 TEST(MemberChange, ChoosesTheNextStepFromTheRangeAlone) {
   const Case cases[] = {
-      // Adding.
+      // A store is added.
       {"vvv", 4, 0, Kind::kAsk, Step::kAddLearner, {4}},
       {"vvvl", 4, 0, Kind::kAsk, Step::kSetVoters, {1, 2, 3, 4}},
       {"vvvi", 4, 0, Kind::kWait},
       {"vvvv", 4, 0, Kind::kDone},
-      // Removing.
+      // A store is removed.
       {"vvvv", 0, 4, Kind::kAsk, Step::kSetVoters, {1, 2, 3}},
       {"vvvo", 0, 4, Kind::kWait},
       {"vvvl", 0, 4, Kind::kAsk, Step::kRemoveLearner, {4}},
       {"vvv", 0, 4, Kind::kDone},
-      // Replacing: the dead voter stays until the new one has caught up.
+      // A store is replaced. The old voter stays until the new one has caught up.
       {"vvv", 4, 3, Kind::kAsk, Step::kAddLearner, {4}},
       {"vvvl", 4, 3, Kind::kAsk, Step::kSetVoters, {1, 2, 4}},
       {"vvoi", 4, 3, Kind::kWait},
@@ -65,7 +66,7 @@ TEST(MemberChange, ChoosesTheNextStepFromTheRangeAlone) {
       {"vvv-l", 4, 3, Kind::kAsk, Step::kAddLearner, {4}},
       // There is nothing to replace.
       {"vvv", 5, 4, Kind::kRefuse},
-      // Nobody would be left.
+      // The last voter cannot be removed.
       {"v", 0, 1, Kind::kRefuse},
       {"vl", 0, 1, Kind::kRefuse},
       {"vl", 2, 1, Kind::kAsk, Step::kSetVoters, {2}},
@@ -85,7 +86,7 @@ TEST(MemberChange, ChoosesTheNextStepFromTheRangeAlone) {
   }
 }
 
-// Planned when 3 of three was to be replaced by 4, after somebody else let 4 take the place of 2.
+// Store 4 was meant to replace store 3, but somebody else has used it to replace store 2.
 TEST(MemberChange, LeavesAsManyVotersAsWereToBe) {
   const range::RangeDescriptor others = Range("v-vv");
   EXPECT_EQ(NextMemberStep(others, 4, 3, {}).kind, Kind::kAsk);
@@ -97,7 +98,7 @@ TEST(MemberChange, LeavesAsManyVotersAsWereToBe) {
   EXPECT_EQ(NextMemberStep(Range("vvvl"), 4, 3, {3}).kind, Kind::kAsk);
   EXPECT_EQ(NextMemberStep(Range("vvvv"), 0, 3, {3}).kind, Kind::kAsk);
   EXPECT_EQ(NextMemberStep(Range("vvv"), 0, 3, {3}).kind, Kind::kRefuse);
-  // What adds is never too few.
+  // An addition is never refused for leaving too few voters.
   EXPECT_EQ(NextMemberStep(Range("vl"), 2, 0, {3}).kind, Kind::kAsk);
 }
 
@@ -107,7 +108,7 @@ TEST(MemberChange, ACopyThatCameTooLateGoes) {
   EXPECT_EQ(step.kind, Kind::kAsk);
   EXPECT_EQ(step.change.kind, Step::kRemoveLearner);
   EXPECT_EQ(step.change.store, StoreId(4));
-  // Where it was only removed, the copy is wanted.
+  // If store 3 was only removed, the learner is still needed.
   EXPECT_EQ(NextMemberStep(Range("vv-l"), 4, 3, {3, 3}).change.kind, Step::kSetVoters);
 }
 
@@ -123,7 +124,7 @@ TEST(MemberChange, BoundsAreThoseOfTheRangeWhenItBegins) {
   EXPECT_EQ(bounds("vv-v", 4, 3), std::make_pair(size_t{0}, SIZE_MAX)) << "it is done";
 }
 
-// What the range is once the step was taken.
+// Returns the members after the step.
 std::string Take(const ReplicaChange& change, std::string members) {
   const auto at = [&](StoreId store) -> char& { return members[store.value() - 1]; };
   if (change.kind == Step::kAddLearner) at(change.store) = 'l';
@@ -134,7 +135,7 @@ std::string Take(const ReplicaChange& change, std::string members) {
   return members;
 }
 
-// Whatever the range was when the change began, and whatever others have made of it since.
+// Tries every pair of members at the start of the change and members after others have interfered.
 TEST(MemberChange, ComesToAnEndHoweverOthersHaveChangedTheRange) {
   constexpr char kRoles[] = "vl-";
   const auto nth = [&](int n) {
@@ -174,7 +175,7 @@ TEST(MemberChange, AStepSurvivesItsWayToTheLeader) {
 }
 
 TEST(MemberChange, ABodyThatIsNoStepIsRefused) {
-  // Empty; no varint; a learner on store 0; no voters.
+  // The bodies are: empty, a broken varint, a learner on store 0, and an empty set of voters.
   for (const std::string& body : {std::string(), std::string("\x08\xff"),
                                   std::string("\x08\x00", 2), std::string("\x12\x00", 2)}) {
     EXPECT_FALSE(DecodeReplicaChange(absl::Cord(body)).has_value());

@@ -1,5 +1,5 @@
-// Merges at the front end: the steps, whatever is lost between them, who finishes what was left
-// behind, and that no request fails meanwhile. Runs over FakeCluster.
+// Tests merges over FakeCluster: the steps, lost answers, crashed drivers, and requests that arrive
+// during a merge.
 
 #include "server/range_changes/range_merger.h"
 
@@ -31,7 +31,7 @@ class RangeMergerTest : public ::testing::Test {
     split.set_split_key("m");
     EXPECT_TRUE(cluster_.Call(1, Method::kSplitRange, split).ok());
     right_ = cluster_.RangeOf(Full("m"))->range_id();
-    // Whatever a single node drives it must bring to another one.
+    // With two leaders, every driver must send at least one step to another node.
     cluster_.SetLeader(right_, 2);
     EXPECT_TRUE(Set(1, "a"));
     EXPECT_TRUE(Set(1, "z"));
@@ -51,7 +51,7 @@ class RangeMergerTest : public ::testing::Test {
     return cluster_.Call(store, Method::kSet, request).ok();
   }
 
-  // Two ranges that serve, and nothing that is left of a merge.
+  // Expects that both ranges serve and that no trace of a merge is left.
   void ExpectAsBefore() {
     EXPECT_EQ(cluster_.RangeCount(), 3u);
     EXPECT_FALSE(cluster_.RangeOf(Full("a"))->has_merge());
@@ -113,7 +113,7 @@ TEST_F(RangeMergerTest, ARightRangeThatChangedMeanwhileIsNotFrozen) {
   EXPECT_TRUE(Set(2, "n"));
 }
 
-// The answer to a step is lost once: it was executed all the same.
+// One step is executed, but its answer is lost.
 class LostAnswer : public RangeMergerTest, public ::testing::WithParamInterface<Operation> {};
 
 TEST_P(LostAnswer, ChangesNothing) {
@@ -134,7 +134,7 @@ TEST_P(LostAnswer, ChangesNothing) {
   const FakeCall call = Merge(3);
   EXPECT_TRUE(lost);
   if (GetParam() == Operation::kMergeBegin) {
-    // Nobody can tell whose it was; it is given up.
+    // The driver cannot tell who noted the merge, so it is rolled back.
     EXPECT_EQ(call.result->code, absl::StatusCode::kFailedPrecondition);
     return ExpectAsBefore();
   }
@@ -157,7 +157,7 @@ TEST_P(DriverCrash, IsSettledByTheLeaderOfTheLeftRangeWithinSeconds) {
                            const range::Request& request) -> std::optional<range::Response> {
     if (request.operation == GetParam() && !crashed) {
       crashed = true;
-      cluster_.held = {{1, 3}, {2, 3}};  // No answer reaches it any more.
+      cluster_.held = {{1, 3}, {2, 3}};  // No answer reaches the driver any more.
     }
     return std::nullopt;
   };
@@ -215,7 +215,7 @@ TEST_F(RangeMergerTest, ARequestThatMeetsAFrozenRangeWaitsAndIsServedByWhatAbsor
                            const range::Request& request) -> std::optional<range::Response> {
     if (request.operation != Operation::kMerge || set.id != 0) return std::nullopt;
     cluster_.Start(1, Method::kSet, write.SerializeAsString(), &set);
-    range::Response response;  // As if the range had no leader for a moment.
+    range::Response response;  // The range seems to have no leader for a moment.
     response.outcome = Outcome::kNotLeader;
     response.retry_after = milliseconds(300);
     return response;
@@ -316,7 +316,7 @@ TEST_F(RangeMergerTest, ARepetitionAfterItsDriverHasCrashedSucceeds) {
   cluster_.RestartFront(3);
   cluster_.held.clear();
   cluster_.intercept = nullptr;
-  // At the leader of the left range, which has to give up what the crashed node has left.
+  // The call goes to the left range's leader, which must first roll back the crashed node's merge.
   const FakeCall again = Merge(1, kLeft, right_);
   EXPECT_TRUE(again.ok()) << again.result->message;
   EXPECT_EQ(cluster_.RangeCount(), 2u);

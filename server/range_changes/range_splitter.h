@@ -1,9 +1,9 @@
-// Splitting a range at a key by hand, from the id of the child to the directory's entry.
+// Splits a range at a key: allocates the child's id, sends the command, updates the
+// directory.
 //
-// Idempotent: a key at which a range begins already is success, so a split whose outcome was
-// unknown, or that a crash interrupted, is finished by repeating it. What passes by itself (a merge
-// of the range, a change of its members) is waited for until the deadline. Not responsible for
-// deciding where to split. Not thread-safe.
+// A split succeeds if a range already begins at the key. So an interrupted split is finished by
+// repeating it. A running merge or change of members is waited for until the deadline. The class
+// does not decide where to split, and is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_RANGE_CHANGES_RANGE_SPLITTER_H_
 #define RASPUTIN_SERVER_RANGE_CHANGES_RANGE_SPLITTER_H_
@@ -28,20 +28,20 @@ class RangeSplitter {
 
   RangeSplitter(MetaClient* meta, Dispatcher* dispatcher, client::Router* router);
 
-  // Makes a range of `collection_id` begin at `full_key`, and the directory say so.
-  // FAILED_PRECONDITION or INVALID_ARGUMENT: the range refuses, with its reason.
+  // Makes a range of `collection_id` begin at `full_key`, and publishes it. If the range refuses,
+  // the outcome is kFailedPrecondition or kInvalidArgument, with the range's reason.
   void Split(const ClockReading& now, const std::string& full_key, uint64_t collection_id,
              Instant deadline, Done done);
 
  private:
-  struct Work;
+  struct SplitState;
 
-  // Asks for an id for the child, and splits.
-  void Begin(const ClockReading& now, std::shared_ptr<Work> work);
-  void SendSplit(const ClockReading& now, std::shared_ptr<Work> work);
-  void OnRefused(const ClockReading& now, std::shared_ptr<Work> work, RangeAnswer answer);
+  // Allocates an id for the child, then sends the split.
+  void Begin(const ClockReading& now, std::shared_ptr<SplitState> state);
+  void SendSplit(const ClockReading& now, std::shared_ptr<SplitState> state);
+  void OnRefused(const ClockReading& now, std::shared_ptr<SplitState> state, RangeAnswer answer);
   // Writes the ranges to the directory, then answers.
-  void Publish(const ClockReading& now, std::shared_ptr<Work> work);
+  void Publish(const ClockReading& now, std::shared_ptr<SplitState> state);
 
   MetaClient* const meta_;
   Dispatcher* const dispatcher_;

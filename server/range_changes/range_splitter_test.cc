@@ -1,5 +1,5 @@
-// Splits that meet a merge: what passes is waited for, an id that a merge has used up is replaced.
-// Runs over FakeCluster.
+// Tests over FakeCluster that a split waits for a running merge, and replaces an id that a merge
+// has made too low.
 
 #include "server/range_changes/range_splitter.h"
 
@@ -29,7 +29,7 @@ std::string SplitAt(const std::string& key) {
 
 class RangeSplitterTest : public ::testing::Test {
  protected:
-  // A merge of range 2 with its right neighbour is noted, and goes on when `freezes` is true.
+  // Starts a merge of range 2 with its right neighbour, which stalls until `freezes_` is true.
   void BeginMerge() {
     Start(Method::kSplitRange, SplitAt("m"), &split_);
     cluster_.RunUntilDone(split_);
@@ -54,7 +54,7 @@ class RangeSplitterTest : public ::testing::Test {
     cluster_.Start(1, method, request, call, timeout);
   }
 
-  // The id of the new range.
+  // Returns the id of the new range.
   uint64_t SplitThrough(uint64_t node, const std::string& key) {
     admin::v1::SplitRangeRequest split;
     split.set_split_key(key);
@@ -95,7 +95,7 @@ TEST_F(RangeSplitterTest, DoesNotWaitBeyondItsDeadline) {
 
 TEST_F(RangeSplitterTest, ACollectionIsCreatedThoughTheRangeOfItsKeysIsBeingMerged) {
   BeginMerge();
-  // Where the keys of the new collection are to lie, a merge is noted and goes on a while later.
+  // The range that holds the new collection's keys is in a merge, which continues a little later.
   int refusals = 3;
   auto merging = cluster_.intercept;
   cluster_.intercept = [&, this](StoreId store, const range::Request& request) {
@@ -142,7 +142,7 @@ TEST_F(RangeSplitterTest, TakesAnotherIdIfTheChildWasAbsorbedAgain) {
   EXPECT_EQ(cluster_.InDirectory(Full("m")).range_id(), right->range_id());
 }
 
-// Each node has a block of ids; the range has absorbed one with an id of a younger block.
+// Each node has its own block of ids. The range absorbs one whose id comes from a higher block.
 TEST_F(RangeSplitterTest, TheFirstIdIsHighEnoughAfterAMergeOfAYoungerRange) {
   const uint64_t left = SplitThrough(1, "c");
   const uint64_t right = SplitThrough(2, "t");
@@ -157,7 +157,7 @@ TEST_F(RangeSplitterTest, TheFirstIdIsHighEnoughAfterAMergeOfAYoungerRange) {
   EXPECT_EQ(SplitThrough(1, "p"), child + 1) << "no other block was taken";
 }
 
-// Nobody has told the node: its first id is refused, the next one is above all that there were.
+// The node's first id is refused, and its second is above all earlier ones.
 TEST_F(RangeSplitterTest, AMergeThatTheNodeHasNotHeardOfCostsOneMoreAttempt) {
   const uint64_t left = SplitThrough(1, "c");
   ASSERT_GT(SplitThrough(2, "t"), left + 100);

@@ -1,8 +1,8 @@
-// The life of a request on its way to a range; see dispatcher.h. Relays are in dispatcher_relay.cc.
+// The sending side of the dispatcher; see dispatcher.h. The receiving side is in
+// dispatcher_relay.cc.
 //
-// A *flight* is one request with all its attempts; a *ticket* is what the local store holds of one
-// attempt and outlives the flight if its deadline passes first; an *outbound* is the same at a
-// peer.
+// A PendingCall is one request with all its attempts. Each attempt is a LocalAttempt at this store
+// or a RemoteAttempt at a peer.
 
 #include "server/routing/dispatcher.h"
 
@@ -21,8 +21,8 @@ using range::Response;
 
 namespace {
 
-// A random place, of which each process has another one: a late reply to a request of this store's
-// previous process must not pass for the answer to one of ours. 62 bits: never 0, never overflows.
+// Each process starts its ids at another random number. Otherwise a late reply to this store's
+// previous process could pass for the answer to a new request. With 62 bits, ids never overflow.
 uint64_t FirstId(uint64_t seed) {
   uint64_t z = seed + 0x9e3779b97f4a7c15u;
   z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
@@ -48,22 +48,22 @@ Dispatcher::Dispatcher(const FrontOptions& options, const FrontPorts& ports, Adm
 
 Dispatcher::~Dispatcher() = default;
 
-Dispatcher::Flight* Dispatcher::Find(uint64_t id) {
-  const auto it = flights_.find(id);
-  return it == flights_.end() ? nullptr : it->second.get();
+Dispatcher::PendingCall* Dispatcher::Find(uint64_t id) {
+  const auto it = pending_calls_.find(id);
+  return it == pending_calls_.end() ? nullptr : it->second.get();
 }
 
-Dispatcher::Ticket* Dispatcher::NewTicket() {
+Dispatcher::LocalAttempt* Dispatcher::NewLocalAttempt() {
   const uint64_t id = next_id_++;
-  auto ticket = std::make_unique<Ticket>(id, &answered_);
-  return tickets_.emplace(id, std::move(ticket)).first->second.get();
+  auto attempt = std::make_unique<LocalAttempt>(id, &local_answers_);
+  return local_attempts_.emplace(id, std::move(attempt)).first->second.get();
 }
 
-void Dispatcher::SetTimer(Flight* flight, Instant at) {
-  if (flight->timer == at) return;
-  due_.erase({flight->timer, flight->id});
-  flight->timer = at;
-  due_.insert({at, flight->id});
+void Dispatcher::SetTimer(PendingCall* pending, Instant at) {
+  if (pending->timer == at) return;
+  due_.erase({pending->timer, pending->id});
+  pending->timer = at;
+  due_.insert({at, pending->id});
 }
 
 void Dispatcher::After(const ClockReading& now, Duration delay, Timer timer) {
@@ -75,75 +75,75 @@ void Dispatcher::After(const ClockReading& now, Duration delay, Timer timer) {
 void Dispatcher::Send(const ClockReading& now, RangeCall call, Done done) {
   CHECK(call.deadline < Instant::max()) << "every request ends";
   const uint64_t id = next_id_++;
-  auto owned = std::make_unique<Flight>(id, std::move(call), std::move(done),
-                                        client::Backoff(options_.retry, options_.seed ^ id));
-  Flight* flight = flights_.emplace(id, std::move(owned)).first->second.get();
-  SetTimer(flight, flight->call.deadline);
-  if (flight->call.kind == ForwardKind::kRange) {
-    TrySend(now, flight, nullptr);
+  auto owned = std::make_unique<PendingCall>(id, std::move(call), std::move(done),
+                                             client::Backoff(options_.retry, options_.seed ^ id));
+  PendingCall* pending = pending_calls_.emplace(id, std::move(owned)).first->second.get();
+  SetTimer(pending, pending->call.deadline);
+  if (pending->call.kind == ForwardKind::kRange) {
+    TrySend(now, pending, nullptr);
   } else {
-    flight->meant = flight->call.store;
-    SendTo(now, flight, WayTo(now, flight->call));
+    pending->destination = pending->call.store;
+    SendTo(now, pending, NextHopFor(now, pending->call));
   }
 }
 
-void Dispatcher::TrySend(const ClockReading& now, Flight* flight,
+void Dispatcher::TrySend(const ClockReading& now, PendingCall* pending,
                          const range::RangeDescriptor* found) {
-  if (now.boot >= flight->call.deadline) return Expire(flight);
-  const range::RangeDescriptor* range = flight->call.pinned.has_value()
-                                            ? &*flight->call.pinned
-                                            : router_->Locate(flight->call.first_key);
+  if (now.boot >= pending->call.deadline) return Expire(pending);
+  const range::RangeDescriptor* range = pending->call.pinned.has_value()
+                                            ? &*pending->call.pinned
+                                            : router_->Locate(pending->call.first_key);
   // What the directory says is tried even if the cache believes that it is out of date: the range
   // itself will say what is true.
   if (range == nullptr) range = found;
-  if (range == nullptr) return LookUp(now, flight);
+  if (range == nullptr) return LookUp(now, pending);
 
-  flight->call.range = RangeId(range->range_id());
-  flight->call.generation = consensus::Generation(range->generation());
-  if (flight->call.collection != 0 && range->collection_id() != flight->call.collection) {
+  pending->call.range = RangeId(range->range_id());
+  pending->call.generation = consensus::Generation(range->generation());
+  if (pending->call.collection != 0 && range->collection_id() != pending->call.collection) {
     Response other;
     other.outcome = Outcome::kRangeMismatch;
     other.message = "the key lies in a range of another collection";
-    flight->wrong_collection = true;
-    return Finish(flight, std::move(other));
+    pending->wrong_collection = true;
+    return Finish(pending, std::move(other));
   }
-  if (!flight->call.last_key.empty() &&
-      !client::KeyInBounds(flight->call.last_key, range->start_key(), range->end_key())) {
+  if (!pending->call.last_key.empty() &&
+      !client::KeyInBounds(pending->call.last_key, range->start_key(), range->end_key())) {
     Response split;
     split.outcome = Outcome::kRangeMismatch;
     split.message = "the keys lie in different ranges";
-    flight->must_split = true;
-    return Finish(flight, std::move(split));
+    pending->must_split = true;
+    return Finish(pending, std::move(split));
   }
-  if (flight->call.wants_descriptor) flight->descriptor = *range;
-  const StoreId store = ChooseStore(now, flight, *range);
+  if (pending->call.wants_descriptor) pending->descriptor = *range;
+  const StoreId store = ChooseStore(now, pending, *range);
   if (!store.IsSet()) {
     Response none;
     none.outcome = Outcome::kNotLeader;
     none.message = "the directory knows no member of the range";
-    return OnFailure(now, flight, Failure::kNoRoute, false, std::move(none));
+    return OnFailure(now, pending, Failure::kNoRoute, false, std::move(none));
   }
-  SendTo(now, flight, store);
+  SendTo(now, pending, store);
 }
 
-StoreId Dispatcher::ChooseStore(const ClockReading& now, Flight* flight,
+StoreId Dispatcher::ChooseStore(const ClockReading& now, PendingCall* pending,
                                 const range::RangeDescriptor& range) {
-  flight->meant = StoreId(router_->Leader(range.range_id()));
-  if (flight->meant.IsSet()) {
-    ProbeIfDue(now, flight->meant);
-    return reach_.Via(range, flight->meant);
+  pending->destination = StoreId(router_->Leader(range.range_id()));
+  if (pending->destination.IsSet()) {
+    ProbeIfDue(now, pending->destination);
+    return reach_.Via(range, pending->destination);
   }
-  // Nobody is known to lead: the members in turn, but for those that do not answer.
+  // No leader is known. Try the members in turn, and skip those that do not answer.
   for (int i = 0; i < std::max(1, range.replicas_size()); ++i) {
-    flight->meant = CandidateOf(range, flight->members_tried++);
-    if (reach_.Answers(flight->meant)) break;
-    ProbeIfDue(now, flight->meant);
+    pending->destination = CandidateOf(range, pending->members_tried++);
+    if (reach_.Answers(pending->destination)) break;
+    ProbeIfDue(now, pending->destination);
   }
-  return flight->meant;
+  return pending->destination;
 }
 
-// A member in turn. Of the meta range, which nobody else could tell of, then all other stores too:
-// who is asked for a range that it does not hold answers with what its node knows of it.
+// The members take turns. The meta range cannot be looked up anywhere, so for it all other stores
+// follow. A store that does not hold a range answers with what its node knows about that range.
 StoreId Dispatcher::CandidateOf(const range::RangeDescriptor& range, uint32_t attempt) const {
   const auto members = static_cast<uint32_t>(range.replicas_size());
   if (range.range_id() != client::kMetaRangeId || members == 0) {
@@ -155,18 +155,18 @@ StoreId Dispatcher::CandidateOf(const range::RangeDescriptor& range, uint32_t at
       others.push_back(store.store_id());
     }
   }
-  const uint32_t turn = attempt % (members + static_cast<uint32_t>(others.size()));
-  if (turn >= members) return StoreId(others[turn - members]);
-  return StoreId(client::MemberToTry(range, self_.value(), turn));
+  const uint32_t position = attempt % (members + static_cast<uint32_t>(others.size()));
+  if (position >= members) return StoreId(others[position - members]);
+  return StoreId(client::MemberToTry(range, self_.value(), position));
 }
 
-StoreId Dispatcher::WayTo(const ClockReading& now, const RangeCall& call) {
-  // Whoever asks for its status asks whether it answers this store.
-  const bool itself = call.store == self_ || call.kind == ForwardKind::kStoreStatus;
-  if (itself || reach_.Answers(call.store)) return call.store;
+StoreId Dispatcher::NextHopFor(const ClockReading& now, const RangeCall& call) {
+  // A status request is never relayed, because it is meant to test the direct connection.
+  const bool direct = call.store == self_ || call.kind == ForwardKind::kStoreStatus;
+  if (direct || reach_.Answers(call.store)) return call.store;
   ProbeIfDue(now, call.store);
   if (call.kind == ForwardKind::kTransferLease) {
-    // Only a member knows who leads, and so where to relay it.
+    // The relay must be a member, because only members know the leader.
     const range::RangeDescriptor* range = router_->Find(call.range.value());
     return range == nullptr ? call.store : reach_.Via(*range, call.store);
   }
@@ -185,58 +185,59 @@ void Dispatcher::Probe(const ClockReading& now, StoreId peer) {
   request.hops = 1;
   request.kind = ForwardKind::kStoreStatus;
   request.time_left = options_.attempt_wait;
-  Outbound outbound;
-  outbound.peer = peer;
-  outbound.relay_ends = now.boot + options_.attempt_wait;
+  RemoteAttempt remote;
+  remote.peer = peer;
+  remote.expires_at = now.boot + options_.attempt_wait;
   const uint64_t id = request.id;
   if (!ports_.peers->Forward(peer, std::move(request))) return;
-  outbound_[id] = outbound;
-  due_.insert({outbound.relay_ends, id});
+  remote_attempts_[id] = remote;
+  due_.insert({remote.expires_at, id});
 }
 
-void Dispatcher::OnSilence(const ClockReading& now, const Flight& flight) {
-  const bool news = flight.meant == flight.asked ? reach_.OnSilent(now.boot, flight.asked)
-                                                 : reach_.OnRelaySilent(flight.meant, flight.asked);
-  if (flight.call.kind != ForwardKind::kRange) return;
-  const range::RangeDescriptor* range = router_->Find(flight.call.range.value());
-  if (!news || range == nullptr) return;
-  // Who answers can relay; whoever else is cut off from here should not be tried a second each.
+void Dispatcher::OnSilence(const ClockReading& now, const PendingCall& pending) {
+  const bool is_new = pending.destination == pending.next_hop
+                          ? reach_.OnSilent(now.boot, pending.next_hop)
+                          : reach_.OnRelaySilent(pending.destination, pending.next_hop);
+  if (pending.call.kind != ForwardKind::kRange) return;
+  const range::RangeDescriptor* range = router_->Find(pending.call.range.value());
+  if (!is_new || range == nullptr) return;
+  // Probing all members at once finds a relay without waiting for each unreachable one in turn.
   for (const auto& replica : range->replicas()) {
     const StoreId store(replica.store_id());
-    if (store != self_ && store != flight.asked) Probe(now, store);
+    if (store != self_ && store != pending.next_hop) Probe(now, store);
   }
 }
 
-void Dispatcher::SendTo(const ClockReading& now, Flight* flight, StoreId store) {
-  flight->asked = store;
-  flight->asked_at = now.boot;
+void Dispatcher::SendTo(const ClockReading& now, PendingCall* pending, StoreId store) {
+  pending->next_hop = store;
+  pending->sent_at = now.boot;
   if (store == self_) {
-    SubmitLocally(now, flight);
+    SubmitLocally(now, pending);
   } else {
-    ForwardTo(now, flight, store);
+    ForwardTo(now, pending, store);
   }
 }
 
-void Dispatcher::SubmitLocally(const ClockReading& now, Flight* flight) {
-  const RangeCall& call = flight->call;
+void Dispatcher::SubmitLocally(const ClockReading& now, PendingCall* pending) {
+  const RangeCall& call = pending->call;
   ++counters_->served_locally;
-  Ticket* ticket = NewTicket();
-  ticket->flight = flight->id;
-  flight->state = Flight::State::kAsked;
-  flight->admission = 0;
-  flight->waits_for = ticket->id;
+  LocalAttempt* attempt = NewLocalAttempt();
+  attempt->call_id = pending->id;
+  pending->state = PendingCall::State::kSent;
+  pending->admission_id = 0;
+  pending->attempt_id = attempt->id;
   if (call.kind == ForwardKind::kChangeReplicas) {
-    return handler_->ChangeReplicas(now, call, ticket);
+    return handler_->ChangeReplicas(now, call, attempt);
   }
   if (call.kind != ForwardKind::kRange) {
-    ticket->Done(handler_->Answer(now, call.kind, call, call.target));
+    attempt->Done(handler_->Answer(now, call.kind, call, call.target));
     return;
   }
-  flight->admission = admission_->Submit(now, range::Request{call, call.deadline, ticket});
+  pending->admission_id = admission_->Submit(now, range::Request{call, call.deadline, attempt});
 }
 
-void Dispatcher::ForwardTo(const ClockReading& now, Flight* flight, StoreId store) {
-  const RangeCall& call = flight->call;
+void Dispatcher::ForwardTo(const ClockReading& now, PendingCall* pending, StoreId store) {
+  const RangeCall& call = pending->call;
   ForwardRequest request;
   request.id = next_id_++;
   request.hops = 1;
@@ -244,32 +245,32 @@ void Dispatcher::ForwardTo(const ClockReading& now, Flight* flight, StoreId stor
   request.payload = call;
   const bool for_store =
       call.kind != ForwardKind::kRange && call.kind != ForwardKind::kTransferLease;
-  request.target = for_store && store != flight->meant ? flight->meant : call.target;
+  request.target = for_store && store != pending->destination ? pending->destination : call.target;
   request.time_left = call.deadline - now.boot;
 
   ++counters_->forwarded;
-  flight->state = Flight::State::kAsked;
-  flight->waits_for = request.id;
-  Outbound outbound;
-  outbound.peer = store;
-  outbound.flight = flight->id;
-  outbound_[request.id] = outbound;
+  pending->state = PendingCall::State::kSent;
+  pending->attempt_id = request.id;
+  RemoteAttempt remote;
+  remote.peer = store;
+  remote.call_id = pending->id;
+  remote_attempts_[request.id] = remote;
   const uint64_t id = request.id;
-  SetTimer(flight, std::min(call.deadline, now.boot + options_.attempt_wait));
+  SetTimer(pending, std::min(call.deadline, now.boot + options_.attempt_wait));
   if (ports_.peers->Forward(store, std::move(request))) return;
-  outbound_.erase(id);
-  OnSilence(now, *flight);
+  remote_attempts_.erase(id);
+  OnSilence(now, *pending);
   router_->ForgetLeadersOn(store.value());
-  OnFailure(now, flight, Failure::kNotSent, false, Unreachable(store));
+  OnFailure(now, pending, Failure::kNotSent, false, Unreachable(store));
 }
 
-void Dispatcher::LookUp(const ClockReading& now, Flight* flight) {
-  flight->state = Flight::State::kLooksUp;
-  SetTimer(flight, flight->call.deadline);
-  lookup_(now, flight->call.first_key,
-          [this, id = flight->id](const ClockReading& when, const range::RangeDescriptor* range) {
-            Flight* waiting = Find(id);
-            if (waiting == nullptr || waiting->state != Flight::State::kLooksUp) return;
+void Dispatcher::LookUp(const ClockReading& now, PendingCall* pending) {
+  pending->state = PendingCall::State::kLookingUp;
+  SetTimer(pending, pending->call.deadline);
+  lookup_(now, pending->call.first_key,
+          [this, id = pending->id](const ClockReading& when, const range::RangeDescriptor* range) {
+            PendingCall* waiting = Find(id);
+            if (waiting == nullptr || waiting->state != PendingCall::State::kLookingUp) return;
             if (range != nullptr) return TrySend(when, waiting, range);
             Response none;
             none.outcome = Outcome::kNotLeader;
@@ -280,162 +281,165 @@ void Dispatcher::LookUp(const ClockReading& now, Flight* flight) {
           });
 }
 
-void Dispatcher::OnAnswer(const ClockReading& now, Flight* flight, StoreId from,
+void Dispatcher::OnAnswer(const ClockReading& now, PendingCall* pending, StoreId from,
                           Response response) {
-  flight->waits_for = 0;
-  // Of a range that has absorbed the one asked about some stores know the bounds alone: nobody
-  // could be routed by them.
+  pending->attempt_id = 0;
+  // A store may know only the bounds of a range that absorbed the requested one. Such a descriptor
+  // has no members and is useless for routing.
   for (const auto& descriptor : response.descriptors) {
     if (!descriptor.replicas().empty()) router_->Learn(descriptor);
   }
-  if (flight->call.kind != ForwardKind::kRange) {
-    const bool refused = from != flight->meant && response.outcome == Outcome::kNotLeader &&
-                         response.leader_store == flight->meant;
-    if (refused) reach_.OnRelayRefused(flight->meant, from);
-    return Finish(flight, std::move(response));
+  if (pending->call.kind != ForwardKind::kRange) {
+    const bool refused = from != pending->destination && response.outcome == Outcome::kNotLeader &&
+                         response.leader_store == pending->destination;
+    if (refused) reach_.OnRelayRefused(pending->destination, from);
+    return Finish(pending, std::move(response));
   }
   switch (response.outcome) {
     case Outcome::kOk:
-      router_->LearnLeader(flight->call.range.value(), response.leader_store.IsSet()
-                                                           ? response.leader_store.value()
-                                                           : from.value());
-      return Finish(flight, std::move(response));
+      router_->LearnLeader(pending->call.range.value(), response.leader_store.IsSet()
+                                                            ? response.leader_store.value()
+                                                            : from.value());
+      return Finish(pending, std::move(response));
     case Outcome::kNotLeader:
-      return OnNotLeader(now, flight, from, std::move(response));
+      return OnNotLeader(now, pending, from, std::move(response));
     case Outcome::kRangeMismatch:
-      return OnMismatch(now, flight, std::move(response));
+      return OnMismatch(now, pending, std::move(response));
     case Outcome::kOverloaded:
-      return OnFailure(now, flight, Failure::kOverloaded, false, std::move(response));
+      return OnFailure(now, pending, Failure::kOverloaded, false, std::move(response));
     case Outcome::kOutcomeUnknown:
-      return OnFailure(now, flight, Failure::kOutcomeUnknown, false, std::move(response));
+      return OnFailure(now, pending, Failure::kOutcomeUnknown, false, std::move(response));
     case Outcome::kNotFound:
-      // The collection was dropped; its name may be another's by now.
-      router_->ForgetCollectionById(client::CollectionOf(flight->call.first_key));
-      return Finish(flight, std::move(response));
+      // The collection was dropped. Its name may belong to a new one by now.
+      router_->ForgetCollectionById(client::CollectionOf(pending->call.first_key));
+      return Finish(pending, std::move(response));
     default:
-      return Finish(flight, std::move(response));
+      return Finish(pending, std::move(response));
   }
 }
 
-void Dispatcher::OnNotLeader(const ClockReading& now, Flight* flight, StoreId from,
+void Dispatcher::OnNotLeader(const ClockReading& now, PendingCall* pending, StoreId from,
                              Response response) {
   const StoreId hint = response.leader_store;
   const bool better = hint.IsSet() && hint != from;
-  // Asked to relay to the very store that it names, it could not.
-  if (better && hint == flight->meant) reach_.OnRelayRefused(hint, from);
-  // It leads and serves nothing for a moment: frozen for a merge.
-  const bool closed = hint.IsSet() && hint == from && response.retry_after > Duration::zero();
-  router_->LearnLeader(flight->call.range.value(), better || closed ? hint.value() : 0);
-  OnFailure(now, flight, Failure::kNotLeader, better, std::move(response));
+  // A relay that names our destination as the leader has failed to reach it.
+  if (better && hint == pending->destination) reach_.OnRelayRefused(hint, from);
+  // A store that names itself does lead, but the range is frozen for a merge.
+  const bool frozen = hint.IsSet() && hint == from && response.retry_after > Duration::zero();
+  router_->LearnLeader(pending->call.range.value(), better || frozen ? hint.value() : 0);
+  OnFailure(now, pending, Failure::kNotLeader, better, std::move(response));
 }
 
-void Dispatcher::OnMismatch(const ClockReading& now, Flight* flight, Response response) {
+void Dispatcher::OnMismatch(const ClockReading& now, PendingCall* pending, Response response) {
   ++counters_->stale_routes;
-  if (flight->call.pinned.has_value()) return Finish(flight, std::move(response));
-  const range::RangeDescriptor* range = router_->Locate(flight->call.first_key);
-  const bool better = range != nullptr && (range->range_id() != flight->call.range.value() ||
-                                           range->generation() != flight->call.generation.value());
-  // Whoever was asked holds the range as it is now, or leads it no more, if it ever did.
-  const range::RangeDescriptor* known = router_->Find(flight->call.range.value());
-  const bool holds = better && known != nullptr && client::HasMember(*known, flight->asked.value());
-  if (!holds) router_->LearnLeader(flight->call.range.value(), 0);
-  // Without anything better the directory is asked. The meta range has none above it: it stays.
-  if (!better && flight->call.range.value() != client::kMetaRangeId) {
-    router_->Forget(flight->call.range.value());
+  if (pending->call.pinned.has_value()) return Finish(pending, std::move(response));
+  const range::RangeDescriptor* range = router_->Locate(pending->call.first_key);
+  const bool better = range != nullptr && (range->range_id() != pending->call.range.value() ||
+                                           range->generation() != pending->call.generation.value());
+  // The presumed leader stays only if the store that was asked is a member of the range as it is
+  // now.
+  const range::RangeDescriptor* known = router_->Find(pending->call.range.value());
+  const bool holds =
+      better && known != nullptr && client::HasMember(*known, pending->next_hop.value());
+  if (!holds) router_->LearnLeader(pending->call.range.value(), 0);
+  // Without a better route, the next attempt asks the directory. The route to the meta range is
+  // kept, because it cannot be looked up.
+  if (!better && pending->call.range.value() != client::kMetaRangeId) {
+    router_->Forget(pending->call.range.value());
   }
-  OnFailure(now, flight, Failure::kRangeMismatch, better, std::move(response));
+  OnFailure(now, pending, Failure::kRangeMismatch, better, std::move(response));
 }
 
-void Dispatcher::OnFailure(const ClockReading& now, Flight* flight, Failure failure,
+void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failure failure,
                            bool better_route, Response response) {
-  if (client::OutcomeIsUnknown(failure)) flight->call.maybe_executed = true;
-  flight->unreachable = failure == Failure::kNotSent || failure == Failure::kNoRoute;
+  if (client::OutcomeIsUnknown(failure)) pending->call.maybe_executed = true;
+  pending->unreachable = failure == Failure::kNotSent || failure == Failure::kNoRoute;
   client::AttemptResult result;
   result.failure = failure;
-  result.repeatable = flight->call.repeatable;
+  result.repeatable = pending->call.repeatable;
   result.better_route = better_route;
-  result.time_left = flight->call.deadline - now.boot;
+  result.time_left = pending->call.deadline - now.boot;
   result.retry_after = response.retry_after;
-  const client::RetryDecision decision = flight->backoff.Next(result);
-  if (flight->call.kind != ForwardKind::kRange || !decision.retry ||
-      (failure == Failure::kOverloaded && !Park(flight))) {
-    return Finish(flight, std::move(response));
+  const client::RetryDecision decision = pending->backoff.Next(result);
+  if (pending->call.kind != ForwardKind::kRange || !decision.retry ||
+      (failure == Failure::kOverloaded && !Park(pending))) {
+    return Finish(pending, std::move(response));
   }
   ++counters_->retries;
-  flight->last_failure = std::move(response);
-  flight->state = Flight::State::kWaits;
-  SetTimer(flight, now.boot + decision.wait);
+  pending->last_failure = std::move(response);
+  pending->state = PendingCall::State::kBackingOff;
+  SetTimer(pending, now.boot + decision.wait);
 }
 
-bool Dispatcher::Park(Flight* flight) {
-  CHECK(!flight->parked);
-  Parked& parked = parked_[client::CollectionOf(flight->call.first_key)];
-  const uint64_t bytes = flight->call.body.size();
+bool Dispatcher::Park(PendingCall* pending) {
+  CHECK(!pending->parked);
+  Parked& parked = parked_[client::CollectionOf(pending->call.first_key)];
+  const uint64_t bytes = pending->call.body.size();
   if (parked.requests >= options_.parked_requests_max ||
       (parked.requests > 0 && parked.bytes + bytes > options_.parked_bytes_max)) {
     return false;
   }
   ++parked.requests;
   parked.bytes += bytes;
-  flight->parked = true;
+  pending->parked = true;
   return true;
 }
 
-void Dispatcher::Unpark(Flight* flight) {
-  if (!flight->parked) return;
-  flight->parked = false;
-  const auto parked = parked_.find(client::CollectionOf(flight->call.first_key));
-  parked->second.bytes -= flight->call.body.size();
+void Dispatcher::Unpark(PendingCall* pending) {
+  if (!pending->parked) return;
+  pending->parked = false;
+  const auto parked = parked_.find(client::CollectionOf(pending->call.first_key));
+  parked->second.bytes -= pending->call.body.size();
   if (--parked->second.requests == 0) parked_.erase(parked);
 }
 
-void Dispatcher::OnFlightTimer(const ClockReading& now, Flight* flight) {
-  const bool silent = flight->state == Flight::State::kAsked && flight->asked != self_ &&
-                      now.boot >= flight->asked_at + options_.attempt_wait;
-  if (silent) OnSilence(now, *flight);
-  Unpark(flight);
-  if (now.boot >= flight->call.deadline) return Expire(flight);
-  SetTimer(flight, flight->call.deadline);
-  if (flight->state == Flight::State::kWaits) return TrySend(now, flight, nullptr);
-  if (flight->state != Flight::State::kAsked || !flight->call.repeatable) return;
-  // A peer that is silent without a broken connection: another one may know more.
-  outbound_.erase(flight->waits_for);
-  flight->waits_for = 0;
-  router_->ForgetLeadersOn(flight->asked.value());
-  OnFailure(now, flight, Failure::kBroken, false, Unreachable(flight->asked));
+void Dispatcher::OnCallTimer(const ClockReading& now, PendingCall* pending) {
+  const bool silent = pending->state == PendingCall::State::kSent && pending->next_hop != self_ &&
+                      now.boot >= pending->sent_at + options_.attempt_wait;
+  if (silent) OnSilence(now, *pending);
+  Unpark(pending);
+  if (now.boot >= pending->call.deadline) return Expire(pending);
+  SetTimer(pending, pending->call.deadline);
+  if (pending->state == PendingCall::State::kBackingOff) return TrySend(now, pending, nullptr);
+  if (pending->state != PendingCall::State::kSent || !pending->call.repeatable) return;
+  // The peer is silent although its connection has not broken. Another store may know more.
+  remote_attempts_.erase(pending->attempt_id);
+  pending->attempt_id = 0;
+  router_->ForgetLeadersOn(pending->next_hop.value());
+  OnFailure(now, pending, Failure::kBroken, false, Unreachable(pending->next_hop));
 }
 
-void Dispatcher::Expire(Flight* flight) {
+void Dispatcher::Expire(PendingCall* pending) {
   Response response;
-  if (flight->state == Flight::State::kAsked) {
-    // What still waits for its turn is past its deadline as well, and will not be executed.
-    const bool waits = flight->asked == self_ && admission_->StillWaits(flight->admission);
-    flight->call.maybe_executed |= !waits;
-    outbound_.erase(flight->waits_for);
+  if (pending->state == PendingCall::State::kSent) {
+    // A request that is still queued has the same deadline, so it will never be executed.
+    const bool queued = pending->next_hop == self_ && admission_->IsQueued(pending->admission_id);
+    pending->call.maybe_executed |= !queued;
+    remote_attempts_.erase(pending->attempt_id);
   }
-  if (flight->last_failure.has_value()) {
-    response = *std::move(flight->last_failure);
+  if (pending->last_failure.has_value()) {
+    response = *std::move(pending->last_failure);
   } else {
     response.outcome = Outcome::kDeadlineExceeded;
     response.message = "the deadline passed before the request was executed";
   }
-  Finish(flight, std::move(response));
+  Finish(pending, std::move(response));
 }
 
-void Dispatcher::Finish(Flight* flight, Response response) {
-  Unpark(flight);
+void Dispatcher::Finish(PendingCall* pending, Response response) {
+  Unpark(pending);
   RangeAnswer answer;
-  answer.maybe_executed = flight->call.maybe_executed;
-  answer.must_split = flight->must_split;
-  answer.wrong_collection = flight->wrong_collection;
-  answer.unreachable = flight->unreachable && response.outcome != Outcome::kOk;
-  answer.range = flight->call.range;
-  answer.descriptor = std::move(flight->descriptor);
+  answer.maybe_executed = pending->call.maybe_executed;
+  answer.must_split = pending->must_split;
+  answer.wrong_collection = pending->wrong_collection;
+  answer.unreachable = pending->unreachable && response.outcome != Outcome::kOk;
+  answer.range = pending->call.range;
+  answer.descriptor = std::move(pending->descriptor);
   const bool not_executed =
       IsNotExecuted(response.outcome) || response.outcome == Outcome::kOutcomeUnknown;
   if (answer.maybe_executed && not_executed && !answer.must_split && !answer.wrong_collection) {
     answer.unreachable = false;
-    if (IsRead(flight->call)) {
+    if (IsRead(pending->call)) {
       if (response.outcome == Outcome::kOutcomeUnknown) response.outcome = Outcome::kNotLeader;
     } else {
       response.outcome = Outcome::kOutcomeUnknown;
@@ -443,16 +447,16 @@ void Dispatcher::Finish(Flight* flight, Response response) {
     }
   }
   answer.response = std::move(response);
-  finished_.push_back({std::move(flight->done), std::move(answer)});
-  due_.erase({flight->timer, flight->id});
-  flights_.erase(flight->id);
+  finished_.push_back({std::move(pending->done), std::move(answer)});
+  due_.erase({pending->timer, pending->id});
+  pending_calls_.erase(pending->id);
 }
 
 bool Dispatcher::Run(const ClockReading& now) {
   bool worked = false;
   while (true) {
-    auto answered = std::exchange(answered_, {});
-    for (auto& [ticket, response] : answered) OnTicket(now, ticket, std::move(response));
+    auto answered = std::exchange(local_answers_, {});
+    for (auto& [attempt, response] : answered) OnLocalAnswer(now, attempt, std::move(response));
     while (!due_.empty() && due_.begin()->first <= now.boot) {
       const uint64_t id = due_.begin()->second;
       due_.erase(due_.begin());
@@ -467,9 +471,9 @@ bool Dispatcher::Run(const ClockReading& now) {
 }
 
 void Dispatcher::OnTimer(const ClockReading& now, uint64_t id) {
-  if (Flight* flight = Find(id); flight != nullptr) {
-    flight->timer = Instant::max();
-    return OnFlightTimer(now, flight);
+  if (PendingCall* pending = Find(id); pending != nullptr) {
+    pending->timer = Instant::max();
+    return OnCallTimer(now, pending);
   }
   const auto timer = timers_.find(id);
   if (timer != timers_.end()) {
@@ -477,11 +481,11 @@ void Dispatcher::OnTimer(const ClockReading& now, uint64_t id) {
     timers_.erase(timer);
     return run(now);
   }
-  outbound_.erase(id);  // A relay whose origin has given up, or a probe.
+  remote_attempts_.erase(id);  // A relayed request or a probe has timed out.
 }
 
 Instant Dispatcher::NextDeadline() const {
-  if (!answered_.empty() || !finished_.empty()) return Instant::min();
+  if (!local_answers_.empty() || !finished_.empty()) return Instant::min();
   return due_.empty() ? Instant::max() : due_.begin()->first;
 }
 

@@ -1,13 +1,14 @@
-// Brings one request to the leader of its range and its answer back, through whatever is stale.
+// Brings a request to the leader of its range and the answer back, even if routes are stale.
 //
-// Chooses range and store from the route cache, submits locally or forwards, learns from refusals,
-// waits and tries again as the retry policy allows until the request's deadline; executes and
-// relays what other front ends forward. Not responsible for splitting requests by range
-// (batch_call.h, kv_calls.h) nor for reading the directory (a hook). Not thread-safe.
+// The dispatcher chooses range and store from the route cache, and submits locally or forwards. It
+// learns from refusals and retries until the deadline, as far as the retry policy allows. It also
+// submits or relays what other front ends forward. It is not responsible for dividing batches by
+// range (server/calls), reading the directory (Lookup) or answering store requests
+// (StoreRequestHandler). It is not thread-safe.
 //
-// Invariants: a mutation that may have been executed is sent again only if that is safe by
-// RequestId or by its nature; its answer is then never "not executed" unless that is certain; no
-// request travels more than client::kHopsMax hops.
+// Invariants: A mutation that may have been executed is sent again only if it has a RequestId or is
+// idempotent. It is never reported as "not executed" unless that is certain. No request travels
+// more than client::kHopsMax hops.
 
 #ifndef RASPUTIN_SERVER_ROUTING_DISPATCHER_H_
 #define RASPUTIN_SERVER_ROUTING_DISPATCHER_H_
@@ -53,20 +54,20 @@ struct RangeCall : range::RangeRequest {
 
 struct RangeAnswer {
   range::Response response;
-  // Of the range that executed it, if asked for.
+  // The descriptor that the last attempt was routed by, if RangeCall::wants_descriptor was set.
   range::RangeDescriptor descriptor;
-  RangeId range;  // The range asked last; 0: none was found.
-  // The keys lie in different ranges: the caller must split the request. Not executed by the last
-  // attempt; see `maybe_executed`. `response.outcome` is kRangeMismatch.
+  RangeId range;  // The range that was asked last. Not set if none was found.
+  // The keys lie in different ranges, so the caller must divide the request. The outcome is
+  // kRangeMismatch. An earlier attempt may have been executed; see `maybe_executed`.
   bool must_split = false;
-  // The range of the key belongs to another collection than the call is for. Not executed by the
-  // last attempt; `response.outcome` is kRangeMismatch.
+  // The key's range belongs to another collection than RangeCall::collection. The outcome is
+  // kRangeMismatch, and the last attempt was not executed.
   bool wrong_collection = false;
   bool maybe_executed = false;
-  bool unreachable = false;  // The failure is that of the connection, not of the store.
+  bool unreachable = false;  // The last attempt failed for lack of a connection or a route.
 };
 
-// Outcomes that say that the last attempt was not executed but another one may be.
+// Returns true if the outcome says that the attempt was not executed, but another one may succeed.
 inline bool IsNotExecuted(range::Outcome outcome) {
   switch (outcome) {
     case range::Outcome::kNotLeader:
@@ -82,13 +83,14 @@ inline bool IsNotExecuted(range::Outcome outcome) {
 class Dispatcher {
  public:
   using Done = std::function<void(const ClockReading& now, RangeAnswer answer)>;
-  // Reads the range that holds a full key from the directory and lets the router learn it. Calls
-  // back with it, or with null if the directory did not answer. Never calls back before it returns.
+  // A Lookup reads the range that holds a full key from the directory, and lets the router learn
+  // it. It calls Found with the range, or with null on failure. It never calls Found before it
+  // returns.
   using Found = std::function<void(const ClockReading& now, const range::RangeDescriptor* range)>;
   using Lookup = std::function<void(const ClockReading& now, const std::string& full_key, Found)>;
   using Timer = std::function<void(const ClockReading& now)>;
 
-  // All of it outlives the dispatcher. `admission` is the way to the local store for requests.
+  // All pointers must outlive the dispatcher. Requests reach the local store through `admission`.
   Dispatcher(const FrontOptions& options, const FrontPorts& ports, Admission* admission,
              client::Router* router, FrontCounters* counters, StoreRequestHandler* handler,
              Lookup lookup);
@@ -103,66 +105,72 @@ class Dispatcher {
   void OnForwardReply(const ClockReading& now, StoreId from, ForwardReply reply);
   void OnPeerBroken(const ClockReading& now, StoreId peer, const std::vector<uint64_t>& not_sent);
 
-  // Processes answers and due timers; true if there was something to do.
+  // Processes answers and due timers. Returns true if there were any.
   bool Run(const ClockReading& now);
   Instant NextDeadline() const;
 
   StoreId self() const { return self_; }
 
  private:
-  struct Flight;
-  struct Ticket;
-  // A request sent to a peer: of a flight, of another front end (relay), or to see if it answers.
-  struct Outbound {
+  struct PendingCall;
+  struct LocalAttempt;
+  // A request that was sent to a peer. It is an attempt of a pending call, a request that is
+  // relayed for another front end, or a probe.
+  struct RemoteAttempt {
     StoreId peer;
-    uint64_t flight = 0;  // 0: a relay or a probe.
-    StoreId relay_from;   // 0: no relay.
+    uint64_t call_id = 0;  // This is 0 for a relayed request or a probe.
+    StoreId relay_from;    // Set only for a relayed request.
     uint64_t relay_id = 0;
-    Instant relay_ends;
+    Instant expires_at;
   };
 
-  void TrySend(const ClockReading& now, Flight* flight, const range::RangeDescriptor* found);
-  void SendTo(const ClockReading& now, Flight* flight, StoreId store);
-  void SubmitLocally(const ClockReading& now, Flight* flight);
-  void ForwardTo(const ClockReading& now, Flight* flight, StoreId store);
-  void LookUp(const ClockReading& now, Flight* flight);
-  StoreId ChooseStore(const ClockReading& now, Flight* flight, const range::RangeDescriptor& range);
-  // The store to which a call of another kind than kRange is sent.
-  StoreId WayTo(const ClockReading& now, const RangeCall& call);
-  // The store to try when nobody is known to lead, by attempt.
+  void TrySend(const ClockReading& now, PendingCall* pending, const range::RangeDescriptor* found);
+  void SendTo(const ClockReading& now, PendingCall* pending, StoreId store);
+  void SubmitLocally(const ClockReading& now, PendingCall* pending);
+  void ForwardTo(const ClockReading& now, PendingCall* pending, StoreId store);
+  void LookUp(const ClockReading& now, PendingCall* pending);
+  StoreId ChooseStore(const ClockReading& now, PendingCall* pending,
+                      const range::RangeDescriptor& range);
+  // Returns where a store request is sent: to its store, or to a relay.
+  StoreId NextHopFor(const ClockReading& now, const RangeCall& call);
+  // Returns the store to try in the given attempt while no leader is known.
   StoreId CandidateOf(const range::RangeDescriptor& range, uint32_t attempt) const;
-  // What this node knows of the range that holds the keys, for an answer that the route was old.
+  // Adds this node's descriptor for the key to a mismatch answer, if it is newer than the sender's.
   void AddKnownRange(const ForwardRequest& request, range::Response* response) const;
-  // Asks a peer for a sign that it answers.
+  // Sends a cheap request to find out whether the peer answers.
   void Probe(const ClockReading& now, StoreId peer);
-  // The same if it has not answered lately and it is time to ask again.
+  // Probes a silent peer, unless it was probed recently.
   void ProbeIfDue(const ClockReading& now, StoreId peer);
-  // The store asked has not answered: it, or what it should have relayed to, is passed by.
-  void OnSilence(const ClockReading& now, const Flight& flight);
+  // Notes that the next hop did not answer, so that later requests take another way.
+  void OnSilence(const ClockReading& now, const PendingCall& pending);
 
-  void OnAnswer(const ClockReading& now, Flight* flight, StoreId from, range::Response response);
-  void OnNotLeader(const ClockReading& now, Flight* flight, StoreId from, range::Response response);
-  void OnMismatch(const ClockReading& now, Flight* flight, range::Response response);
-  void OnFailure(const ClockReading& now, Flight* flight, client::Failure failure,
+  void OnAnswer(const ClockReading& now, PendingCall* pending, StoreId from,
+                range::Response response);
+  void OnNotLeader(const ClockReading& now, PendingCall* pending, StoreId from,
+                   range::Response response);
+  void OnMismatch(const ClockReading& now, PendingCall* pending, range::Response response);
+  void OnFailure(const ClockReading& now, PendingCall* pending, client::Failure failure,
                  bool better_route, range::Response response);
   void OnTimer(const ClockReading& now, uint64_t id);
-  void OnFlightTimer(const ClockReading& now, Flight* flight);
-  void Finish(Flight* flight, range::Response response);
-  void Expire(Flight* flight);
-  void SetTimer(Flight* flight, Instant at);
-  // A refusal for overload is to be tried again later. False: too many of the collection are.
-  bool Park(Flight* flight);
-  void Unpark(Flight* flight);
+  void OnCallTimer(const ClockReading& now, PendingCall* pending);
+  void Finish(PendingCall* pending, range::Response response);
+  void Expire(PendingCall* pending);
+  void SetTimer(PendingCall* pending, Instant at);
+  // Reserves room for a call that waits for its retry after overload. Returns false if its
+  // collection has too many such calls.
+  bool Park(PendingCall* pending);
+  void Unpark(PendingCall* pending);
 
-  void OnTicket(const ClockReading& now, uint64_t ticket_id, range::Response response);
-  void OnForwardedAnswer(const ClockReading& now, Ticket* ticket, range::Response response);
-  // What is for one store, or can be answered at once.
-  void OnDirectForward(const ClockReading& now, StoreId from, ForwardRequest request);
-  // Sends the request on; the reply goes to `from`. False: `to` cannot be reached.
+  void OnLocalAnswer(const ClockReading& now, uint64_t attempt_id, range::Response response);
+  void OnForwardedAnswer(const ClockReading& now, LocalAttempt* attempt, range::Response response);
+  // Answers a forwarded store request at once, or relays it.
+  void OnStoreRequest(const ClockReading& now, StoreId from, ForwardRequest request);
+  // Sends the request on, and later passes its reply to `from`. Returns false if `to` is
+  // unreachable.
   bool Relay(const ClockReading& now, StoreId from, StoreId to, Instant deadline,
              ForwardRequest request);
-  Flight* Find(uint64_t id);
-  Ticket* NewTicket();
+  PendingCall* Find(uint64_t id);
+  LocalAttempt* NewLocalAttempt();
 
   const FrontOptions options_;
   const FrontPorts ports_;
@@ -174,25 +182,26 @@ class Dispatcher {
   const Lookup lookup_;
 
   PeerReach reach_;
-  uint64_t next_id_;  // Of flights, tickets, outbound requests and timers alike.
-  // Looked up by id only, except where noted; ordered where iterated.
-  absl::flat_hash_map<uint64_t, std::unique_ptr<Flight>> flights_;
-  absl::flat_hash_map<uint64_t, std::unique_ptr<Ticket>> tickets_;
-  std::map<uint64_t, Outbound> outbound_;
+  uint64_t next_id_;  // Calls, attempts and timers share this sequence.
+  // The hash maps are never iterated.
+  absl::flat_hash_map<uint64_t, std::unique_ptr<PendingCall>> pending_calls_;
+  absl::flat_hash_map<uint64_t, std::unique_ptr<LocalAttempt>> local_attempts_;
+  std::map<uint64_t, RemoteAttempt> remote_attempts_;
   absl::flat_hash_map<uint64_t, Timer> timers_;
   struct Parked {
     uint64_t requests = 0;
     uint64_t bytes = 0;
   };
-  std::map<uint64_t, Parked> parked_;           // By collection, see FrontOptions.
-  std::set<std::pair<Instant, uint64_t>> due_;  // Of flights, timers and relays.
+  std::map<uint64_t, Parked> parked_;  // The key is the collection id.
+  // Holds the timeouts of calls, relays and probes, and the timers.
+  std::set<std::pair<Instant, uint64_t>> due_;
 
   struct Finished {
     Done done;
     RangeAnswer answer;
   };
   std::vector<std::pair<uint64_t, range::Response>>
-      answered_;  // By ticket, as the store gave them.
+      local_answers_;  // The local store's answers with their attempt ids, in order of arrival.
   std::vector<Finished> finished_;
 };
 

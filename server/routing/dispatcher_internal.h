@@ -1,6 +1,6 @@
-// The pieces that dispatcher.cc and dispatcher_relay.cc share; included by nothing else.
+// The records and functions that dispatcher.cc and dispatcher_relay.cc share.
 //
-// Plain records of a Dispatcher and named answers. Not thread-safe.
+// No other file includes this header. The records belong to a Dispatcher and are not thread-safe.
 
 #ifndef RASPUTIN_SERVER_ROUTING_DISPATCHER_INTERNAL_H_
 #define RASPUTIN_SERVER_ROUTING_DISPATCHER_INTERNAL_H_
@@ -15,29 +15,29 @@
 namespace rasputin::server {
 
 // One request with all its attempts.
-struct Dispatcher::Flight {
+struct Dispatcher::PendingCall {
   enum class State : uint8_t {
-    kLooksUp,  // Waits for the directory.
-    kAsked,    // At the local store or at a peer; `waits_for` says which attempt.
-    kWaits,    // For its timer, to try again.
+    kLookingUp,   // The call waits for the directory.
+    kSent,        // The call waits for the answer to `attempt_id`.
+    kBackingOff,  // The call waits for the time of its next attempt.
   };
 
-  Flight(uint64_t flight_id, RangeCall range_call, Done on_done, client::Backoff policy)
-      : id(flight_id), call(std::move(range_call)), done(std::move(on_done)), backoff(policy) {}
+  PendingCall(uint64_t call_id, RangeCall range_call, Done on_done, client::Backoff policy)
+      : id(call_id), call(std::move(range_call)), done(std::move(on_done)), backoff(policy) {}
 
   const uint64_t id;
   RangeCall call;
   Done done;
   client::Backoff backoff;
-  State state = State::kWaits;
-  Instant timer = Instant::max();  // Its entry in `due_`.
-  uint64_t admission = 0;          // kAsked here: see Admission::Submit.
-  uint64_t waits_for = 0;          // kAsked: the ticket or outbound whose answer counts.
-  StoreId asked;                   // The last one.
-  StoreId meant;                   // For whom: another store than `asked` if that is to relay.
-  Instant asked_at;
+  State state = State::kBackingOff;
+  Instant timer = Instant::max();  // The time of the call's entry in `due_`.
+  uint64_t admission_id = 0;       // What Admission::Submit returned for a local attempt.
+  uint64_t attempt_id = 0;         // Only the answer to this attempt counts.
+  StoreId next_hop;                // The store to which the last attempt was sent.
+  StoreId destination;             // It differs from `next_hop` if that store is a relay.
+  Instant sent_at;
   range::RangeDescriptor descriptor;
-  uint32_t members_tried = 0;  // Without a leader hint.
+  uint32_t members_tried = 0;  // Counts the stores tried while no leader was known.
   bool must_split = false;
   bool wrong_collection = false;
   bool parked = false;
@@ -45,16 +45,18 @@ struct Dispatcher::Flight {
   std::optional<range::Response> last_failure;
 };
 
-// What the local store answers to. Stays until it has, whatever becomes of the flight.
-struct Dispatcher::Ticket final : range::Completion {
-  Ticket(uint64_t ticket_id, std::vector<std::pair<uint64_t, range::Response>>* answered)
-      : id(ticket_id), sink(answered) {}
+// Receives the local store's answer. It lives until the store has answered, even if its call has
+// ended before.
+struct Dispatcher::LocalAttempt final : range::Completion {
+  LocalAttempt(uint64_t attempt_id, std::vector<std::pair<uint64_t, range::Response>>* answered)
+      : id(attempt_id), sink(answered) {}
 
   void Done(range::Response response) override { sink->emplace_back(id, std::move(response)); }
 
   const uint64_t id;
   std::vector<std::pair<uint64_t, range::Response>>* const sink;
-  uint64_t flight = 0;  // 0: `forwarded` by `from`, to be answered until `deadline`.
+  // If this is 0, the store `from` has sent the request in `forwarded`, and waits until `deadline`.
+  uint64_t call_id = 0;
   StoreId from;
   Instant deadline;
   std::optional<ForwardRequest> forwarded;

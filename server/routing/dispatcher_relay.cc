@@ -1,8 +1,8 @@
-// The receiving side of the dispatcher: executes what other front ends forward, relays it once more
-// where it does not lead, and takes in replies and broken connections; see dispatcher.h.
+// The receiving side of the dispatcher; see dispatcher.h. It submits what other front ends forward,
+// relays it if another store leads, and handles replies and broken connections.
 //
-// A relayed request is answered to its origin by whoever received it from there; the origin, not
-// the relay, decides about repetition, because it alone knows the client's deadline and RequestId.
+// A reply travels back along the path of its request. Only the origin retries, never a relay,
+// because the origin alone knows all earlier attempts.
 
 #include <glog/logging.h>
 
@@ -26,7 +26,7 @@ using range::Response;
 namespace {
 
 constexpr int kMutantRelayLoop = 45;
-// Whatever another node says: a client's deadline is its own business.
+// This caps the time that another node may claim to have left.
 constexpr Duration kTimeLeftMax = std::chrono::hours(24);
 
 }  // namespace
@@ -35,27 +35,27 @@ void Dispatcher::OnForward(const ClockReading& now, StoreId from, ForwardRequest
   const bool changes_replicas = request.kind == ForwardKind::kChangeReplicas;
   const bool for_other = request.target.IsSet() && request.target != self_;
   if (request.kind != ForwardKind::kRange && (!changes_replicas || for_other)) {
-    return OnDirectForward(now, from, std::move(request));
+    return OnStoreRequest(now, from, std::move(request));
   }
   ++counters_->served_locally;
-  Ticket* ticket = NewTicket();
-  ticket->from = from;
-  ticket->deadline = now.boot + std::min(request.time_left, kTimeLeftMax);
+  LocalAttempt* attempt = NewLocalAttempt();
+  attempt->from = from;
+  attempt->deadline = now.boot + std::min(request.time_left, kTimeLeftMax);
   if (changes_replicas) {
-    ticket->forwarded = std::move(request);
-    return handler_->ChangeReplicas(now, ticket->forwarded->payload, ticket);
+    attempt->forwarded = std::move(request);
+    return handler_->ChangeReplicas(now, attempt->forwarded->payload, attempt);
   }
-  range::Request local{request.payload, ticket->deadline, ticket};
-  ticket->forwarded = std::move(request);
+  range::Request local{request.payload, attempt->deadline, attempt};
+  attempt->forwarded = std::move(request);
   admission_->Submit(now, std::move(local));
 }
 
-void Dispatcher::OnDirectForward(const ClockReading& now, StoreId from, ForwardRequest request) {
+void Dispatcher::OnStoreRequest(const ClockReading& now, StoreId from, ForwardRequest request) {
   const Instant deadline = now.boot + std::min(request.time_left, kTimeLeftMax);
   ForwardReply reply;
   reply.id = request.id;
-  const bool hands_over = request.kind == ForwardKind::kTransferLease;
-  if (!hands_over && request.target.IsSet() && request.target != self_) {
+  const bool transfers_lease = request.kind == ForwardKind::kTransferLease;
+  if (!transfers_lease && request.target.IsSet() && request.target != self_) {
     reply.response = Unreachable(request.target);
     reply.response.leader_store = request.target;
   } else {
@@ -72,51 +72,52 @@ bool Dispatcher::Relay(const ClockReading& now, StoreId from, StoreId to, Instan
                        ForwardRequest request) {
   ProbeIfDue(now, to);
   if (!reach_.Answers(to)) return false;
-  Outbound outbound;
-  outbound.peer = to;
-  outbound.relay_from = from;
-  outbound.relay_id = request.id;
-  outbound.relay_ends = deadline;
+  RemoteAttempt remote;
+  remote.peer = to;
+  remote.relay_from = from;
+  remote.relay_id = request.id;
+  remote.expires_at = deadline;
   request.id = next_id_++;
   request.time_left = deadline - now.boot;
   ++request.hops;
   const uint64_t id = request.id;
-  outbound_[id] = outbound;
+  remote_attempts_[id] = remote;
   due_.insert({deadline, id});
   if (ports_.peers->Forward(to, std::move(request))) {
     ++counters_->relayed;
     return true;
   }
-  outbound_.erase(id);
+  remote_attempts_.erase(id);
   due_.erase({deadline, id});
   reach_.OnSilent(now.boot, to);
   return false;
 }
 
-void Dispatcher::OnTicket(const ClockReading& now, uint64_t ticket_id, Response response) {
-  const auto it = tickets_.find(ticket_id);
-  CHECK(it != tickets_.end()) << "the store answered twice";
-  const std::unique_ptr<Ticket> ticket = std::move(it->second);
-  tickets_.erase(it);
-  if (ticket->forwarded.has_value()) {
-    return OnForwardedAnswer(now, ticket.get(), std::move(response));
+void Dispatcher::OnLocalAnswer(const ClockReading& now, uint64_t attempt_id, Response response) {
+  const auto it = local_attempts_.find(attempt_id);
+  CHECK(it != local_attempts_.end()) << "the store answered twice";
+  const std::unique_ptr<LocalAttempt> attempt = std::move(it->second);
+  local_attempts_.erase(it);
+  if (attempt->forwarded.has_value()) {
+    return OnForwardedAnswer(now, attempt.get(), std::move(response));
   }
-  Flight* flight = Find(ticket->flight);
-  if (flight == nullptr || flight->waits_for != ticket_id) return;
-  OnAnswer(now, flight, self_, std::move(response));
+  PendingCall* pending = Find(attempt->call_id);
+  if (pending == nullptr || pending->attempt_id != attempt_id) return;
+  OnAnswer(now, pending, self_, std::move(response));
 }
 
-void Dispatcher::OnForwardedAnswer(const ClockReading& now, Ticket* ticket, Response response) {
-  ForwardRequest request = *std::move(ticket->forwarded);
-  const StoreId from = ticket->from;
+void Dispatcher::OnForwardedAnswer(const ClockReading& now, LocalAttempt* attempt,
+                                   Response response) {
+  ForwardRequest request = *std::move(attempt->forwarded);
+  const StoreId from = attempt->from;
   const StoreId hint = response.leader_store;
-  const Instant deadline = ticket->deadline;
-  const bool far_enough =
+  const Instant deadline = attempt->deadline;
+  const bool must_stop =
       (hint == from || request.hops >= client::kHopsMax) && !mutants::IsOn(kMutantRelayLoop);
   const bool may_relay = request.kind == ForwardKind::kRange &&
                          response.outcome == Outcome::kNotLeader && hint.IsSet() && hint != self_ &&
-                         !far_enough && now.boot < deadline;
-  // It is needed below if it cannot be relayed; its body is shared, not copied.
+                         !must_stop && now.boot < deadline;
+  // Relay gets a copy, because the request is needed below if that fails. The body is shared.
   if (may_relay && Relay(now, from, hint, deadline, request)) return;
   ForwardReply reply;
   reply.id = request.id;
@@ -127,9 +128,10 @@ void Dispatcher::OnForwardedAnswer(const ClockReading& now, Ticket* ticket, Resp
 
 void Dispatcher::AddKnownRange(const ForwardRequest& request, Response* response) const {
   const range::RangeDescriptor* known = router_->Locate(request.payload.first_key);
-  const bool news = known != nullptr && (known->range_id() != request.payload.range.value() ||
-                                         known->generation() > request.payload.generation.value());
-  if (!news) return;
+  const bool is_new =
+      known != nullptr && (known->range_id() != request.payload.range.value() ||
+                           known->generation() > request.payload.generation.value());
+  if (!is_new) return;
   for (const auto& descriptor : response->descriptors) {
     if (descriptor.range_id() == known->range_id()) return;
   }
@@ -137,51 +139,52 @@ void Dispatcher::AddKnownRange(const ForwardRequest& request, Response* response
 }
 
 void Dispatcher::OnForwardReply(const ClockReading& now, StoreId from, ForwardReply reply) {
-  const auto it = outbound_.find(reply.id);
-  if (it == outbound_.end() || it->second.peer != from) return;  // Given up meanwhile.
-  const Outbound outbound = it->second;
-  outbound_.erase(it);
+  const auto it = remote_attempts_.find(reply.id);
+  // The attempt may have been given up meanwhile.
+  if (it == remote_attempts_.end() || it->second.peer != from) return;
+  const RemoteAttempt remote = it->second;
+  remote_attempts_.erase(it);
   reach_.OnAnswer(now.boot, from);
-  if (outbound.flight == 0) {
-    due_.erase({outbound.relay_ends, reply.id});
-    if (!outbound.relay_from.IsSet()) return;  // A probe.
-    // So that the origin goes straight there next time.
+  if (remote.call_id == 0) {
+    due_.erase({remote.expires_at, reply.id});
+    if (!remote.relay_from.IsSet()) return;  // It was a probe.
+    // Name the leader, so that the origin goes straight there next time.
     if (reply.response.outcome == Outcome::kOk) reply.response.leader_store = from;
-    reply.id = outbound.relay_id;
-    ports_.peers->Reply(outbound.relay_from, std::move(reply));
+    reply.id = remote.relay_id;
+    ports_.peers->Reply(remote.relay_from, std::move(reply));
     return;
   }
-  Flight* flight = Find(outbound.flight);
-  if (flight == nullptr || flight->waits_for != reply.id) return;
-  OnAnswer(now, flight, from, std::move(reply.response));
+  PendingCall* pending = Find(remote.call_id);
+  if (pending == nullptr || pending->attempt_id != reply.id) return;
+  OnAnswer(now, pending, from, std::move(reply.response));
 }
 
 void Dispatcher::OnPeerBroken(const ClockReading& now, StoreId peer,
                               const std::vector<uint64_t>& not_sent) {
   router_->ForgetLeadersOn(peer.value());
   const std::set<uint64_t> unsent(not_sent.begin(), not_sent.end());
-  std::vector<std::pair<uint64_t, Outbound>> broken;
-  for (const auto& [id, outbound] : outbound_) {
-    if (outbound.peer == peer) broken.emplace_back(id, outbound);
+  std::vector<std::pair<uint64_t, RemoteAttempt>> broken;
+  for (const auto& [id, remote] : remote_attempts_) {
+    if (remote.peer == peer) broken.emplace_back(id, remote);
   }
-  for (const auto& [id, outbound] : broken) {
-    outbound_.erase(id);
+  for (const auto& [id, remote] : broken) {
+    remote_attempts_.erase(id);
     const bool sent = unsent.count(id) == 0;
-    if (outbound.flight == 0) {
-      due_.erase({outbound.relay_ends, id});
-      if (!outbound.relay_from.IsSet()) continue;  // A probe.
+    if (remote.call_id == 0) {
+      due_.erase({remote.expires_at, id});
+      if (!remote.relay_from.IsSet()) continue;  // It was a probe.
       ForwardReply reply;
-      reply.id = outbound.relay_id;
+      reply.id = remote.relay_id;
       reply.response = Unreachable(peer);
       if (sent) {
         reply.response.outcome = Outcome::kOutcomeUnknown;
         reply.response.message = "the connection to the leader broke";
       }
-      ports_.peers->Reply(outbound.relay_from, std::move(reply));
-    } else if (Flight* flight = Find(outbound.flight); flight != nullptr) {
-      flight->waits_for = 0;
+      ports_.peers->Reply(remote.relay_from, std::move(reply));
+    } else if (PendingCall* pending = Find(remote.call_id); pending != nullptr) {
+      pending->attempt_id = 0;
       const client::Failure failure = sent ? client::Failure::kBroken : client::Failure::kNotSent;
-      OnFailure(now, flight, failure, false, Unreachable(peer));
+      OnFailure(now, pending, failure, false, Unreachable(peer));
     }
   }
 }

@@ -1,7 +1,7 @@
-// Conversions of forwarded requests; see forward_frame.h. No state.
+// See forward_frame.h.
 //
-// Numbers of operations and outcomes are those of kv/format/command.h and range/types/request.h,
-// never renumbered.
+// Operations and outcomes are numbered as in kv/format/command.h and range/types/request.h. The
+// numbers never change.
 
 #include "server/routing/forward_frame.h"
 

@@ -1,5 +1,5 @@
-// Forwarded requests and replies through a real peer frame and back. Not responsible for the
-// encoding itself, which consensus/wire tests.
+// Sends forwarded requests and replies through a real peer frame. consensus/wire tests the encoding
+// itself.
 
 #include "server/routing/forward_frame.h"
 

@@ -15,20 +15,20 @@ namespace rasputin::server {
 using range::Outcome;
 using range::RangeDescriptor;
 
-// A description being asked of the members of a range, one after the other.
-struct LeaderFinder::Inquiry {
+// The state of one search.
+struct LeaderFinder::Search {
   RangeId range;
   Instant deadline;
   bool briefly = true;
   Reported done;
-  std::vector<StoreId> left;  // To be asked, in this order.
-  std::optional<admin::v1::DescribeRangeResponse> best;
-  RangeAnswer failure;  // Of the last member that did not answer.
+  std::vector<StoreId> remaining;  // The members that are still to be asked, in order.
+  std::optional<admin::v1::DescribeRangeResponse> first_report;
+  RangeAnswer failure;  // The last failed answer.
 
   // Asks this store next, if it is still to be asked.
   void Prefer(StoreId store) {
-    const auto it = std::find(left.begin(), left.end(), store);
-    if (it != left.end()) std::rotate(left.begin(), it, it + 1);
+    const auto it = std::find(remaining.begin(), remaining.end(), store);
+    if (it != remaining.end()) std::rotate(remaining.begin(), it, it + 1);
   }
 };
 
@@ -38,50 +38,51 @@ LeaderFinder::LeaderFinder(const FrontOptions& options, Dispatcher* dispatcher,
 
 void LeaderFinder::Find(const ClockReading& now, const RangeDescriptor& range, Instant deadline,
                         bool briefly, Reported done) {
-  auto inquiry = std::make_shared<Inquiry>();
-  inquiry->range = RangeId(range.range_id());
-  inquiry->deadline = deadline;
-  inquiry->briefly = briefly;
-  inquiry->done = std::move(done);
+  auto search = std::make_shared<Search>();
+  search->range = RangeId(range.range_id());
+  search->deadline = deadline;
+  search->briefly = briefly;
+  search->done = std::move(done);
   for (const auto& replica : range.replicas()) {
-    inquiry->left.push_back(StoreId(replica.store_id()));
+    search->remaining.push_back(StoreId(replica.store_id()));
   }
-  inquiry->Prefer(dispatcher_->self());
-  inquiry->Prefer(StoreId(router_->Leader(range.range_id())));
-  AskNext(now, std::move(inquiry));
+  search->Prefer(dispatcher_->self());
+  search->Prefer(StoreId(router_->Leader(range.range_id())));
+  AskNext(now, std::move(search));
 }
 
-void LeaderFinder::AskNext(const ClockReading& now, std::shared_ptr<Inquiry> inquiry) {
-  if (inquiry->left.empty()) {
-    RangeAnswer answer = std::move(inquiry->failure);
-    if (inquiry->best.has_value()) answer.response.outcome = Outcome::kOk;
-    return inquiry->done(now, std::move(answer),
-                         inquiry->best.value_or(admin::v1::DescribeRangeResponse()));
+void LeaderFinder::AskNext(const ClockReading& now, std::shared_ptr<Search> search) {
+  if (search->remaining.empty()) {
+    RangeAnswer answer = std::move(search->failure);
+    if (search->first_report.has_value()) answer.response.outcome = Outcome::kOk;
+    return search->done(now, std::move(answer),
+                        search->first_report.value_or(admin::v1::DescribeRangeResponse()));
   }
   RangeCall call;
   call.kind = ForwardKind::kDescribeRange;
-  call.range = inquiry->range;
-  if (inquiry->briefly) call.body = absl::Cord(kBriefly);
-  call.store = inquiry->left.front();
+  call.range = search->range;
+  if (search->briefly) call.body = absl::Cord(kBriefly);
+  call.store = search->remaining.front();
   call.repeatable = true;
-  call.deadline = std::min(inquiry->deadline, now.boot + attempt_wait_);
-  inquiry->left.erase(inquiry->left.begin());
+  call.deadline = std::min(search->deadline, now.boot + attempt_wait_);
+  search->remaining.erase(search->remaining.begin());
   dispatcher_->Send(now, std::move(call),
-                    [this, inquiry](const ClockReading& when, RangeAnswer answer) {
+                    [this, search](const ClockReading& when, RangeAnswer answer) {
                       admin::v1::DescribeRangeResponse report;
                       if (answer.response.outcome == Outcome::kOk &&
                           report.ParseFromString(std::string(answer.response.body))) {
                         router_->Learn(report.range());
                         if (report.serving()) {
                           router_->LearnLeader(report.range().range_id(), report.store_id());
-                          return inquiry->done(when, RangeAnswer(), std::move(report));
+                          return search->done(when, RangeAnswer(), std::move(report));
                         }
-                        inquiry->Prefer(StoreId(report.leader_store_id()));
-                        if (!inquiry->best.has_value()) inquiry->best = std::move(report);
+                        search->Prefer(StoreId(report.leader_store_id()));
+                        if (!search->first_report.has_value())
+                          search->first_report = std::move(report);
                       } else {
-                        inquiry->failure = std::move(answer);
+                        search->failure = std::move(answer);
                       }
-                      AskNext(when, inquiry);
+                      AskNext(when, search);
                     });
 }
 

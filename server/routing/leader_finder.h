@@ -29,9 +29,9 @@ class LeaderFinder {
             bool briefly, Reported done);
 
  private:
-  struct Inquiry;
+  struct Search;
 
-  void AskNext(const ClockReading& now, std::shared_ptr<Inquiry> inquiry);
+  void AskNext(const ClockReading& now, std::shared_ptr<Search> search);
 
   const Duration attempt_wait_;
   Dispatcher* const dispatcher_;

@@ -1,6 +1,4 @@
-// See peer_reach.h.
-// Bounded by the number of stores.
-// Not thread-safe.
+// See peer_reach.h. The maps hold at most one entry for each store.
 
 #include "server/routing/peer_reach.h"
 
@@ -40,8 +38,8 @@ StoreId PeerReach::Next(const type::v1::RangeDescriptor& range, StoreId target,
                         const Instant& since) const {
   const auto failed = failed_relay_.find(target);
   const StoreId after = failed == failed_relay_.end() ? StoreId() : failed->second;
-  StoreId first;  // Of all, in the order of ids.
-  StoreId next;   // Of those beyond the one that failed last.
+  StoreId first;  // The candidate with the lowest id.
+  StoreId next;   // The candidate with the lowest id above that of the failed relay.
   for (const auto& replica : range.replicas()) {
     const StoreId store(replica.store_id());
     if (store == self_ || store == target || !Answers(store)) continue;

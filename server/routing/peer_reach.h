@@ -1,8 +1,8 @@
-// Which stores answer this one, and through which other store to reach one that does not [H-16].
+// Tracks which stores answer this one, and chooses a relay for a store that does not [H-16].
 //
-// Learns from what becomes of requests: a store that kept one waiting, or to which there is no
-// connection, is passed by until it answers something. Not responsible for sending, nor for who
-// leads what (client/route/router.h). Deterministic; not thread-safe.
+// A store is *silent* from the moment that a request to it times out or cannot be sent, until it
+// answers again. The class is not responsible for sending, nor for knowing leaders
+// (client/route/router.h). It is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_ROUTING_PEER_REACH_H_
 #define RASPUTIN_SERVER_ROUTING_PEER_REACH_H_
@@ -20,25 +20,25 @@ using consensus::StoreId;
 
 class PeerReach {
  public:
-  // `probe_interval`: how often a store that does not answer may be asked whether it does again.
+  // `probe_interval` is the shortest time between two probes of a silent store.
   PeerReach(StoreId self, Duration probe_interval) : self_(self), probe_interval_(probe_interval) {}
 
-  // A request sent straight to the peer was not answered in time, or could not be sent. True: that
-  // is new.
+  // Reports that a direct request to the peer timed out or could not be sent. Returns true if the
+  // peer was not silent before.
   bool OnSilent(const Instant& now, StoreId peer);
-  // The peer answered a request of this store: both ways work.
+  // Reports that the peer answered a request, so that both directions work.
   void OnAnswer(const Instant& now, StoreId peer);
   bool Answers(StoreId peer) const { return silent_.count(peer) == 0; }
-  // Whether a peer that does not answer should be asked now if it does; counts as having asked.
+  // Returns true if the peer is silent and should be probed now. The caller must then probe it.
   bool ProbeDue(const Instant& now, StoreId peer);
 
-  // The member to which a request for `target` is sent: the target itself if it answers, else
-  // another member, the same one until it fails, preferably one that has answered since the target
-  // fell silent; the target again if there is none.
+  // Returns the store to which a request for `target` is sent. That is the target itself, unless it
+  // is silent and another member can relay. The same relay is used until it fails. Members that
+  // have answered since the target fell silent are preferred.
   StoreId Via(const type::v1::RangeDescriptor& range, StoreId target) const;
-  // `relay` said that it cannot bring a request to `target`: the next one's turn.
+  // Reports that `relay` cannot reach `target`, so that the next member is tried.
   void OnRelayRefused(StoreId target, StoreId relay) { failed_relay_[target] = relay; }
-  // `relay` said nothing, so it may be out of reach too. True: until now it was taken to answer.
+  // Reports that `relay` did not answer. Returns true if it was believed to answer until now.
   bool OnRelaySilent(StoreId target, StoreId relay);
 
  private:
@@ -47,13 +47,14 @@ class PeerReach {
     Instant next_probe;
   };
 
-  // The next candidate after the relay that failed last, around the ring of ids; none: not set.
+  // Returns the candidate whose id follows that of the last failed relay, wrapping around. The
+  // result is not set if there is no candidate.
   StoreId Next(const type::v1::RangeDescriptor& range, StoreId target, const Instant& since) const;
 
   const StoreId self_;
   const Duration probe_interval_;
   std::map<StoreId, Silence> silent_;
-  std::map<StoreId, Instant> answered_;  // Last.
+  std::map<StoreId, Instant> answered_;  // The time of each store's last answer.
   std::map<StoreId, StoreId> failed_relay_;
 };
 

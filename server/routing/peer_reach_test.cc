@@ -1,4 +1,4 @@
-// Claims about whom a request is sent to when its leader does not answer.
+// Tests where a request is sent when its leader does not answer.
 
 #include "server/routing/peer_reach.h"
 

@@ -1,7 +1,7 @@
-// The cluster without consensus; see fake_cluster.h. Not thread-safe.
+// See fake_cluster.h.
 //
-// Bounds, generations and leadership are checked as a real store does; everything else is real code
-// of kv and range.
+// Bounds, generations and leadership are checked as in a real store. Requests are executed by the
+// real code of kv/ and range/.
 
 #include "server/front/testing/fake_cluster.h"
 
@@ -57,8 +57,8 @@ Response FromKv(const absl::StatusOr<kv::Outcome>& outcome) {
   return response;
 }
 
-// A client's request to a range that was emptied, or that has taken such a range's keys.
-bool IsOfNoCollectionHere(const range::Request& request, const RangeDescriptor& range) {
+// Returns true for a client's request to an emptied range, or to one that has absorbed its keys.
+bool IsForDroppedCollection(const range::Request& request, const RangeDescriptor& range) {
   const bool of_clients =
       request.operation <= kv::Operation::kScan ||
       (request.operation >= kv::Operation::kSet && request.operation <= kv::Operation::kBatch);
@@ -120,7 +120,7 @@ struct FakeCluster::Node final : StorePort, PeerPort, StoresPort {
   }
   void OnStores(const std::vector<type::v1::StoreDescriptor>& stores,
                 const RangeDescriptor&) override {
-    cluster->stores_told[id] = stores;
+    cluster->reported_stores[id] = stores;
   }
   std::optional<ReplicaSummary> FindReplica(const ClockReading&, RangeId range) const override {
     const auto found = cluster->ranges_.find(range.value());
@@ -219,7 +219,7 @@ struct FakeCluster::Node final : StorePort, PeerPort, StoresPort {
   }
   const storage::v1::StoreManifest& manifest() const override { return store_manifest; }
 
-  // What the test says about the range, or nothing.
+  // Returns the review that the test has set for the range, or an empty one.
   range::RangeReview Review(const RangeDescriptor& range) const {
     const auto said = cluster->reviews.find(range.range_id());
     range::RangeReview review =
@@ -241,7 +241,7 @@ struct FakeCluster::Node final : StorePort, PeerPort, StoresPort {
     cluster->frames_.push_back({id, to.value(), std::nullopt, std::move(reply)});
   }
 
-  std::vector<range::Request> kept;  // Of a store that holds.
+  std::vector<range::Request> kept;  // These requests wait for Release.
   uint64_t reviewed_last = 0;
   FakeCluster* cluster = nullptr;
   uint64_t id = 0;
@@ -281,9 +281,9 @@ FakeCluster::FakeCluster(uint64_t stores, FrontOptions options, uint64_t members
   collection->set_type(type::v1::COLLECTION_TYPE_KV);
   collection->set_ready(true);
 
-  kv::IndexedBatch turn(&engine_);
-  CHECK(range::WriteFirstMetaState(record_, &turn).ok());
-  CHECK(turn.Commit().ok());
+  kv::IndexedBatch batch(&engine_);
+  CHECK(range::WriteFirstMetaState(record_, &batch).ok());
+  CHECK(batch.Commit().ok());
   for (uint64_t store = 1; store <= stores; ++store) RestartFront(store);
 }
 
@@ -426,9 +426,9 @@ RangeDescriptor FakeCluster::InDirectory(const std::string& full_key) {
 }
 
 void FakeCluster::ApplyToMeta(const storage::v1::MetaCommand& command) {
-  kv::IndexedBatch turn(&engine_);
-  CHECK(range::ApplyMetaCommand(absl::Cord(command.SerializeAsString()), &turn).ok());
-  CHECK(turn.Commit().ok());
+  kv::IndexedBatch batch(&engine_);
+  CHECK(range::ApplyMetaCommand(absl::Cord(command.SerializeAsString()), &batch).ok());
+  CHECK(batch.Commit().ok());
 }
 
 void FakeCluster::TellObservers(uint64_t range) {
@@ -511,19 +511,19 @@ Response FakeCluster::Execute(StoreId store, const range::Request& request) {
     response.retry_after = std::chrono::milliseconds(10);
     return response;
   }
-  if (IsOfNoCollectionHere(request, range)) {
+  if (IsForDroppedCollection(request, range)) {
     response.outcome = Outcome::kNotFound;
     response.message = "the collection was dropped";
     return response;
   }
   ++executed_[request.operation];
-  const kv::RangeScope space{range.range_id(), range.collection_id()};
+  const kv::RangeScope scope{range.range_id(), range.collection_id()};
   switch (request.operation) {
     case kv::Operation::kGet:
-      return FromKv(kv::Get(space, request.body, engine_));
+      return FromKv(kv::Get(scope, request.body, engine_));
     case kv::Operation::kScan: {
       const bool bounded = client::CollectionOf(range.end_key()) == range.collection_id();
-      return FromKv(kv::ScanPage(space, range::UserKey(range.start_key()),
+      return FromKv(kv::ScanPage(scope, range::UserKey(range.start_key()),
                                  bounded ? range::UserKey(range.end_key()) : absl::string_view(),
                                  request.body, engine_));
     }
@@ -542,7 +542,7 @@ Response FakeCluster::Execute(StoreId store, const range::Request& request) {
       return ExecuteDrop(range.range_id());
     case kv::Operation::kBatch:
       if (!kv::ReadFields(request.operation, request.body)->mutates) {
-        return FromKv(kv::GetBatch(space, request.body, engine_));
+        return FromKv(kv::GetBatch(scope, request.body, engine_));
       }
       return ExecuteWrite(request, range);
     default:
@@ -550,7 +550,7 @@ Response FakeCluster::Execute(StoreId store, const range::Request& request) {
   }
 }
 
-// As the range layer does it, except that nothing is copied and joint states pass in no time.
+// Works like range/, except that nothing is copied and joint configurations are skipped.
 Response FakeCluster::ChangeReplicas(uint64_t store, RangeId range_id,
                                      consensus::Generation generation,
                                      const range::ReplicaChange& change) {
@@ -594,19 +594,19 @@ Response FakeCluster::ChangeReplicas(uint64_t store, RangeId range_id,
 }
 
 Response FakeCluster::ExecuteWrite(const range::Request& request, const RangeDescriptor& range) {
-  kv::IndexedBatch turn(&engine_);
+  kv::IndexedBatch batch(&engine_);
   Response response;
   if (request.operation == kv::Operation::kMeta) {
-    response = FromKv(range::ApplyMetaCommand(request.body, &turn));
+    response = FromKv(range::ApplyMetaCommand(request.body, &batch));
   } else {
     kv::Command command;
     command.version = next_version_++ << 16;
     command.session = request.id;
     command.operation = request.operation;
     command.body = request.body;
-    response = FromKv(kv::Apply({range.range_id(), range.collection_id()}, command, &turn));
+    response = FromKv(kv::Apply({range.range_id(), range.collection_id()}, command, &batch));
   }
-  CHECK(turn.Commit().ok());
+  CHECK(batch.Commit().ok());
   return response;
 }
 
@@ -618,9 +618,9 @@ Response FakeCluster::ExecuteDrop(uint64_t range_id) {
   const std::string end = bounded
                               ? kv::DataKey(range.collection_id(), range::UserKey(range.end_key()))
                               : kv::DataKey(range.collection_id() + 1, "");
-  kv::IndexedBatch turn(&engine_);
-  turn.DeleteRange(begin, end);
-  CHECK(turn.Commit().ok());
+  kv::IndexedBatch batch(&engine_);
+  batch.DeleteRange(begin, end);
+  CHECK(batch.Commit().ok());
   range.set_dropped(true);
   range.set_generation(range.generation() + 1);
   return Response();
@@ -662,7 +662,7 @@ Response FakeCluster::ExecuteMergeStep(const range::Request& request) {
       response = Absorb(request, range);
       break;
     default:
-      response = StepBack(request, range);
+      response = RollBack(request, range);
   }
   TellObservers(id);
   return response;
@@ -736,7 +736,7 @@ void FakeCluster::MergeSilently(uint64_t left) {
   Absorb(&range, RangeDescriptor(*RangeOf(range.end_key())));
 }
 
-Response FakeCluster::StepBack(const range::Request& request, RangeDescriptor* range) {
+Response FakeCluster::RollBack(const range::Request& request, RangeDescriptor* range) {
   if (request.operation == kv::Operation::kThaw) {
     storage::v1::ThawRange command;
     CHECK(command.ParseFromString(std::string(request.body)));
@@ -749,7 +749,7 @@ Response FakeCluster::StepBack(const range::Request& request, RangeDescriptor* r
     }
     return {};
   }
-  storage::v1::MergeAbandon command;  // The same fields as MergeEnd.
+  storage::v1::MergeAbandon command;  // MergeEnd has the same fields.
   CHECK(command.ParseFromString(std::string(request.body)));
   if (!range->has_merge() || range->merge().right_range_id() != command.right_range_id() ||
       range->merge().right_generation() != command.right_generation()) {

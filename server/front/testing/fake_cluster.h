@@ -1,9 +1,8 @@
-// Front ends over a cluster without consensus: what tests of the front end run.
+// A cluster of real front ends over fake stores without consensus, for tests.
 //
-// N stores with a front end each, one shared truth (ranges, their leaders, real kv and meta state
-// in one memory engine), and a network that tests can hold, break and count. Each request is
-// executed at once by the store that leads its range. Not responsible for replication: tests/sim
-// runs the real store. Not thread-safe.
+// All stores share one true state: the ranges, their leaders, and real kv and meta data in one
+// memory engine. The leader of a range executes each request at once. Tests can hold, break and
+// count the messages of the network. tests/sim covers the real store. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_TESTING_FAKE_CLUSTER_H_
 #define RASPUTIN_SERVER_FRONT_TESTING_FAKE_CLUSTER_H_
@@ -40,9 +39,9 @@ struct FakeCall final : CallCompletion {
   }
 
   std::optional<CallResult> result;
-  std::vector<kv::v1::ScanResponse> pages;  // Of a scan.
-  std::vector<std::string> encoded_pages;   // Of any stream.
-  bool takes_pages = true;                  // What Page returns.
+  std::vector<kv::v1::ScanResponse> pages;  // The decoded pages of a scan.
+  std::vector<std::string> encoded_pages;   // The raw pages of any stream.
+  bool takes_pages = true;                  // Page returns this.
   CallId id = 0;
 };
 
@@ -52,7 +51,7 @@ class FakeCluster {
   using Interceptor =
       std::function<std::optional<range::Response>(StoreId store, const range::Request& request)>;
 
-  // The ranges have replicas on the first `members` stores; 0: on all.
+  // The ranges have replicas on the first `members` stores, or on all if that is 0.
   explicit FakeCluster(uint64_t stores = 3, FrontOptions options = {}, uint64_t members = 0);
   ~FakeCluster();
 
@@ -75,61 +74,61 @@ class FakeCluster {
   // Settles, and lets time pass, timer by timer, until the call is answered or a minute has passed.
   void RunUntilDone(const FakeCall& call);
   void Advance(Duration by);
-  // Delivers what waits for this store, and nothing that comes of it.
+  // Delivers the replies that wait for this store, but no messages that they cause.
   void DeliverOnly(uint64_t store);
   // Replaces a node's front end by a new one that knows only its manifest, and has another seed.
   void RestartFront(uint64_t store);
-  // Starts the call and restarts the front end without the `answers`-th answer to what it asked of
-  // other stores: that was executed, and the call never learns it.
+  // Starts the call, and restarts the front end just before it would get answer number `answers`
+  // from another store. That request was executed, but the call never learns it.
   void CrashDuring(uint64_t store, Method method, const std::string& request, int answers);
 
-  // ---- The truth.
-  // Splits without telling anybody: no event, no directory.
+  // Splits a range in the true state, without telling observers or the directory.
   range::RangeDescriptor SplitSilently(const std::string& full_key, uint64_t child_id);
-  // The range absorbs its right neighbour, in the same silence.
+  // Merges a range with its right neighbour, also without telling anybody.
   void MergeSilently(uint64_t left);
   const range::RangeDescriptor* RangeOf(const std::string& full_key) const;
   size_t RangeCount() const { return ranges_.size(); }
-  void SetLeader(uint64_t range, uint64_t store);  // 0: nobody leads.
+  void SetLeader(uint64_t range, uint64_t store);  // Store 0 means that nobody leads.
   uint64_t Leader(uint64_t range) const;
   // Changes the meta range without telling anybody.
   void ApplyToMeta(const storage::v1::MetaCommand& command);
-  // What the directory says about the range that holds the key.
+  // Returns the directory's descriptor of the range that holds the key.
   range::RangeDescriptor InDirectory(const std::string& full_key);
-  void TellObservers(uint64_t range);  // OnDescriptor, at every store; OnRemoved if it is gone.
+  // Calls OnDescriptor at every front end, or OnRemoved if the range has gone.
+  void TellObservers(uint64_t range);
 
-  // What the store answers, for interceptors that lose the answer.
+  // Executes a request. An interceptor can call this and then lose the answer.
   range::Response Execute(StoreId store, const range::Request& request);
 
-  // What the leaders of ranges, by id, say about their load; the descriptor is put in.
+  // The load that each range's leader reports, by range id. The descriptor is filled in.
   std::map<uint64_t, range::RangeReview> reviews;
-  // What the leaders were told that merged ranges had to do before, by id.
+  // Records the calls of StorePort::CarryLoad, by range id.
   std::map<uint64_t, type::v1::RangeLoad> carried;
-  int handovers_to_refuse = 0;  // The next so many.
-  // By range, the store whose replica says that it lacks what only a snapshot can bring.
+  int handovers_to_refuse = 0;  // This many of the next lease transfers are refused.
+  // Maps a range to the store whose replica needs a snapshot.
   std::map<uint64_t, uint64_t> lagging;
-  // They take requests and do not answer, until Release executes what they have.
+  // These stores keep requests unanswered until Release executes them.
   std::set<uint64_t> stores_that_hold;
   void Release(uint64_t store);
   Interceptor intercept;
   bool copies_catch_up = true;       // Learners may become voters.
-  int steps_taken = 0;               // Changes of members.
-  bool members_hold_freezes = true;  // Freezes are answered.
-  int described = 0;                 // Times that leaders were asked about loads.
+  int steps_taken = 0;               // Counts the applied changes of members.
+  bool members_hold_freezes = true;  // If this is false, freezes fail.
+  int described = 0;  // Counts the calls of StorePort::DescribeLoad that were not brief.
   int described_briefly = 0;
   std::set<uint64_t> stores_away;  // Leaders say that these do not support them.
-  // What the stores ports of all nodes were told last.
-  std::map<uint64_t, std::vector<type::v1::StoreDescriptor>> stores_told;
+  // The list that each node's StoresPort received last.
+  std::map<uint64_t, std::vector<type::v1::StoreDescriptor>> reported_stores;
   bool give_hints = true;  // Refusals of stores that do not lead name the leader.
 
-  // ---- The network. Pairs are (from, to).
+  // These sets control the network. Each pair is (from, to).
   std::set<std::pair<uint64_t, uint64_t>> disconnected;  // Forward returns false.
   std::set<std::pair<uint64_t, uint64_t>> held;  // Messages are kept, neither lost nor sent.
-  // Loses what is held from and to the store, and tells all others that the connection broke;
-  // with `not_sent` also that requests to it that were held had never left.
+  // Drops all messages from and to the store, and tells the others that the connection broke. With
+  // `not_sent`, they also learn that their dropped requests were never sent.
   void BreakConnectionsOf(uint64_t store, bool not_sent = false);
   uint64_t requests_executed(kv::Operation operation) const;
-  std::map<std::pair<uint64_t, uint64_t>, int> forwards;  // By pair.
+  std::map<std::pair<uint64_t, uint64_t>, int> forwards;  // Counts requests by (from, to).
   uint32_t hops_seen_max = 0;
 
   ClockReading now;
@@ -148,16 +147,16 @@ class FakeCluster {
                                  const range::ReplicaChange& change);
   range::Response ExecuteWrite(const range::Request& request, const range::RangeDescriptor& range);
   range::Response ExecuteSplit(const range::Request& request);
-  // The steps of a merge, of which each takes no time at all.
+  // These execute the steps of a merge, each at once.
   range::Response ExecuteMergeStep(const range::Request& request);
   range::Response MergeBegin(const range::Request& request, range::RangeDescriptor* left);
   range::Response Freeze(const range::Request& request, range::RangeDescriptor* right);
   range::Response Absorb(const range::Request& request, range::RangeDescriptor* left);
   void Absorb(range::RangeDescriptor* left, const range::RangeDescriptor& right);
-  range::Response StepBack(const range::Request& request, range::RangeDescriptor* range);
+  range::Response RollBack(const range::Request& request, range::RangeDescriptor* range);
   range::Response ExecuteDrop(uint64_t range);
   bool DeliverOne();
-  void RunFront(uint64_t store);  // Turns until nothing is held back.
+  void RunFront(uint64_t store);  // Runs turns until no request waits for the next one.
 
   const FrontOptions options_;
   const uint64_t members_;
@@ -167,7 +166,8 @@ class FakeCluster {
   uint64_t front_ends_started_ = 0;
   std::map<uint64_t, range::RangeDescriptor> ranges_;
   std::map<uint64_t, storage::v1::AbsorbedRange> absorbed_;
-  std::map<uint64_t, uint64_t> highest_absorbed_;  // Into the keys of each range.
+  // The highest id that each range's keys have absorbed.
+  std::map<uint64_t, uint64_t> highest_absorbed_;
   std::map<uint64_t, uint64_t> leaders_;
   std::map<kv::Operation, uint64_t> executed_;
   std::deque<Frame> frames_;
