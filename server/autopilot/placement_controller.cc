@@ -10,7 +10,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
-#include "consensus/core/mutants.h"
 #include "range/placement/reasons.h"
 
 namespace rasputin::server {
@@ -46,11 +45,6 @@ constexpr Duration kTransferDuration = std::chrono::seconds(10);
 constexpr Duration kBackoffMin = std::chrono::seconds(2);
 constexpr Duration kBackoffMax = std::chrono::minutes(2);
 constexpr size_t kDoneMax = 100;
-
-constexpr int kMutantRemovesFirst = 80;
-constexpr int kMutantAskedIsHeard = 81;
-constexpr int kMutantDrainForgotten = 82;
-constexpr int kMutantMembersAssumed = 83;
 
 }  // namespace
 
@@ -281,13 +275,9 @@ void PlacementController::AskLoad(const ClockReading& now, uint64_t store) {
                       type::v1::StoreLoad load;
                       const bool answered = answer.response.outcome == Outcome::kOk &&
                                             load.ParseFromString(std::string(answer.response.body));
-                      if (!answered && mutants::IsOn(kMutantAskedIsHeard)) {
-                        load.set_store_id(store);
-                        view_.OnLoad(when, load);
-                      }
                       if (answered && load.store_id() == store) {
                         view_.OnLoad(when, load);
-                      } else if (!mutants::IsOn(kMutantAskedIsHeard)) {
+                      } else {
                         view_.OnNoAnswer(when, store);
                       }
                       if (awaiting_ && !AwaitsAnswers()) return OnAnswers(when);
@@ -314,9 +304,6 @@ bool PlacementController::Plan(const ClockReading& now) {
   GiveUpOnSilentStores(now);
   range::PlacementSnapshot snapshot = view_.Snapshot(now);
   for (const auto& [id, running] : running_) snapshot.under_way.push_back(running->move);
-  if (mutants::IsOn(kMutantDrainForgotten)) {
-    for (range::PlacementStore& store : snapshot.stores) store.state = type::v1::STORE_STATE_ACTIVE;
-  }
   plan_ = PlanPlacement(snapshot, options_.placement_rules);
   if (paused_) {
     for (PlacementMove& move : plan_.moves) move.start = false;
@@ -417,12 +404,8 @@ void PlacementController::StartMove(const ClockReading& now, const PlacementMove
   request.set_range_id(move.range.value());
   request.set_add_store_id(move.to.value());
   request.set_remove_store_id(move.from.value());
-  if (mutants::IsOn(kMutantRemovesFirst) && move.kind == MoveKind::kReplace) {
-    request.clear_add_store_id();
-  }
-  const bool assumed = mutants::IsOn(kMutantMembersAssumed) || mutants::IsOn(kMutantRemovesFirst);
   replica_calls_->ChangeReplicas(now, running->call, absl::Cord(request.SerializeAsString()),
-                                 now.boot + kChangeDuration, assumed ? 0 : VotersAfter(move));
+                                 now.boot + kChangeDuration, VotersAfter(move));
 }
 
 void PlacementController::OnMoveEnded(const ClockReading& now, const EndedMove& ended) {

@@ -12,7 +12,6 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
-#include "consensus/core/mutants.h"
 #include "range/types/descriptor.h"
 #include "server/calls/admin_message.h"
 #include "server/calls/call_status.h"
@@ -31,9 +30,6 @@ constexpr Duration kRoundMin = std::chrono::milliseconds(10);
 constexpr Duration kRoundMax = std::chrono::milliseconds(200);
 // A store that does not answer is asked for this long, because it may have only just joined.
 constexpr Duration kAnswerWaitMax = std::chrono::seconds(2);
-
-constexpr int kMutantMembersAssumed = 83;
-constexpr int kMutantUnlistedVotes = 84;
 
 CallResult RefusePrecondition(std::string text) {
   return RefuseCall(absl::StatusCode::kFailedPrecondition,
@@ -164,8 +160,7 @@ void ClusterReplicaCalls::StepChange(const ClockReading& now, std::shared_ptr<Ch
 
 void ClusterReplicaCalls::TakeStep(const ClockReading& now, std::shared_ptr<Change> change,
                                    const admin::v1::DescribeRangeResponse& report) {
-  const bool bounded = !mutants::IsOn(kMutantMembersAssumed);
-  if (bounded && !change->bounds.has_value() && !range::IsJoint(report.range())) {
+  if (!change->bounds.has_value() && !range::IsJoint(report.range())) {
     change->bounds = BoundsOf(report.range(), change->add, change->remove);
     change->bounds->min = std::max(change->bounds->min, change->voters_min);
   }
@@ -187,9 +182,7 @@ void ClusterReplicaCalls::TakeStep(const ClockReading& now, std::shared_ptr<Chan
   const auto& voters = step.change.voters;
   const bool promotes =
       change->add != 0 && std::count(voters.begin(), voters.end(), StoreId(change->add)) > 0;
-  const bool checked = change->published_generation == report.range().generation() ||
-                       mutants::IsOn(kMutantUnlistedVotes);
-  if (promotes && !checked) {
+  if (promotes && change->published_generation != report.range().generation()) {
     return PublishLearner(now, std::move(change), report.range());
   }
   RangeCall call;

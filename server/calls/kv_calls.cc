@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "client/route/full_key.h"
-#include "consensus/core/mutants.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/calls/call_status.h"
 #include "server/calls/kv_calls_internal.h"
@@ -18,8 +17,6 @@ namespace rasputin::server {
 using range::Outcome;
 
 namespace {
-
-constexpr int kMutantResponseOfTwoInstants = 91;
 
 kv::Operation OperationOf(Method method) {
   switch (method) {
@@ -198,9 +195,7 @@ void KvCalls::OnPage(const ClockReading& now, CallId id, RangeAnswer answer) {
     ++counters_->empty_pages;
   }
   if (last) return EndScan(id, CallResult());
-  if (sends_page || !mutants::IsOn(kMutantResponseOfTwoInstants)) {
-    scan.covered_start = scan.request.start();
-  }
+  scan.covered_start = scan.request.start();
   if (ready) return NextPage(now, id);
   scan.held = true;
 }

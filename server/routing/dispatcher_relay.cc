@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "client/route/retry_policy.h"
-#include "consensus/core/mutants.h"
 #include "server/routing/dispatcher.h"
 #include "server/routing/dispatcher_internal.h"
 
@@ -25,7 +24,6 @@ using range::Response;
 
 namespace {
 
-constexpr int kMutantRelayLoop = 45;
 // This caps the time that another node may claim to have left.
 constexpr Duration kTimeLeftMax = std::chrono::hours(24);
 
@@ -112,8 +110,7 @@ void Dispatcher::OnForwardedAnswer(const ClockReading& now, LocalAttempt* attemp
   const StoreId from = attempt->from;
   const StoreId hint = response.leader_store;
   const Instant deadline = attempt->deadline;
-  const bool must_stop =
-      (hint == from || request.hops >= client::kHopsMax) && !mutants::IsOn(kMutantRelayLoop);
+  const bool must_stop = hint == from || request.hops >= client::kHopsMax;
   const bool may_relay = request.kind == ForwardKind::kRange &&
                          response.outcome == Outcome::kNotLeader && hint.IsSet() && hint != self_ &&
                          !must_stop && now.boot < deadline;
