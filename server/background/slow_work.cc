@@ -1,4 +1,4 @@
-// See the header.
+// Implements the queue and the worker threads of slow_work.h.
 
 #include "server/background/slow_work.h"
 
@@ -10,8 +10,8 @@
 namespace rasputin::server {
 namespace {
 
-// A node that is asked to initialise, that looks for a cluster meanwhile, and that gets its
-// identity by a call of another node, does three things at once, of which two wait for the third.
+// Three tasks can be under way at once: a call of Init, an attempt to join, and the call by which
+// another node hands this one its identity. The first two wait for the third.
 constexpr int kThreads = 3;
 
 }  // namespace
@@ -58,7 +58,7 @@ void SlowWork::Run(int number) {
           wake_.wait(lock);
           continue;
         }
-        // A copy: another worker may take this work, and its entry with it, during the wait.
+        // The time is copied because another worker may erase the entry during the wait.
         const auto due = later_.begin()->first;
         if (due > std::chrono::steady_clock::now()) {
           wake_.wait_until(lock, due);

@@ -1,6 +1,6 @@
-// Work that is put off, and several workers that wait for the same piece of it.
+// Tests delayed work, including several workers that wait for the same task.
 //
-// Under the address sanitizer, the first test finds a worker that reads the due time of work which
+// Under the address sanitizer, the first test fails if a worker reads the due time of a task that
 // another worker has taken meanwhile.
 
 #include "server/background/slow_work.h"

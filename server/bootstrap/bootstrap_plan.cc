@@ -1,5 +1,4 @@
-// See the header; ids and bounds of the first ranges are those of ranges.md in the README of
-// range/.
+// Implements bootstrap_plan.h. range/README.md describes the key space of the first ranges.
 
 #include "server/bootstrap/bootstrap_plan.h"
 
@@ -111,16 +110,16 @@ std::string EncodeBook(const storage::v1::StoreBook& book) {
 }
 
 std::string DescribeOutdatedSeeds(const storage::v1::StoreManifest& manifest,
-                                  const Surroundings& around) {
+                                  const KnownNodes& known) {
   std::set<std::string> present;
-  for (const auto& store : around.stores) {
+  for (const auto& store : known.stores) {
     if (store.store_id() != manifest.store_id()) present.insert(store.peer_address());
   }
-  present.insert(around.own_address);
+  present.insert(known.own_address);
   std::vector<std::string> outdated;
-  for (const std::string& seed : around.seeds) {
-    const auto probe = around.probes.find(seed);
-    const uint64_t cluster = probe == around.probes.end() ? 0 : probe->second.cluster_id();
+  for (const std::string& seed : known.seeds) {
+    const auto probe = known.probes.find(seed);
+    const uint64_t cluster = probe == known.probes.end() ? 0 : probe->second.cluster_id();
     if (cluster == manifest.cluster_id()) continue;
     if (cluster != 0) {
       outdated.push_back(absl::StrCat(seed, " (of cluster ", cluster, " now)"));

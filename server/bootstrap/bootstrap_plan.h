@@ -1,7 +1,7 @@
-// Decisions of the first start: who initialises, and what the first state of a cluster is; and what
-// a node says of its seeds. Pure functions; thread-safe.
+// Decides which seed initialises a cluster and what the first state of the cluster is. Also words
+// the messages about a node's seeds.
 //
-// Errors are sentences for the user that say what to do.
+// All functions are pure and thread-safe. Errors tell the user what to do.
 
 #ifndef RASPUTIN_SERVER_BOOTSTRAP_BOOTSTRAP_PLAN_H_
 #define RASPUTIN_SERVER_BOOTSTRAP_BOOTSTRAP_PLAN_H_
@@ -17,43 +17,45 @@
 
 namespace rasputin::server {
 
-// Members of each of the first ranges, if there are so many stores and nothing else is wanted.
+// The default number of replicas of each of the first ranges.
 inline constexpr int kFirstMembers = 3;
 
-// The seed list in the order that decides: sorted, each once. Empty: the node alone.
+// Returns the seeds sorted and without duplicates. An empty list becomes `own_address` alone.
 std::vector<std::string> NormalizedSeeds(const std::vector<std::string>& seeds,
                                          const std::string& own_address);
 
-// Whether the probed seed may become a first store together with a node that has `seeds`
-// (normalized); `address` is the one it was probed at.
+// Checks that the seed which answered at `address` can found a cluster together with this node.
+// `seeds` is this node's normalized seed list.
 absl::Status CheckSeed(const std::string& address, const peer::v1::ProbeResponse& probe,
                        const std::vector<std::string>& seeds);
 
-// The first state of a cluster whose stores answered with `probes`, in the order of the seed list:
-// store ids 1.., ranges 1 (meta) and 2 (everything else), the collection `default`. Each range has
-// `members` replicas, at least one, or as many as there are stores.
+// Returns the first state of a cluster. `probes` are the answers of the seeds in the order of the
+// seed list, and their stores are numbered from 1. Range 1 is the meta range. Range 2 holds all
+// other keys, starting with the collection `default`. Each range gets `members` replicas (at least
+// 1), or one on each store if there are fewer stores.
 storage::v1::BootstrapRecord PlanCluster(uint64_t cluster_id,
                                          const std::vector<peer::v1::ProbeResponse>& probes,
                                          int members = kFirstMembers);
 
-// Always the same bytes for the same list.
+// Encodes a list of stores. Equal lists give equal bytes.
 std::string EncodeBook(const storage::v1::StoreBook& book);
 
-// What a node finds at its start that has a store, and so needs no seeds.
-struct Surroundings {
+// What a node that already has a store knows about the other nodes when it starts.
+struct KnownNodes {
   std::string own_address;
-  std::vector<std::string> seeds;                         // Normalized.
-  std::vector<type::v1::StoreDescriptor> stores;          // As the directory knows them.
-  std::map<std::string, peer::v1::ProbeResponse> probes;  // By address, of those that answered.
+  std::vector<std::string> seeds;                         // The result of NormalizedSeeds.
+  std::vector<type::v1::StoreDescriptor> stores;          // The list that is saved on disk.
+  std::map<std::string, peer::v1::ProbeResponse> probes;  // The answers, by address.
 };
 
-// A warning: seeds that are not of the manifest's cluster, and where its stores are. Empty: all
-// are.
+// Returns a warning that names the seeds outside the manifest's cluster and the current addresses
+// of its stores. Returns an empty string if no seed is outdated.
 std::string DescribeOutdatedSeeds(const storage::v1::StoreManifest& manifest,
-                                  const Surroundings& around);
+                                  const KnownNodes& known);
 
-// What a node without a store waits for, and what can be done about it, for a node that was started
-// with `seed_peers`. `why`: why it has not joined yet; empty: no seed that answers is in a cluster.
+// Tells the user what a node without a store waits for and what to do about it. `seed_peers` is the
+// value of the flag. `why` is the reason that joining failed; it is empty if no seed that answers
+// belongs to a cluster.
 std::string DescribeAwaited(const std::vector<std::string>& seed_peers,
                             const std::string& own_address, const std::string& why);
 

@@ -1,4 +1,4 @@
-// Claims about the first start's decisions, as tables.
+// Tests the decisions that are made when a cluster first starts.
 
 #include "server/bootstrap/bootstrap_plan.h"
 
@@ -71,16 +71,16 @@ TEST(BootstrapPlan, OutdatedSeedsAreNamedWithThePresentAddresses) {
   storage::v1::StoreManifest manifest;
   manifest.set_cluster_id(77);
   manifest.set_store_id(2);
-  Surroundings around;
-  around.own_address = "b:1";
+  KnownNodes known;
+  known.own_address = "b:1";
   const storage::v1::BootstrapRecord record = PlanCluster(77, {Probe("a:1", {}), Probe("b:1", {})});
-  around.stores = {record.stores().begin(), record.stores().end()};
-  around.seeds = {"a:1", "b:1"};
-  EXPECT_EQ(DescribeOutdatedSeeds(manifest, around), "");
-  around.seeds = {"a:1", "x:1", "y:1", "z:1"};
-  around.probes["x:1"] = Probe("x:1", {}, 78);
-  around.probes["y:1"] = Probe("y:1", {}, 77);  // Has moved there.
-  const std::string text = DescribeOutdatedSeeds(manifest, around);
+  known.stores = {record.stores().begin(), record.stores().end()};
+  known.seeds = {"a:1", "b:1"};
+  EXPECT_EQ(DescribeOutdatedSeeds(manifest, known), "");
+  known.seeds = {"a:1", "x:1", "y:1", "z:1"};
+  known.probes["x:1"] = Probe("x:1", {}, 78);
+  known.probes["y:1"] = Probe("y:1", {}, 77);  // A store has moved to this address.
+  const std::string text = DescribeOutdatedSeeds(manifest, known);
   EXPECT_THAT(text, HasSubstr("outdated: x:1 (of cluster 78 now), z:1 are no stores"));
   EXPECT_THAT(text, HasSubstr("its stores are at a:1,b:1,"));
 }
@@ -94,7 +94,7 @@ TEST(BootstrapPlan, WhatANodeWaitsForSuitsItsFlags) {
   EXPECT_THAT(DescribeAwaited({"b:1"}, "a:1", "seed b:1: no leader"), HasSubstr("no leader"));
 }
 
-// Otherwise a list with labels would be written, and synced, each time that it is read.
+// If the encoding varied, a list with labels would be saved again each time it is read.
 TEST(BootstrapPlan, AListOfStoresIsAlwaysWrittenAlike) {
   const auto encode = [](bool backwards) {
     storage::v1::StoreBook book;

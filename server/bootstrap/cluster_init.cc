@@ -1,4 +1,4 @@
-// The steps of a first start; see the header for why they are in this order.
+// Implements the steps of an initialisation. The header explains their order.
 
 #include "server/bootstrap/cluster_init.h"
 
@@ -20,11 +20,11 @@ absl::Status FailedAt(const std::string& seed, const absl::Status& cause) {
                                              "); start all seeds and initialise again"));
 }
 
-// `own`: of the node that was asked. If the appointed seed could be asked, the cause says which
-// other one did not answer.
-absl::Status NotByAppointed(const std::string& appointed,
-                            const std::optional<storage::v1::StoreManifest>& own,
-                            const absl::Status& cause) {
+// Returns the error for a failed call to the appointed seed. `own` is this node's manifest. If the
+// appointed seed answered, `cause` names the seed that did not.
+absl::Status AppointedSeedFailed(const std::string& appointed,
+                                 const std::optional<storage::v1::StoreManifest>& own,
+                                 const absl::Status& cause) {
   std::string text = absl::StrCat("seed ", appointed,
                                   ", which initialises the cluster, did not: ", cause.message());
   if (own.has_value()) {
@@ -60,13 +60,13 @@ absl::StatusOr<ClusterInit::Result> ClusterInit::Init() {
   const std::optional<storage::v1::StoreManifest> manifest = ports_.manifest();
   const std::string& appointed = self_.seeds.front();
   if (appointed == self_.probe.peer_address()) return Initialize();
-  // Asked even if this node has its identity: the attempt that gave it may have broken off before
-  // another seed had its own, and only the appointed node can finish it.
+  // The appointed seed is asked even if this node has its identity. An earlier attempt may have
+  // been interrupted before it reached another seed, and only the appointed seed can finish it.
   peer::v1::InitializeResponse response;
   const absl::Status status =
       ports_.call_peer(appointed, "Initialize", peer::v1::InitializeRequest(), &response);
-  if (!status.ok()) return NotByAppointed(appointed, manifest, status);
-  // Whoever lacked its identity in an unfinished attempt has got it by now.
+  if (!status.ok()) return AppointedSeedFailed(appointed, manifest, status);
+  // Every founding node has received its identity by now. One without a manifest has lost it.
   const bool listed = std::any_of(
       response.stores().begin(), response.stores().end(),
       [this](const auto& store) { return store.peer_address() == self_.probe.peer_address(); });
@@ -91,7 +91,7 @@ absl::StatusOr<ClusterInit::Result> ClusterInit::Initialize() {
   storage::v1::BootstrapRecord record;
   if (manifest.has_value()) {
     record = manifest->bootstrap();
-    // Who joined did so because the cluster was complete.
+    // A store that joined later has no initialisation to finish.
     if (ports_.is_complete() || manifest->joined()) return ResultOf(record, true);
     // The attempt may have broken off before the store was open.
     const absl::Status status = ports_.adopt(*manifest);
@@ -107,7 +107,7 @@ absl::StatusOr<ClusterInit::Result> ClusterInit::Initialize() {
     const absl::Status status = ports_.adopt(ManifestOf(record, own));
     if (!status.ok()) return status;
   }
-  absl::Status status = Push(record);
+  absl::Status status = SendManifests(record);
   if (status.ok()) status = ports_.mark_complete();
   if (!status.ok()) return status;
   return ResultOf(record, false);
@@ -162,7 +162,7 @@ std::string ClusterInit::lost() const {
   return lost_;
 }
 
-absl::Status ClusterInit::Push(const storage::v1::BootstrapRecord& record) {
+absl::Status ClusterInit::SendManifests(const storage::v1::BootstrapRecord& record) {
   for (const auto& store : record.stores()) {
     if (store.peer_address() == self_.probe.peer_address()) continue;
     peer::v1::BootstrapRequest request;

@@ -1,9 +1,12 @@
-// Initialising a cluster, and what other nodes ask of this one for it.
+// Initialises a cluster, and answers the calls that other seeds make to do so.
 //
-// Only the first of the sorted seed list writes the bootstrap record, to its own disk before
-// anybody else's, so that two calls, on two nodes, or with a seed down, never make two clusters; a
-// broken-off attempt is finished by the next call with the same record. Blocking: for the slow-work
-// threads. Thread-safe: one attempt at a time.
+// The first seed of the sorted seed list is the appointed seed. Only it creates the bootstrap
+// record, and it writes the record to its own disk before it sends it to anybody. So concurrent
+// calls, or a seed that is down, never produce two clusters. The next call finishes an interrupted
+// attempt with the same record.
+//
+// The methods block, so they belong on background threads. The class is thread-safe and runs one
+// attempt at a time.
 
 #ifndef RASPUTIN_SERVER_BOOTSTRAP_CLUSTER_INIT_H_
 #define RASPUTIN_SERVER_BOOTSTRAP_CLUSTER_INIT_H_
@@ -27,27 +30,27 @@ namespace rasputin::server {
 class ClusterInit {
  public:
   struct Ports {
-    // A call of PeerService.`method` at another node.
+    // Calls another node.
     std::function<absl::Status(const std::string& address, const std::string& method,
                                const google::protobuf::MessageLite& request,
                                google::protobuf::MessageLite* response)>
         call_peer;
-    // Of this node's store; nullopt: it is in no cluster.
+    // Returns the manifest of the local store, or nullopt if the node is in no cluster.
     std::function<std::optional<storage::v1::StoreManifest>()> manifest;
     // Makes this node the store of the manifest and begins to serve it; repeating it is harmless.
     std::function<absl::Status(const storage::v1::StoreManifest&)> adopt;
-    // Whether all stores of the record have confirmed it; durable.
+    // These read and durably set the marker that all stores have confirmed the record.
     std::function<bool()> is_complete;
     std::function<absl::Status()> mark_complete;
-    // Random, not 0.
+    // Returns a random number other than 0.
     std::function<uint64_t()> new_cluster_id;
   };
   struct Self {
-    peer::v1::ProbeResponse probe;   // Without cluster and store.
-    std::vector<std::string> seeds;  // Normalized; the first one initialises.
-    std::string storage_dir;         // For the texts.
+    peer::v1::ProbeResponse probe;   // The cluster id and the store id are not set.
+    std::vector<std::string> seeds;  // The result of NormalizedSeeds.
+    std::string storage_dir;         // Error messages name this path.
     int first_replicas = kFirstMembers;
-    bool as_new_store = false;  // If this seed has lost its directory, it joins as another store.
+    bool as_new_store = false;  // A seed that lost its data joins as a new store.
   };
   struct Result {
     uint64_t cluster_id = 0;
@@ -57,29 +60,30 @@ class ClusterInit {
 
   ClusterInit(Self self, Ports ports);
 
-  // ClusterService.Init: here, or at the node that the seed list appoints. FAILED_PRECONDITION also
-  // if this node is of a cluster that exists but its directory is empty: a store that forgot its
-  // votes must not take its identity again.
+  // Carries out ClusterService.Init, by asking the appointed seed if that is another node. Returns
+  // FAILED_PRECONDITION if the cluster lists this node but its storage directory is empty, because
+  // a store that forgot its votes must not take its identity again.
   absl::StatusOr<Result> Init();
-  // PeerService.Initialize: only where the seed list appoints this node.
+  // Carries out PeerService.Initialize. Fails unless this node is the appointed seed.
   absl::StatusOr<Result> Initialize();
-  // PeerService.Bootstrap.
+  // Carries out PeerService.Bootstrap: takes the identity that the appointed seed sends.
   absl::Status Bootstrap(const storage::v1::StoreManifest& manifest);
-  // What Init said if it found that this node lost its directory; empty: nothing known of that.
+  // Returns the message that ReportLost recorded, or an empty string.
   std::string lost() const;
-  // This node is a first store of the cluster, and has no store.
+  // Returns the error for a founding node of `cluster` whose storage directory is empty. The
+  // message is recorded for lost(), unless the node is going to join as a new store.
   absl::Status ReportLost(uint64_t cluster);
-  // PeerService.Probe; does not block.
+  // Answers PeerService.Probe without blocking.
   peer::v1::ProbeResponse Probe() const;
 
  private:
   absl::StatusOr<storage::v1::BootstrapRecord> Plan();
   // Gives every other store of the record its identity.
-  absl::Status Push(const storage::v1::BootstrapRecord& record);
+  absl::Status SendManifests(const storage::v1::BootstrapRecord& record);
 
   const Self self_;
   const Ports ports_;
-  std::mutex mutex_;  // Held for a whole attempt.
+  std::mutex mutex_;  // An attempt holds it from beginning to end.
   mutable std::mutex lost_mutex_;
   std::string lost_;
 };

@@ -1,4 +1,4 @@
-// Claims about initialising: never two clusters, whoever is asked, whatever is down.
+// Tests that initialising never makes two clusters, whichever node is asked or down.
 
 #include "server/bootstrap/cluster_init.h"
 
@@ -19,7 +19,7 @@ namespace {
 using ::testing::HasSubstr;
 using ::testing::Not;
 
-// Nodes of one process, wired directly.
+// The nodes live in one process and call each other directly.
 class ClusterInitTest : public ::testing::Test {
  protected:
   struct Node {
@@ -97,7 +97,7 @@ class ClusterInitTest : public ::testing::Test {
   std::set<std::string> down_;
   std::string down_method_;
   int bootstraps_left_ = 100;
-  absl::Status answer_ = absl::OkStatus();  // Of every Probe, unless OK.
+  absl::Status answer_ = absl::OkStatus();  // If this is an error, every Probe returns it.
   uint64_t last_cluster_id_ = 100;
 };
 
@@ -214,7 +214,7 @@ TEST_F(ClusterInitTest, AWipedSeedIsToldThatItsDirectoryIsLostAndNotThatAllIsWel
   ASSERT_TRUE(nodes_["a:1"].init->Init().ok());
   EXPECT_EQ(nodes_["b:1"].init->lost(), "");
   const uint64_t cluster = *Clusters().begin();
-  // The one that the seed list appoints learns it from the others.
+  // The appointed seed learns of its loss from the other seeds.
   for (const char* address : {"b:1", "a:1"}) {
     const auto manifest = nodes_[address].manifest;
     nodes_[address].manifest.reset();
@@ -243,7 +243,7 @@ TEST_F(ClusterInitTest, ANodeThatIsNotItsOwnSeedIsTold) {
   AddNode("x:1", {"a:1", "b:1"});
   AddNode("a:1", {"a:1", "b:1"});
   AddNode("b:1", {"a:1", "b:1"});
-  EXPECT_TRUE(nodes_["x:1"].init->Init().ok());  // Forwarded to a:1.
+  EXPECT_TRUE(nodes_["x:1"].init->Init().ok());  // The call is forwarded to a:1.
   EXPECT_FALSE(nodes_["x:1"].manifest.has_value());
 }
 

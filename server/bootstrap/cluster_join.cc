@@ -1,4 +1,4 @@
-// The steps of an attempt; see the header.
+// Implements the steps of one attempt to join.
 
 #include "server/bootstrap/cluster_join.h"
 
@@ -59,7 +59,7 @@ ClusterJoin::Result ClusterJoin::Try() {
     if (status.ok()) return {Outcome::kHasStore, "", cluster};
     why = absl::StrCat("seed ", member.peer_address(), ": ", status.message());
   }
-  return {Outcome::kNotYet, why, cluster, /*passes=*/true};
+  return {Outcome::kNotYet, why, cluster, /*transient=*/true};
 }
 
 std::vector<peer::v1::ProbeResponse> ClusterJoin::ProbeSeeds() {

@@ -1,10 +1,11 @@
-// Joining a running cluster: a node without a store asks its seeds for one.
+// Makes one attempt to join a running cluster, by asking the seeds for a store id.
 //
-// One attempt at a time, repeated by the caller until it succeeds. Nothing is written before the
-// cluster has given an id, so a crash at any step costs at most an id; the manifest makes it this
-// node's. A node that the cluster's seed list names is a first store that waits for its identity or
-// has lost its directory: it does not join unless it is told to. Blocking: for the slow-work
-// threads. Not thread-safe.
+// The caller repeats the attempt until it succeeds. Nothing is written before the cluster has given
+// an id, so a crash wastes at most one id. A node that the cluster's own seed list names is a
+// founding node, which either still waits for its identity or has lost its data. Such a node joins
+// only if `as_new_store` is set.
+//
+// An attempt blocks, so it belongs on a background thread. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_BOOTSTRAP_CLUSTER_JOIN_H_
 #define RASPUTIN_SERVER_BOOTSTRAP_CLUSTER_JOIN_H_
@@ -24,7 +25,7 @@ namespace rasputin::server {
 class ClusterJoin {
  public:
   struct Ports {
-    // See ClusterInit::Ports.
+    // Calls another node.
     std::function<absl::Status(const std::string& address, const std::string& method,
                                const google::protobuf::MessageLite& request,
                                google::protobuf::MessageLite* response)>
@@ -33,27 +34,28 @@ class ClusterJoin {
     std::function<absl::Status(const storage::v1::StoreManifest&)> adopt;
     // Lets the node that the seed list appoints finish an initialisation that broke off.
     std::function<void()> finish_init;
-    // This seed has lost its directory.
+    // Reports that this node is a founding node that has lost its data.
     std::function<void(uint64_t cluster_id)> report_lost;
   };
   struct Self {
-    type::v1::StoreDescriptor store;  // Without an id.
+    type::v1::StoreDescriptor store;  // The store id is not set.
     std::vector<std::string> seeds;
-    bool as_new_store = false;  // Also if the seed list names this node.
-    uint64_t token = 0;         // Random, not 0; the same for all attempts.
-    // Only this cluster is joined, and seeds of others are passed over; 0: that of the seeds.
+    bool as_new_store = false;  // The node joins even if it is a founding node.
+    // A random number other than 0. The cluster gives all attempts with one token the same id.
+    uint64_t token = 0;
+    // If this is not 0, seeds of other clusters are ignored.
     uint64_t cluster_id = 0;
   };
   enum class Outcome : uint8_t {
     kNoCluster = 1,  // No seed that answers is in a cluster.
-    kHasStore = 2,   // Joined now, or had one already.
+    kHasStore = 2,   // The node has joined, or it had a store already.
     kNotYet = 3,     // `text` says why.
   };
   struct Result {
     Outcome outcome = Outcome::kNoCluster;
     std::string text;
     uint64_t cluster_id = 0;
-    bool passes = false;  // kNotYet: what stands against it may pass by itself.
+    bool transient = false;  // With kNotYet, the obstacle may go away without an operator.
   };
 
   ClusterJoin(Self self, Ports ports);
@@ -61,7 +63,7 @@ class ClusterJoin {
   Result Try();
 
  private:
-  // What the seeds in a cluster say of themselves.
+  // Returns the answers of the seeds that belong to a cluster.
   std::vector<peer::v1::ProbeResponse> ProbeSeeds();
   absl::Status Join(const peer::v1::ProbeResponse& seed);
 

@@ -1,4 +1,4 @@
-// Claims about joining: who joins by itself, who does not, and what a broken-off attempt costs.
+// Tests which nodes join by themselves, and what an interrupted attempt costs.
 
 #include "server/bootstrap/cluster_join.h"
 
@@ -19,7 +19,7 @@ using Outcome = ClusterJoin::Outcome;
 
 constexpr char kSelf[] = "d:1";
 
-// Seeds of one cluster, and a meta range that gives out ids by token.
+// The fixture plays the seeds of one cluster and a meta range that gives one id per token.
 class ClusterJoinTest : public ::testing::Test {
  protected:
   ClusterJoinTest() {
@@ -83,7 +83,7 @@ class ClusterJoinTest : public ::testing::Test {
 
   std::map<std::string, peer::v1::ProbeResponse> seeds_;
   std::set<std::string> down_;
-  std::map<uint64_t, uint64_t> stores_;  // By token.
+  std::map<uint64_t, uint64_t> stores_;  // Maps a token to a store id.
   uint64_t next_store_ = 4;
   int answers_lost_ = 0;
   bool init_gives_identity_ = false;
@@ -124,7 +124,7 @@ TEST_F(ClusterJoinTest, WhoKnowsItsClusterPassesSeedsOfOthersOver) {
   down_ = {"b:1", "c:1"};
   const ClusterJoin::Result result = Try(true, 2, kSelf, 77);
   EXPECT_EQ(result.outcome, Outcome::kNotYet);
-  EXPECT_FALSE(result.passes);
+  EXPECT_FALSE(result.transient);
   EXPECT_THAT(result.text, HasSubstr("belongs to cluster 77, but seed a:1 to cluster 78"));
   EXPECT_FALSE(manifest_.has_value());
 }
@@ -148,7 +148,7 @@ TEST_F(ClusterJoinTest, AnAnswerThatIsLostCostsNoStore) {
   answers_lost_ = 3;
   const ClusterJoin::Result lost = Try();
   EXPECT_EQ(lost.outcome, Outcome::kNotYet);
-  EXPECT_TRUE(lost.passes) << "calls need not wait for the next attempt";
+  EXPECT_TRUE(lost.transient) << "calls need not wait for the next attempt";
   EXPECT_EQ(Try().outcome, Outcome::kHasStore);
   EXPECT_EQ(manifest_->store_id(), 4u);
   EXPECT_EQ(stores_.size(), 1u);

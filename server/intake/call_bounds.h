@@ -1,7 +1,8 @@
-// How many calls of clients a node has at a time, and how many bytes of their requests.
+// Limits how many client calls a node has at a time, and the total size of their requests.
 //
-// A stream that follows the directory lasts as long as its client likes. At most half of the calls
-// are such, so that a node with many followers takes other calls. Not thread-safe, but for calls().
+// A follower is a stream that follows the range directory for as long as its client likes. At most
+// half of the calls may be followers, so that there is room for other calls. Only calls() is
+// thread-safe.
 
 #ifndef RASPUTIN_SERVER_INTAKE_CALL_BOUNDS_H_
 #define RASPUTIN_SERVER_INTAKE_CALL_BOUNDS_H_
@@ -17,17 +18,17 @@ class CallBounds {
  public:
   enum class Breach : uint8_t { kCalls = 1, kFollowers = 2, kBytes = 3 };
 
-  // Both at least 1. Before the first call.
+  // Sets the limits, before the first call arrives. Both must be at least 1.
   void Set(uint64_t calls_max, uint64_t bytes_max) {
     calls_max_ = calls_max;
     bytes_max_ = bytes_max;
   }
   uint64_t calls_max() const { return calls_max_; }
-  // Half of them, and one at least.
+  // Followers get half of the calls, but at least one.
   uint64_t followers_max() const { return std::max<uint64_t>(calls_max_ / 2, 1); }
   uint64_t bytes_max() const { return bytes_max_; }
 
-  // What one more call would break; nullopt: nothing. The first one passes, however large.
+  // Returns the limit that one more call would exceed, if any. The first call may have any size.
   std::optional<Breach> BreachOf(bool follows, uint64_t bytes) const {
     if (calls() >= calls_max_) return Breach::kCalls;
     if (follows && followers_ >= followers_max()) return Breach::kFollowers;
@@ -39,13 +40,13 @@ class CallBounds {
     followers_ += follows ? 1 : 0;
     bytes_ += bytes;
   }
-  // As the call entered.
+  // The arguments must be those that were given to Enter.
   void Leave(bool follows, uint64_t bytes) {
     --calls_;
     followers_ -= follows ? 1 : 0;
     bytes_ -= bytes;
   }
-  // Any thread.
+  // Any thread may call this.
   uint64_t calls() const { return calls_.load(); }
 
  private:

@@ -1,4 +1,4 @@
-// Who is refused when there are too many calls.
+// Tests which calls are refused when there are too many.
 
 #include "server/intake/call_bounds.h"
 

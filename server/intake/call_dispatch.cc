@@ -1,4 +1,4 @@
-// Routing by path; see the header.
+// Implements call_dispatch.h with a table of gRPC method paths.
 
 #include "server/intake/call_dispatch.h"
 
@@ -29,7 +29,7 @@ using grpc::health::v1::HealthCheckResponse;
 constexpr char kRequests[] = "rasputin_requests_total";
 constexpr char kRequestsHelp[] = "Calls of clients by method and gRPC code.";
 
-// What is advised with a refusal of the whole node; below a second.
+// An overloaded node advises clients to wait this long. It must be less than a second.
 constexpr std::chrono::milliseconds kRetryAfter(100);
 
 struct FrontMethod {
@@ -84,13 +84,13 @@ CallResult Refuse(absl::StatusCode code, rasputin::v1::ErrorReason reason, std::
   }
   google::rpc::Status status;
   status.set_code(static_cast<int>(result.code));
-  status.set_message(ToUtf8(result.message));  // It may name a path.
+  status.set_message(ToUtf8(result.message));  // A path in it may be invalid UTF-8.
   status.add_details()->PackFrom(detail);
   result.details = status.SerializeAsString();
   return result;
 }
 
-// Clients that know other nodes ask these.
+// This refusal makes a client try the other nodes that it knows.
 CallResult NoMember(const std::string& text) {
   return Refuse(absl::StatusCode::kFailedPrecondition, rasputin::v1::ERROR_REASON_NOT_INITIALIZED,
                 text);
@@ -103,7 +103,7 @@ CallResult Starting(const std::string& lost) {
                              : lost);
 }
 
-// nullopt: the bytes are an InitRequest.
+// Returns a refusal unless the bytes are a valid InitRequest.
 std::optional<CallResult> RefuseInit(const absl::Cord& bytes) {
   admin::v1::InitRequest request;
   const absl::Status parsed = ParseRequest(std::string(bytes), &request);
@@ -136,7 +136,7 @@ CallDispatch::CallDispatch(const Catalog* catalog, MetricsRegistry* registry, Sh
       refused_bytes_(AddRefusedCounter(registry, "call-bytes")) {
   auto add = [this](const std::string& path, Target target, Method method) {
     Route route;
-    // "/package.Service/Method" without the package.
+    // The label is "/package.Service/Method" without the package.
     const size_t slash = path.rfind('/');
     const size_t dot = path.rfind('.', slash);
     route.label = path.substr(dot + 1);
@@ -218,7 +218,7 @@ void CallDispatch::ToFront(ServerCall* call, const Route& route) {
   } else if (route.method == Method::kGetStatus && !store_expected_ && lost_.empty()) {
     call->Done(Answer(admin::v1::GetStatusResponse()));
   } else {
-    WithoutStore(call);
+    HoldOrRefuse(call);
   }
 }
 
@@ -227,10 +227,11 @@ CallResult CallDispatch::WhyNoStore() const {
   return NoMember(lost_.empty() ? awaited_ : lost_);
 }
 
-void CallDispatch::WithoutStore(ServerCall* call) {
+void CallDispatch::HoldOrRefuse(ServerCall* call) {
   const consensus::Instant until = HeldCalls::Until(*call, alone_);
-  const bool helps = lost_.empty() && (store_expected_ || awaited_soon_);
-  if (!helps || until <= Now() || wake_for_held_ == nullptr) return call->Done(WhyNoStore());
+  const bool worth_waiting = lost_.empty() && (store_expected_ || awaited_soon_);
+  if (!worth_waiting || until <= Now() || wake_for_held_ == nullptr)
+    return call->Done(WhyNoStore());
   if (RefuseIfTooMany(call)) return;
   call->front_bytes = call->request_bytes();
   bounds_.Enter(Follows(call), call->front_bytes);
@@ -240,12 +241,14 @@ void CallDispatch::WithoutStore(ServerCall* call) {
   wake_for_held_(until);
 }
 
-void CallDispatch::Unhold(ServerCall* call) { bounds_.Leave(Follows(call), call->front_bytes); }
+void CallDispatch::ReleaseHeld(ServerCall* call) {
+  bounds_.Leave(Follows(call), call->front_bytes);
+}
 
 void CallDispatch::ExpireHeld(consensus::Instant now) {
-  if (now < held_wake_) return;  // Asked for before an earlier end was known.
+  if (now < held_wake_) return;  // This wake-up has been superseded by another one.
   for (ServerCall* call : held_.Take(now)) {
-    Unhold(call);
+    ReleaseHeld(call);
     call->Done(retired_.empty() ? WhyNoStore() : NoMember(retired_));
   }
   held_wake_ = held_.next();
@@ -254,7 +257,7 @@ void CallDispatch::ExpireHeld(consensus::Instant now) {
 
 void CallDispatch::ReconsiderHeld() {
   for (ServerCall* call : held_.Take(consensus::Instant::max())) {
-    Unhold(call);
+    ReleaseHeld(call);
     OnCall(call);
   }
 }
@@ -313,7 +316,7 @@ bool CallDispatch::RefuseIfTooMany(ServerCall* call) {
 
 void CallDispatch::ToSlow(ServerCall* call) {
   if (!retired_.empty()) return call->Done(NoMember(retired_));
-  if (!shard_->attached()) return WithoutStore(call);
+  if (!shard_->attached()) return HoldOrRefuse(call);
   slow_calls_[++last_slow_] = call;
   if (!start_slow_(last_slow_, call->path(), call->TakeRequest())) {
     FinishSlow(last_slow_, TooBusy());
@@ -333,7 +336,7 @@ void CallDispatch::OnPageWritten(ServerCall* call) {
 }
 
 void CallDispatch::OnGone(ServerCall* call) {
-  if (held_.Remove(call)) Unhold(call);
+  if (held_.Remove(call)) ReleaseHeld(call);
   if (call->at_front) shard_->CancelCall(call);
   LeaveFront(call);
   init_calls_.erase(call);

@@ -1,8 +1,10 @@
-// Where a client's call goes: to the front end, to health or reflection, or to initialisation.
+// Passes each client call to the front end, to health checking, to reflection or to a background
+// thread. It also counts and times every call.
 //
-// While the node cannot carry out calls but soon will, it holds them, within their deadlines and
-// the bounds of all calls. Otherwise the refusal says what to do about this node as it was started.
-// Counts and times every call. Inside the shard only, like everything that touches a ServerCall.
+// If the node has no store but will soon have one, calls are held within their deadlines and
+// limits. Otherwise they are refused with a message that says what to do about the node. Once the
+// executor runs, all methods must be called inside the shard, like everything that touches a
+// ServerCall.
 
 #ifndef RASPUTIN_SERVER_INTAKE_CALL_DISPATCH_H_
 #define RASPUTIN_SERVER_INTAKE_CALL_DISPATCH_H_
@@ -27,53 +29,49 @@ namespace rasputin::server {
 
 class CallDispatch final : public CallSink {
  public:
-  // Starts an initialisation; FinishInit must follow, from any thread that is inside the shard.
-  // False: it was not started, and nothing follows.
+  // Starts an initialisation, which must end with FinishInit. Returns false if it cannot start.
   using StartInit = std::function<bool()>;
 
   CallDispatch(const Catalog* catalog, MetricsRegistry* registry, Shard* shard,
                StartInit start_init);
 
-  // The node belongs to a cluster and its store is being opened: calls wait for it. `alone`: the
-  // cluster has no other store. Before the executor runs.
+  // Makes calls wait for a store that is being opened. `alone` means that the cluster has no other
+  // store. Call it before the executor runs.
   void ExpectStore(bool alone) {
     store_expected_ = true;
     alone_ = alone;
   }
-  // The node has no store yet, and says what it waits for. `soon`: that comes by itself, and calls
-  // wait for it, too. Inside the shard, or before the executor runs.
+  // Sets the message that says what a node without a store waits for. `soon` means that the wait
+  // will end without an operator, so calls are held instead of refused.
   void SetAwaited(std::string text, bool soon);
-  // The node's store is lost, as the text says: what would be answered with the advice to
-  // initialise, or to wait for the store, is refused with it. Inside the shard.
+  // Sets the message that says why the store is lost. Calls that need a store are then refused with
+  // it at once. An empty text clears the message.
   void SetLost(std::string text);
-  // The node's store was taken off the list of stores, as the text says; empty: it was not. Every
-  // call but health and reflection is refused with it, for another node to carry out. Inside the
-  // shard.
+  // Sets the message that the store was removed from the cluster. Calls that need a store are then
+  // refused with it, so that clients ask another node. An empty text clears the message.
   void SetRetired(std::string text);
-  // Has ExpireHeld called at that time, inside the shard. Before the first call.
+  // `wake` must arrange a call of ExpireHeld at the given time. Set it before the first call.
   void SetWakeForHeld(std::function<void(consensus::Instant)> wake) {
     wake_for_held_ = std::move(wake);
   }
   // Refuses the calls that have waited for as long as they may.
   void ExpireHeld(consensus::Instant now);
-  // The store is attached, or what calls wait for has changed. Inside the shard.
+  // Dispatches the held calls again, for example because the store has been attached.
   void ReconsiderHeld();
-  // Calls that the front end may have at a time, and bytes of their requests: beyond it they are
-  // refused unread; so are streams that follow the directory beyond half of the calls. The last
-  // line of defence: what one range or collection may take is far less
-  // (server/admission/fair_queue.h). Before the first call.
+  // Sets the limits of call_bounds.h, before the first call. Calls beyond them are refused unread.
+  // The limits for one range or collection are far lower (server/admission/fair_queue.h).
   void SetLimits(uint64_t calls_max, uint64_t bytes_max) { bounds_.Set(calls_max, bytes_max); }
-  // Carries out a call that awaits other nodes: WithdrawPromises and ListAudit, by their path.
-  // FinishSlow with the same number must follow. False: it was not started, and nothing follows.
+  // Starts WithdrawPromises or ListAudit, which wait for other nodes. The call must end with
+  // FinishSlow under the same number. Returns false if it cannot start.
   using StartSlow =
       std::function<bool(uint64_t number, const std::string& path, const absl::Cord& request)>;
-  // Before the first call.
+  // Set it before the first call.
   void SetStartSlow(StartSlow start) { start_slow_ = std::move(start); }
-  // Inside the shard.
+  // Answers the call that was started under `number`, unless its client has gone.
   void FinishSlow(uint64_t number, const CallResult& result);
   // Answers everybody who waits for an initialisation.
   void FinishInit(const CallResult& result);
-  // The node began or ceases to serve: tells those who watch its health.
+  // Sets the result of health checks and notifies the clients that watch it.
   void SetServing(bool serving);
 
   void OnCall(ServerCall* call) override;
@@ -82,10 +80,10 @@ class CallDispatch final : public CallSink {
   void OnFinished(ServerCall* call, int code) override;
 
  private:
-  static constexpr int kCodes = 17;  // gRPC's, 0 to 16.
+  static constexpr int kCodes = 17;  // gRPC has the status codes 0 to 16.
   enum class Target { kFront, kInit, kSlow, kHealthCheck, kHealthWatch, kReflection };
   struct Route {
-    std::string label;  // "KvService/Get".
+    std::string label;  // An example is "KvService/Get".
     Target target = Target::kFront;
     Method method = Method::kGet;
     Histogram* seconds = nullptr;
@@ -93,16 +91,16 @@ class CallDispatch final : public CallSink {
   };
 
   int RouteOf(const std::string& path);
-  // The front end has done with the call, if it had it.
+  // Stops counting the call against the limits, if the front end had it.
   void LeaveFront(ServerCall* call);
   void ToFront(ServerCall* call, const Route& route);
-  // The node has no store: holds the call, or refuses it.
-  void WithoutStore(ServerCall* call);
+  // Holds or refuses a call that arrives while the node has no store.
+  void HoldOrRefuse(ServerCall* call);
   CallResult WhyNoStore() const;
-  void Unhold(ServerCall* call);
-  // True: there are too many, and it was answered.
+  void ReleaseHeld(ServerCall* call);
+  // Refuses the call and returns true if it would exceed a limit.
   bool RefuseIfTooMany(ServerCall* call);
-  // It is a stream that follows the directory.
+  // Returns whether the call is a stream that follows the range directory.
   bool Follows(const ServerCall* call) const;
   void ToSlow(ServerCall* call);
   void CheckHealth(ServerCall* call);
@@ -113,7 +111,7 @@ class CallDispatch final : public CallSink {
   MetricsRegistry* const registry_;
   Shard* const shard_;
   const StartInit start_init_;
-  CallBounds bounds_;  // Of the calls that the front end has.
+  CallBounds bounds_;  // Counts the calls that are held or at the front end.
   Counter* const refused_calls_;
   Counter* const refused_followers_;
   Counter* const refused_bytes_;
@@ -123,13 +121,14 @@ class CallDispatch final : public CallSink {
   std::string awaited_ = "this node does not belong to a cluster yet";
   bool awaited_soon_ = false;
   HeldCalls held_;
-  consensus::Instant held_wake_ = consensus::Instant::max();  // What was asked for last.
+  // The time that was last passed to `wake_for_held_`.
+  consensus::Instant held_wake_ = consensus::Instant::max();
   std::function<void(consensus::Instant)> wake_for_held_;
   std::string lost_;
   std::string retired_;
   std::vector<Route> routes_;
   std::map<std::string, int> route_by_path_;
-  bool init_running_ = false;  // Even if everybody who waited for it has gone.
+  bool init_running_ = false;  // It stays true even if all callers have gone.
   std::set<ServerCall*> init_calls_;
   StartSlow start_slow_;
   uint64_t last_slow_ = 0;

@@ -1,5 +1,4 @@
-// Calls of initialisation: one attempt at a time, and everybody who waits is answered. And what a
-// store that was taken off the list refuses.
+// Tests calls of Init, calls to a retired store, and calls that are held until there is a store.
 
 #include "server/intake/call_dispatch.h"
 
@@ -60,7 +59,7 @@ TEST_F(CallDispatchTest, AnInitThatCannotBeStartedIsAnsweredAndMayBeRepeated) {
   EXPECT_TRUE(second.result.has_value());
 }
 
-// Each attempt takes one of the two slow threads: callers that give up must not take both.
+// Each attempt occupies a background thread. Callers that give up must not occupy all of them.
 TEST_F(CallDispatchTest, ACallerThatLeavesDoesNotLetASecondInitStart) {
   AnyCall gone;
   dispatch_.OnCall(&gone);

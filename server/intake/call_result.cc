@@ -1,4 +1,4 @@
-// Details of errors; see call_result.h.
+// Builds the error details that call_result.h describes.
 
 #include "server/intake/call_result.h"
 
@@ -27,7 +27,7 @@ CallResult ToResult(const absl::Status& status) {
   detail.set_reason(ReasonFor(status));
   google::rpc::Status rpc;
   rpc.set_code(static_cast<int>(status.code()));
-  rpc.set_message(ToUtf8(result.message));  // It may name a path.
+  rpc.set_message(ToUtf8(result.message));  // A path in it may be invalid UTF-8.
   rpc.add_details()->PackFrom(detail);
   result.details = rpc.SerializeAsString();
   return result;

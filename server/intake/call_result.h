@@ -1,7 +1,7 @@
-// Answers of the calls that a node carries out by itself, in gRPC's terms. Pure functions.
+// Converts a status or a response into the result of a call that a node answers by itself.
 //
-// UNAVAILABLE has the reason "store unreachable", INVALID_ARGUMENT and NOT_FOUND their own, any
-// other that of a failed precondition.
+// UNAVAILABLE gets the error reason "store unreachable". INVALID_ARGUMENT and NOT_FOUND get the
+// reasons of the same names, and all other codes get "failed precondition". The functions are pure.
 
 #ifndef RASPUTIN_SERVER_INTAKE_CALL_RESULT_H_
 #define RASPUTIN_SERVER_INTAKE_CALL_RESULT_H_

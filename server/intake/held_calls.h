@@ -1,6 +1,6 @@
-// Calls that wait until their node can carry them out, and until when each of them does.
+// Keeps the calls that wait for the node's store, each with the time at which its wait ends.
 //
-// Not thread-safe: inside the shard, like everything that touches a ServerCall.
+// The class is not thread-safe. Use it inside the shard, like everything that touches a ServerCall.
 
 #ifndef RASPUTIN_SERVER_INTAKE_HELD_CALLS_H_
 #define RASPUTIN_SERVER_INTAKE_HELD_CALLS_H_
@@ -19,14 +19,14 @@ namespace rasputin::server {
 
 class HeldCalls {
  public:
-  // How long a call without a deadline counts as begun with.
+  // A call with a longer timeout, or with none, is treated as if it had this timeout.
   static constexpr consensus::Duration kCallDurationMax = std::chrono::seconds(60);
-  // At the deadline gRPC would cut the call off, and its client would not learn that nothing was
-  // executed.
+  // The wait ends up to this long before the deadline. At the deadline gRPC would cut the call off,
+  // and the client would not learn that nothing was executed.
   static constexpr consensus::Duration kReserveMax = std::chrono::milliseconds(50);
 
-  // Until when a call may be held. `alone`: no other node can answer it either; otherwise its
-  // client has half of the time left to ask one.
+  // Returns until when a call may be held. `alone` means that no other node could answer it.
+  // Otherwise the client keeps half of its time to ask another node.
   static consensus::Instant Until(const ServerCall& call, bool alone) {
     const consensus::Duration time =
         call.deadline() == consensus::Instant::max()
@@ -39,7 +39,7 @@ class HeldCalls {
     until_[call] = until;
     order_.emplace(until, call);
   }
-  // False: it is not held.
+  // Returns false if the call is not held.
   bool Remove(ServerCall* call) {
     const auto found = until_.find(call);
     if (found == until_.end()) return false;
@@ -47,7 +47,7 @@ class HeldCalls {
     until_.erase(found);
     return true;
   }
-  // Those whose time is over, first come first; Instant::max(): all.
+  // Removes and returns the calls whose wait has ended, earliest first. Instant::max() takes all.
   std::vector<ServerCall*> Take(consensus::Instant now) {
     std::vector<ServerCall*> taken;
     while (!order_.empty() && order_.begin()->first <= now) {
@@ -56,7 +56,7 @@ class HeldCalls {
     }
     return taken;
   }
-  // When the next one's time is over; Instant::max(): there is none.
+  // Returns when the next wait ends, or Instant::max() if no call is held.
   consensus::Instant next() const {
     return order_.empty() ? consensus::Instant::max() : order_.begin()->first;
   }

@@ -173,7 +173,7 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
           }(),
           InitPorts()),
       cluster_join_(JoinSelf(), JoinPorts()),
-      way_out_(flags.storage_dir, WayOutPorts()) {
+      withdrawer_(flags.storage_dir, PromiseWithdrawerPorts()) {
   dispatch_.SetLimits(flags.calls_max, flags.call_bytes_max);
   dispatch_.SetStartSlow(
       [this](uint64_t number, const std::string& path, const absl::Cord& request) {

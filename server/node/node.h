@@ -156,7 +156,7 @@ class Node {
   void AnswerJoin(const absl::Cord& request, const std::function<void(CallResult)>& done);
 
   // ---- What operators do against the protocol's own judgement: node_operators.cc.
-  WayOut::Ports WayOutPorts();
+  PromiseWithdrawer::Ports PromiseWithdrawerPorts();
   bool StartOperatorCall(uint64_t number, const std::string& path, const absl::Cord& request);
   std::vector<InboundCallMethod> OperatorCallsOfPeers();
   void LogAudit() const;
@@ -206,7 +206,7 @@ class Node {
   LeaseThread lease_thread_;
   ClusterInit cluster_init_;
   ClusterJoin cluster_join_;
-  WayOut way_out_;
+  PromiseWithdrawer withdrawer_;
   SlowWork slow_work_;
 
   std::unique_ptr<Arrival> arrival_;  // From when the store is open.

@@ -38,8 +38,8 @@ CallResult Carry(const absl::Cord& bytes, const Handle& handle) {
 
 }  // namespace
 
-WayOut::Ports Node::WayOutPorts() {
-  WayOut::Ports ports;
+PromiseWithdrawer::Ports Node::PromiseWithdrawerPorts() {
+  PromiseWithdrawer::Ports ports;
   ports.call_peer = [](const std::string& address, const std::string& method,
                        const google::protobuf::MessageLite& request,
                        google::protobuf::MessageLite* response) {
@@ -70,10 +70,10 @@ bool Node::StartOperatorCall(uint64_t number, const std::string& path, const abs
             ? Carry<admin::v1::ListAuditRequest>(
                   request,
                   [this](const auto&) -> absl::StatusOr<admin::v1::ListAuditResponse> {
-                    return way_out_.ListAudit();
+                    return withdrawer_.ListAudit();
                   })
             : Carry<admin::v1::WithdrawPromisesRequest>(
-                  request, [this](const auto& order) { return way_out_.Withdraw(order); });
+                  request, [this](const auto& order) { return withdrawer_.Withdraw(order); });
     RunInShard([this, number, &result] { dispatch_.FinishSlow(number, result); });
   });
 }
@@ -86,7 +86,7 @@ std::vector<InboundCallMethod> Node::OperatorCallsOfPeers() {
        [this](const absl::Cord& request, const Done& done) {
          if (slow_work_.Add([this, request, done] {
                done(Carry<peer::v1::WithdrawPromisesRequest>(
-                   request, [this](const auto& order) { return way_out_.WithdrawHere(order); }));
+                   request, [this](const auto& order) { return withdrawer_.WithdrawHere(order); }));
              })) {
            return;
          }
@@ -94,7 +94,7 @@ std::vector<InboundCallMethod> Node::OperatorCallsOfPeers() {
        }});
   calls.push_back(
       {absl::StrCat(kPeerService, "ListAudit"), [this](const absl::Cord&, const Done& done) {
-         if (!slow_work_.Add([this, done] { done(ToResult(way_out_.ListAuditHere())); })) {
+         if (!slow_work_.Add([this, done] { done(ToResult(withdrawer_.ListAuditHere())); })) {
            done(ToResult(absl::UnavailableError("too much slow work waits already")));
          }
        }});

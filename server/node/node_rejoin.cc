@@ -260,7 +260,7 @@ CallResult Node::CallFront(Method method, const google::protobuf::MessageLite& r
     call.request = absl::Cord(request.SerializeAsString());
     call.deadline = now.boot + time;
     call.completion =
-        new PeerCall([answer](CallResult done) { answer->set_value(std::move(done)); });
+        new CallbackCompletion([answer](CallResult done) { answer->set_value(std::move(done)); });
     shard_.front()->Start(now, std::move(call));
   });
   // At the end of the process calls are dropped.

@@ -106,7 +106,7 @@ void Node::TryToJoin() {
     if (ready_) {
       LOG(INFO) << "this node belongs to cluster " << Manifest()->cluster_id() << " now";
     } else if (!Manifest().has_value()) {
-      Await(result.text, result.passes);
+      Await(result.text, result.transient);
     }
   }
   if (const std::string lost = cluster_init_.lost(); !lost.empty()) {
@@ -128,7 +128,7 @@ void Node::AnswerJoin(const absl::Cord& request, const std::function<void(CallRe
     call.method = Method::kJoin;
     call.request = request;
     call.deadline = now.boot + kJoinAnswerTime;
-    call.completion = new PeerCall(done);
+    call.completion = new CallbackCompletion(done);
     shard_.front()->Start(now, std::move(call));
   });
 }

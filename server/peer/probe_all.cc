@@ -1,4 +1,4 @@
-// Threads that take one address after another; see the header.
+// Implements probe_all.h with threads that each take one address after another.
 
 #include "server/peer/probe_all.h"
 

@@ -1,7 +1,7 @@
-// Asks many nodes at once who they are: after a power cut most of them may not answer, and each one
-// that does not would cost its whole timeout.
+// Asks many nodes in parallel who they are. After a power cut most of them may not answer, and
+// asking them one by one would cost a whole timeout each.
 //
-// Blocking. Thread-safe if `probe` is.
+// The functions block. They are thread-safe if the function that they are given is.
 
 #ifndef RASPUTIN_SERVER_PEER_PROBE_ALL_H_
 #define RASPUTIN_SERVER_PEER_PROBE_ALL_H_
@@ -16,9 +16,9 @@
 
 namespace rasputin::server {
 
-using Probes = std::map<std::string, peer::v1::ProbeResponse>;  // By address.
+using Probes = std::map<std::string, peer::v1::ProbeResponse>;  // The key is the address.
 
-// What those say that answer. `probe` is called once for each address, by up to 16 threads.
+// Calls `probe` once for each address, on up to 16 threads, and returns the successful answers.
 Probes ProbeAll(const std::vector<std::string>& addresses,
                 const std::function<absl::Status(const std::string& address,
                                                  peer::v1::ProbeResponse* response)>& probe);

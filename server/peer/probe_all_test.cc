@@ -1,4 +1,4 @@
-// Claims about asking many nodes at once.
+// Tests probing many nodes in parallel.
 
 #include "server/peer/probe_all.h"
 
@@ -33,7 +33,7 @@ TEST(ProbeAll, AsksEachOnceAndReturnsWhatAnswers) {
   EXPECT_TRUE(ProbeAll({}, nullptr).empty());
 }
 
-// Each waits until both are asked: one after another, neither would be answered.
+// Each probe waits until both have begun, so the test would hang if they ran one after another.
 TEST(ProbeAll, NobodyWaitsForTheSilent) {
   std::mutex mutex;
   std::condition_variable both;

@@ -1,4 +1,4 @@
-// Asking every store, and doing it at this one; see way_out.h.
+// Implements the cluster-wide and the local withdrawal of promise_withdrawer.h.
 
 #include "server/recovery/promise_withdrawer.h"
 
@@ -20,18 +20,18 @@ using storage::v1::StoreManifest;
 
 constexpr size_t kAskedByBytesMax = 200;
 constexpr size_t kAuditLinesMax = 1000;
-// Looks at the disk of this store; with pauses of some milliseconds a few seconds.
-constexpr int kLooksMax = 1000;
-// Of these, those that may be spent on a store that was heard less than half a lease ago.
-constexpr int kRefusedLooksMax = kLooksMax * 9 / 10;
+// A withdrawal is polled at most this often, which takes a few seconds.
+constexpr int kPollsMax = 1000;
+// At most this many polls are spent on a store that was heard less than half a lease ago.
+constexpr int kRefusedPollsMax = kPollsMax * 9 / 10;
 
 }  // namespace
 
-WayOut::WayOut(const std::string& storage_dir, Ports ports)
+PromiseWithdrawer::PromiseWithdrawer(const std::string& storage_dir, Ports ports)
     : audit_(storage_dir), ports_(std::move(ports)) {}
 
-absl::Status WayOut::CheckIsSilent(uint64_t store, const std::string& address,
-                                   const StoreManifest& self) const {
+absl::Status PromiseWithdrawer::CheckIsSilent(uint64_t store, const std::string& address,
+                                              const StoreManifest& self) const {
   peer::v1::ProbeResponse probe;
   const absl::Status answered =
       ports_.call_peer(address, "Probe", peer::v1::ProbeRequest(), &probe);
@@ -43,7 +43,7 @@ absl::Status WayOut::CheckIsSilent(uint64_t store, const std::string& address,
       ": it is not dead, and nothing was withdrawn; stop its process or its machine first"));
 }
 
-absl::StatusOr<admin::v1::WithdrawPromisesResponse> WayOut::Withdraw(
+absl::StatusOr<admin::v1::WithdrawPromisesResponse> PromiseWithdrawer::Withdraw(
     const admin::v1::WithdrawPromisesRequest& request) const {
   const std::optional<StoreManifest> self = ports_.manifest();
   if (!self.has_value()) return absl::FailedPreconditionError("this node has no store");
@@ -89,7 +89,7 @@ absl::StatusOr<admin::v1::WithdrawPromisesResponse> WayOut::Withdraw(
     }
     StoreWithdrawal* result = response.add_stores();
     result->set_store_id(store);
-    result->set_message(ToUtf8(status.message()));  // It may name a path.
+    result->set_message(ToUtf8(status.message()));  // A path in it may be invalid UTF-8.
     result->set_outcome(
         status.ok() ? done.withdrawn() ? admin::v1::WITHDRAWAL_OUTCOME_WITHDRAWN
                                        : admin::v1::WITHDRAWAL_OUTCOME_NOTHING_PROMISED
@@ -99,8 +99,8 @@ absl::StatusOr<admin::v1::WithdrawPromisesResponse> WayOut::Withdraw(
   return response;
 }
 
-// The trace first: what left none did not happen.
-absl::StatusOr<peer::v1::WithdrawPromisesResponse> WayOut::WithdrawHere(
+// The audit line is written first, so that no withdrawal can happen without a record.
+absl::StatusOr<peer::v1::WithdrawPromisesResponse> PromiseWithdrawer::WithdrawHere(
     const peer::v1::WithdrawPromisesRequest& request) const {
   const std::optional<StoreManifest> self = ports_.manifest();
   const uint64_t dead = request.dead_store_id();
@@ -113,8 +113,8 @@ absl::StatusOr<peer::v1::WithdrawPromisesResponse> WayOut::WithdrawHere(
   LOG(WARNING) << order;
   if (absl::Status status = audit_.Append(ports_.wall_us(), order); !status.ok()) return status;
   peer::v1::WithdrawPromisesResponse response;
-  const int refused_looks = std::min(ports_.pauses_of_half_lease, kRefusedLooksMax);
-  for (int look = 0; look < kLooksMax; ++look) {
+  const int refused_polls = std::min(ports_.pauses_of_half_lease, kRefusedPollsMax);
+  for (int poll = 0; poll < kPollsMax; ++poll) {
     const std::optional<range::Store::LeaseWithdrawal> done = ports_.withdraw(dead);
     if (!done.has_value()) return absl::UnavailableError("the store is not open");
     if (done->outcome == Withdrawal::kBegun) {
@@ -123,8 +123,8 @@ absl::StatusOr<peer::v1::WithdrawPromisesResponse> WayOut::WithdrawHere(
       continue;
     }
     const bool refused = done->outcome == Withdrawal::kRefused;
-    // It may have died just now: then half a lease later it has not asked again.
-    if (refused && look < refused_looks) {
+    // The store may have died just now. In that case the refusal ends within half a lease.
+    if (refused && poll < refused_polls) {
       ports_.pause();
       continue;
     }
@@ -150,7 +150,7 @@ absl::StatusOr<peer::v1::WithdrawPromisesResponse> WayOut::WithdrawHere(
       "the disk has not confirmed the withdrawal yet; repeat the command");
 }
 
-peer::v1::ListAuditResponse WayOut::ListAuditHere() const {
+peer::v1::ListAuditResponse PromiseWithdrawer::ListAuditHere() const {
   const std::vector<std::string> lines = audit_.Lines();
   peer::v1::ListAuditResponse response;
   const size_t first = lines.size() - std::min(lines.size(), kAuditLinesMax);
@@ -158,7 +158,7 @@ peer::v1::ListAuditResponse WayOut::ListAuditHere() const {
   return response;
 }
 
-admin::v1::ListAuditResponse WayOut::ListAudit() const {
+admin::v1::ListAuditResponse PromiseWithdrawer::ListAudit() const {
   admin::v1::ListAuditResponse response;
   const std::optional<StoreManifest> self = ports_.manifest();
   if (!self.has_value()) return response;

@@ -1,8 +1,8 @@
-// The operator's way out [S-9]: has every store that is reached withdraw what it has promised to a
-// store that was proved dead, and keeps the trace of it.
+// Makes every reachable store withdraw its lease promises to a store that an operator has proved
+// dead [S-9]. Each store records the withdrawal in its audit file, which this class also lists.
 //
-// Blocking, for the slow-work threads; knows no sockets and no leases, only its ports. Thread-safe
-// as far as they are.
+// The methods block, so they belong on background threads. The class reaches sockets and leases
+// only through its ports, and is thread-safe if they are.
 
 #ifndef RASPUTIN_SERVER_RECOVERY_PROMISE_WITHDRAWER_H_
 #define RASPUTIN_SERVER_RECOVERY_PROMISE_WITHDRAWER_H_
@@ -24,42 +24,42 @@
 
 namespace rasputin::server {
 
-class WayOut {
+class PromiseWithdrawer {
  public:
   struct Ports {
-    // A call of PeerService.`method` at another node.
+    // Calls another node.
     std::function<absl::Status(const std::string& address, const std::string& method,
                                const google::protobuf::MessageLite& request,
                                google::protobuf::MessageLite* response)>
         call_peer;
-    // The other stores on the list: id, peer address.
+    // Returns the peer addresses of the other stores, by store id.
     std::function<std::map<uint64_t, std::string>()> other_stores;
-    // At this store, see range::Store::LeaseWithdraw; nullopt: it is not open.
+    // Calls range::Store::LeaseWithdraw on the local store. Returns nullopt if that is not open.
     std::function<std::optional<range::Store::LeaseWithdrawal>(uint64_t dead_store)> withdraw;
-    // Of this store; nullopt: it is in no cluster.
+    // Returns the manifest of the local store, or nullopt if the node is in no cluster.
     std::function<std::optional<storage::v1::StoreManifest>()> manifest;
-    // Microseconds since the Unix epoch.
+    // Returns the microseconds since the Unix epoch.
     std::function<int64_t()> wall_us;
     // Waits a little for the disk.
     std::function<void()> pause;
-    // So many pauses last for half a lease: a store that is silent for as long is not refused.
+    // This many pauses last half a lease. The dead store must have been silent for that long.
     int pauses_of_half_lease = 0;
   };
 
-  WayOut(const std::string& storage_dir, Ports ports);
+  PromiseWithdrawer(const std::string& storage_dir, Ports ports);
 
-  // ClusterService.WithdrawPromises.
+  // Carries out ClusterService.WithdrawPromises, which asks every store.
   absl::StatusOr<admin::v1::WithdrawPromisesResponse> Withdraw(
       const admin::v1::WithdrawPromisesRequest& request) const;
-  // PeerService.WithdrawPromises.
+  // Carries out PeerService.WithdrawPromises, which concerns the local store only.
   absl::StatusOr<peer::v1::WithdrawPromisesResponse> WithdrawHere(
       const peer::v1::WithdrawPromisesRequest& request) const;
-  // ClusterService.ListAudit and PeerService.ListAudit: the newest lines of each store.
+  // These return the newest audit lines of all stores and of the local store.
   admin::v1::ListAuditResponse ListAudit() const;
   peer::v1::ListAuditResponse ListAuditHere() const;
 
  private:
-  // FAILED_PRECONDITION: the store answers at its address.
+  // Returns FAILED_PRECONDITION if the store answers at its address.
   absl::Status CheckIsSilent(uint64_t store, const std::string& address,
                              const storage::v1::StoreManifest& self) const;
 

@@ -1,4 +1,4 @@
-// Who is asked to withdraw, what is refused, and that nothing happens without a trace.
+// Tests which stores are asked, what is refused, and that every withdrawal is recorded.
 
 #include "server/recovery/promise_withdrawer.h"
 
@@ -26,13 +26,13 @@ using testing::SizeIs;
 
 constexpr int kPausesOfHalfLease = 3;
 
-// Store 2 of 1 to 4; store 1 is the dead one.
-class WayOutTest : public testing::Test {
+// The cluster has the stores 1 to 4. Store 2 is the local one, and store 1 is dead.
+class PromiseWithdrawerTest : public testing::Test {
  protected:
-  WayOutTest() { EXPECT_NE(mkdtemp(directory_.data()), nullptr); }
+  PromiseWithdrawerTest() { EXPECT_NE(mkdtemp(directory_.data()), nullptr); }
 
-  WayOut::Ports Ports() {
-    WayOut::Ports ports;
+  PromiseWithdrawer::Ports Ports() {
+    PromiseWithdrawer::Ports ports;
     ports.call_peer = [this](const std::string& address, const std::string& method,
                              const google::protobuf::MessageLite&,
                              google::protobuf::MessageLite* response) -> absl::Status {
@@ -74,7 +74,7 @@ class WayOutTest : public testing::Test {
     request.set_store_id(store);
     request.set_proved_dead_store_id(proved);
     request.set_asked_by("eve@desk");
-    return WayOut(directory_, Ports()).Withdraw(request);
+    return PromiseWithdrawer(directory_, Ports()).Withdraw(request);
   }
 
   std::vector<std::string> Trace() const { return AuditFile(directory_).Lines(); }
@@ -85,7 +85,7 @@ class WayOutTest : public testing::Test {
   std::vector<std::string> calls_;
 };
 
-TEST_F(WayOutTest, AsksEveryOtherStoreAndSaysWhatBecameOfIt) {
+TEST_F(PromiseWithdrawerTest, AsksEveryOtherStoreAndSaysWhatBecameOfIt) {
   const auto response = Withdraw(1, 1);
   ASSERT_TRUE(response.ok()) << response.status();
   ASSERT_EQ(response->stores_size(), 3);
@@ -97,14 +97,14 @@ TEST_F(WayOutTest, AsksEveryOtherStoreAndSaysWhatBecameOfIt) {
   EXPECT_THAT(calls_, ElementsAre("Probe s1", "WithdrawPromises s3", "WithdrawPromises s4"));
 }
 
-TEST_F(WayOutTest, LeavesATraceOfTheOrderAndOfWhatBecameOfIt) {
+TEST_F(PromiseWithdrawerTest, LeavesATraceOfTheOrderAndOfWhatBecameOfIt) {
   ASSERT_TRUE(Withdraw(1, 1).ok());
   EXPECT_THAT(Trace(), ElementsAre(HasSubstr("WITHDRAWAL ASKED FOR, of all promises to store 1, by "
                                              "eve@desk through store 2, who calls it dead"),
                                    HasSubstr("store 1 DONE: every epoch below 6")));
 }
 
-TEST_F(WayOutTest, RefusesWhereTheStoreAnswers) {
+TEST_F(PromiseWithdrawerTest, RefusesWhereTheStoreAnswers) {
   dead_answers_ = true;
   const auto response = Withdraw(1, 1);
   EXPECT_TRUE(absl::IsFailedPrecondition(response.status()));
@@ -113,7 +113,7 @@ TEST_F(WayOutTest, RefusesWhereTheStoreAnswers) {
   EXPECT_THAT(calls_, SizeIs(1));
 }
 
-TEST_F(WayOutTest, ReportsARefusalOfThisStoreAndKeepsItsTrace) {
+TEST_F(PromiseWithdrawerTest, ReportsARefusalOfThisStoreAndKeepsItsTrace) {
   outcomes_ = {Withdrawal::kRefused};
   const auto response = Withdraw(1, 1);
   ASSERT_TRUE(response.ok()) << response.status();
@@ -122,7 +122,7 @@ TEST_F(WayOutTest, ReportsARefusalOfThisStoreAndKeepsItsTrace) {
   EXPECT_THAT(Trace(), ElementsAre(HasSubstr("ASKED FOR"), HasSubstr("REFUSED, nothing happened")));
 }
 
-TEST_F(WayOutTest, WaitsHalfALeaseForAStoreThatWasHeardJustBefore) {
+TEST_F(PromiseWithdrawerTest, WaitsHalfALeaseForAStoreThatWasHeardJustBefore) {
   outcomes_ = std::deque<Withdrawal>(kPausesOfHalfLease, Withdrawal::kRefused);
   outcomes_.push_back(Withdrawal::kBegun);
   outcomes_.push_back(Withdrawal::kNothing);
@@ -130,12 +130,12 @@ TEST_F(WayOutTest, WaitsHalfALeaseForAStoreThatWasHeardJustBefore) {
   EXPECT_THAT(Trace(), ElementsAre(HasSubstr("ASKED FOR"), HasSubstr("DONE")));
 }
 
-TEST_F(WayOutTest, FindsNothingPromised) {
+TEST_F(PromiseWithdrawerTest, FindsNothingPromised) {
   outcomes_ = {Withdrawal::kNothing};
   EXPECT_EQ(Withdraw(1, 1)->stores(0).outcome(), WITHDRAWAL_OUTCOME_NOTHING_PROMISED);
 }
 
-TEST_F(WayOutTest, RefusesWithoutTheWordThatTheStoreIsDeadAndForStoresThatAreNone) {
+TEST_F(PromiseWithdrawerTest, RefusesWithoutTheWordThatTheStoreIsDeadAndForStoresThatAreNone) {
   EXPECT_TRUE(absl::IsInvalidArgument(Withdraw(1, 0).status()));
   EXPECT_TRUE(absl::IsInvalidArgument(Withdraw(1, 3).status()));
   EXPECT_TRUE(absl::IsInvalidArgument(Withdraw(0, 0).status()));
@@ -144,27 +144,27 @@ TEST_F(WayOutTest, RefusesWithoutTheWordThatTheStoreIsDeadAndForStoresThatAreNon
   EXPECT_THAT(calls_, IsEmpty());
 }
 
-TEST_F(WayOutTest, WithdrawsNothingWhereNoTraceCanBeLeft) {
+TEST_F(PromiseWithdrawerTest, WithdrawsNothingWhereNoTraceCanBeLeft) {
   directory_ = "/nowhere/at/all";
-  outcomes_.clear();  // Asking for one would be noticed.
+  outcomes_.clear();  // The local store must not be asked for an outcome.
   const auto response = Withdraw(1, 1);
   ASSERT_TRUE(response.ok()) << response.status();
   EXPECT_EQ(response->stores(0).outcome(), WITHDRAWAL_OUTCOME_NOT_REACHED);
   EXPECT_THAT(response->stores(0).message(), HasSubstr("/nowhere/at/all/AUDIT"));
 }
 
-TEST_F(WayOutTest, ListsTheTraceOfEveryStoreThatAnswers) {
+TEST_F(PromiseWithdrawerTest, ListsTheTraceOfEveryStoreThatAnswers) {
   ASSERT_TRUE(Withdraw(1, 1).ok());
-  const admin::v1::ListAuditResponse response = WayOut(directory_, Ports()).ListAudit();
+  const admin::v1::ListAuditResponse response = PromiseWithdrawer(directory_, Ports()).ListAudit();
   ASSERT_EQ(response.stores_size(), 4);
   EXPECT_FALSE(response.stores(0).reachable());
   EXPECT_EQ(response.stores(1).store_id(), 2u);
   EXPECT_THAT(response.stores(1).lines(), SizeIs(2));
 }
 
-TEST_F(WayOutTest, ALineThatIsNotUtf8DoesNotHideTheOthers) {
+TEST_F(PromiseWithdrawerTest, ALineThatIsNotUtf8DoesNotHideTheOthers) {
   std::ofstream(directory_ + "/AUDIT") << "m\xfcnchen\nsecond\n";
-  const admin::v1::ListAuditResponse response = WayOut(directory_, Ports()).ListAudit();
+  const admin::v1::ListAuditResponse response = PromiseWithdrawer(directory_, Ports()).ListAudit();
   admin::v1::ListAuditResponse read;
   ASSERT_TRUE(read.ParseFromString(response.SerializeAsString()));
   EXPECT_THAT(read.stores(1).lines(), ElementsAre("m\\xfcnchen", "second"));

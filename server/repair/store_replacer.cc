@@ -1,4 +1,4 @@
-// See the header.
+// Implements the steps of store_replacer.h with administrative calls.
 
 #include "server/repair/store_replacer.h"
 
@@ -19,7 +19,7 @@ const ReplicaDescriptor* ReplicaOn(const RangeDescriptor& range, uint64_t store)
   return nullptr;
 }
 
-bool IsCopy(const ReplicaDescriptor* replica) {
+bool IsLearner(const ReplicaDescriptor* replica) {
   return replica != nullptr && replica->role() == type::v1::REPLICA_ROLE_LEARNER;
 }
 
@@ -39,12 +39,12 @@ StoreReplacer::Step StoreReplacer::Run() {
     if (!FindRanges(&step)) return step;
   }
   if (!ranges_.empty()) return ReplaceNext();
-  return held_.empty() ? Forget() : LeaveToPlacement();
+  return already_local_.empty() ? Forget() : LeaveToPlacement();
 }
 
 bool StoreReplacer::FindRanges(Step* step) {
   const uint64_t old = stores_.front();
-  held_.clear();
+  already_local_.clear();
   admin::v1::ListRangesRequest request;
   do {
     const CallResult result = call_(Method::kListRanges, request);
@@ -57,8 +57,8 @@ bool StoreReplacer::FindRanges(Step* step) {
       const ReplicaDescriptor* there = ReplicaOn(route.range(), old);
       if (there == nullptr) continue;
       const ReplicaDescriptor* here = ReplicaOn(route.range(), own_store_);
-      const bool held = here != nullptr && !IsCopy(here) && !IsCopy(there);
-      (held ? held_ : ranges_).push_back(route.range().range_id());
+      const bool local = here != nullptr && !IsLearner(here) && !IsLearner(there);
+      (local ? already_local_ : ranges_).push_back(route.range().range_id());
     }
     request.set_from_key(page.resume_key());
   } while (!request.from_key().empty());
@@ -78,30 +78,31 @@ StoreReplacer::Step StoreReplacer::ReplaceNext() {
     return {Progress::kMore, absl::StrCat("range ", range, ": store ", own_store_,
                                           " holds what store ", stores_.front(), " held")};
   }
-  // The others need not wait for this one.
+  // The range goes to the back of the queue, so that it does not hold up the others.
   if (result.code != absl::StatusCode::kNotFound) ranges_.push_back(range);
   return {Progress::kRetry, absl::StrCat("range ", range, ": ", result.message)};
 }
 
 StoreReplacer::Step StoreReplacer::LeaveToPlacement() {
   const uint64_t old = stores_.front();
-  const std::string what = absl::StrCat(
-      "range ", held_.front(), held_.size() == 1 ? "" : " and others", ": store ", own_store_,
-      " holds a replica already, and that of store ", old, " has to go to another store");
+  const std::string what = absl::StrCat("range ", already_local_.front(),
+                                        already_local_.size() == 1 ? "" : " and others", ": store ",
+                                        own_store_, " holds a replica already, and that of store ",
+                                        old, " has to go to another store");
   admin::v1::DrainStoreRequest request;
   request.set_store_id(old);
   request.set_state(type::v1::STORE_STATE_DECOMMISSIONING);
   const CallResult result = call_(Method::kDrainStore, request);
   admin::v1::DrainStoreResponse response;
-  const bool told =
+  const bool accepted =
       result.code == absl::StatusCode::kOk && response.ParseFromString(std::string(result.body));
-  if (!told) return {Progress::kRetry, absl::StrCat(what, ": ", result.message)};
+  if (!accepted) return {Progress::kRetry, absl::StrCat(what, ": ", result.message)};
   if (response.obstacles().empty()) {
     return {Progress::kRetry, absl::StrCat(what, ", which the cluster does now")};
   }
   return {Progress::kRetry,
           absl::StrCat(what, ": ", response.obstacles(0), "; `rasputin range replicas ",
-                       held_.front(), " replace ", old, " STORE` does it")};
+                       already_local_.front(), " replace ", old, " STORE` does it")};
 }
 
 StoreReplacer::Step StoreReplacer::Forget() {

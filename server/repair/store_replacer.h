@@ -1,11 +1,12 @@
-// Replaces every replica of stores that were set aside by one on this node's store, then has the
-// old stores forgotten: what `rasputin store replace` and `store forget` do.
+// Replaces each replica of the quarantined stores by one on the local store, and then removes the
+// old stores from the cluster. `rasputin store replace` and `store forget` do the same by hand.
 //
-// A range of which this store holds a replica already would have one less: such replicas are left
-// to the placement controller, which is told that the old store is to be decommissioned.
+// A range that already has a replica on the local store would lose a replica that way. Such ranges
+// are left to the placement controller, which is told to decommission the old store.
 //
-// Each step is idempotent and chosen from what the cluster says, so that a new process goes on
-// where the last one ended. Blocking: for the slow-work threads. Not thread-safe.
+// Each step is idempotent and is chosen from the cluster's current state, so a restarted process
+// continues the work. Steps block, so they belong on a background thread. The class is not
+// thread-safe.
 
 #ifndef RASPUTIN_SERVER_REPAIR_STORE_REPLACER_H_
 #define RASPUTIN_SERVER_REPAIR_STORE_REPLACER_H_
@@ -29,34 +30,35 @@ class StoreReplacer {
 
   enum class Progress : uint8_t {
     kDone = 1,   // No store is left.
-    kMore = 2,   // Go on at once.
-    kRetry = 3,  // Not now: `text` says why.
+    kMore = 2,   // The next step can follow at once.
+    kRetry = 3,  // The step must be repeated later, and `text` says why.
   };
   struct Step {
     Progress progress = Progress::kDone;
-    std::string text;  // What was done, or what stands in the way; may be empty.
+    std::string text;  // It says what was done or what is in the way, and may be empty.
   };
 
   StoreReplacer(uint64_t own_store, std::vector<uint64_t> old_stores, Call call);
 
-  // At most one range is changed or one store forgotten.
+  // Takes one step, which changes at most one range or removes one store.
   Step Run();
   uint64_t ranges_replaced() const { return ranges_replaced_; }
 
  private:
-  // False: the call failed; `step` says how.
+  // Lists the ranges of the first old store. On failure it fills `step` and returns false.
   bool FindRanges(Step* step);
   Step ReplaceNext();
-  // For what cannot come here.
+  // Asks the placement controller to move the replicas that cannot move to the local store.
   Step LeaveToPlacement();
   Step Forget();
 
   const uint64_t own_store_;
   std::deque<uint64_t> stores_;
   const Call call_;
-  // With a replica on the first of the stores, when last asked; `held_` have one here, too.
+  // The ranges that had a replica on the first old store when they were last listed. Those in
+  // `already_local_` also have one on the local store.
   std::deque<uint64_t> ranges_;
-  std::deque<uint64_t> held_;
+  std::deque<uint64_t> already_local_;
   uint64_t ranges_replaced_ = 0;
 };
 

@@ -1,4 +1,4 @@
-// The steps of replacing a store, against a cluster that is a map.
+// Tests the steps of replacing a store against a fake cluster.
 
 #include "server/repair/store_replacer.h"
 
@@ -17,7 +17,7 @@ namespace {
 using Progress = StoreReplacer::Progress;
 
 struct FakeCluster {
-  std::map<uint64_t, std::set<uint64_t>> ranges;  // Range to its stores.
+  std::map<uint64_t, std::set<uint64_t>> ranges;  // Maps a range to its stores.
   std::set<uint64_t> stores;
   std::set<uint64_t> stuck;  // Ranges that cannot be changed at the moment.
   std::set<uint64_t> decommissioned;
@@ -40,7 +40,7 @@ struct FakeCluster {
     if (!reachable) return Refusal(absl::StatusCode::kUnavailable);
     CallResult result;
     if (method == Method::kListRanges) {
-      // One range in each page.
+      // Each page has one range.
       const auto from = As<admin::v1::ListRangesRequest>(request).from_key();
       auto at = ranges.lower_bound(from.empty() ? 0 : std::stoull(from));
       admin::v1::ListRangesResponse page;
@@ -140,12 +140,12 @@ TEST(StoreReplacer, ARangeThatIsHereAlreadyKeepsItsReplicasUntilAnotherStoreHasO
   EXPECT_EQ(cluster.ranges[2], (std::set<uint64_t>{1, 2, 4}));
   EXPECT_EQ(cluster.decommissioned, (std::set<uint64_t>{3}));
   EXPECT_EQ(cluster.stores.count(3), 1u);
-  cluster.ranges[1] = {1, 2, 4};  // By the placement controller.
+  cluster.ranges[1] = {1, 2, 4};  // The placement controller has moved the replica.
   EXPECT_GT(RunToTheEnd(&replacer), 0);
   EXPECT_EQ(cluster.stores, (std::set<uint64_t>{1, 2, 4}));
 }
 
-// A store that was damaged before it had replaced an earlier one; and an id that is not known.
+// A store was damaged before it had replaced an earlier one, and one id is unknown.
 TEST(StoreReplacer, SeveralStoresAreReplacedAndTheOwnNever) {
   FakeCluster cluster;
   cluster.ranges = {{1, {1, 2, 3}}, {2, {1, 2, 4}}, {3, {1, 2, 5}}};

@@ -1,6 +1,7 @@
-// A call that does not come from a client's stream and that the front end carries out.
+// Passes the result of a front-end call to a function. It serves calls that come from this node or
+// from a peer instead of a client.
 //
-// Deletes itself when it is answered. Done comes in the thread that is inside the shard.
+// The object deletes itself after Done, which runs in the thread that is inside the shard.
 
 #ifndef RASPUTIN_SERVER_RUNTIME_CALLBACK_COMPLETION_H_
 #define RASPUTIN_SERVER_RUNTIME_CALLBACK_COMPLETION_H_
@@ -13,9 +14,9 @@
 
 namespace rasputin::server {
 
-class PeerCall final : public CallCompletion {
+class CallbackCompletion final : public CallCompletion {
  public:
-  explicit PeerCall(std::function<void(CallResult)> done) : done_(std::move(done)) {}
+  explicit CallbackCompletion(std::function<void(CallResult)> done) : done_(std::move(done)) {}
   bool Page(absl::Cord) override { return false; }
   void Done(CallResult result) override {
     done_(std::move(result));
@@ -23,7 +24,7 @@ class PeerCall final : public CallCompletion {
   }
 
  private:
-  ~PeerCall() = default;
+  ~CallbackCompletion() = default;
   const std::function<void(CallResult)> done_;
 };
 

@@ -28,14 +28,14 @@ bool DiskWatch::Hangs(consensus::Instant now) const {
 void DiskWatch::Begin(consensus::Instant now) {
   const std::lock_guard<std::mutex> lock(mutex_);
   began_ = now;
-  told_ = false;
+  stall_logged_ = false;
 }
 
 void DiskWatch::End(consensus::Instant now) {
   consensus::Duration took{};
   {
     const std::lock_guard<std::mutex> lock(mutex_);
-    if (told_) took = now - *began_;
+    if (stall_logged_) took = now - *began_;
     began_.reset();
   }
   if (took == consensus::Duration::zero()) return;
@@ -46,8 +46,8 @@ void DiskWatch::End(consensus::Instant now) {
 void DiskWatch::Look(consensus::Instant now) {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
-    if (told_ || !Hangs(now)) return;
-    told_ = true;
+    if (stall_logged_ || !Hangs(now)) return;
+    stall_logged_ = true;
   }
   LOG(ERROR) << Trouble(now);
 }

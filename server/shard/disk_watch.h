@@ -35,7 +35,7 @@ class DiskWatch {
   const consensus::Duration limit_;
   mutable std::mutex mutex_;  // Guards the rest.
   std::optional<consensus::Instant> began_;
-  bool told_ = false;  // Of the write under way.
+  bool stall_logged_ = false;  // The warning about the current write has been logged.
 };
 
 }  // namespace rasputin::server

@@ -1,4 +1,4 @@
-// Renames and small files; see the header.
+// Implements quarantine.h with renames and small synced files.
 
 #include "server/storage/quarantine.h"
 
@@ -32,8 +32,8 @@ constexpr char kPrefix[] = "quarantined-";
 constexpr char kPartial[] = "/quarantined.partial";
 constexpr char kReplacesTitle[] = "rasputin replaces 1";
 constexpr char kNoStore[] = "unknown";
-// What belongs to the store itself. STORES stays: it says where the others are.
-constexpr const char* kOfTheStore[] = {"/log", "/state", "/INITIALIZED"};
+// These move with the store. STORES stays, because it says where the other nodes are.
+constexpr const char* kStoreFiles[] = {"/log", "/state", "/INITIALIZED"};
 constexpr mode_t kFolderMode = 0700;
 
 absl::Status Failed(const std::string& what, int error) {
@@ -70,14 +70,14 @@ absl::StatusOr<std::string> ReadAll(const std::string& path) {
   return content.str();
 }
 
-// FNV-1a, 64 bits.
+// Computes the 64-bit FNV-1a hash.
 uint64_t Checksum(absl::string_view bytes) {
   uint64_t hash = 0xcbf29ce484222325;
   for (const char byte : bytes) hash = (hash ^ static_cast<uint8_t>(byte)) * 0x100000001b3;
   return hash;
 }
 
-std::string LastLine(absl::string_view text) {
+std::string ChecksumLine(absl::string_view text) {
   return absl::StrCat("checksum ", absl::Hex(Checksum(text), absl::kZeroPad16), "\n");
 }
 
@@ -113,7 +113,7 @@ std::optional<std::string> Quarantine::Damage() const {
 absl::Status Quarantine::MarkDamaged(const std::string& reason) const {
   if (Damage().has_value()) return absl::OkStatus();
   const absl::Status written = WriteSynced(path_ + kDamaged, absl::StrCat(reason, "\n"));
-  // An empty one is a marker too.
+  // An empty file also counts as a mark.
   if (!written.ok() && !Exists(path_ + kDamaged)) return written;
   return SyncFolder(path_);
 }
@@ -125,7 +125,8 @@ absl::StatusOr<std::optional<Replacement>> Quarantine::ReadReplacement() const {
   if (!content.ok()) return content.status();
   const absl::Status damaged = absl::DataLossError(absl::StrCat(path, " is damaged"));
   const size_t last = content->rfind("checksum ");
-  if (last == std::string::npos || content->substr(last) != LastLine(content->substr(0, last))) {
+  if (last == std::string::npos ||
+      content->substr(last) != ChecksumLine(content->substr(0, last))) {
     return damaged;
   }
   std::optional<Replacement> replacement(std::in_place);
@@ -154,7 +155,7 @@ absl::Status Quarantine::WriteReplacement(const Replacement& replacement) const 
   std::string content = absl::StrCat(kReplacesTitle, "\ncluster ", replacement.cluster_id,
                                      "\ntoken ", replacement.join_token, "\n");
   for (const uint64_t store : replacement.stores) absl::StrAppend(&content, "store ", store, "\n");
-  content += LastLine(content);
+  content += ChecksumLine(content);
   const std::string path = path_ + kReplaces;
   if (absl::Status status = WriteSynced(path + ".new", content); !status.ok()) return status;
   if (rename((path + ".new").c_str(), path.c_str()) != 0) {
@@ -173,7 +174,7 @@ absl::Status Quarantine::RemoveReplacement() const {
 
 absl::Status Quarantine::NoteOpened(uint64_t store, uint64_t fresh_token) const {
   absl::StatusOr<std::optional<Replacement>> read = ReadReplacement();
-  // A damaged one gives no token to anybody.
+  // No token can be read from a damaged file, so none can be used twice.
   if (absl::IsDataLoss(read.status())) return absl::OkStatus();
   if (!read.ok()) return read.status();
   if (!read->has_value() || (*read)->Has(store)) return absl::OkStatus();
@@ -204,10 +205,10 @@ absl::StatusOr<std::string> Quarantine::SetAside(uint64_t store) const {
   if (mkdir(partial.c_str(), kFolderMode) != 0 && errno != EEXIST) {
     return Failed(absl::StrCat("make ", partial), errno);
   }
-  std::vector<std::string> names(std::begin(kOfTheStore), std::end(kOfTheStore));
+  std::vector<std::string> names(std::begin(kStoreFiles), std::end(kStoreFiles));
   names.push_back(kDamaged);
   for (const std::string& name : names) {
-    // The marker leaves when everything else has left for good.
+    // The marker moves only after all other moves are durable.
     if (name == kDamaged) {
       absl::Status status = SyncFolder(partial);
       if (status.ok()) status = SyncFolder(path_);
@@ -226,7 +227,7 @@ absl::StatusOr<std::string> Quarantine::SetAside(uint64_t store) const {
   return path;
 }
 
-bool Quarantine::IsSetAside() const { return !Exists(path_ + kOfTheStore[0]); }
+bool Quarantine::IsSetAside() const { return !Exists(path_ + kStoreFiles[0]); }
 
 std::vector<std::string> Quarantine::Kept() const {
   std::vector<std::string> names;

@@ -1,10 +1,12 @@
-// The files by which a damaged store is set aside and replaced without an operator [H-18].
+// Manages the files by which a damaged store is set aside and replaced [H-18].
 //
-// In the storage directory: DAMAGED (why the store must not be opened again), REPLACES (the stores
-// that were set aside and whose replicas are to be replaced, and how a new id is asked for), and
-// quarantined-STORE-TIME/ (what was set aside; never deleted). Every step is durable before the
-// next and may be repeated after a crash. Not responsible for deciding what is damage, nor for the
-// new store (node_rejoin.cc). Thread-safe: MarkDamaged, Damage; the rest from one thread at a time.
+// The file DAMAGED says why the store must not be opened again. The file REPLACES lists the stores
+// whose replicas are to be replaced, and the token with which the node asks for a new id. A folder
+// quarantined-STORE-TIME holds a store that was set aside; the node never deletes it. Every step is
+// durable before the next begins, and may be repeated after a crash.
+//
+// server/repair decides when to take these steps. Damage and MarkDamaged are thread-safe. The other
+// methods are for one thread at a time.
 
 #ifndef RASPUTIN_SERVER_STORAGE_QUARANTINE_H_
 #define RASPUTIN_SERVER_STORAGE_QUARANTINE_H_
@@ -19,11 +21,11 @@
 
 namespace rasputin::server {
 
-// Content of REPLACES.
+// The content of the file REPLACES.
 struct Replacement {
-  uint64_t cluster_id = 0;  // 0: not known.
+  uint64_t cluster_id = 0;  // It is 0 if the cluster is unknown.
   uint64_t join_token = 0;  // The new store asks for its id with it.
-  // Oldest first; 0: its id could not be found out. The last one may be that in use.
+  // The store ids, oldest first. An id is 0 if it is unknown. The last store may be the one in use.
   std::vector<uint64_t> stores;
 
   bool Has(uint64_t store) const;
@@ -31,40 +33,41 @@ struct Replacement {
 
 class Quarantine {
  public:
-  // So many stores are set aside at most: a disk that damages more is to be replaced.
+  // At most this many stores are set aside. A disk that damages more should be replaced.
   static constexpr size_t kKeptMax = 10;
 
-  // Of a storage directory that is there and locked.
+  // The storage directory must exist and be locked before any method is called.
   explicit Quarantine(std::string storage_dir);
 
-  // Why the store is damaged; nullopt: it is not known to be. Also an operator may put the file
-  // DAMAGED there to have the store replaced.
+  // Returns why the store is damaged, or nullopt if it is not marked. An operator may also create
+  // the file DAMAGED to have the store replaced.
   std::optional<std::string> Damage() const;
-  // Durable when it returns; the first reason stays. On a full disk an empty file is left, which
-  // says as much.
+  // Durably marks the store as damaged. An earlier reason is kept. On a full disk the file stays
+  // empty, which still counts as a mark.
   absl::Status MarkDamaged(const std::string& reason) const;
 
-  // nullopt: nothing is to be replaced. DATA_LOSS: the file is damaged.
+  // Returns nullopt if nothing is to be replaced, and DATA_LOSS if the file is damaged.
   absl::StatusOr<std::optional<Replacement>> ReadReplacement() const;
   absl::Status WriteReplacement(const Replacement& replacement) const;
   absl::Status RemoveReplacement() const;
-  // Before store `store` is opened: while others are to be replaced it is put behind them, with
-  // `fresh_token`, at its first opening only. The token that it asked for its id with would give
-  // the same id once more, to a directory that has lost what the store promised since.
+  // Must be called before `store` is opened. If REPLACES exists and does not list the store, this
+  // appends the store and switches to `fresh_token`. If the store were damaged later, the old token
+  // would obtain the same id again, for a directory that has lost the store's promises.
   absl::Status NoteOpened(uint64_t store, uint64_t fresh_token) const;
 
-  // Finishes what a crash broke off after the last file had been moved. At each start.
+  // Finishes a SetAside that a crash interrupted after the last file had moved. Each start calls
+  // it.
   absl::Status FinishSetAside() const;
-  // Moves log, state and marks of the store into a folder of its own, the file DAMAGED last: until
-  // then a restart begins here again. Returns the folder's path. `store` 0: not known.
+  // Moves the store's log, state and markers into a new folder and returns its path. The file
+  // DAMAGED moves last, so a restart before that repeats this step. `store` is 0 if it is unknown.
   absl::StatusOr<std::string> SetAside(uint64_t store) const;
 
-  // What belongs to the store has left; only the marker may still be there.
+  // Returns whether the store's log has been moved away. The file DAMAGED may still be there.
   bool IsSetAside() const;
 
-  // Folders of what was set aside, by name.
+  // Returns the sorted paths of the folders that hold quarantined stores.
   std::vector<std::string> Kept() const;
-  // Bytes of the files in a folder, and below it.
+  // Returns the total size of the files in a folder and its subfolders.
   static uint64_t BytesOf(const std::string& folder);
 
  private:
@@ -73,7 +76,7 @@ class Quarantine {
   const std::string path_;
 };
 
-// The store that a damaged log is of, by the headers of its segments; 0: none is whole.
+// Reads the store id from the segment headers of a damaged log. Returns 0 if no header is intact.
 uint64_t StoreOfSegments(const std::string& log_path);
 
 }  // namespace rasputin::server

@@ -1,4 +1,4 @@
-// Claims about what is set aside, also when the process ends at any step of it.
+// Tests setting a store aside, including a crash at each step.
 
 #include "server/storage/quarantine.h"
 
@@ -71,7 +71,7 @@ TEST_F(QuarantineTest, ATokenIsNotUsedAgainOnceItsStoreIsOpened) {
   EXPECT_FALSE(Has("REPLACES")) << "nothing is to be replaced";
   ASSERT_TRUE(quarantine_.WriteReplacement(Two()).ok());
   ASSERT_TRUE(quarantine_.NoteOpened(12, 5).ok());
-  // A second opening of the same store keeps what an attempt to replace it may have asked with.
+  // Opening the same store again keeps the token, because an attempt to rejoin may have used it.
   ASSERT_TRUE(quarantine_.NoteOpened(12, 6).ok());
   const auto read = quarantine_.ReadReplacement();
   ASSERT_TRUE(read.ok() && read->has_value());

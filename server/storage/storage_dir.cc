@@ -1,4 +1,4 @@
-// Directories, the lock and the marker file; see the header.
+// Implements storage_dir.h with POSIX calls.
 
 #include "server/storage/storage_dir.h"
 
@@ -44,7 +44,7 @@ absl::Status SyncDirectory(const std::string& path) {
   return synced ? absl::OkStatus() : Unusable(path, strerror(cause));
 }
 
-// Whether the folder holds a name that begins with `prefix`; a folder that is not there does not.
+// Returns whether the folder exists and has an entry whose name begins with `prefix`.
 bool HoldsName(const std::string& folder, absl::string_view prefix) {
   std::error_code error;
   std::filesystem::directory_iterator it(folder, error);
@@ -69,7 +69,7 @@ absl::StatusOr<std::unique_ptr<StorageDir>> StorageDir::Open(const std::string& 
         absl::StrCat("--storage-dir ", path, " is in use by another rasputind; stop it first"));
   }
   std::unique_ptr<StorageDir> directory(new StorageDir(path, fd));
-  // Names that are found may be in memory only, if a process was killed before it had synced them.
+  // A process that was killed may have left directory entries that are not durable yet.
   absl::Status synced = SyncDirectory(path);
   if (synced.ok() && made) synced = SyncDirectory(path + "/..");
   if (!synced.ok()) return synced;
@@ -106,7 +106,7 @@ absl::Status StorageDir::CheckStateIsThere() const {
 absl::Status StorageDir::PrepareState() const {
   const std::string path = state_path();
   const bool made = mkdir(path.c_str(), kFolderMode) == 0;
-  // Also of a directory that an earlier version made.
+  // The mode is also corrected on a folder that an earlier version created.
   if ((!made && errno != EEXIST) || chmod(path.c_str(), kFolderMode) != 0) {
     return Unusable(path, strerror(errno));
   }

@@ -1,9 +1,9 @@
-// The directory of a store: made, locked, and looked at before anything in it is touched.
+// Creates and locks a storage directory, and checks it before anything in it is changed.
 //
-// Layout: LOCK, AUDIT (what operators did, see server/recovery/audit_file.h), INITIALIZED (of the
-// node that initialised the cluster), STORES (where the other stores are), log/ (shared log and
-// manifest), state/ (engine). Holds the lock until destroyed. Errors are one sentence for the user.
-// Not thread-safe.
+// The directory holds LOCK, AUDIT (see server/recovery/audit_file.h), INITIALIZED (only on the node
+// that initialised the cluster), STORES (the addresses of the stores), log/ (the shared log and the
+// manifest) and state/ (the engine). The object holds the lock until it is destroyed. Each error is
+// one sentence for the user. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_STORAGE_STORAGE_DIR_H_
 #define RASPUTIN_SERVER_STORAGE_STORAGE_DIR_H_
@@ -18,30 +18,31 @@ namespace rasputin::server {
 
 class StorageDir {
  public:
-  // Makes the directory if it is missing. UNAVAILABLE: another process has it.
+  // Creates the directory if it is missing. Returns UNAVAILABLE if another process has locked it.
   static absl::StatusOr<std::unique_ptr<StorageDir>> Open(const std::string& path);
   ~StorageDir();
 
   std::string log_path() const { return path_ + "/log"; }
   std::string state_path() const { return path_ + "/state"; }
 
-  // FAILED_PRECONDITION: the store's files are there without the manifest. It is durable before
-  // any of them is made, so no crash leaves that behind. For before log_path() is made.
+  // Returns FAILED_PRECONDITION if a store's files exist without a manifest. No crash causes that,
+  // because the manifest is written first. Call it before log_path() is created.
   absl::Status CheckManifestIsThere() const;
 
-  // FAILED_PRECONDITION: the log is there and state/ is not, as if its disk were not mounted. The
-  // engine is made before the log, so no crash leaves that behind. For before state_path() is made.
+  // Returns FAILED_PRECONDITION if the log exists without state/, for example because a disk is not
+  // mounted. No crash causes that, because the engine is created before the log. Call it before
+  // state_path() is created.
   absl::Status CheckStateIsThere() const;
 
-  // Makes state_path() for its owner alone, whatever the engine would make of it.
+  // Creates state_path() and makes it accessible to its owner only.
   absl::Status PrepareState() const;
 
-  // See ClusterInit::Ports::is_complete.
+  // These read and durably set the marker that all founding stores have received their identity.
   bool IsInitializationComplete() const;
   absl::Status MarkInitializationComplete();
 
-  // Where the other stores are: an encoded storage.v1.StoreBook, replaced as a whole. Empty: none
-  // was written, or it cannot be read.
+  // These read and atomically replace the file STORES, an encoded storage.v1.StoreBook. A file that
+  // is missing or unreadable reads as an empty string.
   std::string ReadStores() const;
   absl::Status WriteStores(const std::string& book);
 

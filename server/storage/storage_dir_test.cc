@@ -1,4 +1,4 @@
-// Claims about what a directory must hold before a store may start in it.
+// Tests what a directory must hold before a store may start in it.
 
 #include "server/storage/storage_dir.h"
 
