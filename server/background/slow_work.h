@@ -1,14 +1,15 @@
-// Threads for work that may block: initialising, joining, opening a store, calls that await other
-// nodes.
+// A small thread pool for work that may block, such as initialising, joining, opening a store and
+// calling other nodes.
 //
-// Nothing that serves clients or keeps leases waits for them. Thread-safe. Work that is still
-// queued at the end is dropped.
+// The threads that serve clients or keep leases never wait for it. The class is thread-safe.
 
 #ifndef RASPUTIN_SERVER_BACKGROUND_SLOW_WORK_H_
 #define RASPUTIN_SERVER_BACKGROUND_SLOW_WORK_H_
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <cstddef>
 #include <deque>
 #include <functional>
 #include <map>
@@ -16,28 +17,33 @@
 #include <thread>
 #include <vector>
 
+#include "server/background/scheduler.h"
+
 namespace rasputin::server {
 
-class SlowWork {
+class SlowWork final : public Scheduler {
  public:
   static constexpr size_t kQueuedMax = 64;
 
   SlowWork();
-  ~SlowWork();  // Waits for what is under way.
+  // Waits for the running tasks and drops all others.
+  ~SlowWork() override;
 
-  // False: too much is queued; the work will not be done.
-  bool Add(std::function<void()> work);
-  // The same, not before `wait` has passed. Dropped at the end.
-  void AddAfter(std::chrono::milliseconds wait, std::function<void()> work);
+  bool Add(std::function<void()> work) override;
+  void AddAfter(std::chrono::milliseconds wait, std::function<void()> work) override;
+  bool shutting_down() const override { return shutting_down_; }
+  // Tells periodic work to end. The threads keep running.
+  void BeginShutdown() { shutting_down_ = true; }
 
  private:
   void Run(int number);
 
+  std::atomic<bool> shutting_down_{false};
   std::mutex mutex_;
   std::condition_variable wake_;
   std::deque<std::function<void()>> queue_;
   std::multimap<std::chrono::steady_clock::time_point, std::function<void()>> later_;
-  bool stopping_ = false;
+  bool stopping_ = false;  // The destructor has told the threads to end.
   std::vector<std::thread> threads_;
 };
 

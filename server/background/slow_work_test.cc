@@ -47,5 +47,14 @@ TEST(SlowWork, IsDroppedAtTheEndIfItIsNotDue) {
   EXPECT_FALSE(done);
 }
 
+TEST(SlowWork, StillRunsTasksDuringShutdown) {
+  std::promise<bool> seen;
+  SlowWork work;
+  EXPECT_FALSE(work.shutting_down());
+  work.BeginShutdown();
+  ASSERT_TRUE(work.Add([&] { seen.set_value(work.shutting_down()); }));
+  EXPECT_TRUE(seen.get_future().get());
+}
+
 }  // namespace
 }  // namespace rasputin::server

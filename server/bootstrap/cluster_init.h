@@ -20,21 +20,17 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "google/protobuf/message_lite.h"
 #include "rasputin/peer/v1/peer.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/bootstrap/bootstrap_plan.h"
+#include "server/peer/peer_caller.h"
 
 namespace rasputin::server {
 
 class ClusterInit {
  public:
   struct Ports {
-    // Calls another node.
-    std::function<absl::Status(const std::string& address, const std::string& method,
-                               const google::protobuf::MessageLite& request,
-                               google::protobuf::MessageLite* response)>
-        call_peer;
+    PeerServiceCaller call_peer;
     // Returns the manifest of the local store, or nullopt if the node is in no cluster.
     std::function<std::optional<storage::v1::StoreManifest>()> manifest;
     // Makes this node the store of the manifest and begins to serve it; repeating it is harmless.

@@ -10,27 +10,29 @@
 #ifndef RASPUTIN_SERVER_BOOTSTRAP_CLUSTER_JOIN_H_
 #define RASPUTIN_SERVER_BOOTSTRAP_CLUSTER_JOIN_H_
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
-#include "google/protobuf/message_lite.h"
 #include "rasputin/peer/v1/peer.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
+#include "server/peer/peer_caller.h"
 
 namespace rasputin::server {
 
 class ClusterJoin {
  public:
+  // `call_peer` should wait this long for the two methods.
+  static constexpr std::chrono::seconds kProbeTimeout{1};
+  static constexpr std::chrono::seconds kJoinTimeout{20};
+
   struct Ports {
-    // Calls another node.
-    std::function<absl::Status(const std::string& address, const std::string& method,
-                               const google::protobuf::MessageLite& request,
-                               google::protobuf::MessageLite* response)>
-        call_peer;
+    PeerServiceCaller call_peer;
     std::function<bool()> has_store;
+    // Makes this node the store of the manifest and begins to serve it.
     std::function<absl::Status(const storage::v1::StoreManifest&)> adopt;
     // Lets the node that the seed list appoints finish an initialisation that broke off.
     std::function<void()> finish_init;

@@ -13,6 +13,7 @@
 
 #include "absl/status/status.h"
 #include "rasputin/peer/v1/peer.pb.h"
+#include "server/peer/peer_caller.h"
 
 namespace rasputin::server {
 
@@ -22,6 +23,10 @@ using Probes = std::map<std::string, peer::v1::ProbeResponse>;  // The key is th
 Probes ProbeAll(const std::vector<std::string>& addresses,
                 const std::function<absl::Status(const std::string& address,
                                                  peer::v1::ProbeResponse* response)>& probe);
+
+// Calls PeerService.Probe, with a short timeout, at all addresses except `own_address`.
+Probes ProbeOthers(const PeerCaller& call_peer, std::vector<std::string> addresses,
+                   const std::string& own_address);
 
 }  // namespace rasputin::server
 

@@ -15,11 +15,11 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "google/protobuf/message_lite.h"
 #include "range/store.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
+#include "server/peer/peer_caller.h"
 #include "server/recovery/audit_file.h"
 
 namespace rasputin::server {
@@ -27,11 +27,7 @@ namespace rasputin::server {
 class PromiseWithdrawer {
  public:
   struct Ports {
-    // Calls another node.
-    std::function<absl::Status(const std::string& address, const std::string& method,
-                               const google::protobuf::MessageLite& request,
-                               google::protobuf::MessageLite* response)>
-        call_peer;
+    PeerServiceCaller call_peer;
     // Returns the peer addresses of the other stores, by store id.
     std::function<std::map<uint64_t, std::string>()> other_stores;
     // Calls range::Store::LeaseWithdraw on the local store. Returns nullopt if that is not open.

@@ -1,0 +1,75 @@
+// Defines the metrics of a store and samples them.
+
+#include "server/health/metrics_page.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "consensus/log/shared_log.h"
+#include "range/store.h"
+#include "server/clock/clock.h"
+#include "server/metrics/load_text.h"
+#include "server/runtime/shard_access.h"
+#include "server/shard/shard.h"
+
+namespace rasputin::server {
+
+void MetricsPage::AddStoreMetrics() {
+  consensus::log::SharedLog* log = runtime_->shard()->store()->log();
+  registry_->AddCounterSource("rasputin_log_syncs_total", "Syncs of the shared log.",
+                              [log] { return static_cast<double>(log->stats().syncs); });
+  registry_->AddCounterSource("rasputin_log_written_bytes_total",
+                              "Bytes written to the shared log.",
+                              [log] { return static_cast<double>(log->stats().bytes_written); });
+  registry_->AddCounterSource("rasputin_log_records_total", "Records written to the shared log.",
+                              [log] { return static_cast<double>(log->stats().records); });
+  registry_->AddGauge("rasputin_log_segments", "Segment files of the shared log.",
+                      [log] { return static_cast<double>(log->stats().segments); });
+  registry_->AddGauge("rasputin_log_live_bytes", "Bytes of the shared log that are still needed.",
+                      [log] { return static_cast<double>(log->stats().bytes_live); });
+  registry_->AddGauge(
+      "rasputin_disk_full", "1 while the disk is full, so that writes led here are refused.",
+      [this, log] { return log->OutOfSpace() || runtime_->engine()->OutOfSpace() ? 1.0 : 0.0; });
+  registry_->AddGauge("rasputin_disk_stalled",
+                      "1 while the disk has not completed a write of the log for half a lease.",
+                      [this] { return runtime_->disk_watch().Trouble(Now()).empty() ? 0.0 : 1.0; });
+  registry_->AddGauge(
+      "rasputin_shard_hung",
+      "1 while no turn of the shard has ended for half a lease although one was due.",
+      [this] { return runtime_->turn_watch().Trouble(Now()).empty() ? 0.0 : 1.0; });
+  registry_->AddGauge("rasputin_replicas", "Replicas of this store.",
+                      [this] { return static_cast<double>(replicas_.load()); });
+  registry_->AddGauge("rasputin_ranges_led", "Ranges that this store leads with a valid lease.",
+                      [this] { return static_cast<double>(ranges_led_.load()); });
+  registry_->AddCounterSource("rasputin_directory_reads_total",
+                              "Reads of the meta range by this node's front end.",
+                              [this] { return static_cast<double>(directory_reads_.load()); });
+  registry_->AddGauge("rasputin_engine_unflushed_bytes", "State that is not flushed yet.",
+                      [this] { return static_cast<double>(runtime_->engine()->UnflushedBytes()); });
+}
+
+HttpResponse MetricsPage::Render() {
+  runtime_->access()->RunWithin(ShardAccess::kPageWaitMax, [this] { Sample(); });
+  const std::lock_guard<std::mutex> lock(activity_mutex_);
+  return {200, "text/plain; version=0.0.4; charset=utf-8",
+          absl::StrCat(registry_->Render(), activity_text_)};
+}
+
+void MetricsPage::Sample() {
+  Shard* shard = runtime_->shard();
+  if (!shard->attached()) return;
+  range::Store* store = shard->store();
+  const range::ReplicaCounts counts = store->CountReplicas(ReadClocks());
+  replicas_ = counts.replicas;
+  ranges_led_ = counts.serving;
+  directory_reads_ = shard->front()->counters().directory_reads;
+  StoreActivity activity;
+  activity.total = store->TotalLoad(ReadClocks());
+  activity.ranges = store->ListLoads(ReadClocks(), kRangesShown);
+  activity.operations = store->ListOperations();
+  std::string text = RenderActivity(activity);
+  const std::lock_guard<std::mutex> lock(activity_mutex_);
+  activity_text_ = std::move(text);
+}
+
+}  // namespace rasputin::server

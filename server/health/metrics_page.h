@@ -1,0 +1,46 @@
+// Serves /metrics, and adds the metrics of an open store to the registry.
+//
+// Some figures can be read only inside the shard. If the shard is busy, the page shows their
+// previous values instead of waiting. The class is thread-safe.
+
+#ifndef RASPUTIN_SERVER_HEALTH_METRICS_PAGE_H_
+#define RASPUTIN_SERVER_HEALTH_METRICS_PAGE_H_
+
+#include <atomic>
+#include <cstdint>
+#include <mutex>
+#include <string>
+
+#include "server/http/http_server.h"
+#include "server/metrics/metrics.h"
+#include "server/runtime/store_runtime.h"
+
+namespace rasputin::server {
+
+class MetricsPage {
+ public:
+  // The registry and the runtime must outlive this object.
+  MetricsPage(MetricsRegistry* registry, StoreRuntime* runtime)
+      : registry_(registry), runtime_(runtime) {}
+
+  // Call it once, when the store is attached. The metrics refer to the store's log and engine, so
+  // the registry must not be rendered after the runtime has stopped.
+  void AddStoreMetrics();
+  HttpResponse Render();
+
+ private:
+  // Updates the fields below. It runs inside the shard.
+  void Sample();
+
+  MetricsRegistry* const registry_;
+  StoreRuntime* const runtime_;
+  std::atomic<uint64_t> replicas_{0};
+  std::atomic<uint64_t> ranges_led_{0};
+  std::atomic<uint64_t> directory_reads_{0};
+  std::mutex activity_mutex_;
+  std::string activity_text_;  // It shows the load of the store and of its busiest ranges.
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_HEALTH_METRICS_PAGE_H_

@@ -1,0 +1,58 @@
+// Decides whether the node is ready for clients, and says why if it is not. This is /readyz.
+//
+// A node is ready when its store is open, is still a member, has no current fault, and has caught
+// up with the others (server/shard/arrival.h). Any thread may call the const methods at any time.
+// They never wait for the shard, which may hang.
+
+#ifndef RASPUTIN_SERVER_HEALTH_READINESS_H_
+#define RASPUTIN_SERVER_HEALTH_READINESS_H_
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "consensus/core/types.h"
+#include "server/background/scheduler.h"
+#include "server/http/http_server.h"
+#include "server/shard/arrival.h"
+
+namespace rasputin::server {
+
+class Readiness {
+ public:
+  // Returns a sentence for the user, or an empty string if the condition does not hold.
+  using Reason = std::function<std::string()>;
+  struct Ports {
+    std::function<bool()> store_is_open;
+    Reason lost;     // The node had a store, which is damaged or gone.
+    Reason waiting;  // The node waits for its first store.
+    Reason retired;  // The store was taken off the list of stores.
+    Reason fault;    // The disk or the shard hangs, or connections are not accepted.
+    Arrival::Ports arrival;
+  };
+
+  // The scheduler must outlive this object.
+  Readiness(Scheduler* scheduler, Ports ports);
+
+  // Begins to poll whether the store has caught up. Call it once, before `store_is_open` turns
+  // true, which is what makes the result visible to other threads.
+  void WatchCatchUp(consensus::StoreId self);
+
+  HttpResponse Page() const;
+  // Returns why the node refuses calls, or an empty string if it takes them. A node that is not
+  // ready may still take calls.
+  std::string OutOfServiceText() const;
+
+ private:
+  void Poll();
+  std::string NoStoreText() const;
+  std::string NotReadyText() const;
+
+  Scheduler* const scheduler_;
+  const Ports ports_;
+  std::unique_ptr<Arrival> arrival_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_HEALTH_READINESS_H_

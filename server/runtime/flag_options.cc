@@ -1,0 +1,120 @@
+// Copies each flag to the option that it sets.
+
+#include "server/runtime/flag_options.h"
+
+#include <sys/statvfs.h>
+
+#include <algorithm>
+#include <chrono>
+
+#include "consensus/core/types.h"
+#include "range/load/split_rules.h"
+
+namespace rasputin::server {
+namespace {
+
+// The front end reads the list of stores and the range directory at these intervals.
+constexpr consensus::Duration kStoresPeriod = std::chrono::seconds(10);
+constexpr consensus::Duration kDirectoryPeriod = std::chrono::seconds(1);
+
+AutopilotOptions AutopilotOptionsOf(const Flags& flags) {
+  AutopilotOptions options;
+  options.enabled = flags.autopilot;
+  options.splits_max = static_cast<uint32_t>(flags.autopilot_splits_max);
+  options.merges_max = static_cast<uint32_t>(flags.autopilot_merges_max);
+  options.merge_rules.age_min = std::chrono::seconds(flags.merge_age_seconds);
+  options.merge_rules.observed_min =
+      std::min(options.merge_rules.observed_min, options.merge_rules.age_min);
+  return options;
+}
+
+range::SplitRules SplitRulesOf(const Flags& flags) {
+  range::SplitRules rules;
+  rules.size_bytes = flags.split_size_bytes;
+  rules.small_size_bytes = flags.split_small_size_bytes;
+  rules.requests_per_second = flags.split_requests_per_second;
+  rules.cpu_millicores = flags.split_cpu_millicores;
+  rules.read_bytes_per_second = flags.split_read_bytes_per_second;
+  rules.written_bytes_per_second = flags.split_written_bytes_per_second;
+  rules.sustained = std::chrono::seconds(flags.split_sustained_seconds);
+  rules.pause = std::chrono::seconds(flags.split_pause_seconds);
+  return rules;
+}
+
+FairOptions FairOptionsOf(const Flags& flags) {
+  FairOptions fair;
+  fair.range_requests_max = flags.range_requests_max;
+  fair.range_bytes_max = flags.range_request_bytes_max;
+  fair.collection_requests_max = flags.collection_requests_max;
+  fair.collection_bytes_max = flags.collection_request_bytes_max;
+  fair.node_requests_max = flags.node_requests_max;
+  fair.node_bytes_max = flags.node_request_bytes_max;
+  fair.wait_max = std::chrono::milliseconds(flags.queue_wait_ms_max);
+  return fair;
+}
+
+void SetPlacement(const Flags& flags, FrontOptions* front) {
+  front->placement = flags.placement;
+  range::PlacementRules& rules = front->placement_rules;
+  rules.replication_factor = static_cast<uint32_t>(flags.first_replicas);
+  rules.store_dead_after =
+      std::chrono::seconds(static_cast<int64_t>(flags.store_dead_after_seconds));
+  rules.store_suspect_after = std::min(rules.store_suspect_after, rules.store_dead_after);
+  rules.moves_max = static_cast<uint32_t>(flags.moves_max);
+  rules.moves_in_max = static_cast<uint32_t>(flags.moves_per_store_max);
+  rules.moves_out_max = static_cast<uint32_t>(flags.moves_per_store_max);
+  rules.transfers_max = static_cast<uint32_t>(flags.transfers_max);
+}
+
+// The kernel answers from memory, so this may be called inside the shard.
+DiskSpace ReadDiskSpace(const std::string& path) {
+  struct statvfs about;
+  DiskSpace space;
+  if (statvfs(path.c_str(), &about) != 0) return space;
+  space.capacity_bytes = uint64_t{about.f_blocks} * about.f_frsize;
+  space.available_bytes = uint64_t{about.f_bavail} * about.f_frsize;
+  return space;
+}
+
+}  // namespace
+
+kv::RocksOptions RocksOptionsOf(const Flags& flags, const std::string& state_path) {
+  kv::RocksOptions rocks;
+  rocks.path = state_path;
+  rocks.block_cache_bytes = flags.block_cache_bytes;
+  rocks.table_bytes = flags.table_bytes;
+  return rocks;
+}
+
+range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed) {
+  range::StoreOptions options;
+  options.lease_duration = std::chrono::milliseconds(flags.lease_duration_ms);
+  options.clock_rate_error_max = flags.clock_rate_error_max;
+  options.seed = seed;
+  options.log_segment_bytes = flags.log_segment_bytes;
+  options.log_reserve_bytes = flags.log_reserve_bytes;
+  options.log_cache_bytes = flags.log_cache_bytes;
+  options.flush_bytes = flags.flush_bytes;
+  options.log_live_bytes_max = flags.log_live_bytes_max;
+  options.split = SplitRulesOf(flags);
+  return options;
+}
+
+FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed) {
+  FrontOptions front;
+  front.seed = seed;
+  front.fair = FairOptionsOf(flags);
+  front.stores_period = kStoresPeriod;
+  front.directory_period = kDirectoryPeriod;
+  front.autopilot = AutopilotOptionsOf(flags);
+  SetPlacement(flags, &front);
+  front.disk_space = [path = flags.storage_dir] { return ReadDiskSpace(path); };
+  return front;
+}
+
+LeaseRules LeaseRulesOf(const Flags& flags) {
+  return MakeLeaseRules(std::chrono::milliseconds(flags.lease_duration_ms),
+                        flags.clock_rate_error_max);
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,27 @@
+// Translates the flags of rasputind into the options of the engine, the store and the front end.
+//
+// The functions are pure. server/flags has already checked the values.
+
+#ifndef RASPUTIN_SERVER_RUNTIME_FLAG_OPTIONS_H_
+#define RASPUTIN_SERVER_RUNTIME_FLAG_OPTIONS_H_
+
+#include <cstdint>
+#include <string>
+
+#include "kv/engine/rocks_engine.h"
+#include "range/store.h"
+#include "server/flags/flags.h"
+#include "server/routing/front_options.h"
+#include "server/shard/lease_rules.h"
+
+namespace rasputin::server {
+
+kv::RocksOptions RocksOptionsOf(const Flags& flags, const std::string& state_path);
+range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed);
+// The caller still has to fill in `own_store` and `book`.
+FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed);
+LeaseRules LeaseRulesOf(const Flags& flags);
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_RUNTIME_FLAG_OPTIONS_H_

@@ -1,0 +1,112 @@
+// Implements the options of the ports and their shutdown.
+
+#include "server/runtime/listeners.h"
+
+#include <glog/logging.h>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "consensus/core/types.h"
+#include "server/accept/descriptor_limit.h"
+#include "server/clock/clock.h"
+#include "server/peer/peer_caller.h"
+
+namespace rasputin::server {
+namespace {
+
+// Calls that are under way get this long to be answered after leaderships were handed over.
+constexpr consensus::Duration kGraceForCalls = std::chrono::milliseconds(500);
+// Connections stay open this long after their calls were cut off, so that the answers arrive.
+constexpr consensus::Duration kGraceForCutOff = std::chrono::milliseconds(250);
+// A port may take this long to close after everything on it was cancelled.
+constexpr consensus::Duration kShutdownWaitMax = std::chrono::seconds(1);
+
+PortOptions ClientPortOptions(const Flags& flags, const ConnectionShares& shares,
+                              AcceptLoop* accept_loop) {
+  PortOptions options;
+  options.host = flags.listen_host;
+  options.port = flags.cli_port;
+  options.port_flag = "--cli-port";
+  options.message_bytes_max = flags.message_bytes_max;
+  options.memory_bytes = flags.client_memory_bytes;
+  options.streams_max = flags.connection_streams_max;
+  options.accept_loop = accept_loop;
+  options.name = "clients";
+  options.connections_max = shares.clients;
+  options.connections_advice =
+      "let clients share connections, or raise --connections-max and the limit of descriptors";
+  return options;
+}
+
+PortOptions PeerPortOptions(const Flags& flags, const ConnectionShares& shares,
+                            AcceptLoop* accept_loop) {
+  PortOptions options = ClientPortOptions(flags, shares, accept_loop);
+  options.port = flags.peer_port;
+  options.port_flag = "--peer-port";
+  options.memory_bytes = flags.peer_memory_bytes;
+  options.name = "peers";
+  options.connections_max = shares.peers;
+  options.connections_advice =
+      "only nodes should reach this port; for more of them raise the limit of descriptors";
+  return options;
+}
+
+}  // namespace
+
+absl::Status Listeners::Listen(const Flags& flags, Handlers handlers) {
+  const uint64_t descriptors = RaiseDescriptorLimit();
+  const ConnectionShares shares = ShareDescriptors(descriptors, flags.connections_max);
+  const std::string shortage = DescribeShortage(descriptors, flags.connections_max);
+  if (!shortage.empty()) LOG(WARNING) << shortage;
+  absl::StatusOr<std::unique_ptr<ClientPort>> client_port = ClientPort::Listen(
+      ClientPortOptions(flags, shares, &accept_loop_), handlers.catalog->frequent(),
+      handlers.catalog->others(), handlers.client_calls);
+  if (!client_port.ok()) return client_port.status();
+  client_port_ = *std::move(client_port);
+
+  absl::StatusOr<std::unique_ptr<PeerListener>> listener =
+      PeerListener::Listen(PeerPortOptions(flags, shares, &accept_loop_),
+                           {{kReplicatePath, handlers.replication, client_port_->queue()},
+                            {kLeasesPath, handlers.leases, nullptr}},
+                           std::move(handlers.peer_calls));
+  if (!listener.ok()) return listener.status();
+  peer_listener_ = *std::move(listener);
+
+  absl::StatusOr<std::unique_ptr<HttpServer>> http =
+      HttpServer::Start(flags.listen_host, flags.http_port, std::move(handlers.pages));
+  if (!http.ok()) return http.status();
+  http_server_ = *std::move(http);
+  return absl::OkStatus();
+}
+
+void Listeners::Serve() {
+  shard_->Run([this] { client_port_->Serve(); });
+  peer_listener_->Serve();
+}
+
+// Every wait is bounded, because a call may wait for a quorum that never comes back.
+void Listeners::Stop() {
+  client_port_->BeginShutdown(kGraceForCalls + kGraceForCutOff);
+  if (!client_port_->AwaitShutdown(kGraceForCalls)) {
+    size_t cut = 0;
+    shard_->Run([this, &cut] { cut = client_port_->CutOff(); });
+    LOG(WARNING) << "cut off " << cut << " calls that had no answer "
+                 << kGraceForCalls.count() / 1000000
+                 << " ms after the end was announced, and every open stream";
+    if (!client_port_->AwaitShutdown(kShutdownWaitMax)) {
+      LOG(WARNING) << "the client port does not close; it is left to the system";
+    }
+  }
+  if (!peer_listener_->Shutdown(kShutdownWaitMax)) {
+    LOG(WARNING) << "calls of other nodes have not ended; they are left to the system";
+  }
+  http_server_.reset();
+}
+
+std::string Listeners::Trouble() const { return accept_loop_.Trouble(Now()); }
+
+}  // namespace rasputin::server

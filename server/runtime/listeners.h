@@ -1,0 +1,68 @@
+// Opens and closes the three network ports of a node: for clients, for peers and for HTTP.
+//
+// It does not poll the queues of the gRPC ports; StoreRuntime's threads do. Like the node, it is
+// not destroyed once it serves. Any thread may call Trouble. The other methods are for the thread
+// that starts and stops the node.
+
+#ifndef RASPUTIN_SERVER_RUNTIME_LISTENERS_H_
+#define RASPUTIN_SERVER_RUNTIME_LISTENERS_H_
+
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "server/accept/accept_loop.h"
+#include "server/flags/flags.h"
+#include "server/http/http_server.h"
+#include "server/metrics/metrics.h"
+#include "server/peer/peer_listener.h"
+#include "server/rpc/client_port.h"
+#include "server/rpc/event_queue.h"
+#include "server/rpc/server_call.h"
+#include "server/runtime/shard_access.h"
+#include "server/services/catalog.h"
+
+namespace rasputin::server {
+
+class Listeners {
+ public:
+  // These receive what arrives at the ports, and must live as long as the ports do.
+  struct Handlers {
+    const Catalog* catalog = nullptr;
+    CallSink* client_calls = nullptr;
+    FrameSink* replication = nullptr;
+    FrameSink* leases = nullptr;
+    std::vector<InboundCallMethod> peer_calls;
+    std::map<std::string, HttpServer::Handler> pages;
+  };
+
+  // The registry and the shard must outlive this object.
+  Listeners(MetricsRegistry* registry, ShardAccess* shard)
+      : shard_(shard), accept_loop_(registry) {}
+
+  // Binds all ports. Pages are served at once, while gRPC calls wait for Serve.
+  absl::Status Listen(const Flags& flags, Handlers handlers);
+  void Serve();
+  // Closes all ports within a bounded time, and cuts off calls that get no answer. The queues must
+  // be polled until it returns.
+  void Stop();
+
+  // The queues exist once Listen has succeeded.
+  EventQueue* client_queue() { return client_port_->queue(); }
+  EventQueue* peer_queue() { return peer_listener_->queue(); }
+  // Returns why connections are not being accepted, or an empty string.
+  std::string Trouble() const;
+
+ private:
+  ShardAccess* const shard_;
+  AcceptLoop accept_loop_;
+  std::unique_ptr<ClientPort> client_port_;
+  std::unique_ptr<PeerListener> peer_listener_;
+  std::unique_ptr<HttpServer> http_server_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_RUNTIME_LISTENERS_H_

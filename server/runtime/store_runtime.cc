@@ -1,0 +1,134 @@
+// Implements how the threads of store_runtime.h start, wake each other and stop.
+
+#include "server/runtime/store_runtime.h"
+
+#include <glog/logging.h>
+
+#include <chrono>
+#include <cstdint>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "server/clock/clock.h"
+#include "server/runtime/flag_options.h"
+
+namespace rasputin::server {
+
+StoreRuntime::StoreRuntime(const Flags& flags, MetricsRegistry* registry, Shard::Fatal fatal)
+    : storage_dir_(flags.storage_dir),
+      fatal_(std::move(fatal)),
+      recorder_(registry),
+      disk_watch_(flags.storage_dir, std::chrono::milliseconds(flags.lease_duration_ms) / 2),
+      turn_watch_(flags.storage_dir, std::chrono::milliseconds(flags.lease_duration_ms) / 2),
+      shard_(registry, &recorder_, fatal_),
+      executor_(&shard_),
+      access_(&shard_, &executor_),
+      lease_thread_(LeasePorts(), LeaseRulesOf(flags)) {}
+
+LeaseThread::Ports StoreRuntime::LeasePorts() {
+  LeaseThread::Ports ports;
+  ports.recorder = &recorder_;
+  ports.updates = [this](std::vector<consensus::lease::LeaseUpdate> updates) {
+    shard_.PostLeaseUpdates(std::move(updates));
+    executor_.Wake();
+  };
+  ports.peer_clock = [this](StoreId peer, consensus::Instant received, uint64_t wall_us) {
+    shard_.PostPeerClock(peer, received, wall_us);
+  };
+  ports.wake_log_writer = [this] { log_writer_->Wake(); };
+  ports.shard_busy_since = [this](consensus::Instant now) { return executor_.BusySince(now); };
+  ports.every_period = [this] {
+    const consensus::Instant now = Now();
+    disk_watch_.Look(now);
+    turn_watch_.Look(now, executor_.BusySince(now));
+  };
+  return ports;
+}
+
+void StoreRuntime::StartThreads(EventQueue* client_queue, EventQueue* peer_queue) {
+  executor_.Start(client_queue);
+  lease_thread_.Start(peer_queue);
+}
+
+absl::StatusOr<std::unique_ptr<range::Store>> StoreRuntime::Open(
+    const kv::RocksOptions& rocks, const range::StoreOptions& options,
+    consensus::log::SegmentDirectory* log) {
+  absl::StatusOr<std::unique_ptr<kv::Engine>> engine = kv::OpenRocksEngine(rocks);
+  if (!engine.ok()) return engine.status();
+  engine_ = *std::move(engine);
+
+  range::Ports ports;
+  ports.directory = log;
+  ports.engine = engine_.get();
+  ports.transport = &shard_;
+  ports.observer = &shard_;
+  ports.clock = &shard_;
+  absl::StatusOr<std::unique_ptr<range::Store>> opened =
+      range::Store::Open(options, ports, ReadClocks());
+  if (opened.ok()) return opened;
+  // The engine holds the lock of its folder, which the next attempt needs.
+  engine_.reset();
+  return absl::Status(opened.status().code(), absl::StrCat("--storage-dir ", storage_dir_, ": ",
+                                                           opened.status().message()));
+}
+
+void StoreRuntime::Attach(std::unique_ptr<range::Store> store, const FrontOptions& front,
+                          PeerLinks::Initial peers, Shard::Hooks hooks,
+                          const std::function<void()>& attached) {
+  range::Store* const lease_side = store.get();
+  LogWriter::Sink sink;
+  sink.durable = [this](const consensus::DualInstant& started, consensus::log::Lsn durable) {
+    OnLogDurable(started, durable);
+  };
+  sink.failed = fatal_;
+  log_writer_ = std::make_unique<LogWriter>(store->log(), &disk_watch_, std::move(sink));
+  hooks.wake_log_writer = [this] { log_writer_->Wake(); };
+  hooks.lease_peers = [this](const std::vector<StoreId>& stores) {
+    lease_thread_.SetLeasePeers(stores);
+  };
+  access_.Run([&] {
+    shard_.Attach(std::move(store), front, std::move(peers.links), std::move(hooks));
+    attached();
+  });
+  lease_thread_.Attach(lease_side, peers.lease_peers);
+}
+
+// If the shard is free, the log writer runs the turn after a sync itself, which saves a switch to
+// the executor. Otherwise the thread that is inside the shard runs it.
+void StoreRuntime::OnLogDurable(const consensus::DualInstant& started,
+                                consensus::log::Lsn durable) {
+  lease_thread_.OnLogDurable(started, durable);
+  shard_.PostDurable(durable);
+  if (shard_.RunIfFree()) executor_.WakeBefore(shard_.due());
+}
+
+void StoreRuntime::HandOverLeaderships(consensus::Duration timeout,
+                                       const std::function<void()>& before) {
+  const consensus::Instant deadline = Now() + timeout;
+  access_.Run([&] {
+    before();
+    shard_.BeginShutdown();
+  });
+  while (shard_.leads_any() && Now() < deadline) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(5));
+    access_.Run([] {});
+  }
+  if (shard_.leads_any()) LOG(WARNING) << "nobody took over in time; leaderships were given up";
+}
+
+void StoreRuntime::Stop() {
+  lease_thread_.Stop();
+  executor_.Stop();
+  if (log_writer_ != nullptr) log_writer_->Stop();
+  shard_.Run([this] { shard_.Detach(); });
+}
+
+std::string StoreRuntime::Trouble() const {
+  const std::string trouble = disk_watch_.Trouble(Now());
+  return trouble.empty() ? turn_watch_.Trouble(Now()) : trouble;
+}
+
+}  // namespace rasputin::server

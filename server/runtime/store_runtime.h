@@ -1,0 +1,93 @@
+// Owns the engine, the shard and the three threads that drive a store, and connects them. The
+// threads are the executor, the lease thread and the log writer.
+//
+// The methods that change state are called one at a time, in the order in which they are declared.
+// Open and Attach are left out if the node never gets a store. Any thread may call Trouble and the
+// accessors.
+
+#ifndef RASPUTIN_SERVER_RUNTIME_STORE_RUNTIME_H_
+#define RASPUTIN_SERVER_RUNTIME_STORE_RUNTIME_H_
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "consensus/core/types.h"
+#include "consensus/log/segment_file.h"
+#include "consensus/log/shared_log.h"
+#include "kv/engine/engine.h"
+#include "kv/engine/rocks_engine.h"
+#include "range/store.h"
+#include "server/flags/flags.h"
+#include "server/metrics/event_recorder.h"
+#include "server/metrics/metrics.h"
+#include "server/routing/front_options.h"
+#include "server/rpc/event_queue.h"
+#include "server/runtime/peer_links.h"
+#include "server/runtime/shard_access.h"
+#include "server/shard/disk_watch.h"
+#include "server/shard/executor.h"
+#include "server/shard/lease_thread.h"
+#include "server/shard/log_writer.h"
+#include "server/shard/shard.h"
+#include "server/shard/turn_watch.h"
+
+namespace rasputin::server {
+
+class StoreRuntime {
+ public:
+  // `fatal` must end the process [H-18], and is called on any thread. The registry must outlive
+  // this object.
+  StoreRuntime(const Flags& flags, MetricsRegistry* registry, Shard::Fatal fatal);
+
+  // Starts the executor and the lease thread, which poll these queues even without a store.
+  void StartThreads(EventQueue* client_queue, EventQueue* peer_queue);
+  // Opens the engine and recovers the store from `log`. After an error it may be called again.
+  absl::StatusOr<std::unique_ptr<range::Store>> Open(const kv::RocksOptions& rocks,
+                                                     const range::StoreOptions& options,
+                                                     consensus::log::SegmentDirectory* log);
+  // Starts to drive the store that Open returned. The caller sets `hooks.stores` and
+  // `hooks.greeted`. `attached` runs inside the shard before the store's first turn.
+  void Attach(std::unique_ptr<range::Store> store, const FrontOptions& front,
+              PeerLinks::Initial peers, Shard::Hooks hooks, const std::function<void()>& attached);
+  // Runs `before` inside the shard, and then hands all leaderships to other stores. Waits at most
+  // `timeout` for them to take over.
+  void HandOverLeaderships(consensus::Duration timeout, const std::function<void()>& before);
+  // Ends the threads, writes the rest of the log and closes the store.
+  void Stop();
+  // Closes the engine. Nobody may use engine() any more.
+  void CloseEngine() { engine_.reset(); }
+
+  // Returns a sentence if the disk or the shard hangs, and an empty string otherwise.
+  std::string Trouble() const;
+
+  Shard* shard() { return &shard_; }
+  ShardAccess* access() { return &access_; }
+  Executor* executor() { return &executor_; }
+  LeaseThread* lease_thread() { return &lease_thread_; }
+  // The engine exists from a successful Open until CloseEngine.
+  kv::Engine* engine() { return engine_.get(); }
+  const DiskWatch& disk_watch() const { return disk_watch_; }
+  const TurnWatch& turn_watch() const { return turn_watch_; }
+
+ private:
+  LeaseThread::Ports LeasePorts();
+  void OnLogDurable(const consensus::DualInstant& started, consensus::log::Lsn durable);
+
+  const std::string storage_dir_;
+  const Shard::Fatal fatal_;
+  EventRecorder recorder_;
+  DiskWatch disk_watch_;
+  TurnWatch turn_watch_;
+  std::unique_ptr<kv::Engine> engine_;
+  Shard shard_;
+  Executor executor_;
+  ShardAccess access_;
+  LeaseThread lease_thread_;
+  std::unique_ptr<LogWriter> log_writer_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_RUNTIME_STORE_RUNTIME_H_
