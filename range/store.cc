@@ -1,274 +1,195 @@
-// See store.h: the facade, requests and status.
+// Connects the parts of a store and runs them in order. range/README.md lists the parts.
 
 #include "range/store.h"
-
-#include <glog/logging.h>
 
 #include <algorithm>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
-#include "consensus/core/mutants.h"
-#include "range/store_impl.h"
-#include "range/types/descriptor.h"
+#include "consensus/lease/lease_table.h"
+#include "kv/engine/indexed_batch.h"
+#include "range/leases/lease_driver.h"
+#include "range/leases/lease_handover.h"
+#include "range/leases/lease_peers.h"
+#include "range/leases/lease_watcher.h"
+#include "range/lifecycle/absorbed_ranges.h"
+#include "range/lifecycle/membership_checks.h"
+#include "range/lifecycle/merge_waits.h"
+#include "range/lifecycle/removals.h"
+#include "range/lifecycle/replica_starter.h"
+#include "range/lifecycle/tombstones.h"
+#include "range/lifecycle/unknown_ranges.h"
+#include "range/load/load_book.h"
+#include "range/replica/replica.h"
+#include "range/replica/version_clock.h"
+#include "range/review/load_reviewer.h"
+#include "range/review/replica_reports.h"
+#include "range/snapshot/incoming_snapshots.h"
+#include "range/snapshot/outgoing_snapshots.h"
+#include "range/snapshot/snapshot_admission.h"
+#include "range/snapshot/snapshot_installer.h"
+#include "range/startup/manifest.h"
+#include "range/startup/store_recovery.h"
+#include "range/state/outbox.h"
+#include "range/state/replica_table.h"
+#include "range/turn/applier.h"
+#include "range/turn/effect_handler.h"
+#include "range/turn/group_runner.h"
+#include "range/turn/log_truncator.h"
+#include "range/turn/message_router.h"
+#include "range/turn/read_server.h"
+#include "range/turn/replica_timers.h"
+#include "range/turn/request_intake.h"
 
 namespace rasputin::range {
 namespace {
 
 using consensus::Instant;
-using consensus::Message;
+using consensus::log::Lsn;
+using consensus::log::Recovered;
+using consensus::log::SegmentDirectory;
+using consensus::log::SharedLog;
+using storage::v1::StoreManifest;
 
-constexpr size_t kEarlyMessagesMax = 256;
-constexpr uint64_t kEarlyBytesMax = 4 << 20;
-constexpr int kMutantReadInAnyGeneration = 33;
-
-// On a full disk a follower takes no commands, so that what is reserved lasts for votes, bindings
-// and a new leader's first entry. Accepting less than was offered is always safe: the answer
-// vouches for what was taken only.
-void LeaveOutCommands(Message* message) {
-  auto* append = std::get_if<consensus::AppendRequest>(&message->body);
-  if (append == nullptr) return;
-  const auto command = std::find_if(
-      append->entries.begin(), append->entries.end(),
-      [](const consensus::Entry& e) { return e.type == consensus::EntryType::kCommand; });
-  append->entries.erase(command, append->entries.end());
-}
-
-uint64_t PayloadBytes(const std::vector<consensus::Entry>& entries) {
-  uint64_t bytes = 0;
-  for (const consensus::Entry& entry : entries) bytes += entry.payload.size();
-  return bytes;
-}
-
-uint64_t PayloadBytes(const Message& message) {
-  if (const auto* append = std::get_if<consensus::AppendRequest>(&message.body)) {
-    return PayloadBytes(append->entries);
-  }
-  if (const auto* pulled = std::get_if<consensus::PullReply>(&message.body)) {
-    return PayloadBytes(pulled->entries);
-  }
-  return 0;
-}
-
-bool Leads(const Replica& replica) {
-  return replica.started() && replica.group().core().role() == consensus::Role::kLeader;
-}
-
-ReplicaStatus StatusOf(const Replica& replica, const ClockReading& now) {
-  ReplicaStatus status;
-  status.descriptor = replica.descriptor();
-  status.replica = replica.self();
-  status.applied = replica.applied();
-  status.leader_store = replica.LeaderStore();
-  status.approximate_bytes = replica.load.size_bytes;
-  if (!replica.started()) return status;
-  const consensus::Core& core = replica.group().core();
-  status.role = core.role();
-  status.term = core.term();
-  status.committed = core.commit_index();
-  status.last = core.last_index();
-  status.serving = core.MayServeRead(now);
-  status.members = core.ListProgress(now);
-  if (core.role() == consensus::Role::kLeader && core.LeaseEnd().boot > now.boot) {
-    status.lease_left = core.LeaseEnd().boot - now.boot;
-  }
-  return status;
-}
+// Applying wakes groups again, for example to announce a commit, so a turn has several rounds. Work
+// that remains after this many waits for the next turn, which is due at once.
+constexpr int kRoundsMax = 8;
 
 }  // namespace
 
-Replica* Store::Impl::Find(RangeId range) const {
-  auto it = replicas_.find(range);
-  return it == replicas_.end() ? nullptr : it->second.get();
+// Owns and connects the parts of a store. Each part uses only parts that are declared before it.
+class Store::Impl {
+ public:
+  Impl(const StoreOptions& options, const Ports& ports, StoreManifest manifest,
+       std::unique_ptr<SharedLog> opened_log, const Recovered& recovered, const ClockReading& now)
+      : options(options),
+        ports(ports),
+        opened_at(now),
+        manifest(std::move(manifest)),
+        log(std::move(opened_log)),
+        lease_driver(options, this->manifest, recovered, log.get(), now) {}
+
+  ReplicaContext MakeContext();
+  absl::Status Recover(Recovered recovered);
+  // Removes, replaces and starts replicas, before the groups run.
+  absl::Status RunLifecycle(const ClockReading& now);
+
+  const StoreOptions options;
+  const Ports ports;
+  const ClockReading opened_at;
+  StoreManifest manifest;  // Only Recover changes it.
+  const std::unique_ptr<SharedLog> log;
+
+  // This is the whole lease side. Everything after it belongs to the shard side.
+  LeaseDriver lease_driver;
+
+  consensus::lease::LeaseTable leases{StoreId(manifest.store_id())};
+  VersionClock versions{opened_at};
+  LoadBook loads{opened_at.boot, options.seed};
+  kv::IndexedBatch batch{ports.engine};
+  ReplicaTable replicas{MakeContext()};
+  Outbox outbox{ports.transport, &replicas, manifest};
+
+  LeasePeers peers{&replicas};
+  LeaseWatcher watcher{&leases, &replicas, opened_at};
+  LeaseHandover handover{options.lease_duration, &leases, &replicas};
+
+  Tombstones tombstones{ports.engine, &batch, log.get()};
+  MergeWaits merge_waits{&replicas};
+  UnknownRanges unknown{options.lease_duration, &replicas, &outbox};
+  MembershipChecks checks{options.lease_duration, &replicas, &outbox};
+  AbsorbedRanges absorbed{ports.engine, log.get(), &replicas, &outbox};
+  ReplicaStarter starter{&options, log.get(), &replicas, &outbox, &merge_waits, &unknown};
+  Removals removals{options.lease_duration,
+                    ports.observer,
+                    &replicas,
+                    &outbox,
+                    &peers,
+                    &tombstones,
+                    &absorbed,
+                    &starter,
+                    &unknown};
+
+  OutgoingSnapshots outgoing{&options,  ports.engine, &batch,    log.get(),
+                             &replicas, &outbox,      &absorbed, opened_at};
+  SnapshotAdmission admission{&replicas, &tombstones, &absorbed, &starter, &removals, &checks};
+  SnapshotInstaller installer{&batch,  log.get(), ports.observer, &replicas,
+                              &outbox, &peers,    &starter,       &removals};
+  IncomingSnapshots incoming{&options, ports.engine, &replicas, &outbox, &admission, &installer};
+
+  MessageRouter router{log.get(), &replicas, &outbox,  &tombstones, &absorbed,
+                       &removals, &checks,   &unknown, &incoming,   &outgoing};
+  ReplicaTimers timers{&options, &replicas};
+  LogTruncator truncator{&options,  ports.engine, log.get(), &leases,
+                         &replicas, &absorbed,    &outgoing, opened_at};
+  ReadServer reads{ports.clock, &replicas, &outbox};
+  EffectHandler effects{ports.observer, &replicas, &peers,    &absorbed, &starter,
+                        &removals,      &checks,   &incoming, &router};
+  Applier applier{ports.engine, &batch,       ports.observer, &replicas,
+                  &outbox,      &merge_waits, &truncator,     &effects};
+  GroupRunner groups{options.lease_duration,
+                     log.get(),
+                     ports.observer,
+                     &replicas,
+                     &outbox,
+                     &timers,
+                     &applier,
+                     &reads,
+                     &truncator,
+                     &outgoing};
+  RequestIntake intake{ports.observer, &versions, &applier.pacer(), &replicas, &outbox};
+
+  LoadReviewer reviewer{&options, ports.engine, log.get(), &loads, &replicas};
+};
+
+ReplicaContext Store::Impl::MakeContext() {
+  ReplicaContext context;
+  context.store = StoreId(manifest.store_id());
+  context.ports = &ports;
+  context.log = log.get();
+  context.leases = &leases;
+  context.versions = &versions;
+  context.loads = &loads;
+  context.lease_duration = options.lease_duration;
+  // The sequence starts above those of earlier processes, so that a replayed command is never taken
+  // for a new one.
+  context.next_origin_sequence = static_cast<uint64_t>(std::max<int64_t>(opened_at.wall_us, 1));
+  context.apply_entries_max = options.apply_entries_max;
+  context.scan_passes_max = options.scan_passes_max;
+  context.empty_spans = batch.empty_spans();
+  return context;
 }
 
-void Store::Impl::Step(const ClockReading& now, std::vector<Message> messages) {
-  for (Message& message : messages) {
-    if (forgotten_.count(message.from_store.value()) != 0) continue;
-    if (TakeMembershipMessage(now, message)) continue;
-    Replica* replica = Find(message.range);
-    if (replica == nullptr || !replica->started()) {
-      // Its parent's split may be on the way: kept for a while, never a reason to create it.
-      KeepEarly(std::move(message));
-      continue;
+absl::Status Store::Impl::Recover(Recovered recovered) {
+  absl::Status status =
+      RecordLongestPromise(ports.directory, lease_driver.promise_duration(), &manifest);
+  if (!status.ok()) return status;
+  StoreRecovery recovery{ports.engine, &batch,    log.get(), ports.observer, &replicas,
+                         &tombstones,  &absorbed, &starter,  &removals};
+  status = recovery.Run(opened_at, manifest, std::move(recovered));
+  if (!status.ok()) return status;
+  peers.Update();
+  lease_driver.SetPeers(peers.TakeIfChanged().value_or(std::vector<StoreId>()));
+  return absl::OkStatus();
+}
+
+absl::Status Store::Impl::RunLifecycle(const ClockReading& now) {
+  // During a stall the replicas are ahead of the engine, so their rows must not be replaced.
+  if (!applier.stalled()) {
+    std::vector<RangeId> removed;
+    if (absl::Status status = removals.Run(now, &removed); !status.ok()) return status;
+    for (const RangeId range : removed) incoming.OnLogRemoved(range);
+    if (absl::Status status = incoming.InstallComplete(now, groups.durable()); !status.ok()) {
+      return status;
     }
-    const consensus::Member* sender = replica->group().core().configuration().Find(message.from);
-    if (sender != nullptr && sender->store != message.from_store) continue;
-    if (log_->OutOfSpace()) LeaveOutCommands(&message);
-    replica->group().core().Step(now, message);
-    Wake(replica);
+    checks.SendNotices(now);
+    checks.AskPeriodically(now);
   }
-}
-
-void Store::Impl::KeepEarly(Message message) {
-  early_bytes_ += PayloadBytes(message);
-  early_.push_back(std::move(message));
-  while (early_.size() > kEarlyMessagesMax || early_bytes_ > kEarlyBytesMax) {
-    early_bytes_ -= PayloadBytes(early_.front());
-    early_.pop_front();
+  RangeId from;
+  while (const std::optional<RangeId> started = starter.StartNext(now, groups.durable(), from)) {
+    router.DeliverEarly(now, *started);
+    from = *started;
   }
-}
-
-// Everything this store knows about the keys of the request, so that a stale route heals by the
-// answer alone.
-Response Store::Impl::Mismatch(const Request& request) const {
-  Response response;
-  response.outcome = Outcome::kRangeMismatch;
-  response.message = "the request was routed by an old description of the range";
-  if (const Replica* replica = Find(request.range); replica != nullptr) {
-    response.descriptors.push_back(replica->descriptor());
-  }
-  auto it = by_start_.upper_bound(request.first_key);
-  if (it != by_start_.begin()) --it;
-  for (; it != by_start_.end(); ++it) {
-    const RangeDescriptor& descriptor = Find(it->second)->descriptor();
-    if (descriptor.start_key() > request.last_key && descriptor.start_key() > request.first_key) {
-      break;
-    }
-    if (it->second != request.range) response.descriptors.push_back(descriptor);
-    if (response.descriptors.size() >= 16) break;
-  }
-  return response;
-}
-
-void Store::Impl::Submit(const ClockReading& now, Request request) {
-  Replica* replica = Find(request.range);
-  const bool bounded =
-      request.operation != kv::Operation::kMeta && request.operation != kv::Operation::kMetaRead;
-  const bool unchecked =
-      mutants::IsOn(kMutantReadInAnyGeneration) && !kv::IsWrite(request.operation);
-  const auto fits = [&](const RangeDescriptor& descriptor) {
-    return descriptor.generation() == request.generation.value() &&
-           (!bounded || (Contains(descriptor, request.first_key) &&
-                         (request.last_key.empty() || Contains(descriptor, request.last_key))));
-  };
-  if (replica == nullptr || (!unchecked && !fits(replica->descriptor()))) {
-    answers_.push_back({request.completion, Mismatch(request)});
-    return;
-  }
-  if (pacer_.stalled() && kv::IsWrite(request.operation)) {
-    Response response;
-    response.outcome = Outcome::kOverloaded;
-    response.message = "the storage engine of the leader is stalled by compaction; retry later";
-    response.retry_after = std::max(pacer_.retry_at() - now.boot, WritePacer::kPauseMin);
-    answers_.push_back({request.completion, std::move(response)});
-    return;
-  }
-  ObserveClock(now);  // The last turn may be long ago.
-  replica->Submit(now, std::move(request), &answers_);
-  Wake(replica);
-}
-
-absl::Status Store::Impl::TransferLease(const ClockReading& now, RangeId range, StoreId target) {
-  Replica* replica = Find(range);
-  if (replica == nullptr || !replica->started()) {
-    return absl::NotFoundError(
-        absl::StrCat("this store holds no replica of range ", range.value()));
-  }
-  consensus::Core& core = replica->group().core();
-  if (core.role() != consensus::Role::kLeader) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("this store does not lead range ", range.value()));
-  }
-  if (target == id_) return absl::OkStatus();
-  for (const consensus::Member& member : core.configuration().voters) {
-    if (member.store != target) continue;
-    // Without it the range would wait for a target that does not answer until D has passed.
-    if (leases_.HeldSupportFrom(target).until.EndedForHolder(now)) {
-      return absl::FailedPreconditionError(
-          absl::StrCat("store ", target.value(), " cannot be reached by the leader (store ",
-                       id_.value(), "): nothing was changed; start it, or choose another store"));
-    }
-    if (!core.TransferLeadership(now, member.replica)) {
-      return absl::FailedPreconditionError(
-          "a handover of this range to another store is under way already; retry when it has "
-          "ended");
-    }
-    Wake(replica);
-    return absl::OkStatus();
-  }
-  return absl::FailedPreconditionError(
-      absl::StrCat("store ", target.value(), " holds no voting replica of range ", range.value()));
-}
-
-// Spreads the leaderships over the other voters; where there is none, or when a handover did not
-// succeed within D, the leader abdicates (RunTurn).
-void Store::Impl::BeginShutdown(const ClockReading& now) {
-  shutdown_abdicate_at_ = now.boot + options_.lease_duration;
-  size_t turn = 0;
-  for (auto& [range, replica] : replicas_) {
-    if (!LeadsRange(range)) continue;
-    consensus::Core& core = replica->group().core();
-    const std::vector<consensus::Member>& voters = core.configuration().voters;
-    bool handed = false;
-    for (size_t i = 0; i < voters.size() && !handed; ++i) {
-      const consensus::Member& target = voters[(turn + i) % voters.size()];
-      handed = target.replica != replica->self() && core.TransferLeadership(now, target.replica);
-    }
-    ++turn;
-    if (!handed) core.Abdicate(now);
-    Wake(replica.get());
-  }
-}
-
-void Store::Impl::AbdicateAll(const ClockReading& now) {
-  shutdown_abdicate_at_ = Instant::max();
-  for (auto& [range, replica] : replicas_) {
-    if (!LeadsRange(range)) continue;
-    replica->group().core().Abdicate(now);
-    Wake(replica.get());
-  }
-}
-
-bool Store::Impl::LeadsRange(RangeId range) const {
-  const Replica* replica = Find(range);
-  return replica != nullptr && Leads(*replica);
-}
-
-bool Store::Impl::LeadsAny() const {
-  return std::any_of(replicas_.begin(), replicas_.end(),
-                     [](const auto& entry) { return Leads(*entry.second); });
-}
-
-std::vector<ReplicaStatus> Store::Impl::ListReplicas(const ClockReading& now) const {
-  std::vector<ReplicaStatus> out;
-  for (const auto& [range, replica] : replicas_) out.push_back(StatusOf(*replica, now));
-  return out;
-}
-
-std::vector<LedRange> Store::Impl::ListLed(const ClockReading& now) const {
-  std::vector<LedRange> led;
-  for (const auto& [range, replica] : replicas_) {
-    if (!replica->started()) continue;
-    const consensus::Core& core = replica->group().core();
-    if (core.role() != consensus::Role::kLeader || !core.MayServeRead(now)) continue;
-    LedRange one;
-    one.range = range;
-    one.approximate_bytes = replica->load.size_bytes;
-    for (const consensus::MemberProgress& member : core.ListProgress(now)) {
-      if (!member.needs_snapshot) continue;
-      const auto* lagging = FindReplica(replica->descriptor(), member.id);
-      if (lagging != nullptr) one.lagging.emplace_back(lagging->store_id());
-    }
-    led.push_back(std::move(one));
-  }
-  return led;
-}
-
-std::optional<ReplicaStatus> Store::Impl::DescribeReplica(const ClockReading& now,
-                                                          RangeId range) const {
-  const Replica* replica = Find(range);
-  if (replica == nullptr) return std::nullopt;
-  return StatusOf(*replica, now);
-}
-
-ReplicaCounts Store::Impl::CountReplicas(const ClockReading& now) const {
-  ReplicaCounts counts;
-  counts.replicas = replicas_.size();
-  for (const auto& [range, replica] : replicas_) {
-    if (replica->started() && replica->group().core().MayServeRead(now)) ++counts.serving;
-  }
-  return counts;
+  return absl::OkStatus();
 }
 
 Store::Store(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -276,100 +197,168 @@ Store::~Store() = default;
 
 absl::StatusOr<std::unique_ptr<Store>> Store::Open(const StoreOptions& options, const Ports& ports,
                                                    const ClockReading& now) {
-  absl::StatusOr<storage::v1::StoreManifest> manifest = ReadManifest(ports.directory);
+  absl::StatusOr<StoreManifest> manifest = LoadManifest(ports.directory);
   if (!manifest.ok()) return manifest.status();
-  auto impl = std::make_unique<Impl>(options, ports, *std::move(manifest), now);
-  if (absl::Status status = impl->Recover(now); !status.ok()) return status;
+  Recovered recovered;
+  auto log = OpenLog(options, *manifest, ports.directory, &recovered);
+  if (!log.ok()) return log.status();
+  auto impl =
+      std::make_unique<Impl>(options, ports, *std::move(manifest), *std::move(log), recovered, now);
+  if (absl::Status status = impl->Recover(std::move(recovered)); !status.ok()) return status;
   return std::unique_ptr<Store>(new Store(std::move(impl)));
 }
 
-void Store::Step(const ClockReading& now, std::vector<Message> messages) {
-  impl_->Step(now, std::move(messages));
+absl::Status Store::RunTurn(const ClockReading& now) {
+  Impl& parts = *impl_;
+  parts.replicas.context().turn_began = now.boot;
+  parts.intake.ObserveClock(now);
+  parts.watcher.WatchWallClock(now);
+  parts.timers.WakeDue(now);
+  parts.watcher.WakeEndedLeases(now);
+  if (absl::Status status = parts.RunLifecycle(now); !status.ok()) return status;
+  parts.handover.AbdicateIfDue(now);
+  for (int round = 0; round < kRoundsMax; ++round) {
+    if (absl::Status status = parts.groups.RunAwake(now); !status.ok()) return status;
+    if (absl::Status status = parts.applier.ApplyAll(now); !status.ok()) return status;
+    if (!parts.replicas.HasAwake()) break;
+  }
+  if (absl::Status status = parts.reads.Serve(now); !status.ok()) return status;
+  if (!parts.applier.stalled()) parts.outgoing.BeginTransfers(now);
+  if (absl::Status status = parts.outgoing.PumpTransfers(now); !status.ok()) return status;
+  parts.outbox.SendMessages();
+  parts.groups.ReportEvents();
+  parts.outbox.GiveAnswers();
+  if (now.boot >= parts.truncator.NextDeadline()) return parts.truncator.Run(now);
+  return absl::OkStatus();
+}
+
+Instant Store::NextDeadline() const {
+  const Impl& parts = *impl_;
+  if (parts.replicas.HasAwake() || parts.outbox.HasAnswers()) return Instant::min();
+  const Instant at = std::min({parts.timers.NextDeadline(), parts.reads.NextDeadline(),
+                               parts.truncator.NextDeadline(), parts.watcher.NextDeadline(),
+                               parts.handover.NextDeadline(), parts.outgoing.NextDeadline()});
+  if (parts.applier.stalled()) return std::min(at, parts.applier.pacer().retry_at());
+  return std::min({at, parts.removals.NextDeadline(), parts.checks.NextDeadline(),
+                   parts.incoming.NextDeadline(parts.groups.durable())});
+}
+
+StoreCounters Store::counters() const {
+  StoreCounters counters;
+  counters.snapshots_begun = impl_->outgoing.begun_count();
+  counters.snapshots_sent = impl_->outgoing.sent_count();
+  counters.snapshot_bytes_sent = impl_->outgoing.bytes_sent();
+  counters.snapshots_installed = impl_->installer.installed_count();
+  counters.replicas_removed = impl_->removals.removed_count();
+  return counters;
+}
+
+std::vector<ReplicaStatus> Store::ListReplicas(const ClockReading& now) const {
+  std::vector<ReplicaStatus> out;
+  for (const auto& [range, replica] : impl_->replicas.all()) out.push_back(StatusOf(*replica, now));
+  return out;
+}
+
+std::optional<ReplicaStatus> Store::DescribeReplica(const ClockReading& now, RangeId range) const {
+  const Replica* replica = impl_->replicas.Find(range);
+  if (replica == nullptr) return std::nullopt;
+  return StatusOf(*replica, now);
+}
+
+// Each remaining call belongs to one part.
+
+absl::Status Store::Bootstrap(SegmentDirectory* directory, const StoreManifest& manifest) {
+  return CreateManifest(directory, manifest);
+}
+absl::StatusOr<StoreManifest> Store::ReadManifest(SegmentDirectory* directory) {
+  return LoadManifest(directory);
+}
+absl::Status Store::ForgetStores(SegmentDirectory* directory, const std::vector<StoreId>& stores) {
+  return AddForgottenStores(directory, stores);
+}
+void Store::Step(const ClockReading& now, std::vector<consensus::Message> messages) {
+  impl_->router.Step(now, std::move(messages));
 }
 void Store::Submit(const ClockReading& now, Request request) {
-  impl_->Submit(now, std::move(request));
+  impl_->intake.Submit(now, std::move(request));
 }
 void Store::OnLeaseUpdates(const ClockReading& now,
                            std::vector<consensus::lease::LeaseUpdate> updates) {
-  impl_->OnLeaseUpdates(now, std::move(updates));
+  impl_->watcher.OnUpdates(now, updates);
 }
 void Store::OnPeerClock(StoreId peer, Instant received, uint64_t wall_us) {
-  impl_->OnPeerClock(peer, received, wall_us);
+  impl_->versions.OnPeer(peer, received, wall_us);
 }
-void Store::OnLogDurable(const ClockReading& now, consensus::log::Lsn durable) {
-  impl_->OnLogDurable(now, durable);
+void Store::OnLogDurable(const ClockReading& now, Lsn durable) {
+  impl_->groups.OnLogDurable(now, durable);
 }
-absl::Status Store::RunTurn(const ClockReading& now) { return impl_->RunTurn(now); }
-Instant Store::NextDeadline() const { return impl_->NextDeadline(); }
-void Store::BeginShutdown(const ClockReading& now) { impl_->BeginShutdown(now); }
-bool Store::LeadsAny() const { return impl_->LeadsAny(); }
+void Store::BeginShutdown(const ClockReading& now) { impl_->handover.BeginShutdown(now); }
+bool Store::LeadsAny() const { return impl_->replicas.LeadsAny(); }
 absl::Status Store::TransferLease(const ClockReading& now, RangeId range, StoreId target) {
-  return impl_->TransferLease(now, range, target);
+  return impl_->handover.TransferLease(now, range, target);
 }
 absl::Status Store::ChangeReplicas(const ClockReading& now, RangeId range, Generation generation,
                                    const ReplicaChange& change, Completion* completion) {
-  return impl_->ChangeReplicas(now, range, generation, change, completion);
+  return impl_->intake.ChangeReplicas(now, range, generation, change, completion);
 }
 std::optional<storage::v1::AbsorbedRange> Store::FindAbsorbed(RangeId range) const {
-  return impl_->FindAbsorbed(range);
+  return impl_->absorbed.Find(range);
 }
 std::vector<RangeReview> Store::ReviewRanges(const ClockReading& now, const ReviewOptions& options,
                                              bool* more) {
-  return impl_->ReviewRanges(now, options, more);
+  return impl_->reviewer.ReviewRanges(now, options, more);
 }
 std::optional<RangeReview> Store::DescribeLoad(const ClockReading& now, RangeId range,
                                                bool briefly) {
-  return impl_->DescribeLoad(now, range, briefly);
+  return impl_->reviewer.DescribeLoad(now, range, briefly);
 }
 void Store::CarryLoad(const ClockReading& now, const RangeDescriptor& merged,
                       const type::v1::RangeLoad& before) {
-  impl_->CarryLoad(now, merged, before);
+  impl_->reviewer.CarryLoad(now, merged, before);
 }
 std::vector<type::v1::RangeLoad> Store::ListLoads(const ClockReading& now, size_t max) {
-  return impl_->ListLoads(now, max);
+  return impl_->reviewer.ListLoads(now, max);
 }
-type::v1::RangeLoad Store::TotalLoad(const ClockReading& now) { return impl_->TotalLoad(now); }
+type::v1::RangeLoad Store::TotalLoad(const ClockReading& now) {
+  return impl_->reviewer.TotalLoad(now);
+}
 std::vector<type::v1::OperationLoad> Store::ListOperations() const {
-  return impl_->ListOperations();
+  return impl_->loads.histograms().Export();
 }
 void Store::OnTurnCpu(const ClockReading& now, consensus::Duration cpu) {
-  impl_->OnTurnCpu(now, cpu);
+  impl_->reviewer.OnTurnCpu(now, cpu);
 }
-std::optional<std::vector<StoreId>> Store::TakeLeasePeers() { return impl_->TakeLeasePeers(); }
-bool Store::SharesRangeWith(StoreId store) const { return impl_->SharesRangeWith(store); }
-StoreCounters Store::counters() const { return impl_->counters(); }
-std::vector<ReplicaStatus> Store::ListReplicas(const ClockReading& now) const {
-  return impl_->ListReplicas(now);
+std::optional<std::vector<StoreId>> Store::TakeLeasePeers() { return impl_->peers.TakeIfChanged(); }
+bool Store::SharesRangeWith(StoreId store) const { return impl_->peers.SharesRangeWith(store); }
+std::vector<LedRange> Store::ListLed(const ClockReading& now) const {
+  return ListLedRanges(impl_->replicas, now);
 }
-std::vector<LedRange> Store::ListLed(const ClockReading& now) const { return impl_->ListLed(now); }
-
 std::vector<StoreId> Store::ListSupporting(const ClockReading& now) const {
-  return impl_->ListSupporting(now);
-}
-std::optional<ReplicaStatus> Store::DescribeReplica(const ClockReading& now, RangeId range) const {
-  return impl_->DescribeReplica(now, range);
+  return impl_->watcher.ListSupporting(now);
 }
 ReplicaCounts Store::CountReplicas(const ClockReading& now) const {
-  return impl_->CountReplicas(now);
+  return CountsOf(impl_->replicas, now);
 }
-const storage::v1::StoreManifest& Store::manifest() const { return impl_->manifest(); }
-void Store::SetLeasePeers(const std::vector<StoreId>& peers) { impl_->SetLeasePeers(peers); }
-void Store::LeaseTick(const ClockReading& now) { impl_->LeaseTick(now); }
+const StoreManifest& Store::manifest() const { return impl_->manifest; }
+void Store::SetLeasePeers(const std::vector<StoreId>& peers) {
+  impl_->lease_driver.SetPeers(peers);
+}
+void Store::LeaseTick(const ClockReading& now) { impl_->lease_driver.Tick(now); }
 void Store::LeaseStep(const ClockReading& now, const consensus::lease::LeaseMessage& message) {
-  impl_->LeaseStep(now, message);
+  impl_->lease_driver.Step(now, message);
 }
 void Store::SetLeaseShardBusySince(std::optional<Instant> since) {
-  impl_->SetLeaseShardBusySince(since);
+  impl_->lease_driver.SetShardBusySince(since);
 }
 Store::LeaseWithdrawal Store::LeaseWithdraw(const ClockReading& now, StoreId peer) {
-  return impl_->LeaseWithdraw(now, peer);
+  return impl_->lease_driver.Withdraw(now, peer);
 }
 void Store::LeaseLogDurable(const ClockReading& now, const consensus::DualInstant& started,
-                            consensus::log::Lsn durable) {
-  impl_->LeaseLogDurable(now, started, durable);
+                            Lsn durable) {
+  impl_->lease_driver.OnLogDurable(now, started, durable);
 }
-Store::LeaseOutput Store::TakeLeaseOutput() { return impl_->TakeLeaseOutput(); }
-Instant Store::NextLeaseDeadline() const { return impl_->NextLeaseDeadline(); }
-consensus::log::SharedLog* Store::log() { return impl_->log(); }
+Store::LeaseOutput Store::TakeLeaseOutput() { return impl_->lease_driver.TakeOutput(); }
+Instant Store::NextLeaseDeadline() const { return impl_->lease_driver.NextDeadline(); }
+SharedLog* Store::log() { return impl_->log.get(); }
 
 }  // namespace rasputin::range

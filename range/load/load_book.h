@@ -3,7 +3,7 @@
 //
 // A request costs one pointer and a few additions; nothing is looked up. Which ranges have a meter
 // is remembered here, the meters belong to the replicas. Deterministic; not thread-safe. Not
-// responsible for sizes nor verdicts (store_load.cc, split_decider.h).
+// responsible for sizes nor verdicts (LoadReviewer, split_decider.h).
 
 #ifndef RASPUTIN_RANGE_LOAD_LOAD_BOOK_H_
 #define RASPUTIN_RANGE_LOAD_LOAD_BOOK_H_

@@ -1,7 +1,7 @@
 // Whether a range should be split, and where.
 //
 // Pure: measurements and thresholds are arguments. Not responsible for measuring (load_book.h,
-// store_load.cc) nor for carrying anything out (the front end).
+// LoadReviewer) nor for carrying anything out (the front end).
 
 #ifndef RASPUTIN_RANGE_LOAD_SPLIT_DECIDER_H_
 #define RASPUTIN_RANGE_LOAD_SPLIT_DECIDER_H_

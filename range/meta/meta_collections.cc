@@ -49,11 +49,11 @@ kv::Outcome NoSuchId(uint64_t collection_id) {
 }
 
 absl::StatusOr<std::optional<Collection>> LoadCollectionByName(const std::string& name,
-                                                               const kv::IndexedBatch& turn) {
-  absl::StatusOr<std::optional<std::string>> id = turn.Get(NameRow(View(name)));
+                                                               const kv::IndexedBatch& batch) {
+  absl::StatusOr<std::optional<std::string>> id = batch.Get(NameRow(View(name)));
   if (!id.ok()) return id.status();
   if (!id->has_value()) return std::optional<Collection>();
-  return Load<Collection>(Row(absl::StrCat("c", **id)), turn);
+  return Load<Collection>(Row(absl::StrCat("c", **id)), batch);
 }
 
 }  // namespace
@@ -98,14 +98,14 @@ std::string WhatIsWrongWith(const CollectionOptions& options) {
   return "";
 }
 
-absl::Status PutCollection(const Collection& collection, kv::IndexedBatch* turn) {
-  turn->Put(CollectionRow(collection.id()), Serialize(collection));
-  turn->Put(NameRow(View(collection.name())), CollectionPrefix(collection.id()));
-  return NoteCollection(collection.id(), turn);
+absl::Status PutCollection(const Collection& collection, kv::IndexedBatch* batch) {
+  batch->Put(CollectionRow(collection.id()), Serialize(collection));
+  batch->Put(NameRow(View(collection.name())), CollectionPrefix(collection.id()));
+  return NoteCollection(collection.id(), batch);
 }
 
 absl::StatusOr<kv::Outcome> CreateCollection(const Collection& wanted, uint64_t* next_id,
-                                             kv::IndexedBatch* turn) {
+                                             kv::IndexedBatch* batch) {
   if (!IsCollectionName(wanted.name())) {
     return Refusal(
         kv::OutcomeCode::kInvalidArgument,
@@ -118,7 +118,7 @@ absl::StatusOr<kv::Outcome> CreateCollection(const Collection& wanted, uint64_t*
   if (std::string wrong = WhatIsWrongWith(wanted.options()); !wrong.empty()) {
     return Refusal(kv::OutcomeCode::kInvalidArgument, std::move(wrong));
   }
-  absl::StatusOr<std::optional<Collection>> old = LoadCollectionByName(wanted.name(), *turn);
+  absl::StatusOr<std::optional<Collection>> old = LoadCollectionByName(wanted.name(), *batch);
   if (!old.ok()) return old.status();
   if (old->has_value()) {
     // The answer carries what is there, so that a creation that broke off can be finished.
@@ -134,63 +134,63 @@ absl::StatusOr<kv::Outcome> CreateCollection(const Collection& wanted, uint64_t*
   collection.set_id((*next_id)++);
   collection.set_ready(false);
   collection.set_dropping(false);
-  if (absl::Status status = PutCollection(collection, turn); !status.ok()) return status;
+  if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;
   return Answer(collection);
 }
 
-absl::StatusOr<kv::Outcome> MarkReady(uint64_t collection_id, kv::IndexedBatch* turn) {
+absl::StatusOr<kv::Outcome> MarkReady(uint64_t collection_id, kv::IndexedBatch* batch) {
   absl::StatusOr<std::optional<Collection>> found =
-      Load<Collection>(CollectionRow(collection_id), *turn);
+      Load<Collection>(CollectionRow(collection_id), *batch);
   if (!found.ok()) return found.status();
   if (!found->has_value()) return NoSuchId(collection_id);
   Collection collection = **found;
-  // Its range came too late: whoever drops it may have found none.
+  // The range was created too late: the drop may have missed it, so its creator must drop it.
   if (collection.dropping()) return NoSuchId(collection_id);
   if (!collection.ready()) {
     collection.set_ready(true);
-    if (absl::Status status = PutCollection(collection, turn); !status.ok()) return status;
+    if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;
   }
   return Answer(collection);
 }
 
 absl::StatusOr<kv::Outcome> UpdateCollection(const storage::v1::UpdateCollection& command,
-                                             kv::IndexedBatch* turn) {
+                                             kv::IndexedBatch* batch) {
   if (std::string wrong = WhatIsWrongWith(command.options()); !wrong.empty()) {
     return Refusal(kv::OutcomeCode::kInvalidArgument, std::move(wrong));
   }
   absl::StatusOr<std::optional<Collection>> found =
-      Load<Collection>(CollectionRow(command.collection_id()), *turn);
+      Load<Collection>(CollectionRow(command.collection_id()), *batch);
   if (!found.ok()) return found.status();
   if (!found->has_value() || (*found)->dropping()) return NoSuchId(command.collection_id());
   Collection collection = **found;
   *collection.mutable_options() = command.options();
   if (Serialize(collection) != Serialize(**found)) {
-    if (absl::Status status = PutCollection(collection, turn); !status.ok()) return status;
+    if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;
   }
   return Answer(collection);
 }
 
-absl::StatusOr<kv::Outcome> DropCollection(uint64_t collection_id, kv::IndexedBatch* turn) {
+absl::StatusOr<kv::Outcome> DropCollection(uint64_t collection_id, kv::IndexedBatch* batch) {
   if (collection_id == kMetaCollectionId || collection_id == kDefaultCollectionId) {
     return Refusal(kv::OutcomeCode::kFailedPrecondition,
                    "this collection belongs to the cluster and cannot be dropped");
   }
   absl::StatusOr<std::optional<Collection>> found =
-      Load<Collection>(CollectionRow(collection_id), *turn);
+      Load<Collection>(CollectionRow(collection_id), *batch);
   if (!found.ok()) return found.status();
   if (!found->has_value()) return NoSuchId(collection_id);
   Collection collection = **found;
   if (!collection.dropping()) {
     collection.set_dropping(true);
-    if (absl::Status status = PutCollection(collection, turn); !status.ok()) return status;
+    if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;
   }
   return Answer(collection);
 }
 
 absl::StatusOr<kv::Outcome> RemoveCollection(uint64_t collection_id, uint64_t next_id,
-                                             kv::IndexedBatch* turn) {
+                                             kv::IndexedBatch* batch) {
   absl::StatusOr<std::optional<Collection>> found =
-      Load<Collection>(CollectionRow(collection_id), *turn);
+      Load<Collection>(CollectionRow(collection_id), *batch);
   if (!found.ok()) return found.status();
   if (!found->has_value()) {
     return collection_id < next_id ? absl::StatusOr<kv::Outcome>(Done(MetaResult()))
@@ -200,9 +200,9 @@ absl::StatusOr<kv::Outcome> RemoveCollection(uint64_t collection_id, uint64_t ne
     return Refusal(kv::OutcomeCode::kFailedPrecondition,
                    absl::StrCat("collection ", collection_id, " is not being dropped"));
   }
-  turn->Delete(CollectionRow(collection_id));
-  turn->Delete(NameRow(View((*found)->name())));
-  if (absl::Status status = NoteCollection(collection_id, turn); !status.ok()) return status;
+  batch->Delete(CollectionRow(collection_id));
+  batch->Delete(NameRow(View((*found)->name())));
+  if (absl::Status status = NoteCollection(collection_id, batch); !status.ok()) return status;
   return Done(MetaResult());
 }
 

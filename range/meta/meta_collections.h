@@ -1,8 +1,7 @@
-// Collections within the meta range: created, marked ready, changed, dropped, found by name or id.
+// Creates, changes, drops and finds the rows of collections in the meta range.
 //
-// Every command may be repeated and changes nothing then. Ids come from the allocator and are never
-// reused, names are free again once a dropped collection was removed. Deterministic. Not
-// thread-safe. Not responsible for the ranges of a collection.
+// Repeating a command changes nothing. Ids are never reused, but a name is free again once
+// its collection is removed. The functions are deterministic and leave a collection's ranges alone.
 
 #ifndef RASPUTIN_RANGE_META_META_COLLECTIONS_H_
 #define RASPUTIN_RANGE_META_META_COLLECTIONS_H_
@@ -28,24 +27,25 @@ inline constexpr uint64_t kThresholdMax = uint64_t{1} << 40;
 inline constexpr int kRequiredLabelsMax = 16;
 inline constexpr size_t kLabelBytesMax = 64;
 
-// What is wrong with the options, for the user; empty: nothing.
+// Returns a message for the user if the options are invalid, or else an empty string.
 std::string WhatIsWrongWith(const type::v1::CollectionOptions& options);
 
 // Writes a collection's rows and enters them into the feed of changes.
-absl::Status PutCollection(const type::v1::Collection& collection, kv::IndexedBatch* turn);
-// Takes an id from the allocator that `next_id` stands for, if the name is new: then it is raised.
+absl::Status PutCollection(const type::v1::Collection& collection, kv::IndexedBatch* batch);
+// If the name is new, gives the collection the id `*next_id` and increments that counter.
 absl::StatusOr<kv::Outcome> CreateCollection(const type::v1::Collection& wanted, uint64_t* next_id,
-                                             kv::IndexedBatch* turn);
-absl::StatusOr<kv::Outcome> MarkReady(uint64_t collection_id, kv::IndexedBatch* turn);
+                                             kv::IndexedBatch* batch);
+absl::StatusOr<kv::Outcome> MarkReady(uint64_t collection_id, kv::IndexedBatch* batch);
 absl::StatusOr<kv::Outcome> UpdateCollection(const storage::v1::UpdateCollection& command,
-                                             kv::IndexedBatch* turn);
-// From here on nothing of it is served by whoever reads this. The meta range's and `default` stay.
-absl::StatusOr<kv::Outcome> DropCollection(uint64_t collection_id, kv::IndexedBatch* turn);
-// `next_id`: the allocator's; below it a collection that is not there was removed before.
+                                             kv::IndexedBatch* batch);
+// Marks the collection as dropping, so that nodes stop serving it. The meta collection and
+// `default` cannot be dropped.
+absl::StatusOr<kv::Outcome> DropCollection(uint64_t collection_id, kv::IndexedBatch* batch);
+// `next_id` is the allocator's counter. A missing collection with a lower id was already removed.
 absl::StatusOr<kv::Outcome> RemoveCollection(uint64_t collection_id, uint64_t next_id,
-                                             kv::IndexedBatch* turn);
+                                             kv::IndexedBatch* batch);
 
-// MetaQuery.collection_name and collection_id: at most one.
+// Answers a query by name or id with at most one collection.
 absl::Status QueryCollection(const storage::v1::MetaQuery& query, const kv::Engine& engine,
                              storage::v1::MetaQueryResult* result);
 

@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "consensus/core/mutants.h"
 #include "range/meta/meta_rows.h"
 
 namespace rasputin::range::meta {
@@ -16,16 +15,13 @@ namespace {
 
 using storage::v1::MetaQueryResult;
 
-constexpr int kMutantStaleDescriptor = 44;
-constexpr int kMutantAbsorbedPutBack = 90;
-
 // Kinds of items in the feed.
 constexpr char kRange = 'r';
 constexpr char kCollection = 'c';
 constexpr char kStore = 's';
 
 std::string RangeIdRow(uint64_t id) { return IdRow('d', id); }
-// Ranges by end key; the end of the keyspace sorts behind every collection id below 2^63.
+// These rows sort ranges by end key. The keyspace's end follows every collection id below 2^63.
 std::string RangeEndRow(absl::string_view end_key) {
   return Row(absl::StrCat("r", end_key.empty() ? absl::string_view("\xff") : end_key));
 }
@@ -37,30 +33,30 @@ std::string ItemRow(char kind, uint64_t id) {
   return Row(absl::StrCat("w", absl::string_view(&kind, 1), CollectionPrefix(id)));
 }
 
-void WriteRows(const RangeDescriptor& descriptor, kv::IndexedBatch* turn) {
+void WriteRows(const RangeDescriptor& descriptor, kv::IndexedBatch* batch) {
   const std::string value = descriptor.SerializeAsString();
-  turn->Put(RangeIdRow(descriptor.range_id()), value);
-  turn->Put(RangeEndRow(View(descriptor.end_key())), value);
+  batch->Put(RangeIdRow(descriptor.range_id()), value);
+  batch->Put(RangeEndRow(View(descriptor.end_key())), value);
 }
 
 // The row by end key is left alone if another range has it: an earlier version let them overlap.
-absl::Status DeleteRows(const RangeDescriptor& descriptor, kv::IndexedBatch* turn) {
-  turn->Delete(RangeIdRow(descriptor.range_id()));
+absl::Status DeleteRows(const RangeDescriptor& descriptor, kv::IndexedBatch* batch) {
+  batch->Delete(RangeIdRow(descriptor.range_id()));
   const std::string row = RangeEndRow(View(descriptor.end_key()));
-  absl::StatusOr<std::optional<RangeDescriptor>> holder = Load<RangeDescriptor>(row, *turn);
+  absl::StatusOr<std::optional<RangeDescriptor>> holder = Load<RangeDescriptor>(row, *batch);
   if (!holder.ok()) return holder.status();
-  if (holder->has_value() && (*holder)->range_id() == descriptor.range_id()) turn->Delete(row);
+  if (holder->has_value() && (*holder)->range_id() == descriptor.range_id()) batch->Delete(row);
   return absl::OkStatus();
 }
 
 // ---- The feed.
 
-// Row 'u'. A directory of an earlier version has none: everything in it counts as change 1.
+// The content of row 'u'. An older directory lacks the row, and all of it counts as change 1.
 struct Feed {
   uint64_t last = 1;  // The newest change number.
-  // Changes after this one are all told; a reader that has less reads everything.
+  // The feed is complete after this number. A reader that is further behind reads everything.
   uint64_t floor = 1;
-  uint64_t gone = 0;  // Rows 'g'.
+  uint64_t gone = 0;  // Counts the 'g' rows.
 };
 
 Feed DecodeFeed(const std::optional<std::string>& value) {
@@ -74,107 +70,105 @@ Feed DecodeFeed(const std::optional<std::string>& value) {
   return feed;
 }
 
-absl::StatusOr<Feed> LoadFeed(const kv::IndexedBatch& turn) {
-  absl::StatusOr<std::optional<std::string>> value = turn.Get(Row("u"));
+absl::StatusOr<Feed> LoadFeed(const kv::IndexedBatch& batch) {
+  absl::StatusOr<std::optional<std::string>> value = batch.Get(Row("u"));
   if (!value.ok()) return value.status();
   return DecodeFeed(*value);
 }
 
-void StoreFeed(const Feed& feed, kv::IndexedBatch* turn) {
-  turn->Put(Row("u"), absl::StrCat(CollectionPrefix(feed.last), CollectionPrefix(feed.floor),
-                                   CollectionPrefix(feed.gone)));
+void StoreFeed(const Feed& feed, kv::IndexedBatch* batch) {
+  batch->Put(Row("u"), absl::StrCat(CollectionPrefix(feed.last), CollectionPrefix(feed.floor),
+                                    CollectionPrefix(feed.gone)));
 }
 
 // Forgets the range that has been gone for longest.
-absl::Status ForgetOldestGone(Feed* feed, kv::IndexedBatch* turn) {
+absl::Status ForgetOldestGone(Feed* feed, kv::IndexedBatch* batch) {
   std::string oldest;
   uint64_t id = 0;
   // Below the floor are only deleted rows, of which there may be many.
-  const absl::Status read = turn->ForEachWhile(View(IdRow('g', feed->floor)), View(EndOfKind('g')),
-                                               [&](absl::string_view key, absl::string_view value) {
-                                                 oldest = std::string(key);
-                                                 id = DecodeNumber(value);
-                                                 return false;
-                                               });
+  const absl::Status read =
+      batch->ForEachWhile(View(IdRow('g', feed->floor)), View(EndOfKind('g')),
+                          [&](absl::string_view key, absl::string_view value) {
+                            oldest = std::string(key);
+                            id = DecodeNumber(value);
+                            return false;
+                          });
   if (!read.ok()) return read;
   if (oldest.empty()) return absl::DataLossError("meta range: the feed of changes is damaged");
   feed->floor = DecodeNumber(View(oldest).substr(oldest.size() - 8));
   --feed->gone;
-  turn->Delete(std::move(oldest));
-  turn->Delete(ItemRow(kRange, id));
+  batch->Delete(std::move(oldest));
+  batch->Delete(ItemRow(kRange, id));
   return absl::OkStatus();
 }
 
 // Only the newest change of an item is kept.
-absl::Status ForgetEarlier(const std::string& item, Feed* feed, kv::IndexedBatch* turn) {
-  absl::StatusOr<std::optional<std::string>> earlier = turn->Get(item);
+absl::Status ForgetEarlier(const std::string& item, Feed* feed, kv::IndexedBatch* batch) {
+  absl::StatusOr<std::optional<std::string>> earlier = batch->Get(item);
   if (!earlier.ok()) return earlier.status();
   if (!earlier->has_value()) return absl::OkStatus();
   const uint64_t number = DecodeNumber(View(**earlier));
-  absl::StatusOr<std::optional<std::string>> gone = turn->Get(IdRow('g', number));
+  absl::StatusOr<std::optional<std::string>> gone = batch->Get(IdRow('g', number));
   if (!gone.ok()) return gone.status();
   if (gone->has_value()) --feed->gone;
-  turn->Delete(IdRow(gone->has_value() ? 'g' : 'v', number));
+  batch->Delete(IdRow(gone->has_value() ? 'g' : 'v', number));
   return absl::OkStatus();
 }
 
-absl::Status NoteChange(char kind, uint64_t id, bool gone, kv::IndexedBatch* turn) {
-  absl::StatusOr<Feed> feed = LoadFeed(*turn);
+absl::Status NoteChange(char kind, uint64_t id, bool gone, kv::IndexedBatch* batch) {
+  absl::StatusOr<Feed> feed = LoadFeed(*batch);
   if (!feed.ok()) return feed.status();
   const std::string item = ItemRow(kind, id);
-  if (absl::Status status = ForgetEarlier(item, &*feed, turn); !status.ok()) return status;
+  if (absl::Status status = ForgetEarlier(item, &*feed, batch); !status.ok()) return status;
   ++feed->last;
-  turn->Put(item, CollectionPrefix(feed->last));
+  batch->Put(item, CollectionPrefix(feed->last));
   if (gone) {
-    turn->Put(IdRow('g', feed->last), CollectionPrefix(id));
+    batch->Put(IdRow('g', feed->last), CollectionPrefix(id));
     if (++feed->gone > kGoneRangesKept) {
-      if (absl::Status status = ForgetOldestGone(&*feed, turn); !status.ok()) return status;
+      if (absl::Status status = ForgetOldestGone(&*feed, batch); !status.ok()) return status;
     }
   } else {
-    turn->Put(IdRow('v', feed->last),
-              absl::StrCat(absl::string_view(&kind, 1), CollectionPrefix(id)));
+    batch->Put(IdRow('v', feed->last),
+               absl::StrCat(absl::string_view(&kind, 1), CollectionPrefix(id)));
   }
-  StoreFeed(*feed, turn);
+  StoreFeed(*feed, batch);
   return absl::OkStatus();
 }
 
 // ---- Descriptors.
 
-// Ranges other than `descriptor`'s that hold some of its keys, in key order. Rows are disjoint, so
-// that all but the last of them end within it.
+// Returns the other ranges that overlap `descriptor`, in key order.
 absl::StatusOr<std::vector<RangeDescriptor>> FindOverlapping(const RangeDescriptor& descriptor,
-                                                             const kv::IndexedBatch& turn) {
+                                                             const kv::IndexedBatch& batch) {
   std::vector<RangeDescriptor> found;
   absl::Status parsed;
   const absl::Status read =
-      turn.ForEachWhile(View(FirstRowBeyond(View(descriptor.start_key()))), View(EndOfKind('r')),
-                        [&](absl::string_view, absl::string_view value) {
-                          RangeDescriptor other;
-                          parsed = Parse(value, &other);
-                          if (!parsed.ok() || !Overlaps(descriptor, other)) return false;
-                          if (other.range_id() != descriptor.range_id())
-                            found.push_back(std::move(other));
-                          return true;
-                        });
+      batch.ForEachWhile(View(FirstRowBeyond(View(descriptor.start_key()))), View(EndOfKind('r')),
+                         [&](absl::string_view, absl::string_view value) {
+                           RangeDescriptor other;
+                           parsed = Parse(value, &other);
+                           if (!parsed.ok() || !Overlaps(descriptor, other)) return false;
+                           if (other.range_id() != descriptor.range_id())
+                             found.push_back(std::move(other));
+                           return true;
+                         });
   if (!read.ok()) return read;
   if (!parsed.ok()) return parsed;
   return found;
 }
 
-// Takes from `other`, which is older, what `descriptor` holds. A range keeps its start key for life
-// (a split gives the new id to the right half, a merge keeps the left range's): so if it is held by
-// a higher generation the range was absorbed; else it lives on, ends there at the latest, and its
-// own leader will say where. Counter-example to deleting it in that case too: the child of a split
-// is written first, the parent is nowhere for a moment, and a store that holds a replica of it is
-// taken off the list.
-absl::Status GiveWay(RangeDescriptor other, const RangeDescriptor& descriptor,
-                     kv::IndexedBatch* turn) {
-  if (absl::Status status = DeleteRows(other, turn); !status.ok()) return status;
+// Takes the keys of `descriptor` away from the older range `other`. A range keeps its start key for
+// life, so `other` was absorbed if it loses that key. Otherwise it is only trimmed, until its
+// leader reports its real end. Counter-example to deleting it then too: a split's child is written
+// first, the parent is missing for a moment, and a store with a replica of the parent is retired.
+absl::Status TrimOrDelete(RangeDescriptor other, const RangeDescriptor& descriptor,
+                          kv::IndexedBatch* batch) {
+  if (absl::Status status = DeleteRows(other, batch); !status.ok()) return status;
   if (other.start_key() >= descriptor.start_key()) {
-    return NoteChange(kRange, other.range_id(), /*gone=*/true, turn);
+    return NoteChange(kRange, other.range_id(), /*gone=*/true, batch);
   }
   other.set_end_key(descriptor.start_key());
-  WriteRows(other, turn);
+  WriteRows(other, batch);
   return absl::OkStatus();
 }
 
@@ -196,7 +190,7 @@ absl::Status AddItem(absl::string_view item, const kv::Engine& engine, MetaQuery
       return absl::OkStatus();
     case kCollection:
       if (value->has_value()) return Parse(View(**value), result->add_collections());
-      result->add_collections()->set_id(id);  // Removed: it has no name.
+      result->add_collections()->set_id(id);  // A removed collection has no name.
       result->mutable_collections()->rbegin()->set_dropping(true);
       return absl::OkStatus();
     default:
@@ -217,52 +211,49 @@ absl::Status ReadGone(uint64_t after, uint64_t last, const kv::Engine& engine,
 
 }  // namespace
 
-absl::Status PutRange(const RangeDescriptor& descriptor, kv::IndexedBatch* turn) {
+absl::Status PutRange(const RangeDescriptor& descriptor, kv::IndexedBatch* batch) {
   absl::StatusOr<std::optional<RangeDescriptor>> old =
-      Load<RangeDescriptor>(RangeIdRow(descriptor.range_id()), *turn);
+      Load<RangeDescriptor>(RangeIdRow(descriptor.range_id()), *batch);
   if (!old.ok()) return old.status();
-  const bool unchecked = mutants::IsOn(kMutantStaleDescriptor);
-  if (old->has_value() && (*old)->generation() >= descriptor.generation() && !unchecked) {
+  if (old->has_value() && (*old)->generation() >= descriptor.generation()) {
     return absl::OkStatus();
   }
-  absl::StatusOr<std::vector<RangeDescriptor>> others = FindOverlapping(descriptor, *turn);
+  absl::StatusOr<std::vector<RangeDescriptor>> others = FindOverlapping(descriptor, *batch);
   if (!others.ok()) return others.status();
   for (const RangeDescriptor& other : *others) {
-    const bool newer = other.generation() >= descriptor.generation();
-    if (newer && !unchecked && !mutants::IsOn(kMutantAbsorbedPutBack)) return absl::OkStatus();
+    if (other.generation() >= descriptor.generation()) return absl::OkStatus();
   }
   if (old->has_value()) {
-    if (absl::Status status = DeleteRows(**old, turn); !status.ok()) return status;
+    if (absl::Status status = DeleteRows(**old, batch); !status.ok()) return status;
   }
   for (RangeDescriptor& other : *others) {
-    if (other.generation() >= descriptor.generation() && !unchecked) continue;
-    absl::Status status = GiveWay(std::move(other), descriptor, turn);
+    absl::Status status = TrimOrDelete(std::move(other), descriptor, batch);
     if (!status.ok()) return status;
   }
-  WriteRows(descriptor, turn);
-  return NoteChange(kRange, descriptor.range_id(), /*gone=*/false, turn);
+  WriteRows(descriptor, batch);
+  return NoteChange(kRange, descriptor.range_id(), /*gone=*/false, batch);
 }
 
-absl::Status NoteCollection(uint64_t collection_id, kv::IndexedBatch* turn) {
-  return NoteChange(kCollection, collection_id, /*gone=*/false, turn);
+absl::Status NoteCollection(uint64_t collection_id, kv::IndexedBatch* batch) {
+  return NoteChange(kCollection, collection_id, /*gone=*/false, batch);
 }
 
-absl::Status NoteStore(uint64_t store_id, kv::IndexedBatch* turn) {
-  return NoteChange(kStore, store_id, /*gone=*/false, turn);
+absl::Status NoteStore(uint64_t store_id, kv::IndexedBatch* batch) {
+  return NoteChange(kStore, store_id, /*gone=*/false, batch);
 }
 
-absl::Status SkipChanges(uint64_t count, kv::IndexedBatch* turn) {
-  absl::StatusOr<Feed> feed = LoadFeed(*turn);
+absl::Status SkipChanges(uint64_t count, kv::IndexedBatch* batch) {
+  absl::StatusOr<Feed> feed = LoadFeed(*batch);
   if (!feed.ok()) return feed.status();
   feed->last += count;
   feed->floor = feed->last;
-  StoreFeed(*feed, turn);
+  StoreFeed(*feed, batch);
   return absl::OkStatus();
 }
 
 absl::Status ReadRangesFrom(absl::string_view key, uint32_t limit, const kv::Engine& engine,
                             MetaQueryResult* result) {
-  // Nothing ends at the empty key: from there on, all.
+  // No range ends at the empty key, so that key selects all ranges.
   const std::string begin = FirstRowBeyond(key);
   const std::string end = EndOfKind('r');
   const std::unique_ptr<kv::EngineIterator> it = engine.NewIterator(View(begin), View(end));

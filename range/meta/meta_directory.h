@@ -1,12 +1,11 @@
 // The directory within the meta range: descriptors by id and by end key, and the feed of its
 // changes.
 //
-// Descriptors arrive late, twice and in any order; what is kept converges to the newest ones
-// whatever the order. The rows are pairwise disjoint at all times. Deterministic. Not thread-safe.
-// Not responsible for collections and stores, which only enter their changes here.
+// Descriptors arrive late, twice and in any order. The rows converge to the newest ones and
+// never overlap. Collections and stores only enter their changes into the feed. The functions are
+// deterministic.
 //
-// Why it converges: for every key the generation of the range that holds it grows along history
-// (range/README.md "Directory"), and a range keeps its start key for life.
+// range/README.md, "Directory", explains why the rows converge.
 
 #ifndef RASPUTIN_RANGE_META_META_DIRECTORY_H_
 #define RASPUTIN_RANGE_META_META_DIRECTORY_H_
@@ -21,27 +20,26 @@
 
 namespace rasputin::range::meta {
 
-// Ranges that were absorbed and are remembered for readers of the feed; whoever was away for longer
-// reads everything again.
+// The feed remembers this many absorbed ranges. A reader that is further behind reads everything.
 inline constexpr uint64_t kGoneRangesKept = 1000;
 
-// Writes one descriptor. Ignored if the directory has the range, or another one that holds some of
-// its keys, at the same or a higher generation. What other ranges of a lower generation held of its
-// keys they lose; the one whose start key it holds was absorbed and goes.
-absl::Status PutRange(const RangeDescriptor& descriptor, kv::IndexedBatch* turn);
+// Writes a descriptor, unless the directory has the same or an overlapping range at the same or a
+// higher generation. Older ranges lose the overlapping keys. One that loses its start key was
+// absorbed and is deleted.
+absl::Status PutRange(const RangeDescriptor& descriptor, kv::IndexedBatch* batch);
 
 // Enters into the feed that a collection or a store was written or removed.
-absl::Status NoteCollection(uint64_t collection_id, kv::IndexedBatch* turn);
-absl::Status NoteStore(uint64_t store_id, kv::IndexedBatch* turn);
+absl::Status NoteCollection(uint64_t collection_id, kv::IndexedBatch* batch);
+absl::Status NoteStore(uint64_t store_id, kv::IndexedBatch* batch);
 
-// Change numbers move on, and nobody can go on reading from before: the meta range was recovered
-// from a member that may lack changes which others have read [H-14].
-absl::Status SkipChanges(uint64_t count, kv::IndexedBatch* turn);
+// Advances the change number and makes all readers start over. This follows a recovery of the meta
+// range from a member that may lack changes which nodes have read [H-14].
+absl::Status SkipChanges(uint64_t count, kv::IndexedBatch* batch);
 
-// MetaQuery.ranges_from: ranges whose end lies beyond the key, in key order, at most `limit`.
+// Answers MetaQuery.ranges_from with at most `limit` ranges that end after `key`, in key order.
 absl::Status ReadRangesFrom(absl::string_view key, uint32_t limit, const kv::Engine& engine,
                             storage::v1::MetaQueryResult* result);
-// MetaQuery.changes_after. At most `limit` changes; `more` if there are others behind them.
+// Answers MetaQuery.changes_after with at most `limit` changes, and sets `more` if others follow.
 absl::Status ReadChanges(uint64_t after, uint32_t limit, const kv::Engine& engine,
                          storage::v1::MetaQueryResult* result);
 

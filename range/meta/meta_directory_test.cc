@@ -29,11 +29,11 @@ RangeDescriptor Range(uint64_t id, uint64_t generation, const std::string& start
 class MetaDirectoryTest : public testing::Test {
  protected:
   void Put(const std::vector<RangeDescriptor>& descriptors) {
-    kv::IndexedBatch turn(&engine_);
+    kv::IndexedBatch batch(&engine_);
     for (const RangeDescriptor& one : descriptors) {
-      ASSERT_TRUE(meta::PutRange(one, &turn).ok());
+      ASSERT_TRUE(meta::PutRange(one, &batch).ok());
     }
-    ASSERT_TRUE(turn.Commit().ok());
+    ASSERT_TRUE(batch.Commit().ok());
   }
 
   // "id@generation[start,end)" of every range in key order.
@@ -49,7 +49,7 @@ class MetaDirectoryTest : public testing::Test {
     return out;
   }
 
-  // "everything", or ids of changed ranges, then those of gone ones, then the number to go on with.
+  // Returns "everything", or the changed ranges, the absorbed ranges and the last change number.
   std::string Changes(uint64_t after, uint32_t limit = 100) {
     MetaQueryResult result;
     EXPECT_TRUE(meta::ReadChanges(after, limit, engine_, &result).ok());
@@ -78,7 +78,7 @@ TEST_F(MetaDirectoryTest, AnAbsorbedRangeIsNotPutBackByALateWrite) {
   EXPECT_EQ(Ranges(), "2@5[,)");
 }
 
-// The merged range itself was never written: what came of it covers the absorbed one in two parts.
+// The merged range was never written. Its two later halves together cover the absorbed range.
 TEST_F(MetaDirectoryTest, AnAbsorbedRangeGoesThoughNoSingleRangeCoversIt) {
   Put({Range(2, 2, "", "m"), Range(3, 2, "m", "")});
   Put({Range(2, 4, "", "p")});
@@ -134,7 +134,7 @@ TEST_F(MetaDirectoryTest, WhoWasAwayTooLongReadsEverything) {
   }
   EXPECT_EQ(Changes(2).substr(0, 10), "everything");
   MetaQueryResult result;
-  // The first child went with change 5: from there on all is known.
+  // Change 5 absorbed the first child, and the feed is complete from there on.
   ASSERT_TRUE(meta::ReadChanges(5, 10, engine_, &result).ok());
   EXPECT_FALSE(result.everything());
   EXPECT_EQ(result.gone_range_ids_size(), static_cast<int>(meta::kGoneRangesKept));
@@ -142,9 +142,9 @@ TEST_F(MetaDirectoryTest, WhoWasAwayTooLongReadsEverything) {
 
 TEST_F(MetaDirectoryTest, NobodyGoesOnAcrossARecoveryThatMayHaveLostChanges) {
   Put({Range(2, 1, "", "")});
-  kv::IndexedBatch turn(&engine_);
-  ASSERT_TRUE(meta::SkipChanges(100, &turn).ok());
-  ASSERT_TRUE(turn.Commit().ok());
+  kv::IndexedBatch batch(&engine_);
+  ASSERT_TRUE(meta::SkipChanges(100, &batch).ok());
+  ASSERT_TRUE(batch.Commit().ok());
   EXPECT_EQ(Changes(2), "everything 2 -> 102");
   EXPECT_EQ(Changes(50), "everything 2 -> 102");
   EXPECT_EQ(Changes(103), "everything 2 -> 102");

@@ -1,7 +1,6 @@
 // How the meta range's rows are named and read: range/README.md "Meta range" has the table.
 //
-// For the parts of the meta range's state machine alone (meta_state.h, meta_directory.h,
-// meta_collections.h). Not responsible for what the rows mean. Pure.
+// Only the state machine in this folder uses these pure functions. It gives the rows their meaning.
 
 #ifndef RASPUTIN_RANGE_META_META_ROWS_H_
 #define RASPUTIN_RANGE_META_META_ROWS_H_
@@ -35,12 +34,12 @@ inline std::string Row(absl::string_view user_key) {
 inline std::string IdRow(char kind, uint64_t id) {
   return Row(absl::StrCat(absl::string_view(&kind, 1), CollectionPrefix(id)));
 }
-// First row beyond all rows of a kind.
+// Returns the first key after all rows of a kind.
 inline std::string EndOfKind(char kind) {
   const char next = static_cast<char>(kind + 1);
   return Row(absl::string_view(&next, 1));
 }
-// 8 bytes, big-endian; 0 for anything else.
+// Decodes 8 big-endian bytes. Returns 0 for any other length.
 inline uint64_t DecodeNumber(absl::string_view bytes) {
   if (bytes.size() != 8) return 0;
   uint64_t number = 0;
@@ -48,7 +47,7 @@ inline uint64_t DecodeNumber(absl::string_view bytes) {
   return number;
 }
 
-// The same bytes on every replica: the order of a map's entries is fixed.
+// Serializes maps in a fixed order, so that every replica writes the same bytes.
 std::string Serialize(const google::protobuf::Message& message);
 
 template <typename Proto>
@@ -59,8 +58,8 @@ absl::Status Parse(absl::string_view value, Proto* out) {
 }
 
 template <typename Proto>
-absl::StatusOr<std::optional<Proto>> Load(const std::string& row, const kv::IndexedBatch& turn) {
-  absl::StatusOr<std::optional<std::string>> value = turn.Get(row);
+absl::StatusOr<std::optional<Proto>> Load(const std::string& row, const kv::IndexedBatch& batch) {
+  absl::StatusOr<std::optional<std::string>> value = batch.Get(row);
   if (!value.ok()) return value.status();
   if (!value->has_value()) return std::optional<Proto>();
   Proto proto;

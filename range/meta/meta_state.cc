@@ -10,7 +10,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "consensus/core/mutants.h"
 #include "range/meta/meta_collections.h"
 #include "range/meta/meta_directory.h"
 #include "range/meta/meta_rows.h"
@@ -37,8 +36,6 @@ using type::v1::StoreDescriptor;
 
 constexpr uint32_t kDefaultQueryRows = 100;
 
-constexpr int kMutantRetiresOverAHole = 85;
-
 std::string StoreRow(uint64_t id) { return IdRow('s', id); }
 std::string JoinRow(uint64_t token) { return IdRow('j', token); }
 std::string AllocatorRow() { return Row("i"); }
@@ -50,8 +47,8 @@ struct Allocator {
   uint64_t store = 0;
 };
 
-absl::StatusOr<Allocator> LoadAllocator(const kv::IndexedBatch& turn) {
-  absl::StatusOr<std::optional<std::string>> value = turn.Get(AllocatorRow());
+absl::StatusOr<Allocator> LoadAllocator(const kv::IndexedBatch& batch) {
+  absl::StatusOr<std::optional<std::string>> value = batch.Get(AllocatorRow());
   if (!value.ok()) return value.status();
   if (!value->has_value() || (*value)->size() != 24) {
     return absl::DataLossError("meta range: the id allocator's row is missing or damaged");
@@ -63,42 +60,42 @@ absl::StatusOr<Allocator> LoadAllocator(const kv::IndexedBatch& turn) {
   return Allocator{ids[0], ids[1], ids[2]};
 }
 
-void StoreAllocator(const Allocator& ids, kv::IndexedBatch* turn) {
-  turn->Put(AllocatorRow(),
-            absl::StrCat(CollectionPrefix(ids.range), CollectionPrefix(ids.collection),
-                         CollectionPrefix(ids.store)));
+void StoreAllocator(const Allocator& ids, kv::IndexedBatch* batch) {
+  batch->Put(AllocatorRow(),
+             absl::StrCat(CollectionPrefix(ids.range), CollectionPrefix(ids.collection),
+                          CollectionPrefix(ids.store)));
 }
 
 absl::StatusOr<kv::Outcome> AllocateIds(const storage::v1::AllocateIds& command,
-                                        kv::IndexedBatch* turn) {
+                                        kv::IndexedBatch* batch) {
   const uint32_t count = command.range_ids();
   if (count == 0 || count > kRangeIdBlockMax) {
     return Refusal(kv::OutcomeCode::kInvalidArgument,
                    absl::StrCat("range_ids is ", count, "; it must be 1 to ", kRangeIdBlockMax));
   }
-  absl::StatusOr<Allocator> ids = LoadAllocator(*turn);
+  absl::StatusOr<Allocator> ids = LoadAllocator(*batch);
   if (!ids.ok()) return ids.status();
   MetaResult result;
   result.set_first_id(ids->range);
   ids->range += count;
-  StoreAllocator(*ids, turn);
+  StoreAllocator(*ids, batch);
   return Done(result);
 }
 
 // `Change` is given the allocator's next collection id and may raise it.
 template <typename Change>
-absl::StatusOr<kv::Outcome> WithCollectionIds(kv::IndexedBatch* turn, const Change& change) {
-  absl::StatusOr<Allocator> ids = LoadAllocator(*turn);
+absl::StatusOr<kv::Outcome> WithCollectionIds(kv::IndexedBatch* batch, const Change& change) {
+  absl::StatusOr<Allocator> ids = LoadAllocator(*batch);
   if (!ids.ok()) return ids.status();
   const uint64_t before = ids->collection;
   absl::StatusOr<kv::Outcome> outcome = change(&ids->collection);
-  if (outcome.ok() && ids->collection != before) StoreAllocator(*ids, turn);
+  if (outcome.ok() && ids->collection != before) StoreAllocator(*ids, batch);
   return outcome;
 }
 
-// A number as it stands in a row; 0 if the row is not there.
-absl::StatusOr<uint64_t> LoadNumber(const std::string& row, const kv::IndexedBatch& turn) {
-  absl::StatusOr<std::optional<std::string>> value = turn.Get(row);
+// Returns the number in a row, or 0 if the row is missing.
+absl::StatusOr<uint64_t> LoadNumber(const std::string& row, const kv::IndexedBatch& batch) {
+  absl::StatusOr<std::optional<std::string>> value = batch.Get(row);
   if (!value.ok()) return value.status();
   uint64_t number = 0;
   if (value->has_value()) {
@@ -111,27 +108,28 @@ std::string RetiredText(uint64_t store_id) {
   return absl::StrCat("store ", store_id, " was taken off the list of stores for good");
 }
 
-absl::Status WriteStore(const StoreDescriptor& store, kv::IndexedBatch* turn) {
+absl::Status WriteStore(const StoreDescriptor& store, kv::IndexedBatch* batch) {
   const std::string row = StoreRow(store.store_id());
   std::string value = meta::Serialize(store);
-  absl::StatusOr<std::optional<std::string>> old = turn->Get(row);
+  absl::StatusOr<std::optional<std::string>> old = batch->Get(row);
   if (!old.ok()) return old.status();
   if (*old == value) return absl::OkStatus();
-  turn->Put(row, std::move(value));
-  return meta::NoteStore(store.store_id(), turn);
+  batch->Put(row, std::move(value));
+  return meta::NoteStore(store.store_id(), batch);
 }
 
-absl::StatusOr<uint64_t> NewStoreId(uint64_t token, kv::IndexedBatch* turn) {
-  absl::StatusOr<Allocator> ids = LoadAllocator(*turn);
+absl::StatusOr<uint64_t> NewStoreId(uint64_t token, kv::IndexedBatch* batch) {
+  absl::StatusOr<Allocator> ids = LoadAllocator(*batch);
   if (!ids.ok()) return ids.status();
   const uint64_t id = ids->store++;
-  StoreAllocator(*ids, turn);
-  if (token != 0) turn->Put(JoinRow(token), CollectionPrefix(id));
+  StoreAllocator(*ids, batch);
+  if (token != 0) batch->Put(JoinRow(token), CollectionPrefix(id));
   return id;
 }
 
-absl::StatusOr<kv::Outcome> PutStore(const storage::v1::PutStore& command, kv::IndexedBatch* turn) {
-  absl::StatusOr<uint64_t> cluster = LoadNumber(Row("k"), *turn);
+absl::StatusOr<kv::Outcome> PutStore(const storage::v1::PutStore& command,
+                                     kv::IndexedBatch* batch) {
+  absl::StatusOr<uint64_t> cluster = LoadNumber(Row("k"), *batch);
   if (!cluster.ok()) return cluster.status();
   const uint64_t cluster_id = *cluster;
   if (command.cluster_id() != 0 && command.cluster_id() != cluster_id) {
@@ -139,25 +137,25 @@ absl::StatusOr<kv::Outcome> PutStore(const storage::v1::PutStore& command, kv::I
   }
   StoreDescriptor store = command.store();
   if (store.store_id() == 0 && command.join_token() != 0) {
-    absl::StatusOr<uint64_t> given = LoadNumber(JoinRow(command.join_token()), *turn);
+    absl::StatusOr<uint64_t> given = LoadNumber(JoinRow(command.join_token()), *batch);
     if (!given.ok()) return given.status();
     store.set_store_id(*given);
   }
   if (store.store_id() == 0) {
-    absl::StatusOr<uint64_t> id = NewStoreId(command.join_token(), turn);
+    absl::StatusOr<uint64_t> id = NewStoreId(command.join_token(), batch);
     if (!id.ok()) return id.status();
     store.set_store_id(*id);
   } else {
     absl::StatusOr<std::optional<StoreDescriptor>> old =
-        meta::Load<StoreDescriptor>(StoreRow(store.store_id()), *turn);
+        meta::Load<StoreDescriptor>(StoreRow(store.store_id()), *batch);
     if (!old.ok()) return old.status();
     if (!old->has_value()) {
       return Refusal(kv::OutcomeCode::kFailedPrecondition, RetiredText(store.store_id()));
     }
-    // What is wanted of it the operator says, not its node.
+    // Only the operator changes a store's state, not its node.
     store.set_state((*old)->state());
   }
-  if (absl::Status status = WriteStore(store, turn); !status.ok()) return status;
+  if (absl::Status status = WriteStore(store, batch); !status.ok()) return status;
   MetaResult result;
   result.set_first_id(store.store_id());
   result.set_cluster_id(cluster_id);
@@ -165,7 +163,7 @@ absl::StatusOr<kv::Outcome> PutStore(const storage::v1::PutStore& command, kv::I
 }
 
 absl::StatusOr<kv::Outcome> SetStoreState(const storage::v1::SetStoreState& command,
-                                          kv::IndexedBatch* turn) {
+                                          kv::IndexedBatch* batch) {
   switch (command.state()) {
     case type::v1::STORE_STATE_ACTIVE:
     case type::v1::STORE_STATE_DRAINING:
@@ -176,20 +174,20 @@ absl::StatusOr<kv::Outcome> SetStoreState(const storage::v1::SetStoreState& comm
                      "a store is active, draining or being decommissioned");
   }
   absl::StatusOr<std::optional<StoreDescriptor>> store =
-      meta::Load<StoreDescriptor>(StoreRow(command.store_id()), *turn);
+      meta::Load<StoreDescriptor>(StoreRow(command.store_id()), *batch);
   if (!store.ok()) return store.status();
   if (!store->has_value()) {
     return Refusal(kv::OutcomeCode::kNotFound,
                    absl::StrCat("there is no store ", command.store_id()));
   }
   (*store)->set_state(command.state());
-  if (absl::Status status = WriteStore(**store, turn); !status.ok()) return status;
+  if (absl::Status status = WriteStore(**store, batch); !status.ok()) return status;
   return Done(MetaResult());
 }
 
 absl::StatusOr<kv::Outcome> SetPlacement(const storage::v1::SetPlacement& command,
-                                         kv::IndexedBatch* turn) {
-  turn->Put(Row("p"), meta::Serialize(command));
+                                         kv::IndexedBatch* batch) {
+  batch->Put(Row("p"), meta::Serialize(command));
   return Done(MetaResult());
 }
 
@@ -200,20 +198,20 @@ absl::Status QueryPlacement(const kv::Engine& engine, MetaQueryResult* result) {
   return value->has_value() ? meta::Parse(View(**value), placement) : absl::OkStatus();
 }
 
-// What the directory says of a store, and whether it can.
-struct Survey {
-  uint64_t ranges = 0;  // With a replica there.
-  // The range that ends at the first keys that are in no range; nullopt: all are in one. The meta
-  // range is never missing.
+// How many ranges the directory lists on a store, and whether the directory has a hole.
+struct DirectoryScan {
+  uint64_t ranges = 0;
+  // This is the range before the first hole, if there is one. The meta range is never missing, so
+  // every hole has a range before it.
   std::optional<uint64_t> before_hole;
 };
 
-absl::StatusOr<Survey> SurveyFor(uint64_t store_id, const kv::IndexedBatch& turn) {
-  Survey survey;
-  std::string end = CollectionPrefix(kMetaCollectionId);  // Of `last`.
+absl::StatusOr<DirectoryScan> ScanDirectory(uint64_t store_id, const kv::IndexedBatch& batch) {
+  DirectoryScan survey;
+  std::string end = CollectionPrefix(kMetaCollectionId);  // This is the end key of `last`.
   uint64_t last = 0;
   absl::Status parsed;
-  const absl::Status read = turn.ForEach(
+  const absl::Status read = batch.ForEach(
       View(Row("r")), View(EndOfKind('r')), [&](absl::string_view, absl::string_view value) {
         RangeDescriptor range;
         parsed.Update(Parse(value, &range));
@@ -229,19 +227,19 @@ absl::StatusOr<Survey> SurveyFor(uint64_t store_id, const kv::IndexedBatch& turn
   return survey;
 }
 
-// Whoever gives a store a vote makes sure that the directory says of it, and only then that the
-// store is listed. So nothing on it is missed here, except where the directory does not know the
-// ranges: of a split the left half may be entered, and moved away, before the right one is.
-absl::StatusOr<kv::Outcome> RetireStore(uint64_t store_id, kv::IndexedBatch* turn) {
-  absl::StatusOr<Allocator> ids = LoadAllocator(*turn);
+// Before a replica gets a vote, it is entered into the directory, and then its store is checked to
+// be listed. So the scan misses no voter unless the directory has a hole. A hole appears when the
+// left half of a split is entered before the right half.
+absl::StatusOr<kv::Outcome> RetireStore(uint64_t store_id, kv::IndexedBatch* batch) {
+  absl::StatusOr<Allocator> ids = LoadAllocator(*batch);
   if (!ids.ok()) return ids.status();
   if (store_id == 0 || store_id >= ids->store) {
     return Refusal(kv::OutcomeCode::kNotFound, absl::StrCat("there is no store ", store_id));
   }
-  absl::StatusOr<std::optional<std::string>> row = turn->Get(StoreRow(store_id));
+  absl::StatusOr<std::optional<std::string>> row = batch->Get(StoreRow(store_id));
   if (!row.ok()) return row.status();
   if (!row->has_value()) return Done(MetaResult());
-  absl::StatusOr<Survey> survey = SurveyFor(store_id, *turn);
+  absl::StatusOr<DirectoryScan> survey = ScanDirectory(store_id, *batch);
   if (!survey.ok()) return survey.status();
   if (survey->ranges > 0) {
     return Refusal(kv::OutcomeCode::kFailedPrecondition,
@@ -249,7 +247,7 @@ absl::StatusOr<kv::Outcome> RetireStore(uint64_t store_id, kv::IndexedBatch* tur
                                 " a replica on store ", store_id,
                                 ": replace the store, or remove these replicas, first"));
   }
-  if (survey->before_hole.has_value() && !mutants::IsOn(kMutantRetiresOverAHole)) {
+  if (survey->before_hole.has_value()) {
     return Refusal(
         kv::OutcomeCode::kFailedPrecondition,
         absl::StrCat("the directory does not know yet which range lies behind range ",
@@ -258,8 +256,8 @@ absl::StatusOr<kv::Outcome> RetireStore(uint64_t store_id, kv::IndexedBatch* tur
                      ": repeat the call in a moment; if that does not help, the range has lost the "
                      "majority of its replicas, whose nodes have to be started first"));
   }
-  turn->Delete(StoreRow(store_id));
-  if (absl::Status status = meta::NoteStore(store_id, turn); !status.ok()) return status;
+  batch->Delete(StoreRow(store_id));
+  if (absl::Status status = meta::NoteStore(store_id, batch); !status.ok()) return status;
   return Done(MetaResult());
 }
 
@@ -281,26 +279,26 @@ absl::Status ReadRows(const std::string& begin, const std::string& end, uint32_t
 
 }  // namespace
 
-absl::Status WriteFirstMetaState(const BootstrapRecord& record, kv::IndexedBatch* turn) {
+absl::Status WriteFirstMetaState(const BootstrapRecord& record, kv::IndexedBatch* batch) {
   Allocator ids{3, 3, 1};
   for (const StoreDescriptor& store : record.stores()) {
-    if (absl::Status status = WriteStore(store, turn); !status.ok()) return status;
+    if (absl::Status status = WriteStore(store, batch); !status.ok()) return status;
     ids.store = std::max(ids.store, store.store_id() + 1);
   }
   for (const Collection& collection : record.collections()) {
-    if (absl::Status status = meta::PutCollection(collection, turn); !status.ok()) return status;
+    if (absl::Status status = meta::PutCollection(collection, batch); !status.ok()) return status;
     ids.collection = std::max(ids.collection, collection.id() + 1);
   }
   for (const RangeDescriptor& range : record.ranges()) {
-    if (absl::Status status = meta::PutRange(range, turn); !status.ok()) return status;
+    if (absl::Status status = meta::PutRange(range, batch); !status.ok()) return status;
     ids.range = std::max(ids.range, range.range_id() + 1);
   }
-  StoreAllocator(ids, turn);
-  turn->Put(Row("k"), CollectionPrefix(record.cluster_id()));
+  StoreAllocator(ids, batch);
+  batch->Put(Row("k"), CollectionPrefix(record.cluster_id()));
   return absl::OkStatus();
 }
 
-absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::IndexedBatch* turn) {
+absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::IndexedBatch* batch) {
   MetaCommand command;
   if (!command.ParseFromString(std::string(body))) {
     return absl::DataLossError("meta range: a committed command does not parse");
@@ -308,35 +306,35 @@ absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Indexed
   switch (command.command_case()) {
     case MetaCommand::kPutRanges:
       for (const RangeDescriptor& range : command.put_ranges().ranges()) {
-        if (absl::Status status = meta::PutRange(range, turn); !status.ok()) {
+        if (absl::Status status = meta::PutRange(range, batch); !status.ok()) {
           return status;
         }
       }
       return Done(MetaResult());
     case MetaCommand::kAllocateIds:
-      return AllocateIds(command.allocate_ids(), turn);
+      return AllocateIds(command.allocate_ids(), batch);
     case MetaCommand::kCreateCollection:
-      return WithCollectionIds(turn, [&](uint64_t* next_id) {
-        return meta::CreateCollection(command.create_collection().collection(), next_id, turn);
+      return WithCollectionIds(batch, [&](uint64_t* next_id) {
+        return meta::CreateCollection(command.create_collection().collection(), next_id, batch);
       });
     case MetaCommand::kCollectionReady:
-      return meta::MarkReady(command.collection_ready().collection_id(), turn);
+      return meta::MarkReady(command.collection_ready().collection_id(), batch);
     case MetaCommand::kUpdateCollection:
-      return meta::UpdateCollection(command.update_collection(), turn);
+      return meta::UpdateCollection(command.update_collection(), batch);
     case MetaCommand::kDropCollection:
-      return meta::DropCollection(command.drop_collection().collection_id(), turn);
+      return meta::DropCollection(command.drop_collection().collection_id(), batch);
     case MetaCommand::kRemoveCollection:
-      return WithCollectionIds(turn, [&](uint64_t* next_id) {
-        return meta::RemoveCollection(command.remove_collection().collection_id(), *next_id, turn);
+      return WithCollectionIds(batch, [&](uint64_t* next_id) {
+        return meta::RemoveCollection(command.remove_collection().collection_id(), *next_id, batch);
       });
     case MetaCommand::kPutStore:
-      return PutStore(command.put_store(), turn);
+      return PutStore(command.put_store(), batch);
     case MetaCommand::kRetireStore:
-      return RetireStore(command.retire_store().store_id(), turn);
+      return RetireStore(command.retire_store().store_id(), batch);
     case MetaCommand::kSetStoreState:
-      return SetStoreState(command.set_store_state(), turn);
+      return SetStoreState(command.set_store_state(), batch);
     case MetaCommand::kSetPlacement:
-      return SetPlacement(command.set_placement(), turn);
+      return SetPlacement(command.set_placement(), batch);
     case MetaCommand::COMMAND_NOT_SET:
       break;
   }
@@ -344,14 +342,14 @@ absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Indexed
                  "the meta command is empty or of a newer version");
 }
 
-absl::Status SkipIds(uint64_t count, kv::IndexedBatch* turn) {
-  absl::StatusOr<Allocator> ids = LoadAllocator(*turn);
+absl::Status SkipIds(uint64_t count, kv::IndexedBatch* batch) {
+  absl::StatusOr<Allocator> ids = LoadAllocator(*batch);
   if (!ids.ok()) return ids.status();
   ids->range += count;
   ids->collection += count;
   ids->store += count;
-  StoreAllocator(*ids, turn);
-  return meta::SkipChanges(count, turn);
+  StoreAllocator(*ids, batch);
+  return meta::SkipChanges(count, batch);
 }
 
 absl::StatusOr<kv::Outcome> AnswerMetaQuery(const absl::Cord& body, const kv::Engine& engine) {

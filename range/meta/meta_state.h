@@ -23,15 +23,15 @@ inline constexpr uint32_t kMetaRowsMax = 1000;
 
 // Writes the first state of a cluster.
 absl::Status WriteFirstMetaState(const storage::v1::BootstrapRecord& record,
-                                 kv::IndexedBatch* turn);
+                                 kv::IndexedBatch* batch);
 
 // `body` is an encoded MetaCommand. A refusal is an outcome; an error status (engine, undecodable
 // committed command) stops the replica.
-absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::IndexedBatch* turn);
+absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::IndexedBatch* batch);
 
 // Advances every counter of the allocator, so that ids which lost members of the meta range gave
 // out are not given out again.
-absl::Status SkipIds(uint64_t count, kv::IndexedBatch* turn);
+absl::Status SkipIds(uint64_t count, kv::IndexedBatch* batch);
 
 // `body` is an encoded MetaQuery. The response is an encoded MetaQueryResult.
 absl::StatusOr<kv::Outcome> AnswerMetaQuery(const absl::Cord& body, const kv::Engine& engine);

@@ -39,17 +39,17 @@ class MetaStateTest : public testing::Test {
     collection->set_name("default");
     collection->set_type(type::v1::COLLECTION_TYPE_KV);
     collection->set_ready(true);
-    kv::IndexedBatch turn(&engine_);
-    ASSERT_TRUE(WriteFirstMetaState(record, &turn).ok());
-    ASSERT_TRUE(turn.Commit().ok());
+    kv::IndexedBatch batch(&engine_);
+    ASSERT_TRUE(WriteFirstMetaState(record, &batch).ok());
+    ASSERT_TRUE(batch.Commit().ok());
   }
 
   kv::Outcome Apply(const MetaCommand& command, MetaResult* result = nullptr) {
-    kv::IndexedBatch turn(&engine_);
+    kv::IndexedBatch batch(&engine_);
     absl::StatusOr<kv::Outcome> outcome =
-        ApplyMetaCommand(absl::Cord(command.SerializeAsString()), &turn);
+        ApplyMetaCommand(absl::Cord(command.SerializeAsString()), &batch);
     EXPECT_TRUE(outcome.ok()) << outcome.status();
-    EXPECT_TRUE(turn.Empty() || turn.Commit().ok());
+    EXPECT_TRUE(batch.Empty() || batch.Commit().ok());
     if (result != nullptr) {
       EXPECT_TRUE(result->ParseFromString(std::string(outcome->response)));
     }
@@ -193,7 +193,7 @@ TEST_F(MetaStateTest, StoresAndCollectionsAreReadPageByPage) {
   EXPECT_EQ(Query(query).stores(0).store_id(), 3u);
 }
 
-// Whoever drops it may have found no range yet: the range that comes now is its creator's to drop.
+// The drop may have found no range yet, so the creator must drop the range that it makes.
 TEST_F(MetaStateTest, ACollectionThatIsBeingDroppedBecomesReadyNoMore) {
   MetaCommand create;
   create.mutable_create_collection()->mutable_collection()->set_name("orders");

@@ -1,4 +1,4 @@
-// Surgery on a stopped store; see offline_store.h.
+// See offline_store.h.
 
 #include "range/offline/offline_store.h"
 
@@ -28,13 +28,13 @@ using storage::v1::ReplicaReport;
 using storage::v1::StoreReport;
 
 constexpr uint64_t kReadBytes = 1 << 20;
-// Of turns that replay what the log knows to be committed; each makes a child of a split at least.
+// Limits the turns that replay committed entries. Each turn replays at least one split.
 constexpr int kTurnsMax = 100'000;
 
-// Nobody hears this store and nobody is heard; time stands still, so that it asks for no vote.
-class Alone final : public Transport, public Observer, public Clock {
+// These ports drop all messages. Their time stands still, so that no replica campaigns.
+class IsolatedPorts final : public Transport, public Observer, public Clock {
  public:
-  explicit Alone(const ClockReading& now) : now_(now) {}
+  explicit IsolatedPorts(const ClockReading& now) : now_(now) {}
   void Send(StoreId, std::vector<consensus::Message>) override {}
   void OnEvent(const consensus::Event&) override {}
   void OnDescriptor(const RangeDescriptor&, bool) override {}
@@ -79,12 +79,12 @@ absl::StatusOr<std::unique_ptr<OfflineStore>> OfflineStore::Open(
   return store;
 }
 
-// A range that was split off may live in the log alone: a start replays its parent up to the split.
-// So this is a start, until nothing is left to be done without others.
+// The child of a split may exist only in the log until its parent replays the split. So this opens
+// the store and runs it until it can do nothing more without peers.
 absl::Status OfflineStore::Settle(const StoreOptions& options, const ClockReading& now) {
-  Alone alone(now);
+  IsolatedPorts isolated(now);
   absl::StatusOr<std::unique_ptr<Store>> opened =
-      Store::Open(options, Ports{directory_, engine_, &alone, &alone, &alone}, now);
+      Store::Open(options, Ports{directory_, engine_, &isolated, &isolated, &isolated}, now);
   if (!opened.ok()) return opened.status();
   Store* store = opened->get();
   for (int turn = 0; turn < kTurnsMax; ++turn) {
@@ -200,8 +200,8 @@ absl::Status OfflineStore::MakeLone(RangeId range) {
   return absl::NotFoundError(absl::StrCat("no replica of range ", range.value(), " is here"));
 }
 
-// The engine first, durably, as Store does: what the log has left after a crash, the next start
-// removes.
+// The engine is changed first, as in Tombstones::DeleteState. The next start removes a log that a
+// crash leaves behind.
 absl::Status OfflineStore::Remove(RangeId range) {
   const absl::StatusOr<std::vector<RangeDescriptor>> descriptors = Descriptors();
   if (!descriptors.ok()) return descriptors.status();

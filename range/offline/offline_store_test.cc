@@ -44,7 +44,7 @@ class OfflineStoreTest : public testing::Test {
     return ValueOf(response).value_or("(none)");
   }
 
-  // For good, with whatever it did not sync.
+  // Crashes the stores for good.
   void Lose(const std::vector<int>& stores) {
     for (const int store : stores) {
       cluster_->Crash(store);
@@ -68,7 +68,7 @@ class OfflineStoreTest : public testing::Test {
     return (*opened)->Inspect();
   }
 
-  // What the command does at one of the survivors, which are all stopped.
+  // Does what the recovery command does on one survivor. All survivors are stopped.
   absl::Status Recover(int store, const std::vector<int>& survivors) {
     std::vector<StoreReport> reports;
     for (const int survivor : survivors) {
@@ -119,7 +119,7 @@ TEST_F(OfflineStoreTest, TheLastOfThreeServesAgainWhatItHolds) {
   EXPECT_EQ(Get(2, "a"), "2") << "the new replicas are a majority without the survivor";
 }
 
-// who is lost may have given out ids that the survivor never heard of.
+// The lost stores may have given out ids that the survivor never heard of.
 TEST_F(OfflineStoreTest, TheMetaRangeSkipsIdsThatMayHaveBeenGivenOut) {
   Build(3);
   ASSERT_NE((cluster_->RunFor(3000), cluster_->Leader(1)), 0);
@@ -158,8 +158,8 @@ TEST_F(OfflineStoreTest, ARangeThatWasSplitOffShortlyBeforeIsRecoveredToo) {
 
 class SeveralSurvivorsTest : public OfflineStoreTest, public testing::WithParamInterface<bool> {};
 
-// Where the chosen one is recovered before the other is looked at, the other's replica is left to
-// it: it will be told that it has left.
+// If the chosen survivor is recovered before another is inspected, the other keeps its replica
+// until it is told that it has left.
 TEST_P(SeveralSurvivorsTest, OneGoesOnAndTheOthersLoseTheirReplicas) {
   Build(5);
   Set(2, "a", "1");

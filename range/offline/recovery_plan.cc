@@ -24,7 +24,7 @@ using storage::v1::StoreReport;
 struct Survivors {
   std::set<StoreId> lost;
   std::set<StoreId> reported;
-  // Of each range, by store.
+  // Holds the reports by range and store.
   std::map<RangeId, std::map<StoreId, const ReplicaReport*>> replicas;
 };
 

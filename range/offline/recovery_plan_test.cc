@@ -1,4 +1,4 @@
-// Who is recovered and from whom, as a table; and what is refused.
+// Tests which ranges are recovered from which survivor, and which inputs are refused.
 
 #include "range/offline/recovery_plan.h"
 
@@ -21,10 +21,10 @@ using storage::v1::StoreReport;
 
 struct Replica {
   uint64_t range = 7;
-  uint64_t store = 0;  // Also the replica's id.
+  uint64_t store = 0;  // This is also the replica's id.
   LogPosition last;
   std::vector<uint64_t> voters;         // Stores, which are also the replicas' ids.
-  std::vector<uint64_t> outgoing = {};  // Of a joint configuration: who votes in the old half only.
+  std::vector<uint64_t> outgoing = {};  // These vote only in the old half of a joint configuration.
 };
 
 LogPosition At(uint64_t term, uint64_t index) { return {Term(term), Index(index)}; }

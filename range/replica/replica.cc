@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "consensus/core/mutants.h"
 #include "kv/pairs/fields.h"
 #include "kv/range_state/session_table.h"
 #include "range/load/figures.h"
@@ -25,8 +24,6 @@ namespace {
 using consensus::Index;
 using consensus::Instant;
 using consensus::Term;
-
-constexpr int kMutantVersionGoesBackwards = 48;
 
 ReplicaId SelfIn(const RangeDescriptor& descriptor, StoreId store) {
   for (const auto& replica : descriptor.replicas()) {
@@ -55,7 +52,7 @@ Replica::Replica(ReplicaContext* context, RangeDescriptor descriptor,
     : context_(context),
       descriptor_(std::move(descriptor)),
       self_(SelfIn(descriptor_, context->store)),
-      space_{descriptor_.range_id(), descriptor_.collection_id()},
+      scope_{descriptor_.range_id(), descriptor_.collection_id()},
       applied_(applied),
       highest_version_(applied.version_floor) {}
 
@@ -95,7 +92,7 @@ absl::StatusOr<Index> Replica::LastSplitInto(const std::function<bool(RangeId)>&
           !split.ParseFromString(std::string(command->body))) {
         continue;
       }
-      // Of several splits into one child the first made it.
+      // If several splits name the same child, the first one created it.
       const RangeId child(split.child_range_id());
       if (is_wanted(child) && seen.insert(child).second) found = entry.index;
     }
@@ -130,12 +127,12 @@ void Replica::Submit(const ClockReading& now, Request request, std::vector<Answe
   } else {
     Propose(now, std::move(request), answers);
   }
-  AskAfterLeader(now);
+  QueryBindingIfDue(now);
 }
 
-// [H-11]: a follower that clients come to asks, at most once in D, whether its binding still holds;
-// the release of a leader that gave up may have been lost.
-void Replica::AskAfterLeader(const ClockReading& now) {
+// A follower that gets requests asks whether its binding still holds, at most once per lease
+// duration, because its leader's release may have been lost [H-11].
+void Replica::QueryBindingIfDue(const ClockReading& now) {
   if (group_ == nullptr || group_->core().role() == consensus::Role::kLeader) return;
   if (now.boot < next_query_) return;
   next_query_ = now.boot + context_->lease_duration;
@@ -190,7 +187,8 @@ absl::StatusOr<kv::Command> Replica::MakeCommand(const ClockReading& now, const 
     split.set_child_leader_replica_id(self_.value());
     command.body = absl::Cord(split.SerializeAsString());
   }
-  // Committed, it would end every member: text that is not UTF-8 is written, and never read again.
+  // A committed command that does not parse would stop every member. Protobuf writes text that is
+  // not UTF-8, but refuses to read it.
   if (request.operation == kv::Operation::kMeta &&
       !storage::v1::MetaCommand().ParseFromString(std::string(request.body))) {
     return absl::InvalidArgumentError(
@@ -199,8 +197,7 @@ absl::StatusOr<kv::Command> Replica::MakeCommand(const ClockReading& now, const 
   if (IsMergeStep(request.operation)) {
     if (absl::Status status = CheckMergeStep(now, request); !status.ok()) return status;
   }
-  command.version =
-      context_->versions->Next(mutants::IsOn(kMutantVersionGoesBackwards) ? 0 : highest_version_);
+  command.version = context_->versions->Next(highest_version_);
   return command;
 }
 
@@ -218,10 +215,10 @@ std::optional<Response> Replica::RefuseByClock(const kv::Command& command) const
                                clock_ms, "; set the one that is wrong; not executed"));
   }
   if (issued_ms + kv::kIssuedAgeMaxMs > version_ms) return std::nullopt;
-  // A client that is known may repeat what is older. Only looked at: the turn is not committed.
-  kv::IndexedBatch looked_at(context_->ports->engine);
+  // A known client may repeat an older request. The batch for this lookup is never committed.
+  kv::IndexedBatch scratch(context_->ports->engine);
   const absl::StatusOr<kv::SessionTable::Admission> admission =
-      kv::SessionTable(range().value(), command.version, &looked_at).Admit(*command.session);
+      kv::SessionTable(range().value(), command.version, &scratch).Admit(*command.session);
   if (!admission.ok() || *admission != kv::SessionTable::Admission::kExpired) return std::nullopt;
   return Refuse(
       Outcome::kSessionExpired,
@@ -239,8 +236,8 @@ absl::Status Replica::RaiseVersionFloor() {
   const consensus::Core& core = group_->core();
   if (version_floor_term_ == core.term()) return absl::OkStatus();
   Index next = std::max(applied(), context_->log->Start(range()).index).Next();
-  // Behind the log's end there is only this term's own: its first, empty entry, elected in this
-  // turn (a candidate accepts no entries), and commands whose versions were given here.
+  // Entries that have not reached the log all belong to this term, because a candidate accepts
+  // none. They are the first, empty entry and commands whose versions this replica gave.
   const Index last = std::min(core.last_index(), context_->log->Last(range()).index);
   while (next <= last) {
     absl::StatusOr<std::vector<consensus::Entry>> entries =
@@ -316,15 +313,14 @@ void Replica::Propose(const ClockReading& now, Request request, std::vector<Answ
   }
   highest_version_ = command->version;
   leadership_ended_.reset();
-  // What an earlier leadership of ours left at or after this index is not in this log any more. It
-  // was not committed, but may be yet: another member may hold it, and be elected with it before
-  // anything of this term is committed.
+  // Our proposals from an earlier term at or after this index are no longer in this log. They may
+  // still commit, if a member that holds them is elected before this term commits anything.
   while (waiters_.size() > waiters_head_ && waiters_.back().index >= result.index) {
     answers->push_back({waiters_.back().completion, OutcomeUnknown()});
     waiters_.pop_back();
   }
   waiters_.push_back({result.term, result.index, command->origin_sequence, request.operation,
-                      request.completion, FreezePatience(now, request), now.boot,
+                      request.completion, FreezeDeadline(now, request), now.boot,
                       request.body.size()});
   RecordLoad(now, request, request.last_key, request.body.size());
 }
@@ -335,7 +331,7 @@ void Replica::RecordLoad(const ClockReading& now, const Request& request,
   work.operation = request.operation;
   work.writes = kv::IsWrite(request.operation);
   work.bytes = bytes;
-  // Those of the meta range are not of keys.
+  // Requests to the meta range have no keys.
   if (request.operation != kv::Operation::kMeta && request.operation != kv::Operation::kMetaRead) {
     work.first_key = request.first_key;
     work.last_key = last_key;
@@ -359,7 +355,7 @@ void Replica::OnReadIndex(const consensus::ReadIndexResult& result) {
 }
 
 bool Replica::Servable(const ClockReading& now, const PendingRead& read) const {
-  // Not applied(): while the engine stalls, that is ahead of what can be read.
+  // This uses the core's index, because during a stall applied() is ahead of the engine.
   if (group_->core().applied_index() < read.needed) return false;
   if (read.confirmed) return true;
   return !read.request.read_index && group_->core().MayServeRead(now);
@@ -369,7 +365,7 @@ absl::StatusOr<kv::Outcome> Replica::Execute(const Request& request) const {
   const kv::Engine& engine = *context_->ports->engine;
   switch (request.operation) {
     case kv::Operation::kGet:
-      return kv::Get(space_, request.body, engine);
+      return kv::Get(scope_, request.body, engine);
     case kv::Operation::kMetaRead:
       return AnswerMetaQuery(request.body, engine);
     default:
@@ -381,7 +377,7 @@ absl::StatusOr<kv::Outcome> Replica::Execute(const Request& request) const {
       descriptor_.end_key().empty() || descriptor_.end_key() >= prefix;
   const absl::string_view end =
       to_end_of_collection ? absl::string_view() : UserKey(descriptor_.end_key());
-  return kv::ScanPage(space_, UserKey(start), end, request.body, engine, context_->scan_passes_max,
+  return kv::ScanPage(scope_, UserKey(start), end, request.body, engine, context_->scan_passes_max,
                       context_->empty_spans);
 }
 
@@ -391,7 +387,7 @@ absl::Status Replica::ExecuteReads(const ClockReading& now, std::vector<ReadAnsw
   size_t kept = 0;
   for (PendingRead& read : reads_) {
     if (Servable(now, read)) {
-      // The length of a scan depends on what it passes, and on what has to be read from the disk.
+      // Scans are timed, because their cost depends on deleted entries and on disk reads.
       const bool is_scan = read.request.operation == kv::Operation::kScan;
       const Instant began = is_scan ? context_->ports->clock->Now().boot : Instant();
       absl::StatusOr<kv::Outcome> outcome = Execute(read.request);
@@ -438,7 +434,7 @@ void Replica::RecordRead(const ClockReading& now, const ClockReading& after,
   const uint64_t answer_bytes = read.answer.response.body.size();
   absl::string_view last_key = read.request.last_key;
   if (read.request.operation == kv::Operation::kScan) {
-    // Behind the prefix of every collection: the end of the keyspace.
+    // This key sorts after every collection, so it stands for the end of the keyspace.
     static constexpr char kBehindAll[] = "\xff\xff\xff\xff\xff\xff\xff\xff";
     last_key = read.last_key.empty() ? absl::string_view(kBehindAll) : read.last_key;
   }
@@ -461,7 +457,7 @@ std::optional<Response> Replica::RefuseBySize(const ClockReading& now, const Req
     default:
       return std::nullopt;
   }
-  // Whoever is refused is no idler: with the meter the limit would go.
+  // A refused request keeps the meter alive, because the limit would be lost with the meter.
   load.meter->last_request = std::max(load.meter->last_request, now.boot);
   const SizeCap& cap = load.meter->cap;
   Response response = Refuse(
@@ -475,15 +471,15 @@ std::optional<Response> Replica::RefuseBySize(const ClockReading& now, const Req
   return response;
 }
 
-Instant Replica::WaiterDeadline(consensus::Duration patience) const {
+Instant Replica::WaiterDeadline(consensus::Duration timeout) const {
   Instant freezes = Instant::max();
   for (const PendingFreeze& freeze : freezes_) freezes = std::min(freezes, freeze.until);
   if (!HasWaiters() || group_ == nullptr) return freezes;
   if (group_->core().role() == consensus::Role::kLeader) return freezes;
-  return leadership_ended_.has_value() ? *leadership_ended_ + patience : Instant::min();
+  return leadership_ended_.has_value() ? *leadership_ended_ + timeout : Instant::min();
 }
 
-void Replica::ExpireWaiters(const ClockReading& now, consensus::Duration patience,
+void Replica::ExpireWaiters(const ClockReading& now, consensus::Duration timeout,
                             std::vector<Answer>* answers) {
   if (!HasWaiters()) return;
   if (group_->core().role() == consensus::Role::kLeader) {
@@ -491,7 +487,7 @@ void Replica::ExpireWaiters(const ClockReading& now, consensus::Duration patienc
     return;
   }
   if (!leadership_ended_.has_value()) leadership_ended_ = now.boot;
-  if (now.boot < *leadership_ended_ + patience) return;
+  if (now.boot < *leadership_ended_ + timeout) return;
   AbandonWaiters(answers);
 }
 

@@ -1,9 +1,8 @@
 // One replica of one range: its group, its descriptor, the callers that wait for it.
 //
-// Proposes commands, applies committed ones to the engine through the turn of the store, serves
-// reads under the leader lease [H-10]. Splits are applied here; the store then creates the child.
-// Not responsible for the shared log's append, sending, nor other ranges (store.h). Not
-// thread-safe.
+// A replica proposes commands, applies committed ones to the store's engine batch, and executes
+// reads under the leader lease [H-10]. It applies a split, and the store then creates the child.
+// The store also appends to the log and sends the messages. The class is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_REPLICA_REPLICA_H_
 #define RASPUTIN_RANGE_REPLICA_REPLICA_H_
@@ -33,13 +32,12 @@
 
 namespace rasputin::range {
 
-// Where the log of a new range begins: below it lies only the state that it was created with, so
-// that no replica without that state can catch up from the log alone. A child starts in term 1
-// [H-15].
+// The log of a new range begins after this position, which stands for the state that the range was
+// created with. So a replica without that state cannot catch up from the log alone [H-15].
 inline constexpr uint64_t kFirstIndex = 1;
 inline constexpr uint64_t kFirstTerm = 1;
 
-// What every replica of a store shares; outlives them.
+// All replicas of a store share one context, which outlives them.
 struct ReplicaContext {
   StoreId store;
   const Ports* ports = nullptr;
@@ -47,17 +45,17 @@ struct ReplicaContext {
   const consensus::LeaseView* leases = nullptr;
   VersionClock* versions = nullptr;
   LoadBook* loads = nullptr;
-  consensus::Instant turn_began;  // Of the turn that is under way.
+  consensus::Instant turn_began;  // The current turn began at this instant.
   consensus::Duration lease_duration{};
   uint64_t next_origin_sequence = 1;            // Names proposals of this process.
-  std::function<class Replica*(RangeId)> find;  // Of the same store; null: not here.
+  std::function<class Replica*(RangeId)> find;  // Finds a local replica, or returns null.
   size_t apply_entries_max = 512;
-  uint64_t batch_bytes_max = 0;  // Of the turn; beyond it the next entry waits for another one.
-  kv::EmptySpans* empty_spans = nullptr;  // Of the engine.
+  uint64_t batch_bytes_max = 0;           // Beyond this size, entries wait for the next batch.
+  kv::EmptySpans* empty_spans = nullptr;  // Lets scans skip spans of deleted rows.
   uint64_t scan_passes_max = 0;           // See kv::ScanPage.
 };
 
-// An answer that is due; given when the turn's effects are visible.
+// An answer that the store gives at the end of the turn.
 struct Answer {
   Completion* completion = nullptr;
   Response response;
@@ -69,7 +67,7 @@ struct SplitEffect {
   RangeDescriptor right;
   ReplicaId child_leader;
   uint64_t version_floor = 0;
-  bool proposed_here = false;  // By this very process, which may lead the child's first term.
+  bool proposed_here = false;  // Only the proposing process may lead the child's first term.
 };
 
 // Members of a range changed by an applied configuration [H-14].
@@ -78,7 +76,7 @@ struct MembershipEffect {
   RangeDescriptor after;
 };
 
-// Another change of the descriptor.
+// The descriptor changed by a step of a merge or by a drop.
 struct DescriptorEffect {
   RangeDescriptor after;
 };
@@ -96,38 +94,40 @@ struct AwaitedRange {
   consensus::LogPosition position;
 };
 
+using ApplyEffect = std::variant<SplitEffect, MembershipEffect, DescriptorEffect, MergeEffect>;
+
 // What applying leaves to be done once the turn's batch is written.
 struct ApplyResults {
   std::vector<Answer> answers;
-  // In the order in which they were applied: descriptors are reported in that order.
-  std::vector<std::variant<SplitEffect, MembershipEffect, DescriptorEffect, MergeEffect>> effects;
+  // The effects are in the order of applying, which is how descriptors must be reported.
+  std::vector<ApplyEffect> effects;
 };
 
 // The result of a read that was executed and waits for the check of lease and generation [H-10].
 struct ReadAnswer {
   class Replica* replica = nullptr;
-  Generation generation;  // Under which it was admitted.
-  bool by_lease = true;   // False: confirmed by a read index round.
+  Generation generation;  // The read was admitted under this generation.
+  bool by_lease = true;   // This is false if a read index round confirmed the read.
   Request request;
   Answer answer;
   consensus::Instant arrived;
-  std::string last_key;  // Full key; where it was read to.
+  std::string last_key;  // A scan ended at this full key.
 };
 
 class Replica {
  public:
   Replica(ReplicaContext* context, RangeDescriptor descriptor, const kv::AppliedState& applied);
 
-  // Brings the group to life; what the log holds of it must be durable. `committed`: see
-  // InitialState and IsReplaying.
+  // Starts the consensus group, whose log records must be durable. `committed` is an index known to
+  // be committed; see IsReplaying.
   void Start(const consensus::CoreOptions& options, const consensus::HardState& hard_state,
              bool leads_first_term, const ClockReading& now, consensus::Index committed = {});
-  // The last entry that is not applied and split a child off that `is_wanted`, or 0.
+  // Returns the index of the last unapplied split whose child `is_wanted` accepts, or 0.
   absl::StatusOr<consensus::Index> LastSplitInto(
       const std::function<bool(RangeId)>& is_wanted) const;
   bool started() const { return group_ != nullptr; }
-  // Known to be committed when it was started, and not applied again yet: it has children to split
-  // off whose only trace here is their log. It neither goes nor is replaced before.
+  // Returns whether the replica has yet to replay splits whose children exist here only in the log.
+  // Until then it must be neither removed nor replaced by a snapshot.
   bool IsReplaying() const { return applied() < replays_to_; }
   consensus::Group& group() { return *group_; }
   const consensus::Group& group() const { return *group_; }
@@ -144,56 +144,57 @@ class Replica {
   // wait for ExecuteReads. Refusals are added to `answers`.
   void Submit(const ClockReading& now, Request request, std::vector<Answer>* answers);
 
-  // Proposes a change of members; see Store::ChangeReplicas. OK: `completion` is answered later.
+  // Proposes a change of members, as Store::ChangeReplicas describes.
   absl::Status Change(const ClockReading& now, const ReplicaChange& change, Completion* completion,
                       std::vector<Answer>* answers);
-  // The replica is about to go: whatever waits is answered.
+  // Answers all waiting callers, because the replica is about to be destroyed.
   void Stop(std::vector<Answer>* answers);
-  // The same where `left` has absorbed the range: what waits was not executed.
+  // Tells all waiting callers that `left` absorbed the range and their requests were not executed.
   void StopAbsorbed(const RangeDescriptor& left, std::vector<Answer>* answers);
 
-  // Not OK: a proposal met a log that cannot be read, and the store has to stop [H-18].
+  // An error means that a proposal could not read the log, and the store must stop [H-18].
   const absl::Status& log_failure() const { return log_failure_; }
 
-  // Applies what the group has ready. Answers are to be given after turn->Commit(). False: nothing.
-  absl::StatusOr<bool> ApplyCommitted(kv::IndexedBatch* turn, ApplyResults* results);
-  bool HasApplicable() const { return !held_.empty() || group_->HasApplicable(); }
-  // Applying stands before a merge; nullopt: it does not.
+  // Applies committed entries to `batch`, and returns whether it applied any. `results` must be
+  // held back until the batch is written.
+  absl::StatusOr<bool> ApplyCommitted(kv::IndexedBatch* batch, ApplyResults* results);
+  bool HasApplicable() const { return !deferred_.empty() || group_->HasApplicable(); }
+  // This is set while the next entry is a merge that waits for the right neighbour.
   const std::optional<AwaitedRange>& awaited() const { return awaited_; }
-  // After turn->Commit().
+  // Call this after the batch is written.
   void OnCommitted();
 
   void OnReadIndex(const consensus::ReadIndexResult& result);
-  // Executes reads that may be served, refuses those that cannot be any more.
+  // Executes the reads that may be served now, and refuses those that never can be.
   absl::Status ExecuteReads(const ClockReading& now, std::vector<ReadAnswer>* done,
                             std::vector<Answer>* answers);
   // A read whose check failed waits again, or is refused.
   void RequeueRead(ReadAnswer read);
   bool HasReads() const { return !reads_.empty(); }
 
-  // Proposals whose fate is open too long after the leadership ended are answered as unknown.
-  void ExpireWaiters(const ClockReading& now, consensus::Duration patience,
+  // Answers kOutcomeUnknown to proposals that are still open `timeout` after the leadership ended.
+  void ExpireWaiters(const ClockReading& now, consensus::Duration timeout,
                      std::vector<Answer>* answers);
   // Answers callers who asked for a freeze that all members hold by now.
   void CheckFreezes(const ClockReading& now, std::vector<Answer>* answers);
-  // When ExpireWaiters or CheckFreezes has something to do; Instant::max(): not as things stand.
-  consensus::Instant WaiterDeadline(consensus::Duration patience) const;
+  // Returns when ExpireWaiters or CheckFreezes next has work, or Instant::max().
+  consensus::Instant WaiterDeadline(consensus::Duration timeout) const;
 
   StoreId LeaderStore() const;
   Response NotLeader() const;
 
-  // Takes the request down as load of the range; `bytes`: see RequestWork.
+  // Counts the request as load of the range. RequestWork explains `bytes`.
   void RecordLoad(const ClockReading& now, const Request& request, absl::string_view last_key,
                   uint64_t bytes);
-  // A read of this range that is about to be answered.
+  // Records the load and latency of a read that is about to be answered.
   void RecordRead(const ClockReading& now, const ClockReading& after, const ReadAnswer& read);
 
-  // Owned by the store's bookkeeping.
-  bool awake = false;
-  bool dirty = false;
-  consensus::Instant scheduled = consensus::Instant::max();
-  StoreId reported_leader;
-  uint64_t installed_snapshot = 0;  // Id of the snapshot that made it; 0: none.
+  // The parts of the store keep these fields here, to save a lookup for each replica.
+  bool awake = false;                                        // ReplicaTable has queued the replica.
+  bool dirty = false;                                        // LogTruncator has queued the replica.
+  consensus::Instant scheduled = consensus::Instant::max();  // See ReplicaTimers.
+  StoreId reported_leader;          // GroupRunner told the observer of this leader last.
+  uint64_t installed_snapshot = 0;  // The id of the snapshot that made the replica, or 0.
   RangeLoadState load;
 
  private:
@@ -203,7 +204,7 @@ class Replica {
     uint64_t origin_sequence = 0;
     kv::Operation operation = kv::Operation::kNone;
     Completion* completion = nullptr;
-    consensus::Instant until = consensus::Instant::max();  // Of a freeze: see PendingFreeze.
+    consensus::Instant until = consensus::Instant::max();  // Becomes PendingFreeze::until.
     consensus::Instant arrived;
     uint64_t request_bytes = 0;
   };
@@ -216,65 +217,64 @@ class Replica {
   // A change of members that was proposed here. There is one at a time.
   struct PendingChange {
     consensus::Term term;
-    consensus::Index index;  // Of its first entry.
+    consensus::Index index;  // The change's first entry has this index.
     Completion* completion = nullptr;
     bool begun = false;  // The first entry was applied: it will be completed, by whoever leads.
   };
   struct PendingRead {
     Request request;
     consensus::Instant arrived;
-    consensus::Index needed;  // Applied index that it must see.
-    uint64_t context = 0;     // Of a read index round; 0: none under way.
+    consensus::Index needed;  // The read waits until this index is applied.
+    uint64_t context = 0;     // Names the read index round under way, or is 0.
     bool refused = false;     // The leadership that was to confirm it has ended.
-    bool confirmed = false;   // By a read index round.
+    bool confirmed = false;   // A read index round has confirmed the leadership.
   };
 
-  void AskAfterLeader(const ClockReading& now);
+  void QueryBindingIfDue(const ClockReading& now);
   void SubmitRead(const ClockReading& now, Request request, std::vector<Answer>* answers);
   void Propose(const ClockReading& now, Request request, std::vector<Answer>* answers);
-  // The command to be logged, or the answer that refuses it.
+  // Returns the command to log, or the reason to refuse the request.
   absl::StatusOr<kv::Command> MakeCommand(const ClockReading& now, const Request& request);
-  // The answer to a command whose request id is too old, or from too far in the future, to be
-  // executed. Applying it would refuse it as well; but its version, once in the log, binds all
-  // later ones, and so would do harm if it is this store's clock that is wrong.
+  // Refuses a command whose request id is too old or too far in the future. Applying would refuse
+  // it too. But a logged version is a floor for all later ones, which does harm if the wrong clock
+  // is this store's.
   std::optional<Response> RefuseByClock(const kv::Command& command) const;
-  // The answer to a write that adds data to a range that holds too much of it already.
+  // Refuses a write that adds data to an oversized range.
   std::optional<Response> RefuseBySize(const ClockReading& now, const Request& request);
   absl::Status RaiseVersionFloor();
 
-  // replica_merge.cc
-  // The answer of a range that serves nothing; nullopt: it does, or the request is for such a one.
+  // Refuses requests that a frozen or dropped range does not serve.
   std::optional<Response> RefuseClosed(const Request& request) const;
   absl::Status CheckMergeStep(const ClockReading& now, const Request& request);
-  // A step of a merge was proposed here and is not applied.
+  // Returns whether a step of a merge was proposed here and is not applied yet.
   bool ProposedMergeStep() const;
   void SubmitFreezeAgain(const ClockReading& now, const Request& request,
                          std::vector<Answer>* answers);
-  consensus::Instant FreezePatience(const ClockReading& now, const Request& request) const;
+  consensus::Instant FreezeDeadline(const ClockReading& now, const Request& request) const;
   bool IsHeldByAll(const consensus::LogPosition& position) const;
   std::optional<AwaitedRange> Awaits(const kv::Command& command) const;
   // See AfterMergeStep.
   absl::StatusOr<RangeDescriptor> AfterStep(kv::Operation operation, const absl::Cord& body) const;
-  absl::StatusOr<kv::Outcome> ApplyMergeStep(const kv::Command& command, kv::IndexedBatch* turn,
+  absl::StatusOr<kv::Outcome> ApplyMergeStep(const kv::Command& command, kv::IndexedBatch* batch,
                                              ApplyResults* results);
   absl::Status Absorb(const kv::Command& command, const RangeDescriptor& after,
-                      kv::IndexedBatch* turn, ApplyResults* results);
+                      kv::IndexedBatch* batch, ApplyResults* results);
 
-  bool IsOf(const Waiter& waiter, const consensus::Entry& entry, const kv::Command& command) const;
-  bool IsUnchecked(const kv::Command& command) const;
+  bool IsProposalOf(const Waiter& waiter, const consensus::Entry& entry,
+                    const kv::Command& command) const;
   bool ProposedHere(const consensus::Entry& entry, const kv::Command& command) const;
-  // False: it cannot be applied yet, see awaited().
-  absl::StatusOr<bool> ApplyEntry(const consensus::Entry& entry, kv::IndexedBatch* turn,
+  // Returns false if the entry cannot be applied yet; see awaited().
+  absl::StatusOr<bool> ApplyEntry(const consensus::Entry& entry, kv::IndexedBatch* batch,
                                   ApplyResults* results);
-  absl::Status ApplyConfiguration(const consensus::Entry& entry, kv::IndexedBatch* turn,
+  absl::Status ApplyConfiguration(const consensus::Entry& entry, kv::IndexedBatch* batch,
                                   ApplyResults* results);
-  absl::Status SkipWhatMayBeLost(kv::IndexedBatch* turn);
+  absl::Status SkipLostIds(kv::IndexedBatch* batch);
   absl::StatusOr<kv::Outcome> ApplyCommand(const kv::Command& command,
-                                           const consensus::Entry& entry, kv::IndexedBatch* turn,
+                                           const consensus::Entry& entry, kv::IndexedBatch* batch,
                                            ApplyResults* results);
   absl::StatusOr<kv::Outcome> ApplySplit(const kv::Command& command, bool proposed_here,
-                                         kv::IndexedBatch* turn, ApplyResults* results);
-  // `joint`: of the configuration that was applied; nullopt: the entry is something else.
+                                         kv::IndexedBatch* batch, ApplyResults* results);
+  // `joint` says whether the applied configuration is joint. It is nullopt for other entries.
   void AnswerChange(const consensus::Entry& entry, std::optional<bool> joint,
                     std::vector<Answer>* answers);
   void AbandonWaiters(std::vector<Answer>* answers);
@@ -288,28 +288,29 @@ class Replica {
   ReplicaContext* context_;
   RangeDescriptor descriptor_;
   ReplicaId self_;
-  kv::RangeScope space_;
+  kv::RangeScope scope_;
   kv::AppliedState applied_;
   consensus::Index replays_to_;
   std::unique_ptr<consensus::Group> group_;
-  uint64_t highest_version_ = 0;  // Given or seen, uncommitted log included.
+  uint64_t highest_version_ = 0;  // Includes the versions of uncommitted entries.
   absl::Status log_failure_;
-  consensus::Term version_floor_term_;  // Term for which the floor includes the whole log.
-  std::vector<Waiter> waiters_;         // By index; from waiters_head_ on.
+  consensus::Term version_floor_term_;  // In this term highest_version_ covers the whole log.
+  // They are sorted by index. Those before waiters_head_ are answered.
+  std::vector<Waiter> waiters_;
   size_t waiters_head_ = 0;
   std::optional<PendingChange> change_;
   std::optional<consensus::Instant> leadership_ended_;
   std::vector<PendingRead> reads_;
   std::vector<PendingFreeze> freezes_;
-  // Committed entries that wait: for the next batch, or the first one for what `awaited_` names.
-  std::vector<consensus::Entry> held_;
+  // These committed entries wait for the next batch, or for the range in `awaited_`.
+  std::vector<consensus::Entry> deferred_;
   std::optional<AwaitedRange> awaited_;
-  bool absorbed_ = false;  // By the left neighbour, in the turn under way: applies nothing more.
+  bool absorbed_ = false;  // The current batch absorbs this range, so it applies nothing more.
   uint64_t next_read_context_ = 1;
   consensus::Instant next_query_;
 };
 
-// The outcome of the kv layer as a response.
+// Converts an outcome of the kv layer into a response.
 Response ToResponse(const kv::Outcome& outcome);
 
 }  // namespace rasputin::range

@@ -7,56 +7,41 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "consensus/core/mutants.h"
 #include "range/meta/meta_state.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {
-namespace {
 
-constexpr int kMutantKeyedByIndexOnly = 16;
-constexpr int kMutantAppliedOutsideBatch = 30;
-constexpr int kMutantSessionsLostAtSplit = 34;
-constexpr int kMutantChildInTermZero = 55;
-constexpr int kMutantGenerationUnchecked = 62;
-constexpr int kMutantMergeIgnoresAbandonment = 75;
-
-}  // namespace
-
-absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* turn, ApplyResults* results) {
+absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResults* results) {
   if (absorbed_) return false;
-  std::vector<consensus::Entry> entries = std::move(held_);
-  held_.clear();
+  std::vector<consensus::Entry> entries = std::move(deferred_);
+  deferred_.clear();
   for (consensus::Entry& entry : group_->TakeApplicable()) entries.push_back(std::move(entry));
   if (entries.empty()) return false;
-  if (mutants::IsOn(kMutantAppliedOutsideBatch)) {
-    kv::WriteAppliedState(range().value(), applied_, turn);
-  }
   size_t next = 0;
   for (; next < std::min(entries.size(), context_->apply_entries_max); ++next) {
-    if (next > 0 && turn->SizeBytes() >= context_->batch_bytes_max) break;
+    if (next > 0 && batch->SizeBytes() >= context_->batch_bytes_max) break;
     const consensus::Entry& entry = entries[next];
     CHECK_EQ(entry.index.value(), applied_.index + 1) << "range " << range();
-    const absl::StatusOr<bool> applied = ApplyEntry(entry, turn, results);
+    const absl::StatusOr<bool> applied = ApplyEntry(entry, batch, results);
     if (!applied.ok()) return applied.status();
     if (!*applied) break;
   }
-  held_.assign(std::make_move_iterator(entries.begin() + static_cast<ptrdiff_t>(next)),
-               std::make_move_iterator(entries.end()));
-  if (held_.empty()) awaited_.reset();
+  deferred_.assign(std::make_move_iterator(entries.begin() + static_cast<ptrdiff_t>(next)),
+                   std::make_move_iterator(entries.end()));
+  if (deferred_.empty()) awaited_.reset();
   if (next == 0) return false;
-  if (!mutants::IsOn(kMutantAppliedOutsideBatch)) {
-    kv::WriteAppliedState(range().value(), applied_, turn);
-  }
+  kv::WriteAppliedState(range().value(), applied_, batch);
   return true;
 }
 
-absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::IndexedBatch* turn,
+absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::IndexedBatch* batch,
                                          ApplyResults* results) {
   if (entry.type == consensus::EntryType::kConfig) {
-    if (absl::Status status = ApplyConfiguration(entry, turn, results); !status.ok()) return status;
+    if (absl::Status status = ApplyConfiguration(entry, batch, results); !status.ok())
+      return status;
   } else {
     AnswerChange(entry, std::nullopt, &results->answers);
   }
@@ -68,12 +53,12 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
   }
   absl::StatusOr<kv::Command> command = kv::DecodeCommand(entry.payload);
   if (!command.ok()) return command.status();
-  const bool mismatch = command->generation != descriptor_.generation() && !IsUnchecked(*command);
+  const bool mismatch = command->generation != descriptor_.generation();
   kv::Outcome outcome;
   if (!mismatch) {
     awaited_ = Awaits(*command);
     if (awaited_.has_value()) return false;
-    absl::StatusOr<kv::Outcome> applied = ApplyCommand(*command, entry, turn, results);
+    absl::StatusOr<kv::Outcome> applied = ApplyCommand(*command, entry, batch, results);
     if (!applied.ok()) return applied.status();
     outcome = *std::move(applied);
   }
@@ -89,17 +74,9 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
   return true;
 }
 
-// By a mutant.
-bool Replica::IsUnchecked(const kv::Command& command) const {
-  return mutants::IsOn(kMutantGenerationUnchecked) ||
-         (mutants::IsOn(kMutantMergeIgnoresAbandonment) &&
-          command.operation == kv::Operation::kMerge);
-}
-
-// By term, index and origin, never by index alone [H-17]: another leader's entry may stand there.
-bool Replica::IsOf(const Waiter& waiter, const consensus::Entry& entry,
-                   const kv::Command& command) const {
-  if (mutants::IsOn(kMutantKeyedByIndexOnly)) return waiter.index == entry.index;
+// Compares term, index and origin [H-17], because another leader's entry may have the same index.
+bool Replica::IsProposalOf(const Waiter& waiter, const consensus::Entry& entry,
+                           const kv::Command& command) const {
   return waiter.index == entry.index && waiter.term == entry.term &&
          command.origin == context_->store.value() &&
          command.origin_sequence == waiter.origin_sequence;
@@ -107,20 +84,20 @@ bool Replica::IsOf(const Waiter& waiter, const consensus::Entry& entry,
 
 bool Replica::ProposedHere(const consensus::Entry& entry, const kv::Command& command) const {
   return std::any_of(waiters_.begin() + static_cast<ptrdiff_t>(waiters_head_), waiters_.end(),
-                     [&](const Waiter& waiter) { return IsOf(waiter, entry, command); });
+                     [&](const Waiter& waiter) { return IsProposalOf(waiter, entry, command); });
 }
 
 void Replica::OnCommitted() { group_->core().OnApplied(applied()); }
 
 absl::StatusOr<kv::Outcome> Replica::ApplyCommand(const kv::Command& command,
                                                   const consensus::Entry& entry,
-                                                  kv::IndexedBatch* turn, ApplyResults* results) {
+                                                  kv::IndexedBatch* batch, ApplyResults* results) {
   switch (command.operation) {
     case kv::Operation::kSplit:
-      return ApplySplit(command, ProposedHere(entry, command), turn, results);
+      return ApplySplit(command, ProposedHere(entry, command), batch, results);
     case kv::Operation::kMeta:
       CHECK_EQ(range().value(), kMetaRangeId) << "a meta command in another range";
-      return ApplyMetaCommand(command.body, turn);
+      return ApplyMetaCommand(command.body, batch);
     case kv::Operation::kMergeBegin:
     case kv::Operation::kFreeze:
     case kv::Operation::kMerge:
@@ -128,14 +105,14 @@ absl::StatusOr<kv::Outcome> Replica::ApplyCommand(const kv::Command& command,
     case kv::Operation::kThaw:
     case kv::Operation::kMergeEnd:
     case kv::Operation::kDropRange:
-      return ApplyMergeStep(command, turn, results);
+      return ApplyMergeStep(command, batch, results);
     default:
-      return kv::Apply(space_, command, turn);
+      return kv::Apply(scope_, command, batch);
   }
 }
 
 absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool proposed_here,
-                                                kv::IndexedBatch* turn, ApplyResults* results) {
+                                                kv::IndexedBatch* batch, ApplyResults* results) {
   storage::v1::SplitCommand split;
   if (!split.ParseFromString(std::string(command.body))) {
     return absl::DataLossError("a committed split does not parse");
@@ -149,8 +126,8 @@ absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool
     return refusal;
   }
   const uint64_t child = split.child_range_id();
-  // A split that is repeated after its child was absorbed again: ids are never used twice.
-  const absl::StatusOr<uint64_t> absorbed = kv::ReadHighestAbsorbed(range().value(), *turn);
+  // A split may be repeated after its child was absorbed. The id must not be used again.
+  const absl::StatusOr<uint64_t> absorbed = kv::ReadHighestAbsorbed(range().value(), *batch);
   if (!absorbed.ok()) return absorbed.status();
   if (child <= *absorbed) {
     return kv::Outcome{kv::OutcomeCode::kFailedPrecondition,
@@ -158,19 +135,17 @@ absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool
                        "the id of the new range is older than a merge of this one: the split was "
                        "carried out before, or came too late; ask for it again"};
   }
-  if (*absorbed != 0) kv::WriteHighestAbsorbed(child, *absorbed, turn);
+  if (*absorbed != 0) kv::WriteHighestAbsorbed(child, *absorbed, batch);
   SplitDescriptors halves = Split(descriptor_, split_key, child, split.child_collection_id());
-  kv::WriteDescriptor(range().value(), halves.left.SerializeAsString(), turn);
-  kv::WriteDescriptor(child, halves.right.SerializeAsString(), turn);
+  kv::WriteDescriptor(range().value(), halves.left.SerializeAsString(), batch);
+  kv::WriteDescriptor(child, halves.right.SerializeAsString(), batch);
   kv::AppliedState first;
   first.index = kFirstIndex;
-  first.term = mutants::IsOn(kMutantChildInTermZero) ? 0 : kFirstTerm;
+  first.term = kFirstTerm;
   first.version_floor = std::max(applied_.version_floor, command.version);
-  kv::WriteAppliedState(child, first, turn);
-  if (!mutants::IsOn(kMutantSessionsLostAtSplit)) {
-    const absl::Status status = kv::CopySessions(range().value(), child, turn);
-    if (!status.ok()) return status;
-  }
+  kv::WriteAppliedState(child, first, batch);
+  absl::Status copied = kv::CopySessions(range().value(), child, batch);
+  if (!copied.ok()) return copied;
   storage::v1::SplitResult result;
   *result.mutable_left() = halves.left;
   *result.mutable_right() = halves.right;
@@ -189,7 +164,7 @@ void Replica::AnswerWaiters(const consensus::Entry& entry, const kv::Command* co
   while (waiters_head_ < waiters_.size() && waiters_[waiters_head_].index <= entry.index) {
     const Waiter& waiter = waiters_[waiters_head_++];
     Response response;
-    if (command == nullptr || !IsOf(waiter, entry, *command)) {
+    if (command == nullptr || !IsProposalOf(waiter, entry, *command)) {
       response = NotLeader();
     } else if (mismatch) {
       response.outcome = Outcome::kRangeMismatch;

@@ -125,7 +125,7 @@ absl::Status Replica::Change(const ClockReading& now, const ReplicaChange& chang
       break;
   }
   if (!status.ok()) return status;
-  // Made already, and applied: the configuration in force may be uncommitted.
+  // The change is done only if it is applied, because the core's configuration may be uncommitted.
   if (target == current && current == ToConfiguration(descriptor_) && core.IsServingLeader(now)) {
     Response response;
     response.descriptors.push_back(descriptor_);
@@ -139,7 +139,7 @@ absl::Status Replica::Change(const ClockReading& now, const ReplicaChange& chang
   return absl::OkStatus();
 }
 
-absl::Status Replica::ApplyConfiguration(const consensus::Entry& entry, kv::IndexedBatch* turn,
+absl::Status Replica::ApplyConfiguration(const consensus::Entry& entry, kv::IndexedBatch* batch,
                                          ApplyResults* results) {
   const absl::StatusOr<Configuration> configuration = consensus::DecodeConfiguration(entry.payload);
   if (!configuration.ok()) return configuration.status();
@@ -148,23 +148,22 @@ absl::Status Replica::ApplyConfiguration(const consensus::Entry& entry, kv::Inde
   SetMembers(*configuration, &descriptor_);
   descriptor_.set_generation(descriptor_.generation() + 1);
   if (consensus::IsForcedConfiguration(entry.payload)) {
-    if (absl::Status status = SkipWhatMayBeLost(turn); !status.ok()) return status;
+    if (absl::Status status = SkipLostIds(batch); !status.ok()) return status;
   }
-  kv::WriteDescriptor(range().value(), descriptor_.SerializeAsString(), turn);
+  kv::WriteDescriptor(range().value(), descriptor_.SerializeAsString(), batch);
   effect.after = descriptor_;
   results->effects.emplace_back(std::move(effect));
   AnswerChange(entry, configuration->IsJoint(), &results->answers);
   return absl::OkStatus();
 }
 
-// Those who are gone may have raised generations and given out ids that this replica never heard
-// of. Counter-example without it: they split the range and added a replica on a store that lives;
-// the directory, which knows of both, would take nothing from this replica, and that store would
-// refuse the id that is given to it anew.
-absl::Status Replica::SkipWhatMayBeLost(kv::IndexedBatch* turn) {
+// The lost members may have used generations and ids that this replica never heard of.
+// Counter-example without the skip: they split the range and added a replica on a surviving store.
+// The directory would ignore this replica's descriptors, and that store would refuse the reused id.
+absl::Status Replica::SkipLostIds(kv::IndexedBatch* batch) {
   descriptor_.set_generation(descriptor_.generation() + kIdsSkipped);
   descriptor_.set_next_replica_id(descriptor_.next_replica_id() + kIdsSkipped);
-  return range().value() == kMetaRangeId ? SkipIds(kIdsSkipped, turn) : absl::OkStatus();
+  return range().value() == kMetaRangeId ? SkipIds(kIdsSkipped, batch) : absl::OkStatus();
 }
 
 void Replica::AnswerChange(const consensus::Entry& entry, std::optional<bool> joint,

@@ -9,7 +9,6 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "consensus/core/mutants.h"
 #include "kv/range_state/session_table.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
@@ -25,11 +24,6 @@ using storage::v1::MergeRanges;
 
 // A merge takes a few round trips.
 constexpr consensus::Duration kFrozenRetryAfter = std::chrono::milliseconds(10);
-constexpr int kMutantFrozenServesReads = 43;
-constexpr int kMutantSessionsLostAtMerge = 73;
-constexpr int kMutantFreezeWithoutAll = 74;
-constexpr int kMutantMergeIgnoresAbandonment = 75;
-constexpr int kMutantVersionFloorNotCarried = 77;
 
 Response Refuse(Outcome outcome, std::string message) {
   Response response;
@@ -50,8 +44,6 @@ Body Parse(const absl::Cord& encoded) {
 std::optional<Response> Replica::RefuseClosed(const Request& request) const {
   const Operation operation = request.operation;
   if (IsFrozen(descriptor_) && operation != Operation::kThaw && operation != Operation::kFreeze) {
-    const bool mutated = mutants::IsOn(kMutantFrozenServesReads) && !kv::IsWrite(operation);
-    if (mutated) return std::nullopt;
     Response response = NotLeader();
     response.message =
         absl::StrCat("the range is being merged into range ",
@@ -61,9 +53,9 @@ std::optional<Response> Replica::RefuseClosed(const Request& request) const {
   }
   // Keys of a dropped collection lie in a range of another one once that has absorbed them: a node
   // that still knows the collection by its name must not write there.
-  const bool of_another =
+  const bool other_collection =
       !absl::StartsWith(request.first_key, CollectionPrefix(descriptor_.collection_id()));
-  if (kv::IsOfClients(operation) && (descriptor_.dropped() || of_another)) {
+  if (kv::IsOfClients(operation) && (descriptor_.dropped() || other_collection)) {
     return Refuse(Outcome::kNotFound, "the collection was dropped");
   }
   return std::nullopt;
@@ -75,12 +67,11 @@ absl::Status Replica::CheckMergeStep(const ClockReading& now, const Request& req
   if (request.operation == Operation::kMerge) {
     // The version of the merge lies above all that the right range gave, and so do later ones.
     const uint64_t floor = Parse<MergeRanges>(request.body).frozen().version_floor();
-    if (!mutants::IsOn(kMutantVersionFloorNotCarried)) {
-      highest_version_ = std::max(highest_version_, floor);
-    }
+    highest_version_ = std::max(highest_version_, floor);
   }
   if (request.operation != Operation::kFreeze) return absl::OkStatus();
-  // No configuration stands behind the freeze: none is under way, and Change() begins none.
+  // No configuration may follow the freeze in the log. So none may be under way now, and Change()
+  // begins none later.
   const consensus::Core& core = group_->core();
   if (change_.has_value() || !(core.configuration() == ToConfiguration(descriptor_))) {
     return absl::FailedPreconditionError(
@@ -102,7 +93,7 @@ bool Replica::ProposedMergeStep() const {
                      [](const Waiter& waiter) { return IsMergeStep(waiter.operation); });
 }
 
-// ---- The freeze is answered when it can be vouched for.
+// A freeze is answered only when all members hold it.
 
 void Replica::SubmitFreezeAgain(const ClockReading& now, const Request& request,
                                 std::vector<Answer>* answers) {
@@ -114,19 +105,18 @@ void Replica::SubmitFreezeAgain(const ClockReading& now, const Request& request,
   } else if (!group_->core().IsServingLeader(now)) {
     answers->push_back({request.completion, NotLeader()});
   } else {
-    freezes_.push_back({applied_position(), FreezePatience(now, request), request.completion});
+    freezes_.push_back({applied_position(), FreezeDeadline(now, request), request.completion});
   }
 }
 
-Instant Replica::FreezePatience(const ClockReading& now, const Request& request) const {
+Instant Replica::FreezeDeadline(const ClockReading& now, const Request& request) const {
   return std::min(request.deadline, now.boot + 2 * context_->lease_duration);
 }
 
-// Whether all members hold the log durably up to `position`, which contains the freeze. No
-// configuration stands behind the freeze, so these are the members for as long as it is frozen.
+// Returns whether all members hold the log durably up to `position`, which includes the freeze. The
+// members cannot change while the range is frozen.
 bool Replica::IsHeldByAll(const consensus::LogPosition& position) const {
   const consensus::Core& core = group_->core();
-  if (mutants::IsOn(kMutantFreezeWithoutAll)) return true;
   return core.held_by_all() >= position.index &&
          core.configuration() == ToConfiguration(descriptor_);
 }
@@ -180,16 +170,12 @@ std::optional<AwaitedRange> Replica::Awaits(const kv::Command& command) const {
 
 absl::StatusOr<RangeDescriptor> Replica::AfterStep(Operation operation,
                                                    const absl::Cord& body) const {
-  const bool mutated = mutants::IsOn(kMutantMergeIgnoresAbandonment) &&
-                       operation == Operation::kMerge && descriptor_.has_merge();
-  if (!mutated) return AfterMergeStep(descriptor_, operation, std::string(body));
-  RangeDescriptor before = descriptor_;
-  before.mutable_merge()->set_abandoned(false);
-  return AfterMergeStep(before, operation, std::string(body));
+  return AfterMergeStep(descriptor_, operation, std::string(body));
 }
 
 absl::StatusOr<kv::Outcome> Replica::ApplyMergeStep(const kv::Command& command,
-                                                    kv::IndexedBatch* turn, ApplyResults* results) {
+                                                    kv::IndexedBatch* batch,
+                                                    ApplyResults* results) {
   kv::Outcome outcome;
   absl::StatusOr<RangeDescriptor> after = AfterStep(command.operation, command.body);
   if (!after.ok()) {
@@ -201,46 +187,42 @@ absl::StatusOr<kv::Outcome> Replica::ApplyMergeStep(const kv::Command& command,
   outcome.response = absl::Cord(after->SerializeAsString());
   if (after->generation() == descriptor_.generation()) return outcome;
   if (command.operation == Operation::kMerge) {
-    absl::Status status = Absorb(command, *after, turn, results);
+    absl::Status status = Absorb(command, *after, batch, results);
     if (!status.ok()) return status;
   } else {
     results->effects.emplace_back(DescriptorEffect{*after});
   }
   if (command.operation == Operation::kDropRange) {
-    kv::DeleteRangeData(range().value(), descriptor_.start_key(), descriptor_.end_key(), turn);
+    kv::DeleteRangeData(range().value(), descriptor_.start_key(), descriptor_.end_key(), batch);
   }
   descriptor_ = *std::move(after);
-  kv::WriteDescriptor(range().value(), descriptor_.SerializeAsString(), turn);
+  kv::WriteDescriptor(range().value(), descriptor_.SerializeAsString(), batch);
   return outcome;
 }
 
 // The right range's replica here holds all that was ever executed in the range, and nothing is
 // executed there any more. Its keys need not be touched, since they carry no range id.
 absl::Status Replica::Absorb(const kv::Command& command, const RangeDescriptor& after,
-                             kv::IndexedBatch* turn, ApplyResults* results) {
+                             kv::IndexedBatch* batch, ApplyResults* results) {
   const auto merge = Parse<MergeRanges>(command.body);
   const uint64_t right_id = merge.frozen().right().range_id();
   Replica* right = context_->find(RangeId(right_id));
   CHECK(right != nullptr && IsFrozenBy(right->descriptor_, range().value()))
       << "range " << right_id << " serves, and range " << range() << " absorbs it";
-  if (!mutants::IsOn(kMutantSessionsLostAtMerge)) {
-    absl::Status status = kv::SessionTable::Merge(right_id, range().value(), command.version, turn);
-    if (!status.ok()) return status;
-  }
-  if (!mutants::IsOn(kMutantVersionFloorNotCarried)) {
-    applied_.version_floor = std::max(applied_.version_floor, merge.frozen().version_floor());
-    highest_version_ = std::max(highest_version_, applied_.version_floor);
-  }
+  absl::Status status = kv::SessionTable::Merge(right_id, range().value(), command.version, batch);
+  if (!status.ok()) return status;
+  applied_.version_floor = std::max(applied_.version_floor, merge.frozen().version_floor());
+  highest_version_ = std::max(highest_version_, applied_.version_floor);
   uint64_t highest = right_id;
   for (const uint64_t id : {right_id, range().value()}) {
-    const absl::StatusOr<uint64_t> absorbed = kv::ReadHighestAbsorbed(id, *turn);
+    const absl::StatusOr<uint64_t> absorbed = kv::ReadHighestAbsorbed(id, *batch);
     if (!absorbed.ok()) return absorbed.status();
     highest = std::max(highest, *absorbed);
   }
-  kv::WriteHighestAbsorbed(range().value(), highest, turn);
+  kv::WriteHighestAbsorbed(range().value(), highest, batch);
   MergeEffect effect{after, AbsorbedBy(merge, after)};
-  kv::DeleteRangeRows(right_id, turn);
-  kv::WriteAbsorbed(right_id, effect.absorbed.SerializeAsString(), turn);
+  kv::DeleteRangeRows(right_id, batch);
+  kv::WriteAbsorbed(right_id, effect.absorbed.SerializeAsString(), batch);
   right->absorbed_ = true;
   results->effects.emplace_back(std::move(effect));
   return absl::OkStatus();
@@ -249,7 +231,7 @@ absl::Status Replica::Absorb(const kv::Command& command, const RangeDescriptor& 
 void Replica::StopAbsorbed(const RangeDescriptor& left, std::vector<Answer>* answers) {
   Response mismatch = Refuse(Outcome::kRangeMismatch, "the range was merged into another one");
   mismatch.descriptors.push_back(left);
-  // What stands behind the freeze is executed nowhere.
+  // No replica executes the entries after the freeze.
   for (; waiters_head_ < waiters_.size(); ++waiters_head_) {
     answers->push_back({waiters_[waiters_head_].completion, mismatch});
   }

@@ -30,7 +30,7 @@ int64_t VersionClock::LowerMedian(int64_t own) const {
 }
 
 int64_t VersionClock::Observe(const consensus::ClockReading& now) {
-  // Without peers: where this clock would be now.
+  // Without peers, the expected time is the last one plus the elapsed boot time.
   int64_t believed_us = wall_us_ + Microseconds(now.boot) - Microseconds(boot_);
   if (!peers_.empty()) {
     const int64_t boot_us = Microseconds(now.boot);

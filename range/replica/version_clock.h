@@ -1,9 +1,8 @@
 // Gives versions: hybrid logical timestamps of 48 bits wall milliseconds and 16 bits counter.
 //
-// Wall time comes with the caller's clock readings, and is judged by those of the other stores: a
-// store alone cannot tell a clock that is wrong from one that is put right. While none is known,
-// the first reading is believed and a jump against the monotonic clock of more than 60 s is not
-// followed: the clock runs on from where it was. Deterministic; not thread-safe.
+// A store alone cannot tell a wrong clock from one that was just corrected, so the local wall clock
+// is compared with those of other stores. Without peers, the first reading is trusted and jumps of
+// more than 60 s against the boot clock are ignored. The class is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_REPLICA_VERSION_CLOCK_H_
 #define RASPUTIN_RANGE_REPLICA_VERSION_CLOCK_H_
@@ -17,42 +16,40 @@ namespace rasputin::range {
 
 class VersionClock {
  public:
-  // Between an own clock that is followed and the others; also a jump that is followed when no
-  // other is known.
+  // The local clock is followed while it is this close to the median or, without peers, jumps by no
+  // more than this.
   static constexpr int64_t kJumpMaxUs = 60'000'000;
 
   explicit VersionClock(const consensus::ClockReading& now)
       : boot_(now.boot), wall_us_(now.wall_us) {}
 
-  // Store `peer` had `wall_us` when it was `boot` here, by the boot clock; replaces what was known
-  // of it. What its message took on the way makes it seem behind by as much. Unsettable times (0,
-  // or beyond 48 bits of milliseconds) are ignored.
+  // Records that the wall clock of `peer` showed `wall_us` when the local boot clock showed `boot`.
+  // Network delay makes the peer seem behind. Times of 0 or beyond 48 bits of milliseconds are
+  // ignored.
   void OnPeer(consensus::StoreId peer, consensus::Instant boot, uint64_t wall_us);
 
-  // Takes a reading. If the own clock is more than kJumpMaxUs from the lower median of all, its own
-  // included, that median is shown instead. Lower, because a clock ahead does lasting harm: no
-  // version of the range is ever below what it gave; one behind gives versions just above the last.
+  // Takes a reading. If the local clock is more than kJumpMaxUs from the lower median of all
+  // clocks, that median is used instead. The lower one is chosen because a clock that is ahead
+  // raises a range's versions for good, while one that is behind does no lasting harm.
   //
-  // Returns by how many microseconds the own clock differs from what is shown, when that begins to
-  // be too much; 0 otherwise. Without peers each refusal is returned once: later readings are
-  // compared with what this clock then shows.
+  // Returns the difference in microseconds when the local clock is first rejected, and 0 otherwise.
+  // Without peers, later readings are compared with the time that this clock shows.
   int64_t Observe(const consensus::ClockReading& now);
 
-  // A version greater than `floor` and not before the wall time observed last.
+  // Returns a version above `floor` and not before the wall time observed last.
   uint64_t Next(uint64_t floor) const;
 
   int64_t wall_us() const { return wall_us_; }
 
  private:
-  // The wall clock minus the boot clock: does not change while both run as they should.
+  // Argument and result are offsets of a wall clock from the local boot clock.
   int64_t LowerMedian(int64_t own) const;
 
   consensus::Instant boot_;
   int64_t wall_us_;
   bool refused_ = false;
-  // Wall clocks minus the own boot clock: a step of the own wall clock leaves them as they are.
-  // Kept for stores that went silent: forgetting them would give the last word to whoever still
-  // speaks.
+  // Holds each peer's offset from the local boot clock, which a step of the local wall clock does
+  // not change. Silent stores are kept, or else the remaining ones alone would decide the time.
   std::map<consensus::StoreId, int64_t> peers_;
 };
 

@@ -48,14 +48,13 @@ TEST(VersionClock, RefusesAndReportsALargerJumpOnce) {
   EXPECT_LT(clock.Observe(At(40, 10)), 0);
 }
 
-// ---- With other stores. Boot clocks of different machines have nothing in common: only the own
-// one counts.
+// The following tests have peers. Only the local boot clock is used in them.
 
 constexpr int64_t kNow = 1'700'000'000'000;
 constexpr int64_t kYear = int64_t{365} * 24 * 3600 * 1000;
 constexpr int64_t kHour = 3'600'000;
 
-// What a clock that reads `own_ms` shows beside others that read `peers_ms` at the same instant.
+// Returns the time used when the local clock reads `own_ms` and the peers' read `peers_ms`.
 int64_t Shown(int64_t own_ms, const std::vector<int64_t>& peers_ms) {
   VersionClock clock(At(0, own_ms));
   uint64_t store = 2;
@@ -94,7 +93,7 @@ TEST(VersionClockAmongPeers, APeerThatSaysNoUsableTimeIsIgnored) {
   EXPECT_EQ(clock.wall_us() / 1000, kNow + 10);
 }
 
-// Started before its clock was set, 2 h behind; NTP steps it later.
+// The store starts with a clock that is two hours behind, and NTP steps it later.
 TEST(VersionClockAmongPeers, AStepToTheRightTimeIsFollowed) {
   VersionClock clock(At(0, kNow - 2 * kHour));
   EXPECT_EQ(clock.Observe(At(10, kNow + 10)), 2 * kHour * 1000) << "nobody to ask yet";
@@ -122,7 +121,7 @@ TEST(VersionClockAmongPeers, AllThreeSteppedOneAfterAnotherEndAtTheNewTime) {
   EXPECT_EQ(clock.wall_us() / 1000, kNow + 2000) << "two of three";
 }
 
-// The peers' messages are from before the step of the own clock: nothing is to be asked again.
+// The peers' readings predate the step of the local clock, and stay valid.
 TEST(VersionClockAmongPeers, AStepOfTheOwnClockDoesNotMoveWhatIsKnownOfThePeers) {
   VersionClock clock(At(0, kNow));
   clock.OnPeer(consensus::StoreId(2), Instant(), static_cast<uint64_t>(kNow) * 1000);

@@ -1,8 +1,7 @@
-// One transfer of a snapshot, the receiving side: puts chunks in order and checks them. Pure.
+// The receiving side of one snapshot transfer. It puts the chunks in order and checks them.
 //
-// Chunks may come twice, late, or in any order within the window; one whose checksum is wrong
-// counts as lost. Not responsible for what the data means nor for installing it
-// (store_snapshot.cc). Not thread-safe.
+// Chunks may come twice, late, or in any order within the window. A chunk with a wrong checksum
+// counts as lost. IncomingSnapshots interprets the data. The class is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_SNAPSHOT_SNAPSHOT_RECEIVER_H_
 #define RASPUTIN_RANGE_SNAPSHOT_SNAPSHOT_RECEIVER_H_
@@ -19,17 +18,16 @@ namespace rasputin::range {
 
 class SnapshotReceiver {
  public:
-  // Of the transfer that `first` belongs to, which is chunk 0 (CHECK) and still to be taken.
+  // `first` must be chunk 0 (CHECK). The caller still has to pass it to Take.
   SnapshotReceiver(const consensus::SnapshotChunk& first, consensus::Instant now);
 
-  // Adds to `data` what has become complete: the header first, then the pieces of the state in
-  // order; the trailer is checked and kept. DATA_LOSS: the whole is not what was sent; it has to be
-  // begun anew.
+  // Adds to `data` the pieces that are now in order, the header first. The trailer is checked and
+  // not added. DATA_LOSS means that it does not match, and the transfer must begin again.
   absl::Status Take(consensus::Instant now, const consensus::SnapshotChunk& chunk,
                     std::vector<absl::Cord>* data);
-  // Everything was taken and is what was sent.
+  // Returns whether all chunks have arrived and match the trailer.
   bool complete() const { return complete_; }
-  // What to tell the sender while the snapshot is not installed.
+  // Returns the acknowledgement to send while the snapshot is not installed.
   consensus::SnapshotAck Ack() const;
 
   uint64_t snapshot_id() const { return snapshot_id_; }
@@ -45,7 +43,7 @@ class SnapshotReceiver {
   uint32_t crc_ = 0;
   bool complete_ = false;
   consensus::Instant heard_at_;
-  std::map<uint64_t, consensus::SnapshotChunk> ahead_;  // By sequence; of the window.
+  std::map<uint64_t, consensus::SnapshotChunk> ahead_;  // Holds early chunks by sequence.
 };
 
 }  // namespace rasputin::range

@@ -51,7 +51,7 @@ bool SnapshotSender::MakeChunk() {
 std::vector<SnapshotChunk> SnapshotSender::Pump(Instant now, TokenBucket* bucket) {
   std::vector<SnapshotChunk> out;
   if (state_ != State::kSending) return out;
-  if (!unacked_.empty() && now >= waits_since_ + options_.patience) {
+  if (!unacked_.empty() && now >= waits_since_ + options_.timeout) {
     state_ = State::kGivenUp;
     return out;
   }
@@ -101,7 +101,7 @@ Instant SnapshotSender::NextDeadline(const TokenBucket& bucket) const {
   if (state_ != State::kSending) return Instant::max();
   Instant at = Instant::max();
   if (!unacked_.empty()) {
-    at = std::min(waits_since_ + options_.patience, std::max(retry_at_, bucket.NextAt()));
+    at = std::min(waits_since_ + options_.timeout, std::max(retry_at_, bucket.NextAt()));
   }
   if (MayMake()) at = std::min(at, bucket.NextAt());
   return at;

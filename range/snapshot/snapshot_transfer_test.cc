@@ -48,7 +48,7 @@ SnapshotAck Acked(uint64_t id, uint64_t next, SnapshotStatus status = SnapshotSt
   return {id, next, status};
 }
 
-// Both sides and what is between them.
+// A sender, a receiver and the network between them.
 struct Transfer {
   explicit Transfer(int count) : pieces(count), sender(NewSender(1, count)) {}
 
@@ -172,7 +172,7 @@ TEST(SnapshotSender, RepeatsTheLastChunkUntilItIsInstalled) {
   sender->Pump(kStart, &bucket);
   sender->OnAck(kStart, Acked(1, 1));
   ASSERT_TRUE(sender->Pump(kStart, &bucket).at(0).last);
-  for (int i = 1; i <= 100; ++i) {  // For longer than its patience.
+  for (int i = 1; i <= 100; ++i) {  // This lasts longer than the timeout.
     const Instant now = kStart + i * seconds(1);
     sender->OnAck(now, Acked(1, 2));
     ASSERT_EQ(sender->Pump(now, &bucket).size(), 1u);
@@ -204,7 +204,7 @@ TEST(SnapshotSender, ATimeInWhichNothingMayLeaveIsNoSilenceOfTheReceiver) {
   TokenBucket bucket(1000, 100, kStart);
   ASSERT_EQ(sender->Pump(kStart, &bucket).size(), 1u);
   sender->OnAck(kStart, Acked(1, 1));
-  bucket.Take(100'000);  // By another transfer.
+  bucket.Take(100'000);  // Another transfer empties the bucket.
   EXPECT_TRUE(sender->Pump(kStart + seconds(90), &bucket).empty());
   EXPECT_EQ(sender->NextDeadline(bucket), bucket.NextAt());
   const Instant paid = bucket.NextAt();

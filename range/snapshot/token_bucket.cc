@@ -31,7 +31,7 @@ bool TokenBucket::MayTake(Instant now) {
 
 Instant TokenBucket::NextAt() const {
   if (tokens_ > 0) return filled_at_;
-  // One nanosecond more than it takes to get to zero.
+  // The extra nanosecond takes the balance above zero.
   return filled_at_ + Duration(static_cast<int64_t>(-tokens_ / bytes_per_second_ * 1e9) + 1);
 }
 

@@ -1,8 +1,7 @@
-// How many bytes may leave: so many per second on average, so many at once. Pure.
+// A token bucket that limits the average rate and the burst of bytes.
 //
-// Time comes in as an argument; an instant before the last one counts as that one. What is taken
-// may exceed what is there (chunks differ in size): then nothing may be taken until it is paid for.
-// Plain value.
+// An instant before the previous one counts as the previous one. A caller may overdraw the bucket,
+// because chunks differ in size, and must then wait until the debt is paid. It is a plain value.
 
 #ifndef RASPUTIN_RANGE_SNAPSHOT_TOKEN_BUCKET_H_
 #define RASPUTIN_RANGE_SNAPSHOT_TOKEN_BUCKET_H_
@@ -15,12 +14,12 @@ namespace rasputin::range {
 
 class TokenBucket {
  public:
-  // Full at first. `bytes_per_second` > 0 (CHECK).
+  // The bucket starts full. `bytes_per_second` must be positive (CHECK).
   TokenBucket(uint64_t bytes_per_second, uint64_t burst_bytes, consensus::Instant now);
 
   bool MayTake(consensus::Instant now);
   void Take(uint64_t bytes) { tokens_ -= static_cast<double>(bytes); }
-  // When MayTake is true next; `now` or earlier if it is.
+  // Returns the instant from which MayTake is true, which may be in the past.
   consensus::Instant NextAt() const;
 
  private:

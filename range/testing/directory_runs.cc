@@ -81,14 +81,14 @@ class Run {
     first.set_collection_id(2);
     first.set_start_key(CollectionPrefix(2));
     *record.add_ranges() = first;
-    kv::IndexedBatch turn(&engine_);
-    CHECK(WriteFirstMetaState(record, &turn).ok());
-    CHECK(turn.Commit().ok());
+    kv::IndexedBatch batch(&engine_);
+    CHECK(WriteFirstMetaState(record, &batch).ok());
+    CHECK(batch.Commit().ok());
     live_[CollectionPrefix(2)] = first;
   }
 
   void Tell(const RangeDescriptor& range) {
-    told_.push_back(range);
+    history_.push_back(range);
     live_[range.start_key()] = range;
   }
 
@@ -116,10 +116,10 @@ class Run {
     }
   }
 
-  // The newest of each range that lives is told; of the others some never, some more than once.
+  // The newest descriptor of each live range is delivered. Older ones may be lost or repeated.
   void ChooseDeliveries() {
-    const size_t lost = Pick(4);  // Of four.
-    for (const RangeDescriptor& range : told_) {
+    const size_t lost = Pick(4);  // This many in four are lost.
+    for (const RangeDescriptor& range : history_) {
       const RangeDescriptor& newest = Newest(range.start_key());
       const bool last =
           newest.range_id() == range.range_id() && newest.generation() == range.generation();
@@ -136,9 +136,9 @@ class Run {
   }
 
   void Apply(const MetaCommand& command) {
-    kv::IndexedBatch turn(&engine_);
-    CHECK(ApplyMetaCommand(absl::Cord(command.SerializeAsString()), &turn).ok());
-    CHECK(turn.Commit().ok());
+    kv::IndexedBatch batch(&engine_);
+    CHECK(ApplyMetaCommand(absl::Cord(command.SerializeAsString()), &batch).ok());
+    CHECK(batch.Commit().ok());
   }
 
   MetaQueryResult Ask(const MetaQuery& query) {
@@ -181,7 +181,7 @@ class Run {
     }
   }
 
-  // One read of the feed; false: there was nothing new.
+  // Reads the feed once, and returns false if nothing was new.
   bool Poll() {
     MetaQuery query;
     query.set_changes_after(change_);
@@ -229,9 +229,9 @@ class Run {
 
   uint64_t random_;
   kv::MemoryEngine engine_;
-  std::map<std::string, RangeDescriptor> live_;  // By start key.
+  std::map<std::string, RangeDescriptor> live_;  // Holds the live ranges by start key.
   uint64_t next_id_ = 3;
-  std::vector<RangeDescriptor> told_;
+  std::vector<RangeDescriptor> history_;
   std::vector<RangeDescriptor> deliveries_;
   uint64_t change_ = 0;
   Ranges seen_;

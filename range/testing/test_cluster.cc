@@ -15,7 +15,7 @@
 namespace rasputin::range {
 namespace {
 
-class Waiting : public Completion {
+class ResponseSlot : public Completion {
  public:
   void Done(Response response) override {
     CHECK(!response_.has_value()) << "answered twice";
@@ -61,7 +61,7 @@ storage::v1::StoreManifest Manifest(int store, int n) {
 }  // namespace
 
 struct TestCluster::Node : public Transport, public Observer, public Clock {
-  // As encoded bytes, as between real stores: what is not on the wire does not arrive.
+  // Messages are encoded and decoded, so that a field which the wire format lacks does not arrive.
   void Send(StoreId to, std::vector<consensus::Message> messages) override {
     absl::StatusOr<consensus::wire::Frame> frame =
         consensus::wire::DecodeFrame(consensus::wire::EncodeFrame(messages));
@@ -98,12 +98,12 @@ struct TestCluster::Node : public Transport, public Observer, public Clock {
   consensus::log::MemoryDirectory directory;
   kv::MemoryEngine engine;
   std::unique_ptr<Store> store;
-  std::map<uint64_t, Reported> reported;  // By this process; by range.
+  std::map<uint64_t, Reported> reported;  // Holds the reports since the last start, by range.
 };
 
 namespace {
 
-TestClusterOptions OfMembers(int n) {
+TestClusterOptions OptionsWithMembers(int n) {
   TestClusterOptions options;
   options.members = n;
   return options;
@@ -111,7 +111,7 @@ TestClusterOptions OfMembers(int n) {
 
 }  // namespace
 
-TestCluster::TestCluster(int n) : TestCluster(OfMembers(n)) {}
+TestCluster::TestCluster(int n) : TestCluster(OptionsWithMembers(n)) {}
 
 TestCluster::TestCluster(const TestClusterOptions& options) : options_(options) {
   for (int id = 1; id <= std::max(options.members, options.stores); ++id) {
@@ -195,16 +195,16 @@ void TestCluster::StepNode(Node* node) {
 void TestCluster::RunFor(int milliseconds) {
   for (int i = 0; i < milliseconds; ++i) {
     ++now_ms_;
-    std::vector<Mail> arriving;
+    std::vector<Delivery> arriving;
     arriving.swap(in_flight_);
-    for (Mail& mail : arriving) {
-      Store* store = nodes_.at(mail.to)->store.get();
+    for (Delivery& delivery : arriving) {
+      Store* store = nodes_.at(delivery.to)->store.get();
       if (store == nullptr) continue;
-      if (!mail.messages.empty()) store->Step(NowAt(mail.to), std::move(mail.messages));
-      if (mail.leases.empty()) continue;
-      store->OnPeerClock(StoreId(static_cast<uint64_t>(mail.from)), Now().boot,
-                         static_cast<uint64_t>(mail.sent_wall_us));
-      for (const auto& message : mail.leases) store->LeaseStep(NowAt(mail.to), message);
+      if (!delivery.messages.empty()) store->Step(NowAt(delivery.to), std::move(delivery.messages));
+      if (delivery.leases.empty()) continue;
+      store->OnPeerClock(StoreId(static_cast<uint64_t>(delivery.from)), Now().boot,
+                         static_cast<uint64_t>(delivery.sent_wall_us));
+      for (const auto& message : delivery.leases) store->LeaseStep(NowAt(delivery.to), message);
     }
     for (auto& [id, node] : nodes_) {
       if (node->store != nullptr) StepNode(node.get());
@@ -247,11 +247,11 @@ TestCluster::Reported TestCluster::LastReported(int store, uint64_t range) const
 }
 
 Response TestCluster::Call(int store, Request request) {
-  Waiting waiting;
-  request.completion = &waiting;
+  ResponseSlot slot;
+  request.completion = &slot;
   nodes_.at(store)->store->Submit(NowAt(store), std::move(request));
-  CHECK(RunUntil([&waiting] { return waiting.response().has_value(); })) << "no answer";
-  return *waiting.response();
+  CHECK(RunUntil([&slot] { return slot.response().has_value(); })) << "no answer";
+  return *slot.response();
 }
 
 Response TestCluster::CallLeader(uint64_t range, kv::Operation operation, const std::string& key,
@@ -280,16 +280,16 @@ bool TestCluster::Change(uint64_t range, const ReplicaChange& change) {
     RunUntil([&] { return Leader(range) != 0; });
     const int leader = Leader(range);
     if (leader == 0) continue;
-    Waiting waiting;
+    ResponseSlot slot;
     const Generation generation(Descriptor(leader, range)->generation());
     const absl::Status asked =
-        store(leader).ChangeReplicas(NowAt(leader), RangeId(range), generation, change, &waiting);
+        store(leader).ChangeReplicas(NowAt(leader), RangeId(range), generation, change, &slot);
     if (!asked.ok()) {
       RunFor(50);
       continue;
     }
-    CHECK(RunUntil([&waiting] { return waiting.response().has_value(); })) << "no answer";
-    if (waiting.response()->outcome == Outcome::kOk) return true;
+    CHECK(RunUntil([&slot] { return slot.response().has_value(); })) << "no answer";
+    if (slot.response()->outcome == Outcome::kOk) return true;
   }
   return false;
 }

@@ -101,7 +101,7 @@ class TestCluster {
 
  private:
   struct Node;
-  struct Mail {
+  struct Delivery {
     int to = 0;
     int from = 0;
     int64_t sent_wall_us = 0;
@@ -126,7 +126,7 @@ class TestCluster {
   std::map<int, bool> flushes_held_;
   std::map<int, bool> logs_stalled_;
   std::map<int, int64_t> wall_error_ms_;
-  std::vector<Mail> in_flight_;
+  std::vector<Delivery> in_flight_;
   std::vector<consensus::Event> events_;
   uint64_t messages_sent_ = 0;
 };

@@ -1,8 +1,8 @@
-// When an engine that has refused a batch is asked again, and how much a batch may hold. Pure.
+// Decides when to retry a batch that the engine refused, and how large batches may be.
 //
-// RocksDB slows writers down by counting what they want to write, also what it refuses: whoever
-// asks again in every turn makes its own wait longer, and a slowdown becomes a stop. So a batch is
-// tried again when it has been paid for twice, and what follows is smaller. Plain value.
+// RocksDB throttles writers by the bytes that they offer, including bytes that it refuses. A retry
+// in every turn would turn a slowdown into a stop. So the retry waits twice the time that the batch
+// takes at the engine's rate, and later batches are smaller. The class is a plain value.
 
 #ifndef RASPUTIN_RANGE_TURN_WRITE_PACER_H_
 #define RASPUTIN_RANGE_TURN_WRITE_PACER_H_
@@ -23,13 +23,13 @@ class WritePacer {
 
   // A batch was refused, and is not written yet.
   bool stalled() const { return stalled_; }
-  // When it may be tried again; in the past if nothing was refused.
+  // Returns when the batch may be retried. The instant is in the past if nothing was refused.
   consensus::Instant retry_at() const { return retry_at_; }
   // Nothing is added to a batch that holds so much.
   uint64_t bytes_max() const { return bytes_max_; }
 
-  // A batch of `bytes`. `bytes_per_second`: what the engine takes at present; 0: nothing, until it
-  // has caught up, and it costs nothing to ask.
+  // The engine refused a batch of `bytes`. `bytes_per_second` is its current rate. A rate of 0
+  // means that it has stopped writes until it catches up, and then a retry costs nothing.
   void OnRefused(consensus::Instant now, uint64_t bytes, uint64_t bytes_per_second) {
     stalled_ = true;
     retry_at_ = now + kPauseMin;
@@ -42,7 +42,7 @@ class WritePacer {
     bytes_max_ = std::max(bytes_max_ / 4, kBytesMin);
   }
   void OnWritten() {
-    // What was refused was as large as ever: only later ones show what is well.
+    // The refused batch still had the old size, so its success is no reason to raise the limit.
     if (!stalled_) bytes_max_ = std::min(bytes_max_ + bytes_max_ / 8, kBytesMax);
     stalled_ = false;
   }

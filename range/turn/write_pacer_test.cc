@@ -1,4 +1,4 @@
-// Claims about asking an engine again that has refused, beside RocksDB's way of counting.
+// Tests the retries of refused batches against a model of RocksDB's throttling.
 
 #include "range/turn/write_pacer.h"
 

@@ -93,7 +93,7 @@ SplitDescriptors Split(const RangeDescriptor& parent, absl::string_view split_ke
   out.right.set_collection_id(child_collection_id);
   out.right.set_start_key(std::string(split_key));
   out.right.clear_merge();
-  // The range behind all collections may be of one that was dropped: the next one begins there.
+  // A new collection is split off the last range, which may belong to a dropped collection.
   if (child_collection_id != parent.collection_id()) out.right.clear_dropped();
   return out;
 }

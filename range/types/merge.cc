@@ -35,7 +35,7 @@ RangeDescriptor Next(const RangeDescriptor& before) {
   return after;
 }
 
-// What does not change between the first step and the last.
+// Checks the conditions that hold from the first step of a merge to the last.
 absl::Status CheckNeighbours(const RangeDescriptor& left, const RangeDescriptor& right) {
   if (left.range_id() == kMetaRangeId || right.range_id() == kMetaRangeId) {
     return absl::FailedPreconditionError("the meta range is never merged");
@@ -152,8 +152,8 @@ absl::StatusOr<RangeDescriptor> AfterAbandon(const RangeDescriptor& before,
   return after;
 }
 
-// Where the majority of the frozen range was lost and an operator went on with a survivor, its
-// generation has moved on by kIdsSkipped and more; whatever was under way then is not any more.
+// If an operator recovered the frozen range from a survivor, its generation has jumped by more than
+// kIdsSkipped, and no earlier command is still under way.
 bool IsFrozenFrom(const RangeDescriptor& right, uint64_t generation) {
   return right.generation() == generation + 1 || right.generation() > generation + kIdsSkipped;
 }
@@ -165,7 +165,7 @@ absl::StatusOr<RangeDescriptor> AfterThaw(const RangeDescriptor& before,
     after.clear_frozen_by();
     return after;
   }
-  // A freeze that is still under way is for this generation: it must never be executed.
+  // A freeze for this generation may still be under way. The new generation makes it fail.
   if (before.generation() == thaw.right_generation()) return Next(before);
   return before;
 }

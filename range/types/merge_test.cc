@@ -31,7 +31,7 @@ RangeDescriptor Range(uint64_t id, uint64_t generation, const std::string& from,
   return range;
 }
 
-// Both ranges through the steps of a merge.
+// Takes two ranges through the steps of a merge.
 struct Pair {
   RangeDescriptor left = Range(5, 4, "a", "m");
   RangeDescriptor right = Range(6, 7, "m", "z");
@@ -165,14 +165,14 @@ TEST(MergeSteps, AnAbandonedMergeIsNotCarriedOutAndItsNoteStaysUntilTheEnd) {
   EXPECT_TRUE(IsRefused(AfterMergeStep(pair.left, Operation::kMerge, pair.Merge())));
   EXPECT_TRUE(IsRefused(AfterMergeStep(pair.left, Operation::kMergeBegin, pair.Begin())));
   const uint64_t generation = pair.left.generation();
-  pair.TakeAbandon();  // Once more: nothing changes.
+  pair.TakeAbandon();  // Repeating the step changes nothing.
   EXPECT_EQ(pair.left.generation(), generation);
   const RangeDescriptor ended =
       AfterMergeStep(pair.left, Operation::kMergeEnd, Pair::Named<storage::v1::MergeEnd>(7))
           .value();
   EXPECT_FALSE(ended.has_merge());
   EXPECT_EQ(ended.generation(), generation + 1);
-  // What has ended is not abandoned; whoever asks knows that it was carried out, or that it ended.
+  // A merge that has ended cannot be abandoned. The refusal tells the caller that it is over.
   EXPECT_TRUE(IsRefused(
       AfterMergeStep(ended, Operation::kMergeAbandon, Pair::Named<storage::v1::MergeAbandon>(7))));
 }
@@ -180,18 +180,18 @@ TEST(MergeSteps, AnAbandonedMergeIsNotCarriedOutAndItsNoteStaysUntilTheEnd) {
 TEST(MergeSteps, AThawEndsThisFreezeAndForestallsOneThatIsUnderWay) {
   Pair pair;
   const std::string late_freeze = pair.Freeze();
-  // Not frozen yet: the generation moves on, so that the late freeze is for another one.
+  // A thaw before the freeze raises the generation, so the late freeze no longer matches.
   const RangeDescriptor forestalled =
       AfterMergeStep(pair.right, Operation::kThaw, Pair::Thaw(7)).value();
   EXPECT_EQ(forestalled.generation(), 8u);
   EXPECT_FALSE(IsFrozen(forestalled));
-  // Frozen: it serves again.
+  // A thaw after the freeze lets the range serve again.
   pair.TakeFreeze();
   const RangeDescriptor thawed =
       AfterMergeStep(pair.right, Operation::kThaw, Pair::Thaw(7)).value();
   EXPECT_FALSE(IsFrozen(thawed));
   EXPECT_EQ(thawed.generation(), 9u);
-  // Another freeze, by the same or another neighbour, is none of its business.
+  // The old thaw does not undo a later freeze.
   RangeDescriptor again = AfterMergeStep(thawed, Operation::kFreeze, late_freeze).value();
   EXPECT_TRUE(IsFrozen(AfterMergeStep(again, Operation::kThaw, Pair::Thaw(7)).value()));
   EXPECT_TRUE(IsFrozen(AfterMergeStep(pair.right, Operation::kThaw, Pair::Thaw(7, 4)).value()));

@@ -1,0 +1,82 @@
+// See lease_handover.h.
+
+#include "range/leases/lease_handover.h"
+
+#include <cstddef>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "range/replica/replica.h"
+
+namespace rasputin::range {
+namespace {
+
+using consensus::Instant;
+
+}  // namespace
+
+LeaseHandover::LeaseHandover(consensus::Duration lease_duration,
+                             const consensus::lease::LeaseTable* leases, ReplicaTable* replicas)
+    : lease_duration_(lease_duration), leases_(leases), replicas_(replicas) {}
+
+absl::Status LeaseHandover::TransferLease(const ClockReading& now, RangeId range, StoreId target) {
+  Replica* replica = replicas_->Find(range);
+  if (replica == nullptr || !replica->started()) {
+    return absl::NotFoundError(
+        absl::StrCat("this store holds no replica of range ", range.value()));
+  }
+  consensus::Core& core = replica->group().core();
+  if (core.role() != consensus::Role::kLeader) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("this store does not lead range ", range.value()));
+  }
+  if (target == replicas_->store()) return absl::OkStatus();
+  for (const consensus::Member& member : core.configuration().voters) {
+    if (member.store != target) continue;
+    // Otherwise the range would wait a whole lease duration for a target that does not answer.
+    if (leases_->HeldSupportFrom(target).until.EndedForHolder(now)) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "store ", target.value(), " cannot be reached by the leader (store ",
+          replicas_->store().value(), "): nothing was changed; start it, or choose another store"));
+    }
+    if (!core.TransferLeadership(now, member.replica)) {
+      return absl::FailedPreconditionError(
+          "a handover of this range to another store is under way already; retry when it has "
+          "ended");
+    }
+    replicas_->Wake(replica);
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(
+      absl::StrCat("store ", target.value(), " holds no voting replica of range ", range.value()));
+}
+
+void LeaseHandover::BeginShutdown(const ClockReading& now) {
+  abdicate_at_ = now.boot + lease_duration_;
+  size_t rotation = 0;
+  for (auto& [range, replica] : replicas_->all()) {
+    if (!replicas_->Leads(range)) continue;
+    consensus::Core& core = replica->group().core();
+    const std::vector<consensus::Member>& voters = core.configuration().voters;
+    bool handed = false;
+    for (size_t i = 0; i < voters.size() && !handed; ++i) {
+      const consensus::Member& target = voters[(rotation + i) % voters.size()];
+      handed = target.replica != replica->self() && core.TransferLeadership(now, target.replica);
+    }
+    ++rotation;
+    if (!handed) core.Abdicate(now);
+    replicas_->Wake(replica.get());
+  }
+}
+
+void LeaseHandover::AbdicateIfDue(const ClockReading& now) {
+  if (now.boot < abdicate_at_) return;
+  abdicate_at_ = Instant::max();
+  for (auto& [range, replica] : replicas_->all()) {
+    if (!replicas_->Leads(range)) continue;
+    replica->group().core().Abdicate(now);
+    replicas_->Wake(replica.get());
+  }
+}
+
+}  // namespace rasputin::range

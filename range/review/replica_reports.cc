@@ -1,0 +1,60 @@
+// See replica_reports.h.
+
+#include "range/review/replica_reports.h"
+
+#include <utility>
+
+#include "range/types/descriptor.h"
+
+namespace rasputin::range {
+
+ReplicaStatus StatusOf(const Replica& replica, const ClockReading& now) {
+  ReplicaStatus status;
+  status.descriptor = replica.descriptor();
+  status.replica = replica.self();
+  status.applied = replica.applied();
+  status.leader_store = replica.LeaderStore();
+  status.approximate_bytes = replica.load.size_bytes;
+  if (!replica.started()) return status;
+  const consensus::Core& core = replica.group().core();
+  status.role = core.role();
+  status.term = core.term();
+  status.committed = core.commit_index();
+  status.last = core.last_index();
+  status.serving = core.MayServeRead(now);
+  status.members = core.ListProgress(now);
+  if (core.role() == consensus::Role::kLeader && core.LeaseEnd().boot > now.boot) {
+    status.lease_left = core.LeaseEnd().boot - now.boot;
+  }
+  return status;
+}
+
+std::vector<LedRange> ListLedRanges(const ReplicaTable& replicas, const ClockReading& now) {
+  std::vector<LedRange> led;
+  for (const auto& [range, replica] : replicas.all()) {
+    if (!replica->started()) continue;
+    const consensus::Core& core = replica->group().core();
+    if (core.role() != consensus::Role::kLeader || !core.MayServeRead(now)) continue;
+    LedRange one;
+    one.range = range;
+    one.approximate_bytes = replica->load.size_bytes;
+    for (const consensus::MemberProgress& member : core.ListProgress(now)) {
+      if (!member.needs_snapshot) continue;
+      const auto* lagging = FindReplica(replica->descriptor(), member.id);
+      if (lagging != nullptr) one.lagging.emplace_back(lagging->store_id());
+    }
+    led.push_back(std::move(one));
+  }
+  return led;
+}
+
+ReplicaCounts CountsOf(const ReplicaTable& replicas, const ClockReading& now) {
+  ReplicaCounts counts;
+  counts.replicas = replicas.all().size();
+  for (const auto& [range, replica] : replicas.all()) {
+    if (replica->started() && replica->group().core().MayServeRead(now)) ++counts.serving;
+  }
+  return counts;
+}
+
+}  // namespace rasputin::range

@@ -1,0 +1,25 @@
+// Describes the replicas of a store for operators and for placement.
+//
+// The functions change nothing. They belong to the shard side of the store.
+
+#ifndef RASPUTIN_RANGE_REVIEW_REPLICA_REPORTS_H_
+#define RASPUTIN_RANGE_REVIEW_REPLICA_REPORTS_H_
+
+#include <vector>
+
+#include "range/replica/replica.h"
+#include "range/state/replica_table.h"
+#include "range/store_summary.h"
+#include "range/types/ports.h"
+#include "range/types/replica_status.h"
+
+namespace rasputin::range {
+
+ReplicaStatus StatusOf(const Replica& replica, const ClockReading& now);
+// Returns the ranges that the store leads with a valid lease, sorted by id.
+std::vector<LedRange> ListLedRanges(const ReplicaTable& replicas, const ClockReading& now);
+ReplicaCounts CountsOf(const ReplicaTable& replicas, const ClockReading& now);
+
+}  // namespace rasputin::range
+
+#endif  // RASPUTIN_RANGE_REVIEW_REPLICA_REPORTS_H_

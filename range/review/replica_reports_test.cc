@@ -1,0 +1,36 @@
+// Tests replica_reports.h without a Store around it.
+
+#include "range/review/replica_reports.h"
+
+#include <gtest/gtest.h>
+
+#include "range/testing/replica_bench.h"
+
+namespace rasputin::range {
+namespace {
+
+using consensus::Index;
+
+class ReplicaReportsTest : public ReplicaBench {
+ protected:
+};
+
+TEST_F(ReplicaReportsTest, ALeaderCountsAsServingOnlyWhileItsLeaseLasts) {
+  const Replica* leader = AddLoneLeader();
+  AddFollower(Range(6, "m", "z"));
+  EXPECT_EQ(CountsOf(replicas, now).replicas, 2u);
+  EXPECT_EQ(ListLedRanges(replicas, now).size(), 1u);
+  EXPECT_EQ(StatusOf(*leader, now).lease_left, kLease);
+  Advance(kLease);
+  EXPECT_EQ(CountsOf(replicas, now).serving, 0u);
+  EXPECT_TRUE(ListLedRanges(replicas, now).empty());
+}
+
+TEST_F(ReplicaReportsTest, DescribesAReplicaThatHasNotStarted) {
+  const ReplicaStatus status = StatusOf(*replicas.Add(Range(5, "a", "m"), {7, 1, 0}), now);
+  EXPECT_EQ(status.applied, Index(7));
+  EXPECT_FALSE(status.serving);
+}
+
+}  // namespace
+}  // namespace rasputin::range

@@ -1,0 +1,73 @@
+// Runs the snapshot transfers that arrive at a store [H-13], at most one for each range.
+//
+// It stages and acknowledges chunks, and passes complete snapshots to SnapshotInstaller. The class
+// is not thread-safe.
+
+#ifndef RASPUTIN_RANGE_SNAPSHOT_INCOMING_SNAPSHOTS_H_
+#define RASPUTIN_RANGE_SNAPSHOT_INCOMING_SNAPSHOTS_H_
+
+#include <map>
+#include <optional>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "consensus/core/message.h"
+#include "consensus/log/shared_log.h"
+#include "kv/engine/engine.h"
+#include "range/snapshot/snapshot_admission.h"
+#include "range/snapshot/snapshot_installer.h"
+#include "range/snapshot/staged_snapshot.h"
+#include "range/state/outbox.h"
+#include "range/state/replica_table.h"
+#include "range/state/store_options.h"
+#include "range/types/ports.h"
+#include "range/types/request.h"
+
+namespace rasputin::range {
+
+class IncomingSnapshots {
+ public:
+  // Arguments passed by pointer must outlive the object.
+  IncomingSnapshots(const StoreOptions* options, kv::Engine* engine, const ReplicaTable* replicas,
+                    Outbox* outbox, SnapshotAdmission* admission, SnapshotInstaller* installer);
+
+  void OnChunk(const ClockReading& now, const consensus::Message& message);
+  // Returns whether a transfer of the range is under way and its sender was heard recently.
+  bool IsReceiving(const ClockReading& now, RangeId range) const;
+  // Installs complete snapshots and discards transfers that timed out. The log is synced up to
+  // `durable`. Everything applied must have been written to the engine.
+  absl::Status InstallComplete(const ClockReading& now, consensus::log::Lsn durable);
+  consensus::Instant NextDeadline(consensus::log::Lsn durable) const;
+
+  // Discards the transfer of a range that was absorbed.
+  void Cancel(RangeId range) { transfers_.erase(range); }
+  // The range was removed from the log, so its transfer must log the hard state again.
+  void OnLogRemoved(RangeId range);
+
+ private:
+  consensus::SnapshotAck TakeChunk(const ClockReading& now, const consensus::Message& message);
+  // Returns the refusal, or nullopt if the transfer has begun.
+  std::optional<consensus::SnapshotStatus> BeginReceiving(const ClockReading& now,
+                                                          const consensus::Message& message);
+  absl::Status TakePieces(const ClockReading& now, const consensus::SnapshotChunk& chunk,
+                          StagedSnapshot* staged);
+  // Returns true if the transfer is over, because the snapshot is installed or no longer admitted.
+  absl::StatusOr<bool> TryInstall(const ClockReading& now, consensus::log::Lsn durable,
+                                  StagedSnapshot* staged);
+  // A silent sender may be gone, so another one may take over.
+  bool IsSilent(const ClockReading& now, const StagedSnapshot& staged) const;
+  consensus::Duration Timeout() const;
+
+  const StoreOptions* const options_;
+  kv::Engine* const engine_;
+  const ReplicaTable* const replicas_;
+  Outbox* const outbox_;
+  SnapshotAdmission* const admission_;
+  SnapshotInstaller* const installer_;
+
+  std::map<RangeId, StagedSnapshot> transfers_;
+};
+
+}  // namespace rasputin::range
+
+#endif  // RASPUTIN_RANGE_SNAPSHOT_INCOMING_SNAPSHOTS_H_

@@ -1,0 +1,170 @@
+// See outgoing_snapshots.h.
+
+#include "range/snapshot/outgoing_snapshots.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <chrono>
+#include <variant>
+#include <vector>
+
+#include "absl/strings/cord.h"
+#include "kv/range_state/range_snapshot.h"
+#include "range/replica/replica.h"
+#include "range/snapshot/snapshot_format.h"
+#include "rasputin/storage/v1/storage.pb.h"
+
+namespace rasputin::range {
+namespace {
+
+using consensus::Instant;
+using consensus::Message;
+using consensus::SnapshotAck;
+using consensus::SnapshotChunk;
+
+// Chunks are small enough that this many pass per lease duration at the allowed rate. With larger
+// chunks at a low rate, a transfer could be silent for so long that its receiver gives up. A row
+// that exceeds the size travels alone.
+constexpr int kChunksPerLease = 8;
+constexpr uint64_t kChunkBytesMin = 1 << 10;
+
+uint64_t ChunkBytesMax(const StoreOptions& options) {
+  const double lease_seconds = std::chrono::duration<double>(options.lease_duration).count();
+  const double bytes =
+      static_cast<double>(options.snapshot_bytes_per_second) * lease_seconds / kChunksPerLease;
+  return std::clamp(static_cast<uint64_t>(bytes), kChunkBytesMin, kv::kSnapshotChunkBytesMax);
+}
+
+}  // namespace
+
+OutgoingSnapshots::OutgoingSnapshots(const StoreOptions* options, const kv::Engine* engine,
+                                     const kv::IndexedBatch* batch,
+                                     const consensus::log::SharedLog* log, ReplicaTable* replicas,
+                                     Outbox* outbox, const AbsorbedRanges* absorbed,
+                                     const ClockReading& now)
+    : options_(options),
+      engine_(engine),
+      batch_(batch),
+      log_(log),
+      replicas_(replicas),
+      outbox_(outbox),
+      absorbed_(absorbed),
+      next_snapshot_id_(static_cast<uint64_t>(std::max<int64_t>(now.wall_us, 1))),
+      bucket_(options->snapshot_bytes_per_second, options->snapshot_bytes_per_second / 4,
+              now.boot) {
+  replicas_->OnDrop([this](Replica* replica) { Cancel(replica->range()); });
+}
+
+void OutgoingSnapshots::BeginTransfers(const ClockReading& now) {
+  for (auto it = queued_.begin();
+       it != queued_.end() && transfers_.size() < options_->snapshots_max;) {
+    const Transfer transfer = *it;
+    it = queued_.erase(it);
+    if (transfers_.count(transfer) == 0) BeginTransfer(now, transfer);
+  }
+}
+
+// The transfers send in rotation. Otherwise a small snapshot, which its range may need to elect a
+// leader, would wait for the whole of a large one.
+absl::Status OutgoingSnapshots::PumpTransfers(const ClockReading& now) {
+  std::vector<Transfer> order;
+  order.reserve(transfers_.size());
+  for (const auto& [transfer, outgoing] : transfers_) order.push_back(transfer);
+  std::rotate(order.begin(), std::upper_bound(order.begin(), order.end(), sent_last_), order.end());
+  for (const Transfer& transfer : order) {
+    absl::Status pumped = PumpTransfer(now, transfer);
+    if (!pumped.ok()) return pumped;
+  }
+  return absl::OkStatus();
+}
+
+void OutgoingSnapshots::OnAck(const ClockReading& now, const Message& message) {
+  const auto found = transfers_.find({message.range, message.from});
+  if (found == transfers_.end()) return;
+  found->second.sender->OnAck(now.boot, std::get<SnapshotAck>(message.body));
+}
+
+consensus::Index OutgoingSnapshots::TruncationLimit(RangeId range) const {
+  consensus::Index needed(~uint64_t{0});
+  for (auto it = transfers_.lower_bound({range, ReplicaId()});
+       it != transfers_.end() && it->first.first == range; ++it) {
+    const SnapshotSender& sender = *it->second.sender;
+    if (sender.wanted()) needed = std::min(needed, sender.position().index);
+  }
+  return needed;
+}
+
+Instant OutgoingSnapshots::NextDeadline() const {
+  Instant at = Instant::max();
+  for (const auto& [transfer, outgoing] : transfers_) {
+    at = std::min(at, outgoing.sender->NextDeadline(bucket_));
+  }
+  return at;
+}
+
+void OutgoingSnapshots::BeginTransfer(const ClockReading& now, const Transfer& transfer) {
+  Replica* replica = replicas_->Find(transfer.first);
+  if (replica == nullptr || !replica->started()) return;
+  const consensus::Member* member = replica->group().core().configuration().Find(transfer.second);
+  if (member == nullptr) return;
+  // Everything applied is written, so the engine's rows match the applied position exactly.
+  CHECK(batch_->Empty());
+  SnapshotSenderOptions options;
+  options.snapshot_id = next_snapshot_id_++;
+  options.position = replica->applied_position();
+  options.retry_interval = options_->lease_duration / 4;
+  options.timeout = kSnapshotTimeoutLeases * options_->lease_duration;
+  storage::v1::SnapshotHeader header;
+  header.set_format(kSnapshotFormat);
+  *header.mutable_range() = replica->descriptor();
+  absorbed_->AddToHeader(replica->descriptor(), &header);
+  auto reader = std::make_shared<kv::RangeSnapshotReader>(*engine_, BoundsOf(replica->descriptor()),
+                                                          ChunkBytesMax(*options_));
+  Outgoing outgoing;
+  outgoing.to_store = member->store;
+  outgoing.sender = std::make_unique<SnapshotSender>(
+      options, absl::Cord(header.SerializeAsString()), [reader] { return reader->Next(); },
+      now.boot);
+  transfers_.emplace(transfer, std::move(outgoing));
+  ++begun_count_;
+}
+
+absl::Status OutgoingSnapshots::PumpTransfer(const ClockReading& now, const Transfer& transfer) {
+  const auto [range, member] = transfer;
+  const auto found = transfers_.find(transfer);
+  SnapshotSender& sender = *found->second.sender;
+  Replica* replica = replicas_->Find(range);
+  Message message;
+  message.range = range;
+  message.from = replica->self();
+  message.to = member;
+  message.from_store = replicas_->store();
+  message.to_store = found->second.to_store;
+  message.term = replica->group().core().term();
+  // If the log was truncated past a snapshot that is not accepted yet, a newer one is needed.
+  if (!sender.wanted() && sender.position().index < log_->Start(range).index) sender.GiveUp();
+  for (SnapshotChunk& chunk : sender.Pump(now.boot, &bucket_)) {
+    bytes_sent_ += chunk.data.size();
+    message.body = std::move(chunk);
+    outbox_->Post(message);
+    sent_last_ = transfer;
+  }
+  if (sender.state() == SnapshotSender::State::kSending) return absl::OkStatus();
+  if (sender.state() == SnapshotSender::State::kFailed) return sender.failure();
+  const bool installed = sender.state() == SnapshotSender::State::kInstalled;
+  if (installed) ++sent_count_;
+  replica->group().core().OnSnapshotSent(now, member, installed);
+  replicas_->Wake(replica);
+  transfers_.erase(found);
+  return absl::OkStatus();
+}
+
+void OutgoingSnapshots::Cancel(RangeId range) {
+  const Transfer first{range, ReplicaId()};
+  const Transfer end{range.Next(), ReplicaId()};
+  transfers_.erase(transfers_.lower_bound(first), transfers_.lower_bound(end));
+  queued_.erase(queued_.lower_bound(first), queued_.lower_bound(end));
+}
+
+}  // namespace rasputin::range

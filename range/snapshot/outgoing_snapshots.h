@@ -1,0 +1,90 @@
+// Runs the snapshot transfers that leave a store [H-13], within its limits on number and rate.
+//
+// A snapshot shows only committed, applied state, so a follower may send one as well as a leader.
+// SnapshotSender paces a single transfer. The class is not thread-safe.
+
+#ifndef RASPUTIN_RANGE_SNAPSHOT_OUTGOING_SNAPSHOTS_H_
+#define RASPUTIN_RANGE_SNAPSHOT_OUTGOING_SNAPSHOTS_H_
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "consensus/core/message.h"
+#include "consensus/log/shared_log.h"
+#include "kv/engine/engine.h"
+#include "kv/engine/indexed_batch.h"
+#include "range/lifecycle/absorbed_ranges.h"
+#include "range/snapshot/snapshot_sender.h"
+#include "range/snapshot/token_bucket.h"
+#include "range/state/outbox.h"
+#include "range/state/replica_table.h"
+#include "range/state/store_options.h"
+#include "range/types/ports.h"
+#include "range/types/request.h"
+
+namespace rasputin::range {
+
+class OutgoingSnapshots {
+ public:
+  // Arguments passed by pointer must outlive the object.
+  OutgoingSnapshots(const StoreOptions* options, const kv::Engine* engine,
+                    const kv::IndexedBatch* batch, const consensus::log::SharedLog* log,
+                    ReplicaTable* replicas, Outbox* outbox, const AbsorbedRanges* absorbed,
+                    const ClockReading& now);
+  OutgoingSnapshots(const OutgoingSnapshots&) = delete;
+  OutgoingSnapshots& operator=(const OutgoingSnapshots&) = delete;
+
+  // Queues a snapshot of `range` for `member`.
+  void Enqueue(RangeId range, ReplicaId member) { queued_.insert({range, member}); }
+  // Begins queued transfers as far as the limit allows. The batch must be empty (CHECK).
+  void BeginTransfers(const ClockReading& now);
+  // Sends the chunks that are due, and reports finished transfers to their groups.
+  absl::Status PumpTransfers(const ClockReading& now);
+  void OnAck(const ClockReading& now, const consensus::Message& message);
+  // Returns the index up to which the log may be truncated. A member that is receiving a snapshot
+  // needs the entries after it.
+  consensus::Index TruncationLimit(RangeId range) const;
+  consensus::Instant NextDeadline() const;
+
+  // See StoreCounters.
+  uint64_t begun_count() const { return begun_count_; }
+  uint64_t sent_count() const { return sent_count_; }
+  uint64_t bytes_sent() const { return bytes_sent_; }
+
+ private:
+  using Transfer = std::pair<RangeId, ReplicaId>;  // Names the range and the receiving member.
+  struct Outgoing {
+    StoreId to_store;
+    std::unique_ptr<SnapshotSender> sender;
+  };
+
+  void BeginTransfer(const ClockReading& now, const Transfer& transfer);
+  absl::Status PumpTransfer(const ClockReading& now, const Transfer& transfer);
+  void Cancel(RangeId range);
+
+  const StoreOptions* const options_;
+  const kv::Engine* const engine_;
+  const kv::IndexedBatch* const batch_;
+  const consensus::log::SharedLog* const log_;
+  ReplicaTable* const replicas_;
+  Outbox* const outbox_;
+  const AbsorbedRanges* const absorbed_;
+
+  uint64_t
+      next_snapshot_id_;  // Starts at the wall time, to lie above the ids of earlier processes.
+  TokenBucket bucket_;
+  std::set<Transfer> queued_;
+  std::map<Transfer, Outgoing> transfers_;
+  Transfer sent_last_;
+  uint64_t begun_count_ = 0;
+  uint64_t sent_count_ = 0;
+  uint64_t bytes_sent_ = 0;
+};
+
+}  // namespace rasputin::range
+
+#endif  // RASPUTIN_RANGE_SNAPSHOT_OUTGOING_SNAPSHOTS_H_

@@ -1,0 +1,54 @@
+// Tests outgoing_snapshots.h without a Store around it.
+
+#include "range/snapshot/outgoing_snapshots.h"
+
+#include <gtest/gtest.h>
+
+#include <cstdint>
+
+#include "range/testing/snapshot_bench.h"
+
+namespace rasputin::range {
+namespace {
+
+using consensus::Instant;
+using consensus::SnapshotAck;
+using consensus::SnapshotChunk;
+using consensus::SnapshotStatus;
+
+class OutgoingSnapshotsTest : public SnapshotBench {
+ protected:
+  void SetUp() override {
+    AddFollower(Range(5, "a", "m"));
+    options.snapshots_max = 1;
+    outgoing.Enqueue(RangeId(5), ReplicaId(2));
+    outgoing.Enqueue(RangeId(5), ReplicaId(3));
+    outgoing.BeginTransfers(now);
+    ASSERT_TRUE(outgoing.PumpTransfers(now).ok());
+  }
+};
+
+TEST_F(OutgoingSnapshotsTest, AQueuedTransferBeginsWhenAnotherEnds) {
+  EXPECT_EQ(outgoing.begun_count(), 1u);
+  const uint64_t id = TakeOnly<SnapshotChunk>().snapshot_id;
+  outgoing.OnAck(now, From(2, 5, SnapshotAck{id, 0, SnapshotStatus::kInstalled}));
+  ASSERT_TRUE(outgoing.PumpTransfers(now).ok());
+  outgoing.BeginTransfers(now);
+  EXPECT_EQ(outgoing.sent_count(), 1u);
+  EXPECT_EQ(outgoing.begun_count(), 2u);
+}
+
+TEST_F(OutgoingSnapshotsTest, OnlyAnAcceptedSnapshotHoldsTheLogBack) {
+  const auto header = TakeOnly<SnapshotChunk>();
+  EXPECT_GT(outgoing.TruncationLimit(RangeId(5)), header.position.index);
+  outgoing.OnAck(now, From(2, 5, SnapshotAck{header.snapshot_id, 1, SnapshotStatus::kReceiving}));
+  EXPECT_EQ(outgoing.TruncationLimit(RangeId(5)), header.position.index);
+}
+
+TEST_F(OutgoingSnapshotsTest, DroppingAReplicaEndsItsTransfers) {
+  Drop(5);
+  EXPECT_EQ(outgoing.NextDeadline(), Instant::max());
+}
+
+}  // namespace
+}  // namespace rasputin::range

@@ -1,0 +1,25 @@
+// What the sending and the receiving store of a snapshot agree on.
+//
+// snapshot_sender.h describes the chunks, and kv/range_state/range_snapshot.h the rows in them.
+
+#ifndef RASPUTIN_RANGE_SNAPSHOT_SNAPSHOT_FORMAT_H_
+#define RASPUTIN_RANGE_SNAPSHOT_SNAPSHOT_FORMAT_H_
+
+#include <cstdint>
+
+#include "kv/range_state/range_snapshot.h"
+#include "range/types/request.h"
+
+namespace rasputin::range {
+
+inline constexpr uint32_t kSnapshotFormat = 1;
+// Each side gives a transfer up when it has heard nothing for this many lease durations.
+inline constexpr int kSnapshotTimeoutLeases = 15;
+
+inline kv::RangeBounds BoundsOf(const RangeDescriptor& descriptor) {
+  return {descriptor.range_id(), descriptor.start_key(), descriptor.end_key()};
+}
+
+}  // namespace rasputin::range
+
+#endif  // RASPUTIN_RANGE_SNAPSHOT_SNAPSHOT_FORMAT_H_

@@ -1,0 +1,100 @@
+// See manifest.h.
+
+#include "range/startup/manifest.h"
+
+#include <glog/logging.h>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <set>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "range/types/descriptor.h"
+
+namespace rasputin::range {
+namespace {
+
+using consensus::Duration;
+using storage::v1::StoreManifest;
+
+constexpr char kManifestFile[] = "MANIFEST";
+constexpr uint32_t kDirectoryFormat = 1;
+constexpr size_t kChecksumBytes = 8;
+
+// 64-bit FNV-1a is fast enough, because the manifest is small and rarely written.
+std::string Checksum(absl::string_view bytes) {
+  uint64_t hash = 14695981039346656037ull;
+  for (const char c : bytes) hash = (hash ^ static_cast<uint8_t>(c)) * 1099511628211ull;
+  return CollectionPrefix(hash);
+}
+
+absl::Status WriteManifest(const StoreManifest& manifest,
+                           consensus::log::SegmentDirectory* directory) {
+  const std::string bytes = manifest.SerializeAsString();
+  return directory->ReplaceFile(kManifestFile, absl::StrCat(Checksum(bytes), bytes));
+}
+
+}  // namespace
+
+absl::StatusOr<StoreManifest> LoadManifest(consensus::log::SegmentDirectory* directory) {
+  absl::StatusOr<std::string> content = directory->ReadFile(kManifestFile);
+  if (!content.ok()) return content.status();
+  StoreManifest manifest;
+  const absl::string_view view(*content);
+  if (view.size() <= kChecksumBytes ||
+      Checksum(view.substr(kChecksumBytes)) != std::string(view.substr(0, kChecksumBytes)) ||
+      !manifest.ParseFromString(content->substr(kChecksumBytes)) || manifest.store_id() == 0 ||
+      manifest.cluster_id() == 0) {
+    return absl::DataLossError(absl::StrCat("log/", kManifestFile, " is damaged"));
+  }
+  if (manifest.format() > kDirectoryFormat) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the directory has format ", manifest.format(), "; this version reads up to ",
+                     kDirectoryFormat, ": start a newer version"));
+  }
+  return manifest;
+}
+
+absl::Status CreateManifest(consensus::log::SegmentDirectory* directory,
+                            const StoreManifest& manifest) {
+  CHECK_NE(manifest.store_id(), 0u);
+  CHECK_NE(manifest.cluster_id(), 0u);
+  absl::StatusOr<StoreManifest> old = LoadManifest(directory);
+  if (old.ok()) {
+    if (old->cluster_id() == manifest.cluster_id() && old->store_id() == manifest.store_id()) {
+      return absl::OkStatus();
+    }
+    return absl::FailedPreconditionError(
+        absl::StrCat("the directory belongs to store ", old->store_id(), " of cluster ",
+                     old->cluster_id(), "; use an empty directory for another cluster"));
+  }
+  if (!absl::IsNotFound(old.status())) return old.status();
+  StoreManifest written = manifest;
+  written.set_format(kDirectoryFormat);
+  return WriteManifest(written, directory);
+}
+
+absl::Status AddForgottenStores(consensus::log::SegmentDirectory* directory,
+                                const std::vector<StoreId>& stores) {
+  absl::StatusOr<StoreManifest> manifest = LoadManifest(directory);
+  if (!manifest.ok()) return manifest.status();
+  const auto& known = manifest->forgotten_store_ids();
+  std::set<uint64_t> forgotten(known.begin(), known.end());
+  for (const StoreId store : stores) forgotten.insert(store.value());
+  *manifest->mutable_forgotten_store_ids() = {forgotten.begin(), forgotten.end()};
+  return WriteManifest(*manifest, directory);
+}
+
+absl::Status RecordLongestPromise(consensus::log::SegmentDirectory* directory, Duration promise,
+                                  StoreManifest* manifest) {
+  const std::chrono::microseconds recorded(static_cast<int64_t>(manifest->longest_promise_us()));
+  if (promise <= recorded) return absl::OkStatus();
+  // A promise lasts whole milliseconds, so the cast loses nothing.
+  manifest->set_longest_promise_us(static_cast<uint64_t>(
+      std::chrono::duration_cast<std::chrono::microseconds>(promise).count()));
+  return WriteManifest(*manifest, directory);
+}
+
+}  // namespace rasputin::range

@@ -1,0 +1,76 @@
+// See replica_table.h.
+
+#include "range/state/replica_table.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+
+namespace rasputin::range {
+namespace {
+
+bool IsLeader(const Replica& replica) {
+  return replica.started() && replica.group().core().role() == consensus::Role::kLeader;
+}
+
+}  // namespace
+
+ReplicaTable::ReplicaTable(ReplicaContext context) : context_(std::move(context)) {
+  context_.find = [this](RangeId range) { return Find(range); };
+}
+
+bool ReplicaTable::Leads(RangeId range) const {
+  const Replica* replica = Find(range);
+  return replica != nullptr && IsLeader(*replica);
+}
+
+bool ReplicaTable::LeadsAny() const {
+  return std::any_of(replicas_.begin(), replicas_.end(),
+                     [](const auto& entry) { return IsLeader(*entry.second); });
+}
+
+Response ReplicaTable::Mismatch(const Request& request) const {
+  Response response;
+  response.outcome = Outcome::kRangeMismatch;
+  response.message = "the request was routed by an old description of the range";
+  if (const Replica* replica = Find(request.range); replica != nullptr) {
+    response.descriptors.push_back(replica->descriptor());
+  }
+  auto it = by_start_.upper_bound(request.first_key);
+  if (it != by_start_.begin()) --it;
+  for (; it != by_start_.end(); ++it) {
+    const RangeDescriptor& descriptor = Find(it->second)->descriptor();
+    if (descriptor.start_key() > request.last_key && descriptor.start_key() > request.first_key) {
+      break;
+    }
+    if (it->second != request.range) response.descriptors.push_back(descriptor);
+    if (response.descriptors.size() >= 16) break;
+  }
+  return response;
+}
+
+Replica* ReplicaTable::Add(RangeDescriptor descriptor, const kv::AppliedState& applied) {
+  const RangeId range(descriptor.range_id());
+  by_start_[descriptor.start_key()] = range;
+  auto replica = std::make_unique<Replica>(&context_, std::move(descriptor), applied);
+  Replica* raw = replica.get();
+  CHECK(replicas_.emplace(range, std::move(replica)).second) << "range " << range << " exists";
+  return raw;
+}
+
+void ReplicaTable::Drop(RangeId range, std::vector<Answer>* answers) {
+  Replica* replica = Find(range);
+  CHECK(replica != nullptr);
+  replica->Stop(answers);
+  for (const auto& forget : on_drop_) forget(replica);
+  EraseReplica(replica, &awake_);
+  const auto start = by_start_.find(replica->descriptor().start_key());
+  if (start != by_start_.end() && start->second == range) by_start_.erase(start);
+  replicas_.erase(range);
+}
+
+void EraseReplica(const Replica* replica, std::vector<Replica*>* list) {
+  list->erase(std::remove(list->begin(), list->end(), replica), list->end());
+}
+
+}  // namespace rasputin::range

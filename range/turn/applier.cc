@@ -1,0 +1,86 @@
+// See applier.h.
+
+#include "range/turn/applier.h"
+
+#include <glog/logging.h>
+
+#include <iterator>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "range/types/request.h"
+
+namespace rasputin::range {
+
+Applier::Applier(const kv::Engine* engine, kv::IndexedBatch* batch, Observer* observer,
+                 ReplicaTable* replicas, Outbox* outbox, MergeWaits* merge_waits,
+                 LogTruncator* truncator, EffectHandler* effects)
+    : engine_(engine),
+      batch_(batch),
+      observer_(observer),
+      replicas_(replicas),
+      outbox_(outbox),
+      merge_waits_(merge_waits),
+      truncator_(truncator),
+      effects_(effects) {
+  replicas_->OnDrop([this](Replica* replica) {
+    CHECK(!HasUnwritten(replica)) << "what range " << replica->range() << " applied is not written";
+    EraseReplica(replica, &applying_);
+  });
+}
+
+absl::Status Applier::ApplyAll(const ClockReading& now) {
+  if (pacer_.stalled() && now.boot < pacer_.retry_at()) return absl::OkStatus();
+  std::vector<Replica*> applying;
+  if (!pacer_.stalled()) applying.swap(applying_);
+  replicas_->context().batch_bytes_max = pacer_.bytes_max();
+  for (Replica* replica : applying) {
+    // Once the batch is written, the next one follows in this turn.
+    if (batch_->SizeBytes() >= replicas_->context().batch_bytes_max) {
+      applying_.push_back(replica);
+      continue;
+    }
+    const absl::StatusOr<bool> applied = replica->ApplyCommitted(batch_, &results_);
+    if (!applied.ok()) return applied.status();
+    if (*applied) in_batch_.push_back(replica);
+    if (replica->awaited().has_value()) merge_waits_->Await(now, *replica);
+  }
+  if (in_batch_.empty()) return absl::OkStatus();
+  absl::Status committed = batch_->Commit();
+  if (absl::IsResourceExhausted(committed)) {
+    pacer_.OnRefused(now.boot, batch_->SizeBytes(), engine_->DelayedBytesPerSecond());
+    return absl::OkStatus();
+  }
+  const bool had_stalled = pacer_.stalled();
+  pacer_.OnWritten();
+  if (!committed.ok()) return committed;
+  return OnBatchWritten(now, had_stalled);
+}
+
+absl::Status Applier::OnBatchWritten(const ClockReading& now, bool had_stalled) {
+  // During a stall, GroupRunner::ReportEvents does not report these ranges as led.
+  std::vector<RangeId> unreported;
+  for (Replica* replica : in_batch_) {
+    if (had_stalled) unreported.push_back(replica->range());
+    replica->OnCommitted();
+    replicas_->Wake(replica);
+    truncator_->MarkDirty(replica);
+    merge_waits_->OnProgress(replica->range());
+  }
+  in_batch_.clear();
+  ApplyResults results;
+  std::swap(results, results_);
+  std::move(results.answers.begin(), results.answers.end(),
+            std::back_inserter(*outbox_->answers()));
+  for (auto& effect : results.effects) {
+    if (absl::Status status = effects_->Handle(now, std::move(effect)); !status.ok()) return status;
+  }
+  for (const RangeId range : unreported) {
+    if (replicas_->Leads(range)) {
+      observer_->OnDescriptor(replicas_->Find(range)->descriptor(), true);
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace rasputin::range

@@ -1,0 +1,35 @@
+// Holds messages for ranges whose replica has not started here yet.
+//
+// The parent's split may be about to create the replica. The buffer is bounded in number and
+// bytes, and drops its oldest messages first. The class is not thread-safe.
+
+#ifndef RASPUTIN_RANGE_TURN_EARLY_MESSAGES_H_
+#define RASPUTIN_RANGE_TURN_EARLY_MESSAGES_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <vector>
+
+#include "consensus/core/message.h"
+#include "range/types/request.h"
+
+namespace rasputin::range {
+
+class EarlyMessages {
+ public:
+  static constexpr size_t kMessagesMax = 256;
+  static constexpr uint64_t kBytesMax = 4 << 20;
+
+  void Keep(consensus::Message message);
+  // Removes and returns the messages for `range`, oldest first.
+  std::vector<consensus::Message> Take(RangeId range);
+
+ private:
+  std::deque<consensus::Message> messages_;
+  uint64_t bytes_ = 0;
+};
+
+}  // namespace rasputin::range
+
+#endif  // RASPUTIN_RANGE_TURN_EARLY_MESSAGES_H_

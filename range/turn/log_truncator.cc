@@ -1,0 +1,100 @@
+// See log_truncator.h.
+
+#include "range/turn/log_truncator.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+#include "kv/range_state/range_rows.h"
+
+namespace rasputin::range {
+namespace {
+
+using consensus::Instant;
+
+constexpr consensus::Duration kRunInterval = std::chrono::milliseconds(500);
+constexpr size_t kRangesPerRun = 128;
+
+}  // namespace
+
+LogTruncator::LogTruncator(const StoreOptions* options, kv::Engine* engine,
+                           consensus::log::SharedLog* log,
+                           const consensus::lease::LeaseTable* leases, ReplicaTable* replicas,
+                           AbsorbedRanges* absorbed, const OutgoingSnapshots* outgoing,
+                           const ClockReading& now)
+    : options_(options),
+      engine_(engine),
+      log_(log),
+      leases_(leases),
+      replicas_(replicas),
+      absorbed_(absorbed),
+      outgoing_(outgoing),
+      opened_at_(now.boot),
+      next_run_(now.boot) {
+  replicas_->OnDrop([this](Replica* replica) { EraseReplica(replica, &dirty_); });
+}
+
+absl::Status LogTruncator::Run(const ClockReading& now) {
+  next_run_ = now.boot + kRunInterval;
+  if (engine_->UnflushedBytes() > options_->flush_bytes ||
+      log_->stats().bytes_live > options_->log_live_bytes_max) {
+    // On a full disk the flush waits for space like everything else: reads go on.
+    absl::Status status = engine_->StartFlush();
+    if (!status.ok() && !absl::IsResourceExhausted(status)) return status;
+  }
+  if (absl::Status status = absorbed_->RemoveRetiredLogs(); !status.ok()) return status;
+  std::vector<Replica*> dirty;
+  dirty.swap(dirty_);
+  for (size_t i = 0; i < dirty.size(); ++i) {
+    dirty[i]->dirty = i >= kRangesPerRun;
+    if (!dirty[i]->dirty) {
+      absl::StatusOr<bool> done = Truncate(now, dirty[i]);
+      if (!done.ok()) return done.status();
+      dirty[i]->dirty = !*done;
+    }
+    if (dirty[i]->dirty) dirty_.push_back(dirty[i]);
+  }
+  // The replicas that were skipped come first in the next run.
+  if (dirty.size() > kRangesPerRun) {
+    std::rotate(dirty_.begin(), dirty_.end() - static_cast<ptrdiff_t>(dirty.size() - kRangesPerRun),
+                dirty_.end());
+  }
+  return absl::OkStatus();
+}
+
+// Only entries that the engine would still have after a crash may go. Members that lag hold the
+// truncation back up to a limit; beyond it they need a snapshot.
+absl::StatusOr<bool> LogTruncator::Truncate(const ClockReading& now, Replica* replica) {
+  if (!replica->started()) return true;
+  const RangeId range = replica->range();
+  absl::StatusOr<kv::AppliedState> flushed = kv::ReadPersistedAppliedState(range.value(), *engine_);
+  if (!flushed.ok()) return flushed.status();
+  const consensus::Index up_to(flushed->index);
+  const consensus::Index start = log_->Start(range).index;
+  if (up_to > start) {
+    consensus::Index safe = std::min(up_to, replica->group().core().held_by_all());
+    if (safe < up_to) {
+      const uint64_t limit = HasDeadMember(now, replica->descriptor())
+                                 ? options_->log_retain_dead_bytes
+                                 : options_->log_retain_bytes;
+      safe = std::max(safe, log_->KeepingBytes(range, up_to, limit));
+      safe = std::min(safe, outgoing_->TruncationLimit(range));
+    }
+    if (safe > start) log_->Cut(range, safe);
+  }
+  return flushed->index == replica->applied().value();
+}
+
+bool LogTruncator::HasDeadMember(const ClockReading& now, const RangeDescriptor& descriptor) const {
+  for (const auto& member : descriptor.replicas()) {
+    const StoreId store(member.store_id());
+    if (store == replicas_->store()) continue;
+    const Instant heard = std::max(opened_at_, leases_->SupportFrom(store).until.boot);
+    if (now.boot >= heard + options_->dead_after) return true;
+  }
+  return false;
+}
+
+}  // namespace rasputin::range

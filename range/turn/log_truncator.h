@@ -1,0 +1,68 @@
+// Starts flushes of the engine, and truncates each range's log up to what the engine has flushed.
+//
+// It runs twice a second, after a turn's answers are given, and only while there is something to
+// truncate. The class is not thread-safe.
+
+#ifndef RASPUTIN_RANGE_TURN_LOG_TRUNCATOR_H_
+#define RASPUTIN_RANGE_TURN_LOG_TRUNCATOR_H_
+
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "consensus/lease/lease_table.h"
+#include "consensus/log/shared_log.h"
+#include "kv/engine/engine.h"
+#include "range/lifecycle/absorbed_ranges.h"
+#include "range/replica/replica.h"
+#include "range/snapshot/outgoing_snapshots.h"
+#include "range/state/replica_table.h"
+#include "range/state/store_options.h"
+#include "range/types/ports.h"
+#include "range/types/request.h"
+
+namespace rasputin::range {
+
+class LogTruncator {
+ public:
+  // Arguments passed by pointer must outlive the object.
+  LogTruncator(const StoreOptions* options, kv::Engine* engine, consensus::log::SharedLog* log,
+               const consensus::lease::LeaseTable* leases, ReplicaTable* replicas,
+               AbsorbedRanges* absorbed, const OutgoingSnapshots* outgoing,
+               const ClockReading& now);
+  LogTruncator(const LogTruncator&) = delete;
+  LogTruncator& operator=(const LogTruncator&) = delete;
+
+  // Notes that the replica's log may hold entries that can be truncated.
+  void MarkDirty(Replica* replica) {
+    if (replica->dirty) return;
+    replica->dirty = true;
+    dirty_.push_back(replica);
+  }
+  consensus::Instant NextDeadline() const {
+    return dirty_.empty() && !absorbed_->HasRetiredLogs() ? consensus::Instant::max() : next_run_;
+  }
+  // Call this when NextDeadline() has come.
+  absl::Status Run(const ClockReading& now);
+
+ private:
+  // Returns true if nothing is left to do until more is applied or the slowest member advances.
+  absl::StatusOr<bool> Truncate(const ClockReading& now, Replica* replica);
+  bool HasDeadMember(const ClockReading& now, const RangeDescriptor& descriptor) const;
+
+  const StoreOptions* const options_;
+  kv::Engine* const engine_;
+  consensus::log::SharedLog* const log_;
+  const consensus::lease::LeaseTable* const leases_;
+  ReplicaTable* const replicas_;
+  AbsorbedRanges* const absorbed_;
+  const OutgoingSnapshots* const outgoing_;
+
+  const consensus::Instant opened_at_;
+  consensus::Instant next_run_;
+  std::vector<Replica*> dirty_;
+};
+
+}  // namespace rasputin::range
+
+#endif  // RASPUTIN_RANGE_TURN_LOG_TRUNCATOR_H_

@@ -1,0 +1,49 @@
+// Tests log_truncator.h without a Store around it.
+
+#include "range/turn/log_truncator.h"
+
+#include <gtest/gtest.h>
+
+#include "range/testing/snapshot_bench.h"
+
+namespace rasputin::range {
+namespace {
+
+using consensus::Index;
+using consensus::Instant;
+
+class LogTruncatorTest : public SnapshotBench {
+ protected:
+  LogTruncator truncator{&options,  ports.engine, log.get(), &leases,
+                         &replicas, &absorbed,    &outgoing, opened_at};
+};
+
+TEST_F(LogTruncatorTest, TruncatesOnlyWhatTheEngineHasFlushed) {
+  Replica* leader = AddLoneLeader();
+  truncator.MarkDirty(leader);
+  ASSERT_TRUE(truncator.Run(now).ok());
+  EXPECT_EQ(log->Start(RangeId(5)).index, Index(1));
+  FlushEngine();
+  ASSERT_TRUE(truncator.Run(now).ok());
+  EXPECT_EQ(log->Start(RangeId(5)).index, Index(2));
+  EXPECT_EQ(truncator.NextDeadline(), Instant::max());
+}
+
+TEST_F(LogTruncatorTest, StartsAFlushOnlyBeyondTheLimit) {
+  AddLoneLeader();
+  ASSERT_TRUE(truncator.Run(now).ok());
+  EXPECT_FALSE(engine.FlushUnderWay());
+  options.flush_bytes = 1;
+  ASSERT_TRUE(truncator.Run(now).ok());
+  EXPECT_TRUE(engine.FlushUnderWay());
+}
+
+TEST_F(LogTruncatorTest, ForgetsADroppedReplica) {
+  truncator.MarkDirty(AddLoneLeader());
+  EXPECT_EQ(truncator.NextDeadline(), now.boot);
+  Drop(5);
+  EXPECT_EQ(truncator.NextDeadline(), Instant::max());
+}
+
+}  // namespace
+}  // namespace rasputin::range

@@ -1,0 +1,57 @@
+// See read_server.h.
+
+#include "range/turn/read_server.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+namespace rasputin::range {
+namespace {
+
+using consensus::Instant;
+
+constexpr consensus::Duration kRetryInterval = std::chrono::milliseconds(10);
+
+}  // namespace
+
+ReadServer::ReadServer(Clock* clock, ReplicaTable* replicas, Outbox* outbox)
+    : clock_(clock), replicas_(replicas), outbox_(outbox) {
+  replicas_->OnDrop([this](Replica* replica) { EraseReplica(replica, &reading_); });
+}
+
+absl::Status ReadServer::Serve(const ClockReading& now) {
+  if (reading_.empty()) return absl::OkStatus();
+  std::sort(reading_.begin(), reading_.end(),
+            [](const Replica* a, const Replica* b) { return a->range() < b->range(); });
+  reading_.erase(std::unique(reading_.begin(), reading_.end()), reading_.end());
+  std::vector<ReadAnswer> done;
+  for (Replica* replica : reading_) {
+    if (absl::Status status = replica->ExecuteReads(now, &done, outbox_->answers()); !status.ok()) {
+      return status;
+    }
+  }
+  const ClockReading after = done.empty() ? now : clock_->Now();
+  for (ReadAnswer& read : done) {
+    const Replica& replica = *read.replica;
+    const bool same_range = read.generation.value() == replica.descriptor().generation();
+    if (same_range && (!read.by_lease || replica.group().core().MayServeRead(after))) {
+      read.replica->RecordRead(now, after, read);
+      outbox_->answers()->push_back(std::move(read.answer));
+    } else if (same_range) {
+      read.replica->RequeueRead(std::move(read));
+    } else {
+      outbox_->answers()->push_back({read.request.completion, replicas_->Mismatch(read.request)});
+    }
+  }
+  reading_.erase(std::remove_if(reading_.begin(), reading_.end(),
+                                [](const Replica* replica) { return !replica->HasReads(); }),
+                 reading_.end());
+  return absl::OkStatus();
+}
+
+Instant ReadServer::NextDeadline() const {
+  return reading_.empty() ? Instant::max() : replicas_->context().turn_began + kRetryInterval;
+}
+
+}  // namespace rasputin::range

@@ -1,0 +1,58 @@
+// Tests read_server.h without a Store around it.
+
+#include "range/turn/read_server.h"
+
+#include <gtest/gtest.h>
+
+#include <vector>
+
+#include "range/testing/replica_bench.h"
+
+namespace rasputin::range {
+namespace {
+
+using consensus::Instant;
+
+class ReadServerTest : public ReplicaBench {
+ protected:
+  void Read(const Request& request) {
+    leader->Submit(now, request, outbox.answers());
+    reads.Enqueue(leader);
+  }
+
+  ReadServer reads{ports.clock, &replicas, &outbox};
+  Replica* const leader = AddLoneLeader();
+};
+
+TEST_F(ReadServerTest, AnswersUnderTheLeaseWithoutTheLog) {
+  Read(GetRequest("b"));
+  ASSERT_TRUE(reads.Serve(now).ok());
+  EXPECT_EQ(TakeOutcomes(), (std::vector<Outcome>{Outcome::kOk}));
+  EXPECT_FALSE(log->HasPending());
+}
+
+TEST_F(ReadServerTest, WithholdsTheAnswerIfTheLeaseEndedDuringTheRead) {
+  Read(GetRequest("b"));
+  const ClockReading turn_began = now;
+  Advance(kLease);
+  ASSERT_TRUE(reads.Serve(turn_began).ok());
+  EXPECT_TRUE(TakeOutcomes().empty());
+  EXPECT_TRUE(leader->HasReads());
+}
+
+TEST_F(ReadServerTest, RefusesAReadThatWasAdmittedUnderAnotherGeneration) {
+  Request request = GetRequest("b");
+  request.generation = Generation(2);
+  Read(request);
+  ASSERT_TRUE(reads.Serve(now).ok());
+  EXPECT_EQ(TakeOutcomes(), (std::vector<Outcome>{Outcome::kRangeMismatch}));
+}
+
+TEST_F(ReadServerTest, ForgetsADroppedReplica) {
+  Read(GetRequest("b"));
+  Drop(5);
+  EXPECT_EQ(reads.NextDeadline(), Instant::max());
+}
+
+}  // namespace
+}  // namespace rasputin::range

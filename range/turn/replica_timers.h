@@ -1,0 +1,55 @@
+// Wakes replicas when their timers are due, and limits how many of them campaign at once.
+//
+// An idle replica has no timer. The class is not thread-safe.
+
+#ifndef RASPUTIN_RANGE_TURN_REPLICA_TIMERS_H_
+#define RASPUTIN_RANGE_TURN_REPLICA_TIMERS_H_
+
+#include <functional>
+#include <queue>
+#include <set>
+#include <vector>
+
+#include "range/replica/replica.h"
+#include "range/state/replica_table.h"
+#include "range/state/store_options.h"
+#include "range/types/ports.h"
+#include "range/types/request.h"
+
+namespace rasputin::range {
+
+class ReplicaTimers {
+ public:
+  // Arguments passed by pointer must outlive the object.
+  ReplicaTimers(const StoreOptions* options, ReplicaTable* replicas);
+
+  // Sets the timer of a started replica to its next deadline, unless an earlier one is set.
+  void Reschedule(Replica* replica);
+  void WakeDue(const ClockReading& now);
+  consensus::Instant NextDeadline() const {
+    return timers_.empty() ? consensus::Instant::max() : timers_.top().at;
+  }
+
+ private:
+  struct Timer {
+    consensus::Instant at;
+    RangeId range;
+    bool operator>(const Timer& other) const {
+      return at != other.at ? at > other.at : range > other.range;
+    }
+  };
+
+  bool MayCampaign(RangeId range);
+  void ForgetEndedCampaigns();
+
+  const StoreOptions* const options_;
+  ReplicaTable* const replicas_;
+
+  // An entry is stale, and is skipped, unless it equals its replica's `scheduled`.
+  std::priority_queue<Timer, std::vector<Timer>, std::greater<Timer>> timers_;
+  std::set<RangeId> campaigners_;
+};
+
+}  // namespace rasputin::range
+
+#endif  // RASPUTIN_RANGE_TURN_REPLICA_TIMERS_H_

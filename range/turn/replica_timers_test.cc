@@ -1,0 +1,47 @@
+// Tests replica_timers.h without a Store around it.
+
+#include "range/turn/replica_timers.h"
+
+#include <gtest/gtest.h>
+
+#include "range/testing/replica_bench.h"
+#include "range/types/descriptor.h"
+
+namespace rasputin::range {
+namespace {
+
+class ReplicaTimersTest : public ReplicaBench {
+ protected:
+  // Adds a follower without a leader, whose election timer runs.
+  Replica* AddLeaderless(const RangeDescriptor& descriptor) {
+    Replica* replica = AddFollower(descriptor);
+    Replicate(replica);
+    timers.Reschedule(replica);
+    return replica;
+  }
+
+  ReplicaTimers timers{&options, &replicas};
+};
+
+TEST_F(ReplicaTimersTest, WakesAReplicaAtItsDeadline) {
+  const Replica* replica = AddLeaderless(Range(5, "a", "m"));
+  timers.WakeDue(now);
+  EXPECT_FALSE(replica->awake);
+  Advance(timers.NextDeadline() - now.boot);
+  timers.WakeDue(now);
+  EXPECT_TRUE(replica->awake);
+}
+
+TEST_F(ReplicaTimersTest, PostponesCampaignsBeyondTheLimitExceptForTheMetaRange) {
+  options.campaigns_max = 0;
+  const Replica* meta = AddLeaderless(Range(kMetaRangeId, "a", "m"));
+  const Replica* other = AddLeaderless(Range(6, "m", "z"));
+  Advance(kLease);
+  leases.Apply(SupportBy(1));
+  timers.WakeDue(now);
+  EXPECT_TRUE(meta->group().core().IsDueToCampaign(now));
+  EXPECT_FALSE(other->group().core().IsDueToCampaign(now));
+}
+
+}  // namespace
+}  // namespace rasputin::range

@@ -1,0 +1,81 @@
+// See request_intake.h.
+
+#include "range/turn/request_intake.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <cstdlib>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "range/replica/replica.h"
+#include "range/types/descriptor.h"
+
+namespace rasputin::range {
+
+RequestIntake::RequestIntake(Observer* observer, VersionClock* versions, const WritePacer* pacer,
+                             ReplicaTable* replicas, Outbox* outbox)
+    : observer_(observer),
+      versions_(versions),
+      pacer_(pacer),
+      replicas_(replicas),
+      outbox_(outbox) {}
+
+void RequestIntake::Submit(const ClockReading& now, Request request) {
+  Replica* replica = replicas_->Find(request.range);
+  const bool bounded =
+      request.operation != kv::Operation::kMeta && request.operation != kv::Operation::kMetaRead;
+  const auto fits = [&](const RangeDescriptor& descriptor) {
+    return descriptor.generation() == request.generation.value() &&
+           (!bounded || (Contains(descriptor, request.first_key) &&
+                         (request.last_key.empty() || Contains(descriptor, request.last_key))));
+  };
+  if (replica == nullptr || !fits(replica->descriptor())) {
+    outbox_->answers()->push_back({request.completion, replicas_->Mismatch(request)});
+    return;
+  }
+  if (pacer_->stalled() && kv::IsWrite(request.operation)) {
+    Response response;
+    response.outcome = Outcome::kOverloaded;
+    response.message = "the storage engine of the leader is stalled by compaction; retry later";
+    response.retry_after = std::max(pacer_->retry_at() - now.boot, WritePacer::kPauseMin);
+    outbox_->answers()->push_back({request.completion, std::move(response)});
+    return;
+  }
+  ObserveClock(now);  // The last turn may be long ago.
+  replica->Submit(now, std::move(request), outbox_->answers());
+  replicas_->Wake(replica);
+}
+
+absl::Status RequestIntake::ChangeReplicas(const ClockReading& now, RangeId range,
+                                           Generation generation, const ReplicaChange& change,
+                                           Completion* completion) {
+  CHECK(completion != nullptr);
+  Replica* replica = replicas_->Find(range);
+  if (replica == nullptr || !replica->started()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("this store holds no replica of range ", range.value()));
+  }
+  const uint64_t known = replica->descriptor().generation();
+  if (known != generation.value()) {
+    return absl::AbortedError(absl::StrCat("range ", range.value(), " has generation ", known,
+                                           ", not ", generation.value(),
+                                           ": look at its members again"));
+  }
+  absl::Status status = replica->Change(now, change, completion, outbox_->answers());
+  replicas_->Wake(replica);
+  return status;
+}
+
+void RequestIntake::ObserveClock(const ClockReading& now) {
+  const int64_t differs_us = versions_->Observe(now);
+  if (differs_us == 0) return;
+  consensus::Event event;
+  event.type = consensus::EventType::kClockSuspect;
+  event.detail = static_cast<uint64_t>(std::abs(differs_us) / 1000);
+  observer_->OnEvent(event);
+}
+
+}  // namespace rasputin::range
