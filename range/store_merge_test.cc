@@ -26,7 +26,7 @@ using storage::v1::FreezeResult;
 constexpr uint64_t kLeft = 2;
 constexpr uint64_t kRight = 10;
 
-struct Waiting : public Completion {
+struct Waiting final : public Completion {
   void Done(Response response) override { got = std::move(response); }
   std::optional<Response> got;
 };
