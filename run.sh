@@ -1,48 +1,72 @@
 #!/bin/bash
-# Starts a cluster of N nodes on this machine and shows that it works.
+# Builds Rasputin and runs a cluster on 127.0.0.1 until Ctrl-C. Its data stays for the next start.
 #
-#   ./run.sh [N] [--check]        (default: 3 nodes)
+#   ./run.sh [N] [--fresh] [--base-port PORT] [--dir FOLDER] [--programs FOLDER] [--check]
 #
-# Installs what is missing, builds, starts the nodes on 127.0.0.1 with their data under
-# _rasputin_test/ (emptied first), initialises the cluster, sets, gets, compares-and-sets and
-# deletes a key through its last node, prints the endpoints and stays up until Ctrl-C or until the
-# last of its nodes is gone. The command line of node I is written to _rasputin_test/nodeI/start.sh,
-# which starts it again. With --check it stops after the round and exits with its result; a node
-# that died fails it. Ports: 7770.. between nodes, 8880.. for clients, 9090.. for HTTP. On the way
-# out it stops the processes that it started, and nothing else.
+#   N            1 to 9 nodes (default: 3, or as many as before); a kept cluster can only grow
+#   --fresh      deletes the kept data first
+#   --base-port  uses PORT.. between nodes, PORT+10.. for clients and PORT+20.. for HTTP, instead
+#                of 7770.., 8880.. and 9090..
+#   --dir        keeps data and logs there (default: _rasputin_test/); one folder is one cluster
+#   --programs   takes rasputind and rasputin from there instead of installing tools and building
+#   --check      stops after setting, getting and deleting a key of its own; exits with the result
 set -euo pipefail
 self="$(realpath "${BASH_SOURCE[0]}")"
-cd "$(dirname "$self")"
+root="$(dirname "$self")"
 
-nodes=3
+usage_error() { echo "run.sh: $*" >&2; exit 2; }
+
+nodes=""
 check=false
-for argument in "$@"; do
-  case "$argument" in
+fresh=false
+folder="$root/_rasputin_test"
+programs=""
+first_ports=(7770 8880 9090)
+while [[ $# -gt 0 ]]; do
+  case "$1" in
+    --base-port=* | --dir=* | --programs=*) set -- "${1%%=*}" "${1#*=}" "${@:2}"; continue ;;
+    --base-port)
+      if [[ ! "${2:-}" =~ ^[1-9][0-9]{3,4}$ ]] || (($2 < 1024 || $2 > 65507)); then
+        usage_error "give a port from 1024 to 65507 after --base-port, not '${2:-}'"
+      fi
+      first_ports=("$2" $(($2 + 10)) $(($2 + 20)))
+      shift
+      ;;
+    --dir | --programs)
+      [[ "${2:--}" != -* ]] || usage_error "give a folder after $1"
+      path="$(realpath -m "$2")"
+      if [[ "$1" == --dir ]]; then folder="$path"; else programs="$path"; fi
+      shift
+      ;;
     --check) check=true ;;
+    --fresh) fresh=true ;;
     -h | --help) sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$self"; exit 0 ;;
-    [1-9]) nodes="$argument" ;;
-    *) echo "run.sh: expected --check or 1 to 9 nodes, got '$argument'" >&2; exit 2 ;;
+    [1-9]) nodes="$1" ;;
+    *) usage_error "expected an option or 1 to 9 nodes, got '$1'; see --help" ;;
   esac
+  shift
 done
+cd "$root"
 
-folder="$PWD/_rasputin_test"
+counts="$folder/NODES"  # Holds the number of nodes, and how many of them were the first ones.
 start_timeout_seconds=60
 stop_timeout_seconds=30
 pids=()
 errors=2  # The descriptor for error messages.
 
-peer_port() { echo $((7769 + $1)); }
-client_port() { echo $((8879 + $1)); }
-http_port() { echo $((9089 + $1)); }
+peer_port() { echo $((first_ports[0] + $1 - 1)); }
+client_port() { echo $((first_ports[1] + $1 - 1)); }
+http_port() { echo $((first_ports[2] + $1 - 1)); }
 listens() { (: </dev/tcp/127.0.0.1/"$1") 2>/dev/null; }
 fail() { echo "run.sh: $*" >&2; exit 1; }
 
-all_of() {  # FUNCTION: its value for each node as host:port, separated by commas
+all_of() {  # FUNCTION COUNT: its value for so many nodes as host:port, separated by commas
   local list="" node
-  for ((node = 1; node <= nodes; node++)); do list+="${list:+,}127.0.0.1:$("$1" "$node")"; done
+  for ((node = 1; node <= $2; node++)); do list+="${list:+,}127.0.0.1:$("$1" "$node")"; done
   echo "$list"
 }
 
+# shellcheck disable=SC2317  # A trap calls it.
 stop_nodes() {
   local status=$? pid waited=0 alive
   trap '' INT TERM
@@ -66,6 +90,13 @@ stop_nodes() {
 }
 
 build() {
+  if [[ -n "$programs" ]]; then
+    rasputind="$programs/rasputind"
+    rasputin="$programs/rasputin"
+    [[ -x "$rasputind" && -x "$rasputin" ]] ||
+      fail "$programs does not hold rasputind and rasputin; correct or leave out --programs"
+    return
+  fi
   third_party/install.sh build
   local status=0
   third_party/bazel.sh build //server:rasputind //client:rasputin || status=$?
@@ -76,11 +107,46 @@ build() {
   rasputin="$PWD/bazel-bin/client/rasputin"
 }
 
+# The nodes inherit the lock, so it lasts as long as any of them. A start.sh takes one on itself.
+lock_folder() {
+  local script
+  mkdir -p "$folder" || fail "choose another folder with --dir"
+  exec 9<"$folder"
+  flock --nonblock 9 ||
+    fail "a cluster runs in $folder; stop it, or give this one its own --dir and --base-port"
+  [[ "$folder" -ef _rasputin_test || -e "$counts" || -z "$(ls -A "$folder")" ]] ||
+    fail "$folder holds other files; give --dir a new or empty folder"
+  for script in "$folder"/node[1-9]/start.sh; do
+    [[ ! -e "$script" ]] || flock --nonblock "$script" true ||
+      fail "the node that $script started still runs; stop it first"
+  done
+}
+
+# Sets `nodes` and `seeds`. Only the first nodes are seeds, because later ones must join them.
+count_nodes() {
+  local kept=0
+  seeds=0
+  if ! $fresh && [[ -s "$counts" ]]; then
+    read -r kept seeds <"$counts"
+  elif ! $fresh; then  # Version 0.1.0 did not write the counts down.
+    while [[ -e "$folder/node$((kept + 1))/start.sh" ]]; do seeds=$((++kept)); done
+  fi
+  if ((kept == 0)); then
+    seeds="${nodes:=3}"
+    return
+  fi
+  echo "Going on with the data in $folder; --fresh would delete it."
+  if ((${nodes:=$kept} < kept)); then
+    echo "That data lies on $kept nodes, so all $kept start. For $nodes, add --fresh or --dir."
+    nodes="$kept"
+  fi
+}
+
 refuse_ports_in_use() {
   local node port
   for ((node = 1; node <= nodes; node++)); do
     for port in "$(peer_port "$node")" "$(client_port "$node")" "$(http_port "$node")"; do
-      ! listens "$port" || fail "port $port is in use; stop what listens there and run again"
+      ! listens "$port" || fail "port $port is in use; stop what listens there, or use --base-port"
     done
   done
 }
@@ -91,9 +157,9 @@ start_node() {  # NODE
   local command=("$rasputind" --listen-host=127.0.0.1 --advertise-host=127.0.0.1
     --peer-port="$(peer_port "$1")" --cli-port="$(client_port "$1")"
     --http-port="$(http_port "$1")" --storage-dir="$home/data" --logfile="$home/log"
-    --seed-peers="$(all_of peer_port)")
-  printf '#!/bin/bash\n# Starts node %s again; Ctrl-C stops it.\nexec %s\n' "$1" \
-    "$(printf '%q ' "${command[@]}")" >"$home/start.sh"
+    --seed-peers="$(all_of peer_port "$seeds")")
+  printf '#!/bin/bash\n# Starts node %s again; Ctrl-C stops it.\n%s\nexec %s\n' "$1" \
+    "exec 9<\"\$0\" && flock --shared 9" "$(printf '%q ' "${command[@]}")" >"$home/start.sh"
   chmod +x "$home/start.sh"
   "${command[@]}" >"$home/output" 2>&1 </dev/null &
   pids+=($!)
@@ -104,7 +170,7 @@ watch_nodes() {
   local node code others left="$nodes" gone=()
   while ((left > 0)); do
     for ((node = 1; node <= nodes; node++)); do
-      [[ -z "${gone[node]:-}" ]] && ! kill -0 "${pids[node - 1]}" 2>/dev/null || continue
+      if [[ -n "${gone[node]:-}" ]] || kill -0 "${pids[node - 1]}" 2>/dev/null; then continue; fi
       code=0
       wait "${pids[node - 1]}" 2>/dev/null || code=$?
       gone[node]=yes
@@ -119,52 +185,60 @@ watch_nodes() {
   done
 }
 
+has_open_ports() {  # NODE
+  listens "$(peer_port "$1")" && listens "$(client_port "$1")" && listens "$(http_port "$1")"
+}
+
 await_node() {  # NODE
   local waited=0 home="$folder/node$1"
-  until listens "$(peer_port "$1")" && listens "$(client_port "$1")" &&
-    listens "$(http_port "$1")"; do
+  until has_open_ports "$1"; do
     if ! kill -0 "${pids[$1 - 1]}" 2>/dev/null; then
       cat "$home/output" >&2
       fail "node $1 stopped by itself; its log is $home/log"
     fi
     ((waited < start_timeout_seconds * 10)) ||
-      fail "node $1 did not listen within $start_timeout_seconds s; its log is $home/log"
+      fail "node $1 did not come up within $start_timeout_seconds s; its log is $home/log"
     sleep 0.1
     waited=$((waited + 1))
   done
 }
 
 expect() {  # EXIT_CODE EXPECTED_OUTPUT COMMAND...: an empty expectation accepts any output
-  local want_code="$1" want="$2" got code=0 last_node
-  last_node="127.0.0.1:$(client_port "$nodes")"
+  local want_code="$1" want="$2" got code=0 endpoints
+  # The last node is asked first. The others answer if it still joins, or if its store was removed.
+  endpoints="127.0.0.1:$(client_port "$nodes"),$(all_of client_port $((nodes - 1)))"
   shift 2
-  got="$("$rasputin" --endpoints "$last_node" "$@" 2>&1 </dev/null)" || code=$?
-  printf '  rasputin %-42s -> %s (exit code %d)\n' "$*" "${got//$'\n'/ | }" "$code"
+  got="$("$rasputin" --endpoints "${endpoints%,}" --timeout 60s "$@" 2>&1 </dev/null)" || code=$?
+  printf '  rasputin %-50s -> %s (exit code %d)\n' "$*" "${got//$'\n'/ | }" "$code"
   if [[ $code -ne $want_code || (-n "$want" && "$got" != *"$want"*) ]]; then
     fail "expected exit code $want_code and '$want' from: rasputin $*"
   fi
 }
 
 round() {
-  expect 0 "" kv set greeting hello
-  expect 0 hello kv get greeting
-  expect 0 "" kv cas greeting goodbye --expect hello
-  expect 1 goodbye kv cas greeting again --expect hello
-  expect 0 goodbye kv del greeting
-  expect 1 "" kv get greeting
+  local key="run.sh-$$"  # The keys of the user stay untouched.
+  expect 0 "" kv set "$key" hello
+  expect 0 hello kv get "$key"
+  expect 0 "" kv cas "$key" goodbye --expect hello
+  expect 1 goodbye kv cas "$key" again --expect hello
+  expect 0 goodbye kv del "$key"
+  expect 1 "" kv get "$key"
 }
 
 build
+lock_folder
+count_nodes
 refuse_ports_in_use
-rm -rf "$folder"
+if $fresh; then rm -rf "$folder"/node[0-9]*; fi
+echo "$nodes $seeds" >"$counts"
 trap stop_nodes EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 for ((node = 1; node <= nodes; node++)); do start_node "$node"; done
 for ((node = 1; node <= nodes; node++)); do await_node "$node"; done
-"$rasputin" --endpoints "$(all_of client_port)" cluster init </dev/null ||
+"$rasputin" --endpoints "$(all_of client_port "$seeds")" cluster init </dev/null ||
   fail "the cluster could not be initialised; logs are under $folder"
-echo "The round of a key through node $nodes:"
+echo "The round of a key:"
 round
 
 for ((node = 1; node <= nodes; node++)); do
@@ -176,10 +250,10 @@ echo
 for ((node = 1; node <= nodes; node++)); do
   echo "node $node: clients 127.0.0.1:$(client_port "$node"), http://127.0.0.1:$(http_port "$node")/," \
     "peers 127.0.0.1:$(peer_port "$node"), process ${pids[node - 1]}," \
-    "started again by _rasputin_test/node$node/start.sh"
+    "started again by ${folder#"$root"/}/node$node/start.sh"
 done
-echo "Try: bazel-bin/client/rasputin --endpoints $(all_of client_port) kv set key value"
-echo "Data and logs are under _rasputin_test/. Ctrl-C stops all nodes."
+echo "Try: ${rasputin#"$root"/} --endpoints $(all_of client_port "$nodes") kv set key value"
+echo "Data and logs are under ${folder#"$root"/}/. Ctrl-C stops all nodes and keeps the data."
 # On 2 bash would report in its own words, with the whole command, that a node was killed.
 exec 3>&2
 errors=3
