@@ -52,7 +52,7 @@ version="$("$rasputind" --version | awk '{print $2}')"
 tag="${tag:-rasputin:$version}"
 git() { command git -C "$root" -c safe.directory='*' "$@" 2>/dev/null; }
 date_seconds="${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct || echo 0)}"
-revision="$(git rev-parse HEAD || echo unknown)"
+revision="$("$rasputind" --version | sed -n 's/.*(commit \([^;]*\);.*/\1/p')"
 
 container="$(buildah from scratch)"
 trap 'buildah rm "$container" >/dev/null' EXIT
@@ -62,12 +62,14 @@ size_bytes="$(du -s --apparent-size --block-size=1 "$rootfs" | cut -f 1)"
 buildah umount "$container" >/dev/null
 
 buildah config --user "$user:$user" --entrypoint '["/usr/bin/rasputind"]' \
+  --cmd '["--single-node", "--listen-host=0.0.0.0"]' --env PATH=/usr/bin \
   --workingdir /var/lib/rasputin --volume /var/lib/rasputin --stop-signal SIGTERM \
   --port 7770/tcp --port 8880/tcp --port 9090/tcp \
   --label org.opencontainers.image.title=rasputin \
   --label org.opencontainers.image.description="A replicated key-value store by ranges" \
   --label org.opencontainers.image.version="$version" \
   --label org.opencontainers.image.revision="$revision" \
+  --label org.opencontainers.image.source="https://$(cat "$root/ADDRESS")" \
   "$container"
 image="$(buildah commit --quiet --timestamp "$date_seconds" "$container" "$tag")"
 

@@ -82,7 +82,8 @@ write_names() {
     "$user" "$user" >"$destination/etc/passwd"
   printf 'root:x:0:\nrasputin:x:%d:\n' "$user" >"$destination/etc/group"
   printf 'passwd: files\ngroup: files\nhosts: files dns\n' >"$destination/etc/nsswitch.conf"
-  install -d -m 0750 -o "$user" -g "$user" "$destination/var/lib/rasputin"
+  # Some platforms run a container as an arbitrary user of group 0.
+  install -d -m 0770 -o "$user" -g 0 "$destination/var/lib/rasputin"
 }
 
 scratch="$(mktemp -d)"

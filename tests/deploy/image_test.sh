@@ -62,7 +62,7 @@ with opener.open(sys.argv[1], timeout=5) as answer:
 choose_flags() {
   http_port="$(free_port)"
   client_port="$(free_port)"
-  flags=(--dev --listen-host=127.0.0.1 "--peer-port=$(free_port)" "--cli-port=$client_port"
+  flags=(--single-node --listen-host=127.0.0.1 "--peer-port=$(free_port)" "--cli-port=$client_port"
     "--http-port=$http_port" --storage-dir=/var/lib/rasputin/data)
 }
 

@@ -93,6 +93,10 @@ class PolicyTest(unittest.TestCase):
             self.assertIs(pod["automountServiceAccountToken"], False)
             self.assertIs(pod["enableServiceLinks"], False)
 
+    def test_the_image_has_the_version_of_the_repository(self):
+        with open("VERSION", encoding="utf-8") as opened:
+            self.assertEqual(self.server["image"], "rasputin:" + opened.read().strip())
+
     def test_the_user_is_that_of_the_image_and_owns_the_volume(self):
         with open("deploy/image/build.sh", encoding="utf-8") as opened:
             user = int(re.search(r"^user=(\d+)$", opened.read(), re.MULTILINE).group(1))

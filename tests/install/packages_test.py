@@ -1,0 +1,93 @@
+#!/usr/bin/python3
+"""The .deb files and the tarball, as far as they can be judged without a bare system."""
+
+import json
+import os
+import re
+import signal
+import tarfile
+
+import harness
+from harness import run
+
+
+class PackagesTest(harness.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.packages = harness.package("deb", "tarball", umask=0o077)
+        cls.debs = sorted(cls.packages.glob("*.deb"))
+        (cls.tarball,) = cls.packages.glob("*.tar.gz")
+        cls.root = harness.scratch(cls.addClassCleanup)
+        for deb in cls.debs:
+            run("dpkg-deb", "--extract", deb, cls.root)
+        cls.rasputind = cls.root / "usr/bin/rasputind"
+        cls.settings = (cls.root / "etc/rasputin/rasputind.conf").read_text()
+
+    def ask(self, node, command, code=0):
+        return run(self.root / "usr/bin/rasputin", f"--endpoints=127.0.0.{node}:8880",
+                   "--timeout=60s", *command.split(), code=code)
+
+    def node(self, number, *lines):
+        """Starts a node whose packaged settings have `lines` in the place of single-node."""
+        file = self.folder / f"{number}.conf"
+        file.write_text(self.settings.replace("single-node = true", "\n".join(lines)))
+        return self.start(self.rasputind, "--config", file, f"--storage-dir={self.folder}/{number}")
+
+    def test_lintian_has_no_error_and_no_warning(self):
+        run("lintian", "--fail-on=error,warning", *self.debs)
+
+    def test_programs_and_packages_have_the_one_version(self):
+        self.assertEqual([run("dpkg-deb", "--field", deb, "Version") for deb in self.debs],
+                         [harness.VERSION] * 2)
+        for name in ("rasputin", "rasputind"):
+            self.assertRegex(run(self.root / "usr/bin" / name, "--version"),
+                             rf"^{name} {harness.VERSION} \(commit [-\w]+; reads formats: .+\)$")
+        self.assertEqual(run("sha256sum", "-c", "SHA256SUMS", cwd=self.packages).count(": OK"), 3)
+
+    def test_manual_pages_have_the_flags_of_help(self):
+        for name, *command in (["rasputind"], ["rasputin", "kv", "import"]):
+            page = run("zcat", self.root / f"usr/share/man/man1/{name}.1.gz").replace("\\-", "-")
+            text = run(self.root / "usr/bin" / name, *command, "--help")
+            flags = re.findall(r"^  (--[-a-z]+)", text, re.MULTILINE)
+            self.assertGreater(len(flags), 5)
+            self.assertEqual([flag for flag in flags if "\\fB\\&" + flag not in page], [])
+
+    def test_every_commented_setting_is_valid(self):
+        text = re.sub(r"(?m)^#(?=\w)|^single-node.*", "", self.settings)
+        (self.folder / "all.conf").write_text(text)
+        run(self.rasputind, "--config", self.folder / "all.conf", "--version")
+
+    def test_the_tarball_is_one_folder_of_root_that_everybody_may_read(self):
+        with tarfile.open(self.tarball) as archive:
+            found = {(one.name.split("/")[0], one.uid, one.gid, one.mode | 0o111)
+                     for one in archive}
+        self.assertEqual(found, {(self.tarball.name.removesuffix(".tar.gz"), 0, 0, 0o755)})
+
+    def test_the_tarball_takes_only_glibc_from_the_system(self):
+        run("tar", "-xf", self.tarball, "--strip-components=1", "-C", self.folder)
+        loaded = set(re.findall(r"=> (\S+)", run("ldd", *self.folder.glob("bin/*"))))
+        foreign = {os.path.basename(path) for path in loaded if str(self.folder) not in path}
+        glibc = {os.path.basename(path) for path in run("dpkg", "--listfiles", "libc6").split()}
+        self.assertIn("libc.so.6", foreign)
+        self.assertEqual(foreign - glibc, set())
+
+    def test_one_node_grows_to_three_as_the_readme_says(self):
+        first = self.node(1, "single-node = true")
+        self.ask(1, "kv set greeting hello")
+        first.stop(signal.SIGKILL)
+        first = self.node(1, "seed-peers = 127.0.0.11:7770", "advertise-host = 127.0.0.11")
+        for number in (12, 13):
+            self.node(number, "seed-peers = 127.0.0.11:7770", f"advertise-host = 127.0.0.{number}")
+
+        def fewest_voters():
+            ranges = json.loads(self.ask(11, "range ls --output json"))
+            return str(min(json.dumps(one).count('"voter"') for one in ranges))
+
+        harness.wait_for("3", fewest_voters)
+        self.assertEqual(first.stop(), 0)
+        self.assertEqual(self.ask(13, "kv get greeting"), "hello")
+        self.ask(13, "collection create needs-the-meta-range")
+
+
+if __name__ == "__main__":
+    harness.main()
