@@ -27,11 +27,11 @@
 #include "range/load/review.h"
 #include "range/load/split_rules.h"
 #include "range/state/store_options.h"
-#include "range/store_summary.h"
 #include "range/types/lease_output.h"
 #include "range/types/ports.h"
 #include "range/types/replica_status.h"
 #include "range/types/request.h"
+#include "range/types/store_summary.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {

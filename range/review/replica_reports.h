@@ -9,9 +9,9 @@
 
 #include "range/replica/replica.h"
 #include "range/state/replica_table.h"
-#include "range/store_summary.h"
 #include "range/types/ports.h"
 #include "range/types/replica_status.h"
+#include "range/types/store_summary.h"
 
 namespace rasputin::range {
 

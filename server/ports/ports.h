@@ -19,8 +19,8 @@
 #include "consensus/wire/forward_request.h"
 #include "kv/format/command.h"
 #include "range/load/review.h"
-#include "range/store_summary.h"
 #include "range/types/request.h"
+#include "range/types/store_summary.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::server {

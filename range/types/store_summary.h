@@ -2,8 +2,8 @@
 //
 // They are plain values. The front end uses them without depending on store.h.
 
-#ifndef RASPUTIN_RANGE_STORE_SUMMARY_H_
-#define RASPUTIN_RANGE_STORE_SUMMARY_H_
+#ifndef RASPUTIN_RANGE_TYPES_STORE_SUMMARY_H_
+#define RASPUTIN_RANGE_TYPES_STORE_SUMMARY_H_
 
 #include <cstdint>
 #include <vector>
@@ -27,4 +27,4 @@ struct ReplicaCounts {
 
 }  // namespace rasputin::range
 
-#endif  // RASPUTIN_RANGE_STORE_SUMMARY_H_
+#endif  // RASPUTIN_RANGE_TYPES_STORE_SUMMARY_H_
