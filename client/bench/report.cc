@@ -11,7 +11,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "client/bench/histogram.h"
-#include "client/cli/output.h"
+#include "client/output/output.h"
 
 namespace rasputin::client {
 namespace {

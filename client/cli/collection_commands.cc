@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
 #include "client/cli/exit_code.h"
-#include "client/cli/output.h"
+#include "client/output/output.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
 namespace rasputin::client {

@@ -13,8 +13,8 @@
 
 #include "absl/status/status.h"
 #include "client/cli/command_line.h"
-#include "client/cli/output.h"
 #include "client/client.h"
+#include "client/output/output.h"
 
 namespace rasputin::client {
 

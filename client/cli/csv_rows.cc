@@ -12,9 +12,9 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "client/cli/output.h"
 #include "client/cli/row_input.h"
 #include "client/cli/row_output.h"
+#include "client/output/output.h"
 
 namespace rasputin::client {
 namespace {

@@ -22,9 +22,9 @@
 #include "client/cli/kv_commands.h"
 #include "client/cli/load_commands.h"
 #include "client/cli/member_commands.h"
-#include "client/cli/output.h"
 #include "client/cli/placement_commands.h"
 #include "client/cli/withdraw_commands.h"
+#include "client/output/output.h"
 #include "client/route/host_port.h"
 
 namespace rasputin::client {

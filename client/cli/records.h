@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <string>
 
-#include "client/cli/output.h"
+#include "client/output/output.h"
 #include "rasputin/type/v1/range.pb.h"
 
 namespace rasputin::client {

@@ -8,7 +8,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "client/cli/output.h"
+#include "client/output/output.h"
 
 namespace rasputin::client {
 namespace {

@@ -7,7 +7,7 @@
 #include <sstream>
 #include <string>
 
-#include "client/cli/output.h"
+#include "client/output/output.h"
 
 namespace rasputin::client {
 namespace {

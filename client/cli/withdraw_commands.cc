@@ -17,7 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
 #include "client/cli/exit_code.h"
-#include "client/cli/output.h"
+#include "client/output/output.h"
 
 namespace rasputin::client {
 namespace {

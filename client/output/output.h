@@ -3,8 +3,8 @@
 // Pure functions. JSON is always valid: bytes that are not UTF-8 go under NAME_base64. Versions and
 // the cluster id are JSON strings, because many readers of JSON keep only 53 bits of a number.
 
-#ifndef RASPUTIN_CLIENT_CLI_OUTPUT_H_
-#define RASPUTIN_CLIENT_CLI_OUTPUT_H_
+#ifndef RASPUTIN_CLIENT_OUTPUT_OUTPUT_H_
+#define RASPUTIN_CLIENT_OUTPUT_OUTPUT_H_
 
 #include <cstddef>
 #include <nlohmann/json.hpp>
@@ -33,4 +33,4 @@ std::string AlignedTable(const std::vector<std::vector<std::string>>& rows);
 
 }  // namespace rasputin::client
 
-#endif  // RASPUTIN_CLIENT_CLI_OUTPUT_H_
+#endif  // RASPUTIN_CLIENT_OUTPUT_OUTPUT_H_

@@ -1,6 +1,6 @@
 // See output.h.
 
-#include "client/cli/output.h"
+#include "client/output/output.h"
 
 #include <algorithm>
 #include <cstddef>

@@ -1,6 +1,6 @@
 // Bytes in tables and JSON.
 
-#include "client/cli/output.h"
+#include "client/output/output.h"
 
 #include <gtest/gtest.h>
 
