@@ -110,6 +110,30 @@ bool MayStillBeExecuted(const absl::Status& status, const kv::v1::BatchResponse&
   });
 }
 
+// A refused repeat says nothing about the earlier attempt, so the outcome stays unknown. Only an
+// invalid request is refused in every attempt.
+absl::Status StatusOfRepeat(const absl::Status& status) {
+  if (status.ok() || OutcomeIsUnknown(status) ||
+      ReasonOf(status) == v1::ERROR_REASON_INVALID_ARGUMENT) {
+    return status;
+  }
+  return OutcomeUnknownError("an earlier attempt may have been executed; its repeat failed: " +
+                             std::string(status.message()));
+}
+
+// Applies StatusOfRepeat to each write of a repeated batch.
+void KeepRefusedWritesUnknown(const kv::v1::BatchRequest& request,
+                              kv::v1::BatchResponse* response) {
+  for (int i = 0; i < std::min(request.operations_size(), response->results_size()); ++i) {
+    if (request.operations(i).has_get() || !response->results(i).has_error()) continue;
+    kv::v1::OperationError* error = response->mutable_results(i)->mutable_error();
+    const absl::Status status = StatusOfRepeat(StatusOf(*error));
+    error->set_code(static_cast<int32_t>(status.code()));
+    error->set_message(std::string(status.message()));
+    error->mutable_detail()->set_reason(ReasonOf(status));
+  }
+}
+
 }  // namespace
 
 class Client::Impl {
@@ -345,14 +369,18 @@ absl::StatusOr<kv::v1::BatchResponse> Client::Batch(kv::v1::BatchRequest request
   if (!within.ok()) return within;
   kv::v1::BatchResponse response;
   const auto operations = static_cast<uint64_t>(std::max(request.operations_size(), 1));
-  if (id->client_id() == 0) *id = impl_->session().Begin(operations, NowMs());
+  const bool repeats = id->client_id() != 0;
+  if (!repeats) *id = impl_->session().Begin(operations, NowMs());
   *request.mutable_request_id() = *id;
   // Whichever node gets it divides it over the ranges.
-  const absl::Status status =
-      impl_->Call(Impl::Kind::kMutation, request.collection(), FirstKey(request),
-                  [&](Stub* stub, grpc::ClientContext* context) {
-                    return stub->Batch(context, request, &response);
-                  });
+  absl::Status status = impl_->Call(Impl::Kind::kMutation, request.collection(), FirstKey(request),
+                                    [&](Stub* stub, grpc::ClientContext* context) {
+                                      return stub->Batch(context, request, &response);
+                                    });
+  if (repeats) {
+    status = StatusOfRepeat(status);
+    KeepRefusedWritesUnknown(request, &response);
+  }
   if (!MayStillBeExecuted(status, response)) {
     impl_->session().Done(*id);
     id->Clear();

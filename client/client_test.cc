@@ -53,6 +53,28 @@ FakeFailure LostAnswer(bool executed) {
   return failure;
 }
 
+TEST(Client, KeepsTheIdOfABatchWhoseRepeatIsRefused) {
+  FakeFailure refused;
+  refused.code = 5;
+  refused.reason = v1::ERROR_REASON_NOT_FOUND;
+  kv::v1::BatchRequest request;
+  *request.add_operations()->mutable_set() = SetOf("k", "v");
+  for (const char* refused_part : {"Batch", "Batch:k"}) {
+    for (const bool repeats : {false, true}) {
+      FakeServer server;
+      server.Fail(refused_part, refused);
+      type::v1::RequestId id;
+      if (repeats) id.set_client_id(7);
+      const auto response = Client(Options({server.address()})).Batch(request, &id);
+      const absl::Status status =
+          response.ok() ? StatusOf(response->results(0).error()) : response.status();
+      EXPECT_FALSE(status.ok());
+      EXPECT_EQ(OutcomeIsUnknown(status), repeats) << refused_part << ": " << status;
+      EXPECT_EQ(id.client_id(), repeats ? 7u : 0u) << refused_part;
+    }
+  }
+}
+
 TEST(Client, RepeatsALostMutationWhichIsExecutedOnce) {
   FakeServer server;
   server.Put("k", "1");

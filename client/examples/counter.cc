@@ -42,16 +42,14 @@ absl::StatusOr<CasResponse> Send(Client* client, const BatchRequest& request, Re
 absl::StatusOr<CasResponse> SendUntilKnown(Client* client, const BatchRequest& request) {
   RequestId id;
   auto response = Send(client, request, &id);
-  if (response.ok() || !rasputin::client::OutcomeIsUnknown(response.status())) return response;
-  // The id is empty if the session has expired, and then no repeat can find the outcome.
+  // The client keeps `id` set for as long as a repeat can find the outcome.
   for (int i = 0; i < kRepeatsMax && id.client_id() != 0; ++i) {
     std::cerr << "the outcome is unknown; repeating the request\n";
-    // A refused repeat clears its id but says nothing about the first attempt, so it gets a copy.
-    RequestId same_id = id;
-    response = Send(client, request, &same_id);
-    if (response.ok()) return response;
+    response = Send(client, request, &id);
   }
-  return absl::UnknownError("the last increment may or may not count; check `rasputin status`");
+  if (!rasputin::client::OutcomeIsUnknown(response.status())) return response;
+  return absl::UnknownError(
+      "the last increment may or may not count; run: rasputin cluster status");
 }
 
 // `*seen` is the last known state of the counter. A failed cas returns the current state, so the
