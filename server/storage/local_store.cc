@@ -37,6 +37,8 @@ absl::StatusOr<LocalStore::Contents> LocalStore::Inspect() {
   }
   const absl::StatusOr<std::optional<Replacement>> replacement = quarantine_.ReadReplacement();
   contents.set_aside = !read.ok() && replacement.ok() && replacement->has_value();
+  // The ports open before the repair begins, and a Bootstrap call must not open the store then.
+  if (contents.MustRejoin()) BlockUntilReplaced();
   return contents;
 }
 

@@ -62,11 +62,10 @@ TEST_F(LocalStoreTest, ReportsADamagedManifestWithItsPath) {
   EXPECT_THAT(Restart().damage, HasSubstr(path + "/log/MANIFEST"));
 }
 
-TEST_F(LocalStoreTest, ABlockedStoreGivesWayOnlyToAnotherId) {
+TEST_F(LocalStoreTest, ADamagedStoreGivesWayOnlyToAnotherId) {
   ASSERT_TRUE(store->Adopt(TestManifest(1)).ok());
   ASSERT_TRUE(store->quarantine().MarkDamaged("bad block").ok());
   Restart();
-  store->BlockUntilReplaced();
   EXPECT_TRUE(absl::IsFailedPrecondition(store->Adopt(TestManifest(1))));
   EXPECT_FALSE(store->AdoptReplacement(TestManifest(1), 1, [] {}).ok());
   EXPECT_THAT(store->quarantine().Kept(), IsEmpty());
