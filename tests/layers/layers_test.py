@@ -15,6 +15,8 @@ sys.path.insert(0, os.path.join(FOLDER, "..", "tidy"))
 import layers  # pylint: disable=wrong-import-position
 
 SYSTEM = ("grpc", "protobuf", "rocksdb")
+# Other projects need these, so Bazel shows them to everybody. Only tests/tidy restricts their use.
+PUBLIC = {"api", "grpc", "protobuf"}
 # Layers that have no target yet which their users could depend on.
 EMPTY = ()
 
@@ -51,7 +53,8 @@ class LayersTest(unittest.TestCase):
             allowed = set(layer.may_include + layer.system) - {layer.folder} - set(EMPTY)
             if layer.folder == "kv":
                 allowed.add("rocksdb")  # Only its engine files; tidy looks at those.
-            self.assertEqual(self.visible(layer.folder), allowed, layer.folder)
+            self.assertEqual(self.visible(layer.folder), (allowed | PUBLIC) - {layer.folder},
+                             layer.folder)
 
 
 if __name__ == "__main__":
