@@ -19,7 +19,7 @@
 namespace rasputin::client {
 namespace {
 
-constexpr char kListenState[] = "0A";  // TCP_LISTEN of the kernel's net/tcp_states.h.
+constexpr char kListenState[] = "0A";  // TCP_LISTEN of the kernel's <net/tcp_states.h>.
 
 std::string ReadFile(const std::string& path) {
   std::ifstream file(path);

@@ -1,7 +1,7 @@
 // Detects every failed read of a table, even if RocksDB swallows the error.
 //
 // When an iterator of RocksDB 7.8.3 enters the next table of a level or skips a deleted span, it
-// drops a level that it cannot read and reports no error (its table/merging_iterator.cc; 8.7 is
+// drops a level that it cannot read and reports no error (in its MergingIterator; 8.7 is
 // correct). A reader therefore keeps a ReadWatch during each read and trusts it over RocksDB.
 //
 // RocksDB builds every corruption error with one constructor of rocksdb::Status. This program

@@ -1,5 +1,5 @@
 // The door of a gRPC server: its connections come from the process's accept loop, not from gRPC's
-// own listener. Also the limits and defaults that every port has [trust.md: limits].
+// own listener. It also sets the limits and defaults that every port has.
 //
 // Open, AddTo a builder, Serve once the server has started, Close before it is shut down. OnCall
 // may be called from any thread, everything else from one.
