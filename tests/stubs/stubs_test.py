@@ -10,6 +10,7 @@ import concurrent.futures
 import json
 import os
 import pathlib
+import pwd
 import re
 import shlex
 import shutil
@@ -21,8 +22,9 @@ import unittest
 import grpc
 
 API_README = pathlib.Path("api/README.md").read_text("utf-8")
+# HOME is not the user's own in a test.
 TOOLS = pathlib.Path(os.environ.get("RASPUTIN_STUB_TOOLS") or
-                     pathlib.Path.home() / ".cache/rasputin-tools/stubs")
+                     pwd.getpwuid(os.getuid()).pw_dir + "/.cache/rasputin-tools/stubs")
 ONE_NODE = "127.0.0.1:8880"
 THREE_NODES = "127.0.0.1:8880 127.0.0.1:8881 127.0.0.1:8882"
 
