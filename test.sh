@@ -1,5 +1,6 @@
 #!/bin/bash
-# Installs what is missing, builds everything and runs every test.
+# Installs what is missing, builds everything and runs every test. Without a TARGET it also runs
+# the linters of tests/lint.
 #
 #   ./test.sh [--asan | --tsan | --clang] [--long [--ledger FILE]] [TARGET...]
 #
@@ -18,7 +19,7 @@ self="$(realpath "${BASH_SOURCE[0]}")"
 here="$PWD"
 cd "$(dirname "$self")"
 
-groups=(test deploy)
+groups=(test deploy lint stubs go)
 options=()
 long=false
 long_options=()
@@ -41,7 +42,8 @@ while [[ $# -gt 0 ]]; do
     *) targets+=("$argument") ;;
   esac
 done
-[[ ${#targets[@]} -gt 0 ]] || targets=(//...)
+lint=false
+[[ ${#targets[@]} -gt 0 ]] || { targets=(//...); lint=true; }
 
 fail_early() {
   echo "test.sh: $1" >&2
@@ -53,6 +55,7 @@ third_party/install.sh "${groups[@]}" || fail_early "the packages could not be i
 # Without one of these, the test that needs it fails by itself and says so; the others still run.
 buf="$(third_party/buf.sh)" || buf=""
 kubernetes_types="$(third_party/kubernetes_types.sh)" || kubernetes_types=""
+stub_tools="$(tests/stubs/fetch.sh)" || stub_tools=""
 
 events="$(mktemp -d)"
 cleanup() {
@@ -67,6 +70,7 @@ run() {  # NAME BAZEL_ARGUMENT...
   shift
   third_party/bazel.sh test --keep_going --test_env=RASPUTIN_BUF="$buf" \
     --test_env=RASPUTIN_KUBERNETES_TYPES="$kubernetes_types" \
+    --test_env=RASPUTIN_STUB_TOOLS="$stub_tools" \
     --build_event_json_file="$events/$name.json" "${options[@]}" "$@" || status=$?
   # 4: everything built, but there was no test to run.
   [[ $status -eq 4 ]] && status=0
@@ -74,6 +78,10 @@ run() {  # NAME BAZEL_ARGUMENT...
 }
 
 run suite -- "${targets[@]}"
+if $lint; then
+  tests/lint/lint.py --events "$events/lint.steps" ||
+    [[ -s "$events/lint.steps" ]] || echo "failed the linters did not run" >"$events/lint.steps"
+fi
 if $long; then
   # A step that does not begin or end is a failure as much as one with violations.
   tests/long/run.sh --events "$events/long.steps" "${long_options[@]}" ||

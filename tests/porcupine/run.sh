@@ -37,6 +37,7 @@ protoc -I"$api" --plugin="$GOBIN/protoc-gen-go" --plugin="$GOBIN/protoc-gen-go-g
   --go_out=. --go_opt="module=$module,$joined" \
   --go-grpc_out=. --go-grpc_opt="module=$module,$joined" "${protos[@]}"
 
+[[ "${1:-}" == --vet ]] && exec go vet ./...
 [[ "${1:-}" == --test ]] && exec go test ./...
 go build -o bin/porcupine .
 cd "$caller"
