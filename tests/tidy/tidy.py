@@ -3,8 +3,8 @@
 
 Usage: tests/tidy/tidy.py [--fix] [PATH_PREFIX...], from anywhere; without prefixes, everything.
 Prints one line for each finding, `path:line: [rule] message`, and exits with 1 if there was any;
---fix lets clang-format rewrite C++ first. The rules are in shape.py, layers.py, determinism.py and
-formatting.py; this file only applies them.
+--fix lets clang-format rewrite C++ first. The rules are in the other files of this folder; this
+file only applies them.
 
 Under `bazel test` it checks the real tree, not a copy: it finds itself through its symbolic link.
 """
@@ -15,8 +15,10 @@ import sys
 sys.dont_write_bytecode = True
 # pylint: disable=wrong-import-position
 import determinism
+import folders
 import formatting
 import layers
+import references
 import shape
 import source_file
 
@@ -72,6 +74,7 @@ def main(arguments):
     sources = source_file.read_tree(root)
     chosen = [source for source in sources if source.path.startswith(prefixes or "")]
     findings = check(sources) + formatting.check_formatting(root, chosen)
+    findings += folders.check_folders(sources) + references.check_references(sources)
     if prefixes:
         findings = [finding for finding in findings if finding.path.startswith(prefixes)]
     for finding in sorted(findings):
