@@ -29,6 +29,7 @@
 #include "client/route/host_port.h"
 #include "consensus/log/frame.h"
 #include "consensus/wire/frame.h"
+#include "range/types/formats.h"
 #include "server/flags/flags.h"
 #include "server/node/node.h"
 #include "server/recovery/recover_command.h"
@@ -42,8 +43,9 @@ using rasputin::server::Node;
 // its kind that this program reads.
 std::string VersionLine() {
   return absl::StrCat("rasputind ", rasputin::api::Version(), " (commit ", rasputin::api::Commit(),
-                      "; reads formats: log ", rasputin::consensus::log::kFormat, ", peer frames ",
-                      rasputin::consensus::wire::kFormat, ")\n");
+                      "; reads formats: store ", rasputin::range::kDirectoryFormat, ", snapshot ",
+                      rasputin::range::kSnapshotFormat, ", log ", rasputin::consensus::log::kFormat,
+                      ", peer frames ", rasputin::consensus::wire::kFormat, ")\n");
 }
 
 // Where errors of the start go, also if standard error has become a log file.

@@ -5,14 +5,12 @@
 #ifndef RASPUTIN_RANGE_SNAPSHOT_SNAPSHOT_FORMAT_H_
 #define RASPUTIN_RANGE_SNAPSHOT_SNAPSHOT_FORMAT_H_
 
-#include <cstdint>
-
 #include "kv/range_state/range_snapshot.h"
+#include "range/types/formats.h"
 #include "range/types/request.h"
 
 namespace rasputin::range {
 
-inline constexpr uint32_t kSnapshotFormat = 1;
 // Each side gives a transfer up when it has heard nothing for this many lease durations.
 inline constexpr int kSnapshotTimeoutLeases = 15;
 

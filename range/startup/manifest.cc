@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "range/types/descriptor.h"
+#include "range/types/formats.h"
 
 namespace rasputin::range {
 namespace {
@@ -20,7 +21,6 @@ using consensus::Duration;
 using storage::v1::StoreManifest;
 
 constexpr char kManifestFile[] = "MANIFEST";
-constexpr uint32_t kDirectoryFormat = 1;
 constexpr size_t kChecksumBytes = 8;
 
 // 64-bit FNV-1a is fast enough, because the manifest is small and rarely written.
