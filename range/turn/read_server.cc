@@ -33,13 +33,13 @@ absl::Status ReadServer::Serve(const ClockReading& now) {
   }
   const ClockReading after = done.empty() ? now : clock_->Now();
   for (ReadAnswer& read : done) {
-    const Replica& replica = *read.replica;
+    Replica& replica = *read.replica;
     const bool same_range = read.generation.value() == replica.descriptor().generation();
     if (same_range && (!read.by_lease || replica.group().core().MayServeRead(after))) {
-      read.replica->RecordRead(now, after, read);
+      replica.RecordRead(now, after, read);
       outbox_->answers()->push_back(std::move(read.answer));
     } else if (same_range) {
-      read.replica->RequeueRead(std::move(read));
+      replica.RequeueRead(std::move(read));
     } else {
       outbox_->answers()->push_back({read.request.completion, replicas_->Mismatch(read.request)});
     }
