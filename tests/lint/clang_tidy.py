@@ -59,8 +59,9 @@ def _check_unit(root: pathlib.Path, unit: str, paths: list[str], generated: str)
 def check(root: str, paths: list[str]) -> str:
     """Returns the findings in exactly these files. Other headers that they include are exempt."""
     folder = pathlib.Path(root)
+    jobs = int(os.environ.get("RASPUTIN_JOBS") or len(os.sched_getaffinity(0)))
     with tempfile.TemporaryDirectory() as generated:
         _generate_headers(folder, generated)
-        with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
             return "".join(pool.map(lambda unit: _check_unit(folder, unit, paths, generated),
                                     _translation_units(folder, paths)))
