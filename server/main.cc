@@ -43,7 +43,7 @@ using rasputin::server::Node;
 // its kind that this program reads.
 std::string VersionLine() {
   return absl::StrCat("rasputind ", rasputin::api::Version(), " (commit ", rasputin::api::Commit(),
-                      "; reads formats: store ", rasputin::range::kDirectoryFormat, ", snapshot ",
+                      "; reads formats: store ", rasputin::range::kStoreFormat, ", snapshot ",
                       rasputin::range::kSnapshotFormat, ", log ", rasputin::consensus::log::kFormat,
                       ", peer frames ", rasputin::consensus::wire::kFormat, ")\n");
 }

@@ -13,7 +13,7 @@
 namespace rasputin::client {
 namespace {
 
-// Bytes of the sequence that begins at `at`, 0 if it is none: Unicode 15, table 3-7.
+// Returns the length of the UTF-8 sequence at `at`, or 0 if it is invalid (Unicode 15, table 3-7).
 size_t SequenceAt(const std::string& bytes, size_t at) {
   const auto byte = [&](size_t i) {
     return at + i < bytes.size() ? static_cast<uint8_t>(bytes[at + i]) : uint8_t{0};
@@ -62,7 +62,7 @@ std::string Show(const std::string& bytes, bool hex) {
 std::string ShowShort(const std::string& bytes, bool hex, size_t bytes_max) {
   if (bytes.size() <= bytes_max) return Show(bytes, hex);
   size_t cut = bytes_max;
-  // Not inside a character.
+  // The cut must not fall inside a character.
   while (cut > 0 && (static_cast<uint8_t>(bytes[cut]) & 0xC0) == 0x80) --cut;
   return absl::StrCat(Show(bytes.substr(0, cut == 0 ? bytes_max : cut), hex), "... (", bytes.size(),
                       " bytes)");

@@ -96,7 +96,7 @@ struct AwaitedRange {
 
 using ApplyEffect = std::variant<SplitEffect, MembershipEffect, DescriptorEffect, MergeEffect>;
 
-// What applying leaves to be done once the turn's batch is written.
+// Holds the answers and effects that wait until the turn's batch is written.
 struct ApplyResults {
   std::vector<Answer> answers;
   // The effects are in the order of applying, which is how descriptors must be reported.

@@ -49,10 +49,10 @@ absl::StatusOr<StoreManifest> LoadManifest(consensus::log::SegmentDirectory* dir
       manifest.cluster_id() == 0) {
     return absl::DataLossError(absl::StrCat("log/", kManifestFile, " is damaged"));
   }
-  if (manifest.format() > kDirectoryFormat) {
+  if (manifest.format() > kStoreFormat) {
     return absl::FailedPreconditionError(
         absl::StrCat("the directory has format ", manifest.format(), "; this version reads up to ",
-                     kDirectoryFormat, ": start a newer version"));
+                     kStoreFormat, ": start a newer version"));
   }
   return manifest;
 }
@@ -72,7 +72,7 @@ absl::Status CreateManifest(consensus::log::SegmentDirectory* directory,
   }
   if (!absl::IsNotFound(old.status())) return old.status();
   StoreManifest written = manifest;
-  written.set_format(kDirectoryFormat);
+  written.set_format(kStoreFormat);
   return WriteManifest(written, directory);
 }
 

@@ -39,7 +39,7 @@ class TestCluster {
   ClockReading Now() const;
   // Returns the time with the wall clock of that store's machine.
   ClockReading NowAt(int id) const;
-  // From now on that wall clock differs so much from Now()'s.
+  // Sets the offset of a store's wall clock from that of Now().
   void SetWallError(int id, int64_t milliseconds) { wall_error_ms_[id] = milliseconds; }
   void RunFor(int milliseconds);
   // Runs until `done`, at most `milliseconds`; returns whether it was reached.

@@ -25,7 +25,7 @@ class WritePacer {
   bool stalled() const { return stalled_; }
   // Returns when the batch may be retried. The instant is in the past if nothing was refused.
   consensus::Instant retry_at() const { return retry_at_; }
-  // Nothing is added to a batch that holds so much.
+  // Returns the size at which a batch is full.
   uint64_t bytes_max() const { return bytes_max_; }
 
   // The engine refused a batch of `bytes`. `bytes_per_second` is its current rate. A rate of 0

@@ -10,7 +10,7 @@
 namespace rasputin::range {
 
 // The manifest of a storage directory records this number.
-inline constexpr uint32_t kDirectoryFormat = 1;
+inline constexpr uint32_t kStoreFormat = 1;
 // The header of a snapshot carries this number.
 inline constexpr uint32_t kSnapshotFormat = 1;
 

@@ -49,8 +49,8 @@ ClusterInit::Ports InitPorts(LocalStore* store, const PeerCaller& call_peer) {
   ports.call_peer = BindPeerService(call_peer, kProbeTimeout, kPeerCallTimeout);
   ports.manifest = [store] { return store->manifest(); };
   ports.adopt = [store](const auto& manifest) { return store->Adopt(manifest); };
-  ports.is_complete = [store] { return store->directory()->IsInitializationComplete(); };
-  ports.mark_complete = [store] { return store->directory()->MarkInitializationComplete(); };
+  ports.is_complete = [store] { return store->storage_dir()->IsInitializationComplete(); };
+  ports.mark_complete = [store] { return store->storage_dir()->MarkInitializationComplete(); };
   ports.new_cluster_id = RandomClusterId;
   return ports;
 }

@@ -58,7 +58,7 @@ TEST_F(BootstrapServiceTest, InitAnswersOnceTheRangesHaveLeaders) {
   admin::v1::InitResponse response;
   ASSERT_TRUE(response.ParseFromString(std::string(answers_.at(0).body)));
   EXPECT_EQ(response.cluster_id(), store->manifest().value().cluster_id());
-  EXPECT_TRUE(store->directory()->IsInitializationComplete());
+  EXPECT_TRUE(store->storage_dir()->IsInitializationComplete());
 }
 
 TEST_F(BootstrapServiceTest, InitReportsAStoreThatCannotBeOpened) {

@@ -93,7 +93,7 @@ void StoreList::Save(const std::vector<type::v1::StoreDescriptor>& stores,
   if (encoded == saved_book_) return;
   // A failed write is not repeated until the list changes, because the cluster still has the list.
   const bool queued = scheduler_->Add([this, encoded] {
-    const absl::Status status = store_->directory()->WriteStores(encoded);
+    const absl::Status status = store_->storage_dir()->WriteStores(encoded);
     if (!status.ok()) LOG(WARNING) << "the list of stores is not saved: " << status.message();
   });
   if (queued) saved_book_ = std::move(encoded);

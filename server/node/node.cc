@@ -90,7 +90,7 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
 absl::Status Node::Start() {
   absl::Status status = listeners_.Listen(flags_, PortHandlers());
   if (!status.ok()) return status;
-  const absl::StatusOr<LocalStore::Contents> found = OpenDirectory();
+  const absl::StatusOr<LocalStore::Contents> found = OpenStorageDir();
   if (!found.ok()) return found.status();
   const std::optional<StoreManifest>& manifest = found->manifest;
   if (manifest.has_value() || found->MustRejoin()) {
@@ -114,7 +114,7 @@ absl::Status Node::Start() {
   return absl::OkStatus();
 }
 
-absl::StatusOr<LocalStore::Contents> Node::OpenDirectory() {
+absl::StatusOr<LocalStore::Contents> Node::OpenStorageDir() {
   if (absl::Status status = store_.Lock(); !status.ok()) return status;
   rejoiner_.AddMetrics(&registry_);
   replacement_.AddMetrics(&registry_);
@@ -143,9 +143,9 @@ absl::Status Node::ObtainStore(LocalStore::Contents found) {
 }
 
 absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::SegmentDirectory* log) {
-  if (absl::Status status = store_.directory()->PrepareState(); !status.ok()) return status;
+  if (absl::Status status = store_.storage_dir()->PrepareState(); !status.ok()) return status;
   absl::StatusOr<std::unique_ptr<range::Store>> opened =
-      runtime_.Open(RocksOptionsOf(flags_, store_.directory()->state_path()),
+      runtime_.Open(RocksOptionsOf(flags_, store_.storage_dir()->state_path()),
                     StoreOptionsOf(flags_, RandomId()), log);
   if (!opened.ok()) return opened.status();
 

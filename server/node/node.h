@@ -54,7 +54,7 @@ class Node {
   void Stop();
 
  private:
-  absl::StatusOr<LocalStore::Contents> OpenDirectory();
+  absl::StatusOr<LocalStore::Contents> OpenStorageDir();
   // Opens, replaces, creates or asks for a store, depending on what the directory holds.
   absl::Status ObtainStore(LocalStore::Contents found);
   // LocalStore calls these two, on the thread that adopts the store.

@@ -58,7 +58,7 @@ absl::Status Rejoiner::Start(const std::string& damage,
 }
 
 void Rejoiner::IdentifyStore(const std::optional<storage::v1::StoreManifest>& manifest) {
-  const StorageDir& directory = *store_->directory();
+  const StorageDir& directory = *store_->storage_dir();
   cluster_id_ = manifest.has_value() ? manifest->cluster_id() : 0;
   store_id_ = manifest.has_value() ? manifest->store_id() : StoreOfSegments(directory.log_path());
   std::set<std::string> contacts(node_.seeds.begin(), node_.seeds.end());

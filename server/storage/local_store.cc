@@ -19,7 +19,7 @@ LocalStore::LocalStore(const std::string& path, Ports ports)
 absl::Status LocalStore::Lock() {
   absl::StatusOr<std::unique_ptr<StorageDir>> directory = StorageDir::Open(path_);
   if (!directory.ok()) return directory.status();
-  directory_ = *std::move(directory);
+  storage_dir_ = *std::move(directory);
   return quarantine_.FinishSetAside();
 }
 
@@ -46,11 +46,12 @@ absl::Status LocalStore::OpenLogDirectory() {
   if (quarantine_.Damage().has_value()) {
     if (quarantine_.IsSetAside()) return absl::OkStatus();
   } else {
-    absl::Status status = directory_->CheckManifestIsThere();
-    if (status.ok()) status = directory_->CheckStateIsThere();
+    absl::Status status = storage_dir_->CheckManifestIsThere();
+    if (status.ok()) status = storage_dir_->CheckStateIsThere();
     if (!status.ok()) return status;
   }
-  absl::StatusOr<std::unique_ptr<PosixDirectory>> log = PosixDirectory::At(directory_->log_path());
+  absl::StatusOr<std::unique_ptr<PosixDirectory>> log =
+      PosixDirectory::At(storage_dir_->log_path());
   if (!log.ok()) {
     return absl::Status(log.status().code(),
                         absl::StrCat("--storage-dir cannot be used: ", log.status().message()));
@@ -115,7 +116,8 @@ absl::Status LocalStore::AdoptReplacement(const StoreManifest& manifest, uint64_
     // damaged store would be moved into the same folder.
     return named;
   }
-  absl::StatusOr<std::unique_ptr<PosixDirectory>> log = PosixDirectory::At(directory_->log_path());
+  absl::StatusOr<std::unique_ptr<PosixDirectory>> log =
+      PosixDirectory::At(storage_dir_->log_path());
   if (!log.ok()) return log.status();
   log_directory_ = *std::move(log);
   absl::Status written = range::Store::Bootstrap(log_directory_.get(), manifest);
@@ -128,7 +130,7 @@ absl::Status LocalStore::AdoptReplacement(const StoreManifest& manifest, uint64_
 }
 
 absl::Status LocalStore::MarkIfDamaged(const absl::Status& error) const {
-  if (!absl::IsDataLoss(error) || directory_ == nullptr) return error;
+  if (!absl::IsDataLoss(error) || storage_dir_ == nullptr) return error;
   const absl::Status marked = quarantine_.MarkDamaged(std::string(error.message()));
   return absl::DataLossError(absl::StrCat(
       error.message(), marked.ok() ? "; the store is marked as damaged: the next start sets it "
@@ -148,7 +150,7 @@ void LocalStore::SetManifest(const std::optional<StoreManifest>& manifest) {
 
 storage::v1::StoreBook LocalStore::ReadBook(const StoreManifest& manifest) const {
   storage::v1::StoreBook book;
-  const bool read = book.ParseFromString(directory_->ReadStores());
+  const bool read = book.ParseFromString(storage_dir_->ReadStores());
   if (read && book.cluster_id() == manifest.cluster_id() && book.stores_size() > 0) return book;
   book.Clear();
   book.set_cluster_id(manifest.cluster_id());

@@ -81,7 +81,7 @@ class LocalStore {
   // Returns the saved list of stores, or the list in `manifest` if the saved one is unusable.
   storage::v1::StoreBook ReadBook(const storage::v1::StoreManifest& manifest) const;
 
-  StorageDir* directory() const { return directory_.get(); }
+  StorageDir* storage_dir() const { return storage_dir_.get(); }
   const Quarantine& quarantine() const { return quarantine_; }
 
  private:
@@ -93,7 +93,7 @@ class LocalStore {
   const std::string path_;
   const Ports ports_;
   const Quarantine quarantine_;
-  std::unique_ptr<StorageDir> directory_;
+  std::unique_ptr<StorageDir> storage_dir_;
 
   std::mutex adopt_mutex_;  // It is taken before `manifest_mutex_` and before entering the shard.
   std::unique_ptr<PosixDirectory> log_directory_;

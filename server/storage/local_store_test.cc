@@ -83,7 +83,7 @@ TEST_F(LocalStoreTest, IgnoresTheSavedListOfAnotherCluster) {
   book.add_stores()->set_store_id(9);
   for (const uint64_t cluster : {kTestCluster, kTestCluster + 1}) {
     book.set_cluster_id(cluster);
-    ASSERT_TRUE(store->directory()->WriteStores(book.SerializeAsString()).ok());
+    ASSERT_TRUE(store->storage_dir()->WriteStores(book.SerializeAsString()).ok());
     EXPECT_EQ(store->ReadBook(TestManifest()).stores_size(), cluster == kTestCluster ? 1 : 3);
   }
 }

@@ -39,7 +39,7 @@ _RULES = (
 
 
 def has_header(path, paths):
-    """Whether a source is part of what a header of its folder declares: store_turn.cc, store.h."""
+    """Whether a source is part of what a header of its folder declares: core_read.cc, core.h."""
     stem = os.path.splitext(path)[0]
     while "_" in os.path.basename(stem) and stem + ".h" not in paths:
         stem = stem.rsplit("_", 1)[0]
