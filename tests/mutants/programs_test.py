@@ -83,7 +83,8 @@ class ProgramsTest(unittest.TestCase):
 
     def test_only_the_patched_simulator_runs_a_mutant(self):
         self.assertIn("//tests/mutants:sim", self.expect_exit(2, "tests/sim/sim", "--mutant=29"))
-        output = self.expect_exit(1, "tests/mutants/sim", "--mutant=29", "--seeds=600")
+        output = self.expect_exit(1, "tests/mutants/sim", "--mutant=29", "--seconds=30",
+                                  "--nokeep_going")
         self.assertRegex(output, r"//tests/mutants:sim -- .*--mutant=29")
 
 
