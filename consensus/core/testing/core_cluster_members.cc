@@ -212,7 +212,10 @@ void CoreCluster::PartitionAround(int leader, const Configuration& target) {
 
 void CoreCluster::RandomChange() {
   if (Random(2) == 0) CutLog(static_cast<int>(Random(nodes_.size())));
-  if (Random(8) == 0) RaiseTermAlone(static_cast<int>(Random(nodes_.size())), 1 + Random(3));
+  if (Random(8) == 0) {
+    const uint64_t terms = 1 + Random(3);
+    RaiseTermAlone(static_cast<int>(Random(nodes_.size())), terms);
+  }
   const int leader = Leader();
   if (leader < 0 || nodes_[leader].paused_until > now_) return;
   Configuration target = core(leader).configuration();

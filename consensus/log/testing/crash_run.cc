@@ -178,7 +178,8 @@ void CrashRun::Work(int steps) {
 void CrashRun::Crash() {
   recycled_ += log_->stats().segments_recycled;
   copied_ += log_->stats().bytes_copied;
-  directory_.Crash(static_cast<CrashKind>(1 + Below(4)), random_());
+  const uint64_t seed = random_();
+  directory_.Crash(static_cast<CrashKind>(1 + Below(4)), seed);
   log_ = nullptr;
   disk_failed_ = false;
 }
@@ -219,7 +220,8 @@ bool CrashRun::Reopen() {
       failure_ = log.status().ToString();
       return false;
     }
-    directory_.Crash(static_cast<CrashKind>(1 + Below(4)), random_());
+    const uint64_t seed = random_();
+    directory_.Crash(static_cast<CrashKind>(1 + Below(4)), seed);
   }
   torn_tails_ += recovered.torn_tail_bytes != 0;
   LogContents model;
