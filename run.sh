@@ -107,18 +107,19 @@ build() {
   rasputin="$PWD/bazel-bin/client/rasputin"
 }
 
-# The nodes inherit the lock, so it lasts as long as any of them. A start.sh takes one on itself.
+# The nodes inherit the lock, so it lasts as long as any of them.
 lock_folder() {
-  local script
+  local lock
   mkdir -p "$folder" || fail "choose another folder with --dir"
   exec 9<"$folder"
   flock --nonblock 9 ||
     fail "a cluster runs in $folder; stop it, or give this one its own --dir and --base-port"
   [[ "$folder" -ef _rasputin_test || -e "$counts" || -z "$(ls -A "$folder")" ]] ||
     fail "$folder holds other files; give --dir a new or empty folder"
-  for script in "$folder"/node[1-9]/start.sh; do
-    [[ ! -e "$script" ]] || flock --nonblock "$script" true ||
-      fail "the node that $script started still runs; stop it first"
+  # A node that was started by hand holds only the lock that rasputind takes on its data.
+  for lock in "$folder"/node[1-9]/data/LOCK; do
+    [[ ! -e "$lock" ]] || flock --nonblock "$lock" true ||
+      fail "the node of ${lock%/LOCK} still runs; stop it first"
   done
 }
 
@@ -158,8 +159,8 @@ start_node() {  # NODE
     --peer-port="$(peer_port "$1")" --cli-port="$(client_port "$1")"
     --http-port="$(http_port "$1")" --storage-dir="$home/data" --logfile="$home/log"
     --seed-peers="$(all_of peer_port "$seeds")")
-  printf '#!/bin/bash\n# Starts node %s again; Ctrl-C stops it.\n%s\nexec %s\n' "$1" \
-    "exec 9<\"\$0\" && flock --shared 9" "$(printf '%q ' "${command[@]}")" >"$home/start.sh"
+  printf '#!/bin/bash\n# Starts node %s again; Ctrl-C stops it.\nexec %s\n' "$1" \
+    "$(printf '%q ' "${command[@]}")" >"$home/start.sh"
   chmod +x "$home/start.sh"
   "${command[@]}" >"$home/output" 2>&1 </dev/null &
   pids+=($!)
@@ -229,7 +230,7 @@ build
 lock_folder
 count_nodes
 refuse_ports_in_use
-if $fresh; then rm -rf "$folder"/node[0-9]*; fi
+if $fresh; then rm -rf "$folder"/node[1-9] "$folder"/node[1-9].log; fi
 echo "$nodes $seeds" >"$counts"
 trap stop_nodes EXIT
 trap 'exit 130' INT

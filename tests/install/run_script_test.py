@@ -36,7 +36,9 @@ class RunScriptTest(harness.TestCase):
             ports = {int(line.split()[3].rpartition(":")[2])
                      for line in run("ss", "-Hltn").splitlines()}
             self.assertEqual(ports, {base + i for base in (20000, 20010, 20020) for i in range(3)})
+        (self.data / "node1.backup").mkdir()
         with self.cluster("1", "--fresh"):
+            self.assertTrue((self.data / "node1.backup").exists())
             self.ask(8880, "kv get greeting", code=1)
             self.assertFalse((self.data / "node2").exists())
 
@@ -60,7 +62,10 @@ class RunScriptTest(harness.TestCase):
 
     def test_fresh_spares_a_node_started_by_hand_and_a_foreign_folder(self):
         run(*self.script, "1", "--check")
-        self.start(self.data / "node1/start.sh", until="")
+        with self.start(self.data / "node1/start.sh", until=""):
+            self.ask(8880, "kv set greeting kept")
+        self.start(self.programs / "rasputind", "--single-node",
+                   f"--storage-dir={self.data}/node4/data")
         self.ask(8880, "kv set greeting kept")
         self.assertIn("still runs", run(*self.script, "--fresh", "--base-port=20000", code=1))
         self.assertIn("other files", run(*self.script, "--fresh", "--dir", self.folder, code=1))
