@@ -2,7 +2,7 @@
 # Builds the image, starts its container by buildah as one node on loopback, asks it, stops it, and
 # starts the node once more with a root that is mounted read-only.
 #
-# Runs as root with buildah and Debian's package archive within reach; fails, and says so, without.
+# It needs buildah and Debian's package archive. For a user other than root it counts as skipped.
 # Images and containers live in a storage of their own that is removed again.
 set -euo pipefail
 
@@ -10,7 +10,13 @@ export PATH="$PATH:/usr/sbin:/sbin"  # chroot.
 fail() { echo "image_test: $*" >&2; exit 1; }
 say() { printf '%-58s -> %s\n' "$1" "$2"; }
 
-[[ "$(id -u)" -eq 0 ]] || fail "must run as root: images are built as root"
+if [[ "$(id -u)" -ne 0 ]]; then
+  reason="must run as root: images are built as root"
+  [[ -n "${XML_OUTPUT_FILE:-}" ]] || fail "$reason"
+  echo "<testsuite><testcase name='all'><skipped message='$reason'/></testcase></testsuite>" \
+    >"$XML_OUTPUT_FILE"
+  exit 0
+fi
 command -v buildah >/dev/null || fail "no buildah: run third_party/install.sh deploy"
 
 answer_timeout_seconds=60

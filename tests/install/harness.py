@@ -136,6 +136,14 @@ class TestCase(unittest.TestCase):
 
 def main():
     """Runs the tests of the main module. A user other than root gets a user namespace for that."""
-    if os.getuid() != 0:
+    as_root = [] if os.getuid() == 0 else ["--map-root-user"]
+    if subprocess.run(["unshare", *as_root, "--net", "true"], check=False).returncode != 0:
+        reason = "no rights to make a network namespace: run as root outside of a container"
+        if "XML_OUTPUT_FILE" not in os.environ:
+            sys.exit(reason)
+        pathlib.Path(os.environ["XML_OUTPUT_FILE"]).write_text(
+            f'<testsuite><testcase name="all"><skipped message="{reason}"/></testcase></testsuite>')
+        return
+    if as_root:
         os.execvp("unshare", ["unshare", "--map-root-user", sys.executable, "-B", *sys.argv])
     unittest.main(verbosity=2)
