@@ -58,7 +58,7 @@ TEST(Client, KeepsTheIdOfABatchWhoseRepeatIsRefused) {
   refused.code = 5;
   refused.reason = v1::ERROR_REASON_NOT_FOUND;
   kv::v1::BatchRequest request;
-  *request.add_operations()->mutable_set() = SetOf("k", "v");
+  request.add_operations()->mutable_set()->set_key("k");
   for (const char* refused_part : {"Batch", "Batch:k"}) {
     for (const bool repeats : {false, true}) {
       FakeServer server;
