@@ -355,8 +355,8 @@ void AcceptLoop::Reopen(Door* door, const std::string& cause) {
     for (const int fd : listeners.value_or(std::vector<int>())) close(fd);
     return;
   }
-  door->listeners = listeners.ok() ? *std::move(listeners) : std::vector<int>();
   door->failure = std::string(listeners.status().message());
+  door->listeners = listeners.ok() ? *std::move(listeners) : std::vector<int>();
   door->reopen_at = Now() + kReopenInterval;
 }
 
