@@ -1,10 +1,12 @@
 """Runs clang-tidy on C++ files without a build, with the checks of .clang-tidy.
 
-A file takes seconds. So a clean result is remembered under a hash of all that the compiler reads.
+Nearly all of its time goes into the libraries' headers. So it reads many files as one translation
+unit, and a clean result is remembered under a hash of all that the compiler reads.
 """
 
 import concurrent.futures
 import hashlib
+import math
 import os
 import pathlib
 import re
@@ -14,6 +16,7 @@ import tempfile
 # The folders that imports of protos are relative to, and the protos below each.
 _PROTOS = (("api", "**/*.proto"), ("third_party", "grpc/**/*.proto"),
            ("third_party/googleapis", "**/*.proto"), ("third_party", "etcd/*.proto"))
+_BATCH_FILES_MAX = 16
 
 
 def _generate_headers(root: pathlib.Path, folder: str) -> None:
@@ -23,6 +26,8 @@ def _generate_headers(root: pathlib.Path, folder: str) -> None:
             subprocess.run(["protoc", f"-I{root / import_root}", f"--cpp_out={folder}",
                             "--plugin=protoc-gen-grpc=/usr/bin/grpc_cpp_plugin",
                             f"--grpc_out={folder}", *protos], check=True)
+    # The build offers the headers of client/compat under client/.
+    os.symlink(root / "client/compat", os.path.join(folder, "client"))
 
 
 def _translation_units(root: pathlib.Path, paths: list[str]) -> list[str]:
@@ -32,25 +37,46 @@ def _translation_units(root: pathlib.Path, paths: list[str]) -> list[str]:
     return [path for path in paths if path not in included]
 
 
-def _check_unit(root: pathlib.Path, unit: str, paths: list[str], generated: str) -> str:
-    flags = ["-xc++", "-std=c++17", "-DNDEBUG", "-I.", "-isystem", generated]
+def _batches(units: list[str]) -> list[list[str]]:
+    """Groups the files by top folder. Neighbours go apart, since their local names often clash."""
+    batches = []
+    for top in sorted({unit.split("/")[0] for unit in units}):
+        own = [unit for unit in units if unit.split("/")[0] == top]
+        count = math.ceil(len(own) / _BATCH_FILES_MAX)
+        batches += [own[first::count] for first in range(count)]
+    return sorted(batches, key=len, reverse=True)
+
+
+def _check_together(root: pathlib.Path, units: list[str], paths: list[str], generated: str) -> str:
+    flags = ["-xc++", "-std=c++17", "-DNDEBUG", "-w", "-I.", "-isystem", generated]
+    flags += [word for unit in units[:-1] for word in ("-include", unit)]
     # These options keep the comments, since a NOLINT changes the result.
-    expanded = subprocess.run(["g++", "-E", "-fdirectives-only", *flags, unit], cwd=root,
+    expanded = subprocess.run(["g++", "-E", "-fdirectives-only", *flags, units[-1]], cwd=root,
                               capture_output=True, check=False)
     if expanded.returncode != 0:
         return expanded.stderr.decode()
-    read = set(re.findall(rb'^# 1 "\./(.*)"', expanded.stdout, re.MULTILINE))
-    headers = "|".join(re.escape(path) for path in paths if path.encode() in read)
-    digest = hashlib.sha256(expanded.stdout.replace(generated.encode(), b"") + headers.encode() +
+    read = set(re.findall(rb'^# 1 "(?:\./)?(.*)"', expanded.stdout, re.MULTILINE))
+    checked = "|".join(re.escape(path) for path in paths if path.encode() in read)
+    digest = hashlib.sha256(expanded.stdout.replace(generated.encode(), b"") + checked.encode() +
                             (root / ".clang-tidy").read_bytes()).hexdigest()
     cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
     clean_mark = cache / "rasputin-lint" / digest
     if clean_mark.exists():
         return ""
-    run = subprocess.run(["clang-tidy", "--quiet", f"--header-filter=/({headers or unit})$", unit,
-                          "--", *flags], cwd=root, capture_output=True, text=True, check=False)
+    run = subprocess.run(["clang-tidy", "--quiet", f"--header-filter=/({checked})$", units[-1],
+                          "--", "-ferror-limit=0", *flags], cwd=root, capture_output=True,
+                         text=True, check=False)
     if run.returncode != 0:
-        return run.stdout or run.stderr or f"{unit}: clang-tidy ended with {run.returncode}\n"
+        findings = run.stdout or run.stderr or f"{units}: clang-tidy ended with {run.returncode}\n"
+        if len(units) > 1:
+            # The cause may be that two files use one local name. Only a file alone can fail.
+            blamed = [unit for unit in units
+                      if re.search(re.escape(unit) + r":\d+:\d+: error", findings)] or units
+            parts = [[unit] for unit in blamed] + [[unit for unit in units if unit not in blamed]]
+            findings = "".join(_check_together(root, part, paths, generated)
+                               for part in parts if part)
+        if findings:
+            return findings
     clean_mark.parent.mkdir(parents=True, exist_ok=True)
     clean_mark.touch()
     return ""
@@ -63,5 +89,5 @@ def check(root: str, paths: list[str]) -> str:
     with tempfile.TemporaryDirectory() as generated:
         _generate_headers(folder, generated)
         with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
-            return "".join(pool.map(lambda unit: _check_unit(folder, unit, paths, generated),
-                                    _translation_units(folder, paths)))
+            return "".join(pool.map(lambda units: _check_together(folder, units, paths, generated),
+                                    _batches(_translation_units(folder, paths))))

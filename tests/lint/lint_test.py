@@ -70,6 +70,15 @@ class LintTest(unittest.TestCase):
         self.assertEqual(self.failed("b/b.cc"), [])
         self.assertEqual(self.failed("a.h", "b/b.cc"), ["clang-tidy"])
 
+    def test_files_read_together_keep_their_faults_and_may_share_local_names(self):
+        os.mkdir(os.path.join(self.root, "f"))
+        self.write("f/a.cc", FAULTY_FUNCTION)
+        self.write("f/b.cc", "static int count = 0;\n")
+        self.write("f/c.cc", "static int count = 0;\n")
+        self.assertEqual(self.failed("f/b.cc", "f/c.cc"), [])
+        self.assertEqual(self.failed("f/a.cc", "f/b.cc"), ["clang-tidy"])
+        self.assertEqual(self.failed("f/a.cc", "f/b.cc", "f/c.cc"), ["clang-tidy"])
+
     def test_a_clean_result_is_forgotten_when_a_comment_changes(self):
         self.write("a.cc", "// NOLINTNEXTLINE\n" + FAULTY_FUNCTION)
         self.assertEqual(self.failed("a.cc"), [])
