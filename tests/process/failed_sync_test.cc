@@ -71,6 +71,14 @@ class FailedSyncTest : public ::testing::Test {
     std::cout << acknowledged_.size() << " acknowledged writes are there" << std::endl;
   }
 
+  void ExpectAbsent(const std::string& key) {
+    kv::v1::GetRequest request;
+    request.set_key(key);
+    const auto response = client_->Get(request);
+    ASSERT_TRUE(response.ok()) << key << ": " << response.status();
+    EXPECT_FALSE(response->found()) << key;
+  }
+
   std::unique_ptr<ServerCluster> server_;
   std::unique_ptr<FaultyDisk> disk_;  // Unmounted before the server goes: lazily.
   std::unique_ptr<client::Client> client_;
@@ -82,7 +90,7 @@ TEST_F(FailedSyncTest, AWriteThatTheDiskRefusedIsWrittenAgainBeforeAnythingIsBui
   if (IsSkipped() || HasFatalFailure()) return;
   int rounds = 0;
   for (int round = 0; rounds < kRounds; ++round) {
-    ASSERT_LT(round, kTriesMax) << "the file system itself was hit each time";
+    ASSERT_LT(round, kTriesMax) << "another write met the fault first each time";
     ASSERT_EQ(Set(absl::StrCat("before", round), 10), absl::OkStatus());
     disk_->FailWrites(true);
     // Of several pages, so that later writes do not happen to write all of it.
@@ -94,7 +102,9 @@ TEST_F(FailedSyncTest, AWriteThatTheDiskRefusedIsWrittenAgainBeforeAnythingIsBui
     once.deadline = std::chrono::seconds(2);
     const absl::Status refused = client::Client(once).Set(request).status();
     std::cout << "write that the disk refuses -> " << refused << std::endl;
-    EXPECT_TRUE(client::OutcomeIsUnknown(refused));
+    // A write of the server's own may meet the fault first, and end it before the client connects.
+    const bool arrived = client::OutcomeIsUnknown(refused);
+    EXPECT_TRUE(arrived || absl::IsUnavailable(refused));
     EXPECT_EQ(server_->AwaitExit(0), 1);
     disk_->FailWrites(false);
     if (!disk_->TakesFiles()) {
@@ -104,9 +114,10 @@ TEST_F(FailedSyncTest, AWriteThatTheDiskRefusedIsWrittenAgainBeforeAnythingIsBui
       ExpectNothingIsLost();
       continue;
     }
-    ++rounds;
+    if (arrived) ++rounds;
     server_->Start(0);
     ASSERT_EQ(Set(absl::StrCat("after", round), 10), absl::OkStatus());
+    if (!arrived) ExpectAbsent(request.key());
     ExpectNothingIsLost();
     server_->Kill(0);
     disk_->Restart();
