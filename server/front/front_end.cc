@@ -143,6 +143,8 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
     case Method::kScan:
     case Method::kBatch:
       return kv_calls.Start(now, id, call.method, std::move(call.request), deadline);
+    case Method::kPipeline:
+      return calls.Finish(id, {absl::StatusCode::kUnimplemented, "use single calls", {}, {}});
     case Method::kCreateCollection:
       return collection_calls.Create(now, id, call.request, deadline);
     case Method::kGetCollection:

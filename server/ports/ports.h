@@ -42,6 +42,7 @@ enum class Method : uint8_t {
   kDelete = 4,
   kScan = 5,
   kBatch = 6,
+  kPipeline = 7,  // One message of the stream. Its results are pages.
   kCreateCollection = 16,
   kGetCollection = 17,
   kListCollections = 18,
@@ -77,7 +78,7 @@ struct CallResult {
 // Receives the answer to a call. The front end does not own it, and forgets it after Done.
 class CallCompletion {
  public:
-  // Takes one encoded response of Scan or FollowRanges. Returns true if the next page may follow at
+  // Takes one encoded response of a stream. Returns true if the next page may follow at
   // once. After false, the next page waits for FrontEnd::Resume.
   virtual bool Page(absl::Cord response) = 0;
   // Ends the call. The front end calls this exactly once, unless the call was cancelled.

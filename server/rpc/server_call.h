@@ -12,6 +12,7 @@
 #include <string>
 
 #include "absl/strings/cord.h"
+#include "absl/strings/string_view.h"
 #include "consensus/core/types.h"
 #include "server/ports/ports.h"
 
@@ -22,6 +23,9 @@ enum class CallShape : uint8_t {
   kUnary = 1,
   kServerStream = 2,  // One request, many pages.
   kDialogue = 3,      // Many requests, a page for each; ends when the client says so.
+  // Each request of the stream is a ServerCall of its own, and many may be under way. Its pages go
+  // to the stream, where small ones that wait are concatenated. Done with an error ends the stream.
+  kPipeline = 4,
 };
 
 class ServerCall : public CallCompletion {
@@ -61,6 +65,20 @@ class CallSink {
   virtual void OnGone(ServerCall* call) = 0;
   // The call was answered; `code` is gRPC's number. For metrics.
   virtual void OnFinished(ServerCall* call, int code) = 0;
+};
+
+// Answers requests on an executor's thread without entering the shard. Each executor has its own.
+class DirectServer {
+ public:
+  virtual ~DirectServer() = default;
+  // Begins a round, in which the executor takes the requests that its connections have ready.
+  virtual void BeginRound() = 0;
+  // Is offered each kUnary and kPipeline request first. Returns true if `response` is the whole,
+  // successful answer. Otherwise `request` goes to the sink. A kPipeline request may be answered in
+  // part: `response` is then a page unless it is empty, and `request` is replaced by the rest.
+  virtual bool Serve(absl::string_view path, absl::Cord* request, absl::Cord* response) = 0;
+  // Ends the round. The executor is outside the shard.
+  virtual void EndRound() = 0;
 };
 
 }  // namespace rasputin::server
