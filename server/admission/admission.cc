@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
+#include "kv/pairs/fields.h"
 
 namespace rasputin::server {
 
@@ -22,6 +23,8 @@ constexpr uint64_t kScanBytesAtFirst = 64 << 10;
 // The cost of scans is averaged over about kCostsAveraged pages, in 1/kCostParts of a unit.
 constexpr int64_t kCostsAveraged = 8;
 constexpr int64_t kCostParts = 64;
+// A combined set costs at least as much as one of this size.
+constexpr uint64_t kCombinedSetBytesMin = 256;
 constexpr size_t kFreeMax = 1024;
 // With more collections than this, the averages are forgotten and learnt again.
 constexpr size_t kCollectionsMax = 4096;
@@ -62,6 +65,10 @@ FairItem Admission::ItemOf(const range::Request& request) const {
               : request.operation == kv::Operation::kScan ? ScanCost(item.collection) / kCostParts
                                                           : CostOfRead(0);
   item.deadline = request.deadline;
+  if (request.operation == kv::Operation::kBatch && request.body.StartsWith(kCombinedSetsMark)) {
+    item.requests = std::max(kv::CountOperations(request.body).operations, 1u);
+    item.cost = std::max(item.cost, CostOfWrite(item.requests * kCombinedSetBytesMin));
+  }
   return item;
 }
 

@@ -16,12 +16,17 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "absl/strings/string_view.h"
 #include "server/admission/answer_gauge.h"
 #include "server/admission/fair_queue.h"
 #include "server/admission/front_counters.h"
 #include "server/ports/ports.h"
 
 namespace rasputin::server {
+
+// A batch that a front end has made of single sets begins with these bytes, and counts as one
+// request for each set. They encode an empty `collection`, which protobuf itself would leave out.
+inline constexpr absl::string_view kCombinedSetsMark("\x0a\x00", 2);
 
 class Admission {
  public:

@@ -53,13 +53,13 @@ int64_t CostOfWrite(uint64_t request_bytes) {
 int64_t CostOfTime(Duration took) { return std::min(took / kTimePerUnit, kTimeUnitsMax); }
 
 void FairQueue::Usage::Add(const FairItem& item) {
-  ++requests;
+  requests += item.requests;
   bytes += item.bytes;
 }
 
 void FairQueue::Usage::Remove(const FairItem& item) {
-  CHECK(requests > 0 && bytes >= item.bytes);
-  --requests;
+  CHECK(requests >= item.requests && bytes >= item.bytes);
+  requests -= item.requests;
   bytes -= item.bytes;
 }
 
@@ -82,8 +82,10 @@ size_t FairQueue::lanes() const {
 std::optional<FairQueue::ExceededLimit> FairQueue::FindExceededLimit(
     const Usage& held, const FairItem& item, FairLimit requests, uint64_t requests_max,
     FairLimit bytes, uint64_t bytes_max) {
-  if (held.requests + 1 > requests_max) return ExceededLimit{requests, requests_max, false};
   // The first request is accepted however large it is.
+  if (held.requests > 0 && held.requests + item.requests > requests_max) {
+    return ExceededLimit{requests, requests_max, false};
+  }
   if (held.requests > 0 && held.bytes + item.bytes > bytes_max) {
     return ExceededLimit{bytes, bytes_max, true};
   }

@@ -69,6 +69,7 @@ struct FairItem {
   int64_t cost = 1;  // At least 1.
   uint64_t bytes = 0;
   consensus::Instant deadline = consensus::Instant::max();
+  uint64_t requests = 1;  // The item counts as this many requests. At least 1.
 };
 
 struct FairRefusal {

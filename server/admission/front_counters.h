@@ -19,7 +19,8 @@ struct FrontCounters {
   uint64_t forwarded = 0;       // Counts requests sent to another store.
   uint64_t relayed = 0;         // Counts requests of other front ends that were sent on.
   uint64_t retries = 0;
-  uint64_t stale_routes = 0;  // Counts answers that reported a range mismatch.
+  uint64_t sets_regrouped = 0;  // Counts combined sets whose batch met a split.
+  uint64_t stale_routes = 0;    // Counts answers that reported a range mismatch.
   uint64_t directory_reads = 0;
   uint64_t empty_pages = 0;  // Counts scan pages that ended among deletions without a row.
   uint64_t moves_done = 0;   // Counts the placement controller's successful moves.

@@ -84,6 +84,14 @@ class FlatFields {
   absl::string_view bytes_;
 };
 
+// Returns the payload of the first field with this number and a length, or nothing.
+inline absl::string_view FindBytes(absl::string_view message, uint32_t field) {
+  for (FlatFields fields(message); fields.Next();) {
+    if (fields.tag() == BytesTag(field)) return fields.bytes();
+  }
+  return {};
+}
+
 // PutField writes at most this many bytes.
 inline constexpr size_t kFieldHeadBytesMax = 11;
 

@@ -95,4 +95,17 @@ absl::Cord PipelineWriter::Take() {
   return std::exchange(page_, {});
 }
 
+std::string EncodeOperationError(int code, absl::string_view message, absl::string_view details) {
+  char head[kFieldHeadBytesMax];
+  std::string error(head, PutField(NumberTag(1), static_cast<uint64_t>(code), head));
+  error.append(head, PutField(BytesTag(2), message.size(), head));
+  // A name or a path that is not UTF-8 would make the whole page unreadable for the client.
+  for (const char c : message) error.push_back(static_cast<uint8_t>(c) < 0x80 ? c : '?');
+  // The ErrorDetail is the `value` of the Any in the `details` of a google.rpc.Status.
+  const absl::string_view detail = FindBytes(FindBytes(details, 3), 2);
+  error.append(head, PutField(BytesTag(3), detail.size(), head));
+  error.append(detail.begin(), detail.end());
+  return error;
+}
+
 }  // namespace rasputin::server

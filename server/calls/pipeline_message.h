@@ -96,6 +96,9 @@ class PipelineWriter {
   std::string tail_;  // These bytes follow `page_`.
 };
 
+// Returns the encoded OperationError for the fields of a CallResult.
+std::string EncodeOperationError(int code, absl::string_view message, absl::string_view details);
+
 }  // namespace rasputin::server
 
 #endif  // RASPUTIN_SERVER_CALLS_PIPELINE_MESSAGE_H_

@@ -83,6 +83,9 @@ class CallCompletion {
   virtual bool Page(absl::Cord response) = 0;
   // Ends the call. The front end calls this exactly once, unless the call was cancelled.
   virtual void Done(CallResult result) = 0;
+  // Reports, before Done, that `count` operations of a pipeline's message have ended with `code`.
+  // `method` is their single call, or kPipeline if they have none.
+  virtual void OnOperations(Method /*method*/, absl::StatusCode /*code*/, uint32_t /*count*/) {}
 
  protected:
   ~CallCompletion() = default;
