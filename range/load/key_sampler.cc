@@ -10,6 +10,7 @@ namespace rasputin::range {
 namespace {
 
 constexpr uint32_t kPerSecond = 256;
+constexpr uint32_t kWantedMax = 16;
 // The reservoir draws as if it had seen so many requests at most: a key stays for about as many.
 constexpr uint32_t kReach = 1000;
 constexpr uint32_t kHalvedAt = 2048;
@@ -56,7 +57,7 @@ uint64_t KeySampler::Random() {  // xorshift64*.
   return (state_ * 2685821657736338717u) >> 16;
 }
 
-bool KeySampler::Wants(consensus::Instant now) {
+uint32_t KeySampler::Wants(consensus::Instant now, uint32_t operations, uint32_t stride_min) {
   const int64_t second =
       std::chrono::duration_cast<std::chrono::seconds>(now.time_since_epoch()).count();
   if (second != second_) {
@@ -64,14 +65,15 @@ bool KeySampler::Wants(consensus::Instant now) {
     in_second_ = 0;
     second_ = second;
   }
-  ++in_second_;
-  if (skip_ > 0) {
-    --skip_;
-    return false;
+  in_second_ += operations;
+  uint32_t wanted = 0;
+  for (; skip_ < operations && wanted < kWantedMax; ++wanted) {
+    operations -= skip_ + 1;
+    // Between 0 and twice the mean, so that a rhythm of the requests meets none of ours.
+    skip_ = Draw(2 * std::max(stride_, stride_min) - 1);
   }
-  // Between 0 and twice the mean, so that a rhythm of the requests meets none of ours.
-  skip_ = static_cast<uint32_t>(Random() % (2 * stride_ - 1));
-  return true;
+  skip_ -= std::min(skip_, operations);
+  return wanted;
 }
 
 void KeySampler::Observe(absl::string_view first, absl::string_view last) {

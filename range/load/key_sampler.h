@@ -37,8 +37,11 @@ class KeySampler {
 
   explicit KeySampler(uint64_t seed) : state_(seed * 2 + 1) {}
 
-  // Whether the request that comes now is to be observed.
-  bool Wants(consensus::Instant now);
+  // Returns how many of the `operations` that come now are to be observed, at most 16. On average
+  // that is no more than one in `stride_min`.
+  uint32_t Wants(consensus::Instant now, uint32_t operations = 1, uint32_t stride_min = 1);
+  // Draws a number below `count`, which must not be 0.
+  uint32_t Draw(uint32_t count) { return static_cast<uint32_t>(Random() % count); }
   // A request that touched the keys from `first` to `last`, both included.
   void Observe(absl::string_view first, absl::string_view last);
 

@@ -7,6 +7,9 @@
 namespace rasputin::range {
 namespace {
 
+// A store samples about so many keys a second at most, however many ranges share its load.
+constexpr double kSamplesPerSecond = 4096;
+
 // The directory is served like any other range.
 bool IsLoad(kv::Operation operation) {
   return kv::IsOfClients(operation) || operation == kv::Operation::kMeta ||
@@ -24,6 +27,36 @@ RangeMeter* LoadBook::MeterOf(consensus::Instant now, consensus::RangeId range,
   return load->meter.get();
 }
 
+RangeMeter* LoadBook::Count(consensus::Instant now, consensus::RangeId range,
+                            const LoadCounts& counts, RangeLoadState* load) {
+  if (now >= stride_until_) {
+    stride_min_ = 1 + static_cast<uint32_t>(total_.Mean(now).requests() / kSamplesPerSecond);
+    stride_until_ = now + std::chrono::seconds(1);
+  }
+  total_.Add(now, counts);
+  RangeMeter* meter = MeterOf(now, range, load);
+  meter->window.Add(now, counts);
+  meter->last_request = std::max(meter->last_request, now);
+  meter->active = true;
+  return meter;
+}
+
+// The key is observed once however many gets it stands for, or it would look like a hot key.
+void LoadBook::OnDirectReads(consensus::Instant now, consensus::RangeId range,
+                             const DirectReadWork& work, RangeLoadState* load) {
+  if (work.gets == 0) return;
+  LoadCounts counts;
+  counts.reads = work.gets;
+  counts.read_bytes = work.bytes;
+  counts.cpu_ns = static_cast<uint64_t>(std::max<int64_t>(0, work.cpu.count()));
+  KeySampler& keys = Count(now, range, counts, load)->keys;
+  if (!work.key.empty() && keys.Wants(now, work.gets, stride_min_) > 0) {
+    keys.Observe(work.key, work.key);
+  }
+  AddAnswers(kv::Operation::kGet, work.latency, work.key.size() + work.bytes / work.gets, work.gets,
+             load);
+}
+
 void LoadBook::OnRequest(consensus::Instant now, consensus::RangeId range, const RequestWork& work,
                          RangeLoadState* load) {
   if (!IsLoad(work.operation)) return;
@@ -31,11 +64,7 @@ void LoadBook::OnRequest(consensus::Instant now, consensus::RangeId range, const
   LoadCounts counts;
   (writes ? counts.writes : counts.reads) = work.operations;
   (writes ? counts.written_bytes : counts.read_bytes) = work.bytes;
-  total_.Add(now, counts);
-  RangeMeter* meter = MeterOf(now, range, load);
-  meter->window.Add(now, counts);
-  meter->last_request = std::max(meter->last_request, now);
-  meter->active = true;
+  RangeMeter* meter = Count(now, range, counts, load);
   if (writes) meter->bytes_since += work.bytes;
   if (!work.first_key.empty() && meter->keys.Wants(now)) {
     meter->keys.Observe(work.first_key, work.last_key);
@@ -51,14 +80,19 @@ void LoadBook::OnRequest(consensus::Instant now, consensus::RangeId range, const
 
 void LoadBook::OnAnswer(kv::Operation operation, consensus::Duration latency, uint64_t bytes,
                         RangeLoadState* load) {
+  AddAnswers(operation, latency, bytes, 1, load);
+}
+
+void LoadBook::AddAnswers(kv::Operation operation, consensus::Duration latency, uint64_t bytes,
+                          uint32_t count, RangeLoadState* load) {
   const auto latency_us = static_cast<uint64_t>(
       std::max<int64_t>(0, std::chrono::duration_cast<std::chrono::microseconds>(latency).count()));
   const uint32_t latency_bucket = BucketOf(latency_us);
   const uint32_t size_bucket = BucketOf(bytes);
-  histograms_.AddBuckets(operation, latency_bucket, size_bucket);
+  histograms_.AddBuckets(operation, latency_bucket, size_bucket, count);
   // Null: the range was idle for long, or the leadership ended, while the request waited.
   if (load->meter == nullptr) return;
-  load->meter->histograms.AddBuckets(operation, latency_bucket, size_bucket);
+  load->meter->histograms.AddBuckets(operation, latency_bucket, size_bucket, count);
 }
 
 }  // namespace rasputin::range

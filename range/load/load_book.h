@@ -13,6 +13,7 @@
 #include <set>
 #include <vector>
 
+#include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
 #include "consensus/core/types.h"
 #include "kv/format/command.h"
@@ -31,6 +32,17 @@ struct RequestWork {
   // Full keys, the lowest and the highest that are touched. Empty: not of keys of users.
   absl::string_view first_key;
   absl::string_view last_key;
+  // The encoded request if it is a batch. Its own keys are then sampled instead of its bounds.
+  const absl::Cord* batch = nullptr;
+};
+
+// Gets of one range that were served outside the store's turns.
+struct DirectReadWork {
+  absl::string_view key;  // The full key of one of them, picked regardless of its value; or empty.
+  uint32_t gets = 0;
+  uint64_t bytes = 0;             // Of all their answers.
+  consensus::Duration cpu{};      // Of all of them.
+  consensus::Duration latency{};  // Of one of them.
 };
 
 class LoadBook {
@@ -39,7 +51,7 @@ class LoadBook {
   static constexpr consensus::Duration kIdleAfter = std::chrono::minutes(5);
 
   // `seed`: of the draws of keys.
-  LoadBook(consensus::Instant start, uint64_t seed) : seed_(seed), total_(start) {}
+  LoadBook(consensus::Instant start, uint64_t seed) : seed_(seed), total_(start), turns_(start) {}
 
   // Commands of range/ (splits, members) are no load and are left out.
   void OnRequest(consensus::Instant now, consensus::RangeId range, const RequestWork& work,
@@ -47,6 +59,10 @@ class LoadBook {
   // A request was answered: the time from its arrival, and its size with that of the answer.
   void OnAnswer(kv::Operation operation, consensus::Duration latency, uint64_t bytes,
                 RangeLoadState* load);
+  // Records both the requests and the answers. A range can be split once a few hundred calls have
+  // brought a key, so a busy range needs about 100 calls a second.
+  void OnDirectReads(consensus::Instant now, consensus::RangeId range, const DirectReadWork& work,
+                     RangeLoadState* load);
   // The range's meter, made if it has none.
   RangeMeter* MeterOf(consensus::Instant now, consensus::RangeId range, RangeLoadState* load);
   // A command of `bytes` was applied for another store's leader: it has a part in the turn's
@@ -63,6 +79,8 @@ class LoadBook {
   // Ranges that were given a meter; the caller removes those that have none any more.
   std::set<consensus::RangeId>& metered() { return metered_; }
   LoadWindow& total() { return total_; }
+  // Counts only the processor time of turns.
+  LoadWindow& turns() { return turns_; }
   // Of all ranges, since the store was opened.
   const OperationHistograms& histograms() const { return histograms_; }
 
@@ -72,8 +90,18 @@ class LoadBook {
   // A store has one such table: finer than any answer needs.
   static constexpr size_t kSlots = 8192;
 
+  // Adds to the range and to the total, and returns the range's meter.
+  RangeMeter* Count(consensus::Instant now, consensus::RangeId range, const LoadCounts& counts,
+                    RangeLoadState* load);
+  void AddAnswers(kv::Operation operation, consensus::Duration latency, uint64_t bytes,
+                  uint32_t count, RangeLoadState* load);
+
   const uint64_t seed_;
   LoadWindow total_;
+  LoadWindow turns_;
+  // Bounds the keys that all ranges together sample. It is computed anew at `stride_until_`.
+  uint32_t stride_min_ = 1;
+  consensus::Instant stride_until_ = consensus::Instant::min();
   OperationHistograms histograms_{kSlots};
   std::set<consensus::RangeId> metered_;
   std::vector<consensus::RangeId> turn_;  // Had requests in the turn that is under way.
@@ -90,6 +118,7 @@ void LoadBook::OnTurnCpu(consensus::Instant now, consensus::Duration cpu, Find f
   LoadCounts all;
   all.cpu_ns = cpu_ns;
   total_.Add(now, all);
+  turns_.Add(now, all);
   const uint64_t cost = turn_cost_ + followed_cost_;
   for (const consensus::RangeId range : turn_) {
     RangeLoadState* load = find(range);

@@ -87,25 +87,25 @@ std::string TooBusy(const LoadPeaks& both, const SplitThresholds& thresholds,
                     const MergeRules& rules) {
   const double part = static_cast<double>(rules.load_percent) / 100;
   const double requests_max = part * static_cast<double>(thresholds.requests_per_second());
-  if (both.requests >= requests_max) {
+  if (requests_max > 0 && both.requests >= requests_max) {
     return absl::StrCat("together they had up to ", FormatCount(both.requests),
                         " requests/s in five minutes, ranges are merged below ",
                         FormatCount(requests_max), "/s");
   }
   const double cores_max = part * static_cast<double>(thresholds.cpu_millicores()) / 1000;
-  if (both.cpu_cores >= cores_max) {
+  if (cores_max > 0 && both.cpu_cores >= cores_max) {
     return absl::StrCat("together they took up to ", FormatCores(both.cpu_cores),
                         " cores in five minutes, ranges are merged below ", FormatCores(cores_max));
   }
   const double read_max = part * static_cast<double>(thresholds.read_bytes_per_second());
-  if (both.read_bytes >= read_max) {
+  if (read_max > 0 && both.read_bytes >= read_max) {
     return absl::StrCat("together they returned up to ",
                         FormatBytes(static_cast<uint64_t>(both.read_bytes)),
                         "/s in five minutes, ranges are merged below ",
                         FormatBytes(static_cast<uint64_t>(read_max)), "/s");
   }
   const double written_max = part * static_cast<double>(thresholds.written_bytes_per_second());
-  if (both.written_bytes >= written_max) {
+  if (written_max > 0 && both.written_bytes >= written_max) {
     return absl::StrCat("together they were written up to ",
                         FormatBytes(static_cast<uint64_t>(both.written_bytes)),
                         "/s in five minutes, ranges are merged below ",
@@ -148,7 +148,7 @@ std::string StoresObstacle(const RangeDescriptor& left, const RangeDescriptor& r
 
 MergeVerdict DecideMerge(const RangeReview& left, const RangeDescriptor& right,
                          const RangeLoad& right_load, const SplitThresholds& thresholds,
-                         const MergeRules& rules) {
+                         const MergeRules& rules, const MergeContext&) {
   const auto refuse = [](std::string reason) {
     return MergeVerdict{false, false, std::move(reason)};
   };

@@ -26,6 +26,22 @@ struct MergeRules {
   uint64_t load_percent = 50;
   // So long must the leaders have measured before a peak is believed; 0 to 300 s.
   consensus::Duration observed_min = std::chrono::minutes(5);
+  // Takes the place of both times for ranges that were split to relieve a store.
+  consensus::Duration relief_age_min = std::chrono::minutes(1);
+  // Two ranges whose peaks together stay below both of these are merged however busy their stores
+  // are. These are half of what makes a range busy (SplitRules).
+  double idle_requests_per_second = 100;
+  double idle_cores = 0.01;
+};
+
+// What is known of two neighbours beyond their own load.
+struct MergeContext {
+  // The split between them was for relief. They then merge sooner, and up to four fifths of the
+  // size threshold together.
+  bool split_for_relief = false;
+  // The peaks of their leaders' stores. Null: not known. They are the same object for one store.
+  const type::v1::ProcessorLoad* left_store = nullptr;
+  const type::v1::ProcessorLoad* right_store = nullptr;
 };
 
 struct MergeVerdict {
@@ -37,10 +53,12 @@ struct MergeVerdict {
 };
 
 // `right` and `right_load` are what the leader of the right neighbour says; `thresholds` are in
-// force for the left range (RangeReview.thresholds).
+// force for the left range (RangeReview.thresholds). Unless they limit processor time, ranges with
+// load merge only if the left one's store could have served both with ease.
 MergeVerdict DecideMerge(const RangeReview& left, const RangeDescriptor& right,
                          const type::v1::RangeLoad& right_load,
-                         const type::v1::SplitThresholds& thresholds, const MergeRules& rules);
+                         const type::v1::SplitThresholds& thresholds, const MergeRules& rules,
+                         const MergeContext& context = {});
 
 // What the two, which were decided to be merged, count for once they are one: the age of the
 // younger, the load of both. So that a chain of quiet ranges need not wait at every merge as if the

@@ -87,19 +87,19 @@ size_t OperationHistograms::SlotOf(uint16_t key) const {
   return slot;
 }
 
-void OperationHistograms::AddBucket(uint32_t histogram, uint32_t finest) {
+void OperationHistograms::AddBucket(uint32_t histogram, uint32_t finest, uint32_t count) {
   const uint32_t bucket = finest >> shift_;
   const auto key = static_cast<uint16_t>((histogram << kBucketBits | bucket) + 1);
   const size_t slot = SlotOf(key);
   if (keys_[slot] == 0) {
     if ((used_ + 1) * 4 > keys_.size() * 3) {
       Coarsen();
-      return AddBucket(histogram, finest);
+      return AddBucket(histogram, finest, count);
     }
     keys_[slot] = key;
     ++used_;
   }
-  counts_[slot] = SaturatedSum(counts_[slot], 1);
+  counts_[slot] = SaturatedSum(counts_[slot], count);
 }
 
 // Twelve histograms of 4,096 >> shift buckets fit into 192 slots at a shift of 8 at the latest.
@@ -123,11 +123,11 @@ void OperationHistograms::Coarsen() {
 }
 
 void OperationHistograms::AddBuckets(kv::Operation operation, uint32_t latency_bucket,
-                                     uint32_t size_bucket) {
+                                     uint32_t size_bucket, uint32_t count) {
   const uint32_t index = IndexOf(operation);
   if (index == kUnnamed) return;
-  AddBucket(index * kMeasures, latency_bucket);
-  AddBucket(index * kMeasures + 1, size_bucket);
+  AddBucket(index * kMeasures, latency_bucket, count);
+  AddBucket(index * kMeasures + 1, size_bucket, count);
 }
 
 std::vector<type::v1::OperationLoad> OperationHistograms::Export() const {

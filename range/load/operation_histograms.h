@@ -42,7 +42,8 @@ class OperationHistograms {
     AddBuckets(operation, BucketOf(latency_us), BucketOf(size_bytes));
   }
   // The same, for who adds to several: a bucket costs a logarithm.
-  void AddBuckets(kv::Operation operation, uint32_t latency_bucket, uint32_t size_bucket);
+  void AddBuckets(kv::Operation operation, uint32_t latency_bucket, uint32_t size_bucket,
+                  uint32_t count = 1);
 
   // Of the operations that there were, in the order above.
   std::vector<type::v1::OperationLoad> Export() const;
@@ -52,7 +53,7 @@ class OperationHistograms {
 
  private:
   // `finest`: as of BucketOf.
-  void AddBucket(uint32_t histogram, uint32_t finest);
+  void AddBucket(uint32_t histogram, uint32_t finest, uint32_t count);
   // A free slot, or the one of the key.
   size_t SlotOf(uint16_t key) const;
   void Coarsen();

@@ -28,6 +28,16 @@ struct SplitVerdict {
   // One sentence with figures, without keys. Also set where the range is not split though a
   // threshold is exceeded (hot key, no key that divides the load, the last attempt is too recent).
   std::string reason;
+  // No threshold is exceeded: the verdict is about relief for the store. Such a reason without a
+  // split does not stand against a merge.
+  bool for_relief = false;
+};
+
+// Whether a store would gain from giving load to another (range/types/headroom.h).
+struct StoreStrain {
+  bool near_limit = false;
+  bool relievable = false;  // It is near its limit, and another store has room.
+  std::string text;         // Says so, or why not, as a clause. Empty: nothing is measured.
 };
 
 struct RangeReview {
@@ -45,6 +55,7 @@ struct ReviewOptions {
   // What collections set, by id; those that set nothing may be missing. Remembered by the store
   // until the next review that begins at the first range.
   std::map<uint64_t, type::v1::SplitThresholds> thresholds;
+  StoreStrain strain;  // Remembered likewise.
   // At most so many of those that had something to do are looked at, from where the last review
   // ended.
   size_t ranges_max = SIZE_MAX;

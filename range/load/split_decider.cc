@@ -33,7 +33,7 @@ std::string LoadCause(const std::optional<LoadRates>& rates, const SplitThreshol
     return absl::StrCat(" for ", FormatTime(sustained), ", the threshold is ");
   };
   const auto exceeds = [](double rate, uint64_t threshold) {
-    return rate > static_cast<double>(threshold);
+    return threshold != 0 && rate > static_cast<double>(threshold);
   };
   if (exceeds(rates->requests(), thresholds.requests_per_second())) {
     return absl::StrCat("it serves ", FormatCount(rates->requests()), " requests/s", lasted(),

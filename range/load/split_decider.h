@@ -27,12 +27,15 @@ struct SplitInput {
   const std::vector<KeySample>* samples = nullptr;   // Null: none.
   std::optional<consensus::Duration> since_attempt;  // nullopt: there was none.
   bool must_wait = false;                            // As many splits are under way as may be.
+  const StoreStrain* strain = nullptr;               // Null: not known.
+  std::optional<LoadRates> recent;                   // As `sustained`, for half of the time.
+  double store_share = 0;  // The part of the store's load that `recent` is.
   // Asked where the range is to be split by its size: see MiddleKey. Empty: no key divides it.
   // Null: somebody only wants to know whether a threshold is exceeded.
   std::function<std::optional<std::string>()> middle;
 };
 
-// A range below all thresholds has neither verdict nor reason. Beyond one:
+// A quiet range has neither verdict nor reason. Beyond a threshold it is split:
 //
 // - by load: where the samples say that it is divided (key_sampler.h). A hot key is isolated in two
 //   steps, at the key and behind it; then it is only reported. Where requests follow a tail, the
@@ -40,6 +43,10 @@ struct SplitInput {
 //   the size threshold); otherwise, as after such a split, another one would only follow the tail;
 // - by size, or where the load has no key that divides it though the size is exceeded: in the
 //   middle of the data.
+//
+// Below all thresholds, a busy range is split for relief: if its store is relievable, it has too
+// much of the store's load to be moved whole, and a key divides that load. Otherwise the reason
+// says which of these is missing.
 //
 // `thresholds`: in force, the size included (split_rules.h).
 SplitVerdict DecideSplit(const SplitInput& input, const type::v1::SplitThresholds& thresholds,

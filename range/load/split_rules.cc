@@ -30,7 +30,7 @@ type::v1::SplitThresholds ThresholdsInForce(const SplitRules& rules,
 
 uint64_t SizeForRanges(const SplitRules& rules, uint64_t size_bytes, uint64_t ranges) {
   const uint64_t small = rules.small_size_bytes;
-  if (small >= size_bytes) return size_bytes;
+  if (small == 0 || small >= size_bytes) return size_bytes;
   const uint64_t count = std::max<uint64_t>(1, ranges);
   return count > size_bytes / small ? size_bytes : std::max<uint64_t>(1, small * count);
 }

@@ -18,14 +18,20 @@ namespace rasputin::range {
 struct SplitRules {
   // Data of a range, in bytes, and its load; a collection may set its own (SplitThresholds).
   uint64_t size_bytes = 256 << 20;
-  uint64_t requests_per_second = 2500;
-  uint64_t cpu_millicores = 500;
-  uint64_t read_bytes_per_second = 30 << 20;
-  uint64_t written_bytes_per_second = 8 << 20;
+  // A load threshold of 0 is not set. Unless `cpu_millicores` is set, a range also splits where
+  // that relieves its store (split_decider.h).
+  uint64_t requests_per_second = 0;
+  uint64_t cpu_millicores = 0;
+  uint64_t read_bytes_per_second = 0;
+  uint64_t written_bytes_per_second = 0;
+  // A range is worth a split for relief from so many requests, or from so much processor time.
+  double busy_requests_per_second = 200;
+  double busy_cores = 0.02;
   // A range of a small database splits at so many bytes for each range that there is, so that what
-  // little there is can spread. At or above `size_bytes`: small databases are as others.
-  uint64_t small_size_bytes = 16 << 20;
-  // For how long the load must be above a threshold; whole seconds from 2 to 10.
+  // little there is can spread. 0, or from `size_bytes` on: small databases are as others.
+  uint64_t small_size_bytes = 0;
+  // For how long the load must be above a threshold; whole seconds from 2 to 10. A split for
+  // relief takes half as long.
   consensus::Duration sustained = std::chrono::seconds(10);
   // From one attempt to split a range to the next.
   consensus::Duration pause = std::chrono::seconds(60);
@@ -49,15 +55,15 @@ class SizeCap {
   uint64_t found_bytes_ = 0;
 };
 
-// What counts for a range: what its collection sets, and where that is 0 the rules. All of it set;
-// the size is not yet that of a small database.
+// What counts for a range: what its collection sets, and where that is 0 the rules. The size is not
+// yet that of a small database.
 type::v1::SplitThresholds ThresholdsInForce(const SplitRules& rules,
                                             const type::v1::SplitThresholds& collection);
 
-// Of a store that holds `ranges` ranges of users: the size at which one of them splits. So a split
-// follows at 16 MiB from one range, at 32 MiB from two, and from 16 ranges on at 256 MiB. At most
-// `size_bytes`. A range that was merged (merge_decider.h) is below it: each half had less than a
-// fifth, and with one range fewer at least half of the size is left.
+// Of a store that holds `ranges` ranges of users: the size at which one of them splits. With a
+// small size of 16 MiB a split follows at 16 MiB from one range, at 32 MiB from two, and from 16
+// ranges on at 256 MiB. At most `size_bytes`. A range that was merged (merge_decider.h) is below
+// it: each half had less than a fifth, and with one range fewer at least half of the size is left.
 uint64_t SizeForRanges(const SplitRules& rules, uint64_t size_bytes, uint64_t ranges);
 
 }  // namespace rasputin::range

@@ -12,10 +12,12 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "consensus/core/types.h"
+#include "rasputin/type/v1/load.pb.h"
 #include "rasputin/type/v1/range.pb.h"
 
 namespace rasputin::range {
@@ -33,6 +35,9 @@ struct PlacementStore {
   consensus::Duration back_for = consensus::Duration::max();
   uint64_t capacity_bytes = 0;  // Of its disk; 0: not known.
   uint64_t available_bytes = 0;
+  // A store of an older version reports neither of these.
+  std::optional<type::v1::ProcessorLoad> processor;
+  double peak_requests_per_second = 0;  // Of the last five minutes.
 };
 
 struct PlacementMember {

@@ -340,6 +340,7 @@ void Replica::RecordLoad(const ClockReading& now, const Request& request,
     const kv::BatchCount count = kv::CountOperations(request.body);
     work.operations = count.operations;
     work.writes = count.mutations > 0;
+    work.batch = &request.body;
   }
   context_->loads->OnRequest(now.boot, range(), work, &load);
 }

@@ -73,6 +73,7 @@ class LoadReviewer {
 
   // Holds the thresholds of the last review, by collection id.
   std::map<uint64_t, type::v1::SplitThresholds> collection_thresholds_;
+  StoreStrain strain_;     // As of the last review.
   RangeId reviewed_last_;  // NextWithLoad continues after this range. It is 0 between passes.
   RangeId quiet_last_;     // NextWithoutLoad continues after this range.
 };

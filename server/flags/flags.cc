@@ -240,8 +240,9 @@ std::vector<Flag> RangeFlags() {
              "Splits under way at a time on this store; 0: none by itself."),
       Number("autopilot-merges-max", "COUNT", &Flags::autopilot_merges_max, 0, 1000,
              "Merges under way at a time on this store; 0: none by itself."),
-      Number("merge-age-seconds", "SECONDS", &Flags::merge_age_seconds, 1, 1000000,
-             "Age since its last split below which a range is not merged by itself."),
+      Number("merge-age-seconds", "SECONDS", &Flags::merge_age_seconds, 0, 1000000,
+             "Age since its last split below which a range is not merged by itself; 0: 60 after a "
+             "split that relieved a store, and 600 after any other."),
   };
 }
 
@@ -251,19 +252,21 @@ std::vector<Flag> SplitFlags() {
       Number("split-size-bytes", "BYTES", &Flags::split_size_bytes, 1 << 10, kMost,
              "Data of a range beyond which it splits; beyond twice as much it takes no more. A "
              "collection may have its own, as of the next four."),
-      Number("split-requests-per-second", "COUNT", &Flags::split_requests_per_second, 1, kMost,
-             "Reads and writes of a range beyond which it splits."),
-      Number("split-cpu-millicores", "MILLICORES", &Flags::split_cpu_millicores, 1, 1 << 20,
-             "Time of a processor for a range, in thousandths of a core, beyond which it splits."),
-      Number("split-read-bytes-per-second", "BYTES", &Flags::split_read_bytes_per_second, 1, kMost,
-             "What reads of a range return beyond which it splits."),
-      Number("split-written-bytes-per-second", "BYTES", &Flags::split_written_bytes_per_second, 1,
-             kMost, "What writes of a range bring beyond which it splits."),
-      Number("split-small-size-bytes", "BYTES", &Flags::split_small_size_bytes, 1 << 10, kMost,
+      Number("split-requests-per-second", "COUNT", &Flags::split_requests_per_second, 0, kMost,
+             "Reads and writes of a range beyond which it splits; 0: no threshold."),
+      Number("split-cpu-millicores", "MILLICORES", &Flags::split_cpu_millicores, 0, 1 << 20,
+             "Time of a processor for a range, in thousandths of a core, beyond which it splits; "
+             "0: it splits when its store is near its limit and another has room."),
+      Number("split-read-bytes-per-second", "BYTES", &Flags::split_read_bytes_per_second, 0, kMost,
+             "What reads of a range return beyond which it splits; 0: no threshold."),
+      Number("split-written-bytes-per-second", "BYTES", &Flags::split_written_bytes_per_second, 0,
+             kMost, "What writes of a range bring beyond which it splits; 0: no threshold."),
+      Number("split-small-size-bytes", "BYTES", &Flags::split_small_size_bytes, 0, kMost,
              "While there are few ranges, one splits at so many bytes for each that there is, up "
-             "to --split-size-bytes."),
+             "to --split-size-bytes; 0: no earlier than others."),
       Number("split-sustained-seconds", "SECONDS", &Flags::split_sustained_seconds, 2, 10,
-             "For how long a load must last before its range splits."),
+             "For how long a load must last before its range splits; half as long if its store is "
+             "near its limit."),
       Number("split-pause-seconds", "SECONDS", &Flags::split_pause_seconds, 0, 86400,
              "From one attempt to split a range to the next."),
   };

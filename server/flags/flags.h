@@ -42,7 +42,7 @@ struct Flags {
   uint64_t log_cache_bytes = 64 << 20;
   uint64_t log_live_bytes_max = 1 << 30;
   uint64_t flush_bytes = 32 << 20;
-  uint64_t scrub_bytes_per_second = 8 << 20;
+  uint64_t scrub_bytes_per_second = 0;
   uint64_t block_cache_bytes = 128 << 20;
   uint64_t table_bytes = 64 << 20;
   uint64_t message_bytes_max = 20 << 20;
@@ -51,10 +51,10 @@ struct Flags {
 
   // When ranges split; see range/load/split_rules.h.
   uint64_t split_size_bytes = 256 << 20;
-  uint64_t split_small_size_bytes = 16 << 20;
-  uint64_t split_requests_per_second = 2500;
-  uint64_t split_cpu_millicores = 500;
-  uint64_t split_read_bytes_per_second = 30 << 20;
+  uint64_t split_small_size_bytes = 0;
+  uint64_t split_requests_per_second = 0;
+  uint64_t split_cpu_millicores = 0;
+  uint64_t split_read_bytes_per_second = 0;
   uint64_t split_written_bytes_per_second = 8 << 20;
   uint64_t split_sustained_seconds = 10;
   uint64_t split_pause_seconds = 60;
@@ -81,7 +81,7 @@ struct Flags {
   bool autopilot = true;
   uint64_t autopilot_splits_max = 4;
   uint64_t autopilot_merges_max = 1;
-  uint64_t merge_age_seconds = 600;
+  uint64_t merge_age_seconds = 0;  // 0: the defaults of range::MergeRules.
 
   // Placement.
   uint64_t store_dead_after_seconds = 300;

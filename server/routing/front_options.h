@@ -8,11 +8,13 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <optional>
 
 #include "client/route/retry_policy.h"
 #include "kv/pairs/limits.h"
 #include "range/load/merge_decider.h"
 #include "range/placement/snapshot.h"
+#include "rasputin/type/v1/load.pb.h"
 #include "server/admission/fair_queue.h"
 #include "server/ports/ports.h"
 
@@ -73,6 +75,9 @@ struct FrontOptions {
   range::PlacementRules placement_rules;
   // Measures the disk. The function may be null, and must not block.
   std::function<DiskSpace()> disk_space;
+  // Measures the processors since its last call, or returns nullopt if it cannot. The function is
+  // called once a second, may be null, and must not block.
+  std::function<std::optional<type::v1::ProcessorLoad>(Instant now)> processor_load;
 };
 
 }  // namespace rasputin::server

@@ -22,7 +22,10 @@ AutopilotOptions AutopilotOptionsOf(const Flags& flags) {
   options.enabled = flags.autopilot;
   options.splits_max = static_cast<uint32_t>(flags.autopilot_splits_max);
   options.merges_max = static_cast<uint32_t>(flags.autopilot_merges_max);
-  options.merge_rules.age_min = std::chrono::seconds(flags.merge_age_seconds);
+  if (flags.merge_age_seconds != 0) {
+    options.merge_rules.age_min = std::chrono::seconds(flags.merge_age_seconds);
+    options.merge_rules.relief_age_min = options.merge_rules.age_min;
+  }
   options.merge_rules.observed_min =
       std::min(options.merge_rules.observed_min, options.merge_rules.age_min);
   return options;
