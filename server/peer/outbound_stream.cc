@@ -16,6 +16,7 @@
 #include "server/clock/clock.h"
 #include "server/peer/peer_channel.h"
 #include "server/rpc/bytes.h"
+#include "server/rpc/event_queue.h"
 
 namespace rasputin::server {
 namespace {

@@ -1,9 +1,9 @@
-// One stream of frames to one other store, kept up: reconnects, one write in flight.
+// Keeps one stream of frames to another store open, and reconnects when it breaks.
 //
-// Pulls: whenever the last write has ended it asks its source for a frame, so whatever was queued
-// meanwhile leaves together. Frames are lost with the stream; nobody is told which. Not
-// thread-safe: belongs to the thread that polls its queue, or to the shard that is entered for its
-// events.
+// The stream asks its source for frames only as fast as the network takes them, so whatever was
+// queued meanwhile leaves together. Frames are lost with the stream, and nobody is told which. The
+// class is not thread-safe. It belongs to whoever runs the deliveries of its queue, who must flush
+// the queue after using the stream.
 
 #ifndef RASPUTIN_SERVER_PEER_OUTBOUND_STREAM_H_
 #define RASPUTIN_SERVER_PEER_OUTBOUND_STREAM_H_
@@ -13,9 +13,10 @@
 
 #include "absl/strings/cord.h"
 #include "consensus/core/types.h"
-#include "server/rpc/event_queue.h"
 
 namespace rasputin::server {
+
+class EventQueue;
 
 class FrameSource {
  public:

@@ -22,6 +22,7 @@
 #include "server/accept/listen.h"
 #include "server/clock/clock.h"
 #include "server/peer/peer_listener.h"
+#include "server/rpc/event_queue.h"
 
 namespace rasputin::server {
 namespace {

@@ -2,7 +2,7 @@
 //
 // Two queues, so that no client's load can cost a lease: streams of group frames end in the
 // executor's queue, everything else in the port's own, which the lease thread polls. Has no thread.
-// Sinks are called in the thread that polls the queue concerned.
+// Sinks are called by whoever runs the deliveries of the queue concerned.
 
 #ifndef RASPUTIN_SERVER_PEER_PEER_LISTENER_H_
 #define RASPUTIN_SERVER_PEER_PEER_LISTENER_H_
@@ -17,9 +17,11 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
 #include "server/ports/ports.h"
-#include "server/rpc/event_queue.h"
 
 namespace rasputin::server {
+
+class EventQueue;
+struct PortOptions;
 
 // Receives the frames of all inbound streams of one method.
 class FrameSink {
@@ -54,7 +56,7 @@ class PeerListener {
   virtual EventQueue* queue() = 0;
   virtual void Serve() = 0;
   // Breaks everything off; blocks at most `wait`. The queues stay open and must be polled
-  // meanwhile. False: a call has not ended yet.
+  // meanwhile. False: a connection is still open.
   virtual bool Shutdown(consensus::Duration wait) = 0;
 };
 

@@ -16,6 +16,8 @@ namespace {
 
 // Rounds of store and front end in one turn; what is left is due at once in the next.
 constexpr int kRoundsMax = 4;
+// A thread runs at most so many turns in a row, because its own sockets or syncs wait meanwhile.
+constexpr int kTurnsInARowMax = 2;
 constexpr char kRetired[] = "the store was taken off the list of stores";
 
 }  // namespace
@@ -54,6 +56,12 @@ Shard::Shard(MetricsRegistry* registry, EventRecorder* recorder, Fatal fatal)
 
 Shard::~Shard() = default;
 
+void Shard::SetExecutorHooks(std::function<void()> before_turn,
+                             std::function<void()> after_leaving) {
+  before_turn_ = std::move(before_turn);
+  after_leaving_ = std::move(after_leaving);
+}
+
 void Shard::Run(const std::function<void()>& feed) {
   turnstile_.Enter();
   NoteBegin();
@@ -82,12 +90,20 @@ void Shard::NoteBegin() {
 }
 
 void Shard::RunTurnsAndLeave() {
-  while (true) {
+  for (int turns = 1;; ++turns) {
+    before_turn_();
     Turn();
     turn_began_ns_.store(0);
-    if (turnstile_.Leave()) return;
+    if (turnstile_.Leave()) break;
+    if (turns == kTurnsInARowMax) {
+      // The first executor runs the turn that the mark asked for.
+      due_ns_.store(consensus::Instant::min().time_since_epoch().count());
+      turnstile_.LeaveDespiteMark();
+      break;
+    }
     NoteBegin();
   }
+  after_leaving_();
 }
 
 std::optional<consensus::Instant> Shard::BusySince() const {

@@ -32,7 +32,6 @@
 #include "server/peer/peer_listener.h"
 #include "server/ports/ports.h"
 #include "server/ports/range_store_port.h"
-#include "server/rpc/event_queue.h"
 #include "server/rpc/server_call.h"
 #include "server/shard/arrival.h"
 #include "server/shard/greeting.h"
@@ -55,6 +54,10 @@ class Shard final : public range::Transport,
   Shard(MetricsRegistry* registry, EventRecorder* recorder, Fatal fatal);
   ~Shard() override;
 
+  // Connects the shard to the executors, before any thread enters. `before_turn` runs inside and
+  // feeds what they have posted. `after_leaving` runs outside, on the thread that has just left.
+  void SetExecutorHooks(std::function<void()> before_turn, std::function<void()> after_leaving);
+
   // ---- Any thread.
   // Enters, runs `feed` and a turn, leaves. Waits for whoever is inside.
   void Run(const std::function<void()>& feed);
@@ -62,6 +65,8 @@ class Shard final : public range::Transport,
   bool RunWithin(consensus::Duration wait, const std::function<void()>& feed);
   // Runs a turn for what was posted, unless somebody is inside, who then does. True: it ran here.
   bool RunIfFree();
+  // Returns whether a thread is inside or waits to enter.
+  bool IsTaken() const { return turnstile_.IsTaken(); }
   // Everything up to `durable` is synced. Followed by RunIfFree or a wake-up of the executor.
   void PostDurable(consensus::log::Lsn durable);
   // The wall clock of a store, in microseconds, and when that arrived; taken by the next turn.
@@ -151,6 +156,8 @@ class Shard final : public range::Transport,
   MetricsRegistry* const registry_;
   FrontMetrics front_metrics_;
 
+  std::function<void()> before_turn_ = [] {};
+  std::function<void()> after_leaving_ = [] {};
   Turnstile turnstile_;
   std::atomic<int64_t> due_ns_{0};
   std::atomic<int64_t> turn_began_ns_{0};  // 0: nobody is inside.

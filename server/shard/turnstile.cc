@@ -25,7 +25,7 @@ bool Turnstile::EnterWithin(std::chrono::nanoseconds wait) {
 
 bool Turnstile::TryEnterOrMark() {
   std::lock_guard<std::mutex> lock(mutex_);
-  if (occupied_) {
+  if (occupied_ || waiting_ > 0) {
     marked_ = true;
     return false;
   }
@@ -47,6 +47,16 @@ bool Turnstile::Leave() {
   }
   if (wake) left_.notify_one();
   return true;
+}
+
+void Turnstile::LeaveDespiteMark() {
+  while (!Leave()) {
+  }
+}
+
+bool Turnstile::IsTaken() const {
+  std::lock_guard<std::mutex> lock(mutex_);
+  return occupied_ || waiting_ > 0;
 }
 
 }  // namespace rasputin::server
