@@ -90,7 +90,9 @@ class Engine {
   // RESOURCE_EXHAUSTED means that the engine is stalled and wrote nothing, so the caller tries
   // again later. Any other error stops the store.
   virtual absl::Status Write(const EngineBatch& batch) = 0;
-  // Returns nullopt if the key does not exist.
+  // Returns nullopt if the key does not exist. Gets are linearizable, also beside a Write in
+  // another thread: each sees the state after a whole batch, and no later one sees an earlier
+  // state.
   virtual absl::StatusOr<std::optional<std::string>> Get(absl::string_view key) const = 0;
   // Iterates [begin, end) of a snapshot taken now. An empty `end` is unbounded.
   virtual std::unique_ptr<EngineIterator> NewIterator(absl::string_view begin,
@@ -108,8 +110,11 @@ class Engine {
   virtual absl::Status StartFlush() = 0;
   // Returns the flushed value, which is the value that a crash would leave.
   virtual absl::StatusOr<std::optional<std::string>> GetPersisted(absl::string_view key) const = 0;
-  // Returns the number of bytes written but not yet flushed.
+  // Returns the number of bytes written but not yet flushed. Overwritten rows need not count.
   virtual uint64_t UnflushedBytes() const = 0;
+  // Returns the number of bytes by which to decide on StartFlush. It may leave out a running flush.
+  // It keeps growing under overwrites, because the caller's log does too.
+  virtual uint64_t BytesAwaitingFlush() const { return UnflushedBytes(); }
   // Returns true while the disk is full. Flushes then wait for space, and Write stalls once memory
   // is full. The caller should refuse clients' writes before that happens. Reads still work.
   virtual bool OutOfSpace() const { return false; }

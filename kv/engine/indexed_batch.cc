@@ -10,8 +10,6 @@ namespace {
 
 using Edit = EngineBatch::Edit;
 
-// The cache of GetCached is cleared when it reaches this many rows.
-constexpr size_t kCachedRowsMax = 4096;
 // After this many calls of ForEach, the batch builds its sorted index.
 constexpr int kWalksMax = 4;
 
@@ -70,6 +68,7 @@ class IndexedBatch::PendingKeys {
 };
 
 const Edit* IndexedBatch::Find(absl::string_view key) const {
+  IndexNewEdits();
   const Edit* found = nullptr;
   const std::vector<Edit>& edits = batch_.edits();
   if (const auto it = latest_.find(key); it != latest_.end()) found = &edits[*it];
@@ -89,39 +88,22 @@ absl::StatusOr<std::optional<std::string>> IndexedBatch::Get(absl::string_view k
   return engine_->Get(key);
 }
 
-absl::StatusOr<std::optional<std::string>> IndexedBatch::GetCached(absl::string_view key) {
-  if (Find(key) != nullptr) return Get(key);
-  if (const auto it = row_cache_.find(key); it != row_cache_.end()) {
-    return std::optional<std::string>(it->second);
-  }
-  absl::StatusOr<std::optional<std::string>> row = engine_->Get(key);
-  if (row.ok() && row->has_value()) {
-    if (row_cache_.size() >= kCachedRowsMax) row_cache_.clear();
-    row_cache_.emplace(key, **row);
-  }
-  return row;
-}
-
-void IndexedBatch::IndexLastEdit() {
-  const uint32_t position = static_cast<uint32_t>(batch_.edits().size() - 1);
-  if (const auto it = latest_.find(batch_.edits()[position].key); it != latest_.end()) {
-    latest_.erase(it);
-  }
-  latest_.insert(position);
-  if (walks_ > kWalksMax && batch_.edits()[position].kind == Edit::Kind::kPut) {
-    ordered_.insert(position);
+void IndexedBatch::IndexNewEdits() const {
+  for (; indexed_ < batch_.edits().size(); ++indexed_) {
+    if (batch_.edits()[indexed_].kind == Edit::Kind::kDeleteRange) continue;
+    const auto [earlier, is_first] = latest_.insert(indexed_);
+    if (is_first) continue;
+    latest_.erase(earlier);
+    latest_.insert(indexed_);
   }
 }
 
 void IndexedBatch::Put(std::string key, std::string value) {
   batch_.Put(std::move(key), std::move(value));
-  IndexLastEdit();
+  if (walks_ > kWalksMax) ordered_.insert(static_cast<uint32_t>(batch_.edits().size() - 1));
 }
 
-void IndexedBatch::Delete(std::string key) {
-  batch_.Delete(std::move(key));
-  IndexLastEdit();
-}
+void IndexedBatch::Delete(std::string key) { batch_.Delete(std::move(key)); }
 
 void IndexedBatch::DeleteRange(std::string begin, std::string end) {
   range_deletions_.push_back(static_cast<uint32_t>(batch_.edits().size()));
@@ -182,11 +164,10 @@ absl::Status IndexedBatch::Commit() {
       if (edit.kind == Edit::Kind::kPut) empty_spans_.OnPut(edit.key);
     }
   }
-  if (!range_deletions_.empty()) row_cache_.clear();
-  if (!row_cache_.empty()) {
-    for (const Edit& edit : batch_.edits()) row_cache_.erase(edit.key);
-  }
   latest_.clear();
+  latest_.reserve(
+      indexed_);  // The next batch is probably alike, and growing hashes all keys again.
+  indexed_ = 0;
   ordered_.clear();
   walks_ = 0;
   range_deletions_.clear();

@@ -13,7 +13,6 @@
 #include <string>
 #include <vector>
 
-#include "absl/container/flat_hash_map.h"
 #include "absl/container/flat_hash_set.h"
 #include "absl/functional/function_ref.h"
 #include "absl/hash/hash.h"
@@ -33,14 +32,9 @@ class IndexedBatch {
   IndexedBatch& operator=(const IndexedBatch&) = delete;
 
   absl::StatusOr<std::optional<std::string>> Get(absl::string_view key) const;
-  // Works like Get, but caches the row across commits. Use it for rows that many commands read.
-  // Such a row must only be written through this batch.
-  absl::StatusOr<std::optional<std::string>> GetCached(absl::string_view key);
-  // Clears the caches. Call it after the engine was changed directly, as by Engine::Ingest.
-  void ForgetRows() {
-    row_cache_.clear();
-    empty_spans_.Clear();
-  }
+  // Clears the cache for scans. Call it after the engine was changed directly, as by
+  // Engine::Ingest.
+  void ForgetRows() { empty_spans_.Clear(); }
   // Returns the cache for scans of the engine. It is only correct while all rows are written
   // through this batch.
   EmptySpans* empty_spans() { return &empty_spans_; }
@@ -96,22 +90,22 @@ class IndexedBatch {
   // Iterates in order over the distinct keys in [begin, end) that have a pending put.
   class PendingKeys;
 
-  void IndexLastEdit();  // Adds the newest edit to the indexes.
+  // Brings `latest_` up to date. Only reads call it, so blind writes pay for no index.
+  void IndexNewEdits() const;
   // Returns the newest pending edit that affects `key`, or null if there is none.
   const EngineBatch::Edit* Find(absl::string_view key) const;
 
   Engine* const engine_;
   EngineBatch batch_;
   // The newest put or delete of each key. It is never iterated, because its order is arbitrary.
-  absl::flat_hash_set<uint32_t, EditHash, EditEqual> latest_;
+  mutable absl::flat_hash_set<uint32_t, EditHash, EditEqual> latest_;
+  mutable uint32_t indexed_ = 0;           // The number of edits that `latest_` covers.
   std::vector<uint32_t> range_deletions_;  // The positions of all range deletions, ascending.
   // One put of each key, in key order. It is only built once `walks_` has counted several calls of
   // ForEach. Replaying the meta range's log calls ForEach for each of thousands of commands, which
   // would take quadratic time without this index.
   mutable std::set<uint32_t, EditLess> ordered_;
   mutable int walks_ = 0;
-  // The rows that GetCached has read from the engine. It is never iterated.
-  absl::flat_hash_map<std::string, std::string> row_cache_;
   EmptySpans empty_spans_;
 };
 

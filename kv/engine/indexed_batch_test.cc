@@ -102,7 +102,6 @@ TEST(IndexedBatch, BehavesLikeAMapWhereverItIsCommitted) {
     const auto expected = model.find(probe);
     const std::string value = expected == model.end() ? "(none)" : expected->second;
     ASSERT_EQ(batch.Get(probe)->value_or("(none)"), value);
-    ASSERT_EQ(batch.GetCached(probe)->value_or("(none)"), value);
     if (step % 10 == 0) {
       ASSERT_EQ(Collect(batch, "", ""), Rows(model.begin(), model.end()));
       ASSERT_EQ(Collect(batch, "k15", "k25"),

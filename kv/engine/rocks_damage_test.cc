@@ -36,7 +36,6 @@ class RocksDamageTest : public ::testing::Test {
     EXPECT_NE(mkdtemp(parent.data()), nullptr);
     options_.path = parent + "/engine";
     options_.memtable_bytes = 64 << 10;
-    options_.memtables_max = 64;
     options_.table_bytes = 16 << 10;
     options_.block_cache_bytes = 64 << 10;
     options_.open_tables_max = 20;

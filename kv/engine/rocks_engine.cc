@@ -347,7 +347,6 @@ rocksdb::Options RocksDbOptions(const RocksOptions& options) {
   db.create_if_missing = true;
   db.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   db.write_buffer_size = options.memtable_bytes;
-  db.max_write_buffer_number = options.memtables_max;
   db.max_background_jobs = options.background_jobs;
   db.allow_concurrent_memtable_write = false;  // There is only one writer.
   db.enable_write_thread_adaptive_yield = false;

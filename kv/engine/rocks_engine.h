@@ -2,7 +2,7 @@
 //
 // The store's shared log serves as the write-ahead log: after a restart, unflushed writes are
 // applied again from it. A flush makes a prefix of the batches durable, never a part of a batch.
-// The threading rules of Engine apply. Flushes and compactions run in RocksDB's own threads.
+// The threading rules of Engine apply. Flushes and compactions run in background threads.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_ENGINE_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_ENGINE_H_
@@ -19,11 +19,10 @@ namespace rasputin::kv {
 struct RocksOptions {
   // A directory for this engine alone. It is created if it is missing, but its parent must exist.
   std::string path;
-  // The size of one memtable. Small ones insert faster, because they fit the processor's cache.
-  uint64_t memtable_bytes = 16 << 20;
-  // Writes are refused when this many memtables wait to be flushed.
-  int memtables_max = 6;
-  // The size of the cache for data, index and filter blocks. Expect all of it to be used.
+  // A memtable is flushed when it takes this much memory. Writes are refused while the memtable and
+  // the one that is being flushed together take twice as much.
+  uint64_t memtable_bytes = 48 << 20;
+  // The memory for cached rows and for data, index and filter blocks. Expect all of it to be used.
   uint64_t block_cache_bytes = 64 << 20;
   // The size of one table (a sorted file). The base level holds four times as much.
   uint64_t table_bytes = 64 << 20;

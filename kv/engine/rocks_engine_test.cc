@@ -244,7 +244,6 @@ TEST_F(RocksEngineTest, EachTableIsVerifiedInTurnAndADamagedOneIsFound) {
 
 TEST_F(RocksEngineTest, RefusesWritesInsteadOfStalling) {
   options_.memtable_bytes = 64 << 10;
-  options_.memtables_max = 2;
   options_.background_bytes_per_second_max = 200 << 10;  // This is slower than the writes below.
   options_.flush_on_close = false;
   const std::unique_ptr<Engine> engine = Open();

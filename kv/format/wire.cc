@@ -15,19 +15,29 @@ constexpr int kShortVarintBytesMax = 5;
 
 }  // namespace
 
+void CordBytes::FindChunk(uint64_t offset) const {
+  absl::Cord::CharIterator it = cord_->char_begin();
+  absl::Cord::Advance(&it, offset);
+  chunk_ = absl::Cord::ChunkRemaining(it);
+  chunk_offset_ = offset;
+}
+
 absl::string_view CordBytes::View(ByteSpan span, std::string* scratch) const {
-  if (flat_) return flat_->substr(span.offset, span.size);
+  if (span.size == 0) return "";
+  const absl::string_view first = ChunkAt(span.offset);
+  if (first.size() >= span.size) return {first.data(), span.size};
   scratch->clear();
   AppendTo(span, scratch);
   return *scratch;
 }
 
 void CordBytes::AppendTo(ByteSpan span, std::string* out) const {
-  if (flat_) {
-    out->append(flat_->data() + span.offset, span.size);
+  if (span.size == 0) return;
+  if (const absl::string_view first = ChunkAt(span.offset); first.size() >= span.size) {
+    out->append(first.data(), span.size);
     return;
   }
-  absl::Cord::CharIterator it = cord_.char_begin();
+  absl::Cord::CharIterator it = cord_->char_begin();
   absl::Cord::Advance(&it, span.offset);
   for (uint64_t left = span.size; left > 0;) {
     const absl::string_view chunk = absl::Cord::ChunkRemaining(it).substr(0, left);
@@ -39,19 +49,9 @@ void CordBytes::AppendTo(ByteSpan span, std::string* out) const {
 
 bool CordBytes::Equals(ByteSpan span, absl::string_view other) const {
   if (span.size != other.size()) return false;
-  if (flat_) return flat_->substr(span.offset, span.size) == other;
-  return Sub(span) == other;
-}
-
-WireReader::WireReader(const absl::Cord& cord) : chunks_(cord.chunk_begin()), end_(cord.size()) {
-  if (end_ > 0) chunk_ = *chunks_;
-}
-
-WireReader WireReader::At(ByteSpan span) const {
-  WireReader inner = *this;
-  inner.end_ = span.offset + span.size;
-  inner.next_ = span.offset;
-  return inner;
+  if (span.size == 0) return true;
+  const absl::string_view first = ChunkAt(span.offset);
+  return first.size() >= span.size ? first.substr(0, span.size) == other : Sub(span) == other;
 }
 
 bool WireReader::Fail() {
@@ -59,25 +59,14 @@ bool WireReader::Fail() {
   return false;
 }
 
-void WireReader::SkipTo(uint64_t position) {
-  position_ = position;
-  while (position_ - chunk_offset_ >= chunk_.size()) {
-    if (position_ >= end_) return;  // The next chunk may lie beyond the Cord.
-    chunk_offset_ += chunk_.size();
-    ++chunks_;
-    chunk_ = *chunks_;
-  }
-}
-
-bool WireReader::ReadByte(uint8_t* byte) {
+inline bool WireReader::ReadByte(uint8_t* byte) {
   if (position_ >= end_) return false;
-  if (position_ - chunk_offset_ >= chunk_.size()) SkipTo(position_);
-  *byte = static_cast<uint8_t>(chunk_[position_ - chunk_offset_]);
+  *byte = static_cast<uint8_t>(bytes_.ChunkAt(position_)[0]);
   ++position_;
   return true;
 }
 
-bool WireReader::ReadVarint(int bytes_max, uint64_t* value) {
+inline bool WireReader::ReadVarint(int bytes_max, uint64_t* value) {
   uint64_t result = 0;
   for (int shift = 0; shift < 7 * bytes_max; shift += 7) {
     uint8_t byte;
@@ -102,10 +91,8 @@ bool WireReader::ReadFixed(int bytes, uint64_t* value) {
   return true;
 }
 
-bool WireReader::Next() {
-  if (!ok_) return false;
-  if (next_ != position_) SkipTo(next_);
-  if (position_ >= end_) return false;
+bool WireReader::ReadField() {
+  position_ = next_;
   uint64_t tag;
   if (!ReadVarint(kShortVarintBytesMax, &tag)) return Fail();
   const uint64_t field = tag >> 3;

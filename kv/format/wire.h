@@ -12,7 +12,6 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
-#include "absl/types/optional.h"
 
 namespace rasputin::kv {
 
@@ -24,31 +23,42 @@ struct ByteSpan {
   uint64_t size = 0;
 };
 
-// Gives access to parts of a Cord, without copying if the Cord is contiguous.
+// Gives access to parts of a Cord. It remembers the chunk that it used last, so that reading
+// neighbouring parts is cheap. Even its const methods are therefore not thread-safe.
 class CordBytes {
  public:
-  explicit CordBytes(const absl::Cord& cord) : cord_(cord), flat_(cord.TryFlat()) {}
+  explicit CordBytes(const absl::Cord& cord)
+      : cord_(&cord), chunk_(cord.TryFlat().value_or(absl::string_view())) {}
 
-  // Returns the bytes of `span`, copying them to `scratch` only if the Cord is fragmented. The
+  // Returns the bytes from `offset` to the end of their chunk. `offset` must lie within the Cord.
+  absl::string_view ChunkAt(uint64_t offset) const {
+    if (offset - chunk_offset_ >= chunk_.size()) FindChunk(offset);
+    const uint64_t skipped = offset - chunk_offset_;
+    return {chunk_.data() + skipped, chunk_.size() - skipped};
+  }
+  // Returns the bytes of `span`, copying them to `scratch` only if they lie in several chunks. The
   // result is valid as long as both the Cord and `scratch` are.
   absl::string_view View(ByteSpan span, std::string* scratch) const;
   void AppendTo(ByteSpan span, std::string* out) const;
   bool Equals(ByteSpan span, absl::string_view other) const;
   // Returns a Cord that shares the bytes of `span`.
-  absl::Cord Sub(ByteSpan span) const { return cord_.Subcord(span.offset, span.size); }
+  absl::Cord Sub(ByteSpan span) const { return cord_->Subcord(span.offset, span.size); }
 
  private:
-  const absl::Cord& cord_;
-  absl::optional<absl::string_view> flat_;
+  void FindChunk(uint64_t offset) const;
+
+  const absl::Cord* cord_;
+  mutable absl::string_view chunk_;
+  mutable uint64_t chunk_offset_ = 0;  // Where `chunk_` begins in the Cord.
 };
 
 // Walks the fields of one message.
 class WireReader {
  public:
-  explicit WireReader(const absl::Cord& cord);
+  explicit WireReader(const absl::Cord& cord) : bytes_(cord), end_(cord.size()) {}
 
   // Moves to the next field. Returns false at the end or at malformed bytes; ok() tells which.
-  bool Next();
+  bool Next() { return ok_ && next_ < end_ && ReadField(); }
   bool ok() const { return ok_; }
 
   uint32_t field() const { return field_; }
@@ -58,18 +68,21 @@ class WireReader {
   // Returns a reader for the message in the current kBytes field. Call it before the next Next().
   WireReader Message() const { return At(span_); }
   // Returns a reader for the message in `span`, which must not begin before the current field.
-  WireReader At(ByteSpan span) const;
+  WireReader At(ByteSpan span) const {
+    WireReader inner = *this;
+    inner.end_ = span.offset + span.size;
+    inner.next_ = span.offset;
+    return inner;
+  }
 
  private:
+  bool ReadField();
   bool ReadByte(uint8_t* byte);
   bool ReadVarint(int bytes_max, uint64_t* value);  // Fails if it is longer than `bytes_max`.
   bool ReadFixed(int bytes, uint64_t* value);
-  void SkipTo(uint64_t position);
   bool Fail();
 
-  absl::Cord::ChunkIterator chunks_;
-  absl::string_view chunk_;
-  uint64_t chunk_offset_ = 0;  // Where `chunk_` begins in the Cord.
+  CordBytes bytes_;
   uint64_t position_ = 0;
   uint64_t end_ = 0;   // Where the message ends.
   uint64_t next_ = 0;  // Where the field after the current one begins.

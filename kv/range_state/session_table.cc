@@ -175,8 +175,7 @@ absl::Status SessionTable::DropIdleClients(Queue* queue) {
 }
 
 absl::StatusOr<bool> SessionTable::ReadClient(uint64_t client_id, Client* client) const {
-  absl::StatusOr<std::optional<std::string>> row =
-      batch_->GetCached(ClientKey(range_id_, client_id));
+  absl::StatusOr<std::optional<std::string>> row = batch_->Get(ClientKey(range_id_, client_id));
   if (!row.ok()) return row.status();
   if (!row->has_value()) return false;
   absl::Status status = CheckRow(**row, 17, "session client");
