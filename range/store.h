@@ -137,6 +137,8 @@ class Store {
   type::v1::RangeLoad TotalLoad(const ClockReading& now);
   // Returns, by operation, latencies and sizes of the answers given as a leader since Open.
   std::vector<type::v1::OperationLoad> ListOperations() const;
+  // Counts gets that were served under a read permit as load.
+  void OnDirectReads(const ClockReading& now, const DirectReadLoad& load);
   // Reports the processor time of the last turn, including the feeding of its inputs.
   void OnTurnCpu(const ClockReading& now, consensus::Duration cpu);
 

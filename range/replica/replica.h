@@ -196,6 +196,7 @@ class Replica {
   StoreId reported_leader;          // GroupRunner told the observer of this leader last.
   uint64_t installed_snapshot = 0;  // The id of the snapshot that made the replica, or 0.
   RangeLoadState load;
+  std::weak_ptr<ReadPermit> permit;  // See range/turn/read_permits.h.
 
  private:
   struct Waiter {

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "range/turn/read_permits.h"
 #include "range/types/request.h"
 
 namespace rasputin::range {
@@ -42,6 +43,7 @@ absl::Status Applier::ApplyAll(const ClockReading& now) {
     }
     const absl::StatusOr<bool> applied = replica->ApplyCommitted(batch_, &results_);
     if (!applied.ok()) return applied.status();
+    RevokeReadPermitIfChanged(replica);
     if (*applied) in_batch_.push_back(replica);
     if (replica->awaited().has_value()) merge_waits_->Await(now, *replica);
   }

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/driver/group.h"
+#include "range/turn/read_permits.h"
 #include "range/types/request.h"
 
 namespace rasputin::range {
@@ -51,6 +52,7 @@ absl::Status GroupRunner::RunAwake(const ClockReading& now) {
     }
     if (!replica->log_failure().ok()) return replica->log_failure();
     if (group.Collect(&effects)) appended.push_back(replica);
+    RevokeReadPermitIfUncovered(replica);
     for (const consensus::ReadIndexResult& read : effects.reads) replica->OnReadIndex(read);
     effects.reads.clear();
     for (const ReplicaId member : effects.snapshots_wanted) {

@@ -6,6 +6,8 @@
 #include <chrono>
 #include <utility>
 
+#include "range/turn/read_permits.h"
+
 namespace rasputin::range {
 namespace {
 
@@ -17,7 +19,10 @@ constexpr consensus::Duration kRetryInterval = std::chrono::milliseconds(10);
 
 ReadServer::ReadServer(Clock* clock, ReplicaTable* replicas, Outbox* outbox)
     : clock_(clock), replicas_(replicas), outbox_(outbox) {
-  replicas_->OnDrop([this](Replica* replica) { EraseReplica(replica, &reading_); });
+  replicas_->OnDrop([this](Replica* replica) {
+    EraseReplica(replica, &reading_);
+    RevokeReadPermit(replica);
+  });
 }
 
 absl::Status ReadServer::Serve(const ClockReading& now) {
@@ -37,6 +42,9 @@ absl::Status ReadServer::Serve(const ClockReading& now) {
     const bool same_range = read.generation.value() == replica.descriptor().generation();
     if (same_range && (!read.by_lease || replica.group().core().MayServeRead(after))) {
       replica.RecordRead(now, after, read);
+      if (read.by_lease && read.request.operation == kv::Operation::kGet) {
+        GrantReadPermit(now, read.request.body, *replicas_->context().ports, &replica);
+      }
       outbox_->answers()->push_back(std::move(read.answer));
     } else if (same_range) {
       replica.RequeueRead(std::move(read));

@@ -7,6 +7,7 @@
 #ifndef RASPUTIN_RANGE_TYPES_PORTS_H_
 #define RASPUTIN_RANGE_TYPES_PORTS_H_
 
+#include <memory>
 #include <vector>
 
 #include "absl/strings/cord.h"
@@ -15,6 +16,7 @@
 #include "consensus/core/types.h"
 #include "consensus/log/segment_file.h"
 #include "kv/engine/engine.h"
+#include "range/types/read_permit.h"
 #include "range/types/request.h"
 
 namespace rasputin::range {
@@ -43,6 +45,9 @@ class Observer {
   virtual void OnRemoved(RangeId /*range*/) {}
   // This store's replica of `range` now stands where a snapshot put it.
   virtual void OnInstalled(RangeId /*range*/, consensus::LogPosition /*position*/) {}
+  // A get was served by lease, and further ones need no turn. The permit replaces earlier ones for
+  // its keys. It must not be used after the store is closed.
+  virtual void OnReadPermit(const std::shared_ptr<const ReadPermit>& /*permit*/) {}
   // A command was applied. The simulator's checkers use this.
   virtual void OnApplied(RangeId /*range*/, consensus::Index /*index*/, consensus::Term /*term*/,
                          const absl::Cord& /*command*/) {}

@@ -33,13 +33,13 @@ void RenderHistogram(const std::string& name, const std::string& labels, const H
 
 }  // namespace
 
-void Histogram::Record(consensus::Duration duration) {
+void Histogram::Record(consensus::Duration duration, uint64_t count) {
   const int64_t nanoseconds = std::max<int64_t>(0, duration.count());
   const uint64_t microseconds = (static_cast<uint64_t>(nanoseconds) + 999) / 1000;
   int bucket = 0;
   while (bucket < kBuckets && (uint64_t{1} << bucket) < microseconds) ++bucket;
-  counts_[bucket].fetch_add(1, std::memory_order_relaxed);
-  sum_ns_.fetch_add(static_cast<uint64_t>(nanoseconds), std::memory_order_relaxed);
+  counts_[bucket].fetch_add(count, std::memory_order_relaxed);
+  sum_ns_.fetch_add(count * static_cast<uint64_t>(nanoseconds), std::memory_order_relaxed);
 }
 
 MetricsRegistry::Family* MetricsRegistry::FamilyOf(const std::string& name, const std::string& help,

@@ -36,7 +36,8 @@ class Histogram {
  public:
   static constexpr int kBuckets = 27;
 
-  void Record(consensus::Duration duration);
+  // Adds `count` observations of this duration.
+  void Record(consensus::Duration duration, uint64_t count = 1);
   // Observations of at most 2^bucket microseconds, smaller buckets not included.
   uint64_t Count(int bucket) const { return counts_[bucket].load(std::memory_order_relaxed); }
   uint64_t SumNanoseconds() const { return sum_ns_.load(std::memory_order_relaxed); }

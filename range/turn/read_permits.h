@@ -1,0 +1,29 @@
+// Grants and revokes the read permit of a replica.
+//
+// A permit is never extended. When it has run out, the next get takes a turn and earns a new one.
+// So ranges that nobody reads cost nothing. The functions are called within the store's turn.
+
+#ifndef RASPUTIN_RANGE_TURN_READ_PERMITS_H_
+#define RASPUTIN_RANGE_TURN_READ_PERMITS_H_
+
+#include "absl/strings/cord.h"
+#include "range/replica/replica.h"
+#include "range/types/ports.h"
+
+namespace rasputin::range {
+
+// Gives the observer a permit, unless the replica has one that holds. The replica must just have
+// served the encoded GetRequest `get` by lease, in the turn that began at `now`.
+void GrantReadPermit(const ClockReading& now, const absl::Cord& get, const Ports& ports,
+                     Replica* replica);
+// Revokes the permit unless the lease still covers it. Call it before the group's messages leave,
+// because they may let another replica lead.
+void RevokeReadPermitIfUncovered(Replica* replica);
+// Revokes the permit if the descriptor has changed. Call it before the applied commands are written
+// to the engine, because they may remove the range's rows.
+void RevokeReadPermitIfChanged(Replica* replica);
+void RevokeReadPermit(Replica* replica);
+
+}  // namespace rasputin::range
+
+#endif  // RASPUTIN_RANGE_TURN_READ_PERMITS_H_

@@ -1,0 +1,47 @@
+// A read permit lets any thread read one range's rows from the engine, without a turn.
+//
+// The holder reads a row, then reads the clock, and answers only if the permit still Holds. The
+// store grants and revokes permits (range/turn/read_permits.h). Only `revoked` changes after the
+// grant, so a permit is thread-safe.
+
+#ifndef RASPUTIN_RANGE_TYPES_READ_PERMIT_H_
+#define RASPUTIN_RANGE_TYPES_READ_PERMIT_H_
+
+#include <atomic>
+#include <cstdint>
+#include <string>
+
+#include "consensus/core/types.h"
+#include "kv/engine/engine.h"
+
+namespace rasputin::range {
+
+struct ReadPermit {
+  // Returns whether all rows read between the grant and `now` were current when they were read.
+  bool Holds(const consensus::ClockReading& now) const;
+
+  const kv::Engine* engine = nullptr;
+  consensus::RangeId range;
+  uint64_t generation = 0;
+  std::string collection;  // The name under which a client has just read the range.
+  uint64_t collection_id = 0;
+  // These are user keys. An empty `end` is the end of the collection.
+  std::string start;
+  std::string end;
+  consensus::ClockReading granted_at;
+  consensus::DualInstant until;  // The leader's lease lasts at least this long.
+  std::atomic<bool> revoked{false};
+};
+
+// Gets that were served under a permit. The store counts them as load of the range.
+struct DirectReadLoad {
+  consensus::RangeId range;
+  std::string full_key;  // This sample stands for all the gets.
+  uint64_t gets = 0;
+  uint64_t answer_bytes = 0;
+  consensus::Duration time{};  // The gets took this long together.
+};
+
+}  // namespace rasputin::range
+
+#endif  // RASPUTIN_RANGE_TYPES_READ_PERMIT_H_
