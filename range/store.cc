@@ -39,6 +39,7 @@
 #include "range/turn/read_server.h"
 #include "range/turn/replica_timers.h"
 #include "range/turn/request_intake.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {
@@ -263,6 +264,19 @@ std::optional<ReplicaStatus> Store::DescribeReplica(const ClockReading& now, Ran
   const Replica* replica = impl_->replicas.Find(range);
   if (replica == nullptr) return std::nullopt;
   return StatusOf(*replica, now);
+}
+
+void Store::OnDirectReads(const ClockReading& now, const DirectReadLoad& load) {
+  if (load.gets == 0 || !impl_->replicas.Leads(load.range)) return;
+  Replica* replica = impl_->replicas.Find(load.range);
+  DirectReadWork work;
+  // The range may have been split since.
+  if (Contains(replica->descriptor(), load.full_key)) work.key = load.full_key;
+  work.gets = static_cast<uint32_t>(load.gets);
+  work.bytes = load.answer_bytes;
+  work.cpu = load.time;
+  work.latency = load.time / static_cast<int64_t>(load.gets);
+  impl_->loads.OnDirectReads(now.boot, load.range, work, &replica->load);
 }
 
 // Each remaining call belongs to one part.

@@ -77,6 +77,9 @@ struct TestCluster::Node : public Transport, public Observer, public Clock {
     known = {descriptor.generation(), leads};
   }
   void OnLeader(RangeId, StoreId) override {}
+  void OnReadPermit(const std::shared_ptr<const ReadPermit>& permit) override {
+    if (cluster->on_permit) cluster->on_permit(permit);
+  }
   ClockReading Now() override { return cluster->NowAt(id); }
 
   absl::Status Open() {

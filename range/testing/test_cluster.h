@@ -94,6 +94,8 @@ class TestCluster {
   std::function<bool(const consensus::Message& message)> drop;
   // Is called when a store stops with an error. Without it such a stop fails the test.
   std::function<void(int id, const absl::Status& status)> on_failure;
+  // Is called for each read permit that any store grants.
+  std::function<void(const std::shared_ptr<const ReadPermit>& permit)> on_permit;
 
   const std::vector<consensus::Event>& events() const { return events_; }
   // Counts the group messages of all stores.

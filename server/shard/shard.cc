@@ -168,6 +168,7 @@ void Shard::Turn() {
     messages.swap(messages_);
     store_->Step(now, std::move(messages));
   }
+  permits_.Run(now, store_.get());
   front_->BeginTurn();
   StartCalls(now);
   if (look_for_stores_) front_->LookForStores();
@@ -253,6 +254,7 @@ std::vector<PeerContact> Shard::Contacts() const {
 }
 
 void Shard::Detach() {
+  permits_.Clear();
   front_.reset();
   store_.reset();
 }

@@ -25,6 +25,7 @@
 #include "consensus/log/shared_log.h"
 #include "range/store.h"
 #include "range/types/ports.h"
+#include "server/direct/permit_exchange.h"
 #include "server/front/front_end.h"
 #include "server/metrics/event_recorder.h"
 #include "server/metrics/front_metrics.h"
@@ -106,6 +107,7 @@ class Shard final : public range::Transport,
   std::vector<PeerContact> Contacts() const;
   range::Store* store() { return store_.get(); }
   FrontEnd* front() { return front_.get(); }
+  PermitExchange* permits() { return &permits_; }
   // The front end starts it in the next turn, after the messages of peers.
   void StartCall(ServerCall* call, Method method);
   void ResumeCall(ServerCall* call);
@@ -126,6 +128,9 @@ class Shard final : public range::Transport,
   void OnLeader(RangeId range, StoreId leader) override;
   void OnRemoved(RangeId range) override;
   void OnInstalled(RangeId range, consensus::LogPosition position) override;
+  void OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) override {
+    permits_.OnPermit(permit);
+  }
   ClockReading Now() override;
   bool Forward(StoreId to, ForwardRequest request) override;
   void Reply(StoreId to, ForwardReply reply) override;
@@ -179,6 +184,7 @@ class Shard final : public range::Transport,
   std::unique_ptr<range::Store> store_;
   std::unique_ptr<RangeStorePort> store_port_;
   std::unique_ptr<FrontEnd> front_;
+  PermitExchange permits_;
   Hooks hooks_;
   std::map<StoreId, std::unique_ptr<ReplicateLink>> links_;
   std::vector<std::unique_ptr<ReplicateLink>> ending_links_;  // Until their streams have ended.

@@ -1,0 +1,69 @@
+// Answers the gets of one executor straight from the engine, under read permits.
+//
+// It only ever gives successful answers, and leaves all other requests to the shard. A get of a
+// small, cached row costs less than queueing or refusing it would, so it skips admission. Large
+// values and reads that wait for the disk are left to admission, which shares them out fairly. The
+// class is deterministic apart from its clock. It is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_DIRECT_DIRECT_READER_H_
+#define RASPUTIN_SERVER_DIRECT_DIRECT_READER_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "absl/container/flat_hash_map.h"
+#include "absl/strings/cord.h"
+#include "absl/strings/string_view.h"
+#include "kv/pairs/limits.h"
+#include "range/types/ports.h"
+#include "server/direct/permit_table.h"
+#include "server/rpc/server_call.h"
+
+namespace rasputin::server {
+
+class DirectReader final : public DirectServer {
+ public:
+  static constexpr absl::string_view kGetPath = "/rasputin.kv.v1.KvService/Get";
+  static constexpr absl::string_view kPipelinePath = "/rasputin.kv.v1.KvService/Pipeline";
+
+  // Counts what one round has answered.
+  struct Round {
+    uint64_t single_gets = 0;
+    uint64_t pipelined_gets = 0;
+    uint64_t whole_messages = 0;  // No operation of these pipeline messages was left to the shard.
+    consensus::Duration single_time{};
+    consensus::Duration message_time{};
+  };
+  using Report = std::function<void(const Round&)>;
+
+  // The table and the clock must outlive the reader. `report` hears of each round with answers.
+  DirectReader(const kv::Limits& limits, PermitTable* permits, range::Clock* clock, Report report);
+
+  void BeginRound() override;
+  bool Serve(absl::string_view path, absl::Cord* request, absl::Cord* response) override;
+  void EndRound() override;
+
+ private:
+  bool ServeSingle(absl::string_view request, absl::Cord* response);
+  bool ServePipeline(absl::Cord* request, absl::Cord* response);
+  // Returns true if `answer_` is the response to this GetRequest.
+  bool Get(absl::string_view request);
+  bool ShouldRead(PermitTable::Entry* entry) const;
+
+  const kv::Limits limits_;
+  PermitTable* const permits_;
+  range::Clock* const clock_;
+  const Report report_;
+
+  consensus::ClockReading now_;  // The latest reading.
+  Round round_;
+  // Counts this round's slow reads by collection id. The map is never iterated.
+  absl::flat_hash_map<uint64_t, int> slow_reads_;
+  std::string answer_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_DIRECT_DIRECT_READER_H_
