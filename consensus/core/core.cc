@@ -265,6 +265,7 @@ Instant Core::Impl::NextDeadline() const {
   }
   deadline = std::min({deadline, transfer_ends_, attempt_ends_, attempt_resend_});
   if (reelection_ == Reelection::kVoting) return deadline;
+  deadline = std::min(deadline, announce_at_);
   for (const Member& member : others_) {
     const Progress& progress = progress_.at(member.replica);
     deadline = std::min(deadline, progress.retry_at);
@@ -284,8 +285,8 @@ Core::~Core() = default;
 
 void Core::Tick(const ClockReading& now) { impl_->Tick(now); }
 void Core::Step(const ClockReading& now, const Message& message) { impl_->Step(now, message); }
-ProposeResult Core::Propose(const ClockReading& now, absl::Cord command) {
-  return impl_->Propose(now, std::move(command));
+ProposeResult Core::Propose(const ClockReading& now, absl::Cord command, Announce announce) {
+  return impl_->Propose(now, std::move(command), announce);
 }
 ProposeResult Core::ProposeConfiguration(const ClockReading& now, const Configuration& target) {
   return impl_->ProposeConfiguration(now, target);

@@ -83,6 +83,14 @@ enum class ProposeStatus : uint8_t {
   kInvalid = 6,
 };
 
+// Says when the followers are told that a command is committed [H-9].
+enum class Announce : uint8_t {
+  kAtOnce = 1,
+  // They are told by the next append, or `retry_interval` after the last proposal if none follows.
+  // This suits commands for which nobody waits at a follower.
+  kLazily = 2,
+};
+
 struct ProposeResult {
   ProposeStatus status = ProposeStatus::kNotLeader;
   Term term;    // kAccepted.
@@ -120,7 +128,8 @@ class Core {
   // sender the one that removed it [H-14]. The message's generation is of no account here: see
   // Message. Snapshots and Removed are the owner's business and ignored.
   void Step(const ClockReading& now, const Message& message);
-  ProposeResult Propose(const ClockReading& now, absl::Cord command);
+  ProposeResult Propose(const ClockReading& now, absl::Cord command,
+                        Announce announce = Announce::kAtOnce);
 
   // Changes the membership to `target`, which is not joint [H-14]. Where the voters differ, the
   // joint configuration is appended, and once it is applied the leader of the day appends `target`

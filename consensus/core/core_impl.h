@@ -40,7 +40,7 @@ class Core::Impl {
   // The interface of Core.
   void Tick(const ClockReading& now);
   void Step(const ClockReading& now, const Message& message);
-  ProposeResult Propose(const ClockReading& now, absl::Cord command);
+  ProposeResult Propose(const ClockReading& now, absl::Cord command, Announce announce);
   ProposeResult ProposeConfiguration(const ClockReading& now, const Configuration& target);
   void OnSnapshotSent(const ClockReading& now, ReplicaId to, bool installed);
   std::vector<MemberProgress> ListProgress(const ClockReading& now) const;
@@ -191,6 +191,8 @@ class Core::Impl {
   void CommitTo(Index index);
   // What the leader tells others to be committed.
   Index Announced() const;
+  // Returns whether the member may wait for the next append to learn of a commit.
+  bool DefersAnnouncement(const Progress& progress) const;
 
   // ---- core_membership.cc
   void RestoreConfigurations(const Configuration& applied);
@@ -306,6 +308,11 @@ class Core::Impl {
   ReplicaId transfer_target_;
   Instant transfer_ends_ = Instant::max();
   ShortQueue<ReadBatch> reads_;
+  // The entries in (lazy_after_, lazy_last_] were proposed with Announce::kLazily. Their commit
+  // gets no append of its own before `announce_at_`, which is max while nothing is deferred.
+  Index lazy_after_;
+  Index lazy_last_;
+  Instant announce_at_ = Instant::max();
 };
 
 }  // namespace rasputin::consensus

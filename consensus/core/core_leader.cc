@@ -36,6 +36,8 @@ void Core::Impl::BecomeLeader() {
   release_retry_at_ = Instant::max();
   progress_.clear();
   round_ = 0;
+  lazy_after_ = lazy_last_ = Index();
+  announce_at_ = Instant::max();
   if (!again) former_members_.clear();
   term_start_ = log_.Last().index.Next();
   if (!keeps) read_floor_ = term_start_;
@@ -75,7 +77,7 @@ void Core::Impl::AppendOwn(EntryType type, absl::Cord payload) {
   flush_needed_ = true;
 }
 
-ProposeResult Core::Impl::Propose(const ClockReading& now, absl::Cord command) {
+ProposeResult Core::Impl::Propose(const ClockReading& now, absl::Cord command, Announce announce) {
   Advance(now);
   ProposeResult result;
   if (damaged_ || !IsServingLeader(now_) || transfer_target_.IsSet()) return result;
@@ -89,6 +91,11 @@ ProposeResult Core::Impl::Propose(const ClockReading& now, absl::Cord command) {
   result.status = ProposeStatus::kAccepted;
   result.term = hs_.term;
   result.index = log_.Last().index;
+  if (announce == Announce::kLazily) {
+    if (lazy_last_ != result.index.Previous()) lazy_after_ = result.index.Previous();
+    lazy_last_ = result.index;
+    announce_at_ = now_.boot + options_.retry_interval;
+  }
   return result;
 }
 
@@ -137,6 +144,7 @@ void Core::Impl::TickLeader() {
   }
   TickReelection();
   if (role_ != Role::kLeader || reelection_ == Reelection::kVoting) return;
+  if (now_.boot >= announce_at_) announce_at_ = Instant::max();
   for (const Member& member : others_) TickFollower(member, &progress_.at(member.replica));
   flush_needed_ = true;
 }

@@ -1,7 +1,7 @@
 // Replication: appends sent ahead of their answers, refusals, retransmission, commit [H-9].
 //
 // The leader sends once per Ready (Flush), so that all proposals of a turn share an append and a
-// commit announcement rides on it; an idle group sends a commit at once and then nothing more:
+// commit announcement rides on it; an idle group announces its last commit and sends nothing more:
 // every timer here ends when each follower has answered for everything.
 
 #include <glog/logging.h>
@@ -76,8 +76,8 @@ void Core::Impl::FlushFollower(const Member& member, Progress* progress) {
     const bool matched = progress->mode == Progress::Mode::kReplicate ||
                          (progress->probe_round == 0 && progress->match >= log_.Start().index &&
                           progress->next.Previous() == progress->match);
-    const bool commit =
-        matched && std::min(Announced(), progress->next.Previous()) > progress->sent_commit;
+    const bool commit = matched && !DefersAnnouncement(*progress) &&
+                        std::min(Announced(), progress->next.Previous()) > progress->sent_commit;
     const bool read = !reads_.empty() && reads_.back().round > progress->sent_round;
     if (bind || commit || read || progress->must_send) {
       if (!SendAppend(member, progress, /*with_entries=*/false)) return;
@@ -85,6 +85,11 @@ void Core::Impl::FlushFollower(const Member& member, Progress* progress) {
   }
   AskForSnapshot(member, progress);
   ArmRetry(member, progress);
+}
+
+bool Core::Impl::DefersAnnouncement(const Progress& progress) const {
+  return announce_at_ != Instant::max() && progress.sent_commit >= lazy_after_ &&
+         Announced() <= lazy_last_;
 }
 
 // False: the log could not be read and the replica has stopped.

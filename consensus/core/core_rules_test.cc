@@ -833,5 +833,51 @@ TEST(FailStop, UnreadableLogStopsTheReplica) {  // "[H-18] A checksum failure st
   EXPECT_TRUE(lone.sent.empty());
 }
 
+// Proposes a command, lets both followers acknowledge it, and returns its index.
+Index Commit(LoneCore* lone, Announce announce) {
+  const Index index = lone->core->Propose(lone->now, absl::Cord("x"), announce).index;
+  lone->Settle();
+  lone->Acknowledge(3, 0);
+  lone->Acknowledge(2);
+  return index;
+}
+
+// "[H-9] The commit of a client's write waits for the next append"
+TEST(LazyAnnouncement, RidesOnTheNextAppendOrFollowsOnTheTimer) {
+  LoneCore lone;
+  Lead(&lone);
+  Quiet(&lone);
+  lone.Clear();
+  const Index first = Commit(&lone, Announce::kLazily);
+  const Index second = Commit(&lone, Announce::kLazily);
+  EXPECT_EQ(lone.core->applied_index(), second);
+  EXPECT_EQ(lone.sent.size(), 4u);
+  EXPECT_EQ(lone.Last<AppendRequest>(2)->commit, first);
+  EXPECT_EQ(lone.core->NextDeadline(), lone.now.boot + kD / 10);
+  for (const char* attempt : {"announced", "repeated, because it was lost"}) {
+    lone.Clear();
+    lone.AdvanceToDeadline();
+    ASSERT_EQ(lone.sent.size(), 2u) << attempt;
+    EXPECT_EQ(lone.Last<AppendRequest>(2)->commit, second);
+  }
+  Quiet(&lone);
+  EXPECT_EQ(lone.core->NextDeadline(), lone.core->LeaseEnd().boot);
+  EXPECT_TRUE(lone.violations.empty());
+}
+
+// "[H-9] Every other commit"
+TEST(LazyAnnouncement, HoldsBackNoOtherCommitBeforeOrBehindIt) {
+  LoneCore lone;
+  Lead(&lone);
+  Quiet(&lone);
+  Commit(&lone, Announce::kLazily);
+  const Index behind = Commit(&lone, Announce::kAtOnce);
+  EXPECT_EQ(lone.Last<AppendRequest>(2)->commit, behind);
+  const Index before = lone.core->Propose(lone.now, absl::Cord("x")).index;
+  Commit(&lone, Announce::kLazily);
+  EXPECT_GE(lone.Last<AppendRequest>(2)->commit, before);
+  EXPECT_TRUE(lone.violations.empty());
+}
+
 }  // namespace
 }  // namespace rasputin::consensus

@@ -45,6 +45,14 @@ Response OutcomeUnknown() {
                 "take effect; read, or repeat it with a request id");
 }
 
+// Followers serve no reads, so nobody waits for them to apply a change of rows.
+consensus::Announce AnnouncementOf(kv::Operation operation) {
+  const bool changes_rows = operation == kv::Operation::kSet || operation == kv::Operation::kCas ||
+                            operation == kv::Operation::kDelete ||
+                            operation == kv::Operation::kBatch;
+  return changes_rows ? consensus::Announce::kLazily : consensus::Announce::kAtOnce;
+}
+
 }  // namespace
 
 Replica::Replica(ReplicaContext* context, RangeDescriptor descriptor,
@@ -294,7 +302,8 @@ void Replica::Propose(const ClockReading& now, Request request, std::vector<Answ
     answers->push_back({request.completion, *std::move(refusal)});
     return;
   }
-  const consensus::ProposeResult result = core.Propose(now, kv::EncodeCommand(*command));
+  const consensus::ProposeResult result =
+      core.Propose(now, kv::EncodeCommand(*command), AnnouncementOf(request.operation));
   switch (result.status) {
     case consensus::ProposeStatus::kNotLeader:
       answers->push_back({request.completion, NotLeader()});

@@ -81,7 +81,7 @@ void CoreInvariants::CheckProgress() {
     Require(!impl.Outstanding(*member, progress) || progress.retry_at != Instant::max(),
             "something is unanswered and no timer runs");
     Require(impl.Outstanding(*member, progress) || !impl.Reachable(progress) ||
-                progress.NeedsSnapshot() ||
+                progress.NeedsSnapshot() || impl.DefersAnnouncement(progress) ||
                 progress.sent_commit >= std::min(impl.Announced(), progress.match),
             "[H-9] a member that has an entry is not told that it is committed");
   }
