@@ -37,5 +37,20 @@ TEST(EntryCache, SequencesOnlyGrow) {
   EXPECT_DEATH(cache.Add(5, absl::Cord()), "Check failed");
 }
 
+TEST(EntryCache, FindsEveryItemWhereverTheGapsAre) {
+  for (uint64_t held = 0; held < 1024; ++held) {
+    EntryCache cache(1 << 20);
+    for (uint64_t i = 0; i < 10; ++i) {
+      if ((held >> i & 1) != 0) cache.Add(i, absl::Cord(std::to_string(i)));
+    }
+    for (uint64_t i = 0; i < 11; ++i) {
+      const absl::Cord* found = cache.Find(i);
+      ASSERT_EQ(found == nullptr ? "" : std::string(*found),
+                (held >> i & 1) != 0 ? std::to_string(i) : "")
+          << held;
+    }
+  }
+}
+
 }  // namespace
 }  // namespace rasputin::consensus::log

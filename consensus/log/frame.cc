@@ -3,6 +3,7 @@
 
 #include "consensus/log/frame.h"
 
+#include <endian.h>
 #include <glog/logging.h>
 #include <isa-l/crc.h>
 
@@ -18,23 +19,25 @@ constexpr char kMagic[] = "RASPULOG";
 constexpr size_t kMagicBytes = 8;
 
 void Put32(uint32_t value, char* out) {
-  for (int i = 0; i < 4; ++i) out[i] = static_cast<char>(value >> (8 * i));
+  value = htole32(value);
+  std::memcpy(out, &value, sizeof(value));
 }
 
 void Put64(uint64_t value, char* out) {
-  for (int i = 0; i < 8; ++i) out[i] = static_cast<char>(value >> (8 * i));
+  value = htole64(value);
+  std::memcpy(out, &value, sizeof(value));
 }
 
 uint32_t Get32(const char* in) {
   uint32_t value = 0;
-  for (int i = 0; i < 4; ++i) value |= uint32_t{static_cast<uint8_t>(in[i])} << (8 * i);
-  return value;
+  std::memcpy(&value, in, sizeof(value));
+  return le32toh(value);
 }
 
 uint64_t Get64(const char* in) {
   uint64_t value = 0;
-  for (int i = 0; i < 8; ++i) value |= uint64_t{static_cast<uint8_t>(in[i])} << (8 * i);
-  return value;
+  std::memcpy(&value, in, sizeof(value));
+  return le64toh(value);
 }
 
 uint32_t SegmentHeaderCrc(const char* bytes) {
@@ -48,16 +51,9 @@ uint32_t FrameHeaderCrc(uint64_t segment, uint64_t offset, const char* bytes) {
   return Crc32c(Crc32c(0, {place, sizeof(place)}), {bytes + 4, kFrameHeaderBytes - 4});
 }
 
-// Makes room for `more` bytes without giving up geometric growth.
-void Reserve(size_t more, std::string* out) {
-  const size_t needed = out->size() + more;
-  if (needed > out->capacity()) out->reserve(needed > 2 * out->capacity() ? needed * 2 : needed);
-}
-
 // Appends the header of a record, its crc still missing; returns where the record begins.
 size_t BeginRecord(RecordType type, uint64_t id, uint64_t sequence, uint32_t payload_bytes,
                    std::string* out) {
-  Reserve(kRecordHeaderBytes + payload_bytes, out);
   const size_t begin = out->size();
   char header[kRecordHeaderBytes] = {};
   Put32(payload_bytes, header + 4);
@@ -77,6 +73,20 @@ void Append64(uint64_t value, std::string* out) {
   char bytes[8];
   Put64(value, bytes);
   out->append(bytes, sizeof(bytes));
+}
+
+// Appends what precedes the payload of an entry, and returns where the record begins.
+size_t BeginEntryRecord(RangeId range, uint64_t sequence, const Entry& entry, std::string* out) {
+  const size_t payload = kEntryHeaderBytes + entry.payload.size();
+  CHECK_LT(payload, size_t{1} << 30);
+  const size_t begin =
+      BeginRecord(RecordType::kEntry, range.value(), sequence, static_cast<uint32_t>(payload), out);
+  char header[kEntryHeaderBytes];
+  Put64(entry.term.value(), header);
+  Put64(entry.index.value(), header + 8);
+  header[16] = static_cast<char>(entry.type);
+  out->append(header, sizeof(header));
+  return begin;
 }
 
 }  // namespace
@@ -150,15 +160,16 @@ bool DecodeFrameHeader(absl::string_view bytes, uint64_t segment, uint64_t offse
 }
 
 void AppendEntryRecord(RangeId range, uint64_t sequence, const Entry& entry, std::string* out) {
-  const size_t payload = kEntryHeaderBytes + entry.payload.size();
-  CHECK_LT(payload, size_t{1} << 30);
-  const size_t begin =
-      BeginRecord(RecordType::kEntry, range.value(), sequence, static_cast<uint32_t>(payload), out);
-  Append64(entry.term.value(), out);
-  Append64(entry.index.value(), out);
-  out->push_back(static_cast<char>(entry.type));
+  const size_t begin = BeginEntryRecord(range, sequence, entry, out);
   for (absl::string_view chunk : entry.payload.Chunks()) out->append(chunk.data(), chunk.size());
   EndRecord(begin, out);
+}
+
+void AppendEntryRecordHead(RangeId range, uint64_t sequence, const Entry& entry, std::string* out) {
+  const size_t begin = BeginEntryRecord(range, sequence, entry, out);
+  uint32_t crc = Crc32c(0, absl::string_view(*out).substr(begin + 4));
+  for (absl::string_view chunk : entry.payload.Chunks()) crc = Crc32c(crc, chunk);
+  Put32(crc, &(*out)[begin]);
 }
 
 void AppendHardStateRecord(RangeId range, uint64_t sequence, const HardState& state,

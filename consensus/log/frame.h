@@ -105,6 +105,8 @@ inline constexpr uint32_t kDiskProbeRecordBytes = kRecordHeaderBytes;
 
 // Each appends one record to `out`. The payload of an entry is copied once, from the cord.
 void AppendEntryRecord(RangeId range, uint64_t sequence, const Entry& entry, std::string* out);
+// Appends the record of an entry up to its payload, which must follow it in the file.
+void AppendEntryRecordHead(RangeId range, uint64_t sequence, const Entry& entry, std::string* out);
 void AppendHardStateRecord(RangeId range, uint64_t sequence, const HardState& state,
                            std::string* out);
 void AppendLogStartRecord(RangeId range, uint64_t sequence, const LogStartRecord& start,

@@ -6,6 +6,7 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <deque>
 #include <optional>
 #include <string>
 #include <utility>
@@ -33,7 +34,7 @@ struct GatheredRange {
   RecordRef log_start_ref;
   LogStartRecord log_start;
   uint64_t removed = 0;  // Records with a lower sequence are void.
-  std::vector<GatheredEntry> entries;
+  std::deque<GatheredEntry> entries;
 };
 
 // Later copies of a record have the same sequence and replace earlier ones.
@@ -136,14 +137,20 @@ absl::Status Gatherer::FinishRange(RangeId id, GatheredRange* range, LogIndex* i
   const LogPosition start = range->log_start.start;
   const uint64_t floor = std::max(removed, range->log_start.floor);
   auto& gathered = range->entries;
-  std::stable_sort(gathered.begin(), gathered.end(), [](const auto& a, const auto& b) {
+  const auto earlier = [](const auto& a, const auto& b) {
     return a.entry.sequence < b.entry.sequence;
-  });
+  };
+  // They are in order unless the cleaner has copied some.
+  if (!std::is_sorted(gathered.begin(), gathered.end(), earlier)) {
+    std::stable_sort(gathered.begin(), gathered.end(), earlier);
+  }
   // An entry makes those with a lower sequence at and behind its index void, even if it is itself
   // before the start by now. Gaps may be seen on the way (a void entry's segment may be gone
   // already), not in the end.
   std::vector<EntryRef> entries;
   std::vector<Index> indexes;
+  entries.reserve(gathered.size());
+  indexes.reserve(gathered.size());
   for (const auto& [entry_index, entry] : gathered) {
     if (entry.sequence < floor) continue;
     while (!indexes.empty() && indexes.back() >= entry_index) {
@@ -221,6 +228,7 @@ class Scanner {
   SegmentDirectory* const directory_;
   RecoveryResult* const result_;
   std::vector<uint64_t> segments_;
+  std::string bytes_;         // Holds the segment being scanned, and is reused for the next.
   uint64_t begun_bytes_ = 0;  // Of the file of the last segment taken, when it was begun.
   std::string last_written_;  // By the last write to the last segment taken, up to its end.
 };
@@ -274,18 +282,17 @@ absl::StatusOr<std::optional<SegmentHeader>> Scanner::ReadHeader(uint64_t sequen
 
 absl::StatusOr<SegmentScan> Scanner::Scan(uint64_t sequence, std::optional<uint64_t> stated_end,
                                           SegmentFile* file, Gatherer* gatherer) {
-  std::string bytes;
-  absl::Status status = file->Read(0, file->Size(), &bytes);
+  absl::Status status = file->Read(0, file->Size(), &bytes_);
   if (!status.ok()) return status;
   auto add = [&](const RecordView& record, uint64_t offset) {
     return gatherer->Add(record, {static_cast<uint32_t>(sequence), static_cast<uint32_t>(offset)});
   };
-  absl::StatusOr<SegmentScan> scan = ScanSegment(bytes, options_.store, sequence, stated_end, add);
+  absl::StatusOr<SegmentScan> scan = ScanSegment(bytes_, options_.store, sequence, stated_end, add);
   if (absl::IsDataLoss(scan.status())) {
     return Corruption(sequence, 0, scan.status().message());
   }
   if (scan.ok() && scan->started && !stated_end.has_value()) {
-    last_written_ = bytes.substr(scan->last_write, scan->end - scan->last_write);
+    last_written_ = bytes_.substr(scan->last_write, scan->end - scan->last_write);
   }
   return scan;
 }
@@ -336,6 +343,7 @@ absl::Status Scanner::ScanAll(LogIndex* index, Gatherer* gatherer) {
       auto next = ReadHeader(sequence + 1, files[i + 1].get());
       if (!next.ok()) return next.status();
       if (next->has_value()) stated_end = (*next)->previous_end;
+      files[i + 1]->Prefetch();
     }
     absl::StatusOr<SegmentScan> scan = Scan(sequence, stated_end, files[i].get(), gatherer);
     if (!scan.ok()) return scan.status();

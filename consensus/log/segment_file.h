@@ -24,10 +24,18 @@ class SegmentFile {
   // Writes all of `data` at `offset`. RESOURCE_EXHAUSTED: no space left (nothing is promised about
   // the bytes written); any other error is fail-stop [H-18].
   virtual absl::Status Write(uint64_t offset, absl::string_view data) = 0;
+  // Writes `parts` one behind the other, as Write would write their concatenation.
+  virtual absl::Status WriteParts(uint64_t offset, const std::vector<absl::string_view>& parts) {
+    std::string data;
+    for (const absl::string_view part : parts) data.append(part.data(), part.size());
+    return Write(offset, data);
+  }
   // Makes all earlier writes durable (fdatasync). An error is fail-stop: never retried [H-18].
   virtual absl::Status Sync() = 0;
   // Reads exactly `length` bytes at `offset` or fails (OUT_OF_RANGE past the end of the file).
   virtual absl::Status Read(uint64_t offset, uint64_t length, std::string* out) const = 0;
+  // Says that the whole file will soon be read.
+  virtual void Prefetch() const {}
   virtual uint64_t Size() const = 0;
 };
 
@@ -43,6 +51,9 @@ class SegmentDirectory {
   // touch no metadata; durable with its name. RESOURCE_EXHAUSTED: no space.
   virtual absl::StatusOr<std::unique_ptr<SegmentFile>> Create(const std::string& name,
                                                               uint64_t size_bytes) = 0;
+  // Says that a Create of this size will probably follow, so that its work can begin in the
+  // background. This may take space, under a name that is not the log's. It cannot fail.
+  virtual void PrepareCreate(uint64_t /*size_bytes*/) {}
   // Atomic and durable (directory synced).
   virtual absl::Status Rename(const std::string& from, const std::string& to) = 0;
   virtual absl::Status Remove(const std::string& name) = 0;

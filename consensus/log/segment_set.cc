@@ -18,6 +18,11 @@ constexpr absl::string_view kSparePrefix = "spare-";
 constexpr size_t kDigits = 16;
 // Spares beyond the reserve that are kept for reuse before their space is given back to the disk.
 constexpr uint64_t kSparesKept = 4;
+// A busy log is given back many segments at once and needs them again within a second. A new file
+// would cost the disk a segment of zeros. The log counts as busy for some frames after a large one.
+constexpr uint64_t kSparesKeptBusy = 32;
+constexpr uint64_t kLargeFrameBytes = 64 << 10;
+constexpr uint64_t kBusyFrames = 64;
 
 bool ParseName(absl::string_view name, absl::string_view prefix, uint64_t* number) {
   if (!absl::StartsWith(name, prefix) || name.size() != prefix.size() + kDigits) return false;
@@ -56,14 +61,16 @@ absl::Status SegmentSet::Fail(const absl::Status& status) {
   return status;
 }
 
-absl::Status SegmentSet::WriteFrame(std::string* buffer, uint32_t records, uint64_t next_sequence,
+absl::Status SegmentSet::WriteFrame(FrameBuffer* buffer, uint32_t records, uint64_t next_sequence,
                                     Written* written) {
   if (!failed_.ok()) return failed_;
   CHECK_GT(buffer->size(), kBufferHeadBytes);
   FrameHeader frame;
   frame.body_bytes = static_cast<uint32_t>(buffer->size() - kBufferHeadBytes);
   CHECK_LE(buffer->size(), size_t{1} << 30);
-  frame.body_crc = Crc32c(0, absl::string_view(*buffer).substr(kBufferHeadBytes));
+  for (const absl::string_view part : buffer->Parts(kBufferHeadBytes)) {
+    frame.body_crc = Crc32c(frame.body_crc, part);
+  }
   frame.records = records;
   frame.next_sequence = next_sequence;
   frame.synced_segment = tail_.sequence;
@@ -72,8 +79,8 @@ absl::Status SegmentSet::WriteFrame(std::string* buffer, uint32_t records, uint6
   // Once the next file has its name, nothing more is written to this one: recovery relies on it.
   const bool fits =
       tail_.next == nullptr && tail_.file != nullptr && tail_.end + needed <= tail_.file->Size();
-  const size_t unpadded = buffer->size();
-  buffer->resize(kBufferHeadBytes + needed - kFrameHeaderBytes);
+  const size_t unpadded = buffer->flat()->size();
+  buffer->flat()->append(needed - kFrameHeaderBytes - frame.body_bytes, '\0');
   absl::Status status;
   if (fits) {
     status = WriteActive(buffer, frame);
@@ -83,41 +90,44 @@ absl::Status SegmentSet::WriteFrame(std::string* buffer, uint32_t records, uint6
     if (status.ok()) written->opened = tail_.file;
   }
   if (!status.ok()) {
-    buffer->resize(unpadded);  // For a second attempt.
+    buffer->flat()->resize(unpadded);  // For a second attempt.
     return Fail(status);
   }
+  if (needed >= kLargeFrameBytes) busy_until_sync_ = syncs_ + kBusyFrames;
+  PrepareNext();
   written->segment = tail_.sequence;
   written->body_offset = tail_.end - needed + kFrameHeaderBytes;
   return absl::OkStatus();
 }
 
-absl::Status SegmentSet::WriteActive(std::string* buffer, FrameHeader frame) {
+absl::Status SegmentSet::WriteActive(FrameBuffer* buffer, FrameHeader frame) {
   frame.previous_crc = tail_.chain;
-  EncodeFrameHeader(&frame, tail_.sequence, tail_.end, &(*buffer)[kSegmentHeaderBytes]);
-  const absl::string_view bytes = absl::string_view(*buffer).substr(kSegmentHeaderBytes);
-  absl::Status status = tail_.file->Write(tail_.end, bytes);
+  EncodeFrameHeader(&frame, tail_.sequence, tail_.end, &(*buffer->flat())[kSegmentHeaderBytes]);
+  const size_t bytes = buffer->size() - kSegmentHeaderBytes;
+  absl::Status status = tail_.file->WriteParts(tail_.end, buffer->Parts(kSegmentHeaderBytes));
   if (!status.ok()) return status;
   // Whatever a sync answers, even "no space": its pages may be gone. Never tried again [H-18].
   status = tail_.file->Sync();
   if (!status.ok()) return absl::InternalError(absl::StrCat("sync failed: ", status.message()));
   syncs_ += 1;
-  tail_.end += bytes.size();
+  tail_.end += bytes;
   tail_.chain = frame.crc;
-  bytes_written_ += bytes.size();
+  bytes_written_ += bytes;
   return absl::OkStatus();
 }
 
-absl::Status SegmentSet::WriteNext(std::string* buffer, FrameHeader frame) {
+absl::Status SegmentSet::WriteNext(FrameBuffer* buffer, FrameHeader frame) {
   SegmentHeader header;
   header.store = options_.store;
   header.sequence = tail_.sequence + 1;
   header.previous_end = static_cast<uint32_t>(tail_.end);
   // Before a frame that is larger makes it grow: a crash may keep the header of such a write alone.
   header.file_bytes = static_cast<uint32_t>(tail_.next->Size());
-  EncodeSegmentHeader(&header, &(*buffer)[0]);
+  EncodeSegmentHeader(&header, &(*buffer->flat())[0]);
   frame.previous_crc = header.crc;
-  EncodeFrameHeader(&frame, header.sequence, kSegmentHeaderBytes, &(*buffer)[kSegmentHeaderBytes]);
-  absl::Status status = tail_.next->Write(0, *buffer);
+  EncodeFrameHeader(&frame, header.sequence, kSegmentHeaderBytes,
+                    &(*buffer->flat())[kSegmentHeaderBytes]);
+  absl::Status status = tail_.next->WriteParts(0, buffer->Parts(0));
   if (!status.ok()) return status;
   status = tail_.next->Sync();
   if (!status.ok()) return absl::InternalError(absl::StrCat("sync failed: ", status.message()));
@@ -141,6 +151,14 @@ absl::Status SegmentSet::TakeSpare() {
   if (!file.ok()) return file.status();
   tail_.next = *std::move(file);
   return absl::OkStatus();
+}
+
+// Waiting for a quarter of the segment spares a store that is hardly used the extra file.
+void SegmentSet::PrepareNext() {
+  if (prepared_in_ == tail_.sequence || tail_.end < options_.segment_bytes / 4) return;
+  if (tail_.spares.size() > options_.reserve_segments || out_of_space()) return;
+  prepared_in_ = tail_.sequence;
+  directory_->PrepareCreate(options_.segment_bytes);
 }
 
 absl::Status SegmentSet::EnsureNext() {
@@ -192,7 +210,8 @@ absl::Status SegmentSet::Recycle(uint64_t sequence) {
 
 absl::Status SegmentSet::Maintain() {
   if (!failed_.ok()) return failed_;
-  if (tail_.spares.size() > options_.reserve_segments + kSparesKept) {
+  const uint64_t kept = syncs_ < busy_until_sync_ ? kSparesKeptBusy : kSparesKept;
+  if (tail_.spares.size() > options_.reserve_segments + kept) {
     absl::Status status = directory_->Remove(tail_.spares.back());
     if (!status.ok()) return Fail(status);
     tail_.spares.pop_back();

@@ -18,6 +18,7 @@
 #include "absl/strings/string_view.h"
 #include "consensus/core/types.h"
 #include "consensus/log/frame.h"
+#include "consensus/log/frame_buffer.h"
 #include "consensus/log/segment_file.h"
 
 namespace rasputin::consensus::log {
@@ -61,7 +62,7 @@ class SegmentSet {
   // head and pads the buffer. A frame larger than a segment makes its segment grow.
   // RESOURCE_EXHAUSTED: nothing was promised, the same call may be made again later. Any other
   // error: every later call fails [H-18].
-  absl::Status WriteFrame(std::string* buffer, uint32_t records, uint64_t next_sequence,
+  absl::Status WriteFrame(FrameBuffer* buffer, uint32_t records, uint64_t next_sequence,
                           Written* written);
 
   // Gives back a segment in which nothing is current any more; the oldest one first, always.
@@ -84,10 +85,11 @@ class SegmentSet {
  private:
   absl::Status Fail(const absl::Status& status);
   absl::Status EnsureNext();  // Makes tail_.next a file.
+  void PrepareNext();
   absl::Status TakeSpare();
   absl::Status AddSpare();
-  absl::Status WriteActive(std::string* buffer, FrameHeader frame);
-  absl::Status WriteNext(std::string* buffer, FrameHeader frame);
+  absl::Status WriteActive(FrameBuffer* buffer, FrameHeader frame);
+  absl::Status WriteNext(FrameBuffer* buffer, FrameHeader frame);
 
   const Options options_;
   SegmentDirectory* const directory_;
@@ -95,6 +97,8 @@ class SegmentSet {
   absl::Status failed_;
   std::atomic<bool> out_of_space_{false};
   uint64_t syncs_ = 0;
+  uint64_t busy_until_sync_ = 0;  // More spares are kept until `syncs_` reaches this.
+  uint64_t prepared_in_ = 0;      // The last file was prepared while this segment was active.
   uint64_t bytes_written_ = 0;
 };
 

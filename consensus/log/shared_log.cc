@@ -1,8 +1,8 @@
 // The queue in front of the segments, and what connects index, cache, cleaner and files.
 //
 // Two domains: what the mutex guards (queue, index, cache, file handles), and the writer's own
-// (segments_, cleaner_), touched only by the one job under way. A record is encoded, and its
-// payload copied, when it is queued; a job is the buffer it was encoded into.
+// (segments_, cleaner_), touched only by the one job under way. A record is encoded
+// when it is queued; a job is the buffer it was encoded into.
 
 #include "consensus/log/shared_log.h"
 
@@ -17,6 +17,7 @@
 #include "consensus/log/cleaner.h"
 #include "consensus/log/entry_cache.h"
 #include "consensus/log/frame.h"
+#include "consensus/log/frame_buffer.h"
 #include "consensus/log/log_index.h"
 #include "consensus/log/recovery.h"
 #include "consensus/log/segment_set.h"
@@ -24,6 +25,8 @@
 namespace rasputin::consensus::log {
 namespace {
 
+// Larger payloads are written from where they are.
+constexpr uint64_t kCopiedPayloadBytesMax = 4 << 10;
 // Buffers up to this size are kept for the next job.
 constexpr size_t kKeptBufferBytes = 2 << 20;
 // A write of n bytes pays for reading this many times n of the oldest segment, and a step begins
@@ -36,6 +39,8 @@ constexpr uint64_t kRecordBytesMax = 512 << 20;
 // Adjacent entries on disk are read together up to this span.
 constexpr uint64_t kReadSpanBytes = 1 << 20;
 constexpr uint64_t kReadGapBytes = 4 << 10;
+// A read makes room for at most so many entries in advance; its limit of bytes may end it sooner.
+constexpr uint64_t kReservedEntries = 256;
 
 uint64_t ReserveSegments(const LogOptions& options) {
   if (options.reserve_bytes == 0) return 0;
@@ -45,7 +50,7 @@ uint64_t ReserveSegments(const LogOptions& options) {
 
 // Records encoded one behind the other, with room for the headers before them.
 struct Chunk {
-  std::string bytes;
+  FrameBuffer bytes;
   std::vector<RecordKey> keys;
   uint64_t next_sequence = 0;  // Above all of the chunk's own records.
   Lsn last;                    // Everything up to here is in this chunk or an earlier one.
@@ -83,6 +88,10 @@ class SharedLog::Impl {
   Index KeepingBytes(RangeId range, Index last, uint64_t bytes) const;
 
   bool HasPending() const;
+  bool IsWriting() const {
+    std::lock_guard<std::mutex> lock(mutex_);
+    return in_flight_;
+  }
   std::unique_ptr<WriteJob::Body> TakeWrite();
   absl::Status Execute(WriteJob::Body* job);
   Lsn FinishWrite(std::unique_ptr<WriteJob::Body> job);
@@ -193,9 +202,9 @@ std::string* SharedLog::Impl::Room(uint64_t record_bytes) {
       queue_.push_back(std::move(free_chunks_.back()));
       free_chunks_.pop_back();
     }
-    queue_.back().bytes.resize(kBufferHeadBytes);
+    queue_.back().bytes.flat()->resize(kBufferHeadBytes);
   }
-  return &queue_.back().bytes;
+  return queue_.back().bytes.flat();
 }
 
 // Notes the record that was just encoded at the end of the newest chunk.
@@ -258,7 +267,12 @@ void SharedLog::Impl::AppendRange(const RangeAppend& append) {
     const uint32_t size = EntryRecordBytes(static_cast<uint32_t>(payload));
     index_.AppendEntry(range, entry.index,
                        {entry.term, sequence, Place(), static_cast<uint32_t>(payload), entry.type});
-    AppendEntryRecord(range, sequence, entry, bytes);
+    if (payload <= kCopiedPayloadBytesMax) {
+      AppendEntryRecord(range, sequence, entry, bytes);
+    } else {
+      AppendEntryRecordHead(range, sequence, entry, bytes);
+      queue_.back().bytes.AppendReference(entry.payload);
+    }
     Encoded(RecordType::kEntry, range.value(), sequence, size, entry.index);
     cache_.Add(sequence, entry.payload);
   }
@@ -389,14 +403,18 @@ absl::Status SharedLog::Impl::Clean(WriteJob::Body* job) {
     std::lock_guard<std::mutex> lock(mutex_);
     limits.scan_bytes = std::min<uint64_t>(scan_paid_, 4 * kScanStepBytes);
   }
-  limits.buffer_bytes = kBufferHeadBytes + segments_->BodyBytesMax();
+  // The cleaner sees only the copied bytes of the buffer, and appends behind all references.
+  const uint64_t referenced = job->chunk.bytes.referenced_bytes();
+  const uint64_t room = kBufferHeadBytes + segments_->BodyBytesMax();
+  limits.buffer_bytes = room - std::min(room, referenced);
   const uint64_t before = cleaner_.bytes_scanned();
   auto is_current = [this](const RecordKey& key, const Place& place) {
     std::lock_guard<std::mutex> lock(mutex_);
     return index_.IsCurrent(key, place);
   };
   absl::Status status = cleaner_.Step(job->clean_segment, *job->clean_file, limits, is_current,
-                                      &job->chunk.bytes, &job->copied);
+                                      job->chunk.bytes.flat(), &job->copied);
+  for (CopiedRecord& copy : job->copied) copy.key.offset += static_cast<uint32_t>(referenced);
   job->clean_file = nullptr;
   std::lock_guard<std::mutex> lock(mutex_);
   scan_paid_ -= std::min(scan_paid_, cleaner_.bytes_scanned() - before);
@@ -447,8 +465,8 @@ Lsn SharedLog::Impl::FinishWrite(std::unique_ptr<WriteJob::Body> job) {
   durable_ = std::max(durable_, job->chunk.last);
   stats_.syncs = segments_->syncs();
   stats_.bytes_written = segments_->bytes_written();
-  if (free_chunks_.size() < 2 && job->chunk.bytes.capacity() <= kKeptBufferBytes) {
-    job->chunk.bytes.clear();
+  if (free_chunks_.size() < 2 && job->chunk.bytes.flat()->capacity() <= kKeptBufferBytes) {
+    job->chunk.bytes.Clear();
     job->chunk.keys.clear();
     job->chunk.last = Lsn();
     job->chunk.urgent = false;
@@ -475,6 +493,7 @@ absl::StatusOr<std::vector<Entry>> SharedLog::Impl::ReadEntries(RangeId range, I
           absl::StrCat("entry ", first.value(), " of range ", range.value(), " is not in the log"));
     }
     last = std::min(last, known->last_index());
+    if (first < last) entries.reserve(std::min(last.value() - first.value() + 1, kReservedEntries));
     uint64_t bytes = 0;
     for (Index at = first; at <= last; at = at.Next()) {
       const EntryRef& ref = known->At(at);
@@ -584,6 +603,7 @@ Lsn SharedLog::AppendLeases(const std::vector<lease::PairState>& pairs, Epoch co
 }
 Lsn SharedLog::AppendDiskProbe() { return impl_->AppendDiskProbe(); }
 bool SharedLog::HasPending() const { return impl_->HasPending(); }
+bool SharedLog::IsWriting() const { return impl_->IsWriting(); }
 
 std::unique_ptr<WriteJob> SharedLog::TakeWrite() {
   std::unique_ptr<WriteJob::Body> body = impl_->TakeWrite();

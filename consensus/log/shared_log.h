@@ -105,6 +105,8 @@ class SharedLog {
 
   // Something is queued that wants to be written (a mere Cut does not).
   bool HasPending() const;
+  // Returns whether a job was taken and is not finished yet.
+  bool IsWriting() const;
   // Everything queued, up to write_bytes_max; nothing if a job is under way or nothing is queued.
   std::unique_ptr<WriteJob> TakeWrite();
   // Writes and syncs. Called without locks, by the log writer. RESOURCE_EXHAUSTED: the disk is full

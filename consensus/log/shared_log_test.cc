@@ -616,5 +616,42 @@ TEST_F(SharedLogTest, ManyThreadsMayAppendAndReadWhileOneWrites) {
   EXPECT_EQ(recovered_.ranges[RangeId(3)].last.index, Index(kEntries));
 }
 
+TEST_F(SharedLogTest, CopiesOfTheCleanerAreFoundBehindReferencedPayloads) {
+  ASSERT_TRUE(Open().ok());
+  log_->Append({Entries(1, 1, 1)});
+  const auto read = [this](uint64_t range, uint64_t index) {
+    return log_->ReadEntries(RangeId(range), Index(index), Index(index), 1).value()[0].payload;
+  };
+  for (uint64_t i = 1; i <= 40; ++i) {
+    log_->Append({Entries(2, i, 1, 1, 5000 + i), State(2, 1)});
+    WriteAll();
+    ASSERT_EQ(read(2, i), Payload(2, i, 5000 + i));
+    ASSERT_EQ(read(1, 1), Payload(1, 1));
+    log_->Cut(RangeId(2), Index(i - 1));
+  }
+  EXPECT_GT(log_->stats().bytes_copied, 0u);
+  ASSERT_TRUE(Reopen().ok());
+  EXPECT_EQ(read(2, 40), Payload(2, 40, 5040));
+  EXPECT_EQ(read(1, 1), Payload(1, 1));
+}
+
+TEST_F(SharedLogTest, KeepsMoreSparesOnlyWhileFramesAreLarge) {
+  options_.segment_bytes = 128 << 10;
+  options_.reserve_bytes = 0;
+  ASSERT_TRUE(Open().ok());
+  log_->Append({Entries(1, 1, 12, 1, 100 << 10)});
+  WriteAll();
+  log_->Cut(RangeId(1), Index(12));
+  const auto spares_after = [this](int probes) {
+    for (int i = 0; i < probes; ++i) {
+      log_->AppendDiskProbe();
+      WriteAll();
+    }
+    return static_cast<int>(Names().size()) - Segments();
+  };
+  EXPECT_EQ(spares_after(40), 11);
+  EXPECT_EQ(spares_after(40), 4);
+}
+
 }  // namespace
 }  // namespace rasputin::consensus::log

@@ -8,16 +8,19 @@
 #include <glog/logging.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
+#include <climits>
 #include <cstring>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "server/disk/blank_file.h"
 
 namespace rasputin::server {
 namespace {
@@ -28,6 +31,7 @@ constexpr absl::string_view kUnfinished = ".unfinished";
 constexpr mode_t kFileMode = 0600;
 constexpr mode_t kFolderMode = 0700;
 constexpr size_t kZerosAtOnce = 1 << 20;
+constexpr off_t kPrefetchedAtOnce = 1 << 20;
 
 absl::Status ErrnoStatus(int error, const std::string& what) {
   const std::string message = absl::StrCat(what, ": ", std::strerror(error));
@@ -85,6 +89,31 @@ class PosixFile final : public SegmentFile {
     return status;
   }
 
+  absl::Status WriteParts(uint64_t offset, const std::vector<absl::string_view>& parts) override {
+    if (parts.size() == 1) return Write(offset, parts.front());
+    std::vector<iovec> vectors;
+    for (const absl::string_view part : parts) {
+      vectors.push_back({const_cast<char*>(part.data()), part.size()});
+    }
+    for (size_t first = 0; first < parts.size(); first += IOV_MAX) {
+      const size_t count = std::min<size_t>(IOV_MAX, parts.size() - first);
+      const ssize_t written = Retry([&] {
+        return pwritev(descriptor_, &vectors[first], static_cast<int>(count),
+                       static_cast<off_t>(offset));
+      });
+      if (written < 0) return ErrnoStatus(errno, absl::StrCat("write ", path_));
+      // Write adds what a short write has left out, and notes the size of the file.
+      const uint64_t reached = offset + static_cast<uint64_t>(written);
+      for (size_t i = first; i < first + count; ++i) {
+        const uint64_t from = std::clamp<uint64_t>(reached, offset, offset + parts[i].size());
+        absl::Status status = Write(from, parts[i].substr(from - offset));
+        if (!status.ok()) return status;
+        offset += parts[i].size();
+      }
+    }
+    return absl::OkStatus();
+  }
+
   absl::Status Sync() override {
     if (Retry([&] { return fdatasync(descriptor_); }) == 0) return absl::OkStatus();
     // Also "no space" is a failed sync here: what was written is in doubt.
@@ -106,6 +135,13 @@ class PosixFile final : public SegmentFile {
       done += static_cast<uint64_t>(got);
     }
     return absl::OkStatus();
+  }
+
+  // The kernel limits how much it reads for one piece of advice.
+  void Prefetch() const override {
+    for (off_t at = 0; at < static_cast<off_t>(Size()); at += kPrefetchedAtOnce) {
+      posix_fadvise(descriptor_, at, kPrefetchedAtOnce, POSIX_FADV_WILLNEED);
+    }
   }
 
   uint64_t Size() const override { return size_.load(); }
@@ -136,7 +172,10 @@ void CheckName(const std::string& name) {
 PosixDirectory::PosixDirectory(std::string path, int descriptor)
     : path_(std::move(path)), descriptor_(descriptor) {}
 
-PosixDirectory::~PosixDirectory() { close(descriptor_); }
+PosixDirectory::~PosixDirectory() {
+  blank_.reset();
+  close(descriptor_);
+}
 
 absl::StatusOr<std::unique_ptr<PosixDirectory>> PosixDirectory::At(const std::string& path) {
   bool created = false;
@@ -254,8 +293,17 @@ absl::StatusOr<std::unique_ptr<SegmentFile>> PosixDirectory::Create(const std::s
   if (faccessat(descriptor_, name.c_str(), F_OK, 0) == 0) {
     return ErrnoStatus(EEXIST, absl::StrCat("create ", path_, "/", name));
   }
-  if (absl::Status status = WriteNew(name, "", size_bytes); !status.ok()) return status;
+  const bool prepared =
+      blank_ != nullptr && blank_->size_bytes() == size_bytes && blank_->FinishAs(name);
+  blank_.reset();
+  const absl::Status status = prepared ? SyncNames() : WriteNew(name, "", size_bytes);
+  if (!status.ok()) return status;
   return Open(name);
+}
+
+void PosixDirectory::PrepareCreate(uint64_t size_bytes) {
+  if (blank_ != nullptr) return;
+  blank_ = std::make_unique<BlankFile>(descriptor_, absl::StrCat("spare", kUnfinished), size_bytes);
 }
 
 absl::Status PosixDirectory::Rename(const std::string& from, const std::string& to) {

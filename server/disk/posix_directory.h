@@ -1,8 +1,8 @@
 // The log directory of a real store: files in one folder, by pwrite, fdatasync and rename.
 //
 // Implements the port of the shared log (consensus/log/segment_file.h). Not responsible for keeping
-// a second process out of the folder. Thread-safe: no state but the folder; a file's Write and Sync
-// are called by one thread at a time.
+// a second process out of the folder. Thread-safe, but one thread at a time calls Create,
+// PrepareCreate, and a file's Write and Sync.
 
 #ifndef RASPUTIN_SERVER_DISK_POSIX_DIRECTORY_H_
 #define RASPUTIN_SERVER_DISK_POSIX_DIRECTORY_H_
@@ -17,6 +17,8 @@
 #include "consensus/log/segment_file.h"
 
 namespace rasputin::server {
+
+class BlankFile;
 
 class PosixDirectory final : public consensus::log::SegmentDirectory {
  public:
@@ -34,6 +36,7 @@ class PosixDirectory final : public consensus::log::SegmentDirectory {
   // that is not there, also by a quota, which FreeBytes knows nothing of, is refused at once.
   absl::StatusOr<std::unique_ptr<consensus::log::SegmentFile>> Create(const std::string& name,
                                                                       uint64_t size_bytes) override;
+  void PrepareCreate(uint64_t size_bytes) override;
   absl::Status Rename(const std::string& from, const std::string& to) override;
   absl::Status Remove(const std::string& name) override;
   absl::Status ReplaceFile(const std::string& name, absl::string_view content) override;
@@ -48,7 +51,8 @@ class PosixDirectory final : public consensus::log::SegmentDirectory {
   absl::Status WriteNew(const std::string& name, absl::string_view content, uint64_t zeros);
 
   const std::string path_;
-  const int descriptor_;  // Of the folder.
+  const int descriptor_;              // Of the folder.
+  std::unique_ptr<BlankFile> blank_;  // Is kept for the next Create, or null.
 };
 
 }  // namespace rasputin::server

@@ -6,12 +6,15 @@
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cerrno>
 #include <cstdlib>
 #include <fstream>
 #include <string>
+#include <vector>
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
@@ -20,6 +23,9 @@
 namespace {
 
 int folders_synced = 0;
+std::atomic<int> file_syncs{0};
+std::atomic<bool> fail_next_sync{false};
+bool write_short = false;
 int fallocate_error = 0;  // 0: the system's own answer.
 
 }  // namespace
@@ -27,8 +33,18 @@ int fallocate_error = 0;  // 0: the system's own answer.
 // In place of libc's, so that the test sees what the system is asked for.
 extern "C" int fsync(int descriptor) {
   struct stat about;
-  if (fstat(descriptor, &about) == 0 && S_ISDIR(about.st_mode)) ++folders_synced;
+  if (fstat(descriptor, &about) == 0 && S_ISDIR(about.st_mode)) {
+    ++folders_synced;
+  } else {
+    ++file_syncs;
+  }
+  errno = EIO;
+  if (fail_next_sync.exchange(false)) return -1;
   return static_cast<int>(syscall(SYS_fsync, descriptor));
+}
+extern "C" ssize_t pwritev(int descriptor, const iovec* parts, int count, off_t offset) {
+  if (write_short) return pwrite(descriptor, parts->iov_base, parts->iov_len / 2, offset);
+  return syscall(SYS_pwritev, descriptor, parts, count, offset, 0);
 }
 extern "C" int fallocate(int descriptor, int mode, off_t offset, off_t length) {
   errno = fallocate_error;
@@ -167,6 +183,47 @@ TEST_F(PosixDirectoryTest, ASharedLogIsFoundAgain) {
       (*log)->FinishWrite(std::move(job));
     }
   }
+}
+
+TEST_F(PosixDirectoryTest, WritesMorePartsThanOneCallTakesAlsoIfCallsFallShort) {
+  auto directory = At();
+  std::string text;
+  for (int i = 1000; i < 3500; ++i) absl::StrAppend(&text, i);
+  std::vector<absl::string_view> parts;
+  for (size_t at = 0; at < text.size(); at += 4) parts.emplace_back(&text[at], 4);
+  for (const bool falls_short : {true, false}) {
+    write_short = falls_short;
+    const auto file = directory->Create(falls_short ? "short" : "whole", 3).value();
+    ASSERT_TRUE(file->WriteParts(3, parts).ok());
+    std::string read;
+    ASSERT_TRUE(file->Read(3, file->Size() - 3, &read).ok());
+    EXPECT_EQ(read, text);
+  }
+}
+
+TEST_F(PosixDirectoryTest, APreparedFileIsUsedUnlessItsSyncFailed) {
+  constexpr size_t kBytes = (1 << 20) + 5;
+  auto directory = At();
+  for (const bool fails : {false, true}) {
+    file_syncs = folders_synced = 0;
+    fail_next_sync = fails;
+    directory->PrepareCreate(kBytes);
+    ASSERT_TRUE(directory->Create("segment", kBytes).ok());
+    EXPECT_EQ(file_syncs.load(), fails ? 2 : 1);
+    EXPECT_EQ(folders_synced, 1);
+    EXPECT_EQ(directory->ReadFile("segment").value(), std::string(kBytes, '\0'));
+    EXPECT_EQ(directory->List().value(), std::vector<std::string>{"segment"});
+    ASSERT_TRUE(directory->Remove("segment").ok());
+  }
+}
+
+TEST_F(PosixDirectoryTest, APreparedFileThatIsNotWantedIsRemoved) {
+  auto directory = At();
+  directory->PrepareCreate(1 << 20);
+  EXPECT_EQ(directory->Create("small", 10).value()->Size(), 10u);
+  directory->PrepareCreate(1 << 20);
+  directory.reset();
+  EXPECT_NE(access((path_ + "/spare.unfinished").c_str(), F_OK), 0);
 }
 
 }  // namespace
