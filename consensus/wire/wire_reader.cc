@@ -16,22 +16,10 @@ constexpr uint32_t kVarint = 0;
 constexpr uint32_t kFixed64 = 1;
 constexpr uint32_t kLengthDelimited = 2;
 constexpr uint32_t kFixed32 = 5;
-// Of tags and lengths, as in the generated parser.
-constexpr int kShortVarintBytesMax = 5;
 
 }  // namespace
 
-WireReader::Field WireReader::ReadField() {
-  const uint64_t tag = ReadVarint(kShortVarintBytesMax);
-  // Field numbers have 29 bits and start at 1.
-  if (!ok_ || tag > UINT32_MAX || (tag >> 3) == 0) {
-    Fail();
-    return {};
-  }
-  return {static_cast<uint32_t>(tag >> 3), static_cast<uint32_t>(tag & 7)};
-}
-
-uint64_t WireReader::ReadVarint(int bytes_max) {
+uint64_t WireReader::ReadAnyVarint(int bytes_max) {
   uint64_t value = 0;
   for (int shift = 0; shift < 7 * bytes_max; shift += 7) {
     const uint8_t byte = ReadByte();

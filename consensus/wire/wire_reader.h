@@ -36,9 +36,23 @@ class WireReader {
     uint32_t number = 0;  // 0: failed.
     uint32_t type = 0;
   };
-  Field ReadField();
+  Field ReadField() {
+    const uint64_t tag = ReadVarint(kShortVarintBytesMax);
+    // Field numbers have 29 bits and start at 1.
+    if (!ok_ || tag > UINT32_MAX || (tag >> 3) == 0) {
+      Fail();
+      return {};
+    }
+    return {static_cast<uint32_t>(tag >> 3), static_cast<uint32_t>(tag & 7)};
+  }
   // Of at most so many bytes.
-  uint64_t ReadVarint(int bytes_max = 10);
+  uint64_t ReadVarint(int bytes_max = 10) {
+    if (AtEnd() || chunk_used_ == chunk_.size() || (chunk_[chunk_used_] & 0x80) != 0) {
+      return ReadAnyVarint(bytes_max);
+    }
+    ++position_;
+    return static_cast<uint8_t>(chunk_[chunk_used_++]);
+  }
   absl::Cord ReadBytes();
   std::string ReadString();
   // Passes over the value of a field.
@@ -59,6 +73,10 @@ class WireReader {
   }
 
  private:
+  // Of tags and lengths, as in the generated parser.
+  static constexpr int kShortVarintBytesMax = 5;
+
+  uint64_t ReadAnyVarint(int bytes_max);
   // The length of what follows, which lies within the current message; 0 if failed.
   size_t ReadLength();
   uint8_t ReadByte();

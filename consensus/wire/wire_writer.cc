@@ -4,6 +4,8 @@
 
 #include "consensus/wire/wire_writer.h"
 
+#include <algorithm>
+#include <cstring>
 #include <utility>
 
 namespace rasputin::consensus::wire {
@@ -13,7 +15,7 @@ void WireWriter::Bytes(uint32_t field, const absl::Cord& value) {
   PutVarint(WireTag(field, kWireBytes));
   PutVarint(value.size());
   if (value.size() <= copied_bytes_max_) {
-    for (absl::string_view chunk : value.Chunks()) flat_.append(chunk.data(), chunk.size());
+    for (absl::string_view chunk : value.Chunks()) PutRaw(chunk);
     return;
   }
   Flush();
@@ -24,7 +26,7 @@ void WireWriter::Bytes(uint32_t field, absl::string_view value) {
   if (value.empty()) return;
   PutVarint(WireTag(field, kWireBytes));
   PutVarint(value.size());
-  flat_.append(value.data(), value.size());
+  PutRaw(value);
 }
 
 absl::Cord WireWriter::Finish() {
@@ -32,20 +34,25 @@ absl::Cord WireWriter::Finish() {
   return std::exchange(cord_, absl::Cord());
 }
 
-void WireWriter::PutVarint(uint64_t value) {
-  for (; value >= 0x80; value >>= 7) flat_.push_back(static_cast<char>(value | 0x80));
-  flat_.push_back(static_cast<char>(value));
+void WireWriter::Grow(size_t bytes) {
+  flat_.resize(std::max({used_ + bytes, 2 * flat_.size(), copied_bytes_max_}));
+}
+
+void WireWriter::PutRaw(absl::string_view bytes) {
+  std::memcpy(Room(bytes.size()), bytes.data(), bytes.size());
+  used_ += bytes.size();
 }
 
 void WireWriter::Flush() {
-  if (flat_.empty()) return;
+  if (used_ == 0) return;
   // A copy for a few bytes; a long run of small messages is handed over as it is.
-  if (flat_.size() <= copied_bytes_max_) {
-    cord_.Append(absl::string_view(flat_));
-    flat_.clear();
+  if (used_ <= copied_bytes_max_) {
+    cord_.Append(absl::string_view(flat_.data(), used_));
   } else {
+    flat_.resize(used_);
     cord_.Append(std::exchange(flat_, std::string()));
   }
+  used_ = 0;
 }
 
 }  // namespace rasputin::consensus::wire

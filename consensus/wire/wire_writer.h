@@ -27,9 +27,7 @@ constexpr uint32_t WireTag(uint32_t field, WireType type) { return field << 3 | 
 
 // Bytes of a varint: one for each seven bits, at least one.
 constexpr size_t VarintBytes(uint64_t value) {
-  size_t bytes = 1;
-  for (; value >= 0x80; value >>= 7) ++bytes;
-  return bytes;
+  return static_cast<size_t>(63 - __builtin_clzll(value | 1)) / 7 + 1;
 }
 
 class WireCounter {
@@ -82,11 +80,25 @@ class WireWriter {
   absl::Cord Finish();
 
  private:
-  void PutVarint(uint64_t value);
+  // Returns where the next `bytes` may be written.
+  char* Room(size_t bytes) {
+    if (flat_.size() - used_ < bytes) Grow(bytes);
+    return &flat_[used_];
+  }
+  void Grow(size_t bytes);
+  void PutVarint(uint64_t value) {
+    char* const begin = Room(VarintBytes(UINT64_MAX));
+    char* out = begin;
+    for (; value >= 0x80; value >>= 7) *out++ = static_cast<char>(value | 0x80);
+    *out++ = static_cast<char>(value);
+    used_ += static_cast<size_t>(out - begin);
+  }
+  void PutRaw(absl::string_view bytes);
   void Flush();
 
   const size_t copied_bytes_max_;
-  std::string flat_;  // What follows `cord_`.
+  std::string flat_;  // Its first `used_` bytes follow `cord_`.
+  size_t used_ = 0;
   absl::Cord cord_;
 };
 

@@ -69,7 +69,8 @@ std::unique_ptr<ReplicateLink> PeerLinks::MakeLink(StoreId store, const std::str
   consensus::wire::Hello hello = HelloTo(store);
   hello.peer_address = own_address_;
   auto link = std::make_unique<ReplicateLink>(
-      hello, *dropped_, [shard = shard_, store](const std::vector<uint64_t>& not_sent) {
+      hello, *dropped_, ReplicateLink::Sent(registry_),
+      [shard = shard_, store](const std::vector<uint64_t>& not_sent) {
         shard->OnPeerBroken(store, not_sent);
       });
   link->SetStream(OutboundStream::Make(address, kReplicatePath, queue_, link.get()));

@@ -16,11 +16,12 @@ namespace {
 
 // Moves elements out of `queue` until `bytes` reaches `bytes_max`.
 template <typename T>
-std::vector<T> Take(std::deque<T>* queue, size_t bytes_max, size_t* bytes) {
+std::vector<T> Take(std::deque<std::pair<T, size_t>>* queue, size_t bytes_max, size_t* bytes) {
   std::vector<T> taken;
+  taken.reserve(queue->size());
   while (!queue->empty() && *bytes < bytes_max) {
-    *bytes += wire::EncodedBytes(queue->front());
-    taken.push_back(std::move(queue->front()));
+    *bytes += queue->front().second;
+    taken.push_back(std::move(queue->front().first));
     queue->pop_front();
   }
   return taken;
@@ -28,9 +29,10 @@ std::vector<T> Take(std::deque<T>* queue, size_t bytes_max, size_t* bytes) {
 
 // Drops the oldest until `bytes` is at most `bytes_max`; the newest stays, however large.
 template <typename T>
-void DropOldest(std::deque<T>* queue, size_t bytes_max, size_t* bytes, Counter* dropped) {
+void DropOldest(std::deque<std::pair<T, size_t>>* queue, size_t bytes_max, size_t* bytes,
+                Counter* dropped) {
   while (*bytes > bytes_max && queue->size() > 1) {
-    *bytes -= wire::EncodedBytes(queue->front());
+    *bytes -= queue->front().second;
     queue->pop_front();
     dropped->Increment();
   }
@@ -38,8 +40,20 @@ void DropOldest(std::deque<T>* queue, size_t bytes_max, size_t* bytes, Counter* 
 
 }  // namespace
 
-ReplicateLink::ReplicateLink(const wire::Hello& hello, const Dropped& dropped, OnBroken on_broken)
-    : hello_(hello), dropped_(dropped), on_broken_(std::move(on_broken)) {}
+ReplicateLink::Sent::Sent(MetricsRegistry* registry)
+    : frames(
+          registry->AddCounter("rasputin_peer_frames_sent_total",
+                               "Frames sent to other stores, apart from those of store leases.")),
+      messages(registry->AddCounter(
+          "rasputin_peer_messages_sent_total",
+          "Group messages, forwarded requests and replies sent to other stores.")),
+      bytes(registry->AddCounter("rasputin_peer_sent_bytes_total",
+                                 "Bytes sent to other stores, apart from those of store leases.")) {
+}
+
+ReplicateLink::ReplicateLink(const wire::Hello& hello, const Dropped& dropped, const Sent& sent,
+                             OnBroken on_broken)
+    : hello_(hello), dropped_(dropped), sent_(sent), on_broken_(std::move(on_broken)) {}
 
 void ReplicateLink::SetStream(std::unique_ptr<OutboundStream> stream) {
   stream_ = std::move(stream);
@@ -47,8 +61,9 @@ void ReplicateLink::SetStream(std::unique_ptr<OutboundStream> stream) {
 
 void ReplicateLink::Send(std::vector<consensus::Message> messages) {
   for (consensus::Message& message : messages) {
-    message_bytes_ += wire::EncodedBytes(message);
-    messages_.push_back(std::move(message));
+    const size_t bytes = wire::EncodedBytes(message);
+    message_bytes_ += bytes;
+    messages_.emplace_back(std::move(message), bytes);
   }
   DropOldest(&messages_, kQueuedBytesMax, &message_bytes_, dropped_.messages);
 }
@@ -62,15 +77,17 @@ bool ReplicateLink::Send(ForwardRequest request) {
     return false;
   }
   request_bytes_ += bytes;
-  requests_.push_back(std::move(frame));
+  requests_.emplace_back(std::move(frame), bytes);
   return true;
 }
 
 // A reply may be ready before the stream to the asking store is up for the first time, and nobody
 // would tell that store that its answer is lost: the reply waits.
 void ReplicateLink::Send(const ForwardReply& reply) {
-  replies_.push_back(ToFrame(reply));
-  reply_bytes_ += wire::EncodedBytes(replies_.back());
+  wire::ForwardReply frame = ToFrame(reply);
+  const size_t bytes = wire::EncodedBytes(frame);
+  reply_bytes_ += bytes;
+  replies_.emplace_back(std::move(frame), bytes);
   DropOldest(&replies_, kQueuedBytesMax, &reply_bytes_, dropped_.replies);
 }
 
@@ -82,7 +99,7 @@ absl::Cord ReplicateLink::NextFrame(bool first) {
   absl::Cord frame;
   // Two encoded messages of a kind, one behind the other, are one with the fields of both.
   if (first) frame = wire::EncodeHelloFrame(hello_);
-  if (Empty()) return frame;
+  if (!first && Empty()) return frame;
   size_t bytes = 0;
   const std::vector<consensus::Message> messages = Take(&messages_, kFrameBytes, &bytes);
   message_bytes_ -= bytes;
@@ -93,6 +110,9 @@ absl::Cord ReplicateLink::NextFrame(bool first) {
   const std::vector<wire::ForwardRequest> requests = Take(&requests_, kFrameBytes, &bytes);
   request_bytes_ -= bytes - bytes_of_messages;
   frame.Append(wire::EncodeFrame(messages, requests, replies));
+  sent_.frames->Increment();
+  sent_.messages->Add(messages.size() + requests.size() + replies.size());
+  sent_.bytes->Add(frame.size());
   return frame;
 }
 
@@ -111,7 +131,7 @@ void ReplicateLink::OnDown(const std::string& reason) {
   messages_.clear();
   message_bytes_ = 0;
   std::vector<uint64_t> not_sent;
-  for (const wire::ForwardRequest& request : requests_) not_sent.push_back(request.id);
+  for (const auto& [request, bytes] : requests_) not_sent.push_back(request.id);
   requests_.clear();
   request_bytes_ = 0;
   if (was_up_) {

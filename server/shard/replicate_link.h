@@ -15,6 +15,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "consensus/core/message.h"
@@ -41,8 +42,16 @@ class ReplicateLink final : public FrameSource {
     Counter* requests = nullptr;  // Refused; the caller was told.
     Counter* replies = nullptr;
   };
+  // Counts what was given to the stream. All links share the counters of one registry.
+  struct Sent {
+    explicit Sent(MetricsRegistry* registry);
+    Counter* frames;
+    Counter* messages;
+    Counter* bytes;
+  };
 
-  ReplicateLink(const consensus::wire::Hello& hello, const Dropped& dropped, OnBroken on_broken);
+  ReplicateLink(const consensus::wire::Hello& hello, const Dropped& dropped, const Sent& sent,
+                OnBroken on_broken);
 
   // Must be called once before anything is sent.
   void SetStream(std::unique_ptr<OutboundStream> stream);
@@ -63,15 +72,20 @@ class ReplicateLink final : public FrameSource {
   void OnDown(const std::string& reason) override;
 
  private:
+  // Holds each element with its encoded size.
+  template <typename T>
+  using Queue = std::deque<std::pair<T, size_t>>;
+
   bool Empty() const { return messages_.empty() && requests_.empty() && replies_.empty(); }
 
   const consensus::wire::Hello hello_;
   const Dropped dropped_;
+  const Sent sent_;
   const OnBroken on_broken_;
   std::unique_ptr<OutboundStream> stream_;
-  std::deque<consensus::Message> messages_;
-  std::deque<consensus::wire::ForwardRequest> requests_;
-  std::deque<consensus::wire::ForwardReply> replies_;
+  Queue<consensus::Message> messages_;
+  Queue<consensus::wire::ForwardRequest> requests_;
+  Queue<consensus::wire::ForwardReply> replies_;
   size_t message_bytes_ = 0;
   size_t request_bytes_ = 0;
   size_t reply_bytes_ = 0;

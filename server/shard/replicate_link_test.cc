@@ -35,10 +35,11 @@ class ReplicateLinkTest : public ::testing::Test {
   ReplicateLinkTest()
       : dropped_{registry_.AddCounter("messages", ""), registry_.AddCounter("requests", ""),
                  registry_.AddCounter("replies", "")},
-        link_(Hello(), dropped_, [this](const std::vector<uint64_t>& not_sent) {
-          ++downs_;
-          not_sent_ = not_sent;
-        }) {
+        link_(Hello(), dropped_, ReplicateLink::Sent(&registry_),
+              [this](const std::vector<uint64_t>& not_sent) {
+                ++downs_;
+                not_sent_ = not_sent;
+              }) {
     auto stream = std::make_unique<FakeStream>();
     stream_ = stream.get();
     link_.SetStream(std::move(stream));
@@ -192,6 +193,16 @@ TEST_F(ReplicateLinkTest, TheEndOfAStreamThatWasUpIsReportedOnce) {
   link_.OnDown("refused");
   EXPECT_EQ(downs_, 1);
   EXPECT_TRUE(link_.NextFrame(false).empty());
+}
+
+TEST_F(ReplicateLinkTest, CountsWhatLeaves) {
+  link_.Send(Messages(3, 100));
+  const size_t bytes = link_.NextFrame(false).size();
+  EXPECT_TRUE(link_.NextFrame(false).empty());
+  const ReplicateLink::Sent sent(&registry_);
+  EXPECT_EQ(sent.frames->value(), 1u);
+  EXPECT_EQ(sent.messages->value(), 3u);
+  EXPECT_EQ(sent.bytes->value(), bytes);
 }
 
 }  // namespace
