@@ -13,8 +13,9 @@ namespace {
 
 template <typename T>
 void MoveAppend(std::vector<T>* from, std::vector<T>* to) {
-  to->insert(to->end(), std::make_move_iterator(from->begin()),
-             std::make_move_iterator(from->end()));
+  if (from->empty()) return;
+  if (to->capacity() == 0) return to->swap(*from);
+  for (T& item : *from) to->push_back(std::move(item));
   from->clear();
 }
 
@@ -95,14 +96,17 @@ bool Group::HasApplicable() const {
   return committed_head_ < committed_.size() && committed_[committed_head_].index <= DurableIndex();
 }
 
-std::vector<Entry> Group::TakeApplicable() {
-  std::vector<Entry> out;
-  const Index durable = DurableIndex();
-  while (committed_head_ < committed_.size() && committed_[committed_head_].index <= durable) {
-    out.push_back(std::move(committed_[committed_head_++]));
-  }
-  if (committed_head_ == committed_.size()) {
-    committed_.clear();
+std::vector<Entry> Group::TakeApplicable(size_t entries_max) {
+  if (!HasApplicable()) return {};
+  const auto first = committed_.begin() + static_cast<ptrdiff_t>(committed_head_);
+  const size_t durable = DurableIndex().value() - first->index.value() + 1;
+  const size_t count = std::min({entries_max, durable, committed_.size() - committed_head_});
+  if (count == committed_.size()) return std::exchange(committed_, {});
+  const auto end = first + static_cast<ptrdiff_t>(count);
+  std::vector<Entry> out(std::make_move_iterator(first), std::make_move_iterator(end));
+  committed_head_ += count;
+  if (committed_head_ * 2 >= committed_.size()) {
+    committed_.erase(committed_.begin(), end);
     committed_head_ = 0;
   }
   return out;

@@ -48,8 +48,8 @@ class Group {
   log::Lsn FirstPendingLsn() const;
 
   // Committed entries in order that are durable here, at least up to which the owner may apply. An
-  // entry is handed out once.
-  std::vector<Entry> TakeApplicable();
+  // entry is handed out once, and at most `entries_max` at a time.
+  std::vector<Entry> TakeApplicable(size_t entries_max);
   bool HasApplicable() const;
 
  private:

@@ -20,9 +20,11 @@ void LeaseTable::SuspendPeers() {
 }
 
 Support LeaseTable::SupportFrom(StoreId peer) const {
-  Support support = HeldSupportFrom(peer);
   const auto row = rows_.find(peer);
-  if (row != rows_.end() && row->second.suspended) support.until = DualInstant{};
+  if (row == rows_.end()) return HeldSupportFrom(peer);
+  Support support =
+      peer == self_ ? Support{row->second.own_epoch, disk_works_until_} : row->second.support;
+  if (row->second.suspended) support.until = DualInstant{};
   return support;
 }
 

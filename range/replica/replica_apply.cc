@@ -18,10 +18,10 @@ absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResul
   if (absorbed_) return false;
   std::vector<consensus::Entry> entries = std::move(deferred_);
   deferred_.clear();
-  for (consensus::Entry& entry : group_->TakeApplicable()) entries.push_back(std::move(entry));
+  if (entries.empty()) entries = group_->TakeApplicable(context_->apply_entries_max);
   if (entries.empty()) return false;
   size_t next = 0;
-  for (; next < std::min(entries.size(), context_->apply_entries_max); ++next) {
+  for (; next < entries.size(); ++next) {
     if (next > 0 && batch->SizeBytes() >= context_->batch_bytes_max) break;
     const consensus::Entry& entry = entries[next];
     CHECK_EQ(entry.index.value(), applied_.index + 1) << "range " << range();
@@ -180,8 +180,9 @@ void Replica::AnswerWaiters(const consensus::Entry& entry, const kv::Command* co
     }
     answers->push_back({waiter.completion, std::move(response)});
   }
-  if (waiters_head_ == waiters_.size()) {
-    waiters_.clear();
+  // Under steady load somebody always waits, so the answered ones cannot stay until nobody does.
+  if (waiters_head_ * 2 >= waiters_.size()) {
+    waiters_.erase(waiters_.begin(), waiters_.begin() + static_cast<ptrdiff_t>(waiters_head_));
     waiters_head_ = 0;
   }
 }

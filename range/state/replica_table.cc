@@ -55,6 +55,7 @@ Replica* ReplicaTable::Add(RangeDescriptor descriptor, const kv::AppliedState& a
   auto replica = std::make_unique<Replica>(&context_, std::move(descriptor), applied);
   Replica* raw = replica.get();
   CHECK(replicas_.emplace(range, std::move(replica)).second) << "range " << range << " exists";
+  by_id_[range] = raw;
   return raw;
 }
 
@@ -66,6 +67,7 @@ void ReplicaTable::Drop(RangeId range, std::vector<Answer>* answers) {
   EraseReplica(replica, &awake_);
   const auto start = by_start_.find(replica->descriptor().start_key());
   if (start != by_start_.end() && start->second == range) by_start_.erase(start);
+  by_id_.erase(range);
   replicas_.erase(range);
 }
 

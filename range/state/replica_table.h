@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "kv/range_state/range_rows.h"
 #include "range/replica/replica.h"
 #include "range/types/request.h"
@@ -33,8 +34,8 @@ class ReplicaTable {
   const Map& all() const { return replicas_; }
   // Returns null if the store has no replica of the range.
   Replica* Find(RangeId range) const {
-    auto it = replicas_.find(range);
-    return it == replicas_.end() ? nullptr : it->second.get();
+    auto it = by_id_.find(range);
+    return it == by_id_.end() ? nullptr : it->second;
   }
   bool Leads(RangeId range) const;
   bool LeadsAny() const;
@@ -62,7 +63,8 @@ class ReplicaTable {
  private:
   ReplicaContext context_;
   Map replicas_;
-  std::map<std::string, RangeId> by_start_;  // Maps each start key to its range.
+  absl::flat_hash_map<RangeId, Replica*> by_id_;  // Serves Find, and is never iterated.
+  std::map<std::string, RangeId> by_start_;       // Maps each start key to its range.
   std::vector<Replica*> awake_;
   std::vector<std::function<void(Replica*)>> on_drop_;
 };
