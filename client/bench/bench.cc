@@ -12,27 +12,36 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "client/bench/clusters.h"
+#include "client/bench/grpc_link.h"
+#include "client/bench/load.h"
+#include "client/bench/protocol.h"
+#include "client/bench/tcp_socket.h"
 
 namespace rasputin::client {
 namespace {
 
 using Line = std::function<void(const std::string&)>;
 
-constexpr uint32_t kLoadOutstanding = 256;
+// These limit what is under way while the keys are loaded.
+constexpr size_t kLoadCalls = 256;
+constexpr size_t kLoadPipelined = 1600;
+constexpr size_t kLoadBytes = 16 << 20;
 
 bool IsStopped(const BenchOptions& options) {
   return options.stop != nullptr && options.stop->load() != 0;
 }
 
 struct System {
-  std::unique_ptr<Cluster> cluster;
+  std::string name;
+  std::unique_ptr<ClusterControl> cluster;
+  std::unique_ptr<Protocol> protocol;
   std::unique_ptr<Load> load;
   std::vector<ServerProcess> processes;
 };
 
 std::vector<ServerProcess> ProcessesOf(const BenchOptions& options, const System& system) {
   std::vector<ServerProcess> processes;
-  const bool is_etcd = system.cluster->name() == "etcd";
+  const bool is_etcd = system.name == "etcd";
   for (const ServerProcess& process : options.processes) {
     if (absl::StartsWith(process.name, "etcd") == is_etcd) processes.push_back(process);
   }
@@ -57,10 +66,15 @@ struct CpuSample {
   double machine = 0;
   double own = 0;
   std::vector<double> servers;
+  std::map<std::string, double> threads;
 };
 
 CpuSample TakeSample(const System& system) {
-  return {MachineBusySeconds(), OwnCpuSeconds(), CpuOf(system.processes)};
+  CpuSample sample = {MachineBusySeconds(), OwnCpuSeconds(), CpuOf(system.processes), {}};
+  for (const ServerProcess& process : system.processes) {
+    for (const auto& [name, time] : ThreadCpuSeconds(process.pid)) sample.threads[name] += time;
+  }
+  return sample;
 }
 
 void SetCpu(const System& system, const CpuSample& from, const CpuSample& to,
@@ -72,17 +86,24 @@ void SetCpu(const System& system, const CpuSample& from, const CpuSample& to,
     measurement->server_cpu_seconds.emplace_back(system.processes[i].name, seconds);
     others -= seconds;
   }
+  for (const auto& [name, seconds] : to.threads) {
+    const auto before = from.threads.find(name);
+    measurement->thread_cpu_seconds[name] =
+        std::max(0.0, seconds - (before == from.threads.end() ? 0 : before->second));
+  }
   const double available =
       measurement->loop.seconds * static_cast<double>(std::max(sysconf(_SC_NPROCESSORS_ONLN), 1L));
   measurement->others_share = std::clamp(others / available, 0.0, 1.0);
 }
 
-Measurement Measure(const BenchOptions& options, System* system, BenchOperation operation,
-                    uint32_t outstanding, const std::string& label, const Line& live) {
+absl::StatusOr<Measurement> Measure(const BenchOptions& options, System* system,
+                                    const BenchRow& row, const std::string& label,
+                                    const Line& live) {
   LoopOptions loop;
-  loop.operation = operation;
-  loop.outstanding = outstanding;
-  loop.keys = options.workload.keys;
+  loop.mix = row.operation;
+  loop.outstanding = row.outstanding;
+  loop.operations_per_second = options.operations_per_second;
+  loop.splits = options.splits;
   loop.warmup = options.warmup;
   loop.duration = options.duration;
   loop.stop = options.stop;
@@ -94,8 +115,10 @@ Measurement Measure(const BenchOptions& options, System* system, BenchOperation 
   events.progress = [&](uint64_t operations) {
     if (live) live(absl::StrCat(label, ": ", operations, " operations"));
   };
+  absl::StatusOr<LoopResult> result = system->load->Run(loop, events);
+  if (!result.ok()) return result.status();
   Measurement measurement;
-  measurement.loop = system->load->Run(loop, events);
+  measurement.loop = *std::move(result);
   SetCpu(*system, from, to, &measurement);
   return measurement;
 }
@@ -103,39 +126,48 @@ Measurement Measure(const BenchOptions& options, System* system, BenchOperation 
 // Writes every key once, so that gets find something and cas knows what to expect.
 absl::Status Fill(const BenchOptions& options, System* system, const Line& live) {
   LoopOptions loop;
-  loop.operation = BenchOperation::kSet;
-  loop.outstanding = kLoadOutstanding;
-  loop.keys = options.workload.keys;
+  const uint64_t keys = options.workload.keys;
+  loop.outstanding = static_cast<uint32_t>(
+      std::clamp<size_t>(kLoadBytes / (options.workload.value_bytes + 1), 1,
+                         options.load.pipeline ? kLoadPipelined : kLoadCalls));
   loop.every_key_once = true;
   loop.stop = options.stop;
   LoopEvents events;
   events.progress = [&](uint64_t operations) {
     if (live) {
-      live(absl::StrCat("loading ", system->cluster->name(), ": ", operations, " of ", loop.keys,
-                        " keys"));
+      live(absl::StrCat("loading ", system->name, ": ", operations, " of ", keys, " keys"));
     }
   };
-  const LoopResult result = system->load->Run(loop, events);
-  if (result.errors * 2 <= loop.keys) return absl::OkStatus();
-  return absl::UnavailableError(absl::StrCat("loading ", system->cluster->name(), " failed for ",
-                                             result.errors, " of ", loop.keys,
-                                             " keys: ", result.first_error));
+  const absl::StatusOr<LoopResult> result = system->load->Run(loop, events);
+  if (!result.ok() || result->operations == keys || IsStopped(options)) return result.status();
+  return absl::UnavailableError(absl::StrCat("loading ", system->name, " failed for ",
+                                             keys - result->operations, " of ", keys,
+                                             " keys: ", result->first_error));
 }
 
 absl::StatusOr<std::vector<System>> Prepare(const BenchOptions& options, const Line& live) {
+  AllowManySockets();
   std::vector<System> systems;
   if (!options.rasputin.empty()) {
     systems.emplace_back();
+    systems.back().name = "rasputin";
+    systems.back().protocol = RasputinProtocol(options.workload);
     systems.back().cluster = RasputinCluster(options.workload, options.rasputin);
   }
   if (!options.etcd.empty()) {
     systems.emplace_back();
+    systems.back().name = "etcd";
+    systems.back().protocol = EtcdProtocol(options.workload);
     systems.back().cluster = EtcdCluster(options.workload, options.etcd);
   }
   for (System& system : systems) {
-    system.load = std::make_unique<Load>(options.load, system.cluster.get());
-    absl::Status status = system.load->Connect();
-    if (status.ok()) status = Fill(options, &system, live);
+    system.load = std::make_unique<Load>(options.load, options.workload, system.cluster.get(),
+                                         system.protocol.get(), NewGrpcLink);
+    if (live && options.ranges > 1) live(absl::StrCat("making ", options.ranges, " ranges"));
+    absl::Status status =
+        SplitEvenly(system.cluster.get(), options.workload.keys, options.ranges, options.stop);
+    if (status.ok()) status = system.load->Resolve();
+    if (status.ok() && !options.skip_load) status = Fill(options, &system, live);
     if (status.ok() && IsStopped(options)) status = absl::CancelledError("interrupted");
     if (!status.ok()) return status;
     system.processes = ProcessesOf(options, system);
@@ -150,10 +182,10 @@ absl::StatusOr<std::vector<BenchRow>> RunBench(const BenchOptions& options, cons
   absl::StatusOr<std::vector<System>> systems = Prepare(options, live);
   if (!systems.ok()) return systems.status();
   std::vector<BenchRow> rows;
-  for (const BenchOperation operation : options.operations) {
+  for (const Mix& operation : options.operations) {
     for (const uint32_t outstanding : options.outstanding) {
       for (const System& system : *systems) {
-        rows.push_back({system.cluster->name(), operation, outstanding, {}});
+        rows.push_back({system.name, operation, outstanding, {}});
       }
     }
   }
@@ -164,9 +196,10 @@ absl::StatusOr<std::vector<BenchRow>> RunBench(const BenchOptions& options, cons
       BenchRow& row = rows[i];
       const std::string label =
           absl::StrFormat("[%d/%d] %s %s, %d outstanding, round %d", ++finished, loops, row.system,
-                          NameOf(row.operation), row.outstanding, round);
-      row.rounds.push_back(Measure(options, &(*systems)[i % systems->size()], row.operation,
-                                   row.outstanding, label, live));
+                          row.operation.name, row.outstanding, round);
+      auto measured = Measure(options, &(*systems)[i % systems->size()], row, label, live);
+      if (!measured.ok()) return measured.status();
+      row.rounds.push_back(*std::move(measured));
       if (IsStopped(options)) return absl::CancelledError("interrupted");
       const LoopResult& loop = row.rounds.back().loop;
       if (done) {

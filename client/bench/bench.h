@@ -11,11 +11,13 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "client/bench/load.h"
+#include "client/bench/loop.h"
+#include "client/bench/operation_source.h"
 #include "client/bench/process_cpu.h"
 #include "client/bench/workload.h"
 
@@ -24,13 +26,17 @@ namespace rasputin::client {
 struct BenchOptions {
   std::vector<std::string> rasputin;  // Endpoints; empty: not driven.
   std::vector<std::string> etcd;      // The same.
-  std::vector<BenchOperation> operations;
+  std::vector<Mix> operations;
   std::vector<uint32_t> outstanding;
   WorkloadOptions workload;
   LoadOptions load;
   std::chrono::milliseconds warmup = std::chrono::seconds(2);
   std::chrono::milliseconds duration = std::chrono::seconds(10);
   uint32_t rounds = 1;
+  uint64_t operations_per_second = 0;  // With 0 the loops are closed.
+  uint32_t ranges = 1;                 // The keys are divided into so many ranges first.
+  uint32_t splits = 0;                 // So many splits happen during each loop.
+  bool skip_load = false;              // The keys are there already.
   // Whose CPU is counted; empty: who listens on the addresses used. Names that begin with "etcd"
   // belong to etcd.
   std::vector<ServerProcess> processes;
@@ -43,13 +49,15 @@ struct Measurement {
   LoopResult loop;
   double client_cpu_seconds = 0;
   std::vector<std::pair<std::string, double>> server_cpu_seconds;  // By process.
+  // The threads of one name are added up over all servers.
+  std::map<std::string, double> thread_cpu_seconds;
   // Share of all processors that other processes took while it was measured.
   double others_share = 0;
 };
 
 struct BenchRow {
   std::string system;
-  BenchOperation operation = BenchOperation::kGet;
+  Mix operation;
   uint32_t outstanding = 0;
   std::vector<Measurement> rounds;
 };

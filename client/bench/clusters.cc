@@ -1,114 +1,81 @@
-// See clusters.h. Both build their messages with protobuf, so that the work per operation compares.
+// See clusters.h.
 
 #include "client/bench/clusters.h"
 
+#include <pthread.h>
+
 #include <algorithm>
+#include <chrono>
 #include <map>
-#include <utility>
+#include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
-#include "client/bench/load.h"
+#include "client/bench/grpc_link.h"
+#include "client/bench/rows.h"
 #include "client/route/full_key.h"
-#include "client/route/router.h"
 #include "etcd/etcd.pb.h"
-#include "rasputin/kv/v1/kv.pb.h"
 
 namespace rasputin::client {
 namespace {
 
 constexpr std::chrono::seconds kResolvePatience(10);
+constexpr uint64_t kSplitsAtOnce = 64;
 
-template <typename Message>
-bool Parse(Message* message, const char* data, size_t size) {
-  return message->ParseFromArray(data, static_cast<int>(size));
+// Returns the least index whose key is not below the start of the range.
+uint64_t FirstKeyOf(const type::v1::RangeDescriptor& range) {
+  if (range.start_key().size() <= kKeyPrefixBytes) return 0;
+  const absl::string_view start = UserKeyOf(range.start_key());
+  uint64_t low = 0;
+  uint64_t high = kBenchKeysMax;
+  while (low < high) {
+    const uint64_t middle = (low + high) / 2;
+    char key[kBenchKeyBytes];
+    WriteBenchKey(middle, key);
+    if (absl::string_view(key, sizeof(key)) < start) {
+      low = middle + 1;
+    } else {
+      high = middle;
+    }
+  }
+  return low;
 }
 
-class Rasputin : public Cluster {
+class Rasputin : public ClusterControl {
  public:
   Rasputin(const WorkloadOptions& options, const std::vector<std::string>& endpoints)
       : options_(options), endpoints_(endpoints), admin_(ClientOptionsFor(endpoints)) {}
 
-  std::string name() const override { return "rasputin"; }
-
-  absl::StatusOr<RouteTable> Resolve() override {
-    RouteTable table;
-    if (options_.any_node) {
-      table.addresses = endpoints_;
-      return table;
+  absl::StatusOr<Routes> Resolve() override {
+    Routes routes;
+    routes.addresses = endpoints_;
+    if (options_.any_node) return routes;
+    const auto listed = admin_.ListRanges(options_.collection);
+    if (!listed.ok()) return listed.status();
+    const bool has_new_leader = std::any_of(listed->begin(), listed->end(), [&](const auto& route) {
+      return place_of_store_.count(route.leader_store_id()) == 0;
+    });
+    if (has_new_leader) {
+      if (absl::Status status = ReadStores(); !status.ok()) return status;
     }
-    const auto stores = admin_.ListStores();
-    if (!stores.ok()) return stores.status();
-    std::map<uint64_t, uint16_t> place_of_store;
-    for (const type::v1::StoreDescriptor& store : stores->stores()) {
-      place_of_store[store.store_id()] = static_cast<uint16_t>(table.addresses.size());
-      table.addresses.push_back(store.client_address());
+    if (addresses_.empty()) {
+      return absl::UnavailableError("the directory lists no range yet; try again in a moment");
     }
-    const auto routes = admin_.ListRanges(options_.collection);
-    if (!routes.ok()) return routes.status();
-    Router router;
-    for (const admin::v1::RangeRoute& route : *routes) {
-      router.Learn(route.range());
-      router.LearnLeader(route.range().range_id(), route.leader_store_id());
+    routes.addresses = addresses_;
+    routes.ranges = listed->size();
+    // The keys of a range without a leader go to its neighbour's, which forwards them.
+    for (const admin::v1::RangeRoute& route : *listed) {
+      const auto place = place_of_store_.find(route.leader_store_id());
+      if (place != place_of_store_.end()) routes.Add(FirstKeyOf(route.range()), place->second);
     }
-    const uint64_t collection_id = routes->empty() ? 0 : routes->front().range().collection_id();
-    table.address_of_key.reserve(options_.keys);
-    for (uint64_t i = 0; i < options_.keys; ++i) {
-      const type::v1::RangeDescriptor* range = router.Locate(FullKey(collection_id, BenchKey(i)));
-      const auto place =
-          place_of_store.find(range == nullptr ? 0 : router.Leader(range->range_id()));
-      table.address_of_key.push_back(place == place_of_store.end() ? 0 : place->second);
-    }
-    return table;
+    return routes;
   }
 
-  const std::string& Method(BenchOperation operation) const override {
-    return operation == BenchOperation::kGet   ? get_method_
-           : operation == BenchOperation::kSet ? set_method_
-                                               : cas_method_;
-  }
-
-  std::string Encode(BenchOperation operation, uint64_t key_index) const override {
-    switch (operation) {
-      case BenchOperation::kGet: {
-        kv::v1::GetRequest request;
-        request.set_collection(options_.collection);
-        request.set_key(BenchKey(key_index));
-        return request.SerializeAsString();
-      }
-      case BenchOperation::kSet: {
-        kv::v1::SetRequest request;
-        request.set_collection(options_.collection);
-        request.set_key(BenchKey(key_index));
-        request.set_value(BenchValue(key_index, options_.value_bytes));
-        return request.SerializeAsString();
-      }
-      case BenchOperation::kCas: {
-        kv::v1::CasRequest request;
-        request.set_collection(options_.collection);
-        request.set_key(BenchKey(key_index));
-        request.set_value(BenchValue(key_index, options_.value_bytes));
-        request.set_expected_value(request.value());
-        return request.SerializeAsString();
-      }
-    }
-    return "";
-  }
-
-  std::string Check(BenchOperation operation, const char* data, size_t size) const override {
-    if (operation == BenchOperation::kGet) {
-      kv::v1::GetResponse response;
-      if (!Parse(&response, data, size)) return "a response that is no GetResponse";
-      if (!response.found()) return "a key was not found";
-      return response.value().size() == options_.value_bytes ? "" : "a value of another size";
-    }
-    if (operation == BenchOperation::kSet) {
-      kv::v1::SetResponse response;
-      return Parse(&response, data, size) ? "" : "a response that is no SetResponse";
-    }
-    kv::v1::CasResponse response;
-    if (!Parse(&response, data, size)) return "a response that is no CasResponse";
-    return response.success() ? "" : "a cas did not find the value that was loaded";
+  absl::Status Split(uint64_t key) override {
+    admin::v1::SplitRangeRequest request;
+    request.set_collection(options_.collection);
+    request.set_split_key(BenchKey(key));
+    return admin_.SplitRange(request).status();
   }
 
  private:
@@ -119,104 +86,99 @@ class Rasputin : public Cluster {
     return options;
   }
 
+  absl::Status ReadStores() {
+    const auto stores = admin_.ListStores();
+    if (!stores.ok()) return stores.status();
+    for (const type::v1::StoreDescriptor& store : stores->stores()) {
+      const auto known = std::find(addresses_.begin(), addresses_.end(), store.client_address());
+      place_of_store_[store.store_id()] = static_cast<uint32_t>(known - addresses_.begin());
+      if (known == addresses_.end()) addresses_.push_back(store.client_address());
+    }
+    return absl::OkStatus();
+  }
+
   const WorkloadOptions options_;
   const std::vector<std::string> endpoints_;
   Admin admin_;
-  const std::string get_method_ = "/rasputin.kv.v1.KvService/Get";
-  const std::string set_method_ = "/rasputin.kv.v1.KvService/Set";
-  const std::string cas_method_ = "/rasputin.kv.v1.KvService/Cas";
+  std::vector<std::string> addresses_;
+  std::map<uint64_t, uint32_t> place_of_store_;
 };
 
-class Etcd : public Cluster {
+class Etcd : public ClusterControl {
  public:
   Etcd(const WorkloadOptions& options, const std::vector<std::string>& endpoints)
       : options_(options), endpoints_(endpoints) {}
 
-  std::string name() const override { return "etcd"; }
-
-  absl::StatusOr<RouteTable> Resolve() override {
-    RouteTable table;
-    table.addresses = endpoints_;
-    if (options_.any_node) return table;
+  absl::StatusOr<Routes> Resolve() override {
+    Routes routes;
+    routes.addresses = endpoints_;
+    if (options_.any_node) return routes;
     absl::Status last = absl::UnavailableError("no etcd member says that it leads");
-    for (size_t i = 0; i < endpoints_.size(); ++i) {
+    for (size_t i = 0; i < endpoints_.size(); ++i, leader_ = (leader_ + 1) % endpoints_.size()) {
+      const std::string& member = endpoints_[leader_];
       const absl::StatusOr<std::string> answer =
-          CallOnce(endpoints_[i], "/etcdserverpb.Maintenance/Status", "", kResolvePatience);
+          CallOnce(member, "/etcdserverpb.Maintenance/Status", "", kResolvePatience);
       if (!answer.ok()) {
         last = answer.status();
         continue;
       }
       etcd::StatusResponse status;
       if (!status.ParseFromString(*answer)) {
-        return absl::InternalError(absl::StrCat(endpoints_[i], " does not answer like etcd"));
+        return absl::InternalError(absl::StrCat(member, " does not answer like etcd"));
       }
       if (status.leader() == 0 || status.leader() != status.header().member_id()) continue;
-      table.address_of_key.assign(options_.keys, static_cast<uint16_t>(i));
-      return table;
+      routes.Add(0, static_cast<uint32_t>(leader_));
+      return routes;
     }
     return absl::UnavailableError(
         absl::StrCat("the leader is not among the members given with --etcd: ", last.message()));
   }
 
-  const std::string& Method(BenchOperation operation) const override {
-    return operation == BenchOperation::kGet   ? get_method_
-           : operation == BenchOperation::kSet ? set_method_
-                                               : cas_method_;
-  }
-
-  std::string Encode(BenchOperation operation, uint64_t key_index) const override {
-    if (operation == BenchOperation::kGet) {
-      etcd::RangeRequest request;
-      request.set_key(BenchKey(key_index));
-      return request.SerializeAsString();
-    }
-    etcd::PutRequest put;
-    put.set_key(BenchKey(key_index));
-    put.set_value(BenchValue(key_index, options_.value_bytes));
-    if (operation == BenchOperation::kSet) return put.SerializeAsString();
-    constexpr int kValueTarget = 3;
-    etcd::TxnRequest request;
-    etcd::Compare* compare = request.add_compare();
-    compare->set_target(kValueTarget);
-    compare->set_key(put.key());
-    compare->set_value(put.value());
-    request.add_failure()->mutable_request_range()->set_key(put.key());
-    *request.add_success()->mutable_request_put() = std::move(put);
-    return request.SerializeAsString();
-  }
-
-  std::string Check(BenchOperation operation, const char* data, size_t size) const override {
-    if (operation == BenchOperation::kGet) {
-      etcd::RangeResponse response;
-      if (!Parse(&response, data, size)) return "a response that is no RangeResponse";
-      if (response.kvs_size() != 1) return "a key was not found";
-      return response.kvs(0).value().size() == options_.value_bytes ? ""
-                                                                    : "a value of another size";
-    }
-    if (operation == BenchOperation::kSet) return "";
-    etcd::TxnResponse response;
-    if (!Parse(&response, data, size)) return "a response that is no TxnResponse";
-    return response.succeeded() ? "" : "a txn did not find the value that was loaded";
-  }
+  absl::Status Split(uint64_t) override { return absl::OkStatus(); }
 
  private:
   const WorkloadOptions options_;
   const std::vector<std::string> endpoints_;
-  const std::string get_method_ = "/etcdserverpb.KV/Range";
-  const std::string set_method_ = "/etcdserverpb.KV/Put";
-  const std::string cas_method_ = "/etcdserverpb.KV/Txn";
+  size_t leader_ = 0;  // The member that led last is asked first.
 };
 
 }  // namespace
 
-std::unique_ptr<Cluster> RasputinCluster(const WorkloadOptions& options,
-                                         const std::vector<std::string>& endpoints) {
+std::unique_ptr<ClusterControl> RasputinCluster(const WorkloadOptions& options,
+                                                const std::vector<std::string>& endpoints) {
   return std::make_unique<Rasputin>(options, endpoints);
 }
 
-std::unique_ptr<Cluster> EtcdCluster(const WorkloadOptions& options,
-                                     const std::vector<std::string>& endpoints) {
+std::unique_ptr<ClusterControl> EtcdCluster(const WorkloadOptions& options,
+                                            const std::vector<std::string>& endpoints) {
   return std::make_unique<Etcd>(options, endpoints);
+}
+
+// A range takes one split at a time. So this thread cuts off large parts, and each part gets a
+// thread that divides it further.
+absl::Status SplitEvenly(ClusterControl* cluster, uint64_t keys, uint64_t ranges,
+                         const std::atomic<int>* stop) {
+  const auto split = [=](uint64_t range) {
+    if (stop != nullptr && stop->load() != 0) return absl::CancelledError("interrupted");
+    return range == 0 ? absl::OkStatus() : cluster->Split(range * keys / ranges);
+  };
+  const uint64_t parts = std::min(ranges, kSplitsAtOnce);
+  std::vector<absl::Status> results(parts);
+  std::vector<std::thread> threads;
+  absl::Status status;
+  for (uint64_t part = parts; part-- > 0;) {
+    const uint64_t first = part * ranges / parts;
+    const uint64_t last = (part + 1) * ranges / parts - 1;
+    status = split(first);
+    if (!status.ok()) break;
+    threads.emplace_back([=, result = &results[part]] {
+      pthread_setname_np(pthread_self(), "bench-split");
+      for (uint64_t range = last; range > first && result->ok(); --range) *result = split(range);
+    });
+  }
+  for (std::thread& thread : threads) thread.join();
+  for (const absl::Status& result : results) status.Update(result);
+  return status;
 }
 
 }  // namespace rasputin::client

@@ -1,84 +1,64 @@
-// A closed loop of unary gRPC calls: so many outstanding, each followed by the next.
+// Runs loops against one cluster: it starts the workers and keeps their routes up to date.
 //
-// The same code for every system: it sees methods and bytes only. One thread with a completion
-// queue for each group of connections. A call that fails is counted, and its place in the loop
-// rests for 20 ms. Not responsible for what is asked (workload.h) nor for CPU (process_cpu.h). The
-// object belongs to one thread.
+// The code is the same for every system. It is not responsible for the bytes that are sent
+// (protocol.h) nor for processor time (process_cpu.h). The object belongs to one thread.
 
 #ifndef RASPUTIN_CLIENT_BENCH_LOAD_H_
 #define RASPUTIN_CLIENT_BENCH_LOAD_H_
 
-#include <atomic>
-#include <chrono>
 #include <cstdint>
 #include <functional>
+#include <future>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/bench/histogram.h"
+#include "client/bench/clusters.h"
+#include "client/bench/link.h"
+#include "client/bench/loop.h"
+#include "client/bench/protocol.h"
+#include "client/bench/routes.h"
 #include "client/bench/workload.h"
 
 namespace rasputin::client {
 
-struct LoadOptions {
-  uint32_t connections = 4;  // TCP connections to each address that is used.
-  uint32_t threads = 1;      // At most one for each connection.
-  std::chrono::milliseconds call_deadline = std::chrono::seconds(5);
-};
-
-struct LoopOptions {
-  BenchOperation operation = BenchOperation::kGet;
-  uint32_t outstanding = 1;
-  uint64_t keys = 1;
-  // Uncounted, then counted. Keys are chosen uniformly.
-  std::chrono::milliseconds warmup{0};
-  std::chrono::milliseconds duration{0};
-  // Instead of the times: each key once, in order.
-  bool every_key_once = false;
-  // Not 0: the loop ends as soon as the calls under way have. Optional; must outlive the loop.
-  const std::atomic<int>* stop = nullptr;
-};
-
-struct LoopResult {
-  uint64_t operations = 0;  // Answered within the counted time.
-  uint64_t errors = 0;      // Failed within it, or of the wrong content.
-  std::string first_error;
-  double seconds = 0;  // The counted time.
-  Histogram latency;   // Of the operations answered.
-};
-
-// Told while a loop runs, from the thread that runs it.
+// The thread that runs a loop calls these. Each may be empty.
 struct LoopEvents {
   std::function<void()> counting_begins;
   std::function<void()> counting_ends;
-  // Several times a second: operations so far, warm-up included.
+  // It gets the operations so far, warm-up included, several times a second.
   std::function<void(uint64_t operations)> progress;
 };
 
 class Load {
  public:
-  // The cluster must outlive the load.
-  Load(const LoadOptions& options, Cluster* cluster);
-  ~Load();
+  // The pointers must outlive the load. `new_link` is called once for each thread.
+  Load(const LoadOptions& options, const WorkloadOptions& workload, ClusterControl* cluster,
+       const Protocol* protocol, const std::function<std::unique_ptr<Link>()>& new_link);
 
-  // Finds the leaders and waits for connections to them.
-  absl::Status Connect();
-  // After Connect.
-  const std::vector<std::string>& addresses() const;
-  // After Connect. Leaders are looked up again while calls fail.
-  LoopResult Run(const LoopOptions& loop, const LoopEvents& events);
+  // Finds the leaders. It must have succeeded once before the other functions are called.
+  absl::Status Resolve();
+  const std::vector<std::string>& addresses() const { return routes_->addresses; }
+  // Fails if the first loop cannot connect, or if a split fails. Other errors are in the result.
+  absl::StatusOr<LoopResult> Run(const LoopOptions& loop, const LoopEvents& events);
 
  private:
-  class Impl;
-  std::unique_ptr<Impl> impl_;
-};
+  void FollowDirectory(LoopState* state, const std::future<void>& ended);
+  absl::Status SplitOnSchedule(const LoopState& state);
 
-// One unary call on a connection of its own.
-absl::StatusOr<std::string> CallOnce(const std::string& address, const std::string& method,
-                                     const std::string& request, std::chrono::milliseconds timeout);
+  LoadOptions options_;
+  const WorkloadOptions workload_;
+  ClusterControl* const cluster_;
+  const Protocol* const protocol_;
+  std::vector<std::unique_ptr<Link>> links_;
+  std::shared_ptr<const Routes> routes_;
+  LoopClock::time_point routes_expire_;
+  bool has_connected_ = false;
+  uint64_t next_new_key_;
+  uint64_t next_split_key_ = 1;
+};
 
 }  // namespace rasputin::client
 

@@ -6,6 +6,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <ctime>
 #include <fstream>
 #include <set>
 #include <sstream>
@@ -109,9 +110,27 @@ std::optional<unsigned long long> TicksOfStat(const std::string& stat) {
 }
 
 std::optional<double> ProcessCpuSeconds(int pid) {
+  clockid_t clock = 0;
+  timespec time = {};
+  if (pid > 0 && clock_getcpuclockid(pid, &clock) == 0 && clock_gettime(clock, &time) == 0) {
+    return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_nsec) / 1e9;
+  }
+  // Where the clock of another process cannot be read, ticks of 10 ms must do.
   const auto ticks = TicksOfStat(ReadFile(absl::StrCat("/proc/", pid, "/stat")));
   if (!ticks.has_value()) return std::nullopt;
   return static_cast<double>(*ticks) / static_cast<double>(sysconf(_SC_CLK_TCK));
+}
+
+std::map<std::string, double> ThreadCpuSeconds(int pid) {
+  std::map<std::string, double> seconds;
+  const std::string tasks = absl::StrCat("/proc/", pid, "/task/");
+  for (const std::string& task : NamesIn(tasks)) {
+    uint64_t nanoseconds = 0;
+    if (task[0] == '.' || !(std::ifstream(tasks + task + "/schedstat") >> nanoseconds)) continue;
+    const std::string name = ReadFile(tasks + task + "/comm");
+    seconds[name.substr(0, name.find('\n'))] += static_cast<double>(nanoseconds) / 1e9;
+  }
+  return seconds;
 }
 
 double OwnCpuSeconds() {

@@ -5,6 +5,7 @@
 #ifndef RASPUTIN_CLIENT_BENCH_PROCESS_CPU_H_
 #define RASPUTIN_CLIENT_BENCH_PROCESS_CPU_H_
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -20,9 +21,11 @@ struct ServerProcess {
 // not the loopback.
 std::optional<int> FindListener(const std::string& address);
 
-// User and system time so far, in seconds; granularity 10 ms. nullopt: no such process.
+// User and system time so far, in seconds. nullopt: no such process.
 std::optional<double> ProcessCpuSeconds(int pid);
-// The same of this process, more finely.
+// Returns the same for the living threads of a process. Threads of one name are added up.
+std::map<std::string, double> ThreadCpuSeconds(int pid);
+// The same of this process.
 double OwnCpuSeconds();
 // Time that all processors together were busy since the start of the machine, stolen time included.
 double MachineBusySeconds();

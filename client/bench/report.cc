@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <functional>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -49,10 +50,10 @@ std::vector<std::pair<std::string, std::string>> Settings(const BenchOptions& op
     settings.emplace_back("collection", options.workload.collection);
   }
   if (!options.etcd.empty()) settings.emplace_back("etcd", absl::StrJoin(options.etcd, ","));
-  settings.emplace_back("operations", absl::StrJoin(options.operations, ",",
-                                                    [](std::string* out, BenchOperation one) {
-                                                      absl::StrAppend(out, NameOf(one));
-                                                    }));
+  settings.emplace_back(
+      "operations", absl::StrJoin(options.operations, ",", [](std::string* out, const Mix& one) {
+        absl::StrAppend(out, one.name);
+      }));
   settings.emplace_back("outstanding", absl::StrJoin(options.outstanding, ","));
   settings.emplace_back("routes", options.workload.any_node
                                       ? "to the endpoints in turn (--any-node)"
@@ -60,12 +61,24 @@ std::vector<std::pair<std::string, std::string>> Settings(const BenchOptions& op
   settings.emplace_back("consistency", "linearizable");
   settings.emplace_back("connections", absl::StrCat(options.load.connections, " to each address"));
   settings.emplace_back("threads", absl::StrCat(options.load.threads));
-  settings.emplace_back("keys", absl::StrCat(options.workload.keys, " of 16 bytes, uniform"));
+  std::set<std::string> distributions;
+  for (const Mix& mix : options.operations) distributions.insert(NameOf(mix.distribution));
+  settings.emplace_back("keys", absl::StrCat(options.workload.keys, " of 16 bytes, ",
+                                             absl::StrJoin(distributions, " or ")));
   settings.emplace_back("value size", absl::StrCat(options.workload.value_bytes, " bytes"));
   settings.emplace_back("warm-up", milliseconds(options.warmup));
   settings.emplace_back("counted", milliseconds(options.duration));
   settings.emplace_back("rounds", absl::StrCat(options.rounds));
   settings.emplace_back("deadline of a call", milliseconds(options.load.call_deadline));
+  settings.emplace_back("calls", options.load.pipeline ? "pipelined" : "single");
+  settings.emplace_back("request ids", options.load.request_ids ? "yes" : "no");
+  settings.emplace_back("loop",
+                        options.operations_per_second == 0
+                            ? "closed"
+                            : absl::StrCat("open, ", options.operations_per_second, " a second"));
+  settings.emplace_back("loading of keys", options.skip_load ? "skipped" : "first");
+  if (options.ranges > 1) settings.emplace_back("ranges", absl::StrCat(options.ranges));
+  if (options.splits > 0) settings.emplace_back("splits in a loop", absl::StrCat(options.splits));
   return settings;
 }
 
@@ -87,12 +100,16 @@ BenchSummary Summarize(const BenchRow& row) {
   double lowest = OperationsPerSecond(row.rounds.front());
   double highest = lowest;
   std::map<std::string, std::vector<double>> by_process;
+  std::map<std::string, std::vector<double>> by_thread;
   for (const Measurement& round : row.rounds) {
     lowest = std::min(lowest, OperationsPerSecond(round));
     highest = std::max(highest, OperationsPerSecond(round));
     summary.max_ms = std::max(summary.max_ms, static_cast<double>(round.loop.latency.max()) / 1e6);
     summary.operations += round.loop.operations;
     summary.errors += round.loop.errors;
+    for (const auto& [name, seconds] : round.thread_cpu_seconds) {
+      by_thread[name].push_back(PerOperation(round, seconds));
+    }
     for (const auto& [name, seconds] : round.server_cpu_seconds) {
       by_process[name].push_back(PerOperation(round, seconds));
     }
@@ -106,6 +123,9 @@ BenchSummary Summarize(const BenchRow& row) {
   summary.client_us_per_operation = MedianOf(
       row, [](const Measurement& one) { return PerOperation(one, one.client_cpu_seconds); });
   summary.others_share = MedianOf(row, [](const Measurement& one) { return one.others_share; });
+  for (auto& [name, values] : by_thread) {
+    summary.thread_us_per_operation[name] = Median(std::move(values));
+  }
   for (auto& [name, values] : by_process) {
     summary.server_us_per_operation.emplace_back(name, Median(std::move(values)));
     summary.servers_us_per_operation += summary.server_us_per_operation.back().second;
@@ -126,14 +146,15 @@ std::string BenchTable(const std::vector<BenchRow>& rows) {
     const BenchSummary summary = Summarize(row);
     std::string ratio;
     for (const BenchRow& other : rows) {
-      if (row.system == "rasputin" && other.system == "etcd" && other.operation == row.operation &&
+      if (row.system == "rasputin" && other.system == "etcd" &&
+          std::string(other.operation.name) == row.operation.name &&
           other.outstanding == row.outstanding) {
         const double base = Summarize(other).operations_per_second;
         if (base > 0) ratio = absl::StrFormat("%.2fx", summary.operations_per_second / base);
       }
     }
     table.push_back(
-        {row.system, NameOf(row.operation), absl::StrCat(row.outstanding),
+        {row.system, row.operation.name, absl::StrCat(row.outstanding),
          absl::StrFormat("%.0f", summary.operations_per_second),
          absl::StrFormat("%.0f%%", summary.spread * 100), absl::StrFormat("%.2f", summary.p50_ms),
          absl::StrFormat("%.2f", summary.p99_ms), absl::StrFormat("%.2f", summary.p999_ms),
@@ -151,7 +172,7 @@ nlohmann::ordered_json BenchJson(const BenchOptions& options, const std::vector<
     const BenchSummary summary = Summarize(row);
     Json one;
     one["system"] = row.system;
-    one["operation"] = NameOf(row.operation);
+    one["operation"] = row.operation.name;
     one["outstanding"] = row.outstanding;
     one["operations_per_second"] = summary.operations_per_second;
     one["spread"] = summary.spread;
@@ -166,6 +187,9 @@ nlohmann::ordered_json BenchJson(const BenchOptions& options, const std::vector<
     for (const auto& [name, value] : summary.server_us_per_operation) {
       one["server_us_per_operation"][name] = value;
     }
+    for (const auto& [name, value] : summary.thread_us_per_operation) {
+      one["thread_us_per_operation"][name] = value;
+    }
     one["others_share"] = summary.others_share;
     one["rounds"] = Json::array();
     for (const Measurement& round : row.rounds) {
@@ -176,6 +200,11 @@ nlohmann::ordered_json BenchJson(const BenchOptions& options, const std::vector<
       of_round["errors"] = round.loop.errors;
       of_round["first_error"] = round.loop.first_error;
       of_round["others_share"] = round.others_share;
+      of_round["unsent"] = round.loop.unsent;
+      of_round["ranges"] = round.loop.ranges;
+      for (const uint64_t stall_ns : round.loop.split_stalls_ns) {
+        of_round["split_stalls_ms"].push_back(static_cast<double>(stall_ns) / 1e6);
+      }
       one["rounds"].push_back(std::move(of_round));
     }
     json["results"].push_back(std::move(one));

@@ -5,6 +5,7 @@
 #ifndef RASPUTIN_CLIENT_BENCH_REPORT_H_
 #define RASPUTIN_CLIENT_BENCH_REPORT_H_
 
+#include <map>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
@@ -27,6 +28,7 @@ struct BenchSummary {
   // By process; empty if no process was found.
   std::vector<std::pair<std::string, double>> server_us_per_operation;
   double servers_us_per_operation = 0;
+  std::map<std::string, double> thread_us_per_operation;  // By name, over all servers.
   double others_share = 0;
 };
 

@@ -22,7 +22,7 @@ Measurement Round(uint64_t operations, double seconds, uint64_t latency_ns) {
 }
 
 BenchRow Row(const std::string& system, std::vector<Measurement> rounds) {
-  return {system, BenchOperation::kSet, 64, std::move(rounds)};
+  return {system, *FindMix("set"), 64, std::move(rounds)};
 }
 
 TEST(Summarize, TakesMediansAndTheSpreadOfRounds) {
@@ -56,7 +56,7 @@ TEST(BenchTable, SetsRasputinAgainstEtcdInTheSameCell) {
 TEST(BenchJson, HoldsSettingsAndEveryRound) {
   BenchOptions options;
   options.etcd = {"127.0.0.1:1"};
-  options.operations = {BenchOperation::kSet};
+  options.operations = {*FindMix("set")};
   options.outstanding = {64};
   const auto json = BenchJson(options, {Row("etcd", {Round(1, 1, 1), Round(2, 1, 1)})});
   EXPECT_EQ(json["settings"]["etcd"], "127.0.0.1:1");

@@ -2,10 +2,8 @@
 
 #include "client/bench/workload.h"
 
-#include <algorithm>
-#include <cstring>
-
 #include "absl/strings/str_format.h"
+#include "client/bench/rows.h"
 
 namespace rasputin::client {
 
@@ -25,14 +23,7 @@ std::string BenchKey(uint64_t index) { return absl::StrFormat("bench-%010d", ind
 
 std::string BenchValue(uint64_t index, size_t bytes) {
   std::string value(bytes, '\0');
-  uint64_t state = index * 2 + 1;
-  for (size_t at = 0; at < bytes; at += sizeof(state)) {
-    // xorshift64 (Marsaglia 2003): cheap, and nothing that a compressor finds.
-    state ^= state << 13;
-    state ^= state >> 7;
-    state ^= state << 17;
-    std::memcpy(&value[at], &state, std::min(sizeof(state), bytes - at));
-  }
+  WriteBenchValue(index, bytes, value.data());
   return value;
 }
 

@@ -1,7 +1,7 @@
-// What the benchmark asks for: operations, keys, values, and the clusters that understand them.
+// Defines the keys and values of the benchmark. The functions are thread-safe.
 //
-// A Cluster turns operations into bytes of one system's protocol and says where they go; the load
-// itself (load.h) is the same for every system. Clusters are thread-safe after construction.
+// BenchOperation, RouteTable and Cluster remain for programs that were written against version
+// 0.1.0. The benchmark itself uses operation_source.h, routes.h and protocol.h.
 
 #ifndef RASPUTIN_CLIENT_BENCH_WORKLOAD_H_
 #define RASPUTIN_CLIENT_BENCH_WORKLOAD_H_

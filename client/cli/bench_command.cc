@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <fstream>
+#include <optional>
 #include <random>
 #include <utility>
 
@@ -15,6 +16,7 @@
 #include "absl/strings/str_split.h"
 #include "client/admin.h"
 #include "client/bench/bench.h"
+#include "client/bench/operation_source.h"
 #include "client/bench/report.h"
 #include "client/cli/exit_code.h"
 #include "client/cli/interrupt.h"
@@ -26,25 +28,48 @@ namespace {
 constexpr uint64_t kKeysMax = 100'000'000;
 constexpr uint64_t kValueBytesMax = 4 << 20;
 constexpr uint64_t kOutstandingMax = 65536;
+// This makes four full Txns of etcd on each of four connections.
+constexpr uint32_t kPipelinedOutstanding = 1600;
+constexpr uint32_t kOpenLoopOutstanding = 1024;
+constexpr double kSecondsMax = 86400;
 constexpr uint32_t kCompareRounds = 3;
 // What the names of the benchmark's own collections begin with.
 constexpr char kOwnCollection[] = "rasputin-bench-";
 constexpr std::chrono::seconds kDropTimeMin(60);
 
-absl::Status ReadLists(const CommandLine& line, BenchOptions* options) {
-  for (const std::string& name : SplitList(line.Text("operations"))) {
-    bool known = false;
-    for (const BenchOperation one :
-         {BenchOperation::kGet, BenchOperation::kSet, BenchOperation::kCas}) {
-      if (name != NameOf(one)) continue;
-      options->operations.push_back(one);
-      known = true;
-    }
-    if (!known) {
-      return absl::InvalidArgumentError(
-          absl::StrCat("flag --operations must be a list of set, get and cas, not '", name, "'"));
-    }
+absl::Status ReadOperations(const CommandLine& line, BenchOptions* options) {
+  const std::optional<Distribution> distribution = FindDistribution(line.Text("distribution"));
+  if (line.Has("distribution") && !distribution.has_value()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("flag --distribution must be uniform, zipfian, hot or tail, not '",
+                     line.Text("distribution"), "'"));
   }
+  for (const std::string& name : SplitList(line.Text("operations"))) {
+    std::optional<Mix> mix = FindMix(name);
+    if (!mix.has_value()) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "flag --operations must be a list of set, get, cas, scan and ycsb-a to ycsb-f, not '",
+          name, "'"));
+    }
+    mix->distribution = distribution.value_or(mix->distribution);
+    options->operations.push_back(*mix);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ReadSeconds(const CommandLine& line, const char* flag, double min,
+                         std::chrono::milliseconds* time) {
+  double seconds = 0;
+  if (!absl::SimpleAtod(line.Text(flag), &seconds) || !(seconds >= min && seconds <= kSecondsMax)) {
+    return absl::InvalidArgumentError(absl::StrCat("flag --", flag, " must be a number from ", min,
+                                                   " to ", kSecondsMax, ", not '", line.Text(flag),
+                                                   "'"));
+  }
+  *time = std::chrono::round<std::chrono::milliseconds>(std::chrono::duration<double>(seconds));
+  return absl::OkStatus();
+}
+
+absl::Status ReadLists(const CommandLine& line, BenchOptions* options) {
   for (const std::string& text : SplitList(line.Text("outstanding"))) {
     uint32_t outstanding = 0;
     if (!absl::SimpleAtoi(text, &outstanding) || outstanding < 1 || outstanding > kOutstandingMax) {
@@ -52,6 +77,10 @@ absl::Status ReadLists(const CommandLine& line, BenchOptions* options) {
           absl::StrCat("flag --outstanding must be a list of numbers from 1 to ", kOutstandingMax));
     }
     options->outstanding.push_back(outstanding);
+  }
+  if (!line.Has("outstanding")) {
+    if (options->operations_per_second != 0) options->outstanding = {kOpenLoopOutstanding};
+    if (options->load.pipeline) options->outstanding = {kPipelinedOutstanding};
   }
   for (const std::string& text : SplitList(line.Text("pids"))) {
     const std::pair<std::string, std::string> parts = absl::StrSplit(text, absl::MaxSplits('=', 1));
@@ -84,11 +113,12 @@ absl::StatusOr<BenchOptions> OptionsOf(const Context& context) {
   NumberFlag threads = {"threads", 1, 64, 0};
   NumberFlag keys = {"keys", 1, kKeysMax, 0};
   NumberFlag value_bytes = {"value-size", 0, kValueBytesMax, 0};
-  NumberFlag seconds = {"seconds", 1, 86400, 0};
-  NumberFlag warmup = {"warmup", 0, 86400, 0};
+  NumberFlag rate = {"rate", 0, 100'000'000, 0};
+  NumberFlag ranges = {"ranges", 1, 100'000, 0};
+  NumberFlag splits = {"splits", 0, 10'000, 0};
   NumberFlag rounds = {"rounds", 1, 1000, 0};
   for (NumberFlag* flag :
-       {&connections, &threads, &keys, &value_bytes, &seconds, &warmup, &rounds}) {
+       {&connections, &threads, &keys, &value_bytes, &rate, &ranges, &splits, &rounds}) {
     const absl::StatusOr<uint64_t> number = line.Number(flag->name, flag->min, flag->max);
     if (!number.ok()) return number.status();
     flag->value = *number;
@@ -99,8 +129,15 @@ absl::StatusOr<BenchOptions> OptionsOf(const Context& context) {
   options.workload.value_bytes = value_bytes.value;
   options.workload.collection = line.Text("collection");
   options.workload.any_node = line.Has("any-node");
-  options.duration = std::chrono::seconds(seconds.value);
-  options.warmup = std::chrono::seconds(warmup.value);
+  options.load.pipeline = line.Has("pipeline");
+  options.load.request_ids = line.Has("request-ids");
+  options.operations_per_second = rate.value;
+  options.ranges = static_cast<uint32_t>(ranges.value);
+  options.splits = static_cast<uint32_t>(splits.value);
+  options.skip_load = line.Has("skip-load");
+  if (ranges.value > keys.value) {
+    return absl::InvalidArgumentError("each range needs a key: raise --keys or lower --ranges");
+  }
   options.etcd = SplitList(line.Text("etcd"));
   const bool compare = line.Has("compare");
   if (compare && options.etcd.empty()) {
@@ -109,8 +146,11 @@ absl::StatusOr<BenchOptions> OptionsOf(const Context& context) {
   if (compare || options.etcd.empty()) options.rasputin = context.options.endpoints;
   options.rounds =
       compare && !line.Has("rounds") ? kCompareRounds : static_cast<uint32_t>(rounds.value);
-  const absl::Status lists = ReadLists(line, &options);
-  if (!lists.ok()) return lists;
+  absl::Status status = ReadOperations(line, &options);
+  status.Update(ReadLists(line, &options));
+  status.Update(ReadSeconds(line, "seconds", 0.001, &options.duration));
+  status.Update(ReadSeconds(line, "warmup", 0, &options.warmup));
+  if (!status.ok()) return status;
   return options;
 }
 

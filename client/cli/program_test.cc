@@ -506,6 +506,9 @@ TEST_F(ProgramTest, Exits2WithoutAskingTheClusterIfTheUsageIsWrong) {
                                              {"bench", "--operations", "fly"},
                                              {"bench", "--outstanding", "0"},
                                              {"bench", "--compare"},
+                                             {"bench", "--seconds", "nan"},
+                                             {"bench", "--distribution", "bell"},
+                                             {"bench", "--ranges", "9", "--keys", "8"},
                                              {"bench", "--pids", "x=0"}}) {
     const Outcome run = Rasputin(arguments);
     EXPECT_EQ(run.code, 2) << testing::PrintToString(arguments);

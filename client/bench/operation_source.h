@@ -1,0 +1,90 @@
+// Chooses the operations of a load and their keys.
+//
+// The mixes include the core workloads of YCSB (Cooper et al. 2010). A read never names a key whose
+// insert is still under way, so a missing key is always an error. A source belongs to one thread.
+
+#ifndef RASPUTIN_CLIENT_BENCH_OPERATION_SOURCE_H_
+#define RASPUTIN_CLIENT_BENCH_OPERATION_SOURCE_H_
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "absl/strings/string_view.h"
+
+namespace rasputin::client {
+
+enum class Action : uint8_t {
+  kGet,
+  kSet,
+  kCas,  // It expects the value that every write of the key brings, so it succeeds.
+  kScan,
+  kInsert,      // It sets a new key behind all others.
+  kGetThenSet,  // It takes two calls, and counts as one operation.
+};
+
+inline bool IsWrite(Action action) {
+  return action == Action::kSet || action == Action::kCas || action == Action::kInsert;
+}
+
+enum class Distribution : uint8_t {
+  kUniform,
+  kZipfian,  // The exponent is 0.99, and popular keys are scattered.
+  kHot,      // Nine of ten operations name the key in the middle.
+  kTail,     // Sets insert new keys. Other operations prefer the newest keys.
+};
+
+const char* NameOf(Distribution distribution);
+std::optional<Distribution> FindDistribution(absl::string_view name);
+
+struct Mix {
+  const char* name = "get";
+  Action usual = Action::kGet;
+  Action other = Action::kGet;
+  uint32_t other_percent = 0;
+  Distribution distribution = Distribution::kUniform;
+};
+
+// Knows get, set, cas, scan, and ycsb-a to ycsb-f.
+std::optional<Mix> FindMix(absl::string_view name);
+
+struct PlannedOperation {
+  Action action = Action::kGet;
+  uint32_t rows = 1;  // A scan asks for 1 to 100 rows.
+  uint64_t key = 0;
+};
+
+class OperationSource {
+ public:
+  // The keys below `keys` exist. All sources of a load share `next_new_key`.
+  OperationSource(const Mix& mix, uint64_t keys, std::atomic<uint64_t>* next_new_key,
+                  uint64_t seed);
+
+  PlannedOperation Next();
+  // Reports that an insert was acknowledged, so that its key may be read.
+  void Inserted(uint64_t key);
+
+ private:
+  double Random();  // The result is at least 0 and below 1.
+  uint64_t Below(uint64_t bound);
+  uint64_t ZipfianRank();
+  uint64_t ExistingKey();
+
+  const Mix mix_;
+  const uint64_t keys_;
+  std::atomic<uint64_t>* const next_new_key_;
+  uint64_t random_;
+  // These are the constants of the Zipfian generator of Gray et al. (1994).
+  uint64_t ranks_;
+  double zeta_ = 0;
+  double eta_ = 0;
+  // With kTail, this ring holds the newest keys.
+  std::vector<uint64_t> recent_;
+  size_t newest_ = 0;
+};
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_BENCH_OPERATION_SOURCE_H_

@@ -1,0 +1,222 @@
+// See protocol.h. The field numbers are those of api/rasputin/kv/v1/kv.proto and
+// third_party/etcd/etcd.proto. The test compares them with the generated messages.
+
+#include "client/bench/protocol.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "client/bench/rows.h"
+
+namespace rasputin::client {
+namespace {
+
+constexpr char kNotFound[] = "a key was not found; run once without --skip-load";
+constexpr char kCasFailed[] = "a cas did not find the value that was loaded";
+constexpr char kNoVersion[] = "the answer to a write has no version";
+
+void AddKey(uint32_t field, uint64_t key, WireWriter* out) {
+  WriteBenchKey(key, out->Space(field, kBenchKeyBytes));
+}
+
+void AddValue(uint32_t field, uint64_t key, size_t bytes, WireWriter* out) {
+  WriteBenchValue(key, bytes, out->Space(field, bytes));
+}
+
+absl::string_view CheckValue(uint64_t key, size_t bytes, absl::string_view value) {
+  if (value.size() != bytes) return "a value has another size than --value-size";
+  char head[8];
+  WriteBenchValue(key, sizeof(head), head);
+  const size_t length = std::min(sizeof(head), bytes);
+  if (std::equal(head, head + length, value.begin())) return {};
+  return "a value does not belong to its key";
+}
+
+// Behind the loaded keys there may be gaps, where inserts are under way.
+absl::string_view CheckRows(const WorkloadOptions& options, const PlannedOperation& operation,
+                            absl::string_view response, uint32_t row_field, uint32_t value_field) {
+  const uint64_t end = operation.key + operation.rows;
+  const uint64_t certain_end = std::clamp(options.keys, operation.key + 1, end);
+  uint64_t key = operation.key;
+  for (WireReader rows(response); rows.Find(row_field); ++key) {
+    if (key >= certain_end) continue;
+    const absl::string_view error =
+        CheckValue(key, options.value_bytes, BytesField(rows.bytes(), value_field));
+    if (!error.empty()) return error;
+  }
+  if (key > end) return "a read brought more rows than it asked for";
+  return key < certain_end ? kNotFound : "";
+}
+
+class Rasputin final : public Protocol {
+ public:
+  explicit Rasputin(const WorkloadOptions& options) : options_(options) {}
+
+  const char* Method(Action action) const override {
+    if (action == Action::kScan) return "/rasputin.kv.v1.KvService/Scan";
+    if (action == Action::kCas) return "/rasputin.kv.v1.KvService/Cas";
+    return IsWrite(action) ? "/rasputin.kv.v1.KvService/Set" : "/rasputin.kv.v1.KvService/Get";
+  }
+
+  void Encode(const BenchRequest& request, WireWriter* out) const override {
+    enum { kCollection = 1, kKey = 2, kRequestId = 3, kScanEnd = 3, kValue = 4, kExpected = 5 };
+    const auto [action, rows, key] = request.operation;
+    if (action == Action::kCas) AddValue(kExpected, key, options_.value_bytes, out);
+    if (IsWrite(action)) AddValue(kValue, key, options_.value_bytes, out);
+    if (action == Action::kScan) AddKey(kScanEnd, key + rows, out);
+    if (request.id.client_id() != 0) {
+      char* id = out->Space(kRequestId, request.id.ByteSizeLong());
+      request.id.SerializeWithCachedSizesToArray(reinterpret_cast<uint8_t*>(id));
+    }
+    AddKey(kKey, key, out);
+    out->Bytes(kCollection, options_.collection);
+  }
+
+  absl::string_view Check(const PlannedOperation& operation,
+                          absl::string_view response) const override {
+    enum { kFound = 1, kVersion = 1, kSuccess = 1, kRows = 1, kValue = 3 };
+    const Action action = operation.action;
+    if (action == Action::kScan) return CheckRows(options_, operation, response, kRows, kValue);
+    if (action == Action::kCas) return NumberField(response, kSuccess) != 0 ? "" : kCasFailed;
+    if (IsWrite(action)) return NumberField(response, kVersion) != 0 ? "" : kNoVersion;
+    if (NumberField(response, kFound) == 0) return kNotFound;
+    return CheckValue(operation.key, options_.value_bytes, BytesField(response, kValue));
+  }
+
+  Batching batching() const override { return {"/rasputin.kv.v1.KvService/Pipeline", true, 256}; }
+
+  void EncodeBatch(const RequestBatch& batch, WireWriter* out) const override {
+    for (auto place = batch.places.rbegin(); place != batch.places.rend(); ++place) {
+      const size_t mark = out->size();
+      Encode(batch.table[*place], out);
+      out->Wrap(FieldOf(batch.table[*place].operation.action), mark);
+      out->Number(kId, *place);
+      out->Wrap(kEntries, mark);
+    }
+  }
+
+  void CheckBatch(const RequestBatch& batch, absl::string_view response,
+                  Verdict verdict) const override {
+    for (WireReader results(response); results.Find(kEntries);) {
+      const uint64_t id = NumberField(results.bytes(), kId);
+      // The operation that lost its result in this way fails at its deadline.
+      if (id >= batch.table.size()) continue;
+      const PlannedOperation& operation = batch.table[id].operation;
+      WireReader result(results.bytes());
+      if (result.Find(FieldOf(operation.action))) {
+        verdict(static_cast<uint32_t>(id), Check(operation, result.bytes()));
+        continue;
+      }
+      enum { kCode = 1, kMessage = 2 };
+      const absl::string_view error = BytesField(results.bytes(), kError);
+      verdict(static_cast<uint32_t>(id), absl::StrCat("gRPC code ", NumberField(error, kCode), ": ",
+                                                      BytesField(error, kMessage)));
+    }
+  }
+
+ private:
+  // The requests and responses of a pipeline number their fields alike.
+  enum { kEntries = 1, kId = 1, kGet = 2, kSet = 3, kCas = 4, kError = 15 };
+  static uint32_t FieldOf(Action action) {
+    return action == Action::kCas ? kCas : IsWrite(action) ? kSet : kGet;
+  }
+
+  const WorkloadOptions options_;
+};
+
+class Etcd final : public Protocol {
+ public:
+  explicit Etcd(const WorkloadOptions& options) : options_(options) {}
+
+  const char* Method(Action action) const override {
+    if (action == Action::kCas) return "/etcdserverpb.KV/Txn";
+    return IsWrite(action) ? "/etcdserverpb.KV/Put" : "/etcdserverpb.KV/Range";
+  }
+
+  void Encode(const BenchRequest& request, WireWriter* out) const override {
+    enum { kKey = 1, kValue = 2, kRangeEnd = 2 };
+    const auto [action, rows, key] = request.operation;
+    size_t mark = out->size();
+    if (IsWrite(action)) AddValue(kValue, key, options_.value_bytes, out);
+    if (action == Action::kScan) AddKey(kRangeEnd, key + rows, out);
+    AddKey(kKey, key, out);
+    if (action != Action::kCas) return;
+    // A cas is a Txn that holds this put and a comparison.
+    out->Wrap(kPut, mark);
+    out->Wrap(kSuccess, mark);
+    enum { kTarget = 2, kComparedKey = 3, kComparedValue = 7 };
+    constexpr uint64_t kTargetIsValue = 3;
+    mark = out->size();
+    AddValue(kComparedValue, key, options_.value_bytes, out);
+    AddKey(kComparedKey, key, out);
+    out->Number(kTarget, kTargetIsValue);
+    out->Wrap(kCompare, mark);
+  }
+
+  absl::string_view Check(const PlannedOperation& operation,
+                          absl::string_view response) const override {
+    enum { kHeader = 1, kRevision = 3, kSucceeded = 2, kRows = 2, kValue = 5 };
+    const Action action = operation.action;
+    if (!IsWrite(action)) return CheckRows(options_, operation, response, kRows, kValue);
+    if (action == Action::kCas) return NumberField(response, kSucceeded) != 0 ? "" : kCasFailed;
+    return NumberField(BytesField(response, kHeader), kRevision) != 0 ? "" : kNoVersion;
+  }
+
+  Batching batching() const override { return {Method(Action::kCas), false, 100}; }
+
+  void EncodeBatch(const RequestBatch& batch, WireWriter* out) const override {
+    for (size_t i = batch.places.size(); i-- > 0;) {
+      if (RepeatsAWrite(batch, i)) continue;
+      const BenchRequest& request = batch.table[batch.places[i]];
+      const size_t mark = out->size();
+      Encode(request, out);
+      out->Wrap(FieldOf(request.operation.action), mark);
+      out->Wrap(kSuccess, mark);
+    }
+  }
+
+  void CheckBatch(const RequestBatch& batch, absl::string_view response,
+                  Verdict verdict) const override {
+    WireReader results(response);
+    for (size_t i = 0; i < batch.places.size(); ++i) {
+      absl::string_view error;
+      if (!RepeatsAWrite(batch, i)) {
+        const PlannedOperation& operation = batch.table[batch.places[i]].operation;
+        results.Find(kResponses);
+        error = Check(operation, BytesField(results.bytes(), FieldOf(operation.action)));
+      }
+      verdict(batch.places[i], error);
+    }
+  }
+
+ private:
+  enum { kCompare = 1, kSuccess = 2, kResponses = 3, kRange = 1, kPut = 2, kTxn = 4 };
+  static uint32_t FieldOf(Action action) {
+    return action == Action::kCas ? kTxn : IsWrite(action) ? kPut : kRange;
+  }
+
+  // etcd refuses a Txn that writes a key twice. Both writes would bring the same value, so the
+  // second is left out and counts as done.
+  static bool RepeatsAWrite(const RequestBatch& batch, size_t index) {
+    const PlannedOperation& operation = batch.table[batch.places[index]].operation;
+    if (!IsWrite(operation.action)) return false;
+    return std::any_of(batch.places.begin(), batch.places.begin() + index, [&](uint32_t place) {
+      const PlannedOperation& earlier = batch.table[place].operation;
+      return earlier.key == operation.key && IsWrite(earlier.action);
+    });
+  }
+
+  const WorkloadOptions options_;
+};
+
+}  // namespace
+
+std::unique_ptr<Protocol> RasputinProtocol(const WorkloadOptions& options) {
+  return std::make_unique<Rasputin>(options);
+}
+
+std::unique_ptr<Protocol> EtcdProtocol(const WorkloadOptions& options) {
+  return std::make_unique<Etcd>(options);
+}
+
+}  // namespace rasputin::client

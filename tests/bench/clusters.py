@@ -1,0 +1,258 @@
+"""Starts clusters on the loopback, runs `rasputin bench` against them, and removes them again.
+
+    with Rasputin(programs, folder, flags=["--autopilot=false"], cores=1 / 3) as cluster:
+        result = cluster.bench("--operations", "get", "--outstanding", 64)["results"][0]
+
+Each cluster makes a new directory in `folder`. At the end its servers are killed and their data is
+removed, while their output stays.
+"""
+
+import abc
+import contextlib
+import functools
+import http.client
+import json
+import os
+import pathlib
+import random
+import shutil
+import socket
+import subprocess
+import tempfile
+import time
+from typing import Any, Callable, Mapping, Optional, Sequence, TypeVar
+
+import processor_limit
+
+Json = dict[str, Any]
+_Self = TypeVar("_Self", bound="Cluster")
+_HOST = "127.0.0.1"
+
+# etcd takes snapshots rarely and has room for all revisions.
+ETCD_FLAGS = ("--snapshot-count=100000", "--quota-backend-bytes=8589934592", "--log-level=error")
+
+
+class Failure(Exception):
+    """A program did not do what a measurement needs."""
+
+
+def find_program(programs: pathlib.Path, name: str) -> pathlib.Path:
+    """Finds a program in a flat folder, or in one that is laid out like bazel-bin."""
+    for folder in (programs, programs / "server", programs / "client"):
+        if (folder / name).is_file():
+            return (folder / name).resolve()
+    raise Failure(f"{programs} has no {name}; name a folder with rasputind and rasputin")
+
+
+def run(*words: object, timeout: Optional[float] = 600) -> str:
+    """Runs a command to its end and returns its standard output."""
+    command = [str(word) for word in words]
+    try:
+        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                              timeout=timeout, check=False)
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise Failure(str(error)) from error
+    if done.returncode != 0:
+        raise Failure(f"{' '.join(command)} ended with {done.returncode}: {done.stderr[-600:]}")
+    return done.stdout
+
+
+def _free_ports(count: int) -> list[int]:
+    """Finds ports below those of outgoing connections, which could otherwise take them first."""
+    ports: set[int] = set()
+    while len(ports) < count:
+        with socket.socket() as probe, contextlib.suppress(OSError):
+            probe.bind((_HOST, random.randrange(10_000, 20_000)))
+            ports.add(probe.getsockname()[1])
+    return list(ports)
+
+
+def _listens(port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex((_HOST, port)) == 0
+
+
+def _page(port: int, path: str) -> Optional[str]:
+    """Returns the text of a page, or None unless its status is 200."""
+    try:
+        with contextlib.closing(http.client.HTTPConnection(_HOST, port, timeout=5)) as connection:
+            connection.request("GET", path)
+            response = connection.getresponse()
+            return response.read().decode() if response.status == 200 else None
+    except (OSError, http.client.HTTPException):
+        return None
+
+
+class Cluster(abc.ABC):
+    """Owns server processes, which run while its context is entered."""
+
+    def __init__(self, name: str, client: pathlib.Path, folder: pathlib.Path, nodes: int) -> None:
+        folder.mkdir(parents=True, exist_ok=True)
+        self.name = name
+        self.client = client
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix=f"{name}-", dir=folder))
+        self.nodes = range(nodes)
+        self.cores: Optional[float] = None
+        self.environment: Mapping[str, str] = {}
+        ports = _free_ports(3 * nodes)
+        self.client_ports, self.peer_ports, self.http_ports = ports[::3], ports[1::3], ports[2::3]
+        self.endpoints = [f"{_HOST}:{port}" for port in self.client_ports]
+        self._processes: dict[int, subprocess.Popen[bytes]] = {}
+        self._limits = contextlib.ExitStack()
+
+    @abc.abstractmethod
+    def _command(self, node: int) -> list[str]:
+        """Returns the command line of a server."""
+
+    def _initialise(self) -> None:
+        """Is called when all servers listen, and returns when they serve."""
+
+    def _bench_flags(self) -> list[str]:
+        return []
+
+    def __enter__(self: _Self) -> _Self:
+        with contextlib.ExitStack() as undo:
+            undo.push(self)
+            for node in self.nodes:
+                self.start(node)
+            self.await_ports()
+            self._initialise()
+            undo.pop_all()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for node in list(self._processes):
+            self.kill(node)
+        self._limits.close()
+        for node in self.nodes:
+            shutil.rmtree(self.data(node), ignore_errors=True)
+
+    @property
+    def pids(self) -> list[int]:
+        return [process.pid for _, process in sorted(self._processes.items())]
+
+    def data(self, node: int) -> pathlib.Path:
+        return self.folder / f"data{node}"
+
+    def start(self, node: int) -> None:
+        with open(self.folder / f"output{node}", "ab") as output:
+            self._processes[node] = subprocess.Popen(
+                self._command(node), stdin=subprocess.DEVNULL, stdout=output, stderr=output,
+                env={**os.environ, **self.environment})
+        if self.cores is not None:
+            self._limits.enter_context(processor_limit.limit(self._processes[node].pid, self.cores))
+
+    def kill(self, node: int) -> None:
+        process = self._processes.pop(node)
+        process.kill()
+        process.wait()
+
+    def wait_until(self, what: str, condition: Callable[[], object], seconds: float = 60) -> None:
+        deadline = time.monotonic() + seconds
+        while not condition():
+            self._check_alive()
+            if time.monotonic() > deadline:
+                raise Failure(f"waited {seconds} s in vain for {what}; see {self.folder}")
+            time.sleep(0.02)
+
+    def await_ports(self) -> None:
+        for port in self.client_ports:
+            self.wait_until(f"port {port}", functools.partial(_listens, port))
+
+    def _check_alive(self) -> None:
+        for node, process in self._processes.items():
+            if process.poll() is not None:
+                raise Failure(f"a server ended with {process.returncode}; "
+                              f"see {self.folder}/output{node}")
+
+    def cli(self, *words: object, timeout: Optional[float] = 600) -> Any:
+        """Runs a command of `rasputin` against this cluster, and returns its JSON."""
+        self._check_alive()
+        return json.loads(run(self.client, "--endpoints", ",".join(self.endpoints), "--output",
+                              "json", *words, timeout=timeout))
+
+    def bench(self, *flags: object, timeout: Optional[float] = 600) -> Json:
+        """Runs `rasputin bench`, and returns its JSON with "settings" and "results"."""
+        pids = ",".join(f"{self.name}{node}={one.pid}" for node, one in self._processes.items())
+        return dict(self.cli("bench", "--pids", pids, *self._bench_flags(), *flags,
+                             timeout=timeout))
+
+
+class Rasputin(Cluster):
+    """Runs rasputind with `flags`, each server limited to `cores` if that is given.
+
+    `client` replaces the program `rasputin` of `programs`, so that old servers get today's load.
+    """
+
+    def __init__(self, programs: pathlib.Path, folder: pathlib.Path, *, nodes: int = 3,
+                 flags: Sequence[str] = (), cores: Optional[float] = None,
+                 client: Optional[pathlib.Path] = None) -> None:
+        super().__init__("rasputin", client or find_program(programs, "rasputin"), folder, nodes)
+        self.cores = cores
+        self.flags = flags
+        self._server = find_program(programs, "rasputind")
+
+    def _command(self, node: int) -> list[str]:
+        seeds = ",".join(f"{_HOST}:{port}" for port in self.peer_ports)
+        return [str(self._server), f"--listen-host={_HOST}", f"--advertise-host={_HOST}",
+                f"--peer-port={self.peer_ports[node]}", f"--cli-port={self.client_ports[node]}",
+                f"--http-port={self.http_ports[node]}", f"--storage-dir={self.data(node)}",
+                f"--seed-peers={seeds}" if len(self.nodes) > 1 else "--single-node", *self.flags]
+
+    def _initialise(self) -> None:
+        if len(self.nodes) > 1:
+            self.cli("cluster", "init", "--timeout", "60s")
+        self.wait_until("readiness", lambda: all(
+            _page(port, "/readyz") is not None for port in self.http_ports))
+
+    def metrics(self) -> dict[str, float]:
+        """Returns each metric as its sum over all labels and running nodes."""
+        sums: dict[str, float] = {}
+        for node in self._processes:
+            page = _page(self.http_ports[node], "/metrics")
+            if page is None:
+                raise Failure(f"a node shows no metrics; see {self.folder}/output{node}")
+            for line in page.splitlines():
+                if line.startswith("rasputin_"):
+                    name = line.split()[0].partition("{")[0]
+                    sums[name] = sums.get(name, 0) + float(line.split()[-1])
+        return sums
+
+
+class Etcd(Cluster):
+    """Runs three members of etcd."""
+
+    def __init__(self, server: pathlib.Path, client: pathlib.Path, folder: pathlib.Path) -> None:
+        super().__init__("etcd", client, folder, 3)
+        self._server = server
+
+    def _command(self, node: int) -> list[str]:
+        peers = [f"http://{_HOST}:{port}" for port in self.peer_ports]
+        members = ",".join(f"member{number}={peer}" for number, peer in enumerate(peers))
+        client = f"http://{self.endpoints[node]}"
+        # With a port of its own for HTTP, etcd serves gRPC without a multiplexer in between.
+        return [str(self._server), f"--name=member{node}", f"--data-dir={self.data(node)}",
+                f"--listen-client-urls={client}", f"--advertise-client-urls={client}",
+                f"--listen-client-http-urls=http://{_HOST}:{self.http_ports[node]}",
+                f"--listen-peer-urls={peers[node]}", f"--initial-advertise-peer-urls={peers[node]}",
+                f"--initial-cluster={members}", *ETCD_FLAGS]
+
+    def _initialise(self) -> None:
+        self.wait_until("a leader", lambda: all(_page(port, "/health") for port in self.http_ports))
+
+    def _bench_flags(self) -> list[str]:
+        return ["--etcd", ",".join(self.endpoints)]
+
+
+class Echo(Cluster):
+    """Runs the echo server, which answers gets and sets without storing anything."""
+
+    def __init__(self, server: pathlib.Path, client: pathlib.Path, folder: pathlib.Path) -> None:
+        super().__init__("echo", client, folder, 1)
+        self._server = server
+
+    def _command(self, node: int) -> list[str]:
+        return [str(self._server), self.endpoints[node]]
+
+    def _bench_flags(self) -> list[str]:
+        return ["--any-node"]
