@@ -9,6 +9,7 @@
 #include <functional>
 #include <utility>
 
+#include "client/internal/repeat_status.h"
 #include "client/status.h"
 
 namespace rasputin::client {
@@ -31,18 +32,6 @@ size_t HashOf(const kv::v1::BatchOperation& operation) {
 bool BreaksARule(const absl::Status& status) {
   return absl::IsInvalidArgument(status) ||
          (absl::IsResourceExhausted(status) && ReasonOf(status) != v1::ERROR_REASON_OVERLOADED);
-}
-
-// Another attempt may succeed.
-bool MayPass(const absl::Status& status) {
-  switch (status.code()) {
-    case absl::StatusCode::kUnavailable:
-    case absl::StatusCode::kDeadlineExceeded:
-    case absl::StatusCode::kResourceExhausted:
-      return true;
-    default:
-      return OutcomeIsUnknown(status);
-  }
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 
 #include <string>
 
+#include "client/status.h"
 #include "client/testing/fake_server.h"
 
 namespace rasputin::client {
@@ -94,6 +95,18 @@ TEST_F(BulkWriterTest, WhatMayStillBeExecutedIsSentAgainAsTheSameRequest) {
   EXPECT_TRUE(writer.Finish().ok());
   EXPECT_EQ(server_.Calls("Batch"), 2);
   EXPECT_EQ(writer.removed(), 1u) << "another request would have found nothing";
+}
+
+TEST_F(BulkWriterTest, EndsWithAnUnknownOutcomeWhenARepeatIsRefusedForGood) {
+  FakeFailure dropped;
+  dropped.code = 5;
+  dropped.reason = v1::ERROR_REASON_NOT_FOUND;
+  server_.Fail("Batch", FakeFailure());
+  server_.Fail("Batch", dropped, 5);
+  BulkWriter writer(&client_, Small());
+  ASSERT_TRUE(writer.Add(SetOf("a", "v"), 0).ok());
+  EXPECT_TRUE(OutcomeIsUnknown(writer.Finish()));
+  EXPECT_EQ(server_.Calls("Batch"), 3);
 }
 
 TEST_F(BulkWriterTest, NamesWhatBreaksARuleAndWritesTheRest) {

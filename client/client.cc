@@ -8,17 +8,16 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
-#include <mutex>
 #include <optional>
-#include <random>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "client/internal/attempts.h"
 #include "client/internal/endpoints.h"
+#include "client/internal/leader_cache.h"
+#include "client/internal/repeat_status.h"
+#include "client/internal/request_stamp.h"
 #include "client/internal/session.h"
-#include "client/route/full_key.h"
-#include "client/route/router.h"
 #include "client/status.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
@@ -34,21 +33,6 @@ using Stub = kv::v1::KvService::Stub;
 constexpr auto kLookupPatience = std::chrono::milliseconds(500);
 // With less time left no round of a scan is begun.
 constexpr auto kRoundTimeMin = std::chrono::milliseconds(50);
-constexpr char kDefaultCollection[] = "default";
-
-uint64_t RandomId() {
-  std::random_device device;
-  const uint64_t id = (uint64_t{device()} << 32) | device();
-  return id == 0 ? 1 : id;
-}
-
-uint64_t NowMs() {
-  return static_cast<uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(
-                                   std::chrono::system_clock::now().time_since_epoch())
-                                   .count());
-}
-
-absl::string_view View(const std::string& s) { return absl::string_view(s.data(), s.size()); }
 
 // A scan over as many attempts as it takes.
 struct ScanRun {
@@ -108,17 +92,6 @@ bool MayStillBeExecuted(const absl::Status& status, const kv::v1::BatchResponse&
   return std::any_of(response.results().begin(), response.results().end(), [](const auto& result) {
     return result.has_error() && MayStillBeExecuted(StatusOf(result.error()));
   });
-}
-
-// A refused repeat says nothing about the earlier attempt, so the outcome stays unknown. Only an
-// invalid request is refused in every attempt.
-absl::Status StatusOfRepeat(const absl::Status& status) {
-  if (status.ok() || OutcomeIsUnknown(status) ||
-      ReasonOf(status) == v1::ERROR_REASON_INVALID_ARGUMENT) {
-    return status;
-  }
-  return OutcomeUnknownError("an earlier attempt may have been executed; its repeat failed: " +
-                             std::string(status.message()));
 }
 
 // Applies StatusOfRepeat to each write of a repeated batch.
@@ -200,48 +173,44 @@ class Client::Impl {
     options.mutation = kind == Kind::kMutation;
     options.seed = seed_.fetch_add(1);
     AttemptHooks hooks;
-    hooks.address = [&] { return AddressFor(collection, key, options.deadline); };
+    LeaderCache::Route route;
+    hooks.address = [&] {
+      route = RouteFor(collection, key, options.deadline);
+      return std::string(route.address);
+    };
     hooks.learn = [this](const std::optional<v1::ErrorDetail>& detail, const std::string& address) {
-      return Learn(detail, address);
+      return leaders_.LearnFromError(detail, address, Clock::now());
     };
     hooks.call = [&](const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context) {
-      return attempt(kv::v1::KvService::NewStub(channel).get(), context);
+      grpc::Status status = attempt(kv::v1::KvService::NewStub(channel).get(), context);
+      const bool answered = status.ok() || !status.error_details().empty();
+      if (answered && route.wants_check && options_.look_up_leaders) {
+        leaders_.Check(channel, collection, key);
+      }
+      return status;
     };
     return RunAttempts(options, &endpoints_, hooks);
   }
 
-  // Where the leader of the key's range is believed to be; "": anywhere.
-  std::string AddressFor(const std::string& name, const std::string& key,
-                         Clock::time_point deadline) {
-    const std::string collection = name.empty() ? kDefaultCollection : name;
-    {
-      const std::lock_guard<std::mutex> lock(mutex_);
-      const type::v1::Collection* known = router_.FindCollection(View(collection));
-      if (known != nullptr) {
-        const std::string full_key = FullKey(known->id(), View(key));
-        const type::v1::RangeDescriptor* range = router_.Locate(View(full_key));
-        if (range != nullptr && CollectionOf(View(full_key)) == range->collection_id()) {
-          return LeaderAddress(range->range_id());
-        }
-      }
-    }
-    return options_.look_up_leaders ? LookUp(collection, key, deadline) : "";
+  // Waits for the directory only if the key's range is unknown.
+  LeaderCache::Route RouteFor(const std::string& collection, const std::string& key,
+                              Clock::time_point deadline) {
+    const Clock::time_point now = Clock::now();
+    leaders_.CollectChecks(now);
+    const LeaderCache::Route route = leaders_.Find(collection, key, now);
+    if (route.range_id != 0 || !options_.look_up_leaders) return route;
+    LookUp(collection, key, deadline);
+    return leaders_.Find(collection, key, now);
   }
 
-  std::string LeaderAddress(uint64_t range_id) const {
-    const type::v1::StoreDescriptor* store = router_.FindStore(router_.Leader(range_id));
-    return store == nullptr ? std::string() : store->client_address();
-  }
-
-  std::string LookUp(const std::string& collection, const std::string& key,
-                     Clock::time_point deadline) {
+  void LookUp(const std::string& collection, const std::string& key, Clock::time_point deadline) {
     const Clock::time_point begun = Clock::now();
     Clock::time_point until = std::min(deadline, begun + kLookupPatience);
     if (options_.connect_time_max.count() != 0) {
       until = std::min(until, begun + options_.connect_time_max);
     }
     const auto channel = endpoints_.Connect("", until);
-    if (channel == nullptr) return "";
+    if (channel == nullptr) return;
     const Clock::time_point connected = Clock::now();
     grpc::ClientContext context;
     const auto patience =
@@ -253,47 +222,16 @@ class Client::Impl {
     admin::v1::LookupRangeResponse response;
     const grpc::Status status =
         admin::v1::DirectoryService::NewStub(channel)->LookupRange(&context, request, &response);
-    if (!status.ok()) {
-      // The node may hang: the call itself goes to another one.
-      if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) endpoints_.Advance();
-      return "";
-    }
-    const std::lock_guard<std::mutex> lock(mutex_);
-    type::v1::Collection known;
-    known.set_id(response.route().range().collection_id());
-    known.set_name(collection);
-    known.set_ready(true);
-    router_.LearnCollection(known);
-    for (const type::v1::StoreDescriptor& store : response.stores()) router_.LearnStore(store);
-    router_.Learn(response.route().range());
-    router_.LearnLeader(response.route().range().range_id(), response.route().leader_store_id());
-    return LeaderAddress(response.route().range().range_id());
-  }
-
-  // Takes what an error says into the cache. True: there is now another place to go to.
-  bool Learn(const std::optional<v1::ErrorDetail>& detail, const std::string& address) {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    if (!detail.has_value()) {
-      for (const type::v1::StoreDescriptor& store : router_.Stores()) {
-        if (store.client_address() == address) router_.ForgetLeadersOn(store.store_id());
-      }
-      return false;
-    }
-    if (detail->has_range()) router_.Learn(detail->range());
-    if (!detail->has_hint() || !detail->has_range()) return false;
-    if (!detail->hint().client_address().empty()) router_.LearnStore(detail->hint());
-    const uint64_t range = detail->range().range_id();
-    const bool better = router_.Leader(range) != detail->hint().store_id();
-    router_.LearnLeader(range, detail->hint().store_id());
-    return better;
+    if (status.ok()) leaders_.Learn(collection, response, Clock::now());
+    // The node may hang: the call itself goes to another one.
+    if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) endpoints_.Advance();
   }
 
   const ClientOptions options_;
   Endpoints endpoints_;
   Session session_;
   std::atomic<uint64_t> seed_;
-  std::mutex mutex_;
-  Router router_;
+  LeaderCache leaders_;
 };
 
 Client::Client(const ClientOptions& options) : impl_(std::make_unique<Impl>(options)) {}

@@ -249,6 +249,22 @@ TEST(Client, GoesStraightToTheLeaderThatTheDirectoryNames) {
   EXPECT_EQ(leader.Calls("Get"), 3);
 }
 
+// Nodes forward what they do not lead, so no error tells the client of these changes.
+TEST(Client, FollowsAMovedLeaderAndASplitWithFewLookups) {
+  FakeServer first;
+  FakeServer second;
+  FakeServer third;
+  Client client(Options({first.address()}));
+  ASSERT_TRUE(client.Get(GetOf("z")).ok());
+  first.SetLeader(second.address());
+  while (second.Calls("Get") == 0) ASSERT_TRUE(client.Get(GetOf("z")).ok());
+  for (FakeServer* server : {&first, &second, &third}) server->Split("m", third.address());
+  while (third.Calls("Get") == 0) ASSERT_TRUE(client.Get(GetOf("z")).ok());
+  second.Put("a", "left");
+  EXPECT_EQ(client.Get(GetOf("a"))->value(), "left");
+  EXPECT_LE(second.Calls("LookupRange"), 5 + second.Calls("Get") / 64);
+}
+
 TEST(Client, FollowsTheHintOfARefusalAndRemembersIt) {
   FakeServer old_leader;
   FakeServer new_leader;

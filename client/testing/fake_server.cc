@@ -88,6 +88,8 @@ struct State {
   int break_scan_after = -1;
   std::chrono::milliseconds scan_pause{0};
   std::string leader;
+  std::string split_key;  // If this is empty, there is one range.
+  std::string right_leader;
   bool initialized = true;
   bool meta_available = true;
   bool paused = false;
@@ -243,7 +245,42 @@ class FakeKv : public kv::v1::KvService::Service {
     });
   }
 
+  // Executes and answers the operations of each message in reverse order.
+  grpc::Status Pipeline(grpc::ServerContext* context,
+                        grpc::ServerReaderWriter<kv::v1::PipelineResponse, kv::v1::PipelineRequest>*
+                            stream) override {
+    grpc::Status status = state_->Call(context, "Pipeline", [] {});
+    kv::v1::PipelineRequest request;
+    while (status.ok() && stream->Read(&request)) {
+      status = state_->Call(context, "PipelineMessage", [] {});
+      kv::v1::PipelineResponse response;
+      for (int i = request.operations_size() - 1; i >= 0 && status.ok(); --i) {
+        status = Execute(context, request.operations(i), response.add_results());
+      }
+      if (status.ok()) stream->Write(response);
+    }
+    return status;
+  }
+
  private:
+  // Returns an error only if it ends the stream.
+  grpc::Status Execute(grpc::ServerContext* context, const kv::v1::PipelineOperation& one,
+                       kv::v1::PipelineResult* result) {
+    result->set_id(one.id());
+    grpc::Status status = one.has_get()   ? Get(context, &one.get(), result->mutable_get())
+                          : one.has_set() ? Set(context, &one.set(), result->mutable_set())
+                          : one.has_cas()
+                              ? Cas(context, &one.cas(), result->mutable_cas())
+                              : Delete(context, &one.delete_(), result->mutable_delete_());
+    if (status.error_details().empty()) return status;
+    google::rpc::Status rich;
+    CHECK(rich.ParseFromString(status.error_details()));
+    result->mutable_error()->set_code(rich.code());
+    result->mutable_error()->set_message(rich.message());
+    CHECK(rich.details(0).UnpackTo(result->mutable_error()->mutable_detail()));
+    return grpc::Status::OK;
+  }
+
   State* const state_;
 };
 
@@ -251,13 +288,24 @@ class FakeDirectory : public DirectoryService::Service {
  public:
   explicit FakeDirectory(State* state) : state_(state) {}
 
-  grpc::Status LookupRange(grpc::ServerContext* context, const admin::v1::LookupRangeRequest*,
+  grpc::Status LookupRange(grpc::ServerContext* context,
+                           const admin::v1::LookupRangeRequest* request,
                            admin::v1::LookupRangeResponse* response) override {
     return state_->Call(context, "LookupRange", [&] {
       *response->mutable_route()->mutable_range() = FakeRange();
       response->mutable_route()->set_leader_store_id(1);
       response->add_stores()->set_store_id(1);
       response->mutable_stores(0)->set_client_address(state_->leader);
+      if (state_->split_key.empty()) return;
+      type::v1::RangeDescriptor* range = response->mutable_route()->mutable_range();
+      const std::string border = FullKey(kDefaultCollectionId, state_->split_key);
+      range->set_generation(2);
+      if (request->key() < state_->split_key) return range->set_end_key(border);
+      range->set_range_id(kRangeId + 1);
+      range->set_start_key(border);
+      response->mutable_route()->set_leader_store_id(2);
+      response->mutable_stores(0)->set_store_id(2);
+      response->mutable_stores(0)->set_client_address(state_->right_leader);
     });
   }
 
@@ -588,6 +636,13 @@ void FakeServer::SlowDownScans(std::chrono::milliseconds pause) {
 
 void FakeServer::SetLeader(const std::string& client_address) {
   impl_->With([&](State* state) { state->leader = client_address; });
+}
+
+void FakeServer::Split(const std::string& key, const std::string& client_address) {
+  impl_->With([&](State* state) {
+    state->split_key = key;
+    state->right_leader = client_address;
+  });
 }
 
 void FakeServer::SetMetaAvailable(bool available) {

@@ -37,6 +37,8 @@ class FakeServer {
   const std::string& address() const;
   // Queues `failure` for `times` calls of `method`, such as "Get" or "LookupRange", after any
   // failures that are already queued. "Batch:KEY" names the operation on KEY within a batch.
+  // An operation of a pipeline counts as its single call, and a failure without a reason ends the
+  // stream. "Pipeline" names the start of a stream, and "PipelineMessage" each of its requests.
   void Fail(const std::string& method, const FakeFailure& failure, int times = 1);
   int Calls(const std::string& method) const;
   // Makes one scan break off after this many rows.
@@ -47,6 +49,8 @@ class FakeServer {
   void SlowDownScans(std::chrono::milliseconds pause);
   // Sets the leader's address in the directory's answers. The default is this server.
   void SetLeader(const std::string& client_address);
+  // Makes LookupRange name a second range, which begins at `key` and is led at `client_address`.
+  void Split(const std::string& key, const std::string& client_address);
   // If false, GetStatus reports no ranges and only this store as reachable.
   void SetMetaAvailable(bool available);
   void SetInitialized(bool initialized);

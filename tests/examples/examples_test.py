@@ -113,6 +113,10 @@ class ExamplesTest(unittest.TestCase):
         self.assertEqual(self.finish(self.example("bulk_and_scan")),
                          [f"square/{n:04} {n * n}" for n in range(2500)])
 
+    def test_the_pipeline_reads_back_all_cubes(self):
+        self.assertEqual(self.finish(self.example("pipelined")),
+                         [str(sum(n ** 3 for n in range(10_000)))])
+
     def test_concurrent_counters_give_out_each_number_once(self):
         counters = [self.example("counter") for _ in range(3)]
         for counter in counters:

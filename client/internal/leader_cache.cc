@@ -1,0 +1,166 @@
+// See leader_cache.h.
+
+#include "client/internal/leader_cache.h"
+
+#include <grpcpp/client_context.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "client/route/full_key.h"
+#include "rasputin/admin/v1/admin.grpc.pb.h"
+
+namespace rasputin::client {
+namespace {
+
+// A route is trusted for this long.
+constexpr auto kCheckInterval = std::chrono::milliseconds(500);
+// While nothing changes, this much time and this many requests lie between two checks. So checks
+// stay a small part of the load with any number of ranges and clients.
+constexpr auto kTimePerCredit = std::chrono::milliseconds(10);
+constexpr uint64_t kUsesPerCredit = 64;
+// One change suggests more. The number of checks doubles for as long as each brings news.
+constexpr uint32_t kCreditsForNews = 2;
+constexpr uint32_t kChecksMax = 32;
+constexpr auto kCheckTimeout = std::chrono::seconds(3);
+// Other nodes keep naming a leader that is silent only towards this client.
+constexpr auto kAvoidTime = std::chrono::seconds(10);
+
+absl::string_view NameOf(const std::string& collection) {
+  return collection.empty() ? absl::string_view("default") : absl::string_view(collection);
+}
+
+}  // namespace
+
+struct LeaderCache::Lookup {
+  grpc::ClientContext context;
+  admin::v1::LookupRangeRequest request;
+  admin::v1::LookupRangeResponse response;
+  grpc::Status status;
+};
+
+LeaderCache::LeaderCache() = default;
+
+LeaderCache::~LeaderCache() {
+  for (const auto& [tag, lookup] : lookups_) lookup->context.TryCancel();
+  queue_.Shutdown();
+  void* tag = nullptr;
+  bool ok = false;
+  while (queue_.Next(&tag, &ok)) lookups_.erase(tag);
+}
+
+LeaderCache::Route LeaderCache::Find(const std::string& collection, const std::string& key,
+                                     Clock::time_point now) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  Route route;
+  route.range_id = RangeOf(collection, key);
+  route.wants_check = TakeCheck(route.range_id, now);
+  if (const auto* store = router_.FindStore(router_.Leader(route.range_id))) {
+    const auto& [address, until] = *avoided_until_.try_emplace(store->client_address()).first;
+    if (now >= until) route.address = address;
+  }
+  return route;
+}
+
+uint64_t LeaderCache::RangeOf(const std::string& collection, const std::string& key) const {
+  const type::v1::Collection* known = router_.FindCollection(NameOf(collection));
+  if (known == nullptr) return 0;
+  const type::v1::RangeDescriptor* range = router_.Locate(FullKey(known->id(), key));
+  return range != nullptr && range->collection_id() == known->id() ? range->range_id() : 0;
+}
+
+bool LeaderCache::TakeCheck(uint64_t range_id, Clock::time_point now) {
+  if (++uses_since_check_ >= kUsesPerCredit && now >= last_check_ + kTimePerCredit) {
+    credits_ = std::max(credits_, 1u);
+  }
+  if (credits_ == 0 || lookups_.size() >= kChecksMax) return false;
+  if (range_id != 0) {
+    Clock::time_point& due = check_due_[range_id];
+    if (now < due) return false;
+    due = now + kCheckInterval;
+  }
+  --credits_;
+  uses_since_check_ = 0;
+  last_check_ = now;
+  return true;
+}
+
+void LeaderCache::Check(const std::shared_ptr<grpc::Channel>& channel,
+                        const std::string& collection, const std::string& key) {
+  auto owned = std::make_unique<Lookup>();
+  Lookup* const lookup = owned.get();
+  lookup->request.set_collection(collection);
+  lookup->request.set_key(key);
+  lookup->context.set_deadline(std::chrono::system_clock::now() + kCheckTimeout);
+  const std::lock_guard<std::mutex> lock(mutex_);
+  lookups_[lookup] = std::move(owned);
+  checking_ = true;
+  admin::v1::DirectoryService::NewStub(channel)
+      ->AsyncLookupRange(&lookup->context, lookup->request, &queue_)
+      ->Finish(&lookup->response, &lookup->status, lookup);
+}
+
+void LeaderCache::CollectChecks(Clock::time_point now) {
+  void* tag = nullptr;
+  bool ok = false;
+  while (checking_ && queue_.AsyncNext(&tag, &ok, gpr_inf_past(GPR_CLOCK_MONOTONIC)) ==
+                          grpc::CompletionQueue::GOT_EVENT) {
+    const auto* lookup = static_cast<const Lookup*>(tag);
+    if (lookup->status.ok()) Learn(lookup->request.collection(), lookup->response, now);
+    const std::lock_guard<std::mutex> lock(mutex_);
+    lookups_.erase(tag);
+    checking_ = !lookups_.empty();
+  }
+}
+
+void LeaderCache::Learn(const std::string& collection,
+                        const admin::v1::LookupRangeResponse& response, Clock::time_point now) {
+  const type::v1::RangeDescriptor& range = response.route().range();
+  const uint64_t leader = response.route().leader_store_id();
+  type::v1::Collection named;
+  named.set_id(range.collection_id());
+  named.set_name(std::string(NameOf(collection)));
+  named.set_ready(true);
+
+  const std::lock_guard<std::mutex> lock(mutex_);
+  router_.LearnCollection(named);
+  for (const type::v1::StoreDescriptor& store : response.stores()) router_.LearnStore(store);
+  const type::v1::RangeDescriptor* known = router_.Find(range.range_id());
+  const bool news = known == nullptr || known->generation() < range.generation() ||
+                    router_.Leader(range.range_id()) != leader;
+  router_.Learn(range);
+  if (router_.Find(range.range_id()) == nullptr) return;  // Newer ranges have replaced it.
+  router_.LearnLeader(range.range_id(), leader);
+  if (news) credits_ = std::min(credits_ + kCreditsForNews, kChecksMax);
+  // Ranges that were merged away leave their entries behind.
+  if (check_due_.size() > 2 * router_.RangeCount()) check_due_.clear();
+  check_due_[range.range_id()] = now + kCheckInterval;
+}
+
+bool LeaderCache::LearnFromError(const std::optional<v1::ErrorDetail>& detail,
+                                 const std::string& address, Clock::time_point now) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (!detail.has_value()) {
+    // All operations of a broken stream come here, and only the first has anything to forget.
+    if (std::exchange(avoided_until_[address], now + kAvoidTime) == now + kAvoidTime) return false;
+    for (const type::v1::StoreDescriptor& store : router_.Stores()) {
+      if (store.client_address() == address) router_.ForgetLeadersOn(store.store_id());
+    }
+    return false;
+  }
+  if (!detail->has_range()) return false;
+  router_.Learn(detail->range());
+  if (!detail->has_hint()) return false;
+  const type::v1::StoreDescriptor& hint = detail->hint();
+  if (!hint.client_address().empty()) {
+    router_.LearnStore(hint);
+    // Going around the leader has failed, so the leader gets another chance.
+    avoided_until_[hint.client_address()] = Clock::time_point();
+  }
+  const uint64_t range_id = detail->range().range_id();
+  const bool better = router_.Leader(range_id) != hint.store_id();
+  router_.LearnLeader(range_id, hint.store_id());
+  return better;
+}
+
+}  // namespace rasputin::client

@@ -1,0 +1,127 @@
+// See pipeline.h. This file joins the callers' threads to the thread that runs the dispatcher.
+
+#include "client/pipeline.h"
+
+#include <glog/logging.h>
+#include <grpcpp/alarm.h>
+#include <grpcpp/completion_queue.h>
+#include <pthread.h>
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "client/limits.h"
+#include "client/streams/dispatcher.h"
+#include "client/streams/pending_operation.h"
+#include "client/streams/window.h"
+
+namespace rasputin::client {
+
+using kv::v1::PipelineOperation;
+
+class Pipeline::Impl {
+ public:
+  Impl(const ClientOptions& options, const PipelineOptions& window)
+      : limits_(options.limits),
+        window_(window.operations_max, window.bytes_max, [this] { Wake(); }),
+        dispatcher_(options, &queue_, &window_),
+        thread_([this] { Run(); }) {
+    pthread_setname_np(thread_.native_handle(), "pipeline");
+  }
+
+  ~Impl() {
+    window_.Close();
+    thread_.join();
+  }
+
+  template <typename Request, typename Response>
+  void Start(Request* (PipelineOperation::*field)(), Request* request, Callback<Response> done) {
+    CHECK(done != nullptr) << "an operation needs a callback, which is told whether it failed";
+    auto operation = std::make_unique<PendingOperation>();
+    const RequestSizes sizes = SizesOf(*request);
+    operation->size_bytes = sizes.request_bytes;
+    operation->error = CheckLimits(sizes, limits_);
+    Request* const kept = (operation->message.*field)();
+    kept->Swap(request);
+    operation->collection = &kept->collection();
+    operation->key = &kept->key();
+    operation->done.emplace<Callback<Response>>(std::move(done));
+    window_.Add(std::move(operation), InCallback());
+  }
+
+  void Flush() {
+    CHECK(!InCallback()) << "a callback must not flush or destroy its pipeline, "
+                            "because it would wait for itself";
+    window_.Flush();
+  }
+
+ private:
+  bool InCallback() const { return std::this_thread::get_id() == thread_.get_id(); }
+
+  void Wake() { alarm_.Set(&queue_, gpr_inf_past(GPR_CLOCK_MONOTONIC), &alarm_); }
+
+  void Run() {
+    std::vector<OperationPtr> added;
+    while (window_.Exchange(&added)) {
+      const std::optional<std::chrono::nanoseconds> wait = dispatcher_.Step(&added);
+      if (!window_.BeginSleep()) {
+        HandleEvent(gpr_inf_past(GPR_CLOCK_MONOTONIC));
+      } else if (wait.has_value()) {
+        HandleEvent(gpr_time_from_nanos(wait->count(), GPR_TIMESPAN));
+      } else {
+        HandleEvent(gpr_inf_future(GPR_CLOCK_MONOTONIC));
+      }
+    }
+    while (!dispatcher_.Close()) HandleEvent(gpr_inf_future(GPR_CLOCK_MONOTONIC));
+    queue_.Shutdown();
+    while (HandleEvent(gpr_inf_future(GPR_CLOCK_MONOTONIC))) {
+    }
+  }
+
+  // Returns false if no event came by the deadline.
+  bool HandleEvent(gpr_timespec deadline) {
+    void* tag = nullptr;
+    bool ok = false;
+    const bool came = queue_.AsyncNext(&tag, &ok, deadline) == grpc::CompletionQueue::GOT_EVENT;
+    const bool woken = came && tag == &alarm_;
+    window_.EndSleep(woken);
+    if (came && !woken) dispatcher_.OnEvent(tag, ok);
+    return came;
+  }
+
+  const ClientLimits limits_;
+  grpc::CompletionQueue queue_;
+  grpc::Alarm alarm_;
+  Window window_;
+  Dispatcher dispatcher_;
+  std::thread thread_;
+};
+
+Pipeline::Pipeline(const ClientOptions& options, const PipelineOptions& window)
+    : impl_(std::make_unique<Impl>(options, window)) {}
+
+Pipeline::~Pipeline() { Flush(); }
+
+void Pipeline::Get(kv::v1::GetRequest request, Callback<kv::v1::GetResponse> done) {
+  impl_->Start(&PipelineOperation::mutable_get, &request, std::move(done));
+}
+
+void Pipeline::Set(kv::v1::SetRequest request, Callback<kv::v1::SetResponse> done) {
+  impl_->Start(&PipelineOperation::mutable_set, &request, std::move(done));
+}
+
+void Pipeline::Cas(kv::v1::CasRequest request, Callback<kv::v1::CasResponse> done) {
+  impl_->Start(&PipelineOperation::mutable_cas, &request, std::move(done));
+}
+
+void Pipeline::Delete(kv::v1::DeleteRequest request, Callback<kv::v1::DeleteResponse> done) {
+  impl_->Start(&PipelineOperation::mutable_delete_, &request, std::move(done));
+}
+
+void Pipeline::Flush() { impl_->Flush(); }
+
+}  // namespace rasputin::client

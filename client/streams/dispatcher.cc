@@ -1,0 +1,189 @@
+// See dispatcher.h.
+
+#include "client/streams/dispatcher.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "client/internal/attempt_judge.h"
+#include "client/internal/request_stamp.h"
+
+namespace rasputin::client {
+namespace {
+
+// Deadlines are checked at this interval, which costs less than a timer for each operation.
+constexpr auto kSweepInterval = std::chrono::milliseconds(10);
+constexpr auto kConnectPollInterval = std::chrono::milliseconds(1);
+// These two have the same values and reasons as in attempts.cc and endpoints.cc.
+constexpr std::chrono::nanoseconds kAttemptTimeMin = std::chrono::milliseconds(50);
+constexpr auto kHeadStart = std::chrono::milliseconds(250);
+
+}  // namespace
+
+Dispatcher::Dispatcher(const ClientOptions& options, grpc::CompletionQueue* queue, Window* window)
+    : options_(options), queue_(queue), window_(window), seed_(RandomId()) {
+  CHECK(!options.endpoints.empty()) << "a pipeline needs at least one endpoint";
+  first_endpoint_ = seed_ % options.endpoints.size();
+}
+
+std::optional<std::chrono::nanoseconds> Dispatcher::Step(std::vector<OperationPtr>* added) {
+  now_ = Clock::now();
+  ++seed_;
+  leaders_.CollectChecks(now_);
+  const bool sweeps = now_ >= next_sweep_;
+  if (sweeps) {
+    next_sweep_ = now_ + kSweepInterval;
+    for (auto& [address, link] : links_) link.Expire(now_);
+  }
+  if (!unconnected_.empty() && (sweeps || AnyLink() != nullptr)) RouteUnconnected();
+  while (!waiting_.empty() && waiting_.begin()->first <= now_) {
+    Route(std::move(waiting_.extract(waiting_.begin()).mapped()));
+  }
+  for (OperationPtr& operation : *added) Start(std::move(operation));
+  added->clear();
+  for (auto& [address, link] : links_) link.Send(now_);
+
+  if (open_ == 0) return std::nullopt;
+  Clock::time_point next = unconnected_.empty() ? next_sweep_ : now_ + kConnectPollInterval;
+  if (!waiting_.empty()) next = std::min(next, waiting_.begin()->first);
+  return next - now_;
+}
+
+void Dispatcher::OnEvent(void* tag, bool ok) {
+  now_ = Clock::now();
+  NodeLink::OnEvent(tag, ok, now_);
+}
+
+bool Dispatcher::Close() {
+  CHECK_EQ(open_, 0u);
+  bool closed = true;
+  for (auto& [address, link] : links_) closed &= link.Close();
+  return closed;
+}
+
+void Dispatcher::Start(OperationPtr operation) {
+  ++open_;
+  const Clock::time_point deadline = std::min(now_ + options_.deadline, options_.ends_at);
+  operation->started = now_;
+  operation->deadline = deadline;
+  operation->send_by = deadline - std::min(kAttemptTimeMin, (deadline - now_) / 8);
+  if (operation->error.ok()) return Route(std::move(operation));
+  const absl::Status invalid = operation->error;
+  Fail(std::move(operation), invalid);
+}
+
+void Dispatcher::Route(OperationPtr operation) {
+  if (now_ >= operation->send_by) {
+    const absl::Status last = operation->error.ok() ? NoTimeLeftError() : operation->error;
+    return Fail(std::move(operation), last);
+  }
+  const LeaderCache::Route route = leaders_.Find(*operation->collection, *operation->key, now_);
+  operation->range_id = route.range_id;
+  operation->checks_route |= route.wants_check && options_.look_up_leaders;
+  NodeLink* link = route.address.empty() ? nullptr : LinkTo(route.address);
+  if (link == nullptr || !link->IsReady(now_)) link = AnyLink();
+  if (link == nullptr) return unconnected_.push_back(std::move(operation));
+  link->Enqueue(std::move(operation));
+}
+
+void Dispatcher::RouteUnconnected() {
+  const bool limited = options_.connect_time_max.count() != 0 && AnyLink() == nullptr;
+  for (OperationPtr& operation : std::exchange(unconnected_, {})) {
+    Clock::time_point until = operation->send_by;
+    if (limited && operation->judge == nullptr) {
+      until = std::min(until, operation->started + options_.connect_time_max);
+    }
+    if (now_ < until) {
+      Route(std::move(operation));
+    } else {
+      Fail(std::move(operation),
+           NotReachedError(absl::StrCat("no node could be reached at ",
+                                        absl::StrJoin(options_.endpoints, ","))));
+    }
+  }
+}
+
+NodeLink* Dispatcher::LinkTo(absl::string_view address) {
+  const auto known = links_.find(address);
+  if (known != links_.end()) return &known->second;
+  const std::string name(address);
+  const NodeLink::Shared shared{queue_, &sessions_, this, options_.attempt_time_max};
+  return &links_.try_emplace(name, name, shared).first->second;
+}
+
+NodeLink* Dispatcher::AnyLink() {
+  if (!search_began_.has_value()) search_began_ = now_;
+  Clock::time_point next_begins = *search_began_;
+  for (size_t i = 0; i < options_.endpoints.size(); ++i) {
+    NodeLink* link = LinkTo(options_.endpoints[(first_endpoint_ + i) % options_.endpoints.size()]);
+    if (link->IsReady(now_)) return link;
+    if (link->IsFailing()) continue;
+    next_begins += kHeadStart;
+    if (now_ < next_begins) break;
+  }
+  return nullptr;
+}
+
+// Makes the link the last choice of AnyLink, however many of its operations fail.
+void Dispatcher::MoveOnFrom(const NodeLink& link) {
+  for (size_t i = 0; i < options_.endpoints.size(); ++i) {
+    if (options_.endpoints[i] != link.address()) continue;
+    first_endpoint_ = (i + 1) % options_.endpoints.size();
+    search_began_.reset();
+  }
+}
+
+void Dispatcher::CheckRoute(const NodeLink& link, PendingOperation* operation) {
+  if (!std::exchange(operation->checks_route, false)) return;
+  leaders_.Check(link.channel(), *operation->collection, *operation->key);
+}
+
+void Dispatcher::OnResponse(const NodeLink& link, OperationPtr operation,
+                            kv::v1::PipelineResult* result) {
+  CheckRoute(link, operation.get());
+  Finish(std::move(operation), result);
+}
+
+void Dispatcher::OnError(const NodeLink& link, OperationPtr operation, const CallError& error) {
+  if (operation->judge == nullptr) {
+    JudgeOptions judge;
+    judge.mutation = operation->IsWrite();
+    judge.nodes = options_.endpoints.size();
+    judge.time_min = operation->deadline - operation->send_by;
+    judge.seed = seed_;  // Operations that fail together wait equally long, and stay a batch.
+    operation->judge = std::make_unique<AttemptJudge>(judge);
+  }
+  const bool serves = error.detail.has_value() && !AttemptJudge::ExecutesNothing(error);
+  if (serves) CheckRoute(link, operation.get());
+  const bool better_route =
+      leaders_.LearnFromError(serves ? error.detail : std::nullopt, link.address(), now_);
+  const AttemptJudge::Next next =
+      operation->judge->OnError(error, link.address(), better_route, operation->deadline - now_);
+  if (next.elsewhere) MoveOnFrom(link);
+  if (!next.decision.retry) return Fail(std::move(operation), next.status);
+  operation->error = next.status;
+  waiting_.emplace(now_ + next.decision.wait, std::move(operation));
+}
+
+void Dispatcher::OnNotSent(OperationPtr operation) { waiting_.emplace(now_, std::move(operation)); }
+
+void Dispatcher::Fail(OperationPtr operation, const absl::Status& last) {
+  const absl::Status status = operation->judge == nullptr ? last : operation->judge->Conclude(last);
+  Finish(std::move(operation), status);
+}
+
+void Dispatcher::Finish(OperationPtr operation,
+                        const absl::StatusOr<kv::v1::PipelineResult*>& result) {
+  --open_;
+  if (operation->session.has_value()) {
+    sessions_.Done(*operation->session, operation->MutableRequestId()->sequence());
+  }
+  window_->Finish(std::move(operation), result);
+}
+
+}  // namespace rasputin::client

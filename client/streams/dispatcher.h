@@ -1,0 +1,86 @@
+// Takes the operations of a pipeline through their attempts: it routes, repeats and ends them.
+//
+// An operation goes to its leader if that node is connected, and otherwise to a configured
+// endpoint, so it never waits for a lookup or an advertised address. AttemptJudge decides on
+// failures, as it does for single calls. The class never blocks and is not thread-safe.
+
+#ifndef RASPUTIN_CLIENT_STREAMS_DISPATCHER_H_
+#define RASPUTIN_CLIENT_STREAMS_DISPATCHER_H_
+
+#include <grpcpp/completion_queue.h>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
+#include "client/client.h"
+#include "client/internal/leader_cache.h"
+#include "client/status.h"
+#include "client/streams/node_link.h"
+#include "client/streams/pending_operation.h"
+#include "client/streams/session_pool.h"
+#include "client/streams/window.h"
+#include "rasputin/kv/v1/kv.pb.h"
+
+namespace rasputin::client {
+
+class Dispatcher : private NodeLink::Listener {
+ public:
+  // `queue` gets the events of all calls, and `window` the operations that have ended.
+  Dispatcher(const ClientOptions& options, grpc::CompletionQueue* queue, Window* window);
+
+  // Takes all operations out of `added`, and does what is due. Returns how long the next step can
+  // wait unless an event comes. There is no limit if no operation is open.
+  std::optional<std::chrono::nanoseconds> Step(std::vector<OperationPtr>* added);
+  // Handles an event of the completion queue. A step must follow.
+  void OnEvent(void* tag, bool ok);
+  // Cancels the streams. No operation may be open. Returns true once no event is outstanding.
+  bool Close();
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  void OnResponse(const NodeLink& link, OperationPtr operation,
+                  kv::v1::PipelineResult* result) override;
+  void OnError(const NodeLink& link, OperationPtr operation, const CallError& error) override;
+  void OnNotSent(OperationPtr operation) override;
+
+  void Start(OperationPtr operation);
+  void Route(OperationPtr operation);
+  void RouteUnconnected();
+  NodeLink* LinkTo(absl::string_view address);
+  // Returns a link to a configured endpoint, or null if the caller has to wait for one.
+  NodeLink* AnyLink();
+  void MoveOnFrom(const NodeLink& link);
+  void CheckRoute(const NodeLink& link, PendingOperation* operation);
+  void Fail(OperationPtr operation, const absl::Status& last);
+  void Finish(OperationPtr operation, const absl::StatusOr<kv::v1::PipelineResult*>& result);
+
+  const ClientOptions options_;
+  grpc::CompletionQueue* const queue_;
+  Window* const window_;
+  uint64_t seed_;
+  SessionPool sessions_;
+  LeaderCache leaders_;
+  std::map<std::string, NodeLink, std::less<>> links_;
+  size_t first_endpoint_ = 0;                      // AnyLink prefers this one.
+  std::optional<Clock::time_point> search_began_;  // AnyLink has preferred it since then.
+
+  Clock::time_point now_;  // The time at which the current step or event began.
+  Clock::time_point next_sweep_;
+  size_t open_ = 0;
+  std::vector<OperationPtr> unconnected_;                   // These wait for a connection.
+  std::multimap<Clock::time_point, OperationPtr> waiting_;  // These wait for their next attempt.
+};
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_STREAMS_DISPATCHER_H_
