@@ -13,6 +13,7 @@
 #include "absl/strings/str_format.h"
 #include "client/bench/clusters.h"
 #include "client/bench/grpc_link.h"
+#include "client/bench/http2_link.h"
 #include "client/bench/load.h"
 #include "client/bench/protocol.h"
 #include "client/bench/tcp_socket.h"
@@ -162,7 +163,8 @@ absl::StatusOr<std::vector<System>> Prepare(const BenchOptions& options, const L
   }
   for (System& system : systems) {
     system.load = std::make_unique<Load>(options.load, options.workload, system.cluster.get(),
-                                         system.protocol.get(), NewGrpcLink);
+                                         system.protocol.get(),
+                                         options.lean_client ? NewHttp2Link : NewGrpcLink);
     if (live && options.ranges > 1) live(absl::StrCat("making ", options.ranges, " ranges"));
     absl::Status status =
         SplitEvenly(system.cluster.get(), options.workload.keys, options.ranges, options.stop);

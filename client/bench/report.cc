@@ -71,6 +71,7 @@ std::vector<std::pair<std::string, std::string>> Settings(const BenchOptions& op
   settings.emplace_back("rounds", absl::StrCat(options.rounds));
   settings.emplace_back("deadline of a call", milliseconds(options.load.call_deadline));
   settings.emplace_back("calls", options.load.pipeline ? "pipelined" : "single");
+  settings.emplace_back("client", options.lean_client ? "lean, on libnghttp2" : "the gRPC library");
   settings.emplace_back("request ids", options.load.request_ids ? "yes" : "no");
   settings.emplace_back("loop",
                         options.operations_per_second == 0

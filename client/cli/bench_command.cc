@@ -134,6 +134,7 @@ absl::StatusOr<BenchOptions> OptionsOf(const Context& context) {
   options.operations_per_second = rate.value;
   options.ranges = static_cast<uint32_t>(ranges.value);
   options.splits = static_cast<uint32_t>(splits.value);
+  options.lean_client = line.Has("lean-client");
   options.skip_load = line.Has("skip-load");
   if (ranges.value > keys.value) {
     return absl::InvalidArgumentError("each range needs a key: raise --keys or lower --ranges");

@@ -273,6 +273,8 @@ CommandRow BenchCommand() {
         "--rate."},
        {"pipeline", "", "",
         "Uses the Pipeline stream, and for etcd transactions of 100 operations."},
+       {"lean-client", "", "",
+        "Speaks gRPC without the gRPC library, whose cost can hide what the servers can do."},
        {"request-ids", "", "", "Gives each write a RequestId, as the C++ client does."},
        {"rate", "COUNT", "0",
         "Starts so many operations a second, and measures latency from the intended start. With 0, "

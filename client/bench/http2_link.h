@@ -1,0 +1,20 @@
+// Implements a link that speaks the gRPC protocol directly through libnghttp2.
+//
+// The gRPC library costs a client more for a unary call than a fast server needs to answer it. This
+// link costs a fraction of that, so it shows what the servers can do when their clients run
+// elsewhere. It does not show what one application with generated stubs gets.
+
+#ifndef RASPUTIN_CLIENT_BENCH_HTTP2_LINK_H_
+#define RASPUTIN_CLIENT_BENCH_HTTP2_LINK_H_
+
+#include <memory>
+
+#include "client/bench/link.h"
+
+namespace rasputin::client {
+
+std::unique_ptr<Link> NewHttp2Link();
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_BENCH_HTTP2_LINK_H_
