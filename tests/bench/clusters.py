@@ -181,6 +181,7 @@ class Cluster(abc.ABC):
 class Rasputin(Cluster):
     """Runs rasputind with `flags`, each server limited to `cores` if that is given.
 
+    In a flag, "{node}" stands for the number of the server, from 0.
     `client` replaces the program `rasputin` of `programs`, so that old servers get today's load.
     """
 
@@ -197,7 +198,8 @@ class Rasputin(Cluster):
         return [str(self._server), f"--listen-host={_HOST}", f"--advertise-host={_HOST}",
                 f"--peer-port={self.peer_ports[node]}", f"--cli-port={self.client_ports[node]}",
                 f"--http-port={self.http_ports[node]}", f"--storage-dir={self.data(node)}",
-                f"--seed-peers={seeds}" if len(self.nodes) > 1 else "--single-node", *self.flags]
+                f"--seed-peers={seeds}" if len(self.nodes) > 1 else "--single-node",
+                *(flag.replace("{node}", str(node)) for flag in self.flags)]
 
     def _initialise(self) -> None:
         if len(self.nodes) > 1:
@@ -205,10 +207,10 @@ class Rasputin(Cluster):
         self.wait_until("readiness", lambda: all(
             _page(port, "/readyz") is not None for port in self.http_ports))
 
-    def metrics(self) -> dict[str, float]:
-        """Returns each metric as its sum over all labels and running nodes."""
+    def metrics(self, nodes: Sequence[int] = ()) -> dict[str, float]:
+        """Returns each metric as its sum over all labels and `nodes`, by default all that run."""
         sums: dict[str, float] = {}
-        for node in self._processes:
+        for node in nodes or list(self._processes):
             page = _page(self.http_ports[node], "/metrics")
             if page is None:
                 raise Failure(f"a node shows no metrics; see {self.folder}/output{node}")

@@ -1,0 +1,79 @@
+"""Builds the programs that a comparison needs. All but Rasputin's are kept in the user's cache."""
+
+import hashlib
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+
+from clusters import Failure
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+ETCD_VERSION = "v3.7.4"
+
+_ETCD_PACKAGE = "go.etcd.io/etcd/server/v3/etcdmain"
+_ETCD_MAIN = f"""package main
+import ("os"; "{_ETCD_PACKAGE}")
+func main() {{ etcdmain.Main(os.Args) }}
+"""
+
+
+def _cache(name: str) -> pathlib.Path:
+    base = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
+    folder = base.resolve() / "rasputin-bench" / name
+    folder.mkdir(parents=True, exist_ok=True)
+    return folder
+
+
+def _build(folder: pathlib.Path, *command: str) -> None:
+    try:
+        subprocess.run(command, cwd=folder, stdin=subprocess.DEVNULL, stdout=2, check=True)
+    except (OSError, subprocess.CalledProcessError) as error:
+        raise Failure(f"{error}; `third_party/install.sh test bench go` installs the tools, and "
+                      "etcd needs Go 1.21 or later, or --etcd-program") from error
+
+
+def rasputin() -> pathlib.Path:
+    """Returns the folder of the programs."""
+    if not all(map(shutil.which, ("db_bench", "strace", "go"))):
+        _build(ROOT, "third_party/install.sh", "test", "bench", "go")
+    _build(ROOT, "third_party/bazel.sh", "build", "//server:rasputind", "//client:rasputin")
+    # The build server would take processor time and memory from what is measured.
+    if not os.environ.get("RASPUTIN_KEEP_BAZEL"):
+        subprocess.run(["third_party/bazel.sh", "shutdown"], cwd=ROOT, capture_output=True,
+                       check=False)
+    return ROOT / "bazel-bin"
+
+
+def etcd() -> pathlib.Path:
+    """`go install` refuses etcd's module for its replace directives, so ours depends on it."""
+    program = _cache(f"etcd-{ETCD_VERSION}") / "etcd"
+    if not program.exists():
+        with tempfile.TemporaryDirectory(dir=program.parent) as name:
+            module = pathlib.Path(name)
+            (module / "main.go").write_text(_ETCD_MAIN)
+            _build(module, "go", "mod", "init", "etcd")
+            _build(module, "go", "get", f"{_ETCD_PACKAGE}@{ETCD_VERSION}")
+            _build(module, "go", "build", "-o", "etcd", ".")
+            (module / "etcd").rename(program)
+    return program
+
+
+def _compile(name: str, *flags: str) -> pathlib.Path:
+    """Compiles one file without Bazel, so that --programs needs only Rasputin's two programs."""
+    source = ROOT / "tests/bench" / f"{name}.cc"
+    inputs = source.read_bytes() + (ROOT / "client/bench/rows.h").read_bytes()
+    program = _cache(hashlib.sha256(inputs + str(flags).encode()).hexdigest()[:16]) / name
+    if not program.exists():
+        _build(ROOT, "g++", "-std=c++17", "-O2", "-I.", str(source), "-o", f"{program}.new", *flags)
+        os.rename(f"{program}.new", program)
+    return program
+
+
+def echo_server() -> pathlib.Path:
+    return _compile("echo_server", "-lgrpc", "-lgpr", "-Wl,--no-as-needed", "-ltcmalloc_minimal")
+
+
+def call_counter() -> pathlib.Path:
+    return _compile("call_counter", "-shared", "-fPIC")

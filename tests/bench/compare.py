@@ -1,0 +1,179 @@
+#!/usr/bin/python3
+"""Measures Rasputin beside etcd and the limits of this machine, and prints Markdown.
+
+Flags that are not listed here go to one `rasputin bench --compare`, which then runs instead of the
+sections. The exit code is 1 if a measurement failed. Missed goals do not change it.
+"""
+
+import argparse
+import functools
+import math
+import pathlib
+import platform
+import signal
+import statistics
+import sys
+import tempfile
+import time
+from typing import Callable, Sequence
+
+import builds
+import clusters
+import costs
+import machine
+import recovery
+from results import Results, table
+from runner import QUIET_IDLE_SHARE, Runner
+import sweeps
+import target_loads
+import target_rows
+
+_SECTIONS: dict[str, tuple[Callable[[Runner], None], Callable[[Results], str]]] = {
+    "targets": (target_loads.measure, target_rows.report),
+    "costs": (costs.measure, costs.report),
+    "values": (sweeps.values, functools.partial(sweeps.report_sweep, "values")),
+    "ranges": (sweeps.ranges, functools.partial(sweeps.report_sweep, "ranges")),
+    "clients": (sweeps.clients, functools.partial(sweeps.report_sweep, "clients")),
+    "overload": (sweeps.overload, functools.partial(sweeps.report_sweep, "overload")),
+    "ycsb": (sweeps.ycsb, sweeps.report_ycsb),
+    "executors": (sweeps.executors, sweeps.report_executors),
+    "recovery": (recovery.measure, recovery.report),
+}
+
+
+def _list_of(choices: Sequence[str]) -> Callable[[str], list[str]]:
+    def parse(text: str) -> list[str]:
+        if not set(text.split(",")) <= set(choices):
+            raise argparse.ArgumentTypeError(f"choose from {','.join(choices)}")
+        return text.split(",")
+    return parse
+
+
+def _options() -> tuple[argparse.Namespace, list[str]]:
+    parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False)
+    add = parser.add_argument
+    add("--sections", type=_list_of(list(_SECTIONS)), default=["targets"], metavar="LIST",
+        help=f"any of {', '.join(_SECTIONS)} (default: targets)")
+    add("--rows", type=_list_of(target_rows.NAMES), default=target_rows.NAMES, metavar="LIST",
+        help=f"the rows of the targets: any of {', '.join(target_rows.NAMES)} (default: all)")
+    for flag, kind, default, sentence in (
+            ("--rounds", int, 5, "how often each figure is measured"),
+            ("--seconds", float, 10, "how long each loop is counted"),
+            ("--keys", int, 100_000, "the number of keys"),
+            ("--quiet-patience", float, 1, "the seconds that a loop waits for an idle machine"),
+            ("--fill-seconds", float, 600, "how long splitting and loading one cluster may take"),
+            ("--state-gib", float, 10, "the size of the state for the recovery"),
+            ("--log-gib", float, 1, "the size of the log for the recovery")):
+        add(flag, type=kind, default=default, metavar="N", help=f"{sentence} (default: {default})")
+    add("--warmup", type=float, metavar="N", help="the uncounted seconds (default: --seconds / 4)")
+    for flag, sentence in (
+            ("--programs", "a folder with rasputind and rasputin, which are then not built"),
+            ("--before", "a folder with an older rasputind, whose costs are shown too"),
+            ("--etcd-program", f"an etcd to use instead of building {builds.ETCD_VERSION}"),
+            ("--folder", "where each run makes its folder (default: _rasputin_bench)"),
+            ("--report", "measure nothing, and print the tables of this results.jsonl")):
+        add(flag, type=pathlib.Path, metavar="PATH", help=sentence)
+    add("--server-flag", action="append", default=[], metavar="FLAG",
+        help="a flag for rasputind, as in --server-flag=--autopilot=false")
+    options, bench_flags = parser.parse_known_args()
+    for name in ("rounds", "seconds", "keys", "fill_seconds", "state_gib", "log_gib"):
+        if not 0 < getattr(options, name) < math.inf:
+            parser.error(f"--{name.replace('_', '-')} must be a number above 0")
+    if options.report and not options.report.is_file():
+        parser.error("--report must name the results.jsonl of an earlier run")
+    if options.warmup is None:
+        options.warmup = options.seconds / 4
+    return options, bench_flags
+
+
+def _settings(runner: Runner) -> clusters.Json:
+    options = runner.options
+    server = clusters.find_program(options.programs, "rasputind")
+    settings = {name: str(value) if isinstance(value, pathlib.Path) else value
+                for name, value in vars(options).items() if value is not None}
+    settings["machine"] = f"{machine.CORES} cores, {platform.machine()}, Linux {platform.release()}"
+    settings["file system"] = clusters.run("df", "--output=fstype", runner.folder).split()[-1]
+    settings["rasputind"] = clusters.run(server, "--version").splitlines()[0]
+    if {"targets", "ycsb"} & set(options.sections):
+        version = clusters.run(options.etcd_program or builds.etcd(), "--version").splitlines()[0]
+        settings["etcd"] = [version, *clusters.ETCD_FLAGS]
+    if "targets" in options.sections:
+        settings["db_bench"] = machine.DB_BENCH_FLAGS
+    return settings
+
+
+def _conditions(results: Results) -> str:
+    gated = [record["quiet"] for record in results.records if "quiet" in record]
+    others = [record["others_share"] for record in results.records if "others_share" in record]
+    text = "Figures are medians. Brackets hold the spread: highest minus lowest, over the median.\n"
+    if others:
+        text += (f"{sum(gated)} of {len(gated)} measurements began on a machine that was at least "
+                 f"{QUIET_IDLE_SHARE:.0%} idle. Other processes took "
+                 f"{statistics.median(others):.0%} during a loop, at most {max(others):.0%}.\n")
+    for record in results.records:
+        if record.get("failure") or record.get("errors"):
+            trouble = record.get("failure") or (
+                f"{record['errors']} errors: {record.get('first_error', '')}")
+            text += f"- {record['name']}, round {record['round']}: {trouble.strip()}\n"
+    return text
+
+
+def _report(results: Results) -> str:
+    options = results.named("options")[0]
+    settings = {name: " ".join(value) or "none" if isinstance(value, (list, tuple)) else value
+                for name, value in options.items() if name not in ("name", "round")}
+    loads: dict[str, set[str]] = {}
+    for record in results.records:
+        if "flags" in record:
+            loads.setdefault(record["flags"], set()).add(record["name"])
+    settings.update({"; ".join(sorted(names)): f"`{flags}`" for flags, names in loads.items()})
+    parts = {"settings": table(("setting or load", "value"), settings.items()),
+             **{name: _SECTIONS[name][1](results) for name in options["sections"]},
+             "conditions": _conditions(results)}
+    return "\n".join(f"## {title}\n\n{text}" for title, text in parts.items())
+
+
+def _compare_once(runner: Runner, flags: list[str]) -> None:
+    options = runner.options
+    with runner.rasputin() as ours, runner.etcd() as etcd:
+        print(clusters.run(
+            runner.client, "--endpoints", ",".join(ours.endpoints), "bench", "--compare",
+            "--etcd", ",".join(etcd.endpoints), "--operations", "set,get", "--keys", options.keys,
+            "--rounds", options.rounds, "--seconds", options.seconds, "--warmup", options.warmup,
+            "--result", runner.folder.parent / "result.json", *flags, timeout=None), end="")
+
+
+def main() -> int:
+    options, bench_flags = _options()
+    if options.report:
+        print(_report(Results(options.report)), end="")
+        return 0
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    options.programs = options.programs or builds.rasputin()
+    parent = (options.folder or builds.ROOT / "_rasputin_bench").resolve()
+    parent.mkdir(parents=True, exist_ok=True)
+    folder = pathlib.Path(tempfile.mkdtemp(prefix=time.strftime("%Y%m%d-%H%M%S-"), dir=parent))
+    print(f"Results and the output of servers go to {folder}", file=sys.stderr)
+    results = Results(folder / "results.jsonl")
+    runner = Runner(options, folder, results)
+    if bench_flags:
+        _compare_once(runner, bench_flags)
+        return 0
+    results.add("options", 0, _settings(runner))
+    try:
+        for section in options.sections:
+            with runner.attempt(section):
+                _SECTIONS[section][0](runner)
+    except KeyboardInterrupt:
+        runner.record("the run", {"failure": "it was interrupted"})
+    report = _report(results)
+    print(report, end="")
+    (folder / "report.md").write_text(report)
+    return int(any("failure" in record for record in results.records))
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except (clusters.Failure, OSError) as error:
+        sys.exit(f"compare.py: {error}")

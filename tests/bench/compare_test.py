@@ -1,0 +1,54 @@
+#!/usr/bin/python3
+"""Checks how rows are judged, and that a short comparison runs on real servers."""
+
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from results import Results
+import target_rows
+
+
+class CompareTest(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def judge(self, ours, etcd, errors=0):
+        """Returns the row T8 for these latencies, from results that were saved and read again."""
+        path = self.folder / "results.jsonl"
+        path.unlink(missing_ok=True)
+        results = Results(path)
+        results.add("options", 0, {"rounds": len(ours), "rows": ["T8"]})
+        for system, latencies in (("rasputin", ours), ("etcd", etcd)):
+            for index, latency in enumerate(latencies):
+                results.add(f"{system} paced set", index,
+                            {"p99_ms": latency, "errors": errors} if latency else {"failure": "x"})
+        return target_rows.report(Results(path)).splitlines()[-1]
+
+    def test_a_row_is_judged_by_the_median_of_the_ratios_of_its_rounds(self):
+        self.assertIn("| 0.1 (150%) | <= 1/8 | <= 1/20 | reached |",
+                      self.judge([1, 4, 2], [10, 20, 40]))
+        self.assertIn("| beyond |", self.judge([1], [20]))
+        self.assertIn("short", self.judge([1], [7]))
+
+    def test_errors_and_failed_rounds_are_not_hidden(self):
+        self.assertIn("| not counted: 2 errors |", self.judge([1], [100], errors=1))
+        self.assertIn("| reached, 1 of 3 rounds |", self.judge([1, None, 1], [None, 99, 10]))
+        self.assertIn("| 0 of 1 rounds |", self.judge([None], [10]))
+
+    def test_a_section_that_fails_does_not_lose_the_next(self):
+        done = subprocess.run(
+            [sys.executable, "-B", "tests/bench/compare.py", "--programs=.", "--keys=100",
+             "--sections=recovery,executors", "--state-gib=1e9", "--rounds=1", "--seconds=0.5",
+             "--folder", self.folder, "--quiet-patience=0"],
+            stdout=subprocess.PIPE, text=True, check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("lower --state-gib", done.stdout)
+        self.assertRegex(done.stdout, r"--executors=2 \| [1-9].* executor-\d")
+        self.assertEqual(list(self.folder.glob("*/*/data*")), [])
+
+
+if __name__ == "__main__":
+    unittest.main()
