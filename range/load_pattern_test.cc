@@ -218,7 +218,7 @@ TEST_F(LoadPattern, LongScansAreNotDivided) {
   RunSeconds(13, [](std::mt19937_64* random) { return Scan((*random)() % (kKeys / 3)); });
   EXPECT_TRUE(splits_.empty());
   ASSERT_FALSE(reasons_.empty());
-  EXPECT_THAT(reasons_.back(), HasSubstr("scans and batches cross the sampled keys"));
+  EXPECT_THAT(reasons_.back(), HasSubstr("scans cross the sampled keys"));
 }
 
 TEST_F(LoadPattern, WhatGrowsIsHalvedBySize) {

@@ -28,6 +28,13 @@ ReviewOptions NoQuiet() {
   return options;
 }
 
+TestClusterOptions WithThresholds() {
+  TestClusterOptions options;
+  options.store.split.requests_per_second = 2500;
+  options.store.split.small_size_bytes = 16 << 20;
+  return options;
+}
+
 struct LoadTest : testing::Test {
   LoadTest() {
     cluster.RunUntil([this] { return cluster.Leader(kRange) != 0; });
@@ -43,7 +50,7 @@ struct LoadTest : testing::Test {
               Outcome::kOk);
   }
 
-  TestCluster cluster{3};
+  TestCluster cluster{WithThresholds()};
   int leader = 0;
 };
 

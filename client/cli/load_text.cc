@@ -63,12 +63,23 @@ std::string Grouped(uint64_t number) {
 }
 
 std::string ThresholdsText(const type::v1::SplitThresholds& thresholds) {
-  return absl::StrCat(
-      "above ", SizeText(static_cast<double>(thresholds.size_bytes())), ", ",
-      Grouped(thresholds.requests_per_second()), " requests/s, ",
-      absl::StrFormat("%.2f", static_cast<double>(thresholds.cpu_millicores()) / 1000), " cores, ",
-      SizeText(static_cast<double>(thresholds.read_bytes_per_second())), "/s read or ",
-      SizeText(static_cast<double>(thresholds.written_bytes_per_second())), "/s written");
+  std::string text = "above " + SizeText(static_cast<double>(thresholds.size_bytes()));
+  if (const uint64_t requests = thresholds.requests_per_second(); requests != 0) {
+    absl::StrAppend(&text, ", ", Grouped(requests), " requests/s");
+  }
+  if (const uint64_t millicores = thresholds.cpu_millicores(); millicores != 0) {
+    absl::StrAppendFormat(&text, ", %.2f cores", static_cast<double>(millicores) / 1000);
+  }
+  if (const uint64_t bytes = thresholds.read_bytes_per_second(); bytes != 0) {
+    absl::StrAppend(&text, ", ", SizeText(static_cast<double>(bytes)), "/s read");
+  }
+  if (const uint64_t bytes = thresholds.written_bytes_per_second(); bytes != 0) {
+    absl::StrAppend(&text, ", ", SizeText(static_cast<double>(bytes)), "/s written");
+  }
+  if (thresholds.cpu_millicores() == 0) {
+    absl::StrAppend(&text, ", or when its store is near its limit and another has room");
+  }
+  return text;
 }
 
 std::string LoadText(const RangeLoad& load) {

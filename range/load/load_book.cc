@@ -3,6 +3,10 @@
 #include "range/load/load_book.h"
 
 #include <algorithm>
+#include <string>
+
+#include "kv/pairs/batch_key.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {
@@ -14,6 +18,13 @@ constexpr double kSamplesPerSecond = 4096;
 bool IsLoad(kv::Operation operation) {
   return kv::IsOfClients(operation) || operation == kv::Operation::kMeta ||
          operation == kv::Operation::kMetaRead;
+}
+
+// A batch is divided among the halves of a split, so its bounds say nothing about where to split.
+void Sample(const RequestWork& work, KeySampler* keys) {
+  if (work.batch == nullptr) return keys->Observe(work.first_key, work.last_key);
+  std::string key(work.first_key.substr(0, work.first_key.size() - UserKey(work.first_key).size()));
+  if (kv::AppendBatchKey(*work.batch, keys->Draw(work.operations), &key)) keys->Observe(key, key);
 }
 
 }  // namespace
@@ -66,8 +77,10 @@ void LoadBook::OnRequest(consensus::Instant now, consensus::RangeId range, const
   (writes ? counts.written_bytes : counts.read_bytes) = work.bytes;
   RangeMeter* meter = Count(now, range, counts, load);
   if (writes) meter->bytes_since += work.bytes;
-  if (!work.first_key.empty() && meter->keys.Wants(now)) {
-    meter->keys.Observe(work.first_key, work.last_key);
+  if (!work.first_key.empty()) {
+    for (uint32_t n = meter->keys.Wants(now, work.operations, stride_min_); n > 0; --n) {
+      Sample(work, &meter->keys);
+    }
   }
   // What never hears of processor time must not grow without bound.
   constexpr uint64_t kCostMax = uint64_t{1} << 32;

@@ -5,6 +5,10 @@
 #include <gtest/gtest.h>
 
 #include <map>
+#include <string>
+
+#include "range/types/descriptor.h"
+#include "rasputin/kv/v1/kv.pb.h"
 
 namespace rasputin::range {
 namespace {
@@ -127,6 +131,37 @@ TEST(LoadBook, TurnsThatAreNeverTimedCostNothing) {
   for (uint64_t range = 1; range <= 3; ++range) cores += b.Rates(range, 1).cpu_cores;
   EXPECT_LE(cores, 2.001);
   EXPECT_GT(cores, 1.9);
+}
+
+TEST(LoadBook, DividesBatchesThatSpanTheWholeRange) {
+  kv::v1::BatchRequest batch;
+  for (int n = 100; n < 200; ++n) batch.add_operations()->mutable_set()->set_key(std::to_string(n));
+  const absl::Cord body(batch.SerializeAsString());
+  const std::string first = CollectionPrefix(2) + "100";
+  const std::string last = CollectionPrefix(2) + "199";
+  Book b;
+  for (int i = 0; i < 50; ++i) {
+    b.Request(i / 10, 7, {kv::Operation::kBatch, true, 100, body.size(), first, last, &body});
+  }
+  const LoadDivision division = DivideLoad(b.ranges[7].meter->keys.samples());
+  EXPECT_EQ(division.kind, LoadDivision::Kind::kBalanced);
+  EXPECT_GT(division.key, CollectionPrefix(2) + "130");
+  EXPECT_LT(division.key, CollectionPrefix(2) + "170");
+}
+
+TEST(LoadBook, CountsDirectReadsInBulkWithoutMakingTheirKeyHot) {
+  Book b;
+  for (int i = 0; i < 1000; ++i) {
+    const std::string key = std::to_string(100 + i * 37 % 100);
+    const Duration time = std::chrono::microseconds(500);
+    b.book.OnDirectReads(At(0), RangeId(7), {key, 1000, 5000, time, time}, &b.ranges[7]);
+  }
+  EXPECT_EQ(b.Rates(7, 1).reads, 1e6);
+  EXPECT_EQ(b.Rates(7, 1).read_bytes, 5e6);
+  EXPECT_DOUBLE_EQ(b.Rates(7, 1).cpu_cores, 0.5);
+  EXPECT_EQ(b.book.turns().Mean(At(1)).cpu_cores, 0);
+  EXPECT_EQ(b.book.histograms().Export()[0].latency_us().buckets(0).count(), 1'000'000u);
+  EXPECT_EQ(DivideLoad(b.ranges[7].meter->keys.samples()).kind, LoadDivision::Kind::kBalanced);
 }
 
 }  // namespace

@@ -12,12 +12,16 @@
 #include "range/load/figures.h"
 #include "range/load/load_window.h"
 #include "range/types/descriptor.h"
+#include "range/types/headroom.h"
 
 namespace rasputin::range {
 namespace {
 
 using type::v1::RangeLoad;
 using type::v1::SplitThresholds;
+
+// Ranges that were split for relief merge up to this part of the size threshold, in hundredths.
+constexpr uint64_t kReliefSizePercent = 80;
 
 // Store to role; a voter may be written in two ways.
 std::map<uint64_t, int> MembersOf(const RangeDescriptor& descriptor) {
@@ -114,6 +118,23 @@ std::string TooBusy(const LoadPeaks& both, const SplitThresholds& thresholds,
   return "";
 }
 
+// The left range's leader will lead the merged range.
+std::string TooMuchForOneStore(const LoadPeaks& both, double right_share, const MergeRules& rules,
+                               const MergeContext& context) {
+  if (both.requests < rules.idle_requests_per_second && both.cpu_cores < rules.idle_cores)
+    return "";
+  if (context.left_store == nullptr || context.right_store == nullptr) {
+    return "they had load in the last five minutes, and a leader has not reported its room";
+  }
+  const double moved = context.left_store == context.right_store ? 0 : right_share;
+  const double saturation =
+      Saturation(WithShareOf(*context.left_store, *context.right_store, moved));
+  if (saturation < kSaturationAtEase) return "";
+  return absl::StrCat("with both, the store would have been at ", FormatShare(saturation),
+                      " of its limit in the last minute, ranges are merged below ",
+                      FormatShare(kSaturationAtEase));
+}
+
 }  // namespace
 
 std::string MergeObstacle(const RangeDescriptor& left, const RangeDescriptor& right) {
@@ -148,15 +169,16 @@ std::string StoresObstacle(const RangeDescriptor& left, const RangeDescriptor& r
 
 MergeVerdict DecideMerge(const RangeReview& left, const RangeDescriptor& right,
                          const RangeLoad& right_load, const SplitThresholds& thresholds,
-                         const MergeRules& rules, const MergeContext&) {
+                         const MergeRules& rules, const MergeContext& context) {
   const auto refuse = [](std::string reason) {
     return MergeVerdict{false, false, std::move(reason)};
   };
   if (std::string obstacle = MergeObstacle(left.descriptor, right); !obstacle.empty()) {
     return refuse(std::move(obstacle));
   }
-  const uint64_t size_limit = thresholds.size_bytes() / 100 * rules.size_percent +
-                              thresholds.size_bytes() % 100 * rules.size_percent / 100;
+  const uint64_t percent = context.split_for_relief ? kReliefSizePercent : rules.size_percent;
+  const uint64_t size_limit =
+      thresholds.size_bytes() / 100 * percent + thresholds.size_bytes() % 100 * percent / 100;
   const struct {
     const RangeDescriptor& range;
     const RangeLoad& load;
@@ -166,17 +188,31 @@ MergeVerdict DecideMerge(const RangeReview& left, const RangeDescriptor& right,
     std::string large = TooLarge(side.range, side.which, side.load.size_bytes(), size_limit);
     if (!large.empty()) return refuse(std::move(large));
   }
+  if (context.split_for_relief) {
+    std::string large =
+        TooLarge(right, "merged", left.load.size_bytes() + right_load.size_bytes(), size_limit);
+    if (!large.empty()) return refuse(std::move(large));
+  }
   const LoadPeaks peaks = PeaksOfBoth(left.load, right_load);
   std::string busy = TooBusy(peaks, thresholds, rules);
+  if (busy.empty() && thresholds.cpu_millicores() == 0) {
+    busy = TooMuchForOneStore(peaks, right_load.store_share(), rules, context);
+  }
   if (!busy.empty()) return refuse(std::move(busy));
+  MergeRules ages = rules;
+  if (context.split_for_relief) {
+    ages.age_min = rules.relief_age_min;
+    ages.observed_min = std::min(rules.observed_min, rules.relief_age_min);
+  }
   for (const auto& side : sides) {
-    std::string young = TooYoung(side.range, side.which, side.load, rules);
+    std::string young = TooYoung(side.range, side.which, side.load, ages);
     if (!young.empty()) return refuse(std::move(young));
   }
   std::string reason = absl::StrCat("the ranges hold ", FormatBytes(left.load.size_bytes()),
                                     " and ", FormatBytes(right_load.size_bytes()), ", each below ",
                                     FormatBytes(size_limit), ", and together had at most ",
                                     FormatCount(peaks.requests), " requests/s in five minutes");
+  if (context.split_for_relief) reason += "; their split relieves no store any more";
   const bool together = StoresObstacle(left.descriptor, right).empty();
   return {together, !together, std::move(reason)};
 }

@@ -229,5 +229,33 @@ TEST(MergeDecider, OldEnoughIsAFlag) {
   EXPECT_TRUE(Decide(pair).merge);
 }
 
+TEST(MergeDecider, UndoesAReliefSplitOnceOneStoreWouldDo) {
+  Pair pair = Quiet();
+  pair.thresholds.Clear();
+  pair.thresholds.set_size_bytes(256 * kMiB);
+  pair.right_load.set_size_bytes(150 * kMiB);
+  pair.right_load.set_age_seconds(60);
+  pair.right_load.set_observed_seconds(60);
+  pair.right_load.set_store_share(1);
+  const auto merges = [&pair](double used_cores, bool for_relief = true, bool reported = true) {
+    type::v1::ProcessorLoad left;
+    left.set_used_cores(used_cores);
+    left.set_spare_cores(1 - used_cores);
+    const type::v1::ProcessorLoad right = left;
+    return DecideMerge(pair.left, pair.right, pair.right_load, pair.thresholds, pair.rules,
+                       {for_relief, &left, reported ? &right : nullptr})
+        .merge;
+  };
+  EXPECT_TRUE(merges(0.25));
+  EXPECT_FALSE(merges(0.45)) << "each store is at ease only because of the split";
+  EXPECT_FALSE(merges(0.25, /*for_relief=*/false));
+  EXPECT_FALSE(merges(0.25, /*for_relief=*/true, /*reported=*/false));
+  pair.left.load.set_peak_requests_per_second(1);
+  pair.right_load.set_peak_requests_per_second(1);
+  EXPECT_TRUE(merges(1)) << "idle ranges burden nobody";
+  pair.left.load.set_size_bytes(100 * kMiB);
+  EXPECT_FALSE(merges(0.25)) << "it would soon split by size";
+}
+
 }  // namespace
 }  // namespace rasputin::range

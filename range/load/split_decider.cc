@@ -18,6 +18,15 @@ using type::v1::SplitThresholds;
 // as keeps it from being merged (MergeRules::size_percent).
 constexpr uint64_t kTailSizePercent = 20;
 
+// A range with less of its store's load is not split for relief, because moving it whole will do.
+constexpr double kReliefShareMin = 0.35;
+// Nothing is said about a range with less of its store's load, which bounds the reasons per store.
+constexpr double kReportedShareMin = 0.1;
+// On a store that needs no relief, a range gets a reason only if it is so many times busy.
+constexpr double kReportedBusyFactor = 5;
+// Beside a key with more of the requests, too little is left to be worth moving.
+constexpr double kReliefHotShareMax = 0.7;
+
 std::string SizeCause(uint64_t size_bytes, const SplitThresholds& thresholds) {
   if (size_bytes < thresholds.size_bytes()) return "";
   return absl::StrCat("it holds ", FormatBytes(size_bytes), ", the threshold is ",
@@ -113,10 +122,13 @@ Place FollowTail(const RangeDescriptor& range, const LoadDivision& division, uin
                                      "order would spread them")};
 }
 
-Place PlaceByLoad(const SplitInput& input, const SplitThresholds& thresholds) {
+LoadDivision DivisionOf(const SplitInput& input) {
+  return input.samples == nullptr ? LoadDivision() : DivideLoad(*input.samples);
+}
+
+Place PlaceByLoad(const SplitInput& input, const LoadDivision& division,
+                  const SplitThresholds& thresholds) {
   const RangeDescriptor& range = *input.descriptor;
-  const LoadDivision division =
-      input.samples == nullptr ? LoadDivision() : DivideLoad(*input.samples);
   switch (division.kind) {
     case LoadDivision::Kind::kUnknown:
       return {"", absl::StrCat("no sampled key has seen ", kObservationsMin, " requests yet")};
@@ -132,7 +144,7 @@ Place PlaceByLoad(const SplitInput& input, const SplitThresholds& thresholds) {
     case LoadDivision::Kind::kHead:
       return FollowTail(range, division, input.size_bytes, thresholds);
     case LoadDivision::Kind::kCrossed:
-      return {"", absl::StrCat("scans and batches cross the sampled keys, half of them with ",
+      return {"", absl::StrCat("scans cross the sampled keys, half of them with ",
                                FormatShare(division.across), " of the requests or more")};
     case LoadDivision::Kind::kUneven:
       return {"", absl::StrCat("no sampled key divides the load, the best leaves ",
@@ -140,6 +152,62 @@ Place PlaceByLoad(const SplitInput& input, const SplitThresholds& thresholds) {
                                FormatShare(division.right), " right")};
   }
   return {};
+}
+
+// Returns what the range has to wait for, or "" if it can be split now.
+std::string WhyNotNow(const SplitInput& input, const SplitRules& rules) {
+  if (std::string obstacle = Obstacle(*input.descriptor); !obstacle.empty()) return obstacle;
+  if (input.since_attempt.has_value() && *input.since_attempt < rules.pause) {
+    return absl::StrCat("the last attempt was ", FormatTime(*input.since_attempt),
+                        " ago, the next one comes after ", FormatTime(rules.pause));
+  }
+  if (!input.must_wait) return "";
+  return "it waits: as many splits are under way on this store as may be at a time";
+}
+
+// A split relieves only if both halves keep a good part of the load.
+Place PlaceForRelief(const SplitInput& input, const SplitThresholds& thresholds,
+                     const SplitRules& rules) {
+  using Kind = LoadDivision::Kind;
+  if (!input.strain->relievable) return {"", input.strain->text};
+  if (input.store_share < kReliefShareMin) {
+    return {"", absl::StrCat("that is only ", FormatShare(input.store_share),
+                             " of its store's load, so it can be moved whole")};
+  }
+  if (std::string wait = WhyNotNow(input, rules); !wait.empty()) return {"", std::move(wait)};
+  const LoadDivision division = DivisionOf(input);
+  if (division.kind == Kind::kTail || division.kind == Kind::kHead) {
+    return {"",
+            "they move along the keys, so one half would get them all; keys that do not grow in "
+            "order would spread them"};
+  }
+  if (division.kind == Kind::kHotKey && division.same > kReliefHotShareMax) {
+    return {
+        "",
+        absl::StrCat(
+            FormatShare(division.same),
+            " of them are for one hot key, which no split divides; spread them over more keys")};
+  }
+  return PlaceByLoad(input, division, thresholds);
+}
+
+SplitVerdict DecideRelief(const SplitInput& input, const SplitThresholds& thresholds,
+                          const SplitRules& rules) {
+  if (thresholds.cpu_millicores() != 0 || input.strain == nullptr || input.strain->text.empty()) {
+    return {};
+  }
+  if (!input.recent.has_value() || input.store_share < kReportedShareMin) return {};
+  const double factor = input.strain->near_limit ? 1 : kReportedBusyFactor;
+  if (input.recent->requests() < factor * rules.busy_requests_per_second &&
+      input.recent->cpu_cores < factor * rules.busy_cores) {
+    return {};
+  }
+  const Place place = PlaceForRelief(input, thresholds, rules);
+  const bool split = !place.key.empty();
+  return {split, place.key,
+          absl::StrCat("it serves ", FormatCount(input.recent->requests()), " requests/s, ",
+                       split ? input.strain->text + ": " : "but ", place.text),
+          /*for_relief=*/true};
 }
 
 }  // namespace
@@ -150,22 +218,15 @@ SplitVerdict DecideSplit(const SplitInput& input, const SplitThresholds& thresho
   if (range.range_id() == kMetaRangeId) return {};
   const std::string by_load = LoadCause(input.sustained, thresholds, rules.sustained);
   const std::string by_size = SizeCause(input.size_bytes, thresholds);
-  if (by_load.empty() && by_size.empty()) return {};
+  if (by_load.empty() && by_size.empty()) return DecideRelief(input, thresholds, rules);
   const std::string& cause = by_load.empty() ? by_size : by_load;
   const auto refuse = [&cause](const std::string& why) {
     return SplitVerdict{false, "", absl::StrCat(cause, ", but ", why)};
   };
-  if (const std::string obstacle = Obstacle(range); !obstacle.empty()) return refuse(obstacle);
-  if (input.since_attempt.has_value() && *input.since_attempt < rules.pause) {
-    return refuse(absl::StrCat("the last attempt was ", FormatTime(*input.since_attempt),
-                               " ago, the next one comes after ", FormatTime(rules.pause)));
-  }
-  if (input.must_wait) {
-    return refuse("it waits: as many splits are under way on this store as may be at a time");
-  }
+  if (const std::string wait = WhyNotNow(input, rules); !wait.empty()) return refuse(wait);
   Place place;
   if (!by_load.empty()) {
-    place = PlaceByLoad(input, thresholds);
+    place = PlaceByLoad(input, DivisionOf(input), thresholds);
     if (!place.key.empty()) {
       return {true, std::move(place.key), absl::StrCat(cause, ": ", place.text)};
     }

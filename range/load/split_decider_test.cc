@@ -36,6 +36,10 @@ struct Case {
     input.sustained = LoadRates();
     input.samples = &samples;
     input.middle = [this]() { return middle; };
+    rules.requests_per_second = 2500;
+    rules.cpu_millicores = 500;
+    rules.read_bytes_per_second = 30 * kMiB;
+    rules.written_bytes_per_second = 8 * kMiB;
     thresholds = ThresholdsInForce(rules, {});
   }
   SplitVerdict Decide() { return DecideSplit(input, thresholds, rules); }
@@ -118,7 +122,7 @@ TEST(SplitDecider, SplitsByLoadOnlyWhereSamplesSayHow) {
       {{}, "no sampled key has seen 100 requests yet"},
       {{Sample("m", 10, 20)}, "no sampled key has seen 100 requests yet"},
       {{Sample("m", 300, 300, 400)},
-       "scans and batches cross the sampled keys, half of them with 40% of the requests or more"},
+       "scans cross the sampled keys, half of them with 40% of the requests or more"},
       {{Sample("m", 300, 700)},
        "no sampled key divides the load, the best leaves 30% left and 70% right"},
   };
@@ -270,6 +274,50 @@ TEST(SplitDecider, NeverProposesAnIllegalKey) {
       }
     }
   }
+}
+
+// The only busy range of a relievable store, with default flags.
+struct ReliefCase : Case {
+  ReliefCase() {
+    thresholds = ThresholdsInForce(SplitRules(), {});
+    Busy();
+    input.recent = input.sustained;
+    input.store_share = 1;
+    input.strain = &strain;
+  }
+  StoreStrain strain = {true, true, "there is room"};
+};
+
+TEST(SplitDecider, ByDefaultSplitsOnlyForRelief) {
+  ReliefCase c;
+  ExpectSplit(c.Decide(), "m",
+              "it serves 3,000 requests/s, there is room: 48% of the requests lie left of the "
+              "split, 50% right of it, 2% across");
+  c.strain = {true, false, "there is no room"};
+  ExpectNone(c.Decide(), "it serves 3,000 requests/s, but there is no room");
+  c.thresholds.set_requests_per_second(2500);
+  EXPECT_TRUE(c.Decide().split) << "a threshold that is set needs no room";
+  EXPECT_FALSE(c.Decide().for_relief);
+}
+
+TEST(SplitDecider, AThresholdOfProcessorTimeReplacesRelief) {
+  ReliefCase c;
+  c.thresholds.set_cpu_millicores(5000);
+  ExpectNone(c.Decide(), "");
+}
+
+TEST(SplitDecider, DoesNotSplitWhereNoReliefWouldFollow) {
+  const auto expect_refusal = [](KeySample sample, double share, const char* words) {
+    ReliefCase c;
+    c.samples = {sample};
+    c.input.store_share = share;
+    EXPECT_FALSE(c.Decide().split) << words;
+    EXPECT_NE(c.Decide().reason.find(words), std::string::npos) << c.Decide().reason;
+  };
+  expect_refusal(Sample("m", 500, 500), 0.2, "moved whole");
+  expect_refusal(Sample("m", 50, 950, 0, 900), 1, "one hot key");
+  expect_refusal(Sample("m", 0, 1000), 1, "move along the keys");
+  expect_refusal(Sample("m", 200, 200, 600), 1, "scans cross");
 }
 
 }  // namespace

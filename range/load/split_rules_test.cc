@@ -12,6 +12,7 @@ constexpr uint64_t kMiB = 1 << 20;
 TEST(SplitRules, WhatACollectionSetsComesBeforeTheFlags) {
   SplitRules rules;
   rules.requests_per_second = 7;
+  rules.read_bytes_per_second = 30 * kMiB;
   type::v1::SplitThresholds collection;
   collection.set_size_bytes(5);
   collection.set_cpu_millicores(6);
@@ -20,7 +21,7 @@ TEST(SplitRules, WhatACollectionSetsComesBeforeTheFlags) {
   EXPECT_EQ(in_force.cpu_millicores(), 6u);
   EXPECT_EQ(in_force.requests_per_second(), 7u);
   EXPECT_EQ(in_force.read_bytes_per_second(), 30 * kMiB);
-  EXPECT_EQ(in_force.written_bytes_per_second(), 8 * kMiB);
+  EXPECT_EQ(in_force.written_bytes_per_second(), 0u);
 }
 
 TEST(SizeCap, IsTwiceTheThresholdOrWhatWasFound) {
@@ -48,7 +49,14 @@ TEST(SizeCap, ALoweredThresholdLeavesRoom) {
   EXPECT_EQ(cap.bytes(), 1024 * kMiB) << "raised again";
 }
 
-TEST(SplitRules, SmallDatabasesSplitEarlier) {
+SplitRules Early() {
+  SplitRules rules;
+  rules.small_size_bytes = 16 * kMiB;
+  return rules;
+}
+
+TEST(SplitRules, SmallDatabasesSplitEarlierOnlyOnRequest) {
+  EXPECT_EQ(SizeForRanges(SplitRules(), 256 * kMiB, 1), 256 * kMiB);
   const struct {
     uint64_t size_mib, ranges, expected_mib;
   } cases[] = {
@@ -57,15 +65,15 @@ TEST(SplitRules, SmallDatabasesSplitEarlier) {
       {16, 1, 16},    {8, 1, 8},         {1, 1000, 1},
   };
   for (const auto& c : cases) {
-    EXPECT_EQ(SizeForRanges(SplitRules(), c.size_mib * kMiB, c.ranges), c.expected_mib * kMiB)
+    EXPECT_EQ(SizeForRanges(Early(), c.size_mib * kMiB, c.ranges), c.expected_mib * kMiB)
         << c.size_mib << " MiB, " << c.ranges << " ranges";
   }
 }
 
 TEST(SplitRules, AMergedRangeIsBelowTheSizeAtWhichItSplits) {
   for (uint64_t ranges = 2; ranges < 100; ++ranges) {
-    const uint64_t before = SizeForRanges(SplitRules(), 256 * kMiB, ranges);
-    const uint64_t after = SizeForRanges(SplitRules(), 256 * kMiB, ranges - 1);
+    const uint64_t before = SizeForRanges(Early(), 256 * kMiB, ranges);
+    const uint64_t after = SizeForRanges(Early(), 256 * kMiB, ranges - 1);
     EXPECT_LT(2 * before / 5, after) << ranges;
   }
 }

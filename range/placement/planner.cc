@@ -4,6 +4,7 @@
 #include "range/placement/planner.h"
 
 #include <algorithm>
+#include <optional>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -11,6 +12,7 @@
 #include "range/placement/model.h"
 #include "range/placement/needs.h"
 #include "range/placement/reasons.h"
+#include "range/placement/relief.h"
 #include "range/types/descriptor.h"
 
 namespace rasputin::range {
@@ -53,6 +55,7 @@ class Planner {
   bool MayHold(const Range& range, uint32_t from, uint32_t to) const;
   void Emit(MoveKind kind, MoveCause cause, size_t range, uint32_t from, uint32_t to);
 
+  void RelieveStores();
   void BalanceLeaders();
   void BalanceReplicas();
   // The stores with a cost, the most uneven first.
@@ -72,6 +75,7 @@ class Planner {
 
 PlacementPlan Planner::Plan() {
   PlanNeeds();
+  RelieveStores();
   BalanceLeaders();
   if (!repairs_left_) BalanceReplicas();
   Report();
@@ -217,13 +221,24 @@ Candidate Planner::FindTransfer(uint32_t uneven) const {
     if (!MayMoveFreely(model_, range)) continue;
     for (const uint32_t to : range.voters) {
       if (to == range.leader || (!leads && to != uneven) || !model_.stores()[to].steady) continue;
-      if (!model_.Allows(range, to)) continue;
+      if (!model_.Allows(range, to) || !MayBalanceLeader(model_, range, to)) continue;
       if (model_.stores()[to].id == range.view->leadership_left) continue;
       const double gain = model_.LeadGain(range, range.leader, to);
       if (gain > best.gain) best = {i, range.leader, to, gain};
     }
   }
   return best;
+}
+
+void Planner::RelieveStores() {
+  for (uint32_t from = 0; from < model_.stores().size(); ++from) {
+    while (model_.HasSlot(MoveKind::kTransferLease, kNoStore, kNoStore) &&
+           plan_.moves.size() < kMovesListedMax) {
+      const std::optional<ReliefMove> move = FindRelief(model_, from);
+      if (!move.has_value()) break;
+      Emit(MoveKind::kTransferLease, MoveCause::kBalance, move->range, from, move->to);
+    }
+  }
 }
 
 void Planner::BalanceLeaders() {
@@ -247,7 +262,7 @@ std::vector<Candidate> Planner::FindReplacements(uint32_t uneven) const {
     if (!model_.stores()[from].active || !MayHold(range, from, to)) return;
     if (!model_.stores()[to].steady || model_.stores()[to].id == range.view->replica_left) return;
     const double gain = model_.HoldGain(range, from, to);
-    if (gain <= kGainMin) return;
+    if (gain <= kGainMin || !MayBalanceReplica(model_, range, from, to)) return;
     if (model_.Spread(range, kNoStore, kNoStore) < model_.Spread(range, from, to)) return;
     found.push_back({index, from, to, gain});
   };

@@ -415,5 +415,30 @@ TEST(PlacementPlanner, PairsOfManyRangesCostLittle) {
   EXPECT_LE(duration(), 5 * without + std::chrono::milliseconds(200));
 }
 
+// Store 1 leads two ranges, which store 2 holds as well.
+std::string PlanOfTwo(const std::string& first, const std::string& second,
+                      const std::string& load) {
+  return PrintPlan(PlanPlacement(
+      ParseSnapshot("store 1 " + first + "\nstore 2 " + second +
+                    "\nstore 3 back=1\nrange 7 1* 2 3 " + load + "\nrange 8 1* 2 3 " + load),
+      PlacementRules()));
+}
+
+TEST(Relief, LoadMovesOnlyFromALimitToRoom) {
+  EXPECT_EQ(PlanOfTwo("used=1", "used=0 spare=1", "rps=900"), "lease 7 1->2 balance\n");
+  EXPECT_EQ(PlanOfTwo("used=1 spare=1", "used=0 spare=2", "rps=900"), "");
+  EXPECT_EQ(PlanOfTwo("used=1", "used=0.8 spare=0.2", "rps=900"), "");
+  EXPECT_EQ(PlanOfTwo("used=1", "", "rps=900"), "") << "an older version reports no room";
+  EXPECT_EQ(PlanOfTwo("used=1", "used=0 spare=8", "rps=900"),
+            "lease 7 1->2 balance\nlease 8 1->2 balance\n");
+}
+
+TEST(Relief, AStoreInUseKeepsItsLeadershipsFromOthersOnItsMachine) {
+  EXPECT_EQ(PlanOfTwo("used=0 machine=1 rps=900", "used=0 machine=1", ""), "");
+  EXPECT_EQ(PlanOfTwo("used=0 machine=1 rps=900", "used=0 machine=2", ""),
+            "lease 7 1->2 balance\n");
+  EXPECT_EQ(PlanOfTwo("used=0 machine=1", "used=0 machine=1", ""), "lease 7 1->2 balance\n");
+}
+
 }  // namespace
 }  // namespace rasputin::range

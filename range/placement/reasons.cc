@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "range/placement/relief.h"
 
 namespace rasputin::range {
 namespace {
@@ -54,7 +55,9 @@ std::string LedBy(const PlacementModel& model, uint32_t store) {
 
 std::string ExplainBalance(const PlacementModel& model, MoveKind kind, uint32_t from, uint32_t to) {
   if (kind == MoveKind::kTransferLease) {
-    return absl::StrCat(LedBy(model, from), ", ", LedBy(model, to));
+    return absl::StrCat(LedBy(model, from),
+                        CanRelieve(model, from, to) ? " and is near its limit, " : ", ",
+                        LedBy(model, to));
   }
   std::string text = absl::StrCat(HeldBy(model, from), ", ", HeldBy(model, to));
   if (model.demand().mean() > 0) {

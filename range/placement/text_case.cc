@@ -45,6 +45,14 @@ PlacementStore ReadStore(const std::vector<Word>& words) {
     } else if (key == "state") {
       store.state = value == "draining" ? type::v1::STORE_STATE_DRAINING
                                         : type::v1::STORE_STATE_DECOMMISSIONING;
+    } else if (key == "used") {
+      store.processor.emplace().set_used_cores(std::stod(value));
+    } else if (key == "spare") {
+      store.processor.value().set_spare_cores(std::stod(value));
+    } else if (key == "machine") {
+      store.processor.value().set_machine_id(std::stoull(value));
+    } else if (key == "rps") {
+      store.peak_requests_per_second = std::stod(value);
     } else if (key == "free") {
       store.capacity_bytes = 100;
       store.available_bytes = std::stoull(value);

@@ -97,6 +97,22 @@ LoadRates RatesOf(Instant now, RangeMeter* meter, LoadPeaks* peaks) {
   return rates;
 }
 
+double Part(double part, double all) { return all > 0 ? std::min(1.0, part / all) : 0; }
+
+double ShareOf(const LoadRates& range, const LoadRates& store) {
+  return std::max(Part(range.requests(), store.requests()), Part(range.cpu_cores, store.cpu_cores));
+}
+
+// See RangeLoad.store_share.
+double HighestShareOf(Instant now, const RangeLoad& range, LoadWindow* store) {
+  const LoadRates mean = store->Mean(now);
+  const LoadPeaks peaks = store->Peaks(now);
+  return std::max({Part(range.reads_per_second() + range.writes_per_second(), mean.requests()),
+                   Part(range.cpu_cores(), mean.cpu_cores),
+                   Part(range.peak_requests_per_second(), peaks.requests),
+                   Part(range.peak_cpu_cores(), peaks.cpu_cores)});
+}
+
 }  // namespace
 
 LoadReviewer::LoadReviewer(const StoreOptions* options, const kv::Engine* engine,
@@ -106,7 +122,10 @@ LoadReviewer::LoadReviewer(const StoreOptions* options, const kv::Engine* engine
 
 std::vector<RangeReview> LoadReviewer::ReviewRanges(const ClockReading& now,
                                                     const ReviewOptions& options, bool* more) {
-  if (!reviewed_last_.IsSet()) collection_thresholds_ = options.thresholds;
+  if (!reviewed_last_.IsSet()) {
+    collection_thresholds_ = options.thresholds;
+    strain_ = options.strain;
+  }
   std::vector<RangeReview> reviews;
   size_t splits = 0;
   const auto review_replica = [&](Replica* replica) {
@@ -146,6 +165,7 @@ std::optional<RangeReview> LoadReviewer::DescribeLoad(const ClockReading& now, R
   review.descriptor = replica->descriptor();
   review.thresholds = ThresholdsOf(*replica);
   review.load = LoadOf(now, replica);
+  review.load.set_store_share(HighestShareOf(now.boot, review.load, &loads_->total()));
   review.split = DecideSplit(SplitInputOf(now, replica), review.thresholds, options_->split);
   const RangeMeter* meter = replica->load.meter.get();
   if (!briefly && meter != nullptr) review.operations = meter->histograms.Export();
@@ -204,6 +224,7 @@ RangeLoad LoadReviewer::TotalLoad(const ClockReading& now) {
   LoadWindow& total = loads_->total();
   SetRates(total.Mean(now.boot), &load);
   SetPeaks(total.Peaks(now.boot), &load);
+  load.set_turn_cores(loads_->turns().Sustained(now.boot, 2).value_or(LoadRates()).cpu_cores);
   load.set_observed_seconds(static_cast<uint64_t>(total.ObservedSeconds(now.boot)));
   load.set_size_bytes(engine_->ApproximateBytes("", "") +
                       log_->stats().segments * options_->log_segment_bytes);
@@ -312,6 +333,11 @@ SplitInput LoadReviewer::SplitInputOf(const ClockReading& now, Replica* replica)
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(options_->split.sustained);
   input.sustained = meter->window.Sustained(
       now.boot, std::clamp<int64_t>(seconds.count(), 2, LoadWindow::kSeconds));
+  const int64_t half = std::clamp<int64_t>(seconds.count() / 2, 2, LoadWindow::kSeconds);
+  input.strain = &strain_;
+  input.recent = meter->window.Sustained(now.boot, half);
+  input.store_share = ShareOf(input.recent.value_or(LoadRates()),
+                              loads_->total().Sustained(now.boot, half).value_or(LoadRates()));
   input.samples = &meter->keys.samples();
   if (meter->split_proposed.has_value()) input.since_attempt = now.boot - *meter->split_proposed;
   return input;

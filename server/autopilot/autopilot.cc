@@ -42,6 +42,10 @@ constexpr Duration kPauseAfterFailure = std::chrono::minutes(1);
 constexpr Duration kPauseAfterFailureMax = std::chrono::minutes(64);
 // A review pauses between its batches of ranges, so that requests are served.
 constexpr Duration kPauseInReview = std::chrono::milliseconds(2);
+// Thousands of active ranges are reviewed less often, which keeps the cost near 1% of a core. The
+// longest period is well below the time for which an oversized range refuses data.
+constexpr Duration kPeriodPerBatch = std::chrono::milliseconds(40);
+constexpr Duration kPeriodMax = std::chrono::seconds(5);
 // This limits running merges and questions to neighbours together.
 constexpr size_t kQuestionsMax = 8;
 
@@ -52,6 +56,10 @@ type::v1::RangeLoad EmptyIdleAndOld() {
   load.set_observed_seconds(kVeryOldSeconds);
   load.set_age_seconds(kVeryOldSeconds);
   return load;
+}
+
+bool RulesOutMerge(const range::SplitVerdict& verdict) {
+  return verdict.split || (!verdict.reason.empty() && !verdict.for_relief);
 }
 
 std::string FailureOf(const std::string& reason, const RangeAnswer& answer) {
@@ -88,7 +96,8 @@ struct Autopilot::MergeCandidate {
 
 Autopilot::Autopilot(const AutopilotOptions& options, StorePort* store, DecisionsPort* port,
                      MetaClient* meta, Dispatcher* dispatcher, RangeSplitter* splitter,
-                     RangeMerger* merger, client::Router* router, DecisionLog* log)
+                     RangeMerger* merger, client::Router* router, DecisionLog* log,
+                     HeadroomWatch* headroom)
     : options_(options),
       store_(store),
       port_(port),
@@ -98,6 +107,7 @@ Autopilot::Autopilot(const AutopilotOptions& options, StorePort* store, Decision
       merger_(merger),
       router_(router),
       log_(log),
+      headroom_(headroom),
       next_review_(options.enabled ? Instant::min() : Instant::max()) {}
 
 bool Autopilot::Run(const ClockReading& now) {
@@ -105,13 +115,18 @@ bool Autopilot::Run(const ClockReading& now) {
   if (!reviewing_) BeginReview(now);
   Review(now);
   next_review_ = now.boot + kPauseInReview;
-  if (!reviewing_) next_review_ = std::max(next_review_, review_began_ + options_.period);
+  ++review_batches_;
+  if (reviewing_) return true;
+  const Duration stretched = std::min(kPeriodMax, kPeriodPerBatch * review_batches_);
+  next_review_ = std::max(next_review_, review_began_ + std::max(options_.period, stretched));
   return true;
 }
 
 void Autopilot::BeginReview(const ClockReading& now) {
   reviewing_ = true;
   review_began_ = now.boot;
+  review_batches_ = 0;
+  review_options_.strain = headroom_->Strain();
   for (auto it = failures_.begin(); it != failures_.end();) {
     const bool forgotten = now.boot >= it->second.not_before + kPauseAfterFailureMax;
     it = forgotten ? failures_.erase(it) : std::next(it);
@@ -131,16 +146,13 @@ void Autopilot::Review(const ClockReading& now) {
   const size_t splits_max = options_.splits_max;
   review_options_.splits_max = splits_max - std::min(splits_max, splitting_.size());
   for (const RangeReview& review : store_->ReviewRanges(now, review_options_, &reviewing_)) {
-    if (!review.split.reason.empty()) {
-      ConsiderSplit(now, review);
-    } else {
-      ConsiderMerge(now, review);
-    }
+    if (!review.split.reason.empty()) ConsiderSplit(now, review);
+    if (!RulesOutMerge(review.split)) ConsiderMerge(now, review);
   }
   for (const uint64_t left : colocations_.TakeDue(now.boot)) {
     const std::optional<RangeReview> review =
         store_->DescribeLoad(now, RangeId(left), /*briefly=*/false);
-    if (!review.has_value() || !review->split.reason.empty()) {
+    if (!review.has_value() || RulesOutMerge(review->split)) {
       colocations_.Drop(left);
     } else {
       ConsiderMerge(now, *review);
@@ -161,25 +173,27 @@ void Autopilot::ConsiderSplit(const ClockReading& now, const RangeReview& review
   }
   splitting_.insert(id);
   Announce(now, DECISION_KIND_SPLIT, DECISION_OUTCOME_BEGUN, id, reason);
-  splitter_->Split(
-      now, review.split.split_key, review.descriptor.collection_id(), now.boot + kSplitDuration,
-      [this, id, reason](const ClockReading& when, RangeAnswer answer, const SplitRanges& ranges) {
-        splitting_.erase(id);
-        // The split has happened even if the directory was not updated. DescriptorPublisher makes
-        // up for that.
-        const bool split = ranges.right.range_id() != 0;
-        if (answer.response.outcome != Outcome::kOk && !split) {
-          return Announce(when, DECISION_KIND_SPLIT, DECISION_OUTCOME_FAILED, id,
-                          FailureOf(reason, answer));
-        }
-        const uint64_t right = ranges.right.range_id();
-        Announce(when, DECISION_KIND_SPLIT, DECISION_OUTCOME_DONE, id,
-                 absl::StrCat(reason, "; the right half is range ", right));
-        // An operator who wonders about the new range looks at that range's decisions.
-        log_->AddToRangeOnly(
-            MakeDecision(when, DECISION_KIND_SPLIT, DECISION_OUTCOME_DONE, right,
-                         absl::StrCat("it was split off range ", id, ": ", reason)));
-      });
+  splitter_->Split(now, review.split.split_key, review.descriptor.collection_id(),
+                   now.boot + kSplitDuration,
+                   [this, id, reason, for_relief = review.split.for_relief](
+                       const ClockReading& when, RangeAnswer answer, const SplitRanges& ranges) {
+                     splitting_.erase(id);
+                     // The split has happened even if the directory was not updated.
+                     // DescriptorPublisher makes up for that.
+                     const bool split = ranges.right.range_id() != 0;
+                     if (answer.response.outcome != Outcome::kOk && !split) {
+                       return Announce(when, DECISION_KIND_SPLIT, DECISION_OUTCOME_FAILED, id,
+                                       FailureOf(reason, answer));
+                     }
+                     const uint64_t right = ranges.right.range_id();
+                     if (for_relief) headroom_->NoteReliefSplit(right);
+                     Announce(when, DECISION_KIND_SPLIT, DECISION_OUTCOME_DONE, id,
+                              absl::StrCat(reason, "; the right half is range ", right));
+                     // An operator who wonders about the new range looks at that range's decisions.
+                     log_->AddToRangeOnly(
+                         MakeDecision(when, DECISION_KIND_SPLIT, DECISION_OUTCOME_DONE, right,
+                                      absl::StrCat("it was split off range ", id, ": ", reason)));
+                   });
 }
 
 void Autopilot::ConsiderMerge(const ClockReading& now, const RangeReview& review) {
@@ -212,14 +226,18 @@ range::MergeVerdict Autopilot::BestCaseVerdict(const RangeReview& review) const 
   best.set_range_id(UINT64_MAX);
   best.set_start_key(review.descriptor.end_key());
   best.clear_end_key();
+  const RangeDescriptor* right = router_->Locate(review.descriptor.end_key());
+  range::MergeContext context;
+  context.split_for_relief = right != nullptr && headroom_->WasSplitForRelief(right->range_id());
+  context.left_store = context.right_store = headroom_->PeakOf(dispatcher_->self());
   return range::DecideMerge(review, best, EmptyIdleAndOld(), review.thresholds,
-                            options_.merge_rules);
+                            options_.merge_rules, context);
 }
 
 std::optional<type::v1::Decision> Autopilot::WhyNotMerged(const ClockReading& now,
                                                           const RangeReview& review) const {
   const bool considered = options_.enabled && options_.merges_max != 0 &&
-                          review.split.reason.empty() && !review.descriptor.end_key().empty();
+                          !RulesOutMerge(review.split) && !review.descriptor.end_key().empty();
   if (!considered) return std::nullopt;
   const range::MergeVerdict best_case = BestCaseVerdict(review);
   if (best_case.merge) return std::nullopt;
@@ -277,7 +295,7 @@ void Autopilot::AskNeighbour(const ClockReading& now, std::shared_ptr<MergeCandi
             merging_.erase(id);
             return RecordRoutineRefusal(when, id, away);
           }
-          return Decide(when, candidate, report.range(), report.load());
+          return Decide(when, candidate, report.range(), report.load(), StoreId(report.store_id()));
         }
         if (answered) candidate->Prefer(StoreId(report.leader_store_id()));
         AskNeighbour(when, candidate);
@@ -285,7 +303,8 @@ void Autopilot::AskNeighbour(const ClockReading& now, std::shared_ptr<MergeCandi
 }
 
 void Autopilot::Decide(const ClockReading& now, std::shared_ptr<MergeCandidate> candidate,
-                       const RangeDescriptor& right, const type::v1::RangeLoad& right_load) {
+                       const RangeDescriptor& right, const type::v1::RangeLoad& right_load,
+                       StoreId right_leader) {
   const RangeDescriptor& left = candidate->left.descriptor;
   const uint64_t id = left.range_id();
   merging_.erase(id);
@@ -295,9 +314,13 @@ void Autopilot::Decide(const ClockReading& now, std::shared_ptr<MergeCandidate> 
   }
   range::MergeRules rules = options_.merge_rules;
   const bool active = colocations_.IsActive(now.boot, left, right);
-  if (active) rules.age_min = rules.observed_min = Duration::zero();
-  const range::MergeVerdict verdict =
-      range::DecideMerge(candidate->left, right, right_load, candidate->left.thresholds, rules);
+  if (active) rules.age_min = rules.observed_min = rules.relief_age_min = Duration::zero();
+  headroom_->AskSoon(right_leader);
+  const range::MergeContext context = {headroom_->WasSplitForRelief(right.range_id()),
+                                       headroom_->PeakOf(dispatcher_->self()),
+                                       headroom_->PeakOf(right_leader)};
+  const range::MergeVerdict verdict = range::DecideMerge(
+      candidate->left, right, right_load, candidate->left.thresholds, rules, context);
   if (verdict.align) return RequestColocation(now, left, right, verdict.reason);
   if (!verdict.merge) {
     colocations_.Drop(id);

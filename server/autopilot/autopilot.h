@@ -21,6 +21,7 @@
 #include "range/load/review.h"
 #include "server/autopilot/colocation_requests.h"
 #include "server/autopilot/decision_log.h"
+#include "server/autopilot/headroom_watch.h"
 #include "server/directory/meta_client.h"
 #include "server/range_changes/range_merger.h"
 #include "server/range_changes/range_splitter.h"
@@ -33,7 +34,7 @@ class Autopilot {
   // `port` may be null.
   Autopilot(const AutopilotOptions& options, StorePort* store, DecisionsPort* port,
             MetaClient* meta, Dispatcher* dispatcher, RangeSplitter* splitter, RangeMerger* merger,
-            client::Router* router, DecisionLog* log);
+            client::Router* router, DecisionLog* log, HeadroomWatch* headroom);
 
   // Reviews some ranges if that is due, and returns whether it did.
   bool Run(const ClockReading& now);
@@ -65,7 +66,8 @@ class Autopilot {
   // range may be long out of date.
   void AskNeighbour(const ClockReading& now, std::shared_ptr<MergeCandidate> candidate);
   void Decide(const ClockReading& now, std::shared_ptr<MergeCandidate> candidate,
-              const range::RangeDescriptor& right, const type::v1::RangeLoad& right_load);
+              const range::RangeDescriptor& right, const type::v1::RangeLoad& right_load,
+              StoreId right_leader);
   // Asks placement to move two ranges onto the same stores, so that they can merge.
   void RequestColocation(const ClockReading& now, const range::RangeDescriptor& left,
                          const range::RangeDescriptor& right, const std::string& reason);
@@ -92,10 +94,12 @@ class Autopilot {
   RangeMerger* const merger_;
   client::Router* const router_;
   DecisionLog* const log_;
+  HeadroomWatch* const headroom_;
   Instant next_review_;
   // These describe the running review, which covers a few ranges in each Run.
   bool reviewing_ = false;
   Instant review_began_;
+  int64_t review_batches_ = 0;
   range::ReviewOptions review_options_;
   std::set<uint64_t> splitting_;  // The ids of the ranges that are being split.
   std::set<uint64_t> merging_;    // The left ranges that are merging or asking their neighbour.

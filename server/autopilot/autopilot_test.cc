@@ -474,5 +474,33 @@ TEST(ListLoads, GathersRangesAndDecisionsOfAllStoresThatAnswer) {
   EXPECT_EQ(response.ranges(0).load().range_id(), 2u);
 }
 
+TEST(Autopilot, AnotherLeaderUndoesAReliefSplitAMinuteAfterTheLoad) {
+  type::v1::ProcessorLoad processor;
+  processor.set_used_cores(1);
+  FrontOptions options = WithAutopilot();
+  options.processor_load = [&processor](Instant) { return processor; };
+  FakeCluster cluster(3, options);
+  cluster.reviews[2] = Busy(Full("k"));
+  cluster.reviews[2].split.for_relief = true;
+  cluster.Settle();
+  range::RangeReview half = Busy("");
+  half.split.for_relief = true;
+  half.thresholds.clear_cpu_millicores();
+  half.load.set_age_seconds(60);
+  half.load.set_peak_requests_per_second(500);
+  const uint64_t right = cluster.RangeOf(Full("k"))->range_id();
+  cluster.reviews[2] = cluster.reviews[right] = half;
+  cluster.SetLeader(2, 2);
+  cluster.TellObservers(2);
+  cluster.TellObservers(right);
+  for (int i = 0; i < 10; ++i) cluster.Advance(seconds(1));
+  processor.set_used_cores(0.01);
+  processor.set_spare_cores(0.99);
+  for (int i = 0; i < 55; ++i) cluster.Advance(seconds(1));
+  EXPECT_EQ(cluster.RangeCount(), 3u);
+  for (int i = 0; i < 15; ++i) cluster.Advance(seconds(1));
+  EXPECT_EQ(cluster.RangeCount(), 2u);
+}
+
 }  // namespace
 }  // namespace rasputin::server

@@ -249,6 +249,7 @@ Duration PlacementController::IdleInterval(Duration usual) const {
 bool PlacementController::IsBusy(const ClockReading& now) const {
   if (!running_.empty() || !plan_.moves.empty() || now.boot < backoff_ends_ + kRoundBusy)
     return true;
+  if (view_.CanRelieveAStore()) return true;
   return std::any_of(view_.stores().begin(), view_.stores().end(), [&](const auto& store) {
     return view_.SilentFor(now, store.first) > IdleInterval(kLoadsIdle) + IdleInterval(kRoundIdle);
   });

@@ -93,7 +93,7 @@ class PlacementController {
   // Reads the meta range, and calls `read` if the round continues.
   void Query(const ClockReading& now, const storage::v1::MetaQuery& query, Read read);
 
-  // Returns true if a move is running or planned, or a store is missing.
+  // Returns true if a move is running or planned, or a store is missing or could be relieved.
   bool IsBusy(const ClockReading& now) const;
   // Returns true once every store has answered, or the first wait for them is over.
   bool Ready(const ClockReading& now) const;

@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "range/types/descriptor.h"
+#include "range/types/headroom.h"
 
 namespace rasputin::server {
 
@@ -195,6 +196,16 @@ Duration PlacementView::SilentFor(const ClockReading& now, uint64_t store) const
   return heard == heard_at_.end() ? Duration::zero() : now.boot - heard->second;
 }
 
+bool PlacementView::CanRelieveAStore() const {
+  for (const auto& [id, from] : loads_) {
+    if (!range::IsNearLimit(from.processor())) continue;
+    for (const auto& [other, to] : loads_) {
+      if (range::Relieves(from.processor(), to.processor())) return true;
+    }
+  }
+  return false;
+}
+
 StoreId PlacementView::Leader(RangeId range) const {
   const auto leader = leaders_.find(range.value());
   return leader == leaders_.end() ? StoreId() : leader->second;
@@ -226,6 +237,9 @@ PlacementStore PlacementView::StoreOf(const ClockReading& now,
   if (const auto load = loads_.find(id); load != loads_.end()) {
     store.capacity_bytes = load->second.capacity_bytes();
     store.available_bytes = load->second.available_bytes();
+    if (load->second.has_processor()) store.processor = load->second.processor();
+    store.peak_requests_per_second =
+        std::max(load->second.requests_per_second(), load->second.peak_requests_per_second());
   }
   return store;
 }
@@ -331,6 +345,7 @@ std::vector<admin::v1::StoreStatus> PlacementView::Statuses(const ClockReading& 
       status.mutable_load()->clear_lagging_store_ids();
       status.mutable_load()->clear_supporting_store_ids();
       status.mutable_load()->clear_merge_wishes();
+      status.mutable_load()->clear_relief_range_ids();
     }
     statuses.push_back(std::move(status));
   }

@@ -55,6 +55,8 @@ class PlacementView {
   Duration SilentFor(const ClockReading& now, uint64_t store) const;
   // Returns true if the last request to the store has failed.
   bool IsUnresponsive(uint64_t store) const { return unresponsive_.count(store) != 0; }
+  // Returns true if a store is near its limit while another has room.
+  bool CanRelieveAStore() const;
   // Returns the store that last claimed to lead the range. The result is not set if none does.
   StoreId Leader(RangeId range) const;
   // Returns all stores with their reports. The counts of ranges come from the directory.

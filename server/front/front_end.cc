@@ -16,6 +16,7 @@
 #include "server/autopilot/autopilot.h"
 #include "server/autopilot/decision_log.h"
 #include "server/autopilot/drop_watch.h"
+#include "server/autopilot/headroom_watch.h"
 #include "server/autopilot/placement_controller.h"
 #include "server/calls/call_table.h"
 #include "server/calls/cluster_lease_calls.h"
@@ -70,8 +71,9 @@ class FrontEnd::Impl {
         load_calls(options, &calls, &dispatcher, &router),
         placement_calls(options, &calls, &meta, &dispatcher, &router),
         peer_calls(ports.store->manifest(), &calls, &meta, &router),
+        headroom(&options, ports.store, &dispatcher, &router),
         autopilot(options.autopilot, ports.store, ports.decisions, &meta, &dispatcher, &splitter,
-                  &merger, &router, &decisions),
+                  &merger, &router, &decisions, &headroom),
         drop_watch(&meta, &dispatcher, &dropper),
         placement(options, ports.decisions, &calls, &meta, &dispatcher, &lease_calls,
                   &replica_calls, &decisions, &counters) {}
@@ -87,6 +89,7 @@ class FrontEnd::Impl {
     reports.colocation_requests = [this](const ClockReading& now) {
       return autopilot.ListColocationRequests(now);
     };
+    reports.headroom = [this](type::v1::StoreLoad* load) { headroom.Report(load); };
     return reports;
   }
   Dispatcher::Lookup LookupInDirectory() {
@@ -129,6 +132,7 @@ class FrontEnd::Impl {
   ClusterPlacementCalls placement_calls;
   PeerCalls peer_calls;
 
+  HeadroomWatch headroom;
   Autopilot autopilot;
   DropWatch drop_watch;
   PlacementController placement;
@@ -272,6 +276,7 @@ void FrontEnd::Run(const ClockReading& now) {
     worked |= impl_->admission.Run(now);
     worked |= impl_->publisher.Run(now);
     worked |= impl_->merger.Run(now);
+    worked |= impl_->headroom.Run(now);
     worked |= impl_->autopilot.Run(now);
     worked |= impl_->store_watch.Run(now);
     worked |= impl_->follower.Run(now);
@@ -291,7 +296,7 @@ Instant FrontEnd::NextDeadline() const {
     return Instant::min();
   }
   return std::min({impl_->dispatcher.NextDeadline(), impl_->autopilot.NextDeadline(),
-                   impl_->admission.NextDeadline()});
+                   impl_->headroom.NextDeadline(), impl_->admission.NextDeadline()});
 }
 
 const FrontCounters& FrontEnd::counters() const { return impl_->counters; }

@@ -48,7 +48,7 @@ Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
                                 const range::RangeRequest& request, StoreId target) {
   switch (kind) {
     case ForwardKind::kStoreStatus:
-      return DescribeStatus(now);
+      return request.body.empty() ? DescribeStatus(now) : DescribeHeadroom();
     case ForwardKind::kStoreLoad:
       return DescribeLoad(now);
     case ForwardKind::kPlan:
@@ -83,8 +83,15 @@ Response StoreResponder::DescribeStatus(const ClockReading& now) const {
   return Success(status);
 }
 
+Response StoreResponder::DescribeHeadroom() const {
+  admin::v1::StoreStatus status;
+  autopilot_.headroom(status.mutable_load());
+  return Success(status);
+}
+
 Response StoreResponder::DescribeLoad(const ClockReading& now) {
   type::v1::StoreLoad load = ReportLoad(now, *options_, store_);
+  autopilot_.headroom(&load);
   for (auto& decision : decisions_->Newest(kDecisionsReported)) {
     *load.add_decisions() = std::move(decision);
   }

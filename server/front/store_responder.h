@@ -21,7 +21,7 @@
 
 namespace rasputin::server {
 
-// The state of server/autopilot that appears in answers. All three functions must be set.
+// The state of server/autopilot that appears in answers. All functions must be set.
 struct AutopilotReports {
   // See PlacementController::Describe.
   std::function<std::optional<admin::v1::GetPlanResponse>(const ClockReading&)> plan;
@@ -30,6 +30,8 @@ struct AutopilotReports {
       why_not_merged;
   // See Autopilot::ListColocationRequests.
   std::function<std::vector<type::v1::MergeWish>(const ClockReading&)> colocation_requests;
+  // See HeadroomWatch::Report.
+  std::function<void(type::v1::StoreLoad*)> headroom;
 };
 
 class StoreResponder final : public StoreRequestHandler {
@@ -45,6 +47,7 @@ class StoreResponder final : public StoreRequestHandler {
 
  private:
   range::Response DescribeStatus(const ClockReading& now) const;
+  range::Response DescribeHeadroom() const;
   range::Response DescribeLoad(const ClockReading& now);
   // If `range` is set, the answer covers only that range.
   range::Response DescribePlan(const ClockReading& now, RangeId range) const;

@@ -70,6 +70,7 @@ class StoreResponderTest : public ::testing::Test {
       return MakeDecision(review.descriptor.range_id(), "too large");
     };
     reports.colocation_requests = [this](const ClockReading&) { return colocations_; };
+    reports.headroom = [](type::v1::StoreLoad* load) { load->add_relief_range_ids(9); };
     return reports;
   }
 
@@ -87,6 +88,12 @@ TEST_F(StoreResponderTest, StatusCountsReplicasAndLeaders) {
   EXPECT_TRUE(status.reachable());
   EXPECT_EQ(status.replicas(), 2u);
   EXPECT_EQ(status.leaders(), 1u);
+}
+
+TEST_F(StoreResponderTest, ABriefStatusHasOnlyTheHeadroom) {
+  const auto status = Decode<admin::v1::StoreStatus>(Ask(ForwardKind::kStoreStatus, 0, kBriefly));
+  EXPECT_EQ(status.load().relief_range_ids_size(), 1);
+  EXPECT_EQ(status.replicas(), 0u);
 }
 
 TEST_F(StoreResponderTest, LoadCarriesDiskSpaceNewestDecisionsAndColocationRequests) {

@@ -9,6 +9,7 @@
 
 #include "consensus/core/types.h"
 #include "range/load/split_rules.h"
+#include "server/processor/processor_gauge.h"
 
 namespace rasputin::server {
 namespace {
@@ -112,6 +113,9 @@ FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed) {
   front.autopilot = AutopilotOptionsOf(flags);
   SetPlacement(flags, &front);
   front.disk_space = [path = flags.storage_dir] { return ReadDiskSpace(path); };
+  front.processor_load = [gauge = ProcessorGauge()](consensus::Instant now) mutable {
+    return gauge.Measure(now);
+  };
   return front;
 }
 

@@ -4,6 +4,8 @@
 
 #include <glog/logging.h>
 
+#include <chrono>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -20,6 +22,19 @@ using range::RangeId;
 // How often all stores are looked at.
 constexpr RealTime kSampleInterval = 25 * kMillisecond;
 constexpr uint64_t kSamplesPerLogSample = 40;
+
+// Simulated work takes no processor time. So each machine is at its limit, at ease, or without a
+// measurement like an older version, and that changes every eight seconds.
+std::optional<type::v1::ProcessorLoad> MadeUpProcessorLoad(uint64_t seed, int node,
+                                                           consensus::Instant now) {
+  const auto phase = static_cast<uint64_t>(now.time_since_epoch() / std::chrono::seconds(8));
+  Random random = Random(seed).Fork(1000 + static_cast<uint64_t>(node)).Fork(phase);
+  if (random.Chance(0.15)) return std::nullopt;
+  type::v1::ProcessorLoad load;
+  load.set_used_cores(random.Chance(0.5) ? 1 : 0.1);
+  load.set_spare_cores(1 - load.used_cores());
+  return load;
+}
 
 }  // namespace
 
@@ -46,6 +61,12 @@ void Cluster::AddNode(const ClockErrors& clock) {
   node.speed = options_.speed;
   node.front_end = options_.front_ends;
   node.front.autopilot = options_.autopilot;
+  if (options_.autopilot.enabled && options_.placement) {
+    node.front.processor_load = [seed = options_.seed,
+                                 number = node.number](consensus::Instant now) {
+      return MadeUpProcessorLoad(seed, number, now);
+    };
+  }
   node.front.fair = options_.fair;
   node.front.placement = options_.placement;
   node.front.placement_rules = options_.placement_rules;

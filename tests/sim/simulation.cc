@@ -88,6 +88,10 @@ void DrawAutopilot(ClusterOptions* cluster, Random random) {
   cluster->autopilot.merge_rules.age_min = std::chrono::seconds(1 + random.Below(4));
   cluster->autopilot.merge_rules.observed_min = std::chrono::seconds(1);
   cluster->store.split.requests_per_second = random.Chance(0.5) ? 1'000'000 : 5 + random.Below(40);
+  cluster->store.split.busy_requests_per_second = 5;
+  cluster->autopilot.merge_rules.relief_age_min = std::chrono::seconds(1);
+  // In most seeds, ranges merge under any load that is below their threshold.
+  if (random.Chance(0.8)) cluster->autopilot.merge_rules.idle_requests_per_second = 1e6;
   cluster->store.split.sustained = std::chrono::seconds(2);
   cluster->store.split.pause = std::chrono::seconds(1);
 }

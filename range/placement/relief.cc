@@ -1,0 +1,87 @@
+// See relief.h.
+
+#include "range/placement/relief.h"
+
+#include <algorithm>
+
+#include "range/placement/needs.h"
+#include "range/types/descriptor.h"
+#include "range/types/headroom.h"
+#include "rasputin/type/v1/load.pb.h"
+
+namespace rasputin::range {
+namespace {
+
+using Range = PlacementModel::Range;
+using Store = PlacementModel::Store;
+using type::v1::ProcessorLoad;
+
+// A store is in use if it has served so many requests a second in the last five minutes.
+constexpr double kInUseRequests = 200;
+// The target must stay below this part of the source's level, or the move only shifts the problem.
+constexpr double kTargetLevelMax = 0.9;
+
+const ProcessorLoad* ProcessorOf(const PlacementModel& model, uint32_t store) {
+  const PlacementStore* view = model.stores()[store].view;
+  return view == nullptr || !view->processor.has_value() ? nullptr : &*view->processor;
+}
+
+}  // namespace
+
+bool CanRelieve(const PlacementModel& model, uint32_t from, uint32_t to) {
+  const ProcessorLoad* source = ProcessorOf(model, from);
+  const ProcessorLoad* target = ProcessorOf(model, to);
+  return source != nullptr && target != nullptr && Relieves(*source, *target);
+}
+
+std::optional<ReliefMove> FindRelief(const PlacementModel& model, uint32_t from) {
+  const ProcessorLoad* source = ProcessorOf(model, from);
+  if (source == nullptr || !IsNearLimit(*source) || !model.stores()[from].active)
+    return std::nullopt;
+  const double level = model.stores()[from].led_demand;
+  std::optional<ReliefMove> best;
+  double best_level = level;
+  for (size_t i = 0; i < model.ranges().size(); ++i) {
+    const Range& range = model.ranges()[i];
+    if (range.leader != from || range.demand <= 0) continue;
+    if (range.view->id.value() == kMetaRangeId || !MayMoveFreely(model, range)) continue;
+    for (const uint32_t to : range.voters) {
+      const Store& target = model.stores()[to];
+      if (!target.steady || target.id == range.view->leadership_left) continue;
+      if (!model.Allows(range, to) || !CanRelieve(model, from, to)) continue;
+      const double target_level =
+          (target.led_demand + range.demand) / RelativeCapacity(*source, *ProcessorOf(model, to));
+      const double higher = std::max(level - range.demand, target_level);
+      if (target_level >= kTargetLevelMax * level || higher >= best_level) continue;
+      best = ReliefMove{i, to};
+      best_level = higher;
+    }
+  }
+  return best;
+}
+
+// A range may only look idle, between two loads or just after a split. On another machine it does
+// no harm then, but on the same machine it would.
+bool MayBalanceLeader(const PlacementModel& model, const Range& range, uint32_t to) {
+  const ProcessorLoad* source = ProcessorOf(model, range.leader);
+  const ProcessorLoad* target = ProcessorOf(model, to);
+  if (source == nullptr) return true;
+  if (range.demand > 0) return false;
+  return model.stores()[range.leader].view->peak_requests_per_second < kInUseRequests ||
+         (target != nullptr && !ShareMachine(*source, *target));
+}
+
+bool MayBalanceReplica(const PlacementModel& model, const Range& range, uint32_t from,
+                       uint32_t to) {
+  if (ProcessorOf(model, from) == nullptr || CanRelieve(model, from, to)) return true;
+  // A leadership can only go where a replica is.
+  if (range.leader != kNoStore && CanRelieve(model, range.leader, to)) return true;
+  const Store& a = model.stores()[from];
+  const Store& b = model.stores()[to];
+  const auto bytes = static_cast<double>(range.view->size_bytes);
+  return model.replicas().Gain(a.replicas, b.replicas, 1) +
+             model.bytes().Gain(a.bytes, b.bytes, bytes) >
+         0;
+}
+
+}  // namespace rasputin::range
