@@ -40,12 +40,14 @@ kv::Operation OperationOf(Method method) {
 }  // namespace
 
 KvCalls::KvCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta,
-                 Dispatcher* dispatcher, const client::Router* router, FrontCounters* counters)
+                 Dispatcher* dispatcher, SetCombiner* combiner, const client::Router* router,
+                 FrontCounters* counters)
     : limits_(options.limits),
       page_wait_(options.call_duration_max),
       calls_(calls),
       meta_(meta),
       dispatcher_(dispatcher),
+      combiner_(combiner),
       router_(router),
       counters_(counters) {}
 
@@ -53,6 +55,7 @@ KvCalls::~KvCalls() = default;
 
 void KvCalls::Start(const ClockReading& now, CallId id, Method method, absl::Cord request,
                     Instant deadline) {
+  if (method == Method::kSet && combiner_->Add(id, &request, deadline)) return;
   const kv::Operation operation = OperationOf(method);
   absl::StatusOr<kv::RequestFields> fields = kv::ReadFields(operation, request);
   if (!fields.ok()) return calls_->Finish(id, RefuseInvalid(fields.status()));

@@ -1,9 +1,9 @@
 // Serves KvService: single keys, scans and batches.
 //
 // It reads only the fields that routing needs, checks the limits, and sends the request verbatim to
-// its range. A scan goes from range to range, one page at a time. A batch is divided by range, and
-// its results are joined again. The class is not responsible for the meaning of operations (kv/) or
-// for retries (server/routing). It is not thread-safe.
+// its range. Small sets go through SetCombiner. A scan goes from range to range, one page at a
+// time. A batch is divided by range, and its results are joined again. The class is not responsible
+// for the meaning of operations (kv/) or for retries (server/routing). It is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_CALLS_KV_CALLS_H_
 #define RASPUTIN_SERVER_CALLS_KV_CALLS_H_
@@ -18,6 +18,7 @@
 #include "kv/pairs/limits.h"
 #include "kv/pairs/scan_page.h"
 #include "server/calls/call_table.h"
+#include "server/calls/set_combiner.h"
 #include "server/directory/meta_client.h"
 #include "server/routing/dispatcher.h"
 
@@ -26,7 +27,7 @@ namespace rasputin::server {
 class KvCalls {
  public:
   KvCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
-          const client::Router* router, FrontCounters* counters);
+          SetCombiner* combiner, const client::Router* router, FrontCounters* counters);
   ~KvCalls();
 
   // Starts a call. Only a scan may have the deadline Instant::max(); it then lasts while pages
@@ -75,6 +76,7 @@ class KvCalls {
   CallTable* const calls_;
   MetaClient* const meta_;
   Dispatcher* const dispatcher_;
+  SetCombiner* const combiner_;
   const client::Router* const router_;
   FrontCounters* const counters_;
   std::map<CallId, std::unique_ptr<Scan>> scans_;

@@ -18,6 +18,7 @@
 #include "server/autopilot/drop_watch.h"
 #include "server/autopilot/headroom_watch.h"
 #include "server/autopilot/placement_controller.h"
+#include "server/calls/call_deadline.h"
 #include "server/calls/call_table.h"
 #include "server/calls/cluster_lease_calls.h"
 #include "server/calls/cluster_load_calls.h"
@@ -29,7 +30,9 @@
 #include "server/calls/directory_calls.h"
 #include "server/calls/directory_follow_calls.h"
 #include "server/calls/kv_calls.h"
+#include "server/calls/kv_pipeline_calls.h"
 #include "server/calls/peer_calls.h"
+#include "server/calls/set_combiner.h"
 #include "server/directory/descriptor_publisher.h"
 #include "server/directory/directory_follower.h"
 #include "server/directory/meta_client.h"
@@ -59,7 +62,9 @@ class FrontEnd::Impl {
         splitter(&meta, &dispatcher, &router),
         merger(&meta, &dispatcher, &router),
         dropper(&meta, &dispatcher, &router),
-        kv_calls(options, &calls, &meta, &dispatcher, &router, &counters),
+        combiner(options, &calls, &dispatcher, &router, &counters),
+        kv_calls(options, &calls, &meta, &dispatcher, &combiner, &router, &counters),
+        pipeline_calls(&options, &calls, &kv_calls, &dispatcher, &router),
         collection_calls(&calls, &meta, &dispatcher, &splitter, &dropper, &router),
         directory_calls(options, &calls, &meta, &leader_finder, &router),
         follow_calls(&calls, &follower),
@@ -120,7 +125,9 @@ class FrontEnd::Impl {
   CollectionDropper dropper;
 
   CallTable calls;
+  SetCombiner combiner;
   KvCalls kv_calls;
+  KvPipelineCalls pipeline_calls;
   CollectionCalls collection_calls;
   DirectoryCalls directory_calls;
   DirectoryFollowCalls follow_calls;
@@ -148,7 +155,7 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
     case Method::kBatch:
       return kv_calls.Start(now, id, call.method, std::move(call.request), deadline);
     case Method::kPipeline:
-      return calls.Finish(id, {absl::StatusCode::kUnimplemented, "use single calls", {}, {}});
+      return pipeline_calls.Start(now, id, std::move(call));
     case Method::kCreateCollection:
       return collection_calls.Create(now, id, call.request, deadline);
     case Method::kGetCollection:
@@ -203,11 +210,9 @@ FrontEnd::~FrontEnd() = default;
 CallId FrontEnd::Start(const ClockReading& now, ClientCall call) {
   const CallId id = impl_->calls.Add(call.completion);
   ++impl_->counters.calls_started;
-  Instant deadline = call.deadline;
-  if (deadline == Instant::max()) {
-    if (call.method != Method::kScan) deadline = now.boot + impl_->options.call_duration_max;
-  } else if (deadline > now.boot) {
-    deadline -= std::min((deadline - now.boot) / 10, impl_->options.answer_reserve_max);
+  Instant deadline = AnswerBy(impl_->options, now.boot, call.deadline);
+  if (deadline == Instant::max() && call.method != Method::kScan) {
+    deadline = now.boot + impl_->options.call_duration_max;
   }
   impl_->Start(now, id, std::move(call), deadline);
   return id;
@@ -221,6 +226,7 @@ void FrontEnd::Resume(const ClockReading& now, CallId call) {
 void FrontEnd::Cancel(CallId call) {
   impl_->calls.Cancel(call);
   impl_->kv_calls.Cancel(call);
+  impl_->pipeline_calls.Cancel(call);
   impl_->follow_calls.Cancel(call);
 }
 
@@ -272,7 +278,9 @@ bool FrontEnd::WaitsForNextTurn() const { return impl_->admission.WaitsForNextTu
 void FrontEnd::Run(const ClockReading& now) {
   bool worked = true;
   while (worked) {
-    worked = impl_->dispatcher.Run(now);
+    worked = impl_->pipeline_calls.Run(now);
+    worked |= impl_->combiner.Run(now);
+    worked |= impl_->dispatcher.Run(now);
     worked |= impl_->admission.Run(now);
     worked |= impl_->publisher.Run(now);
     worked |= impl_->merger.Run(now);
@@ -292,7 +300,8 @@ void FrontEnd::Run(const ClockReading& now) {
 Instant FrontEnd::NextDeadline() const {
   if (impl_->admission.HasWork() || impl_->calls.HasFinished() || impl_->publisher.HasWork() ||
       impl_->merger.HasWork() || impl_->store_watch.HasWork() || impl_->follower.HasWork() ||
-      impl_->follow_calls.HasWork() || impl_->drop_watch.HasWork() || impl_->placement.HasWork()) {
+      impl_->follow_calls.HasWork() || impl_->drop_watch.HasWork() || impl_->placement.HasWork() ||
+      impl_->combiner.HasWork()) {
     return Instant::min();
   }
   return std::min({impl_->dispatcher.NextDeadline(), impl_->autopilot.NextDeadline(),

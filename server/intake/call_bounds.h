@@ -35,14 +35,15 @@ class CallBounds {
     if (bytes_ > 0 && bytes_ + bytes > bytes_max_) return Breach::kBytes;
     return std::nullopt;
   }
-  void Enter(bool follows, uint64_t bytes) {
-    ++calls_;
+  // A message of a pipeline counts as one call for each operation.
+  void Enter(bool follows, uint64_t bytes, uint64_t calls = 1) {
+    calls_ += calls;
     followers_ += follows ? 1 : 0;
     bytes_ += bytes;
   }
-  // The arguments must be those that were given to Enter.
-  void Leave(bool follows, uint64_t bytes) {
-    --calls_;
+  // Gives back what Enter has taken, at once or in parts.
+  void Leave(bool follows, uint64_t bytes, uint64_t calls = 1) {
+    calls_ -= calls;
     followers_ -= follows ? 1 : 0;
     bytes_ -= bytes;
   }

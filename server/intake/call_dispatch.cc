@@ -44,6 +44,7 @@ constexpr FrontMethod kFrontMethods[] = {
     {"/rasputin.kv.v1.KvService/Delete", Method::kDelete},
     {"/rasputin.kv.v1.KvService/Scan", Method::kScan},
     {"/rasputin.kv.v1.KvService/Batch", Method::kBatch},
+    {"/rasputin.kv.v1.KvService/Pipeline", Method::kPipeline},
     {"/rasputin.admin.v1.CollectionService/CreateCollection", Method::kCreateCollection},
     {"/rasputin.admin.v1.CollectionService/GetCollection", Method::kGetCollection},
     {"/rasputin.admin.v1.CollectionService/ListCollections", Method::kListCollections},
@@ -123,6 +124,12 @@ HealthCheckResponse HealthOf(bool serving) {
   return response;
 }
 
+// Returns as how many calls a dispatched call counts. Of a pipeline only stand-ins are dispatched.
+uint64_t WeightOf(const ServerCall* call) {
+  if (call->shape() != CallShape::kPipeline) return 1;
+  return static_cast<const PipelineCall*>(call)->unanswered();
+}
+
 }  // namespace
 
 CallDispatch::CallDispatch(const Catalog* catalog, MetricsRegistry* registry, Shard* shard,
@@ -171,6 +178,37 @@ int CallDispatch::RouteOf(const std::string& path) {
 
 void CallDispatch::OnCall(ServerCall* call) {
   if (call->method < 0) call->method = RouteOf(call->path());
+  if (call->shape() == CallShape::kPipeline) return OnPipelineMessage(call);
+  Dispatch(call);
+}
+
+void CallDispatch::OnPipelineMessage(ServerCall* message) {
+  PipelineCall::Observer* observer = this;
+  auto call = std::make_unique<PipelineCall>(message, observer);
+  if (call->problem() != nullptr) {
+    return message->Done(Refuse(absl::StatusCode::kInvalidArgument,
+                                rasputin::v1::ERROR_REASON_INVALID_ARGUMENT, call->problem()));
+  }
+  if (call->unanswered() == 0) return message->Done(CallResult());
+  Dispatch((stand_ins_[message] = std::move(call)).get());
+}
+
+std::unique_ptr<PipelineCall> CallDispatch::TakeStandIn(ServerCall* call) {
+  if (call->shape() != CallShape::kPipeline) return nullptr;
+  auto found = stand_ins_.extract(call);
+  return found.empty() ? nullptr : std::move(found.mapped());
+}
+
+void CallDispatch::OnOperations(PipelineCall* call, Method method, absl::StatusCode code,
+                                uint32_t count) {
+  if (call->at_front) bounds_.Leave(false, 0, count);
+  // The first route is that of unknown methods.
+  const auto route = std::find_if(routes_.begin() + 1, routes_.end(),
+                                  [method](const Route& one) { return one.method == method; });
+  Count(&*route, static_cast<int>(code), call->started(), count);
+}
+
+void CallDispatch::Dispatch(ServerCall* call) {
   const Route& route = routes_[call->method];
   switch (route.target) {
     case Target::kFront:
@@ -213,7 +251,7 @@ void CallDispatch::ToFront(ServerCall* call, const Route& route) {
     if (RefuseIfTooMany(call)) return;
     call->at_front = true;
     call->front_bytes = call->request_bytes();
-    bounds_.Enter(Follows(call), call->front_bytes);
+    bounds_.Enter(Follows(call), call->front_bytes, WeightOf(call));
     shard_->StartCall(call, route.method);
   } else if (route.method == Method::kGetStatus && !store_expected_ && lost_.empty()) {
     call->Done(Answer(admin::v1::GetStatusResponse()));
@@ -234,7 +272,7 @@ void CallDispatch::HoldOrRefuse(ServerCall* call) {
     return call->Done(WhyNoStore());
   if (RefuseIfTooMany(call)) return;
   call->front_bytes = call->request_bytes();
-  bounds_.Enter(Follows(call), call->front_bytes);
+  bounds_.Enter(Follows(call), call->front_bytes, WeightOf(call));
   held_.Add(call, until);
   if (until >= held_wake_) return;
   held_wake_ = until;
@@ -242,7 +280,7 @@ void CallDispatch::HoldOrRefuse(ServerCall* call) {
 }
 
 void CallDispatch::ReleaseHeld(ServerCall* call) {
-  bounds_.Leave(Follows(call), call->front_bytes);
+  bounds_.Leave(Follows(call), call->front_bytes, WeightOf(call));
 }
 
 void CallDispatch::ExpireHeld(consensus::Instant now) {
@@ -258,7 +296,7 @@ void CallDispatch::ExpireHeld(consensus::Instant now) {
 void CallDispatch::ReconsiderHeld() {
   for (ServerCall* call : held_.Take(consensus::Instant::max())) {
     ReleaseHeld(call);
-    OnCall(call);
+    Dispatch(call);
   }
 }
 
@@ -285,7 +323,21 @@ bool CallDispatch::Follows(const ServerCall* call) const {
 bool CallDispatch::RefuseIfTooMany(ServerCall* call) {
   const std::optional<CallBounds::Breach> breach =
       bounds_.BreachOf(Follows(call), call->request_bytes());
-  if (!breach.has_value()) return false;
+  const uint64_t weight = WeightOf(call);
+  if (breach.has_value()) {
+    call->Done(Overloaded(*breach, weight));
+    return true;
+  }
+  // There is room for one call, so only a pipeline's message can need more.
+  const uint64_t room = bounds_.calls_max() - bounds_.calls();
+  if (weight > room) {
+    static_cast<PipelineCall*>(call)->RefuseBeyond(
+        room, Overloaded(CallBounds::Breach::kCalls, weight - room));
+  }
+  return false;
+}
+
+CallResult CallDispatch::Overloaded(CallBounds::Breach breach, uint64_t calls) {
   const auto unanswered = [](uint64_t max, const char* what, const char* flag) {
     return absl::StrCat("this node has ", max, " ", what,
                         " without an answer, all that it takes (--", flag,
@@ -293,9 +345,9 @@ bool CallDispatch::RefuseIfTooMany(ServerCall* call) {
                         "later");
   };
   std::string text;
-  switch (*breach) {
+  switch (breach) {
     case CallBounds::Breach::kCalls:
-      refused_calls_->Increment();
+      refused_calls_->Add(calls);
       text = unanswered(bounds_.calls_max(), "calls", "calls-max");
       break;
     case CallBounds::Breach::kFollowers:
@@ -305,13 +357,12 @@ bool CallDispatch::RefuseIfTooMany(ServerCall* call) {
                           "--calls-max): follow it at other nodes as well; retry later");
       break;
     case CallBounds::Breach::kBytes:
-      refused_bytes_->Increment();
+      refused_bytes_->Add(calls);
       text = unanswered(bounds_.bytes_max(), "bytes of calls", "call-bytes-max");
       break;
   }
-  call->Done(Refuse(absl::StatusCode::kResourceExhausted, rasputin::v1::ERROR_REASON_OVERLOADED,
-                    text, kRetryAfter));
-  return true;
+  return Refuse(absl::StatusCode::kResourceExhausted, rasputin::v1::ERROR_REASON_OVERLOADED, text,
+                kRetryAfter);
 }
 
 void CallDispatch::ToSlow(ServerCall* call) {
@@ -336,6 +387,8 @@ void CallDispatch::OnPageWritten(ServerCall* call) {
 }
 
 void CallDispatch::OnGone(ServerCall* call) {
+  const std::unique_ptr<PipelineCall> stand_in = TakeStandIn(call);
+  if (stand_in != nullptr) call = stand_in.get();
   if (held_.Remove(call)) ReleaseHeld(call);
   if (call->at_front) shard_->CancelCall(call);
   LeaveFront(call);
@@ -348,21 +401,26 @@ void CallDispatch::OnGone(ServerCall* call) {
 
 void CallDispatch::LeaveFront(ServerCall* call) {
   if (!call->at_front) return;
-  bounds_.Leave(Follows(call), call->front_bytes);
+  bounds_.Leave(Follows(call), call->front_bytes, WeightOf(call));
   call->at_front = false;
 }
 
 void CallDispatch::OnFinished(ServerCall* call, int code) {
-  LeaveFront(call);
+  const std::unique_ptr<PipelineCall> stand_in = TakeStandIn(call);
+  LeaveFront(stand_in != nullptr ? stand_in.get() : call);
   const int index = call->method < 0 ? RouteOf(call->path()) : call->method;
-  Route& route = routes_[index];
-  Counter*& outcome = route.outcomes[code >= 0 && code < kCodes ? code : 2];
+  Count(&routes_[index], code, call->started(), 1);
+}
+
+void CallDispatch::Count(Route* route, int code, consensus::Instant started, uint32_t count) {
+  Counter*& outcome = route->outcomes[code >= 0 && code < kCodes ? code : 2];
   if (outcome == nullptr) {
-    outcome = registry_->AddCounter(
-        kRequests, kRequestsHelp, absl::StrCat("method=\"", route.label, "\",code=\"", code, "\""));
+    outcome =
+        registry_->AddCounter(kRequests, kRequestsHelp,
+                              absl::StrCat("method=\"", route->label, "\",code=\"", code, "\""));
   }
-  outcome->Increment();
-  route.seconds->Record(Now() - call->started());
+  outcome->Add(count);
+  route->seconds->Record(Now() - started, count);
 }
 
 void CallDispatch::FinishInit(const CallResult& result) {

@@ -13,13 +13,16 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "server/intake/call_bounds.h"
 #include "server/intake/held_calls.h"
+#include "server/intake/pipeline_call.h"
 #include "server/metrics/metrics.h"
 #include "server/rpc/server_call.h"
 #include "server/services/catalog.h"
@@ -27,7 +30,7 @@
 
 namespace rasputin::server {
 
-class CallDispatch final : public CallSink {
+class CallDispatch final : public CallSink, private PipelineCall::Observer {
  public:
   // Starts an initialisation, which must end with FinishInit. Returns false if it cannot start.
   using StartInit = std::function<bool()>;
@@ -91,6 +94,15 @@ class CallDispatch final : public CallSink {
   };
 
   int RouteOf(const std::string& path);
+  void Dispatch(ServerCall* call);
+  // Dispatches a PipelineCall in place of a message of a pipeline.
+  void OnPipelineMessage(ServerCall* message);
+  // Returns the PipelineCall that stands in for the call, if there is one, and forgets it.
+  std::unique_ptr<PipelineCall> TakeStandIn(ServerCall* call);
+  void OnOperations(PipelineCall* call, Method method, absl::StatusCode code,
+                    uint32_t count) override;
+  // Adds `count` answers to the metrics.
+  void Count(Route* route, int code, consensus::Instant started, uint32_t count);
   // Stops counting the call against the limits, if the front end had it.
   void LeaveFront(ServerCall* call);
   void ToFront(ServerCall* call, const Route& route);
@@ -98,8 +110,11 @@ class CallDispatch final : public CallSink {
   void HoldOrRefuse(ServerCall* call);
   CallResult WhyNoStore() const;
   void ReleaseHeld(ServerCall* call);
-  // Refuses the call and returns true if it would exceed a limit.
+  // Refuses the call and returns true if it would exceed a limit. Of a pipeline's message it may
+  // refuse only the last operations, and then returns false.
   bool RefuseIfTooMany(ServerCall* call);
+  // Counts the refusal of so many calls, and returns their error.
+  CallResult Overloaded(CallBounds::Breach breach, uint64_t calls);
   // Returns whether the call is a stream that follows the range directory.
   bool Follows(const ServerCall* call) const;
   void ToSlow(ServerCall* call);
@@ -127,13 +142,15 @@ class CallDispatch final : public CallSink {
   std::string lost_;
   std::string retired_;
   std::vector<Route> routes_;
-  std::map<std::string, int> route_by_path_;
+  absl::flat_hash_map<std::string, int> route_by_path_;  // This map is never iterated.
   bool init_running_ = false;  // It stays true even if all callers have gone.
   std::set<ServerCall*> init_calls_;
   StartSlow start_slow_;
   uint64_t last_slow_ = 0;
   std::map<uint64_t, ServerCall*> slow_calls_;
   std::set<ServerCall*> watchers_;
+  // The key is the message. This map is never iterated.
+  absl::flat_hash_map<ServerCall*, std::unique_ptr<PipelineCall>> stand_ins_;
 };
 
 }  // namespace rasputin::server

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "google/rpc/status.pb.h"
+#include "rasputin/kv/v1/kv.pb.h"
 #include "server/clock/clock.h"
 
 namespace rasputin::server {
@@ -156,6 +157,74 @@ TEST_F(HeldCallsTest, HeldCallsCountAmongAllCalls) {
   AnyCall next(kGet, kTime);
   dispatch_.OnCall(&next);
   EXPECT_FALSE(next.result.has_value());
+}
+
+// A message of a pipeline with so many sets, whose ids count from 0.
+class SetsMessage final : public ServerCall {
+ public:
+  SetsMessage(CallSink* sink, uint64_t sets) : sink_(sink) {
+    kv::v1::PipelineRequest request;
+    request.set_timeout_ms(50'000);
+    for (uint64_t id = 0; id < sets; ++id) {
+      kv::v1::PipelineOperation* operation = request.add_operations();
+      operation->set_id(id);
+      operation->mutable_set()->set_key("k");
+    }
+    path_ = "/rasputin.kv.v1.KvService/Pipeline";
+    shape_ = CallShape::kPipeline;
+    started_ = Now();
+    request_ = request.SerializeAsString();
+    sink->OnCall(this);
+  }
+  bool Page(absl::Cord page) override {
+    EXPECT_TRUE(response.MergeFromString(std::string(page)));
+    return true;
+  }
+  void Done(CallResult result) override {
+    code = result.code;
+    sink_->OnFinished(this, static_cast<int>(result.code));
+  }
+
+  kv::v1::PipelineResponse response;
+  std::optional<absl::StatusCode> code;
+
+ private:
+  CallSink* const sink_;
+};
+
+TEST_F(HeldCallsTest, ARefusalOfTheNodeAnswersEachOperationAndKeepsTheStream) {
+  dispatch_.SetAwaited("joins", /*soon=*/true);
+  SetsMessage message(&dispatch_, 3);
+  ASSERT_EQ(wakes_.size(), 1u);
+  EXPECT_EQ(wakes_[0] - message.started(), std::chrono::seconds(25)) << "half of its timeout";
+  dispatch_.SetLost("restore m\xfcnchen");
+  EXPECT_EQ(message.code, absl::StatusCode::kOk);
+  ASSERT_EQ(message.response.results_size(), 3);
+  for (const auto& result : message.response.results()) {
+    EXPECT_EQ(result.error().detail().reason(), v1::ERROR_REASON_NOT_INITIALIZED);
+    EXPECT_EQ(result.error().message(), "restore m?nchen");
+  }
+  const std::string metrics = registry_.Render();
+  EXPECT_NE(metrics.find("{method=\"KvService/Set\",code=\"9\"} 3\n"), std::string::npos);
+  EXPECT_NE(metrics.find("rasputin_calls_under_way 0\n"), std::string::npos);
+  EXPECT_EQ(SetsMessage(&dispatch_, 1025).code, absl::StatusCode::kInvalidArgument);
+}
+
+TEST_F(HeldCallsTest, EachOperationCountsAsACall) {
+  dispatch_.SetLimits(5, 1 << 20);
+  dispatch_.ExpectStore(false);
+  SetsMessage whole(&dispatch_, 3);
+  SetsMessage partly(&dispatch_, 3);
+  EXPECT_EQ(whole.response.results_size(), 0);
+  ASSERT_EQ(partly.response.results_size(), 1);
+  EXPECT_EQ(partly.response.results(0).id(), 2u);
+  EXPECT_EQ(partly.response.results(0).error().detail().reason(), v1::ERROR_REASON_OVERLOADED);
+  EXPECT_EQ(SetsMessage(&dispatch_, 3).response.results_size(), 3);
+  dispatch_.OnGone(&whole);
+  EXPECT_NE(registry_.Render().find("rasputin_calls_under_way 2\n"), std::string::npos);
+  dispatch_.ExpireHeld(consensus::Instant::max());
+  EXPECT_EQ(partly.response.results_size(), 3);
+  EXPECT_FALSE(whole.code.has_value());
 }
 
 }  // namespace

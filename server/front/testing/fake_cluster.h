@@ -90,6 +90,8 @@ class FakeCluster {
   size_t RangeCount() const { return ranges_.size(); }
   void SetLeader(uint64_t range, uint64_t store);  // Store 0 means that nobody leads.
   uint64_t Leader(uint64_t range) const;
+  // Gives the next write a version of this time. Each later one is a millisecond further.
+  void SetVersionTime(uint64_t unix_ms) { next_version_ = unix_ms; }
   // Changes the meta range without telling anybody.
   void ApplyToMeta(const storage::v1::MetaCommand& command);
   // Returns the directory's descriptor of the range that holds the key.
