@@ -140,6 +140,9 @@ constexpr MutantInfo kMutants[] = {
     {95,
      "after a failed sync the last write is synced again, not written again",
      {Instrument::kLogCrashes, "", 300, true}},
+    {100, "combined sets lose their own sequences", {kSim, "pipelines", 100, false}},
+    {101, "two sets of one key are combined", {kSim, "pipelines", 100, false}},
+    {102, "combined sets without a request id are sent again", {kSim, "pipelines", 600, false}},
 };
 
 }  // namespace

@@ -90,6 +90,16 @@ void Scans(ClusterOptions* cluster, WorkloadOptions* load, FaultPlan* plan) {
   plan->operator_interval_mean = 800 * kMillisecond;
 }
 
+// Most calls are messages of pipelines, and answers between front ends get lost.
+void Pipelines(ClusterOptions* cluster, WorkloadOptions* load, FaultPlan* plan) {
+  FrontEnds(cluster, load, plan);
+  cluster->fair = {};  // Under tiny limits no sets are combined.
+  load->gets = 4;
+  load->batches = 12;
+  load->pipelined = 1;
+  plan->lossy_times = true;
+}
+
 // Controllers that give stores up soon, and stores that drain, leave and are lost.
 void Placement(ClusterOptions* cluster, WorkloadOptions*, FaultPlan* plan) {
   cluster->front_ends = cluster->placement = true;
@@ -137,6 +147,7 @@ constexpr Profile kProfiles[] = {
     {"suspends", Suspends},
     {"front-ends", FrontEnds},
     {"scans", Scans},
+    {"pipelines", Pipelines},
     {"placement", Placement},
     {"placement-changes", PlacementWithChanges},
     {"leaving-stores", LeavingStores},

@@ -54,7 +54,7 @@ struct CallResult {
   range::Response response;
   // By which the request was routed when it was answered; not by a front end.
   range::RangeDescriptor descriptor;
-  // Of a scan by a front end: see FrontAnswer.
+  // Of a scan or a pipeline by a front end: see FrontAnswer.
   std::vector<absl::Cord> pages;
   std::vector<RealTime> pages_at;
 };

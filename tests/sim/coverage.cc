@@ -93,6 +93,8 @@ constexpr const char* kNames[] = {
     "requests held back for the next turn",
     "a page of a scan that met only deletions",
     "a response of a scan that begins behind what was empty",
+    "sets of a pipeline combined into one entry",
+    "combined sets divided again after a split",
     "[H-17] a repetition answered from the session table",
     "[H-17] ... after a leader change",
     "[H-17] ... after a split",
@@ -306,8 +308,10 @@ void Coverage::OnForward(uint32_t hops) {
   Hit(hops > 1 ? Situation::kRelayed : Situation::kForwarded);
 }
 
-void Coverage::OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages) {
+void Coverage::OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages,
+                             uint64_t regrouped) {
   Hit(Situation::kPageOfDeletions, empty_pages);
+  Hit(Situation::kSetsRegrouped, regrouped);
   if (refused > 0) Hit(Situation::kRefusedAtABound);
   if (held_back) Hit(Situation::kHeldBackForATurn);
 }

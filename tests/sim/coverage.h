@@ -99,6 +99,8 @@ enum class Situation : uint8_t {
   kHeldBackForATurn,
   kPageOfDeletions,
   kResponseBehindAGap,
+  kSetsCombined,
+  kSetsRegrouped,
   kRepeatAnswered,
   kRepeatAfterALeaderChange,
   kRepeatAfterASplit,
@@ -124,7 +126,7 @@ class Coverage {
   void OnEvent(int node, const consensus::Event& event);
   void OnMessage(int from, int to, const consensus::Message& message);
   void OnForward(uint32_t hops);
-  void OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages);
+  void OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages, uint64_t regrouped);
   void OnDescriptor(int node, const range::RangeDescriptor& descriptor);
   void OnInstalled(int node, range::RangeId range, consensus::LogPosition position);
   void OnRemoved(int node, range::RangeId range);

@@ -26,7 +26,7 @@ namespace rasputin::sim {
 // How a client's call to a front end ended.
 struct FrontAnswer {
   server::CallResult result;
-  std::vector<absl::Cord> pages;   // Of a scan.
+  std::vector<absl::Cord> pages;   // Of a scan or a pipeline.
   std::vector<RealTime> pages_at;  // When each was there.
 };
 

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <set>
 #include <utility>
 
 #include "client/route/full_key.h"
@@ -86,6 +87,80 @@ void Take(const kv::v1::DeleteResponse& response, Operation* operation) {
   operation->version = response.previous_version();
 }
 
+// Takes a BatchResult or a PipelineResult. Returns false if it holds an error.
+template <typename AnyResult>
+bool TakeResult(const AnyResult& result, Operation* operation) {
+  if (result.has_get()) {
+    Take(result.get(), operation);
+  } else if (result.has_set()) {
+    Take(result.set(), operation);
+  } else if (result.has_cas()) {
+    Take(result.cas(), operation);
+  } else if (result.has_delete_()) {
+    Take(result.delete_(), operation);
+  } else {
+    return false;
+  }
+  return true;
+}
+
+// Fills in a BatchOperation or a PipelineOperation.
+template <typename AnyOperation>
+void Describe(const Operation& operation, AnyOperation* part) {
+  switch (operation.kind) {
+    case Kind::kGet:
+      part->mutable_get()->set_key(operation.key);
+      break;
+    case Kind::kSet:
+      part->mutable_set()->set_key(operation.key);
+      part->mutable_set()->set_value(operation.value);
+      break;
+    case Kind::kCas:
+      part->mutable_cas()->set_key(operation.key);
+      part->mutable_cas()->set_value(operation.value);
+      SetExpected(operation.expected, part->mutable_cas());
+      break;
+    case Kind::kDelete:
+      part->mutable_delete_()->set_key(operation.key);
+      break;
+  }
+}
+
+void SetId(const kv::RequestId& id, type::v1::RequestId* encoded) {
+  encoded->set_client_id(id.client_id);
+  encoded->set_sequence(id.sequence);
+  encoded->set_acked_below(id.acked_below);
+  encoded->set_issued_at_ms(id.issued_at_ms);
+}
+
+// An operation of a pipeline, with what all its messages have told of it.
+struct Pipelined {
+  Operation operation;
+  std::optional<kv::RequestId> id;
+  CallOutcome outcome = CallOutcome::kNotExecuted;
+};
+
+// Returns the results of a message whose operations have their indexes as ids.
+std::vector<kv::v1::PipelineResult> ResultsOf(const CallResult& result, size_t count) {
+  std::vector<kv::v1::PipelineResult> results(count);
+  std::set<uint64_t> ids;
+  for (const absl::Cord& bytes : result.pages) {
+    const auto page = Decode<kv::v1::PipelineResponse>(bytes);
+    for (const kv::v1::PipelineResult& one : page.results()) {
+      CHECK(one.id() < count && ids.insert(one.id()).second) << "a result without an operation";
+      results[one.id()] = one;
+    }
+  }
+  CHECK_EQ(ids.size(), count) << "an operation without a result";
+  return results;
+}
+
+bool SaysNotExecuted(const kv::v1::OperationError& error) {
+  const auto code = static_cast<absl::StatusCode>(error.code());
+  CHECK(code != absl::StatusCode::kInvalidArgument) << error.message();
+  return code != absl::StatusCode::kUnknown && code != absl::StatusCode::kDataLoss;
+}
+
 }  // namespace
 
 // One client: its operation under way, and what comes next.
@@ -109,6 +184,11 @@ class Client {
   void BeginOne(Kind kind);
   void BeginScan();
   void BeginBatch();
+  void BeginPipeline();
+  // Sends one message. If it is the `first`, some of its operations are repeated in a second one.
+  void SendPipeline(std::vector<Pipelined> operations, bool first);
+  // `resent` means that the message was sent more than once.
+  void OnPipelined(const CallResult& result, bool resent, std::vector<Pipelined>* operations);
   void BeginIncrement();
   void ReadNext();
   Operation NewOperation(Kind kind, const std::string& key);
@@ -177,7 +257,8 @@ void Client::Begin() {
     case 4:
       return BeginScan();
     case 5:
-      return BeginBatch();
+      if (!workload_->cluster_->options().front_ends) return BeginBatch();
+      return random_.Chance(options.pipelined) ? BeginPipeline() : BeginBatch();
     default:
       return BeginIncrement();
   }
@@ -226,13 +307,7 @@ template <typename Request>
 Call Client::NewMutation(kv::Operation operation, Request* request, const std::string& key,
                          uint64_t operations) {
   const std::optional<kv::RequestId> id = NewId(operations);
-  if (id.has_value()) {
-    type::v1::RequestId* encoded = request->mutable_request_id();
-    encoded->set_client_id(id->client_id);
-    encoded->set_sequence(id->sequence);
-    encoded->set_acked_below(id->acked_below);
-    encoded->set_issued_at_ms(id->issued_at_ms);
-  }
+  if (id.has_value()) SetId(*id, request->mutable_request_id());
   Call call = NewCall(operation, Encode(*request), key);
   call.id = id;
   return call;
@@ -426,24 +501,7 @@ void Client::BeginBatch() {
     const bool divided = workload_->cluster_->options().front_ends;
     if (!divided && (holder == nullptr || holder != range)) continue;
     Operation operation = NewOperation(static_cast<Kind>(1 + random_.Below(4)), key);
-    kv::v1::BatchOperation* part = request.add_operations();
-    switch (operation.kind) {
-      case Kind::kGet:
-        part->mutable_get()->set_key(key);
-        break;
-      case Kind::kSet:
-        part->mutable_set()->set_key(key);
-        part->mutable_set()->set_value(operation.value);
-        break;
-      case Kind::kCas:
-        part->mutable_cas()->set_key(key);
-        part->mutable_cas()->set_value(operation.value);
-        SetExpected(operation.expected, part->mutable_cas());
-        break;
-      case Kind::kDelete:
-        part->mutable_delete_()->set_key(key);
-        break;
-    }
+    Describe(operation, request.add_operations());
     if (operations.empty() || key < first) first = key;
     if (operations.empty() || key > last) last = key;
     operations.push_back(std::move(operation));
@@ -466,22 +524,88 @@ void Client::OnBatched(const CallResult& result, std::vector<Operation> operatio
   const auto response = Decode<kv::v1::BatchResponse>(result.response.body);
   CHECK_EQ(response.results_size(), static_cast<int>(operations.size()));
   for (size_t i = 0; i < operations.size(); ++i) {
-    const kv::v1::BatchResult& part = response.results(static_cast<int>(i));
-    Operation& operation = operations[i];
-    CallOutcome outcome = CallOutcome::kAnswered;
-    if (part.has_get()) {
-      Take(part.get(), &operation);
-    } else if (part.has_set()) {
-      Take(part.set(), &operation);
-    } else if (part.has_cas()) {
-      Take(part.cas(), &operation);
-    } else if (part.has_delete_()) {
-      Take(part.delete_(), &operation);
-    } else {
-      // An error of its own, for example a forgotten session, or of its part of a divided batch.
-      outcome = CallOutcome::kUnknown;
+    // An operation may fail alone, for a forgotten session or with its part of a divided batch.
+    const bool answered = TakeResult(response.results(static_cast<int>(i)), &operations[i]);
+    Record(std::move(operations[i]), answered ? CallOutcome::kAnswered : CallOutcome::kUnknown);
+  }
+}
+
+// Most operations are sets, which a front end combines.
+void Client::BeginPipeline() {
+  std::vector<Pipelined> operations(2 + random_.Below(4));
+  std::optional<kv::RequestId> id = NewId(operations.size());
+  for (Pipelined& one : operations) {
+    const Kind kind = random_.Chance(0.5) ? Kind::kSet : static_cast<Kind>(1 + random_.Below(4));
+    one.operation = NewOperation(kind, SomeKey());
+    if (!id.has_value()) continue;
+    if (kind != Kind::kGet) one.id = id;
+    ++id->sequence;
+    id->issued_at_ms += random_.Below(2);
+  }
+  std::swap(operations.front(), operations[random_.Below(operations.size())]);
+  SendPipeline(std::move(operations), true);
+}
+
+void Client::SendPipeline(std::vector<Pipelined> operations, bool first) {
+  Call call;
+  call.method = server::Method::kPipeline;
+  call.patience = workload_->options_.patience / 2;
+  call.repeatable = true;
+  kv::v1::PipelineRequest request;
+  if (random_.Chance(0.3)) request.set_timeout_ms(1u << random_.Below(10));
+  for (size_t i = 0; i < operations.size(); ++i) {
+    const Pipelined& one = operations[i];
+    kv::v1::PipelineOperation* part = request.add_operations();
+    part->set_id(i);
+    Describe(one.operation, part);
+    if (one.id.has_value()) {
+      SetId(*one.id, part->has_set()   ? part->mutable_set()->mutable_request_id()
+                     : part->has_cas() ? part->mutable_cas()->mutable_request_id()
+                                       : part->mutable_delete_()->mutable_request_id());
+    } else if (!part->has_get()) {
+      call.repeatable = false;
     }
-    Record(std::move(operation), outcome);
+  }
+  call.body = Encode(request);
+  const uint64_t attempts = caller_.counters().attempts;
+  caller_.Start(std::move(call), [this, operations = std::move(operations), first,
+                                  attempts](const CallResult& result) mutable {
+    OnPipelined(result, caller_.counters().attempts > attempts + 1, &operations);
+    std::vector<Pipelined> repeats;
+    for (Pipelined& one : operations) {
+      const bool answered = one.outcome == CallOutcome::kAnswered;
+      if (first && one.id.has_value() && random_.Chance(answered ? 0.15 : 0.7)) {
+        repeats.push_back(std::move(one));
+      } else if (!answered) {
+        Record(std::move(one.operation), one.outcome);
+      }
+    }
+    if (repeats.empty()) return Think();
+    SendPipeline(std::move(repeats), false);
+  });
+}
+
+void Client::OnPipelined(const CallResult& result, bool resent,
+                         std::vector<Pipelined>* operations) {
+  std::vector<kv::v1::PipelineResult> results(operations->size());
+  if (result.outcome == CallOutcome::kAnswered) results = ResultsOf(result, operations->size());
+  std::map<uint64_t, std::set<std::string>> keys_by_version;
+  for (size_t i = 0; i < results.size(); ++i) {
+    Pipelined& one = (*operations)[i];
+    const uint64_t version_before = one.operation.version;
+    if (!TakeResult(results[i], &one.operation)) {
+      const bool refused = results[i].has_error() && SaysNotExecuted(results[i].error()) && !resent;
+      if (!refused && one.outcome != CallOutcome::kAnswered) one.outcome = CallOutcome::kUnknown;
+    } else if (one.outcome == CallOutcome::kAnswered) {
+      CHECK_EQ(one.operation.version, version_before) << "[H-17] a repeat has another result";
+    } else {
+      one.outcome = CallOutcome::kAnswered;
+      Record(one.operation, one.outcome);
+    }
+    if (!results[i].has_set()) continue;
+    std::set<std::string>& keys = keys_by_version[one.operation.version];
+    CHECK(keys.insert(one.operation.key).second) << "two sets of one key share a version";
+    if (keys.size() > 1) workload_->cluster_->coverage().Hit(Situation::kSetsCombined);
   }
 }
 

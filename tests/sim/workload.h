@@ -1,5 +1,5 @@
-// Simulated clients that read, write, compare, count, scan and batch on a small key space, and
-// write down what they saw.
+// Simulated clients that read, write, compare, count, scan, batch and pipeline on a small key
+// space, and write down what they saw.
 //
 // Each client does one operation at a time. Not responsible for judging (tests/linearizability,
 // simulation.cc). Not thread-safe.
@@ -30,6 +30,7 @@ struct WorkloadOptions {
                                   // enough that a repetition still tells the value.
   double with_id = 0.5;           // Of mutations: carry a RequestId and are retried.
   double with_read_index = 0.05;  // Of reads.
+  double pipelined = 0.5;  // This share of the batches to front ends become messages of a pipeline.
   // Relative frequencies; 0: never.
   int gets = 4;
   int sets = 3;
