@@ -166,8 +166,7 @@ bool AcceptLoop::HasStrangers(int number) const {
   return doors_[number]->strangers.load(std::memory_order_relaxed) > 0;
 }
 
-void AcceptLoop::OnCall(int number, absl::string_view peer) {
-  const Origin from = OriginOf(peer);
+void AcceptLoop::OnCall(int number, const Origin& from) {
   const std::lock_guard<std::mutex> lock(mutex_);
   Door* door = doors_[number].get();
   door->places.OnCall(from);

@@ -1,8 +1,7 @@
 // Accepts the connections of every gRPC port of the process, in one thread, and bounds them.
 //
-// gRPC's own listener stops for ever when descriptors run out and has no bound. This loop gives
-// each accepted socket to its port's gRPC server, which owns and closes it. It remembers the
-// descriptor's number and the socket's inode: together they tell whether the server still has it
+// The loop gives each accepted socket to its port, which owns and closes it. It remembers the
+// descriptor's number and the socket's inode: together they tell whether the port still has it
 // open, and let a connection be ended without a second descriptor for each. A port that fails is
 // opened again. Who goes when places run out: places.h. Thread-safe.
 
@@ -20,7 +19,6 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "absl/strings/string_view.h"
 #include "consensus/core/types.h"
 #include "server/metrics/metrics.h"
 
@@ -54,10 +52,10 @@ class AcceptLoop {
   // Where the port listens, if any free one was wanted.
   int PortNumber(int number) const;
 
-  // Whether the port has connections without a call so far: only then OnCall has something to do.
+  // Whether the port has connections without a call so far.
   bool HasStrangers(int number) const;
-  // A call came to the port from this peer, as gRPC names it.
-  void OnCall(int number, absl::string_view peer);
+  // A call came to the port from there.
+  void OnCall(int number, const Origin& from);
 
   // Why new connections are not accepted, with what to do; empty: they are.
   std::string Trouble(consensus::Instant now) const;

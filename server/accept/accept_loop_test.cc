@@ -21,6 +21,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "server/accept/listen.h"
+#include "server/accept/places.h"
 #include "server/clock/clock.h"
 
 namespace rasputin::server {
@@ -70,7 +71,12 @@ class AcceptLoopTest : public ::testing::Test {
     return changed_.wait_for(lock, kPatience, [&] { return given_in_all_ >= count; });
   }
   // A call comes on the connection.
-  void Call(int client) { loop_->OnCall(number_, absl::StrCat("ipv4:127.0.0.1:", PortOf(client))); }
+  void Call(int client) {
+    sockaddr address{};
+    socklen_t size = sizeof(address);
+    ASSERT_EQ(getsockname(client, &address, &size), 0);
+    loop_->OnCall(number_, OriginOf(&address));
+  }
   // Waits for the end of the connection.
   static bool Ends(int client) {
     pollfd waiting{client, POLLIN, 0};

@@ -9,10 +9,7 @@
 
 #include <algorithm>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_replace.h"
-#include "absl/strings/strip.h"
 
 namespace rasputin::server {
 namespace {
@@ -44,29 +41,6 @@ Origin OriginOf(const sockaddr* address) {
   const auto* six = reinterpret_cast<const sockaddr_in6*>(address);
   memcpy(origin.address.data(), &six->sin6_addr, origin.address.size());
   origin.port = ntohs(six->sin6_port);
-  return origin;
-}
-
-Origin OriginOf(absl::string_view peer) {
-  const bool is_four = absl::ConsumePrefix(&peer, "ipv4:");
-  if (!is_four && !absl::ConsumePrefix(&peer, "ipv6:")) return {};
-  const size_t colon = peer.rfind(':');
-  int port = 0;
-  if (colon == absl::string_view::npos || !absl::SimpleAtoi(peer.substr(colon + 1), &port)) {
-    return {};
-  }
-  std::string host(peer.substr(0, colon));
-  Origin origin;
-  origin.port = static_cast<uint16_t>(port);
-  if (is_four) {
-    in_addr four{};
-    if (inet_pton(AF_INET, host.c_str(), &four) != 1) return {};
-    return Mapped(&four, origin.port);
-  }
-  host = absl::StrReplaceAll(host, {{"%5B", ""}, {"%5D", ""}, {"[", ""}, {"]", ""}});
-  // The scope of a link-local address, which is no part of it.
-  host = host.substr(0, host.find('%'));
-  if (inet_pton(AF_INET6, host.c_str(), origin.address.data()) != 1) return {};
   return origin;
 }
 

@@ -17,8 +17,6 @@
 #include <string>
 #include <tuple>
 
-#include "absl/strings/string_view.h"
-
 struct sockaddr;
 
 namespace rasputin::server {
@@ -38,8 +36,6 @@ struct Origin {
 
 // All zeros: it is neither IPv4 nor IPv6.
 Origin OriginOf(const sockaddr* address);
-// From what gRPC calls a peer, like "ipv4:127.0.0.1:5000" or "ipv6:%5B::1%5D:5000".
-Origin OriginOf(absl::string_view peer);
 // The address alone.
 std::string ToString(const Origin& origin);
 

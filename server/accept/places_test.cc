@@ -2,6 +2,8 @@
 
 #include "server/accept/places.h"
 
+#include <netdb.h>
+
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -12,9 +14,19 @@ namespace {
 
 using Limit = Places::Limit;
 
+Origin At(const std::string& host, int port = 1) {
+  addrinfo hints{};
+  hints.ai_flags = AI_NUMERICHOST;
+  addrinfo* found = nullptr;
+  EXPECT_EQ(getaddrinfo(host.c_str(), absl::StrCat(port).c_str(), &hints, &found), 0);
+  const Origin origin = OriginOf(found->ai_addr);
+  freeaddrinfo(found);
+  return origin;
+}
+
 // Each of them another address.
 Origin From(int address, int port = 1) {
-  return OriginOf(absl::StrCat("ipv4:10.0.", address / 256, ".", address % 256, ":", port));
+  return At(absl::StrCat("10.0.", address / 256, ".", address % 256), port);
 }
 
 // Admits one that has descriptor `fd`.
@@ -27,12 +39,13 @@ Places::Room Admit(Places* places, int fd, const Origin& from) {
 bool Closed(int, uint64_t) { return false; }
 
 TEST(Origin, IsTheSameHoweverItIsWritten) {
-  const Origin four = OriginOf("ipv4:127.0.0.1:5000");
+  const Origin four = At("127.0.0.1", 5000);
   EXPECT_EQ(ToString(four), "127.0.0.1");
   EXPECT_EQ(four.port, 5000);
-  EXPECT_EQ(OriginOf("ipv6:%5B::1%5D:5000"), OriginOf("ipv6:[::1]:5000"));
-  EXPECT_EQ(ToString(OriginOf("ipv6:%5Bfe80::1%25eth0%5D:7")), "fe80::1");
-  EXPECT_EQ(OriginOf("unix:/tmp/x"), Origin());
+  EXPECT_EQ(At("::ffff:127.0.0.1", 5000), four);
+  EXPECT_EQ(ToString(At("fe80::1%1")), "fe80::1");
+  const sockaddr local{AF_UNIX, {}};
+  EXPECT_EQ(OriginOf(&local), Origin());
 }
 
 TEST(Places, TheOldestStrangerMakesRoom) {
@@ -74,10 +87,10 @@ TEST(Places, OneAddressHasAtMostHalfAndTakesTheRestFromItself) {
 
 TEST(Places, OfIPv6ANetworkCountsAsOneAddress) {
   Places places(4);
-  ASSERT_TRUE(Admit(&places, 0, OriginOf("ipv6:[2001:db8::1]:1")).admitted);
-  ASSERT_TRUE(Admit(&places, 1, OriginOf("ipv6:[2001:db8::2]:1")).admitted);
-  EXPECT_EQ(places.MakeRoom(OriginOf("ipv6:[2001:db8::3]:1")).limit, Limit::kAddress);
-  EXPECT_EQ(places.MakeRoom(OriginOf("ipv6:[2001:db8:0:1::3]:1")).limit, Limit::kNone);
+  ASSERT_TRUE(Admit(&places, 0, At("2001:db8::1")).admitted);
+  ASSERT_TRUE(Admit(&places, 1, At("2001:db8::2")).admitted);
+  EXPECT_EQ(places.MakeRoom(At("2001:db8::3")).limit, Limit::kAddress);
+  EXPECT_EQ(places.MakeRoom(At("2001:db8:0:1::3")).limit, Limit::kNone);
 }
 
 TEST(Places, WhoWasEndedAndIsNotClosedYetIsBoundedToo) {

@@ -359,6 +359,9 @@ std::vector<Flag> AllFlags() {
              "fewer if the hard limit of descriptors (ulimit -Hn) is too low for them."));
   flags.push_back(Number("connection-streams-max", "COUNT", &Flags::connection_streams_max, 1,
                          65536, "Calls in flight on one connection of a client; more wait."));
+  flags.push_back(Number("executors", "COUNT", &Flags::executors, 0, 64,
+                         "Threads that serve the connections of clients; 0: half of the usable "
+                         "cores, at least 1 and at most 8."));
   flags.push_back(Number("shutdown-timeout-ms", "MS", &Flags::shutdown_timeout_ms, 0, 60000,
                          "How long a stop waits for leaderships to be handed over."));
   flags.push_back(Switch("help", &Flags::help, "Shows this text."));

@@ -102,7 +102,7 @@ absl::Status Node::Start() {
   // Nodes that start at the same time probe each other, so this one answers before it asks.
   status = store_.Publish(manifest, [&] {
     listeners_.Serve();
-    runtime_.StartThreads(listeners_.client_queue(), listeners_.peer_queue());
+    runtime_.StartThreads(listeners_.client_queues(), listeners_.peer_queue());
     if (!manifest.has_value()) return absl::OkStatus();
     return identity_check_.Check(*manifest, store_.ReadBook(*manifest));
   });
@@ -154,7 +154,7 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   front.own_store.set_store_id(manifest.store_id());
   front.book = store_list_.Load(info_.seeds, identity_check_.RecentProbes());
   PeerLinks::Initial peers =
-      links_.MakeInitial(manifest, store_list_.Addresses(), listeners_.client_queue());
+      links_.MakeInitial(manifest, store_list_.Addresses(), listeners_.client_queues().front());
   Shard::Hooks hooks;
   hooks.stores = [this](const auto& stores, const auto& meta_range) {
     store_list_.Update(stores);

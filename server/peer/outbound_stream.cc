@@ -1,22 +1,26 @@
-// The stream as a state machine on a completion queue; see the header.
+// Implements outbound_stream.h. A Stream decides on the user side of its queue when to connect and
+// what to send. An Attempt carries that out on the socket side.
 
 #include "server/peer/outbound_stream.h"
 
-#include <errno.h>
-#include <string.h>
-
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
-#include <optional>
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
 #include <utility>
+#include <vector>
 
+#include "absl/status/statusor.h"
 #include "absl/strings/match.h"
-#include "grpcpp/client_context.h"
-#include "grpcpp/generic/generic_stub.h"
+#include "absl/strings/str_cat.h"
 #include "server/clock/clock.h"
-#include "server/peer/peer_channel.h"
-#include "server/rpc/bytes.h"
-#include "server/rpc/event_queue.h"
+#include "server/transport/client_connection.h"
+#include "server/transport/dialer.h"
+#include "server/transport/event_queue.h"
+#include "server/transport/name_lookup.h"
+#include "server/transport/socket.h"
 
 namespace rasputin::server {
 namespace {
@@ -26,172 +30,192 @@ constexpr consensus::Duration kRetryMax = std::chrono::seconds(1);
 constexpr consensus::Duration kLookupMin = std::chrono::seconds(5);
 constexpr consensus::Duration kLookupMax = std::chrono::minutes(2);
 constexpr consensus::Instant kLongAgo = consensus::Instant::min();
+// After so many bytes the stream waits until the network has taken them.
+constexpr size_t kBytesPerPause = 2 << 20;
+
+class Attempt;
 
 class Stream final : public OutboundStream {
  public:
   Stream(const std::string& address, const std::string& path, EventQueue* queue,
          FrameSource* source)
       : address_(address), path_(path), queue_(queue), source_(source) {}
+  ~Stream() override;
 
   void Tick(consensus::Instant now) override {
-    if (!open_ && !stopping_ && now >= retry_at_) Open();
+    if (now >= NextDeadline()) Open();
   }
   consensus::Instant NextDeadline() const override {
-    return open_ || stopping_ ? consensus::Instant::max() : retry_at_;
+    return attempt_ != nullptr || stopping_ ? consensus::Instant::max() : retry_at_;
   }
-  void Wake() override {
-    if (started_ && !writing_ && !ending_) WriteNext(false);
-  }
-  bool Up() const override { return up_ && !ending_; }
-  void RetrySoon() override { retry_at_ = consensus::Instant::min(); }
-  void Stop() override {
-    stopping_ = true;
-    if (open_) rpc_->context.TryCancel();
-  }
-  bool Ended() const override { return stopping_ && !open_; }
+  void Wake() override;
+  bool Up() const override { return up_; }
+  void RetrySoon() override { retry_at_ = kLongAgo; }
+  void Stop() override;
+  bool Ended() const override { return stopping_ && attempt_ == nullptr; }
+
+  void OnWritable();
+  void OnUp(const std::vector<SocketAddress>& addresses);
+  void OnDown(const std::string& reason);
 
  private:
-  struct Rpc {
-    grpc::ClientContext context;
-    std::unique_ptr<grpc::GenericClientAsyncReaderWriter> stream;
-    grpc::ByteBuffer read;
-    grpc::Status status;
-  };
-
-  static void* Tag(FunctionEvent* event) { return static_cast<Event*>(event); }
-
-  void Open() {
-    open_ = true;
-    opened_at_ = Now();
-    stub_ = known_ != nullptr && stub_ != known_ ? known_ : NewStub();
-    rpc_.emplace();
-    rpc_->stream = stub_->PrepareCall(&rpc_->context, path_, queue_->queue());
-    operations_ = 1;
-    rpc_->stream->StartCall(Tag(&started_event_));
-  }
-
-  // A new channel looks the name up at once. One that is kept does so only after a wait that grows
-  // to two minutes, and goes on with an address that is no longer right. But it is what still
-  // connects while names cannot be looked up: so the last one that worked and new ones take turns.
-  // An attempt to connect may take as long as the wait for it did: short ones come through first
-  // when a cut ends, long ones where the other side is far away.
-  std::shared_ptr<grpc::GenericStub> NewStub() const {
-    return std::make_shared<grpc::GenericStub>(
-        MakePeerChannel(address_, retry_after_, lookup_max_));
-  }
-
-  void OnStarted(bool ok) {
-    --operations_;
-    if (!ok) {
-      End();
-      return;
-    }
-    started_ = true;
-    ReadNext();
-    WriteNext(true);
-  }
-
-  void ReadNext() {
-    reading_ = true;
-    ++operations_;
-    rpc_->stream->Read(&rpc_->read, Tag(&read_event_));
-  }
-
-  void WriteNext(bool first) {
-    const absl::Cord frame = source_->NextFrame(first);
-    if (frame.empty()) return;
-    writing_ = true;
-    ++operations_;
-    rpc_->stream->Write(ToByteBuffer(frame), Tag(&written_event_));
-  }
-
-  void OnWritten(bool ok) {
-    --operations_;
-    writing_ = false;
-    if (!ok || ending_) {
-      End();
-    } else {
-      WriteNext(false);
-    }
-  }
-
-  void OnRead(bool ok) {
-    --operations_;
-    reading_ = false;
-    if (!ok || ending_) {
-      End();
-      return;
-    }
-    if (!up_) {
-      up_ = true;
-      known_ = stub_;
-      retry_after_ = kRetryMin;
-      source_->OnUp();
-    }
-    ReadNext();
-  }
-
-  // The first sign of the end asks for the status, once no read is under way: a read that still
-  // waits for the first answer and Finish would both ask for the initial metadata, for which gRPC
-  // aborts the process. The last operation's end makes it final.
-  void End() {
-    if (!ending_) {
-      ending_ = true;
-      if (reading_) rpc_->context.TryCancel();
-    }
-    if (!finishing_) {
-      if (reading_) return;
-      finishing_ = true;
-      ++operations_;
-      rpc_->stream->Finish(&rpc_->status, Tag(&finished_event_));
-      return;
-    }
-    if (operations_ > 0) return;
-    const std::string reason =
-        rpc_->status.ok() ? "the other side closed the stream" : rpc_->status.error_message();
-    const bool was_up = up_;
-    rpc_.reset();
-    if (was_up) stub_.reset();  // The known one's turn.
-    // A name server that is silent is given longer: it may be one of several, and the slowest.
-    const bool no_answer = !was_up && Now() - opened_at_ >= lookup_max_;
-    lookup_max_ = no_answer ? std::min(kLookupMax, 2 * lookup_max_) : kLookupMin;
-    open_ = started_ = reading_ = writing_ = ending_ = finishing_ = up_ = false;
-    // What the attempt itself has taken was wait enough.
-    retry_at_ = std::max(Now() + kRetryMin, was_up ? kLongAgo : opened_at_ + retry_after_);
-    retry_after_ = std::min(kRetryMax, retry_after_ * 2);
-    source_->OnDown(reason);
-  }
-
-  void OnFinished() {
-    --operations_;
-    End();
-  }
+  void Open();
 
   const std::string address_;
   const std::string path_;
   EventQueue* const queue_;
   FrameSource* const source_;
-  std::shared_ptr<grpc::GenericStub> stub_;   // Of the last attempt; null after a stream.
-  std::shared_ptr<grpc::GenericStub> known_;  // Of the last stream that was up.
-  std::optional<Rpc> rpc_;
-  FunctionEvent started_event_{[this](bool ok) { OnStarted(ok); }};
-  FunctionEvent read_event_{[this](bool ok) { OnRead(ok); }};
-  FunctionEvent written_event_{[this](bool ok) { OnWritten(ok); }};
-  FunctionEvent finished_event_{[this](bool) { OnFinished(); }};
-  int operations_ = 0;
-  bool open_ = false;     // A call exists.
-  bool started_ = false;  // It may be written to.
-  bool writing_ = false;
+  std::shared_ptr<Attempt> attempt_;  // It is null between attempts.
+  std::vector<SocketAddress> known_;  // The addresses of the last stream that was up.
+  bool tried_known_ = false;
+  bool first_frame_ = true;
+  bool writable_ = false;
   bool up_ = false;
-  bool reading_ = false;
-  bool ending_ = false;     // Nothing new is begun.
-  bool finishing_ = false;  // The status was asked for.
   bool stopping_ = false;
+  size_t bytes_since_pause_ = 0;
   consensus::Instant opened_at_{};
   consensus::Instant retry_at_{};
   consensus::Duration retry_after_ = kRetryMin;
   consensus::Duration lookup_max_ = kLookupMin;
 };
+
+// Looks the name up, connects, and carries one stream. It reports its end exactly once, and last.
+class Attempt : public std::enable_shared_from_this<Attempt> {
+ public:
+  Attempt(Stream* stream, EventQueue* queue, const std::string& address, const std::string& path,
+          consensus::Duration connect_max)
+      : stream_(stream), queue_(queue), address_(address), path_(path), connect_max_(connect_max) {}
+
+  // This is the only method for the user side. The stream gets no more reports.
+  void Detach() { stream_ = nullptr; }
+
+  void LookUp(consensus::Duration timeout) {
+    const auto done = [self = shared_from_this()](const NameLookup::Result& found) {
+      if (!found.ok()) return self->End(std::string(found.status().message()));
+      self->Dial(*found);
+    };
+    queue_->Add(std::make_unique<NameLookup>(address_, timeout, done));
+  }
+  void Dial(const std::vector<SocketAddress>& addresses) {
+    if (ended_) return;
+    addresses_ = addresses;
+    const auto done = [self = shared_from_this()](absl::StatusOr<Socket> socket) {
+      if (socket.ok()) return self->Speak(*std::move(socket));
+      self->End(
+          absl::StrCat("cannot connect to ", self->address_, ": ", socket.status().message()));
+    };
+    queue_->Add(std::make_unique<Dialer>(addresses, connect_max_, done));
+  }
+  void Send(absl::Cord frame, bool report) {
+    if (!ended_) connection_->Send(std::move(frame), report);
+  }
+  void Stop() {
+    const std::string reason = "this node has closed the stream";
+    if (connection_ != nullptr) connection_->Close(reason);
+    End(reason);
+  }
+
+ private:
+  void Speak(Socket socket) {
+    if (ended_) return;
+    const std::shared_ptr<Attempt> self = shared_from_this();
+    ClientConnection::Hooks hooks;
+    hooks.started = [self] { self->Report([](Stream* stream) { stream->OnWritable(); }); };
+    hooks.written = hooks.started;
+    hooks.answered = [self] {
+      self->Report([addresses = self->addresses_](Stream* stream) { stream->OnUp(addresses); });
+    };
+    hooks.ended = [self](const std::string& reason) { self->End(reason); };
+    auto connection =
+        std::make_unique<ClientConnection>(std::move(socket), address_, path_, std::move(hooks));
+    connection_ = connection.get();
+    queue_->Add(std::move(connection));
+  }
+  void End(const std::string& reason) {
+    connection_ = nullptr;
+    if (!std::exchange(ended_, true)) Report([reason](Stream* stream) { stream->OnDown(reason); });
+  }
+  template <typename Work>
+  void Report(Work work) {
+    queue_->Deliver([self = shared_from_this(), work = std::move(work)] {
+      if (self->stream_ != nullptr) work(self->stream_);
+    });
+  }
+
+  Stream* stream_;  // It belongs to the user side.
+  EventQueue* const queue_;
+  const std::string address_;
+  const std::string path_;
+  const consensus::Duration connect_max_;
+  std::vector<SocketAddress> addresses_;
+  ClientConnection* connection_ = nullptr;
+  bool ended_ = false;
+};
+
+Stream::~Stream() {
+  if (attempt_ != nullptr) attempt_->Detach();
+}
+
+// The addresses that worked last may be out of date, but they still connect while names cannot be
+// looked up. So they take turns with new lookups. Connecting may take as long as the wait before it
+// did: short attempts come through first when a cut ends, and long ones reach a distant node.
+void Stream::Open() {
+  opened_at_ = Now();
+  first_frame_ = true;
+  attempt_ = std::make_shared<Attempt>(this, queue_, address_, path_, retry_after_);
+  tried_known_ = !tried_known_ && !known_.empty();
+  if (tried_known_) {
+    queue_->Post([attempt = attempt_, known = known_] { attempt->Dial(known); });
+  } else {
+    queue_->Post([attempt = attempt_, timeout = lookup_max_] { attempt->LookUp(timeout); });
+  }
+}
+
+void Stream::Wake() {
+  while (writable_ && !stopping_) {
+    absl::Cord frame = source_->NextFrame(std::exchange(first_frame_, false));
+    if (frame.empty()) return;
+    bytes_since_pause_ += frame.size();
+    writable_ = bytes_since_pause_ < kBytesPerPause;
+    queue_->Post([attempt = attempt_, frame = std::move(frame), report = !writable_]() mutable {
+      attempt->Send(std::move(frame), report);
+    });
+  }
+}
+
+void Stream::Stop() {
+  if (std::exchange(stopping_, true) || attempt_ == nullptr) return;
+  queue_->Post([attempt = attempt_] { attempt->Stop(); });
+}
+
+void Stream::OnWritable() {
+  writable_ = true;
+  bytes_since_pause_ = 0;
+  Wake();
+}
+
+void Stream::OnUp(const std::vector<SocketAddress>& addresses) {
+  up_ = true;
+  known_ = addresses;
+  tried_known_ = false;
+  retry_after_ = kRetryMin;
+  source_->OnUp();
+}
+
+void Stream::OnDown(const std::string& reason) {
+  const bool was_up = std::exchange(up_, false);
+  writable_ = false;
+  attempt_.reset();
+  if (!tried_known_) {
+    // A name server that is silent is given longer: it may be one of several, and the slowest.
+    const bool no_answer = !was_up && Now() - opened_at_ >= lookup_max_;
+    lookup_max_ = no_answer ? std::min(kLookupMax, 2 * lookup_max_) : kLookupMin;
+  }
+  // What the attempt itself has taken was wait enough.
+  retry_at_ = std::max(Now() + kRetryMin, was_up ? kLongAgo : opened_at_ + retry_after_);
+  retry_after_ = std::min(kRetryMax, retry_after_ * 2);
+  source_->OnDown(reason);
+}
 
 }  // namespace
 

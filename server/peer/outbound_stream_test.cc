@@ -11,24 +11,29 @@
 
 #include <atomic>
 #include <condition_variable>
+#include <cstring>
 #include <limits>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "server/accept/listen.h"
 #include "server/clock/clock.h"
 #include "server/peer/peer_listener.h"
-#include "server/rpc/event_queue.h"
+#include "server/rpc/port_options.h"
+#include "server/transport/dialer.h"
+#include "server/transport/event_queue.h"
+#include "server/transport/name_lookup.h"
 
 namespace rasputin::server {
 namespace {
 
 constexpr char kPath[] = "/rasputin.peer.v1.PeerService/Replicate";
-// gRPC's own resolver would ask an eighth time after more than a minute.
 constexpr auto kPatience = std::chrono::seconds(40);
 constexpr int kUnknownAtFirst = 8;
 
@@ -38,6 +43,17 @@ int FreePort(const std::string& host) {
   const int port = PortOf(fds->front());
   for (const int fd : *fds) close(fd);
   return port;
+}
+
+SocketAddress Loopback(int port) {
+  sockaddr_in four{};
+  four.sin_family = AF_INET;
+  four.sin_port = htons(static_cast<uint16_t>(port));
+  four.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  SocketAddress address;
+  address.size = sizeof(four);
+  memcpy(&address.bytes, &four, sizeof(four));
+  return address;
 }
 
 // Knows every name as 127.0.0.1, but not before it was asked for addresses so many times.
@@ -94,14 +110,14 @@ class NameServer {
   std::thread thread_;
 };
 
-// A port for peers, and one stream to wherever; the thread drives both as a node does.
+// A port for peers, and one stream to wherever; two threads drive them as a node does.
 class Peers final : public FrameSink, public FrameSource {
  public:
   explicit Peers(const std::string& host) {
     PortOptions options;
     options.host = host;
     options.port = port_ = FreePort(host);
-    auto listener = PeerListener::Listen(options, {{kPath, this, nullptr}}, {});
+    auto listener = PeerListener::Listen(options, {{kPath, this, &queue_}}, {});
     EXPECT_TRUE(listener.ok()) << listener.status();
     listener_ = *std::move(listener);
     listener_->Serve();
@@ -113,15 +129,20 @@ class Peers final : public FrameSink, public FrameSource {
       changed_.wait(lock, [this] { return stream_ended_; });
     }
     EXPECT_TRUE(listener_->Shutdown(std::chrono::seconds(10)));
-    listener_->queue()->Shutdown();
+    over_ = true;
+    port_thread_.join();
     thread_.join();
   }
 
   int port() const { return port_; }
   void Connect(const std::string& address) {
-    stream_ = OutboundStream::Make(address, kPath, listener_->queue(), this);
+    stream_ = OutboundStream::Make(address, kPath, &queue_, this);
+    port_thread_ = std::thread([this] {
+      while (!over_) Step(listener_->queue());
+    });
     thread_ = std::thread([this] { Run(); });
   }
+  void Stop() { stopping_ = true; }
   bool AwaitUp() {
     std::unique_lock<std::mutex> lock(mutex_);
     return changed_.wait_for(lock, kPatience, [this] { return up_; });
@@ -134,19 +155,27 @@ class Peers final : public FrameSink, public FrameSource {
     });
     return AwaitUp();
   }
+  bool SendLargeFrames(int count) {
+    std::unique_lock<std::mutex> lock(mutex_);
+    frames_wanted_ = count;
+    return changed_.wait_for(lock, kPatience, [&] { return frames_received_ == count; });
+  }
   std::string AwaitDown() {
     std::unique_lock<std::mutex> lock(mutex_);
     changed_.wait_for(lock, kPatience, [this] { return !reason_.empty(); });
     return reason_;
   }
 
-  absl::Status OnFrame(uint64_t, bool first, const absl::Cord&) override {
-    return first ? absl::OkStatus() : absl::AbortedError("enough");
+  absl::Status OnFrame(uint64_t, bool first, const absl::Cord& frame) override {
+    if (frame == "bye") return absl::AbortedError("100% enough");
+    if (!first) Change([&] { EXPECT_TRUE(frame == LargeFrame(frames_received_++)); });
+    return absl::OkStatus();
   }
   void OnEnd(uint64_t) override {}
   absl::Cord NextFrame(bool first) override {
     if (first) return absl::Cord("hello");
     const std::lock_guard<std::mutex> lock(mutex_);
+    if (frames_sent_ < frames_wanted_) return LargeFrame(frames_sent_++);
     return absl::Cord(std::exchange(ends_, false) ? "bye" : "");
   }
   void OnUp() override {
@@ -157,19 +186,24 @@ class Peers final : public FrameSink, public FrameSource {
   }
 
  private:
+  static absl::Cord LargeFrame(int number) {
+    return absl::Cord(std::string(number == 3 ? 20 << 20 : 700000, static_cast<char>(number)));
+  }
   template <typename Do>
   void Change(Do change) {
     const std::lock_guard<std::mutex> lock(mutex_);
     change();
     changed_.notify_all();
   }
+  static void Step(EventQueue* queue) {
+    queue->Flush();
+    queue->Wait(std::chrono::milliseconds(5));
+    queue->RunRound();
+    queue->RunDeliveries();
+  }
   void Run() {
-    while (true) {
-      Event* event = nullptr;
-      bool ok = false;
-      const auto result = listener_->queue()->Poll(std::chrono::milliseconds(5), &event, &ok);
-      if (result == EventQueue::Result::kEnd) return;
-      if (result == EventQueue::Result::kEvent) event->OnEvent(ok);
+    while (!over_) {
+      Step(&queue_);
       if (stream_ == nullptr) continue;
       if (stopping_) stream_->Stop();
       stream_->Tick(Now());
@@ -181,15 +215,21 @@ class Peers final : public FrameSink, public FrameSource {
   }
 
   int port_ = 0;
+  EventQueue queue_;  // The connection moves here from the queue of the port.
   std::unique_ptr<PeerListener> listener_;
   std::unique_ptr<OutboundStream> stream_;  // Of the thread, once it runs.
   std::atomic<bool> stopping_{false};
+  std::atomic<bool> over_{false};
   std::mutex mutex_;  // Guards what follows.
   std::condition_variable changed_;
   bool up_ = false;
   bool ends_ = false;
   bool stream_ended_ = false;
   std::string reason_;
+  int frames_wanted_ = 0;
+  int frames_sent_ = 0;
+  int frames_received_ = 0;
+  std::thread port_thread_;
   std::thread thread_;
 };
 
@@ -208,6 +248,36 @@ TEST(OutboundStream, GoesOnWithTheAddressThatItHasWhileNamesCannotBeLookedUp) {
   ASSERT_TRUE(peers.AwaitUp());
   names.Forget();
   EXPECT_TRUE(peers.AwaitUpAgain());
+  EXPECT_EQ(peers.AwaitDown(), "100% enough");
+}
+
+TEST(OutboundStream, CarriesMoreThanAllWindowsInOrder) {
+  Peers peers("127.0.0.1");
+  peers.Connect(absl::StrCat("127.0.0.1:", peers.port()));
+  EXPECT_TRUE(peers.SendLargeFrames(80));
+}
+
+TEST(OutboundStream, StopsWhileANameServerIsSilent) {
+  const Socket silent(socket(AF_INET, SOCK_DGRAM, 0));
+  const SocketAddress address = Loopback(0);
+  ASSERT_EQ(bind(silent.fd(), reinterpret_cast<const sockaddr*>(&address.bytes), address.size), 0);
+  Peers peers("127.0.0.1");
+  peers.Connect(absl::StrCat("dns://127.0.0.1:", PortOf(silent.fd()), "/store9.test:1"));
+  char question[512];
+  ASSERT_GT(recv(silent.fd(), question, sizeof(question), 0), 0);
+  peers.Stop();
+  EXPECT_EQ(peers.AwaitDown(), "this node has closed the stream");
+}
+
+TEST(Dialer, TriesEveryAddress) {
+  const Socket listens(ListenOn("127.0.0.1", 0, "").value().at(0));
+  EventQueue queue;
+  std::optional<absl::Status> outcome;
+  queue.Add(std::make_unique<Dialer>(
+      std::vector{Loopback(FreePort("127.0.0.1")), Loopback(PortOf(listens.fd()))}, kPatience,
+      [&outcome](const absl::StatusOr<Socket>& socket) { outcome = socket.status(); }));
+  for (queue.RunRound(); !outcome.has_value(); queue.RunRound()) queue.Wait(kPatience);
+  EXPECT_EQ(*outcome, absl::OkStatus());
 }
 
 TEST(OutboundStream, ReachesAnAddressOfIPv6) {

@@ -1,21 +1,17 @@
-// Inbound streams and calls as state machines on completion queues; see the header.
+// Implements peer_listener.h. Every connection begins on the port's own queue, and moves to the
+// queue of the method that it calls first. A node opens one connection for each stream.
 
 #include "server/peer/peer_listener.h"
 
-#include <glog/logging.h>
-#include <grpc/grpc.h>
-
 #include <atomic>
-#include <mutex>
+#include <cstddef>
 #include <optional>
 #include <utility>
 
-#include "grpcpp/server.h"
-#include "grpcpp/server_builder.h"
-#include "server/rpc/bytes.h"
-#include "server/rpc/port_door.h"
-#include "server/rpc/raw_service.h"
-#include "server/rpc/server_stop.h"
+#include "server/rpc/port_options.h"
+#include "server/rpc/server_port.h"
+#include "server/transport/event_queue.h"
+#include "server/transport/server_connection.h"
 
 namespace rasputin::server {
 namespace {
@@ -24,10 +20,9 @@ namespace {
 constexpr uint64_t kFrameBytesMax = (64 << 20) + (1 << 20);
 // After so many frames the other side is told how many arrived.
 constexpr uint64_t kFramesPerReceipt = 1024;
-
-class Listener;
-
-void* Tag(FunctionEvent* event) { return static_cast<Event*>(event); }
+// After so many bytes a stream waits until its sink has caught up.
+constexpr size_t kBytesPerPause = 8 << 20;
+constexpr size_t kFrameOverheadBytes = 512;
 
 // Field 1, a varint: the same in ReplicateResponse and LeasesResponse.
 absl::Cord EncodeReceipt(uint64_t frames) {
@@ -37,234 +32,200 @@ absl::Cord EncodeReceipt(uint64_t frames) {
   return absl::Cord(bytes);
 }
 
-class InboundStream {
+// Lets any thread reach a stream that may have ended meanwhile.
+class StreamHandle {
  public:
-  InboundStream(Listener* listener, int index, uint64_t id)
-      : listener_(listener), index_(index), id_(id) {}
-  void Arm();
+  explicit StreamHandle(ServerStream* stream)
+      : queue_(stream->queue()), stream_(std::make_shared<ServerStream*>(stream)) {}
+
+  // Runs `work` on the socket side, unless the stream has ended by then.
+  void Post(std::function<void(ServerStream*)> work) const {
+    queue_->Post([stream = stream_, work = std::move(work)] {
+      if (*stream == nullptr) return;
+      work(*stream);
+      if ((*stream)->finished()) *stream = nullptr;
+    });
+    queue_->Interrupt();
+  }
+  // The socket side calls this when the stream has gone.
+  void Clear() { *stream_ = nullptr; }
 
  private:
-  void OnRequested(bool ok);
-  void OnRead(bool ok);
-  void OnWritten(bool ok);
-  void OnFinished();
-  void StartRead();
-  void Finish(const grpc::Status& status);
-  void DeleteIfOver();
-  const InboundStreamMethod& method() const;
+  EventQueue* queue_;
+  std::shared_ptr<ServerStream*> stream_;
+};
 
-  Listener* const listener_;
-  const int index_;
+// Passes the frames of one stream to its sink, on the user side of the sink's queue.
+class FrameFeed {
+ public:
+  FrameFeed(FrameSink* sink, uint64_t id, StreamHandle handle)
+      : sink_(sink), id_(id), handle_(std::move(handle)) {}
+
+  void OnFrame(const absl::Cord& frame) {
+    if (ended_) return;
+    const absl::Status status = sink_->OnFrame(id_, frames_ == 0, frame);
+    if (!status.ok()) return End(status);
+    if (++frames_ != 1 && frames_ % kFramesPerReceipt != 0) return;
+    handle_.Post([frames = frames_](ServerStream* stream) {
+      if (stream->unsent_bytes() == 0) stream->Send(EncodeReceipt(frames));
+    });
+  }
+  void End(const absl::Status& status) {
+    if (std::exchange(ended_, true)) return;
+    if (frames_ > 0) sink_->OnEnd(id_);
+    handle_.Post([status](ServerStream* stream) { stream->Finish(status); });
+  }
+
+ private:
+  FrameSink* const sink_;
   const uint64_t id_;
-  grpc::ServerContext context_;
-  RawServerStream stream_{&context_};
-  grpc::ByteBuffer read_;
-  FunctionEvent requested_event_{[this](bool ok) { OnRequested(ok); }};
-  FunctionEvent read_event_{[this](bool ok) { OnRead(ok); }};
-  FunctionEvent written_event_{[this](bool ok) { OnWritten(ok); }};
-  FunctionEvent finished_event_{[this](bool) { OnFinished(); }};
+  const StreamHandle handle_;
   uint64_t frames_ = 0;
-  int operations_ = 0;
-  bool writing_ = false;
-  bool finished_ = false;
+  bool ended_ = false;
 };
 
-class InboundCall {
+class InboundStream final : public StreamHandler {
  public:
-  InboundCall(Listener* listener, int index) : listener_(listener), index_(index) {}
-  void Arm();
+  InboundStream(ServerStream* stream, FrameSink* sink, EventQueue* sink_queue, uint64_t id)
+      : stream_(stream),
+        sink_queue_(sink_queue),
+        handle_(stream),
+        feed_(std::make_shared<FrameFeed>(sink, id, handle_)) {}
+
+  bool Advance() override {
+    if (paused_) return false;
+    std::optional<absl::Cord> frame = stream_->Take();
+    if (!frame.has_value()) {
+      if (stream_->input().AtEnd()) End(stream_->input().status());
+      return false;
+    }
+    const size_t bytes = frame->size();
+    sink_queue_->Deliver([feed = feed_, taken = *std::move(frame)] { feed->OnFrame(taken); },
+                         bytes);
+    bytes_since_pause_ += bytes + kFrameOverheadBytes;
+    if (bytes_since_pause_ >= kBytesPerPause) Pause();
+    return true;
+  }
+  void OnGone() override {
+    handle_.Clear();
+    End(absl::CancelledError());
+  }
 
  private:
-  void OnRequested(bool ok);
-  void Done(const CallResult& result);
+  void End(const absl::Status& status) {
+    paused_ = true;
+    sink_queue_->Deliver([feed = feed_, status] { feed->End(status); });
+  }
+  void Pause() {
+    paused_ = true;
+    bytes_since_pause_ = 0;
+    sink_queue_->Deliver([this, handle = handle_] {
+      // This handler lives as long as its stream.
+      handle.Post([this](ServerStream* stream) {
+        paused_ = false;
+        stream->Resume();
+      });
+    });
+  }
 
-  Listener* const listener_;
-  const int index_;
-  grpc::ServerContext context_;
-  grpc::ByteBuffer request_;
-  RawUnaryResponder responder_{&context_};
-  FunctionEvent requested_event_{[this](bool ok) { OnRequested(ok); }};
-  FunctionEvent finished_event_{[this](bool) { delete this; }};
+  ServerStream* const stream_;
+  EventQueue* const sink_queue_;
+  StreamHandle handle_;
+  const std::shared_ptr<FrameFeed> feed_;
+  size_t bytes_since_pause_ = 0;
+  bool paused_ = false;
 };
 
-class Listener final : public PeerListener {
+class InboundCall final : public StreamHandler {
  public:
-  Listener(std::vector<InboundStreamMethod> streams, std::vector<InboundCallMethod> calls)
-      : streams_(std::move(streams)), calls_(std::move(calls)), service_(Methods()) {}
+  InboundCall(ServerStream* stream, const InboundCallMethod* method, EventQueue* method_queue)
+      : stream_(stream), method_(method), method_queue_(method_queue), handle_(stream) {}
 
-  absl::Status Start(const PortOptions& options) {
-    const absl::Status listens = door_.Open(options);
-    if (!listens.ok()) return listens;
-    grpc::ServerBuilder builder;
-    door_.AddTo(&builder);
-    builder.SetMaxReceiveMessageSize(static_cast<int>(kFrameBytesMax));
-    builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIME_MS, 10000);
-    builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 5000);
-    builder.RegisterService(&service_);
-    queue_ = std::make_unique<EventQueue>(builder.AddCompletionQueue());
-    server_ = builder.BuildAndStart();
-    CHECK(server_ != nullptr) << "a gRPC server without a listener of its own always starts";
-    door_.Serve();
-    return absl::OkStatus();
+  bool Advance() override {
+    if (started_) return false;
+    const std::optional<absl::Cord> request = stream_->TakeOnlyRequest();
+    if (!request.has_value()) return false;
+    started_ = true;
+    const auto done = [handle = handle_](const CallResult& result) {
+      handle.Post([result](ServerStream* stream) {
+        if (result.code == absl::StatusCode::kOk) return stream->Answer(result.body);
+        stream->Finish(absl::Status(result.code, result.message), result.details);
+      });
+    };
+    method_queue_->Deliver([method = method_, request, done] { method->handle(*request, done); },
+                           request->size());
+    return false;
   }
+  void OnGone() override { handle_.Clear(); }
 
-  EventQueue* queue() override { return queue_.get(); }
+ private:
+  ServerStream* const stream_;
+  const InboundCallMethod* const method_;
+  EventQueue* const method_queue_;
+  StreamHandle handle_;
+  bool started_ = false;
+};
 
-  void Serve() override {
-    for (size_t i = 0; i < streams_.size(); ++i) ArmStream(static_cast<int>(i));
-    for (size_t i = 0; i < calls_.size(); ++i) ArmCall(static_cast<int>(i));
+std::vector<EventQueue*> QueuesOf(const std::vector<InboundStreamMethod>& streams) {
+  std::vector<EventQueue*> queues;
+  for (const InboundStreamMethod& method : streams) {
+    if (method.queue != nullptr) queues.push_back(method.queue);
   }
+  return queues;
+}
 
-  // The queue stays open: peer streams still end on it, and an operation on a closed queue aborts
-  // the process.
+class Listener final : public PeerListener, public ServerPort::Service {
+ public:
+  Listener(const PortOptions& options, std::vector<InboundStreamMethod> streams,
+           std::vector<InboundCallMethod> calls)
+      : streams_(std::move(streams)),
+        calls_(std::move(calls)),
+        port_(options, /*between_nodes=*/true, /*lanes=*/1, QueuesOf(streams_), this) {}
+
+  absl::Status Start() { return port_.Listen(); }
+
+  EventQueue* queue() override { return port_.queue(0); }
+  void Serve() override { port_.Serve(); }
   bool Shutdown(consensus::Duration wait) override {
-    stopping_ = true;
-    door_.Close();
-    stop_.Begin(server_.get(), consensus::Duration::zero());
-    return stop_.Await(wait);
+    port_.BeginShutdown(consensus::Duration::zero());
+    return port_.AwaitShutdown(wait);
   }
 
-  void ArmStream(int index) {
-    if (!stopping_) (new InboundStream(this, index, ++last_stream_))->Arm();
+  EventQueue* HomeOf(const std::string& path) override {
+    for (const InboundStreamMethod& method : streams_) {
+      if (method.path == path && method.queue != nullptr) return method.queue;
+    }
+    return queue();
   }
-  void ArmCall(int index) {
-    if (!stopping_) (new InboundCall(this, index))->Arm();
-  }
-
-  PortDoor* door() { return &door_; }
-  RawService* service() { return &service_; }
-  const InboundStreamMethod& stream(int index) const { return streams_[index]; }
-  const InboundCallMethod& call(int index) const { return calls_[index]; }
-  int IndexOfCall(int index) const { return static_cast<int>(streams_.size()) + index; }
-  grpc::CompletionQueue* QueueOf(int index) {
-    EventQueue* queue = streams_[index].queue;
-    return queue != nullptr ? queue->queue() : queue_->queue();
+  std::unique_ptr<StreamHandler> Open(size_t, ServerStream* stream) override {
+    const std::string& path = stream->headers().path;
+    for (const InboundStreamMethod& method : streams_) {
+      if (method.path != path) continue;
+      return std::make_unique<InboundStream>(stream, method.sink, HomeOf(path), ++last_stream_);
+    }
+    for (const InboundCallMethod& method : calls_) {
+      if (method.path == path) return std::make_unique<InboundCall>(stream, &method, queue());
+    }
+    stream->Finish(absl::UnimplementedError("no such method on this port"));
+    return nullptr;
   }
 
  private:
-  std::vector<RawService::Method> Methods() const {
-    std::vector<RawService::Method> methods;
-    for (const auto& stream : streams_) methods.push_back({stream.path, RawService::Kind::kStream});
-    for (const auto& call : calls_) methods.push_back({call.path, RawService::Kind::kUnary});
-    return methods;
-  }
-
   const std::vector<InboundStreamMethod> streams_;
   const std::vector<InboundCallMethod> calls_;
-  RawService service_;
-  std::atomic<bool> stopping_{false};
   std::atomic<uint64_t> last_stream_{0};
-  std::unique_ptr<EventQueue> queue_;
-  PortDoor door_;
-  std::unique_ptr<grpc::Server> server_;
-  ServerStop stop_;
+  ServerPort port_;
 };
-
-void InboundStream::Arm() {
-  listener_->service()->RequestStream(index_, &context_, &stream_, listener_->QueueOf(index_),
-                                      listener_->queue()->queue(), Tag(&requested_event_));
-}
-
-const InboundStreamMethod& InboundStream::method() const { return listener_->stream(index_); }
-
-// In the thread of the port's queue; from the first read on, everything is in that of the stream's.
-void InboundStream::OnRequested(bool ok) {
-  if (!ok) {
-    delete this;
-    return;
-  }
-  listener_->ArmStream(index_);
-  listener_->door()->OnCall(context_);
-  StartRead();
-}
-
-void InboundStream::StartRead() {
-  ++operations_;
-  stream_.Read(&read_, Tag(&read_event_));
-}
-
-void InboundStream::OnRead(bool ok) {
-  --operations_;
-  if (finished_) {
-    DeleteIfOver();
-    return;
-  }
-  if (!ok) {
-    if (frames_ > 0) method().sink->OnEnd(id_);
-    Finish(grpc::Status::OK);
-    return;
-  }
-  const absl::Status status = method().sink->OnFrame(id_, frames_ == 0, ToCord(&read_));
-  if (!status.ok()) {
-    if (frames_ > 0) method().sink->OnEnd(id_);
-    Finish(
-        grpc::Status(static_cast<grpc::StatusCode>(status.code()), std::string(status.message())));
-    return;
-  }
-  ++frames_;
-  if (!writing_ && (frames_ == 1 || frames_ % kFramesPerReceipt == 0)) {
-    writing_ = true;
-    ++operations_;
-    stream_.Write(ToByteBuffer(EncodeReceipt(frames_)), Tag(&written_event_));
-  }
-  StartRead();
-}
-
-void InboundStream::OnWritten(bool) {
-  --operations_;
-  writing_ = false;
-  DeleteIfOver();
-}
-
-void InboundStream::Finish(const grpc::Status& status) {
-  finished_ = true;
-  ++operations_;
-  stream_.Finish(status, Tag(&finished_event_));
-}
-
-void InboundStream::OnFinished() {
-  --operations_;
-  DeleteIfOver();
-}
-
-void InboundStream::DeleteIfOver() {
-  if (finished_ && operations_ == 0) delete this;
-}
-
-void InboundCall::Arm() {
-  grpc::ServerCompletionQueue* queue = listener_->queue()->queue();
-  listener_->service()->RequestUnary(listener_->IndexOfCall(index_), &context_, &request_,
-                                     &responder_, queue, queue, Tag(&requested_event_));
-}
-
-void InboundCall::OnRequested(bool ok) {
-  if (!ok) {
-    delete this;
-    return;
-  }
-  listener_->ArmCall(index_);
-  listener_->door()->OnCall(context_);
-  listener_->call(index_).handle(ToCord(&request_),
-                                 [this](const CallResult& result) { Done(result); });
-}
-
-void InboundCall::Done(const CallResult& result) {
-  if (result.code == absl::StatusCode::kOk) {
-    responder_.Finish(ToByteBuffer(result.body), grpc::Status::OK, Tag(&finished_event_));
-  } else {
-    responder_.FinishWithError(
-        grpc::Status(static_cast<grpc::StatusCode>(result.code), result.message, result.details),
-        Tag(&finished_event_));
-  }
-}
 
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<PeerListener>> PeerListener::Listen(
     const PortOptions& options, std::vector<InboundStreamMethod> streams,
     std::vector<InboundCallMethod> calls) {
-  auto listener = std::make_unique<Listener>(std::move(streams), std::move(calls));
-  const absl::Status status = listener->Start(options);
+  PortOptions for_frames = options;
+  for_frames.message_bytes_max = kFrameBytesMax;
+  auto listener = std::make_unique<Listener>(for_frames, std::move(streams), std::move(calls));
+  const absl::Status status = listener->Start();
   if (!status.ok()) return status;
   return std::unique_ptr<PeerListener>(std::move(listener));
 }

@@ -1,43 +1,58 @@
-// The port for clients: takes calls off gRPC as bytes and hands them to a sink.
+// The port for clients. It takes gRPC calls as bytes and hands them to a sink.
 //
-// Frequent unary methods are registered raw (their request comes with the first event); everything
-// else comes through the generic service. Only the completion-queue API: the port has no thread,
-// the caller polls its queue. Events must be delivered, and calls answered, inside one shard.
+// The port has one event queue for each executor, and no thread. The deliveries of all its queues
+// must run, and calls must be answered, inside one shard. The queues must be flushed afterwards.
 
 #ifndef RASPUTIN_SERVER_RPC_CLIENT_PORT_H_
 #define RASPUTIN_SERVER_RPC_CLIENT_PORT_H_
 
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "server/rpc/event_queue.h"
+#include "consensus/core/types.h"
+#include "server/rpc/port_options.h"
 #include "server/rpc/server_call.h"
 
 namespace rasputin::server {
 
+class EventQueue;
+
+// Is called once for each executor, during Listen. It may be empty, and may return null.
+using DirectServerFactory = std::function<std::unique_ptr<DirectServer>()>;
+
 class ClientPort {
  public:
-  // Listens; calls wait until Serve. `frequent` are paths of unary methods; `others` all further
-  // methods with their shape: what is in neither is answered UNIMPLEMENTED. The sink outlives it.
-  static absl::StatusOr<std::unique_ptr<ClientPort>> Listen(
-      const PortOptions& options, const std::vector<std::string>& frequent,
-      std::map<std::string, CallShape> others, CallSink* sink);
+  // The paths of the methods. Any other call is answered with UNIMPLEMENTED.
+  struct Methods {
+    // These are unary. The sink keeps such a call even if its client cancels it, so that cancelling
+    // is no way around the limits on calls.
+    std::vector<std::string> frequent;
+    std::map<std::string, CallShape> others;
+    // These are among the others. Their streams never end, so a shutdown does not wait for them.
+    std::vector<std::string> endless;
+  };
+
+  // Listens. Calls wait until Serve. The sink must outlive the port.
+  static absl::StatusOr<std::unique_ptr<ClientPort>> Listen(const PortOptions& options,
+                                                            const Methods& methods, CallSink* sink,
+                                                            size_t executors,
+                                                            const DirectServerFactory& make_direct);
   virtual ~ClientPort() = default;
 
-  virtual EventQueue* queue() = 0;
-  // Begins to take calls.
+  virtual std::vector<EventQueue*> queues() = 0;
   virtual void Serve() = 0;
-  // Stops listening; gRPC breaks calls off after `grace`. Does not block. The queue stays open and
-  // must be polled until AwaitShutdown.
+  // Stops listening and tells clients to go elsewhere, without blocking. A pipeline ends once the
+  // messages that it has taken are answered. Connections are closed after `grace` at the latest.
   virtual void BeginShutdown(consensus::Duration grace) = 0;
-  // Waits at most `wait`. True: every call has ended.
+  // Waits at most `wait`, and returns whether every connection has ended.
   virtual bool AwaitShutdown(consensus::Duration wait) = 0;
-  // Ends unary calls that have no answer yet as gRPC would, UNAVAILABLE without an ErrorDetail, and
-  // all that come later; returns how many had none. Inside the shard.
+  // Ends the calls that the sink has, and all later ones, with UNAVAILABLE and no ErrorDetail.
+  // Returns how many it had. It must be called inside the shard.
   virtual size_t CutOff() = 0;
 };
 

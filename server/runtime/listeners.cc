@@ -14,6 +14,8 @@
 #include "server/accept/descriptor_limit.h"
 #include "server/clock/clock.h"
 #include "server/peer/peer_caller.h"
+#include "server/rpc/port_options.h"
+#include "server/runtime/executor_count.h"
 
 namespace rasputin::server {
 namespace {
@@ -62,15 +64,17 @@ absl::Status Listeners::Listen(const Flags& flags, Handlers handlers) {
   const ConnectionShares shares = ShareDescriptors(descriptors, flags.connections_max);
   const std::string shortage = DescribeShortage(descriptors, flags.connections_max);
   if (!shortage.empty()) LOG(WARNING) << shortage;
+  const size_t executors = flags.executors != 0 ? flags.executors : ExecutorsFor(UsableCores());
   absl::StatusOr<std::unique_ptr<ClientPort>> client_port = ClientPort::Listen(
-      ClientPortOptions(flags, shares, &accept_loop_), handlers.catalog->frequent(),
-      handlers.catalog->others(), handlers.client_calls);
+      ClientPortOptions(flags, shares, &accept_loop_),
+      {handlers.catalog->frequent(), handlers.catalog->others(), Catalog::endless()},
+      handlers.client_calls, executors, handlers.direct_servers);
   if (!client_port.ok()) return client_port.status();
   client_port_ = *std::move(client_port);
 
   absl::StatusOr<std::unique_ptr<PeerListener>> listener =
       PeerListener::Listen(PeerPortOptions(flags, shares, &accept_loop_),
-                           {{kReplicatePath, handlers.replication, client_port_->queue()},
+                           {{kReplicatePath, handlers.replication, client_queues().front()},
                             {kLeasesPath, handlers.leases, nullptr}},
                            std::move(handlers.peer_calls));
   if (!listener.ok()) return listener.status();
@@ -84,7 +88,7 @@ absl::Status Listeners::Listen(const Flags& flags, Handlers handlers) {
 }
 
 void Listeners::Serve() {
-  shard_->Run([this] { client_port_->Serve(); });
+  client_port_->Serve();
   peer_listener_->Serve();
 }
 

@@ -19,12 +19,13 @@
 #include "server/metrics/metrics.h"
 #include "server/peer/peer_listener.h"
 #include "server/rpc/client_port.h"
-#include "server/rpc/event_queue.h"
 #include "server/rpc/server_call.h"
 #include "server/runtime/shard_access.h"
 #include "server/services/catalog.h"
 
 namespace rasputin::server {
+
+class EventQueue;
 
 class Listeners {
  public:
@@ -32,6 +33,7 @@ class Listeners {
   struct Handlers {
     const Catalog* catalog = nullptr;
     CallSink* client_calls = nullptr;
+    DirectServerFactory direct_servers;  // It may be empty.
     FrameSink* replication = nullptr;
     FrameSink* leases = nullptr;
     std::vector<InboundCallMethod> peer_calls;
@@ -49,8 +51,8 @@ class Listeners {
   // be polled until it returns.
   void Stop();
 
-  // The queues exist once Listen has succeeded.
-  EventQueue* client_queue() { return client_port_->queue(); }
+  // The queues exist once Listen has succeeded. The first client queue also carries replication.
+  std::vector<EventQueue*> client_queues() { return client_port_->queues(); }
   EventQueue* peer_queue() { return peer_listener_->queue(); }
   // Returns why connections are not being accepted, or an empty string.
   std::string Trouble() const;

@@ -17,12 +17,16 @@
 #include "gtest/gtest.h"
 #include "rasputin/peer/v1/peer.pb.h"
 #include "server/accept/listen.h"
+#include "server/clock/clock.h"
 #include "server/flags/flags.h"
 #include "server/peer/peer_caller.h"
 #include "server/peer/peer_client.h"
 #include "server/peer/peer_listener.h"
 #include "server/ports/ports.h"
+#include "server/rpc/server_call.h"
+#include "server/runtime/executor_count.h"
 #include "server/runtime/testing/test_runtime.h"
+#include "server/transport/testing/raw_client.h"
 
 namespace rasputin::server {
 namespace {
@@ -64,6 +68,54 @@ TEST(Listeners, StopDoesNotWaitForACallThatIsNeverAnswered) {
   node.Stop();
   caller.join();
   EXPECT_TRUE(absl::IsUnavailable(answer) || absl::IsCancelled(answer)) << answer;
+}
+
+TEST(Listeners, HalfOfTheUsableCoresGetAnExecutor) {
+  EXPECT_EQ(ExecutorsFor(0.3), 1u);
+  EXPECT_EQ(ExecutorsFor(3), 1u);
+  EXPECT_EQ(ExecutorsFor(4), 2u);
+  EXPECT_EQ(ExecutorsFor(96), 8u);
+  EXPECT_GT(UsableCores(), 0);
+}
+
+// Hangs in the one request that it gets.
+class HangingServer final : public DirectServer {
+ public:
+  HangingServer(std::promise<void>* entered, std::promise<void>* released)
+      : entered_(entered), released_(released) {}
+
+  void BeginRound() override {}
+  void EndRound() override {}
+  bool Serve(absl::string_view, absl::Cord*, absl::Cord*) override {
+    entered_->set_value();
+    released_->get_future().wait();
+    return true;
+  }
+
+ private:
+  std::promise<void>* const entered_;
+  std::promise<void>* const released_;
+};
+
+TEST(Listeners, AnExecutorThatHangsOutsideTheShardIsNoticedAndHoldsUpNoOther) {
+  std::promise<void> entered;
+  std::promise<void> released;
+  TestRuntime node;
+  const int reserved = ListenOn("127.0.0.1", 0, "").value().at(0);
+  node.flags().cli_port = PortOf(reserved);
+  close(reserved);
+  node.flags().executors = 2;
+  ASSERT_TRUE(
+      node.Start({}, [&] { return std::make_unique<HangingServer>(&entered, &released); }).ok());
+  RawClient first(node.flags().cli_port);
+  RawClient second(node.flags().cli_port);
+  const uint32_t hanging = second.Call("/rasputin.kv.v1.KvService/Get", "");
+  entered.get_future().wait();
+  const Instant hangs_at = Now();
+  EXPECT_EQ(first.AwaitStatus(first.Call("/rasputin.kv.v1.KvService/Scan", "")), "9");
+  EXPECT_LE(node.runtime().executor()->BusySince(Now()).value_or(Instant::max()), hangs_at);
+  released.set_value();
+  EXPECT_EQ(second.AwaitStatus(hanging), "0");
 }
 
 }  // namespace

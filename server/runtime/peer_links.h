@@ -18,13 +18,14 @@
 #include "consensus/wire/frame.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/metrics/metrics.h"
-#include "server/rpc/event_queue.h"
 #include "server/shard/lease_rules.h"
 #include "server/shard/lease_thread.h"
 #include "server/shard/replicate_link.h"
 #include "server/shard/shard.h"
 
 namespace rasputin::server {
+
+class EventQueue;
 
 class PeerLinks {
  public:
@@ -39,7 +40,7 @@ class PeerLinks {
             Shard* shard, LeaseThread* lease_thread);
 
   // Makes the links from the store of `manifest` to `addresses`, which are keyed by store id. These
-  // and all later links use `queue`, which must be the executor's.
+  // and all later links use `queue`, which must be the first executor's.
   Initial MakeInitial(const storage::v1::StoreManifest& manifest,
                       const std::map<uint64_t, std::string>& addresses, EventQueue* queue);
   // Opens both streams to a store, replacing any earlier ones.

@@ -25,15 +25,10 @@ CallResult Unavailable(const char* message) {
 
 }  // namespace
 
-void ShardAccess::Run(const std::function<void()>& work) {
-  shard_->Run(work);
-  executor_->WakeBefore(shard_->due());
-}
+void ShardAccess::Run(const std::function<void()>& work) { shard_->Run(work); }
 
 bool ShardAccess::RunWithin(consensus::Duration wait, const std::function<void()>& work) {
-  if (!shard_->RunWithin(wait, work)) return false;
-  executor_->WakeBefore(shard_->due());
-  return true;
+  return shard_->RunWithin(wait, work);
 }
 
 void ShardAccess::StartCall(Method method, const absl::Cord& request, consensus::Duration timeout,

@@ -1,8 +1,7 @@
-// Lets threads other than the executor run code in the shard, query the store and call the front
+// Lets threads other than the executors run code in the shard, query the store and call the front
 // end.
 //
-// Entering the shard may bring its next deadline forward, so every method wakes the executor when
-// that is needed. The class is thread-safe, but must not be called from inside the shard.
+// The class is thread-safe, but must not be called from inside the shard.
 
 #ifndef RASPUTIN_SERVER_RUNTIME_SHARD_ACCESS_H_
 #define RASPUTIN_SERVER_RUNTIME_SHARD_ACCESS_H_
@@ -20,7 +19,6 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/ports/ports.h"
 #include "server/shard/arrival.h"
-#include "server/shard/executor.h"
 #include "server/shard/shard.h"
 
 namespace rasputin::server {
@@ -30,8 +28,8 @@ class ShardAccess {
   // An HTTP page waits at most this long for the shard, because /healthz shares its thread.
   static constexpr consensus::Duration kPageWaitMax = std::chrono::milliseconds(200);
 
-  // The shard and the executor must outlive this object.
-  ShardAccess(Shard* shard, Executor* executor) : shard_(shard), executor_(executor) {}
+  // The shard must outlive this object.
+  explicit ShardAccess(Shard* shard) : shard_(shard) {}
 
   // Waits until the shard is free, and runs `work` inside it on the calling thread.
   void Run(const std::function<void()>& work);
@@ -58,7 +56,6 @@ class ShardAccess {
   std::optional<admin::v1::DescribeRangeResponse> DescribeRange(uint64_t range_id);
 
   Shard* const shard_;
-  Executor* const executor_;
 };
 
 }  // namespace rasputin::server

@@ -25,7 +25,7 @@ StoreRuntime::StoreRuntime(const Flags& flags, MetricsRegistry* registry, Shard:
       turn_watch_(flags.storage_dir, std::chrono::milliseconds(flags.lease_duration_ms) / 2),
       shard_(registry, &recorder_, fatal_),
       executor_(&shard_),
-      access_(&shard_, &executor_),
+      access_(&shard_),
       lease_thread_(LeasePorts(), LeaseRulesOf(flags)) {}
 
 LeaseThread::Ports StoreRuntime::LeasePorts() {
@@ -48,8 +48,9 @@ LeaseThread::Ports StoreRuntime::LeasePorts() {
   return ports;
 }
 
-void StoreRuntime::StartThreads(EventQueue* client_queue, EventQueue* peer_queue) {
-  executor_.Start(client_queue);
+void StoreRuntime::StartThreads(const std::vector<EventQueue*>& client_queues,
+                                EventQueue* peer_queue) {
+  executor_.Start(client_queues);
   lease_thread_.Start(peer_queue);
 }
 
@@ -96,13 +97,13 @@ void StoreRuntime::Attach(std::unique_ptr<range::Store> store, const FrontOption
   lease_thread_.Attach(lease_side, peers.lease_peers);
 }
 
-// If the shard is free, the log writer runs the turn after a sync itself, which saves a switch to
-// the executor. Otherwise the thread that is inside the shard runs it.
+// If the shard is free, the log writer runs the turn after a sync and writes its output, which
+// saves a switch to an executor. Otherwise the thread that is inside the shard runs it.
 void StoreRuntime::OnLogDurable(const consensus::DualInstant& started,
                                 consensus::log::Lsn durable) {
   lease_thread_.OnLogDurable(started, durable);
   shard_.PostDurable(durable);
-  if (shard_.RunIfFree()) executor_.WakeBefore(shard_.due());
+  shard_.RunIfFree();
 }
 
 void StoreRuntime::HandOverLeaderships(consensus::Duration timeout,

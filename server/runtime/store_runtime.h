@@ -1,5 +1,5 @@
-// Owns the engine, the shard and the three threads that drive a store, and connects them. The
-// threads are the executor, the lease thread and the log writer.
+// Owns the engine, the shard and the threads that drive a store, and connects them. The
+// threads are the executors, the lease thread and the log writer.
 //
 // The methods that change state are called one at a time, in the order in which they are declared.
 // Open and Attach are left out if the node never gets a store. Any thread may call Trouble and the
@@ -11,6 +11,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "consensus/core/types.h"
@@ -23,7 +24,6 @@
 #include "server/metrics/event_recorder.h"
 #include "server/metrics/metrics.h"
 #include "server/routing/front_options.h"
-#include "server/rpc/event_queue.h"
 #include "server/runtime/peer_links.h"
 #include "server/runtime/shard_access.h"
 #include "server/shard/disk_watch.h"
@@ -35,14 +35,16 @@
 
 namespace rasputin::server {
 
+class EventQueue;
+
 class StoreRuntime {
  public:
   // `fatal` must end the process [H-18], and is called on any thread. The registry must outlive
   // this object.
   StoreRuntime(const Flags& flags, MetricsRegistry* registry, Shard::Fatal fatal);
 
-  // Starts the executor and the lease thread, which poll these queues even without a store.
-  void StartThreads(EventQueue* client_queue, EventQueue* peer_queue);
+  // Starts the executors and the lease thread, which poll these queues even without a store.
+  void StartThreads(const std::vector<EventQueue*>& client_queues, EventQueue* peer_queue);
   // Opens the engine and recovers the store from `log`. After an error it may be called again.
   absl::StatusOr<std::unique_ptr<range::Store>> Open(const kv::RocksOptions& rocks,
                                                      const range::StoreOptions& options,

@@ -53,7 +53,17 @@ void AnswerFile(const FileDescriptor* file, ServerReflectionResponse* response) 
   AddWithImports(file, &added, response);
 }
 
+CallShape ShapeOf(const google::protobuf::MethodDescriptor& method) {
+  if (method.full_name() == "rasputin.kv.v1.KvService.Pipeline") return CallShape::kPipeline;
+  if (method.client_streaming()) return CallShape::kDialogue;
+  return method.server_streaming() ? CallShape::kServerStream : CallShape::kUnary;
+}
+
 }  // namespace
+
+std::vector<std::string> Catalog::endless() {
+  return {"/grpc.health.v1.Health/Watch", "/rasputin.admin.v1.DirectoryService/FollowRanges"};
+}
 
 Catalog::Catalog() {
   AddFile(kv::v1::GetRequest::descriptor()->file());
@@ -73,9 +83,7 @@ void Catalog::AddFile(const FileDescriptor* file) {
     for (int m = 0; m < service->method_count(); ++m) {
       const google::protobuf::MethodDescriptor* method = service->method(m);
       const std::string path = absl::StrCat("/", service->full_name(), "/", method->name());
-      const CallShape shape = method->client_streaming()   ? CallShape::kDialogue
-                              : method->server_streaming() ? CallShape::kServerStream
-                                                           : CallShape::kUnary;
+      const CallShape shape = ShapeOf(*method);
       if (shape == CallShape::kUnary && service->full_name() == "rasputin.kv.v1.KvService") {
         frequent_.push_back(path);
       } else {

@@ -24,6 +24,8 @@ class Catalog {
   const std::vector<std::string>& frequent() const { return frequent_; }
   // All other methods.
   const std::map<std::string, CallShape>& others() const { return others_; }
+  // The streams among those that go on until their client ends them.
+  static std::vector<std::string> endless();
   // Full names of all services, sorted.
   const std::vector<std::string>& services() const { return services_; }
 

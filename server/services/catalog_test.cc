@@ -36,6 +36,10 @@ TEST(Catalog, ShapesFollowTheProtos) {
   EXPECT_EQ(catalog.others().at("/rasputin.admin.v1.ClusterService/Init"), CallShape::kUnary);
   EXPECT_EQ(catalog.others().at("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"),
             CallShape::kDialogue);
+  EXPECT_EQ(catalog.others().at("/rasputin.kv.v1.KvService/Pipeline"), CallShape::kPipeline);
+  for (const std::string& path : Catalog::endless()) {
+    EXPECT_EQ(catalog.others().at(path), CallShape::kServerStream);
+  }
 }
 
 TEST(Catalog, EveryServiceListedIsDescribedWithAllThatItImports) {

@@ -1,49 +1,61 @@
-// The event thread: polls the clients' queue, feeds the shard, runs its turns.
+// The threads that serve the connections of clients and feed the shard, one for each event queue.
 //
-// Blocks until something happens or the shard's next deadline (at most 50 ms), then takes up to
-// 1,024 events, or those of 4 ms, at once: one turn for all of them. It may be woken by any
-// thread.
+// Each thread runs rounds of its queue outside the shard. If a round has delivered something, the
+// thread runs a turn, or leaves that to whoever is inside. The first thread also runs the turns
+// that are due. Whoever leaves the shard flushes all queues, so that its answers are written.
 
 #ifndef RASPUTIN_SERVER_SHARD_EXECUTOR_H_
 #define RASPUTIN_SERVER_SHARD_EXECUTOR_H_
 
 #include <atomic>
+#include <cstddef>
+#include <deque>
 #include <optional>
 #include <thread>
+#include <vector>
 
-#include "server/rpc/event_queue.h"
+#include "consensus/core/types.h"
 #include "server/shard/shard.h"
 
 namespace rasputin::server {
 
+class EventQueue;
+
 class Executor {
  public:
-  // The shard outlives it.
-  explicit Executor(Shard* shard) : shard_(shard) {}
-  ~Executor();  // Stop()s.
+  // The shard must outlive this object, and nobody may enter it after the destructor.
+  explicit Executor(Shard* shard);
+  ~Executor();
 
-  // Starts the thread, which polls `queue`; the queue outlives it. Once.
-  void Start(EventQueue* queue);
-  // Something was posted to the shard, or its next deadline may have come nearer. Any thread that
-  // was begun after Start.
+  // Starts the threads, once. The queues must outlive this object.
+  void Start(const std::vector<EventQueue*>& queues);
+  // Asks for a turn, because something was posted to the shard. Any thread may call it.
   void Wake();
-  // As Wake, unless the thread will look in time by itself. Any thread, at any time: before Start
-  // there is nobody to wake, and the first thing the thread does is look.
-  void WakeBefore(consensus::Instant due);
-  // Since when the shard has made no progress although it ought to [S-7]: it is in a turn, or the
-  // thread was to look by then and has not. nullopt: neither. Any thread, waits for nobody.
+  // Returns since when there has been no progress although there ought to be [S-7]: a turn or a
+  // round is running, or a thread has overslept. Any thread may call it, and it waits for nobody.
   std::optional<consensus::Instant> BusySince(consensus::Instant now) const;
   void Stop();
 
  private:
-  void Run();
-  consensus::Duration TimeToWait(consensus::Instant now) const;
+  struct Loop {
+    EventQueue* queue = nullptr;
+    // When the thread's round began, or when its wait will end.
+    std::atomic<consensus::Instant> busy_from{consensus::Instant::max()};
+    std::thread thread;
+  };
 
-  EventQueue* queue_ = nullptr;  // Set before `wakes_at_ns_` is, which publishes it.
+  void Run(size_t index);
+  // Returns until when the first thread may sleep, and announces that.
+  consensus::Instant PlanSleep(consensus::Instant now, consensus::Instant latest);
+  void BeforeTurn();
+  void AfterLeaving();
+
   Shard* const shard_;
+  std::deque<Loop> loops_;  // Other threads may read it once `started_` is set.
+  std::atomic<bool> started_{false};
   std::atomic<bool> stopping_{false};
-  std::atomic<int64_t> wakes_at_ns_{0};  // 0: it is running.
-  std::thread thread_;
+  // When the first thread will wake. It is Instant::min() while that thread is awake.
+  std::atomic<consensus::Instant> wakes_at_{consensus::Instant::min()};
 };
 
 }  // namespace rasputin::server

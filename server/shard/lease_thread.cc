@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "server/clock/clock.h"
+#include "server/transport/event_queue.h"
 
 namespace rasputin::server {
 namespace {
@@ -17,7 +18,6 @@ namespace {
 constexpr consensus::Duration kPeriodMax = std::chrono::milliseconds(20);
 constexpr consensus::Duration kPeriodMin = std::chrono::milliseconds(1);
 constexpr consensus::Duration kRefusalLogInterval = std::chrono::seconds(10);
-constexpr int kEventsPerPeriod = 256;
 constexpr size_t kMessagesQueuedMax = 64;
 constexpr char kLeasesPath[] = "/rasputin.peer.v1.PeerService/Leases";
 
@@ -102,21 +102,24 @@ void LeaseThread::Stop() {
     stopping_ = true;
     store_ = nullptr;
   }
-  wake_.notify_one();
-  if (thread_.joinable()) thread_.join();
+  if (!thread_.joinable()) return;
+  queue_->Interrupt();
+  thread_.join();
 }
 
 void LeaseThread::Run() {
   pthread_setname_np(pthread_self(), "leases");
-  while (true) {
-    {
-      std::unique_lock<std::mutex> lock(mutex_);
-      wake_.wait_for(lock, period_, [this] { return stopping_; });
-      if (stopping_) return;
-    }
+  consensus::Instant period_ends = Now();
+  while (!stopping_) {
+    queue_->Wait(period_ends - Now());
+    queue_->RunRound();
     ChangeLinks();
-    PollEvents();
+    if (queue_->RunDeliveries())
+      links_due_ = consensus::Instant::min();  // A stream may have ended.
     DriveLeases();
+    queue_->Flush();
+    if (Now() < period_ends) continue;
+    period_ends = Now() + period_;
     if (ports_.every_period) ports_.every_period();
   }
 }
@@ -144,16 +147,6 @@ void LeaseThread::ChangeLinks() {
     link->stream = OutboundStream::Make(peer.address, kLeasesPath, queue_, link.get());
     links_[peer.hello.to_store] = std::move(link);
     links_due_ = consensus::Instant::min();
-  }
-}
-
-void LeaseThread::PollEvents() {
-  Event* event = nullptr;
-  bool ok = false;
-  for (int n = 0; n < kEventsPerPeriod; ++n) {
-    if (queue_->Poll(consensus::Duration::zero(), &event, &ok) != EventQueue::Result::kEvent) break;
-    event->OnEvent(ok);
-    links_due_ = consensus::Instant::min();  // A stream may have ended.
   }
 }
 

@@ -1,15 +1,14 @@
 // The thread of store leases: nothing that clients do can hold it up.
 //
-// Every hundredth of a lease (at most 20 ms) it takes what its own queue has (lease streams, new
-// peer streams, bootstrap calls), gives it to the lease side of the store, sends, and passes
-// updates to the shard. It does not block in the queue: two threads that wait for the same sockets
-// would hand each other every event. The lease side is guarded by one mutex that is shared with the
-// log writer alone.
+// It waits in its own queue, which has the lease streams, new connections of peers and their unary
+// calls. After each event, and every hundredth of a lease (at most 20 ms), it drives the lease side
+// of the store, sends, and passes updates to the shard. The lease side is guarded by one mutex that
+// is shared with the log writer alone.
 
 #ifndef RASPUTIN_SERVER_SHARD_LEASE_THREAD_H_
 #define RASPUTIN_SERVER_SHARD_LEASE_THREAD_H_
 
-#include <condition_variable>
+#include <atomic>
 #include <deque>
 #include <functional>
 #include <map>
@@ -26,11 +25,12 @@
 #include "server/metrics/event_recorder.h"
 #include "server/peer/outbound_stream.h"
 #include "server/peer/peer_listener.h"
-#include "server/rpc/event_queue.h"
 #include "server/shard/greeting.h"
 #include "server/shard/lease_rules.h"
 
 namespace rasputin::server {
+
+class EventQueue;
 
 class LeaseThread final : public FrameSink {
  public:
@@ -96,7 +96,6 @@ class LeaseThread final : public FrameSink {
 
   void Run();
   void ChangeLinks();
-  void PollEvents();
   void DriveLeases();
   void TickLinks();
   absl::Status Greet(uint64_t stream, const consensus::wire::Hello& hello);
@@ -106,15 +105,14 @@ class LeaseThread final : public FrameSink {
   const LeaseRules rules_;
   const consensus::Duration period_;
   EventQueue* queue_ = nullptr;
+  std::atomic<bool> stopping_{false};
 
-  std::mutex mutex_;  // Guards everything down to `stopping_`, and the store's lease side.
-  std::condition_variable wake_;
+  std::mutex mutex_;  // Guards everything down to `output_pending_`, and the store's lease side.
   range::Store* store_ = nullptr;
   std::vector<Peer> new_peers_;
   std::vector<consensus::StoreId> dropped_peers_;
   std::set<consensus::StoreId> known_;  // Stores that may speak.
   bool output_pending_ = false;         // The log writer's report may have left something to take.
-  bool stopping_ = false;
 
   // The thread's own.
   std::map<consensus::StoreId, std::unique_ptr<Link>> links_;

@@ -21,6 +21,15 @@ TEST(Turnstile, LeaveIsRefusedOnceAfterAMark) {
   EXPECT_TRUE(turnstile.Leave());
 }
 
+TEST(Turnstile, AThreadMayLeaveDespiteAMark) {
+  Turnstile turnstile;
+  turnstile.Enter();
+  EXPECT_FALSE(turnstile.TryEnterOrMark());
+  EXPECT_TRUE(turnstile.IsTaken());
+  turnstile.LeaveDespiteMark();
+  EXPECT_FALSE(turnstile.IsTaken());
+}
+
 TEST(Turnstile, ABoundedWaitEndsWhileSomebodyIsInsideAndLeavesNoTrace) {
   Turnstile turnstile;
   turnstile.Enter();

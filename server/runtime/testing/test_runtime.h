@@ -1,7 +1,7 @@
 // Runs a cluster of one store inside a test, with real threads, files and loopback ports.
 //
 // The destructor stops everything in a node's order. As in a node, the parts are not destroyed,
-// because gRPC still refers to them. Use the object from the test's thread.
+// because callbacks may still refer to them. Use the object from the test's thread.
 
 #ifndef RASPUTIN_SERVER_RUNTIME_TESTING_TEST_RUNTIME_H_
 #define RASPUTIN_SERVER_RUNTIME_TESTING_TEST_RUNTIME_H_
@@ -22,6 +22,7 @@
 #include "server/intake/call_dispatch.h"
 #include "server/metrics/metrics.h"
 #include "server/peer/peer_listener.h"
+#include "server/rpc/client_port.h"
 #include "server/runtime/flag_options.h"
 #include "server/runtime/listeners.h"
 #include "server/runtime/shard_access.h"
@@ -43,17 +44,19 @@ class TestRuntime {
   ~TestRuntime() { Stop(); }
 
   // Listens and starts the threads, without a store.
-  absl::Status Start(std::vector<InboundCallMethod> peer_calls = {}) {
+  absl::Status Start(std::vector<InboundCallMethod> peer_calls = {},
+                     DirectServerFactory direct_servers = nullptr) {
     Listeners::Handlers handlers;
     handlers.catalog = &parts_->catalog;
     handlers.client_calls = &parts_->dispatch;
+    handlers.direct_servers = std::move(direct_servers);
     handlers.replication = runtime().shard();
     handlers.leases = runtime().lease_thread();
     handlers.peer_calls = std::move(peer_calls);
     absl::Status status = parts_->listeners.Listen(flags(), std::move(handlers));
     if (!status.ok()) return status;
     parts_->listeners.Serve();
-    runtime().StartThreads(parts_->listeners.client_queue(), parts_->listeners.peer_queue());
+    runtime().StartThreads(parts_->listeners.client_queues(), parts_->listeners.peer_queue());
     running_ = true;
     return status;
   }

@@ -1,0 +1,169 @@
+// Implements call_handlers.h with one handler for a single request and one for many.
+
+#include "server/rpc/call_handlers.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/strings/cord.h"
+#include "server/ports/ports.h"
+
+namespace rasputin::server {
+namespace {
+
+absl::Status NodeStops() {
+  return absl::UnavailableError("the node stops; open the stream again at another node");
+}
+
+class CallHandler : public StreamHandler, public RelayedCall::Receiver {
+ public:
+  CallHandler(ServerStream* stream, const MethodTraits& method, OpenCalls* calls,
+              DirectServer* direct)
+      : stream_(stream), method_(method), calls_(calls), direct_(direct) {}
+
+ protected:
+  bool ServeDirectly(absl::Cord* request, absl::Cord* response) {
+    const bool offered =
+        method_.shape == CallShape::kUnary || method_.shape == CallShape::kPipeline;
+    return offered && direct_ != nullptr &&
+           direct_->Serve(stream_->headers().path, request, response);
+  }
+  std::shared_ptr<RelayedCall> NewCall() {
+    return std::make_shared<RelayedCall>(calls_, stream_->queue(), stream_->headers().path,
+                                         method_.shape);
+  }
+  void Finish(CallResult result) {
+    stream_->Finish(absl::Status(result.code, result.message), std::move(result.details));
+  }
+
+  ServerStream* const stream_;
+  const MethodTraits method_;
+
+ private:
+  OpenCalls* const calls_;
+  DirectServer* const direct_;
+};
+
+// Serves kUnary and kServerStream.
+class OneRequestHandler final : public CallHandler {
+ public:
+  using CallHandler::CallHandler;
+
+  bool Advance() override {
+    if (method_.endless && stream_->draining()) {
+      OnGone();
+      stream_->Finish(NodeStops());
+    } else if (call_ == nullptr) {
+      TakeRequest();
+    }
+    return false;
+  }
+  void OnWritten() override { call_->ReportPageWritten(); }
+  void OnGone() override {
+    if (call_ != nullptr) call_->Abandon(/*cancel=*/!method_.frequent);
+  }
+  void OnPage(absl::Cord page) override {
+    stream_->WatchRelease(page);
+    stream_->Send(std::move(page));
+  }
+  void OnDone(RelayedCall*, CallResult result) override {
+    if (method_.shape != CallShape::kUnary || result.code != absl::StatusCode::kOk) {
+      return Finish(std::move(result));
+    }
+    stream_->WatchRelease(result.body);
+    stream_->Answer(std::move(result.body));
+  }
+
+ private:
+  void TakeRequest() {
+    std::optional<absl::Cord> request = stream_->TakeOnlyRequest();
+    if (stream_->finished()) NewCall()->ReportRefusal(stream_->status().code());
+    if (!request.has_value()) return;
+    absl::Cord response;
+    if (ServeDirectly(&*request, &response)) return stream_->Answer(std::move(response));
+    call_ = NewCall();
+    call_->Start(*std::move(request), stream_->deadline(), this);
+  }
+
+  std::shared_ptr<RelayedCall> call_;
+};
+
+// Serves kPipeline and kDialogue. A dialogue has one request under way, and its pages stay apart.
+class ManyRequestsHandler final : public CallHandler {
+ public:
+  using CallHandler::CallHandler;
+
+  bool Advance() override {
+    stream_->BeginResponse();  // Some clients wait for the headers before they send.
+    if (MayTake()) TakeRequest();
+    FinishIfOver();
+    return MayTake();
+  }
+  void OnWritten() override { ResumeIfPossible(); }
+  void OnGone() override {
+    for (const auto& call : unanswered_) call->Abandon(/*cancel=*/true);
+  }
+  void OnPage(absl::Cord page) override {
+    if (method_.shape == CallShape::kDialogue) return stream_->Send(std::move(page));
+    stream_->WatchRelease(page);
+    stream_->SendJoinable(std::move(page));
+  }
+  void OnDone(RelayedCall* call, CallResult result) override {
+    unanswered_bytes_ -= call->size_bytes();
+    unanswered_.erase(std::find_if(unanswered_.begin(), unanswered_.end(),
+                                   [call](const auto& other) { return other.get() == call; }));
+    if (result.code != absl::StatusCode::kOk) {
+      OnGone();
+      return Finish(std::move(result));
+    }
+    FinishIfOver();
+    ResumeIfPossible();
+  }
+
+ private:
+  bool MayTake() const {
+    const size_t calls_max = method_.shape == CallShape::kPipeline ? kPipelineMessagesMax : 1;
+    return stream_->input().HasMessage() && !stream_->draining() &&
+           unanswered_.size() < calls_max && unanswered_bytes_ < kPipelineRequestBytesMax &&
+           stream_->unsent_bytes() < kPipelineUnsentBytesMax;
+  }
+  void ResumeIfPossible() {
+    if (MayTake()) stream_->Resume();
+  }
+  void TakeRequest() {
+    std::optional<absl::Cord> request = stream_->Take();
+    if (!request.has_value()) return;
+    absl::Cord response;
+    const bool served = ServeDirectly(&*request, &response);
+    if (!response.empty()) stream_->SendJoinable(std::move(response));
+    if (served) return;
+    unanswered_bytes_ += request->size();
+    unanswered_.push_back(NewCall());
+    unanswered_.back()->Start(*std::move(request), stream_->deadline(), this);
+  }
+  // A bad message also waits for the answers to earlier ones. Its refusal tells the client that
+  // what is still unanswered was not executed.
+  void FinishIfOver() {
+    if (!unanswered_.empty()) return;
+    if (stream_->input().AtEnd()) return stream_->Finish(stream_->input().status());
+    if (stream_->draining()) stream_->Finish(NodeStops());
+  }
+
+  std::vector<std::shared_ptr<RelayedCall>> unanswered_;
+  size_t unanswered_bytes_ = 0;
+};
+
+}  // namespace
+
+std::unique_ptr<StreamHandler> MakeCallHandler(ServerStream* stream, const MethodTraits& method,
+                                               OpenCalls* calls, DirectServer* direct) {
+  if (method.shape == CallShape::kUnary || method.shape == CallShape::kServerStream) {
+    return std::make_unique<OneRequestHandler>(stream, method, calls, direct);
+  }
+  return std::make_unique<ManyRequestsHandler>(stream, method, calls, direct);
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,37 @@
+// Turns the messages of a client's stream into calls, according to the shape of its method.
+//
+// A request is offered to the executor's DirectServer first, and otherwise relayed into the shard.
+// The handlers belong to the socket side of the stream's queue.
+
+#ifndef RASPUTIN_SERVER_RPC_CALL_HANDLERS_H_
+#define RASPUTIN_SERVER_RPC_CALL_HANDLERS_H_
+
+#include <cstddef>
+#include <memory>
+
+#include "server/rpc/relayed_call.h"
+#include "server/rpc/server_call.h"
+#include "server/transport/server_connection.h"
+
+namespace rasputin::server {
+
+// A pipeline takes no further message while it has reached one of these bounds. Its window then
+// fills, and the client waits.
+inline constexpr size_t kPipelineMessagesMax = 256;
+inline constexpr size_t kPipelineRequestBytesMax = 8 << 20;
+inline constexpr size_t kPipelineUnsentBytesMax = 4 << 20;
+
+// See ClientPort::Methods.
+struct MethodTraits {
+  CallShape shape = CallShape::kUnary;
+  bool frequent = false;
+  bool endless = false;
+};
+
+// `direct` may be null.
+std::unique_ptr<StreamHandler> MakeCallHandler(ServerStream* stream, const MethodTraits& method,
+                                               OpenCalls* calls, DirectServer* direct);
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_RPC_CALL_HANDLERS_H_

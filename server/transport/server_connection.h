@@ -1,0 +1,169 @@
+// The server's end of a gRPC connection, and its streams.
+//
+// The connection checks headers, enforces deadlines and the policy for pings, and lets the streams
+// that have input advance in turn. What a stream means is up to its handler. Everything here
+// belongs to the socket side of the connection's queue.
+
+#ifndef RASPUTIN_SERVER_TRANSPORT_SERVER_CONNECTION_H_
+#define RASPUTIN_SERVER_TRANSPORT_SERVER_CONNECTION_H_
+
+#include <nghttp2/nghttp2.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/strings/cord.h"
+#include "absl/strings/string_view.h"
+#include "consensus/core/types.h"
+#include "server/transport/connection.h"
+#include "server/transport/event_queue.h"
+#include "server/transport/grpc_headers.h"
+#include "server/transport/socket.h"
+
+namespace rasputin::server {
+
+class ServerConnection;
+
+// Serves one stream. After the stream has finished or gone, the handler gets no more calls and must
+// not use the stream.
+class StreamHandler {
+ public:
+  virtual ~StreamHandler() = default;
+  // Takes at most one message, in a round of the queue. It is called after new input, after
+  // ServerStream::Resume, and when the connection begins to drain. Returns true to be called again.
+  virtual bool Advance() = 0;
+  // All messages so far are on their way. Of the stream's methods, this may call only Resume.
+  virtual void OnWritten() {}
+  // The stream has ended although the handler has not finished it.
+  virtual void OnGone() = 0;
+};
+
+class ServerStream : private StreamState {
+ public:
+  ServerStream(ServerConnection* connection, size_t message_bytes_max)
+      : StreamState(message_bytes_max), connection_(connection) {}
+
+  const RequestHeaders& headers() const { return headers_; }
+  consensus::Instant deadline() const { return deadline_; }
+  EventQueue* queue() const;
+  // Returns whether the connection only waits for its streams to end.
+  bool draining() const;
+
+  const MessageReader& input() const { return reader; }
+  std::optional<absl::Cord> Take();
+  // Takes the only request of a call. If none can come any more, it finishes the stream.
+  std::optional<absl::Cord> TakeOnlyRequest();
+  // Asks for a call of the handler's Advance.
+  void Resume();
+
+  // Sends the headers of the response, unless a message has done so.
+  void BeginResponse();
+  void Send(absl::Cord message);
+  void SendJoinable(absl::Cord page);
+  using StreamState::WatchRelease;
+  size_t unsent_bytes() const { return writer.bytes(); }
+  // Ends the stream after its messages. `details` is an encoded google.rpc.Status, or empty.
+  void Finish(absl::Status status, std::string details = "");
+  // Finishes a unary call with its response.
+  void Answer(absl::Cord response);
+  bool finished() const { return finished_; }
+  const absl::Status& status() const { return status_; }
+
+ private:
+  friend class ServerConnection;
+
+  void SubmitHeaders();
+  void SubmitTrailers();
+  void TellGone();
+  // Ends the stream with `status` if nothing stands before it, and else resets it with `error`.
+  void Abort(absl::Status status, uint32_t error);
+
+  ServerConnection* const connection_;
+  std::list<ServerStream>::iterator place_;
+  RequestHeaders headers_;
+  consensus::Instant deadline_ = consensus::Instant::max();
+  std::unique_ptr<StreamHandler> handler_;
+  bool has_headers_ = false;
+  bool ready_ = false;
+  bool responding_ = false;
+  bool finished_ = false;
+  bool reset_ = false;
+  size_t final_bytes_ = 0;  // What was unsent when the stream finished.
+  absl::Status status_;
+  std::string details_;
+};
+
+class ServerConnection final : public Connection {
+ public:
+  // The port of the connection. It is called on the socket side of whichever queue has it.
+  class Owner {
+   public:
+    virtual void OnAdded(ServerConnection* connection) = 0;
+    // Returns the queue that the connection should move to, or null.
+    virtual EventQueue* OnFirstCall(int fd, const std::string& path) = 0;
+    // Returns the stream's handler, or finishes the stream and returns null.
+    virtual std::unique_ptr<StreamHandler> Open(ServerStream* stream) = 0;
+    virtual void OnBufferedBytes(size_t before, size_t now) = 0;
+    virtual void OnEnd() = 0;
+
+   protected:
+    ~Owner() = default;
+  };
+
+  ServerConnection(Socket socket, const Options& options, size_t message_bytes_max, Owner* owner);
+
+  const Owner* owner() const { return owner_; }
+  // Tells the client to begin no more calls. The connection ends with its last stream, or at
+  // `closes_at`.
+  void Drain(consensus::Instant closes_at);
+  // Frees at least `bytes`, by ending the streams that hold most or else the connection.
+  void Shed(size_t bytes);
+
+ private:
+  friend class ServerStream;
+
+  void OnAdded() override;
+  void OnTimer(consensus::Instant now) override;
+  void OnFlush() override;
+  void OnRequestBegins(int32_t id) override;
+  void OnHeader(StreamState* stream, absl::string_view name, absl::string_view value) override;
+  void OnFrame(const nghttp2_frame& frame) override;
+  void OnFrameSent(const nghttp2_frame& frame) override;
+  void OnInput(StreamState* state) override;
+  bool OnLastBytes(StreamState* state) override;
+  void OnWritten(StreamState* state) override;
+  void OnStreamClosed(StreamState* state, uint32_t error) override;
+  void Dispatch() override;
+  void OnEnd(const std::string& reason) override;
+
+  void MakeReady(ServerStream* stream);
+  void Advance(ServerStream* stream);
+  // Returns whether requests must wait until the client has read earlier answers.
+  bool IsHeldBack() const;
+  void SubmitGoaway(uint32_t error, absl::string_view text);
+  void StopNewStreams();
+  void ReportBufferedBytes();
+
+  const size_t message_bytes_max_;
+  Owner* const owner_;
+  // Each stream is in one of the two lists.
+  std::list<ServerStream> ready_;
+  std::list<ServerStream> waiting_;
+  size_t final_bytes_ = 0;  // The sum over all streams.
+  size_t reported_bytes_ = 0;
+  bool has_called_ = false;
+  int early_pings_ = 0;
+  consensus::Instant next_ping_at_ = consensus::Instant::min();
+  bool draining_ = false;
+  consensus::Instant drains_at_ = consensus::Instant::max();
+  consensus::Instant closes_at_ = consensus::Instant::max();
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_TRANSPORT_SERVER_CONNECTION_H_
