@@ -51,7 +51,8 @@ def _fill_state(runner: Runner, cluster: Rasputin, gib: float) -> None:
         written += outstanding + cluster.bench(
             "--collection", "state", "--skip-load", "--operations", "set", "--distribution", "tail",
             "--keys", written, "--value-size", _VALUE_BYTES, "--outstanding", outstanding,
-            "--warmup", 0, "--seconds", 1)["results"][0]["operations"]
+            "--warmup", 0, "--seconds", 2)["results"][0]["operations"]
+        runner.say(f"{written * _VALUE_BYTES / _GIB:.1f} of {gib:.1f} GiB are written")
 
 
 def _serves(cluster: Rasputin, collection: str, *words: str) -> bool:
@@ -98,6 +99,7 @@ def measure(runner: Runner) -> None:
                 one.get("leader_store_id") for one in cluster.cli("range", "ls")))
         await_leaders()
         flags = f"--keys {keys} --value-size {_VALUE_BYTES}"
+        runner.say("writing the log")
         runner.fill(cluster, flags)
         for _ in runner.rounds():
             await_leaders()

@@ -62,8 +62,10 @@ class Runner:
     def record(self, name: str, values: Json) -> None:
         self.results.add(name, self.round, values)
         note = f"{number(values[RATE])}/s" if RATE in values else values.get("failure", "done")
-        print(f"{time.monotonic() - self._began:4.0f} s, round {self.round}, {name}: {note}",
-              file=sys.stderr, flush=True)
+        self.say(f"round {self.round}, {name}: {note}")
+
+    def say(self, text: str) -> None:
+        print(f"{time.monotonic() - self._began:4.0f} s, {text}", file=sys.stderr, flush=True)
 
     def await_quiet(self, patience: float) -> bool:
         deadline = time.monotonic() + patience
@@ -106,5 +108,6 @@ class Runner:
         with self.attempt(f"set-up of {name}"), contextlib.ExitStack() as own:
             self.fill(own.enter_context(cluster), flags)
             stack.push(own.pop_all())
+            self.say(f"the cluster '{name}' is ready")
             return [(name, cluster)]
         return []
