@@ -143,6 +143,9 @@ constexpr MutantInfo kMutants[] = {
     {100, "combined sets lose their own sequences", {kSim, "pipelines", 100, false}},
     {101, "two sets of one key are combined", {kSim, "pipelines", 100, false}},
     {102, "combined sets without a request id are sent again", {kSim, "pipelines", 600, false}},
+    {105, "a read permit outlives the release", {kSim, "permits", 600, false}},
+    {106, "a read permit outlives a split or freeze", {kSim, "permits", 600, false}},
+    {107, "a read permit does not run out", {kSim, "permits-hangs", 600, false}},
 };
 
 }  // namespace

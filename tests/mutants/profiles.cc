@@ -82,6 +82,21 @@ void FrontEnds(ClusterOptions* cluster, WorkloadOptions*, FaultPlan* plan) {
   plan->cuts = plan->transfers = plan->one_way_cuts = plan->isolations = true;
 }
 
+// Ranges split and change their leaders while their read permits would still last.
+void Permits(ClusterOptions* cluster, WorkloadOptions* load, FaultPlan* plan) {
+  FrontEnds(cluster, load, plan);
+  plan->cuts = plan->one_way_cuts = plan->isolations = false;
+  plan->splits = true;
+  plan->operator_interval_mean = 150 * kMillisecond;
+}
+
+// A shard that hangs cannot revoke its permits, while other executors go on reading.
+void PermitsWithHangs(ClusterOptions* cluster, WorkloadOptions* load, FaultPlan* plan) {
+  FrontEnds(cluster, load, plan);
+  plan->cuts = plan->one_way_cuts = plan->isolations = plan->transfers = false;
+  plan->shard_hangs = true;
+}
+
 // Over ranges that are often empty.
 void Scans(ClusterOptions* cluster, WorkloadOptions* load, FaultPlan* plan) {
   FrontEnds(cluster, load, plan);
@@ -146,6 +161,8 @@ constexpr Profile kProfiles[] = {
     {"changes", Changes},
     {"suspends", Suspends},
     {"front-ends", FrontEnds},
+    {"permits", Permits},
+    {"permits-hangs", PermitsWithHangs},
     {"scans", Scans},
     {"pipelines", Pipelines},
     {"placement", Placement},

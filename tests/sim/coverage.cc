@@ -93,6 +93,7 @@ constexpr const char* kNames[] = {
     "requests held back for the next turn",
     "a page of a scan that met only deletions",
     "a response of a scan that begins behind what was empty",
+    "[R-6] a get answered under a read permit",
     "sets of a pipeline combined into one entry",
     "combined sets divided again after a split",
     "[H-17] a repetition answered from the session table",

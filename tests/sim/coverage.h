@@ -99,6 +99,7 @@ enum class Situation : uint8_t {
   kHeldBackForATurn,
   kPageOfDeletions,
   kResponseBehindAGap,
+  kDirectGet,
   kSetsCombined,
   kSetsRegrouped,
   kRepeatAnswered,

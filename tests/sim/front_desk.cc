@@ -32,6 +32,8 @@ struct FrontDesk::Completion final : server::CallCompletion {
 
 FrontDesk::FrontDesk(range::Store* store, const server::FrontOptions& options, Hooks hooks)
     : hooks_(std::move(hooks)),
+      store_(store),
+      reader_(options.limits, permits_.AddTable(), hooks_.clock, hooks_.served_directly),
       store_port_(store),
       front_(options,
              {&store_port_, static_cast<server::PeerPort*>(this),
@@ -39,9 +41,31 @@ FrontDesk::FrontDesk(range::Store* store, const server::FrontOptions& options, H
 
 FrontDesk::~FrontDesk() = default;
 
-void FrontDesk::Call(server::Method method, absl::Cord request, consensus::Instant deadline,
-                     Answered answered) {
-  new_calls_.push_back({method, std::move(request), deadline, std::move(answered)});
+bool FrontDesk::Call(server::Method method, absl::Cord request, consensus::Instant deadline,
+                     bool direct, Answered answered) {
+  using server::DirectReader;
+  FrontAnswer answer;
+  const bool single = method == server::Method::kGet;
+  if (direct && (single || method == server::Method::kPipeline)) {
+    absl::Cord response;
+    reader_.BeginRound();
+    const bool whole = reader_.Serve(single ? DirectReader::kGetPath : DirectReader::kPipelinePath,
+                                     &request, &response);
+    reader_.EndRound();
+    if (single) {
+      answer.result.body = std::move(response);
+    } else if (!response.empty()) {
+      answer.pages.push_back(std::move(response));
+      answer.pages_at.push_back(hooks_.now());
+    }
+    if (whole) {
+      answered(std::move(answer));
+      return false;
+    }
+  }
+  new_calls_.push_back(
+      {method, std::move(request), deadline, std::move(answered), std::move(answer)});
+  return true;
 }
 
 void FrontDesk::OnForward(int from, server::ForwardRequest request) {
@@ -60,6 +84,7 @@ bool FrontDesk::CheckConnection(int peer) {
 }
 
 void FrontDesk::TakeInputs(const consensus::ClockReading& now) {
+  permits_.Run(now, store_);
   front_.BeginTurn();
   for (const int peer : broken_) {
     unanswered_.erase(peer);
@@ -78,6 +103,7 @@ void FrontDesk::TakeInputs(const consensus::ClockReading& now) {
   for (NewCall& call : new_calls_) {
     auto completion = std::make_unique<Completion>(*this);
     completion->answered = std::move(call.answered);
+    completion->answer = std::move(call.so_far);
     server::ClientCall client_call;
     client_call.method = call.method;
     client_call.request = std::move(call.request);

@@ -17,6 +17,8 @@
 #include <vector>
 
 #include "range/store.h"
+#include "server/direct/direct_reader.h"
+#include "server/direct/permit_exchange.h"
 #include "server/front/front_end.h"
 #include "server/ports/range_store_port.h"
 #include "tests/sim/scheduler.h"
@@ -43,6 +45,8 @@ class FrontDesk : private server::PeerPort,
     std::function<void(int to)> watch;
     std::function<void(const type::v1::Decision&)> decided;
     std::function<RealTime()> now;
+    range::Clock* clock = nullptr;
+    server::DirectReader::Report served_directly;
     // The list of stores was read; see server::StoresPort.
     std::function<void(storage::v1::StoreBook)> listed;
   };
@@ -51,9 +55,12 @@ class FrontDesk : private server::PeerPort,
   FrontDesk(range::Store* store, const server::FrontOptions& options, Hooks hooks);
   ~FrontDesk() override;
 
-  // Inputs, taken at the next turn.
-  void Call(server::Method method, absl::Cord request, consensus::Instant deadline,
+  // With `direct`, gets under a read permit are answered at once. Returns true if anything is left
+  // for the next turn.
+  bool Call(server::Method method, absl::Cord request, consensus::Instant deadline, bool direct,
             Answered answered);
+  server::PermitExchange& permits() { return permits_; }
+  // Inputs, taken at the next turn.
   void OnForward(int from, server::ForwardRequest request);
   void OnForwardReply(int from, server::ForwardReply reply);
   void OnPeerBroken(int peer) { broken_.insert(peer); }
@@ -80,6 +87,7 @@ class FrontDesk : private server::PeerPort,
     absl::Cord request;
     consensus::Instant deadline;
     Answered answered;
+    FrontAnswer so_far;
   };
 
   void OnDecision(const type::v1::Decision& decision) override { hooks_.decided(decision); }
@@ -89,6 +97,9 @@ class FrontDesk : private server::PeerPort,
   void Reply(range::StoreId to, server::ForwardReply reply) override;
 
   Hooks hooks_;
+  range::Store* const store_;
+  server::PermitExchange permits_;
+  server::DirectReader reader_;
   server::RangeStorePort store_port_;
   server::FrontEnd front_;
   std::vector<NewCall> new_calls_;

@@ -121,6 +121,10 @@ void Node::OpenFrontDesk() {
     listener_->SendForwardReply(options_.number, to, std::move(reply));
   };
   hooks.now = [this] { return scheduler_->now(); };
+  hooks.clock = this;
+  hooks.served_directly = [this](const server::DirectReader::Round& round) {
+    listener_->OnDirectGets(round.single_gets + round.pipelined_gets);
+  };
   hooks.watch = [this](int peer) { WatchConnection(peer); };
   hooks.decided = [this](const type::v1::Decision& decision) {
     listener_->OnDecision(options_.number, decision);
@@ -583,9 +587,12 @@ void Node::Submit(range::Request request, RealTime time_left, Reply reply) {
 void Node::Call(server::Method method, absl::Cord request, RealTime time_left,
                 FrontDesk::Answered answered) {
   if (!alive()) return;
-  front_desk_->Call(method, std::move(request), Now().boot + consensus::Duration(time_left),
-                    std::move(answered));
-  RequestTurn();
+  // Other executors go on while the shard hangs. Some gets take a turn, as large ones would.
+  const bool direct = !paused() && random_.Chance(0.8);
+  if (front_desk_->Call(method, std::move(request), Now().boot + consensus::Duration(time_left),
+                        direct, std::move(answered))) {
+    RequestTurn();
+  }
 }
 
 void Node::DeliverForward(int from, server::ForwardRequest request) {
@@ -656,6 +663,10 @@ void Node::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads) {
 
 void Node::OnLeader(range::RangeId range, range::StoreId leader) {
   if (front_desk_ != nullptr) front_desk_->OnLeader(range, leader);
+}
+
+void Node::OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) {
+  if (front_desk_ != nullptr) front_desk_->permits().OnPermit(permit);
 }
 
 void Node::OnRemoved(range::RangeId range) {

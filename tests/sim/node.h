@@ -73,6 +73,7 @@ class NodeListener {
   // the next turn; `empty_pages`: see server::FrontCounters.
   virtual void OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages,
                              uint64_t regrouped) = 0;
+  virtual void OnDirectGets(uint64_t gets) = 0;
   // The process ended by itself [H-18], or could not start: an error of the store or its log;
   // `made`: it met a fault of its disk or engine that was made.
   virtual void OnProcessFailed(int node, const absl::Status& status, bool made) = 0;
@@ -203,6 +204,7 @@ class Node : private range::Transport, private range::Observer, private range::C
   void OnInstalled(range::RangeId range, consensus::LogPosition position) override {
     listener_->OnInstalled(options_.number, range, position);
   }
+  void OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) override;
   void OnRemoved(range::RangeId range) override;
   void OnApplied(range::RangeId range, consensus::Index index, consensus::Term term,
                  const absl::Cord& command) override;
