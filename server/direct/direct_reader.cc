@@ -42,7 +42,7 @@ DirectReader::DirectReader(const kv::Limits& limits, PermitTable* permits, range
 void DirectReader::BeginRound() { slow_reads_.clear(); }
 
 void DirectReader::EndRound() {
-  if (round_.single_gets + round_.pipelined_gets > 0) report_(std::exchange(round_, {}));
+  if (round_.gets.count > 0) report_(std::exchange(round_, {}));
 }
 
 bool DirectReader::Serve(absl::string_view path, absl::Cord* request, absl::Cord* response) {
@@ -58,8 +58,7 @@ bool DirectReader::ServeSingle(absl::string_view request, absl::Cord* response) 
   const consensus::Instant began = now_.boot;
   if (!Get(request)) return false;
   *response = absl::string_view(answer_);
-  ++round_.single_gets;
-  round_.single_time += now_.boot - began;
+  round_.gets.Add(1, now_.boot - began);
   return true;
 }
 
@@ -71,19 +70,20 @@ bool DirectReader::ServePipeline(absl::Cord* request, absl::Cord* response) {
   PipelineReader reader(message);
   PipelineWriter results;
   std::string rest;
+  int64_t gets = 0;
   for (PipelineEntry entry; reader.Next(&entry);) {
     if (entry.kind == PipelineKind::kGet && results.HasRoomFor(AnswerGauge::kBytesMin) &&
         Get(entry.request)) {
       results.Add(entry.id, PipelineKind::kGet, absl::string_view(answer_));
-      ++round_.pipelined_gets;
+      ++gets;
     } else {
       rest.append(entry.field.data(), entry.field.size());
     }
   }
   *response = results.Take();
+  round_.gets.Add(gets, now_.boot - began);
   if (rest.empty()) {
-    ++round_.whole_messages;
-    round_.message_time += now_.boot - began;
+    round_.messages.Add(1, now_.boot - began);
     return true;
   }
   rest.append(reader.timeout_field().data(), reader.timeout_field().size());

@@ -28,13 +28,18 @@ class DirectReader final : public DirectServer {
   static constexpr absl::string_view kGetPath = "/rasputin.kv.v1.KvService/Get";
   static constexpr absl::string_view kPipelinePath = "/rasputin.kv.v1.KvService/Pipeline";
 
+  struct Answered {
+    void Add(int64_t requests, consensus::Duration each) {
+      count += requests;
+      waited += requests * each;
+    }
+    uint64_t count = 0;
+    consensus::Duration waited{};  // The sum over all requests.
+  };
   // Counts what one round has answered.
   struct Round {
-    uint64_t single_gets = 0;
-    uint64_t pipelined_gets = 0;
-    uint64_t whole_messages = 0;  // No operation of these pipeline messages was left to the shard.
-    consensus::Duration single_time{};
-    consensus::Duration message_time{};
+    Answered gets;      // These are single or pipelined.
+    Answered messages;  // No operation of these pipeline messages was left to the shard.
   };
   using Report = std::function<void(const Round&)>;
 

@@ -148,7 +148,7 @@ TEST_F(DirectReaderTest, ACollectionWithSlowReadsQueuesForTheRestOfTheRound) {
 TEST_F(DirectReaderTest, CountsEachGetOnce) {
   for (int i = 0; i < 2000; ++i) Get("c");
   reader.EndRound();
-  EXPECT_EQ(reported.single_gets, 2000u);
+  EXPECT_EQ(reported.gets.count, 2000u);
   std::vector<range::DirectReadLoad> loads;
   table.TakeLoads(&loads);
   table.TakeLoads(&loads);

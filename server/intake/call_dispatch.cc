@@ -19,15 +19,13 @@
 #include "server/clock/clock.h"
 #include "server/flags/text.h"
 #include "server/metrics/front_metrics.h"
+#include "server/metrics/request_metrics.h"
 
 namespace rasputin::server {
 namespace {
 
 using grpc::health::v1::HealthCheckRequest;
 using grpc::health::v1::HealthCheckResponse;
-
-constexpr char kRequests[] = "rasputin_requests_total";
-constexpr char kRequestsHelp[] = "Calls of clients by method and gRPC code.";
 
 // An overloaded node advises clients to wait this long. It must be less than a second.
 constexpr std::chrono::milliseconds kRetryAfter(100);
@@ -149,9 +147,7 @@ CallDispatch::CallDispatch(const Catalog* catalog, MetricsRegistry* registry, Sh
     route.label = path.substr(dot + 1);
     route.target = target;
     route.method = method;
-    route.seconds = registry_->AddHistogram("rasputin_request_seconds",
-                                            "Time from a client's request to its answer.",
-                                            absl::StrCat("method=\"", route.label, "\""));
+    route.seconds = AddRequestHistogram(registry_, route.label);
     route_by_path_[path] = static_cast<int>(routes_.size());
     routes_.push_back(std::move(route));
   };
@@ -415,9 +411,7 @@ void CallDispatch::OnFinished(ServerCall* call, int code) {
 void CallDispatch::Count(Route* route, int code, consensus::Instant started, uint32_t count) {
   Counter*& outcome = route->outcomes[code >= 0 && code < kCodes ? code : 2];
   if (outcome == nullptr) {
-    outcome =
-        registry_->AddCounter(kRequests, kRequestsHelp,
-                              absl::StrCat("method=\"", route->label, "\",code=\"", code, "\""));
+    outcome = AddRequestCounter(registry_, route->label, code);
   }
   outcome->Add(count);
   route->seconds->Record(Now() - started, count);

@@ -17,6 +17,8 @@
 #include "range/store.h"
 #include "server/bootstrap/random_id.h"
 #include "server/clock/clock.h"
+#include "server/direct/direct_metrics.h"
+#include "server/direct/direct_reader.h"
 #include "server/health/status_page.h"
 #include "server/http/http_server.h"
 #include "server/peer/peer_client.h"
@@ -291,6 +293,10 @@ Listeners::Handlers Node::PortHandlers() {
   Listeners::Handlers handlers;
   handlers.catalog = &catalog_;
   handlers.client_calls = &dispatch_;
+  handlers.direct_servers = [this, shard = runtime_.shard()] {
+    return std::make_unique<DirectReader>(kv::Limits(), shard->permits()->AddTable(), shard,
+                                          ReportToMetrics(&registry_));
+  };
   handlers.replication = runtime_.shard();
   handlers.leases = runtime_.lease_thread();
   handlers.peer_calls = bootstrap_.PeerMethods();

@@ -123,7 +123,7 @@ void Node::OpenFrontDesk() {
   hooks.now = [this] { return scheduler_->now(); };
   hooks.clock = this;
   hooks.served_directly = [this](const server::DirectReader::Round& round) {
-    listener_->OnDirectGets(round.single_gets + round.pipelined_gets);
+    listener_->OnDirectGets(round.gets.count);
   };
   hooks.watch = [this](int peer) { WatchConnection(peer); };
   hooks.decided = [this](const type::v1::Decision& decision) {
