@@ -5,6 +5,8 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
 #include "kv/format/wire.h"
 
@@ -75,9 +77,9 @@ absl::Cord EncodeCommand(const Command& command) {
 }
 
 absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded) {
-  const absl::Cord head = encoded.Subcord(0, kHeaderBytesMax);
   std::string scratch;
-  absl::string_view in = CordBytes(head).View({0, head.size()}, &scratch);
+  absl::string_view in =
+      CordBytes(encoded).View({0, std::min(encoded.size(), kHeaderBytesMax)}, &scratch);
   const size_t head_size = in.size();
   if (in.size() < 3) return absl::InvalidArgumentError("not a command: shorter than its header");
   const uint8_t format = static_cast<uint8_t>(in[0]);

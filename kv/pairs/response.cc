@@ -10,6 +10,11 @@
 namespace rasputin::kv {
 namespace {
 
+// A Cord copies pieces up to this size anyway, so such a response is built in one piece.
+constexpr size_t kFlatValueBytesMax = 511;
+// The fields before the value of a GetResponse take at most this much.
+constexpr size_t kGetHeadBytesMax = 16;
+
 // The gRPC code and the ErrorReason of a failed outcome.
 struct ErrorCodes {
   int code;
@@ -66,8 +71,14 @@ ResponseValue ValueOf(OwnedRow row) {
 absl::Cord EncodeGetResponse(std::optional<OwnedRow> row) {
   if (!row) return absl::Cord();
   std::string head;
+  const bool is_short = row->payload().size() <= kFlatValueBytesMax;
+  if (is_short) head.reserve(kGetHeadBytesMax + row->payload().size());
   AppendNumberField(1, 1, &head);
   AppendNumberField(2, row->version, &head);
+  if (is_short) {
+    AppendBytesField(3, row->payload(), &head);
+    return absl::Cord(head);
+  }
   absl::Cord response(std::move(head));
   AppendValue(3, ValueOf(*std::move(row)), &response);
   return response;

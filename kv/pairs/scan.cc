@@ -45,26 +45,19 @@ Page PageOf(const RangeScope& scope, absl::string_view start, absl::string_view 
   return page;
 }
 
-// Encodes the fields of a KeyValue that precede its value.
-std::string RowHead(absl::string_view key, uint64_t version) {
-  std::string head;
-  AppendBytesField(1, key, &head);
-  AppendNumberField(2, version, &head);
-  return head;
-}
-
 // Returns the encoded size of a field with this many bytes. An empty field is not encoded.
 uint64_t FieldSize(uint64_t bytes) { return bytes == 0 ? 0 : 1 + VarintSize(bytes) + bytes; }
 
 // Adds the row and returns true, unless the page would become too large. The first row always fits.
 bool AddRow(absl::string_view key, const RowView& row, bool keys_only, uint64_t bytes_max,
             std::string* page) {
-  const std::string head = RowHead(key, row.version);
   const absl::string_view value = keys_only ? absl::string_view() : row.payload;
-  const uint64_t size = head.size() + FieldSize(value.size());
+  const uint64_t version_size = row.version == 0 ? 0 : 1 + VarintSize(row.version);
+  const uint64_t size = FieldSize(key.size()) + version_size + FieldSize(value.size());
   if (!page->empty() && page->size() + FieldSize(size) > bytes_max) return false;
   AppendBytesHeader(1, size, page);
-  page->append(head);
+  AppendBytesField(1, key, page);
+  AppendNumberField(2, row.version, page);
   AppendBytesField(3, value, page);
   return true;
 }

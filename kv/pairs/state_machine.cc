@@ -72,20 +72,33 @@ absl::StatusOr<Outcome> GetOne(absl::string_view key, ReadRow read, uint64_t bud
 class BatchAnswer {
  public:
   uint64_t budget() const {
-    return response_.size() < kBatchResponseBytesMax ? kBatchResponseBytesMax - response_.size()
-                                                     : 0;
+    const uint64_t size = response_.size() + tail_.size();
+    return size < kBatchResponseBytesMax ? kBatchResponseBytesMax - size : 0;
   }
   void Add(Operation kind, const Outcome& outcome) {
+    const auto flat = outcome.response.TryFlat();
+    if (outcome.code == OutcomeCode::kOk && flat.has_value() && flat->size() <= kCopiedBytesMax) {
+      AppendBytesHeader(1, 1 + VarintSize(flat->size()) + flat->size(), &tail_);
+      AppendBytesHeader(ResultField(kind), flat->size(), &tail_);
+      tail_.append(flat->data(), flat->size());
+      return;
+    }
     const absl::Cord result = EncodeBatchResult(ResultField(kind), outcome);
-    std::string header;
-    AppendBytesHeader(1, result.size(), &header);
-    response_.Append(header);
+    AppendBytesHeader(1, result.size(), &tail_);
+    response_.Append(std::exchange(tail_, {}));
     response_.Append(result);
   }
-  Outcome Take() { return Answer(std::move(response_)); }
+  Outcome Take() {
+    response_.Append(std::move(tail_));
+    return Answer(std::move(response_));
+  }
 
  private:
+  // Appending to a Cord costs more than copying this much.
+  static constexpr size_t kCopiedBytesMax = 1024;
+
   absl::Cord response_;
+  std::string tail_;  // The results that follow those in `response_`.
 };
 
 // Holds the state needed to apply one command.
@@ -183,9 +196,8 @@ class CommandApplier {
 
   Outcome Set(const ParsedOperation& operation, std::string key) {
     edits_->Put(std::move(key), EncodeRow(command_.version, bytes_, operation.value));
-    std::string response = EncodeSetResponse(command_.version);
-    Remember(operation, response);
-    return Answer(absl::Cord(std::move(response)));
+    Remember(operation, set_response_);
+    return Answer(absl::Cord(set_response_));
   }
 
   bool ConditionHolds(const ParsedOperation& operation, const std::optional<OwnedRow>& row) const {
@@ -254,6 +266,7 @@ class CommandApplier {
   const Command& command_;
   IndexedBatch* const edits_;
   const CordBytes bytes_;
+  const std::string set_response_ = EncodeSetResponse(command_.version);
   SessionTable sessions_;
   ParsedRequest parsed_;
 };

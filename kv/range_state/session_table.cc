@@ -119,6 +119,8 @@ SessionTable::SessionTable(uint64_t range_id, uint64_t version, IndexedBatch* ba
 
 absl::StatusOr<SessionTable::Admission> SessionTable::Admit(const RequestId& id) {
   id_ = id;
+  outcome_key_ = OutcomesBegin(range_id_, id.client_id);
+  outcome_key_.append(2, '\0');  // OutcomeKey fills in the slot.
   if (id.issued_at_ms > now_ms_ + kClockAheadMaxMs) return Admission::kClockAhead;
   absl::StatusOr<bool> known = ReadClient(id.client_id, &client_);
   if (!known.ok()) return known.status();
@@ -192,17 +194,16 @@ void SessionTable::WriteClient(uint64_t client_id, const Client& client) {
   batch_->Put(ClientKey(range_id_, client_id), std::move(row));
 }
 
-std::string SessionTable::OutcomeKey(uint64_t client_id, uint64_t sequence) const {
+const std::string& SessionTable::OutcomeKey(uint64_t sequence) {
   const uint64_t slot = sequence % kSessionSlots;
-  std::string key = OutcomesBegin(range_id_, client_id);
-  key.push_back(static_cast<char>(slot >> 8));
-  key.push_back(static_cast<char>(slot));
-  return key;
+  outcome_key_[outcome_key_.size() - 2] = static_cast<char>(slot >> 8);
+  outcome_key_.back() = static_cast<char>(slot);
+  return outcome_key_;
 }
 
 absl::StatusOr<SessionTable::LookupResult> SessionTable::Lookup(uint64_t sequence, Operation kind,
                                                                 std::string* remembered) {
-  absl::StatusOr<std::optional<std::string>> row = batch_->Get(OutcomeKey(id_.client_id, sequence));
+  absl::StatusOr<std::optional<std::string>> row = batch_->Get(OutcomeKey(sequence));
   if (!row.ok()) return row.status();
   if (row->has_value()) {
     const absl::string_view bytes = **row;
@@ -228,7 +229,7 @@ void SessionTable::Remember(uint64_t sequence, Operation kind, absl::string_view
   row.push_back(static_cast<char>(kind));
   AppendFixed64(sequence, &row);
   row.append(outcome.data(), outcome.size());
-  batch_->Put(OutcomeKey(id_.client_id, sequence), std::move(row));
+  batch_->Put(OutcomeKey(sequence), std::move(row));
 }
 
 absl::StatusOr<SessionTable::Clients> SessionTable::ListClients(uint64_t range_id,

@@ -86,13 +86,15 @@ class SessionTable {
   absl::Status DropIdleClients(Queue* queue);
   absl::StatusOr<bool> ReadClient(uint64_t client_id, Client* client) const;
   void WriteClient(uint64_t client_id, const Client& client);
-  std::string OutcomeKey(uint64_t client_id, uint64_t sequence) const;
+  // Returns the key of the admitted client's slot. It is valid until the next call.
+  const std::string& OutcomeKey(uint64_t sequence);
 
   const uint64_t range_id_;
   const uint64_t now_ms_;  // The time in the command's version.
   IndexedBatch* const batch_;
   RequestId id_;
   Client client_;
+  std::string outcome_key_;
 };
 
 }  // namespace rasputin::kv
