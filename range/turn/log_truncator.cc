@@ -16,6 +16,9 @@ using consensus::Instant;
 
 constexpr consensus::Duration kRunInterval = std::chrono::milliseconds(500);
 constexpr size_t kRangesPerRun = 128;
+// At kRunInterval, one pass over 10,000 ranges would take 39 s. Meanwhile the log would outgrow its
+// limit and force a flush in every run.
+constexpr consensus::Duration kBusyRunInterval = std::chrono::milliseconds(10);
 
 }  // namespace
 
@@ -38,8 +41,9 @@ LogTruncator::LogTruncator(const StoreOptions* options, kv::Engine* engine,
 
 absl::Status LogTruncator::Run(const ClockReading& now) {
   next_run_ = now.boot + kRunInterval;
-  if (engine_->UnflushedBytes() > options_->flush_bytes ||
-      log_->stats().bytes_live > options_->log_live_bytes_max) {
+  if (now.boot >= next_flush_ && (engine_->BytesAwaitingFlush() > options_->flush_bytes ||
+                                  log_->stats().bytes_live > options_->log_live_bytes_max)) {
+    next_flush_ = now.boot + kRunInterval;
     // On a full disk the flush waits for space like everything else: reads go on.
     absl::Status status = engine_->StartFlush();
     if (!status.ok() && !absl::IsResourceExhausted(status)) return status;
@@ -47,6 +51,7 @@ absl::Status LogTruncator::Run(const ClockReading& now) {
   if (absl::Status status = absorbed_->RemoveRetiredLogs(); !status.ok()) return status;
   std::vector<Replica*> dirty;
   dirty.swap(dirty_);
+  const uint64_t cuts_before = cuts_;
   for (size_t i = 0; i < dirty.size(); ++i) {
     dirty[i]->dirty = i >= kRangesPerRun;
     if (!dirty[i]->dirty) {
@@ -60,6 +65,7 @@ absl::Status LogTruncator::Run(const ClockReading& now) {
   if (dirty.size() > kRangesPerRun) {
     std::rotate(dirty_.begin(), dirty_.end() - static_cast<ptrdiff_t>(dirty.size() - kRangesPerRun),
                 dirty_.end());
+    if (cuts_ > cuts_before) next_run_ = now.boot + kBusyRunInterval;
   }
   return absl::OkStatus();
 }
@@ -82,7 +88,10 @@ absl::StatusOr<bool> LogTruncator::Truncate(const ClockReading& now, Replica* re
       safe = std::max(safe, log_->KeepingBytes(range, up_to, limit));
       safe = std::min(safe, outgoing_->TruncationLimit(range));
     }
-    if (safe > start) log_->Cut(range, safe);
+    if (safe > start) {
+      log_->Cut(range, safe);
+      ++cuts_;
+    }
   }
   return flushed->index == replica->applied().value();
 }

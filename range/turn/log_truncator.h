@@ -1,11 +1,13 @@
 // Starts flushes of the engine, and truncates each range's log up to what the engine has flushed.
 //
 // It runs twice a second, after a turn's answers are given, and only while there is something to
-// truncate. The class is not thread-safe.
+// truncate. A run looks at a few ranges only, so runs follow each other quickly while a flush has
+// left many to truncate. The class is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_TURN_LOG_TRUNCATOR_H_
 #define RASPUTIN_RANGE_TURN_LOG_TRUNCATOR_H_
 
+#include <cstdint>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -60,6 +62,8 @@ class LogTruncator {
 
   const consensus::Instant opened_at_;
   consensus::Instant next_run_;
+  consensus::Instant next_flush_ = consensus::Instant::min();  // No flush is started before this.
+  uint64_t cuts_ = 0;                                          // Counts the truncations.
   std::vector<Replica*> dirty_;
 };
 

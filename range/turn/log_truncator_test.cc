@@ -4,6 +4,9 @@
 
 #include <gtest/gtest.h>
 
+#include <chrono>
+#include <string>
+
 #include "range/testing/snapshot_bench.h"
 
 namespace rasputin::range {
@@ -36,6 +39,22 @@ TEST_F(LogTruncatorTest, StartsAFlushOnlyBeyondTheLimit) {
   options.flush_bytes = 1;
   ASSERT_TRUE(truncator.Run(now).ok());
   EXPECT_TRUE(engine.FlushUnderWay());
+}
+
+TEST_F(LogTruncatorTest, HurriesThroughManyRangesOnlyAfterAFlush) {
+  constexpr uint64_t kFirst = 1000;
+  constexpr uint64_t kEnd = 1300;
+  for (uint64_t id = kFirst; id < kEnd; ++id) {
+    truncator.MarkDirty(AddLeader(Range(id, std::to_string(id), std::to_string(id + 1), {1})));
+  }
+  const Instant soon = now.boot + std::chrono::milliseconds(100);
+  ASSERT_TRUE(truncator.Run(now).ok());
+  EXPECT_GT(truncator.NextDeadline(), soon);
+  FlushEngine();
+  do {
+    ASSERT_TRUE(truncator.Run(now).ok());
+  } while (truncator.NextDeadline() < soon);
+  for (uint64_t id = kFirst; id < kEnd; ++id) EXPECT_EQ(log->Start(RangeId(id)).index, Index(2));
 }
 
 TEST_F(LogTruncatorTest, ForgetsADroppedReplica) {
