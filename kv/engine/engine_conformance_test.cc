@@ -9,6 +9,7 @@
 #include <memory>
 #include <random>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "kv/engine/engine.h"
@@ -64,6 +65,8 @@ class RocksHost : public Host {
     while (engine_->GetPersisted("~marker")->value_or("") != marker) {
       ASSERT_TRUE(engine_->StartFlush().ok());  // A running flush may not include the marker.
     }
+    // The memtable is dropped a moment after its rows have become durable.
+    while (engine_->UnflushedBytes() > 0) std::this_thread::yield();
   }
   void Crash() override {
     engine_.reset();

@@ -70,7 +70,9 @@ class RocksDamageTest : public ::testing::Test {
     }
     EngineBatch last;
     last.Put("last", "1");
-    ASSERT_TRUE(engine->Write(last).ok());
+    absl::Status written = engine->Write(last);
+    while (absl::IsResourceExhausted(written)) written = engine->Write(last);
+    ASSERT_TRUE(written.ok()) << written;
     rows_["last"] = "1";
     do {
       ASSERT_TRUE(engine->StartFlush().ok());

@@ -14,8 +14,8 @@
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/table_properties_collectors.h>
-#include <rocksdb/write_batch.h>
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -25,11 +25,16 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "kv/engine/rocks_files.h"
+#include "kv/engine/rocks_flush.h"
 #include "kv/engine/rocks_ingest.h"
 #include "kv/engine/rocks_iterator.h"
+#include "kv/engine/rocks_memtable.h"
 #include "kv/engine/rocks_read_watch.h"
 #include "kv/engine/rocks_reclaim.h"
+#include "kv/engine/rocks_row_cache.h"
 #include "kv/engine/rocks_status.h"
+#include "kv/engine/rocks_throttle.h"
+#include "kv/engine/rocks_write_back.h"
 
 namespace rasputin::kv {
 namespace {
@@ -37,9 +42,10 @@ namespace {
 constexpr char kFormatFile[] = "/FORMAT";
 constexpr char kCurrentFile[] = "/CURRENT";
 constexpr char kStagingDirectory[] = "/staged";
+constexpr char kFlushFile[] = "/flush.sst";  // It lies in the staging directory.
 constexpr char kFormatText[] = "rasputin engine, format 1\n";
-// The cache has only four shards: one thread does most lookups, and each shard must be large enough
-// for its hot blocks.
+// The cache has only four shards: the row cache takes most lookups, and each shard must be large
+// enough for its hot blocks.
 constexpr int kCacheShardBits = 2;
 // With this many bloom filter bits per key, about 1% of lookups of missing keys read a block.
 constexpr double kBloomBits = 10;
@@ -47,13 +53,14 @@ constexpr double kBloomBits = 10;
 constexpr uint64_t kFreeBytesToOpen = 1 << 20;
 // A flush on close or before an ingest needs this much free space beyond the unflushed bytes.
 constexpr uint64_t kFreeBytesToClose = 16 << 20;
-constexpr int kFlushPollMicroseconds = 500;
+// Rows may take half of the cache, but no more than this, because an ingest looks at all of them.
+constexpr uint64_t kRowCacheBytesMax = 256 << 20;
+// Each table of level 0 may hold a version of every busy key, and scans step over all versions.
+constexpr int kLevel0TablesToCompact = 3;
 // Readers step over each deleted key until a compaction removes it. A table is therefore compacted
 // at once if any kDeletionWindowKeys consecutive keys include kDeletionsPerWindowMax deletions.
-// Memtables are never compacted, so they are flushed after kDeletionsUnflushedMax deletions.
 constexpr size_t kDeletionWindowKeys = 4096;
 constexpr size_t kDeletionsPerWindowMax = 3072;
-constexpr uint64_t kDeletionsUnflushedMax = 50'000;
 
 rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size()}; }
 
@@ -67,100 +74,96 @@ struct Environments {
       rocksdb::Env::Default()->GetFileSystem(), std::make_shared<FileWaits>()));
 };
 
-class RocksEngine : public Engine {
- public:
-  RocksEngine(std::unique_ptr<rocksdb::DB> db, const RocksOptions& options, Environments files)
-      : files_(std::move(files)),
-        db_(std::move(db)),
-        reclaim_(std::make_unique<RocksReclaim>(db_.get(), options.reclaim_bytes_min)),
-        flush_on_close_(options.flush_on_close),
-        leave_free_bytes_(options.staging_leaves_free_bytes),
-        reclaim_bytes_min_(options.reclaim_bytes_min) {
-    write_.disableWAL = true;
-    write_.no_slowdown = true;
-    persisted_.read_tier = rocksdb::kPersistedTier;
+// The row cache takes its memory from the block cache as it grows.
+std::unique_ptr<RowCache> NewRowCache(const rocksdb::DB& db, uint64_t cache_bytes) {
+  const std::shared_ptr<rocksdb::Cache> blocks =
+      db.GetOptions().table_factory->GetOptions<rocksdb::BlockBasedTableOptions>()->block_cache;
+  return std::make_unique<RowCache>(
+      std::min(cache_bytes / 2, kRowCacheBytesMax),
+      [blocks, cache_bytes](uint64_t row_bytes) { blocks->SetCapacity(cache_bytes - row_bytes); });
+}
+
+// Everything that background threads use. Each part needs those before it.
+struct Parts {
+  Parts(Environments environments, std::unique_ptr<rocksdb::DB> opened, const RocksOptions& options)
+      : files(std::move(environments)),
+        db(std::move(opened)),
+        row_cache(NewRowCache(*db, options.block_cache_bytes)),
+        write_back(options.memtable_bytes, row_cache.get(),
+                   [this](const Memtable& memtable) { return Flush(memtable); }),
+        reclaim(db.get(), &write_back, options.reclaim_bytes_min) {}
+
+  absl::Status Flush(const Memtable& memtable) {
+    const std::string path = absl::StrCat(db->GetName(), kStagingDirectory, kFlushFile);
+    absl::Status status = FlushMemtable(memtable, path, db.get(), files.waits.get());
+    if (memtable.counts().deletions > kDeletionsPerWindowMax) reclaim.LookForDeletions();
+    return status;
   }
 
+  const Environments files;
+  const std::unique_ptr<rocksdb::DB> db;
+  const std::unique_ptr<RowCache> row_cache;
+  WriteBack write_back;
+  RocksReclaim reclaim;
+};
+
+class RocksEngine : public Engine {
+ public:
+  RocksEngine(std::unique_ptr<Parts> parts, std::shared_ptr<RocksThrottle> throttle,
+              const RocksOptions& options)
+      : parts_(std::move(parts)),
+        throttle_(std::move(throttle)),
+        flush_on_close_(options.flush_on_close),
+        leave_free_bytes_(options.staging_leaves_free_bytes),
+        reclaim_bytes_min_(options.reclaim_bytes_min) {}
+
   ~RocksEngine() override {
-    const bool stopped = reclaim_->Stop([this] { return IsStuck(); });
+    const auto stuck = [this] { return IsStuck(); };
+    const bool stopped = reclaim_->Stop(stuck);
     if (stopped && flush_on_close_ && HasSpaceToFlush()) FlushAndWait().IgnoreError();
-    if (!stopped || IsStuck()) {
+    if (!write_back_->Stop(stuck) || !stopped || IsStuck()) {
       // Closing would block on a thread that waits for space, so the database is leaked instead.
       // The process is about to end, and unflushed writes will be applied again from the log.
-      if (!stopped) reclaim_.release();
-      new Environments(std::move(files_));
-      db_.release();
+      parts_.release();
       return;
     }
-    reclaim_.reset();
     db_->Close().PermitUncheckedError();
   }
 
   absl::Status Write(const EngineBatch& batch) override {
     if (batch.Empty()) return absl::OkStatus();
-    buffer_.Clear();
-    rocksdb::Status status;
-    bool deletes_spans = false;
-    for (const EngineBatch::Edit& edit : batch.edits()) {
-      switch (edit.kind) {
-        case EngineBatch::Edit::Kind::kPut:
-          status = buffer_.Put(edit.key, edit.value);
-          break;
-        case EngineBatch::Edit::Kind::kDelete:
-          status = buffer_.Delete(edit.key);
-          ++unflushed_deletions_;
-          break;
-        case EngineBatch::Edit::Kind::kDeleteRange:
-          CHECK(!edit.value.empty()) << "a range deletion needs an end";
-          // RocksDB refuses a range that ends before it begins; an empty one deletes nothing.
-          if (edit.key < edit.value) status = buffer_.DeleteRange(edit.key, edit.value);
-          deletes_spans = true;
-          break;
-      }
-      if (!status.ok()) return ToStatus(status, "building an engine batch");
-    }
-    if (unflushed_deletions_ > kDeletionsUnflushedMax) {
-      flush_wanted_ = true;
-      reclaim_->LookForDeletions();
-    }
-    if (flush_wanted_) StartFlush().IgnoreError();  // After a failure the next write tries again.
-    status = db_->Write(write_, &buffer_);
-    if (status.ok() && (deletes_spans || buffer_.HasDelete())) Reclaim(batch);
-    return ToStatus(status, "writing to the engine");
+    absl::Status status = throttle_->Admit(batch.SizeBytes(), db_);
+    if (status.ok()) status = write_back_->Write(batch);
+    if (status.ok()) Reclaim(batch);
+    return status;
   }
 
   absl::StatusOr<std::optional<std::string>> Get(absl::string_view key) const override {
-    return Read(rocksdb::ReadOptions(), key);
+    return write_back_->Get(key, [&] { return GetPersisted(key); });
   }
 
   std::unique_ptr<EngineIterator> NewIterator(absl::string_view begin,
                                               absl::string_view end) const override {
-    return std::make_unique<RocksIterator>(db_.get(), begin, end, 0);
+    return Iterate(begin, end, 0);
   }
 
   std::unique_ptr<EngineIterator> NewPausingIterator(absl::string_view begin, absl::string_view end,
                                                      uint64_t passes_max) const override {
     CHECK_GT(passes_max, 0u);
-    return std::make_unique<RocksIterator>(db_.get(), begin, end, passes_max);
+    return Iterate(begin, end, passes_max);
   }
 
-  // Each flush takes a memtable, and too many at once would stall writes. While a flush is running,
-  // the next one is therefore left to a later Write or StartFlush.
-  absl::Status StartFlush() override {
-    flush_wanted_ = true;
-    if (Property(rocksdb::DB::Properties::kNumImmutableMemTable) > 0) return absl::OkStatus();
-    rocksdb::FlushOptions options;
-    options.wait = false;
-    options.allow_write_stall = true;  // Otherwise Flush would block while a stall is near.
-    const rocksdb::Status status = db_->Flush(options);
-    if (status.IsTryAgain()) return absl::OkStatus();  // A flush is already being scheduled.
-    flush_wanted_ = !status.ok();
-    if (status.ok()) unflushed_deletions_ = 0;
-    return ToStatus(status, "starting a flush of the engine");
-  }
+  absl::Status StartFlush() override { return write_back_->StartFlush(); }
 
+  // RocksDB's own memtable is never written, so all that RocksDB has is durable.
   absl::StatusOr<std::optional<std::string>> GetPersisted(absl::string_view key) const override {
-    return Read(persisted_, key);
+    std::string value;
+    const ReadWatch watch;
+    const rocksdb::Status status = db_->Get(rocksdb::ReadOptions(), ToSlice(key), &value);
+    if (!watch.failure().ok()) return ToReadStatus(watch.failure());
+    if (status.IsNotFound()) return std::optional<std::string>();
+    if (!status.ok()) return ToReadStatus(status);
+    return std::optional<std::string>(std::move(value));
   }
 
   bool OutOfSpace() const override { return files_.waits->waiting > 0; }
@@ -169,9 +172,9 @@ class RocksEngine : public Engine {
     return Property(rocksdb::DB::Properties::kActualDelayedWriteRate);
   }
 
-  uint64_t UnflushedBytes() const override {
-    return Property(rocksdb::DB::Properties::kCurSizeAllMemTables);
-  }
+  uint64_t UnflushedBytes() const override { return write_back_->UnflushedBytes(); }
+
+  uint64_t BytesAwaitingFlush() const override { return write_back_->BytesAwaitingFlush(); }
 
   absl::StatusOr<std::unique_ptr<EngineIngest>> NewIngest(std::vector<KeySpan> spans) override {
     rocksdb::Options options = db_->GetOptions();
@@ -191,20 +194,22 @@ class RocksEngine : public Engine {
     if (absl::Status status = FlushAndWait(); !status.ok()) return status;
     std::vector<KeySpan> replaced;
     for (const KeySpan& span : ingest->spans()) {
-      if (BytesOf(span.begin, span.end, /*with_memtables=*/false) < reclaim_bytes_min_) continue;
+      if (BytesInTables(span.begin, span.end) < reclaim_bytes_min_) continue;
       replaced.push_back(span);
     }
     rocksdb::IngestExternalFileOptions options;
     options.move_files = true;
     options.write_global_seqno = false;
-    const rocksdb::Status status = db_->IngestExternalFile(ingest->files(), options);
-    if (!status.ok()) return ToStatus(status, "putting rows in place");
+    absl::Status status = write_back_->Replace(ingest->spans(), [&] {
+      return ToStatus(db_->IngestExternalFile(ingest->files(), options), "putting rows in place");
+    });
+    if (!status.ok()) return status;
     for (KeySpan& span : replaced) reclaim_->Add(std::move(span.begin), std::move(span.end));
     return absl::OkStatus();
   }
 
   uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const override {
-    return BytesOf(begin, end, /*with_memtables=*/true);
+    return BytesInTables(begin, end) + write_back_->ApproximateBytes(begin, end);
   }
 
   absl::StatusOr<uint64_t> VerifyNext(std::string* last) const {
@@ -243,11 +248,10 @@ class RocksEngine : public Engine {
     }
   }
 
-  uint64_t BytesOf(absl::string_view begin, absl::string_view end, bool with_memtables) const {
+  uint64_t BytesInTables(absl::string_view begin, absl::string_view end) const {
     static constexpr char kBeyondAll[] = "\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff";
     rocksdb::SizeApproximationOptions options;
     options.include_files = true;
-    options.include_memtables = with_memtables;
     const rocksdb::Range range(ToSlice(begin),
                                end.empty() ? rocksdb::Slice(kBeyondAll) : ToSlice(end));
     uint64_t bytes = 0;
@@ -275,25 +279,13 @@ class RocksEngine : public Engine {
     return !OutOfSpace() && free >= UnflushedBytes() + kFreeBytesToClose;
   }
 
-  // Returns whether a thread of RocksDB waits for space or a descriptor, which may never come.
+  // Returns whether a background thread waits for space or a descriptor, which may never come.
   bool IsStuck() const { return OutOfSpace() || files_.waits->waiting_to_open > 0; }
 
   // Returns RESOURCE_EXHAUSTED if the flush has to wait for space; it then continues in the
   // background. Checking the free space first is not enough, because a quota may be exhausted.
   absl::Status FlushAndWait() {
-    rocksdb::FlushOptions options;
-    options.allow_write_stall = true;
-    options.wait = false;
-    const rocksdb::Status begun = db_->Flush(options);
-    if (!begun.ok() && !begun.IsTryAgain()) return ToStatus(begun, "flushing the engine");
-    while (Property(rocksdb::DB::Properties::kNumImmutableMemTable) > 0 &&
-           Property(rocksdb::DB::Properties::kBackgroundErrors) == 0) {
-      if (IsStuck()) return absl::ResourceExhaustedError("the engine's disk is full");
-      files_.env->SleepForMicroseconds(kFlushPollMicroseconds);
-    }
-    options.wait = true;  // The flush is over, so this call only fetches its error.
-    unflushed_deletions_ = 0;
-    return ToStatus(db_->Flush(options), "flushing the engine");
+    return write_back_->FlushAndWait([this] { return IsStuck(); });
   }
 
   uint64_t Property(const std::string& name) const {
@@ -302,29 +294,23 @@ class RocksEngine : public Engine {
     return value;
   }
 
-  absl::StatusOr<std::optional<std::string>> Read(const rocksdb::ReadOptions& options,
-                                                  absl::string_view key) const {
-    std::string value;
-    const ReadWatch watch;
-    const rocksdb::Status status = db_->Get(options, ToSlice(key), &value);
-    if (!watch.failure().ok()) return ToReadStatus(watch.failure());
-    if (status.IsNotFound()) return std::optional<std::string>();
-    if (!status.ok()) return ToReadStatus(status);
-    return std::optional<std::string>(std::move(value));
+  std::unique_ptr<EngineIterator> Iterate(absl::string_view begin, absl::string_view end,
+                                          uint64_t passes_max) const {
+    return write_back_->NewIterator(begin, end, passes_max, [&] {
+      return std::make_unique<RocksIterator>(db_, begin, end, passes_max);
+    });
   }
 
-  Environments files_;  // These must outlive the database.
-  std::unique_ptr<rocksdb::DB> db_;
-  std::unique_ptr<RocksReclaim> reclaim_;
+  std::unique_ptr<Parts> parts_;
+  const Environments& files_ = parts_->files;
+  rocksdb::DB* const db_ = parts_->db.get();
+  WriteBack* const write_back_ = &parts_->write_back;
+  RocksReclaim* const reclaim_ = &parts_->reclaim;
+  const std::shared_ptr<RocksThrottle> throttle_;
   const bool flush_on_close_;
   const uint64_t leave_free_bytes_;
   const uint64_t reclaim_bytes_min_;
-  uint64_t staged_ = 0;        // Numbers the staged files of this process.
-  bool flush_wanted_ = false;  // Only the writing thread uses this field and the next.
-  uint64_t unflushed_deletions_ = 0;
-  rocksdb::WriteOptions write_;
-  rocksdb::ReadOptions persisted_;
-  rocksdb::WriteBatch buffer_;  // Write reuses it, and only one thread at a time writes.
+  uint64_t staged_ = 0;  // Numbers the staged files of this process.
 };
 
 rocksdb::Options RocksDbOptions(const RocksOptions& options) {
@@ -346,10 +332,8 @@ rocksdb::Options RocksDbOptions(const RocksOptions& options) {
   rocksdb::Options db;
   db.create_if_missing = true;
   db.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
-  db.write_buffer_size = options.memtable_bytes;
   db.max_background_jobs = options.background_jobs;
-  db.allow_concurrent_memtable_write = false;  // There is only one writer.
-  db.enable_write_thread_adaptive_yield = false;
+  db.level0_file_num_compaction_trigger = kLevel0TablesToCompact;
   db.level_compaction_dynamic_level_bytes = true;
   db.target_file_size_base = options.table_bytes;
   db.max_bytes_for_level_base = 4 * options.table_bytes;
@@ -359,7 +343,6 @@ rocksdb::Options RocksDbOptions(const RocksOptions& options) {
   db.max_open_files = options.open_tables_max;
   db.stats_dump_period_sec = 0;
   db.stats_persist_period_sec = 0;
-  db.avoid_flush_during_shutdown = true;  // ~RocksEngine decides whether to flush.
   if (options.background_bytes_per_second_max > 0) {
     db.rate_limiter.reset(rocksdb::NewGenericRateLimiter(
         static_cast<int64_t>(options.background_bytes_per_second_max)));
@@ -480,6 +463,8 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& opti
   if (claimed.ok()) claimed = CheckCurrentIsThere(options, db_options.env);
   if (!claimed.ok()) return claimed;
   db_options.info_log = NewInfoLog(options.path + "/LOG");
+  const auto throttle = std::make_shared<RocksThrottle>();
+  db_options.listeners.push_back(throttle);
   rocksdb::DB* db = nullptr;
   const rocksdb::Status status = rocksdb::DB::Open(db_options, options.path, &db);
   if (!status.ok()) {
@@ -501,8 +486,8 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& opti
       PrepareStaging(options.path + kStagingDirectory, files.staging_env.get());
   if (!staging.ok()) return Unusable(options, staging);
   files.waits->may_wait = true;
-  return std::unique_ptr<Engine>(
-      std::make_unique<RocksEngine>(std::move(opened), options, std::move(files)));
+  return std::unique_ptr<Engine>(std::make_unique<RocksEngine>(
+      std::make_unique<Parts>(std::move(files), std::move(opened), options), throttle, options));
 }
 
 absl::StatusOr<uint64_t> VerifyNextTable(const Engine& engine, std::string* last) {

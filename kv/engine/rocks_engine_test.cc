@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <rocksdb/env.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -16,6 +17,8 @@
 #include <fstream>
 #include <random>
 #include <thread>
+
+#include "kv/engine/memory_engine.h"
 
 namespace rasputin::kv {
 namespace {
@@ -307,7 +310,7 @@ TEST_F(RocksEngineTest, ALookupReadsNotTheWholeIndexOfATableThatIsLargerThanTheC
     for (int n = 0; n < kRows; ++n) {
       batch.Put(key(n), std::string(200, 'v'));
       if (batch.edits().size() < 10'000) continue;
-      ASSERT_TRUE(engine->Write(batch).ok());
+      MustWrite(batch, engine.get());
       batch.Clear();
     }
   }
@@ -360,7 +363,7 @@ TEST_F(RocksEngineTest, TheSpaceOfADeletedSpanComesBackWithoutFurtherWrites) {
   EngineBatch batch;
   batch.DeleteRange(key('d', 0), key('d', 500));  // A drop also deletes range by range.
   batch.DeleteRange(key('d', 500), "e");
-  ASSERT_TRUE(engine->Write(batch).ok());
+  MustWrite(batch, engine.get());
   AwaitBytesOnDisk(4'000'000);
   int left = 0;
   const std::unique_ptr<EngineIterator> rows = engine->NewIterator("", "");
@@ -418,6 +421,105 @@ TEST_F(RocksEngineTest, ManyDeletionsInOnePlaceAreSoonNotPassedAnyMore) {
     passed = rows->passed();
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
+}
+
+// Returns all rows of the iterator as text, and resumes it whenever it pauses.
+std::string Drain(EngineIterator* rows) {
+  std::string text;
+  std::string from;
+  do {
+    for (rows->Seek(from); rows->Valid(); rows->Next()) {
+      text += std::string(rows->key()) + "=" + std::string(rows->value()) + " ";
+    }
+    from = rows->paused_at();
+  } while (!from.empty());
+  EXPECT_TRUE(rows->status().ok()) << rows->status();
+  return text;
+}
+
+std::string NumberedKey(uint64_t n) { return std::to_string(10'000 + n); }
+
+EngineBatch RandomBatch(uint64_t keys, std::mt19937_64& random) {
+  EngineBatch batch;
+  for (uint64_t edits = random() % 20; edits > 0; --edits) {
+    const uint64_t n = random() % keys;
+    const uint64_t kind = random() % 300;
+    if (kind < 5) {
+      batch.DeleteRange(NumberedKey(n), NumberedKey(n + random() % 40));
+    } else if (kind == 5) {
+      for (uint64_t i = 0; i < 100; ++i) batch.Delete(NumberedKey(n + i));
+    } else if (kind < 50) {
+      batch.Delete(NumberedKey(n));
+    } else {
+      const size_t bytes = kind == 50 ? 10'000 : random() % 600;
+      batch.Put(NumberedKey(n), std::string(bytes, static_cast<char>('a' + random() % 26)));
+    }
+  }
+  return batch;
+}
+
+// Flushes and compactions run meanwhile, and iterators are read long after their creation.
+TEST_F(RocksEngineTest, AgreesWithTheMemoryEngineUnderRandomUse) {
+  constexpr uint64_t kKeys = 400;
+  options_.memtable_bytes = 256 << 10;
+  options_.table_bytes = 16 << 10;
+  options_.block_cache_bytes = 512 << 10;
+  std::mt19937_64 random(::testing::UnitTest::GetInstance()->random_seed());
+  SCOPED_TRACE(::testing::Message()
+               << "--gtest_random_seed=" << ::testing::UnitTest::GetInstance()->random_seed());
+  MemoryEngine model;
+  std::unique_ptr<Engine> engine = Open();
+  std::unique_ptr<EngineIterator> views[16];
+  std::string expected[16];
+  for (int step = 1; step <= 4000; ++step) {
+    const EngineBatch batch = RandomBatch(kKeys, random);
+    const uint64_t n = random() % kKeys;
+    const KeySpan span{NumberedKey(n), NumberedKey(n + 1 + random() % 200)};
+    const uint64_t action = random() % 300;
+    for (Engine* each : {engine.get(), static_cast<Engine*>(&model)}) {
+      MustWrite(batch, each);
+      if (action == 0) {
+        const std::unique_ptr<EngineIngest> staged = each->NewIngest({span}).value();
+        ASSERT_TRUE(staged->Put(span.begin, std::to_string(step)).ok());
+        ASSERT_EQ(each->Ingest(staged.get()), absl::OkStatus());
+      } else if (action < 5) {
+        ASSERT_EQ(each->StartFlush(), absl::OkStatus());
+      }
+    }
+    for (int i = 0; i < 10; ++i) {
+      const std::string key = NumberedKey(random() % kKeys);
+      ASSERT_EQ(engine->Get(key).value(), model.Get(key).value()) << key << " at step " << step;
+    }
+    const size_t slot = random() % std::size(views);
+    if (views[slot] != nullptr) {
+      ASSERT_EQ(Drain(views[slot].get()), expected[slot]) << "step " << step;
+    }
+    views[slot] = engine->NewPausingIterator(span.begin, span.end, 1 + random() % 100);
+    expected[slot] = Drain(model.NewIterator(span.begin, span.end).get());
+    if (step % 1500 != 0) continue;
+    for (std::unique_ptr<EngineIterator>& view : views) view.reset();
+    engine.reset();
+    engine = Open();
+  }
+}
+
+// RocksDB itself takes ingested files however many wait for a compaction.
+TEST_F(RocksEngineTest, SlowsAndStopsWritesWhileCompactionsAreBehind) {
+  const std::unique_ptr<Engine> engine = Open();
+  rocksdb::Env::Default()->SetBackgroundThreads(0, rocksdb::Env::LOW);
+  EngineBatch batch;
+  batch.Put("key", "value");
+  bool was_slowed = false;
+  absl::Status status;
+  for (int flushes = 0; flushes < 100 && status.ok(); ++flushes) {
+    was_slowed = was_slowed || engine->DelayedBytesPerSecond() > 0;
+    status = engine->Write(batch);
+    while (engine->StartFlush().ok() && engine->UnflushedBytes() > 0) std::this_thread::yield();
+  }
+  EXPECT_TRUE(was_slowed);
+  EXPECT_TRUE(absl::IsResourceExhausted(status)) << status;
+  rocksdb::Env::Default()->SetBackgroundThreads(1, rocksdb::Env::LOW);
+  MustWrite(batch, engine.get());
 }
 
 }  // namespace

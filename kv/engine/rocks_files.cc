@@ -29,15 +29,16 @@ using rocksdb::Slice;
 constexpr int kRetryMicroseconds = 100'000;
 
 // Converts an exhausted quota to the status of a full disk.
-IOStatus WithQuota(IOStatus status) {
+template <typename Status>
+Status WithQuota(Status status) {
   if (!IsCausedBy(status, EDQUOT)) return status;
-  return IOStatus::NoSpace(status.getState());
+  return Status::NoSpace(status.getState());
 }
 
 // Repeats `attempt` while it fails for lack of space or descriptors and `waits` allows waiting.
 template <typename Attempt>
-IOStatus WaitForSpace(FileWaits* waits, Attempt attempt) {
-  IOStatus status = WithQuota(attempt());
+auto WaitForSpace(FileWaits* waits, Attempt attempt) {
+  auto status = WithQuota(attempt());
   std::atomic<int>* counted = nullptr;
   while (waits->may_wait && (status.IsNoSpace() || LacksDescriptors(status))) {
     std::atomic<int>* const wanted = status.IsNoSpace() ? &waits->waiting : &waits->waiting_to_open;
@@ -180,6 +181,11 @@ class InfoLog : public rocksdb::Logger {
 };
 
 }  // namespace
+
+rocksdb::Status RepeatWhileLacking(FileWaits* waits,
+                                   const std::function<rocksdb::Status()>& attempt) {
+  return WaitForSpace(waits, attempt);
+}
 
 std::shared_ptr<rocksdb::Logger> NewInfoLog(const std::string& path) {
   rename(path.c_str(), (path + ".old").c_str());

@@ -2,7 +2,7 @@
 //
 // If a flush or compaction met a full disk, RocksDB would keep the error until a restart, or abort
 // if it was built with assertions. These files therefore reserve the space for each write first,
-// and block RocksDB's background thread until that succeeds. Meanwhile the memtables fill up, and
+// and block the background thread until that succeeds. Meanwhile the memtables fill up, and
 // the engine refuses writes as in any stall. An exhausted quota counts as a full disk.
 //
 // When file descriptors run out, creating a file waits too. Opening a file then fails for a
@@ -15,6 +15,7 @@
 #include <rocksdb/file_system.h>
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -29,6 +30,10 @@ struct FileWaits {
   // The number of threads that are waiting for a file descriptor.
   std::atomic<int> waiting_to_open{0};
 };
+
+// Repeats `attempt` while it fails for lack of space or descriptors and `waits` allows waiting.
+rocksdb::Status RepeatWhileLacking(FileWaits* waits,
+                                   const std::function<rocksdb::Status()>& attempt);
 
 // Wraps `base`. Writable files wait if `waits` allows it. A failed read is reported to the
 // ReadWatch of the reading thread.

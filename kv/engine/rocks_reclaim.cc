@@ -11,7 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "kv/engine/rocks_read_watch.h"
+#include "kv/engine/engine.h"
+#include "kv/engine/rocks_iterator.h"
 
 namespace rasputin::kv {
 namespace {
@@ -39,8 +40,11 @@ constexpr uint64_t kDeletionsMax = 3000;
 
 }  // namespace
 
-RocksReclaim::RocksReclaim(rocksdb::DB* db, uint64_t span_bytes_min)
-    : db_(db), span_bytes_min_(span_bytes_min), thread_([this] { Run(); }) {}
+RocksReclaim::RocksReclaim(rocksdb::DB* db, WriteBack* write_back, uint64_t span_bytes_min)
+    : db_(db),
+      write_back_(write_back),
+      span_bytes_min_(span_bytes_min),
+      thread_([this] { Run(); }) {}
 
 RocksReclaim::~RocksReclaim() { thread_.join(); }
 
@@ -140,13 +144,10 @@ uint64_t RocksReclaim::BytesInTables(const std::string& begin, const std::string
 bool RocksReclaim::IsMostlyDeleted(const std::string& begin, const std::string& end) const {
   const uint64_t bytes = BytesInTables(begin, end);
   if (bytes < span_bytes_min_) return false;
-  const rocksdb::Slice upper(end);
-  rocksdb::ReadOptions options;
-  options.iterate_upper_bound = &upper;
-  options.fill_cache = false;
-  options.max_skippable_internal_keys = kPassesMax;
-  const ReadWatch watch;  // An iterator of RocksDB may end early at a table that cannot be read.
-  const std::unique_ptr<rocksdb::Iterator> rows(db_->NewIterator(options));
+  const std::unique_ptr<EngineIterator> rows =
+      write_back_->NewIterator(begin, end, kPassesMax, [&] {
+        return std::make_unique<RocksIterator>(db_, begin, end, kPassesMax, /*fill_cache=*/false);
+      });
   uint64_t left = 0;
   uint64_t count = 0;
   for (rows->Seek(begin); rows->Valid(); rows->Next()) {
@@ -155,12 +156,13 @@ bool RocksReclaim::IsMostlyDeleted(const std::string& begin, const std::string& 
       return false;
     }
   }
-  if (!watch.failure().ok()) return false;
-  return rows->status().ok() || rows->status().IsIncomplete();
+  return rows->status().ok() || !rows->paused_at().empty();
 }
 
 void RocksReclaim::Compact(const std::string& begin, const std::string& end) {
   if (BytesInTables(begin, end) < span_bytes_min_) return;
+  // A compaction sees only the deletions that are in tables.
+  if (!write_back_->FlushAndWait([this] { return stopping_.load(); }).ok()) return;
   rocksdb::CompactRangeOptions options;
   options.canceled = &stopping_;
   const rocksdb::Slice first(begin);

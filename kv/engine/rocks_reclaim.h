@@ -24,13 +24,15 @@
 #include <thread>
 #include <utility>
 
+#include "kv/engine/rocks_write_back.h"
+
 namespace rasputin::kv {
 
 class RocksReclaim {
  public:
   // Spans that occupy less than `span_bytes_min` in tables are left to ordinary compactions. `db`
-  // must outlive this object.
-  RocksReclaim(rocksdb::DB* db, uint64_t span_bytes_min);
+  // and `write_back` must outlive this object.
+  RocksReclaim(rocksdb::DB* db, WriteBack* write_back, uint64_t span_bytes_min);
   ~RocksReclaim();  // Stop must have returned true.
 
   // Reports that the keys in [begin, end) were deleted. Does not block.
@@ -59,6 +61,7 @@ class RocksReclaim {
   void CompactTablesWithManyDeletions();
 
   rocksdb::DB* const db_;
+  WriteBack* const write_back_;
   const uint64_t span_bytes_min_;
   std::atomic<bool> stopping_{false};
   std::mutex mutex_;
