@@ -32,10 +32,13 @@ bool ShareMachine(const ProcessorLoad& a, const ProcessorLoad& b) {
   return a.machine_id() != 0 && a.machine_id() == b.machine_id();
 }
 
+bool ShareBusyMachine(const ProcessorLoad& from, const ProcessorLoad& to) {
+  return ShareMachine(from, to) && from.idle_cores() < kSharedIdleMin * from.used_cores();
+}
+
 bool Relieves(const ProcessorLoad& from, const ProcessorLoad& to) {
   if (!IsNearLimit(from) || IsNearLimit(to) || to.serial_cores() >= kSaturationAtEase) return false;
-  if (ShareMachine(from, to) && from.idle_cores() < kSharedIdleMin * from.used_cores())
-    return false;
+  if (ShareBusyMachine(from, to)) return false;
   return to.spare_cores() >= kSpareMin * from.used_cores();
 }
 

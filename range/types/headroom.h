@@ -17,6 +17,8 @@ double Saturation(const type::v1::ProcessorLoad& load);
 bool IsNearLimit(const type::v1::ProcessorLoad& load);
 
 bool ShareMachine(const type::v1::ProcessorLoad& a, const type::v1::ProcessorLoad& b);
+// Returns true if they share a machine that has too few idle cores to spread the load of `from`.
+bool ShareBusyMachine(const type::v1::ProcessorLoad& from, const type::v1::ProcessorLoad& to);
 // Returns true if `from` is near its limit, and the cluster would serve more with some of that load
 // on `to`.
 bool Relieves(const type::v1::ProcessorLoad& from, const type::v1::ProcessorLoad& to);

@@ -140,7 +140,7 @@ range::StoreStrain HeadroomWatch::Strain() const {
   bool one_machine = true;
   for (const auto& [id, report] : peers_) {
     const ProcessorLoad& other = report.load.processor();
-    one_machine &= range::ShareMachine(own, other);
+    one_machine &= range::ShareBusyMachine(own, other);
     const type::v1::StoreDescriptor* store = router_->FindStore(id.value());
     const bool leaves = store == nullptr || store->state() == type::v1::STORE_STATE_DRAINING ||
                         store->state() == type::v1::STORE_STATE_DECOMMISSIONING;

@@ -159,6 +159,7 @@ void PlacementController::ReadChanges(const ClockReading& now) {
   query.set_limit(kRowsPerRead);
   Query(now, query, [this](const ClockReading& when, storage::v1::MetaQueryResult result) {
     view_.OnChanges(when, result);
+    ranges_changed_ = result.ranges_size() > 0;
     const std::string next = result.everything() ? MetaClient::NextKey(result) : "";
     if (!next.empty()) {
       // If the round fails before the last page, the next one must read everything again.
@@ -218,7 +219,8 @@ void PlacementController::ReadPlacement(const ClockReading& now) {
   query.set_placement(true);
   Query(now, query, [this](const ClockReading& when, storage::v1::MetaQueryResult result) {
     paused_ = result.placement().paused();
-    AskLoads(when, IsBusy(when) ? kLoadsBusy : IdleInterval(kLoadsIdle));
+    // A split may have been made for relief, which comes only with a move.
+    AskLoads(when, ranges_changed_ || IsBusy(when) ? kLoadsBusy : IdleInterval(kLoadsIdle));
     AwaitAnswers(when);
   });
 }

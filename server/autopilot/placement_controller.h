@@ -137,6 +137,7 @@ class PlacementController {
   std::set<uint64_t> load_awaited_;  // The stores that were asked and have not yet answered.
   bool awaiting_ = false;            // The round waits for load reports.
   bool asked_again_ = false;         // This round has already asked for fresher reports.
+  bool ranges_changed_ = false;      // This round has read new descriptors.
   Instant planned_at_ = Instant::min();
   Instant backoff_ends_;  // When the last backoff after a failed move ends.
   bool paused_ = false;
