@@ -269,9 +269,8 @@ void Cluster::OnDecision(int node, const type::v1::Decision& decision) {
 
 void Cluster::OnRemoved(int node, RangeId range) { coverage_.OnRemoved(node, range); }
 
-void Cluster::OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages,
-                            uint64_t regrouped) {
-  coverage_.OnFrontEndRan(refused, held_back, empty_pages, regrouped);
+void Cluster::OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages) {
+  coverage_.OnFrontEndRan(refused, held_back, empty_pages);
 }
 
 void Cluster::OnProcessStarted(int node) {

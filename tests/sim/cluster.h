@@ -112,8 +112,7 @@ class Cluster : private NodeListener, private StoreView {
   void OnInstalled(int node, range::RangeId range, consensus::LogPosition position) override;
   void OnRemoved(int node, range::RangeId range) override;
   void OnDecision(int node, const type::v1::Decision& decision) override;
-  void OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages,
-                     uint64_t regrouped) override;
+  void OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages) override;
   void OnDirectGets(uint64_t gets) override { coverage_.Hit(Situation::kDirectGet, gets); }
   void OnProcessFailed(int node, const absl::Status& status, bool made) override;
   void OnProcessStarted(int node) override;

@@ -9,6 +9,7 @@
 #include "client/route/full_key.h"
 #include "kv/format/command.h"
 #include "range/types/descriptor.h"
+#include "server/admission/admission.h"
 
 namespace rasputin::sim {
 namespace {
@@ -94,8 +95,8 @@ constexpr const char* kNames[] = {
     "a page of a scan that met only deletions",
     "a response of a scan that begins behind what was empty",
     "[R-6] a get answered under a read permit",
-    "sets of a pipeline combined into one entry",
-    "combined sets divided again after a split",
+    "sets that a front end combined into one entry",
+    "an answered operation of a pipeline repeated in another message",
     "[H-17] a repetition answered from the session table",
     "[H-17] ... after a leader change",
     "[H-17] ... after a split",
@@ -309,10 +310,8 @@ void Coverage::OnForward(uint32_t hops) {
   Hit(hops > 1 ? Situation::kRelayed : Situation::kForwarded);
 }
 
-void Coverage::OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages,
-                             uint64_t regrouped) {
+void Coverage::OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages) {
   Hit(Situation::kPageOfDeletions, empty_pages);
-  Hit(Situation::kSetsRegrouped, regrouped);
   if (refused > 0) Hit(Situation::kRefusedAtABound);
   if (held_back) Hit(Situation::kHeldBackForATurn);
 }
@@ -474,6 +473,10 @@ void Coverage::OnFirstApplied(RangeId range, Index index, Term term, const absl:
   if (decoded->operation == kv::Operation::kSplit) {
     split_entries_.insert({range, index});
     ++generation;
+  }
+  if (decoded->operation == kv::Operation::kBatch &&
+      decoded->body.StartsWith(server::kCombinedSetsMark)) {
+    Hit(Situation::kSetsCombined);
   }
   if (!decoded->session.has_value()) return;
   const auto key = std::make_pair(decoded->session->client_id, decoded->session->sequence);

@@ -101,7 +101,7 @@ enum class Situation : uint8_t {
   kResponseBehindAGap,
   kDirectGet,
   kSetsCombined,
-  kSetsRegrouped,
+  kPipelineRepeated,
   kRepeatAnswered,
   kRepeatAfterALeaderChange,
   kRepeatAfterASplit,
@@ -127,7 +127,7 @@ class Coverage {
   void OnEvent(int node, const consensus::Event& event);
   void OnMessage(int from, int to, const consensus::Message& message);
   void OnForward(uint32_t hops);
-  void OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages, uint64_t regrouped);
+  void OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages);
   void OnDescriptor(int node, const range::RangeDescriptor& descriptor);
   void OnInstalled(int node, range::RangeId range, consensus::LogPosition position);
   void OnRemoved(int node, range::RangeId range);

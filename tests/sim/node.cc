@@ -159,9 +159,8 @@ void Node::TellOfFrontEnd() {
     refused += counters.refused[i] - front_seen_.refused[i];
   }
   const uint64_t empty_pages = counters.empty_pages - front_seen_.empty_pages;
-  const uint64_t regrouped = counters.sets_regrouped - front_seen_.sets_regrouped;
   front_seen_ = counters;
-  listener_->OnFrontEndRan(refused, front_desk_->WaitsForNextTurn(), empty_pages, regrouped);
+  listener_->OnFrontEndRan(refused, front_desk_->WaitsForNextTurn(), empty_pages);
 }
 
 // A connection over which an answer does not come for a second or two is broken.

@@ -71,8 +71,7 @@ class NodeListener {
   virtual void OnDecision(int node, const type::v1::Decision& decision) = 0;
   // After a turn in which the front end refused that many requests; `held_back`: it left some for
   // the next turn; `empty_pages`: see server::FrontCounters.
-  virtual void OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages,
-                             uint64_t regrouped) = 0;
+  virtual void OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages) = 0;
   virtual void OnDirectGets(uint64_t gets) = 0;
   // The process ended by itself [H-18], or could not start: an error of the store or its log;
   // `made`: it met a fault of its disk or engine that was made.

@@ -598,6 +598,7 @@ void Client::OnPipelined(const CallResult& result, bool resent,
       if (!refused && one.outcome != CallOutcome::kAnswered) one.outcome = CallOutcome::kUnknown;
     } else if (one.outcome == CallOutcome::kAnswered) {
       CHECK_EQ(one.operation.version, version_before) << "[H-17] a repeat has another result";
+      workload_->cluster_->coverage().Hit(Situation::kPipelineRepeated);
     } else {
       one.outcome = CallOutcome::kAnswered;
       Record(one.operation, one.outcome);
@@ -605,7 +606,6 @@ void Client::OnPipelined(const CallResult& result, bool resent,
     if (!results[i].has_set()) continue;
     std::set<std::string>& keys = keys_by_version[one.operation.version];
     CHECK(keys.insert(one.operation.key).second) << "two sets of one key share a version";
-    if (keys.size() > 1) workload_->cluster_->coverage().Hit(Situation::kSetsCombined);
   }
 }
 
