@@ -133,8 +133,8 @@ def main() -> int:
 
     try:
         # Gets need their keys. Before sets, one message makes the connection.
-        wanted = 1 if writes else flags.keys
-        sent, correct = load.pipeline(True, lambda number: number < wanted, LOAD_SECONDS_MAX)
+        wanted: int = 1 if writes else flags.keys
+        sent, correct = load.pipeline(True, lambda count: count < wanted, LOAD_SECONDS_MAX)
         if correct != sent:
             sys.exit("stub_pipeline.py: writing the keys failed; see `rasputin cluster status`")
         begun = time.monotonic()

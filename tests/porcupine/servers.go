@@ -100,6 +100,7 @@ func newCluster(binary, folder string, nodes int) (*cluster, error) {
 				"--storage-dir=" + filepath.Join(home, "data"),
 				"--logfile=" + filepath.Join(home, "log"),
 				"--seed-peers=" + strings.Join(seeds, ","),
+				fmt.Sprintf("--executors=%d", 2-node%2),
 			},
 		}
 		servers.servers = append(servers.servers, one)

@@ -91,13 +91,17 @@ std::vector<std::string> ServerFlags(const KillOptions& options) {
   return {"--first-replicas=3"};
 }
 
+std::vector<std::string> NodeFlags(int node) {
+  return {node % 2 == 0 ? "--executors=2" : "--executors=1"};
+}
+
 Killer::Killer(const KillOptions& options)
     : options_(options),
       random_(options.seed),
       cluster_({options.nodes, options.binary, options.directory, ServerFlags(options)}) {}
 
 void Killer::StartCluster() {
-  for (int node = 0; node < options_.nodes; ++node) cluster_.Start(node);
+  for (int node = 0; node < options_.nodes; ++node) cluster_.Start(node, NodeFlags(node));
   cluster_.Init();
   client::ClientOptions admin;
   admin.endpoints = cluster_.ClientAddresses();
@@ -107,6 +111,7 @@ void Killer::StartCluster() {
   LoadOptions load;
   load.endpoints = cluster_.ClientAddresses();
   load.seed = options_.seed;
+  load.pipeline = true;
   load_ = std::make_unique<Load>(load);
   load_->Start();
   load_->AwaitWrites(100, kRecoveryMax);
@@ -205,7 +210,7 @@ void Killer::Execute(Strike* strike) {
   } else if (strike->kind == Strike::Kind::kTwo) {
     std::this_thread::sleep_for(milliseconds(random_() % 4000));
   }
-  for (const int node : strike->victims) cluster_.Start(node);
+  for (const int node : strike->victims) cluster_.Start(node, NodeFlags(node));
   load_->AwaitWrites(50, kRecoveryMax);
   strike->end_ns = Load::NowNs();
 }
@@ -264,7 +269,11 @@ void Killer::Judge() {
   JudgeGaps();
   report_.counters = load_->JudgeCounters();
   report_.failed = load_->failed();
-  const linearizability::Verdict verdict = linearizability::CheckLinearizable(load_->history());
+  linearizability::Verdict verdict = linearizability::CheckLinearizable(load_->history());
+  if (verdict.judgement == linearizability::Judgement::kLinearizable) {
+    // A set that was executed twice shows as one value with two versions.
+    verdict = linearizability::CheckVersions(load_->history());
+  }
   report_.operations = load_->history().size();
   report_.linearizable = verdict.judgement == linearizability::Judgement::kLinearizable;
   report_.violation = verdict.key + "\n" + verdict.explanation;

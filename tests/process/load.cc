@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <future>
 #include <random>
 #include <utility>
 
@@ -18,6 +19,26 @@ using linearizability::Kind;
 using linearizability::Operation;
 using linearizability::Result;
 
+namespace {
+
+constexpr int kBurstOperations = 48;
+// The pause keeps the history small enough to be checked.
+constexpr std::chrono::milliseconds kBurstPause(40);
+
+// Starts an operation of the pipeline and waits for its result alone.
+template <typename Request, typename Response>
+absl::StatusOr<Response> Await(
+    client::Pipeline* pipeline,
+    void (client::Pipeline::*start)(Request, client::Pipeline::Callback<Response>),
+    const Request& request) {
+  const auto promise = std::make_shared<std::promise<absl::StatusOr<Response>>>();
+  auto result = promise->get_future();
+  (pipeline->*start)(request, [promise](const auto& response) { promise->set_value(response); });
+  return result.get();
+}
+
+}  // namespace
+
 int64_t Load::NowNs() {
   return std::chrono::duration_cast<std::chrono::nanoseconds>(
              std::chrono::steady_clock::now().time_since_epoch())
@@ -27,7 +48,11 @@ int64_t Load::NowNs() {
 Load::Load(const LoadOptions& options)
     : options_(options),
       client_({options.endpoints, std::chrono::seconds(10)}),
-      tallies_(static_cast<size_t>(options.counters)) {}
+      tallies_(static_cast<size_t>(options.counters)) {
+  if (options.pipeline) {
+    pipeline_ = std::make_unique<client::Pipeline>(client::ClientOptions{options.endpoints});
+  }
+}
 
 Load::~Load() {
   if (!threads_.empty()) Stop();
@@ -38,6 +63,7 @@ void Load::Start() {
   for (int i = 0; i < options_.workers; ++i) {
     threads_.emplace_back([this, i] { Work(static_cast<uint64_t>(i)); });
   }
+  if (options_.pipeline) threads_.emplace_back([this] { SendBursts(); });
 }
 
 void Load::Stop() {
@@ -52,12 +78,65 @@ void Load::Work(uint64_t process) {
   while (!stop_) Increment(process, pick(random));
 }
 
+void Load::SendBursts() {
+  std::mt19937_64 random(options_.seed);
+  while (!stop_) {
+    for (int i = 0; i < kBurstOperations; ++i) {
+      Operation operation;
+      operation.process = static_cast<uint64_t>(options_.workers + i);
+      operation.key = absl::StrCat(Key(i % options_.counters), "/", random() % 4);
+      if (random() % 2 == 0) {
+        operation.kind = Kind::kSet;
+        operation.value = absl::StrCat(NowNs(), "-", i);
+      }
+      StartInBurst(std::move(operation));
+    }
+    pipeline_->Flush();
+    std::this_thread::sleep_for(kBurstPause);
+  }
+}
+
+void Load::StartInBurst(Operation operation) {
+  const auto record = [this](Operation ended, const absl::Status& status) {
+    if (!status.ok()) {
+      LOG(WARNING) << "an operation of a burst failed: " << status;
+      ++failed_;
+      if (ended.kind == Kind::kGet) return;
+    }
+    if (!client::OutcomeIsUnknown(status)) {
+      ended.returned_ns = NowNs();
+      ended.result = status.ok() ? Result::kOk : Result::kNotExecuted;
+    }
+    Record(std::move(ended));
+  };
+  operation.called_ns = NowNs();
+  if (operation.kind == Kind::kSet) {
+    kv::v1::SetRequest write;
+    write.set_key(operation.key);
+    write.set_value(operation.value);
+    return pipeline_->Set(write, [record, operation](const auto& set) mutable {
+      if (set.ok()) operation.version = set->version();
+      record(operation, set.status());
+    });
+  }
+  kv::v1::GetRequest read;
+  read.set_key(operation.key);
+  pipeline_->Get(read, [record, operation](const auto& got) mutable {
+    if (got.ok() && got->found()) {
+      operation.observed = got->value();
+      operation.version = got->version();
+    }
+    record(operation, got.status());
+  });
+}
+
 void Load::Record(Operation operation) {
   const std::lock_guard<std::mutex> lock(mutex_);
   history_.push_back(std::move(operation));
 }
 
 void Load::Increment(uint64_t process, int counter) {
+  const bool pipelined = options_.pipeline && process % 2 == 1;
   Operation get;
   get.process = process;
   get.kind = Kind::kGet;
@@ -65,7 +144,8 @@ void Load::Increment(uint64_t process, int counter) {
   get.called_ns = NowNs();
   kv::v1::GetRequest read;
   read.set_key(get.key);
-  const auto current = client_.Get(read);
+  const auto current =
+      pipelined ? Await(pipeline_.get(), &client::Pipeline::Get, read) : client_.Get(read);
   if (!current.ok()) {  // A read without an answer says nothing.
     LOG(WARNING) << "read failed: " << current.status();
     ++failed_;
@@ -93,7 +173,8 @@ void Load::Increment(uint64_t process, int counter) {
   cas.value = write.value();
   cas.expected = get.observed;
   cas.called_ns = NowNs();
-  const auto swapped = client_.Cas(write);
+  const auto swapped =
+      pipelined ? Await(pipeline_.get(), &client::Pipeline::Cas, write) : client_.Cas(write);
   const int64_t returned = NowNs();
   if (!swapped.ok()) ++failed_;
   const std::lock_guard<std::mutex> lock(mutex_);

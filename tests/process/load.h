@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "client/client.h"
+#include "client/pipeline.h"
 #include "tests/linearizability/history.h"
 
 namespace rasputin::process {
@@ -27,6 +28,9 @@ struct LoadOptions {
   int workers = 8;
   int counters = 16;
   uint64_t seed = 1;
+  // Every second worker uses a shared client::Pipeline. One more sends bursts of sets and gets
+  // through it, on keys beside the counters, so that the servers combine writes.
+  bool pipeline = false;
 };
 
 // For every counter must hold: acknowledged increments <= final value <= acknowledged + unknown.
@@ -73,10 +77,14 @@ class Load {
   uint64_t ReadCounter(int counter);
   void Work(uint64_t process);
   void Increment(uint64_t process, int counter);
+  void SendBursts();
+  // Starts a set or a get, and records it when it ends.
+  void StartInBurst(linearizability::Operation operation);
   void Record(linearizability::Operation operation);
 
   const LoadOptions options_;
   client::Client client_;
+  std::unique_ptr<client::Pipeline> pipeline_;  // This is null unless the options ask for it.
   std::vector<std::thread> threads_;
   std::atomic<bool> stop_{false};
   std::atomic<uint64_t> acknowledged_{0};

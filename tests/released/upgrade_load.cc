@@ -18,6 +18,7 @@ int main(int argc, char** argv) {
   CHECK_EQ(argc, 2) << "usage: upgrade_load HOST:PORT,...";
   rasputin::process::LoadOptions options;
   options.endpoints = absl::StrSplit(argv[1], ',');
+  options.pipeline = true;
   rasputin::process::Load load(options);
   load.Start();
   char byte;

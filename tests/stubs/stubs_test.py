@@ -104,6 +104,20 @@ class AnswerLosingProxy(grpc.GenericRpcHandler):
         self._server.stop(None).wait()
 
 
+class StreamLosingProxy(AnswerLosingProxy):
+    """Does the same to the first message of a pipeline, and overwrites square/2 with 0."""
+
+    def service(self, handler_call_details):
+        def handle(requests, context):
+            if self.lost_write is None:
+                with grpc.insecure_channel(self._node.address) as channel:
+                    call = channel.stream_stream(handler_call_details.method)
+                    self.lost_write = list(call(iter([next(requests)]), timeout=60))
+                self._node.kv("set", "square/2", "0")
+            context.abort(grpc.StatusCode.UNAVAILABLE, "the connection broke")
+        return grpc.stream_stream_rpc_method_handler(handle)
+
+
 class StubsTest(unittest.TestCase):
 
     @classmethod
@@ -181,6 +195,12 @@ class StubsTest(unittest.TestCase):
     def test_go_example_writes_once(self):
         self.check_safe_write("Go", "safe_write.go")
         self.shell("go vet ./...")
+        with self.subTest("pipeline"):
+            program = replaced(api_block("Go example", "go"), '"log"', '"io"; "log"')
+            (self.project / "safe_write.go").write_text(
+                program.removesuffix("}\n") + api_block("Pipeline in Go", "go") + "}\n", "utf-8")
+            lines = self.shell(f"go run safe_write.go {self.node.address}").splitlines()
+            self.assertEqual(lines[3:], ["1 hello <nil>"])
 
     def test_go_stubs_compile_in_an_existing_module(self):
         self.shell("go mod init example.org/shop/v2")
@@ -190,6 +210,16 @@ class StubsTest(unittest.TestCase):
     def test_python_example_writes_once(self):
         self.check_safe_write("Python", "safe_write.py")
         self.shell("python3 -c 'import rasputin.admin.v1.admin_pb2_grpc'")
+
+    def test_python_pipeline_does_not_undo_a_newer_write_after_a_broken_stream(self):
+        self.generate("Python")
+        shutil.copy(self.api / "examples/pipeline.py", self.project)
+        proxy = StreamLosingProxy(self.node)
+        self.addCleanup(proxy.stop)
+        output = self.shell(replaced(api_block("Pipeline in Python", "sh"), THREE_NODES,
+                                     f"{self.dead_address} {proxy.address} {self.node.address}"))
+        total = sum(n * n for n in range(1, 1001) if n != 2)
+        self.assertEqual(output, f"written: 1000\nsum: {total}\n")
 
     def test_python_block_of_the_root_readme_prints_hello(self):
         self.generate("Python")
@@ -218,6 +248,11 @@ for address in ("{ONE_NODE}", "{self.dead_address}"):
         (self.project / "package.json").write_text("{}", "utf-8")
         self.check_first_call("Node", "js", "hello.js")
         self.assertTrue((self.project / "types/rasputin/admin/v1/ClusterService.ts").exists())
+        with self.subTest("pipeline"):
+            self.save("hello.js",
+                      api_block("Node example", "js") + api_block("Pipeline in Node", "js"))
+            self.assertCountEqual(self.shell("node hello.js").splitlines(),
+                                  ["initial", "1 initial", "2 (none)"])
 
     def test_ruby_gets_a_key(self):
         self.check_first_call("Ruby", "ruby", "hello.rb")
