@@ -39,10 +39,11 @@ constexpr consensus::Duration kReopenInterval = std::chrono::seconds(1);
 constexpr consensus::Duration kRefusalLasts = std::chrono::seconds(10);
 constexpr consensus::Duration kRoundMax = std::chrono::seconds(2);
 
-// Tells a socket from every other one that is open; 0: it is none.
+// Tells a socket from every other one that is open; 0: it is none. Another thread may close `fd`
+// meanwhile. That is harmless, but the thread sanitizer would report it with fstat.
 uint64_t InodeOf(int fd) {
   struct stat about {};
-  return fstat(fd, &about) == 0 && S_ISSOCK(about.st_mode) ? about.st_ino : 0;
+  return fstatat(fd, "", &about, AT_EMPTY_PATH) == 0 && S_ISSOCK(about.st_mode) ? about.st_ino : 0;
 }
 
 bool IsOpen(int fd, uint64_t id) { return InodeOf(fd) == id; }

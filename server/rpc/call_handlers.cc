@@ -3,12 +3,14 @@
 #include "server/rpc/call_handlers.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
+#include "absl/strings/string_view.h"
 #include "server/ports/ports.h"
 
 namespace rasputin::server {
@@ -16,6 +18,39 @@ namespace {
 
 absl::Status NodeStops() {
   return absl::UnavailableError("the node stops; open the stream again at another node");
+}
+
+// Counts the operations of a PipelineRequest or the results of a PipelineResponse. Each of their
+// fields is a tag of one byte and a varint, which for these entries is the length of what follows.
+// A malformed message gives an arbitrary count, and the sink refuses it.
+size_t CountEntries(const absl::Cord& message) {
+  constexpr uint8_t kEntryTag = 0x0a;
+  size_t count = 0;
+  uint8_t tag = 0;  // It is 0 between fields.
+  uint32_t number = 0;
+  uint32_t weight = 1;
+  size_t at = 0;
+  for (const absl::string_view chunk : message.Chunks()) {
+    while (at < chunk.size()) {
+      const auto byte = static_cast<uint8_t>(chunk[at++]);
+      if (tag == 0) {
+        tag = byte;
+        number = 0;
+        weight = 1;
+        continue;
+      }
+      number += (byte & 0x7f) * weight;
+      weight <<= 7;
+      if (byte >= 0x80) continue;
+      if (tag == kEntryTag) {
+        ++count;
+        at += number;
+      }
+      tag = 0;
+    }
+    at -= chunk.size();
+  }
+  return count;
 }
 
 class CallHandler : public StreamHandler, public RelayedCall::Receiver {
@@ -65,7 +100,7 @@ class OneRequestHandler final : public CallHandler {
   void OnGone() override {
     if (call_ != nullptr) call_->Abandon(/*cancel=*/!method_.frequent);
   }
-  void OnPage(absl::Cord page) override {
+  void OnPage(RelayedCall*, absl::Cord page) override {
     stream_->WatchRelease(page);
     stream_->Send(std::move(page));
   }
@@ -104,17 +139,23 @@ class ManyRequestsHandler final : public CallHandler {
   }
   void OnWritten() override { ResumeIfPossible(); }
   void OnGone() override {
-    for (const auto& call : unanswered_) call->Abandon(/*cancel=*/true);
+    for (const Message& message : unanswered_) message.call->Abandon(/*cancel=*/true);
   }
-  void OnPage(absl::Cord page) override {
+  void OnPage(RelayedCall* call, absl::Cord page) override {
     if (method_.shape == CallShape::kDialogue) return stream_->Send(std::move(page));
+    const auto message = Find(call);
+    const size_t answered = std::min(message->operations, CountEntries(page));
+    message->operations -= answered;
+    unanswered_operations_ -= answered;
     stream_->WatchRelease(page);
     stream_->SendJoinable(std::move(page));
+    ResumeIfPossible();
   }
   void OnDone(RelayedCall* call, CallResult result) override {
-    unanswered_bytes_ -= call->size_bytes();
-    unanswered_.erase(std::find_if(unanswered_.begin(), unanswered_.end(),
-                                   [call](const auto& other) { return other.get() == call; }));
+    const auto message = Find(call);
+    unanswered_bytes_ -= message->bytes;
+    unanswered_operations_ -= message->operations;
+    unanswered_.erase(message);
     if (result.code != absl::StatusCode::kOk) {
       OnGone();
       return Finish(std::move(result));
@@ -124,10 +165,21 @@ class ManyRequestsHandler final : public CallHandler {
   }
 
  private:
+  struct Message {
+    std::shared_ptr<RelayedCall> call;
+    size_t bytes = 0;
+    size_t operations = 0;  // Those that have no result yet.
+  };
+
+  std::vector<Message>::iterator Find(const RelayedCall* call) {
+    return std::find_if(unanswered_.begin(), unanswered_.end(),
+                        [call](const Message& message) { return message.call.get() == call; });
+  }
   bool MayTake() const {
     const size_t calls_max = method_.shape == CallShape::kPipeline ? kPipelineMessagesMax : 1;
     return stream_->input().HasMessage() && !stream_->draining() &&
            unanswered_.size() < calls_max && unanswered_bytes_ < kPipelineRequestBytesMax &&
+           unanswered_operations_ < kPipelineOperationsMax &&
            stream_->unsent_bytes() < kPipelineUnsentBytesMax;
   }
   void ResumeIfPossible() {
@@ -140,9 +192,11 @@ class ManyRequestsHandler final : public CallHandler {
     const bool served = ServeDirectly(&*request, &response);
     if (!response.empty()) stream_->SendJoinable(std::move(response));
     if (served) return;
-    unanswered_bytes_ += request->size();
-    unanswered_.push_back(NewCall());
-    unanswered_.back()->Start(*std::move(request), stream_->deadline(), this);
+    unanswered_.push_back({NewCall(), request->size(), CountEntries(*request)});
+    const Message& message = unanswered_.back();
+    unanswered_bytes_ += message.bytes;
+    unanswered_operations_ += message.operations;
+    message.call->Start(*std::move(request), stream_->deadline(), this);
   }
   // A bad message also waits for the answers to earlier ones. Its refusal tells the client that
   // what is still unanswered was not executed.
@@ -152,7 +206,8 @@ class ManyRequestsHandler final : public CallHandler {
     if (stream_->draining()) stream_->Finish(NodeStops());
   }
 
-  std::vector<std::shared_ptr<RelayedCall>> unanswered_;
+  std::vector<Message> unanswered_;
+  size_t unanswered_operations_ = 0;
   size_t unanswered_bytes_ = 0;
 };
 

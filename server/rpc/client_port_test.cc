@@ -79,7 +79,7 @@ class ClientPortTest : public ::testing::Test, public CallSink {
     port_->Serve();
     for (EventQueue* queue : port_->queues()) threads_.emplace_back([this, queue] { Run(queue); });
   }
-  ~ClientPortTest() override {
+  void TearDown() override {
     stopping_ = true;
     for (EventQueue* queue : port_->queues()) queue->Interrupt();
     for (std::thread& thread : threads_) thread.join();
@@ -309,6 +309,22 @@ TEST_F(ClientPortTest, AFullPipelineKeepsItsWindowShutUntilItIsAnswered) {
   FinishHeld();
   AwaitHeld(2);
   EXPECT_TRUE(client.ReadUntil([&] { return client.streams[id].granted_bytes > 0; }));
+}
+
+TEST_F(ClientPortTest, APipelineTakesMoreOperationsAsResultsLeave) {
+  const std::string entry = "\n\x81\x01" + std::string(129, '\n');
+  std::string request = "hold";  // These bytes are two fields of numbers.
+  for (size_t i = 0; i <= kPipelineOperationsMax; ++i) request += entry;
+  RawClient client(port());
+  client.Data(client.Open("/pipe"), RawClient::Message(request) + RawClient::Message("hold"));
+  for (int results = 0; results < 2; ++results) {
+    Sync(&client);
+    InShard([&] {
+      ASSERT_EQ(held_.size(), 1u);
+      held_[0]->Page(absl::Cord(entry));
+    });
+  }
+  AwaitHeld(2);
 }
 
 TEST_F(ClientPortTest, AClientThatReadsLateGetsMoreThanThePortCouldHold) {

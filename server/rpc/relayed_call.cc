@@ -38,11 +38,11 @@ RelayedCall::RelayedCall(OpenCalls* calls, EventQueue* queue, const std::string&
 }
 
 void RelayedCall::Start(absl::Cord request, consensus::Instant deadline, Receiver* receiver) {
-  size_bytes_ = request.size();
+  const size_t bytes = request.size();
   request_ = std::move(request);
   deadline_ = deadline;
   receiver_ = receiver;
-  queue_->Deliver([call = shared_from_this()] { call->Begin(); }, size_bytes_);
+  queue_->Deliver([call = shared_from_this()] { call->Begin(); }, bytes);
 }
 
 void RelayedCall::ReportRefusal(absl::StatusCode code) {
@@ -91,7 +91,7 @@ void RelayedCall::End(absl::StatusCode code) {
 bool RelayedCall::Page(absl::Cord page) {
   if (!open_ || shape_ == CallShape::kUnary) return false;
   queue_->Post([call = shared_from_this(), page = std::move(page)]() mutable {
-    if (call->receiver_ != nullptr) call->receiver_->OnPage(std::move(page));
+    if (call->receiver_ != nullptr) call->receiver_->OnPage(call.get(), std::move(page));
   });
   if (shape_ == CallShape::kDialogue) Done({});
   return shape_ == CallShape::kPipeline;

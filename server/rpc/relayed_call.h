@@ -45,7 +45,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   // Gets the answers on the socket side.
   class Receiver {
    public:
-    virtual void OnPage(absl::Cord page) = 0;
+    virtual void OnPage(RelayedCall* call, absl::Cord page) = 0;
     virtual void OnDone(RelayedCall* call, CallResult result) = 0;
 
    protected:
@@ -61,7 +61,6 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   void ReportPageWritten();
   // The receiver gets nothing more. With `cancel`, the sink is told to forget the call.
   void Abandon(bool cancel);
-  size_t size_bytes() const { return size_bytes_; }
 
   // These two are called inside the shard.
   bool Page(absl::Cord page) override;
@@ -73,9 +72,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
 
   OpenCalls* const calls_;
   EventQueue* const queue_;
-  // These belong to the socket side.
-  Receiver* receiver_ = nullptr;
-  size_t size_bytes_ = 0;
+  Receiver* receiver_ = nullptr;  // It belongs to the socket side.
   // These belong to the shard. Done hands `result_` to the socket side.
   bool open_ = false;
   size_t index_ = 0;  // The place in OpenCalls, while the call is open.
