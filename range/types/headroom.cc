@@ -13,7 +13,7 @@ constexpr double kIdleCores = 0.04;
 constexpr double kSaturationNearLimit = 0.85;
 // Several leaders batch worse than one. To make up for that, the target must have this much to
 // spare for each core that the source uses.
-constexpr double kSpareMin = 0.4;
+constexpr double kSpareMin = 0.5;
 // On one machine, that many cores must be idle for each core that the source uses, because its
 // followers and any local clients need more as well.
 constexpr double kSharedIdleMin = 1.5;

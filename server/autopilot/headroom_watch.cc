@@ -24,6 +24,9 @@ using type::v1::ProcessorLoad;
 constexpr Duration kPeriod = std::chrono::seconds(1);
 constexpr size_t kSamplesInMean = 5;
 constexpr size_t kMeansInPeak = 60;
+// When a load begins, the reports of followers lag behind and show room that they do not have. So a
+// store waits for this many means near its limit.
+constexpr size_t kMeansNearLimit = 3;
 constexpr size_t kPeersPerPeriod = 4;
 constexpr Duration kReportLifetime = std::chrono::seconds(5);
 constexpr size_t kReliefRangesMax = 256;
@@ -136,6 +139,10 @@ range::StoreStrain HeadroomWatch::Strain() const {
   if (!range::IsNearLimit(own)) return {false, false, level + " and needs no relief"};
   if (!options_->placement) {
     return {true, false, level + " and --placement=false would leave both halves there"};
+  }
+  if (means_.size() < kMeansNearLimit ||
+      !std::all_of(means_.rbegin(), means_.rbegin() + kMeansNearLimit, range::IsNearLimit)) {
+    return {true, false, level + " and has only just got there"};
   }
   bool one_machine = true;
   for (const auto& [id, report] : peers_) {

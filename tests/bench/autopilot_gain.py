@@ -27,8 +27,8 @@ _LOADS = {
     "sets": ("set", "uniform"),
 }
 # These are the cores of each server, and the seconds of load before the first round. A first split
-# comes after about six seconds, and limited servers need a second one to use all three stores.
-_SERVERS: dict[str, tuple[Optional[float], float]] = {"shared": (None, 7), "limited": (1 / 3, 14)}
+# comes after about seven seconds, and limited servers need a second one to use all three stores.
+_SERVERS: dict[str, tuple[Optional[float], float]] = {"shared": (None, 8), "limited": (1 / 3, 14)}
 _COLUMNS = ("servers", "load", "default/s", "autopilot off/s", "ratio", "spread", "ranges",
             "leaders by store", "errors")
 
@@ -36,7 +36,8 @@ _COLUMNS = ("servers", "load", "default/s", "autopilot off/s", "ratio", "spread"
 def _bench(cluster: clusters.Rasputin, options: argparse.Namespace, load: str,
            *flags: object) -> clusters.Json:
     operation, distribution = _LOADS[load]
-    calls = ["--pipeline"] if options.pipeline and operation != "scan" else ["--outstanding", "256"]
+    pipelined = options.pipeline and operation != "scan"
+    calls = ["--pipeline"] if pipelined else ["--outstanding", str(options.outstanding)]
     return dict(cluster.bench("--collection", "default", "--keys", options.keys, "--operations",
                               operation, "--distribution", distribution, *calls,
                               *flags)["results"][0])
@@ -84,6 +85,7 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--seconds", type=float, default=1, help="the length of a round")
     parser.add_argument("--settle", type=float, help="the seconds of load before the first round")
     parser.add_argument("--keys", type=int, default=10_000)
+    parser.add_argument("--outstanding", type=int, default=512, help="single calls under way")
     parser.add_argument("--pipeline", action="store_true", help="send gets and sets by Pipeline")
     options = parser.parse_args()
     if options.rounds < 1:
@@ -93,8 +95,9 @@ def _options() -> argparse.Namespace:
 
 def main() -> None:
     options = _options()
+    calls = "pipelines" if options.pipeline else f"{options.outstanding} calls under way"
     print(f"Medians of {options.rounds} interleaved rounds of {options.seconds} s on "
-          f"{options.keys:,} keys. Limited servers have a third of a core each.\n")
+          f"{options.keys:,} keys, with {calls}. Limited servers have 1/3 core each.\n")
     print("|", " | ".join(_COLUMNS), "|\n" + "|---" * len(_COLUMNS) + "|")
     try:
         folder = pathlib.Path(tempfile.mkdtemp(prefix="autopilot-gain-", dir=options.folder))
