@@ -124,7 +124,7 @@ TEST_P(LoadTest, MovesToANewLeaderAlthoughNoCallFails) {
     return second.sets > 0;
   });
   EXPECT_EQ(result.errors, 0u);
-  EXPECT_EQ(result.operations, static_cast<uint64_t>(server_->sets + second.sets));
+  EXPECT_EQ(static_cast<int>(result.operations), server_->sets + second.sets);
 }
 
 TEST_P(LoadTest, ConnectsAgainAfterARestart) {

@@ -18,8 +18,8 @@ inline constexpr uint64_t kBenchKeysMax = 10'000'000'000;
 
 // Fills kBenchKeyBytes. The index must be below kBenchKeysMax.
 inline void WriteBenchKey(uint64_t index, char* out) {
-  std::memcpy(out, "bench-", kBenchKeyBytes - kBenchKeyDigits);
-  for (size_t i = 1; i <= kBenchKeyDigits; ++i, index /= 10) {
+  std::memcpy(out, "bench-0000000000", kBenchKeyBytes);
+  for (size_t i = 1; i <= kBenchKeyDigits && index != 0; ++i, index /= 10) {
     out[kBenchKeyBytes - i] = static_cast<char>('0' + index % 10);
   }
 }

@@ -44,12 +44,12 @@ class WireWriter {
   }
 
  private:
+  [[gnu::noinline]] void Grow(size_t more) {
+    buffer_.insert(0, more, '\0');
+    begin_ += more;
+  }
   char* Prepend(size_t length) {
-    if (length > begin_) {
-      const size_t more = length + buffer_.size();
-      buffer_.insert(0, more, '\0');
-      begin_ += more;
-    }
+    if (length > begin_) Grow(length + buffer_.size());
     begin_ -= length;
     return buffer_.data() + begin_;
   }
@@ -71,7 +71,7 @@ class WireReader {
   explicit WireReader(absl::string_view message) : rest_(message) {}
 
   // Moves to the next field. Returns false at the end, and where the bytes are no message.
-  bool Next() {
+  [[gnu::always_inline]] bool Next() {
     uint64_t tag = 0;
     number_ = 0;
     bytes_ = {};
@@ -97,6 +97,11 @@ class WireReader {
 
  private:
   bool Varint(uint64_t* out) {
+    if (!rest_.empty() && (rest_[0] & 0x80) == 0) {
+      *out = static_cast<uint8_t>(rest_[0]);
+      rest_.remove_prefix(1);
+      return true;
+    }
     uint64_t value = 0;
     for (size_t i = 0; i < rest_.size() && i < 10; ++i) {
       value |= static_cast<uint64_t>(rest_[i] & 0x7f) << (7 * i);

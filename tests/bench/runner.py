@@ -21,8 +21,8 @@ _QUIET_WINDOW_SECONDS = 0.2
 LOADS = {
     "set": "--operations set --outstanding 256",
     "get": "--operations get --outstanding 256",
-    "pipelined get": "--operations get --pipeline",
-    "pipelined set": "--operations set --pipeline",
+    "pipelined get": "--operations get --pipeline --outstanding 3200",
+    "pipelined set": "--operations set --pipeline --outstanding 3200",
 }
 
 

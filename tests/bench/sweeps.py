@@ -8,7 +8,8 @@ from runner import LOADS, Runner
 
 _OPERATIONS = ("get", "set")
 _YCSB = {f"{letter.upper()}, {calls}": f"--operations ycsb-{letter} {flags}" for letter in "abcdef"
-         for calls, flags in (("unary", "--outstanding 256"), ("pipelined", "--pipeline"))
+         for calls, flags in (("unary", "--outstanding 256"),
+                              ("pipelined", "--pipeline --outstanding 3200"))
          if (letter, calls) != ("e", "pipelined")}  # A pipeline carries no scans.
 _EXECUTOR_LOADS = {"pipelined get": LOADS["pipelined get"],
                    "lean get": f"{LOADS['get']} --lean-client",
