@@ -459,14 +459,13 @@ EngineBatch RandomBatch(uint64_t keys, std::mt19937_64& random) {
 }
 
 // Flushes and compactions run meanwhile, and iterators are read long after their creation.
+// --gtest_random_seed gives other runs.
 TEST_F(RocksEngineTest, AgreesWithTheMemoryEngineUnderRandomUse) {
   constexpr uint64_t kKeys = 400;
   options_.memtable_bytes = 256 << 10;
   options_.table_bytes = 16 << 10;
   options_.block_cache_bytes = 512 << 10;
-  std::mt19937_64 random(::testing::UnitTest::GetInstance()->random_seed());
-  SCOPED_TRACE(::testing::Message()
-               << "--gtest_random_seed=" << ::testing::UnitTest::GetInstance()->random_seed());
+  std::mt19937_64 random(GTEST_FLAG_GET(random_seed));
   MemoryEngine model;
   std::unique_ptr<Engine> engine = Open();
   std::unique_ptr<EngineIterator> views[16];

@@ -35,6 +35,24 @@ constexpr size_t kPrefetchedEdits = 32;
 // Freeing versions holds up readers, so it is done for this many bytes at a time.
 constexpr uint64_t kReplacedBytesMax = 64 << 10;
 
+// Starts to load a version and the beginning of its value. It reads nothing, so it does not wait.
+void PrefetchVersion(const RowVersion* version) {
+  constexpr uintptr_t kLineBytes = 64;
+  constexpr uintptr_t kLines = 6;
+  const auto address = reinterpret_cast<uintptr_t>(version);
+  for (uintptr_t line = 0; line < kLines; ++line) {
+    __builtin_prefetch(reinterpret_cast<const void*>(address + line * kLineBytes));
+  }
+}
+
+// Neighbours in key order lie far apart in memory, so a walk loads ahead.
+void PrefetchAfter(const RowIndex::Row& row) {
+  if (const RowIndex::Row* const next = row.next()) {
+    __builtin_prefetch(next->next());
+    PrefetchVersion(next->newest.load(std::memory_order_relaxed));
+  }
+}
+
 // Returns the state of a key as of `sequence`. `row` and `span` are null if it has none.
 Memtable::Entry EntryAt(uint64_t sequence, const RowIndex::Row* row,
                         const DeletedSpans::Span* span) {
@@ -61,7 +79,7 @@ Memtable::View::~View() {
 }
 
 Memtable::Entry Memtable::View::Read(const RowIndex::Row& row) const {
-  __builtin_prefetch(row.next());
+  PrefetchAfter(row);
   // The way to the view's version leads through newer ones, which the writer may free.
   const std::shared_lock<ReaderLock> lock(*table_->readers_);
   return EntryAt(sequence_, &row, deleted_->Find(row.key()));
@@ -119,6 +137,7 @@ void Memtable::AddVersion(const HashedKey& key, const Edit& edit) {
     return;
   }
   counts_.held_bytes -= older->value_bytes;
+  PrefetchVersion(older);  // Its memory will soon take another value.
   replaced_.push_back(row);
   replaced_bytes_ += older->size_bytes();
 }
@@ -173,10 +192,7 @@ void Memtable::ForEachRow(
     absl::FunctionRef<bool(absl::string_view key, std::optional<absl::string_view> value)> visit)
     const {
   for (const RowIndex::Row* row = index_.Seek(""); row != nullptr; row = row->next()) {
-    if (const RowIndex::Row* const next = row->next()) {
-      __builtin_prefetch(next->next());
-      __builtin_prefetch(next->newest.load(std::memory_order_relaxed));
-    }
+    PrefetchAfter(*row);
     const DeletedSpans::Span* const span = deleted_->Find(row->key());
     const Entry entry = EntryAt(counts_.edits, row, span);
     if (span != nullptr && !entry.value.has_value()) continue;

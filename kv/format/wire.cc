@@ -136,11 +136,15 @@ size_t VarintSize(uint64_t value) {
 }
 
 void AppendVarint(uint64_t value, std::string* out) {
-  while (value >= 0x80) {
-    out->push_back(static_cast<char>(value | 0x80));
-    value >>= 7;
+  if (value < 0x80) {
+    out->push_back(static_cast<char>(value));
+    return;
   }
-  out->push_back(static_cast<char>(value));
+  char bytes[kVarintBytesMax];
+  size_t size = 0;
+  for (; value >= 0x80; value >>= 7) bytes[size++] = static_cast<char>(value | 0x80);
+  bytes[size++] = static_cast<char>(value);
+  out->append(bytes, size);
 }
 
 void AppendNumberField(uint32_t field, uint64_t value, std::string* out) {

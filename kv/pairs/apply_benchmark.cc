@@ -82,11 +82,11 @@ class Bench {
   }
 
   // Writes so that most keys exist, some in tables and some in the memtable.
-  void Load() {
-    const uint64_t commands = std::max<uint64_t>(keys_, 400'000) / 256;
+  void Load(uint64_t unflushed_commands) {
+    const uint64_t commands = std::max<uint64_t>(keys_, 400'000) / 256 + unflushed_commands;
     for (uint64_t i = 0; i < commands; ++i) {
       Write(256, false);
-      if (i + 100 == commands) CHECK(engine_->StartFlush().ok());
+      if (i + unflushed_commands == commands) CHECK(engine_->StartFlush().ok());
     }
     sleep(2);  // Flushes and compactions should not count as the cost of reads.
   }
@@ -113,7 +113,7 @@ void Sets(benchmark::State& state) {
 
 void EngineGets(benchmark::State& state) {
   Bench bench(state);
-  bench.Load();
+  bench.Load(100);
   const auto get = [&] {
     return bench.engine().Get(DataKey(kScope.collection_id, bench.AnyKey()));
   };
@@ -124,7 +124,7 @@ void EngineGets(benchmark::State& state) {
 // Every twentieth scan is followed by a set, as in YCSB E.
 void Scans(benchmark::State& state) {
   Bench bench(state);
-  bench.Load();
+  bench.Load(state.range(3));
   int scans = 0;
   for (auto _ : state) {
     std::string request;
@@ -159,10 +159,11 @@ BENCHMARK(Sets)->Apply(OfSets)->Args({1000, 1 << 20, 1, 1})->Iterations(1000);
 BENCHMARK(EngineGets)->ArgNames({"keys", "bytes"})->Args({100'000, 256})->Iterations(600'000);
 BENCHMARK(EngineGets)->ArgNames({"keys", "bytes"})->Args({1'500'000, 256})->Iterations(150'000);
 BENCHMARK(Scans)
-    ->ArgNames({"keys", "bytes", "rows"})
-    ->Args({100'000, 256, 1})
-    ->Args({100'000, 256, 50})
-    ->Iterations(30'000);
+    ->ArgNames({"keys", "bytes", "rows", "unflushed"})
+    ->Args({100'000, 256, 1, 100})
+    ->Args({100'000, 256, 50, 100})
+    ->Args({100'000, 256, 50, 1000})
+    ->Iterations(20'000);
 BENCHMARK(FieldsAndCount)->ArgNames({"keys", "bytes"})->Args({100'000, 256})->Iterations(1'000'000);
 
 }  // namespace

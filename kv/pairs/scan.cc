@@ -68,6 +68,7 @@ struct Rows {
   std::optional<std::string> resume_key;
 };
 
+constexpr uint64_t kReservedBytesMax = 64 << 10;
 // An empty span is only cached if crossing it took at least `passes_max` divided by this number.
 constexpr uint64_t kEmptySpanDivisor = 8;
 
@@ -104,6 +105,10 @@ absl::StatusOr<Rows> ReadRows(const Page& page, bool keys_only, uint64_t passes_
     if (!fits) {
       read.resume_key = std::string(key);
       return read;
+    }
+    if (rows_left == page.rows_max && read.encoded.size() < kReservedBytesMax) {
+      // The other rows are probably like the first, and growing the page would copy it.
+      read.encoded.reserve(std::min((rows_left + 1) * read.encoded.size(), kReservedBytesMax));
     }
     --rows_left;
   }

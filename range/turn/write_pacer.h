@@ -1,8 +1,8 @@
 // Decides when to retry a batch that the engine refused, and how large batches may be.
 //
-// RocksDB throttles writers by the bytes that they offer, including bytes that it refuses. A retry
-// in every turn would turn a slowdown into a stop. So the retry waits twice the time that the batch
-// takes at the engine's rate, and later batches are smaller. The class is a plain value.
+// An engine that is behind throttles writers to a rate of bytes, so a retry in every turn would be
+// wasted. The retry waits twice the time that the batch takes at that rate, and later batches are
+// smaller. The class is a plain value.
 
 #ifndef RASPUTIN_RANGE_TURN_WRITE_PACER_H_
 #define RASPUTIN_RANGE_TURN_WRITE_PACER_H_
