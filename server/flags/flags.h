@@ -42,7 +42,7 @@ struct Flags {
   uint64_t log_cache_bytes = 64 << 20;
   uint64_t log_live_bytes_max = 1 << 30;
   uint64_t flush_bytes = 32 << 20;
-  uint64_t scrub_bytes_per_second = 0;
+  uint64_t scrub_bytes_per_second = 8 << 20;
   uint64_t block_cache_bytes = 128 << 20;
   uint64_t table_bytes = 64 << 20;
   uint64_t message_bytes_max = 20 << 20;
@@ -55,7 +55,7 @@ struct Flags {
   uint64_t split_requests_per_second = 0;
   uint64_t split_cpu_millicores = 0;
   uint64_t split_read_bytes_per_second = 0;
-  uint64_t split_written_bytes_per_second = 8 << 20;
+  uint64_t split_written_bytes_per_second = 0;
   uint64_t split_sustained_seconds = 10;
   uint64_t split_pause_seconds = 60;
 

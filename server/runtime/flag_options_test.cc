@@ -29,6 +29,16 @@ TEST(FlagOptions, ShortTimesAlsoShortenTheTimesThatPrecedeThem) {
   EXPECT_EQ(front.autopilot.merge_rules.observed_min, seconds(2));
 }
 
+TEST(FlagOptions, ByDefaultNoLoadThresholdIsSetAndTheStoreIsScrubbed) {
+  const auto split = StoreOptionsOf(Flags(), 1).split;
+  EXPECT_EQ(split.requests_per_second, 0u);
+  EXPECT_EQ(split.cpu_millicores, 0u);
+  EXPECT_EQ(split.read_bytes_per_second, 0u);
+  EXPECT_EQ(split.written_bytes_per_second, 0u);
+  EXPECT_EQ(split.small_size_bytes, 0u);
+  EXPECT_GT(Flags().scrub_bytes_per_second, 0u);
+}
+
 TEST(FlagOptions, DiskSpaceIsThatOfTheStorageDirectory) {
   Flags flags;
   flags.storage_dir = ::testing::TempDir();

@@ -29,6 +29,7 @@ _LOADS = {
 # These are the cores of each server, and the seconds of load before the first round. A first split
 # comes after about seven seconds, and limited servers need a second one to use all three stores.
 _SERVERS: dict[str, tuple[Optional[float], float]] = {"shared": (None, 8), "limited": (1 / 3, 14)}
+_FLAGS: list[list[str]] = [["--autopilot=false"], []]
 _COLUMNS = ("servers", "load", "default/s", "autopilot off/s", "ratio", "spread", "ranges",
             "leaders by store", "errors")
 
@@ -52,7 +53,7 @@ def _measure(options: argparse.Namespace, folder: pathlib.Path, servers: str,
     with contextlib.ExitStack() as stack:
         pair = [stack.enter_context(clusters.Rasputin(options.programs, folder, flags=flags,
                                                       cores=cores))
-                for flags in (["--autopilot=false"], [])]
+                for flags in _FLAGS]
         for cluster in pair:
             errors += _bench(cluster, options, load, "--warmup", 0, "--seconds",
                              options.settle or settle_seconds)["errors"]
