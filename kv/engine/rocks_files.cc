@@ -10,6 +10,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include <filesystem>
+#include <mutex>
 #include <utility>
 
 #include "kv/engine/rocks_read_watch.h"
@@ -82,6 +84,28 @@ class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
   const std::shared_ptr<FileWaits> waits_;
 };
 
+// Notes whether the manifest may hold a record that RocksDB believes to have failed.
+class ManifestFile : public rocksdb::FSWritableFileOwnerWrapper {
+ public:
+  ManifestFile(std::unique_ptr<FSWritableFile> file, std::atomic<bool>* in_doubt)
+      : FSWritableFileOwnerWrapper(std::move(file)), in_doubt_(in_doubt) {}
+
+  IOStatus Sync(const IOOptions& options, IODebugContext* debug) override {
+    return Note(target()->Sync(options, debug));
+  }
+  IOStatus Fsync(const IOOptions& options, IODebugContext* debug) override {
+    return Note(target()->Fsync(options, debug));
+  }
+
+ private:
+  IOStatus Note(IOStatus status) {
+    *in_doubt_ = !status.ok();
+    return status;
+  }
+
+  std::atomic<bool>* const in_doubt_;
+};
+
 // Reports failed and short reads to the ReadWatch. A read is short if a damaged table points beyond
 // its own end. In a healthy table, only page-aligned read-ahead of the last page is short.
 class ReportingFile : public rocksdb::FSRandomAccessFileOwnerWrapper {
@@ -123,8 +147,26 @@ class WaitingFileSystem : public rocksdb::FileSystemWrapper {
     std::unique_ptr<FSWritableFile> made;
     const IOStatus status = WaitForSpace(
         waits_.get(), [&] { return target()->NewWritableFile(path, options, &made, debug); });
-    if (status.ok()) *file = std::make_unique<WaitingFile>(std::move(made), waits_);
+    if (!status.ok()) return status;
+    const std::filesystem::path name(path);
+    if (name.filename().string().rfind("MANIFEST-", 0) == 0) {
+      std::call_once(folder_known_, [&] { folder_ = name.parent_path(); });
+      made = std::make_unique<ManifestFile>(std::move(made), &manifest_in_doubt_);
+    }
+    *file = std::make_unique<WaitingFile>(std::move(made), waits_);
     return status;
+  }
+
+  // After a failed sync of the manifest, RocksDB removes the table that it was ingesting. If the
+  // record has reached the disk after all, the next start would miss that table and report damage.
+  // So tables stay, and RocksDB removes unlisted ones later.
+  IOStatus DeleteFile(const std::string& path, const IOOptions& options,
+                      IODebugContext* debug) override {
+    const std::filesystem::path name(path);
+    if (manifest_in_doubt_ && name.parent_path() == folder_ && name.extension() == ".sst") {
+      return IOStatus::IOError(path, "the table is kept, because the manifest may list it");
+    }
+    return target()->DeleteFile(path, options, debug);
   }
 
   IOStatus NewRandomAccessFile(const std::string& path, const FileOptions& options,
@@ -146,6 +188,9 @@ class WaitingFileSystem : public rocksdb::FileSystemWrapper {
 
  private:
   const std::shared_ptr<FileWaits> waits_;
+  std::once_flag folder_known_;
+  std::filesystem::path folder_;  // It holds the manifest and the tables.
+  std::atomic<bool> manifest_in_doubt_{false};
 };
 
 class InfoLog : public rocksdb::Logger {

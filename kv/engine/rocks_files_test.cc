@@ -4,6 +4,8 @@
 
 #include <errno.h>
 #include <gtest/gtest.h>
+#include <rocksdb/db.h>
+#include <rocksdb/sst_file_writer.h>
 #include <stdlib.h>
 
 #include <string>
@@ -22,16 +24,21 @@ using rocksdb::IOStatus;
 
 class FullFile : public rocksdb::FSWritableFileOwnerWrapper {
  public:
-  FullFile(std::unique_ptr<FSWritableFile> file, const std::atomic<bool>* full)
-      : FSWritableFileOwnerWrapper(std::move(file)), full_(full) {}
+  FullFile(std::unique_ptr<FSWritableFile> file, const std::atomic<bool>* full,
+           const std::atomic<bool>* fails_sync)
+      : FSWritableFileOwnerWrapper(std::move(file)), full_(full), fails_sync_(fails_sync) {}
   IOStatus Allocate(uint64_t, uint64_t, const IOOptions&, IODebugContext*) override {
     // RocksDB has no code for an exhausted quota. It only keeps the system's message.
     const std::string quota = std::generic_category().message(EDQUOT);
     return *full_ ? IOStatus::IOError("While fallocate", quota) : IOStatus::OK();
   }
+  IOStatus Sync(const IOOptions& options, IODebugContext* debug) override {
+    return *fails_sync_ ? IOStatus::IOError("While fdatasync") : target()->Sync(options, debug);
+  }
 
  private:
   const std::atomic<bool>* const full_;
+  const std::atomic<bool>* const fails_sync_;
 };
 
 class FullDisk : public rocksdb::FileSystemWrapper {
@@ -45,9 +52,21 @@ class FullDisk : public rocksdb::FileSystemWrapper {
     }
     std::unique_ptr<FSWritableFile> made;
     const IOStatus status = target()->NewWritableFile(path, options, &made, debug);
-    if (status.ok()) *file = std::make_unique<FullFile>(std::move(made), &full);
+    const bool manifest = path.find("/MANIFEST-") != std::string::npos;
+    if (status.ok()) {
+      *file = std::make_unique<FullFile>(std::move(made), &full,
+                                         manifest ? &fails_manifest_sync : &never);
+    }
     return status;
   }
+  IOStatus LinkFile(const std::string& from, const std::string& to, const IOOptions& options,
+                    IODebugContext* debug) override {
+    fails_manifest_sync = fails_after_link;
+    return target()->LinkFile(from, to, options, debug);
+  }
+  bool fails_after_link = false;
+  const std::atomic<bool> never{false};
+  std::atomic<bool> fails_manifest_sync{false};
   std::atomic<bool> full{false};
   std::atomic<bool> without_descriptors{false};
 };
@@ -68,6 +87,28 @@ class RocksFilesTest : public ::testing::Test {
   std::string path_;
   std::unique_ptr<FSWritableFile> file_;
 };
+
+TEST_F(RocksFilesTest, ADatabaseOpensAgainAfterTheManifestFailedDuringAnIngestion) {
+  const std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(files_);
+  rocksdb::Options options;
+  options.env = env.get();
+  options.create_if_missing = true;
+  rocksdb::SstFileWriter writer(rocksdb::EnvOptions(), options);
+  ASSERT_TRUE(writer.Open(path_ + ".sst").ok() && writer.Put("k", "v").ok() &&
+              writer.Finish().ok());
+  rocksdb::DB* db = nullptr;
+  ASSERT_TRUE(rocksdb::DB::Open(options, path_ + "_db", &db).ok());
+  disk_->fails_after_link = true;
+  rocksdb::IngestExternalFileOptions by_link;
+  by_link.move_files = true;
+  EXPECT_FALSE(db->IngestExternalFile({path_ + ".sst"}, by_link).ok());
+  delete db;
+
+  disk_->fails_manifest_sync = false;
+  const rocksdb::Status opened = rocksdb::DB::Open(options, path_ + "_db", &db);
+  EXPECT_TRUE(opened.ok()) << opened.ToString();
+  delete db;
+}
 
 TEST_F(RocksFilesTest, AnAppendWaitsForSpaceAndLosesNothing) {
   waits_->may_wait = true;
