@@ -30,6 +30,11 @@ constexpr int kReconnectMaxMs = 1000;
 // takes two round trips. Its default of 20 s is too long: the kernel resends SYN less and less
 // often, so a machine that comes back would be noticed late.
 constexpr int kConnectTimeMs = 5000;
+// gRPC cannot end a call, even a cancelled one, while its bytes wait for a full socket. So the
+// kernel must close a connection whose node takes no bytes for this long. gRPC sets that option,
+// TCP_USER_TIMEOUT, only together with keepalive pings, which are therefore on but rare.
+constexpr int kStalledSendMs = 5000;
+constexpr int kPingIntervalMs = 24 * 3600 * 1000;
 
 // A node has this long to connect before the next one is tried as well, as RFC 8305 recommends.
 constexpr auto kHeadStart = std::chrono::milliseconds(250);
@@ -52,6 +57,8 @@ std::shared_ptr<grpc::Channel> NewChannel(const std::string& address) {
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, kReconnectMinMs);
   arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, kConnectTimeMs);
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kReconnectMaxMs);
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kPingIntervalMs);
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kStalledSendMs);
   arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
   arguments.SetInt(GRPC_ARG_ENABLE_CHANNELZ, 0);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);

@@ -173,6 +173,7 @@ void NodeLink::Write(std::vector<OperationPtr> batch, Clock::time_point now) {
     attempts_.emplace(next_id_++, Attempt{std::move(operation), now, end});
   }
   request.set_timeout_ms(TimeoutMs(first_end - now));
+  first_end_ = std::min(first_end_, first_end);
 
   const bool opens = stream_ == nullptr;
   if (opens) {
@@ -290,9 +291,15 @@ void NodeLink::OnCallEnded(std::unique_ptr<SingleCall> call) {
 }
 
 std::vector<NodeLink::Attempt> NodeLink::TakeAttempts(Clock::time_point time) {
+  if (time < first_end_) return {};
+  first_end_ = Clock::time_point::max();
   std::vector<uint64_t> ids;
   for (const auto& [id, attempt] : attempts_) {
-    if (attempt.ends <= time) ids.push_back(id);
+    if (attempt.ends <= time) {
+      ids.push_back(id);
+    } else {
+      first_end_ = std::min(first_end_, attempt.ends);
+    }
   }
   std::sort(ids.begin(), ids.end());
   std::vector<Attempt> taken;

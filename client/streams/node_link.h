@@ -108,6 +108,7 @@ class NodeLink {
   std::unique_ptr<Stream> stream_;
   // Holds what the stream has not answered. Each attempt has a new id, so a late result finds none.
   absl::flat_hash_map<uint64_t, Attempt> attempts_;
+  Clock::time_point first_end_ = Clock::time_point::max();  // No attempt ends earlier.
   uint64_t next_id_ = 1;
   Clock::time_point single_calls_until_;
   size_t single_calls_ = 0;

@@ -7,6 +7,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <csignal>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -173,6 +174,24 @@ TEST_F(PipelineTest, CarriesTheLargestValuesAmongSmallOnes) {
   }
   pipeline.Flush();
   EXPECT_EQ(equal, 12);
+}
+
+// The values fill the socket, so the stream to the frozen node cannot even be cancelled.
+TEST_F(PipelineTest, LeavesAFrozenLeaderAndCanBeDestroyedBeforeItThaws) {
+  const int frozen = Leader();
+  int written = 0;
+  {
+    client::Pipeline pipeline(options_);
+    const auto count = [&](const auto& set) { written += set.ok(); };
+    for (int i = 0; i < 20; ++i) {  // Meanwhile the pipeline finds the leader.
+      pipeline.Set(SetOf("ready", "yes"), count);
+      pipeline.Flush();
+    }
+    cluster_->Signal(frozen, SIGSTOP);
+    for (int i = 0; i < 4; ++i) pipeline.Set(SetOf("thick", std::string(4 << 20, 'v')), count);
+  }
+  cluster_->Signal(frozen, SIGCONT);
+  EXPECT_EQ(written, 24);
 }
 
 // Each counter has one writer, which takes turns with a set and a cas on the set's version. A cas
