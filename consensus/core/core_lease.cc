@@ -5,11 +5,34 @@
 #include <glog/logging.h>
 
 #include <algorithm>
-#include <functional>
+#include <cstddef>
+#include <vector>
 
+#include "absl/container/inlined_vector.h"
 #include "consensus/core/core_impl.h"
 
 namespace rasputin::consensus {
+namespace {
+
+// Returns, for each clock, the latest instant that the ends of a majority reach. Unlike two calls
+// of QuorumValue, it looks each voter up once, because every proposal and every tick comes here.
+template <typename EndOf>
+DualInstant MajorityEnd(const std::vector<Member>& voters, const EndOf& end_of) {
+  CHECK(!voters.empty()) << "a configuration without voters has no quorum";
+  absl::InlinedVector<Instant, 8> boot(voters.size());
+  absl::InlinedVector<Instant, 8> raw(voters.size());
+  for (size_t i = 0; i < voters.size(); ++i) {
+    const DualInstant end = end_of(voters[i]);
+    boot[i] = end.boot;
+    raw[i] = end.raw;
+  }
+  std::sort(boot.begin(), boot.end());
+  std::sort(raw.begin(), raw.end());
+  const size_t middle = (voters.size() - 1) / 2;
+  return {boot[middle], raw[middle]};
+}
+
+}  // namespace
 
 // ---- Binding, the follower's side.
 
@@ -57,10 +80,10 @@ void Core::Impl::BindTo(const Message& m, Epoch epoch) {
 
 DualInstant Core::Impl::LeaseEndOver(const Configuration& configuration, bool held) const {
   if (role_ != Role::kLeader) return {Instant::min(), Instant::min()};
-  const auto until = [this, held, &configuration](ReplicaId id) -> DualInstant {
+  const auto until = [this, held](const Member& member) -> DualInstant {
     const DualInstant never{Instant::min(), Instant::min()};
-    const Member* member = configuration.Find(id);
-    const StoreId store = id == options_.self ? options_.self_store : member->store;
+    const ReplicaId id = member.replica;
+    const StoreId store = id == options_.self ? options_.self_store : member.store;
     const Support support = held ? leases_->HeldSupportFrom(store) : leases_->SupportFrom(store);
     if (id == options_.self) return support.until;
     const auto progress = progress_.find(id);
@@ -70,9 +93,10 @@ DualInstant Core::Impl::LeaseEndOver(const Configuration& configuration, bool he
     if (!bound.IsSet() || bound != support.epoch) return never;
     return support.until;
   };
-  const std::function<Instant(ReplicaId)> boot = [&until](ReplicaId id) { return until(id).boot; };
-  const std::function<Instant(ReplicaId)> raw = [&until](ReplicaId id) { return until(id).raw; };
-  return {QuorumValue<Instant>(configuration, boot), QuorumValue<Instant>(configuration, raw)};
+  const DualInstant incoming = MajorityEnd(configuration.voters, until);
+  if (!configuration.IsJoint()) return incoming;
+  const DualInstant outgoing = MajorityEnd(configuration.outgoing, until);
+  return {std::min(incoming.boot, outgoing.boot), std::min(incoming.raw, outgoing.raw)};
 }
 
 DualInstant Core::Impl::LeaseEnd() const { return LeaseEndBy(/*held=*/false); }

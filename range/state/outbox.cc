@@ -33,7 +33,9 @@ void Outbox::SendMessages() {
     if (IsForgotten(message.to_store)) continue;
     const Replica* replica = replicas_->Find(message.range);
     if (replica != nullptr) message.generation = Generation(replica->descriptor().generation());
-    outgoing_[message.to_store].push_back(std::move(message));
+    std::vector<Message>& queue = outgoing_[message.to_store];
+    if (queue.empty()) queue.reserve(effects_.messages.size() / outgoing_.size() + 1);
+    queue.push_back(std::move(message));
   }
   effects_.messages.clear();
   for (auto& [store, messages] : outgoing_) {

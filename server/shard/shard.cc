@@ -379,6 +379,7 @@ absl::Status Shard::OnFrame(uint64_t stream, bool first, const absl::Cord& frame
   }
   const StoreId from = inbound_.at(stream);
   if (links_.count(from) == 0) return absl::FailedPreconditionError(kRetired);
+  if (messages_.empty()) messages_.reserve(decoded->messages.size());
   for (consensus::Message& message : decoded->messages) {
     if (message.from_store == from) messages_.push_back(std::move(message));
   }
