@@ -144,7 +144,15 @@ void Shard::DrainInbox(const ClockReading& now) {
   if (durable.IsSet()) store_->OnLogDurable(now, durable);
 }
 
+consensus::Instant Shard::CallsStartAt() const {
+  if (calls_.empty()) return consensus::Instant::max();
+  if (shutting_down_) return consensus::Instant::min();
+  return write_gate_.OpensAt(front_->load().held_requests, store_->log()->IsWriting());
+}
+
 void Shard::StartCalls(const ClockReading& now) {
+  if (now.boot < CallsStartAt()) return;
+  write_gate_.OnOpened(now.boot);
   for (const auto& [call, method] : calls_) {
     ClientCall client_call;
     client_call.method = method;
@@ -204,7 +212,7 @@ consensus::Instant Shard::NextDeadline() const {
   if (front_->WaitsForNextTurn()) return consensus::Instant::min();
   consensus::Instant at = std::min(store_->NextDeadline(), front_->NextDeadline());
   for (const auto& [store, link] : links_) at = std::min(at, link->stream()->NextDeadline());
-  return at;
+  return std::min(at, CallsStartAt());
 }
 
 void Shard::Attach(std::unique_ptr<range::Store> store, const FrontOptions& front_options,
@@ -262,6 +270,7 @@ void Shard::Detach() {
 void Shard::StartCall(ServerCall* call, Method method) {
   call->tag = kNoCall;
   calls_.emplace_back(call, method);
+  write_gate_.OnCall(method);
 }
 
 void Shard::ResumeCall(ServerCall* call) {

@@ -38,6 +38,7 @@
 #include "server/shard/greeting.h"
 #include "server/shard/replicate_link.h"
 #include "server/shard/turnstile.h"
+#include "server/shard/write_gate.h"
 
 namespace rasputin::server {
 
@@ -108,7 +109,8 @@ class Shard final : public range::Transport,
   range::Store* store() { return store_.get(); }
   FrontEnd* front() { return front_.get(); }
   PermitExchange* permits() { return &permits_; }
-  // The front end starts it in the next turn, after the messages of peers.
+  // The front end starts it in the next turn, after the messages of peers. A write may wait for
+  // a later turn; see write_gate.h.
   void StartCall(ServerCall* call, Method method);
   void ResumeCall(ServerCall* call);
   void CancelCall(ServerCall* call);
@@ -147,6 +149,7 @@ class Shard final : public range::Transport,
   void NoteBegin();
   void RunTurnsAndLeave();
   void DrainInbox(const ClockReading& now);
+  consensus::Instant CallsStartAt() const;
   void StartCalls(const ClockReading& now);
   absl::Status Greet(uint64_t stream, const consensus::wire::Hello& hello);
   consensus::Instant NextDeadline() const;
@@ -194,6 +197,7 @@ class Shard final : public range::Transport,
   std::map<StoreId, uint64_t> newest_inbound_;  // Store to its newest stream.
   std::vector<consensus::Message> messages_;
   std::vector<std::pair<ServerCall*, Method>> calls_;
+  WriteGate write_gate_;
   // What the store reported while it was opened, before there was a front end.
   std::vector<range::RangeDescriptor> early_descriptors_;
 };
