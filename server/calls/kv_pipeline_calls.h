@@ -2,8 +2,8 @@
 //
 // Every operation becomes a single call of KvCalls, and so has that call's guarantees. The results
 // that are ready together leave as one page. Sets start at once. The other operations may return
-// large values, so they start as the message's results allow; see "Pipeline" in server/README.md.
-// The class knows nothing of streams, and it is not thread-safe.
+// large values, so they start as their stream's results allow; see "Pipeline" in server/README.md.
+// The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_CALLS_KV_PIPELINE_CALLS_H_
 #define RASPUTIN_SERVER_CALLS_KV_PIPELINE_CALLS_H_
@@ -33,16 +33,23 @@ class KvPipelineCalls {
   // Sends the results that CallTable::Deliver has brought, and starts the operations that waited
   // for them. Returns true if there was anything to do.
   bool Run(const ClockReading& now);
+  bool HasWork() const { return !awake_.empty(); }
 
  private:
   struct Operation;
   struct Lane;
   struct Message;
+  struct Window;
+  struct Stream;
 
   // Returns the id of the range that a single request is for, or 0 if that is not cached.
   uint64_t RangeOf(absl::string_view request) const;
   void StartOperation(const ClockReading& now, Operation* operation);
+  // Starts what there is room for, and has the message woken later if operations still wait.
   void StartWaiting(const ClockReading& now, Message* message);
+  std::shared_ptr<Stream> JoinStream(uint64_t number);
+  // Destroys the message, and its stream if it was the last.
+  void Remove(Message* message);
   void OnResult(Operation* operation, CallResult result);
   // Has Run look at the message.
   void Wake(Message* message);
@@ -53,6 +60,7 @@ class KvPipelineCalls {
   Dispatcher* const dispatcher_;
   const client::Router* const router_;
   absl::flat_hash_map<CallId, std::unique_ptr<Message>> messages_;  // This map is never iterated.
+  absl::flat_hash_map<uint64_t, std::shared_ptr<Stream>> streams_;  // Neither is this one.
   std::vector<CallId> awake_;
 };
 

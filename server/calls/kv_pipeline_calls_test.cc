@@ -14,6 +14,7 @@
 #include "server/calls/pipeline_message.h"
 #include "server/calls/result_budget.h"
 #include "server/front/testing/fake_cluster.h"
+#include "server/ports/stream_member.h"
 
 namespace rasputin::server {
 namespace {
@@ -41,7 +42,7 @@ SetRequest Set(const std::string& key, uint64_t sequence = 0, uint64_t issued_at
 }
 
 // A message whose operations have their indexes as ids. It keeps its pages until they are read.
-struct Message final : CallCompletion {
+struct Message final : CallCompletion, StreamMember {
   explicit Message(const std::vector<SetRequest>& sets = {}) {
     for (const SetRequest& set : sets) *Add()->mutable_set() = set;
   }
@@ -50,6 +51,7 @@ struct Message final : CallCompletion {
     operation->set_id(request.operations_size() - 1);
     return operation;
   }
+  uint64_t stream_number() const override { return stream; }
   bool Page(absl::Cord page) override {
     unread.push_back(std::move(page));
     return true;
@@ -80,6 +82,7 @@ struct Message final : CallCompletion {
   std::vector<absl::Cord> unread;
   std::map<uint64_t, kv::v1::PipelineResult> results;
   std::map<std::pair<Method, absl::StatusCode>, uint32_t> reported;
+  uint64_t stream = 0;
   bool done = false;
 };
 
@@ -232,6 +235,57 @@ TEST_F(PipelineTest, LargeResultsWaitForAClientThatDoesNotRead) {
   EXPECT_LT(message.Read(), ResultBudget::kBytesMax + (4 << 20));
   Await(&message);
   for (int i = 16; i < 44; ++i) EXPECT_EQ(message.results[i].get().value().size(), 4u << 20);
+}
+
+TEST_F(PipelineTest, TheMessagesOfAStreamShareOneBudgetAndDelayNoOtherStream) {
+  SetLarge("a");
+  cluster_.stores_that_hold.insert(1);
+  std::vector<Message> messages(12);
+  for (Message& message : messages) {
+    message.stream = 1;
+    message.Add()->mutable_get()->set_key("a");
+    kv::v1::CasRequest* cas = message.Add()->mutable_cas();
+    cas->set_key("a");
+    cas->set_expected_absent(true);
+    Start(&message);
+  }
+  cluster_.Release(1);
+  cluster_.Advance(seconds(1));
+  Message other;
+  other.stream = 2;
+  other.Add()->mutable_get()->set_key("a");
+  EXPECT_TRUE(Send(other).results[0].get().found());
+  size_t unread = 0;
+  for (Message& message : messages) unread += message.Read();
+  EXPECT_LT(unread, 2 * ResultBudget::kBytesMax + (4 << 20));
+  for (Message& message : messages) {
+    Await(&message);
+    EXPECT_EQ(message.results[0].get().value().size(), 4u << 20);
+    EXPECT_EQ(message.results[1].cas().value().size(), 4u << 20);
+  }
+}
+
+TEST_F(PipelineTest, AMessageBehindAnotherKeepsItsTimeoutAndGetsTheRoomOfACancelledOne) {
+  cluster_.stores_that_hold.insert(2);
+  Message first, hasty, patient;
+  for (Message* message : {&first, &hasty, &patient}) {
+    message->stream = 1;
+    for (int i = 0; i < 16; ++i) message->Add()->mutable_delete_()->set_key("z");
+  }
+  hasty.Add()->mutable_get()->set_key("left");
+  hasty.request.set_timeout_ms(500);
+  const CallId id = Start(&first);
+  Start(&hasty);
+  Start(&patient);
+  cluster_.Advance(milliseconds(500));
+  ASSERT_TRUE(hasty.done);
+  hasty.Read();
+  EXPECT_EQ(hasty.Reason(0), v1::ERROR_REASON_DEADLINE_EXCEEDED);
+  EXPECT_TRUE(hasty.results[16].get().found());
+  cluster_.front(1).Cancel(id);
+  cluster_.Release(2);
+  Await(&patient);
+  EXPECT_TRUE(patient.results[15].has_delete_());
 }
 
 TEST_F(PipelineTest, NoValueIsOmittedWhereABatchWouldHaveNoRoom) {

@@ -12,7 +12,7 @@ namespace rasputin::server {
 absl::Cord ResultBudget::Count(absl::Cord result) {
   if (held_ == nullptr) held_ = std::make_shared<std::atomic<uint64_t>>(0);
   *held_ += result.size();
-  largest_ = std::max<uint64_t>(largest_, result.size());
+  expected_bytes_ = std::max<uint64_t>(expected_bytes_, result.size());
   // All chunks share this owner, so the last one that is released ends the count.
   const std::shared_ptr<const absl::Cord> owner(new absl::Cord(std::move(result)),
                                                 [held = held_](const absl::Cord* bytes) {

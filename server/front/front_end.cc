@@ -301,7 +301,7 @@ Instant FrontEnd::NextDeadline() const {
   if (impl_->admission.HasWork() || impl_->calls.HasFinished() || impl_->publisher.HasWork() ||
       impl_->merger.HasWork() || impl_->store_watch.HasWork() || impl_->follower.HasWork() ||
       impl_->follow_calls.HasWork() || impl_->drop_watch.HasWork() || impl_->placement.HasWork() ||
-      impl_->combiner.HasWork()) {
+      impl_->combiner.HasWork() || impl_->pipeline_calls.HasWork()) {
     return Instant::min();
   }
   return std::min({impl_->dispatcher.NextDeadline(), impl_->autopilot.NextDeadline(),

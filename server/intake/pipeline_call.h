@@ -10,11 +10,12 @@
 #include <cstdint>
 
 #include "absl/strings/cord.h"
+#include "server/ports/stream_member.h"
 #include "server/rpc/server_call.h"
 
 namespace rasputin::server {
 
-class PipelineCall final : public ServerCall {
+class PipelineCall final : public ServerCall, public StreamMember {
  public:
   class Observer {
    public:
@@ -38,6 +39,7 @@ class PipelineCall final : public ServerCall {
   // The request must not have been taken.
   void RefuseBeyond(uint64_t kept, const CallResult& error);
 
+  uint64_t stream_number() const override { return StreamNumberOf(message_); }
   bool Page(absl::Cord response) override;
   void OnOperations(Method single, absl::StatusCode code, uint32_t count) override;
   void Done(CallResult result) override;

@@ -3,6 +3,7 @@
 #include "server/rpc/call_handlers.h"
 
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
 #include <optional>
 #include <utility>
@@ -18,6 +19,19 @@ namespace {
 
 absl::Status NodeStops() {
   return absl::UnavailableError("the node stops; open the stream again at another node");
+}
+
+uint64_t NewStreamNumber() {
+  static std::atomic<uint64_t> last{0};
+  return ++last;
+}
+
+// A stream's status speaks for all operations without a result, so the most doubtful error must end
+// it. A refusal says that nothing was executed, and an error without details promises nothing.
+int DoubtOf(const CallResult& result) {
+  if (result.code == absl::StatusCode::kOk) return 0;
+  if (result.details.empty()) return 3;
+  return result.code == absl::StatusCode::kInvalidArgument ? 1 : 2;
 }
 
 // Counts the operations of a PipelineRequest or the results of a PipelineResponse. Each of their
@@ -66,9 +80,9 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
     return offered && direct_ != nullptr &&
            direct_->Serve(stream_->headers().path, request, response);
   }
-  std::shared_ptr<RelayedCall> NewCall() {
+  std::shared_ptr<RelayedCall> NewCall(uint64_t stream_number = 0) {
     return std::make_shared<RelayedCall>(calls_, stream_->queue(), stream_->headers().path,
-                                         method_.shape);
+                                         method_.shape, stream_number);
   }
   void Finish(CallResult result) {
     stream_->Finish(absl::Status(result.code, result.message), std::move(result.details));
@@ -139,7 +153,9 @@ class ManyRequestsHandler final : public CallHandler {
   }
   void OnWritten() override { ResumeIfPossible(); }
   void OnGone() override {
-    for (const Message& message : unanswered_) message.call->Abandon(/*cancel=*/true);
+    // Operations hold memory until they end, so they must count against the sink's limits so long.
+    const bool cancel = method_.shape != CallShape::kPipeline;
+    for (const Message& message : unanswered_) message.call->Abandon(cancel);
   }
   void OnPage(RelayedCall* call, absl::Cord page) override {
     if (method_.shape == CallShape::kDialogue) return stream_->Send(std::move(page));
@@ -156,10 +172,7 @@ class ManyRequestsHandler final : public CallHandler {
     unanswered_bytes_ -= message->bytes;
     unanswered_operations_ -= message->operations;
     unanswered_.erase(message);
-    if (result.code != absl::StatusCode::kOk) {
-      OnGone();
-      return Finish(std::move(result));
-    }
+    if (DoubtOf(result) > DoubtOf(error_)) error_ = std::move(result);
     FinishIfOver();
     ResumeIfPossible();
   }
@@ -175,9 +188,10 @@ class ManyRequestsHandler final : public CallHandler {
     return std::find_if(unanswered_.begin(), unanswered_.end(),
                         [call](const Message& message) { return message.call.get() == call; });
   }
+  bool failed() const { return error_.code != absl::StatusCode::kOk; }
   bool MayTake() const {
     const size_t calls_max = method_.shape == CallShape::kPipeline ? kPipelineMessagesMax : 1;
-    return stream_->input().HasMessage() && !stream_->draining() &&
+    return !failed() && stream_->input().HasMessage() && !stream_->draining() &&
            unanswered_.size() < calls_max && unanswered_bytes_ < kPipelineRequestBytesMax &&
            unanswered_operations_ < kPipelineOperationsMax &&
            stream_->unsent_bytes() < kPipelineUnsentBytesMax;
@@ -192,20 +206,23 @@ class ManyRequestsHandler final : public CallHandler {
     const bool served = ServeDirectly(&*request, &response);
     if (!response.empty()) stream_->SendJoinable(std::move(response));
     if (served) return;
-    unanswered_.push_back({NewCall(), request->size(), CountEntries(*request)});
+    unanswered_.push_back({NewCall(number_), request->size(), CountEntries(*request)});
     const Message& message = unanswered_.back();
     unanswered_bytes_ += message.bytes;
     unanswered_operations_ += message.operations;
     message.call->Start(*std::move(request), stream_->deadline(), this);
   }
-  // A bad message also waits for the answers to earlier ones. Its refusal tells the client that
+  // A bad message also waits for the answers to all others. Its refusal tells the client that
   // what is still unanswered was not executed.
   void FinishIfOver() {
     if (!unanswered_.empty()) return;
+    if (failed()) return Finish(error_);
     if (stream_->input().AtEnd()) return stream_->Finish(stream_->input().status());
     if (stream_->draining()) stream_->Finish(NodeStops());
   }
 
+  const uint64_t number_ = NewStreamNumber();
+  CallResult error_;  // It ends the stream when all messages that were taken are answered.
   std::vector<Message> unanswered_;
   size_t unanswered_operations_ = 0;
   size_t unanswered_bytes_ = 0;

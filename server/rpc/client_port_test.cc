@@ -17,8 +17,11 @@
 #include "gtest/gtest.h"
 #include "server/accept/accept_loop.h"
 #include "server/metrics/metrics.h"
+#include "server/ports/stream_member.h"
 #include "server/rpc/call_handlers.h"
+#include "server/rpc/server_port.h"
 #include "server/transport/event_queue.h"
+#include "server/transport/server_connection.h"
 #include "server/transport/testing/raw_client.h"
 
 namespace rasputin::server {
@@ -108,6 +111,10 @@ class ClientPortTest : public ::testing::Test, public CallSink {
   }
   void AwaitHeld(size_t count) {
     Await([&] { return held_.size() == count; });
+  }
+  void AwaitOnlyPipelinesHeld() {
+    const auto piped = [](const ServerCall* call) { return call->shape() == CallShape::kPipeline; };
+    Await([&] { return std::all_of(held_.begin(), held_.end(), piped); });
   }
   void FinishHeld() {
     InShard([this] {
@@ -215,7 +222,7 @@ TEST_F(ClientPortTest, RandomFramesEndAtMostTheirOwnConnection) {
     }
   }
   Sync(&bystander);
-  AwaitHeld(0);
+  AwaitOnlyPipelinesHeld();
 }
 
 TEST_F(ClientPortTest, ThousandsOfCancelledCallsDoNotEndTheConnection) {
@@ -239,7 +246,7 @@ TEST_F(ClientPortTest, EveryShapeEndsAtItsDeadline) {
   for (const char* path : {"/admin", "/scan", "/pipe"}) {
     EXPECT_EQ(client.AwaitStatus(client.Call(path, "hold", {{"grpc-timeout", "20m"}})), "4");
   }
-  AwaitHeld(0);
+  AwaitOnlyPipelinesHeld();
 }
 
 TEST_F(ClientPortTest, AFloodOfPingsEndsTheConnectionUnlessAnswersComeBetween) {
@@ -289,13 +296,107 @@ TEST_F(ClientPortTest, WaitingPagesAreJoinedAndAnErrorEndsThePipelineAfterThem) 
     for (int i = 0; i < 5; ++i) held_[i % 2]->Page(absl::Cord(std::string(64 << 10, 'p')));
     held_[0]->Done({absl::StatusCode::kAborted, "100%", {}, "\xff"});
   });
-  AwaitHeld(0);
+  FinishHeld();
+  client.AwaitEnd(client.Call("/none", ""));  // Unlike Sync, this needs no window.
   client.Frame(NGHTTP2_WINDOW_UPDATE, 0, id, RawClient::Number(kMebibyte));
   EXPECT_EQ(client.AwaitStatus(id), "10");
   EXPECT_EQ(client.streams[id].headers["grpc-message"], "100%25");
   EXPECT_EQ(client.streams[id].headers["grpc-status-details-bin"], "/w");
   ASSERT_EQ(client.streams[id].messages.size(), 2u);
   EXPECT_EQ(client.streams[id].messages[0].size(), 256u << 10);
+}
+
+TEST_F(ClientPortTest, ARefusalWaitsForTheOtherMessagesAndYieldsToAnUnknownOutcome) {
+  for (const bool cut_off : {false, true}) {
+    RawClient client(port());
+    const uint32_t id = client.Open("/pipe");
+    client.Data(id, RawClient::Message("hold") + RawClient::Message("hold"));
+    AwaitHeld(2);
+    InShard([this] { held_[1]->Done({absl::StatusCode::kInvalidArgument, "bad", {}, "detail"}); });
+    Sync(&client);
+    client.Data(id, RawClient::Message("not taken"));
+    Sync(&client);
+    ASSERT_FALSE(client.streams[id].ended);
+    InShard([&] {
+      held_.at(0)->Page(absl::Cord("result"));
+      if (cut_off) port_->CutOff();
+    });
+    FinishHeld();
+    EXPECT_EQ(client.AwaitStatus(id), cut_off ? "14" : "3");
+    EXPECT_EQ(client.streams[id].headers.count("grpc-status-details-bin"), cut_off ? 0u : 1u);
+    EXPECT_EQ(client.streams[id].messages, Messages{"result"});
+  }
+}
+
+TEST_F(ClientPortTest, MessagesNameTheirStreamAndStayWithTheSinkWhenItIsCancelled) {
+  RawClient client(port());
+  const uint32_t id = client.Open("/pipe");
+  client.Data(id, RawClient::Message("hold") + RawClient::Message("hold"));
+  AwaitHeld(2);
+  client.Frame(NGHTTP2_RST_STREAM, 0, id, RawClient::Number(NGHTTP2_CANCEL));
+  client.Call("/pipe", "hold");
+  Sync(&client);
+  InShard([this] {
+    ASSERT_EQ(held_.size(), 3u);
+    EXPECT_EQ(StreamNumberOf(held_[0]), StreamNumberOf(held_[1]));
+    EXPECT_NE(StreamNumberOf(held_[0]), StreamNumberOf(held_[2]));
+    held_[0]->Page(absl::Cord("for nobody"));
+  });
+  FinishHeld();
+  Sync(&client);
+  EXPECT_EQ(gone_, 0);
+}
+
+TEST_F(ClientPortTest, AnAnsweredStreamIsResetOnlyIfTheClientLeavesItOpenForLong) {
+  RawClient client(port());
+  const auto began = std::chrono::steady_clock::now();
+  const uint32_t ends_late = client.Open("/get");
+  const uint32_t stays_open = client.Open("/get");
+  for (const uint32_t id : {ends_late, stays_open}) {
+    client.Data(id, RawClient::Message("abc"));
+    EXPECT_EQ(client.AwaitStatus(id), "0");
+  }
+  client.Data(ends_late, "", /*end=*/true);
+  Sync(&client);
+  const bool in_time = std::chrono::steady_clock::now() - began < kResetDelay;
+  EXPECT_TRUE(client.ReadUntil([&] { return client.streams[stays_open].reset == 0u; }));
+  EXPECT_GE(std::chrono::steady_clock::now() - began, kResetDelay);
+  EXPECT_FALSE(in_time && client.streams[ends_late].reset.has_value());
+}
+
+TEST_F(ClientPortTest, LongAndShortAnswersTakeTurnsOnACongestedConnection) {
+  constexpr uint32_t kWindow = 64 << 10;
+  for (const char* path : {"/get", "/scan", "/pipe"}) {
+    RawClient client(port(), /*window=*/1 << 30, /*extra_window=*/1);
+    const auto call = [&](const char* method, size_t bytes) {
+      const uint32_t id = client.Call(method, std::string(bytes, 'x'));
+      client.ReadUntil([&] { return !client.streams[id].headers.empty(); });
+      return id;
+    };
+    const uint32_t large = call(path, size_t{4} * kWindow);
+    client.ReadUntil([&] { return client.data_bytes == kWindow; });
+    const uint32_t small = call("/get", 8 << 10);
+    for (size_t windows = 2; windows < 40 && !client.streams[large].ended; ++windows) {
+      for (int i = 0; i < 8; ++i) call("/get", 8 << 10);
+      client.Frame(NGHTTP2_WINDOW_UPDATE, 0, 0, RawClient::Number(kWindow));
+      client.ReadUntil([&] { return client.data_bytes == windows * kWindow; });
+      EXPECT_FALSE(client.streams[small].messages.empty()) << path;
+    }
+    EXPECT_EQ(client.streams[large].messages.size(), 1u) << path;
+  }
+}
+
+TEST_F(ClientPortTest, ARequestThatIsNotGrpcGetsAnHttpError) {
+  RawClient client(port());
+  const auto status = [&](const char* type) {
+    return client.AwaitEnd(client.Call("/get", "x", {{"content-type", type}})).headers[":status"];
+  };
+  for (const char* type : {"", "text/plain", "application/grpc-web"}) {
+    EXPECT_EQ(status(type), "415") << type;
+  }
+  for (const char* type : {"application/grpc+proto", "application/grpc;charset=utf-8"}) {
+    EXPECT_EQ(status(type), "200") << type;
+  }
 }
 
 TEST_F(ClientPortTest, AFullPipelineKeepsItsWindowShutUntilItIsAnswered) {
@@ -379,6 +480,44 @@ TEST_F(ClientPortTest, AShutdownEndsIdleStreamsAndWaitsForCallsUntilTheyAreCutOf
   EXPECT_EQ(client.AwaitStatus(answered), "0");
   EXPECT_EQ(client.AwaitStatus(unanswered), "14");
   EXPECT_TRUE(port_->AwaitShutdown(kPatience));
+}
+
+class SilentService final : public ServerPort::Service {
+  class Handler final : public StreamHandler {
+    bool Advance() override { return false; }
+    void OnGone() override {}
+  };
+  std::unique_ptr<StreamHandler> Open(size_t, ServerStream*) override {
+    return std::make_unique<Handler>();
+  }
+};
+
+TEST(PortBetweenNodes, ShowsThatItIsAliveWhileAMessageTricklesIn) {
+  MetricsRegistry registry;
+  AcceptLoop accept_loop(&registry);
+  PortOptions options;
+  options.host = "127.0.0.1";
+  options.accept_loop = &accept_loop;
+  options.message_bytes_max = kMebibyte;
+  SilentService service;
+  ServerPort port(options, /*between_nodes=*/true, 1, {}, &service);
+  ASSERT_TRUE(port.Listen().ok());
+  port.Serve();
+  std::atomic<bool> stopping{false};
+  constexpr std::chrono::milliseconds kPace(50);
+  std::thread server([&] {
+    for (; !stopping; port.queue(0)->RunRound()) port.queue(0)->Wait(kPace);
+  });
+  RawClient client(accept_loop.PortNumber(0));
+  const uint32_t id = client.Open("/entries");
+  client.Data(id, '\0' + RawClient::Number(kMebibyte));
+  std::thread sender([&] {
+    for (; !stopping; std::this_thread::sleep_for(kPace)) client.Data(id, "x");
+  });
+  EXPECT_TRUE(client.ReadUntil([&] { return client.pings > 0; }));
+  stopping = true;
+  sender.join();
+  server.join();
 }
 
 }  // namespace

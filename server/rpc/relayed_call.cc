@@ -30,8 +30,8 @@ size_t OpenCalls::CutOff() {
 }
 
 RelayedCall::RelayedCall(OpenCalls* calls, EventQueue* queue, const std::string& path,
-                         CallShape shape)
-    : calls_(calls), queue_(queue) {
+                         CallShape shape, uint64_t stream_number)
+    : calls_(calls), queue_(queue), stream_number_(stream_number) {
   path_ = path;
   shape_ = shape;
   started_ = Now();

@@ -7,6 +7,7 @@
 #define RASPUTIN_SERVER_RPC_RELAYED_CALL_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "absl/strings/cord.h"
 #include "consensus/core/types.h"
 #include "server/ports/ports.h"
+#include "server/ports/stream_member.h"
 #include "server/rpc/server_call.h"
 #include "server/transport/event_queue.h"
 
@@ -40,7 +42,9 @@ class OpenCalls {
   bool cut_off_ = false;
 };
 
-class RelayedCall final : public ServerCall, public std::enable_shared_from_this<RelayedCall> {
+class RelayedCall final : public ServerCall,
+                          public StreamMember,
+                          public std::enable_shared_from_this<RelayedCall> {
  public:
   // Gets the answers on the socket side.
   class Receiver {
@@ -52,7 +56,10 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
     ~Receiver() = default;
   };
 
-  RelayedCall(OpenCalls* calls, EventQueue* queue, const std::string& path, CallShape shape);
+  RelayedCall(OpenCalls* calls, EventQueue* queue, const std::string& path, CallShape shape,
+              uint64_t stream_number = 0);
+
+  uint64_t stream_number() const override { return stream_number_; }
 
   // The following methods belong to the socket side.
   void Start(absl::Cord request, consensus::Instant deadline, Receiver* receiver);
@@ -72,6 +79,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
 
   OpenCalls* const calls_;
   EventQueue* const queue_;
+  const uint64_t stream_number_;
   Receiver* receiver_ = nullptr;  // It belongs to the socket side.
   // These belong to the shard. Done hands `result_` to the socket side.
   bool open_ = false;

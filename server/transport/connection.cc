@@ -26,6 +26,7 @@ using consensus::Instant;
 constexpr Duration kHandshakeTime = std::chrono::seconds(5);
 constexpr Duration kPingAfter = std::chrono::seconds(10);
 constexpr Duration kPingTimeout = std::chrono::seconds(5);
+constexpr Duration kReassureInterval = std::chrono::seconds(3);
 constexpr Duration kLingerTime = std::chrono::seconds(1);
 
 // At 50 ms for a round trip, these windows allow a stream at least 40 and 160 MiB a second.
@@ -42,6 +43,8 @@ constexpr size_t kSmallFrameBytes = 16 << 10;
 constexpr size_t kClientFrameBytes = 64 << 10;
 constexpr size_t kNodeFrameBytes = 1 << 20;
 constexpr size_t kFrameHeaderBytes = 9;
+// The turn of a stream ends with the frame that reaches this size.
+constexpr size_t kTurnBytes = 64 << 10;
 
 // These bound what one connection does in a round.
 constexpr int kNodeReadsMax = 16;
@@ -91,6 +94,7 @@ struct Connection::Callbacks {
                        size_t size, void* user) {
     Connection* self = Self(user);
     nghttp2_session_consume_connection(session, size);
+    self->ReassureSender();
     StreamState* stream = self->FindStream(id);
     if (stream == nullptr) return 0;
     stream->reader.Append(View(bytes, size), &ThreadBlock());
@@ -146,6 +150,7 @@ struct Connection::Callbacks {
   static ssize_t OfferData(nghttp2_session*, int32_t, uint8_t*, size_t size_max, uint32_t* flags,
                            nghttp2_data_source* source, void* user) {
     auto* stream = static_cast<StreamState*>(source->ptr);
+    if (Self(user)->PutOffToNextLap(stream)) return NGHTTP2_ERR_DEFERRED;
     const size_t size = std::min(size_max, stream->writer.Prepare());
     if (size == stream->writer.bytes() && Self(user)->OnLastBytes(stream)) {
       *flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
@@ -164,6 +169,7 @@ struct Connection::Callbacks {
     auto* stream = static_cast<StreamState*>(source->ptr);
     self->output_.Append(View(header, kFrameHeaderBytes));
     stream->writer.MoveTo(size, &self->output_);
+    stream->turn_bytes += size;
     self->Recount(stream);
     self->output_watched_ |= stream->watched;
     if (stream->writer.bytes() == 0) {
@@ -210,6 +216,7 @@ Connection::Connection(Socket socket, const Options& options)
       options_(options),
       session_(Callbacks::NewSession(this)),
       heard_at_(Now()),
+      reassured_at_(heard_at_),
       gives_up_at_(heard_at_ + kHandshakeTime) {
   const nghttp2_settings_entry settings[] = {
       {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, options.streams_max},
@@ -322,12 +329,12 @@ void Connection::Read() {
     readable_ = *size == ReadBlock::kBytes;
     if (*size == 0) return;
     if (!ended()) {
+      heard_at_ = Now();
       const ssize_t result =
           nghttp2_session_mem_recv(session_, reinterpret_cast<uint8_t*>(block.bytes.get()), *size);
       if (result < 0) {
         return Close(absl::StrCat("bad HTTP/2: ", nghttp2_strerror(static_cast<int>(result))));
       }
-      heard_at_ = Now();
       if (greeted_) gives_up_at_ = Instant::max();
     }
     if (!readable_) break;
@@ -339,9 +346,29 @@ bool Connection::Gather() {
   while (output_.size() < kGatheredBytes) {
     const uint8_t* bytes = nullptr;
     const ssize_t size = nghttp2_session_mem_send(session_, &bytes);
+    if (size == 0 && BeginNextLap()) continue;
     if (size <= 0) return size == 0;
     output_.Append(View(bytes, static_cast<size_t>(size)));
   }
+  return true;
+}
+
+// nghttp2 asks the oldest stream first, so each is asked after a bounded number of turns.
+bool Connection::PutOffToNextLap(StreamState* stream) {
+  if (stream->writer.bytes() == 0) return false;
+  const bool came_late = !next_lap_.empty() && stream->id > lap_last_id_;
+  if (stream->turn_bytes < kTurnBytes && !came_late) return false;
+  if (next_lap_.empty()) lap_last_id_ = nghttp2_session_get_last_proc_stream_id(session_);
+  next_lap_.push_back(stream->id);
+  stream->turn_bytes = 0;
+  return true;
+}
+
+bool Connection::BeginNextLap() {
+  // While the connection's window is shut, streams may still be waiting for their turn in this lap.
+  if (next_lap_.empty() || nghttp2_session_get_remote_window_size(session_) <= 0) return false;
+  for (const int32_t id : next_lap_) nghttp2_session_resume_data(session_, id);
+  next_lap_.clear();
   return true;
 }
 
@@ -391,6 +418,15 @@ void Connection::KeepAlive(Instant now) {
   nghttp2_submit_ping(session_, 0, nullptr);
   gives_up_at_ = now + kPingTimeout;
   ScheduleFlush();
+}
+
+// On a slow link, the sender's ping waits behind its data for longer than kPingTimeout. So a node
+// that receives data shows unasked that it is alive. Only servers do, as they limit others' pings.
+void Connection::ReassureSender() {
+  if (!options_.between_nodes || !options_.is_server) return;
+  if (heard_at_ < reassured_at_ + kReassureInterval) return;
+  reassured_at_ = heard_at_;
+  nghttp2_submit_ping(session_, 0, nullptr);
 }
 
 }  // namespace rasputin::server

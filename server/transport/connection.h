@@ -4,6 +4,9 @@
 // Output is gathered and written when the queue flushes. A stream's window reopens only when its
 // messages have been taken, so a sender is slowed down without holding up other streams.
 //
+// Streams send in laps, in which each has one turn. The incremental priorities of nghttp2 would put
+// every new stream before one that has sent a frame, so many short calls would starve a long one.
+//
 // The class belongs to the socket side of its queue. The methods that nghttp2 triggers must not
 // close the connection.
 
@@ -16,6 +19,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
@@ -37,6 +41,7 @@ struct StreamState {
   MessageWriter writer;
   size_t withheld_bytes = 0;  // They have arrived, but the window has not been reopened for them.
   size_t counted_bytes = 0;   // The stream's part of buffered_bytes().
+  size_t turn_bytes = 0;      // What it has sent since it last waited for a lap.
   bool deferred = false;      // nghttp2 waits to be told of more output.
   bool watched = false;       // See WatchRelease.
 
@@ -115,9 +120,14 @@ class Connection : public Watcher {
   void Read();
   // Moves frames from nghttp2 to `output_`. Returns false if the connection has failed.
   bool Gather();
+  // Returns true if the stream must wait for the next lap, and then notes it for that lap.
+  bool PutOffToNextLap(StreamState* stream);
+  // Is called when nghttp2 has nothing to send. Returns true if streams may go on.
+  bool BeginNextLap();
   void Recount(StreamState* stream);
   void ReopenWindow(StreamState* stream);
   void KeepAlive(consensus::Instant now);
+  void ReassureSender();
 
   Socket socket_;
   const Options options_;
@@ -125,6 +135,8 @@ class Connection : public Watcher {
   State state_ = State::kOpen;
   absl::Cord output_;
   size_t stream_bytes_ = 0;
+  std::vector<int32_t> next_lap_;  // The ids of the streams that wait for it.
+  int32_t lap_last_id_ = 0;        // While any stream waits, those after this one wait too.
   bool output_watched_ = false;
   // epoll reports only changes, so these remember the state of the socket.
   bool readable_ = false;
@@ -132,6 +144,7 @@ class Connection : public Watcher {
   bool hung_up_ = false;
   bool greeted_ = false;
   consensus::Instant heard_at_;
+  consensus::Instant reassured_at_;
   // When the wait for the first frame, for the answer to a ping or for the other side's close ends.
   consensus::Instant gives_up_at_;
 };

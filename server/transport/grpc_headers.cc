@@ -8,6 +8,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 
 namespace rasputin::server {
 namespace {
@@ -16,10 +17,16 @@ constexpr size_t kHeaderOverheadBytes = 32;
 // Nanoseconds in 64 bits end after 292 years.
 constexpr consensus::Duration kTimeoutMax = std::chrono::hours(100 * 366 * 24);
 
+bool IsGrpcType(absl::string_view type) {
+  return absl::ConsumePrefix(&type, "application/grpc") &&
+         (type.empty() || type[0] == '+' || type[0] == ';');
+}
+
 }  // namespace
 
 void RequestHeaders::Add(absl::string_view name, absl::string_view value) {
   bytes += name.size() + value.size() + kHeaderOverheadBytes;
+  if (name == "content-type") is_grpc = IsGrpcType(value);
   if (bytes > kMetadataBytesMax) return;
   if (name == ":path") {
     path.assign(value.data(), value.size());
@@ -36,6 +43,9 @@ absl::Status RequestHeaders::Check() const {
   if (bytes > kMetadataBytesMax) {
     return absl::ResourceExhaustedError(absl::StrCat("the metadata of the call has ", bytes,
                                                      " bytes; send at most ", kMetadataBytesMax));
+  }
+  if (!is_grpc) {
+    return absl::InternalError("this port speaks gRPC; use the content-type application/grpc");
   }
   if (!is_post) return absl::InternalError("this port speaks gRPC; use the method POST");
   return absl::OkStatus();

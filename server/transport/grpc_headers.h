@@ -31,6 +31,7 @@ struct RequestHeaders {
   std::optional<consensus::Duration> timeout;
   Encoding encoding = Encoding::kIdentity;
   bool is_post = false;
+  bool is_grpc = false;  // The content-type is that of gRPC.
   size_t bytes = 0;
 };
 

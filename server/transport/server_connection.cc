@@ -33,7 +33,6 @@ constexpr Duration kDrainPingWait = std::chrono::milliseconds(200);
 constexpr Duration kDeadlineStep = std::chrono::milliseconds(5);
 constexpr size_t kUnreadAnswerBytesMax = 4 << 20;
 constexpr size_t kAnswerBytesPerRound = 1 << 20;
-constexpr size_t kOneFrameBytes = 16 << 10;
 
 }  // namespace
 
@@ -60,21 +59,13 @@ void ServerStream::Resume() {
   connection_->Schedule();
 }
 
-void ServerStream::SubmitHeaders() {
-  responding_ = true;
+void ServerStream::BeginResponse() {
+  if (std::exchange(responding_, true)) return;
   static const nghttp2_nv kHeaders[] = {
       ServerConnection::LiteralHeader(":status", "200"),
       ServerConnection::LiteralHeader("content-type", "application/grpc")};
   const nghttp2_data_provider provider = ServerConnection::ProviderOf(this);
   nghttp2_submit_response(connection_->session(), id, kHeaders, std::size(kHeaders), &provider);
-}
-
-void ServerStream::BeginResponse() {
-  if (responding_) return;
-  // Otherwise nghttp2 would send all that this stream has before anything of a later one.
-  const nghttp2_extpri in_turn{NGHTTP2_EXTPRI_DEFAULT_URGENCY, /*inc=*/1};
-  nghttp2_session_change_extpri_stream_priority(connection_->session(), id, &in_turn, 1);
-  SubmitHeaders();
   connection_->ScheduleFlush();
 }
 
@@ -91,7 +82,6 @@ void ServerStream::SendJoinable(absl::Cord page) {
 }
 
 void ServerStream::Answer(absl::Cord response) {
-  if (response.size() < kOneFrameBytes && !responding_) SubmitHeaders();
   Send(std::move(response));
   Finish(absl::OkStatus());
 }
@@ -119,7 +109,8 @@ void ServerStream::SubmitTrailers() {
     if (!value.empty()) headers.push_back(ServerConnection::Header(name, value));
   };
   if (!responding_) {
-    add(":status", "200");
+    // A client that does not know gRPC would take 200 for a success.
+    add(":status", headers_.is_grpc ? "200" : "415");
     add("content-type", "application/grpc");
     add("grpc-accept-encoding", "identity,deflate,gzip");
   }
@@ -215,11 +206,12 @@ void ServerConnection::OnFrameSent(const nghttp2_frame& frame) {
   // Clients measure the bandwidth with a ping whenever they get data.
   early_pings_ = 0;
   next_ping_at_ = Instant::min();
-  // A client that is still sending would otherwise keep the stream open.
-  if (EndsStream(frame) &&
-      nghttp2_session_get_stream_remote_close(session(), frame.hd.stream_id) == 0) {
-    nghttp2_submit_rst_stream(session(), 0, frame.hd.stream_id, NGHTTP2_NO_ERROR);
-  }
+  const int32_t id = frame.hd.stream_id;
+  if (!EndsStream(frame) || nghttp2_session_get_stream_remote_close(session(), id) != 0) return;
+  auto* stream = static_cast<ServerStream*>(FindStream(id));
+  final_bytes_ -= std::exchange(stream->final_bytes_, 0);
+  stream->resets_at_ = Now() + kResetDelay;
+  WakeAt(stream->resets_at_);
 }
 
 bool ServerConnection::OnLastBytes(StreamState* state) {
@@ -302,7 +294,13 @@ void ServerConnection::OnTimer(Instant now) {
   Instant next = std::min(drains_at_, closes_at_);
   for (std::list<ServerStream>* streams : {&ready_, &waiting_}) {
     for (ServerStream& stream : *streams) {
-      if (stream.deadline_ <= now) {
+      if (stream.resets_at_ <= now) {
+        stream.resets_at_ = Instant::max();
+        nghttp2_submit_rst_stream(session(), 0, stream.id, NGHTTP2_NO_ERROR);
+        ScheduleFlush();
+      } else if (stream.resets_at_ != Instant::max()) {
+        next = std::min(next, stream.resets_at_ + kDeadlineStep);
+      } else if (stream.deadline_ <= now) {
         stream.Abort(absl::DeadlineExceededError("Deadline Exceeded"), NGHTTP2_CANCEL);
       } else if (stream.deadline_ != Instant::max()) {
         next = std::min(next, stream.deadline_ + kDeadlineStep);

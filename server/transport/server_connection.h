@@ -9,6 +9,7 @@
 
 #include <nghttp2/nghttp2.h>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <list>
@@ -28,6 +29,10 @@
 namespace rasputin::server {
 
 class ServerConnection;
+
+// A client has this long after the trailers to end its side, before the stream is reset. Some end a
+// request in a later frame, and a proxy such as Envoy may drop an answer that a reset follows.
+inline constexpr consensus::Duration kResetDelay = std::chrono::seconds(1);
 
 // Serves one stream. After the stream has finished or gone, the handler gets no more calls and must
 // not use the stream.
@@ -77,7 +82,6 @@ class ServerStream : private StreamState {
  private:
   friend class ServerConnection;
 
-  void SubmitHeaders();
   void SubmitTrailers();
   void TellGone();
   // Ends the stream with `status` if nothing stands before it, and else resets it with `error`.
@@ -87,6 +91,7 @@ class ServerStream : private StreamState {
   std::list<ServerStream>::iterator place_;
   RequestHeaders headers_;
   consensus::Instant deadline_ = consensus::Instant::max();
+  consensus::Instant resets_at_ = consensus::Instant::max();  // See kResetDelay.
   std::unique_ptr<StreamHandler> handler_;
   bool has_headers_ = false;
   bool ready_ = false;

@@ -26,7 +26,8 @@ uint8_t* Bytes(const std::string& text) {
 
 }  // namespace
 
-RawClient::RawClient(int port, uint32_t window) : fd_(socket(AF_INET, SOCK_STREAM, 0)) {
+RawClient::RawClient(int port, uint32_t window, uint32_t extra_window)
+    : fd_(socket(AF_INET, SOCK_STREAM, 0)) {
   CHECK_EQ(nghttp2_hd_deflate_new(&deflater_, 4096), 0);
   CHECK_EQ(nghttp2_hd_inflate_new(&inflater_), 0);
   const timeval patience{30, 0};
@@ -41,7 +42,7 @@ RawClient::RawClient(int port, uint32_t window) : fd_(socket(AF_INET, SOCK_STREA
   send(fd_, NGHTTP2_CLIENT_MAGIC, NGHTTP2_CLIENT_MAGIC_LEN, MSG_NOSIGNAL);
   Frame(NGHTTP2_SETTINGS, 0, 0,
         Number(NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE).substr(2) + Number(window));
-  Frame(NGHTTP2_WINDOW_UPDATE, 0, 0, Number(1 << 30));
+  Frame(NGHTTP2_WINDOW_UPDATE, 0, 0, Number(extra_window));
   CHECK(ReadUntil([this] { return greeted_; }));
 }
 
@@ -126,6 +127,7 @@ void RawClient::AwaitClose() {
 void RawClient::OnFrame(uint8_t type, uint8_t flags, uint32_t id, const std::string& payload) {
   Stream& stream = streams[id];
   if (type == NGHTTP2_DATA) {
+    data_bytes += payload.size();
     std::string& bytes = stream.partial.append(payload);
     while (bytes.size() >= 5 && bytes.size() - 5 >= NumberAt(bytes, 1)) {
       stream.messages.push_back(bytes.substr(5, NumberAt(bytes, 1)));
@@ -142,6 +144,7 @@ void RawClient::OnFrame(uint8_t type, uint8_t flags, uint32_t id, const std::str
     goaways.push_back({NumberAt(payload, 0), NumberAt(payload, 4), payload.substr(8)});
   } else if ((flags & NGHTTP2_FLAG_ACK) == 0) {
     greeted_ = true;
+    if (type == NGHTTP2_PING) ++pings;
     Frame(type, NGHTTP2_FLAG_ACK, 0, type == NGHTTP2_PING ? payload : "");
   }
 }

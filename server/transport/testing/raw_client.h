@@ -8,6 +8,7 @@
 
 #include <nghttp2/nghttp2.h>
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -34,8 +35,9 @@ class RawClient {
     std::string text;
   };
 
-  // `window` is what the server may send on each stream.
-  explicit RawClient(int port, uint32_t window = 1 << 30);
+  // `window` is what the server may send on each stream. The connection's window is 65,535
+  // bytes and `extra_window`.
+  explicit RawClient(int port, uint32_t window = 1 << 30, uint32_t extra_window = 1 << 30);
   RawClient(const RawClient&) = delete;
   ~RawClient();
 
@@ -58,6 +60,8 @@ class RawClient {
 
   std::map<uint32_t, Stream> streams;
   std::vector<Goaway> goaways;
+  size_t data_bytes = 0;
+  int pings = 0;
 
  private:
   std::optional<std::string> Read(size_t size);
