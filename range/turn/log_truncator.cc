@@ -49,24 +49,19 @@ absl::Status LogTruncator::Run(const ClockReading& now) {
     if (!status.ok() && !absl::IsResourceExhausted(status)) return status;
   }
   if (absl::Status status = absorbed_->RemoveRetiredLogs(); !status.ok()) return status;
-  std::vector<Replica*> dirty;
-  dirty.swap(dirty_);
+  // The replicas that are skipped are not touched, and come first in the next run.
+  const bool skips = dirty_.size() > kRangesPerRun;
+  const auto end = skips ? dirty_.begin() + kRangesPerRun : dirty_.end();
+  const std::vector<Replica*> taken(dirty_.begin(), end);
+  dirty_.erase(dirty_.begin(), end);
   const uint64_t cuts_before = cuts_;
-  for (size_t i = 0; i < dirty.size(); ++i) {
-    dirty[i]->dirty = i >= kRangesPerRun;
-    if (!dirty[i]->dirty) {
-      absl::StatusOr<bool> done = Truncate(now, dirty[i]);
-      if (!done.ok()) return done.status();
-      dirty[i]->dirty = !*done;
-    }
-    if (dirty[i]->dirty) dirty_.push_back(dirty[i]);
+  for (Replica* replica : taken) {
+    const absl::StatusOr<bool> done = Truncate(now, replica);
+    if (!done.ok()) return done.status();
+    replica->dirty = !*done;
+    if (replica->dirty) dirty_.push_back(replica);
   }
-  // The replicas that were skipped come first in the next run.
-  if (dirty.size() > kRangesPerRun) {
-    std::rotate(dirty_.begin(), dirty_.end() - static_cast<ptrdiff_t>(dirty.size() - kRangesPerRun),
-                dirty_.end());
-    if (cuts_ > cuts_before) next_run_ = now.boot + kBusyRunInterval;
-  }
+  if (skips && cuts_ > cuts_before) next_run_ = now.boot + kBusyRunInterval;
   return absl::OkStatus();
 }
 
