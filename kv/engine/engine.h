@@ -118,9 +118,9 @@ class Engine {
   // Returns true while the disk is full. Flushes then wait for space, and Write stalls once memory
   // is full. The caller should refuse clients' writes before that happens. Reads still work.
   virtual bool OutOfSpace() const { return false; }
-  // Returns the rate to which the engine throttles writes while it catches up. Refused writes count
-  // against the rate too, so a refused caller should wait until the rate allows its batch. 0 means
-  // that the engine does not throttle: it accepts either all writes or none.
+  // Returns the rate to which the engine throttles writes while it catches up. A refused caller
+  // should wait until the rate allows its batch. 0 means that the engine does not throttle: it
+  // accepts either all writes or none.
   virtual uint64_t DelayedBytesPerSecond() const { return 0; }
   // Begins to stage rows that will replace the contents of `spans`. The spans must ascend and be
   // disjoint (CHECK). Staged rows do not survive a restart. The engine must outlive the result.
