@@ -16,7 +16,6 @@
 #include "server/calls/pipeline_results.h"
 #include "server/calls/result_budget.h"
 #include "server/calls/set_combiner.h"
-#include "server/ports/stream_member.h"
 
 namespace rasputin::server {
 namespace {
@@ -145,7 +144,7 @@ KvPipelineCalls::~KvPipelineCalls() = default;
 
 void KvPipelineCalls::Start(const ClockReading& now, CallId id, ClientCall call) {
   const Instant stream_ends = AnswerBy(*options_, now.boot, call.deadline);
-  const uint64_t stream_number = StreamNumberOf(call.completion);
+  const uint64_t stream_number = call.completion->stream_number();
   auto message = std::make_unique<Message>(this, id, std::move(call));
   PipelineReader reader(message->bytes);
   for (PipelineEntry entry; reader.Next(&entry);) {

@@ -14,7 +14,6 @@
 #include "server/calls/pipeline_message.h"
 #include "server/calls/result_budget.h"
 #include "server/front/testing/fake_cluster.h"
-#include "server/ports/stream_member.h"
 
 namespace rasputin::server {
 namespace {
@@ -42,7 +41,7 @@ SetRequest Set(const std::string& key, uint64_t sequence = 0, uint64_t issued_at
 }
 
 // A message whose operations have their indexes as ids. It keeps its pages until they are read.
-struct Message final : CallCompletion, StreamMember {
+struct Message final : CallCompletion {
   explicit Message(const std::vector<SetRequest>& sets = {}) {
     for (const SetRequest& set : sets) *Add()->mutable_set() = set;
   }

@@ -10,12 +10,11 @@
 #include <cstdint>
 
 #include "absl/strings/cord.h"
-#include "server/ports/stream_member.h"
 #include "server/rpc/server_call.h"
 
 namespace rasputin::server {
 
-class PipelineCall final : public ServerCall, public StreamMember {
+class PipelineCall final : public ServerCall {
  public:
   class Observer {
    public:
@@ -39,7 +38,7 @@ class PipelineCall final : public ServerCall, public StreamMember {
   // The request must not have been taken.
   void RefuseBeyond(uint64_t kept, const CallResult& error);
 
-  uint64_t stream_number() const override { return StreamNumberOf(message_); }
+  uint64_t stream_number() const override { return message_->stream_number(); }
   bool Page(absl::Cord response) override;
   void OnOperations(Method single, absl::StatusCode code, uint32_t count) override;
   void Done(CallResult result) override;

@@ -86,6 +86,8 @@ class CallCompletion {
   // Reports, before Done, that `count` operations of a pipeline's message have ended with `code`.
   // `method` is their single call, or kPipeline if they have none.
   virtual void OnOperations(Method /*method*/, absl::StatusCode /*code*/, uint32_t /*count*/) {}
+  // The messages of one pipeline share a number that no other stream has. 0 means no stream.
+  virtual uint64_t stream_number() const { return 0; }
 
  protected:
   ~CallCompletion() = default;

@@ -17,7 +17,6 @@
 #include "gtest/gtest.h"
 #include "server/accept/accept_loop.h"
 #include "server/metrics/metrics.h"
-#include "server/ports/stream_member.h"
 #include "server/rpc/call_handlers.h"
 #include "server/rpc/server_port.h"
 #include "server/transport/event_queue.h"
@@ -338,8 +337,8 @@ TEST_F(ClientPortTest, MessagesNameTheirStreamAndStayWithTheSinkWhenItIsCancelle
   Sync(&client);
   InShard([this] {
     ASSERT_EQ(held_.size(), 3u);
-    EXPECT_EQ(StreamNumberOf(held_[0]), StreamNumberOf(held_[1]));
-    EXPECT_NE(StreamNumberOf(held_[0]), StreamNumberOf(held_[2]));
+    EXPECT_EQ(held_[0]->stream_number(), held_[1]->stream_number());
+    EXPECT_NE(held_[0]->stream_number(), held_[2]->stream_number());
     held_[0]->Page(absl::Cord("for nobody"));
   });
   FinishHeld();

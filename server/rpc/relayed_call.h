@@ -16,7 +16,6 @@
 #include "absl/strings/cord.h"
 #include "consensus/core/types.h"
 #include "server/ports/ports.h"
-#include "server/ports/stream_member.h"
 #include "server/rpc/server_call.h"
 #include "server/transport/event_queue.h"
 
@@ -42,9 +41,7 @@ class OpenCalls {
   bool cut_off_ = false;
 };
 
-class RelayedCall final : public ServerCall,
-                          public StreamMember,
-                          public std::enable_shared_from_this<RelayedCall> {
+class RelayedCall final : public ServerCall, public std::enable_shared_from_this<RelayedCall> {
  public:
   // Gets the answers on the socket side.
   class Receiver {

@@ -17,6 +17,8 @@ struct FrontDesk::Completion final : server::CallCompletion {
   FrontAnswer answer;
   Answered answered;
 
+  // All pipelines at a node count as one stream, so that their messages share its windows.
+  uint64_t stream_number() const override { return 1; }
   bool Page(absl::Cord response) override {
     answer.pages.push_back(std::move(response));
     answer.pages_at.push_back(desk.hooks_.now());
