@@ -36,8 +36,10 @@ constexpr Duration kLoadDuration = std::chrono::seconds(2);
 constexpr Duration kAnswerAgeMax = std::chrono::milliseconds(700);
 // A new controller waits at most this long for all stores to answer.
 constexpr Duration kFirstLoadsMax = std::chrono::seconds(3);
-// A plan is made this often even without changes, because some rules depend on time.
-constexpr Duration kPlanAnyway = std::chrono::seconds(10);
+// A plan is made this often even without changes, because some rules depend on time. The
+// pause grows with the ranges, as the cost of a plan does.
+constexpr Duration kPlanAnyway = std::chrono::seconds(5);
+constexpr Duration kPlanAnywayPerRange = std::chrono::milliseconds(3);
 // Copying a large range may take longer. A later round then continues the change.
 constexpr Duration kChangeDuration = std::chrono::minutes(10);
 constexpr Duration kTransferDuration = std::chrono::seconds(10);
@@ -301,7 +303,9 @@ bool PlacementController::Ready(const ClockReading& now) const {
 bool PlacementController::Plan(const ClockReading& now) {
   if (!Ready(now)) return true;
   // Planning visits every range, so it is skipped while nothing has changed.
-  const bool due = planned_at_ == Instant::min() || now.boot >= planned_at_ + kPlanAnyway;
+  const Duration pause =
+      kPlanAnyway + kPlanAnywayPerRange * static_cast<int64_t>(view_.range_count());
+  const bool due = planned_at_ == Instant::min() || now.boot >= planned_at_ + pause;
   if (!view_.TakeChanged() && !due && !IsBusy(now)) return true;
   planned_at_ = now.boot;
   GiveUpOnSilentStores(now);

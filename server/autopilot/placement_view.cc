@@ -39,6 +39,14 @@ bool IsBlocked(const RangeDescriptor& range) {
   return range::IsJoint(range) || range.has_merge() || range.has_frozen_by();
 }
 
+// The meta range is left out, because the nodes read it even while the cluster is idle.
+bool ServesClients(const type::v1::StoreLoad& load) {
+  return std::any_of(load.ranges().begin(), load.ranges().end(), [](const auto& range) {
+    return range.range_id() != range::kMetaRangeId &&
+           range.reads_per_second() + range.writes_per_second() >= 1;
+  });
+}
+
 }  // namespace
 
 void PlacementView::PutRange(const ClockReading& now, const RangeDescriptor& range) {
@@ -146,8 +154,8 @@ void PlacementView::OnLoad(const ClockReading& now, const type::v1::StoreLoad& l
   const auto before = loads_.find(store.value());
   if (before == loads_.end()) LearnMoves(now, load);
   changed_ |=
-      before == loads_.end() || load.ranges_size() > 0 || load.merge_wishes_size() > 0 ||
-      before->second.merge_wishes_size() > 0 || before->second.ranges_size() > 0 ||
+      before == loads_.end() || ServesClients(load) || load.merge_wishes_size() > 0 ||
+      before->second.merge_wishes_size() > 0 || ServesClients(before->second) ||
       !std::equal(load.led_range_ids().begin(), load.led_range_ids().end(),
                   before->second.led_range_ids().begin(), before->second.led_range_ids().end()) ||
       load.lagging_range_ids_size() > 0 || before->second.lagging_range_ids_size() > 0;
