@@ -26,14 +26,13 @@ namespace {
 // One measurement of a lane's drain rate lasts at least this long.
 constexpr Duration kMeasureTime = std::chrono::milliseconds(50);
 constexpr Duration kRetryAfterDefault = std::chrono::milliseconds(50);
-// Measured with three servers and the generator on two cores: a get of 256 bytes took 15 us, a scan
-// of 500 such rows 370 us, a set of one 120 us on all servers together, one of 256 KiB 2.1 ms, a
-// batch of 100 sets 670 us. About half of the work of a write is its leader's.
+// A unit stands for 15 us of the leader's time. That buys a small write with an entry of its own,
+// about 2 KiB of combined sets, or 6 KiB of a scan.
 constexpr uint64_t kReadBytesPerUnit = 6 << 10;
 constexpr consensus::Duration kTimePerUnit = std::chrono::microseconds(15);
 constexpr int64_t kTimeUnitsMax = 1024;
-constexpr int64_t kWriteUnits = 2;
-constexpr uint64_t kWriteBytesPerUnit = 1 << 10;
+constexpr int64_t kWriteUnits = 1;
+constexpr uint64_t kWriteBytesPerUnit = 2 << 10;
 
 void ToBack(std::deque<uint64_t>* round) {
   round->push_back(round->front());
