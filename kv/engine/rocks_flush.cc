@@ -18,14 +18,18 @@ namespace {
 // RocksDB does not look for many deletions in an ingested file, as it does in its own tables (see
 // rocks_engine.cc). The file is compacted if a run of keys has this many more deletions than puts.
 constexpr uint64_t kDeletionSurplusMax = 2048;
+// Tables of larger rows leave the page cache while they are written. Filling new pages is half of
+// their cost, and a later read of such a row needs only one request to the disk.
+constexpr uint64_t kLargeRowBytes = 64 << 10;
 
 rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size()}; }
 
 // Sets `*among_deletions` to a key in a run with too many deletions, if there is one.
 rocksdb::Status WriteFile(const Memtable& memtable, const std::string& path,
                           const rocksdb::Options& options, rocksdb::Slice* among_deletions) {
+  const bool large = memtable.counts().written_bytes > memtable.counts().edits * kLargeRowBytes;
   rocksdb::SstFileWriter writer(rocksdb::EnvOptions(options), options, /*column_family=*/nullptr,
-                                /*invalidate_page_cache=*/false, rocksdb::Env::IO_HIGH);
+                                /*invalidate_page_cache=*/large, rocksdb::Env::IO_HIGH);
   // If an earlier flush failed to remove this name, it is a second link to a live table.
   rocksdb::Status status = options.env->DeleteFile(path);
   if (status.ok() || status.IsPathNotFound()) status = writer.Open(path);
