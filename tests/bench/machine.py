@@ -70,6 +70,7 @@ def synced_writes(folder: pathlib.Path, writers: int, block_bytes: int, seconds:
                                  [(path, block_bytes, begin, begin + seconds) for path in paths])
     blocks_per_second = sum(len(part) / sum(part) for part in times)
     return {"p50_ms": 1000 * statistics.median(one for part in times for one in part),
+            "max_ms": 1000 * max(one for part in times for one in part),
             "megabytes_per_second": blocks_per_second * block_bytes / 1e6}
 
 

@@ -5,6 +5,7 @@ import functools
 import json
 import math
 import statistics
+import time
 
 import builds
 import clusters
@@ -121,11 +122,13 @@ def _many_ranges(runner: Runner, wanted: set[str]) -> None:
                 for size, cluster in runner.in_turn(sides):
                     if (name := f"{size} {load}") in wanted:
                         runner.measure(name, runner.loop, cluster, LOADS[load])
+        if "10000 ranges idle" in wanted:
+            time.sleep(min(30, 15 * runner.options.seconds))  # The load leaves work behind.
         for _ in runner.rounds():
             for size, cluster in sides:
                 if (name := f"{size} idle") in wanted:
                     runner.measure(name, machine.busiest_process, cluster.pids,
-                                   runner.options.seconds)
+                                   4 * runner.options.seconds)
 
 
 def measure(runner: Runner) -> None:

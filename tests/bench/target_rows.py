@@ -71,6 +71,7 @@ ROWS = (
     Row("limits", "echo round trip, p50, ms", Figure("echo lone get", "p50_ms")),
     Row("limits", "fdatasync, one process, p50, ms", Figure("sync by 1", "p50_ms")),
     Row("limits", "fdatasync, three processes, p50, ms", Figure("sync by 3", "p50_ms")),
+    Row("limits", "the slowest of those, ms", Figure("sync by 3", "max_ms")),
     Row("limits", "db_bench fillrandom, us per write", Figure("db_bench", "write_us")),
     Row("limits", "idle etcd member, % of a core", Figure("etcd idle", "core_percent")),
     *(Row("limits", f"generator's us per {load}",
