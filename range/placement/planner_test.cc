@@ -416,12 +416,12 @@ TEST(PlacementPlanner, PairsOfManyRangesCostLittle) {
 }
 
 // Store 1 leads two ranges, which store 2 holds as well.
-std::string PlanOfTwo(const std::string& first, const std::string& second,
-                      const std::string& load) {
+std::string PlanOfTwo(const std::string& first, const std::string& second, const std::string& load,
+                      const PlacementRules& rules = {}) {
   return PrintPlan(PlanPlacement(
       ParseSnapshot("store 1 " + first + "\nstore 2 " + second +
                     "\nstore 3 back=1\nrange 7 1* 2 3 " + load + "\nrange 8 1* 2 3 " + load),
-      PlacementRules()));
+      rules));
 }
 
 TEST(Relief, LoadMovesOnlyFromALimitToRoom) {
@@ -431,6 +431,13 @@ TEST(Relief, LoadMovesOnlyFromALimitToRoom) {
   EXPECT_EQ(PlanOfTwo("used=1", "", "rps=900"), "") << "an older version reports no room";
   EXPECT_EQ(PlanOfTwo("used=1", "used=0 spare=8", "rps=900"),
             "lease 7 1->2 balance\nlease 8 1->2 balance\n");
+}
+
+TEST(Relief, ALoadThresholdSpreadsLoadThatIsFarFromTheLimit) {
+  PlacementRules rules;
+  rules.spreads_load = true;
+  EXPECT_EQ(PlanOfTwo("used=1 spare=1", "used=0 spare=2", "rps=900", rules),
+            "lease 7 1->2 balance\n");
 }
 
 TEST(Relief, AStoreInUseKeepsItsLeadershipsFromOthersOnItsMachine) {

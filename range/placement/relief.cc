@@ -26,6 +26,10 @@ const ProcessorLoad* ProcessorOf(const PlacementModel& model, uint32_t store) {
   return view == nullptr || !view->processor.has_value() ? nullptr : &*view->processor;
 }
 
+bool SpreadsLoad(const PlacementModel& model, const Range& range) {
+  return model.rules().spreads_load || range.view->spreads_load;
+}
+
 }  // namespace
 
 bool CanRelieve(const PlacementModel& model, uint32_t from, uint32_t to) {
@@ -65,7 +69,7 @@ std::optional<ReliefMove> FindRelief(const PlacementModel& model, uint32_t from)
 bool MayBalanceLeader(const PlacementModel& model, const Range& range, uint32_t to) {
   const ProcessorLoad* source = ProcessorOf(model, range.leader);
   const ProcessorLoad* target = ProcessorOf(model, to);
-  if (source == nullptr) return true;
+  if (source == nullptr || SpreadsLoad(model, range)) return true;
   if (range.demand > 0) return false;
   return model.stores()[range.leader].view->peak_requests_per_second < kInUseRequests ||
          (target != nullptr && !ShareMachine(*source, *target));
@@ -73,6 +77,7 @@ bool MayBalanceLeader(const PlacementModel& model, const Range& range, uint32_t 
 
 bool MayBalanceReplica(const PlacementModel& model, const Range& range, uint32_t from,
                        uint32_t to) {
+  if (SpreadsLoad(model, range)) return true;
   if (ProcessorOf(model, from) == nullptr || CanRelieve(model, from, to)) return true;
   // A leadership can only go where a replica is.
   if (range.leader != kNoStore && CanRelieve(model, range.leader, to)) return true;

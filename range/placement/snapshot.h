@@ -52,6 +52,8 @@ struct PlacementRange {
   consensus::StoreId leader;  // 0: not known.
   // Its voters are changing, or it is being merged: nothing about it is changed now.
   bool blocked = false;
+  // Its collection sets a load threshold; see PlacementRules::spreads_load.
+  bool spreads_load = false;
   // Stores whose replica of it lacks what only a snapshot can bring.
   std::vector<consensus::StoreId> lagging;
   // As its leader measured them; 0: nothing, or not known.
@@ -131,6 +133,9 @@ struct PlacementRules {
   consensus::Duration leftover_after = std::chrono::minutes(1);
   // Pairs that are aligned, and left alone by balance, at once.
   uint32_t pairs_max = 8;
+  // A flag sets a load threshold. Whoever asks for such splits wants the pieces spread, so load is
+  // balanced even if no store is near its limit.
+  bool spreads_load = false;
 };
 
 struct PlacementSnapshot {

@@ -175,7 +175,9 @@ const ProcessorLoad* HeadroomWatch::PeakOf(StoreId store) const {
   }
   if (means_.empty()) return nullptr;
   return &*std::max_element(means_.begin(), means_.end(), [](const auto& a, const auto& b) {
-    return a.used_cores() < b.used_cores();
+    // A store that another process starves is at its limit while it uses less than usual.
+    return std::pair(range::Saturation(a), a.used_cores()) <
+           std::pair(range::Saturation(b), b.used_cores());
   });
 }
 

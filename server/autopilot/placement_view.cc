@@ -262,6 +262,12 @@ PlacementRange PlacementView::RangeOf(const ClockReading& now,
     range.members.push_back({StoreId(replica.store_id()), range::IsVoter(replica)});
   }
   range.blocked = IsBlocked(descriptor);
+  if (const auto it = collections_.find(range.collection_id); it != collections_.end()) {
+    const type::v1::SplitThresholds& split = it->second.options().split();
+    range.spreads_load = split.requests_per_second() != 0 || split.cpu_millicores() != 0 ||
+                         split.read_bytes_per_second() != 0 ||
+                         split.written_bytes_per_second() != 0;
+  }
   if (const auto it = leaders_.find(id); it != leaders_.end()) range.leader = it->second;
   if (const auto it = bytes_.find(id); it != bytes_.end()) range.size_bytes = it->second;
   if (const auto it = range_loads_.find(id); it != range_loads_.end()) {

@@ -265,8 +265,8 @@ std::vector<Flag> SplitFlags() {
              "While there are few ranges, one splits at so many bytes for each that there is, up "
              "to --split-size-bytes; 0: no earlier than others."),
       Number("split-sustained-seconds", "SECONDS", &Flags::split_sustained_seconds, 2, 10,
-             "For how long a load must last before its range splits; half as long if its store is "
-             "near its limit."),
+             "For how long a load must last before its range splits; half as long for a split that "
+             "relieves its store."),
       Number("split-pause-seconds", "SECONDS", &Flags::split_pause_seconds, 0, 86400,
              "From one attempt to split a range to the next."),
   };

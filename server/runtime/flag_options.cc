@@ -60,6 +60,9 @@ FairOptions FairOptionsOf(const Flags& flags) {
 void SetPlacement(const Flags& flags, FrontOptions* front) {
   front->placement = flags.placement;
   range::PlacementRules& rules = front->placement_rules;
+  rules.spreads_load = flags.split_requests_per_second != 0 || flags.split_cpu_millicores != 0 ||
+                       flags.split_read_bytes_per_second != 0 ||
+                       flags.split_written_bytes_per_second != 0;
   rules.replication_factor = static_cast<uint32_t>(flags.first_replicas);
   rules.store_dead_after =
       std::chrono::seconds(static_cast<int64_t>(flags.store_dead_after_seconds));
