@@ -7,12 +7,15 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/resource.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <cstring>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "client/route/host_port.h"
 
 namespace rasputin::client {
@@ -35,13 +38,33 @@ int AwaitConnection(int descriptor) {
   return error;
 }
 
+absl::Status ToStatus(const std::string& address, int error) {
+  if (error == 0) return absl::OkStatus();
+  return absl::UnavailableError(absl::StrCat(
+      "no connection to ", address, ": ", std::strerror(error),
+      error == EMFILE ? "; use fewer --connections" : "; check that a server listens there"));
+}
+
 }  // namespace
 
 TcpSocket::~TcpSocket() {
   if (descriptor_ >= 0) close(descriptor_);
 }
 
-absl::Status TcpSocket::Connect(const std::string& address) {
+absl::Status TcpSocket::Connect(const std::string& target) {
+  // An address may have the form of a gRPC target.
+  absl::string_view rest = target;
+  if (absl::StartsWith(rest, "unix:/") && absl::ConsumePrefix(&rest, "unix:")) {
+    sockaddr_un local = {};
+    local.sun_family = AF_UNIX;
+    rest.copy(local.sun_path, sizeof(local.sun_path) - 1);
+    std::memcpy(&peer_, &local, sizeof(local));
+    peer_length_ = sizeof(local);
+    Reconnect();
+    return ToStatus(target, error_);
+  }
+  for (const char* scheme : {"dns:///", "ipv4:", "ipv6:"}) absl::ConsumePrefix(&rest, scheme);
+  const std::string address(rest);
   const size_t colon = address.rfind(':');
   const std::string host = WithoutBrackets(address.substr(0, colon));
   addrinfo hints = {};
@@ -60,10 +83,7 @@ absl::Status TcpSocket::Connect(const std::string& address) {
     if (error_ == 0) break;
   }
   freeaddrinfo(found);
-  if (error_ == 0) return absl::OkStatus();
-  return absl::UnavailableError(absl::StrCat(
-      "no connection to ", address, ": ", std::strerror(error_),
-      error_ == EMFILE ? "; use fewer --connections" : "; check that a server listens there"));
+  return ToStatus(address, error_);
 }
 
 void TcpSocket::Reconnect() {

@@ -21,7 +21,7 @@ class TcpSocket {
   TcpSocket& operator=(const TcpSocket&) = delete;
 
   // Tries each address of HOST:PORT, and waits a few seconds at most for each.
-  absl::Status Connect(const std::string& address);
+  absl::Status Connect(const std::string& target);
   // Begins a new connection to the address that Connect tried last. It does not wait.
   void Reconnect();
   // Returns true while the connection is open or being made.

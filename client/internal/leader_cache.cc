@@ -42,11 +42,12 @@ struct LeaderCache::Lookup {
 LeaderCache::LeaderCache() = default;
 
 LeaderCache::~LeaderCache() {
+  if (queue_ == nullptr) return;
   for (const auto& [tag, lookup] : lookups_) lookup->context.TryCancel();
-  queue_.Shutdown();
+  queue_->Shutdown();
   void* tag = nullptr;
   bool ok = false;
-  while (queue_.Next(&tag, &ok)) lookups_.erase(tag);
+  while (queue_->Next(&tag, &ok)) lookups_.erase(tag);
 }
 
 LeaderCache::Route LeaderCache::Find(const std::string& collection, const std::string& key,
@@ -93,17 +94,18 @@ void LeaderCache::Check(const std::shared_ptr<grpc::Channel>& channel,
   lookup->request.set_key(key);
   lookup->context.set_deadline(std::chrono::system_clock::now() + kCheckTimeout);
   const std::lock_guard<std::mutex> lock(mutex_);
+  if (queue_ == nullptr) queue_ = std::make_unique<grpc::CompletionQueue>();
   lookups_[lookup] = std::move(owned);
   checking_ = true;
   admin::v1::DirectoryService::NewStub(channel)
-      ->AsyncLookupRange(&lookup->context, lookup->request, &queue_)
+      ->AsyncLookupRange(&lookup->context, lookup->request, queue_.get())
       ->Finish(&lookup->response, &lookup->status, lookup);
 }
 
 void LeaderCache::CollectChecks(Clock::time_point now) {
   void* tag = nullptr;
   bool ok = false;
-  while (checking_ && queue_.AsyncNext(&tag, &ok, gpr_inf_past(GPR_CLOCK_MONOTONIC)) ==
+  while (checking_ && queue_->AsyncNext(&tag, &ok, gpr_inf_past(GPR_CLOCK_MONOTONIC)) ==
                           grpc::CompletionQueue::GOT_EVENT) {
     const auto* lookup = static_cast<const Lookup*>(tag);
     if (lookup->status.ok()) Learn(lookup->request.collection(), lookup->response, now);

@@ -64,7 +64,8 @@ class LeaderCache {
   uint64_t RangeOf(const std::string& collection, const std::string& key) const;
   bool TakeCheck(uint64_t range_id, Clock::time_point now);
 
-  grpc::CompletionQueue queue_;
+  // The first check makes the queue. That starts gRPC, after which a program cannot fork.
+  std::unique_ptr<grpc::CompletionQueue> queue_;
   std::atomic<bool> checking_{false};  // Says without the mutex whether `lookups_` has entries.
   std::mutex mutex_;
   Router router_;
