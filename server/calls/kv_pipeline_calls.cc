@@ -210,8 +210,8 @@ void KvPipelineCalls::StartOperation(const ClockReading& now, Operation* operati
     return calls_->Finish(
         operation->call,
         RefuseInvalid(absl::InvalidArgumentError(
-            "an operation needs exactly one of get, set, cas and delete, and no field that this "
-            "server does not know: is the client newer?")));
+            "an operation needs exactly one of get, set, cas and delete, and no field that is "
+            "unknown to this server: is the client newer?")));
   }
   const Message& message = *operation->message;
   const size_t size = operation->request.size();

@@ -10,7 +10,7 @@ namespace {
 constexpr char kMalformed[] =
     "the message is not an encoded PipelineRequest; none of its operations was executed";
 constexpr char kUnknownField[] =
-    "the PipelineRequest has a field that this version does not know: leave it out, or upgrade the "
+    "the PipelineRequest has a field that is unknown to this server: leave it out, or upgrade the "
     "node; none of its operations was executed";
 constexpr char kTooMany[] =
     "the PipelineRequest has more than 1024 operations: divide them over several messages; none of "

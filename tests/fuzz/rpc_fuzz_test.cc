@@ -22,6 +22,7 @@
 
 #include "client/client.h"
 #include "client/internal/endpoints.h"
+#include "google/rpc/status.pb.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
@@ -39,6 +40,7 @@ constexpr uint64_t kUnderWay = 32;
 constexpr std::chrono::seconds kCallTimeout(20);
 // Its answers go on until the caller hangs up.
 constexpr char kEndless[] = "/rasputin.admin.v1.DirectoryService/FollowRanges";
+constexpr char kPipeline[] = "/rasputin.kv.v1.KvService/Pipeline";
 
 // Of FUZZ_RASPUTIND, or where bazel puts it.
 std::string Binary() {
@@ -128,10 +130,21 @@ class RpcFuzz {
     grpc::Status status;
     call->Finish(&status, nullptr);
     Next();
-    return status;
+    return status.ok() && path == kPipeline ? OperationStatus() : status;
   }
 
  private:
+  // Returns the error of a pipeline's only operation, as a single call would have it.
+  grpc::Status OperationStatus() const {
+    kv::v1::PipelineResponse response;
+    if (!response.ParseFromString(last_response_) || response.results_size() != 1) return {};
+    const kv::v1::OperationError& error = response.results(0).error();
+    google::rpc::Status details;
+    details.add_details()->PackFrom(error.detail());
+    return {static_cast<grpc::StatusCode>(error.code()), error.message(),
+            details.SerializeAsString()};
+  }
+
   grpc::ByteBuffer Request(google::protobuf::Message* scratch) {
     const grpc::Slice slice(AnyInput(&random_, scratch));
     return grpc::ByteBuffer(&slice, 1);
@@ -143,7 +156,11 @@ class RpcFuzz {
     bool hung_up = false;
     grpc::ByteBuffer response;
     call->Read(&response, nullptr);
+    last_response_.clear();
     while (Next()) {
+      grpc::Slice bytes;
+      if (response.DumpToSingleSlice(&bytes).ok())
+        last_response_.assign(bytes.begin(), bytes.end());
       if (cancel != nullptr && !hung_up) cancel->TryCancel();
       hung_up = cancel != nullptr;
       call->Read(&response, nullptr);
@@ -177,6 +194,7 @@ class RpcFuzz {
   }
 
   const bool needs_reason_;
+  std::string last_response_;
   Random random_;
   grpc::GenericStub stub_;
   grpc::CompletionQueue queue_;
