@@ -16,6 +16,14 @@
 
 namespace rasputin::server {
 
+// Says which connections the gRPC ports take.
+enum class TlsMode : uint8_t {
+  kUnset,     // Plaintext only, with a warning if others can reach a port.
+  kOff,       // Plaintext only, without a warning.
+  kOptional,  // TLS and plaintext.
+  kRequired,  // TLS only.
+};
+
 // What rasputind was asked to do. The defaults are those of the flags.
 struct Flags {
   // Addresses.
@@ -25,6 +33,7 @@ struct Flags {
   // Names or addresses, valid UTF-8, IPv6 without brackets.
   std::string listen_host;     // After parsing never empty; see DescribeFlags().
   std::string advertise_host;  // Empty: the host name of this machine.
+  std::string http_host;       // After parsing, `listen_host` is the default.
   std::vector<std::string> seed_peers;
   std::map<std::string, std::string> locality;  // Valid UTF-8.
 
@@ -32,6 +41,11 @@ struct Flags {
   std::string storage_dir = "rasputin-data";
   std::string logfile;  // Empty: standard error.
 
+  // Security.
+  std::string certs_dir;
+  TlsMode tls = TlsMode::kUnset;  // After parsing, `certs_dir` makes kRequired the default.
+  bool client_certificate_required = false;
+  uint64_t rights_age_max_seconds = 0;  // With 0, a copy of the rights is never too old.
   // Protocol.
   uint64_t lease_duration_ms = 2000;
   double clock_rate_error_max = 0.01;

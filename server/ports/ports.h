@@ -93,11 +93,21 @@ class CallCompletion {
   ~CallCompletion() = default;
 };
 
+// What the front end must know of an admitted caller. The default stands for an anonymous one.
+struct Caller {
+  std::string user;
+  std::string credential_id;        // The id of the token, or the key id of the certificate.
+  uint64_t expires_at_seconds = 0;  // When that credential expires.
+  uint64_t client_id_mask = 0;      // See storage.v1.UserRecord.
+  bool is_admin = false;            // The caller may act on the tokens of others.
+};
+
 struct ClientCall {
   Method method = Method::kGet;
   absl::Cord request;                 // The encoded request message, verbatim.
   Instant deadline = Instant::max();  // With max(), FrontOptions::call_duration_max applies.
   CallCompletion* completion = nullptr;
+  const Caller* caller = nullptr;  // It lives as long as `completion`. Null means anonymous.
 };
 
 // A member of a range as its leader sees it; see admin.v1.MemberStatus.
