@@ -40,6 +40,12 @@ struct ClientOptions {
   // Asks the directory for the leader of a key's range before it is known. False saves a round trip
   // of a program that makes one call: any node answers.
   bool look_up_leaders = true;
+  // This folder switches TLS on. It holds the cluster's authority in ca.crt and, unless a token is
+  // used, the user's tls.crt and tls.key. Files that are replaced take effect without a restart.
+  std::string certs_dir{};
+  // This file holds a token, which is used instead of a certificate to say who calls. It needs
+  // `certs_dir`, because a token is never sent in plaintext. It may be replaced too.
+  std::string token_file{};
 };
 
 // Errors of all calls: the code and sentence of the server (api/README.md lists them), UNAVAILABLE

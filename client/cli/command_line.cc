@@ -126,7 +126,7 @@ absl::StatusOr<CommandLine> CommandLine::Parse(const CommandTable& table, const 
   line.command = FindCommand(table, split->words);
   for (const auto& [name, value] : split->flags) {
     if (name == "help") line.help = true;
-    line.given_[name] = value;
+    line.given_[name].push_back(value);
   }
   if (split->words.empty()) line.help = true;
   if (line.command == nullptr) {
@@ -158,9 +158,13 @@ absl::StatusOr<CommandLine> CommandLine::Parse(const CommandTable& table, const 
 
 std::string CommandLine::Text(const std::string& flag) const {
   const auto given = given_.find(flag);
-  if (given != given_.end()) return given->second;
+  if (given != given_.end()) return given->second.back();
   const auto by_default = defaults_.find(flag);
   return by_default == defaults_.end() ? std::string() : by_default->second;
+}
+
+Words CommandLine::Texts(const std::string& flag) const {
+  return Has(flag) ? given_.at(flag) : Words();
 }
 
 absl::StatusOr<uint64_t> CommandLine::Number(const std::string& flag, uint64_t min,

@@ -55,6 +55,8 @@ class CommandLine {
   bool Has(const std::string& flag) const { return given_.count(flag) != 0; }
   // The value, or the default.
   std::string Text(const std::string& flag) const;
+  // Returns all values of a flag that may be repeated, in their order.
+  std::vector<std::string> Texts(const std::string& flag) const;
   absl::StatusOr<uint64_t> Number(const std::string& flag, uint64_t min, uint64_t max) const;
   // Like "10s", "500ms", "1.5m"; more than 0 and at most a day.
   absl::StatusOr<std::chrono::milliseconds> Duration(const std::string& flag) const;
@@ -66,7 +68,7 @@ class CommandLine {
   absl::StatusOr<uint64_t> OperandNumber(size_t index, const std::string& what) const;
 
  private:
-  std::map<std::string, std::string> given_;
+  std::map<std::string, std::vector<std::string>> given_;
   std::map<std::string, std::string> defaults_;
   std::vector<std::string> operands_;
 };

@@ -259,6 +259,81 @@ std::vector<CommandRow> WithdrawCommands() {
   };
 }
 
+const FlagRow kConfirmed = {
+    "wait", "", "",
+    "Waits up to 10 s until all stores enforce the change. Exit code 1 if some do not yet."};
+
+std::vector<CommandRow> RoleCommands() {
+  const FlagRow allow = {"allow", "GRANT", "", "Adds this grant. It may be repeated."};
+  return {
+      {"role create",
+       "NAME",
+       "Creates a role, which is a list of grants. No action includes another one; cas and del "
+       "need read and write.\n\n"
+       "  read:orders            all keys of the collection orders\n"
+       "  write:orders/eu/       the keys that begin with eu/\n"
+       "  read,write:orders=top  the single key top, with two actions\n"
+       "  read:orders@a..m       the keys from a up to, but without, m; either may be left out\n"
+       "  read:orders/%00%FF     any byte of a key may be written as %XX\n"
+       "  'read:logs-*'          all collections whose names begin so; * alone means all\n"
+       "  manage:orders          creating, updating and dropping the collection\n"
+       "  inspect                seeing ranges, stores, loads and plans\n"
+       "  operate                changing ranges, stores and placement\n"
+       "  admin                  changing users, roles and tokens",
+       {allow, kConfirmed}},
+      {"role update",
+       "NAME",
+       "Adds and removes grants of a role. The others stay. `role create --help` explains grants.",
+       {allow,
+        {"remove", "GRANT", "", "Removes this grant, as `role ls` shows it. It may be repeated."},
+        kConfirmed}},
+      {"role delete", "NAME", "Deletes a role that no user has.", {kConfirmed}},
+      {"role ls", "[NAME]", "Lists all roles, or one, with their grants.", {}},
+  };
+}
+
+std::vector<CommandRow> UserCommands() {
+  const FlagRow role = {"role", "NAME,...", "", "Gives the user these roles. It may be repeated."};
+  return {
+      {"user create",
+       "NAME",
+       "Creates a user. To call the cluster he needs `token create NAME` or `certs user NAME`.",
+       {role, kConfirmed}},
+      {"user update",
+       "NAME",
+       "Adds and removes roles of a user. The others stay.",
+       {role,
+        {"remove", "NAME,...", "", "Takes these roles away. It may be repeated."},
+        kConfirmed}},
+      {"user delete", "NAME", "Deletes a user and his tokens.", {kConfirmed}},
+      {"user ls", "[NAME]", "Lists all users with their roles, or one with his grants too.", {}},
+      {"whoami", "", "Shows who you are to the cluster, and what you may do.", {}},
+  };
+}
+
+std::vector<CommandRow> CredentialCommands() {
+  return {
+      {"token create",
+       "[USER]",
+       "Makes a token for a user, or for yourself. It is shown only this once.",
+       {{"out", "PATH", "",
+         "Writes it to a file that only you can read, instead of standard output. A file that "
+         "holds an older token is replaced."},
+        {"days", "COUNT", "90", "How long it lasts."},
+        kConfirmed}},
+      {"token revoke", "ID", "Revokes a token, by the id that `token ls` shows.", {kConfirmed}},
+      {"token ls", "[USER]", "Lists the tokens that you may see, without their secrets.", {}},
+      {"certs refuse",
+       "[CERTIFICATE]",
+       "Has the cluster refuse all certificates of a stolen key. CERTIFICATE is a file, its "
+       "folder, "
+       "or the key id that `certs show` prints. Without it, the refused keys are listed.",
+       {{"note", "TEXT", "", "Says whose key it is. A file gives the name in its certificate."},
+        {"undo", "", "", "Accepts the key again."},
+        kConfirmed}},
+  };
+}
+
 CommandRow BenchCommand() {
   return {
       "bench",
@@ -315,6 +390,11 @@ CommandTable MakeTable() {
   table.flags = {
       {"endpoints", "HOST:PORT,...", "127.0.0.1:8880",
        "Client addresses of nodes; one is enough. RASPUTIN_ENDPOINTS changes the default."},
+      {"certs-dir", "PATH", "",
+       "Switches TLS on. The folder holds ca.crt, and your tls.crt and tls.key unless you use a "
+       "token. RASPUTIN_CERTS_DIR gives the default."},
+      {"token-file", "PATH", "",
+       "File that holds your token; it needs --certs-dir. RASPUTIN_TOKEN_FILE gives the default."},
       {"timeout", "TIME", "10s",
        "How long to try, for example 500ms or 1m. Unless it is given, nodes to which no connection "
        "can be made are given up after 5 s, and commands that say so wait longer."},
@@ -322,7 +402,8 @@ CommandTable MakeTable() {
       {"version", "", "", "Shows the version, the commit and the formats that can be read."},
   };
   for (const auto& commands : {KvCommands(), BulkCommands(), CollectionCommands(), AdminCommands(),
-                               LoadCommands(), StoreCommands(), WithdrawCommands()}) {
+                               LoadCommands(), StoreCommands(), WithdrawCommands(), RoleCommands(),
+                               UserCommands(), CredentialCommands()}) {
     table.commands.insert(table.commands.end(), commands.begin(), commands.end());
   }
   table.commands.push_back(BenchCommand());
