@@ -26,9 +26,11 @@ LAYERS = (
     Layer("consensus", _CONSENSUS + ("consensus/wire",), ()),
     Layer("kv", ("kv", "api"), ("protobuf",)),
     Layer("range", _CONSENSUS + ("consensus/wire", "kv", "range", "api"), ("protobuf",)),
-    Layer("server", _BELOW_SERVER + ("server", "client/route"), ("protobuf", "grpc", "rocksdb")),
+    Layer("server", _BELOW_SERVER + ("server", "client/route", "client/identity"),
+          ("protobuf", "grpc", "rocksdb")),
     Layer("client/route", ("client/route", "api"), ("protobuf",)),
-    Layer("client", ("client/route", "client", "api"), ("protobuf", "grpc")),
+    Layer("client/identity", ("client/identity",), ()),
+    Layer("client", ("client/route", "client/identity", "client", "api"), ("protobuf", "grpc")),
     Layer("third_party", ("api", "third_party"), ("protobuf", "grpc", "rocksdb")),
 )
 # May depend on everything, and nothing else depends on it.
@@ -58,6 +60,7 @@ GROUPS = {
     "range_users": "range",
     "server_users": "server",
     "client_route_users": "client/route",
+    "client_identity_users": "client/identity",
     "client_users": "client",
 }
 

@@ -159,6 +159,8 @@ class LayersTest(unittest.TestCase):
                              ("client/a.cc", '"range/store.h"'),
                              ("client/route/a.cc", '"client/client.h"'),
                              ("client/route/a.cc", "<grpcpp/channel.h>"),
+                             ("client/identity/a.cc", "<grpcpp/channel.h>"),
+                             ("range/a.cc", '"client/identity/token.h"'),
                              ("consensus/core/a.cc", "<google/protobuf/message.h>")):
             source = SourceFile(path, "\n#include %s\n" % header)
             self.assertEqual(lines_of(layers.check_includes(source)), [(2, "layer")],
@@ -172,6 +174,7 @@ class LayersTest(unittest.TestCase):
                              ("kv/rocks_engine.cc", "<rocksdb/db.h>"),
                              ("range/a.cc", '"consensus/log/shared_log.h"'),
                              ("server/a.cc", '"client/route/cache.h"'),
+                             ("server/a.cc", '"client/identity/token.h"'),
                              ("server/a.cc", '"google/rpc/status.pb.h"'),
                              ("client/a.cc", "<grpcpp/grpcpp.h>"),
                              ("tests/sim/a.cc", '"server/flags.h"')):
@@ -209,6 +212,7 @@ class LayersTest(unittest.TestCase):
         self.assertEqual(messages(""), [])
         self.assertEqual(messages('        "//client/...",\n'),
                          ["package group 'kv_users' and the table disagree about 'client/route'",
+                          "package group 'kv_users' and the table disagree about 'client/identity'",
                           "package group 'kv_users' and the table disagree about 'client'"])
 
 
