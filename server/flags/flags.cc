@@ -11,6 +11,7 @@
 #include <optional>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -197,7 +198,48 @@ std::vector<Flag> AddressFlags() {
           "listen-host", &Flags::listen_host,
           "Address to listen on (default: 127.0.0.1 if --advertise-host is of the loopback or with "
           "--dev or --single-node alone, otherwise 0.0.0.0)."),
+      Host("http-host", &Flags::http_host,
+           "Address on which the HTTP port listens (default: that of --listen-host)."),
       Locality(),
+  };
+}
+
+// Makes a flag that takes one of some words, in any letter case.
+template <typename Value>
+Flag Choice(const char* name, Value Flags::*field,
+            const std::vector<std::pair<std::string, Value>>& choices, const char* sentence) {
+  std::vector<std::string> words;
+  for (const auto& choice : choices) words.push_back(choice.first);
+  return {name, absl::StrJoin(words, "|"), sentence, [](const Flags&) { return std::string(); },
+          [field, choices, words](const std::string& text, Flags* flags) -> std::string {
+            for (const auto& [word, value] : choices) {
+              if (word != absl::AsciiStrToLower(text)) continue;
+              flags->*field = value;
+              return "";
+            }
+            return absl::StrCat("must be ", absl::StrJoin(words, " or "));
+          }};
+}
+
+std::vector<Flag> SecurityFlags() {
+  return {
+      Path("certs-dir", "DIR", &Flags::certs_dir,
+           "Folder with ca.crt, tls.crt and tls.key, as `rasputin certs create` makes it. It "
+           "switches on encryption, authentication and rights, and is read every ten seconds."),
+      Choice("tls", &Flags::tls,
+             {{"required", TlsMode::kRequired},
+              {"optional", TlsMode::kOptional},
+              {"off", TlsMode::kOff}},
+             "With required, the gRPC ports take only TLS (default with --certs-dir). With "
+             "optional they also take plaintext from anybody, for a move to or from TLS. With off "
+             "they take only plaintext, and the node does not warn of that."),
+      Choice("client-auth", &Flags::client_certificate_required,
+             {{"any", false}, {"certificate", true}},
+             "With any, a client shows a certificate or a token (default). With certificate, "
+             "nobody connects without a certificate."),
+      Number("rights-age-max-seconds", "SECONDS", &Flags::rights_age_max_seconds, 0, 86400 * 365,
+             "A node that could not refresh its copy of the rights for so long admits only root; "
+             "0: no limit."),
   };
 }
 
@@ -348,6 +390,7 @@ std::vector<Flag> AllFlags() {
              "Length D of a leader's lease; must be the same on all nodes, or no leases "
              "are exchanged between them."));
   flags.push_back(ClockRateError());
+  for (Flag& flag : SecurityFlags()) flags.push_back(std::move(flag));
   for (Flag& flag : SizeFlags()) flags.push_back(std::move(flag));
   for (Flag& flag : RangeFlags()) flags.push_back(std::move(flag));
   for (Flag& flag : SplitFlags()) flags.push_back(std::move(flag));
@@ -500,6 +543,30 @@ std::string SingleNodeHost(const std::string& listen_host) {
   return listen_host == "0.0.0.0" || listen_host == "::" ? "" : listen_host;
 }
 
+// Flags that contradict each other are refused, so that no node is more open than it seems.
+absl::Status CompleteSecurity(Flags* flags) {
+  const bool has_folder = !flags->certs_dir.empty();
+  if (has_folder && flags->tls == TlsMode::kUnset) flags->tls = TlsMode::kRequired;
+  if (has_folder && flags->tls == TlsMode::kOff) {
+    return absl::InvalidArgumentError(
+        "--certs-dir switches TLS on and --tls=off switches it off: remove one of them");
+  }
+  const char* wish = flags->tls == TlsMode::kRequired     ? "--tls=required"
+                     : flags->tls == TlsMode::kOptional   ? "--tls=optional"
+                     : flags->client_certificate_required ? "--client-auth=certificate"
+                                                          : nullptr;
+  if (!has_folder && wish != nullptr) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        wish, " needs --certs-dir: run `rasputin certs create` and name this node's folder"));
+  }
+  if (flags->client_certificate_required && flags->tls == TlsMode::kOptional) {
+    return absl::InvalidArgumentError(
+        "--client-auth=certificate demands a certificate of every client, but --tls=optional lets "
+        "anybody in without one: remove one of them");
+  }
+  return absl::OkStatus();
+}
+
 absl::Status Complete(Flags* flags) {
   if (flags->single_node && !flags->seed_peers.empty()) {
     return absl::InvalidArgumentError(
@@ -514,13 +581,14 @@ absl::Status Complete(Flags* flags) {
   if (flags->listen_host.empty()) {
     flags->listen_host = IsLoopback(flags->advertise_host) ? flags->advertise_host : "0.0.0.0";
   }
+  if (flags->http_host.empty()) flags->http_host = flags->listen_host;
   if (flags->peer_port == flags->cli_port || flags->peer_port == flags->http_port ||
       flags->cli_port == flags->http_port) {
     return absl::InvalidArgumentError(
         absl::StrCat("--peer-port, --cli-port and --http-port must differ, not ", flags->peer_port,
                      ", ", flags->cli_port, " and ", flags->http_port));
   }
-  return absl::OkStatus();
+  return CompleteSecurity(flags);
 }
 
 }  // namespace

@@ -32,6 +32,32 @@ TEST(Flags, DefaultsAreThoseOfTheSeed) {
   EXPECT_EQ(flags->listen_host, "0.0.0.0");
 }
 
+TEST(Flags, AFolderOfCertificatesRequiresTlsUnlessToldOtherwise) {
+  EXPECT_EQ(ParseFlags({})->tls, TlsMode::kUnset);
+  EXPECT_EQ(ParseFlags({"--tls", "OFF"})->tls, TlsMode::kOff);
+  EXPECT_EQ(ParseFlags({"--certs-dir=c"})->tls, TlsMode::kRequired);
+  EXPECT_EQ(ParseFlags({"--certs-dir=c", "--tls='Optional'"})->tls, TlsMode::kOptional);
+  EXPECT_TRUE(
+      ParseFlags({"--certs-dir=c", "--client-auth=certificate"})->client_certificate_required);
+  EXPECT_EQ(ParseFlags({"--rights-age-max-seconds=5m"})->rights_age_max_seconds, 300u);
+}
+
+TEST(Flags, RefusesSecurityThatWouldNotHold) {
+  for (const char* flag : {"--tls=required", "--tls=optional", "--client-auth=certificate"}) {
+    EXPECT_THAT(ErrorOf({flag}), HasSubstr("needs --certs-dir"));
+  }
+  EXPECT_THAT(ErrorOf({"--certs-dir="}), HasSubstr("must not be empty"));
+  EXPECT_THAT(ErrorOf({"--certs-dir=c", "--tls=off"}), HasSubstr("remove one"));
+  EXPECT_THAT(ErrorOf({"--certs-dir=c", "--tls=optional", "--client-auth=certificate"}),
+              HasSubstr("remove one"));
+  EXPECT_THAT(ErrorOf({"--tls=true"}), HasSubstr("must be required or optional or off"));
+}
+
+TEST(Flags, TheHttpPortListensWhereTheOthersDoUnlessToldOtherwise) {
+  EXPECT_EQ(ParseFlags({"--dev"})->http_host, "127.0.0.1");
+  EXPECT_EQ(ParseFlags({"--http-host=[::1]"})->http_host, "::1");
+}
+
 TEST(Flags, SingleNodeIsDurableAndAdvertisesTheLoopbackOnlyIfItListensThere) {
   struct Case {
     std::string flag, listen_host, advertise_host;

@@ -11,6 +11,7 @@
 namespace rasputin::server {
 
 class AcceptLoop;
+class Handshaker;
 
 struct PortOptions {
   std::string host;
@@ -22,7 +23,8 @@ struct PortOptions {
   AcceptLoop* accept_loop = nullptr;  // It outlives the port. With null, the port has its own.
   std::string name;                   // Says who connects there, such as "clients".
   uint64_t connections_max = 16384;
-  std::string connections_advice;  // Tells the log's reader how to have more connections.
+  std::string connections_advice;    // Tells the log's reader how to have more connections.
+  Handshaker* handshaker = nullptr;  // It outlives the port. With null, there is no TLS.
 };
 
 }  // namespace rasputin::server

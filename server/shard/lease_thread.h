@@ -31,6 +31,7 @@
 namespace rasputin::server {
 
 class EventQueue;
+class Handshaker;
 
 class LeaseThread final : public FrameSink {
  public:
@@ -51,6 +52,7 @@ class LeaseThread final : public FrameSink {
   struct Peer {
     consensus::wire::Hello hello;
     std::string address;
+    Handshaker* handshaker = nullptr;  // With null, the stream is in plaintext.
   };
 
   // `rules`: as those of the store that is attached later.

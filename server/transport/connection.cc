@@ -326,8 +326,8 @@ void Connection::Read() {
     if (block.shared) block = ReadBlock();
     const absl::StatusOr<size_t> size = socket_.Read(block.bytes.get(), ReadBlock::kBytes);
     if (!size.ok()) return Close(std::string(size.status().message()));
-    readable_ = *size == ReadBlock::kBytes;
-    if (*size == 0) return;
+    readable_ = socket_.may_have_more();
+    if (*size == 0) break;
     if (!ended()) {
       heard_at_ = Now();
       const ssize_t result =

@@ -66,6 +66,7 @@ class Connection : public Watcher {
   // Ends the connection at once. `reason` is for the log.
   void Close(const std::string& reason);
   bool ended() const { return state_ != State::kOpen; }
+  bool IsDistrusted() const { return socket_.IsDistrusted(); }
   // Returns the size of the messages that have not been taken or written yet.
   size_t buffered_bytes() const { return ended() ? 0 : stream_bytes_ + output_.size(); }
 

@@ -2,6 +2,7 @@
 
 #include "server/transport/socket.h"
 
+#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
@@ -11,24 +12,62 @@
 #include <cerrno>
 #include <chrono>
 #include <cstring>
+#include <string>
 
 #include "absl/strings/string_view.h"
+#include "absl/strings/strip.h"
 
 namespace rasputin::server {
 namespace {
 
 constexpr size_t kChunksPerWrite = 512;
 
+// An IPv4 address reads the same whether an IPv4 or an IPv6 socket has accepted it.
+std::string RemoteAddressOf(int fd) {
+  sockaddr_storage address{};
+  socklen_t size = sizeof(address);
+  auto* plain = reinterpret_cast<sockaddr*>(&address);
+  char text[NI_MAXHOST];
+  if (getpeername(fd, plain, &size) != 0 ||
+      getnameinfo(plain, size, text, sizeof(text), nullptr, 0, NI_NUMERICHOST) != 0) {
+    return "";
+  }
+  return std::string(absl::StripPrefix(text, "::ffff:"));
+}
+
 }  // namespace
+
+Socket::Socket(int fd) : fd_(fd) { remote_.address = RemoteAddressOf(fd); }
+
+Socket& Socket::operator=(Socket&& other) noexcept {
+  std::swap(fd_, other.fd_);
+  std::swap(may_have_more_, other.may_have_more_);
+  std::swap(cipher_, other.cipher_);
+  std::swap(remote_, other.remote_);
+  return *this;
+}
 
 Socket::~Socket() {
   if (fd_ >= 0) close(fd_);
 }
 
+void Socket::Encrypt(std::unique_ptr<Cipher> cipher, std::optional<client::Identity> identity) {
+  cipher_ = std::move(cipher);
+  remote_.encrypted = true;
+  remote_.identity = std::move(identity);
+}
+
 absl::StatusOr<size_t> Socket::Read(char* into, size_t size) {
+  if (cipher_ != nullptr) return cipher_->Read(into, size, &may_have_more_);
+  absl::StatusOr<size_t> count = ReceiveBytes(fd_, into, size);
+  may_have_more_ = count.ok() && *count == size;
+  return count;
+}
+
+absl::StatusOr<size_t> ReceiveBytes(int fd, char* into, size_t size) {
   ssize_t count = 0;
   do {
-    count = recv(fd_, into, size, 0);
+    count = recv(fd, into, size, 0);
   } while (count < 0 && errno == EINTR);
   if (count > 0) return static_cast<size_t>(count);
   if (count == 0) return absl::UnavailableError("the other side closed the connection");
@@ -37,6 +76,7 @@ absl::StatusOr<size_t> Socket::Read(char* into, size_t size) {
 }
 
 absl::Status Socket::Write(absl::Cord* bytes) {
+  if (cipher_ != nullptr) return cipher_->Write(bytes);
   while (!bytes->empty()) {
     iovec chunks[kChunksPerWrite];
     msghdr message{};
@@ -57,7 +97,10 @@ absl::Status Socket::Write(absl::Cord* bytes) {
   return absl::OkStatus();
 }
 
-void Socket::EndWriting() { shutdown(fd_, SHUT_WR); }
+void Socket::EndWriting() {
+  if (cipher_ != nullptr) cipher_->EndWriting();
+  shutdown(fd_, SHUT_WR);
+}
 
 void Socket::LimitUnacknowledgedTime(consensus::Duration limit) {
   const int limit_ms = static_cast<int>(limit / std::chrono::milliseconds(1));
