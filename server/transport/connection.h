@@ -79,6 +79,7 @@ class Connection : public Watcher {
 
   nghttp2_session* session() const { return session_; }
   int fd() const { return socket_.fd(); }
+  const Socket& socket() const { return socket_; }
   // Returns whether the other side has sent its first frame.
   bool greeted() const { return greeted_; }
   // Returns whether the other side takes no output of any stream at present.

@@ -32,6 +32,9 @@ void RequestHeaders::Add(absl::string_view name, absl::string_view value) {
     path.assign(value.data(), value.size());
   } else if (name == ":method") {
     is_post = value == "POST";
+  } else if (name == "authorization") {
+    authorization_repeated = authorization.has_value();
+    if (!authorization_repeated) authorization.emplace(value);
   } else if (name == "grpc-timeout") {
     timeout = ParseTimeout(value);
   } else if (name == "grpc-encoding" && value != "identity") {

@@ -31,12 +31,17 @@ constexpr Duration kDrainPingWait = std::chrono::milliseconds(200);
 
 // Deadlines are enforced at most this late, so that one pass over the streams serves many.
 constexpr Duration kDeadlineStep = std::chrono::milliseconds(5);
+constexpr Duration kReviewInterval = std::chrono::seconds(1);
 constexpr size_t kUnreadAnswerBytesMax = 4 << 20;
 constexpr size_t kAnswerBytesPerRound = 1 << 20;
 
 }  // namespace
 
 EventQueue* ServerStream::queue() const { return connection_->queue(); }
+
+const Remote& ServerStream::remote() const { return connection_->socket().remote(); }
+
+std::unique_ptr<ConnectionMemo>& ServerStream::connection_memo() { return connection_->memo_; }
 
 bool ServerStream::draining() const { return connection_->draining_; }
 
@@ -57,6 +62,13 @@ std::optional<absl::Cord> ServerStream::TakeOnlyRequest() {
 void ServerStream::Resume() {
   connection_->MakeReady(this);
   connection_->Schedule();
+}
+
+void ServerStream::ReviewEverySecond() {
+  reviewed_ = true;
+  if (connection_->reviews_at_ != Instant::max()) return;
+  connection_->reviews_at_ = Now() + kReviewInterval;
+  connection_->WakeAt(connection_->reviews_at_);
 }
 
 void ServerStream::BeginResponse() {
@@ -291,7 +303,8 @@ void ServerConnection::OnTimer(Instant now) {
     return Linger("the port closes");
   }
   if (now >= drains_at_) StopNewStreams();
-  Instant next = std::min(drains_at_, closes_at_);
+  if (now >= reviews_at_) ReviewStreams();
+  Instant next = std::min({drains_at_, closes_at_, reviews_at_});
   for (std::list<ServerStream>* streams : {&ready_, &waiting_}) {
     for (ServerStream& stream : *streams) {
       if (stream.resets_at_ <= now) {
@@ -308,6 +321,21 @@ void ServerConnection::OnTimer(Instant now) {
     }
   }
   WakeAt(next);
+}
+
+void ServerConnection::ReviewStreams() {
+  reviews_at_ = Instant::max();
+  // A handler may move its stream to the other list.
+  std::vector<ServerStream*> due;
+  for (std::list<ServerStream>* streams : {&ready_, &waiting_}) {
+    for (ServerStream& stream : *streams) {
+      if (stream.reviewed_ && !stream.finished_) due.push_back(&stream);
+    }
+  }
+  for (ServerStream* stream : due) {
+    stream->ReviewEverySecond();
+    stream->handler_->OnReview();
+  }
 }
 
 void ServerConnection::SubmitGoaway(uint32_t error, absl::string_view text) {

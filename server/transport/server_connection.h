@@ -24,6 +24,7 @@
 #include "server/transport/connection.h"
 #include "server/transport/event_queue.h"
 #include "server/transport/grpc_headers.h"
+#include "server/transport/remote.h"
 #include "server/transport/socket.h"
 
 namespace rasputin::server {
@@ -33,6 +34,12 @@ class ServerConnection;
 // A client has this long after the trailers to end its side, before the stream is reset. Some end a
 // request in a later frame, and a proxy such as Envoy may drop an answer that a reset follows.
 inline constexpr consensus::Duration kResetDelay = std::chrono::seconds(1);
+
+// What a service remembers from one call of a connection to the next, such as who is calling.
+class ConnectionMemo {
+ public:
+  virtual ~ConnectionMemo() = default;
+};
 
 // Serves one stream. After the stream has finished or gone, the handler gets no more calls and must
 // not use the stream.
@@ -44,6 +51,9 @@ class StreamHandler {
   virtual bool Advance() = 0;
   // All messages so far are on their way. Of the stream's methods, this may call only Resume.
   virtual void OnWritten() {}
+  // Is called after ServerStream::ReviewEverySecond, even while the client neither sends nor reads.
+  // It may finish the stream.
+  virtual void OnReview() {}
   // The stream has ended although the handler has not finished it.
   virtual void OnGone() = 0;
 };
@@ -56,6 +66,9 @@ class ServerStream : private StreamState {
   const RequestHeaders& headers() const { return headers_; }
   consensus::Instant deadline() const { return deadline_; }
   EventQueue* queue() const;
+  const Remote& remote() const;
+  // All streams of a connection share this slot. It is null at first, and outlives their handlers.
+  std::unique_ptr<ConnectionMemo>& connection_memo();
   // Returns whether the connection only waits for its streams to end.
   bool draining() const;
 
@@ -65,6 +78,9 @@ class ServerStream : private StreamState {
   std::optional<absl::Cord> TakeOnlyRequest();
   // Asks for a call of the handler's Advance.
   void Resume();
+  // Asks for a call of the handler's OnReview about once a second, until the stream finishes. One
+  // timer serves all streams of the connection.
+  void ReviewEverySecond();
 
   // Sends the headers of the response, unless a message has done so.
   void BeginResponse();
@@ -98,6 +114,7 @@ class ServerStream : private StreamState {
   bool responding_ = false;
   bool finished_ = false;
   bool reset_ = false;
+  bool reviewed_ = false;
   size_t final_bytes_ = 0;  // What was unsent when the stream finished.
   absl::Status status_;
   std::string details_;
@@ -152,10 +169,12 @@ class ServerConnection final : public Connection {
   bool IsHeldBack() const;
   void SubmitGoaway(uint32_t error, absl::string_view text);
   void StopNewStreams();
+  void ReviewStreams();
   void ReportBufferedBytes();
 
   const size_t message_bytes_max_;
   Owner* const owner_;
+  std::unique_ptr<ConnectionMemo> memo_;
   // Each stream is in one of the two lists.
   std::list<ServerStream> ready_;
   std::list<ServerStream> waiting_;
@@ -164,6 +183,7 @@ class ServerConnection final : public Connection {
   bool has_called_ = false;
   int early_pings_ = 0;
   consensus::Instant next_ping_at_ = consensus::Instant::min();
+  consensus::Instant reviews_at_ = consensus::Instant::max();
   bool draining_ = false;
   consensus::Instant drains_at_ = consensus::Instant::max();
   consensus::Instant closes_at_ = consensus::Instant::max();
