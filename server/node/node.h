@@ -17,6 +17,7 @@
 #include "absl/status/statusor.h"
 #include "consensus/log/segment_file.h"
 #include "rasputin/storage/v1/storage.pb.h"
+#include "server/access/rights_holder.h"
 #include "server/background/slow_work.h"
 #include "server/bootstrap/bootstrap_service.h"
 #include "server/bootstrap/join_loop.h"
@@ -83,6 +84,7 @@ class Node {
   Catalog catalog_;
   MetricsRegistry registry_;
   SlowWork slow_work_;
+  RightsHolder rights_;
 
   LocalStore store_;
   StoreRuntime runtime_;
