@@ -55,6 +55,9 @@ enum class ForwardKind : uint8_t {
   // Returns an admin.v1.GetPlanResponse if the store leads the meta range, else "not leader". If
   // `range` is set, the plan covers only that range, and `done` lists the latest decisions on it.
   kPlan = 7,
+  // Has the store read the rights if it lacks `body`, a storage.v1.AccessPosition. Returns at once
+  // the position that the store enforces and has saved.
+  kRights = 8,
 };
 
 template <typename Operation, typename RequestId>

@@ -298,7 +298,8 @@ absl::Status WriteFirstMetaState(const BootstrapRecord& record, kv::IndexedBatch
   return absl::OkStatus();
 }
 
-absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::IndexedBatch* batch) {
+absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::IndexedBatch* batch,
+                                             uint64_t /*proposed_at_seconds*/) {
   MetaCommand command;
   if (!command.ParseFromString(std::string(body))) {
     return absl::DataLossError("meta range: a committed command does not parse");
@@ -335,6 +336,7 @@ absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Indexed
       return SetStoreState(command.set_store_state(), batch);
     case MetaCommand::kSetPlacement:
       return SetPlacement(command.set_placement(), batch);
+    case MetaCommand::kAccess:
     case MetaCommand::COMMAND_NOT_SET:
       break;
   }
@@ -384,6 +386,7 @@ absl::StatusOr<kv::Outcome> AnswerMetaQuery(const absl::Cord& body, const kv::En
     case MetaQuery::kPlacement:
       status = QueryPlacement(engine, &result);
       break;
+    case MetaQuery::kAccess:
     case MetaQuery::QUERY_NOT_SET:
       return Refusal(kv::OutcomeCode::kInvalidArgument,
                      "the meta query is empty or of a newer version");

@@ -26,8 +26,9 @@ absl::Status WriteFirstMetaState(const storage::v1::BootstrapRecord& record,
                                  kv::IndexedBatch* batch);
 
 // `body` is an encoded MetaCommand. A refusal is an outcome; an error status (engine, undecodable
-// committed command) stops the replica.
-absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::IndexedBatch* batch);
+// committed command) stops the replica. `proposed_at_seconds` is the time in the command's version.
+absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::IndexedBatch* batch,
+                                             uint64_t proposed_at_seconds = 0);
 
 // Advances every counter of the allocator, so that ids which lost members of the meta range gave
 // out are not given out again.

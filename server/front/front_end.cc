@@ -198,6 +198,18 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
       return placement_calls.DrainStore(now, id, call.request, deadline);
     case Method::kJoin:
       return peer_calls.Join(now, id, call.request, deadline);
+    case Method::kPutRole:
+    case Method::kDeleteRole:
+    case Method::kListRoles:
+    case Method::kPutUser:
+    case Method::kDeleteUser:
+    case Method::kListUsers:
+    case Method::kCreateToken:
+    case Method::kDeleteToken:
+    case Method::kListTokens:
+    case Method::kRefuseCertificate:
+    case Method::kListRefusedCertificates:
+      break;
   }
   LOG(FATAL) << "no such method: " << static_cast<int>(call.method);
 }

@@ -57,6 +57,8 @@ Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
       return DescribeRange(now, request.range, /*briefly=*/!request.body.empty());
     case ForwardKind::kTransferLease:
       return TransferLease(now, request.range, target);
+    case ForwardKind::kRights:
+      return Success(storage::v1::AccessPosition());
     case ForwardKind::kRange:
     case ForwardKind::kChangeReplicas:
       break;

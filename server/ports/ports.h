@@ -64,6 +64,17 @@ enum class Method : uint8_t {
   kMergeRanges = 43,
   kListLoads = 44,
   kJoin = 64,
+  kPutRole = 80,
+  kDeleteRole = 81,
+  kListRoles = 82,
+  kPutUser = 83,
+  kDeleteUser = 84,
+  kListUsers = 85,
+  kCreateToken = 86,
+  kDeleteToken = 87,
+  kListTokens = 88,
+  kRefuseCertificate = 89,
+  kListRefusedCertificates = 90,
 };
 
 // How a call ended, in gRPC's terms.
@@ -214,11 +225,30 @@ class DecisionsPort {
   virtual void OnDecision(const type::v1::Decision& decision) = 0;
 };
 
+// Leads from one state of the rights to the same or a later one.
+struct RightsUpdate {
+  storage::v1::AccessPosition position;
+  bool from_start = false;  // The entries replace all earlier ones.
+  std::vector<storage::v1::AccessEntry> entries;
+  ClockReading read_at;  // No change that was acknowledged before this time is missing.
+};
+
+// Keeps this node's copy of the rights.
+class RightsPort {
+ public:
+  virtual ~RightsPort() = default;
+  // Takes the result of each complete read. The first update continues from Confirmed().
+  virtual void OnRights(RightsUpdate update) = 0;
+  // Returns the newest state that is in force and would survive a restart.
+  virtual storage::v1::AccessPosition Confirmed() const = 0;
+};
+
 struct FrontPorts {
   StorePort* store = nullptr;
   PeerPort* peers = nullptr;
   StoresPort* stores = nullptr;        // May be null.
   DecisionsPort* decisions = nullptr;  // May be null.
+  RightsPort* rights = nullptr;        // May be null. The rights are not followed then.
 };
 
 using CallId = uint64_t;

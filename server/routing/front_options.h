@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 
 #include "client/route/retry_policy.h"
 #include "kv/pairs/limits.h"
@@ -40,6 +41,13 @@ struct DiskSpace {
   uint64_t available_bytes = 0;
 };
 
+// A token that was just made; see client/identity/token.h.
+struct FreshToken {
+  std::string text;  // Only the caller may see this.
+  std::string id;
+  std::string secret_hash;
+};
+
 struct FrontOptions {
   uint64_t seed = 1;
   kv::Limits limits;
@@ -58,6 +66,8 @@ struct FrontOptions {
   Duration stores_period{};
   // How often DirectoryFollower reads the directory's change feed. Zero turns it off.
   Duration directory_period{};
+  // How often RightsFollower reads the rights if nobody tells it of a change.
+  Duration rights_period = std::chrono::seconds(3);
   // This node's addresses and labels. They are written to the meta range if it lists others.
   type::v1::StoreDescriptor own_store;
   AutopilotOptions autopilot;
@@ -78,6 +88,10 @@ struct FrontOptions {
   // Measures the processors since its last call, or returns nullopt if it cannot. The function is
   // called once a second, may be null, and must not block.
   std::function<std::optional<type::v1::ProcessorLoad>(Instant now)> processor_load;
+  // These draw from a cryptographic source, never from `seed`, and must not block. Without them the
+  // front end refuses to change the rights.
+  std::function<uint64_t()> secret_number;
+  std::function<FreshToken()> fresh_token;
 };
 
 }  // namespace rasputin::server

@@ -227,6 +227,7 @@ void Shard::Attach(std::unique_ptr<range::Store> store, const FrontOptions& fron
   ports.peers = this;
   ports.stores = this;
   ports.decisions = this;
+  ports.rights = hooks_.rights;
   front_ = std::make_unique<FrontEnd>(front_options, ports);
   for (const range::RangeDescriptor& descriptor : early_descriptors_) {
     front_->OnDescriptor(descriptor, false);

@@ -93,6 +93,7 @@ class Shard final : public range::Transport,
     // A known store, or one that shares a range with this one, opened a stream, and says that it
     // is reached at this address.
     std::function<void(StoreId store, const std::string& peer_address)> greeted;
+    RightsPort* rights = nullptr;  // It may be null.
   };
 
   // ---- Inside only.
