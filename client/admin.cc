@@ -94,6 +94,11 @@ absl::StatusOr<admin::v1::InitResponse> Admin::Init() {
   return impl_->Call<ClusterService>(true, &ClusterService::Stub::Init, admin::v1::InitRequest());
 }
 
+absl::StatusOr<admin::v1::FinishUpgradeResponse> Admin::FinishUpgrade() {
+  return impl_->Call<ClusterService>(true, &ClusterService::Stub::FinishUpgrade,
+                                     admin::v1::FinishUpgradeRequest());
+}
+
 absl::StatusOr<admin::v1::GetStatusResponse> Admin::GetStatus() {
   absl::StatusOr<admin::v1::GetStatusResponse> response;
   for (size_t i = 0; i < impl_->endpoints().size(); ++i) {

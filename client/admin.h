@@ -30,6 +30,8 @@ class Admin {
   absl::StatusOr<admin::v1::InitResponse> Init();
   absl::StatusOr<admin::v1::GetStatusResponse> GetStatus();
   absl::StatusOr<admin::v1::ListStoresResponse> ListStores();
+  // Raises the cluster version, after which older programs cannot run in the cluster.
+  absl::StatusOr<admin::v1::FinishUpgradeResponse> FinishUpgrade();
 
   // Collections: the first 1,000.
   absl::StatusOr<admin::v1::ListCollectionsResponse> ListCollections();

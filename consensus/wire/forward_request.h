@@ -58,6 +58,9 @@ enum class ForwardKind : uint8_t {
   // Has the store read the rights if it lacks `body`, a storage.v1.AccessPosition. Returns at once
   // the position that the store enforces and has saved.
   kRights = 8,
+  // Begins to write `prepared` and `in_force` of `body`, an admin.v1.StoreVersion, into the
+  // manifest. Returns the store's own StoreVersion at once.
+  kRecordVersion = 9,
 };
 
 template <typename Operation, typename RequestId>

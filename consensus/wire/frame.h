@@ -49,6 +49,7 @@ struct Hello {
   Duration lease_duration{};              // Sent in whole microseconds, rounded down.
   uint64_t clock_rate_error_max_ppb = 0;  // Parts per 10^9.
   std::string peer_address{};             // Valid UTF-8; empty: not said.
+  uint32_t known_version = 0;             // The newest cluster version of the sender; 0 means 1.
 };
 
 struct ForwardRequestId {

@@ -96,6 +96,9 @@ Hello ReadHello(WireReader& reader) {
       case 7:
         hello.clock_rate_error_max_ppb = reader.ReadVarint();
         break;
+      case 9:
+        hello.known_version = ReadUint32(reader);
+        break;
       default:
         reader.Skip(field.type);
     }

@@ -13,7 +13,9 @@
 #include "range/meta/meta_collections.h"
 #include "range/meta/meta_directory.h"
 #include "range/meta/meta_rows.h"
+#include "range/meta/meta_version.h"
 #include "range/types/descriptor.h"
+#include "range/types/formats.h"
 
 namespace rasputin::range {
 namespace {
@@ -135,6 +137,14 @@ absl::StatusOr<kv::Outcome> PutStore(const storage::v1::PutStore& command,
   if (command.cluster_id() != 0 && command.cluster_id() != cluster_id) {
     return Refusal(kv::OutcomeCode::kFailedPrecondition, "the store belongs to another cluster");
   }
+  const absl::StatusOr<uint32_t> version = meta::LoadClusterVersion(*batch);
+  if (!version.ok()) return version.status();
+  if (command.store().store_id() == 0 && VersionOrFirst(command.known_version()) < *version) {
+    return Refusal(
+        kv::OutcomeCode::kFailedPrecondition,
+        absl::StrCat("the cluster has version ", *version,
+                     ", which the joining node's program does not know: start a newer one"));
+  }
   StoreDescriptor store = command.store();
   if (store.store_id() == 0 && command.join_token() != 0) {
     absl::StatusOr<uint64_t> given = LoadNumber(JoinRow(command.join_token()), *batch);
@@ -159,6 +169,7 @@ absl::StatusOr<kv::Outcome> PutStore(const storage::v1::PutStore& command,
   MetaResult result;
   result.set_first_id(store.store_id());
   result.set_cluster_id(cluster_id);
+  if (*version > kFirstClusterVersion) result.set_cluster_version(*version);
   return Done(result);
 }
 
@@ -196,6 +207,12 @@ absl::Status QueryPlacement(const kv::Engine& engine, MetaQueryResult* result) {
   if (!value.ok()) return value.status();
   storage::v1::SetPlacement* placement = result->mutable_placement();
   return value->has_value() ? meta::Parse(View(**value), placement) : absl::OkStatus();
+}
+
+absl::Status QueryVersion(const kv::Engine& engine, MetaQueryResult* result) {
+  const absl::StatusOr<uint32_t> version = meta::LoadClusterVersion(engine);
+  if (version.ok() && *version > kFirstClusterVersion) result->set_cluster_version(*version);
+  return version.status();
 }
 
 // How many ranges the directory lists on a store, and whether the directory has a hole.
@@ -295,6 +312,7 @@ absl::Status WriteFirstMetaState(const BootstrapRecord& record, kv::IndexedBatch
   }
   StoreAllocator(ids, batch);
   batch->Put(Row("k"), CollectionPrefix(record.cluster_id()));
+  meta::WriteClusterVersion(record.cluster_version(), batch);
   return absl::OkStatus();
 }
 
@@ -332,6 +350,8 @@ absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Indexed
       return PutStore(command.put_store(), batch);
     case MetaCommand::kRetireStore:
       return RetireStore(command.retire_store().store_id(), batch);
+    case MetaCommand::kRaiseVersion:
+      return meta::RaiseVersion(command.raise_version(), batch);
     case MetaCommand::kSetStoreState:
       return SetStoreState(command.set_store_state(), batch);
     case MetaCommand::kSetPlacement:
@@ -378,6 +398,7 @@ absl::StatusOr<kv::Outcome> AnswerMetaQuery(const absl::Cord& body, const kv::En
     case MetaQuery::kStores:
       status = ReadRows<StoreDescriptor>(StoreRow(query.from_id()), EndOfKind('s'), limit, engine,
                                          &more, [&result] { return result.add_stores(); });
+      status.Update(QueryVersion(engine, &result));
       break;
     case MetaQuery::kCollectionName:
     case MetaQuery::kCollectionId:

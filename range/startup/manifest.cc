@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -72,8 +73,28 @@ absl::Status CreateManifest(consensus::log::SegmentDirectory* directory,
   }
   if (!absl::IsNotFound(old.status())) return old.status();
   StoreManifest written = manifest;
-  written.set_format(kStoreFormat);
+  const uint32_t version =
+      VersionOrFirst(std::max(manifest.cluster_version(), manifest.bootstrap().cluster_version()));
+  if (version > kStoreFormat) {
+    return absl::FailedPreconditionError(absl::StrCat("the cluster has version ", version,
+                                                      "; this program knows up to ", kStoreFormat,
+                                                      ": start a newer one"));
+  }
+  written.set_format(version);
+  if (version > kFirstClusterVersion) written.set_cluster_version(version);
   return WriteManifest(written, directory);
+}
+
+absl::Status RecordVersions(consensus::log::SegmentDirectory* directory, uint32_t format,
+                            uint32_t cluster_version) {
+  CHECK_LE(cluster_version, format);
+  CHECK_LE(format, kStoreFormat);
+  absl::StatusOr<StoreManifest> manifest = LoadManifest(directory);
+  if (!manifest.ok()) return manifest.status();
+  manifest->set_format(std::max(manifest->format(), format));
+  manifest->set_cluster_version(std::max(manifest->cluster_version(), cluster_version));
+  // Even unchanged content is written, since an earlier attempt may have failed at its last sync.
+  return WriteManifest(*manifest, directory);
 }
 
 absl::Status AddForgottenStores(consensus::log::SegmentDirectory* directory,

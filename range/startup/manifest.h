@@ -6,6 +6,7 @@
 #ifndef RASPUTIN_RANGE_STARTUP_MANIFEST_H_
 #define RASPUTIN_RANGE_STARTUP_MANIFEST_H_
 
+#include <cstdint>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -23,6 +24,9 @@ absl::StatusOr<storage::v1::StoreManifest> LoadManifest(
 // See Store::Bootstrap.
 absl::Status CreateManifest(consensus::log::SegmentDirectory* directory,
                             const storage::v1::StoreManifest& manifest);
+// Raises these two fields of the manifest, and never lowers them. The store may be open.
+absl::Status RecordVersions(consensus::log::SegmentDirectory* directory, uint32_t format,
+                            uint32_t cluster_version);
 // See Store::ForgetStores.
 absl::Status AddForgottenStores(consensus::log::SegmentDirectory* directory,
                                 const std::vector<StoreId>& stores);

@@ -9,8 +9,19 @@
 
 namespace rasputin::range {
 
-// The manifest of a storage directory records this number.
-inline constexpr uint32_t kStoreFormat = 1;
+// The cluster version says which commands and formats the stores may use. server/README.md,
+// "Cluster version", explains how it is raised and how to add one.
+inline constexpr uint32_t kFirstClusterVersion = 1;
+inline constexpr uint32_t kRightsClusterVersion = 2;  // It allows users, roles and tokens.
+inline constexpr uint32_t kNewestClusterVersion = kRightsClusterVersion;
+
+// Reads a cluster version from a field, which programs of the first version leave at 0.
+constexpr uint32_t VersionOrFirst(uint32_t field) {
+  return field == 0 ? kFirstClusterVersion : field;
+}
+
+// The format of a storage directory is the cluster version that a program must know to open it.
+inline constexpr uint32_t kStoreFormat = kNewestClusterVersion;
 // The header of a snapshot carries this number.
 inline constexpr uint32_t kSnapshotFormat = 1;
 

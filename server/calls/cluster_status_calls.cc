@@ -11,6 +11,7 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/calls/admin_message.h"
 #include "server/calls/call_status.h"
+#include "server/directory/upgrade_plan.h"
 
 namespace rasputin::server {
 
@@ -22,18 +23,20 @@ struct ClusterStatusCalls::CallState {
   Instant deadline;            // The deadline of the whole call.
   admin::v1::GetStatusResponse response;
   int stores_left = 0;
+  uint32_t cluster_version = 0;
   bool list = false;  // The call is ListStores, which fails without the directory.
   std::map<uint64_t, uint64_t> ranges_on;  // Counts the ranges of each store.
 };
 
 ClusterStatusCalls::ClusterStatusCalls(const FrontOptions& options,
                                        const storage::v1::StoreManifest& manifest, CallTable* calls,
-                                       MetaClient* meta, Dispatcher* dispatcher,
-                                       client::Router* router)
+                                       MetaClient* meta, ClusterVersion* version,
+                                       Dispatcher* dispatcher, client::Router* router)
     : options_(options),
       cluster_id_(manifest.cluster_id()),
       calls_(calls),
       meta_(meta),
+      version_(version),
       dispatcher_(dispatcher),
       router_(router) {}
 
@@ -48,7 +51,14 @@ void ClusterStatusCalls::GetStatus(const ClockReading& now, CallId id, const abs
   state->response.set_initialized(true);
   state->response.set_cluster_id(cluster_id_);
   state->response.set_store_id(dispatcher_->self().value());
-  GatherStores(now, std::move(state));
+  state->cluster_version = version_->in_force();
+  version_->Read(
+      now, state->directory_deadline,
+      [this, state](const ClockReading& when, const RangeAnswer& answer, uint32_t version) {
+        if (answer.response.outcome != Outcome::kOk) return OnNoDirectory(when, state, answer);
+        state->cluster_version = version;
+        GatherStores(when, state);
+      });
 }
 
 void ClusterStatusCalls::GatherStores(const ClockReading& now, std::shared_ptr<CallState> state) {
@@ -142,7 +152,11 @@ void ClusterStatusCalls::OnNoDirectory(const ClockReading& now, std::shared_ptr<
 }
 
 void ClusterStatusCalls::Finish(const CallState& state) {
-  if (!state.list) return calls_->Finish(state.id, OkResult(state.response));
+  if (!state.list) {
+    admin::v1::GetStatusResponse status = state.response;
+    *status.mutable_upgrade() = PlanUpgrade(state.cluster_version, status.stores()).status;
+    return calls_->Finish(state.id, OkResult(status));
+  }
   admin::v1::ListStoresResponse response;
   *response.mutable_statuses() = state.response.stores();
   for (const auto& status : response.statuses()) *response.add_stores() = status.store();

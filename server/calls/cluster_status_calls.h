@@ -11,6 +11,7 @@
 
 #include "absl/strings/cord.h"
 #include "server/calls/call_table.h"
+#include "server/directory/cluster_version.h"
 #include "server/directory/meta_client.h"
 #include "server/routing/dispatcher.h"
 
@@ -19,8 +20,8 @@ namespace rasputin::server {
 class ClusterStatusCalls {
  public:
   ClusterStatusCalls(const FrontOptions& options, const storage::v1::StoreManifest& manifest,
-                     CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
-                     client::Router* router);
+                     CallTable* calls, MetaClient* meta, ClusterVersion* version,
+                     Dispatcher* dispatcher, client::Router* router);
 
   void GetStatus(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
   void ListStores(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
@@ -42,6 +43,7 @@ class ClusterStatusCalls {
   const uint64_t cluster_id_;
   CallTable* const calls_;
   MetaClient* const meta_;
+  ClusterVersion* const version_;
   Dispatcher* const dispatcher_;
   client::Router* const router_;
 };

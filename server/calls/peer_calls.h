@@ -10,6 +10,7 @@
 
 #include "absl/strings/cord.h"
 #include "server/calls/call_table.h"
+#include "server/directory/cluster_version.h"
 #include "server/directory/meta_client.h"
 
 namespace rasputin::server {
@@ -17,18 +18,20 @@ namespace rasputin::server {
 class PeerCalls {
  public:
   PeerCalls(const storage::v1::StoreManifest& manifest, CallTable* calls, MetaClient* meta,
-            client::Router* router);
+            ClusterVersion* version, client::Router* router);
 
   // Registers the new store in the meta range, and answers with its manifest.
   void Join(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
 
  private:
   // Answers with the manifest, which tells the store its id and where the other stores are.
-  void DescribeCluster(const ClockReading& now, CallId id, uint64_t store_id, Instant deadline);
+  void DescribeCluster(const ClockReading& now, CallId id, uint64_t store_id, uint32_t version,
+                       Instant deadline);
 
   const uint64_t cluster_id_;
   CallTable* const calls_;
   MetaClient* const meta_;
+  ClusterVersion* const version_;
   client::Router* const router_;
 };
 

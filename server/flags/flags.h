@@ -49,6 +49,7 @@ struct Flags {
   // Protocol.
   uint64_t lease_duration_ms = 2000;
   double clock_rate_error_max = 0.01;
+  uint64_t finish_upgrade_after_seconds = 86400;  // With 0, only an operator finishes an upgrade.
 
   // Sizes in bytes.
   uint64_t log_segment_bytes = 16 << 20;

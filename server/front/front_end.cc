@@ -26,6 +26,7 @@
 #include "server/calls/cluster_range_calls.h"
 #include "server/calls/cluster_replica_calls.h"
 #include "server/calls/cluster_status_calls.h"
+#include "server/calls/cluster_upgrade_calls.h"
 #include "server/calls/collection_calls.h"
 #include "server/calls/directory_calls.h"
 #include "server/calls/directory_follow_calls.h"
@@ -33,10 +34,12 @@
 #include "server/calls/kv_pipeline_calls.h"
 #include "server/calls/peer_calls.h"
 #include "server/calls/set_combiner.h"
+#include "server/directory/cluster_version.h"
 #include "server/directory/descriptor_publisher.h"
 #include "server/directory/directory_follower.h"
 #include "server/directory/meta_client.h"
 #include "server/directory/store_watch.h"
+#include "server/directory/upgrader.h"
 #include "server/front/store_responder.h"
 #include "server/range_changes/collection_dropper.h"
 #include "server/range_changes/range_merger.h"
@@ -51,11 +54,13 @@ class FrontEnd::Impl {
   Impl(const FrontOptions& front_options, const FrontPorts& ports)
       : options(front_options),
         decisions(ports.store->manifest().store_id()),
-        responder(&options, ports.store, &decisions, ReportsOfAutopilot()),
+        responder(&options, ports.store, &decisions, &cluster_version, ReportsOfAutopilot()),
         admission(options.fair, ports.store, &counters),
         dispatcher(options, ports, &admission, &router, &counters, &responder, LookupInDirectory()),
         leader_finder(options, &dispatcher, &router),
         meta(ports.store->manifest(), options.book, &dispatcher, &router, &counters),
+        cluster_version(&options, ports, &meta),
+        upgrader(&options, ports.store, &cluster_version, &meta, &dispatcher),
         follower(options, &meta, &dispatcher, &router, &counters),
         store_watch(options, ports.store->manifest(), ports.stores, &meta, &dispatcher, &router),
         publisher(ports.store, &meta, &dispatcher),
@@ -72,10 +77,12 @@ class FrontEnd::Impl {
                     &router),
         lease_calls(options, &calls, &meta, &dispatcher, &leader_finder, &router),
         replica_calls(options, &calls, &meta, &dispatcher, &leader_finder, &router),
-        status_calls(options, ports.store->manifest(), &calls, &meta, &dispatcher, &router),
+        status_calls(options, ports.store->manifest(), &calls, &meta, &cluster_version, &dispatcher,
+                     &router),
+        upgrade_calls(&calls, &upgrader, &router),
         load_calls(options, &calls, &dispatcher, &router),
         placement_calls(options, &calls, &meta, &dispatcher, &router),
-        peer_calls(ports.store->manifest(), &calls, &meta, &router),
+        peer_calls(ports.store->manifest(), &calls, &meta, &cluster_version, &router),
         headroom(&options, ports.store, &dispatcher, &router),
         autopilot(options.autopilot, ports.store, ports.decisions, &meta, &dispatcher, &splitter,
                   &merger, &router, &decisions, &headroom),
@@ -116,6 +123,8 @@ class FrontEnd::Impl {
   LeaderFinder leader_finder;
 
   MetaClient meta;
+  ClusterVersion cluster_version;
+  Upgrader upgrader;
   DirectoryFollower follower;
   StoreWatch store_watch;
   DescriptorPublisher publisher;
@@ -135,6 +144,7 @@ class FrontEnd::Impl {
   ClusterLeaseCalls lease_calls;
   ClusterReplicaCalls replica_calls;
   ClusterStatusCalls status_calls;
+  ClusterUpgradeCalls upgrade_calls;
   ClusterLoadCalls load_calls;
   ClusterPlacementCalls placement_calls;
   PeerCalls peer_calls;
@@ -176,6 +186,8 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
       return status_calls.GetStatus(now, id, call.request, deadline);
     case Method::kListStores:
       return status_calls.ListStores(now, id, call.request, deadline);
+    case Method::kFinishUpgrade:
+      return upgrade_calls.Finish(now, id, call.request, deadline);
     case Method::kListLoads:
       return load_calls.List(now, id, call.request, deadline);
     case Method::kDescribeRange:
@@ -288,6 +300,7 @@ void FrontEnd::BeginTurn() { impl_->admission.BeginTurn(); }
 bool FrontEnd::WaitsForNextTurn() const { return impl_->admission.WaitsForNextTurn(); }
 
 void FrontEnd::Run(const ClockReading& now) {
+  impl_->upgrader.Run(now);
   bool worked = true;
   while (worked) {
     worked = impl_->pipeline_calls.Run(now);

@@ -41,8 +41,13 @@ Response Refusal(Outcome outcome, std::string message = "") {
 }  // namespace
 
 StoreResponder::StoreResponder(const FrontOptions* options, StorePort* store,
-                               const DecisionLog* decisions, AutopilotReports autopilot)
-    : options_(options), store_(store), decisions_(decisions), autopilot_(std::move(autopilot)) {}
+                               const DecisionLog* decisions, ClusterVersion* version,
+                               AutopilotReports autopilot)
+    : options_(options),
+      store_(store),
+      decisions_(decisions),
+      version_(version),
+      autopilot_(std::move(autopilot)) {}
 
 Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
                                 const range::RangeRequest& request, StoreId target) {
@@ -59,6 +64,8 @@ Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
       return TransferLease(now, request.range, target);
     case ForwardKind::kRights:
       return Success(storage::v1::AccessPosition());
+    case ForwardKind::kRecordVersion:
+      return RecordVersion(now, request.body);
     case ForwardKind::kRange:
     case ForwardKind::kChangeReplicas:
       break;
@@ -82,6 +89,8 @@ Response StoreResponder::DescribeStatus(const ClockReading& now) const {
   status.set_reachable(true);
   status.set_replicas(counts.replicas);
   status.set_leaders(counts.serving);
+  *status.mutable_version() = version_->Describe(now);
+  if (options_->security) *status.mutable_security() = options_->security();
   return Success(status);
 }
 
@@ -154,6 +163,15 @@ Response StoreResponder::TransferLease(const ClockReading& now, RangeId range, S
   const absl::Status begun = store_->TransferLease(now, range, target);
   if (!begun.ok()) return Refusal(Outcome::kFailedPrecondition, std::string(begun.message()));
   return Response();
+}
+
+Response StoreResponder::RecordVersion(const ClockReading& now, const absl::Cord& body) {
+  admin::v1::StoreVersion wanted;
+  if (!wanted.ParseFromString(std::string(body))) {
+    return Refusal(Outcome::kInvalidArgument, "the versions cannot be read");
+  }
+  version_->Record(wanted.prepared(), wanted.in_force());
+  return Success(version_->Describe(now));
 }
 
 Response StoreResponder::NoReplica(RangeId range) const {

@@ -15,6 +15,7 @@
 #include "range/types/request.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/autopilot/decision_log.h"
+#include "server/directory/cluster_version.h"
 #include "server/ports/ports.h"
 #include "server/routing/front_options.h"
 #include "server/routing/store_request_handler.h"
@@ -36,9 +37,9 @@ struct AutopilotReports {
 
 class StoreResponder final : public StoreRequestHandler {
  public:
-  // `options`, `store` and `decisions` must outlive the responder.
+  // All pointers must outlive the responder.
   StoreResponder(const FrontOptions* options, StorePort* store, const DecisionLog* decisions,
-                 AutopilotReports autopilot);
+                 ClusterVersion* version, AutopilotReports autopilot);
 
   range::Response Answer(const ClockReading& now, ForwardKind kind,
                          const range::RangeRequest& request, StoreId target) override;
@@ -53,12 +54,14 @@ class StoreResponder final : public StoreRequestHandler {
   range::Response DescribePlan(const ClockReading& now, RangeId range) const;
   range::Response DescribeRange(const ClockReading& now, RangeId range, bool briefly);
   range::Response TransferLease(const ClockReading& now, RangeId range, StoreId target);
+  range::Response RecordVersion(const ClockReading& now, const absl::Cord& body);
   // Returns kNotFound, and names the range that absorbed `range` if the store knows of one.
   range::Response NoReplica(RangeId range) const;
 
   const FrontOptions* const options_;
   StorePort* const store_;
   const DecisionLog* const decisions_;
+  ClusterVersion* const version_;
   const AutopilotReports autopilot_;
 };
 

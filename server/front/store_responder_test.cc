@@ -79,7 +79,8 @@ class StoreResponderTest : public ::testing::Test {
   DecisionLog decisions_{1};
   std::optional<GetPlanResponse> plan_;
   std::vector<type::v1::MergeWish> colocations_;
-  StoreResponder responder_{&options_, cluster_.store_port(1), &decisions_, Reports()};
+  ClusterVersion version_{&options_, FrontPorts{cluster_.store_port(1)}, /*meta=*/nullptr};
+  StoreResponder responder_{&options_, cluster_.store_port(1), &decisions_, &version_, Reports()};
 };
 
 TEST_F(StoreResponderTest, StatusCountsReplicasAndLeaders) {

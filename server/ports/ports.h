@@ -61,6 +61,7 @@ enum class Method : uint8_t {
   kGetPlan = 39,
   kSetPlacement = 40,
   kDrainStore = 41,
+  kFinishUpgrade = 42,
   kMergeRanges = 43,
   kListLoads = 44,
   kJoin = 64,
@@ -217,6 +218,23 @@ class StoresPort {
                         const range::RangeDescriptor& meta_range) = 0;
 };
 
+// The cluster versions in this store's manifest; see admin.v1.StoreVersion.
+struct RecordedVersions {
+  uint32_t prepared = 0;
+  uint32_t in_force = 0;
+  std::string write_error;
+};
+
+// Writes cluster versions into the manifest.
+class VersionPort {
+ public:
+  virtual ~VersionPort() = default;
+  // Begins to raise both numbers. The attempt may fail or be dropped, so the caller repeats it.
+  virtual void Record(uint32_t prepared, uint32_t in_force) = 0;
+  // Returns what is durable.
+  virtual RecordedVersions recorded() const = 0;
+};
+
 // Receives the automatic decisions of this store, for the server's log and metrics.
 class DecisionsPort {
  public:
@@ -246,6 +264,7 @@ class RightsPort {
 struct FrontPorts {
   StorePort* store = nullptr;
   PeerPort* peers = nullptr;
+  VersionPort* versions = nullptr;     // May be null; the store then hinders upgrades.
   StoresPort* stores = nullptr;        // May be null.
   DecisionsPort* decisions = nullptr;  // May be null.
   RightsPort* rights = nullptr;        // May be null. The rights are not followed then.

@@ -57,7 +57,7 @@ wire::ForwardReply ToFrame(const ForwardReply& reply) {
 }
 
 absl::StatusOr<ForwardRequest> FromFrame(wire::ForwardRequest frame) {
-  if (frame.kind < wire::ForwardKind::kRange || frame.kind > wire::ForwardKind::kRights) {
+  if (frame.kind < wire::ForwardKind::kRange || frame.kind > wire::ForwardKind::kRecordVersion) {
     return absl::InvalidArgumentError("a forwarded request of an unknown kind");
   }
   const bool needs_operation = frame.kind == wire::ForwardKind::kRange;

@@ -84,7 +84,7 @@ TEST(ForwardFrame, AnOperationOrKindOfANewerVersionIsRefused) {
     EXPECT_FALSE(FromFrame(frame).ok()) << operation;
   }
   wire::ForwardRequest frame = ToFrame(FullRequest());
-  frame.kind = static_cast<wire::ForwardKind>(9);
+  frame.kind = static_cast<wire::ForwardKind>(99);
   EXPECT_FALSE(FromFrame(frame).ok());
 }
 

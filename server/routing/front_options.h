@@ -15,6 +15,8 @@
 #include "kv/pairs/limits.h"
 #include "range/load/merge_decider.h"
 #include "range/placement/snapshot.h"
+#include "range/types/formats.h"
+#include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/type/v1/load.pb.h"
 #include "server/admission/fair_queue.h"
 #include "server/ports/ports.h"
@@ -33,6 +35,16 @@ struct AutopilotOptions {
   size_t ranges_max = 64;
   size_t quiet_max = 32;
   range::MergeRules merge_rules;
+};
+
+// Settings for raising the cluster version; see server/directory/upgrader.h.
+struct UpgradeOptions {
+  // Tests lower this to stand for an older program.
+  uint32_t known_version = range::kNewestClusterVersion;
+  // How often the store looks at an unfinished upgrade. Zero turns that off.
+  Duration period{};
+  // When the store has run for so long, it agrees that an upgrade finishes. Zero means never.
+  Duration finish_after{};
 };
 
 // The space on the store's disk. 0 means unknown.
@@ -71,6 +83,7 @@ struct FrontOptions {
   // This node's addresses and labels. They are written to the meta range if it lists others.
   type::v1::StoreDescriptor own_store;
   AutopilotOptions autopilot;
+  UpgradeOptions upgrade;
   // Limits the requests of clients at this store; see server/admission/admission.h.
   FairOptions fair;
   // A request that was refused for overload is *parked* until its retry. These limits apply to the
@@ -83,6 +96,8 @@ struct FrontOptions {
   // server/autopilot/placement_controller.h.
   bool placement = false;
   range::PlacementRules placement_rules;
+  // Describes how the node's ports are protected. The function may be null, and must not block.
+  std::function<admin::v1::StoreSecurity()> security;
   // Measures the disk. The function may be null, and must not block.
   std::function<DiskSpace()> disk_space;
   // Measures the processors since its last call, or returns nullopt if it cannot. The function is

@@ -225,6 +225,7 @@ void Shard::Attach(std::unique_ptr<range::Store> store, const FrontOptions& fron
   FrontPorts ports;
   ports.store = store_port_.get();
   ports.peers = this;
+  ports.versions = hooks_.versions;
   ports.stores = this;
   ports.decisions = this;
   ports.rights = hooks_.rights;

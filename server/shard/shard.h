@@ -83,6 +83,7 @@ class Shard final : public range::Transport,
 
   // What the shard tells its node; all are called inside.
   struct Hooks {
+    VersionPort* versions = nullptr;        // May be null.
     std::function<void()> wake_log_writer;  // Something was appended.
     // Store leases are to be with other stores than before.
     std::function<void(const std::vector<StoreId>& peers)> lease_peers;

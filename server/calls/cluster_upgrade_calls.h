@@ -1,0 +1,29 @@
+// Serves FinishUpgrade of ClusterService.
+//
+// The steps are in server/directory/upgrader.h. The class is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_CALLS_CLUSTER_UPGRADE_CALLS_H_
+#define RASPUTIN_SERVER_CALLS_CLUSTER_UPGRADE_CALLS_H_
+
+#include "absl/strings/cord.h"
+#include "server/calls/call_table.h"
+#include "server/directory/upgrader.h"
+
+namespace rasputin::server {
+
+class ClusterUpgradeCalls {
+ public:
+  ClusterUpgradeCalls(CallTable* calls, Upgrader* upgrader, const client::Router* router)
+      : calls_(calls), upgrader_(upgrader), router_(router) {}
+
+  void Finish(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
+
+ private:
+  CallTable* const calls_;
+  Upgrader* const upgrader_;
+  const client::Router* const router_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_CALLS_CLUSTER_UPGRADE_CALLS_H_
