@@ -264,10 +264,10 @@ class RightsPort {
 struct FrontPorts {
   StorePort* store = nullptr;
   PeerPort* peers = nullptr;
-  VersionPort* versions = nullptr;     // May be null; the store then hinders upgrades.
   StoresPort* stores = nullptr;        // May be null.
   DecisionsPort* decisions = nullptr;  // May be null.
   RightsPort* rights = nullptr;        // May be null. The rights are not followed then.
+  VersionPort* versions = nullptr;     // May be null; the store then hinders upgrades.
 };
 
 using CallId = uint64_t;
