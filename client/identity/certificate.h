@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "client/identity/identity.h"
@@ -21,6 +22,8 @@ absl::StatusOr<Identity> IdentityOf(const x509_st* certificate);
 
 // Returns the holder of the first certificate in a file, or in the tls.crt of a folder.
 absl::StatusOr<Identity> ReadIdentity(const std::string& path);
+// Returns all certificates of a file, at least one. An error names the file.
+absl::StatusOr<std::vector<CertificatePtr>> ReadCertificates(const std::string& file);
 
 // Tells whether the certificate may sign others.
 bool IsAuthority(const x509_st* certificate);

@@ -1,0 +1,171 @@
+// See authority.h.
+
+#include "client/identity/authority.h"
+
+#include <openssl/bn.h>
+#include <openssl/evp.h>
+#include <openssl/x509v3.h>
+
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "client/identity/certificate.h"
+#include "client/identity/hosts.h"
+#include "client/identity/names.h"
+#include "client/identity/openssl_scope.h"
+
+namespace rasputin::client {
+namespace {
+
+constexpr int kSerialBits = 127;
+
+absl::Status OpenSslFailed() {
+  const char* reason = ERR_reason_error_string(ERR_peek_error());
+  return absl::InternalError(absl::StrCat("OpenSSL could not make a certificate (",
+                                          reason != nullptr ? reason : "it gave no reason",
+                                          "); check its configuration"));
+}
+
+KeyPtr NewKey() { return KeyPtr(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256")); }
+
+bool AddToSubject(X509* certificate, int field, const std::string& text) {
+  return X509_NAME_add_entry_by_NID(X509_get_subject_name(certificate), field, MBSTRING_ASC,
+                                    reinterpret_cast<const unsigned char*>(text.c_str()), -1, -1,
+                                    0) == 1;
+}
+
+// Returns a certificate without extensions and signature, or null.
+CertificatePtr Begin(EVP_PKEY* key, const std::string& cluster, const char* kind,
+                     Validity validity) {
+  CertificatePtr owner(X509_new());
+  X509* certificate = owner.get();
+  const auto serial = Own(BN_new(), BN_free);
+  const bool made =
+      key != nullptr && certificate != nullptr && serial != nullptr &&
+      X509_set_version(certificate, X509_VERSION_3) == 1 &&
+      BN_rand(serial.get(), kSerialBits, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
+      BN_to_ASN1_INTEGER(serial.get(), X509_get_serialNumber(certificate)) != nullptr &&
+      ASN1_TIME_set(X509_getm_notBefore(certificate), validity.from_seconds) != nullptr &&
+      ASN1_TIME_set(X509_getm_notAfter(certificate), validity.until_seconds) != nullptr &&
+      X509_set_pubkey(certificate, key) == 1 &&
+      AddToSubject(certificate, NID_organizationName, cluster) &&
+      // The blanks keep old libraries from taking the common name for a host. The key id lets
+      // people tell two authorities apart.
+      AddToSubject(certificate, NID_commonName,
+                   absl::StrCat("Rasputin ", kind, " ", KeyIdOf(certificate).substr(0, 8)));
+  if (!made) owner.reset();
+  return owner;
+}
+
+// Each extension is given by its number and its value in the syntax of x509v3_config(5).
+bool Sign(X509* certificate, std::vector<std::pair<int, std::string>> extensions, X509* issuer,
+          EVP_PKEY* issuer_key) {
+  if (certificate == nullptr ||
+      X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) != 1)
+    return false;
+  extensions.emplace_back(NID_subject_key_identifier, "hash");
+  extensions.emplace_back(NID_authority_key_identifier, "keyid:always");
+  X509V3_CTX context = {};
+  X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
+  for (const auto& [number, value] : extensions) {
+    const auto extension =
+        Own(X509V3_EXT_nconf_nid(nullptr, &context, number, value.c_str()), X509_EXTENSION_free);
+    if (extension == nullptr || X509_add_ext(certificate, extension.get(), -1) != 1) return false;
+  }
+  return X509_sign(certificate, issuer_key, EVP_sha256()) > 0;
+}
+
+// Every part is checked, so none can bring a comma and another name into the list.
+absl::StatusOr<std::string> AlternativeNames(const Identity& holder) {
+  absl::Status status = CheckName("cluster", holder.cluster);
+  if (!holder.is_node()) status.Update(CheckName("user", holder.user));
+  if (!status.ok()) return status;
+  if (holder.is_node() == holder.hosts.empty()) {
+    return absl::InvalidArgumentError("a certificate needs either a user's name or a node's hosts");
+  }
+  std::string names = "URI:" + IdentityUri(holder);
+  for (const std::string& given : holder.hosts) {
+    const absl::StatusOr<std::string> host = CanonicalHost(given);
+    if (!host.ok()) return host.status();
+    absl::StrAppend(&names, IsIpAddress(*host) ? ",IP:" : ",DNS:", *host);
+  }
+  return names;
+}
+
+}  // namespace
+
+Authority::Authority(std::string cluster, CertificatePtr certificate, KeyPtr key)
+    : cluster_(std::move(cluster)), certificate_(std::move(certificate)), key_(std::move(key)) {}
+
+absl::StatusOr<Authority> Authority::Create(absl::string_view cluster, Validity validity) {
+  if (absl::Status name = CheckName("cluster", cluster); !name.ok()) return name;
+  const ErrorQueueCleaner cleaner;
+  KeyPtr key = NewKey();
+  CertificatePtr certificate = Begin(key.get(), std::string(cluster), "authority", validity);
+  if (!Sign(certificate.get(),
+            {{NID_basic_constraints, "critical,CA:TRUE"},
+             {NID_key_usage, "critical,keyCertSign,cRLSign"}},
+            certificate.get(), key.get())) {
+    return OpenSslFailed();
+  }
+  return Authority(std::string(cluster), std::move(certificate), std::move(key));
+}
+
+absl::StatusOr<Authority> Authority::Restore(absl::string_view certificates,
+                                             absl::string_view key) {
+  const ErrorQueueCleaner cleaner;
+  absl::StatusOr<std::vector<CertificatePtr>> candidates = ParseCertificates(certificates);
+  if (!candidates.ok()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the file of certificates ", candidates.status().message()));
+  }
+  absl::StatusOr<KeyPtr> secret = ParseKey(key);
+  if (!secret.ok()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the file of the key ", secret.status().message()));
+  }
+  for (CertificatePtr& candidate : *candidates) {
+    if (X509_check_private_key(candidate.get(), secret->get()) != 1) continue;
+    char cluster[kNameBytesMax + 2] = {};
+    X509_NAME_get_text_by_NID(X509_get_subject_name(candidate.get()), NID_organizationName, cluster,
+                              sizeof(cluster));
+    if (!IsAuthority(candidate.get()) || !IsValidName(cluster)) {
+      return absl::InvalidArgumentError(
+          "this is no authority from `rasputin certs create`; issue certificates with the tool "
+          "that made it");
+    }
+    return Authority(cluster, std::move(candidate), *std::move(secret));
+  }
+  return absl::InvalidArgumentError(
+      "the key does not fit the authority's certificate; restore both from the same backup");
+}
+
+absl::StatusOr<IssuedCertificate> Authority::Issue(const Identity& holder,
+                                                   Validity validity) const {
+  const absl::StatusOr<std::string> names = AlternativeNames(holder);
+  if (!names.ok()) return names.status();
+  const ErrorQueueCleaner cleaner;
+  const KeyPtr key = NewKey();
+  const CertificatePtr certificate =
+      Begin(key.get(), holder.cluster, holder.is_node() ? "node" : "user", validity);
+  if (!Sign(certificate.get(),
+            {{NID_basic_constraints, "critical,CA:FALSE"},
+             {NID_key_usage, "critical,digitalSignature"},
+             {NID_ext_key_usage, holder.is_node() ? "serverAuth,clientAuth" : "clientAuth"},
+             {NID_subject_alt_name, *names}},
+            certificate_.get(), key_.get())) {
+    return OpenSslFailed();
+  }
+  if (!HasSigned(certificate.get())) {
+    return absl::DataLossError("the authority's key is damaged; restore it from a backup");
+  }
+  return IssuedCertificate{CertificatePem(certificate.get()), KeyPem(key.get())};
+}
+
+bool Authority::HasSigned(const X509* certificate) const {
+  const ErrorQueueCleaner cleaner;
+  return X509_verify(const_cast<X509*>(certificate), X509_get0_pubkey(certificate_.get())) == 1;
+}
+
+}  // namespace rasputin::client
