@@ -93,6 +93,11 @@ const type::v1::Collection* Router::FindCollection(absl::string_view name) const
   return it == collections_.end() ? nullptr : &it->second;
 }
 
+const std::string* Router::CollectionName(uint64_t collection_id) const {
+  const auto it = collection_names_.find(collection_id);
+  return it == collection_names_.end() ? nullptr : &it->second;
+}
+
 std::vector<type::v1::Collection> Router::Collections() const {
   std::vector<type::v1::Collection> collections;
   for (const auto& [name, collection] : collections_) collections.push_back(collection);
@@ -101,21 +106,33 @@ std::vector<type::v1::Collection> Router::Collections() const {
 
 void Router::LearnCollection(const type::v1::Collection& collection) {
   CHECK(!collection.name().empty());
-  collections_[collection.name()] = collection;
+  type::v1::Collection& known = collections_[collection.name()];
+  if (known.id() != collection.id()) {
+    collection_names_.erase(known.id());
+    collection_names_[collection.id()] = collection.name();
+    ++collections_learnt_;
+  }
+  known = collection;
 }
 
 void Router::ForgetCollection(absl::string_view name) {
   const auto it = collections_.find(name);
-  if (it != collections_.end()) collections_.erase(it);
+  if (it == collections_.end()) return;
+  collection_names_.erase(it->second.id());
+  collections_.erase(it);
 }
 
 void Router::ForgetCollectionById(uint64_t collection_id) {
+  collection_names_.erase(collection_id);
   for (auto it = collections_.begin(); it != collections_.end();) {
     it = it->second.id() == collection_id ? collections_.erase(it) : std::next(it);
   }
 }
 
-void Router::ForgetCollections() { collections_.clear(); }
+void Router::ForgetCollections() {
+  collections_.clear();
+  collection_names_.clear();
+}
 
 const type::v1::StoreDescriptor* Router::FindStore(uint64_t store_id) const {
   const auto it = stores_.find(store_id);

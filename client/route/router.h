@@ -48,6 +48,10 @@ class Router {
 
   // Null: not cached. Valid until the next LearnCollection or ForgetCollection.
   const type::v1::Collection* FindCollection(absl::string_view name) const;
+  // Returns the name of the cached collection with this id, or null.
+  const std::string* CollectionName(uint64_t collection_id) const;
+  // Grows whenever CollectionName begins to know an id.
+  uint64_t collections_learnt() const { return collections_learnt_; }
   // By name.
   std::vector<type::v1::Collection> Collections() const;
   void LearnCollection(const type::v1::Collection& collection);
@@ -75,6 +79,8 @@ class Router {
   std::map<uint64_t, std::string> start_of_;  // Range id to its key in `by_start_`.
   std::map<uint64_t, uint64_t> leader_of_;    // Never holds a 0.
   std::map<std::string, type::v1::Collection, std::less<>> collections_;
+  std::map<uint64_t, std::string> collection_names_;  // By id.
+  uint64_t collections_learnt_ = 0;
   std::map<uint64_t, type::v1::StoreDescriptor> stores_;
 };
 

@@ -156,14 +156,13 @@ absl::string_view RequestName(Operation operation) {
   }
 }
 
-absl::Status ParseSingle(Operation kind, const absl::Cord& request, ParsedRequest* parsed) {
+absl::Status ParseSingle(Operation kind, WireReader reader, ParsedRequest* parsed) {
   const absl::string_view name = RequestName(kind);
   parsed->operations.resize(1);
   ParsedOperation& operation = parsed->operations[0];
   operation.kind = kind;
   int expectations = 0;
   FieldSet seen;
-  WireReader reader(request);
   while (reader.Next()) {
     const uint32_t field = reader.field();
     if (field > 7) return UnknownField(name, field);
@@ -269,13 +268,18 @@ absl::Status ParseRequest(Operation operation, const absl::Cord& request, Parsed
     case Operation::kSet:
     case Operation::kCas:
     case Operation::kDelete:
-      return ParseSingle(operation, request, parsed);
+      return ParseSingle(operation, WireReader(request), parsed);
     case Operation::kBatch:
       return ParseBatch(request, parsed);
     default:
       return absl::InvalidArgumentError(
           absl::StrCat("operation ", static_cast<int>(operation), " has no keys of the kv type"));
   }
+}
+
+absl::Status ParseRequestAt(Operation kind, const absl::Cord& bytes, ByteSpan span,
+                            ParsedRequest* parsed) {
+  return ParseSingle(kind, WireReader(bytes).At(span), parsed);
 }
 
 absl::Status ParseScan(const absl::Cord& request, ParsedScan* parsed) {

@@ -54,6 +54,10 @@ struct ParsedScan {
 
 // `operation` must be kGet, kSet, kCas, kDelete or kBatch. `*parsed` must be newly constructed.
 absl::Status ParseRequest(Operation operation, const absl::Cord& request, ParsedRequest* parsed);
+// Parses a request that is only the part `span` of `bytes`. The spans are relative to `bytes`.
+// `kind` must be kGet, kSet, kCas or kDelete.
+absl::Status ParseRequestAt(Operation kind, const absl::Cord& bytes, ByteSpan span,
+                            ParsedRequest* parsed);
 absl::Status ParseScan(const absl::Cord& request, ParsedScan* parsed);
 
 }  // namespace rasputin::kv

@@ -12,19 +12,19 @@ namespace rasputin::server {
 
 using type::v1::Action;
 
-RoleIndex::RoleIndex(const type::v1::Role* role) : role_(role) {
+RoleIndex::RoleIndex(type::v1::Role role) : role_(std::move(role)) {
   std::map<absl::string_view, std::map<Action, std::vector<KeyInterval>>> by_pattern;
-  for (const type::v1::Grant& grant : role->grants()) {
+  for (const type::v1::Grant& grant : role_.grants()) {
     switch (grant.action()) {
       case type::v1::ACTION_READ:
       case type::v1::ACTION_WRITE:
       case type::v1::ACTION_MANAGE:
         by_pattern[grant.collection()][grant.action()].push_back({grant.start(), grant.end()});
-        break;
+        [[fallthrough]];
       case type::v1::ACTION_INSPECT:
       case type::v1::ACTION_OPERATE:
       case type::v1::ACTION_ADMIN:
-        cluster_actions_ |= 1u << grant.action();
+        actions_ |= 1u << grant.action();
         break;
       default:
         break;
@@ -41,13 +41,13 @@ RoleIndex::RoleIndex(const type::v1::Role* role) : role_(role) {
   }
 }
 
-Grants::Grants(std::vector<const RoleIndex*> roles) : roles_(std::move(roles)) {
-  for (const RoleIndex* role : roles_) cluster_actions_ |= role->cluster_actions_;
+Grants::Grants(Roles roles) : roles_(std::move(roles)) {
+  for (const auto& role : roles_) actions_ |= role->actions_;
 }
 
 template <typename Test>
 bool Grants::AnyScope(absl::string_view collection, Test test) const {
-  for (const RoleIndex* role : roles_) {
+  for (const auto& role : roles_) {
     const auto named = role->by_name_.find(collection);
     if (named != role->by_name_.end() && test(named->second)) return true;
     for (const size_t size : role->prefix_sizes_) {
@@ -102,6 +102,20 @@ std::optional<KeyInterval> Grants::Hull(absl::string_view collection, KeyInterva
     return false;
   });
   return hull;
+}
+
+// A pattern serves as a name here. No name has a `*`, so only wider patterns match it.
+bool Grants::CoversKeysOf(const Grants& others) const {
+  for (const auto& role : others.roles_) {
+    if (std::find(roles_.begin(), roles_.end(), role) != roles_.end()) continue;
+    for (const type::v1::Grant& grant : role->role().grants()) {
+      const Action action = grant.action();
+      if (action != type::v1::ACTION_READ && action != type::v1::ACTION_WRITE) continue;
+      const KeyInterval keys{grant.start(), grant.end()};
+      if (!keys.empty() && !Covers(action, grant.collection(), keys)) return false;
+    }
+  }
+  return true;
 }
 
 }  // namespace rasputin::server

@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <set>
 #include <vector>
@@ -22,10 +23,12 @@ namespace rasputin::server {
 // The grants of one role, by collection.
 class RoleIndex {
  public:
-  // `role` must outlive the index. A grant with an unknown action allows nothing.
-  explicit RoleIndex(const type::v1::Role* role);
+  // A grant with an unknown action allows nothing.
+  explicit RoleIndex(type::v1::Role role);
+  RoleIndex(const RoleIndex&) = delete;
+  RoleIndex& operator=(const RoleIndex&) = delete;
 
-  const type::v1::Role& role() const { return *role_; }
+  const type::v1::Role& role() const { return role_; }
 
  private:
   friend class Grants;
@@ -41,8 +44,8 @@ class RoleIndex {
     bool manage = false;
   };
 
-  const type::v1::Role* role_;
-  uint32_t cluster_actions_ = 0;  // It has one bit for each action.
+  const type::v1::Role role_;  // The other members point into it.
+  uint32_t actions_ = 0;       // It has one bit for each action.
   absl::flat_hash_map<absl::string_view, Scope> by_name_;
   absl::flat_hash_map<absl::string_view, Scope> by_prefix_;
   std::set<size_t> prefix_sizes_;
@@ -51,13 +54,14 @@ class RoleIndex {
 // The grants of one principal. Collections are given by their real names, which are never empty.
 class Grants {
  public:
-  // The roles must outlive this object.
-  explicit Grants(std::vector<const RoleIndex*> roles = {});
+  using Roles = std::vector<std::shared_ptr<const RoleIndex>>;
 
-  const std::vector<const RoleIndex*>& roles() const { return roles_; }
+  explicit Grants(Roles roles = {});
 
-  // `action` is INSPECT, OPERATE or ADMIN.
-  bool Has(type::v1::Action action) const { return (cluster_actions_ >> action & 1) != 0; }
+  const Roles& roles() const { return roles_; }
+
+  // Returns whether any grant has this action.
+  bool Has(type::v1::Action action) const { return (actions_ >> action & 1) != 0; }
   bool Manages(absl::string_view collection) const;
   // Returns whether any grant names the collection.
   bool Names(absl::string_view collection) const;
@@ -67,6 +71,8 @@ class Grants {
   bool Covers(type::v1::Action action, absl::string_view collection, KeyInterval keys) const;
   // Returns the least interval that holds all keys within `bounds` that may be read or written.
   std::optional<KeyInterval> Hull(absl::string_view collection, KeyInterval bounds) const;
+  // Returns whether these grants allow every read and write that the others allow.
+  bool CoversKeysOf(const Grants& others) const;
 
  private:
   // Calls `test` with the scopes that name the collection, until it returns true.
@@ -75,8 +81,8 @@ class Grants {
   const KeyInterval* Find(type::v1::Action action, absl::string_view collection,
                           absl::string_view key) const;
 
-  std::vector<const RoleIndex*> roles_;
-  uint32_t cluster_actions_ = 0;
+  Roles roles_;
+  uint32_t actions_ = 0;
 };
 
 }  // namespace rasputin::server

@@ -4,17 +4,24 @@
 
 #include <string>
 #include <utility>
-#include <vector>
 
 namespace rasputin::server {
 
-Rights::Rights(storage::v1::AccessBook book) : book_(std::move(book)) {
-  for (const type::v1::Role& role : book_.roles()) roles_.try_emplace(role.name(), &role);
+Rights::Rights(storage::v1::AccessBook book, const Rights* before) : book_(std::move(book)) {
+  for (const type::v1::Role& role : book_.roles()) {
+    std::shared_ptr<const RoleIndex>& index = roles_[role.name()];
+    if (before != nullptr && before->roles_.contains(role.name())) {
+      index = before->roles_.at(role.name());
+    }
+    if (index == nullptr || index->role().SerializeAsString() != role.SerializeAsString()) {
+      index = std::make_shared<const RoleIndex>(role);
+    }
+  }
   for (const storage::v1::UserRecord& record : book_.users()) {
-    std::vector<const RoleIndex*> roles;
+    Grants::Roles roles;
     for (const std::string& name : record.user().roles()) {
       const auto role = roles_.find(name);
-      if (role != roles_.end()) roles.push_back(&role->second);
+      if (role != roles_.end()) roles.push_back(role->second);
     }
     users_.try_emplace(record.user().name(),
                        User{Grants(std::move(roles)), record.client_id_mask()});

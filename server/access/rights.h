@@ -7,7 +7,7 @@
 #define RASPUTIN_SERVER_ACCESS_RIGHTS_H_
 
 #include <cstdint>
-#include <map>
+#include <memory>
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/container/flat_hash_set.h"
@@ -24,8 +24,9 @@ class Rights {
     uint64_t client_id_mask = 0;
   };
 
-  // The time that this takes grows with the size of the book.
-  explicit Rights(storage::v1::AccessBook book);
+  // The time that this takes grows with the size of the book. Unchanged roles are shared with
+  // `before`, so that streams which began at many revisions keep only one copy alive.
+  explicit Rights(storage::v1::AccessBook book, const Rights* before = nullptr);
   Rights(const Rights&) = delete;
   Rights& operator=(const Rights&) = delete;
 
@@ -38,7 +39,7 @@ class Rights {
 
  private:
   const storage::v1::AccessBook book_;  // The other members point into it.
-  std::map<absl::string_view, RoleIndex> roles_;
+  absl::flat_hash_map<absl::string_view, std::shared_ptr<const RoleIndex>> roles_;
   absl::flat_hash_map<absl::string_view, User> users_;
   absl::flat_hash_map<absl::string_view, const storage::v1::TokenRecord*> tokens_;
   absl::flat_hash_set<absl::string_view> refused_;

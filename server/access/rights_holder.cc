@@ -7,10 +7,12 @@
 namespace rasputin::server {
 
 void RightsHolder::Set(storage::v1::AccessBook book) {
-  auto rights = std::make_shared<const Rights>(std::move(book));
-  const std::lock_guard<std::mutex> lock(mutex_);
-  rights_.swap(rights);  // The old copy is freed outside the lock.
-  ++generation_;
+  auto rights = std::make_shared<const Rights>(std::move(book), Get().get());
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    rights_.swap(rights);  // The old copy is freed outside the lock.
+  }
+  if (++generation_ == 1 && on_first_copy_) on_first_copy_();
 }
 
 std::shared_ptr<const Rights> RightsHolder::Get() const {

@@ -8,8 +8,10 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
+#include <utility>
 
 #include "absl/strings/string_view.h"
 #include "rasputin/storage/v1/access.pb.h"
@@ -19,6 +21,9 @@ namespace rasputin::server {
 
 class RightsHolder {
  public:
+  // Names a function that the first Set calls at its end. Call this before any other method.
+  void OnFirstCopy(std::function<void()> notify) { on_first_copy_ = std::move(notify); }
+
   // Replaces the copy, whatever its revision. Every check that begins afterwards sees the new one.
   // The calling thread indexes the book. An empty book is a copy too: it says that nobody is known.
   void Set(storage::v1::AccessBook book);
@@ -35,6 +40,7 @@ class RightsHolder {
   bool IsRefused(absl::string_view key_id) const;
 
  private:
+  std::function<void()> on_first_copy_;
   std::atomic<uint64_t> generation_{0};
   std::atomic<int64_t> confirmed_at_seconds_{0};
   mutable std::mutex mutex_;  // Guards `rights_`.

@@ -47,10 +47,7 @@ ErrorDetail DetailOf(const RangeAnswer& answer, ErrorReason reason, const client
   if (answer.range.IsSet()) {
     // The range is included whole or not at all. Without its bounds it would seem to hold all keys.
     const auto* range = router.Find(answer.range.value());
-    if (range != nullptr &&
-        range->start_key().size() + range->end_key().size() <= kDetailKeyBytesMax) {
-      *detail.mutable_range() = *range;
-    }
+    if (range != nullptr && FitsDetail(*range)) *detail.mutable_range() = *range;
     const uint64_t leader = answer.response.leader_store.IsSet()
                                 ? answer.response.leader_store.value()
                                 : router.Leader(answer.range.value());
@@ -142,6 +139,10 @@ CallResult RefuseCall(absl::StatusCode code, ErrorReason reason, std::string mes
 CallResult RefuseInvalid(const absl::Status& status) {
   return RefuseCall(absl::StatusCode::kInvalidArgument, rasputin::v1::ERROR_REASON_INVALID_ARGUMENT,
                     std::string(status.message()));
+}
+
+bool FitsDetail(const range::RangeDescriptor& range) {
+  return range.start_key().size() + range.end_key().size() <= kDetailKeyBytesMax;
 }
 
 }  // namespace rasputin::server

@@ -35,6 +35,9 @@ CallResult RefuseCall(absl::StatusCode code, rasputin::v1::ErrorReason reason, s
 // Returns INVALID_ARGUMENT with the message of `status`.
 CallResult RefuseInvalid(const absl::Status& status);
 
+// Returns false if the bounds of the range are too long for an ErrorDetail.
+bool FitsDetail(const range::RangeDescriptor& range);
+
 }  // namespace rasputin::server
 
 #endif  // RASPUTIN_SERVER_CALLS_CALL_STATUS_H_

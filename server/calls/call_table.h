@@ -10,19 +10,28 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "client/route/router.h"
 #include "server/ports/ports.h"
 
 namespace rasputin::server {
 
 class CallTable {
  public:
+  explicit CallTable(const client::Router* router) : router_(router) {}
+
   // Returns the id of the new call. Ids are never 0 and never reused.
-  CallId Add(CallCompletion* completion);
+  CallId Add(CallCompletion* completion, const Caller* caller = nullptr);
+  // Returns null if the caller is anonymous, or if the call has gone.
+  const Caller* CallerOf(CallId call) const;
+  // Makes a client id the caller's own, so that no other user can repeat his requests. Different
+  // ids stay different, and none becomes 0.
+  void MaskClientId(CallId call, kv::RequestId* id) const;
   // Returns true if the client still waits for the call.
   bool Contains(CallId call) const { return calls_.count(call) != 0; }
   // Passes one page to CallCompletion::Page and returns its result, or false if the call has gone.
   bool Page(CallId call, absl::Cord response);
-  // Sets the call's result; does nothing if nobody waits any more.
+  // Sets the call's result; does nothing if nobody waits any more. An error loses the keys
+  // that the caller may not see.
   void Finish(CallId call, CallResult result);
   // Forgets the call; its completion is not called any more.
   void Cancel(CallId call);
@@ -36,8 +45,10 @@ class CallTable {
     CallResult result;
   };
 
+  const client::Router* const router_;
   CallId next_call_ = 1;
   absl::flat_hash_map<CallId, CallCompletion*> calls_;  // This map is never iterated.
+  absl::flat_hash_map<CallId, const Caller*> callers_;  // It leaves anonymous callers out.
   std::vector<Finished> finished_;
 };
 

@@ -6,6 +6,7 @@
 
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
@@ -183,6 +184,8 @@ void CollectionCalls::List(const ClockReading& now, CallId id, const absl::Cord&
                            Instant deadline) {
   const auto wanted = DecodeRequest<admin::v1::ListCollectionsRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
+  const Caller* caller = calls_->CallerOf(id);
+  if (caller != nullptr && caller->sight != nullptr) return ListVisible(now, id, deadline);
   storage::v1::MetaQuery query;
   query.set_collections(true);
   query.set_limit(kCollectionsListed);
@@ -195,6 +198,27 @@ void CollectionCalls::List(const ClockReading& now, CallId id, const absl::Cord&
         admin::v1::ListCollectionsResponse response;
         *response.mutable_collections() = std::move(*result.mutable_collections());
         response.set_more(result.more());
+        calls_->Finish(id, OkResult(response));
+      });
+}
+
+void CollectionCalls::ListVisible(const ClockReading& now, CallId id, Instant deadline) {
+  meta_->ReadCollections(
+      now, deadline,
+      [this, id](const ClockReading&, const RangeAnswer& answer,
+                 const std::vector<Collection>& all) {
+        if (!calls_->Contains(id)) return;
+        if (answer.response.outcome != Outcome::kOk) {
+          return calls_->Finish(id, ToCallResult(answer, *router_));
+        }
+        const Sight& sight = *calls_->CallerOf(id)->sight;
+        admin::v1::ListCollectionsResponse response;
+        for (const Collection& collection : all) {
+          if (!sight.ShowsCollection(collection.name())) continue;
+          response.set_more(response.collections_size() == int{kCollectionsListed});
+          if (response.more()) break;
+          *response.add_collections() = collection;
+        }
         calls_->Finish(id, OkResult(response));
       });
 }

@@ -40,6 +40,8 @@ class CollectionCalls {
                  RangeAnswer refused);
   void OnRegistered(const ClockReading& now, CallId id, const Collection& wanted,
                     const Collection& registered, Instant deadline);
+  // Lists what the caller's sight shows. Other collections do not count against the limit.
+  void ListVisible(const ClockReading& now, CallId id, Instant deadline);
   void FinishCreate(CallId id, const Collection& collection);
   void FinishUpdate(CallId id, const RangeAnswer& answer, const Collection& collection);
 

@@ -10,6 +10,7 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/calls/admin_message.h"
 #include "server/calls/call_status.h"
+#include "server/calls/hidden_ranges.h"
 
 namespace rasputin::server {
 
@@ -77,6 +78,11 @@ void DirectoryCalls::Lookup(const ClockReading& now, CallId id, const absl::Cord
 void DirectoryCalls::FinishLookup(CallId id, const RangeDescriptor& range) {
   admin::v1::LookupRangeResponse response;
   *response.mutable_route() = RouteOf(range, *router_);
+  if (!CutRange(calls_->CallerOf(id), *router_, response.mutable_route()->mutable_range())) {
+    return calls_->Finish(
+        id, RefuseCall(absl::StatusCode::kUnavailable, rasputin::v1::ERROR_REASON_RANGE_MISMATCH,
+                       "the collection is being created or dropped; try again"));
+  }
   for (const auto& replica : range.replicas()) {
     const auto* store = router_->FindStore(replica.store_id());
     if (store != nullptr) *response.add_stores() = *store;

@@ -15,6 +15,7 @@
 #include "client/route/full_key.h"
 #include "kv/pairs/batch_division.h"
 #include "server/calls/call_status.h"
+#include "server/calls/hidden_ranges.h"
 #include "server/calls/kv_calls.h"
 #include "server/calls/kv_calls_internal.h"
 
@@ -91,7 +92,7 @@ void KvCalls::SendPart(const ClockReading& now, CallId id, std::vector<uint32_t>
   RangeCall call;
   call.operation = kv::Operation::kBatch;
   call.body = *std::move(body);
-  call.id = fields->request_id;
+  call.id = batch.fields.request_id;  // Unlike the id in the body, this one is masked.
   call.first_key = client::FullKey(batch.collection, fields->first_key);
   call.last_key = client::FullKey(batch.collection, fields->last_key);
   call.read_index = fields->read_index;
@@ -123,7 +124,8 @@ void KvCalls::OnPart(const ClockReading& now, CallId id, const std::vector<uint3
     }
   }
   if (answer.response.outcome != Outcome::kOk) {
-    const google::rpc::Status error = ToRpcStatus(answer, *router_);
+    google::rpc::Status error = ToRpcStatus(answer, *router_);
+    HideInDetail(calls_->CallerOf(id), *router_, error.mutable_details(0)->mutable_value());
     const absl::Cord result =
         kv::ErrorResult(error.code(), error.message(), absl::Cord(error.details(0).value()));
     results = std::vector<absl::Cord>(indexes.size(), result);

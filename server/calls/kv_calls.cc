@@ -61,6 +61,8 @@ void KvCalls::Start(const ClockReading& now, CallId id, Method method, absl::Cor
   if (!fields.ok()) return calls_->Finish(id, RefuseInvalid(fields.status()));
   const absl::Status within = kv::CheckLimits(*fields, limits_);
   if (!within.ok()) return calls_->Finish(id, RefuseInvalid(within));
+  // Ranges take the id from the header of the command, so the body stays as it is.
+  if (fields->request_id.has_value()) calls_->MaskClientId(id, &*fields->request_id);
 
   const absl::string_view name =
       fields->collection.empty() ? absl::string_view("default") : fields->collection;

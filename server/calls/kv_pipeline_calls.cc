@@ -85,12 +85,14 @@ struct KvPipelineCalls::Message {
   Message(KvPipelineCalls* calls, CallId call_id, ClientCall call)
       : owner(calls),
         id(call_id),
+        caller(call.caller),
         request(std::move(call.request)),
         bytes(request.Flatten()),
         results(call.completion) {}
 
   KvPipelineCalls* const owner;
   const CallId id;
+  const Caller* const caller;
   absl::Cord request;
   const absl::string_view bytes;
   PipelineResults results;
@@ -205,7 +207,7 @@ uint64_t KvPipelineCalls::RangeOf(absl::string_view request) const {
 }
 
 void KvPipelineCalls::StartOperation(const ClockReading& now, Operation* operation) {
-  operation->call = calls_->Add(operation);
+  operation->call = calls_->Add(operation, operation->message->caller);
   if (operation->kind == PipelineKind::kError) {
     return calls_->Finish(
         operation->call,

@@ -131,6 +131,7 @@ bool SetCombiner::Add(CallId call, absl::Cord* request, Instant deadline) {
   set.key_span = operation.key;
   set.value_span = operation.value;
   set.id = parsed.request_id.value_or(kv::RequestId());
+  if (set.has_id()) calls_->MaskClientId(call, &set.id);
   set.collection = collection->id();
   set.deadline = deadline;
   return true;

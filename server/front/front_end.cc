@@ -67,12 +67,13 @@ class FrontEnd::Impl {
         splitter(&meta, &dispatcher, &router),
         merger(&meta, &dispatcher, &router),
         dropper(&meta, &dispatcher, &router),
+        calls(&router),
         combiner(options, &calls, &dispatcher, &router, &counters),
         kv_calls(options, &calls, &meta, &dispatcher, &combiner, &router, &counters),
         pipeline_calls(&options, &calls, &kv_calls, &dispatcher, &router),
         collection_calls(&calls, &meta, &dispatcher, &splitter, &dropper, &router),
         directory_calls(options, &calls, &meta, &leader_finder, &router),
-        follow_calls(&calls, &follower),
+        follow_calls(&calls, &follower, &dispatcher, &router),
         range_calls(options, &calls, &meta, &dispatcher, &leader_finder, &splitter, &merger,
                     &router),
         lease_calls(options, &calls, &meta, &dispatcher, &leader_finder, &router),
@@ -232,7 +233,7 @@ FrontEnd::FrontEnd(const FrontOptions& options, const FrontPorts& ports)
 FrontEnd::~FrontEnd() = default;
 
 CallId FrontEnd::Start(const ClockReading& now, ClientCall call) {
-  const CallId id = impl_->calls.Add(call.completion);
+  const CallId id = impl_->calls.Add(call.completion, call.caller);
   ++impl_->counters.calls_started;
   Instant deadline = AnswerBy(impl_->options, now.boot, call.deadline);
   if (deadline == Instant::max() && call.method != Method::kScan) {
@@ -313,7 +314,7 @@ void FrontEnd::Run(const ClockReading& now) {
     worked |= impl_->autopilot.Run(now);
     worked |= impl_->store_watch.Run(now);
     worked |= impl_->follower.Run(now);
-    worked |= impl_->follow_calls.Run();
+    worked |= impl_->follow_calls.Run(now);
     worked |= impl_->drop_watch.Run(now);
     worked |= impl_->placement.Run(now);
     const size_t delivered = impl_->calls.Deliver();

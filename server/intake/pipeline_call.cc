@@ -14,6 +14,8 @@ namespace rasputin::server {
 PipelineCall::PipelineCall(ServerCall* message, Observer* observer)
     : message_(message), observer_(observer) {
   method = message->method;
+  principal = message->principal;
+  caller = message->caller;
   shape_ = CallShape::kPipeline;
   started_ = message->started();
   deadline_ = message->deadline();

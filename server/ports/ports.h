@@ -105,6 +105,19 @@ class CallCompletion {
   ~CallCompletion() = default;
 };
 
+// Says what answers may show to a caller. It never changes.
+class Sight {
+ public:
+  virtual bool ShowsCollection(const std::string& name) const = 0;
+  virtual bool ShowsAllRanges() const = 0;
+  // Cuts the bounds of a range to the caller's keys in its collection. Returns false if he has none
+  // in the range.
+  virtual bool Cut(const std::string& collection, range::RangeDescriptor* range) const = 0;
+
+ protected:
+  ~Sight() = default;
+};
+
 // What the front end must know of an admitted caller. The default stands for an anonymous one.
 struct Caller {
   std::string user;
@@ -112,6 +125,7 @@ struct Caller {
   uint64_t expires_at_seconds = 0;  // When that credential expires.
   uint64_t client_id_mask = 0;      // See storage.v1.UserRecord.
   bool is_admin = false;            // The caller may act on the tokens of others.
+  const Sight* sight = nullptr;     // With null, the caller sees everything.
 };
 
 struct ClientCall {

@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 
 #include "absl/strings/cord.h"
@@ -17,6 +18,8 @@
 #include "server/ports/ports.h"
 
 namespace rasputin::server {
+
+class Principal;
 
 // How many messages go each way.
 enum class CallShape : uint8_t {
@@ -37,6 +40,11 @@ class ServerCall : public CallCompletion {
   consensus::Instant started() const { return started_; }
   size_t request_bytes() const { return request_.size(); }  // Until it is taken.
   absl::Cord TakeRequest() { return std::move(request_); }
+
+  // The port sets these two if it checks rights. `caller` is a part of `principal`, and stays null
+  // for an anonymous one.
+  std::shared_ptr<const Principal> principal;
+  const Caller* caller = nullptr;
 
   // For the sink's use.
   uint64_t tag = 0;
@@ -63,6 +71,8 @@ class CallSink {
   virtual void OnPageWritten(ServerCall* call) = 0;
   // The client has gone or the deadline has passed: the call must be forgotten.
   virtual void OnGone(ServerCall* call) = 0;
+  // The caller has lost his right. If nothing of the call has begun, it should end with `refusal`.
+  virtual void OnWithdrawn(ServerCall* /*call*/, const CallResult& /*refusal*/) {}
   // The call was answered; `code` is gRPC's number. For metrics.
   virtual void OnFinished(ServerCall* call, int code) = 0;
 };

@@ -159,6 +159,7 @@ void Shard::StartCalls(const ClockReading& now) {
     client_call.request = call->TakeRequest();
     client_call.deadline = call->deadline();
     client_call.completion = call;
+    client_call.caller = call->caller;
     call->tag = front_->Start(now, std::move(client_call));
   }
   calls_.clear();
