@@ -218,6 +218,47 @@ std::vector<CommandRow> StoreCommands() {
   };
 }
 
+std::vector<CommandRow> CertsCommands() {
+  const FlagRow dir = {"dir", "FOLDER", "certs",
+                       "Holds the authority, and a folder for each node and user."};
+  const FlagRow days = {
+      "days", "COUNT", "",
+      "How long a certificate lasts. Without it: five years for a node, one for a user."};
+  const FlagRow renew = {"renew", "", "", "Replaces an existing certificate and its key."};
+  const FlagRow out = {"out", "FOLDER", "", "Writes this folder instead of one in --dir."};
+  return {
+      {"certs create",
+       "",
+       "Makes an authority, and certificates for the nodes and for root. It needs no server, and "
+       "never overwrites anything.",
+       {{"nodes", "HOST,...", "",
+         "Required: the names or IP addresses by which the nodes are called. Join several of one "
+         "node with +, as in node1+10.0.0.1."},
+        {"cluster", "NAME", "rasputin", "The name of the cluster in its certificates."},
+        dir,
+        days}},
+      {"certs node",
+       "HOST",
+       "Makes the certificate of one node. Join several names with +. With --renew and only its "
+       "first name, a node keeps its other names.",
+       {dir, days, renew, out}},
+      {"certs user",
+       "NAME",
+       "Makes the certificate of a user. The rights come from `user create`.",
+       {dir, days, renew, out}},
+      {"certs rotate",
+       "STEP",
+       "Changes the authority without downtime, in the steps add, switch and finish. Copy the "
+       "folders to their nodes and clients after each step.",
+       {dir}},
+      {"certs show",
+       "[PATH]",
+       "Shows and checks the certificates of a file or folder. Without PATH it takes --certs-dir, "
+       "or else ./certs. Exit code 1 if one cannot be used.",
+       {}},
+  };
+}
+
 std::vector<CommandRow> LoadCommands() {
   return {
       {"explain",
@@ -402,8 +443,8 @@ CommandTable MakeTable() {
       {"version", "", "", "Shows the version, the commit and the formats that can be read."},
   };
   for (const auto& commands : {KvCommands(), BulkCommands(), CollectionCommands(), AdminCommands(),
-                               LoadCommands(), StoreCommands(), WithdrawCommands(), RoleCommands(),
-                               UserCommands(), CredentialCommands()}) {
+                               LoadCommands(), StoreCommands(), WithdrawCommands(), CertsCommands(),
+                               RoleCommands(), UserCommands(), CredentialCommands()}) {
     table.commands.insert(table.commands.end(), commands.begin(), commands.end());
   }
   table.commands.push_back(BenchCommand());

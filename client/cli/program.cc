@@ -16,6 +16,7 @@
 #include "client/cli/admin_commands.h"
 #include "client/cli/bench_command.h"
 #include "client/cli/bulk_commands.h"
+#include "client/cli/certs_commands.h"
 #include "client/cli/collection_commands.h"
 #include "client/cli/command_table.h"
 #include "client/cli/exit_code.h"
@@ -47,6 +48,11 @@ int CompletionBash(const Context& context) {
 Command FindFunction(const std::string& name) {
   static const auto* const functions = new std::map<std::string, Command>{
       {"bench", Bench},
+      {"certs create", CertsCreate},
+      {"certs node", CertsNode},
+      {"certs rotate", CertsRotate},
+      {"certs show", CertsShow},
+      {"certs user", CertsUser},
       {"cluster init", ClusterInit},
       {"cluster status", ClusterStatus},
       {"collection create", CollectionCreate},

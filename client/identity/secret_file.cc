@@ -51,9 +51,12 @@ absl::Status ReadError(const std::string& path, int error) {
   }
   if (error == EACCES) {
     const std::string user = OwnUserName();
-    return Unusable(path, " may not be read by the user ", user,
-                    "; hand over the folder that holds it with `sudo chown -R ", user,
-                    " FOLDER`, or set fsGroup in Kubernetes");
+    const std::string remedy =
+        stat(path.c_str(), &info) == 0
+            ? absl::StrCat("run `sudo chown ", user, " ", path, "`")
+            : absl::StrCat("a folder above it is closed, so run `sudo chown -R ", user, " FOLDER`");
+    return Unusable(path, " may not be read by the user ", user, "; ", remedy,
+                    ", or set fsGroup in Kubernetes");
   }
   return Unusable(path, " cannot be read (", std::generic_category().message(error),
                   "); check the path and the disk");
