@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -63,7 +64,7 @@ int g_terminal = STDERR_FILENO;
 // Standard error becomes the log file, to which every line is appended, whoever else writes or cuts
 // it. False: it cannot be opened (errno), and nothing has changed.
 bool LogInto(const std::string& path) {
-  const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
+  const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
   if (file < 0) return false;
   dup2(file, STDERR_FILENO);
   close(file);
@@ -213,6 +214,8 @@ int main(int argc, char** argv) {
   const sigset_t signals = AwaitedSignals();
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   signal(SIGPIPE, SIG_IGN);
+  // Only the node's user may read what it writes. RocksDB would ask for the mode 0644.
+  umask(S_IRWXG | S_IRWXO);
   // A file beyond `ulimit -f` is an error of its write, which is reported as such.
   signal(SIGXFSZ, SIG_IGN);
   // What gRPC has to say about a port in use is said better in one line.

@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/accept/limit_tally.h"
 #include "server/accept/listen.h"
 #include "server/accept/places.h"
 #include "server/clock/clock.h"
@@ -79,6 +80,7 @@ struct AcceptLoop::Door {
   Counter* accepted = nullptr;
   Counter* ended = nullptr;
   Counter* refused = nullptr;
+  std::unique_ptr<LimitTally> tally;
 
   // Guarded by the loop's mutex.
   std::vector<int> listeners;  // Empty: closed, or to be opened again.
@@ -135,6 +137,10 @@ absl::StatusOr<int> AcceptLoop::Open(const Port& port) {
   registry_->AddGauge(
       "rasputin_connections_max", "Connections that may be open at a time.",
       [places = port.places] { return static_cast<double>(places); }, label);
+  registry_->AddGauge(
+      "rasputin_strangers", "Open connections without an admitted call.",
+      [door = door.get()] { return static_cast<double>(door->strangers.load()); }, label);
+  door->tally = std::make_unique<LimitTally>(registry_, label);
   std::lock_guard<std::mutex> lock(mutex_);
   CHECK_LT(doors_.size(), kPortsMax);
   doors_.push_back(std::move(door));
@@ -173,6 +179,8 @@ void AcceptLoop::OnCall(int number, const Origin& from) {
   door->places.OnCall(from);
   door->Count();
 }
+
+LimitTally* AcceptLoop::TallyOf(int number) const { return doors_[number]->tally.get(); }
 
 std::string AcceptLoop::Trouble(consensus::Instant now) const {
   const int64_t began_ns = round_began_ns_.load();
@@ -382,6 +390,9 @@ void AcceptLoop::SweepIfDue(Door* door, consensus::Instant now) {
 }
 
 void AcceptLoop::Report(Door* door, consensus::Instant now) {
+  const std::string limited = door->tally->TakeReport(now);
+  LOG_IF(WARNING, !limited.empty()) << "at " << door->Text() << ", " << limited
+                                    << "; correct those programs, or block their addresses";
   const uint64_t ended = door->ended->value() - door->ended_reported;
   const uint64_t refused = door->refused->value() - door->refused_reported;
   if (ended + refused == 0 || now - door->reported_at < kReportInterval) return;

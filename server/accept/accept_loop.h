@@ -24,6 +24,7 @@
 
 namespace rasputin::server {
 
+class LimitTally;
 struct Origin;
 
 class AcceptLoop {
@@ -52,10 +53,12 @@ class AcceptLoop {
   // Where the port listens, if any free one was wanted.
   int PortNumber(int number) const;
 
-  // Whether the port has connections without a call so far.
+  // Whether the port has connections without an admitted call so far.
   bool HasStrangers(int number) const;
-  // A call came to the port from there.
+  // The port has admitted a call from there.
   void OnCall(int number, const Origin& from);
+  // The port counts there what its own limits do, and the loop logs it.
+  LimitTally* TallyOf(int number) const;
 
   // Why new connections are not accepted, with what to do; empty: they are.
   std::string Trouble(consensus::Instant now) const;

@@ -1,9 +1,9 @@
 // Who has a place at one port, and who goes when there is none for a newcomer.
 //
-// A *stranger* is a connection without a call so far. When all places are taken the oldest stranger
-// goes, and where there is none, the newcomer. One address has at most half of all places: beyond
-// that the same rule holds among its own connections. So idle connections, however many, keep
-// nobody out, and a connection that is used is never ended for another one's sake. Pure: knows
+// A *stranger* is a connection without an admitted call. When all places are taken the oldest
+// stranger goes, and where there is none, the newcomer. One address has at most half of all places:
+// beyond that the same rule holds among its own connections. So idle connections, however many,
+// keep nobody out, and a connection that is used is never ended for another one's sake. Pure: knows
 // connections by their descriptor and closes nothing. Not thread-safe.
 
 #ifndef RASPUTIN_SERVER_ACCEPT_PLACES_H_
@@ -65,7 +65,7 @@ class Places {
   void Remove(int fd);
   // The oldest stranger, which then counts as ended; -1: there is none.
   int EndOldestStranger();
-  // A call came from there: no stranger from now on.
+  // A call from there was admitted: no stranger from now on.
   void OnCall(const Origin& from);
   // Forgets the connections that are closed among `count` from descriptor `fd` on; returns where to
   // go on, -1 at the end.

@@ -5,6 +5,7 @@
 #ifndef RASPUTIN_SERVER_RPC_PORT_OPTIONS_H_
 #define RASPUTIN_SERVER_RPC_PORT_OPTIONS_H_
 
+#include <chrono>
 #include <cstdint>
 #include <string>
 
@@ -20,6 +21,8 @@ struct PortOptions {
   uint64_t message_bytes_max = 20 << 20;
   uint64_t memory_bytes = 1 << 30;
   uint64_t streams_max = 1024;
+  // A client's TLS connection takes new calls for so long. Then it must show its certificate again.
+  std::chrono::milliseconds tls_age_max = std::chrono::hours(1);
   AcceptLoop* accept_loop = nullptr;  // It outlives the port. With null, the port has its own.
   std::string name;                   // Says who connects there, such as "clients".
   uint64_t connections_max = 16384;

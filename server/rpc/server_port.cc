@@ -6,14 +6,35 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <random>
+#include <tuple>
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "server/accept/limit_tally.h"
 #include "server/accept/places.h"
 #include "server/clock/clock.h"
+#include "server/transport/connection_limit.h"
+#include "server/transport/grpc_headers.h"
+#include "server/transport/remote.h"
 #include "server/transport/socket.h"
 
 namespace rasputin::server {
+namespace {
+
+constexpr size_t kLaneStrangerBytesMin = 1 << 20;
+constexpr int64_t kSimilarBytes = 160 << 10;
+
+// Clients that connected together, as after a restart, must not all come back together. With an
+// hour, the notice comes after 50 to 59 minutes, and the last call a minute later.
+void LimitAge(consensus::Duration age_max, ServerConnection* connection) {
+  thread_local std::minstd_rand random(std::random_device{}());
+  const consensus::Duration grace = age_max / 60;
+  std::uniform_int_distribution<int64_t> age(50 * grace.count(), 59 * grace.count());
+  connection->RetireAt(Now() + consensus::Duration(age(random)), grace);
+}
+
+}  // namespace
 
 // One of the port's queues, and the owner of the connections that began there.
 class ServerPort::Lane final : public ServerConnection::Owner {
@@ -27,17 +48,32 @@ class ServerPort::Lane final : public ServerConnection::Owner {
     const consensus::Instant closes_at = port_->closes_at_;
     if (closes_at != consensus::Instant::max()) connection->Drain(closes_at);
   }
-  EventQueue* OnFirstCall(int fd, const std::string& path) override {
+  EventQueue* HomeOf(const std::string& path) override { return port_->service_->HomeOf(path); }
+  std::unique_ptr<StreamHandler> Open(ServerStream* stream) override {
+    // Nodes do not compress, and unpacking would take time from the leases.
+    if (port_->between_nodes_ && stream->headers().encoding != Encoding::kIdentity) {
+      stream->Finish(absl::UnimplementedError("this port is for nodes, and takes no compression"));
+      return nullptr;
+    }
+    return port_->service_->Open(index_, stream);
+  }
+  void OnAdmitted(int fd) override {
     sockaddr_storage address{};
     socklen_t size = sizeof(address);
     auto* plain = reinterpret_cast<sockaddr*>(&address);
     if (getpeername(fd, plain, &size) == 0) {
       port_->options_.accept_loop->OnCall(port_->number_, OriginOf(plain));
     }
-    return port_->service_->HomeOf(path);
   }
-  std::unique_ptr<StreamHandler> Open(ServerStream* stream) override {
-    return port_->service_->Open(index_, stream);
+  void OnLimit(ConnectionLimit limit, const Remote& remote) override {
+    port_->tally_->Count(static_cast<size_t>(limit), remote.address);
+  }
+  void OnStrangerBytes(size_t before, size_t now) override {
+    port_->tally_->OnStrangerBytes(before, now);
+    stranger_bytes_ += now - before;
+    if (stranger_bytes_ <= StrangerBytesMax() || std::exchange(expulsion_posted_, true)) return;
+    queue_.Post([this] { ExpelStrangers(); });
+    queue_.Interrupt();
   }
   void OnBufferedBytes(size_t before, size_t now) override { port_->OnBufferedBytes(before, now); }
   void OnEnd() override {
@@ -46,8 +82,32 @@ class ServerPort::Lane final : public ServerConnection::Owner {
   }
 
  private:
+  size_t StrangerBytesMax() const {
+    return std::max<size_t>(port_->options_.memory_bytes / 2 / port_->lanes_.size(),
+                            kLaneStrangerBytesMin);
+  }
+
+  // Ends the largest strangers, and among similar ones the oldest. It frees a little more than it
+  // must, so that one pass over the connections serves many newcomers.
+  void ExpelStrangers() {
+    std::vector<std::tuple<int64_t, uint64_t, ServerConnection*>> strangers;
+    for (ServerConnection* connection : port_->ConnectionsOf(&queue_)) {
+      const auto bytes = static_cast<int64_t>(connection->stranger_bytes());
+      if (bytes > 0) strangers.emplace_back(-bytes / kSimilarBytes, connection->id(), connection);
+    }
+    std::sort(strangers.begin(), strangers.end());
+    for (const auto& [size, id, connection] : strangers) {
+      if (stranger_bytes_ <= StrangerBytesMax() - StrangerBytesMax() / 32) break;
+      connection->Expel(ConnectionLimit::kStrangerMemory);
+    }
+    expulsion_posted_ = false;
+  }
+
   ServerPort* const port_;
   const size_t index_;
+  // These two belong to the socket side of `queue_`, which a stranger never leaves.
+  size_t stranger_bytes_ = 0;
+  bool expulsion_posted_ = false;
   EventQueue queue_;
 };
 
@@ -81,15 +141,18 @@ absl::Status ServerPort::Listen() {
   const absl::StatusOr<int> number =
       options_.accept_loop->Open({options_.host, options_.port, options_.port_flag, options_.name,
                                   options_.connections_max, options_.connections_advice});
-  if (number.ok()) number_ = *number;
-  return number.status();
+  if (!number.ok()) return number.status();
+  number_ = *number;
+  tally_ = options_.accept_loop->TallyOf(number_);
+  for (const auto& [name, text] : kConnectionLimitTexts) tally_->AddLimit(name, text);
+  return absl::OkStatus();
 }
 
 void ServerPort::Serve() {
-  options_.accept_loop->Serve(number_, [this](int fd) { Accept(fd); });
+  options_.accept_loop->Serve(number_, [this](int fd) { Accept(Socket(fd)); });
 }
 
-void ServerPort::Accept(int fd) {
+void ServerPort::Accept(Socket socket) {
   Lane* lane = nullptr;
   {
     const std::lock_guard<std::mutex> lock(mutex_);
@@ -99,8 +162,11 @@ void ServerPort::Accept(int fd) {
   }
   const ServerConnection::Options options{/*is_server=*/true, between_nodes_,
                                           static_cast<uint32_t>(options_.streams_max)};
-  auto connection =
-      std::make_unique<ServerConnection>(Socket(fd), options, options_.message_bytes_max, lane);
+  auto connection = std::make_unique<ServerConnection>(std::move(socket), options,
+                                                       options_.message_bytes_max, lane);
+  if (!between_nodes_ && connection->remote().encrypted) {
+    LimitAge(options_.tls_age_max, connection.get());
+  }
   EventQueue* queue = lane->queue();
   queue->Post([queue, added = std::move(connection)]() mutable { queue->Add(std::move(added)); });
   queue->Interrupt();

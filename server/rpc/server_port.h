@@ -22,6 +22,7 @@
 #include "server/rpc/port_options.h"
 #include "server/transport/event_queue.h"
 #include "server/transport/server_connection.h"
+#include "server/transport/socket.h"
 
 namespace rasputin::server {
 
@@ -30,10 +31,10 @@ class ServerPort {
   // It is called on the socket sides of all queues, and so by several threads at a time.
   class Service {
    public:
-    // Returns the stream's handler, or finishes the stream and returns null. `lane` is the index of
-    // the queue that got the connection first.
+    // Admits the call and returns its handler, or finishes the stream and returns null. No message
+    // has been read yet. `lane` is the index of the queue that got the connection first.
     virtual std::unique_ptr<StreamHandler> Open(size_t lane, ServerStream* stream) = 0;
-    // Returns the queue to which a connection moves if this is its first call, or null.
+    // Returns the queue to which a connection moves if this is its first admitted call, or null.
     virtual EventQueue* HomeOf(const std::string& /*path*/) { return nullptr; }
 
    protected:
@@ -49,6 +50,8 @@ class ServerPort {
   // An error names the address, the cause and the flag to change. Connections wait until Serve.
   absl::Status Listen();
   void Serve();
+  // Serves a socket that is ready for HTTP/2. Any thread may call it after Listen.
+  void Accept(Socket socket);
   // Stops listening and drains all connections. Those that remain after `grace` are closed.
   void BeginShutdown(consensus::Duration grace);
   // Waits at most `wait`, and returns whether all connections have ended.
@@ -57,7 +60,6 @@ class ServerPort {
  private:
   class Lane;
 
-  void Accept(int fd);
   void OnBufferedBytes(size_t before, size_t now);
   // These two run on the socket side of `queue`.
   std::vector<ServerConnection*> ConnectionsOf(EventQueue* queue) const;
@@ -71,6 +73,7 @@ class ServerPort {
   std::unique_ptr<MetricsRegistry> own_registry_;
   std::unique_ptr<AcceptLoop> own_loop_;
   int number_ = -1;  // The port's number in the accept loop.
+  LimitTally* tally_ = nullptr;
 
   std::atomic<size_t> buffered_bytes_{0};
   std::atomic<size_t> buffering_connections_{0};

@@ -27,7 +27,6 @@ constexpr Duration kHandshakeTime = std::chrono::seconds(5);
 constexpr Duration kPingAfter = std::chrono::seconds(10);
 constexpr Duration kPingTimeout = std::chrono::seconds(5);
 constexpr Duration kReassureInterval = std::chrono::seconds(3);
-constexpr Duration kLingerTime = std::chrono::seconds(1);
 
 // At 50 ms for a round trip, these windows allow a stream at least 40 and 160 MiB a second.
 constexpr uint32_t kClientWindowBytes = 4 << 20;
@@ -96,7 +95,7 @@ struct Connection::Callbacks {
     nghttp2_session_consume_connection(session, size);
     self->ReassureSender();
     StreamState* stream = self->FindStream(id);
-    if (stream == nullptr) return 0;
+    if (stream == nullptr || stream->refused) return 0;
     stream->reader.Append(View(bytes, size), &ThreadBlock());
     stream->withheld_bytes += size;
     self->Recount(stream);
@@ -197,13 +196,15 @@ struct Connection::Callbacks {
     nghttp2_option_set_no_closed_streams(option, 1);
     // gRPC clients send authorities and metadata that the rules of HTTP would refuse.
     nghttp2_option_set_no_http_messaging(option, 1);
-    // By default a connection ends after 1,000 resets, which one stall causes in a busy client. A
-    // cancelled call costs no more than another, and the limits on calls apply to it.
+    // By default a connection ends after 1,000 resets, which one stall causes in a busy client.
+    // conduct.h has our own rule.
     nghttp2_option_set_stream_reset_rate_limit(option, UINT32_MAX, UINT32_MAX);
     nghttp2_session* session = nullptr;
     const auto make =
-        self->options_.is_server ? nghttp2_session_server_new2 : nghttp2_session_client_new2;
-    CHECK_EQ(make(&session, all, self, option), 0);
+        self->options_.is_server ? nghttp2_session_server_new3 : nghttp2_session_client_new3;
+    if (!self->options_.is_server) self->session_memory_.StopCounting();
+    nghttp2_mem allocator = self->session_memory_.Allocator();
+    CHECK_EQ(make(&session, all, self, option, &allocator), 0);
     nghttp2_option_del(option);
     nghttp2_session_callbacks_del(all);
     return session;
@@ -270,6 +271,12 @@ std::optional<absl::Cord> Connection::TakeMessage(StreamState* stream, Encoding 
   return message;
 }
 
+bool Connection::UnpackMessage(StreamState* stream, Encoding encoding) {
+  const bool unfinished = stream->reader.Unpack(encoding);
+  Recount(stream);
+  return unfinished;
+}
+
 void Connection::NoteOutput(StreamState* stream) {
   Recount(stream);
   if (std::exchange(stream->deferred, false)) nghttp2_session_resume_data(session_, stream->id);
@@ -299,9 +306,13 @@ void Connection::Linger(const std::string& reason) {
   if (ended()) return;
   state_ = State::kLingering;
   socket_.EndWriting();
-  gives_up_at_ = Now() + kLingerTime;
+  gives_up_at_ = Now() + linger_time_;
   WakeAt(gives_up_at_);
   OnEnd(reason);
+  // No limit counts the connection any more, so it must not keep memory or take time from others.
+  nghttp2_session_del(std::exchange(session_, nullptr));
+  output_.Clear();
+  set_yields(true);
 }
 
 void Connection::OnAdded() {
@@ -321,25 +332,41 @@ void Connection::OnReady(uint32_t events) {
 }
 
 void Connection::Read() {
+  if (!reads_) {
+    if (hung_up_) Close("the other side closed the connection");
+    return;
+  }
   ReadBlock& block = ThreadBlock();
-  for (int reads = 0; reads < (options_.between_nodes ? kNodeReadsMax : 1); ++reads) {
+  const int reads_max = options_.between_nodes && !yields() ? kNodeReadsMax : 1;
+  const size_t size_max = yields() ? Socket::kReadBytesMin : ReadBlock::kBytes;
+  for (int reads = 0; reads < reads_max; ++reads) {
     if (block.shared) block = ReadBlock();
-    const absl::StatusOr<size_t> size = socket_.Read(block.bytes.get(), ReadBlock::kBytes);
+    const absl::StatusOr<size_t> size = socket_.Read(block.bytes.get(), size_max);
     if (!size.ok()) return Close(std::string(size.status().message()));
     readable_ = socket_.may_have_more();
     if (*size == 0) break;
-    if (!ended()) {
-      heard_at_ = Now();
-      const ssize_t result =
-          nghttp2_session_mem_recv(session_, reinterpret_cast<uint8_t*>(block.bytes.get()), *size);
-      if (result < 0) {
-        return Close(absl::StrCat("bad HTTP/2: ", nghttp2_strerror(static_cast<int>(result))));
-      }
-      if (greeted_) gives_up_at_ = Instant::max();
-    }
-    if (!readable_) break;
+    if (!ended() && !Parse({block.bytes.get(), *size})) return;
+    if (!readable_ || yields()) break;
   }
   if (readable_ || hung_up_) Schedule();
+}
+
+bool Connection::Parse(absl::string_view bytes) {
+  heard_at_ = Now();
+  while (!bytes.empty()) {
+    const size_t size = Screen(bytes);
+    if (size == 0) break;
+    const ssize_t result = nghttp2_session_mem_recv(session_, Bytes(bytes), size);
+    if (result < 0) {
+      OnBreach(result == NGHTTP2_ERR_FLOODED ? ConnectionLimit::kUnread
+                                             : ConnectionLimit::kProtocol);
+      Close(absl::StrCat("bad HTTP/2: ", nghttp2_strerror(static_cast<int>(result))));
+      return false;
+    }
+    bytes.remove_prefix(size);
+  }
+  if (greeted_) gives_up_at_ = Instant::max();
+  return true;
 }
 
 bool Connection::Gather() {
@@ -389,6 +416,7 @@ void Connection::OnFlush() {
   if (!writable_) {
     const size_t queued_max = size_t{4} * options_.streams_max + kSpareQueuedFrames;
     if (nghttp2_session_get_outbound_queue_size(session_) > queued_max) {
+      OnBreach(ConnectionLimit::kUnread);
       Close("the other side sends but does not read");
     }
   } else if (more) {
@@ -406,6 +434,7 @@ void Connection::OnTimer(Instant now) {
     Schedule();
   }
   if (now >= gives_up_at_) {
+    if (!ended() && !greeted_) OnBreach(ConnectionLimit::kSilence);
     return Close(greeted_ ? "a ping got no answer" : "the other side did not begin HTTP/2 in time");
   }
   if (!ended() && options_.between_nodes) KeepAlive(now);

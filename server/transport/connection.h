@@ -15,6 +15,7 @@
 
 #include <nghttp2/nghttp2.h>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -24,10 +25,12 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
 #include "consensus/core/types.h"
+#include "server/transport/connection_limit.h"
 #include "server/transport/event_queue.h"
 #include "server/transport/grpc_headers.h"
 #include "server/transport/message_reader.h"
 #include "server/transport/message_writer.h"
+#include "server/transport/session_memory.h"
 #include "server/transport/socket.h"
 
 namespace rasputin::server {
@@ -43,6 +46,7 @@ struct StreamState {
   size_t counted_bytes = 0;   // The stream's part of buffered_bytes().
   size_t turn_bytes = 0;      // What it has sent since it last waited for a lap.
   bool deferred = false;      // nghttp2 waits to be told of more output.
+  bool refused = false;       // Its data is dropped, and its window is never reopened.
   bool watched = false;       // See WatchRelease.
 
   // The shard counts a large answer until its bytes are released (server/admission/answer_gauge.h),
@@ -82,20 +86,33 @@ class Connection : public Watcher {
   const Socket& socket() const { return socket_; }
   // Returns whether the other side has sent its first frame.
   bool greeted() const { return greeted_; }
+  // Returns when the last bytes were read.
+  consensus::Instant heard_at() const { return heard_at_; }
+  SessionMemory& session_memory() { return session_memory_; }
   // Returns whether the other side takes no output of any stream at present.
   bool IsCongested() const;
   StreamState* FindStream(int32_t id) const;
   std::optional<absl::Cord> TakeMessage(StreamState* stream, Encoding encoding);
+  // Calls MessageReader::Unpack.
+  bool UnpackMessage(StreamState* stream, Encoding encoding);
   // Must follow each change of a stream's writer.
   void NoteOutput(StreamState* stream);
   // Ends the connection, but keeps the socket for a moment. Closing it with unread input would
   // destroy the output that is still on its way.
   void Linger(const std::string& reason);
+  void set_linger_time(consensus::Duration time) { linger_time_ = time; }
+  // Leaves all further input in the socket, where it costs no time and blocks its sender.
+  void StopReading() { reads_ = false; }
 
   void OnAdded() override;
   void OnReady(uint32_t events) final;
   void OnTimer(consensus::Instant now) override;
   void OnFlush() override;
+
+  // Returns how many of the bytes nghttp2 may parse before it is asked again. 0 drops them all.
+  virtual size_t Screen(absl::string_view bytes) { return bytes.size(); }
+  // The connection is about to end because the other side has exceeded `limit`.
+  virtual void OnBreach(ConnectionLimit /*limit*/) {}
 
   // nghttp2 triggers the following methods.
   virtual void OnRequestBegins(int32_t /*id*/) {}
@@ -120,6 +137,8 @@ class Connection : public Watcher {
   enum class State : uint8_t { kOpen, kLingering, kClosed };
 
   void Read();
+  // Returns false if it has closed the connection.
+  bool Parse(absl::string_view bytes);
   // Moves frames from nghttp2 to `output_`. Returns false if the connection has failed.
   bool Gather();
   // Returns true if the stream must wait for the next lap, and then notes it for that lap.
@@ -133,7 +152,8 @@ class Connection : public Watcher {
 
   Socket socket_;
   const Options options_;
-  nghttp2_session* session_ = nullptr;
+  SessionMemory session_memory_;
+  nghttp2_session* session_ = nullptr;  // It is null while the connection lingers.
   State state_ = State::kOpen;
   absl::Cord output_;
   size_t stream_bytes_ = 0;
@@ -145,6 +165,8 @@ class Connection : public Watcher {
   bool writable_ = true;
   bool hung_up_ = false;
   bool greeted_ = false;
+  bool reads_ = true;
+  consensus::Duration linger_time_ = std::chrono::seconds(1);
   consensus::Instant heard_at_;
   consensus::Instant reassured_at_;
   // When the wait for the first frame, for the answer to a ping or for the other side's close ends.

@@ -20,6 +20,7 @@ using consensus::Duration;
 using consensus::Instant;
 
 constexpr Duration kRoundTime = std::chrono::milliseconds(1);
+constexpr Duration kYieldingTime = kRoundTime / 4;
 constexpr int kEventsPerPoll = 256;
 // Another thread runs at most so many tasks for the owner. More are worth a wake-up, and would keep
 // that thread from its own work.
@@ -31,6 +32,7 @@ constexpr size_t kDeliveryOverheadBytes = 512;
 
 void Watcher::Schedule() {
   if (std::exchange(scheduled_, true)) return;
+  if (yields_) return queue_->yielding_.push_back(id_);
   (urgent_ ? queue_->urgent_ : queue_->ready_).push_back(id_);
 }
 
@@ -138,6 +140,7 @@ void EventQueue::RunRound() {
     RunPosted();  // Answers that came meanwhile share this round's writes.
     RunTimers();
     Settle();
+    if (!yielding_.empty()) RunYielding();
   }
   if (end_round_) end_round_();
 }
@@ -148,6 +151,14 @@ void EventQueue::RunFirst(std::deque<uint64_t>* ready) {
   if (watcher == nullptr) return;
   watcher->scheduled_ = false;
   watcher->OnReady(std::exchange(watcher->events_, 0));
+}
+
+void EventQueue::RunYielding() {
+  round_ends_ = Now() + kYieldingTime;
+  do {
+    RunFirst(&yielding_);
+    Settle();  // Writing and closing count against the time too.
+  } while (!yielding_.empty() && Now() < round_ends_);
 }
 
 void EventQueue::RunTimers() {
@@ -172,7 +183,7 @@ void EventQueue::Settle() {
   unflushed_.clear();
   removed_.clear();
   const Instant timer = timers_.empty() ? Instant::max() : timers_.begin()->first;
-  due_ = urgent_.empty() && ready_.empty() ? timer : Instant::min();
+  due_ = urgent_.empty() && ready_.empty() && yielding_.empty() ? timer : Instant::min();
 }
 
 void EventQueue::Post(Task task) {

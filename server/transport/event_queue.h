@@ -42,6 +42,11 @@ class Watcher {
   uint64_t id() const { return id_; }
   bool urgent() const { return urgent_; }
 
+  // A watcher that yields runs after all others, even if it is urgent. All that yield share a fifth
+  // of a busy round, however many they are.
+  void set_yields(bool yields) { yields_ = yields; }
+  bool yields() const { return yields_; }
+
   // Asks for a call of OnReady.
   void Schedule();
   // Asks for a call of OnFlush, after everything else that is being done now.
@@ -70,6 +75,7 @@ class Watcher {
   std::unique_ptr<Watcher> Release();
 
   const bool urgent_;
+  bool yields_ = false;
   EventQueue* queue_ = nullptr;
   uint64_t id_ = 0;
   uint32_t events_ = 0;
@@ -117,7 +123,7 @@ class EventQueue {
   // Returns null if the watcher has been removed.
   Watcher* Find(uint64_t id) const;
   std::vector<Watcher*> ListWatchers() const;
-  // Returns when watchers that are not urgent should yield.
+  // Returns when watchers that are not urgent should return.
   consensus::Instant round_ends() const { return round_ends_; }
 
  private:
@@ -126,6 +132,7 @@ class EventQueue {
   bool IsOwner() const { return owner_.load() == std::this_thread::get_id(); }
   void RunPosted();
   void RunFirst(std::deque<uint64_t>* ready);
+  void RunYielding();
   void RunTimers();
   // Writes, destroys the removed watchers and updates `due_`.
   void Settle();
@@ -153,6 +160,7 @@ class EventQueue {
   uint64_t last_id_ = 0;
   std::deque<uint64_t> urgent_;
   std::deque<uint64_t> ready_;
+  std::deque<uint64_t> yielding_;
   std::vector<uint64_t> unflushed_;
   std::set<std::pair<consensus::Instant, uint64_t>> timers_;
   consensus::Instant round_ends_;

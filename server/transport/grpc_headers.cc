@@ -14,6 +14,8 @@ namespace rasputin::server {
 namespace {
 
 constexpr size_t kHeaderOverheadBytes = 32;
+// Every token is far shorter, and each open call keeps a copy.
+constexpr size_t kAuthorizationBytesMax = 1 << 10;
 // Nanoseconds in 64 bits end after 292 years.
 constexpr consensus::Duration kTimeoutMax = std::chrono::hours(100 * 366 * 24);
 
@@ -34,7 +36,7 @@ void RequestHeaders::Add(absl::string_view name, absl::string_view value) {
     is_post = value == "POST";
   } else if (name == "authorization") {
     authorization_repeated = authorization.has_value();
-    if (!authorization_repeated) authorization.emplace(value);
+    if (!authorization_repeated) authorization.emplace(value.substr(0, kAuthorizationBytesMax));
   } else if (name == "grpc-timeout") {
     timeout = ParseTimeout(value);
   } else if (name == "grpc-encoding" && value != "identity") {

@@ -28,7 +28,7 @@ struct RequestHeaders {
   absl::Status Check() const;
 
   std::string path;
-  // The value of the first header `authorization`. It is a secret, and must never be logged.
+  // The first KiB of the first header `authorization`. It is a secret, and must never be logged.
   std::optional<std::string> authorization;
   bool authorization_repeated = false;  // The call has more than one such header.
   std::optional<consensus::Duration> timeout;

@@ -3,13 +3,9 @@
 
 #include "server/transport/message_reader.h"
 
-#include <glog/logging.h>
-#include <zlib.h>
-
 #include <string>
 #include <utility>
 
-#include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 
 namespace rasputin::server {
@@ -25,33 +21,11 @@ absl::Status TooLarge(size_t bytes, size_t bytes_max) {
       absl::StrCat("Received message larger than max (", bytes, " vs. ", bytes_max, ")"));
 }
 
-absl::StatusOr<absl::Cord> Decompress(absl::Cord packed, Encoding encoding, size_t bytes_max) {
+absl::Status Unsupported(Encoding encoding) {
   if (encoding == Encoding::kIdentity) {
     return absl::InternalError("a message is compressed; name its encoding in grpc-encoding");
   }
-  if (encoding == Encoding::kUnknown) {
-    return absl::UnimplementedError("this compression is unknown; use gzip, deflate or none");
-  }
-  const absl::string_view input = packed.Flatten();
-  z_stream stream{};
-  stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(input.data()));
-  stream.avail_in = static_cast<uInt>(input.size());
-  constexpr int kEitherHeader = 32;
-  CHECK_EQ(inflateInit2(&stream, MAX_WBITS + kEitherHeader), Z_OK);
-  absl::Cord plain;
-  int result = Z_OK;
-  while (result == Z_OK && plain.size() <= bytes_max) {
-    char buffer[16 << 10];
-    stream.next_out = reinterpret_cast<Bytef*>(buffer);
-    stream.avail_out = sizeof(buffer);
-    result = inflate(&stream, Z_NO_FLUSH);
-    plain.Append(absl::string_view(buffer, sizeof(buffer) - stream.avail_out));
-  }
-  const bool whole = result == Z_STREAM_END && stream.avail_in == 0;
-  inflateEnd(&stream);
-  if (plain.size() > bytes_max) return TooLarge(plain.size(), bytes_max);
-  if (!whole) return absl::InternalError("a message cannot be decompressed; send it uncompressed");
-  return plain;
+  return absl::UnimplementedError("this compression is unknown; use gzip, deflate or none");
 }
 
 }  // namespace
@@ -70,7 +44,7 @@ void MessageReader::Append(absl::string_view bytes, ReadBlock* block) {
     AppendToBody(piece, block);
     if (body_.size() < length_) return;
     waiting_bytes_ += length_ + kMessageOverheadBytes;
-    messages_.push_back({std::exchange(body_, absl::Cord()), prefix_[0] == 1});
+    messages_.push_back({std::exchange(body_, absl::Cord()), prefix_[0] == 1 && length_ > 0});
     prefix_size_ = 0;
   }
 }
@@ -114,10 +88,46 @@ void MessageReader::Discard() {
   ended_ = true;
   messages_.clear();
   body_.Clear();
+  unpacker_.reset();
   next_ = waiting_bytes_ = 0;
 }
 
+void MessageReader::Fail(absl::Status status) {
+  Discard();
+  status_ = std::move(status);
+}
+
+bool MessageReader::Unpack(Encoding encoding) {
+  if (!HasMessage() || !messages_[next_].compressed) return false;
+  if (encoding != Encoding::kZlib) {
+    Fail(Unsupported(encoding));
+    return false;
+  }
+  Message& message = messages_[next_];
+  if (unpacker_ == nullptr) {
+    unpacker_ = std::make_unique<Unpacker>(message.bytes, message_bytes_max_);
+  }
+  switch (unpacker_->Step()) {
+    case Unpacker::Progress::kUnfinished:
+      return true;
+    case Unpacker::Progress::kTooLarge:
+      Fail(TooLarge(unpacker_->unpacked_bytes(), message_bytes_max_));
+      break;
+    case Unpacker::Progress::kCorrupt:
+      Fail(absl::InternalError("a message cannot be decompressed; send it uncompressed"));
+      break;
+    case Unpacker::Progress::kDone:
+      waiting_bytes_ = waiting_bytes_ - message.bytes.size() + unpacker_->kept_bytes();
+      message = {unpacker_->TakePlain(), false};
+      unpacker_.reset();
+      break;
+  }
+  return false;
+}
+
 std::optional<absl::Cord> MessageReader::Take(Encoding encoding) {
+  while (Unpack(encoding)) {
+  }
   if (!HasMessage()) return std::nullopt;
   Message message = std::move(messages_[next_++]);
   waiting_bytes_ -= message.bytes.size() + kMessageOverheadBytes;
@@ -125,13 +135,7 @@ std::optional<absl::Cord> MessageReader::Take(Encoding encoding) {
     messages_.clear();
     next_ = 0;
   }
-  if (!message.compressed || message.bytes.empty()) return std::move(message.bytes);
-  absl::StatusOr<absl::Cord> plain =
-      Decompress(std::move(message.bytes), encoding, message_bytes_max_);
-  if (plain.ok()) return *std::move(plain);
-  Discard();
-  status_ = plain.status();
-  return std::nullopt;
+  return std::move(message.bytes);
 }
 
 }  // namespace rasputin::server

@@ -17,6 +17,7 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
 #include "server/transport/grpc_headers.h"
+#include "server/transport/unpacker.h"
 
 namespace rasputin::server {
 
@@ -41,13 +42,20 @@ class MessageReader {
   void Discard();
 
   bool HasMessage() const { return next_ < messages_.size(); }
+  // Does a short step of decompressing the next message, which spares Take that work. Returns true
+  // if more steps remain.
+  bool Unpack(Encoding encoding);
+  // Returns whether Unpack is at a message that costs the server far more than its sender.
+  bool grows_unusually() const { return unpacker_ != nullptr && unpacker_->grows_unusually(); }
   // Returns nullopt if there is no whole message, or if it cannot be decompressed.
   std::optional<absl::Cord> Take(Encoding encoding);
   // Returns whether all messages were taken and none can follow. status() then says why.
   bool AtEnd() const { return ended_ && !HasMessage(); }
   const absl::Status& status() const { return status_; }
   // Returns roughly how much memory it holds.
-  size_t bytes() const { return waiting_bytes_ + body_.size(); }
+  size_t bytes() const {
+    return waiting_bytes_ + body_.size() + (unpacker_ == nullptr ? 0 : unpacker_->kept_bytes());
+  }
 
  private:
   struct Message {
@@ -55,6 +63,7 @@ class MessageReader {
     bool compressed = false;
   };
 
+  void Fail(absl::Status status);
   void BeginBody();
   void AppendToBody(absl::string_view piece, ReadBlock* block);
 
@@ -64,6 +73,7 @@ class MessageReader {
   size_t waiting_bytes_ = 0;
   bool ended_ = false;
   absl::Status status_;
+  std::unique_ptr<Unpacker> unpacker_;  // It works on the next message, or is null.
 
   // These describe the message that is arriving.
   std::array<uint8_t, 5> prefix_{};

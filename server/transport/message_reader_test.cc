@@ -5,6 +5,7 @@
 #include <zlib.h>
 
 #include <chrono>
+#include <random>
 #include <string>
 
 #include "gtest/gtest.h"
@@ -68,6 +69,40 @@ TEST(MessageReader, DecompressesWholeMessagesUpToTheLimit) {
   EXPECT_EQ(code_of(Deflate(fits + "x")), absl::StatusCode::kResourceExhausted);
   EXPECT_EQ(code_of(Deflate(fits).substr(0, 30)), absl::StatusCode::kInternal);
   EXPECT_EQ(code_of(Deflate(fits) + "more"), absl::StatusCode::kInternal);
+}
+
+TEST(MessageReader, AMessageThatGrowsUnusuallyIsMeasuredBeforeItIsKept) {
+  const std::string zeros(4 << 20, '\0');
+  for (const bool fits : {true, false}) {
+    MessageReader reader(zeros.size() - (fits ? 0 : 1));
+    Feed(RawClient::Message(Deflate(zeros), 1), &reader);
+    for (int step = 0; step < 63; ++step) {
+      ASSERT_TRUE(reader.Unpack(Encoding::kZlib));
+      ASSERT_LT(reader.bytes(), 300u << 10);
+    }
+    EXPECT_TRUE(reader.grows_unusually());
+    EXPECT_EQ(reader.Take(Encoding::kZlib) == absl::Cord(zeros), fits);
+    EXPECT_EQ(absl::IsResourceExhausted(reader.status()), !fits);
+    EXPECT_EQ(reader.bytes(), 0u);
+  }
+}
+
+TEST(MessageReader, DecompressesAMessageThatHardlyShrank) {
+  std::string noise(200000, '\0');
+  std::mt19937 random(1);
+  for (char& byte : noise) byte = static_cast<char>(random());
+  MessageReader reader(1 << 20);
+  Feed(RawClient::Message(Deflate(noise), 1), &reader);
+  EXPECT_TRUE(reader.Take(Encoding::kZlib) == absl::Cord(noise));
+}
+
+TEST(GrpcHeaders, ARepeatedAuthorizationIsNotedEvenIfTheFirstIsEmpty) {
+  RequestHeaders headers;
+  headers.Add("authorization", "");
+  EXPECT_FALSE(headers.authorization_repeated);
+  headers.Add("authorization", "Bearer x");
+  EXPECT_TRUE(headers.authorization_repeated);
+  EXPECT_EQ(headers.authorization, "");
 }
 
 TEST(GrpcHeaders, ATimeoutHasAUnitAndNeverOverflows) {

@@ -18,11 +18,13 @@ namespace {
 using consensus::Duration;
 using consensus::Instant;
 
-// Clients behind balancers ping every 5 to 30 s, with calls or without. A ping that was delayed on
-// its way makes the next one early, and only an answer resets the count. So a client that pings as
-// it should is never ended, and one that floods is after a hundred.
-constexpr Duration kPingIntervalMin = std::chrono::seconds(1);
-constexpr int kEarlyPingsMax = 100;
+// These estimates are on the high side. A cipher has its state, the other side's certificates and a
+// record in each direction. A stranger's stream has the text of its refusal.
+constexpr size_t kCipherBytes = 96 << 10;
+constexpr size_t kRefusalBytes = 512;
+
+// The last answers of a retired connection may still be in the socket, on a slow link.
+constexpr Duration kRetiredLingerTime = std::chrono::seconds(30);
 
 // After the first GOAWAY, calls that are on their way are taken until this ping is answered. An
 // idle client may not look at its socket for seconds, so the wait is bounded.
@@ -37,9 +39,11 @@ constexpr size_t kAnswerBytesPerRound = 1 << 20;
 
 }  // namespace
 
-EventQueue* ServerStream::queue() const { return connection_->queue(); }
+EventQueue* ServerStream::queue() const {
+  return connection_->home_ != nullptr ? connection_->home_ : connection_->queue();
+}
 
-const Remote& ServerStream::remote() const { return connection_->socket().remote(); }
+const Remote& ServerStream::remote() const { return connection_->remote(); }
 
 std::unique_ptr<ConnectionMemo>& ServerStream::connection_memo() { return connection_->memo_; }
 
@@ -99,7 +103,7 @@ void ServerStream::Answer(absl::Cord response) {
 }
 
 void ServerStream::Finish(absl::Status status, std::string details) {
-  finished_ = true;
+  if (!std::exchange(finished_, true) && handler_ != nullptr) connection_->conduct_.OnAnswered();
   status_ = std::move(status);
   details_ = std::move(details);
   reader.Discard();
@@ -161,34 +165,69 @@ ServerConnection::ServerConnection(Socket socket, const Options& options, size_t
                                    Owner* owner)
     : Connection(std::move(socket), options),
       message_bytes_max_(message_bytes_max),
-      owner_(owner) {}
+      owner_(owner),
+      conduct_(message_bytes_max, heard_at()) {
+  set_yields(true);
+}
 
 void ServerConnection::OnAdded() {
   Connection::OnAdded();
+  ReportBufferedBytes();
   owner_->OnAdded(this);
+}
+
+size_t ServerConnection::Screen(absl::string_view bytes) {
+  return conduct_.Screen(bytes, heard_at());
 }
 
 void ServerConnection::OnRequestBegins(int32_t id) {
   // The last GOAWAY, even if it is still queued, promises that this call is not executed.
-  if (draining_) return;
+  if (!takes_calls_) return;
   ServerStream& stream = waiting_.emplace_back(this, message_bytes_max_);
   stream.id = id;
+  stream.began_ = heard_at();
   stream.place_ = std::prev(waiting_.end());
   nghttp2_session_set_stream_user_data(session(), id, static_cast<StreamState*>(&stream));
 }
 
 void ServerConnection::OnHeader(StreamState* stream, absl::string_view name,
                                 absl::string_view value) {
-  static_cast<ServerStream*>(stream)->headers_.Add(name, value);
+  RequestHeaders& headers = static_cast<ServerStream*>(stream)->headers_;
+  headers.Add(name, value);
+  if (headers.bytes > kMetadataBytesMax) conduct_.OnHeaderBytes(headers.bytes);
 }
 
 void ServerConnection::OnInput(StreamState* state) {
   auto* stream = static_cast<ServerStream*>(state);
-  if (!std::exchange(stream->has_headers_, true) && stream->headers_.timeout.has_value()) {
-    stream->deadline_ = Now() + *stream->headers_.timeout;
-    WakeAt(stream->deadline_ + kDeadlineStep);
+  if (!std::exchange(stream->has_headers_, true)) Open(stream);
+  if (!stream->refused) MakeReady(stream);
+}
+
+void ServerConnection::Open(ServerStream* stream) {
+  RequestHeaders& headers = stream->headers_;
+  const bool was_stranger = conduct_.stranger();
+  if (was_stranger) home_ = owner_->HomeOf(headers.path);
+  if (headers.timeout.has_value()) stream->deadline_ = heard_at() + *headers.timeout;
+  absl::Status status = headers.Check();
+  if (status.ok()) {
+    stream->handler_ = owner_->Open(stream);
+  } else {
+    stream->Finish(std::move(status));
   }
-  MakeReady(stream);
+  if (stream->handler_ == nullptr) {
+    if (was_stranger) home_ = nullptr;
+    stream->refused = true;
+    std::string().swap(headers.path);
+    headers.authorization.reset();
+    return conduct_.OnRefused(heard_at());
+  }
+  if (headers.timeout.has_value()) WakeAt(stream->deadline_ + kDeadlineStep);
+  conduct_.OnAdmitted(headers.bytes);
+  if (!was_stranger) return;
+  set_yields(false);
+  session_memory().StopCounting();
+  ReportBufferedBytes();
+  owner_->OnAdmitted(fd());
 }
 
 void ServerConnection::MakeReady(ServerStream* stream) {
@@ -204,9 +243,7 @@ void ServerConnection::OnFrame(const nghttp2_frame& frame) {
     if (awaited) WakeAt(drains_at_ = Now());
     return;
   }
-  const Instant now = Now();
-  if (now < next_ping_at_) ++early_pings_;
-  next_ping_at_ = now + kPingIntervalMin;
+  conduct_.OnPing(heard_at());
 }
 
 void ServerConnection::OnFrameSent(const nghttp2_frame& frame) {
@@ -214,10 +251,17 @@ void ServerConnection::OnFrameSent(const nghttp2_frame& frame) {
     // If it were submitted together with the GOAWAY, the ping would overtake it.
     nghttp2_submit_ping(session(), 0, kDrainPing);
   }
+  // nghttp2 sends these two by itself: for a malformed frame, and for a call beyond the limit of
+  // streams from a client that has not confirmed the settings.
+  if (frame.hd.type == NGHTTP2_GOAWAY && frame.goaway.error_code != NGHTTP2_NO_ERROR) {
+    OnBreach(ConnectionLimit::kProtocol);
+  }
+  if (frame.hd.type == NGHTTP2_RST_STREAM &&
+      frame.rst_stream.error_code == NGHTTP2_REFUSED_STREAM) {
+    conduct_.OnRefused(heard_at());
+  }
   if (frame.hd.type != NGHTTP2_HEADERS && frame.hd.type != NGHTTP2_DATA) return;
-  // Clients measure the bandwidth with a ping whenever they get data.
-  early_pings_ = 0;
-  next_ping_at_ = Instant::min();
+  conduct_.OnSent(frame.hd.length);
   const int32_t id = frame.hd.stream_id;
   if (!EndsStream(frame) || nghttp2_session_get_stream_remote_close(session(), id) != 0) return;
   auto* stream = static_cast<ServerStream*>(FindStream(id));
@@ -240,6 +284,7 @@ void ServerConnection::OnWritten(StreamState* state) {
 
 void ServerConnection::OnStreamClosed(StreamState* state, uint32_t) {
   auto* stream = static_cast<ServerStream*>(state);
+  if (!stream->finished_) conduct_.OnAbandoned(stream->began_, heard_at());
   stream->TellGone();
   final_bytes_ -= stream->final_bytes_;
   (stream->ready_ ? ready_ : waiting_).erase(stream->place_);
@@ -251,37 +296,53 @@ bool ServerConnection::IsHeldBack() const {
 }
 
 void ServerConnection::Dispatch() {
-  if (early_pings_ > kEarlyPingsMax) {
-    SubmitGoaway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
-    OnFlush();
-    return Linger("too many pings");
-  }
-  if (!ready_.empty() && !std::exchange(has_called_, true)) {
-    EventQueue* home = owner_->OnFirstCall(fd(), ready_.front().headers_.path);
-    if (home != nullptr && home != queue()) {
-      Unwatch(fd());
-      return MoveTo(home);
-    }
+  if (conduct_.breach().has_value()) return Expel(*conduct_.breach());
+  EventQueue* home = std::exchange(home_, nullptr);
+  if (home != nullptr && home != queue()) {
+    Unwatch(fd());
+    return MoveTo(home);
   }
   const size_t final_bytes_max = final_bytes_ + kAnswerBytesPerRound;
   while (!ready_.empty() && !IsHeldBack() && final_bytes_ < final_bytes_max) {
-    ServerStream* stream = &ready_.front();
-    stream->ready_ = false;
-    waiting_.splice(waiting_.end(), ready_, stream->place_);
-    Advance(stream);
+    AdvanceFirst();
     if (Now() >= queue()->round_ends()) break;
   }
+  DecideWhetherToYield();
 }
 
-void ServerConnection::Advance(ServerStream* stream) {
-  if (stream->finished_) return;
-  if (stream->handler_ == nullptr) {
-    absl::Status status = stream->headers_.Check();
-    if (!status.ok()) return stream->Finish(std::move(status));
-    stream->handler_ = owner_->Open(stream);
-    if (stream->handler_ == nullptr) return;
+void ServerConnection::AdvanceFirst() {
+  ServerStream* stream = &ready_.front();
+  // The stream stays first meanwhile, so that a connection unpacks one message at a time.
+  const Encoding encoding = stream->headers_.encoding;
+  if (encoding == Encoding::kZlib && UnpackMessage(stream, encoding)) return;
+  stream->ready_ = false;
+  waiting_.splice(waiting_.end(), ready_, stream->place_);
+  if (!stream->finished_ && stream->handler_->Advance()) MakeReady(stream);
+}
+
+void ServerConnection::DecideWhetherToYield() {
+  const bool wasteful = conduct_.IsWasteful(heard_at());
+  if (wasteful && !std::exchange(waste_reported_, true)) {
+    owner_->OnLimit(ConnectionLimit::kWastedCalls, remote());
   }
-  if (stream->handler_->Advance()) MakeReady(stream);
+  const bool unpacks_much = !ready_.empty() && ready_.front().reader.grows_unusually();
+  set_yields(conduct_.stranger() || wasteful || unpacks_much);
+}
+
+void ServerConnection::Expel(ConnectionLimit limit) {
+  if (ended()) return;
+  OnBreach(limit);
+  SubmitGoaway(NGHTTP2_ENHANCE_YOUR_CALM, NameOf(limit));
+  OnFlush();
+  // A connection that lingers would keep its cipher.
+  if (limit == ConnectionLimit::kStrangerMemory) return Close(NameOf(limit));
+  Linger(NameOf(limit));
+}
+
+void ServerConnection::OnBreach(ConnectionLimit limit) {
+  StopReading();
+  if (std::exchange(breach_reported_, true)) return;
+  owner_->OnLimit(conduct_.breach().value_or(limit), remote());
 }
 
 void ServerConnection::OnFlush() {
@@ -291,8 +352,22 @@ void ServerConnection::OnFlush() {
 }
 
 void ServerConnection::ReportBufferedBytes() {
+  if (conduct_.stranger() || stranger_bytes_ > 0) {
+    const size_t held = std::exchange(stranger_bytes_, MeasureStranger());
+    if (held != stranger_bytes_) owner_->OnStrangerBytes(held, stranger_bytes_);
+    if (conduct_.stranger()) return;
+  }
   const size_t before = std::exchange(reported_bytes_, buffered_bytes());
   if (before != reported_bytes_) owner_->OnBufferedBytes(before, reported_bytes_);
+}
+
+size_t ServerConnection::MeasureStranger() {
+  if (ended() || !conduct_.stranger()) return 0;
+  const size_t streams = ready_.size() + waiting_.size();
+  // Only one stream at a time can be receiving its headers.
+  const size_t metadata_bytes = streams > 0 ? kMetadataBytesMax : 0;
+  return sizeof(*this) + (remote().encrypted ? kCipherBytes : 0) + session_memory().bytes() +
+         buffered_bytes() + metadata_bytes + streams * (sizeof(ServerStream) + kRefusalBytes);
 }
 
 void ServerConnection::OnTimer(Instant now) {
@@ -302,9 +377,10 @@ void ServerConnection::OnTimer(Instant now) {
     OnFlush();
     return Linger("the port closes");
   }
-  if (now >= drains_at_) StopNewStreams();
+  if (now >= drains_at_) BeginDraining();
+  RetireIfDue(now);
   if (now >= reviews_at_) ReviewStreams();
-  Instant next = std::min({drains_at_, closes_at_, reviews_at_});
+  Instant next = std::min({drains_at_, closes_at_, reviews_at_, retires_at_, last_call_at_});
   for (std::list<ServerStream>* streams : {&ready_, &waiting_}) {
     for (ServerStream& stream : *streams) {
       if (stream.resets_at_ <= now) {
@@ -314,6 +390,7 @@ void ServerConnection::OnTimer(Instant now) {
       } else if (stream.resets_at_ != Instant::max()) {
         next = std::min(next, stream.resets_at_ + kDeadlineStep);
       } else if (stream.deadline_ <= now) {
+        if (!stream.finished_) conduct_.OnAbandoned(stream.began_, stream.deadline_);
         stream.Abort(absl::DeadlineExceededError("Deadline Exceeded"), NGHTTP2_CANCEL);
       } else if (stream.deadline_ != Instant::max()) {
         next = std::min(next, stream.deadline_ + kDeadlineStep);
@@ -352,12 +429,36 @@ void ServerConnection::Drain(Instant closes_at) {
   ScheduleFlush();
 }
 
-void ServerConnection::StopNewStreams() {
+void ServerConnection::RetireAt(Instant at, Duration grace) {
+  retires_at_ = at;
+  last_call_at_ = at + grace;
+}
+
+// Unlike Drain, this is in no hurry, so it does not rely on a ping. Some clients answer that before
+// they send a call that they have already begun.
+void ServerConnection::RetireIfDue(Instant now) {
+  if (now >= retires_at_) {
+    last_call_at_ += now - std::exchange(retires_at_, Instant::max());
+    owner_->OnLimit(ConnectionLimit::kAge, remote());
+    set_linger_time(kRetiredLingerTime);
+    nghttp2_submit_shutdown_notice(session());
+    ScheduleFlush();
+  } else if (now >= last_call_at_) {
+    last_call_at_ = Instant::max();
+    StopNewStreams(NameOf(ConnectionLimit::kAge));
+  }
+}
+
+void ServerConnection::StopNewStreams(absl::string_view reason) {
+  if (std::exchange(takes_calls_, false)) SubmitGoaway(NGHTTP2_NO_ERROR, reason);
+  ScheduleFlush();
+}
+
+void ServerConnection::BeginDraining() {
   drains_at_ = Instant::max();
   draining_ = true;
-  SubmitGoaway(NGHTTP2_NO_ERROR, "the node stops");
+  StopNewStreams("the node stops");
   for (auto next = waiting_.begin(); next != waiting_.end();) MakeReady(&*next++);
-  ScheduleFlush();
 }
 
 void ServerConnection::Shed(size_t bytes) {

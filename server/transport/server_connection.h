@@ -1,8 +1,11 @@
 // The server's end of a gRPC connection, and its streams.
 //
-// The connection checks headers, enforces deadlines and the policy for pings, and lets the streams
-// that have input advance in turn. What a stream means is up to its handler. Everything here
-// belongs to the socket side of the connection's queue.
+// The connection checks headers, enforces deadlines and the rules of conduct.h, and lets the
+// streams that have input advance in turn. What a stream means is up to its handler. A call is
+// admitted or refused as soon as its headers are read, so nothing of a refused message is kept.
+// Until a call is admitted, the connection is a *stranger* and yields to all others.
+//
+// Everything here belongs to the socket side of the connection's queue.
 
 #ifndef RASPUTIN_SERVER_TRANSPORT_SERVER_CONNECTION_H_
 #define RASPUTIN_SERVER_TRANSPORT_SERVER_CONNECTION_H_
@@ -21,7 +24,9 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
 #include "consensus/core/types.h"
+#include "server/transport/conduct.h"
 #include "server/transport/connection.h"
+#include "server/transport/connection_limit.h"
 #include "server/transport/event_queue.h"
 #include "server/transport/grpc_headers.h"
 #include "server/transport/remote.h"
@@ -65,11 +70,12 @@ class ServerStream : private StreamState {
 
   const RequestHeaders& headers() const { return headers_; }
   consensus::Instant deadline() const { return deadline_; }
+  // Returns the queue on which the handler advances.
   EventQueue* queue() const;
   const Remote& remote() const;
   // All streams of a connection share this slot. It is null at first, and outlives their handlers.
   std::unique_ptr<ConnectionMemo>& connection_memo();
-  // Returns whether the connection only waits for its streams to end.
+  // Returns whether the port closes, and only waits for its streams to end.
   bool draining() const;
 
   const MessageReader& input() const { return reader; }
@@ -106,6 +112,7 @@ class ServerStream : private StreamState {
   ServerConnection* const connection_;
   std::list<ServerStream>::iterator place_;
   RequestHeaders headers_;
+  consensus::Instant began_;
   consensus::Instant deadline_ = consensus::Instant::max();
   consensus::Instant resets_at_ = consensus::Instant::max();  // See kResetDelay.
   std::unique_ptr<StreamHandler> handler_;
@@ -126,10 +133,17 @@ class ServerConnection final : public Connection {
   class Owner {
    public:
     virtual void OnAdded(ServerConnection* connection) = 0;
-    // Returns the queue that the connection should move to, or null.
-    virtual EventQueue* OnFirstCall(int fd, const std::string& path) = 0;
-    // Returns the stream's handler, or finishes the stream and returns null.
+    // Returns the queue to which the connection moves if this is its first admitted call, or null.
+    virtual EventQueue* HomeOf(const std::string& path) = 0;
+    // Admits the call and returns its handler, or finishes the stream and returns null. No message
+    // of the call has been read yet.
     virtual std::unique_ptr<StreamHandler> Open(ServerStream* stream) = 0;
+    // The connection is no longer a stranger.
+    virtual void OnAdmitted(int fd) = 0;
+    // A connection reports each limit at most once.
+    virtual void OnLimit(ConnectionLimit limit, const Remote& remote) = 0;
+    // A stranger reports all of its memory, and any other connection the size of its messages.
+    virtual void OnStrangerBytes(size_t before, size_t now) = 0;
     virtual void OnBufferedBytes(size_t before, size_t now) = 0;
     virtual void OnEnd() = 0;
 
@@ -140,11 +154,19 @@ class ServerConnection final : public Connection {
   ServerConnection(Socket socket, const Options& options, size_t message_bytes_max, Owner* owner);
 
   const Owner* owner() const { return owner_; }
+  const Remote& remote() const { return socket().remote(); }
   // Tells the client to begin no more calls. The connection ends with its last stream, or at
   // `closes_at`.
   void Drain(consensus::Instant closes_at);
   // Frees at least `bytes`, by ending the streams that hold most or else the connection.
   void Shed(size_t bytes);
+  // Asks the client at `at` to use a new connection, and takes no call after `grace` more. Open
+  // streams go on. It must be called before the connection is added to a queue.
+  void RetireAt(consensus::Instant at, consensus::Duration grace);
+  // Returns the memory that the connection holds if it is a stranger, and else 0.
+  size_t stranger_bytes() const { return stranger_bytes_; }
+  // Ends the connection, and tells the client which limit it has met.
+  void Expel(ConnectionLimit limit);
 
  private:
   friend class ServerStream;
@@ -152,6 +174,8 @@ class ServerConnection final : public Connection {
   void OnAdded() override;
   void OnTimer(consensus::Instant now) override;
   void OnFlush() override;
+  size_t Screen(absl::string_view bytes) override;
+  void OnBreach(ConnectionLimit limit) override;
   void OnRequestBegins(int32_t id) override;
   void OnHeader(StreamState* stream, absl::string_view name, absl::string_view value) override;
   void OnFrame(const nghttp2_frame& frame) override;
@@ -164,13 +188,19 @@ class ServerConnection final : public Connection {
   void OnEnd(const std::string& reason) override;
 
   void MakeReady(ServerStream* stream);
-  void Advance(ServerStream* stream);
+  void Open(ServerStream* stream);
+  // Lets the first ready stream do one step.
+  void AdvanceFirst();
+  void DecideWhetherToYield();
   // Returns whether requests must wait until the client has read earlier answers.
   bool IsHeldBack() const;
   void SubmitGoaway(uint32_t error, absl::string_view text);
-  void StopNewStreams();
+  void StopNewStreams(absl::string_view reason);
+  void BeginDraining();
+  void RetireIfDue(consensus::Instant now);
   void ReviewStreams();
   void ReportBufferedBytes();
+  size_t MeasureStranger();
 
   const size_t message_bytes_max_;
   Owner* const owner_;
@@ -180,9 +210,14 @@ class ServerConnection final : public Connection {
   std::list<ServerStream> waiting_;
   size_t final_bytes_ = 0;  // The sum over all streams.
   size_t reported_bytes_ = 0;
-  bool has_called_ = false;
-  int early_pings_ = 0;
-  consensus::Instant next_ping_at_ = consensus::Instant::min();
+  size_t stranger_bytes_ = 0;
+  Conduct conduct_;
+  bool breach_reported_ = false;
+  bool waste_reported_ = false;
+  EventQueue* home_ = nullptr;  // The connection is about to move there.
+  consensus::Instant retires_at_ = consensus::Instant::max();
+  consensus::Instant last_call_at_ = consensus::Instant::max();
+  bool takes_calls_ = true;
   consensus::Instant reviews_at_ = consensus::Instant::max();
   bool draining_ = false;
   consensus::Instant drains_at_ = consensus::Instant::max();
