@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "range/meta/meta_access.h"
 #include "range/meta/meta_collections.h"
 #include "range/meta/meta_directory.h"
 #include "range/meta/meta_rows.h"
@@ -317,7 +318,7 @@ absl::Status WriteFirstMetaState(const BootstrapRecord& record, kv::IndexedBatch
 }
 
 absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::IndexedBatch* batch,
-                                             uint64_t /*proposed_at_seconds*/) {
+                                             uint64_t proposed_at_seconds) {
   MetaCommand command;
   if (!command.ParseFromString(std::string(body))) {
     return absl::DataLossError("meta range: a committed command does not parse");
@@ -357,6 +358,7 @@ absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Indexed
     case MetaCommand::kSetPlacement:
       return SetPlacement(command.set_placement(), batch);
     case MetaCommand::kAccess:
+      return meta::ApplyAccess(command.access(), proposed_at_seconds, batch);
     case MetaCommand::COMMAND_NOT_SET:
       break;
   }
@@ -371,6 +373,7 @@ absl::Status SkipIds(uint64_t count, kv::IndexedBatch* batch) {
   ids->collection += count;
   ids->store += count;
   StoreAllocator(*ids, batch);
+  if (absl::Status status = meta::SkipAccessRevisions(count, batch); !status.ok()) return status;
   return meta::SkipChanges(count, batch);
 }
 
@@ -408,6 +411,8 @@ absl::StatusOr<kv::Outcome> AnswerMetaQuery(const absl::Cord& body, const kv::En
       status = QueryPlacement(engine, &result);
       break;
     case MetaQuery::kAccess:
+      status = meta::QueryAccess(query.access(), limit, engine, result.mutable_access());
+      break;
     case MetaQuery::QUERY_NOT_SET:
       return Refusal(kv::OutcomeCode::kInvalidArgument,
                      "the meta query is empty or of a newer version");

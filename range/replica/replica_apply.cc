@@ -97,7 +97,7 @@ absl::StatusOr<kv::Outcome> Replica::ApplyCommand(const kv::Command& command,
       return ApplySplit(command, ProposedHere(entry, command), batch, results);
     case kv::Operation::kMeta:
       CHECK_EQ(range().value(), kMetaRangeId) << "a meta command in another range";
-      return ApplyMetaCommand(command.body, batch);
+      return ApplyMetaCommand(command.body, batch, (command.version >> 16) / 1000);
     case kv::Operation::kMergeBegin:
     case kv::Operation::kFreeze:
     case kv::Operation::kMerge:

@@ -18,6 +18,7 @@
 #include "server/autopilot/drop_watch.h"
 #include "server/autopilot/headroom_watch.h"
 #include "server/autopilot/placement_controller.h"
+#include "server/calls/auth_calls.h"
 #include "server/calls/call_deadline.h"
 #include "server/calls/call_table.h"
 #include "server/calls/cluster_lease_calls.h"
@@ -38,6 +39,7 @@
 #include "server/directory/descriptor_publisher.h"
 #include "server/directory/directory_follower.h"
 #include "server/directory/meta_client.h"
+#include "server/directory/rights_follower.h"
 #include "server/directory/store_watch.h"
 #include "server/directory/upgrader.h"
 #include "server/front/store_responder.h"
@@ -54,7 +56,10 @@ class FrontEnd::Impl {
   Impl(const FrontOptions& front_options, const FrontPorts& ports)
       : options(front_options),
         decisions(ports.store->manifest().store_id()),
-        responder(&options, ports.store, &decisions, &cluster_version, ReportsOfAutopilot()),
+        responder(&options, ports.store, &decisions, &cluster_version, ReportsOfAutopilot(),
+                  [this](const storage::v1::AccessPosition& change) {
+                    return rights_follower.OnChange(change);
+                  }),
         admission(options.fair, ports.store, &counters),
         dispatcher(options, ports, &admission, &router, &counters, &responder, LookupInDirectory()),
         leader_finder(options, &dispatcher, &router),
@@ -64,6 +69,7 @@ class FrontEnd::Impl {
         follower(options, &meta, &dispatcher, &router, &counters),
         store_watch(options, ports.store->manifest(), ports.stores, &meta, &dispatcher, &router),
         publisher(ports.store, &meta, &dispatcher),
+        rights_follower(options.rights_period, ports.rights, &meta),
         splitter(&meta, &dispatcher, &router),
         merger(&meta, &dispatcher, &router),
         dropper(&meta, &dispatcher, &router),
@@ -71,6 +77,7 @@ class FrontEnd::Impl {
         combiner(options, &calls, &dispatcher, &router, &counters),
         kv_calls(options, &calls, &meta, &dispatcher, &combiner, &router, &counters),
         pipeline_calls(&options, &calls, &kv_calls, &dispatcher, &router),
+        auth_calls(&options, &calls, &meta, &dispatcher, &router),
         collection_calls(&calls, &meta, &dispatcher, &splitter, &dropper, &router),
         directory_calls(options, &calls, &meta, &leader_finder, &router),
         follow_calls(&calls, &follower, &dispatcher, &router),
@@ -129,6 +136,7 @@ class FrontEnd::Impl {
   DirectoryFollower follower;
   StoreWatch store_watch;
   DescriptorPublisher publisher;
+  RightsFollower rights_follower;
 
   RangeSplitter splitter;
   RangeMerger merger;
@@ -138,6 +146,7 @@ class FrontEnd::Impl {
   SetCombiner combiner;
   KvCalls kv_calls;
   KvPipelineCalls pipeline_calls;
+  AuthCalls auth_calls;
   CollectionCalls collection_calls;
   DirectoryCalls directory_calls;
   DirectoryFollowCalls follow_calls;
@@ -222,7 +231,7 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
     case Method::kListTokens:
     case Method::kRefuseCertificate:
     case Method::kListRefusedCertificates:
-      break;
+      return auth_calls.Start(now, id, call, deadline);
   }
   LOG(FATAL) << "no such method: " << static_cast<int>(call.method);
 }
@@ -315,6 +324,7 @@ void FrontEnd::Run(const ClockReading& now) {
     worked |= impl_->store_watch.Run(now);
     worked |= impl_->follower.Run(now);
     worked |= impl_->follow_calls.Run(now);
+    worked |= impl_->rights_follower.Run(now);
     worked |= impl_->drop_watch.Run(now);
     worked |= impl_->placement.Run(now);
     const size_t delivered = impl_->calls.Deliver();
@@ -331,7 +341,8 @@ Instant FrontEnd::NextDeadline() const {
     return Instant::min();
   }
   return std::min({impl_->dispatcher.NextDeadline(), impl_->autopilot.NextDeadline(),
-                   impl_->headroom.NextDeadline(), impl_->admission.NextDeadline()});
+                   impl_->headroom.NextDeadline(), impl_->admission.NextDeadline(),
+                   impl_->rights_follower.NextDeadline()});
 }
 
 const FrontCounters& FrontEnd::counters() const { return impl_->counters; }

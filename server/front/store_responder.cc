@@ -42,12 +42,13 @@ Response Refusal(Outcome outcome, std::string message = "") {
 
 StoreResponder::StoreResponder(const FrontOptions* options, StorePort* store,
                                const DecisionLog* decisions, ClusterVersion* version,
-                               AutopilotReports autopilot)
+                               AutopilotReports autopilot, OnRightsChange on_rights_change)
     : options_(options),
       store_(store),
       decisions_(decisions),
       version_(version),
-      autopilot_(std::move(autopilot)) {}
+      autopilot_(std::move(autopilot)),
+      on_rights_change_(std::move(on_rights_change)) {}
 
 Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
                                 const range::RangeRequest& request, StoreId target) {
@@ -63,7 +64,7 @@ Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
     case ForwardKind::kTransferLease:
       return TransferLease(now, request.range, target);
     case ForwardKind::kRights:
-      return Success(storage::v1::AccessPosition());
+      return ConfirmRights(request.body);
     case ForwardKind::kRecordVersion:
       return RecordVersion(now, request.body);
     case ForwardKind::kRange:
@@ -172,6 +173,12 @@ Response StoreResponder::RecordVersion(const ClockReading& now, const absl::Cord
   }
   version_->Record(wanted.prepared(), wanted.in_force());
   return Success(version_->Describe(now));
+}
+
+Response StoreResponder::ConfirmRights(const absl::Cord& change) const {
+  storage::v1::AccessPosition position;
+  if (!position.ParseFromString(std::string(change))) return Refusal(Outcome::kInvalidArgument);
+  return Success(on_rights_change_(position));
 }
 
 Response StoreResponder::NoReplica(RangeId range) const {

@@ -1,5 +1,5 @@
 // Answers what other stores ask of this one: its status and load, the state of a replica, the
-// placement plan, and requests to transfer a lease or change members.
+// placement plan, the rights in force, and requests to transfer a lease or change members.
 //
 // ForwardKind describes each request. This store's own calls get their answers here too. The class
 // is not responsible for delivering or relaying requests (server/routing/dispatcher.h). It keeps no
@@ -12,6 +12,7 @@
 #include <optional>
 #include <vector>
 
+#include "absl/strings/cord.h"
 #include "range/types/request.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/autopilot/decision_log.h"
@@ -37,9 +38,14 @@ struct AutopilotReports {
 
 class StoreResponder final : public StoreRequestHandler {
  public:
+  // See RightsFollower::OnChange.
+  using OnRightsChange =
+      std::function<storage::v1::AccessPosition(const storage::v1::AccessPosition&)>;
+
   // All pointers must outlive the responder.
   StoreResponder(const FrontOptions* options, StorePort* store, const DecisionLog* decisions,
-                 ClusterVersion* version, AutopilotReports autopilot);
+                 ClusterVersion* version, AutopilotReports autopilot,
+                 OnRightsChange on_rights_change);
 
   range::Response Answer(const ClockReading& now, ForwardKind kind,
                          const range::RangeRequest& request, StoreId target) override;
@@ -55,6 +61,7 @@ class StoreResponder final : public StoreRequestHandler {
   range::Response DescribeRange(const ClockReading& now, RangeId range, bool briefly);
   range::Response TransferLease(const ClockReading& now, RangeId range, StoreId target);
   range::Response RecordVersion(const ClockReading& now, const absl::Cord& body);
+  range::Response ConfirmRights(const absl::Cord& change) const;
   // Returns kNotFound, and names the range that absorbed `range` if the store knows of one.
   range::Response NoReplica(RangeId range) const;
 
@@ -63,6 +70,7 @@ class StoreResponder final : public StoreRequestHandler {
   const DecisionLog* const decisions_;
   ClusterVersion* const version_;
   const AutopilotReports autopilot_;
+  const OnRightsChange on_rights_change_;
 };
 
 }  // namespace rasputin::server

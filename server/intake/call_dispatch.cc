@@ -64,6 +64,17 @@ constexpr FrontMethod kFrontMethods[] = {
     {"/rasputin.admin.v1.ClusterService/GetPlan", Method::kGetPlan},
     {"/rasputin.admin.v1.ClusterService/SetPlacement", Method::kSetPlacement},
     {"/rasputin.admin.v1.ClusterService/DrainStore", Method::kDrainStore},
+    {"/rasputin.auth.v1.AuthService/PutRole", Method::kPutRole},
+    {"/rasputin.auth.v1.AuthService/DeleteRole", Method::kDeleteRole},
+    {"/rasputin.auth.v1.AuthService/ListRoles", Method::kListRoles},
+    {"/rasputin.auth.v1.AuthService/PutUser", Method::kPutUser},
+    {"/rasputin.auth.v1.AuthService/DeleteUser", Method::kDeleteUser},
+    {"/rasputin.auth.v1.AuthService/ListUsers", Method::kListUsers},
+    {"/rasputin.auth.v1.AuthService/CreateToken", Method::kCreateToken},
+    {"/rasputin.auth.v1.AuthService/DeleteToken", Method::kDeleteToken},
+    {"/rasputin.auth.v1.AuthService/ListTokens", Method::kListTokens},
+    {"/rasputin.auth.v1.AuthService/RefuseCertificate", Method::kRefuseCertificate},
+    {"/rasputin.auth.v1.AuthService/ListRefusedCertificates", Method::kListRefusedCertificates},
 };
 
 CallResult Answer(const google::protobuf::MessageLite& message) {

@@ -101,6 +101,7 @@ absl::Status Node::Start() {
     join_loop_.ReportNoStore(/*soon=*/flags_.single_node || !flags_.seed_peers.empty());
   }
   if (!manifest.has_value()) LogSeedAdvice(info_, flags_.single_node);
+  if (manifest.has_value()) rights_keeper_.Load(*manifest);
   // Nodes that start at the same time probe each other, so this one answers before it asks.
   status = store_.Publish(manifest, [&] {
     listeners_.Serve();
@@ -164,6 +165,8 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
     store_list_.Save(stores, meta_range);
   };
   hooks.greeted = [this](StoreId id, const auto& address) { store_list_.OnAnnounced(id, address); };
+  rights_keeper_.Load(manifest);
+  hooks.rights = &rights_keeper_;
   runtime_.Attach(*std::move(opened), front, std::move(peers), std::move(hooks), [this] {
     dispatch_.SetServing(true);
     dispatch_.ReconsiderHeld();

@@ -34,6 +34,7 @@
 #include "server/repair/rejoiner.h"
 #include "server/repair/replacement_loop.h"
 #include "server/repair/scrubber.h"
+#include "server/rights/rights_keeper.h"
 #include "server/runtime/listeners.h"
 #include "server/runtime/peer_links.h"
 #include "server/runtime/store_runtime.h"
@@ -85,6 +86,7 @@ class Node {
   MetricsRegistry registry_;
   SlowWork slow_work_;
   RightsHolder rights_;
+  RightsKeeper rights_keeper_{flags_, &rights_, &registry_};
 
   LocalStore store_;
   StoreRuntime runtime_;

@@ -6,7 +6,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstring>
 
+#include "client/identity/token.h"
 #include "consensus/core/types.h"
 #include "range/load/split_rules.h"
 #include "server/processor/processor_gauge.h"
@@ -83,6 +85,25 @@ DiskSpace ReadDiskSpace(const std::string& path) {
   return space;
 }
 
+void SetRights(const Flags& flags, FrontOptions* front) {
+  // A node without certificates keeps its copy only for the day on which it gets them.
+  if (flags.certs_dir.empty()) front->rights_period = std::chrono::minutes(1);
+  if (flags.rights_age_max_seconds > 0) {
+    const std::chrono::seconds age_max(std::min<uint64_t>(flags.rights_age_max_seconds, 3600));
+    front->rights_period = std::min(front->rights_period, Duration(age_max) / 4);
+  }
+  front->secret_number = [] {
+    uint64_t number = 0;
+    std::memcpy(&number, client::SecureRandomBytes(sizeof number).data(), sizeof number);
+    return number;
+  };
+  front->fresh_token = [] {
+    const client::NewToken token =
+        client::MakeToken(client::SecureRandomBytes(client::kTokenRandomBytes));
+    return FreshToken{token.text, token.id, token.secret_hash};
+  };
+}
+
 }  // namespace
 
 kv::RocksOptions RocksOptionsOf(const Flags& flags, const std::string& state_path) {
@@ -115,6 +136,7 @@ FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed) {
   front.directory_period = kDirectoryPeriod;
   front.autopilot = AutopilotOptionsOf(flags);
   SetPlacement(flags, &front);
+  SetRights(flags, &front);
   front.disk_space = [path = flags.storage_dir] { return ReadDiskSpace(path); };
   front.processor_load = [gauge = ProcessorGauge()](consensus::Instant now) mutable {
     return gauge.Measure(now);

@@ -309,7 +309,9 @@ void FakeCluster::RestartFront(uint64_t store) {
   node->store_manifest = ManifestOf(store);
   FrontOptions options = options_;
   options.seed += store + 1000 * ++front_ends_started_;
-  node->front = std::make_unique<FrontEnd>(options, FrontPorts{node.get(), node.get(), node.get()});
+  FrontPorts ports{node.get(), node.get(), node.get()};
+  ports.rights = rights_ports[store];
+  node->front = std::make_unique<FrontEnd>(options, ports);
   nodes_[store] = std::move(node);
 }
 
@@ -320,6 +322,7 @@ void FakeCluster::Start(uint64_t store, Method method, const std::string& reques
   client_call.request = absl::Cord(request);
   client_call.deadline = now.boot + timeout;
   client_call.completion = call;
+  client_call.caller = caller;
   call->id = front(store).Start(now, std::move(client_call));
 }
 

@@ -94,6 +94,8 @@ class FakeCluster {
   void SetVersionTime(uint64_t unix_ms) { next_version_ = unix_ms; }
   // Changes the meta range without telling anybody.
   void ApplyToMeta(const storage::v1::MetaCommand& command);
+  // Returns the true state of all ranges.
+  kv::MemoryEngine* engine() { return &engine_; }
   // Returns the directory's descriptor of the range that holds the key.
   range::RangeDescriptor InDirectory(const std::string& full_key);
   // Calls OnDescriptor at every front end, or OnRemoved if the range has gone.
@@ -121,7 +123,10 @@ class FakeCluster {
   std::set<uint64_t> stores_away;  // Leaders say that these do not support them.
   // The list that each node's StoresPort received last.
   std::map<uint64_t, std::vector<type::v1::StoreDescriptor>> reported_stores;
-  bool give_hints = true;  // Refusals of stores that do not lead name the leader.
+  bool give_hints = true;          // Refusals of stores that do not lead name the leader.
+  const Caller* caller = nullptr;  // Makes the calls that start from now on.
+  // RestartFront gives these ports to the new front ends, by store id.
+  std::map<uint64_t, RightsPort*> rights_ports;
 
   // These sets control the network. Each pair is (from, to).
   std::set<std::pair<uint64_t, uint64_t>> disconnected;  // Forward returns false.

@@ -1,0 +1,43 @@
+// Answers the calls of AuthService, except WhoAmI.
+//
+// Lists are read from the meta range, never from this node's copy, and show no hashes or masks.
+// server/access has admitted the caller. The class is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_CALLS_AUTH_CALLS_H_
+#define RASPUTIN_SERVER_CALLS_AUTH_CALLS_H_
+
+#include "client/route/router.h"
+#include "server/calls/call_table.h"
+#include "server/directory/meta_client.h"
+#include "server/directory/rights_changer.h"
+#include "server/ports/ports.h"
+#include "server/routing/dispatcher.h"
+#include "server/routing/front_options.h"
+
+namespace rasputin::server {
+
+class AuthCalls {
+ public:
+  // All pointers must outlive this object.
+  AuthCalls(const FrontOptions* options, CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
+            const client::Router* router);
+
+  // The call's method must be one of AuthService.
+  void Start(const ClockReading& now, CallId id, const ClientCall& call, Instant deadline);
+
+ private:
+  template <typename Request, typename Response>
+  void Change(const ClockReading& now, CallId id, const ClientCall& call, Instant deadline);
+  template <typename Request, typename Response>
+  void List(const ClockReading& now, CallId id, const ClientCall& call, Instant deadline);
+
+  const FrontOptions* const options_;
+  CallTable* const calls_;
+  MetaClient* const meta_;
+  const client::Router* const router_;
+  RightsChanger changer_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_CALLS_AUTH_CALLS_H_
