@@ -24,7 +24,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "absl/synchronization/mutex.h"
 #include "api/version/commit.h"
 #include "api/version/version.h"
 #include "client/route/host_port.h"
@@ -113,7 +112,7 @@ bool EndsWithTerminal() {
   return isatty(STDERR_FILENO) == 1 && before.sa_handler != SIG_IGN;
 }
 
-void AwaitEnd(const std::string& logfile, bool ends_with_terminal) {
+void AwaitEnd(Node* node, const std::string& logfile, bool ends_with_terminal) {
   const sigset_t signals = AwaitedSignals();
   while (true) {
     int number = 0;
@@ -124,6 +123,7 @@ void AwaitEnd(const std::string& logfile, bool ends_with_terminal) {
     }
     if (number == SIGHUP || number == SIGUSR1) {
       ReopenLogFile(logfile);
+      node->ReloadCertificates();
     } else if (number == SIGUSR2) {
       LOG(INFO) << "SIGUSR2 means nothing here; SIGHUP opens the log again, SIGTERM stops the node";
     } else {
@@ -207,9 +207,6 @@ void NotifyServiceManager() {
 }  // namespace
 
 int main(int argc, char** argv) {
-  // The system's Abseil watches every lock of gRPC's for deadlocks, which costs about 2% of the
-  // program's CPU time; none of the locks is ours. Before the first of them is taken.
-  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   // Before any thread exists: all of them leave these signals to AwaitEnd.
   const sigset_t signals = AwaitedSignals();
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
@@ -218,8 +215,8 @@ int main(int argc, char** argv) {
   umask(S_IRWXG | S_IRWXO);
   // A file beyond `ulimit -f` is an error of its write, which is reported as such.
   signal(SIGXFSZ, SIG_IGN);
-  // What gRPC has to say about a port in use is said better in one line.
-  setenv("GRPC_VERBOSITY", "NONE", 0);
+  // The server does not link the gRPC library. If it ever does, this must not make it print tokens.
+  unsetenv("GRPC_TRACE");
 
   google::protobuf::SetLogHandler(TakeProtobufLine);
 
@@ -248,7 +245,7 @@ int main(int argc, char** argv) {
               << ", data in " << flags.storage_dir << std::endl;
   }
   NotifyServiceManager();
-  AwaitEnd(flags.logfile, ends_with_terminal);
+  AwaitEnd(node, flags.logfile, ends_with_terminal);
   // A second signal ends the process at once.
   const sigset_t ending = EndingSignals();
   pthread_sigmask(SIG_UNBLOCK, &ending, nullptr);
@@ -258,6 +255,6 @@ int main(int argc, char** argv) {
     std::filesystem::remove_all(temporary, error);
   }
   google::FlushLogFiles(google::INFO);
-  // gRPC's objects are left to the system: tearing them down gains nothing.
+  // The node is left to the system: tearing it down gains nothing.
   _exit(0);
 }

@@ -92,13 +92,14 @@ std::vector<Address> Resolve(const std::string& host) {
 }
 
 std::string CauseText(int cause, const std::string& host, const std::string& port_flag) {
+  const char* host_flag = port_flag == "--http-port" ? "--http-host" : "--listen-host";
   switch (cause) {
     case EADDRINUSE:
       return absl::StrCat("the port is in use; stop what listens there, or change ", port_flag);
     case EADDRNOTAVAIL:
-      return absl::StrCat(host, " is not an address of this machine; change --listen-host");
+      return absl::StrCat(host, " is not an address of this machine; change ", host_flag);
     default:
-      return absl::StrCat(strerror(cause), "; change ", port_flag, " or --listen-host");
+      return absl::StrCat(strerror(cause), "; change ", port_flag, " or ", host_flag);
   }
 }
 

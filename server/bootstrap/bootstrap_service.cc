@@ -98,8 +98,7 @@ std::vector<InboundCallMethod> BootstrapService::PeerMethods() {
        }},
       {absl::StrCat(kPeerService, "Bootstrap"),
        [this](const absl::Cord& body, const Done& done) { OnBootstrap(body, done); }},
-      {absl::StrCat(kPeerService, "Join"),
-       [this](const absl::Cord& body, const Done& done) { OnJoin(body, done); }},
+      {kJoinPath, [this](const absl::Cord& body, const Done& done) { OnJoin(body, done); }},
   };
 }
 

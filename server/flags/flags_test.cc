@@ -11,6 +11,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "server/flags/plaintext_warning.h"
 
 namespace rasputin::server {
 namespace {
@@ -51,6 +52,16 @@ TEST(Flags, RefusesSecurityThatWouldNotHold) {
   EXPECT_THAT(ErrorOf({"--certs-dir=c", "--tls=optional", "--client-auth=certificate"}),
               HasSubstr("remove one"));
   EXPECT_THAT(ErrorOf({"--tls=true"}), HasSubstr("must be required or optional or off"));
+}
+
+TEST(Flags, PlaintextBeyondTheLoopbackEarnsAWarningUnlessItIsMeant) {
+  EXPECT_THAT(PlaintextWarning(*ParseFlags({})), HasSubstr("anybody who reaches 0.0.0.0:8880"));
+  EXPECT_NE(PlaintextWarning(*ParseFlags({"--listen-host=127.example"})), "");
+  EXPECT_THAT(PlaintextWarning(*ParseFlags({"--certs-dir=c", "--tls=optional"})),
+              HasSubstr("without --tls=optional"));
+  for (const char* flag : {"--tls=off", "--certs-dir=c", "--dev", "--listen-host=::1"}) {
+    EXPECT_EQ(PlaintextWarning(*ParseFlags({flag})), "") << flag;
+  }
 }
 
 TEST(Flags, TheHttpPortListensWhereTheOthersDoUnlessToldOtherwise) {

@@ -21,7 +21,6 @@
 #include "server/direct/direct_reader.h"
 #include "server/health/status_page.h"
 #include "server/http/http_server.h"
-#include "server/peer/peer_client.h"
 #include "server/peer/peer_listener.h"
 #include "server/ports/ports.h"
 #include "server/routing/front_options.h"
@@ -52,16 +51,20 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
     : flags_(flags),
       info_(flags),
       fatal_([this, fatal](const absl::Status& error) { fatal(store_.MarkIfDamaged(error)); }),
+      tls_(flags,
+           {[this] { return rights_.generation(); },
+            [this](const std::string& key_id) { return rights_.IsRefused(key_id); }},
+           &registry_, &slow_work_),
       store_(flags.storage_dir, StorePorts()),
       runtime_(flags, &registry_, fatal_),
       listeners_(&registry_, runtime_.access()),
       links_(info_.peer_address, LeaseRulesOf(flags), &registry_, runtime_.shard(),
-             runtime_.lease_thread()),
+             runtime_.lease_thread(), tls_.handshaker()),
       dispatch_(&catalog_, &registry_, runtime_.shard(), [this] { return bootstrap_.StartInit(); }),
       bootstrap_(info_, static_cast<int>(flags.first_replicas), &store_, &slow_work_,
                  BootstrapPorts()),
       join_loop_(info_, &store_, bootstrap_.cluster_init(), &slow_work_, JoinPorts()),
-      identity_check_(info_, &slow_work_, CallPeer, std::move(fatal)),
+      identity_check_(info_, &slow_work_, tls_.caller(), std::move(fatal)),
       store_list_(&store_, &slow_work_, StoreListPorts()),
       membership_(info_, &store_, &slow_work_, MembershipPorts()),
       rejoiner_(info_, flags.quarantine_rejoin, &store_, &slow_work_, RejoinPorts()),
@@ -90,7 +93,8 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
 }
 
 absl::Status Node::Start() {
-  absl::Status status = listeners_.Listen(flags_, PortHandlers());
+  absl::Status status = tls_.Load();
+  if (status.ok()) status = listeners_.Listen(flags_, PortHandlers());
   if (!status.ok()) return status;
   const absl::StatusOr<LocalStore::Contents> found = OpenStorageDir();
   if (!found.ok()) return found.status();
@@ -112,6 +116,7 @@ absl::Status Node::Start() {
   if (status.ok()) status = ObtainStore(*found);
   if (!status.ok()) return status;
   if (store_.is_open()) identity_check_.WatchLateSeeds(*store_.manifest());
+  tls_.Start();
   LOG(INFO) << "node " << info_.peer_address << " serves clients at " << info_.client_address
             << (store_.is_open() ? "" : "; it waits to be initialised or to join");
   return absl::OkStatus();
@@ -208,7 +213,7 @@ LocalStore::Ports Node::StorePorts() {
 
 BootstrapService::Ports Node::BootstrapPorts() {
   BootstrapService::Ports ports;
-  ports.call_peer = CallPeer;
+  ports.call_peer = tls_.caller();
   ports.ranges_have_leaders = [this] { return runtime_.access()->RangesHaveLeaders(); };
   ports.finish_init = [this](const CallResult& result) {
     runtime_.access()->Run([&] {
@@ -224,7 +229,7 @@ BootstrapService::Ports Node::BootstrapPorts() {
 
 JoinLoop::Ports Node::JoinPorts() {
   JoinLoop::Ports ports;
-  ports.call_peer = CallPeer;
+  ports.call_peer = tls_.caller();
   ports.set_awaited = [this](const std::string& text, bool soon) {
     runtime_.access()->Run([&] { dispatch_.SetAwaited(text, soon); });
   };
@@ -244,7 +249,7 @@ StoreList::Ports Node::StoreListPorts() {
 
 MembershipWatch::Ports Node::MembershipPorts() {
   MembershipWatch::Ports ports;
-  ports.call_peer = CallPeer;
+  ports.call_peer = tls_.caller();
   ports.now = Now;
   ports.run_in_shard = [this](const std::function<void()>& work) { runtime_.access()->Run(work); };
   ports.found = [this](StoreId id, const auto& address) { store_list_.OnAnnounced(id, address); };
@@ -257,7 +262,7 @@ MembershipWatch::Ports Node::MembershipPorts() {
 
 Rejoiner::Ports Node::RejoinPorts() {
   Rejoiner::Ports ports;
-  ports.call_peer = CallPeer;
+  ports.call_peer = tls_.caller();
   ports.set_lost = [this](const std::string& text) {
     runtime_.access()->Run([&] { dispatch_.SetLost(text); });
   };
@@ -267,7 +272,7 @@ Rejoiner::Ports Node::RejoinPorts() {
 
 OperatorService::Ports Node::OperatorPorts() {
   OperatorService::Ports ports;
-  ports.call_peer = CallPeer;
+  ports.call_peer = tls_.caller();
   ports.other_stores = [this] {
     std::map<uint64_t, std::string> stores;
     runtime_.access()->Run([&] { stores = store_list_.Addresses(); });
@@ -306,6 +311,10 @@ Listeners::Handlers Node::PortHandlers() {
   for (InboundCallMethod& method : operator_service_.PeerMethods()) {
     handlers.peer_calls.push_back(std::move(method));
   }
+  handlers.handshaker = tls_.handshaker();
+  handlers.peer_claims = [this](const auto& node, const auto& path, const auto& message) {
+    return links_.hosts()->Check(node, path, message);
+  };
   handlers.pages["/healthz"] = [] {
     return HttpResponse{200, "text/plain; charset=utf-8", "ok\n"};
   };

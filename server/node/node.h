@@ -36,6 +36,7 @@
 #include "server/repair/scrubber.h"
 #include "server/rights/rights_keeper.h"
 #include "server/runtime/listeners.h"
+#include "server/runtime/node_tls.h"
 #include "server/runtime/peer_links.h"
 #include "server/runtime/store_runtime.h"
 #include "server/services/catalog.h"
@@ -54,6 +55,7 @@ class Node {
   // Hands leaderships over, answers or cuts off the calls under way, and closes the store. It waits
   // only a bounded time for clients and other nodes.
   void Stop();
+  void ReloadCertificates() { tls_.ReloadSoon(); }
 
  private:
   absl::StatusOr<LocalStore::Contents> OpenStorageDir();
@@ -88,6 +90,7 @@ class Node {
   RightsHolder rights_;
   RightsKeeper rights_keeper_{flags_, &rights_, &registry_};
 
+  NodeTls tls_;
   LocalStore store_;
   StoreRuntime runtime_;
   Listeners listeners_;

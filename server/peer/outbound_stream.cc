@@ -16,8 +16,9 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "server/clock/clock.h"
+#include "server/peer/connect.h"
+#include "server/tls/handshaker.h"
 #include "server/transport/client_connection.h"
-#include "server/transport/dialer.h"
 #include "server/transport/event_queue.h"
 #include "server/transport/name_lookup.h"
 #include "server/transport/socket.h"
@@ -30,6 +31,9 @@ constexpr consensus::Duration kRetryMax = std::chrono::seconds(1);
 constexpr consensus::Duration kLookupMin = std::chrono::seconds(5);
 constexpr consensus::Duration kLookupMax = std::chrono::minutes(2);
 constexpr consensus::Instant kLongAgo = consensus::Instant::min();
+// A connection that was replaced has so long to deliver its last frames.
+constexpr consensus::Duration kRetiredTime = std::chrono::seconds(10);
+constexpr consensus::Duration kRenewalInterval = std::chrono::seconds(2);
 // After so many bytes the stream waits until the network has taken them.
 constexpr size_t kBytesPerPause = 2 << 20;
 
@@ -38,12 +42,13 @@ class Attempt;
 class Stream final : public OutboundStream {
  public:
   Stream(const std::string& address, const std::string& path, EventQueue* queue,
-         FrameSource* source)
-      : address_(address), path_(path), queue_(queue), source_(source) {}
+         FrameSource* source, Handshaker* handshaker)
+      : address_(address), path_(path), queue_(queue), source_(source), handshaker_(handshaker) {}
   ~Stream() override;
 
   void Tick(consensus::Instant now) override {
     if (now >= NextDeadline()) Open();
+    if (handshaker_ != nullptr) RenewIfDue(now);
   }
   consensus::Instant NextDeadline() const override {
     return attempt_ != nullptr || stopping_ ? consensus::Instant::max() : retry_at_;
@@ -54,19 +59,24 @@ class Stream final : public OutboundStream {
   void Stop() override;
   bool Ended() const override { return stopping_ && attempt_ == nullptr; }
 
+  void OnStarted(const Attempt* attempt);
   void OnWritable();
   void OnUp(const std::vector<SocketAddress>& addresses);
-  void OnDown(const std::string& reason);
+  void OnDown(const Attempt* attempt, const std::string& reason);
 
  private:
   void Open();
+  void RenewIfDue(consensus::Instant now);
+  void DropSuccessor();
 
   const std::string address_;
   const std::string path_;
   EventQueue* const queue_;
   FrameSource* const source_;
-  std::shared_ptr<Attempt> attempt_;  // It is null between attempts.
-  std::vector<SocketAddress> known_;  // The addresses of the last stream that was up.
+  Handshaker* const handshaker_;
+  std::shared_ptr<Attempt> attempt_;    // It is null between attempts.
+  std::shared_ptr<Attempt> successor_;  // It replaces `attempt_` once it has connected.
+  std::vector<SocketAddress> known_;    // The addresses of the last stream that was up.
   bool tried_known_ = false;
   bool first_frame_ = true;
   bool writable_ = false;
@@ -75,6 +85,7 @@ class Stream final : public OutboundStream {
   size_t bytes_since_pause_ = 0;
   consensus::Instant opened_at_{};
   consensus::Instant retry_at_{};
+  consensus::Instant renews_at_{};
   consensus::Duration retry_after_ = kRetryMin;
   consensus::Duration lookup_max_ = kLookupMin;
 };
@@ -82,32 +93,39 @@ class Stream final : public OutboundStream {
 // Looks the name up, connects, and carries one stream. It reports its end exactly once, and last.
 class Attempt : public std::enable_shared_from_this<Attempt> {
  public:
-  Attempt(Stream* stream, EventQueue* queue, const std::string& address, const std::string& path,
-          consensus::Duration connect_max)
-      : stream_(stream), queue_(queue), address_(address), path_(path), connect_max_(connect_max) {}
+  Attempt(Stream* stream, EventQueue* queue, NodeTarget target, const std::string& path)
+      : stream_(stream),
+        queue_(queue),
+        target_(std::move(target)),
+        path_(path),
+        generation_(target_.handshaker != nullptr ? target_.handshaker->trust().generation() : 0) {}
 
-  // This is the only method for the user side. The stream gets no more reports.
+  // Only these two are for the user side. After Detach, the stream gets no more reports.
   void Detach() { stream_ = nullptr; }
+  uint64_t generation() const { return generation_; }
 
   void LookUp(consensus::Duration timeout) {
     const auto done = [self = shared_from_this()](const NameLookup::Result& found) {
       if (!found.ok()) return self->End(std::string(found.status().message()));
       self->Dial(*found);
     };
-    queue_->Add(std::make_unique<NameLookup>(address_, timeout, done));
+    queue_->Add(std::make_unique<NameLookup>(target_.address, timeout, done));
   }
   void Dial(const std::vector<SocketAddress>& addresses) {
     if (ended_) return;
-    addresses_ = addresses;
+    target_.found = addresses;
     const auto done = [self = shared_from_this()](absl::StatusOr<Socket> socket) {
       if (socket.ok()) return self->Speak(*std::move(socket));
-      self->End(
-          absl::StrCat("cannot connect to ", self->address_, ": ", socket.status().message()));
+      self->End(absl::StrCat("cannot connect to ", self->target_.address, ": ",
+                             socket.status().message()));
     };
-    queue_->Add(std::make_unique<Dialer>(addresses, connect_max_, done));
+    ConnectToNode(queue_, target_, done);
   }
   void Send(absl::Cord frame, bool report) {
     if (!ended_) connection_->Send(std::move(frame), report);
+  }
+  void Retire() {
+    if (!ended_) connection_->CloseAt(Now() + kRetiredTime);
   }
   void Stop() {
     const std::string reason = "this node has closed the stream";
@@ -120,20 +138,23 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     if (ended_) return;
     const std::shared_ptr<Attempt> self = shared_from_this();
     ClientConnection::Hooks hooks;
-    hooks.started = [self] { self->Report([](Stream* stream) { stream->OnWritable(); }); };
-    hooks.written = hooks.started;
+    hooks.started = [self] {
+      self->Report([self](Stream* stream) { stream->OnStarted(self.get()); });
+    };
+    hooks.written = [self] { self->Report([](Stream* stream) { stream->OnWritable(); }); };
     hooks.answered = [self] {
-      self->Report([addresses = self->addresses_](Stream* stream) { stream->OnUp(addresses); });
+      self->Report([addresses = self->target_.found](Stream* stream) { stream->OnUp(addresses); });
     };
     hooks.ended = [self](const std::string& reason) { self->End(reason); };
-    auto connection =
-        std::make_unique<ClientConnection>(std::move(socket), address_, path_, std::move(hooks));
+    auto connection = std::make_unique<ClientConnection>(std::move(socket), target_.address, path_,
+                                                         std::move(hooks));
     connection_ = connection.get();
     queue_->Add(std::move(connection));
   }
   void End(const std::string& reason) {
     connection_ = nullptr;
-    if (!std::exchange(ended_, true)) Report([reason](Stream* stream) { stream->OnDown(reason); });
+    if (std::exchange(ended_, true)) return;
+    Report([this, reason](Stream* stream) { stream->OnDown(this, reason); });
   }
   template <typename Work>
   void Report(Work work) {
@@ -144,16 +165,16 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
 
   Stream* stream_;  // It belongs to the user side.
   EventQueue* const queue_;
-  const std::string address_;
+  NodeTarget target_;
   const std::string path_;
-  const consensus::Duration connect_max_;
-  std::vector<SocketAddress> addresses_;
+  const uint64_t generation_;  // The node's certificates were at least this new at the handshake.
   ClientConnection* connection_ = nullptr;
   bool ended_ = false;
 };
 
 Stream::~Stream() {
   if (attempt_ != nullptr) attempt_->Detach();
+  if (successor_ != nullptr) successor_->Detach();
 }
 
 // The addresses that worked last may be out of date, but they still connect while names cannot be
@@ -162,13 +183,28 @@ Stream::~Stream() {
 void Stream::Open() {
   opened_at_ = Now();
   first_frame_ = true;
-  attempt_ = std::make_shared<Attempt>(this, queue_, address_, path_, retry_after_);
+  attempt_ = std::make_shared<Attempt>(this, queue_,
+                                       NodeTarget{address_, {}, retry_after_, handshaker_}, path_);
   tried_known_ = !tried_known_ && !known_.empty();
   if (tried_known_) {
     queue_->Post([attempt = attempt_, known = known_] { attempt->Dial(known); });
   } else {
     queue_->Post([attempt = attempt_, timeout = lookup_max_] { attempt->LookUp(timeout); });
   }
+}
+
+void Stream::RenewIfDue(consensus::Instant now) {
+  if (!up_ || stopping_ || successor_ != nullptr || now < renews_at_) return;
+  if (attempt_->generation() == handshaker_->trust().generation()) return;
+  successor_ = std::make_shared<Attempt>(
+      this, queue_, NodeTarget{address_, {}, kRetryMax, handshaker_, /*needs_tls=*/true}, path_);
+  queue_->Post([attempt = successor_, known = known_] { attempt->Dial(known); });
+}
+
+void Stream::DropSuccessor() {
+  if (successor_ == nullptr) return;
+  successor_->Detach();
+  queue_->Post([attempt = std::exchange(successor_, nullptr)] { attempt->Stop(); });
 }
 
 void Stream::Wake() {
@@ -185,7 +221,18 @@ void Stream::Wake() {
 
 void Stream::Stop() {
   if (std::exchange(stopping_, true) || attempt_ == nullptr) return;
+  DropSuccessor();
   queue_->Post([attempt = attempt_] { attempt->Stop(); });
+}
+
+void Stream::OnStarted(const Attempt* attempt) {
+  if (attempt == successor_.get()) {
+    attempt_->Detach();
+    queue_->Post([old = attempt_] { old->Retire(); });
+    attempt_ = std::exchange(successor_, nullptr);
+    first_frame_ = true;
+  }
+  OnWritable();
 }
 
 void Stream::OnWritable() {
@@ -195,14 +242,19 @@ void Stream::OnWritable() {
 }
 
 void Stream::OnUp(const std::vector<SocketAddress>& addresses) {
-  up_ = true;
+  if (std::exchange(up_, true)) return;
   known_ = addresses;
   tried_known_ = false;
   retry_after_ = kRetryMin;
   source_->OnUp();
 }
 
-void Stream::OnDown(const std::string& reason) {
+void Stream::OnDown(const Attempt* attempt, const std::string& reason) {
+  DropSuccessor();
+  if (attempt != attempt_.get()) {
+    renews_at_ = Now() + kRenewalInterval;
+    return;
+  }
   const bool was_up = std::exchange(up_, false);
   writable_ = false;
   attempt_.reset();
@@ -225,8 +277,8 @@ bool SaysNobodyListens(const std::string& reason) {
 
 std::unique_ptr<OutboundStream> OutboundStream::Make(const std::string& address,
                                                      const std::string& path, EventQueue* queue,
-                                                     FrameSource* source) {
-  return std::make_unique<Stream>(address, path, queue, source);
+                                                     FrameSource* source, Handshaker* handshaker) {
+  return std::make_unique<Stream>(address, path, queue, source, handshaker);
 }
 
 }  // namespace rasputin::server

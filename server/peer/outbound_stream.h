@@ -4,6 +4,9 @@
 // queued meanwhile leaves together. Frames are lost with the stream, and nobody is told which. The
 // class is not thread-safe. It belongs to whoever runs the deliveries of its queue, who must flush
 // the queue after using the stream.
+//
+// When the node gets other certificates, a new connection takes over without a break. Its first
+// frames may overtake the last ones of the old connection.
 
 #ifndef RASPUTIN_SERVER_PEER_OUTBOUND_STREAM_H_
 #define RASPUTIN_SERVER_PEER_OUTBOUND_STREAM_H_
@@ -17,6 +20,7 @@
 namespace rasputin::server {
 
 class EventQueue;
+class Handshaker;
 
 class FrameSource {
  public:
@@ -36,9 +40,11 @@ bool SaysNobodyListens(const std::string& reason);
 
 class OutboundStream {
  public:
-  // `path`: "/package.Service/Method". Queue and source outlive it.
+  // `path`: "/package.Service/Method". Queue and source outlive it. Without a handshaker, it speaks
+  // plaintext.
   static std::unique_ptr<OutboundStream> Make(const std::string& address, const std::string& path,
-                                              EventQueue* queue, FrameSource* source);
+                                              EventQueue* queue, FrameSource* source,
+                                              Handshaker* handshaker = nullptr);
   virtual ~OutboundStream() = default;  // Only when Ended().
 
   // Opens the stream when it is due. To be called at NextDeadline or more often.

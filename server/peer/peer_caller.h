@@ -1,7 +1,7 @@
 // The function types through which the parts of a node call other nodes, and the paths they call.
 //
-// A node passes CallPeer (peer_client.h) and a test passes testing/fake_peers.h, so the callers do
-// not depend on gRPC. The calls block and are thread-safe.
+// A node passes a PeerClient (peer_client.h) and a test passes testing/fake_peers.h, so the callers
+// do not depend on sockets. The calls block and are thread-safe.
 
 #ifndef RASPUTIN_SERVER_PEER_PEER_CALLER_H_
 #define RASPUTIN_SERVER_PEER_PEER_CALLER_H_
@@ -18,6 +18,7 @@ namespace rasputin::server {
 
 inline constexpr char kPeerService[] = "/rasputin.peer.v1.PeerService/";
 inline constexpr char kProbePath[] = "/rasputin.peer.v1.PeerService/Probe";
+inline constexpr char kJoinPath[] = "/rasputin.peer.v1.PeerService/Join";
 inline constexpr char kReplicatePath[] = "/rasputin.peer.v1.PeerService/Replicate";
 inline constexpr char kLeasesPath[] = "/rasputin.peer.v1.PeerService/Leases";
 inline constexpr char kListStoresPath[] = "/rasputin.admin.v1.ClusterService/ListStores";

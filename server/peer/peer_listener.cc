@@ -32,6 +32,9 @@ absl::Cord EncodeReceipt(uint64_t frames) {
   return absl::Cord(bytes);
 }
 
+// A ClaimCheck for one stream.
+using FirstMessageCheck = std::function<absl::Status(const absl::Cord& message)>;
+
 // Lets any thread reach a stream that may have ended meanwhile.
 class StreamHandle {
  public:
@@ -58,12 +61,13 @@ class StreamHandle {
 // Passes the frames of one stream to its sink, on the user side of the sink's queue.
 class FrameFeed {
  public:
-  FrameFeed(FrameSink* sink, uint64_t id, StreamHandle handle)
-      : sink_(sink), id_(id), handle_(std::move(handle)) {}
+  FrameFeed(FrameSink* sink, uint64_t id, StreamHandle handle, FirstMessageCheck check)
+      : sink_(sink), id_(id), handle_(std::move(handle)), check_(std::move(check)) {}
 
   void OnFrame(const absl::Cord& frame) {
     if (ended_) return;
-    const absl::Status status = sink_->OnFrame(id_, frames_ == 0, frame);
+    absl::Status status = frames_ == 0 ? check_(frame) : absl::OkStatus();
+    if (status.ok()) status = sink_->OnFrame(id_, frames_ == 0, frame);
     if (!status.ok()) return End(status);
     if (++frames_ != 1 && frames_ % kFramesPerReceipt != 0) return;
     handle_.Post([frames = frames_](ServerStream* stream) {
@@ -80,17 +84,19 @@ class FrameFeed {
   FrameSink* const sink_;
   const uint64_t id_;
   const StreamHandle handle_;
+  const FirstMessageCheck check_;
   uint64_t frames_ = 0;
   bool ended_ = false;
 };
 
 class InboundStream final : public StreamHandler {
  public:
-  InboundStream(ServerStream* stream, FrameSink* sink, EventQueue* sink_queue, uint64_t id)
+  InboundStream(ServerStream* stream, FrameSink* sink, EventQueue* sink_queue, uint64_t id,
+                FirstMessageCheck check)
       : stream_(stream),
         sink_queue_(sink_queue),
         handle_(stream),
-        feed_(std::make_shared<FrameFeed>(sink, id, handle_)) {}
+        feed_(std::make_shared<FrameFeed>(sink, id, handle_, std::move(check))) {}
 
   bool Advance() override {
     if (paused_) return false;
@@ -138,14 +144,23 @@ class InboundStream final : public StreamHandler {
 
 class InboundCall final : public StreamHandler {
  public:
-  InboundCall(ServerStream* stream, const InboundCallMethod* method, EventQueue* method_queue)
-      : stream_(stream), method_(method), method_queue_(method_queue), handle_(stream) {}
+  InboundCall(ServerStream* stream, const InboundCallMethod* method, EventQueue* method_queue,
+              FirstMessageCheck check)
+      : stream_(stream),
+        method_(method),
+        method_queue_(method_queue),
+        handle_(stream),
+        check_(std::move(check)) {}
 
   bool Advance() override {
     if (started_) return false;
     const std::optional<absl::Cord> request = stream_->TakeOnlyRequest();
     if (!request.has_value()) return false;
     started_ = true;
+    if (absl::Status status = check_(*request); !status.ok()) {
+      stream_->Finish(std::move(status));
+      return false;
+    }
     const auto done = [handle = handle_](const CallResult& result) {
       handle.Post([result](ServerStream* stream) {
         if (result.code == absl::StatusCode::kOk) return stream->Answer(result.body);
@@ -163,6 +178,7 @@ class InboundCall final : public StreamHandler {
   const InboundCallMethod* const method_;
   EventQueue* const method_queue_;
   StreamHandle handle_;
+  const FirstMessageCheck check_;
   bool started_ = false;
 };
 
@@ -177,9 +193,10 @@ std::vector<EventQueue*> QueuesOf(const std::vector<InboundStreamMethod>& stream
 class Listener final : public PeerListener, public ServerPort::Service {
  public:
   Listener(const PortOptions& options, std::vector<InboundStreamMethod> streams,
-           std::vector<InboundCallMethod> calls)
+           std::vector<InboundCallMethod> calls, ClaimCheck check_claim)
       : streams_(std::move(streams)),
         calls_(std::move(calls)),
+        check_claim_(std::move(check_claim)),
         port_(options, /*between_nodes=*/true, /*lanes=*/1, QueuesOf(streams_), this) {}
 
   absl::Status Start() { return port_.Listen(); }
@@ -201,18 +218,31 @@ class Listener final : public PeerListener, public ServerPort::Service {
     const std::string& path = stream->headers().path;
     for (const InboundStreamMethod& method : streams_) {
       if (method.path != path) continue;
-      return std::make_unique<InboundStream>(stream, method.sink, HomeOf(path), ++last_stream_);
+      return std::make_unique<InboundStream>(stream, method.sink, HomeOf(path), ++last_stream_,
+                                             CheckFor(*stream));
     }
     for (const InboundCallMethod& method : calls_) {
-      if (method.path == path) return std::make_unique<InboundCall>(stream, &method, queue());
+      if (method.path != path) continue;
+      return std::make_unique<InboundCall>(stream, &method, queue(), CheckFor(*stream));
     }
     stream->Finish(absl::UnimplementedError("no such method on this port"));
     return nullptr;
   }
 
  private:
+  // Only a connection in plaintext has no identity here, and a port that takes those trusts
+  // anybody.
+  FirstMessageCheck CheckFor(const ServerStream& stream) const {
+    return [this, node = stream.remote().identity,
+            path = stream.headers().path](const absl::Cord& message) {
+      return node.has_value() && check_claim_ ? check_claim_(*node, path, message)
+                                              : absl::OkStatus();
+    };
+  }
+
   const std::vector<InboundStreamMethod> streams_;
   const std::vector<InboundCallMethod> calls_;
+  const ClaimCheck check_claim_;
   std::atomic<uint64_t> last_stream_{0};
   ServerPort port_;
 };
@@ -221,10 +251,11 @@ class Listener final : public PeerListener, public ServerPort::Service {
 
 absl::StatusOr<std::unique_ptr<PeerListener>> PeerListener::Listen(
     const PortOptions& options, std::vector<InboundStreamMethod> streams,
-    std::vector<InboundCallMethod> calls) {
+    std::vector<InboundCallMethod> calls, ClaimCheck check_claim) {
   PortOptions for_frames = options;
   for_frames.message_bytes_max = kFrameBytesMax;
-  auto listener = std::make_unique<Listener>(for_frames, std::move(streams), std::move(calls));
+  auto listener = std::make_unique<Listener>(for_frames, std::move(streams), std::move(calls),
+                                             std::move(check_claim));
   const absl::Status status = listener->Start();
   if (!status.ok()) return status;
   return std::unique_ptr<PeerListener>(std::move(listener));

@@ -16,6 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
+#include "client/identity/identity.h"
 #include "server/ports/ports.h"
 
 namespace rasputin::server {
@@ -46,11 +47,16 @@ struct InboundCallMethod {
   std::function<void(absl::Cord request, std::function<void(CallResult)> done)> handle;
 };
 
+// Decides whether a node with this certificate may send the first message of a stream or call. Any
+// thread may call it.
+using ClaimCheck = std::function<absl::Status(const client::Identity& node, const std::string& path,
+                                              const absl::Cord& message)>;
+
 class PeerListener {
  public:
   static absl::StatusOr<std::unique_ptr<PeerListener>> Listen(
       const PortOptions& options, std::vector<InboundStreamMethod> streams,
-      std::vector<InboundCallMethod> calls);
+      std::vector<InboundCallMethod> calls, ClaimCheck check_claim = nullptr);
   virtual ~PeerListener() = default;
 
   virtual EventQueue* queue() = 0;

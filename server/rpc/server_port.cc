@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <random>
 #include <tuple>
@@ -14,6 +15,7 @@
 #include "server/accept/limit_tally.h"
 #include "server/accept/places.h"
 #include "server/clock/clock.h"
+#include "server/tls/handshaker.h"
 #include "server/transport/connection_limit.h"
 #include "server/transport/grpc_headers.h"
 #include "server/transport/remote.h"
@@ -24,6 +26,12 @@ namespace {
 
 constexpr size_t kLaneStrangerBytesMin = 1 << 20;
 constexpr int64_t kSimilarBytes = 160 << 10;
+// This is less than Session::kDistrustGrace, after which the socket fails.
+constexpr consensus::Duration kDistrustedDrainTime = std::chrono::seconds(12);
+
+Handshaker::Port KindOf(bool between_nodes) {
+  return between_nodes ? Handshaker::Port::kPeers : Handshaker::Port::kClients;
+}
 
 // Clients that connected together, as after a restart, must not all come back together. With an
 // hour, the notice comes after 50 to 59 minutes, and the last call a minute later.
@@ -132,7 +140,7 @@ ServerPort::ServerPort(PortOptions options, bool between_nodes, size_t lanes,
 }
 
 ServerPort::~ServerPort() {
-  if (number_ >= 0) options_.accept_loop->Close(number_);
+  if (number_ >= 0) StopAccepting();
 }
 
 EventQueue* ServerPort::queue(size_t lane) const { return lanes_[lane]->queue(); }
@@ -149,7 +157,31 @@ absl::Status ServerPort::Listen() {
 }
 
 void ServerPort::Serve() {
-  options_.accept_loop->Serve(number_, [this](int fd) { Accept(Socket(fd)); });
+  if (options_.handshaker != nullptr) {
+    options_.handshaker->SetReceiver(
+        KindOf(between_nodes_),
+        {[this](Socket socket) { Accept(std::move(socket)); }, [this] { DrainDistrusted(); }});
+  }
+  options_.accept_loop->Serve(number_, [this](int fd) {
+    if (options_.handshaker == nullptr) return Accept(Socket(fd));
+    options_.handshaker->Accept(KindOf(between_nodes_), Socket(fd));
+  });
+}
+
+void ServerPort::StopAccepting() {
+  options_.accept_loop->Close(number_);
+  if (options_.handshaker != nullptr) options_.handshaker->SetReceiver(KindOf(between_nodes_), {});
+}
+
+void ServerPort::DrainDistrusted() {
+  for (EventQueue* queue : queues_) {
+    queue->Post([this, queue] {
+      for (ServerConnection* connection : ConnectionsOf(queue)) {
+        if (connection->IsDistrusted()) connection->Drain(Now() + kDistrustedDrainTime);
+      }
+    });
+    queue->Interrupt();
+  }
 }
 
 void ServerPort::Accept(Socket socket) {
@@ -215,7 +247,7 @@ void ServerPort::Reclaim(EventQueue* queue) {
 }
 
 void ServerPort::BeginShutdown(consensus::Duration grace) {
-  options_.accept_loop->Close(number_);
+  StopAccepting();
   closes_at_ = Now() + grace;
   for (EventQueue* queue : queues_) {
     queue->Post([this, queue] {

@@ -60,6 +60,8 @@ class ServerPort {
  private:
   class Lane;
 
+  void StopAccepting();
+  void DrainDistrusted();
   void OnBufferedBytes(size_t before, size_t now);
   // These two run on the socket side of `queue`.
   std::vector<ServerConnection*> ConnectionsOf(EventQueue* queue) const;

@@ -28,7 +28,7 @@ constexpr consensus::Duration kGraceForCutOff = std::chrono::milliseconds(250);
 constexpr consensus::Duration kShutdownWaitMax = std::chrono::seconds(1);
 
 PortOptions ClientPortOptions(const Flags& flags, const ConnectionShares& shares,
-                              AcceptLoop* accept_loop) {
+                              AcceptLoop* accept_loop, Handshaker* handshaker) {
   PortOptions options;
   options.host = flags.listen_host;
   options.port = flags.cli_port;
@@ -37,6 +37,7 @@ PortOptions ClientPortOptions(const Flags& flags, const ConnectionShares& shares
   options.memory_bytes = flags.client_memory_bytes;
   options.streams_max = flags.connection_streams_max;
   options.accept_loop = accept_loop;
+  options.handshaker = handshaker;
   options.name = "clients";
   options.connections_max = shares.clients;
   options.connections_advice =
@@ -45,8 +46,8 @@ PortOptions ClientPortOptions(const Flags& flags, const ConnectionShares& shares
 }
 
 PortOptions PeerPortOptions(const Flags& flags, const ConnectionShares& shares,
-                            AcceptLoop* accept_loop) {
-  PortOptions options = ClientPortOptions(flags, shares, accept_loop);
+                            AcceptLoop* accept_loop, Handshaker* handshaker) {
+  PortOptions options = ClientPortOptions(flags, shares, accept_loop, handshaker);
   options.port = flags.peer_port;
   options.port_flag = "--peer-port";
   options.memory_bytes = flags.peer_memory_bytes;
@@ -66,22 +67,22 @@ absl::Status Listeners::Listen(const Flags& flags, Handlers handlers) {
   if (!shortage.empty()) LOG(WARNING) << shortage;
   const size_t executors = flags.executors != 0 ? flags.executors : ExecutorsFor(UsableCores());
   absl::StatusOr<std::unique_ptr<ClientPort>> client_port = ClientPort::Listen(
-      ClientPortOptions(flags, shares, &accept_loop_),
+      ClientPortOptions(flags, shares, &accept_loop_, handlers.handshaker),
       {handlers.catalog->frequent(), handlers.catalog->others(), Catalog::endless()},
       handlers.client_calls, executors, handlers.direct_servers);
   if (!client_port.ok()) return client_port.status();
   client_port_ = *std::move(client_port);
 
   absl::StatusOr<std::unique_ptr<PeerListener>> listener =
-      PeerListener::Listen(PeerPortOptions(flags, shares, &accept_loop_),
+      PeerListener::Listen(PeerPortOptions(flags, shares, &accept_loop_, handlers.handshaker),
                            {{kReplicatePath, handlers.replication, client_queues().front()},
                             {kLeasesPath, handlers.leases, nullptr}},
-                           std::move(handlers.peer_calls));
+                           std::move(handlers.peer_calls), std::move(handlers.peer_claims));
   if (!listener.ok()) return listener.status();
   peer_listener_ = *std::move(listener);
 
   absl::StatusOr<std::unique_ptr<HttpServer>> http =
-      HttpServer::Start(flags.listen_host, flags.http_port, std::move(handlers.pages));
+      HttpServer::Start(flags.http_host, flags.http_port, std::move(handlers.pages));
   if (!http.ok()) return http.status();
   http_server_ = *std::move(http);
   return absl::OkStatus();

@@ -26,6 +26,7 @@
 namespace rasputin::server {
 
 class EventQueue;
+class Handshaker;
 
 class Listeners {
  public:
@@ -37,6 +38,8 @@ class Listeners {
     FrameSink* replication = nullptr;
     FrameSink* leases = nullptr;
     std::vector<InboundCallMethod> peer_calls;
+    Handshaker* handshaker = nullptr;  // With null, the ports take only plaintext.
+    ClaimCheck peer_claims;
     std::map<std::string, HttpServer::Handler> pages;
   };
 

@@ -61,8 +61,8 @@ TEST(Listeners, StopDoesNotWaitForACallThatIsNeverAnswered) {
   absl::Status answer;
   std::thread caller([&] {
     peer::v1::ProbeResponse response;
-    answer = CallPeer(absl::StrCat("127.0.0.1:", node.flags().peer_port), kProbePath,
-                      peer::v1::ProbeRequest(), &response, std::chrono::seconds(50));
+    answer = PeerClient().Call(absl::StrCat("127.0.0.1:", node.flags().peer_port), kProbePath,
+                               peer::v1::ProbeRequest(), &response, std::chrono::seconds(50));
   });
   arrived.get_future().wait();
   node.Stop();

@@ -24,11 +24,12 @@ ReplicateLink::Dropped AddDroppedCounters(MetricsRegistry* registry) {
 }  // namespace
 
 PeerLinks::PeerLinks(std::string own_address, const LeaseRules& rules, MetricsRegistry* registry,
-                     Shard* shard, LeaseThread* lease_thread)
+                     Shard* shard, LeaseThread* lease_thread, Handshaker* handshaker)
     : own_address_(std::move(own_address)),
       registry_(registry),
       shard_(shard),
-      lease_thread_(lease_thread) {
+      lease_thread_(lease_thread),
+      handshaker_(handshaker) {
   hello_.lease_duration = rules.lease_duration;
   hello_.clock_rate_error_max_ppb = rules.clock_rate_error_max_ppb;
 }
@@ -43,19 +44,20 @@ PeerLinks::Initial PeerLinks::MakeInitial(const storage::v1::StoreManifest& mani
   for (const auto& [id, address] : addresses) {
     const StoreId store(id);
     initial.links.emplace(store, MakeLink(store, address));
-    initial.lease_peers.push_back({HelloTo(store), address});
+    initial.lease_peers.push_back({HelloTo(store), address, handshaker_});
   }
   return initial;
 }
 
 void PeerLinks::Connect(StoreId store, const std::string& address) {
   shard_->SetLink(store, MakeLink(store, address));
-  lease_thread_->SetPeer({HelloTo(store), address});
+  lease_thread_->SetPeer({HelloTo(store), address, handshaker_});
 }
 
 void PeerLinks::Disconnect(StoreId store) {
   shard_->DropLink(store);
   lease_thread_->DropPeer(store);
+  hosts_.Remove(store);
 }
 
 consensus::wire::Hello PeerLinks::HelloTo(StoreId store) const {
@@ -65,6 +67,7 @@ consensus::wire::Hello PeerLinks::HelloTo(StoreId store) const {
 }
 
 std::unique_ptr<ReplicateLink> PeerLinks::MakeLink(StoreId store, const std::string& address) {
+  hosts_.Set(store, address);
   if (!dropped_.has_value()) dropped_ = AddDroppedCounters(registry_);
   consensus::wire::Hello hello = HelloTo(store);
   hello.peer_address = own_address_;
@@ -73,7 +76,7 @@ std::unique_ptr<ReplicateLink> PeerLinks::MakeLink(StoreId store, const std::str
       [shard = shard_, store](const std::vector<uint64_t>& not_sent) {
         shard->OnPeerBroken(store, not_sent);
       });
-  link->SetStream(OutboundStream::Make(address, kReplicatePath, queue_, link.get()));
+  link->SetStream(OutboundStream::Make(address, kReplicatePath, queue_, link.get(), handshaker_));
   return link;
 }
 

@@ -18,6 +18,7 @@
 #include "consensus/wire/frame.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/metrics/metrics.h"
+#include "server/peer/store_hosts.h"
 #include "server/shard/lease_rules.h"
 #include "server/shard/lease_thread.h"
 #include "server/shard/replicate_link.h"
@@ -26,6 +27,7 @@
 namespace rasputin::server {
 
 class EventQueue;
+class Handshaker;
 
 class PeerLinks {
  public:
@@ -37,7 +39,7 @@ class PeerLinks {
 
   // The objects that are passed by pointer must outlive this one.
   PeerLinks(std::string own_address, const LeaseRules& rules, MetricsRegistry* registry,
-            Shard* shard, LeaseThread* lease_thread);
+            Shard* shard, LeaseThread* lease_thread, Handshaker* handshaker = nullptr);
 
   // Makes the links from the store of `manifest` to `addresses`, which are keyed by store id. These
   // and all later links use `queue`, which must be the first executor's.
@@ -46,6 +48,8 @@ class PeerLinks {
   // Opens both streams to a store, replacing any earlier ones.
   void Connect(StoreId store, const std::string& address);
   void Disconnect(StoreId store);
+  // Knows the addresses of all links. Any thread may use it.
+  StoreHosts* hosts() { return &hosts_; }
 
  private:
   consensus::wire::Hello HelloTo(StoreId store) const;
@@ -55,6 +59,8 @@ class PeerLinks {
   MetricsRegistry* const registry_;
   Shard* const shard_;
   LeaseThread* const lease_thread_;
+  Handshaker* const handshaker_;  // It is null without TLS.
+  StoreHosts hosts_;
   consensus::wire::Hello hello_;  // It holds what the greetings to all stores have in common.
   EventQueue* queue_ = nullptr;
   std::optional<ReplicateLink::Dropped> dropped_;  // The first link registers these counters.

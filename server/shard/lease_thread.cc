@@ -144,7 +144,8 @@ void LeaseThread::ChangeLinks() {
   }
   for (const Peer& peer : peers) {
     auto link = std::make_unique<Link>(peer.hello);
-    link->stream = OutboundStream::Make(peer.address, kLeasesPath, queue_, link.get());
+    link->stream =
+        OutboundStream::Make(peer.address, kLeasesPath, queue_, link.get(), peer.handshaker);
     links_[peer.hello.to_store] = std::move(link);
     links_due_ = consensus::Instant::min();
   }

@@ -26,9 +26,12 @@ ClientConnection::ClientConnection(Socket socket, const std::string& authority,
       hooks_(std::move(hooks)),
       stream_(kAnswerBytesMax) {
   const nghttp2_nv headers[] = {
-      Header(":method", "POST"), Header(":scheme", "http"),
-      Header(":path", path),     Header(":authority", authority),
-      Header("te", "trailers"),  Header("content-type", "application/grpc")};
+      Header(":method", "POST"),
+      Header(":scheme", this->socket().remote().encrypted ? "https" : "http"),
+      Header(":path", path),
+      Header(":authority", authority),
+      Header("te", "trailers"),
+      Header("content-type", "application/grpc")};
   const nghttp2_data_provider provider = ProviderOf(&stream_);
   stream_.id =
       nghttp2_submit_request(session(), nullptr, headers, std::size(headers), &provider, &stream_);
@@ -56,6 +59,12 @@ void ClientConnection::OnStreamClosed(StreamState*, uint32_t error) {
   }
   stream_.reader.End();
   Schedule();
+}
+
+void ClientConnection::OnTimer(consensus::Instant now) {
+  if (now >= closes_at_) return Close("this node has closed the stream");
+  WakeAt(closes_at_);
+  Connection::OnTimer(now);
 }
 
 void ClientConnection::Dispatch() {

@@ -11,6 +11,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
+#include "consensus/core/types.h"
 #include "server/transport/connection.h"
 #include "server/transport/socket.h"
 
@@ -31,11 +32,13 @@ class ClientConnection final : public Connection {
 
   // With `report`, the hook `written` is called when no message waits any more.
   void Send(absl::Cord message, bool report);
+  void CloseAt(consensus::Instant at) { WakeAt(closes_at_ = at); }
 
  private:
   void OnHeader(StreamState* stream, absl::string_view name, absl::string_view value) override;
   void OnWritten(StreamState* stream) override;
   void OnStreamClosed(StreamState* stream, uint32_t error) override;
+  void OnTimer(consensus::Instant now) override;
   void Dispatch() override;
   void OnEnd(const std::string& reason) override;
 
@@ -44,6 +47,7 @@ class ClientConnection final : public Connection {
   bool started_ = false;
   bool answered_ = false;
   bool report_ = false;
+  consensus::Instant closes_at_ = consensus::Instant::max();
   std::string reason_;  // Why the other side ended the stream, if it has said so.
 };
 

@@ -42,6 +42,8 @@ constexpr size_t kSmallFrameBytes = 16 << 10;
 constexpr size_t kClientFrameBytes = 64 << 10;
 constexpr size_t kNodeFrameBytes = 1 << 20;
 constexpr size_t kFrameHeaderBytes = 9;
+constexpr uint8_t kEmptySettings[kFrameHeaderBytes] = {0, 0, 0, NGHTTP2_SETTINGS};
+constexpr char kTlsHandshakeRecord = 0x16;
 // The turn of a stream ends with the frame that reaches this size.
 constexpr size_t kTurnBytes = 64 << 10;
 
@@ -152,7 +154,8 @@ struct Connection::Callbacks {
     if (Self(user)->PutOffToNextLap(stream)) return NGHTTP2_ERR_DEFERRED;
     const size_t size = std::min(size_max, stream->writer.Prepare());
     if (size == stream->writer.bytes() && Self(user)->OnLastBytes(stream)) {
-      *flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
+      *flags |= NGHTTP2_DATA_FLAG_EOF;
+      if (Self(user)->options_.is_server) *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
     } else if (size == 0) {
       stream->deferred = true;
       return NGHTTP2_ERR_DEFERRED;
@@ -317,6 +320,7 @@ void Connection::Linger(const std::string& reason) {
 
 void Connection::OnAdded() {
   if (!Watch(fd(), EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET)) return Close(strerror(errno));
+  readable_ |= socket_.may_have_more();
   Schedule();
   WakeAt(Now());
 }
@@ -346,7 +350,8 @@ void Connection::Read() {
     readable_ = socket_.may_have_more();
     if (*size == 0) break;
     if (!ended() && !Parse({block.bytes.get(), *size})) return;
-    if (!readable_ || yields()) break;
+    // After a short read of TLS the end may follow, and what has come must be dispatched first.
+    if (!readable_ || yields() || *size < Socket::kReadBytesMin) break;
   }
   if (readable_ || hung_up_) Schedule();
 }
@@ -357,6 +362,13 @@ bool Connection::Parse(absl::string_view bytes) {
     const size_t size = Screen(bytes);
     if (size == 0) break;
     const ssize_t result = nghttp2_session_mem_recv(session_, Bytes(bytes), size);
+    if (result == NGHTTP2_ERR_BAD_CLIENT_MAGIC && bytes.front() == kTlsHandshakeRecord &&
+        !socket_.remote().encrypted) {
+      OnBreach(ConnectionLimit::kUnexpectedTls);
+      // Unlike a bare close, this shows the client that the port speaks plaintext.
+      absl::Cord settings(View(kEmptySettings, kFrameHeaderBytes));
+      socket_.Write(&settings).IgnoreError();
+    }
     if (result < 0) {
       OnBreach(result == NGHTTP2_ERR_FLOODED ? ConnectionLimit::kUnread
                                              : ConnectionLimit::kProtocol);

@@ -121,7 +121,8 @@ class Connection : public Watcher {
   virtual void OnFrameSent(const nghttp2_frame& /*frame*/) {}
   // The stream has got its headers, a message or its end.
   virtual void OnInput(StreamState* /*stream*/) {}
-  // The last waiting bytes of the stream are being sent. Returns true if it submitted trailers.
+  // The last waiting bytes of the stream are being sent. Returns true if they end the stream. A
+  // server must then have submitted trailers.
   virtual bool OnLastBytes(StreamState* /*stream*/) { return false; }
   // The stream's writer has become empty.
   virtual void OnWritten(StreamState* stream) = 0;

@@ -53,6 +53,7 @@ Socket::~Socket() {
 
 void Socket::Encrypt(std::unique_ptr<Cipher> cipher, std::optional<client::Identity> identity) {
   cipher_ = std::move(cipher);
+  may_have_more_ = true;  // The handshake may have looked at the first record.
   remote_.encrypted = true;
   remote_.identity = std::move(identity);
 }

@@ -96,7 +96,7 @@ class TestRuntime {
  private:
   static Flags SmallFlags() {
     Flags flags;
-    flags.listen_host = "127.0.0.1";
+    flags.listen_host = flags.http_host = "127.0.0.1";
     flags.cli_port = flags.peer_port = flags.http_port = 0;
     flags.storage_dir = MakeTempDir();
     flags.log_reserve_bytes = 0;
