@@ -21,13 +21,14 @@ namespace rasputin::server {
 
 class RightsHolder {
  public:
-  // Names a function that the first Set calls at its end. Call this before any other method.
+  // Names a function that the first Set calls at its end. No Set may run meanwhile.
   void OnFirstCopy(std::function<void()> notify) { on_first_copy_ = std::move(notify); }
 
   // Replaces the copy, whatever its revision. Every check that begins afterwards sees the new one.
   // The calling thread indexes the book. An empty book is a copy too: it says that nobody is known.
   void Set(storage::v1::AccessBook book);
-  // Notes that the copy was the newest one at this time, in seconds since 1970-01-01 UTC.
+  // Notes that the copy was the newest one at this time, in seconds since 1970-01-01 UTC. A
+  // negative time says that the copy is outdated: only its refused keys count then.
   void Confirm(int64_t at_seconds) { confirmed_at_seconds_ = at_seconds; }
 
   // Returns null before the first Set.

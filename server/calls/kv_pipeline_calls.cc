@@ -209,11 +209,8 @@ uint64_t KvPipelineCalls::RangeOf(absl::string_view request) const {
 void KvPipelineCalls::StartOperation(const ClockReading& now, Operation* operation) {
   operation->call = calls_->Add(operation, operation->message->caller);
   if (operation->kind == PipelineKind::kError) {
-    return calls_->Finish(
-        operation->call,
-        RefuseInvalid(absl::InvalidArgumentError(
-            "an operation needs exactly one of get, set, cas and delete, and no field that is "
-            "unknown to this server: is the client newer?")));
+    return calls_->Finish(operation->call,
+                          RefuseInvalid(absl::InvalidArgumentError(kUnclearOperation)));
   }
   const Message& message = *operation->message;
   const size_t size = operation->request.size();

@@ -31,6 +31,11 @@ enum class PipelineKind : uint8_t {
   kError = 15,
 };
 
+// The error of an operation of the kind kError.
+inline constexpr char kUnclearOperation[] =
+    "an operation needs exactly one of get, set, cas and delete, and no field that is "
+    "unknown to this server: is the client newer?";
+
 // One operation. The views point into the message.
 struct PipelineEntry {
   uint64_t id = 0;

@@ -14,7 +14,10 @@
 #include "google/rpc/status.pb.h"
 #include "grpc/health/v1/health.pb.h"
 #include "rasputin/admin/v1/admin.pb.h"
+#include "rasputin/auth/v1/auth.pb.h"
 #include "rasputin/v1/error.pb.h"
+#include "server/access/authenticator.h"
+#include "server/access/request_check.h"
 #include "server/calls/strict_request.h"
 #include "server/clock/clock.h"
 #include "server/flags/text.h"
@@ -123,6 +126,15 @@ std::optional<CallResult> RefuseInit(const absl::Cord& bytes) {
                 std::string(parsed.message()));
 }
 
+CallResult WhoAmI(const absl::Cord& bytes, const Principal& principal) {
+  auth::v1::WhoAmIRequest request;
+  const absl::Status parsed = ParseRequest(std::string(bytes), &request);
+  if (!parsed.ok()) return ToRefusal(parsed);
+  CallResult result;
+  result.body = principal.Describe();
+  return result;
+}
+
 CallResult TooBusy() {
   return Refuse(absl::StatusCode::kUnavailable, rasputin::v1::ERROR_REASON_OVERLOADED,
                 "too much slow work waits at this node; nothing was begun, try again");
@@ -159,6 +171,7 @@ CallDispatch::CallDispatch(const Catalog* catalog, MetricsRegistry* registry, Sh
     route.label = path.substr(dot + 1);
     route.target = target;
     route.method = method;
+    if (const auto rpc = FindRpc(path); rpc.has_value()) route.demand = RuleOf(*rpc).demand;
     route.seconds = AddRequestHistogram(registry_, route.label);
     route_by_path_[path] = static_cast<int>(routes_.size());
     routes_.push_back(std::move(route));
@@ -171,6 +184,7 @@ CallDispatch::CallDispatch(const Catalog* catalog, MetricsRegistry* registry, Sh
   for (const char* method : {"WithdrawPromises", "ListAudit"}) {
     add(absl::StrCat("/rasputin.admin.v1.ClusterService/", method), Target::kSlow, Method::kGet);
   }
+  add("/rasputin.auth.v1.AuthService/WhoAmI", Target::kWhoAmI, Method::kGet);
   add("/grpc.health.v1.Health/Check", Target::kHealthCheck, Method::kGet);
   add("/grpc.health.v1.Health/Watch", Target::kHealthWatch, Method::kGet);
   for (const char* version : {"v1", "v1alpha"}) {
@@ -216,8 +230,34 @@ void CallDispatch::OnOperations(PipelineCall* call, Method method, absl::StatusC
   Count(&*route, static_cast<int>(code), call->started(), count);
 }
 
+bool CallDispatch::RefuseCaller(ServerCall* call, const Route& route) {
+  absl::Status status;
+  if (call->principal != nullptr) {
+    if (call->principal->provisional() && rights_->IsRefused(call->caller->credential_id)) {
+      status = KeyIsRefused();
+    }
+  } else if (route.demand == Demand::kAdmin || route.demand == Demand::kUser) {
+    // These are the only demands that an anonymous caller does not meet.
+    absl::Cord unread;
+    Denials denials;
+    status = CheckRequest(anonymous_, route.demand, &unread, &unread, &denials);
+  }
+  if (!status.ok()) call->Done(ToRefusal(status));
+  return !status.ok();
+}
+
+bool CallDispatch::IsReadyFor(const ServerCall* call) const {
+  if (!shard_->attached()) return false;
+  if (call->principal == nullptr || !call->principal->provisional()) return true;
+  // An operator needs the status to find out why the rights do not come.
+  if (routes_[call->method].method == Method::kGetStatus) return true;
+  // The copy may have come only since RefuseCaller.
+  return rights_->generation() != 0 && !rights_->IsRefused(call->caller->credential_id);
+}
+
 void CallDispatch::Dispatch(ServerCall* call) {
   const Route& route = routes_[call->method];
+  if (RefuseCaller(call, route)) return;
   switch (route.target) {
     case Target::kFront:
       ToFront(call, route);
@@ -234,6 +274,9 @@ void CallDispatch::Dispatch(ServerCall* call) {
       break;
     case Target::kSlow:
       ToSlow(call);
+      break;
+    case Target::kWhoAmI:
+      call->Done(WhoAmI(call->TakeRequest(), call->principal ? *call->principal : anonymous_));
       break;
     case Target::kHealthCheck:
       CheckHealth(call);
@@ -255,7 +298,7 @@ void CallDispatch::ToFront(ServerCall* call, const Route& route) {
     call->Done(std::move(result));
   } else if (!retired_.empty()) {
     call->Done(NoMember(retired_));
-  } else if (shard_->attached()) {
+  } else if (IsReadyFor(call)) {
     if (RefuseIfTooMany(call)) return;
     call->at_front = true;
     call->front_bytes = call->request_bytes();
@@ -269,13 +312,15 @@ void CallDispatch::ToFront(ServerCall* call, const Route& route) {
 }
 
 CallResult CallDispatch::WhyNoStore() const {
+  if (shard_->attached()) return ToRefusal(NoCopyOfRights());
   if (store_expected_) return Starting(lost_);
   return NoMember(lost_.empty() ? awaited_ : lost_);
 }
 
 void CallDispatch::HoldOrRefuse(ServerCall* call) {
   const consensus::Instant until = HeldCalls::Until(*call, alone_);
-  const bool worth_waiting = lost_.empty() && (store_expected_ || awaited_soon_);
+  const bool worth_waiting =
+      shard_->attached() || (lost_.empty() && (store_expected_ || awaited_soon_));
   if (!worth_waiting || until <= Now() || wake_for_held_ == nullptr)
     return call->Done(WhyNoStore());
   if (RefuseIfTooMany(call)) return;
@@ -375,7 +420,7 @@ CallResult CallDispatch::Overloaded(CallBounds::Breach breach, uint64_t calls) {
 
 void CallDispatch::ToSlow(ServerCall* call) {
   if (!retired_.empty()) return call->Done(NoMember(retired_));
-  if (!shard_->attached()) return HoldOrRefuse(call);
+  if (!IsReadyFor(call)) return HoldOrRefuse(call);
   slow_calls_[++last_slow_] = call;
   if (!start_slow_(last_slow_, call->path(), call->TakeRequest())) {
     FinishSlow(last_slow_, TooBusy());
@@ -405,6 +450,14 @@ void CallDispatch::OnGone(ServerCall* call) {
     it = it->second == call ? slow_calls_.erase(it) : std::next(it);
   }
   watchers_.erase(call);
+}
+
+void CallDispatch::OnWithdrawn(ServerCall* call, const CallResult& refusal) {
+  if (const auto found = stand_ins_.find(call); found != stand_ins_.end())
+    call = found->second.get();
+  if (!held_.Remove(call)) return;
+  ReleaseHeld(call);
+  call->Done(refusal);
 }
 
 void CallDispatch::LeaveFront(ServerCall* call) {

@@ -20,6 +20,9 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "server/access/principal.h"
+#include "server/access/rights_holder.h"
+#include "server/access/rules.h"
 #include "server/intake/call_bounds.h"
 #include "server/intake/held_calls.h"
 #include "server/intake/pipeline_call.h"
@@ -61,6 +64,10 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   void ExpireHeld(consensus::Instant now);
   // Dispatches the held calls again, for example because the store has been attached.
   void ReconsiderHeld();
+  // A port with a guard admits root and nodes before the node has a copy of the rights. Their calls
+  // are held until it has one, because their keys may be refused. Set this before the first call,
+  // and call ReconsiderHeld when the copy has come.
+  void SetRights(const RightsHolder* rights) { rights_ = rights; }
   // Sets the limits of call_bounds.h, before the first call. Calls beyond them are refused unread.
   // The limits for one range or collection are far lower (server/admission/fair_queue.h).
   void SetLimits(uint64_t calls_max, uint64_t bytes_max) { bounds_.Set(calls_max, bytes_max); }
@@ -80,15 +87,17 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   void OnCall(ServerCall* call) override;
   void OnPageWritten(ServerCall* call) override;
   void OnGone(ServerCall* call) override;
+  void OnWithdrawn(ServerCall* call, const CallResult& refusal) override;
   void OnFinished(ServerCall* call, int code) override;
 
  private:
   static constexpr int kCodes = 17;  // gRPC has the status codes 0 to 16.
-  enum class Target { kFront, kInit, kSlow, kHealthCheck, kHealthWatch, kReflection };
+  enum class Target { kFront, kInit, kSlow, kWhoAmI, kHealthCheck, kHealthWatch, kReflection };
   struct Route {
     std::string label;  // An example is "KvService/Get".
     Target target = Target::kFront;
     Method method = Method::kGet;
+    Demand demand = Demand::kNothing;
     Histogram* seconds = nullptr;
     std::array<Counter*, kCodes> outcomes{};
   };
@@ -105,6 +114,10 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   void Count(Route* route, int code, consensus::Instant started, uint32_t count);
   // Stops counting the call against the limits, if the front end had it.
   void LeaveFront(ServerCall* call);
+  // Refuses the call and returns true if the port could not check its caller, and he may not call.
+  bool RefuseCaller(ServerCall* call, const Route& route);
+  // Returns whether the node has the store and the rights that the call needs.
+  bool IsReadyFor(const ServerCall* call) const;
   void ToFront(ServerCall* call, const Route& route);
   // Holds or refuses a call that arrives while the node has no store.
   void HoldOrRefuse(ServerCall* call);
@@ -126,6 +139,8 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   MetricsRegistry* const registry_;
   Shard* const shard_;
   const StartInit start_init_;
+  const Principal anonymous_;
+  const RightsHolder* rights_ = nullptr;
   CallBounds bounds_;  // Counts the calls that are held or at the front end.
   Counter* const refused_calls_;
   Counter* const refused_followers_;

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <chrono>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -123,6 +124,36 @@ TEST_F(HeldCallsTest, ACallWaitsForTheStoreForHalfOfItsTimeAndForAllOfItIfNobody
     dispatch_.ExpireHeld(consensus::Instant::max());
     EXPECT_FALSE(slow.result.has_value());
     EXPECT_TRUE(wakes_.empty());
+  }
+}
+
+TEST_F(HeldCallsTest, AHeldCallEndsWhenItsRightIsGoneOrItsKeyTurnsOutToBeRefused) {
+  RightsHolder rights;
+  dispatch_.SetRights(&rights);
+  dispatch_.ExpectStore(/*alone=*/false);
+  AnyCall withdrawn(kGet, kTime);
+  AnyCall stolen(kGet, kTime);
+  stolen.principal =
+      std::make_shared<Principal>(Principal::Proof::kCertificate, Caller{"root", "key"}, nullptr);
+  stolen.caller = &stolen.principal->caller();
+  dispatch_.OnCall(&withdrawn);
+  dispatch_.OnCall(&stolen);
+  dispatch_.OnWithdrawn(&withdrawn, {absl::StatusCode::kPermissionDenied, {}, {}, {}});
+  EXPECT_EQ(withdrawn.result.value().code, absl::StatusCode::kPermissionDenied);
+  EXPECT_FALSE(stolen.result.has_value());
+  storage::v1::AccessBook book;
+  book.add_refused()->set_key_id("key");
+  rights.Set(book);
+  dispatch_.ReconsiderHeld();
+  EXPECT_EQ(stolen.result.value().code, absl::StatusCode::kUnauthenticated);
+}
+
+TEST_F(CallDispatchTest, WithoutAGuardOnlyWhoAmIOfAuthServiceIsAnswered) {
+  for (const std::string method : {"WhoAmI", "PutUser", "ListRoles", "CreateToken"}) {
+    AnyCall call("auth.v1.AuthService/" + method);
+    dispatch_.OnCall(&call);
+    EXPECT_EQ(call.result.value().code,
+              method == "WhoAmI" ? absl::StatusCode::kOk : absl::StatusCode::kPermissionDenied);
   }
 }
 

@@ -80,6 +80,7 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
       readiness_(&slow_work_, ReadinessPorts()),
       metrics_page_(&registry_, &runtime_) {
   dispatch_.SetLimits(flags.calls_max, flags.call_bytes_max);
+  dispatch_.SetRights(&rights_);
   dispatch_.SetStartSlow([this](uint64_t number, const auto& path, const auto& request) {
     return operator_service_.StartClientCall(path, request, [this, number](const auto& result) {
       runtime_.access()->Run([&] { dispatch_.FinishSlow(number, result); });
@@ -106,6 +107,10 @@ absl::Status Node::Start() {
   }
   if (!manifest.has_value()) LogSeedAdvice(info_, flags_.single_node);
   if (manifest.has_value()) rights_keeper_.Load(*manifest);
+  rights_.OnFirstCopy([this] {
+    slow_work_.AddAfter({},
+                        [this] { runtime_.access()->Run([this] { dispatch_.ReconsiderHeld(); }); });
+  });
   // Nodes that start at the same time probe each other, so this one answers before it asks.
   status = store_.Publish(manifest, [&] {
     listeners_.Serve();
@@ -305,6 +310,11 @@ Listeners::Handlers Node::PortHandlers() {
     return std::make_unique<DirectReader>(kv::Limits(), shard->permits()->AddTable(), shard,
                                           ReportToMetrics(&registry_));
   };
+  if (!flags_.certs_dir.empty()) {
+    handlers.guard = {&rights_, /*audit=*/nullptr, &registry_,
+                      /*admits_plaintext=*/flags_.tls == TlsMode::kOptional,
+                      flags_.rights_age_max_seconds};
+  }
   handlers.replication = runtime_.shard();
   handlers.leases = runtime_.lease_thread();
   handlers.peer_calls = bootstrap_.PeerMethods();

@@ -12,13 +12,23 @@
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
+#include "server/access/request_check.h"
+#include "server/access/rules.h"
 #include "server/ports/ports.h"
+#include "server/rpc/stream_guard.h"
 
 namespace rasputin::server {
 namespace {
 
 absl::Status NodeStops() {
   return absl::UnavailableError("the node stops; open the stream again at another node");
+}
+
+// This replaces a refusal, which would say that nothing was executed.
+CallResult LostWhileRunning() {
+  return ToRefusal(
+      absl::UnknownError("the caller's rights ended before the answer came; what has no answer may "
+                         "or may not have been executed"));
 }
 
 uint64_t NewStreamNumber() {
@@ -73,23 +83,65 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
               DirectServer* direct)
       : stream_(stream), method_(method), calls_(calls), direct_(direct) {}
 
+  // Authenticates the caller. Returns false if that has finished the stream.
+  bool Admit(ExecutorGuard* executor) {
+    refusal_ = guard_.emplace(executor, stream_, *method_.rpc).Review();
+    if (refused()) {
+      Refuse();
+    } else {
+      stream_->ReviewEverySecond();
+    }
+    return !refused();
+  }
+
  protected:
+  bool refused() const { return !refusal_.ok(); }
+  // Returns whether the caller may go on.
+  bool Review() {
+    if (guard_.has_value() && !refused()) refusal_ = guard_->Review();
+    return !refused();
+  }
+  // Returns whether a request may be executed. Every request passes here before anything else reads
+  // it. The refused operations of a pipeline are answered, and removed from the request.
+  bool Allows(absl::Cord* request) {
+    if (!guard_.has_value()) return true;
+    absl::Cord results;
+    refusal_ = guard_->Check(request, &results);
+    if (!results.empty()) stream_->SendJoinable(std::move(results));
+    return !refused();
+  }
+  // Ends a stream of which the shard has no call.
+  void Refuse() {
+    NewCall()->ReportRefusal(refusal_.code());
+    Finish(ToRefusal(refusal_));
+  }
+  void Start(RelayedCall* call, absl::Cord request) {
+    if (guard_.has_value()) guard_->Prepare(request, call);
+    call->Start(std::move(request), stream_->deadline(), this);
+  }
+  // Ends the stream without waiting for the shard.
+  void CutOff(CallResult result) {
+    OnGone();
+    Finish(std::move(result));
+  }
   bool ServeDirectly(absl::Cord* request, absl::Cord* response) {
     const bool offered =
         method_.shape == CallShape::kUnary || method_.shape == CallShape::kPipeline;
-    return offered && direct_ != nullptr &&
-           direct_->Serve(stream_->headers().path, request, response);
+    return offered && direct_ != nullptr && direct_->Serve(method_.path, request, response);
   }
   std::shared_ptr<RelayedCall> NewCall(uint64_t stream_number = 0) {
-    return std::make_shared<RelayedCall>(calls_, stream_->queue(), stream_->headers().path,
-                                         method_.shape, stream_number);
+    return std::make_shared<RelayedCall>(calls_, stream_->queue(), method_.path, method_.shape,
+                                         stream_number);
   }
   void Finish(CallResult result) {
     stream_->Finish(absl::Status(result.code, result.message), std::move(result.details));
   }
 
   ServerStream* const stream_;
-  const MethodTraits method_;
+  const MethodTraits& method_;
+  std::optional<StreamGuard> guard_;
+  absl::Status refusal_;    // Once it is an error, no further request is taken.
+  bool withdrawn_ = false;  // The calls under way have until the next review to end.
 
  private:
   OpenCalls* const calls_;
@@ -111,14 +163,25 @@ class OneRequestHandler final : public CallHandler {
     return false;
   }
   void OnWritten() override { call_->ReportPageWritten(); }
+  void OnReview() override {
+    if (Review()) return;
+    if (call_ == nullptr) return Refuse();
+    if (guard_->effect() == Effect::kNone) return CutOff(ToRefusal(refusal_));
+    if (!std::exchange(withdrawn_, true)) return call_->Withdraw(ToRefusal(refusal_));
+    // Whoever revokes his own token or role must still learn that he has done so.
+    if (guard_->effect() != Effect::kRights) CutOff(LostWhileRunning());
+  }
   void OnGone() override {
+    if (guard_.has_value()) guard_->OnEnded();
     if (call_ != nullptr) call_->Abandon(/*cancel=*/!method_.frequent);
   }
   void OnPage(RelayedCall*, absl::Cord page) override {
+    if (!Review()) return CutOff(ToRefusal(refusal_));
     stream_->WatchRelease(page);
     stream_->Send(std::move(page));
   }
   void OnDone(RelayedCall*, CallResult result) override {
+    if (guard_.has_value()) guard_->OnEnded();
     if (method_.shape != CallShape::kUnary || result.code != absl::StatusCode::kOk) {
       return Finish(std::move(result));
     }
@@ -131,10 +194,11 @@ class OneRequestHandler final : public CallHandler {
     std::optional<absl::Cord> request = stream_->TakeOnlyRequest();
     if (stream_->finished()) NewCall()->ReportRefusal(stream_->status().code());
     if (!request.has_value()) return;
+    if (!Allows(&*request)) return Refuse();
     absl::Cord response;
     if (ServeDirectly(&*request, &response)) return stream_->Answer(std::move(response));
     call_ = NewCall();
-    call_->Start(*std::move(request), stream_->deadline(), this);
+    Start(call_.get(), *std::move(request));
   }
 
   std::shared_ptr<RelayedCall> call_;
@@ -152,6 +216,12 @@ class ManyRequestsHandler final : public CallHandler {
     return MayTake();
   }
   void OnWritten() override { ResumeIfPossible(); }
+  void OnReview() override {
+    if (Review()) return;
+    if (unanswered_.empty()) return FinishIfOver();
+    if (std::exchange(withdrawn_, true)) return CutOff(LostWhileRunning());
+    for (const Message& message : unanswered_) message.call->Withdraw(ToRefusal(refusal_));
+  }
   void OnGone() override {
     // Operations hold memory until they end, so they must count against the sink's limits so long.
     const bool cancel = method_.shape != CallShape::kPipeline;
@@ -191,7 +261,7 @@ class ManyRequestsHandler final : public CallHandler {
   bool failed() const { return error_.code != absl::StatusCode::kOk; }
   bool MayTake() const {
     const size_t calls_max = method_.shape == CallShape::kPipeline ? kPipelineMessagesMax : 1;
-    return !failed() && stream_->input().HasMessage() && !stream_->draining() &&
+    return !failed() && !refused() && stream_->input().HasMessage() && !stream_->draining() &&
            unanswered_.size() < calls_max && unanswered_bytes_ < kPipelineRequestBytesMax &&
            unanswered_operations_ < kPipelineOperationsMax &&
            stream_->unsent_bytes() < kPipelineUnsentBytesMax;
@@ -202,6 +272,11 @@ class ManyRequestsHandler final : public CallHandler {
   void TakeRequest() {
     std::optional<absl::Cord> request = stream_->Take();
     if (!request.has_value()) return;
+    if (!Allows(&*request)) {
+      // An unreadable message costs the caller no right, so his other messages may take their time.
+      if (absl::IsInvalidArgument(refusal_)) error_ = ToRefusal(std::exchange(refusal_, {}));
+      return;
+    }
     absl::Cord response;
     const bool served = ServeDirectly(&*request, &response);
     if (!response.empty()) stream_->SendJoinable(std::move(response));
@@ -210,13 +285,14 @@ class ManyRequestsHandler final : public CallHandler {
     const Message& message = unanswered_.back();
     unanswered_bytes_ += message.bytes;
     unanswered_operations_ += message.operations;
-    message.call->Start(*std::move(request), stream_->deadline(), this);
+    Start(message.call.get(), *std::move(request));
   }
-  // A bad message also waits for the answers to all others. Its refusal tells the client that
-  // what is still unanswered was not executed.
+  // A bad or refused message also waits for the answers to all others. Its refusal tells the client
+  // that what is still unanswered was not executed.
   void FinishIfOver() {
     if (!unanswered_.empty()) return;
     if (failed()) return Finish(error_);
+    if (refused()) return Refuse();
     if (stream_->input().AtEnd()) return stream_->Finish(stream_->input().status());
     if (stream_->draining()) stream_->Finish(NodeStops());
   }
@@ -231,11 +307,16 @@ class ManyRequestsHandler final : public CallHandler {
 }  // namespace
 
 std::unique_ptr<StreamHandler> MakeCallHandler(ServerStream* stream, const MethodTraits& method,
-                                               OpenCalls* calls, DirectServer* direct) {
+                                               OpenCalls* calls, DirectServer* direct,
+                                               ExecutorGuard* guard) {
+  std::unique_ptr<CallHandler> handler;
   if (method.shape == CallShape::kUnary || method.shape == CallShape::kServerStream) {
-    return std::make_unique<OneRequestHandler>(stream, method, calls, direct);
+    handler = std::make_unique<OneRequestHandler>(stream, method, calls, direct);
+  } else {
+    handler = std::make_unique<ManyRequestsHandler>(stream, method, calls, direct);
   }
-  return std::make_unique<ManyRequestsHandler>(stream, method, calls, direct);
+  if (guard != nullptr && !handler->Admit(guard)) return nullptr;
+  return handler;
 }
 
 }  // namespace rasputin::server

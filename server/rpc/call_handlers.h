@@ -1,19 +1,25 @@
 // Turns the messages of a client's stream into calls, according to the shape of its method.
 //
-// A request is offered to the executor's DirectServer first, and otherwise relayed into the shard.
-// The handlers belong to the socket side of the stream's queue.
+// A request passes the guard, if the port has one. Then it is offered to the executor's
+// DirectServer, and otherwise relayed into the shard. The handlers belong to the socket side of the
+// stream's queue.
 
 #ifndef RASPUTIN_SERVER_RPC_CALL_HANDLERS_H_
 #define RASPUTIN_SERVER_RPC_CALL_HANDLERS_H_
 
 #include <cstddef>
 #include <memory>
+#include <optional>
+#include <string>
 
+#include "server/access/rpc.h"
 #include "server/rpc/relayed_call.h"
 #include "server/rpc/server_call.h"
 #include "server/transport/server_connection.h"
 
 namespace rasputin::server {
+
+class ExecutorGuard;
 
 // A pipeline takes no further message while it has reached one of these bounds. Its window then
 // fills, and the client waits.
@@ -25,14 +31,18 @@ inline constexpr size_t kPipelineOperationsMax = 3072;
 
 // See ClientPort::Methods.
 struct MethodTraits {
+  std::string path;
+  std::optional<Rpc> rpc;  // It is set if the port has a guard.
   CallShape shape = CallShape::kUnary;
   bool frequent = false;
   bool endless = false;
 };
 
-// `direct` may be null.
+// `method` must outlive the handler. `direct` and `guard` may be null. If the guard does not know
+// the caller, this finishes the stream and returns null.
 std::unique_ptr<StreamHandler> MakeCallHandler(ServerStream* stream, const MethodTraits& method,
-                                               OpenCalls* calls, DirectServer* direct);
+                                               OpenCalls* calls, DirectServer* direct,
+                                               ExecutorGuard* guard);
 
 }  // namespace rasputin::server
 

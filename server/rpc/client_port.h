@@ -10,11 +10,13 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "consensus/core/types.h"
+#include "server/rpc/guard_options.h"
 #include "server/rpc/port_options.h"
 #include "server/rpc/server_call.h"
 
@@ -37,11 +39,12 @@ class ClientPort {
     std::vector<std::string> endless;
   };
 
-  // Listens. Calls wait until Serve. The sink must outlive the port.
-  static absl::StatusOr<std::unique_ptr<ClientPort>> Listen(const PortOptions& options,
-                                                            const Methods& methods, CallSink* sink,
-                                                            size_t executors,
-                                                            const DirectServerFactory& make_direct);
+  // Listens. Calls wait until Serve. The sink must outlive the port. Without `guard`, every
+  // caller is anonymous and nothing is checked.
+  static absl::StatusOr<std::unique_ptr<ClientPort>> Listen(
+      const PortOptions& options, const Methods& methods, CallSink* sink, size_t executors,
+      const DirectServerFactory& make_direct,
+      const std::optional<GuardOptions>& guard = std::nullopt);
   virtual ~ClientPort() = default;
 
   virtual std::vector<EventQueue*> queues() = 0;

@@ -57,13 +57,19 @@ void RelayedCall::ReportPageWritten() {
   });
 }
 
+void RelayedCall::Withdraw(CallResult refusal) {
+  queue_->Deliver([call = shared_from_this(), refusal = std::move(refusal)] {
+    if (call->open_) call->calls_->sink_->OnWithdrawn(call.get(), refusal);
+  });
+}
+
 void RelayedCall::Abandon(bool cancel) {
   receiver_ = nullptr;
   if (!cancel) return;
   queue_->Deliver([call = shared_from_this()] {
     if (!call->open_) return;
     call->calls_->sink_->OnGone(call.get());
-    call->End(absl::StatusCode::kCancelled);
+    call->End({absl::StatusCode::kCancelled, {}, {}, {}});
   });
 }
 
@@ -76,10 +82,11 @@ void RelayedCall::Begin() {
   calls_->sink_->OnCall(this);
 }
 
-void RelayedCall::End(absl::StatusCode code) {
+void RelayedCall::End(const CallResult& result) {
   CHECK(open_);
   open_ = false;
-  calls_->sink_->OnFinished(this, static_cast<int>(code));
+  if (witness_) std::exchange(witness_, nullptr)(result);
+  calls_->sink_->OnFinished(this, static_cast<int>(result.code));
   request_.Clear();
   std::vector<std::shared_ptr<RelayedCall>>& open = calls_->open_;
   open.back()->index_ = index_;
@@ -98,7 +105,7 @@ bool RelayedCall::Page(absl::Cord page) {
 }
 
 void RelayedCall::Done(CallResult result) {
-  End(result.code);
+  End(result);
   result_ = std::move(result);
   queue_->Post([call = shared_from_this()] {
     CallResult taken = std::move(call->result_);

@@ -8,8 +8,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -59,10 +61,15 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   uint64_t stream_number() const override { return stream_number_; }
 
   // The following methods belong to the socket side.
+  // Names a function that learns how the call ends, even if its client has gone. It runs inside the
+  // shard. Call this before Start.
+  void SetWitness(std::function<void(const CallResult&)> witness) { witness_ = std::move(witness); }
   void Start(absl::Cord request, consensus::Instant deadline, Receiver* receiver);
   // Replaces Start for a call that the port has refused, so that the sink counts it.
   void ReportRefusal(absl::StatusCode code);
   void ReportPageWritten();
+  // See CallSink::OnWithdrawn.
+  void Withdraw(CallResult refusal);
   // The receiver gets nothing more. With `cancel`, the sink is told to forget the call.
   void Abandon(bool cancel);
 
@@ -72,7 +79,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
 
  private:
   void Begin();
-  void End(absl::StatusCode code);
+  void End(const CallResult& result);
 
   OpenCalls* const calls_;
   EventQueue* const queue_;
@@ -82,6 +89,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   bool open_ = false;
   size_t index_ = 0;  // The place in OpenCalls, while the call is open.
   CallResult result_;
+  std::function<void(const CallResult&)> witness_;
 };
 
 }  // namespace rasputin::server

@@ -69,7 +69,7 @@ absl::Status Listeners::Listen(const Flags& flags, Handlers handlers) {
   absl::StatusOr<std::unique_ptr<ClientPort>> client_port = ClientPort::Listen(
       ClientPortOptions(flags, shares, &accept_loop_, handlers.handshaker),
       {handlers.catalog->frequent(), handlers.catalog->others(), Catalog::endless()},
-      handlers.client_calls, executors, handlers.direct_servers);
+      handlers.client_calls, executors, handlers.direct_servers, handlers.guard);
   if (!client_port.ok()) return client_port.status();
   client_port_ = *std::move(client_port);
 

@@ -9,6 +9,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,7 @@
 #include "server/metrics/metrics.h"
 #include "server/peer/peer_listener.h"
 #include "server/rpc/client_port.h"
+#include "server/rpc/guard_options.h"
 #include "server/rpc/server_call.h"
 #include "server/runtime/shard_access.h"
 #include "server/services/catalog.h"
@@ -35,6 +37,7 @@ class Listeners {
     const Catalog* catalog = nullptr;
     CallSink* client_calls = nullptr;
     DirectServerFactory direct_servers;  // It may be empty.
+    std::optional<GuardOptions> guard;   // Without it, no rights are checked.
     FrameSink* replication = nullptr;
     FrameSink* leases = nullptr;
     std::vector<InboundCallMethod> peer_calls;

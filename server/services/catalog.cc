@@ -12,6 +12,7 @@
 #include "grpc/reflection/v1/reflection.pb.h"
 #include "grpc/reflection/v1alpha/reflection.pb.h"
 #include "rasputin/admin/v1/admin.pb.h"
+#include "rasputin/auth/v1/auth.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/v1/error.pb.h"
 
@@ -68,6 +69,7 @@ std::vector<std::string> Catalog::endless() {
 Catalog::Catalog() {
   AddFile(kv::v1::GetRequest::descriptor()->file());
   AddFile(admin::v1::InitRequest::descriptor()->file());
+  AddFile(auth::v1::WhoAmIRequest::descriptor()->file());
   AddFile(grpc::health::v1::HealthCheckRequest::descriptor()->file());
   AddFile(grpc::reflection::v1::ServerReflectionRequest::descriptor()->file());
   AddFile(grpc::reflection::v1alpha::ServerReflectionRequest::descriptor()->file());

@@ -1,0 +1,115 @@
+// Compares the rules with the protos, so that no RPC and no field of a request goes unjudged.
+
+#include "server/access/rules.h"
+
+#include <iterator>
+#include <map>
+#include <set>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "google/protobuf/descriptor.h"
+#include "google/protobuf/descriptor.pb.h"
+#include "gtest/gtest.h"
+#include "server/services/catalog.h"
+
+namespace rasputin::server {
+namespace {
+
+using Fields = std::map<std::string, std::string>;
+
+void Collect(const google::protobuf::Descriptor& message, Fields* fields) {
+  if (message.options().map_entry() || !fields->emplace(message.name(), "").second) return;
+  for (int i = 0; i < message.field_count(); ++i) {
+    const google::protobuf::FieldDescriptor& field = *message.field(i);
+    absl::StrAppend(&fields->at(message.name()), i == 0 ? "" : " ", field.name());
+    if (field.message_type() != nullptr) Collect(*field.message_type(), fields);
+  }
+}
+
+TEST(Rules, NameExactlyTheMethodsOfTheClientPort) {
+  const Catalog catalog;
+  std::set<std::string> offered(catalog.frequent().begin(), catalog.frequent().end());
+  for (const auto& [path, shape] : catalog.others()) offered.insert(path);
+  EXPECT_EQ(offered, std::set<std::string>(std::begin(kRpcPaths), std::end(kRpcPaths)));
+}
+
+// Before you add a field here, ask whether it names a collection, a key or a user, returns a value
+// or changes something. If so, request_check.cc or the RPC's rule must take it into account.
+const Fields kJudged = {
+    {"GetRequest", "collection key consistency"},
+    {"SetRequest", "collection key request_id value"},
+    {"RequestId", "client_id sequence acked_below issued_at_ms"},
+    {"CasRequest",
+     "collection key request_id value expected_value expected_version expected_absent"},
+    {"DeleteRequest", "collection key request_id"},
+    {"ScanRequest",
+     "collection start end consistency limit keys_only page_rows_max page_bytes_max"},
+    {"BatchRequest", "collection request_id consistency operations"},
+    {"BatchOperation", "get set cas delete position"},
+    {"GetOperation", "key"},
+    {"SetOperation", "key value"},
+    {"CasOperation", "key value expected_value expected_version expected_absent"},
+    {"DeleteOperation", "key"},
+    {"PipelineRequest", "operations timeout_ms"},
+    {"PipelineOperation", "id get set cas delete"},
+    {"CreateCollectionRequest", "name type options"},
+    {"CollectionOptions", "replication_factor split placement"},
+    {"SplitThresholds",
+     "size_bytes requests_per_second cpu_millicores read_bytes_per_second "
+     "written_bytes_per_second"},
+    {"PlacementConstraints", "required_labels"},
+    {"GetCollectionRequest", "name"},
+    {"UpdateCollectionRequest", "name options"},
+    {"DropCollectionRequest", "name"},
+    {"LookupRangeRequest", "collection key"},
+    {"ListRangesRequest", "collection from_key limit"},
+    {"DescribeRangeRequest", "range_id"},
+    {"SplitRangeRequest", "collection split_key"},
+    {"TransferLeaseRequest", "range_id target_store_id"},
+    {"ChangeReplicasRequest", "range_id add_store_id remove_store_id"},
+    {"DecommissionStoreRequest", "store_id"},
+    {"WithdrawPromisesRequest", "store_id proved_dead_store_id asked_by"},
+    {"MergeRangesRequest", "range_id right_range_id"},
+    {"DrainStoreRequest", "store_id state"},
+    {"SetPlacementRequest", "paused"},
+    {"ListLoadsRequest", "limit"},
+    {"PutRoleRequest", "role expected_revision wait"},
+    {"Role", "name grants revision"},
+    {"Grant", "action collection start end"},
+    {"DeleteRoleRequest", "name wait"},
+    {"ListRolesRequest", "after name"},
+    {"PutUserRequest", "user expected_revision wait"},
+    {"User", "name roles revision"},
+    {"DeleteUserRequest", "name wait"},
+    {"ListUsersRequest", "after name"},
+    {"CreateTokenRequest", "user lifetime_seconds wait"},
+    {"DeleteTokenRequest", "id wait"},
+    {"ListTokensRequest", "after user"},
+    {"RefuseCertificateRequest", "certificate undo wait"},
+    {"RefusedCertificate", "key_id note"},
+    {"ListRefusedCertificatesRequest", "after"},
+    {"HealthCheckRequest", "service"},
+    {"ServerReflectionRequest",
+     "host file_by_filename file_containing_symbol file_containing_extension "
+     "all_extension_numbers_of_type list_services"},
+    {"ExtensionRequest", "containing_type extension_number"},
+};
+
+TEST(Rules, KnowEveryFieldOfEveryRequest) {
+  Fields found;
+  for (const char* path : kRpcPaths) {
+    const auto* method = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(
+        absl::StrReplaceAll(path + 1, {{"/", "."}}));
+    ASSERT_NE(method, nullptr) << path;
+    Collect(*method->input_type(), &found);
+  }
+  for (const auto& [message, fields] : found) {
+    EXPECT_EQ(fields, kJudged.count(message) == 0 ? "" : kJudged.at(message)) << message;
+  }
+  for (const auto& [message, fields] : kJudged) EXPECT_EQ(found.count(message), 1u) << message;
+}
+
+}  // namespace
+}  // namespace rasputin::server
