@@ -14,6 +14,7 @@ int RangeMerge(const Context& context);
 int LeaseTransfer(const Context& context);
 int ClusterInit(const Context& context);
 int ClusterStatus(const Context& context);
+int ClusterUpgrade(const Context& context);
 
 }  // namespace rasputin::client
 

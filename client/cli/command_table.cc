@@ -171,8 +171,13 @@ std::vector<CommandRow> AdminCommands() {
        {}},
       {"cluster status",
        "",
-       "Shows the cluster as a node sees it. Exit code 1 if it is not initialised.",
+       "Shows the cluster as a node sees it, and warns of plaintext, expiring certificates and an "
+       "unfinished upgrade. Exit code 1 if it is not initialised.",
        {}},
+      {"cluster upgrade",
+       "",
+       "Shows the cluster version, what each store knows, and when an upgrade finishes by itself.",
+       {{"finish", "", "", "Finishes the upgrade now. The older program cannot run afterwards."}}},
   };
 }
 

@@ -55,6 +55,7 @@ Command FindFunction(const std::string& name) {
       {"certs user", CertsUser},
       {"cluster init", ClusterInit},
       {"cluster status", ClusterStatus},
+      {"cluster upgrade", ClusterUpgrade},
       {"collection create", CollectionCreate},
       {"collection describe", CollectionDescribe},
       {"collection drop", CollectionDrop},

@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "google/protobuf/io/coded_stream.h"
 #include "google/protobuf/io/zero_copy_stream_impl_lite.h"
+#include "range/types/formats.h"
 
 namespace rasputin::server {
 namespace {
@@ -86,6 +87,9 @@ storage::v1::BootstrapRecord PlanCluster(uint64_t cluster_id,
     store->set_client_address(probes[i].client_address());
     *store->mutable_locality() = probes[i].locality();
   }
+  uint32_t version = range::kNewestClusterVersion;
+  for (const auto& probe : probes) version = std::min(version, probe.known_version());
+  record.set_cluster_version(version);
   members = std::min(members, record.stores_size());
   *record.add_ranges() =
       FirstRange(kMetaRangeId, kMetaCollectionId, CollectionPrefix(kDefaultCollectionId), members);

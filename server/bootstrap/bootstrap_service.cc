@@ -13,6 +13,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "api/version/version.h"
+#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
 #include "server/bootstrap/random_id.h"
@@ -39,6 +40,7 @@ ClusterInit::Self InitSelf(const NodeInfo& node, int first_replicas) {
   self.probe.set_peer_address(node.peer_address);
   self.probe.set_client_address(node.client_address);
   self.probe.set_version(api::Version());
+  self.probe.set_known_version(range::kNewestClusterVersion);
   for (const std::string& seed : node.seeds) self.probe.add_seed_peers(seed);
   for (const auto& [label, value] : node.locality) (*self.probe.mutable_locality())[label] = value;
   return self;
@@ -117,7 +119,8 @@ void BootstrapService::OnBootstrap(const absl::Cord& body, const Done& done) {
     return done(ToResult(absl::InvalidArgumentError("not a BootstrapRequest")));
   }
   AnswerInBackground(done, [this, request] {
-    const absl::Status status = cluster_init_.Bootstrap(request.manifest());
+    const absl::Status status = cluster_init_.Bootstrap(
+        request.has_versioned_manifest() ? request.versioned_manifest() : request.manifest());
     return status.ok() ? ToResult(peer::v1::BootstrapResponse()) : ToResult(status);
   });
 }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "range/types/formats.h"
 #include "server/bootstrap/bootstrap_plan.h"
 
 namespace rasputin::server {
@@ -40,7 +41,7 @@ absl::Status AppointedSeedFailed(const std::string& appointed,
 
 storage::v1::StoreManifest ManifestOf(const storage::v1::BootstrapRecord& record, uint64_t store) {
   storage::v1::StoreManifest manifest;
-  manifest.set_format(1);
+  manifest.set_format(range::VersionOrFirst(record.cluster_version()));
   manifest.set_cluster_id(record.cluster_id());
   manifest.set_store_id(store);
   *manifest.mutable_bootstrap() = record;
@@ -166,10 +167,18 @@ absl::Status ClusterInit::SendManifests(const storage::v1::BootstrapRecord& reco
   for (const auto& store : record.stores()) {
     if (store.peer_address() == self_.probe.peer_address()) continue;
     peer::v1::BootstrapRequest request;
-    *request.mutable_manifest() = ManifestOf(record, store.store_id());
+    // The seed may have been restarted with an older program since it was probed.
+    const bool versioned = record.cluster_version() > range::kFirstClusterVersion;
+    *(versioned ? request.mutable_versioned_manifest() : request.mutable_manifest()) =
+        ManifestOf(record, store.store_id());
     peer::v1::BootstrapResponse response;
     const absl::Status status =
         ports_.call_peer(store.peer_address(), "Bootstrap", request, &response);
+    if (versioned && absl::IsInvalidArgument(status)) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "seed ", store.peer_address(), " does not know cluster version ",
+          record.cluster_version(), ": start the newer program there, and initialise again"));
+    }
     if (!status.ok()) return FailedAt(store.peer_address(), status);
   }
   return absl::OkStatus();

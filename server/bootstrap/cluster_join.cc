@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "range/types/formats.h"
 
 namespace rasputin::server {
 
@@ -78,6 +79,7 @@ absl::Status ClusterJoin::Join(const peer::v1::ProbeResponse& seed) {
   request.set_cluster_id(seed.cluster_id());
   *request.mutable_store() = self_.store;
   request.set_join_token(self_.token);
+  request.set_known_version(range::kNewestClusterVersion);
   peer::v1::JoinResponse response;
   const absl::Status status = ports_.call_peer(seed.peer_address(), "Join", request, &response);
   if (!status.ok()) return status;

@@ -323,6 +323,11 @@ std::vector<Flag> PlacementFlags() {
       Number("store-dead-after-seconds", "S", &Flags::store_dead_after_seconds, 1, 86400 * 7,
              "A store that was silent for so long is given up: its replicas are made anew on other "
              "stores."),
+      Number("finish-upgrade-after-seconds", "S", &Flags::finish_upgrade_after_seconds, 0,
+             86400 * 365,
+             "When all nodes have run a newer program for so long, the upgrade finishes, and the "
+             "older program cannot run again. With 0 at any node, only `rasputin cluster upgrade "
+             "--finish` does that."),
       Number("moves-max", "COUNT", &Flags::moves_max, 1, 1000,
              "Replicas that are moved at once in the whole cluster."),
       Number("moves-per-store-max", "COUNT", &Flags::moves_per_store_max, 1, 100,

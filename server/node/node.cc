@@ -169,6 +169,8 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   PeerLinks::Initial peers =
       links_.MakeInitial(manifest, store_list_.Addresses(), listeners_.client_queues().front());
   Shard::Hooks hooks;
+  versions_.Open(manifest, log);
+  hooks.versions = &versions_;
   hooks.stores = [this](const auto& stores, const auto& meta_range) {
     store_list_.Update(stores);
     membership_.OnStoreList(stores);

@@ -29,6 +29,7 @@
 #include "server/membership/identity_check.h"
 #include "server/membership/membership_watch.h"
 #include "server/membership/store_list.h"
+#include "server/membership/version_recorder.h"
 #include "server/metrics/metrics.h"
 #include "server/recovery/operator_service.h"
 #include "server/repair/rejoiner.h"
@@ -102,6 +103,7 @@ class Node {
   IdentityCheck identity_check_;
   StoreList store_list_;
   MembershipWatch membership_;
+  VersionRecorder versions_{&slow_work_};
   Rejoiner rejoiner_;
   ReplacementLoop replacement_;
   Scrubber scrubber_;

@@ -134,6 +134,8 @@ FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed) {
   front.fair = FairOptionsOf(flags);
   front.stores_period = kStoresPeriod;
   front.directory_period = kDirectoryPeriod;
+  front.upgrade.period = kStoresPeriod;
+  front.upgrade.finish_after = std::chrono::seconds(flags.finish_upgrade_after_seconds);
   front.autopilot = AutopilotOptionsOf(flags);
   SetPlacement(flags, &front);
   SetRights(flags, &front);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "range/types/formats.h"
 #include "server/peer/outbound_stream.h"
 #include "server/peer/peer_caller.h"
 
@@ -32,6 +33,7 @@ PeerLinks::PeerLinks(std::string own_address, const LeaseRules& rules, MetricsRe
       handshaker_(handshaker) {
   hello_.lease_duration = rules.lease_duration;
   hello_.clock_rate_error_max_ppb = rules.clock_rate_error_max_ppb;
+  hello_.known_version = range::kNewestClusterVersion;
 }
 
 PeerLinks::Initial PeerLinks::MakeInitial(const storage::v1::StoreManifest& manifest,

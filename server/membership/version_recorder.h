@@ -1,0 +1,41 @@
+// Writes cluster versions into the manifest of the open store, in the background.
+//
+// A failed write stops nothing: it is reported, and the front end asks again. Nobody else writes
+// the manifest while the store is open. The class is thread-safe.
+
+#ifndef RASPUTIN_SERVER_MEMBERSHIP_VERSION_RECORDER_H_
+#define RASPUTIN_SERVER_MEMBERSHIP_VERSION_RECORDER_H_
+
+#include <cstdint>
+#include <mutex>
+
+#include "consensus/log/segment_file.h"
+#include "rasputin/storage/v1/storage.pb.h"
+#include "server/background/scheduler.h"
+#include "server/ports/ports.h"
+
+namespace rasputin::server {
+
+class VersionRecorder final : public VersionPort {
+ public:
+  explicit VersionRecorder(Scheduler* scheduler) : scheduler_(scheduler) {}
+
+  // Call this once the store is open, and before Record. `log` must outlive the scheduler's tasks.
+  void Open(const storage::v1::StoreManifest& manifest, consensus::log::SegmentDirectory* log);
+
+  void Record(uint32_t prepared, uint32_t in_force) override;
+  RecordedVersions recorded() const override;
+
+ private:
+  void Write(uint32_t prepared, uint32_t in_force);
+
+  Scheduler* const scheduler_;
+  consensus::log::SegmentDirectory* log_ = nullptr;
+  mutable std::mutex mutex_;  // It is never held during a write.
+  RecordedVersions recorded_;
+  bool writing_ = false;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_MEMBERSHIP_VERSION_RECORDER_H_
