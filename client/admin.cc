@@ -41,7 +41,9 @@ bool IsRepeatable(const Request& request) {
 class Admin::Impl {
  public:
   explicit Impl(const ClientOptions& options)
-      : options_(options), endpoints_(options.endpoints), seed_(std::random_device()()) {}
+      : options_(options),
+        endpoints_(options.endpoints, options.certs_dir, options.token_file),
+        seed_(std::random_device()()) {}
 
   template <typename Service, typename Request, typename Response>
   absl::StatusOr<Response> Call(bool mutation,

@@ -112,7 +112,10 @@ void KeepRefusedWritesUnknown(const kv::v1::BatchRequest& request,
 class Client::Impl {
  public:
   explicit Impl(const ClientOptions& options)
-      : options_(options), endpoints_(options.endpoints), session_(RandomId), seed_(RandomId()) {}
+      : options_(options),
+        endpoints_(options.endpoints, options.certs_dir, options.token_file),
+        session_(RandomId),
+        seed_(RandomId()) {}
 
   // One attempt: `call` uses the stub and the context given.
   using Attempt = std::function<grpc::Status(Stub*, grpc::ClientContext*)>;

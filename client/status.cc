@@ -78,6 +78,13 @@ absl::Status ToAbslStatus(const CallError& error) {
                           "the request is larger than what the server takes: ", error.message)),
                       v1::ERROR_REASON_INVALID_ARGUMENT);
   }
+  // A proxy in front of the node refuses without a detail, and so does the client itself.
+  if (!error.detail.has_value() && error.code == absl::StatusCode::kUnauthenticated) {
+    return WithReason({error.code, error.message}, v1::ERROR_REASON_UNAUTHENTICATED);
+  }
+  if (!error.detail.has_value() && error.code == absl::StatusCode::kPermissionDenied) {
+    return WithReason({error.code, error.message}, v1::ERROR_REASON_PERMISSION_DENIED);
+  }
   const bool broken = !error.detail.has_value() && error.code == absl::StatusCode::kUnavailable;
   absl::Status out(broken ? absl::StatusCode::kUnknown : error.code,
                    broken ? absl::StrCat("the connection broke: ", error.message) : error.message);

@@ -34,6 +34,7 @@ bool IsStopped(const BenchOptions& options) {
 
 struct System {
   std::string name;
+  Credentials credentials;
   std::unique_ptr<ClusterControl> cluster;
   std::unique_ptr<Protocol> protocol;
   std::unique_ptr<Load> load;
@@ -153,22 +154,27 @@ absl::StatusOr<std::vector<System>> Prepare(const BenchOptions& options, const L
     systems.emplace_back();
     systems.back().name = "rasputin";
     systems.back().protocol = RasputinProtocol(options.workload);
-    systems.back().cluster = RasputinCluster(options.workload, options.rasputin);
+    systems.back().cluster =
+        RasputinCluster(options.workload, options.rasputin, options.rasputin_credentials);
+    systems.back().credentials = options.rasputin_credentials;
   }
   if (!options.etcd.empty()) {
     systems.emplace_back();
     systems.back().name = "etcd";
     systems.back().protocol = EtcdProtocol(options.workload);
-    systems.back().cluster = EtcdCluster(options.workload, options.etcd);
+    systems.back().cluster = EtcdCluster(options.workload, options.etcd, options.etcd_credentials);
+    systems.back().credentials = options.etcd_credentials;
   }
   for (System& system : systems) {
-    system.load = std::make_unique<Load>(options.load, options.workload, system.cluster.get(),
-                                         system.protocol.get(),
-                                         options.lean_client ? NewHttp2Link : NewGrpcLink);
+    const auto new_link = options.lean_client ? NewHttp2Link : NewGrpcLink;
+    system.load =
+        std::make_unique<Load>(options.load, options.workload, system.cluster.get(),
+                               system.protocol.get(), [&] { return new_link(system.credentials); });
     if (live && options.ranges > 1) live(absl::StrCat("making ", options.ranges, " ranges"));
     absl::Status status =
         SplitEvenly(system.cluster.get(), options.workload.keys, options.ranges, options.stop);
     if (status.ok()) status = system.load->Resolve();
+    if (status.ok()) status = CheckHandshakes(system.load->addresses(), system.credentials);
     if (status.ok() && !options.skip_load) status = Fill(options, &system, live);
     if (status.ok() && IsStopped(options)) status = absl::CancelledError("interrupted");
     if (!status.ok()) return status;

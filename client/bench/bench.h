@@ -20,12 +20,15 @@
 #include "client/bench/operation_source.h"
 #include "client/bench/process_cpu.h"
 #include "client/bench/workload.h"
+#include "client/tls/credentials.h"
 
 namespace rasputin::client {
 
 struct BenchOptions {
   std::vector<std::string> rasputin;  // Endpoints; empty: not driven.
   std::vector<std::string> etcd;      // The same.
+  Credentials rasputin_credentials;
+  Credentials etcd_credentials;
   std::vector<Mix> operations;
   std::vector<uint32_t> outstanding;
   WorkloadOptions workload;

@@ -15,6 +15,7 @@
 #include "absl/status/statusor.h"
 #include "client/bench/routes.h"
 #include "client/bench/workload.h"
+#include "client/tls/credentials.h"
 
 namespace rasputin::client {
 
@@ -30,11 +31,19 @@ class ClusterControl {
 
 // `endpoints` are client ports, at least one.
 std::unique_ptr<ClusterControl> RasputinCluster(const WorkloadOptions& options,
-                                                const std::vector<std::string>& endpoints);
+                                                const std::vector<std::string>& endpoints,
+                                                const Credentials& credentials);
 // `endpoints` are the client ports of all members. Operations go to the leader, where etcd serves
 // them best.
 std::unique_ptr<ClusterControl> EtcdCluster(const WorkloadOptions& options,
-                                            const std::vector<std::string>& endpoints);
+                                            const std::vector<std::string>& endpoints,
+                                            const Credentials& credentials);
+
+// Reads a folder whose certificate need not have Rasputin's names. An empty path means plaintext.
+absl::StatusOr<Credentials> ReadEtcdCredentials(const std::string& certs_dir);
+// Says why TLS fails at one of the addresses, if the credentials use it.
+absl::Status CheckHandshakes(const std::vector<std::string>& addresses,
+                             const Credentials& credentials);
 
 // Divides the keys into equal ranges. It ends early if `stop` is given and not 0.
 absl::Status SplitEvenly(ClusterControl* cluster, uint64_t keys, uint64_t ranges,

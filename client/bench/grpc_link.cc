@@ -19,12 +19,15 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/bench/tcp_socket.h"
+#include "client/tls/grpc_channel.h"
 
 namespace rasputin::client {
 namespace {
 
 // After so many events the worker starts new calls, so that the servers do not run dry.
 constexpr int kEventsPerPoll = 32;
+constexpr int kConnectPatienceSeconds = 5;
+constexpr int kReconnectMs = 200;
 
 absl::string_view ViewOf(const grpc_slice& slice) {
   return {reinterpret_cast<const char*>(GRPC_SLICE_START_PTR(slice)), GRPC_SLICE_LENGTH(slice)};
@@ -65,6 +68,34 @@ struct Connection {
     grpc_channel_credentials* credentials = grpc_insecure_credentials_create();
     channel = grpc_channel_create_from_fd(address.c_str(), copy, credentials, &arguments);
     grpc_channel_credentials_release(credentials);
+  }
+
+  // The channel connects again by itself, and `socket` stays unused.
+  absl::Status ConnectWithTls(const Credentials& credentials) {
+    grpc_arg list[] = {Argument(GRPC_ARG_MINIMAL_STACK, 1),
+                       Argument(GRPC_ARG_ENABLE_CHANNELZ, 0),
+                       Argument(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, -1),
+                       Argument(GRPC_ARG_ENABLE_RETRIES, 0),
+                       Argument(GRPC_ARG_ENABLE_HTTP_PROXY, 0),
+                       Argument(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1),
+                       Argument(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, kReconnectMs),
+                       Argument(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kReconnectMs)};
+    const grpc_channel_args arguments = {std::size(list), list};
+    if (channel == nullptr) channel = NewTlsChannel(address, credentials, &arguments);
+    grpc_completion_queue* queue = grpc_completion_queue_create_for_next(nullptr);
+    const gpr_timespec until = gpr_time_add(
+        gpr_now(GPR_CLOCK_MONOTONIC), gpr_time_from_seconds(kConnectPatienceSeconds, GPR_TIMESPAN));
+    grpc_connectivity_state state = grpc_channel_check_connectivity_state(channel, 1);
+    while (state == GRPC_CHANNEL_IDLE || state == GRPC_CHANNEL_CONNECTING) {
+      grpc_channel_watch_connectivity_state(channel, state, until, queue, this);
+      if (!grpc_completion_queue_next(queue, gpr_inf_future(GPR_CLOCK_MONOTONIC), nullptr).success)
+        break;
+      state = grpc_channel_check_connectivity_state(channel, 1);
+    }
+    grpc_completion_queue_destroy(queue);
+    if (state == GRPC_CHANNEL_READY) return absl::OkStatus();
+    return absl::UnavailableError(
+        absl::StrCat("no connection to ", address, "; check that a server takes TLS there"));
   }
 
   std::string address;
@@ -126,7 +157,7 @@ struct Call {
 
 class GrpcLink final : public Link {
  public:
-  GrpcLink() {
+  explicit GrpcLink(const Credentials& credentials) : credentials_(credentials) {
     grpc_init();
     queue_ = grpc_completion_queue_create_for_next(nullptr);
   }
@@ -149,6 +180,7 @@ class GrpcLink final : public Link {
     Connection& connection = connections_[number];
     if (connection.socket.IsAlive()) return absl::OkStatus();
     connection.address = address;
+    if (credentials_.uses_tls()) return connection.ConnectWithTls(credentials_);
     absl::Status status = connection.socket.Connect(address);
     connection.ReplaceChannel();
     return status;
@@ -157,7 +189,8 @@ class GrpcLink final : public Link {
   void Start(uint32_t number, uint32_t connection_number, const char* method, Shape shape,
              absl::string_view request) override {
     Connection& connection = connections_[connection_number];
-    if (std::exchange(connection.suspect, false) && !connection.socket.IsAlive()) {
+    if (std::exchange(connection.suspect, false) && !credentials_.uses_tls() &&
+        !connection.socket.IsAlive()) {
       connection.socket.Reconnect();
       connection.ReplaceChannel();
     }
@@ -254,6 +287,7 @@ class GrpcLink final : public Link {
     return joined_;
   }
 
+  const Credentials credentials_;
   grpc_completion_queue* queue_ = nullptr;
   // The elements of a deque stay in place when it grows.
   std::deque<Connection> connections_;
@@ -272,12 +306,14 @@ struct SingleAnswer final : Link::Listener {
 
 }  // namespace
 
-std::unique_ptr<Link> NewGrpcLink() { return std::make_unique<GrpcLink>(); }
+std::unique_ptr<Link> NewGrpcLink(const Credentials& credentials) {
+  return std::make_unique<GrpcLink>(credentials);
+}
 
-absl::StatusOr<std::string> CallOnce(const std::string& address, const char* method,
-                                     const std::string& request,
+absl::StatusOr<std::string> CallOnce(const std::string& address, const Credentials& credentials,
+                                     const char* method, const std::string& request,
                                      std::chrono::milliseconds timeout) {
-  GrpcLink link;
+  GrpcLink link(credentials);
   if (absl::Status status = link.Connect(0, address); !status.ok()) return status;
   std::mutex mutex;
   std::unique_lock<std::mutex> lock(mutex);

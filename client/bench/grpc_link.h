@@ -2,6 +2,7 @@
 //
 // A unary call is one batch of operations on a registered method. The channels are made from our
 // own sockets, which leaves out name resolution and load balancing, and lets us cork the sockets.
+// gRPC allows that only in plaintext, so with TLS the channels are ordinary ones and cost more.
 
 #ifndef RASPUTIN_CLIENT_BENCH_GRPC_LINK_H_
 #define RASPUTIN_CLIENT_BENCH_GRPC_LINK_H_
@@ -12,15 +13,17 @@
 
 #include "absl/status/statusor.h"
 #include "client/bench/link.h"
+#include "client/tls/credentials.h"
 
 namespace rasputin::client {
 
 // All calls must have ended before the link is destroyed.
-std::unique_ptr<Link> NewGrpcLink();
+std::unique_ptr<Link> NewGrpcLink(const Credentials& credentials);
 
 // Makes one unary call on a connection of its own.
-absl::StatusOr<std::string> CallOnce(const std::string& address, const char* method,
-                                     const std::string& request, std::chrono::milliseconds timeout);
+absl::StatusOr<std::string> CallOnce(const std::string& address, const Credentials& credentials,
+                                     const char* method, const std::string& request,
+                                     std::chrono::milliseconds timeout);
 
 }  // namespace rasputin::client
 

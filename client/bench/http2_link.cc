@@ -14,11 +14,14 @@
 #include <cstring>
 #include <deque>
 #include <iterator>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "client/bench/tcp_socket.h"
+#include "client/route/host_port.h"
+#include "client/tls/tls_session.h"
 
 namespace rasputin::client {
 namespace {
@@ -45,6 +48,7 @@ struct Peer {
   TcpSocket socket;
   nghttp2_session* session = nullptr;  // It is null while the connection is broken.
   std::string output;
+  std::optional<TlsSession> tls;  // It appends to `output`.
   bool gathering = false;
   bool awaits_room = false;
 };
@@ -70,7 +74,9 @@ struct Exchange {
 
 class Http2Link final : public Link {
  public:
-  Http2Link() {
+  explicit Http2Link(const Credentials& credentials) {
+    if (credentials.uses_tls()) tls_.emplace(credentials);
+    if (!credentials.token.empty()) authorization_ = "Bearer " + credentials.token;
     PCHECK(epoll_ >= 0 && alarm_ >= 0) << "raise the limit of open files";
     Watch(EPOLL_CTL_ADD, alarm_, EPOLLIN | EPOLLET, nullptr);
     CHECK_EQ(nghttp2_session_callbacks_new(&callbacks_), 0);
@@ -115,16 +121,17 @@ class Http2Link final : public Link {
     call.code.clear();
     call.details.clear();
     const nghttp2_nv headers[] = {Header(":method", "POST"),
-                                  Header(":scheme", "http"),
+                                  Header(":scheme", tls_.has_value() ? "https" : "http"),
                                   Header(":path", method),
                                   Header(":authority", peer.address),
                                   Header("content-type", "application/grpc"),
-                                  Header("te", "trailers")};
+                                  Header("te", "trailers"),
+                                  Header("authorization", authorization_)};
+    const size_t count = std::size(headers) - (authorization_.empty() ? 1 : 0);
     nghttp2_data_provider body = {};
     body.source.ptr = &call;
     body.read_callback = ReadRequest;
-    call.stream =
-        nghttp2_submit_request(peer.session, nullptr, headers, std::size(headers), &body, &call);
+    call.stream = nghttp2_submit_request(peer.session, nullptr, headers, count, &body, &call);
     if (call.stream < 0) Break(&peer);  // The numbers of streams have run out.
     Send(&peer);
   }
@@ -187,6 +194,11 @@ class Http2Link final : public Link {
   }
 
   void OpenSession(Peer* peer) {
+    if (tls_.has_value()) {
+      peer->tls.emplace(&*tls_,
+                        SplitHostPort(peer->address).value_or(HostPort{"localhost", 0}).host,
+                        &peer->output);
+    }
     CHECK_EQ(nghttp2_session_client_new(&peer->session, callbacks_, this), 0);
     const nghttp2_settings_entry settings[] = {{NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kWindowBytes},
                                                {NGHTTP2_SETTINGS_ENABLE_PUSH, 0}};
@@ -210,19 +222,28 @@ class Http2Link final : public Link {
   void Receive(Peer* peer) {
     const ssize_t length = recv(peer->socket.descriptor(), buffer_.data(), buffer_.size(), 0);
     if (length < 0 && errno == EAGAIN) return;
-    if (length <= 0 ||
-        nghttp2_session_mem_recv(peer->session, buffer_.data(), static_cast<size_t>(length)) < 0) {
-      Break(peer);
+    if (length <= 0) return Break(peer);
+    absl::string_view input = TextOf(buffer_.data(), static_cast<size_t>(length));
+    bool intact = true;
+    if (peer->tls.has_value()) {
+      decrypted_.clear();
+      intact = peer->tls->Receive(input, &decrypted_).ok();
+      input = decrypted_;
     }
+    const auto* data = reinterpret_cast<const uint8_t*>(input.data());
+    if (nghttp2_session_mem_recv(peer->session, data, input.size()) < 0 || !intact) Break(peer);
   }
 
   void Send(Peer* peer) {
     if (peer->session == nullptr || peer->gathering) return;
     const uint8_t* data = nullptr;
     ssize_t length = 0;
+    std::string& frames = peer->tls.has_value() ? to_encrypt_ : peer->output;
     while ((length = nghttp2_session_mem_send(peer->session, &data)) > 0) {
-      peer->output.append(reinterpret_cast<const char*>(data), static_cast<size_t>(length));
+      frames.append(reinterpret_cast<const char*>(data), static_cast<size_t>(length));
     }
+    if (peer->tls.has_value()) peer->tls->Send(to_encrypt_);
+    to_encrypt_.clear();
     if (length < 0 || nghttp2_session_want_read(peer->session) == 0) return Break(peer);
     if (peer->output.empty()) return;
     const int descriptor = peer->socket.descriptor();
@@ -303,6 +324,10 @@ class Http2Link final : public Link {
   const int epoll_ = epoll_create1(EPOLL_CLOEXEC);
   const int alarm_ = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   nghttp2_session_callbacks* callbacks_ = nullptr;
+  std::optional<TlsClientContext> tls_;
+  std::string authorization_;
+  std::string decrypted_;
+  std::string to_encrypt_;
   // The elements of a deque stay in place when it grows.
   std::deque<Peer> peers_;
   std::deque<Exchange> calls_;
@@ -315,6 +340,8 @@ class Http2Link final : public Link {
 
 }  // namespace
 
-std::unique_ptr<Link> NewHttp2Link() { return std::make_unique<Http2Link>(); }
+std::unique_ptr<Link> NewHttp2Link(const Credentials& credentials) {
+  return std::make_unique<Http2Link>(credentials);
+}
 
 }  // namespace rasputin::client

@@ -10,10 +10,12 @@
 #include <memory>
 
 #include "client/bench/link.h"
+#include "client/tls/credentials.h"
 
 namespace rasputin::client {
 
-std::unique_ptr<Link> NewHttp2Link();
+// With TLS, the frames that are ready together share records and one system call.
+std::unique_ptr<Link> NewHttp2Link(const Credentials& credentials);
 
 }  // namespace rasputin::client
 

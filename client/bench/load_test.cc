@@ -89,7 +89,8 @@ class LoadTest : public testing::TestWithParam<bool>, public ClusterControl {
   LoopResult RunUntil(const std::function<bool()>& is_done) {
     const WorkloadOptions workload = {1000, 4096};
     const auto protocol = RasputinProtocol(workload);
-    Load load(options_, workload, this, protocol.get(), GetParam() ? NewHttp2Link : NewGrpcLink);
+    const auto new_link = GetParam() ? NewHttp2Link : NewGrpcLink;
+    Load load(options_, workload, this, protocol.get(), [&] { return new_link({}); });
     EXPECT_TRUE(load.Resolve().ok());
     LoopEvents events;
     events.progress = [&](uint64_t) { stop_ |= is_done() ? 1 : 0; };

@@ -40,6 +40,12 @@ double OperationsPerSecond(const Measurement& round) {
                                  : static_cast<double>(round.loop.operations) / round.loop.seconds;
 }
 
+std::string SecurityText(const Credentials& credentials) {
+  if (!credentials.uses_tls()) return "plaintext";
+  if (!credentials.token.empty()) return "TLS with a token";
+  return credentials.folder.chain_pem.empty() ? "TLS" : "TLS with a certificate";
+}
+
 std::vector<std::pair<std::string, std::string>> Settings(const BenchOptions& options) {
   const auto milliseconds = [](std::chrono::milliseconds time) {
     return absl::StrCat(time.count(), " ms");
@@ -48,8 +54,12 @@ std::vector<std::pair<std::string, std::string>> Settings(const BenchOptions& op
   if (!options.rasputin.empty()) {
     settings.emplace_back("rasputin", absl::StrJoin(options.rasputin, ","));
     settings.emplace_back("collection", options.workload.collection);
+    settings.emplace_back("security", SecurityText(options.rasputin_credentials));
   }
-  if (!options.etcd.empty()) settings.emplace_back("etcd", absl::StrJoin(options.etcd, ","));
+  if (!options.etcd.empty()) {
+    settings.emplace_back("etcd", absl::StrJoin(options.etcd, ","));
+    settings.emplace_back("security of etcd", SecurityText(options.etcd_credentials));
+  }
   settings.emplace_back(
       "operations", absl::StrJoin(options.operations, ",", [](std::string* out, const Mix& one) {
         absl::StrAppend(out, one.name);

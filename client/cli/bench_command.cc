@@ -16,10 +16,12 @@
 #include "absl/strings/str_split.h"
 #include "client/admin.h"
 #include "client/bench/bench.h"
+#include "client/bench/clusters.h"
 #include "client/bench/operation_source.h"
 #include "client/bench/report.h"
 #include "client/cli/exit_code.h"
 #include "client/cli/interrupt.h"
+#include "client/tls/credentials.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
 namespace rasputin::client {
@@ -99,6 +101,16 @@ absl::Status ReadLists(const CommandLine& line, BenchOptions* options) {
   return absl::OkStatus();
 }
 
+absl::Status ReadAllCredentials(const Context& context, BenchOptions* options) {
+  const auto ours = ReadCredentials(context.options.certs_dir, context.options.token_file);
+  if (!ours.ok()) return ours.status();
+  const auto etcd = ReadEtcdCredentials(context.line.Text("etcd-certs-dir"));
+  if (!etcd.ok()) return etcd.status();
+  options->rasputin_credentials = *ours;
+  options->etcd_credentials = *etcd;
+  return absl::OkStatus();
+}
+
 struct NumberFlag {
   const char* name;
   uint64_t min;
@@ -148,6 +160,7 @@ absl::StatusOr<BenchOptions> OptionsOf(const Context& context) {
   options.rounds =
       compare && !line.Has("rounds") ? kCompareRounds : static_cast<uint32_t>(rounds.value);
   absl::Status status = ReadOperations(line, &options);
+  status.Update(ReadAllCredentials(context, &options));
   status.Update(ReadLists(line, &options));
   status.Update(ReadSeconds(line, "seconds", 0.001, &options.duration));
   status.Update(ReadSeconds(line, "warmup", 0, &options.warmup));
@@ -171,6 +184,11 @@ absl::StatusOr<std::string> CreateOwnCollection(const Context& context) {
   request.set_name(absl::StrCat(kOwnCollection, absl::Hex(std::random_device()())));
   request.set_type(type::v1::COLLECTION_TYPE_KV);
   const auto created = admin.CreateCollection(request);
+  if (absl::IsPermissionDenied(created.status())) {
+    return absl::PermissionDeniedError(
+        absl::StrCat("the benchmark needs the grant 'read,write,manage:", kOwnCollection,
+                     "*', or a --collection in which you may read and write the prefix bench-"));
+  }
   if (!created.ok()) return created.status();
   return request.name();
 }

@@ -2,6 +2,7 @@
 
 #include "client/cli/collection_commands.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <limits>
 #include <map>
@@ -10,10 +11,13 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "client/admin.h"
+#include "client/auth.h"
 #include "client/cli/exit_code.h"
 #include "client/output/output.h"
 #include "rasputin/admin/v1/admin.pb.h"
+#include "rasputin/type/v1/rights.pb.h"
 
 namespace rasputin::client {
 namespace {
@@ -132,6 +136,24 @@ int Show(const Context& context, const Collection& collection) {
   return kDone;
 }
 
+// Grants name collections, so they will hold for a new one of the same name.
+void NoteRolesThatName(const Context& context, const std::string& collection, Json* json) {
+  if (context.options.certs_dir.empty()) return;  // Anonymous callers may not see roles.
+  const auto roles = Auth(context.options).ListRoles();
+  if (!roles.ok()) return;
+  std::vector<std::string> names;
+  const auto names_it = [&](const auto& grant) { return grant.collection() == collection; };
+  for (const type::v1::Role& role : *roles) {
+    if (std::any_of(role.grants().begin(), role.grants().end(), names_it))
+      names.push_back(role.name());
+  }
+  (*json)["named_by_roles"] = names;
+  if (names.empty()) return;
+  context.Note(absl::StrCat("these roles still name ", collection,
+                            ", and would hold for a new collection of that name: ",
+                            absl::StrJoin(names, ", "), "; see `rasputin role update --help`"));
+}
+
 }  // namespace
 
 int CollectionCreate(const Context& context) {
@@ -192,6 +214,7 @@ int CollectionDrop(const Context& context) {
   if (!response.ok()) return context.Fail(response.status(), true);
   Json json;
   json["ranges_emptied"] = response->ranges_emptied();
+  NoteRolesThatName(context, name, &json);
   context.Write(json, absl::StrCat("collection ", name, " is dropped, ", response->ranges_emptied(),
                                    " ranges emptied\n"));
   return kDone;

@@ -314,8 +314,7 @@ std::vector<CommandRow> RoleCommands() {
   return {
       {"role create",
        "NAME",
-       "Creates a role, which is a list of grants. No action includes another one; cas and del "
-       "need read and write.\n\n"
+       "Creates a role, which is a list of grants. Grants have these forms:\n\n"
        "  read:orders            all keys of the collection orders\n"
        "  write:orders/eu/       the keys that begin with eu/\n"
        "  read,write:orders=top  the single key top, with two actions\n"
@@ -325,7 +324,8 @@ std::vector<CommandRow> RoleCommands() {
        "  manage:orders          creating, updating and dropping the collection\n"
        "  inspect                seeing ranges, stores, loads and plans\n"
        "  operate                changing ranges, stores and placement\n"
-       "  admin                  changing users, roles and tokens",
+       "  admin                  changing users, roles and tokens\n\n"
+       "No action includes another one, and cas and del need both read and write.",
        {allow, kConfirmed}},
       {"role update",
        "NAME",
@@ -419,6 +419,9 @@ CommandRow BenchCommand() {
         "Writes --keys keys `bench-...` into this collection instead; they stay."},
        {"any-node", "", "", "Goes to the endpoints in turn instead of to the leaders."},
        {"etcd", "HOST:PORT,...", "", "Drives this etcd cluster instead, with the same load."},
+       {"etcd-certs-dir", "PATH", "",
+        "Calls etcd with TLS. The folder holds ca.crt, and tls.crt and tls.key if etcd wants "
+        "them."},
        {"compare", "", "", "Drives both clusters in turn and shows them in one table."},
        {"pids", "NAME=PID,...", "",
         "Processes whose CPU is counted, instead of those found by their ports; names of etcd's "

@@ -5,6 +5,7 @@
 #include <chrono>
 
 #include "client/cli/exit_code.h"
+#include "client/tls/credentials.h"
 
 namespace rasputin::client {
 
@@ -24,7 +25,7 @@ uint64_t Context::NowMs() {
 }
 
 void Context::Note(const std::string& sentence) const {
-  *streams.err << "rasputin: " << sentence << "\n";
+  *streams.err << "rasputin: " << HideTokens(sentence) << "\n";
   streams.err->flush();
 }
 

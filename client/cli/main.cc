@@ -19,6 +19,11 @@
 
 namespace {
 
+std::string Variable(const char* name) {
+  const char* value = getenv(name);
+  return value == nullptr ? "" : value;
+}
+
 bool ReaderGone() {
   pollfd out = {STDOUT_FILENO, 0, 0};
   return poll(&out, 1, 0) == 1 && (out.revents & (POLLERR | POLLHUP)) != 0;
@@ -52,8 +57,8 @@ int main(int argc, char** argv) {
   signal(SIGPIPE, SIG_IGN);
   // gRPC's own log would distract from the program's one-line error message.
   setenv("GRPC_VERBOSITY", "NONE", 0);
+  unsetenv("GRPC_TRACE");  // Its tracers print tokens, keys and values.
   std::ios::sync_with_stdio(false);
-  const char* endpoints = getenv("RASPUTIN_ENDPOINTS");
   rasputin::client::Streams streams;
   streams.in = &std::cin;
   streams.out = &std::cout;
@@ -63,8 +68,9 @@ int main(int argc, char** argv) {
   streams.in_terminal = isatty(STDIN_FILENO) == 1;
   streams.reader_gone = ReaderGone;
   const off_t size_before = OutputSize();
-  const int code = rasputin::client::RunProgram(std::vector<std::string>(argv + 1, argv + argc),
-                                                endpoints == nullptr ? "" : endpoints, streams);
+  const int code = rasputin::client::RunProgram(
+      std::vector<std::string>(argv + 1, argv + argc), Variable("RASPUTIN_ENDPOINTS"), streams,
+      {Variable("RASPUTIN_CERTS_DIR"), Variable("RASPUTIN_TOKEN_FILE")});
   if (std::cout.good()) return code;
   if (ReaderGone()) {
     signal(SIGPIPE, SIG_DFL);

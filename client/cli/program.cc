@@ -19,14 +19,17 @@
 #include "client/cli/certs_commands.h"
 #include "client/cli/collection_commands.h"
 #include "client/cli/command_table.h"
+#include "client/cli/credential_commands.h"
 #include "client/cli/exit_code.h"
 #include "client/cli/kv_commands.h"
 #include "client/cli/load_commands.h"
 #include "client/cli/member_commands.h"
 #include "client/cli/placement_commands.h"
+#include "client/cli/user_commands.h"
 #include "client/cli/withdraw_commands.h"
 #include "client/output/output.h"
 #include "client/route/host_port.h"
+#include "client/tls/credentials.h"
 
 namespace rasputin::client {
 namespace {
@@ -37,6 +40,8 @@ constexpr std::chrono::milliseconds kConnectTimeMax = std::chrono::seconds(5);
 constexpr std::chrono::milliseconds kInitTimeout = std::chrono::seconds(60);
 // For each range whose members change: its data may have to be copied.
 constexpr std::chrono::milliseconds kCopyTimeout = std::chrono::minutes(10);
+// With --wait, a node waits up to ten seconds for stores to confirm a change of rights.
+constexpr std::chrono::milliseconds kConfirmTimeout = std::chrono::seconds(20);
 
 using Command = int (*)(const Context&);
 
@@ -86,6 +91,19 @@ Command FindFunction(const std::string& name) {
       {"store replace", StoreReplace},
       {"store withdraw", StoreWithdraw},
       {"top", Top},
+      {"role create", RoleCreate},
+      {"role update", RoleUpdate},
+      {"role delete", RoleDelete},
+      {"role ls", RoleLs},
+      {"user create", UserCreate},
+      {"user update", UserUpdate},
+      {"user delete", UserDelete},
+      {"user ls", UserLs},
+      {"token create", TokenCreate},
+      {"token revoke", TokenRevoke},
+      {"token ls", TokenLs},
+      {"certs refuse", CertsRefuse},
+      {"whoami", WhoAmI},
   };
   return functions->at(name);
 }
@@ -139,6 +157,8 @@ absl::Status Prepare(const std::string& endpoints, Context* context) {
   const bool copies =
       name == "store replace" || (name == "range replicas" && line.operands().size() > 1);
   if (copies && !line.Has("timeout")) *timeout = kCopyTimeout;
+  const bool confirms = line.Has("wait") && !absl::StartsWith(name, "store ");
+  if (confirms && !line.Has("timeout")) *timeout = kConfirmTimeout;
   context->options.deadline = *timeout;
   if (!is_init && !line.Has("timeout")) context->options.connect_time_max = kConnectTimeMax;
   // What the user said holds for the whole command, however many calls it makes. Others repeat
@@ -149,10 +169,42 @@ absl::Status Prepare(const std::string& endpoints, Context* context) {
   return absl::OkStatus();
 }
 
+// A token in the place of a name, path or address would end up in results, files or the DNS.
+absl::Status CheckNoToken(const CommandLine& line) {
+  std::vector<std::string> texts;
+  const std::string& name = line.command->name;
+  for (const char* group : {"user ", "role ", "token ", "certs "}) {
+    if (absl::StartsWith(name, group) && name != "token revoke") texts = line.operands();
+  }
+  for (const char* flag : {"endpoints", "out", "note", "allow"}) {
+    for (const std::string& text : line.Texts(flag)) texts.push_back(text);
+  }
+  for (const std::string& text : texts) {
+    if (HideTokens(text) == text) continue;
+    return absl::InvalidArgumentError(
+        "a token does not belong on the command line; save it in a file that only you can read, "
+        "and name that file with --token-file");
+  }
+  return absl::OkStatus();
+}
+
+absl::Status PrepareCredentials(const CredentialDefaults& defaults, Context* context) {
+  const CommandLine& line = context->line;
+  ClientOptions& options = context->options;
+  options.certs_dir = line.Has("certs-dir") ? line.Text("certs-dir") : defaults.certs_dir;
+  options.token_file = line.Has("token-file") ? line.Text("token-file") : defaults.token_file;
+  // These commands call no node, and some of them repair the credentials.
+  const std::string& name = line.command->name;
+  if (name == "completion bash" || (absl::StartsWith(name, "certs ") && name != "certs refuse")) {
+    return absl::OkStatus();
+  }
+  return ReadCredentials(options.certs_dir, options.token_file).status();
+}
+
 }  // namespace
 
 int RunProgram(const std::vector<std::string>& arguments, const std::string& endpoints,
-               const Streams& streams) {
+               const Streams& streams, const CredentialDefaults& defaults) {
   Context context;
   context.streams = streams;
   absl::StatusOr<CommandLine> line = CommandLine::Parse(Commands(), arguments);
@@ -168,7 +220,9 @@ int RunProgram(const std::vector<std::string>& arguments, const std::string& end
     *(asked ? streams.out : streams.err) << HelpText(Commands(), context.line.topic);
     return asked ? kDone : kWrongUsage;
   }
-  const absl::Status prepared = Prepare(endpoints, &context);
+  absl::Status prepared = CheckNoToken(context.line);
+  prepared.Update(Prepare(endpoints, &context));
+  prepared.Update(PrepareCredentials(defaults, &context));
   if (!prepared.ok()) return context.FailUsage(prepared);
   const int code = FindFunction(context.line.command->name)(context);
   if (streams.out->flush().good()) return code;

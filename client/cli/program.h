@@ -12,10 +12,17 @@
 
 namespace rasputin::client {
 
+// Holds the environment's RASPUTIN_CERTS_DIR and RASPUTIN_TOKEN_FILE, or "" for each that is not
+// set.
+struct CredentialDefaults {
+  std::string certs_dir;
+  std::string token_file;
+};
+
 // `arguments` without the program's name; `endpoints`: the environment's RASPUTIN_ENDPOINTS, "" if
 // it is not set. Returns an ExitCode.
 int RunProgram(const std::vector<std::string>& arguments, const std::string& endpoints,
-               const Streams& streams);
+               const Streams& streams, const CredentialDefaults& defaults = {});
 
 }  // namespace rasputin::client
 

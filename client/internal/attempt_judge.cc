@@ -29,6 +29,8 @@ AttemptJudge::AttemptJudge(const JudgeOptions& options)
     : options_(options), backoff_(RetryOptions(), options.seed) {}
 
 bool AttemptJudge::ExecutesNothing(const CallError& error) {
+  // Another node may already know a new token, or still take plaintext.
+  if (error.code == absl::StatusCode::kUnauthenticated) return true;
   if (!error.detail.has_value()) return error.code == absl::StatusCode::kUnimplemented;
   return HasReason(error, v1::ERROR_REASON_NOT_INITIALIZED);
 }
@@ -76,8 +78,9 @@ AttemptJudge::Next AttemptJudge::SkipNode(const CallError& error, const std::str
   result.better_route = true;
   result.time_left = time_left;
   no_leader_ = absl::OkStatus();
-  return {Decide(result), true,
-          error.detail.has_value() ? ToAbslStatus(error) : NotAClientPortError(address)};
+  const bool other_port =
+      !error.detail.has_value() && error.code == absl::StatusCode::kUnimplemented;
+  return {Decide(result), true, other_port ? NotAClientPortError(address) : ToAbslStatus(error)};
 }
 
 RetryDecision AttemptJudge::Decide(const AttemptResult& result) {

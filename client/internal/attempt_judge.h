@@ -40,8 +40,8 @@ class AttemptJudge {
 
   explicit AttemptJudge(const JudgeOptions& options);
 
-  // Returns whether the node serves no requests at all, because it is not initialized or the port
-  // is not a client port. Such an error carries no routing information.
+  // Returns whether the node serves none of this client's requests: it is not initialized, refuses
+  // the credentials, or the port is not a client port. Such an error carries no routes.
   static bool ExecutesNothing(const CallError& error);
 
   // Handles an attempt that was never sent because there was no connection. `better_route` says

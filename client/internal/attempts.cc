@@ -11,8 +11,10 @@
 #include "absl/strings/str_cat.h"
 #include "client/internal/attempt_judge.h"
 #include "client/internal/grpc_error.h"
+#include "client/internal/refusals.h"
 #include "client/route/retry_policy.h"
 #include "client/status.h"
+#include "client/tls/diagnosis.h"
 
 namespace rasputin::client {
 namespace {
@@ -46,14 +48,24 @@ class Attempts {
   absl::Status Run() {
     while (true) {
       const std::string address = hooks_.address();
-      const std::shared_ptr<grpc::Channel> channel = endpoints_->Connect(address, ConnectUntil());
-      if (channel == nullptr) return judge_.Conclude(NotReached());
+      const auto [channel, credentials, finding] = endpoints_->Reach(address, ConnectUntil());
+      if (channel == nullptr) return judge_.Conclude(NotReached(finding));
       grpc::ClientContext context;
       context.set_deadline(ToSystem(AttemptDeadline(Clock::now())));
       const grpc::Status answer = hooks_.call(channel, &context);
-      if (answer.ok()) return absl::OkStatus();
-      const AttemptJudge::Next next = Failed(ErrorOf(answer), channel.get());
-      if (next.elsewhere) endpoints_->Advance();
+      if (answer.ok()) {
+        endpoints_->credentials().OnAccepted(credentials);
+        return absl::OkStatus();
+      }
+      const CallError error = ErrorOf(answer);
+      if (error.code == absl::StatusCode::kUnauthenticated &&
+          endpoints_->credentials().OnRefused(credentials, Clock::now()) &&
+          Clock::now() + time_min_ < options_.deadline) {
+        renewed_ = true;
+        continue;
+      }
+      const AttemptJudge::Next next = Failed(error, channel.get());
+      if (next.elsewhere || IsCutOff(error)) endpoints_->Advance();
       if (!next.decision.retry) return judge_.Conclude(next.status);
       std::this_thread::sleep_for(next.decision.wait);
     }
@@ -79,12 +91,14 @@ class Attempts {
   // Returns the time until which to wait for a connection.
   Clock::time_point ConnectUntil() const {
     const Clock::time_point last = options_.deadline - time_min_;
-    if (judge_.reached() || options_.connect_time_max.count() == 0) return last;
+    if (judge_.reached() || renewed_ || options_.connect_time_max.count() == 0) return last;
     return std::min(last, started_ + options_.connect_time_max);
   }
 
-  absl::Status NotReached() const {
+  absl::Status NotReached(const Diagnosis::Finding& finding) const {
+    if (finding.everywhere) return CredentialsError(finding.misfit);
     const std::string where = absl::StrCat("no node could be reached at ", endpoints_->ToString());
+    if (!finding.misfit.empty()) return NotReachedError(absl::StrCat(where, ": ", finding.misfit));
     if (judge_.reached()) return NotReachedError(where);
     return NotReachedError(absl::StrCat(where, " within ", ConnectTimeoutText(), WrongPortHint()));
   }
@@ -109,7 +123,7 @@ class Attempts {
 
   AttemptJudge::Next Failed(const CallError& error, const grpc::Channel* channel) {
     const std::string address = endpoints_->AddressOf(channel);
-    const bool has_routes = !AttemptJudge::ExecutesNothing(error);
+    const bool has_routes = !AttemptJudge::ExecutesNothing(error) && !IsCutOff(error);
     const bool better_route =
         hooks_.learn && hooks_.learn(has_routes ? error.detail : std::nullopt, address);
     return judge_.OnError(error, address, better_route, options_.deadline - Clock::now());
@@ -121,6 +135,7 @@ class Attempts {
   const Clock::time_point started_;
   const Clock::duration time_min_;  // No attempt begins with less time left.
   AttemptJudge judge_;
+  bool renewed_ = false;  // A node has refused credentials that have since been replaced.
 };
 
 }  // namespace

@@ -18,6 +18,7 @@
 
 #include "absl/strings/str_join.h"
 #include "client/route/host_port.h"
+#include "client/tls/grpc_channel.h"
 
 namespace rasputin::client {
 namespace {
@@ -52,6 +53,11 @@ bool IsFailing(const std::shared_ptr<grpc::Channel>& channel) {
 }  // namespace
 
 std::shared_ptr<grpc::Channel> NewChannel(const std::string& address) {
+  return NewChannelWith(Credentials(), address);
+}
+
+std::shared_ptr<grpc::Channel> NewChannelWith(const Credentials& credentials,
+                                              const std::string& address) {
   grpc::ChannelArguments arguments;
   arguments.SetMaxReceiveMessageSize(-1);
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, kReconnectMinMs);
@@ -63,36 +69,65 @@ std::shared_ptr<grpc::Channel> NewChannel(const std::string& address) {
   arguments.SetInt(GRPC_ARG_ENABLE_CHANNELZ, 0);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-  return grpc::CreateCustomChannel(address, grpc::InsecureChannelCredentials(), arguments);
+  if (!credentials.uses_tls()) {
+    return grpc::CreateCustomChannel(address, grpc::InsecureChannelCredentials(), arguments);
+  }
+  const grpc_channel_args plain = arguments.c_channel_args();
+  return grpc::CreateChannelInternal("", NewTlsChannel(address, credentials, &plain), {});
 }
 
-Endpoints::Endpoints(std::vector<std::string> addresses) : addresses_(std::move(addresses)) {
+Endpoints::Endpoints(std::vector<std::string> addresses, std::string certs_dir,
+                     std::string token_file)
+    : addresses_(std::move(addresses)),
+      source_(std::move(certs_dir), std::move(token_file)),
+      diagnosis_(addresses_) {
   CHECK(!addresses_.empty()) << "a client needs at least one endpoint";
 }
 
 Endpoints::Node* Endpoints::NodeAt(const std::string& address) {
   Node& node = nodes_[address];
-  if (node.channel == nullptr) node.channel = NewChannel(address);
+  if (node.channel == nullptr) node.channel = NewChannelWith(*credentials_, address);
   return &node;
 }
 
-std::vector<std::shared_ptr<grpc::Channel>> Endpoints::Candidates(const std::string& preferred,
-                                                                  bool* late) {
+absl::StatusOr<Endpoints::Candidates> Endpoints::CandidatesFor(const std::string& preferred) {
   const std::lock_guard<std::mutex> lock(mutex_);
+  absl::StatusOr<CredentialsPtr> current = source_.Current(Clock::now());
+  if (!current.ok()) return current.status();
+  if (*current != credentials_) {
+    credentials_ = *current;
+    nodes_.clear();
+  }
   std::vector<std::shared_ptr<grpc::Channel>> channels;
   if (!preferred.empty()) channels.push_back(NodeAt(preferred)->channel);
   for (size_t i = 0; i < addresses_.size(); ++i) {
     Node* const node = NodeAt(addresses_[(next_ + i) % addresses_.size()]);
     if (channels.empty() || node->channel != channels.front()) channels.push_back(node->channel);
   }
-  *late = NodeAt(preferred.empty() ? addresses_[next_ % addresses_.size()] : preferred)->late;
-  return channels;
+  const bool late =
+      NodeAt(preferred.empty() ? addresses_[next_ % addresses_.size()] : preferred)->late;
+  return Candidates{std::move(channels), late, *std::move(current)};
 }
 
 std::shared_ptr<grpc::Channel> Endpoints::Connect(const std::string& preferred,
                                                   Clock::time_point until) {
-  bool late = false;
-  const std::vector<std::shared_ptr<grpc::Channel>> channels = Candidates(preferred, &late);
+  return Reach(preferred, until).channel;
+}
+
+Endpoints::Connection Endpoints::Reach(const std::string& preferred, Clock::time_point until) {
+  while (true) {
+    const absl::StatusOr<Candidates> candidates = CandidatesFor(preferred);
+    if (!candidates.ok())
+      return {nullptr, nullptr, {std::string(candidates.status().message()), true}};
+    std::optional<Connection> connection = Await(*candidates, until);
+    if (connection.has_value()) return *std::move(connection);
+  }
+}
+
+std::optional<Endpoints::Connection> Endpoints::Await(const Candidates& candidates,
+                                                      Clock::time_point until) {
+  const auto& [channels, late, credentials] = candidates;
+  Diagnosis::Finding finding;
   size_t begun = 0;  // The number of channels that have started to connect.
   Clock::time_point next_begins = Clock::now();
   while (true) {
@@ -102,25 +137,34 @@ std::shared_ptr<grpc::Channel> Endpoints::Connect(const std::string& preferred,
     if (ready != end) {
       const bool passed_over = ready != channels.begin();
       if (passed_over != late) SetLate(channels.front().get(), passed_over);
-      return *ready;
+      return Connection{*ready, credentials, {}};
     }
     if (begun < channels.size() &&
         (now >= next_begins || std::all_of(channels.begin(), end, IsFailing))) {
       next_begins = begun++ == 0 && late ? now : now + kHeadStart;
       continue;
     }
-    if (now >= until) return nullptr;
+    if (now >= until || finding.everywhere) return Connection{nullptr, credentials, finding};
     Clock::time_point poll_at = std::min(until, now + kPollInterval);
     if (begun < channels.size()) poll_at = std::min(poll_at, next_begins);
     const auto& watched = channels[begun - 1];
     watched->WaitForStateChange(watched->GetState(/*try_to_connect=*/true),
                                 std::chrono::system_clock::now() + (poll_at - now));
+    if (begun < channels.size() || std::none_of(channels.begin(), end, IsFailing) ||
+        std::any_of(channels.begin(), end, IsReady)) {
+      continue;
+    }
+    if (Diagnosis::Finding found = diagnosis_.Ask(credentials); !found.misfit.empty()) {
+      if (source_.OnRefused(credentials, now)) return std::nullopt;
+      finding = std::move(found);
+    }
   }
 }
 
 std::shared_ptr<grpc::Channel> Endpoints::Pick(const std::string& preferred) {
-  bool late = false;
-  const std::vector<std::shared_ptr<grpc::Channel>> channels = Candidates(preferred, &late);
+  const absl::StatusOr<Candidates> candidates = CandidatesFor(preferred);
+  if (!candidates.ok()) return nullptr;
+  const std::vector<std::shared_ptr<grpc::Channel>>& channels = candidates->channels;
   const auto chosen = std::find_if_not(channels.begin(), channels.end(), IsFailing);
   const std::shared_ptr<grpc::Channel>& channel =
       chosen == channels.end() ? channels.front() : *chosen;

@@ -12,24 +12,39 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
+
+#include "absl/status/statusor.h"
+#include "client/tls/credential_source.h"
+#include "client/tls/credentials.h"
+#include "client/tls/diagnosis.h"
 
 namespace rasputin::client {
 
 class Endpoints {
  public:
-  // There must be at least one address (CHECK).
-  explicit Endpoints(std::vector<std::string> addresses);
+  struct Connection {
+    std::shared_ptr<grpc::Channel> channel;  // It is null if no node was reached.
+    CredentialsPtr credentials;              // The channel was made with these.
+    Diagnosis::Finding finding;              // It may explain why no node was reached.
+  };
+
+  // There must be at least one address (CHECK). The paths are those of ClientOptions.
+  explicit Endpoints(std::vector<std::string> addresses, std::string certs_dir = "",
+                     std::string token_file = "");
 
   // Waits for a connected channel. It chooses `preferred` if that is not empty and connects soon,
   // and otherwise the first configured address that connects. A node that comes back during the
   // wait is noticed at once. Returns null if no channel has connected by `until`.
   std::shared_ptr<grpc::Channel> Connect(const std::string& preferred,
                                          std::chrono::steady_clock::time_point until);
+  // Works like Connect and says more. Both give up early if the credentials fit no endpoint.
+  Connection Reach(const std::string& preferred, std::chrono::steady_clock::time_point until);
   // Chooses a channel without waiting, and starts to connect it. The candidates are `preferred`,
   // unless it is empty, and then the configured addresses. Returns the first candidate that is not
-  // failing, or the very first if all are failing.
+  // failing, or the very first if all are failing. It is null without usable credentials.
   std::shared_ptr<grpc::Channel> Pick(const std::string& preferred);
   // Returns the address of a channel from Connect or Pick.
   std::string AddressOf(const grpc::Channel* channel);
@@ -39,6 +54,8 @@ class Endpoints {
   std::string ToString() const;
   size_t size() const { return addresses_.size(); }
   const std::vector<std::string>& addresses() const { return addresses_; }
+  // When this source gives other credentials, all channels are made anew. Calls keep their own.
+  CredentialSource& credentials() { return source_; }
 
  private:
   struct Node {
@@ -46,13 +63,24 @@ class Endpoints {
     bool late = false;  // The last wait for this node failed, so it gets no head start.
   };
 
+  struct Candidates {
+    std::vector<std::shared_ptr<grpc::Channel>> channels;  // They are tried in this order.
+    bool late = false;                                     // This concerns the first one.
+    CredentialsPtr credentials;
+  };
+
   Node* NodeAt(const std::string& address);  // The caller holds `mutex_`.
-  // Returns the channels in the order in which to try them, and sets `*late` for the first one.
-  std::vector<std::shared_ptr<grpc::Channel>> Candidates(const std::string& preferred, bool* late);
+  absl::StatusOr<Candidates> CandidatesFor(const std::string& preferred);
+  // Returns no value if there are other credentials to try.
+  std::optional<Connection> Await(const Candidates& candidates,
+                                  std::chrono::steady_clock::time_point until);
   void SetLate(const grpc::Channel* channel, bool late);
 
   const std::vector<std::string> addresses_;
+  CredentialSource source_;
+  Diagnosis diagnosis_;
   std::mutex mutex_;
+  CredentialsPtr credentials_;  // All channels of `nodes_` were made with these.
   size_t next_ = 0;
   std::map<std::string, Node> nodes_;
 };
@@ -60,6 +88,8 @@ class Endpoints {
 // Creates a channel with the settings of all our clients. It accepts responses of any size, waits
 // at most 1 s between attempts to reconnect, and allows 5 s for a connection to be made.
 std::shared_ptr<grpc::Channel> NewChannel(const std::string& address);
+std::shared_ptr<grpc::Channel> NewChannelWith(const Credentials& credentials,
+                                              const std::string& address);
 
 // Returns whether anything accepts a TCP connection at HOST:PORT. It waits at most `timeout`, plus
 // the time to resolve the name.

@@ -5,12 +5,14 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <iterator>
 #include <memory>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/internal/attempt_judge.h"
+#include "client/internal/refusals.h"
 #include "client/internal/request_stamp.h"
 
 namespace rasputin::client {
@@ -26,7 +28,12 @@ constexpr auto kHeadStart = std::chrono::milliseconds(250);
 }  // namespace
 
 Dispatcher::Dispatcher(const ClientOptions& options, grpc::CompletionQueue* queue, Window* window)
-    : options_(options), queue_(queue), window_(window), seed_(RandomId()) {
+    : options_(options),
+      queue_(queue),
+      window_(window),
+      seed_(RandomId()),
+      source_(options.certs_dir, options.token_file),
+      diagnosis_(options.endpoints) {
   CHECK(!options.endpoints.empty()) << "a pipeline needs at least one endpoint";
   first_endpoint_ = seed_ % options.endpoints.size();
 }
@@ -35,10 +42,12 @@ std::optional<std::chrono::nanoseconds> Dispatcher::Step(std::vector<OperationPt
   now_ = Clock::now();
   ++seed_;
   leaders_.CollectChecks(now_);
+  FollowCredentials();
   const bool sweeps = now_ >= next_sweep_;
   if (sweeps) {
     next_sweep_ = now_ + kSweepInterval;
     for (auto& [address, link] : links_) link.Expire(now_);
+    for (auto& [address, link] : retired_) link.Expire(now_);
   }
   if (!unconnected_.empty() && (sweeps || AnyLink() != nullptr)) RouteUnconnected();
   while (!waiting_.empty() && waiting_.begin()->first <= now_) {
@@ -47,6 +56,7 @@ std::optional<std::chrono::nanoseconds> Dispatcher::Step(std::vector<OperationPt
   for (OperationPtr& operation : *added) Start(std::move(operation));
   added->clear();
   for (auto& [address, link] : links_) link.Send(now_);
+  for (auto& [address, link] : retired_) link.Send(now_);
 
   if (open_ == 0) return std::nullopt;
   Clock::time_point next = unconnected_.empty() ? next_sweep_ : now_ + kConnectPollInterval;
@@ -63,7 +73,28 @@ bool Dispatcher::Close() {
   CHECK_EQ(open_, 0u);
   bool closed = true;
   for (auto& [address, link] : links_) closed &= link.Close();
+  for (auto& [address, link] : retired_) closed &= link.Close();
   return closed;
+}
+
+void Dispatcher::FollowCredentials() {
+  absl::StatusOr<CredentialsPtr> current = source_.Current(now_);
+  if (current != credentials_) {
+    credentials_ = std::move(current);
+    retired_.merge(links_);
+    search_began_.reset();
+  }
+  for (auto it = retired_.begin(); it != retired_.end();) {
+    it = it->second.IsIdle() && it->second.Close() ? retired_.erase(it) : std::next(it);
+  }
+}
+
+Diagnosis::Finding Dispatcher::Diagnose() {
+  const auto is_failing = [](const auto& entry) { return entry.second.IsFailing(); };
+  if (AnyLink() != nullptr || std::none_of(links_.begin(), links_.end(), is_failing)) return {};
+  Diagnosis::Finding finding = diagnosis_.Ask(*credentials_);
+  if (!finding.misfit.empty() && source_.OnRefused(*credentials_, now_)) return {};
+  return finding;
 }
 
 void Dispatcher::Start(OperationPtr operation) {
@@ -72,6 +103,8 @@ void Dispatcher::Start(OperationPtr operation) {
   operation->started = now_;
   operation->deadline = deadline;
   operation->send_by = deadline - std::min(kAttemptTimeMin, (deadline - now_) / 8);
+  if (!credentials_.ok())
+    operation->error.Update(CredentialsError(credentials_.status().message()));
   if (operation->error.ok()) return Route(std::move(operation));
   const absl::Status invalid = operation->error;
   Fail(std::move(operation), invalid);
@@ -93,17 +126,21 @@ void Dispatcher::Route(OperationPtr operation) {
 
 void Dispatcher::RouteUnconnected() {
   const bool limited = options_.connect_time_max.count() != 0 && AnyLink() == nullptr;
+  const Diagnosis::Finding finding = Diagnose();
   for (OperationPtr& operation : std::exchange(unconnected_, {})) {
     Clock::time_point until = operation->send_by;
     if (limited && operation->judge == nullptr) {
       until = std::min(until, operation->started + options_.connect_time_max);
     }
-    if (now_ < until) {
+    if (finding.everywhere) {
+      Fail(std::move(operation), CredentialsError(finding.misfit));
+    } else if (now_ < until) {
       Route(std::move(operation));
     } else {
       Fail(std::move(operation),
            NotReachedError(absl::StrCat("no node could be reached at ",
-                                        absl::StrJoin(options_.endpoints, ","))));
+                                        absl::StrJoin(options_.endpoints, ","),
+                                        finding.misfit.empty() ? "" : ": ", finding.misfit)));
     }
   }
 }
@@ -113,7 +150,7 @@ NodeLink* Dispatcher::LinkTo(absl::string_view address) {
   if (known != links_.end()) return &known->second;
   const std::string name(address);
   const NodeLink::Shared shared{queue_, &sessions_, this, options_.attempt_time_max};
-  return &links_.try_emplace(name, name, shared).first->second;
+  return &links_.try_emplace(name, name, *credentials_, shared).first->second;
 }
 
 NodeLink* Dispatcher::AnyLink() {
@@ -145,11 +182,17 @@ void Dispatcher::CheckRoute(const NodeLink& link, PendingOperation* operation) {
 
 void Dispatcher::OnResponse(const NodeLink& link, OperationPtr operation,
                             kv::v1::PipelineResult* result) {
+  source_.OnAccepted(link.credentials());
   CheckRoute(link, operation.get());
   Finish(std::move(operation), result);
 }
 
 void Dispatcher::OnError(const NodeLink& link, OperationPtr operation, const CallError& error) {
+  if (error.code == absl::StatusCode::kUnauthenticated &&
+      source_.OnRefused(link.credentials(), now_)) {
+    operation->error = ToAbslStatus(error);
+    return OnNotSent(std::move(operation));
+  }
   if (operation->judge == nullptr) {
     JudgeOptions judge;
     judge.mutation = operation->IsWrite();
@@ -158,13 +201,14 @@ void Dispatcher::OnError(const NodeLink& link, OperationPtr operation, const Cal
     judge.seed = seed_;  // Operations that fail together wait equally long, and stay a batch.
     operation->judge = std::make_unique<AttemptJudge>(judge);
   }
-  const bool serves = error.detail.has_value() && !AttemptJudge::ExecutesNothing(error);
+  const bool serves =
+      error.detail.has_value() && !AttemptJudge::ExecutesNothing(error) && !IsCutOff(error);
   if (serves) CheckRoute(link, operation.get());
   const bool better_route =
       leaders_.LearnFromError(serves ? error.detail : std::nullopt, link.address(), now_);
   const AttemptJudge::Next next =
       operation->judge->OnError(error, link.address(), better_route, operation->deadline - now_);
-  if (next.elsewhere) MoveOnFrom(link);
+  if (next.elsewhere || IsCutOff(error)) MoveOnFrom(link);
   if (!next.decision.retry) return Fail(std::move(operation), next.status);
   operation->error = next.status;
   waiting_.emplace(now_ + next.decision.wait, std::move(operation));

@@ -2,7 +2,7 @@
 //
 // An operation goes to its leader if that node is connected, and otherwise to a configured
 // endpoint, so it never waits for a lookup or an advertised address. AttemptJudge decides on
-// failures, as it does for single calls. The class never blocks and is not thread-safe.
+// failures, as it does for single calls. The class never waits for a node and is not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_STREAMS_DISPATCHER_H_
 #define RASPUTIN_CLIENT_STREAMS_DISPATCHER_H_
@@ -28,6 +28,9 @@
 #include "client/streams/pending_operation.h"
 #include "client/streams/session_pool.h"
 #include "client/streams/window.h"
+#include "client/tls/credential_source.h"
+#include "client/tls/credentials.h"
+#include "client/tls/diagnosis.h"
 #include "rasputin/kv/v1/kv.pb.h"
 
 namespace rasputin::client {
@@ -53,6 +56,10 @@ class Dispatcher : private NodeLink::Listener {
   void OnError(const NodeLink& link, OperationPtr operation, const CallError& error) override;
   void OnNotSent(OperationPtr operation) override;
 
+  // Retires all links if the credentials have changed, and removes the retired ones that are done.
+  void FollowCredentials();
+  // Finds out whether the credentials are the reason why no endpoint is connected.
+  Diagnosis::Finding Diagnose();
   void Start(OperationPtr operation);
   void Route(OperationPtr operation);
   void RouteUnconnected();
@@ -70,7 +77,13 @@ class Dispatcher : private NodeLink::Listener {
   uint64_t seed_;
   SessionPool sessions_;
   LeaderCache leaders_;
+  CredentialSource source_;
+  absl::StatusOr<CredentialsPtr>
+      credentials_;  // `links_` use these. Once set, there always are some.
+  Diagnosis diagnosis_;
   std::map<std::string, NodeLink, std::less<>> links_;
+  // These links have former credentials. They finish their operations and get no new ones.
+  std::multimap<std::string, NodeLink, std::less<>> retired_;
   size_t first_endpoint_ = 0;                      // AnyLink prefers this one.
   std::optional<Clock::time_point> search_began_;  // AnyLink has preferred it since then.
 

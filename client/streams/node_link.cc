@@ -72,8 +72,12 @@ struct NodeLink::SingleCall : Tag {
   grpc::Status status;
 };
 
-NodeLink::NodeLink(const std::string& address, const Shared& shared)
-    : address_(address), shared_(shared), channel_(NewChannel(address)), stub_(channel_) {}
+NodeLink::NodeLink(const std::string& address, CredentialsPtr credentials, const Shared& shared)
+    : address_(address),
+      credentials_(std::move(credentials)),
+      shared_(shared),
+      channel_(NewChannelWith(*credentials_, address)),
+      stub_(channel_) {}
 
 NodeLink::~NodeLink() { CHECK(stream_ == nullptr && single_calls_ == 0); }
 
@@ -272,8 +276,25 @@ void NodeLink::OnStreamEnded(Clock::time_point now) {
     for (Attempt& attempt : unanswered) shared_.listener->OnNotSent(std::move(attempt.operation));
     return;
   }
-  // A refusal that ends the stream concerns one message, and the others may have been executed. So
-  // it counts as a break. Single calls then find out whom it concerns, and spare the next stream.
+  // A node that does not admit the caller has first answered all that it took (api/README.md).
+  const CallError error = stream_->status.ok() ? CallError() : ErrorOf(stream_->status);
+  if (code == grpc::StatusCode::UNAUTHENTICATED &&
+      (error.detail.has_value() || !stream_->last_heard.has_value())) {
+    for (Attempt& attempt : unanswered) {
+      shared_.listener->OnError(*this, std::move(attempt.operation), error);
+    }
+    return;
+  }
+  // So has one that takes a right away. That right need not concern the other operations.
+  if (code == grpc::StatusCode::PERMISSION_DENIED && error.detail.has_value()) {
+    for (Attempt& attempt : unanswered) {
+      attempt.operation->travels_alone = true;
+      shared_.listener->OnNotSent(std::move(attempt.operation));
+    }
+    return;
+  }
+  // Any other refusal concerns one message, and the others may have been executed. So it counts as
+  // a break. Single calls then find out whom it concerns, and spare the next stream.
   const bool refused = code != grpc::StatusCode::UNAVAILABLE && code != grpc::StatusCode::CANCELLED;
   const CallError broken{absl::StatusCode::kUnavailable, stream_->status.error_message(), {}};
   for (Attempt& attempt : unanswered) {

@@ -22,6 +22,7 @@
 #include "client/status.h"
 #include "client/streams/pending_operation.h"
 #include "client/streams/session_pool.h"
+#include "client/tls/credentials.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 
@@ -51,7 +52,7 @@ class NodeLink {
     std::chrono::nanoseconds attempt_time_max{0};  // 0 means no limit.
   };
 
-  NodeLink(const std::string& address, const Shared& shared);
+  NodeLink(const std::string& address, CredentialsPtr credentials, const Shared& shared);
   // Close must have returned true.
   ~NodeLink();
 
@@ -59,6 +60,8 @@ class NodeLink {
   bool IsReady(Clock::time_point now);
   // Returns whether the last attempt to connect has failed.
   bool IsFailing() const;
+  // Returns whether the link holds no operation.
+  bool IsIdle() const { return queued_.empty() && attempts_.empty() && single_calls_ == 0; }
 
   void Enqueue(OperationPtr operation);
   // Sends as much of the queue as the node can take now.
@@ -72,6 +75,7 @@ class NodeLink {
 
   const std::string& address() const { return address_; }
   const std::shared_ptr<grpc::Channel>& channel() const { return channel_; }
+  const CredentialsPtr& credentials() const { return credentials_; }
 
  private:
   struct Tag;
@@ -98,6 +102,7 @@ class NodeLink {
   void ReturnQueue();
 
   const std::string address_;
+  const CredentialsPtr credentials_;
   const Shared shared_;
   const std::shared_ptr<grpc::Channel> channel_;
   kv::v1::KvService::Stub stub_;

@@ -1,0 +1,308 @@
+// Tests TLS, tokens and their renewal, for single calls and pipelines, against gRPC's own server.
+
+#include <gmock/gmock.h>
+#include <grpcpp/security/server_credentials.h>
+#include <grpcpp/server.h>
+#include <grpcpp/server_builder.h>
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <chrono>
+#include <deque>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "client/client.h"
+#include "client/identity/secret_file.h"
+#include "client/identity/testing/test_authority.h"
+#include "client/identity/token.h"
+#include "client/pipeline.h"
+#include "client/status.h"
+#include "client/testing/fake_server.h"
+#include "client/tls/credential_source.h"
+#include "google/rpc/status.pb.h"
+#include "rasputin/kv/v1/kv.grpc.pb.h"
+
+namespace rasputin::client {
+namespace {
+
+using testing::HasSubstr;
+
+std::string Read(const std::string& path) { return ReadPublicFile(path).value(); }
+void Write(const std::string& path, const std::string& text) {
+  ASSERT_TRUE(ReplaceFile(path, text, 0600).ok());
+}
+void CopyCertificate(const std::string& from, const std::string& to) {
+  for (const char* name : {"/tls.crt", "/tls.key"}) Write(to + name, Read(from + name));
+}
+std::string Token(char seed) { return MakeToken(std::string(kTokenRandomBytes, seed)).text; }
+
+grpc::Status Refusal(grpc::StatusCode code, v1::ErrorReason reason) {
+  v1::ErrorDetail detail;
+  detail.set_reason(reason);
+  google::rpc::Status rich;
+  rich.add_details()->PackFrom(detail);
+  return {code, "refused by the test", rich.SerializeAsString()};
+}
+
+// Answers sets, and notes the credentials of the last one.
+class TlsServer : public kv::v1::KvService::Service {
+ public:
+  explicit TlsServer(const std::string& folder) {
+    grpc::SslServerCredentialsOptions tls(GRPC_SSL_REQUEST_CLIENT_CERTIFICATE_AND_VERIFY);
+    tls.pem_root_certs = Read(folder + "/ca.crt");
+    tls.pem_key_cert_pairs = {{Read(folder + "/tls.key"), Read(folder + "/tls.crt")}};
+    server_ = grpc::ServerBuilder()
+                  .AddListeningPort("127.0.0.1:0", grpc::SslServerCredentials(tls), &port_)
+                  .RegisterService(this)
+                  .BuildAndStart();
+  }
+  ~TlsServer() override { server_->Shutdown(std::chrono::system_clock::now()); }
+
+  std::string address() const { return "127.0.0.1:" + std::to_string(port_); }
+  bool Saw(const std::string& credential) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    return seen_.find(credential) != std::string::npos;
+  }
+  void AdmitOnly(const std::string& credential) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    admitted_ = credential;
+  }
+  void FailNext(const grpc::Status& status) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    failures_.push_back(status);
+  }
+
+  std::atomic<int> refusals{0};
+  std::atomic<int> sets{0};
+
+ private:
+  grpc::Status Admit(const grpc::ServerContext& context) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    seen_.clear();
+    for (const auto& [name, value] : context.client_metadata()) {
+      if (name == "authorization") seen_.append(value.data(), value.size());
+    }
+    for (const auto& pem : context.auth_context()->FindPropertyValues("x509_pem_cert")) {
+      seen_.append(pem.data(), pem.size());
+    }
+    if (!failures_.empty()) {
+      grpc::Status failure = failures_.front();
+      failures_.pop_front();
+      return failure;
+    }
+    if (seen_.find(admitted_) != std::string::npos) return grpc::Status::OK;
+    ++refusals;
+    return Refusal(grpc::UNAUTHENTICATED, v1::ERROR_REASON_UNAUTHENTICATED);
+  }
+
+  grpc::Status Set(grpc::ServerContext* context, const kv::v1::SetRequest*,
+                   kv::v1::SetResponse*) override {
+    grpc::Status status = Admit(*context);
+    if (status.ok()) ++sets;
+    return status;
+  }
+
+  grpc::Status Pipeline(grpc::ServerContext* context,
+                        grpc::ServerReaderWriter<kv::v1::PipelineResponse, kv::v1::PipelineRequest>*
+                            stream) override {
+    for (kv::v1::PipelineRequest request; stream->Read(&request);) {
+      if (grpc::Status status = Admit(*context); !status.ok()) return status;
+      kv::v1::PipelineResponse response;
+      for (const auto& operation : request.operations()) {
+        kv::v1::PipelineResult* result = response.add_results();
+        result->set_id(operation.id());
+        result->mutable_set()->set_version(++sets);
+      }
+      stream->Write(response);
+    }
+    return grpc::Status::OK;
+  }
+
+  std::mutex mutex_;
+  std::string seen_;
+  std::string admitted_;
+  std::deque<grpc::Status> failures_;
+  int port_ = 0;
+  std::unique_ptr<grpc::Server> server_;
+};
+
+// The parameter chooses a pipeline.
+class CredentialsTest : public testing::TestWithParam<bool> {
+ protected:
+  CredentialsTest() {
+    options_.endpoints = {server_.address()};
+    options_.deadline = std::chrono::hours(1);  // No refusal may wait for the deadline.
+    options_.attempt_time_max = {};
+    options_.look_up_leaders = false;
+    options_.certs_dir = authority_.UserFolder("web");
+    set_.set_key("k");
+  }
+
+  void UseToken(char seed) {
+    options_.certs_dir = authority_.PublicFolder();
+    options_.token_file = options_.certs_dir + "/token";
+    Write(options_.token_file, Token(seed));
+  }
+
+  absl::Status Set() {
+    if (!GetParam()) return (client_ ? *client_ : client_.emplace(options_)).Set(set_).status();
+    if (!pipeline_) pipeline_.emplace(options_);
+    absl::Status status;
+    pipeline_->Set(set_, [&](const auto& result) { status = result.status(); });
+    pipeline_->Flush();
+    return status;
+  }
+
+  // Returns the message that a new client gets.
+  std::string RefusalAt(const std::string& address) {
+    client_.reset();
+    pipeline_.reset();
+    options_.endpoints = {address};
+    const absl::Status status = Set();
+    EXPECT_EQ(ReasonOf(status), v1::ERROR_REASON_UNAUTHENTICATED) << status;
+    EXPECT_FALSE(OutcomeIsUnknown(status));
+    return std::string(status.message());
+  }
+
+  const TestAuthority authority_;
+  TlsServer server_{authority_.NodeFolder()};
+  ClientOptions options_;
+  kv::v1::SetRequest set_;
+  std::optional<Client> client_;
+  std::optional<Pipeline> pipeline_;
+};
+
+INSTANTIATE_TEST_SUITE_P(Pipelined, CredentialsTest, testing::Bool());
+
+TEST_P(CredentialsTest, SendsNothingToAWrongServerAndNamesTheCause) {
+  const std::pair<std::string, const char*> cases[] = {
+      {TestAuthority().NodeFolder(), "no authority in"},
+      {authority_.NodeFolder({"node1"}), "for node1, not for 127.0.0.1"},
+      {authority_.NodeFolder({"127.0.0.1"}, TestAuthority::Expired()), "has expired"},
+      {authority_.UserFolder("root"), "not a node's"},
+      {authority_.Folder({"other", "", {"127.0.0.1"}, "", 0}), "belongs to the cluster other"}};
+  for (const auto& [folder, cause] : cases) {
+    TlsServer wrong(folder);
+    EXPECT_THAT(RefusalAt(wrong.address()), HasSubstr(cause));
+    EXPECT_EQ(wrong.sets, 0);
+  }
+}
+
+TEST_P(CredentialsTest, NeverMixesTlsAndPlaintext) {
+  FakeServer plain;
+  UseToken('a');
+  EXPECT_THAT(RefusalAt(plain.address()), HasSubstr("speaks plaintext"));
+  options_.certs_dir.clear();
+  EXPECT_THAT(RefusalAt(plain.address()), HasSubstr("never sent in plaintext"));
+  EXPECT_EQ(plain.Calls("Set"), 0);
+  options_.token_file.clear();
+  EXPECT_THAT(RefusalAt(server_.address()), HasSubstr("takes only TLS"));
+}
+
+TEST_P(CredentialsTest, PassesOverNodesThatDoNotFitOrAdmitOrKnowTheRights) {
+  TlsServer misnamed(authority_.NodeFolder({"node1"}));
+  TlsServer behind(authority_.NodeFolder());
+  behind.AdmitOnly("nobody");
+  TlsServer cut_off(authority_.NodeFolder());
+  for (int i = 0; i < 20; ++i)
+    cut_off.FailNext(Refusal(grpc::UNAVAILABLE, v1::ERROR_REASON_STORE_UNREACHABLE));
+  options_.endpoints = {misnamed.address(), cut_off.address(), behind.address(), server_.address()};
+  EXPECT_EQ(Set(), absl::OkStatus());
+  EXPECT_EQ(server_.sets, 1);
+}
+
+TEST_P(CredentialsTest, ARefusalIsDefiniteUnlessAnEarlierAnswerWasLost) {
+  server_.AdmitOnly("nobody");
+  EXPECT_EQ(RefusalAt(server_.address()), "refused by the test");
+  server_.FailNext({grpc::UNAVAILABLE, "the connection broke"});
+  EXPECT_TRUE(OutcomeIsUnknown(Set()));
+
+  const grpc::Status denied = Refusal(grpc::PERMISSION_DENIED, v1::ERROR_REASON_PERMISSION_DENIED);
+  if (GetParam()) server_.FailNext(denied);  // The end of a stream denies no single operation.
+  server_.FailNext({grpc::PERMISSION_DENIED, "refused by a proxy"});
+  const absl::Status status = Set();
+  EXPECT_EQ(status.message(), "refused by a proxy");
+  EXPECT_FALSE(OutcomeIsUnknown(status));
+}
+
+// etcd's streams kept the token with which they were opened (its issues 11954 and 12385).
+TEST_P(CredentialsTest, GoesOnWhenATokenIsReplacedAndRevokedAtOnce) {
+  UseToken('a');
+  for (const char seed : {'a', 'b', 'c'}) {
+    Write(options_.token_file, Token(seed));
+    server_.AdmitOnly("Bearer " + Token(seed));
+    EXPECT_EQ(Set(), absl::OkStatus());
+  }
+  EXPECT_EQ(server_.sets, 3);
+}
+
+TEST_P(CredentialsTest, KeepsTheFormerTokenWhileNodesRefuseTheNewOne) {
+  UseToken('a');
+  server_.AdmitOnly(Token('a'));
+  ASSERT_EQ(Set(), absl::OkStatus());
+  Write(options_.token_file, Token('b'));
+  while (server_.refusals == 0) ASSERT_EQ(Set(), absl::OkStatus());
+  server_.AdmitOnly(Token('b'));
+  EXPECT_EQ(Set(), absl::OkStatus());
+}
+
+TEST_P(CredentialsTest, TakesARenewedCertificateWithoutAFailedOrRepeatedCall) {
+  ASSERT_EQ(Set(), absl::OkStatus());
+  CopyCertificate(authority_.UserFolder("web"), options_.certs_dir);
+  const std::string renewed = Read(options_.certs_dir + "/tls.crt");
+  int sets = 1;
+  for (; !server_.Saw(renewed); ++sets) {
+    if (GetParam()) {
+      pipeline_->Set(set_, [](const auto& result) { EXPECT_TRUE(result.ok()); });
+    } else {
+      ASSERT_EQ(Set(), absl::OkStatus());
+    }
+  }
+  pipeline_.reset();
+  EXPECT_EQ(server_.sets, sets);
+}
+
+TEST_P(CredentialsTest, RecoversOnceItsFilesAreThereAndRight) {
+  const std::string path = options_.certs_dir + "/ca.crt";
+  const std::string right = Read(path);
+  Write(path, "");
+  EXPECT_THAT(RefusalAt(server_.address()), HasSubstr(path));
+  Write(path, TestAuthority().authority().certificate_pem());
+  EXPECT_THAT(Set().ToString(), HasSubstr("no authority in"));
+  Write(path, right);
+  EXPECT_EQ(Set(), absl::OkStatus());
+}
+
+TEST(CredentialSource, KeepsAFormerCertificateButNeverAFormerAuthority) {
+  const TestAuthority authority;
+  const std::string folder = authority.UserFolder("web");
+  CredentialSource source(folder, "");
+  auto now = CredentialSource::Clock::now();
+  const auto later = [&] { return source.Current(now += CredentialSource::kReadInterval).value(); };
+  const CredentialsPtr first = later();
+  Write(folder + "/tls.key", Read(authority.UserFolder("web") + "/tls.key"));
+  EXPECT_EQ(later(), first);
+  CopyCertificate(authority.UserFolder("web", TestAuthority::Expired()), folder);
+  EXPECT_EQ(later(), first);
+  CopyCertificate(authority.UserFolder("root"), folder);
+  EXPECT_EQ(later(), first);
+
+  const TestAuthority next;
+  CopyCertificate(next.UserFolder("web"), folder);
+  Write(folder + "/ca.crt", next.authority().certificate_pem());
+  const CredentialsPtr second = later();
+  EXPECT_TRUE(source.OnRefused(second, now));
+  EXPECT_EQ(later()->folder.chain_pem, first->folder.chain_pem);
+  EXPECT_EQ(later()->folder.authorities_pem, next.authority().certificate_pem());
+  now += CredentialSource::kTrialInterval;
+  EXPECT_EQ(later(), second);
+  source.OnAccepted(second);
+  EXPECT_FALSE(source.OnRefused(second, now));
+}
+
+}  // namespace
+}  // namespace rasputin::client

@@ -1,0 +1,108 @@
+// See credential_source.h.
+
+#include "client/tls/credential_source.h"
+
+#include <glog/logging.h>
+
+#include <memory>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "client/identity/certificate_folder.h"
+#include "client/identity/names.h"
+#include "client/identity/secret_file.h"
+
+namespace rasputin::client {
+namespace {
+
+// Reading costs far less than parsing. Unlike times of change, it misses no replacement.
+std::string BytesOfFiles(const std::string& certs_dir, const std::string& token_file) {
+  std::string bytes = token_file.empty() ? "" : ReadPublicFile(token_file).value_or("");
+  for (const char* name : {kAuthoritiesFile, kCertificateFile, kKeyFile}) {
+    absl::StrAppend(&bytes, name, ReadPublicFile(absl::StrCat(certs_dir, "/", name)).value_or(""));
+  }
+  return bytes;
+}
+
+std::string HolderOf(const Credentials& credentials) {
+  return credentials.folder.identity.has_value() ? IdentityUri(*credentials.folder.identity) : "";
+}
+
+bool AreEqual(const Credentials& a, const Credentials& b) {
+  return a.folder == b.folder && a.token == b.token;
+}
+
+}  // namespace
+
+CredentialSource::CredentialSource(std::string certs_dir, std::string token_file)
+    : certs_dir_(std::move(certs_dir)), token_file_(std::move(token_file)) {}
+
+absl::StatusOr<CredentialsPtr> CredentialSource::Current(Clock::time_point now) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (newest_ == nullptr || now >= next_read_) Read(now);
+  if (newest_ == nullptr) return absl::UnauthenticatedError(problem_.message());
+  if (now >= next_trial_) set_aside_ = false;
+  return InUse();
+}
+
+void CredentialSource::OnAccepted(const CredentialsPtr& used) {
+  if (!on_trial_) return;
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (used != newest_ || set_aside_) return;
+  former_ = nullptr;
+  on_trial_ = false;
+}
+
+bool CredentialSource::OnRefused(const CredentialsPtr& used, Clock::time_point now) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  Read(now);
+  if (used != InUse()) return true;
+  if (former_ == nullptr) return false;
+  set_aside_ = used == newest_;
+  if (set_aside_) {
+    LOG(WARNING) << "a node refuses the new certificate or token, so the Rasputin client goes on "
+                    "with the former one; check the files with `rasputin whoami`";
+    next_trial_ = now + kTrialInterval;
+  } else {
+    former_ = nullptr;
+    on_trial_ = false;
+  }
+  return true;
+}
+
+void CredentialSource::Read(Clock::time_point now) {
+  const bool due = now >= next_read_;
+  if (due) next_read_ = now + kReadInterval;
+  std::string bytes = certs_dir_.empty() ? "" : BytesOfFiles(certs_dir_, token_file_);
+  // The same bytes can become usable through their mode or the date.
+  const bool usable = newest_ != nullptr && problem_.ok();
+  if (bytes == bytes_ && (usable || !due)) return;
+  bytes_ = std::move(bytes);
+  absl::StatusOr<Credentials> read = ReadCredentials(certs_dir_, token_file_);
+  const absl::Status problem = read.ok() ? Adopt(*std::move(read)) : read.status();
+  LOG_IF(WARNING, !problem.ok() && problem != problem_ && newest_ != nullptr)
+      << "the Rasputin client keeps its former credentials: " << problem.message();
+  problem_ = problem;
+}
+
+absl::Status CredentialSource::Adopt(Credentials credentials) {
+  if (newest_ != nullptr) {
+    if (AreEqual(credentials, *newest_)) return absl::OkStatus();
+    // Request ids count for each user, so a write that another user repeats would happen twice.
+    const std::string holder = HolderOf(*newest_);
+    if (token_file_.empty() && !holder.empty() && holder != HolderOf(credentials)) {
+      return absl::FailedPreconditionError(
+          absl::StrCat(certs_dir_, " no longer holds a certificate of ", holder,
+                       "; restart the program to act as another user"));
+    }
+    auto former = std::make_shared<Credentials>(former_ != nullptr ? *former_ : *newest_);
+    former->folder.authorities_pem = credentials.folder.authorities_pem;
+    on_trial_ = !AreEqual(*former, credentials);
+    former_ = on_trial_ ? former : nullptr;
+  }
+  newest_ = std::make_shared<const Credentials>(std::move(credentials));
+  set_aside_ = false;
+  return absl::OkStatus();
+}
+
+}  // namespace rasputin::client

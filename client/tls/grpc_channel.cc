@@ -1,0 +1,63 @@
+// See grpc_channel.h.
+
+#include "client/tls/grpc_channel.h"
+
+#include <glog/logging.h>
+#include <grpc/grpc_security.h>
+
+#include <optional>
+
+#include "client/identity/hosts.h"
+#include "client/identity/pem.h"
+#include "client/route/host_port.h"
+
+namespace rasputin::client {
+namespace {
+
+// gRPC calls this after it has verified the chain and the host. It goes on only after 0.
+int VerifyServer(const char* host, const char* pem, void* kept) {
+  const auto& credentials = *static_cast<const Credentials*>(kept);
+  if (credentials.foreign_server) return 0;
+  const auto chain = ParseCertificates(pem);
+  return chain.ok() && CheckServer(credentials, chain->front().get(), host).ok() ? 0 : 1;
+}
+
+grpc_channel_credentials* ToGrpc(const Credentials& credentials) {
+  const CertificateFolder& folder = credentials.folder;
+  grpc_ssl_pem_key_cert_pair own = {folder.key_pem.c_str(), folder.chain_pem.c_str()};
+  const grpc_ssl_verify_peer_options verify = {
+      VerifyServer, new Credentials(credentials),
+      [](void* kept) { delete static_cast<Credentials*>(kept); }};
+  grpc_channel_credentials* tls = grpc_ssl_credentials_create_ex(
+      folder.authorities_pem.c_str(), folder.chain_pem.empty() ? nullptr : &own, &verify, nullptr);
+  if (credentials.token.empty()) return tls;
+  grpc_call_credentials* token =
+      grpc_access_token_credentials_create(credentials.token.c_str(), nullptr);
+  grpc_channel_credentials* both = grpc_composite_channel_credentials_create(tls, token, nullptr);
+  grpc_call_credentials_release(token);
+  grpc_channel_credentials_release(tls);
+  return both;
+}
+
+// gRPC compares IP addresses with those of a certificate as text.
+std::string TargetOf(const std::string& address) {
+  const std::optional<HostPort> where = SplitHostPort(address);
+  if (!where.has_value() || !IsIpAddress(where->host)) return address;
+  return JoinHostPort(CanonicalHost(where->host).value_or(where->host), where->port);
+}
+
+}  // namespace
+
+grpc_channel* NewTlsChannel(const std::string& address, const Credentials& credentials,
+                            const grpc_channel_args* arguments) {
+  CHECK(credentials.uses_tls());
+  grpc_init();  // This reads GRPC_TRACE.
+  grpc_tracer_set_enabled("all", 0);
+  grpc_channel_credentials* converted = ToGrpc(credentials);
+  grpc_channel* channel = grpc_channel_create(TargetOf(address).c_str(), converted, arguments);
+  grpc_channel_credentials_release(converted);
+  grpc_shutdown();  // The channel keeps gRPC alive.
+  return channel;
+}
+
+}  // namespace rasputin::client
