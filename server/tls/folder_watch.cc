@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "client/identity/certificate.h"
 #include "client/identity/hosts.h"
 #include "client/identity/identity.h"
@@ -77,6 +78,9 @@ bool FolderWatch::Reload(int64_t now_seconds) {
   const std::lock_guard<std::mutex> lock(mutex_);
   const absl::StatusOr<bool> read = Read(now_seconds);
   const bool changed = read.value_or(false);
+  // A message may quote the present time, which does not make the fault a new one.
+  const std::string fault =
+      absl::StrReplaceAll(read.status().message(), {{client::DateText(now_seconds), ""}});
   if (changed) {
     reloads_->Increment();
     warns_at_seconds_.clear();
@@ -84,10 +88,10 @@ bool FolderWatch::Reload(int64_t now_seconds) {
               << client::DateText(in_use_.identity->expires_at_seconds);
   } else if (read.ok() && refused_) {
     LOG(INFO) << path_ << " holds the certificates that are in use again";
-  } else if (read.status() != logged_) {
+  } else if (fault != logged_fault_) {
     LOG(ERROR) << "the node keeps the old certificates: " << read.status().message();
   }
-  logged_ = read.status();
+  logged_fault_ = fault;
   refused_ = !read.ok();
   WarnOfExpiry(now_seconds);
   return changed;
@@ -129,7 +133,7 @@ void FolderWatch::WarnOfExpiry(int64_t now_seconds) {
     LOG(WARNING) << (own ? "the certificate in " : "an authority in ") << path_ << "/" << file
                  << (expired ? " expired on " : " expires on ") << client::DateText(expires_at)
                  << ", and new connections that need it fail from then on; "
-                 << (own ? "make a new one with `rasputin certs node`"
+                 << (own ? "run `rasputin certs node NAME --renew`"
                          : "replace it as SECURITY.md describes");
   }
 }

@@ -48,7 +48,7 @@ class FolderWatch {
 
   std::mutex mutex_;  // Guards the rest.
   client::CertificateFolder in_use_;
-  absl::Status logged_;
+  std::string logged_fault_;
   std::map<std::string, int64_t> warns_at_seconds_;  // The key is the name of a file.
 };
 
