@@ -32,6 +32,7 @@ class ClusterInitTest : public ::testing::Test {
     Node* node = &nodes_[address];
     ClusterInit::Self self;
     self.probe.set_peer_address(address);
+    self.probe.set_known_version(known_version_);
     self.seeds = NormalizedSeeds(seeds, address);
     self.storage_dir = "/data/" + address;
     for (const std::string& seed : self.seeds) self.probe.add_seed_peers(seed);
@@ -96,10 +97,28 @@ class ClusterInitTest : public ::testing::Test {
   std::map<std::string, Node> nodes_;
   std::set<std::string> down_;
   std::string down_method_;
+  uint32_t known_version_ = 0;  // Nodes that are added say this.
   int bootstraps_left_ = 100;
   absl::Status answer_ = absl::OkStatus();  // If this is an error, every Probe returns it.
   uint64_t last_cluster_id_ = 100;
 };
+
+// Like a program of cluster version 1, Call reads only BootstrapRequest.manifest.
+TEST_F(ClusterInitTest, ASeedThatIsDowngradedAfterItsProbeGetsNoStore) {
+  known_version_ = 2;
+  AddThree();
+  EXPECT_THAT(nodes_["a:1"].init->Init().status().ToString(),
+              HasSubstr("seed b:1 does not know cluster version 2"));
+  EXPECT_FALSE(nodes_["b:1"].manifest.has_value());
+}
+
+TEST_F(ClusterInitTest, OneOlderSeedDecidesTheFirstVersion) {
+  AddNode("b:1", {"a:1", "b:1"});
+  known_version_ = 2;
+  AddNode("a:1", {"a:1", "b:1"});
+  ASSERT_TRUE(nodes_["a:1"].init->Init().ok());
+  EXPECT_EQ(nodes_["a:1"].manifest->format(), 1u);
+}
 
 TEST_F(ClusterInitTest, AnyNodeInitialisesAllSeeds) {
   AddThree();

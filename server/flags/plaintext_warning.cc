@@ -23,10 +23,12 @@ bool IsLoopback(const std::string& host) {
 
 }  // namespace
 
+bool IsOpenInPlaintext(const Flags& flags) {
+  return flags.tls != TlsMode::kRequired && !IsLoopback(flags.listen_host);
+}
+
 std::string PlaintextWarning(const Flags& flags) {
-  if (flags.tls == TlsMode::kOff || flags.tls == TlsMode::kRequired ||
-      IsLoopback(flags.listen_host))
-    return "";
+  if (flags.tls == TlsMode::kOff || !IsOpenInPlaintext(flags)) return "";
   return absl::StrCat("anybody who reaches ",
                       client::JoinHostPort(flags.listen_host, flags.cli_port),
                       " can read and change all data; ",

@@ -12,6 +12,9 @@
 
 namespace rasputin::server {
 
+// Returns whether the node takes plaintext beyond the loopback.
+bool IsOpenInPlaintext(const Flags& flags);
+
 // Returns an empty string if the ports need TLS, listen on the loopback, or have --tls=off.
 std::string PlaintextWarning(const Flags& flags);
 

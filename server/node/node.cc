@@ -19,6 +19,7 @@
 #include "server/clock/clock.h"
 #include "server/direct/direct_metrics.h"
 #include "server/direct/direct_reader.h"
+#include "server/health/security_report.h"
 #include "server/health/status_page.h"
 #include "server/http/http_server.h"
 #include "server/peer/peer_listener.h"
@@ -129,6 +130,7 @@ absl::Status Node::Start() {
 
 absl::StatusOr<LocalStore::Contents> Node::OpenStorageDir() {
   if (absl::Status status = store_.Lock(); !status.ok()) return status;
+  if (!flags_.certs_dir.empty()) audit_.Start(flags_.storage_dir, &registry_);
   rejoiner_.AddMetrics(&registry_);
   replacement_.AddMetrics(&registry_);
   scrubber_.AddMetrics(&registry_);
@@ -163,6 +165,7 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   if (!opened.ok()) return opened.status();
 
   FrontOptions front = FrontOptionsOf(flags_, RandomId());
+  front.security = [this] { return ReportSecurity(flags_, audit_, tls_.Expiries()); };
   front.own_store = info_.Descriptor();
   front.own_store.set_store_id(manifest.store_id());
   front.book = store_list_.Load(info_.seeds, identity_check_.RecentProbes());
@@ -205,6 +208,7 @@ void Node::Stop() {
   // The ports close first, because closing needs the threads and /metrics reads the store.
   listeners_.Stop();
   runtime_.Stop();
+  audit_.Stop();
   scrubber_.Stop();
   runtime_.CloseEngine();
   LOG(INFO) << "stopped";
@@ -313,7 +317,7 @@ Listeners::Handlers Node::PortHandlers() {
                                           ReportToMetrics(&registry_));
   };
   if (!flags_.certs_dir.empty()) {
-    handlers.guard = {&rights_, /*audit=*/nullptr, &registry_,
+    handlers.guard = {&rights_, &audit_, &registry_,
                       /*admits_plaintext=*/flags_.tls == TlsMode::kOptional,
                       flags_.rights_age_max_seconds};
   }

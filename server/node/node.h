@@ -18,6 +18,7 @@
 #include "consensus/log/segment_file.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/access/rights_holder.h"
+#include "server/audit/node_audit.h"
 #include "server/background/slow_work.h"
 #include "server/bootstrap/bootstrap_service.h"
 #include "server/bootstrap/join_loop.h"
@@ -92,6 +93,7 @@ class Node {
   RightsKeeper rights_keeper_{flags_, &rights_, &registry_};
 
   NodeTls tls_;
+  NodeAudit audit_;
   LocalStore store_;
   StoreRuntime runtime_;
   Listeners listeners_;

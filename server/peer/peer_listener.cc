@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <cstddef>
+#include <ctime>
 #include <optional>
 #include <utility>
 
@@ -92,9 +93,10 @@ class FrameFeed {
 class InboundStream final : public StreamHandler {
  public:
   InboundStream(ServerStream* stream, FrameSink* sink, EventQueue* sink_queue, uint64_t id,
-                FirstMessageCheck check)
+                FirstMessageCheck check, Audit* plaintext)
       : stream_(stream),
         sink_queue_(sink_queue),
+        plaintext_(plaintext),
         handle_(stream),
         feed_(std::make_shared<FrameFeed>(sink, id, handle_, std::move(check))) {}
 
@@ -104,6 +106,10 @@ class InboundStream final : public StreamHandler {
     if (!frame.has_value()) {
       if (stream_->input().AtEnd()) End(stream_->input().status());
       return false;
+    }
+    if (plaintext_ != nullptr && reported_at_ != std::time(nullptr)) {
+      reported_at_ = std::time(nullptr);
+      plaintext_->OnPlaintext(stream_->remote().address, /*peer_port=*/true);
     }
     const size_t bytes = frame->size();
     sink_queue_->Deliver([feed = feed_, taken = *std::move(frame)] { feed->OnFrame(taken); },
@@ -136,6 +142,8 @@ class InboundStream final : public StreamHandler {
 
   ServerStream* const stream_;
   EventQueue* const sink_queue_;
+  Audit* const plaintext_;  // It is null unless the stream must be reported.
+  std::time_t reported_at_ = 0;
   StreamHandle handle_;
   const std::shared_ptr<FrameFeed> feed_;
   size_t bytes_since_pause_ = 0;
@@ -193,10 +201,11 @@ std::vector<EventQueue*> QueuesOf(const std::vector<InboundStreamMethod>& stream
 class Listener final : public PeerListener, public ServerPort::Service {
  public:
   Listener(const PortOptions& options, std::vector<InboundStreamMethod> streams,
-           std::vector<InboundCallMethod> calls, ClaimCheck check_claim)
+           std::vector<InboundCallMethod> calls, ClaimCheck check_claim, Audit* audit)
       : streams_(std::move(streams)),
         calls_(std::move(calls)),
         check_claim_(std::move(check_claim)),
+        audit_(audit),
         port_(options, /*between_nodes=*/true, /*lanes=*/1, QueuesOf(streams_), this) {}
 
   absl::Status Start() { return port_.Listen(); }
@@ -216,10 +225,12 @@ class Listener final : public PeerListener, public ServerPort::Service {
   }
   std::unique_ptr<StreamHandler> Open(size_t, ServerStream* stream) override {
     const std::string& path = stream->headers().path;
+    Audit* const plaintext = stream->remote().encrypted ? nullptr : audit_;
+    if (plaintext != nullptr) plaintext->OnPlaintext(stream->remote().address, /*peer_port=*/true);
     for (const InboundStreamMethod& method : streams_) {
       if (method.path != path) continue;
       return std::make_unique<InboundStream>(stream, method.sink, HomeOf(path), ++last_stream_,
-                                             CheckFor(*stream));
+                                             CheckFor(*stream), plaintext);
     }
     for (const InboundCallMethod& method : calls_) {
       if (method.path != path) continue;
@@ -243,6 +254,7 @@ class Listener final : public PeerListener, public ServerPort::Service {
   const std::vector<InboundStreamMethod> streams_;
   const std::vector<InboundCallMethod> calls_;
   const ClaimCheck check_claim_;
+  Audit* const audit_;
   std::atomic<uint64_t> last_stream_{0};
   ServerPort port_;
 };
@@ -251,11 +263,11 @@ class Listener final : public PeerListener, public ServerPort::Service {
 
 absl::StatusOr<std::unique_ptr<PeerListener>> PeerListener::Listen(
     const PortOptions& options, std::vector<InboundStreamMethod> streams,
-    std::vector<InboundCallMethod> calls, ClaimCheck check_claim) {
+    std::vector<InboundCallMethod> calls, ClaimCheck check_claim, Audit* audit) {
   PortOptions for_frames = options;
   for_frames.message_bytes_max = kFrameBytesMax;
   auto listener = std::make_unique<Listener>(for_frames, std::move(streams), std::move(calls),
-                                             std::move(check_claim));
+                                             std::move(check_claim), audit);
   const absl::Status status = listener->Start();
   if (!status.ok()) return status;
   return std::unique_ptr<PeerListener>(std::move(listener));

@@ -17,6 +17,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
 #include "client/identity/identity.h"
+#include "server/audit/audit.h"
 #include "server/ports/ports.h"
 
 namespace rasputin::server {
@@ -54,9 +55,11 @@ using ClaimCheck = std::function<absl::Status(const client::Identity& node, cons
 
 class PeerListener {
  public:
+  // `audit` learns who calls in plaintext.
   static absl::StatusOr<std::unique_ptr<PeerListener>> Listen(
       const PortOptions& options, std::vector<InboundStreamMethod> streams,
-      std::vector<InboundCallMethod> calls, ClaimCheck check_claim = nullptr);
+      std::vector<InboundCallMethod> calls, ClaimCheck check_claim = nullptr,
+      Audit* audit = nullptr);
   virtual ~PeerListener() = default;
 
   virtual EventQueue* queue() = 0;

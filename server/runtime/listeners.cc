@@ -77,7 +77,8 @@ absl::Status Listeners::Listen(const Flags& flags, Handlers handlers) {
       PeerListener::Listen(PeerPortOptions(flags, shares, &accept_loop_, handlers.handshaker),
                            {{kReplicatePath, handlers.replication, client_queues().front()},
                             {kLeasesPath, handlers.leases, nullptr}},
-                           std::move(handlers.peer_calls), std::move(handlers.peer_claims));
+                           std::move(handlers.peer_calls), std::move(handlers.peer_claims),
+                           handlers.guard.has_value() ? handlers.guard->audit : nullptr);
   if (!listener.ok()) return listener.status();
   peer_listener_ = *std::move(listener);
 

@@ -80,6 +80,7 @@ void StoreRuntime::Attach(std::unique_ptr<range::Store> store, const FrontOption
                           PeerLinks::Initial peers, Shard::Hooks hooks,
                           const std::function<void()>& attached) {
   range::Store* const lease_side = store.get();
+  const VersionPort* const versions = hooks.versions;
   LogWriter::Sink sink;
   sink.durable = [this](const consensus::DualInstant& started, consensus::log::Lsn durable) {
     OnLogDurable(started, durable);
@@ -94,7 +95,7 @@ void StoreRuntime::Attach(std::unique_ptr<range::Store> store, const FrontOption
     shard_.Attach(std::move(store), front, std::move(peers.links), std::move(hooks));
     attached();
   });
-  lease_thread_.Attach(lease_side, peers.lease_peers);
+  lease_thread_.Attach(lease_side, peers.lease_peers, versions);
 }
 
 // If the shard is free, the log writer runs the turn after a sync and writes its output, which

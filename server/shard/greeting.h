@@ -13,6 +13,7 @@
 #include "consensus/core/types.h"
 #include "consensus/wire/frame.h"
 #include "rasputin/storage/v1/storage.pb.h"
+#include "server/ports/ports.h"
 
 namespace rasputin::server {
 
@@ -23,9 +24,10 @@ class GreetingCheck {
 
   // FAILED_PRECONDITION says to the other side, and the log to this one, what is wrong and which
   // ids are concerned. `manifest` is this store's; `known`: the sender is one of those and not
-  // this store.
+  // this store. The sender must know the cluster version that `versions` has in force.
   absl::Status Check(const storage::v1::StoreManifest& manifest, bool known,
-                     const consensus::wire::Hello& hello, consensus::Instant now);
+                     const consensus::wire::Hello& hello, consensus::Instant now,
+                     const VersionPort* versions = nullptr);
 
   uint64_t logged() const { return logged_; }
 

@@ -40,6 +40,24 @@ TEST(Greeting, AKnownStoreIsLetIn) {
   EXPECT_EQ(check.logged(), 0u);
 }
 
+TEST(Greeting, AnOlderProgramIsRefusedOnlyWhenTheVersionIsInForce) {
+  struct Versions final : VersionPort {
+    void Record(uint32_t prepared, uint32_t in_force) override { value = {prepared, in_force, ""}; }
+    RecordedVersions recorded() const override { return value; }
+    RecordedVersions value;
+  } versions;
+  Hello hello = FromOneToTwo();
+  const auto greet = [&] {
+    return GreetingCheck().Check(StoreTwo(), true, hello, Instant(), &versions).ToString();
+  };
+  versions.Record(2, 1);
+  EXPECT_EQ(greet(), "OK");
+  versions.Record(2, 2);
+  EXPECT_THAT(greet(), HasSubstr("store 1 knows only cluster version 1"));
+  hello.known_version = 2;
+  EXPECT_EQ(greet(), "OK");
+}
+
 TEST(Greeting, EveryOtherIsRefusedWithTheIdsConcerned) {
   const struct {
     std::function<void(Hello*)> change;

@@ -54,9 +54,11 @@ void LeaseThread::Start(EventQueue* queue) {
   thread_ = std::thread([this] { Run(); });
 }
 
-void LeaseThread::Attach(range::Store* store, const std::vector<Peer>& peers) {
+void LeaseThread::Attach(range::Store* store, const std::vector<Peer>& peers,
+                         const VersionPort* versions) {
   std::lock_guard<std::mutex> lock(mutex_);
   store_ = store;
+  versions_ = versions;
   new_peers_ = peers;
   for (const Peer& peer : peers) known_.insert(peer.hello.to_store);
 }
@@ -199,8 +201,8 @@ absl::Status LeaseThread::Greet(uint64_t stream, const wire::Hello& hello) {
     if (store_ == nullptr) {
       return absl::FailedPreconditionError("this node does not belong to a cluster yet");
     }
-    const absl::Status status =
-        greetings_.Check(store_->manifest(), known_.count(hello.store) > 0, hello, Now());
+    const absl::Status status = greetings_.Check(store_->manifest(), known_.count(hello.store) > 0,
+                                                 hello, Now(), versions_);
     if (!status.ok()) return status;
   }
   if (absl::Status status = CheckLeaseRules(hello.to_store, rules_, hello); !status.ok()) {

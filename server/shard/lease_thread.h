@@ -62,7 +62,8 @@ class LeaseThread final : public FrameSink {
   // Starts the thread, which polls `queue`.
   void Start(EventQueue* queue);
   // Begins to drive the store's lease side, which it must not outlive. Any thread.
-  void Attach(range::Store* store, const std::vector<Peer>& peers);
+  void Attach(range::Store* store, const std::vector<Peer>& peers,
+              const VersionPort* versions = nullptr);
   // See range::Store::SetLeasePeers. Any thread.
   void SetLeasePeers(const std::vector<consensus::StoreId>& peers);
   // Opens a stream to a store, instead of the one there is, and listens to it. Any thread.
@@ -111,6 +112,7 @@ class LeaseThread final : public FrameSink {
 
   std::mutex mutex_;  // Guards everything down to `output_pending_`, and the store's lease side.
   range::Store* store_ = nullptr;
+  const VersionPort* versions_ = nullptr;
   std::vector<Peer> new_peers_;
   std::vector<consensus::StoreId> dropped_peers_;
   std::set<consensus::StoreId> known_;  // Stores that may speak.
