@@ -126,7 +126,7 @@ TEST_F(PrincipalTest, ManyFollowersAreServedWithPauses) {
   for (FakeCall& call : calls) Start(Method::kFollowRanges, "", &call);
   cluster_.Settle();
   EXPECT_TRUE(calls.back().encoded_pages.empty());
-  cluster_.Advance(seconds(1));
+  for (int pause = 0; pause < 10; ++pause) cluster_.Advance(std::chrono::milliseconds(10));
   EXPECT_EQ(RoutesOf(calls.back()).RangeCount(), 2u);
 }
 
