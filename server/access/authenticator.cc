@@ -45,7 +45,7 @@ Caller Named(const std::string& user, const std::string& credential_id, uint64_t
 
 }  // namespace
 
-absl::string_view TokenIdOf(const Credentials& credentials) {
+absl::string_view TokenIdOf(const CallCredentials& credentials) {
   const auto token = client::ParseToken(TokenText(credentials.authorization.value_or("")));
   return token.has_value() ? token->id : absl::string_view();
 }
@@ -61,7 +61,7 @@ absl::Status KeyIsRefused() {
       "the key of the certificate is refused by this cluster; get a new one with `rasputin certs`");
 }
 
-Authenticator::Result Authenticator::Authenticate(const Credentials& credentials,
+Authenticator::Result Authenticator::Authenticate(const CallCredentials& credentials,
                                                   int64_t now_seconds) {
   const bool has_token = credentials.authorization.has_value();
   if (!credentials.encrypted) {

@@ -23,7 +23,7 @@
 
 namespace rasputin::server {
 
-struct Credentials {
+struct CallCredentials {
   bool encrypted = false;
   const client::Identity* certificate = nullptr;   // The handshake has verified it.
   std::optional<absl::string_view> authorization;  // The value of that header.
@@ -31,7 +31,7 @@ struct Credentials {
 };
 
 // Returns the id in the token of a call, valid or not, or nothing.
-absl::string_view TokenIdOf(const Credentials& credentials);
+absl::string_view TokenIdOf(const CallCredentials& credentials);
 // These two return errors of Authenticate.
 absl::Status NoCopyOfRights();
 absl::Status KeyIsRefused();
@@ -49,7 +49,7 @@ class Authenticator {
 
   // Every credential of the call must be valid. Beside a certificate, the token says who calls.
   // The error is UNAUTHENTICATED, or UNAVAILABLE if this node's rights are missing or too old.
-  Result Authenticate(const Credentials& credentials, int64_t now_seconds);
+  Result Authenticate(const CallCredentials& credentials, int64_t now_seconds);
   // See RightsHolder::generation.
   uint64_t generation() const { return holder_->generation(); }
 

@@ -22,11 +22,11 @@ namespace rasputin::server {
 class CallCheck {
  public:
   // The authenticator, and what `credentials` points to, must outlive this object.
-  CallCheck(Authenticator* authenticator, const Credentials& credentials, Rpc rpc)
+  CallCheck(Authenticator* authenticator, const CallCredentials& credentials, Rpc rpc)
       : authenticator_(authenticator), credentials_(credentials), rule_(RuleOf(rpc)) {}
 
   const Rule& rule() const { return rule_; }
-  const Credentials& credentials() const { return credentials_; }
+  const CallCredentials& credentials() const { return credentials_; }
   // Returns null until Review has succeeded once.
   const std::shared_ptr<const Principal>& principal() const { return principal_; }
 
@@ -46,7 +46,7 @@ class CallCheck {
   absl::Status StillAllows(const Principal& changed, Denials* denials);
 
   Authenticator* const authenticator_;
-  const Credentials credentials_;
+  const CallCredentials credentials_;
   const Rule rule_;
   std::shared_ptr<const Principal> principal_;
   // These two tell when the last review succeeded.

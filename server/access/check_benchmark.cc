@@ -30,7 +30,7 @@ void Check(benchmark::State& state, bool by_token, Rpc rpc) {
   Authenticator authenticator({}, &holder);
   const client::Identity certificate = CertificateOf("web");
   const std::string header = "Bearer " + TokenOf("web").text;
-  Credentials credentials{true, by_token ? nullptr : &certificate, {}, false};
+  CallCredentials credentials{true, by_token ? nullptr : &certificate, {}, false};
   if (by_token) credentials.authorization = header;
 
   kv::v1::SetRequest message;  // Its first two fields are those of a GetRequest.

@@ -27,9 +27,9 @@ Counter* AddRefusals(MetricsRegistry* registry, const char* reason) {
       absl::StrCat("reason=\"", reason, "\""));
 }
 
-Credentials CredentialsOf(const ServerStream& stream) {
+CallCredentials CredentialsOf(const ServerStream& stream) {
   const Remote& remote = stream.remote();
-  Credentials credentials;
+  CallCredentials credentials;
   credentials.encrypted = remote.encrypted;
   if (remote.identity.has_value()) credentials.certificate = &*remote.identity;
   credentials.authorization = stream.headers().authorization;
