@@ -34,7 +34,7 @@ void NoteAnswer(ForwardKind kind, const range::Response& response, admin::v1::St
                           : said.mutable_version()->ParseFromString(body);
   if (!parsed) return;
   store->set_reachable(true);
-  if (said.has_version()) *store->mutable_version() = said.version();
+  store->set_allocated_version(said.release_version());
 }
 
 }  // namespace
@@ -159,8 +159,11 @@ void Upgrader::CheckRecorded(const ClockReading& now, const AttemptPtr& attempt)
       });
   if (behind == attempt->stores.end()) return raised ? attempt->End(now) : Raise(now, attempt);
   if (now.boot + kRecordPause < std::min(attempt->record_until, attempt->deadline)) {
-    return dispatcher_->After(now, kRecordPause,
-                              [this, attempt](const ClockReading& when) { Record(when, attempt); });
+    return dispatcher_->After(now, kRecordPause, [this, attempt](const ClockReading& when) {
+      RangeCall call;
+      call.kind = ForwardKind::kStoreStatus;
+      AskAll(when, attempt, std::move(call), &Upgrader::Record);
+    });
   }
   // A store that has missed the announcement reads the version at its next look.
   if (raised) return attempt->End(now);
@@ -188,10 +191,14 @@ void Upgrader::Raise(const ClockReading& now, const AttemptPtr& attempt) {
 
 void Upgrader::AskAll(const ClockReading& now, const AttemptPtr& attempt, RangeCall call,
                       Step next) {
-  attempt->answers_left = attempt->stores.size();
-  if (attempt->stores.empty()) return (this->*next)(now, attempt);
   call.deadline = std::min(attempt->deadline, now.boot + options_->status_wait);
   for (admin::v1::StoreStatus& store : attempt->stores) {
+    // An older program ends the whole stream at a kind of request that it does not know. So only
+    // stores that have just shown a new enough program are asked to record.
+    const bool may_record = store.reachable() && store.version().known() >= attempt->target;
+    if (call.kind == ForwardKind::kRecordVersion && !may_record) continue;
+    store.set_reachable(false);
+    ++attempt->answers_left;
     call.store = StoreId(store.store().store_id());
     dispatcher_->Send(now, call,
                       [this, attempt, next, kind = call.kind, asked = &store](
@@ -200,6 +207,7 @@ void Upgrader::AskAll(const ClockReading& now, const AttemptPtr& attempt, RangeC
                         if (--attempt->answers_left == 0) (this->*next)(when, attempt);
                       });
   }
+  if (attempt->answers_left == 0) (this->*next)(now, attempt);
 }
 
 }  // namespace rasputin::server
