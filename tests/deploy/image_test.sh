@@ -147,8 +147,9 @@ check_contents() {
   [[ -z "$found" ]] || fail "the node's user may write to $found"
 }
 
-start_by_buildah() {
+start_by_buildah() {  # FLAG...: more flags for the node.
   choose_flags
+  flags+=("$@")
   buildah run --isolation chroot --env ASAN_OPTIONS=detect_leaks=0 "$container" -- \
     /usr/bin/rasputind "${flags[@]}" >"$scratch/output" 2>&1 </dev/null &
   runner=$!
@@ -184,6 +185,14 @@ expect_client "" kv set greeting hello
 expect_client hello kv get greeting
 expect_client "existed already" cluster init
 stop "the container"
+# The image has OpenSSL's libraries, but neither its settings nor its modules. The files belong to
+# root and are read through their group, as those of a Secret are.
+client/rasputin certs create --dir="$rootfs/certs" --nodes=node+127.0.0.1
+chown -R 0:65532 "$rootfs/certs"
+chmod -R g+rX "$rootfs/certs"
+start_by_buildah --certs-dir=/certs/node
+expect_client "" --certs-dir=/certs/root kv set greeting again
+stop "the container with TLS"
 start_read_only
 expect_http /healthz ok
 stop "the node with a read-only root"

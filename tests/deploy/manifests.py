@@ -8,6 +8,7 @@ import os
 import shutil
 import subprocess
 import tempfile
+import unittest
 
 import yaml
 
@@ -30,6 +31,22 @@ def render(folder):
     if run.returncode != 0:
         raise RuntimeError("kubectl kustomize %s failed: %s" % (folder, run.stderr.strip()))
     return sorted(yaml.safe_load_all(run.stdout), key=name_of)
+
+
+def render_secure():
+    """Renders deploy/base with the component deploy/secure, in the namespace shop."""
+    with tempfile.TemporaryDirectory() as overlay:
+        for name in ("base", "secure"):
+            shutil.copytree(os.path.join("deploy", name), os.path.join(overlay, name))
+        with open(os.path.join(overlay, "kustomization.yaml"), "w", encoding="utf-8") as output:
+            yaml.dump({"resources": ["base"], "components": ["secure"], "namespace": "shop"},
+                      output)
+        try:
+            return render(overlay)
+        except RuntimeError as error:
+            if 'unknown field "components"' in str(error):
+                raise unittest.SkipTest("components need kubectl 1.21 or later") from error
+            raise
 
 
 def name_of(thing):

@@ -131,6 +131,10 @@ class TypesTest(unittest.TestCase):
         for thing, messages in zip(self.objects, self.of_base):
             self.assertEqual(messages, [], manifests.name_of(thing))
 
+    def test_every_object_with_the_secure_component_has_its_type(self):
+        objects = manifests.render_secure()
+        self.assertEqual(compile_objects(objects), [[]] * (len(self.objects) + 1))
+
     def test_wrong_objects_do_not_compile(self):
         for (change, expected), messages in zip(_WRONG, self.of_wrong):
             with self.subTest(change.__name__):

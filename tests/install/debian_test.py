@@ -143,6 +143,14 @@ class WithSystemdTest(Machine):
             wait_for("opened again", lambda: self.sh("cat " + log, code=None))
             self.assertIn("serves clients", self.sh(f"cat {log}.1"))
             self.assertEqual(self.show("MainPID"), before)
+        with self.subTest("certificates that were copied as root"):
+            self.sh("rasputin certs create --dir=/certs --nodes=node1+127.0.0.1;"
+                    "cp -r /certs/node1 /etc/rasputin/certs")
+            self.configure("certs-dir = /etc/rasputin/certs", code=1)
+            remedy = "chown rasputin /etc/rasputin/certs/tls.key"
+            wait_for(remedy, lambda: self.sh("journalctl -u " + SERVICE))
+            self.sh(f"{remedy}; systemctl reset-failed; systemctl restart {SERVICE}")
+            self.assertEqual(self.sh(GET + " --certs-dir=/certs/root"), "hello")
         with self.subTest("a wrong setting fails the start, once"):
             self.configure("cli-prot = 1", code=1)
             self.assertEqual(self.show("ActiveState"), "failed")

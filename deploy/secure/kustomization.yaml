@@ -1,0 +1,17 @@
+# Adds TLS, authentication and a network policy to deploy/base. It needs the Secrets rasputin-node
+# and rasputin-root; deploy/README.md says how to make them.
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+resources:
+  - network_policy.yaml
+patches:
+  - path: stateful_set.yaml
+  - path: init_job.yaml
+  # A merge would replace all arguments of the base.
+  - target:
+      kind: StatefulSet
+      name: rasputin
+    patch: |-
+      - op: add
+        path: /spec/template/spec/containers/0/args/-
+        value: --certs-dir=/etc/rasputin/certs

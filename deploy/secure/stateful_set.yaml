@@ -1,0 +1,25 @@
+# Gives the nodes their certificate. The probes use the HTTP port, which stays plaintext.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: rasputin
+spec:
+  template:
+    spec:
+      containers:
+        - name: rasputind
+          env:
+            # With it, `kubectl exec` can run the commands that only inspect.
+            - name: RASPUTIN_CERTS_DIR
+              value: /etc/rasputin/certs
+          volumeMounts:
+            # With a subPath, a renewed Secret would never reach a running pod.
+            - name: certs
+              mountPath: /etc/rasputin/certs
+              readOnly: true
+      volumes:
+        - name: certs
+          secret:
+            secretName: rasputin-node
+            # This is 0440, which readers of YAML disagree about. The node reads through fsGroup.
+            defaultMode: 288

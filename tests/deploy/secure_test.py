@@ -1,0 +1,156 @@
+#!/usr/bin/python3
+"""Checks deploy/secure, and runs its pods' arguments with the certificates of deploy/README.md."""
+
+import contextlib
+import http.client
+import json
+import pathlib
+import re
+import shlex
+import shutil
+import unittest
+
+import yaml
+
+import harness
+import manifests
+from harness import run
+
+PODS = [f"rasputin-{number}" for number in range(3)]
+README = pathlib.Path("deploy/README.md").read_text().replace("\\\n", "")
+CREATE = shlex.split(re.search(r"(?m)^rasputin (certs create .*svc.*)", README)[1])
+SECRETS = dict(re.findall(r"create secret generic (\S+) --from-file=(\S+)", README))
+
+
+def setUpModule():
+    global OBJECTS, NODE, JOB
+    OBJECTS = {manifests.name_of(thing): thing for thing in manifests.render_secure()}
+    NODE, JOB = (OBJECTS[name]["spec"]["template"]
+                 for name in ("StatefulSet/rasputin", "Job/rasputin-init"))
+
+
+def open_ports(pod_labels, other_namespace_labels=None):
+    """Returns the ports that the policy opens to a pod of the nodes' namespace, or of another."""
+    def selects(selector, labels):
+        return selector.get("matchLabels", {}).items() <= labels.items()
+
+    def admits(peer):
+        in_namespace = (selects(peer["namespaceSelector"], other_namespace_labels or {})
+                        if "namespaceSelector" in peer else other_namespace_labels is None)
+        return in_namespace and selects(peer.get("podSelector", {}), pod_labels)
+
+    return {port["port"] for rule in OBJECTS["NetworkPolicy/rasputin"]["spec"]["ingress"]
+            for port in rule["ports"] if not rule["from"] or any(map(admits, rule["from"]))}
+
+
+class ManifestsTest(unittest.TestCase):
+    def test_each_pod_reaches_only_the_ports_that_it_needs(self):
+        node, client = NODE["metadata"]["labels"], {"rasputin-client": "true"}
+        self.assertEqual(OBJECTS["NetworkPolicy/rasputin"]["spec"]["podSelector"],
+                         {"matchLabels": node})
+        for pod, namespace, ports in (
+                (node, None, {7770, 8880}), (JOB["metadata"]["labels"], None, {8880}),
+                (client, None, {8880}), (client, client, {8880}), ({}, None, set()),
+                (client, {}, set()), ({}, client, set()), (node, client, set()),
+                ({}, {"rasputin-metrics": "true"}, {9090})):
+            self.assertEqual(open_ports(pod, namespace), ports, (pod, namespace))
+
+    def test_each_pod_gets_only_its_own_secret_and_sees_renewals(self):
+        for pod, name in ((NODE["spec"], "rasputin-node"), (JOB["spec"], "rasputin-root")):
+            self.assertEqual([volume["secret"] for volume in pod["volumes"]],
+                             [{"secretName": name, "defaultMode": 0o440}])
+            self.assertEqual(pod["securityContext"]["fsGroup"], 65532)
+            self.assertNotIn("subPath", json.dumps(pod))
+
+    def test_probes_restrictions_and_arguments_of_the_base_stay(self):
+        base = {thing["kind"]: thing["spec"] for thing in manifests.render("deploy/base")}
+        for kind, pod in (("Job", JOB), ("StatefulSet", NODE)):
+            (old,), (new,) = (one["spec"]["containers"] for one in (base[kind]["template"], pod))
+            self.assertEqual({field for field in old | new if old.get(field) != new.get(field)},
+                             {"args", "env", "volumeMounts"})
+        self.assertEqual(new["args"][:-1], old["args"])
+
+
+class PodsTest(harness.TestCase):
+    def setUp(self):
+        super().setUp()
+        self.programs = harness.programs()
+        self.rasputin(*CREATE)
+        (self.folder / "hosts").write_text("127.0.0.1 rasputin rasputin.shop.svc\n" + "".join(
+            f"127.0.0.{number} {pod}.rasputin-peer.shop.svc\n"
+            for number, pod in enumerate(PODS, 1)))
+        (self.folder / "resolv.conf").write_text("nameserver 127.0.0.1\n")
+
+    def rasputin(self, *arguments):
+        return run(self.programs / "rasputin", *arguments, cwd=self.folder)
+
+    def mount(self, secret, folder):
+        """Lays a Secret out as the kubelet does, behind two levels of links."""
+        shutil.copytree(self.folder / SECRETS[secret["secretName"]], folder / "..first")
+        (folder / "..data").symlink_to("..first")
+        for file in (folder / "..first").iterdir():
+            file.chmod(secret["defaultMode"])
+            (folder / file.name).symlink_to(f"..data/{file.name}")
+
+    def command(self, pod, name, program, arguments=None):
+        """Returns a command with the pod's names, volumes, environment and default arguments."""
+        (container,), (volume,) = pod["spec"]["containers"], pod["spec"]["volumes"]
+        mounts = {one["mountPath"]: self.folder / name / one["name"]
+                  for one in container["volumeMounts"]}
+        if not (self.folder / name).exists():
+            self.mount(volume["secret"], self.folder / name / volume["name"])
+        fields = {"metadata.name": name, "metadata.namespace": "shop"}
+        values = {one["name"]: one.get("value") or fields[one["valueFrom"]["fieldRef"]["fieldPath"]]
+                  for one in container["env"]}
+
+        def expand(text):
+            text = re.sub(r"\$\((\w+)\)", lambda found: values[found[1]], text)
+            return re.sub("|".join(mounts), lambda found: str(mounts[found[0]]), text)
+
+        return ["unshare", "--mount", "sh", "-ec",
+                'for f in hosts resolv.conf; do mount --bind "$0/$f" /etc/$f; done; exec "$@"',
+                self.folder, "env", "-i", *(expand("=".join(pair)) for pair in values.items()),
+                self.programs / program, *map(expand, arguments or container["args"])]
+
+    def test_the_job_makes_a_cluster_that_serves_only_those_with_rights(self):
+        for number, name in enumerate(PODS, 1):
+            # The pods share one network here, so each needs an address of its own.
+            self.enterContext(harness.Process(*self.command(NODE, name, "rasputind"),
+                                              f"--listen-host=127.0.0.{number}"))
+        run(*self.command(JOB, "job", "rasputin"))
+        for probe in ("livenessProbe", "readinessProbe"):
+            path = NODE["spec"]["containers"][0][probe]["httpGet"]["path"]
+            harness.wait_for("200", lambda: http_status(path))
+
+        def ask(pod, name, line, code=0):
+            return run(*self.command(pod, name, "rasputin", line.split()), code=code)
+
+        for host in ("rasputin", "rasputin.shop.svc", "127.0.0.1"):
+            ask(JOB, "job", f"--certs-dir=/etc/rasputin/certs --endpoints={host}:8880 "
+                "--timeout=60s kv set greeting hello")
+        local = "--endpoints=127.0.0.1:8880 "
+        ask(NODE, PODS[0], local + "--timeout=60s cluster status")
+        self.assertIn("may not", ask(NODE, PODS[0], local + "kv get greeting", 4))
+        self.assertNotIn("hello", ask(JOB, "job", local + "--timeout=1s kv get greeting", None))
+
+    def test_cert_manager_is_asked_for_the_same_certificates(self):
+        text = pathlib.Path("deploy/secure/cert_manager.yaml").read_text()
+        asked = {thing["spec"].get("secretName"): thing["spec"]
+                 for thing in yaml.safe_load_all(text.replace("NAMESPACE", "shop"))}
+        for secret in ("rasputin-node", "rasputin-root"):
+            shown = self.rasputin("certs", "show", SECRETS[secret], "--output=json")
+            made, spec = json.loads(shown)["certificates"][0], asked[secret]
+            self.assertEqual(spec["uris"], [made["holder"]])
+            self.assertEqual(spec.get("dnsNames", []) + spec.get("ipAddresses", []), made["hosts"])
+            self.assertCountEqual(spec["usages"], ["digital signature", "client auth"]
+                                  + ["server auth"] * bool(made["hosts"]))
+
+
+def http_status(path):
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", 9090, timeout=60)) as probe:
+        probe.request("GET", path)
+        return str(probe.getresponse().status)
+
+
+if __name__ == "__main__":
+    harness.main()
