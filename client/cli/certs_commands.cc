@@ -100,8 +100,12 @@ int WriteFolders(const Context& context, const CertificateTree::Folders& folders
   return kDone;
 }
 
-// An empty path usually comes from a variable of the shell that is not set.
 absl::Status CheckPaths(const CommandLine& line) {
+  if (line.Has("certs-dir") && !line.Has("dir")) {
+    return absl::InvalidArgumentError(
+        "this command does not use --certs-dir; name the folder of all certificates with --dir");
+  }
+  // An empty path usually comes from a variable of the shell that is not set.
   for (const char* flag : {"dir", "out"}) {
     if (line.Has(flag) && line.Text(flag).empty()) {
       return absl::InvalidArgumentError(absl::StrCat("flag --", flag, " must name a folder"));

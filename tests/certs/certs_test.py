@@ -138,6 +138,7 @@ class CommandsTest(CertsCase):
                 ("user x --out=certs/authority", 4, "holds an authority"),
                 ("user x --out=certs/public", 4, "--out"), ("user x --dir=", 2, "--dir"),
                 ("rotate switch", 4, "rotate add"), ("rotate finish", 4, "rotate add"),
+                ("user x --certs-dir=elsewhere", 2, "with --dir"),
                 ("rotate now", 2, "add, switch or finish")):
             self.certs(command, code, says)
         self.assertEqual(files(), before)
