@@ -22,8 +22,9 @@ namespace {
 constexpr char kTls13Ciphers[] =
     "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
 constexpr char kTls12Ciphers[] = "ECDHE+AES128+AESGCM:ECDHE+AESGCM:ECDHE+CHACHA20";
-// The finite fields are left out, because a stranger could choose one that takes very long.
-constexpr char kGroups[] = "X25519:P-256:P-384:P-521";
+// OpenSSL takes any of these that a client proposes first. With P-384, which some systems prefer,
+// a handshake takes over 3 ms, and one thread could not make 500 a second.
+constexpr char kGroups[] = "X25519:P-256";
 constexpr unsigned char kHttp2[] = {2, 'h', '2'};
 // This level refuses SHA-1, and RSA below 2,048 bits.
 constexpr int kSecurityLevel = 2;

@@ -39,6 +39,7 @@ class SessionTest : public ::testing::Test {
     const std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_method()), SSL_CTX_free);
     other_.reset(SSL_new(context.get()), SSL_free);
     SSL_set_security_level(other(), 0);
+    SSL_set1_groups_list(other(), "P-384:P-256:X25519");
     SSL_set_min_proto_version(other(), version);
     SSL_set_max_proto_version(other(), version);
     if (!folder.empty()) {
@@ -130,13 +131,14 @@ TEST_F(SessionTest, TheClientsAuthorityMakesNeitherNodesNorRoot) {
   EXPECT_FALSE(trust_.credentials()->VouchesFor(through_clients));
 }
 
-TEST_F(SessionTest, PrefersAes128AndNeitherResumesNorRenegotiates) {
+TEST_F(SessionTest, PrefersCheapAlgorithmsAndNeitherResumesNorRenegotiates) {
   EXPECT_THAT(Meet("", Proof::kNothing, TLS1_1_VERSION).ToString(), HasSubstr("TLS 1.2 or 1.3"));
   for (const int version : {TLS1_3_VERSION, TLS1_2_VERSION}) {
     ASSERT_TRUE(Meet("", Proof::kNothing, version).ok());
     char byte = 0;
     EXPECT_LT(SSL_read(other(), &byte, 1), 0);  // This would take a ticket.
     EXPECT_EQ(SSL_CIPHER_get_cipher_nid(SSL_get_current_cipher(other())), NID_aes_128_gcm);
+    EXPECT_NE(SSL_get_negotiated_group(other()), NID_secp384r1);
     EXPECT_EQ(SSL_SESSION_is_resumable(SSL_get_session(other())), 0);
   }
   SSL_renegotiate(other());
