@@ -146,6 +146,12 @@ constexpr MutantInfo kMutants[] = {
     {105, "a read permit outlives the release", {kSim, "permits", 600, false}},
     {106, "a read permit outlives a split or freeze", {kSim, "permits", 600, false}},
     {107, "a read permit does not run out", {kSim, "permits-hangs", 600, false}},
+    {108, "a repeated change of rights is judged anew", {kSim, "rights", 100, false}},
+    {109, "a late change of rights undoes a later one", {kSim, "rights", 100, false}},
+    {110, "tokens outlive their user", {kSim, "rights", 100, false}},
+    {111, "rights are enforced before their last page", {kSim, "rights", 100, false}},
+    {112, "a store confirms rights before it has saved them", {kSim, "rights", 100, false}},
+    {113, "all users share one mask of client ids", {kSim, "rights", 100, false}},
 };
 
 }  // namespace

@@ -115,6 +115,13 @@ void Pipelines(ClusterOptions* cluster, WorkloadOptions* load, FaultPlan* plan) 
   plan->lossy_times = true;
 }
 
+// Rights change while answers get lost and nodes restart.
+void Rights(ClusterOptions* cluster, WorkloadOptions* load, FaultPlan* plan) {
+  FrontEnds(cluster, load, plan);
+  cluster->rights = true;
+  plan->lossy_times = plan->kills = true;
+}
+
 // Controllers that give stores up soon, and stores that drain, leave and are lost.
 void Placement(ClusterOptions* cluster, WorkloadOptions*, FaultPlan* plan) {
   cluster->front_ends = cluster->placement = true;
@@ -165,6 +172,7 @@ constexpr Profile kProfiles[] = {
     {"permits-hangs", PermitsWithHangs},
     {"scans", Scans},
     {"pipelines", Pipelines},
+    {"rights", Rights},
     {"placement", Placement},
     {"placement-changes", PlacementWithChanges},
     {"leaving-stores", LeavingStores},

@@ -252,6 +252,7 @@ void Cluster::OnApplied(int node, RangeId range, consensus::Index index, consens
                         const absl::Cord& command) {
   checkers_.OnApplied(node, range, index, term, command);
   coverage_.OnApplied(node, range, index, term, command);
+  if (applied_listener_ != nullptr) applied_listener_(node, range, index, command);
 }
 
 void Cluster::OnInstalled(int node, RangeId range, consensus::LogPosition position) {

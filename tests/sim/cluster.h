@@ -36,6 +36,7 @@ struct ClusterOptions {
   bool encode = false;                 // Messages travel encoded, as between real stores.
   bool split_frames = false;           // Each message of a turn travels by itself.
   bool front_ends = false;             // Each process has one.
+  bool rights = false;                 // Rights are changed and used; see rights_load.h.
   server::AutopilotOptions autopilot;  // Of the front ends.
   server::FairOptions fair;            // Of the front ends.
   bool placement = false;              // Front ends move replicas and leaderships by themselves.
@@ -86,6 +87,10 @@ class Cluster : private NodeListener, private StoreView {
   // Called for each event of a store, within its turn.
   using EventListener = std::function<void(int node, const consensus::Event&)>;
   void set_event_listener(EventListener listener) { event_listener_ = std::move(listener); }
+  // Called for each command that a store applies, within its turn.
+  using AppliedListener =
+      std::function<void(int node, range::RangeId, consensus::Index, const absl::Cord& command)>;
+  void set_applied_listener(AppliedListener listener) { applied_listener_ = std::move(listener); }
   // A store whose process ends for a fault that was made is started again after this long. Any
   // other end of a process by itself, or 0: it is a violation.
   void set_restart_after_failure(RealTime delay) { restart_after_failure_ = delay; }
@@ -139,6 +144,7 @@ class Cluster : private NodeListener, private StoreView {
   std::vector<range::RangeDescriptor> first_ranges_;
   std::vector<DescriptorListener> descriptor_listeners_;
   EventListener event_listener_;
+  AppliedListener applied_listener_;
   RealTime restart_after_failure_ = 0;
   uint64_t process_failures_ = 0;
   DataLossListener data_loss_listener_;

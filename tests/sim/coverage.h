@@ -106,6 +106,16 @@ enum class Situation : uint8_t {
   kRepeatAfterALeaderChange,
   kRepeatAfterASplit,
   kRepeatAfterASnapshot,
+  // Rights.
+  kRightsBeforeTheUpgrade,
+  kRightsChangeRepeated,
+  kRightsChangeOvertaken,
+  kRightsUnconfirmed,
+  kRightsNotSaved,
+  kRightsFileLost,
+  kTokenEndedWithItsParent,
+  kRevokedTokenRefused,
+  kUsersSharedARequestId,
   // Processes.
   kTornTailAtARestart,
   kDiedWhileWriting,

@@ -16,6 +16,7 @@ struct FrontDesk::Completion final : server::CallCompletion {
   const FrontDesk& desk;
   FrontAnswer answer;
   Answered answered;
+  Admitted caller;
 
   // All pipelines at a node count as one stream, so that their messages share its windows.
   uint64_t stream_number() const override { return 1; }
@@ -37,14 +38,14 @@ FrontDesk::FrontDesk(range::Store* store, const server::FrontOptions& options, H
       store_(store),
       reader_(options.limits, permits_.AddTable(), hooks_.clock, hooks_.served_directly),
       store_port_(store),
-      front_(options,
-             {&store_port_, static_cast<server::PeerPort*>(this),
-              static_cast<server::StoresPort*>(this), static_cast<server::DecisionsPort*>(this)}) {}
+      front_(options, {&store_port_, static_cast<server::PeerPort*>(this),
+                       static_cast<server::StoresPort*>(this),
+                       static_cast<server::DecisionsPort*>(this), hooks_.rights}) {}
 
 FrontDesk::~FrontDesk() = default;
 
 bool FrontDesk::Call(server::Method method, absl::Cord request, consensus::Instant deadline,
-                     bool direct, Answered answered) {
+                     bool direct, Answered answered, Admitted caller) {
   using server::DirectReader;
   FrontAnswer answer;
   const bool single = method == server::Method::kGet;
@@ -65,8 +66,8 @@ bool FrontDesk::Call(server::Method method, absl::Cord request, consensus::Insta
       return false;
     }
   }
-  new_calls_.push_back(
-      {method, std::move(request), deadline, std::move(answered), std::move(answer)});
+  new_calls_.push_back({method, std::move(request), deadline, std::move(answered),
+                        std::move(answer), std::move(caller)});
   return true;
 }
 
@@ -106,11 +107,13 @@ void FrontDesk::TakeInputs(const consensus::ClockReading& now) {
     auto completion = std::make_unique<Completion>(*this);
     completion->answered = std::move(call.answered);
     completion->answer = std::move(call.so_far);
+    completion->caller = std::move(call.caller);
     server::ClientCall client_call;
     client_call.method = call.method;
     client_call.request = std::move(call.request);
     client_call.deadline = call.deadline;
     client_call.completion = completion.get();
+    client_call.caller = completion->caller.get();
     completions_.push_back(std::move(completion));
     front_.Start(now, std::move(client_call));
   }

@@ -37,6 +37,7 @@ class FrontDesk : private server::PeerPort,
                   private server::StoresPort {
  public:
   using Answered = std::function<void(FrontAnswer)>;
+  using Admitted = std::shared_ptr<const server::Caller>;  // Null means anonymous.
 
   struct Hooks {
     std::function<void(int to, server::ForwardRequest)> forward;
@@ -46,6 +47,7 @@ class FrontDesk : private server::PeerPort,
     std::function<void(const type::v1::Decision&)> decided;
     std::function<RealTime()> now;
     range::Clock* clock = nullptr;
+    server::RightsPort* rights = nullptr;  // It may be null.
     server::DirectReader::Report served_directly;
     // The list of stores was read; see server::StoresPort.
     std::function<void(storage::v1::StoreBook)> listed;
@@ -58,7 +60,7 @@ class FrontDesk : private server::PeerPort,
   // With `direct`, gets under a read permit are answered at once. Returns true if anything is left
   // for the next turn.
   bool Call(server::Method method, absl::Cord request, consensus::Instant deadline, bool direct,
-            Answered answered);
+            Answered answered, Admitted caller);
   server::PermitExchange& permits() { return permits_; }
   // Inputs, taken at the next turn.
   void OnForward(int from, server::ForwardRequest request);
@@ -88,6 +90,7 @@ class FrontDesk : private server::PeerPort,
     consensus::Instant deadline;
     Answered answered;
     FrontAnswer so_far;
+    Admitted caller;
   };
 
   void OnDecision(const type::v1::Decision& decision) override { hooks_.decided(decision); }

@@ -138,6 +138,7 @@ void Node::OpenFrontDesk() {
   server::FrontOptions front = options_.front;
   front.seed = random_.Next();
   front.book = book_;
+  if (open_rights_ != nullptr) hooks.rights = open_rights_(&front);
   front_desk_ = std::make_unique<FrontDesk>(store_.get(), front, std::move(hooks));
   front_seen_ = {};
   for (const range::ReplicaStatus& replica : ListReplicas()) {
@@ -584,12 +585,12 @@ void Node::Submit(range::Request request, RealTime time_left, Reply reply) {
 }
 
 void Node::Call(server::Method method, absl::Cord request, RealTime time_left,
-                FrontDesk::Answered answered) {
+                FrontDesk::Answered answered, FrontDesk::Admitted caller) {
   if (!alive()) return;
   // Other executors go on while the shard hangs. Some gets take a turn, as large ones would.
   const bool direct = !paused() && random_.Chance(0.8);
   if (front_desk_->Call(method, std::move(request), Now().boot + consensus::Duration(time_left),
-                        direct, std::move(answered))) {
+                        direct, std::move(answered), std::move(caller))) {
     RequestTurn();
   }
 }

@@ -170,7 +170,10 @@ class Node : private range::Transport, private range::Observer, private range::C
   void Submit(range::Request request, RealTime time_left, Reply reply);
   // A client's call to the front end; as Submit.
   void Call(server::Method method, absl::Cord request, RealTime time_left,
-            FrontDesk::Answered answered);
+            FrontDesk::Answered answered, FrontDesk::Admitted caller = nullptr);
+  // `open` is called for each new front end. It may add to the options, and returns the port.
+  using OpenRights = std::function<server::RightsPort*(server::FrontOptions*)>;
+  void FollowRights(OpenRights open) { open_rights_ = std::move(open); }
   void DeliverForward(int from, server::ForwardRequest request);
   void DeliverForwardReply(int from, server::ForwardReply reply);
   void BreakConnection(int peer);
@@ -246,6 +249,7 @@ class Node : private range::Transport, private range::Observer, private range::C
   kv::MemoryEngine engine_;
   std::unique_ptr<range::Store> store_;
   std::unique_ptr<FrontDesk> front_desk_;
+  OpenRights open_rights_;
   server::FrontCounters front_seen_;                // What was told of them.
   storage::v1::StoreBook book_;                     // On the disk.
   std::optional<storage::v1::StoreBook> new_book_;  // On its way there.

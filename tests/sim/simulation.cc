@@ -20,6 +20,7 @@
 #include "tests/sim/merge_driver.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/quarantine.h"
+#include "tests/sim/rights_load.h"
 #include "tests/sim/store_fates.h"
 #include "tests/sim/workload.h"
 
@@ -175,6 +176,8 @@ ClusterOptions DrawCluster(const SimulationOptions& options, Random* random) {
   DrawAutopilot(&cluster, random->Fork(4));
   DrawPlacement(options, &cluster);
   DrawTurns(options.seed, &cluster);
+  // A hunt has rights only if its profile asks for them.
+  cluster.rights = options.adjust == nullptr && Random(options.seed).Fork(19).Chance(0.4);
   cluster.link.in_order = random->Chance(0.7);
   // Far apart: elections take long enough to collide.
   if (random->Chance(0.25)) cluster.link.delay_min = random->Between(5, 60) * kMillisecond;
@@ -259,6 +262,7 @@ class SafetyRun {
   uint64_t SnapshotsInstalled();
   void JudgeReplicas();
   void JudgeTurns();
+  void JudgeRights();
   void Violate(const std::string& guarantee, const std::string& details) {
     cluster_->checkers().Report(guarantee, details);
   }
@@ -275,6 +279,7 @@ class SafetyRun {
   std::unique_ptr<StoreFates> fates_;       // Not in every run.
   std::unique_ptr<Quarantine> quarantine_;  // Not in every run.
   std::unique_ptr<Damage> damage_;
+  std::unique_ptr<RightsLoad> rights_;  // Not in every run.
   Report report_;
   std::string listed_;  // By the meta range, when it was last asked.
 };
@@ -289,6 +294,8 @@ SafetyRun::SafetyRun(const SimulationOptions& options)
   cluster.clients = workload.clients + 3;
   if (options.damage) PlanDamage(&cluster);
   PlanPlacement(&cluster);
+  cluster.rights = cluster.rights && cluster.front_ends && options.without.count("rights") == 0;
+  if (cluster.rights) ++cluster.clients;
   cluster_ = std::make_unique<Cluster>(cluster);
   workload_ = std::make_unique<Workload>(cluster_.get(), workload, random_.Fork(1));
   nemesis_ = std::make_unique<Nemesis>(cluster_.get(), plan_, workload_->keys(),
@@ -303,6 +310,10 @@ SafetyRun::SafetyRun(const SimulationOptions& options)
         cluster_.get(), cluster_->ClientEndpoint(workload.clients + 3), random_.Fork(8));
     nemesis_->set_store_fates(fates_.get());
     if (plan_.voters_min >= kVotersMin) cluster_->checkers().set_voters_min(kVotersMin);
+  }
+  if (cluster.rights) {
+    rights_ = std::make_unique<RightsLoad>(
+        cluster_.get(), cluster_->ClientEndpoint(cluster.clients - 1), random_.Fork(19));
   }
   if (MayEndProcesses(plan_)) cluster_->set_restart_after_failure(kSecond);
   if (!options.damage) return;
@@ -343,6 +354,7 @@ void SafetyRun::Fault() {
   directory_->Start();
   merges_->Start();
   workload_->Start();
+  if (rights_ != nullptr) rights_->Start();
   cluster_->RunFor(kWarmUp);
   const RealTime lease = cluster_->options().store.lease_duration.count();
   if (!WaitUntil([&] { return workload_->acknowledged() > 0; }, 3 * lease) && !Failed()) {
@@ -398,6 +410,7 @@ void SafetyRun::Settle() {
   cluster_->RunFor(2 * kSecond);
   if (Failed()) return;
   workload_->StopStarting();
+  if (rights_ != nullptr) rights_->Stop();
   if (!WaitUntil([&] { return workload_->Idle(); }, 2 * workload_->options().patience) &&
       !Failed()) {
     Violate("Liveness", "a client's call did not end");
@@ -556,6 +569,11 @@ void SafetyRun::JudgeReplicas() {
   }
 }
 
+void SafetyRun::JudgeRights() {
+  if (WaitUntil([&] { return rights_->Converged(); }, kSettleMax) || Failed()) return;
+  Violate("Convergence", "a node does not come to enforce and save the newest rights");
+}
+
 // A timer that lies in the past for ever would keep a real executor spinning.
 void SafetyRun::JudgeTurns() {
   for (int i = 0; i < cluster_->stores(); ++i) {
@@ -624,6 +642,7 @@ Report SafetyRun::Go() {
   // What clients saw is judged whatever else was found: it says more.
   if (!Failed()) JudgeReplicas();
   if (!Failed()) JudgeDirectory();
+  if (!Failed() && rights_ != nullptr) JudgeRights();
   if (!Failed()) JudgeHistory();
   if (!Failed()) JudgeCounters();
   if (!Failed()) JudgeTurns();
