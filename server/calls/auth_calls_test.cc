@@ -274,7 +274,7 @@ TEST_F(AuthCallsTest, ConcurrentChangesOfOneEntryAllSucceed) {
   FakeCall calls[5];
   for (FakeCall& call : calls)
     cluster_.Start(2, Method::kPutRole, request.SerializeAsString(), &call);
-  cluster_.Advance(seconds(1));
+  for (const FakeCall& call : calls) cluster_.RunUntilDone(call);
   for (const FakeCall& call : calls) EXPECT_TRUE(call.ok());
   EXPECT_EQ(copies_[0].book.revision(), 7u);
 }
