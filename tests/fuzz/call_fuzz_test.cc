@@ -7,10 +7,12 @@
 #include <gtest/gtest.h>
 
 #include <memory>
+#include <string>
 
 #include "client/route/full_key.h"
 #include "consensus/wire/frame.h"
 #include "rasputin/admin/v1/admin.pb.h"
+#include "rasputin/auth/v1/auth.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
 #include "server/front/testing/fake_cluster.h"
@@ -37,10 +39,32 @@ kv::v1::SetRequest Canary() {
   return request;
 }
 
+server::FrontOptions OptionsWithSecrets() {
+  static uint64_t drawn = 0;
+  server::FrontOptions options;
+  options.secret_number = [] { return drawn += 2; };
+  options.fresh_token = [] { return server::FreshToken{"text", std::to_string(++drawn), "hash"}; };
+  return options;
+}
+
+// Raises the cluster version, and lets an administrator make all further calls.
+void AllowChangesOfRights(server::FakeCluster* cluster) {
+  static const server::Caller admin{"admin", "", 0, 0, true};
+  cluster->caller = &admin;
+  storage::v1::MetaCommand command;
+  command.mutable_raise_version()->set_version(2);
+  for (const uint64_t store : {1, 2, 3, 4})
+    command.mutable_raise_version()->add_prepared_store_ids(store);
+  cluster->ApplyToMeta(command);
+  auth::v1::PutUserRequest user;
+  user.mutable_user()->set_name(admin.user);
+  EXPECT_TRUE(cluster->Call(1, Method::kPutUser, user).ok());
+}
+
 // Four stores; keys in three ranges, each led by another of the first three. The fourth has no
 // replica, so that it may go.
 std::unique_ptr<server::FakeCluster> NewCluster() {
-  auto cluster = std::make_unique<server::FakeCluster>(4, server::FrontOptions(), 3);
+  auto cluster = std::make_unique<server::FakeCluster>(4, OptionsWithSecrets(), 3);
   EXPECT_TRUE(cluster->Call(1, Method::kSet, Canary()).ok());
   cluster->SplitSilently(client::FullKey(2, "b"), 50);
   cluster->SplitSilently(client::FullKey(2, "c"), 51);
@@ -88,7 +112,7 @@ void MakeLikely(Random* random, admin::v1::DecommissionStoreRequest* request) {
 }
 
 template <typename Request, typename Response>
-void Fuzz(Method method) {
+void Fuzz(Method method, void (*prepare)(server::FakeCluster*) = nullptr) {
   std::unique_ptr<server::FakeCluster> cluster;
   Request scratch;
   const TrialOptions options{scratch.GetTypeName(), static_cast<uint64_t>(method), kUsualCalls, 0};
@@ -96,6 +120,7 @@ void Fuzz(Method method) {
     if (run % kClusterCalls == 0) {
       if (cluster != nullptr) ExpectCanary(cluster.get());
       cluster = NewCluster();
+      if (prepare != nullptr) prepare(cluster.get());
     }
     Fill(random, &scratch);
     MakeLikely(random, &scratch);
@@ -147,6 +172,20 @@ RASPUTIN_ADMIN_CALL(GetPlan)
 RASPUTIN_ADMIN_CALL(SetPlacement)
 RASPUTIN_ADMIN_CALL(DrainStore)
 #undef RASPUTIN_ADMIN_CALL
+
+#define RASPUTIN_AUTH_CALL(name)                                                   \
+  TEST(FuzzCalls, name) {                                                          \
+    Fuzz<auth::v1::name##Request, auth::v1::name##Response>(Method::k##name,       \
+                                                            AllowChangesOfRights); \
+  }
+RASPUTIN_AUTH_CALL(PutRole)
+RASPUTIN_AUTH_CALL(PutUser)
+RASPUTIN_AUTH_CALL(CreateToken)
+RASPUTIN_AUTH_CALL(ListRoles)
+RASPUTIN_AUTH_CALL(ListUsers)
+RASPUTIN_AUTH_CALL(ListTokens)
+RASPUTIN_AUTH_CALL(ListRefusedCertificates)
+#undef RASPUTIN_AUTH_CALL
 
 // It ends with the client alone, unless it is no request at all.
 TEST(FuzzCalls, FollowRanges) {
