@@ -49,6 +49,8 @@ constexpr size_t kTurnBytes = 64 << 10;
 
 // These bound what one connection does in a round.
 constexpr int kNodeReadsMax = 16;
+// A connection that yields looks at the clock after so many bytes, which can be a hundred calls.
+constexpr size_t kYieldingSliceBytes = 1 << 10;
 constexpr int kWritesMax = 4;
 constexpr size_t kGatheredBytes = 512 << 10;
 // Only a sender that provokes frames and never reads them exceeds its streams' needs by this much.
@@ -315,6 +317,7 @@ void Connection::Linger(const std::string& reason) {
   // No limit counts the connection any more, so it must not keep memory or take time from others.
   nghttp2_session_del(std::exchange(session_, nullptr));
   output_.Clear();
+  std::string().swap(unparsed_);
   set_yields(true);
 }
 
@@ -341,6 +344,13 @@ void Connection::Read() {
     return;
   }
   ReadBlock& block = ThreadBlock();
+  if (!unparsed_.empty()) {
+    if (block.shared) block = ReadBlock();
+    const size_t size = unparsed_.copy(block.bytes.get(), ReadBlock::kBytes);
+    std::string().swap(unparsed_);
+    if (Parse({block.bytes.get(), size})) Schedule();
+    return;
+  }
   const int reads_max = options_.between_nodes && !yields() ? kNodeReadsMax : 1;
   const size_t size_max = yields() ? Socket::kReadBytesMin : ReadBlock::kBytes;
   for (int reads = 0; reads < reads_max; ++reads) {
@@ -359,7 +369,7 @@ void Connection::Read() {
 bool Connection::Parse(absl::string_view bytes) {
   heard_at_ = Now();
   while (!bytes.empty()) {
-    const size_t size = Screen(bytes);
+    const size_t size = Screen(yields() ? bytes.substr(0, kYieldingSliceBytes) : bytes);
     if (size == 0) break;
     const ssize_t result = nghttp2_session_mem_recv(session_, Bytes(bytes), size);
     if (result == NGHTTP2_ERR_BAD_CLIENT_MAGIC && bytes.front() == kTlsHandshakeRecord &&
@@ -376,6 +386,11 @@ bool Connection::Parse(absl::string_view bytes) {
       return false;
     }
     bytes.remove_prefix(size);
+    if (yields() && !bytes.empty() && Now() >= queue()->round_ends()) {
+      unparsed_ = std::string(bytes);
+      readable_ = true;
+      break;
+    }
   }
   if (greeted_) gives_up_at_ = Instant::max();
   return true;

@@ -72,7 +72,9 @@ class Connection : public Watcher {
   bool ended() const { return state_ != State::kOpen; }
   bool IsDistrusted() const { return socket_.IsDistrusted(); }
   // Returns the size of the messages that have not been taken or written yet.
-  size_t buffered_bytes() const { return ended() ? 0 : stream_bytes_ + output_.size(); }
+  size_t buffered_bytes() const {
+    return ended() ? 0 : stream_bytes_ + output_.size() + unparsed_.size();
+  }
 
  protected:
   // nghttp2 copies the name and value of a Header, but not those of a LiteralHeader.
@@ -157,6 +159,7 @@ class Connection : public Watcher {
   nghttp2_session* session_ = nullptr;  // It is null while the connection lingers.
   State state_ = State::kOpen;
   absl::Cord output_;
+  std::string unparsed_;  // The connection has yielded before it came to these bytes.
   size_t stream_bytes_ = 0;
   std::vector<int32_t> next_lap_;  // The ids of the streams that wait for it.
   int32_t lap_last_id_ = 0;        // While any stream waits, those after this one wait too.

@@ -177,6 +177,7 @@ void ServerConnection::OnAdded() {
 }
 
 size_t ServerConnection::Screen(absl::string_view bytes) {
+  if (conduct_.IsWasteful(heard_at())) set_yields(true);
   return conduct_.Screen(bytes, heard_at());
 }
 
@@ -421,8 +422,8 @@ void ServerConnection::SubmitGoaway(uint32_t error, absl::string_view text) {
 }
 
 void ServerConnection::Drain(Instant closes_at) {
-  if (ended() || closes_at_ != Instant::max()) return;
-  closes_at_ = closes_at;
+  if (ended() || closes_at >= closes_at_) return;
+  if (std::exchange(closes_at_, closes_at) != Instant::max()) return WakeAt(closes_at);
   drains_at_ = Now() + kDrainPingWait;
   nghttp2_submit_shutdown_notice(session());
   WakeAt(std::min(drains_at_, closes_at_));

@@ -156,7 +156,7 @@ class ServerConnection final : public Connection {
   const Owner* owner() const { return owner_; }
   const Remote& remote() const { return socket().remote(); }
   // Tells the client to begin no more calls. The connection ends with its last stream, or at
-  // `closes_at`.
+  // the earliest `closes_at` that it was given.
   void Drain(consensus::Instant closes_at);
   // Frees at least `bytes`, by ending the streams that hold most or else the connection.
   void Shed(size_t bytes);
