@@ -301,8 +301,9 @@ Readiness::Ports Node::ReadinessPorts() {
   ports.waiting = [this] { return join_loop_.waiting_text(); };
   ports.retired = [this] { return membership_.RetiredText(); };
   ports.fault = [this] {
-    const std::string trouble = runtime_.Trouble();
-    return trouble.empty() ? listeners_.Trouble() : trouble;
+    std::string trouble = runtime_.Trouble();
+    if (trouble.empty()) trouble = listeners_.Trouble();
+    return trouble.empty() ? rights_keeper_.Trouble() : trouble;
   };
   ports.arrival = runtime_.access()->ArrivalPorts();
   return ports;

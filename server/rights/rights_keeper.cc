@@ -115,6 +115,12 @@ storage::v1::AccessPosition RightsKeeper::Confirmed() const {
   return saved_.position;
 }
 
+std::string RightsKeeper::Trouble() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (!has_certificates_ || rights_ != nullptr) return "";
+  return "the node has no copy of the rights yet: it must reach the leader of the meta range";
+}
+
 void RightsKeeper::EnforceUntilStopped() {
   pthread_setname_np(pthread_self(), "rights");
   while (true) {

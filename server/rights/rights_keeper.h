@@ -39,6 +39,8 @@ class RightsKeeper final : public RightsPort {
 
   void OnRights(RightsUpdate update) override;
   storage::v1::AccessPosition Confirmed() const override;
+  // Returns a sentence while users are refused for lack of a copy, and an empty string otherwise.
+  std::string Trouble() const;
 
  private:
   struct State {

@@ -54,6 +54,7 @@ class RightsKeeperTest : public ::testing::Test {
   void Restart(uint64_t store_id = 1, uint64_t cluster_id = 7) {
     Flags flags;
     flags.storage_dir = folder_;
+    flags.certs_dir = "certs";
     flags.rights_age_max_seconds = 40;
     node_ = std::make_unique<Process>(flags);
     BecomeStore(store_id, cluster_id);
@@ -81,6 +82,7 @@ class RightsKeeperTest : public ::testing::Test {
   }
   bool KnowsWeb() const { return node_->holder.Get()->FindUser("web") != nullptr; }
   void ExpectOnlyRefusedKeys() const {
+    EXPECT_NE(node_->keeper.Trouble(), "");
     EXPECT_FALSE(KnowsWeb());
     EXPECT_TRUE(node_->holder.IsRefused("stolen"));
     EXPECT_LT(node_->holder.confirmed_at_seconds(), 0);
@@ -97,6 +99,7 @@ TEST_F(RightsKeeperTest, ARestartKeepsTheRightsAndTheirAge) {
             fs::perms::owner_read | fs::perms::owner_write);
   Restart();
   EXPECT_TRUE(KnowsWeb());
+  EXPECT_EQ(node_->keeper.Trouble(), "");
   EXPECT_EQ(node_->holder.confirmed_at_seconds(), 100);
   EXPECT_TRUE(absl::StrContains(node_->registry.Render(), "rasputin_rights_revision 1\n"));
   DeleteWeb();
