@@ -1,0 +1,249 @@
+"""Says for each RPC who may call it, as the table of rights in SECURITY.md does.
+
+This file shares nothing with the server's code. A rule is a function of a principal.
+"""
+
+import time
+from typing import Callable, NamedTuple
+
+# The users of the table have their grants on this interval of `orders`.
+START, END = b"k1", b"k5"
+ELSEWHERE = ("orders2", "order", "")  # `order` does not exist, and "" stands for `default`.
+KEYS = [("orders", key) for key in (b"k3", START, b"k4\xff", b"k", b"k0\xff", END, END + b"\0")]
+KEYS += [(collection, b"k3") for collection in ELSEWHERE]
+INTERVALS = [("orders", start, end) for start, end in (
+    (b"k2", b"k4"), (START, END), (b"k", END), (b"k0\xff", END), (START, END + b"\0"),
+    (END, b"k9"), (START, b""), (b"", END), (b"", b""))]
+INTERVALS += [(collection, START, END) for collection in ELSEWHERE]
+ABSENT_ID = 999  # No store or range has this id.
+
+# An allowed call may end so if it names nothing that exists, or if an earlier one did its work.
+OK_OR_VOID = ("OK", "NOT_FOUND", "ALREADY_EXISTS", "FAILED_PRECONDITION", "INVALID_ARGUMENT")
+
+# These fields have no bearing on rights. Every other field must be set in some case.
+NEUTRAL_FIELDS = {
+    "RequestId": "acked_below",
+    "ScanRequest": "consistency page_rows_max page_bytes_max",
+    "BatchRequest": "request_id consistency",
+    "BatchOperation": "position",
+    "CasRequest": "request_id",
+    "DeleteRequest": "request_id",
+    "PipelineRequest": "timeout_ms",
+    "CollectionOptions": "replication_factor placement",
+    "SplitThresholds": "requests_per_second cpu_millicores read_bytes_per_second "
+                       "written_bytes_per_second",
+    "Role": "revision",
+    "User": "revision",
+    "PutRoleRequest": "expected_revision wait",
+    "PutUserRequest": "expected_revision wait",
+    "DeleteRoleRequest": "wait",
+    "DeleteUserRequest": "wait",
+    "CreateTokenRequest": "wait",
+    "DeleteTokenRequest": "wait",
+    "RefuseCertificateRequest": "wait",
+    "HealthCheckRequest": "service",
+    "ServerReflectionRequest": "host file_by_filename file_containing_symbol "
+                               "file_containing_extension all_extension_numbers_of_type",
+    # Nodes trust each other, so only what says who they are counts on the peer port.
+    "ReplicateRequest": "messages requests replies",
+    "LeasesRequest": "messages",
+    "Hello": "wall_us lease_duration_us clock_rate_error_max_ppb known_version",
+    "BootstrapRequest": "manifest versioned_manifest",
+    "JoinRequest": "join_token known_version",
+    "StoreDescriptor": "store_id client_address locality state",
+}
+
+
+class Case(NamedTuple):
+    rpc: str
+    rule: Callable
+    fields: dict  # A value may be a function of the principal.
+    codes: tuple = ("OK",)  # An allowed call ends with one of these.
+    root_codes: tuple = ()  # These replace `codes` for root, who cannot have tokens.
+    refusal: str = "PERMISSION_DENIED"  # A user without the right gets this code.
+
+
+def _grants(principal, actions, collection):
+    """Returns the principal's grants of any of these actions on a collection."""
+    name = collection or "default"
+    return [one for one in principal.grants
+            if one["action"][len("ACTION_"):].lower() in actions.split() and (
+                one["collection"] in ("", name) or (
+                    one["collection"].endswith("*") and name.startswith(one["collection"][:-1])))]
+
+
+def has(actions, collection=""):
+    """Any one of the actions will do."""
+    return lambda principal: bool(_grants(principal, actions, collection))
+
+
+def covers(action, collection, start, end):
+    return lambda principal: any(
+        one["start"] <= start and (not one["end"] or b"" < end <= one["end"])
+        for one in _grants(principal, action, collection))
+
+
+def on_key(actions, collection, key):
+    """All of the actions are needed."""
+    return every(*(covers(action, collection, key, key + b"\0") for action in actions.split()))
+
+
+def every(*rules):
+    return lambda principal: all(rule(principal) for rule in rules)
+
+
+def either(*rules):
+    return lambda principal: any(rule(principal) for rule in rules)
+
+
+def _anybody(_):
+    return True
+
+
+def _codes_in(collection):
+    return ("NOT_FOUND",) if collection == "order" else ("OK",)
+
+
+def _key_cases(collection, key):
+    codes = _codes_in(collection)
+    place = dict(collection=collection, key=key)
+    operations = [("get", "read", {}), ("set", "write", dict(value=b"new")),
+                  ("cas", "read write", dict(value=b"new", expected_value=b"old")),
+                  ("delete", "read write", {})]
+    if key in (START, END):
+        operations += [("cas", "read write", dict(expected_version=1)),
+                       ("cas", "read write", dict(expected_absent=True))]
+    for name, actions, more in operations:
+        rule = on_key(actions, collection, key)
+        yield Case("KvService/" + name.title(), rule, {**place, **more}, codes)
+        yield Case("KvService/Pipeline", rule,
+                   dict(operations=[{"id": 1, name: {**place, **more}}]), codes)
+        # The operation stands between two others, which are inside the interval.
+        outer = [{name: dict(key=inside, **more)} for inside in (b"k2", b"k4")]
+        yield Case("KvService/Batch", every(rule, on_key(actions, collection, b"k2")), dict(
+            collection=collection, operations=[outer[0], {name: dict(key=key, **more)}, outer[1]]),
+            codes)
+    yield Case("KvService/Get", on_key("read", collection, key),
+               dict(consistency="CONSISTENCY_READ_INDEX", **place), codes)
+    yield Case("DirectoryService/LookupRange", either(
+        on_key("read", collection, key), on_key("write", collection, key), has("inspect")),
+        place, codes)
+
+
+def _data_cases():
+    for collection, key in KEYS:
+        yield from _key_cases(collection, key)
+    for collection, start, end in INTERVALS:
+        for more in ({}, dict(limit=1, keys_only=True)):
+            yield Case("KvService/Scan", covers("read", collection, start, end),
+                       dict(collection=collection, start=start, end=end, **more),
+                       _codes_in(collection))
+    yield Case("KvService/Batch", on_key("read write", "orders", b"k3"), dict(
+        collection="orders", operations=[{"set": {"key": b"k2"}}, {"get": {"key": b"k3"}}]))
+    yield Case("KvService/Set", on_key("write", "orders", b"k3"), dict(
+        collection="orders", key=b"k3",
+        request_id=dict(client_id=1, sequence=1, issued_at_ms=int(time.time() * 1000))))
+    yield Case("DirectoryService/FollowRanges", has("read write inspect", "orders"), {})
+
+
+def _collection_cases():
+    options = dict(split=dict(size_bytes=1 << 30))
+    yield Case("CollectionService/ListCollections", _anybody, {})
+    for name in ("orders", "orders2", "order", "scratch"):
+        yield Case("CollectionService/GetCollection", has("read write manage", name),
+                   dict(name=name), _codes_in(name))
+        yield Case("CollectionService/UpdateCollection", has("manage", name),
+                   dict(name=name, options=options), _codes_in(name))
+    for name in ("scratch-new", "scratc"):
+        yield Case("CollectionService/CreateCollection", has("manage", name),
+                   dict(name=name, type="COLLECTION_TYPE_KV", options=options))
+    for name in ("scratch", "orders2"):
+        yield Case("CollectionService/DropCollection", has("manage", name), dict(name=name),
+                   ("OK", "NOT_FOUND"))
+
+
+def _cluster_cases():
+    yield Case("DirectoryService/ListRanges", has("inspect"), dict(from_key=b"\0", limit=1))
+    yield Case("DirectoryService/ListRanges", has("inspect"), dict(collection="orders"))
+    for name, fields in dict(GetStatus={}, ListStores={}, DescribeRange=dict(range_id=1),
+                             ListAudit={}, GetPlan={}, ListLoads=dict(limit=1)).items():
+        yield Case("ClusterService/" + name, has("inspect"), fields)
+    for name, fields in dict(Init={}, FinishUpgrade={}, SetPlacement=dict(paused=True)).items():
+        yield Case("ClusterService/" + name, has("operate"), fields)
+    for name, fields in dict(
+            SplitRange=dict(collection="orders", split_key=b"k3"),
+            MergeRanges=dict(range_id=ABSENT_ID, right_range_id=ABSENT_ID + 1),
+            TransferLease=dict(range_id=1, target_store_id=ABSENT_ID),
+            ChangeReplicas=dict(range_id=1, add_store_id=ABSENT_ID, remove_store_id=1),
+            DrainStore=dict(store_id=3, state="STORE_STATE_DRAINING"),
+            DecommissionStore=dict(store_id=ABSENT_ID),
+            WithdrawPromises=dict(store_id=ABSENT_ID, proved_dead_store_id=ABSENT_ID,
+                                  asked_by="root")).items():
+        yield Case("ClusterService/" + name, has("operate"), fields, OK_OR_VOID)
+
+
+def _auth_cases(token_of_other):
+    def is_user(principal):
+        return bool(principal.user)
+
+    def own_name(principal):
+        return principal.user
+
+    admin, gone, invalid = has("admin"), ("OK", "NOT_FOUND"), ("INVALID_ARGUMENT",)
+    refused = dict(key_id="ab" * 32, note="lost")
+    grants = [dict(action="ACTION_READ", collection="orders", start=START, end=END)]
+    for name, *rest in (
+            ("WhoAmI", _anybody, {}),
+            ("ListRoles", admin, dict(after="a")),
+            ("ListRoles", admin, dict(name=own_name)),
+            ("ListUsers", admin, dict(after="a")),
+            ("ListUsers", admin, dict(name=own_name)),
+            ("PutRole", admin, dict(role=dict(name="made", grants=grants))),
+            ("PutUser", admin, dict(user=dict(name="made", roles=["made"]))),
+            ("CreateToken", is_user, dict(lifetime_seconds=600), ("OK",), invalid),
+            ("CreateToken", is_user, dict(user=own_name), ("OK",), invalid),
+            ("CreateToken", admin, dict(user="other")),
+            ("CreateToken", admin, dict(user="root"), invalid),
+            ("ListTokens", is_user, dict(after="0" * 16)),
+            ("ListTokens", is_user, dict(user=own_name)),
+            ("ListTokens", admin, dict(user="other")),
+            ("DeleteToken", is_user, dict(id=lambda principal: principal.spare_token_id()),
+             ("OK",), ("NOT_FOUND",)),
+            # A user does not learn that somebody else has a token with this id.
+            ("DeleteToken", admin, dict(id=token_of_other), gone, (), "NOT_FOUND"),
+            ("DeleteUser", admin, dict(name="other"), gone),
+            ("DeleteRole", admin, dict(name="other"), gone),
+            ("RefuseCertificate", admin, dict(certificate=refused)),
+            ("RefuseCertificate", admin, dict(certificate=refused, undo=True), gone),
+            ("ListRefusedCertificates", admin, dict(after="0" * 64))):
+        yield Case("AuthService/" + name, *rest)
+
+
+def _standard_cases():
+    yield Case("grpc.health.v1.Health/Check", _anybody, {})
+    yield Case("grpc.health.v1.Health/Watch", _anybody, {})
+    for version in ("v1", "v1alpha"):
+        yield Case(f"grpc.reflection.{version}.ServerReflection/ServerReflectionInfo", _anybody,
+                   dict(list_services="*"))
+
+
+def _peer_cases(address):
+    """These requests name another cluster, so a node's call is heard but changes nothing."""
+    def is_node(principal):
+        return principal.name == "node"
+
+    hello = dict(cluster_id=1, store_id=3, to_store_id=1, format=1, peer_address=address)
+    for name in ("Probe", "ListAudit"):
+        yield Case("PeerService/" + name, is_node, {})
+    for name, fields in dict(
+            Replicate=dict(hello=hello), Leases=dict(hello=hello), Bootstrap={}, Initialize={},
+            Join=dict(cluster_id=1, store=dict(peer_address=address)),
+            WithdrawPromises=dict(cluster_id=1, to_store_id=1, dead_store_id=ABSENT_ID,
+                                  asked_by="root")).items():
+        yield Case("PeerService/" + name, is_node, fields, OK_OR_VOID)
+
+
+def all_cases(token_of_other, peer_address):
+    """Returns the cases in an order in which none removes what a later one needs."""
+    return [*_data_cases(), *_standard_cases(), *_peer_cases(peer_address),
+            *_auth_cases(token_of_other), *_collection_cases(), *_cluster_cases()]
