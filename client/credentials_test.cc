@@ -20,10 +20,12 @@
 #include "client/identity/testing/test_authority.h"
 #include "client/identity/token.h"
 #include "client/pipeline.h"
+#include "client/route/full_key.h"
 #include "client/status.h"
 #include "client/testing/fake_server.h"
 #include "client/tls/credential_source.h"
 #include "google/rpc/status.pb.h"
+#include "rasputin/admin/v1/admin.grpc.pb.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
 
 namespace rasputin::client {
@@ -48,6 +50,26 @@ grpc::Status Refusal(grpc::StatusCode code, v1::ErrorReason reason) {
   return {code, "refused by the test", rich.SerializeAsString()};
 }
 
+// Names the leader of one range, whose bounds are cut to the prefix k.
+struct Directory : admin::v1::DirectoryService::Service {
+  grpc::Status LookupRange(grpc::ServerContext*, const admin::v1::LookupRangeRequest*,
+                           admin::v1::LookupRangeResponse* response) override {
+    type::v1::RangeDescriptor* range = response->mutable_route()->mutable_range();
+    range->set_range_id(2);
+    range->set_collection_id(kDefaultCollectionId);
+    range->set_start_key(FullKey(kDefaultCollectionId, "k"));
+    range->set_end_key(FullKey(kDefaultCollectionId, "l"));
+    response->mutable_route()->set_leader_store_id(1);
+    response->add_stores()->set_store_id(1);
+    response->mutable_stores(0)->set_client_address("127.0.0.1:" + std::to_string(leader_port));
+    ++lookups;
+    return grpc::Status::OK;
+  }
+
+  std::atomic<int> leader_port{0};
+  std::atomic<int> lookups{0};
+};
+
 // Answers sets, and notes the credentials of the last one.
 class TlsServer : public kv::v1::KvService::Service {
  public:
@@ -58,10 +80,12 @@ class TlsServer : public kv::v1::KvService::Service {
     server_ = grpc::ServerBuilder()
                   .AddListeningPort("127.0.0.1:0", grpc::SslServerCredentials(tls), &port_)
                   .RegisterService(this)
+                  .RegisterService(&directory)
                   .BuildAndStart();
   }
   ~TlsServer() override { server_->Shutdown(std::chrono::system_clock::now()); }
 
+  int port() const { return port_; }
   std::string address() const { return "127.0.0.1:" + std::to_string(port_); }
   bool Saw(const std::string& credential) {
     const std::lock_guard<std::mutex> lock(mutex_);
@@ -76,6 +100,7 @@ class TlsServer : public kv::v1::KvService::Service {
     failures_.push_back(status);
   }
 
+  Directory directory;
   std::atomic<int> refusals{0};
   std::atomic<int> sets{0};
 
@@ -213,6 +238,17 @@ TEST_P(CredentialsTest, PassesOverNodesThatDoNotFitOrAdmitOrKnowTheRights) {
   options_.endpoints = {misnamed.address(), cut_off.address(), behind.address(), server_.address()};
   EXPECT_EQ(Set(), absl::OkStatus());
   EXPECT_EQ(server_.sets, 1);
+}
+
+TEST_P(CredentialsTest, CallsALeaderOnlyIfItPassesVerification) {
+  options_.look_up_leaders = true;
+  TlsServer misnamed(authority_.NodeFolder({"node1"}));
+  server_.directory.leader_port = misnamed.port();
+  while (server_.directory.lookups < 2) ASSERT_EQ(Set(), absl::OkStatus());
+  EXPECT_EQ(misnamed.sets, 0);
+  TlsServer leader(authority_.NodeFolder());
+  server_.directory.leader_port = leader.port();
+  while (leader.sets == 0) ASSERT_EQ(Set(), absl::OkStatus());
 }
 
 TEST_P(CredentialsTest, ARefusalIsDefiniteUnlessAnEarlierAnswerWasLost) {

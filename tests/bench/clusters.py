@@ -224,14 +224,16 @@ class Rasputin(Cluster):
 class Etcd(Cluster):
     """Runs three members of etcd."""
 
+    scheme = "http"
+
     def __init__(self, server: pathlib.Path, client: pathlib.Path, folder: pathlib.Path) -> None:
         super().__init__("etcd", client, folder, 3)
         self._server = server
 
     def _command(self, node: int) -> list[str]:
-        peers = [f"http://{_HOST}:{port}" for port in self.peer_ports]
+        peers = [f"{self.scheme}://{_HOST}:{port}" for port in self.peer_ports]
         members = ",".join(f"member{number}={peer}" for number, peer in enumerate(peers))
-        client = f"http://{self.endpoints[node]}"
+        client = f"{self.scheme}://{self.endpoints[node]}"
         # With a port of its own for HTTP, etcd serves gRPC without a multiplexer in between.
         return [str(self._server), f"--name=member{node}", f"--data-dir={self.data(node)}",
                 f"--listen-client-urls={client}", f"--advertise-client-urls={client}",

@@ -24,6 +24,7 @@ import machine
 import recovery
 from results import Results, table
 from runner import QUIET_IDLE_SHARE, Runner
+import security
 import sweeps
 import target_loads
 import target_rows
@@ -37,6 +38,7 @@ _SECTIONS: dict[str, tuple[Callable[[Runner], None], Callable[[Results], str]]] 
     "overload": (sweeps.overload, functools.partial(sweeps.report_sweep, "overload")),
     "ycsb": (sweeps.ycsb, sweeps.report_ycsb),
     "executors": (sweeps.executors, sweeps.report_executors),
+    "security": (security.measure, security.report),
     "recovery": (recovery.measure, recovery.report),
 }
 
@@ -94,7 +96,7 @@ def _settings(runner: Runner) -> clusters.Json:
     settings["machine"] = f"{machine.CORES} cores, {platform.machine()}, Linux {platform.release()}"
     settings["file system"] = clusters.run("df", "--output=fstype", runner.folder).split()[-1]
     settings["rasputind"] = clusters.run(server, "--version").splitlines()[0]
-    if {"targets", "ycsb"} & set(options.sections):
+    if {"targets", "ycsb", "security"} & set(options.sections):
         version = clusters.run(options.etcd_program or builds.etcd(), "--version").splitlines()[0]
         settings["etcd"] = [version, *clusters.ETCD_FLAGS]
     if "targets" in options.sections:

@@ -10,7 +10,7 @@ import socket
 import subprocess
 import tempfile
 import time
-from typing import List, Optional
+from typing import List, Optional, Sequence
 
 RASPUTIND = os.path.abspath("server/rasputind")
 RASPUTIN = os.path.abspath("client/rasputin")
@@ -31,7 +31,8 @@ def free_ports(count: int) -> List[int]:
 class Server:
     """One node that is a cluster by itself."""
 
-    def __init__(self) -> None:
+    def __init__(self, *flags: str, client_flags: Sequence[str] = ()) -> None:
+        self.client_flags = client_flags
         self.folder = tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR"))
         peer, client, http = free_ports(3)
         self.port = client
@@ -39,7 +40,7 @@ class Server:
         self.command = [RASPUTIND, "--listen-host=127.0.0.1", "--advertise-host=127.0.0.1",
                         "--peer-port=%d" % peer, "--cli-port=%d" % client, "--http-port=%d" % http,
                         "--seed-peers=127.0.0.1:%d" % peer,
-                        "--storage-dir=" + os.path.join(self.folder.name, "data")]
+                        "--storage-dir=" + os.path.join(self.folder.name, "data"), *flags]
         self.process: Optional[subprocess.Popen] = None
         self.start()
         started = self.run("--timeout", "60s", "cluster", "init")
@@ -75,7 +76,7 @@ class Server:
 
     def command_line(self, *arguments: str, endpoint: Optional[str] = None) -> List[str]:
         """The program with its arguments."""
-        return [RASPUTIN, "--endpoints", endpoint or self.endpoint] + list(arguments)
+        return [RASPUTIN, "--endpoints", endpoint or self.endpoint, *self.client_flags, *arguments]
 
     def run(self, *arguments: str, data: bytes = b"",
             endpoint: Optional[str] = None) -> subprocess.CompletedProcess:

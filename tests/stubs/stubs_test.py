@@ -57,20 +57,25 @@ def reserve_port():
 class Node:
     """A real server on free ports of the loopback."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, certs=None):
         with reserve_port() as client, reserve_port() as peer, reserve_port() as http:
             ports = [holder.getsockname()[1] for holder in (client, peer, http)]
         self.address = f"127.0.0.1:{ports[0]}"
+        self._client_flags = [f"--certs-dir={certs}/root"] if certs else []
         self._process = subprocess.Popen(
             ["server/rasputind", "--dev", f"--cli-port={ports[0]}", f"--peer-port={ports[1]}",
-             f"--http-port={ports[2]}", f"--storage-dir={folder}/data", f"--logfile={folder}/log"],
+             f"--http-port={ports[2]}", f"--storage-dir={folder}/data", f"--logfile={folder}/log",
+             *([f"--certs-dir={certs}/localhost"] if certs else [])],
             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
 
-    def kv(self, *words):
-        """Runs a `rasputin kv` command and returns its answer."""
+    def cli(self, *words):
+        """Runs a command of `rasputin` and returns its answer."""
         return json.loads(subprocess.check_output(
             ["client/rasputin", "--endpoints", self.address, "--timeout", "60s", "--output", "json",
-             "kv", *words]))
+             *self._client_flags, *words]))
+
+    def kv(self, *words):
+        return self.cli("kv", *words)
 
     def stop(self):
         self._process.kill()
@@ -132,6 +137,18 @@ class StubsTest(unittest.TestCase):
         cls.node = Node(cls.folder)
         cls.addClassCleanup(cls.node.stop)
 
+        cls.secure_folder = cls.folder / "secure"
+        cls.secure_folder.mkdir()
+        certs = cls.secure_folder / "certs"
+        cls.node.cli("certs", "create", "--nodes=localhost+127.0.0.1", "--dir", certs)
+        cls.node.cli("certs", "user", "web", "--dir", certs)
+        cls.secure = Node(cls.secure_folder, certs)
+        cls.addClassCleanup(cls.secure.stop)
+        cls.secure.kv("set", "greeting", "private")
+        cls.secure.cli("role", "create", "reader", "--allow", "read:default=greeting")
+        cls.secure.cli("user", "create", "web", "--role", "reader")
+        cls.secure.cli("token", "create", "web", "--out", cls.secure_folder / "web.token", "--wait")
+
     def setUp(self):
         self.project = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
         self.node.kv("set", "greeting", "initial")
@@ -191,6 +208,27 @@ class StubsTest(unittest.TestCase):
         self.generate(language)
         self.save(name, api_block(f"{language} example", block_language))
         self.assertEqual(self.shell(api_block(f"{language} example", "sh")), "initial\n")
+
+    def check_credentials(self, language, block_language, command):
+        """The last word of the command names the program's file."""
+        self.generate(language)
+        for name in ("certs", "web.token"):
+            (self.project / name).symlink_to(self.secure_folder / name)
+        (self.project / command.split()[-1]).write_text(
+            replaced(api_block(f"Credentials in {language}", block_language), "node1:8880",
+                     self.secure.address.replace("127.0.0.1", "localhost")), "utf-8")
+        for setting in (api_block("Credentials", "sh"), "RASPUTIN_CERTS_DIR=certs/web "):
+            self.assertEqual(self.shell(setting + command), "private\n")
+
+    def test_go_uses_credentials(self):
+        self.check_credentials("Go", "go", "go run secure.go")
+
+    def test_python_uses_credentials(self):
+        self.check_credentials("Python", "python", "python3 secure.py")
+
+    def test_node_uses_credentials(self):
+        (self.project / "package.json").write_text("{}", "utf-8")
+        self.check_credentials("Node", "js", "node secure.js")
 
     def test_go_example_writes_once(self):
         self.check_safe_write("Go", "safe_write.go")
