@@ -5,6 +5,7 @@
 #include <arpa/inet.h>
 #include <glog/logging.h>
 #include <nghttp2/nghttp2.h>
+#include <poll.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
@@ -31,6 +32,7 @@ constexpr size_t kMessageHeadBytes = 5;
 constexpr int32_t kWindowBytes = 1 << 30;
 constexpr size_t kReadBytes = 256 << 10;
 constexpr int kSocketsPerPoll = 32;
+constexpr int kHandshakePatienceMs = 5000;
 
 absl::string_view TextOf(const uint8_t* data, size_t length) {
   return {reinterpret_cast<const char*>(data), length};
@@ -101,7 +103,7 @@ class Http2Link final : public Link {
     absl::Status status = peer.socket.Connect(address);
     OpenSession(&peer);
     Send(&peer);
-    return status;
+    return status.ok() && tls_.has_value() ? AwaitHandshake(&peer) : status;
   }
 
   void Start(uint32_t number, uint32_t connection, const char* method, Shape shape,
@@ -205,6 +207,20 @@ class Http2Link final : public Link {
     nghttp2_submit_settings(peer->session, NGHTTP2_FLAG_NONE, settings, std::size(settings));
     nghttp2_session_set_local_window_size(peer->session, NGHTTP2_FLAG_NONE, 0, kWindowBytes);
     Watch(EPOLL_CTL_ADD, peer->socket.descriptor(), EPOLLIN, peer);
+  }
+
+  // Handshakes must not fall into the measured time.
+  absl::Status AwaitHandshake(Peer* peer) {
+    pollfd wanted = {peer->socket.descriptor(), POLLIN, 0};
+    while (!peer->tls->verified()) {
+      if (peer->session == nullptr || poll(&wanted, 1, kHandshakePatienceMs) != 1) {
+        return absl::UnavailableError(absl::StrCat("the TLS handshake with ", peer->address,
+                                                   " failed; see the server's log"));
+      }
+      Receive(peer);
+      Send(peer);
+    }
+    return absl::OkStatus();
   }
 
   void Break(Peer* peer) {

@@ -116,15 +116,15 @@ struct Trial {
       const std::optional<absl::Status> tls = TryTls();
       if (!tls.has_value()) return std::nullopt;
       if (!absl::IsUnavailable(*tls)) return std::string(tls->message());
-      if (TakesPlaintext() != true) return std::nullopt;
+      if (!TakesPlaintext().value_or(false)) return std::nullopt;
       return "speaks plaintext, not TLS; start the node with --certs-dir, or call it without "
              "--certs-dir and RASPUTIN_CERTS_DIR";
     }
     const std::optional<bool> plaintext = TakesPlaintext();
-    if (plaintext == true) return "";
+    if (plaintext.value_or(false)) return "";
     // A node that is full or stops closes connections too, so plaintext has to fail twice.
     if (!plaintext.has_value() || !absl::IsUnauthenticated(TryTls().value_or(absl::OkStatus())) ||
-        TakesPlaintext() != false) {
+        TakesPlaintext().value_or(true)) {
       return std::nullopt;
     }
     return "takes only TLS; name the folder with your certificates with --certs-dir or "

@@ -49,6 +49,7 @@ class TlsSession {
   // over. UNAUTHENTICATED says that one side refuses the other's certificate, and continues a
   // sentence that begins with the server's address.
   absl::Status Receive(absl::string_view encrypted, std::string* plain);
+  bool verified() const { return verified_; }
 
  private:
   static int ReadInput(bio_st* bio, char* out, int room);
