@@ -25,6 +25,12 @@ BulkOptions BulkOptionsOf(const Context& context) {
   return options;
 }
 
+// Repeating a command does not help against a lack of rights.
+std::string AdviceAfter(const absl::Status& status) {
+  const bool barred = absl::IsPermissionDenied(status) || absl::IsUnauthenticated(status);
+  return absl::StrCat(barred ? "once you have access, " : "", "run the same command again");
+}
+
 // The rows of one run of `kv import`.
 class Import {
  public:
@@ -97,7 +103,7 @@ class Import {
                                 bad_ == 0 ? "" : absl::StrCat(", ", bad_, " left out"), "\n"));
     if (!status.ok()) {
       const int code = context_.Fail(status, false);
-      context_.Note("run the same command again: rows that are there already are written anew");
+      context_.Note(AdviceAfter(status) + ": rows that are there already are written anew");
       return code;
     }
     if (unreadable) {
@@ -193,7 +199,7 @@ int RemoveAll(const Context& context, const kv::v1::ScanRequest& request) {
   context.Write(json, absl::StrCat(writer.removed(), " keys removed\n"));
   if (status.ok()) return kDone;
   const int code = context.Fail(status, false);
-  context.Note("some keys may be left: run the same command again");
+  context.Note("some keys may be left: " + AdviceAfter(status));
   return code;
 }
 

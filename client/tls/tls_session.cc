@@ -73,6 +73,8 @@ TlsClientContext::TlsClientContext(Credentials credentials)
   SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
   SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION);
+  // The system's configuration may prefer a slow group, which nodes do not take.
+  SSL_CTX_set1_groups_list(context, "X25519:P-256:P-384");
   SSL_CTX_set_alpn_protos(context, kHttp2, sizeof(kHttp2));
   if (const auto trusted = ParseCertificates(credentials_.folder.authorities_pem); trusted.ok()) {
     for (const CertificatePtr& authority : *trusted) {
