@@ -2,6 +2,8 @@
 
 #include "server/tls/folder_watch.h"
 
+#include <glog/logging.h>
+
 #include <cstddef>
 #include <vector>
 
