@@ -38,8 +38,10 @@ def _client_page(program: str) -> List[str]:
              ".SH DESCRIPTION", _text(description), ".SH OPTIONS", *_items(flags), ".SH COMMANDS"]
     for command, _ in _ROW.findall(commands):
         name = re.split(r" (?![a-z-]+(?: |$))", command)[0]
-        _, sentence, *own_flags, _ = _output(program, *name.split(), "--help").split("\n\n")
-        lines += [".SS " + _text(command), _text(sentence), *_items("".join(own_flags))]
+        _, *paragraphs, _ = _output(program, *name.split(), "--help").split("\n\n")
+        lines.append(".SS " + _text(command))
+        for paragraph in paragraphs:
+            lines += _items(paragraph) or [".PP", _text(paragraph)]
     return lines + [".SH SEE ALSO", ".BR rasputind (1)"]
 
 

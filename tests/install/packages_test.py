@@ -51,6 +51,7 @@ class PackagesTest(harness.TestCase):
             flags = re.findall(r"^  (--[-a-z]+)", text, re.MULTILINE)
             self.assertGreater(len(flags), 5)
             self.assertEqual([flag for flag in flags if "\\fB\\&" + flag not in page], [])
+            self.assertNotIn("Flags:", page)
 
     def test_every_commented_setting_is_valid(self):
         text = re.sub(r"(?m)^#(?=\w)|^single-node.*", "", self.settings)
