@@ -29,6 +29,7 @@ GOALS = (
     ("scenario-seeds", "seeds of every scenario of cut links, simulated", None, False),
     ("partition-runs", "scenarios of cut links and bad disks, real processes", None, False),
     ("replacements", "programs of nodes replaced by another version's", None, False),
+    ("finishes", "tests of finishing an upgrade, real processes", None, False),
     ("installations", "tests of packages on a bare system", None, False),
 )
 _FIELDS = {"date": str, "commit": str, "step": str, "measure": str, "amount": int,

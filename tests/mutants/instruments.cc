@@ -19,6 +19,7 @@
 #include "tests/mutants/store_runs.h"
 #include "tests/mutants/switch.h"
 #include "tests/sim/simulation.h"
+#include "tests/sim/upgrade_run.h"
 
 namespace rasputin::mutants {
 namespace {
@@ -108,6 +109,8 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
     case Instrument::kSimulator:
     case Instrument::kTopologies:
       return Simulated(hunt, seed);
+    case Instrument::kUpgrades:
+      return sim::RunUpgrade(seed).violation;
     case Instrument::kCores:
       return consensus::RunCores(*consensus::CoreRunOf(hunt.with), seed).violation;
     case Instrument::kStores:

@@ -152,6 +152,12 @@ constexpr MutantInfo kMutants[] = {
     {111, "rights are enforced before their last page", {kSim, "rights", 100, false}},
     {112, "a store confirms rights before it has saved them", {kSim, "rights", 100, false}},
     {113, "all users share one mask of client ids", {kSim, "rights", 100, false}},
+    {120,
+     "the cluster version is raised though a store has joined since the survey",
+     {Instrument::kUpgrades, "", 200, false}},
+    {121,
+     "the cluster version is raised before all manifests have it",
+     {Instrument::kUpgrades, "", 200, false}},
 };
 
 }  // namespace
@@ -162,6 +168,8 @@ const char* ToString(Instrument instrument) {
       return "simulator";
     case Instrument::kTopologies:
       return "simulator, liveness";
+    case Instrument::kUpgrades:
+      return "simulator, upgrades";
     case Instrument::kCores:
       return "cores";
     case Instrument::kStores:

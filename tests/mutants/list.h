@@ -15,6 +15,7 @@ namespace rasputin::mutants {
 enum class Instrument : uint8_t {
   kSimulator,   // Safety mode; `with`: the profile (profiles.h), empty: what the seed draws.
   kTopologies,  // The simulator's liveness mode.
+  kUpgrades,    // An upgrade in the simulator (tests/sim/upgrade_run.h).
   kCores,       // A cluster of cores; `with`: the run (consensus/core/testing/core_runs.h).
   kStores,      // Whole stores; `with`: the situation (store_runs.h).
   kLeases,      // Store leases under faults (consensus/lease/testing/lease_model.h).

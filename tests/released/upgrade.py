@@ -7,8 +7,8 @@ A round replaces the program of each of three nodes by today's, then by the rele
 an orderly way in the first round, by a kill in the next, and so on. After each replacement, with
 both versions in the cluster, rows are scanned through every node, leaderships and replicas go from
 one version to the other, ranges split and merge, collections come and go, all by the command lines
-of both versions. Counters are incremented all the while. Last line: `N replacements, M wrong`; exit
-code 1 if anything was.
+of both versions. After the last round the upgrade is made again, and finished. Counters are
+incremented all the while. Last line: `N replacements, M wrong`; exit code 1 if anything was.
 """
 
 import argparse
@@ -83,6 +83,16 @@ class Upgrade:
             for node in range(self._cluster.count):
                 self._replace(node, programs, kill)
                 self._use_both(node)
+
+    def finish(self) -> None:
+        """Goes to today's version for good."""
+        for node in range(self._cluster.count):
+            self._replace(node, self._today, kill=False)
+        done = self._cluster.run(self._today, ["--timeout=60s", "cluster", "upgrade", "--finish"])
+        print((done.stdout + done.stderr).decode(errors="replace"), end="", flush=True)
+        if b"older programs cannot run" not in done.stdout:
+            self._fail("the upgrade was not finished")
+        self._use_both(0)
 
     def _replace(self, node: int, programs: nodes.Programs, kill: bool) -> None:
         begin = time.monotonic()
@@ -185,6 +195,7 @@ def run(arguments: argparse.Namespace) -> int:
                                cluster.endpoints()], stdin=subprocess.PIPE) as load:
             for number in range(arguments.rounds):
                 upgrade.round(kill=number % 2 == 1)
+            upgrade.finish()
             assert load.stdin is not None
             load.stdin.close()
         upgrade.wrong += load.returncode != 0

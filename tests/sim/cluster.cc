@@ -81,6 +81,16 @@ void Cluster::AddNode(const ClockErrors& clock) {
 }
 
 bool Cluster::AddStore(uint64_t id, int machine) {
+  storage::v1::StoreManifest manifest;
+  *manifest.mutable_bootstrap() = MakeBootstrapRecord();
+  manifest.set_cluster_id(manifest.bootstrap().cluster_id());
+  manifest.set_store_id(id);
+  manifest.set_joined(true);
+  return AddStore(manifest, machine);
+}
+
+bool Cluster::AddStore(const storage::v1::StoreManifest& manifest, int machine) {
+  const uint64_t id = manifest.store_id();
   if (id > static_cast<uint64_t>(options_.stores + options_.replacements)) return false;
   CHECK_GT(id, nodes_.size());
   // Ids that were given and are not used.
@@ -91,11 +101,6 @@ bool Cluster::AddStore(uint64_t id, int machine) {
   AddNode(ClockErrors());
   Node& added = *nodes_.back();
   *added.clock() = *node(machine).clock();
-  storage::v1::StoreManifest manifest;
-  *manifest.mutable_bootstrap() = MakeBootstrapRecord();
-  manifest.set_cluster_id(manifest.bootstrap().cluster_id());
-  manifest.set_store_id(id);
-  manifest.set_joined(true);
   const absl::Status status = added.Bootstrap(manifest);
   CHECK(status.ok()) << status.ToString();
   added.Start();
@@ -291,6 +296,7 @@ void Cluster::OnProcessEnded(int ended) {
 // To whatever process the store has when it arrives, as in the server, where frames wait for the
 // next stream: a process must know answers to its predecessor's requests from its own.
 void Cluster::SendForward(int from, int to, server::ForwardRequest request) {
+  if (to >= stores()) return;  // A joining store is listed before it exists.
   coverage_.OnForward(request.hops);
   network_.Send(from, to, "forward", false, [this, from, to, request = std::move(request)] {
     node(to).DeliverForward(from, request);

@@ -66,6 +66,7 @@ class Cluster : private NodeListener, private StoreView {
   // A store that joins, with empty disks, on the machine of store `machine`; `id` is above all so
   // far. False: there is no room.
   bool AddStore(uint64_t id, int machine);
+  bool AddStore(const storage::v1::StoreManifest& manifest, int machine);
   const ClusterOptions& options() const { return options_; }
   const std::vector<range::RangeDescriptor>& first_ranges() const { return first_ranges_; }
 

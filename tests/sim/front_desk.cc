@@ -40,7 +40,8 @@ FrontDesk::FrontDesk(range::Store* store, const server::FrontOptions& options, H
       store_port_(store),
       front_(options, {&store_port_, static_cast<server::PeerPort*>(this),
                        static_cast<server::StoresPort*>(this),
-                       static_cast<server::DecisionsPort*>(this), hooks_.rights}) {}
+                       static_cast<server::DecisionsPort*>(this), hooks_.rights, hooks_.versions}) {
+}
 
 FrontDesk::~FrontDesk() = default;
 

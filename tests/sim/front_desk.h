@@ -47,7 +47,8 @@ class FrontDesk : private server::PeerPort,
     std::function<void(const type::v1::Decision&)> decided;
     std::function<RealTime()> now;
     range::Clock* clock = nullptr;
-    server::RightsPort* rights = nullptr;  // It may be null.
+    server::VersionPort* versions = nullptr;  // It may be null.
+    server::RightsPort* rights = nullptr;     // It may be null.
     server::DirectReader::Report served_directly;
     // The list of stores was read; see server::StoresPort.
     std::function<void(storage::v1::StoreBook)> listed;

@@ -122,6 +122,7 @@ void Node::OpenFrontDesk() {
   };
   hooks.now = [this] { return scheduler_->now(); };
   hooks.clock = this;
+  hooks.versions = versions_;
   hooks.served_directly = [this](const server::DirectReader::Round& round) {
     listener_->OnDirectGets(round.gets.count);
   };

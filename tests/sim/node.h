@@ -126,6 +126,11 @@ class Node : private range::Transport, private range::Observer, private range::C
   // Writes the first state of a cluster to the empty disk.
   absl::Status Bootstrap(const storage::v1::StoreManifest& manifest);
 
+  // Sets the program of the next process. `versions` must outlive the node.
+  void SetProgram(const server::UpgradeOptions& upgrade, server::VersionPort* versions) {
+    options_.front.upgrade = upgrade;
+    versions_ = versions;
+  }
   void Start();
   void Kill(KillKind kind);
   // Kills it while its next write of the log is under way.
@@ -249,6 +254,7 @@ class Node : private range::Transport, private range::Observer, private range::C
   kv::MemoryEngine engine_;
   std::unique_ptr<range::Store> store_;
   std::unique_ptr<FrontDesk> front_desk_;
+  server::VersionPort* versions_ = nullptr;
   OpenRights open_rights_;
   server::FrontCounters front_seen_;                // What was told of them.
   storage::v1::StoreBook book_;                     // On the disk.

@@ -1,0 +1,214 @@
+#!/usr/bin/python3
+"""Finishes upgrades of real nodes.
+
+Usage: finish_test.py [--bin DIR] [--commit COMMIT] [ARGUMENTS OF UNITTEST]
+
+Without --commit, only today's programs run, on recorded directories. With it, the programs of that
+release of cluster version 1 take part as well.
+"""
+
+import argparse
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+
+import nodes
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+PARSER = argparse.ArgumentParser()
+PARSER.add_argument("--bin", default=".")
+PARSER.add_argument("--commit")
+ARGUMENTS, REST = PARSER.parse_known_args()
+TODAY = nodes.Programs(os.path.join(ARGUMENTS.bin, "server/rasputind"),
+                       os.path.join(ARGUMENTS.bin, "client/rasputin"))
+HOLD = ["--finish-upgrade-after-seconds=0"]
+SOON = ["--finish-upgrade-after-seconds=1"]
+
+
+class ClusterTest(unittest.TestCase):
+    """Three nodes at the addresses of the recorded directories."""
+
+    def setUp(self):
+        scratch = tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR"))
+        self.addCleanup(scratch.cleanup)
+        self.cluster = nodes.Nodes(scratch.name, 26000)
+        self.addCleanup(self.cluster.__exit__)
+
+    def data(self, node):
+        return pathlib.Path(self.cluster.folder, "n%d" % node)
+
+    def log(self, node):
+        return pathlib.Path(self.cluster.log(node)).read_text(errors="replace")
+
+    def unpack(self):
+        for node in range(3):
+            nodes.unpack(os.path.join(HERE, "fef9d64/node%d.tar.xz" % node), self.cluster.folder)
+
+    def start(self, programs, which=range(3), flags=()):
+        for node in which:
+            self.cluster.kill(node)
+            self.cluster.start(node, programs, flags)
+
+    def call(self, command, node=0):
+        return self.cluster.run(TODAY, ["--timeout", "60s"] + command.split(),
+                                self.cluster.endpoint(node))
+
+    def do(self, command, node=0):
+        done = self.call(command + " --output json", node)
+        self.assertEqual(done.returncode, 0, done.stderr.decode() + self.log(node)[-3000:])
+        return json.loads(done.stdout)
+
+    def until(self, condition):
+        end = time.monotonic() + 90
+        while not (result := condition()):
+            self.assertLess(time.monotonic(), end, [self.log(node)[-1500:] for node in range(3)])
+            time.sleep(0.2)
+        return result
+
+    def state(self, known, node=0):
+        """Returns the state of the upgrade, once the stores are seen to know these versions."""
+        def look():
+            state = json.loads(self.call("cluster upgrade --output json", node).stdout or "{}")
+            return [one["known_version"] for one in state.get("stores", [])] == known and state
+        return self.until(look)
+
+    def expect_refusal(self, text, node=0):
+        def refused():
+            done = self.call("cluster upgrade --finish", node)
+            self.assertNotEqual(done.returncode, 0)
+            return done.returncode == 4 and text in done.stderr.decode()
+        self.until(refused)
+
+    def finish(self):
+        self.until(lambda: self.call("cluster upgrade --finish").returncode == 0)
+
+
+class TodayTest(ClusterTest):
+    def test_a_new_cluster_and_the_successor_of_a_damaged_store_have_the_newest_version(self):
+        self.start(TODAY)
+        self.do("cluster init")
+        self.assertTrue(self.state([2, 2, 2])["finished"])
+        self.assertEqual(self.do("cluster upgrade --finish"),
+                         {"cluster_version": 2, "previous_version": 2})
+        self.assertEqual(self.call("cluster status").stderr, b"")
+        self.cluster.kill(2)
+        (self.data(2) / "DAMAGED").write_text("marked by a test")
+        self.start(TODAY, [2])
+        self.until(lambda: "store 4 of cluster" in self.log(2))
+        self.assertNotIn("has cluster version 1", self.log(2))
+
+    def test_an_upgrade_waits_for_every_store_and_resumes_after_a_failed_write(self):
+        self.unpack()
+        self.start(TODAY, [0, 1])
+        self.expect_refusal("store 3 does not answer")
+        self.start(TODAY, [2])
+        state = self.state([2, 2, 2])
+        self.assertEqual((state["cluster_version"], state["prepared_store_ids"]), (1, []))
+        self.assertAlmostEqual(state["finishes_in_seconds"], 86400, delta=3600)
+        self.until(lambda: b"closes by itself in 2" in self.call("cluster status").stderr)
+
+        in_the_way = self.data(2) / "log/MANIFEST.unfinished"
+        in_the_way.mkdir()
+        self.expect_refusal("store 3 has not confirmed cluster version 2 (")
+        state = self.state([2, 2, 2])
+        self.assertEqual((state["cluster_version"], state["prepared_store_ids"]), (1, [1, 2]))
+        self.do("kv set key value", node=2)
+        in_the_way.rmdir()
+        self.until(lambda: self.state([2, 2, 2])["finished"])
+
+    def test_an_upgrade_finishes_by_itself_unless_one_node_holds_it(self):
+        self.unpack()
+        self.start(TODAY, [0, 1], SOON)
+        self.start(TODAY, [2], HOLD)
+        state = self.state([2, 2, 2])
+        self.assertEqual((state["holding_store_ids"], state["finishes_in_seconds"]), ([3], None))
+        self.start(TODAY, [2], SOON)
+        for node in range(3):
+            self.until(lambda: "cluster version 2 is in force" in self.log(node))
+
+        # A recovery can leave the meta range behind the manifests. Nothing holds the upgrade then.
+        manifests = [(self.data(node) / "log/MANIFEST").read_bytes() for node in range(3)]
+        for node in range(3):
+            self.cluster.kill(node)
+            shutil.rmtree(self.data(node))
+        self.unpack()
+        for node in range(3):
+            (self.data(node) / "log/MANIFEST").write_bytes(manifests[node])
+        self.start(TODAY, flags=HOLD)
+        self.until(lambda: self.state([2, 2, 2])["finished"])
+
+
+class MixedTest(ClusterTest):
+    @classmethod
+    def setUpClass(cls):
+        cls.old = nodes.Programs.of(subprocess.check_output(
+            [os.path.join(HERE, "programs.sh"), ARGUMENTS.commit], text=True).strip())
+
+    def expect_no_way_back(self, node):
+        self.start(self.old, [node])
+        self.assertEqual(self.until(lambda: self.cluster.ended(node)), 1)
+        self.assertIn("format 2; this version reads up to 1", self.log(node))
+
+    def test_a_mixed_cluster_cannot_finish_and_can_go_back(self):
+        for node in range(3):
+            self.data(node).mkdir()
+            (self.data(node) / "access.log").write_text("{}\n")
+        self.start(TODAY, [0, 1], SOON)
+        self.start(self.old, [2])
+        self.do("cluster init")
+        self.do("kv set key value")
+        for node in (0, 2):
+            self.state([2, 2, 1], node)
+            self.do("lease transfer 1 %d" % (node + 1))
+            state = self.state([2, 2, 1], node)
+            self.assertEqual((state["cluster_version"], state["finished"]), (1, False))
+            self.expect_refusal("store 3 knows only cluster version 1")
+        self.expect_refusal("the node asked knows only cluster version 1", node=2)
+        self.start(TODAY, [2], HOLD)
+        self.state([2, 2, 2])
+        self.start(self.old)
+        self.state([1, 1, 1])
+        self.assertEqual(self.do("kv get key")["value"], "value")
+
+    def test_a_store_that_joins_an_old_cluster_can_go_back(self):
+        self.unpack()
+        shutil.rmtree(self.data(2))
+        self.start(self.old, [0, 1])
+        self.start(TODAY, [2], ["--join-as-new-store"])
+        self.state([1, 1, None, 2])
+        self.start(self.old, [2])
+        self.state([1, 1, None, 1])
+
+    def test_the_old_program_has_no_way_into_a_finished_cluster(self):
+        self.unpack()
+        copy = shutil.copytree(self.data(2), self.data(9))
+        self.start(TODAY)
+        self.finish()
+        self.until(lambda: all("2 is in force" in self.log(node) for node in range(3)))
+        self.expect_no_way_back(2)
+
+        shutil.rmtree(self.data(2))
+        copy.rename(self.data(2))
+        self.start(self.old, [2])
+        self.until(lambda: "store 3 knows only cluster version 1" in self.log(2))
+
+        self.cluster.kill(2)
+        (self.data(2) / "DAMAGED").write_text("marked by a test")
+        self.start(self.old, [2])
+        self.until(lambda: "the joining node's program does not know" in self.log(2))
+        self.state([2, 2, None])
+        self.start(TODAY, [2])
+        self.until(lambda: self.call("kv set key value", node=2).returncode == 0)
+        self.expect_no_way_back(2)
+
+
+if __name__ == "__main__":
+    nodes.enter_own_network()
+    unittest.main(argv=sys.argv[:1] + REST, verbosity=2,
+                  defaultTest=None if ARGUMENTS.commit else "TodayTest")

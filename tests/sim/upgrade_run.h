@@ -1,0 +1,26 @@
+// Simulates an upgrade that races with downgrades, joins, crashes, cut links and full disks.
+//
+// It checks that no listed store can run a program that knows less than the cluster version, and
+// that the upgrade finishes by itself when the faults have ended. An older program is today's with
+// a lower UpgradeOptions::known_version; tests/released runs the real one. A run depends only on
+// its seed.
+
+#ifndef RASPUTIN_TESTS_SIM_UPGRADE_RUN_H_
+#define RASPUTIN_TESTS_SIM_UPGRADE_RUN_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace rasputin::sim {
+
+struct UpgradeReport {
+  std::string violation;              // It is empty if there was none.
+  std::vector<std::string> refusals;  // The messages of all calls that failed.
+};
+
+UpgradeReport RunUpgrade(uint64_t seed);
+
+}  // namespace rasputin::sim
+
+#endif  // RASPUTIN_TESTS_SIM_UPGRADE_RUN_H_
