@@ -98,7 +98,8 @@ void Farewell::Finish(uint32_t stream) {
                         absl::StrCat(BigEndian(stream, 4), BigEndian(kInadequateSecurity, 4),
                                      status_.message())));
   }
-  socket_.EndWriting();
+  // A client that is still sending its call would report the end of the socket, not the status.
+  if (stream == 0) socket_.EndWriting();
 }
 
 // A new socket has room for these few bytes, and a failure shows at the next read.

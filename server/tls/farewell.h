@@ -41,7 +41,7 @@ class Farewell final : public Watcher {
   void OnReady(uint32_t events) override;
   void OnTimer(consensus::Instant now) override;
   void LookForCall(absl::string_view bytes);
-  // Sends the rest of the notice and ends the output. `stream` is that of the first call, or 0.
+  // Sends the rest of the notice. `stream` is that of the first call, or 0.
   void Finish(uint32_t stream);
   void Send(const std::string& frames);
   void Close();
