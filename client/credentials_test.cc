@@ -9,6 +9,7 @@
 #include <atomic>
 #include <chrono>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -95,9 +96,9 @@ class TlsServer : public kv::v1::KvService::Service {
     const std::lock_guard<std::mutex> lock(mutex_);
     admitted_ = credential;
   }
-  void FailNext(const grpc::Status& status) {
+  void FailNext(const grpc::Status& status, std::function<void()> meanwhile = nullptr) {
     const std::lock_guard<std::mutex> lock(mutex_);
-    failures_.push_back(status);
+    failures_.emplace_back(status, std::move(meanwhile));
   }
 
   Directory directory;
@@ -115,8 +116,9 @@ class TlsServer : public kv::v1::KvService::Service {
       seen_.append(pem.data(), pem.size());
     }
     if (!failures_.empty()) {
-      grpc::Status failure = failures_.front();
+      const auto [failure, meanwhile] = failures_.front();
       failures_.pop_front();
+      if (meanwhile) meanwhile();
       return failure;
     }
     if (seen_.find(admitted_) != std::string::npos) return grpc::Status::OK;
@@ -150,7 +152,7 @@ class TlsServer : public kv::v1::KvService::Service {
   std::mutex mutex_;
   std::string seen_;
   std::string admitted_;
-  std::deque<grpc::Status> failures_;
+  std::deque<std::pair<grpc::Status, std::function<void()>>> failures_;
   int port_ = 0;
   std::unique_ptr<grpc::Server> server_;
 };
@@ -274,6 +276,18 @@ TEST_P(CredentialsTest, GoesOnWhenATokenIsReplacedAndRevokedAtOnce) {
     EXPECT_EQ(Set(), absl::OkStatus());
   }
   EXPECT_EQ(server_.sets, 3);
+}
+
+TEST_P(CredentialsTest, RepeatsAnUnansweredWriteOnlyWithTheSameToken) {
+  const grpc::Status broken(grpc::UNAVAILABLE, "the connection broke");
+  UseToken('a');
+  server_.FailNext(broken);
+  EXPECT_EQ(Set(), absl::OkStatus());
+  server_.FailNext(broken, [this] { Write(options_.token_file, Token('b')); });
+  server_.AdmitOnly(Token('b'));
+  EXPECT_TRUE(OutcomeIsUnknown(Set()));
+  EXPECT_EQ(server_.sets, 1);
+  EXPECT_EQ(Set(), absl::OkStatus());
 }
 
 TEST_P(CredentialsTest, KeepsTheFormerTokenWhileNodesRefuseTheNewOne) {

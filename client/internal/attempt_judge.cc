@@ -35,6 +35,16 @@ bool AttemptJudge::ExecutesNothing(const CallError& error) {
   return HasReason(error, v1::ERROR_REASON_NOT_INITIALIZED);
 }
 
+absl::Status AttemptJudge::UseToken(const std::string& token) {
+  if (options_.mutation && outcome_unknown_ && token != token_) {
+    return OutcomeUnknownError(
+        "an attempt got no answer, and is not repeated because the token has changed since; check "
+        "whether it was executed");
+  }
+  token_ = token;
+  return absl::OkStatus();
+}
+
 AttemptJudge::Next AttemptJudge::OnNotReached(const std::string& message, bool better_route,
                                               RetryDuration time_left) {
   AttemptResult result;

@@ -44,6 +44,9 @@ class AttemptJudge {
   // the credentials, or the port is not a client port. Such an error carries no routes.
   static bool ExecutesNothing(const CallError& error);
 
+  // Notes the token of the next attempt, or returns the error that must end the call instead. A new
+  // token may be another user's, for whom the request id would not stop a second execution.
+  absl::Status UseToken(const std::string& token);
   // Handles an attempt that was never sent because there was no connection. `better_route` says
   // that the caller knows a route that it has not tried yet.
   Next OnNotReached(const std::string& message, bool better_route, RetryDuration time_left);
@@ -62,6 +65,7 @@ class AttemptJudge {
 
   const JudgeOptions options_;
   Backoff backoff_;
+  std::string token_;
   bool reached_ = false;
   bool outcome_unknown_ = false;  // Some attempt may have been executed.
   absl::Status no_leader_;        // Holds an error while the range is reported to have no leader.

@@ -50,6 +50,7 @@ class Attempts {
       const std::string address = hooks_.address();
       const auto [channel, credentials, finding] = endpoints_->Reach(address, ConnectUntil());
       if (channel == nullptr) return judge_.Conclude(NotReached(finding));
+      if (absl::Status used = judge_.UseToken(credentials->token); !used.ok()) return used;
       grpc::ClientContext context;
       context.set_deadline(ToSystem(AttemptDeadline(Clock::now())));
       const grpc::Status answer = hooks_.call(channel, &context);

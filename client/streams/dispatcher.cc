@@ -115,6 +115,10 @@ void Dispatcher::Route(OperationPtr operation) {
     const absl::Status last = operation->error.ok() ? NoTimeLeftError() : operation->error;
     return Fail(std::move(operation), last);
   }
+  if (operation->judge != nullptr) {
+    const absl::Status used = operation->judge->UseToken((*credentials_)->token);
+    if (!used.ok()) return Finish(std::move(operation), used);
+  }
   const LeaderCache::Route route = leaders_.Find(*operation->collection, *operation->key, now_);
   operation->range_id = route.range_id;
   operation->checks_route |= route.wants_check && options_.look_up_leaders;
@@ -200,6 +204,7 @@ void Dispatcher::OnError(const NodeLink& link, OperationPtr operation, const Cal
     judge.time_min = operation->deadline - operation->send_by;
     judge.seed = seed_;  // Operations that fail together wait equally long, and stay a batch.
     operation->judge = std::make_unique<AttemptJudge>(judge);
+    operation->judge->UseToken(link.credentials()->token).IgnoreError();  // The first one passes.
   }
   const bool serves =
       error.detail.has_value() && !AttemptJudge::ExecutesNothing(error) && !IsCutOff(error);
