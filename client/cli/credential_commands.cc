@@ -86,10 +86,14 @@ int TakeBack(const Context& context, Auth* auth, const std::string& id) {
 
 absl::StatusOr<type::v1::RefusedCertificate> CertificateOf(const CommandLine& line) {
   type::v1::RefusedCertificate certificate;
-  // OpenSSL prints hashes in capitals and with colons.
-  certificate.set_key_id(absl::AsciiStrToLower(
-      absl::StrReplaceAll(absl::StripAsciiWhitespace(line.Operand(0)), {{":", ""}})));
+  certificate.set_key_id(absl::AsciiStrToLower(absl::StripAsciiWhitespace(line.Operand(0))));
   if (!IsKeyId(certificate.key_id())) {
+    // Tools print the hash of a whole certificate with colons. Refusing that would stop nobody.
+    if (IsKeyId(absl::StrReplaceAll(certificate.key_id(), {{":", ""}}))) {
+      return absl::InvalidArgumentError(
+          "CERTIFICATE looks like a fingerprint, which is not the id of a key; name the "
+          "certificate's file, or the key id that `rasputin certs show` prints");
+    }
     const auto holder = ReadIdentity(line.Operand(0));
     if (!holder.ok()) {
       return absl::InvalidArgumentError(absl::StrCat(

@@ -2,12 +2,14 @@
 """Credentials, and the commands for users, roles and tokens, against real nodes with TLS."""
 
 import concurrent.futures
+import hashlib
 import json
 import os
 import pathlib
 import random
 import shlex
 import shutil
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -166,8 +168,13 @@ class RightsTest(unittest.TestCase):
         self.assertEqual(self.json("certs refuse"),
                          [{"key_id": key, "note": "spiffe://rasputin/user/robbed"}])
         self.cli("--certs-dir certs/robbed whoami", 4)
-        self.cli(f"certs refuse --undo {bytes.fromhex(key).hex(':').upper()} --wait")
+        self.cli(f"certs refuse --undo {key.upper()} --wait")
         self.assertEqual(self.json("--certs-dir certs/robbed whoami")["credential_id"], key)
+
+    def test_a_fingerprint_does_not_pass_for_a_key_id(self):
+        der = ssl.PEM_cert_to_DER_cert((self.folder / "certs/root/tls.crt").read_text())
+        fingerprint = hashlib.sha256(der).digest().hex(":").upper()
+        self.assertIn("fingerprint", self.cli(f"certs refuse {fingerprint}", 2).stderr)
 
     def test_mistakes_with_tls_are_named_without_waiting_for_the_timeout(self):
         shutil.copytree("foreign/root", "mixed")
