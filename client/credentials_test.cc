@@ -8,12 +8,14 @@
 
 #include <atomic>
 #include <chrono>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include "client/client.h"
@@ -352,6 +354,32 @@ TEST(CredentialSource, KeepsAFormerCertificateButNeverAFormerAuthority) {
   EXPECT_EQ(later(), second);
   source.OnAccepted(second);
   EXPECT_FALSE(source.OnRefused(second, now));
+}
+
+TEST(CredentialSource, LogsANearExpiryDailyAndUnusableFilesOnce) {
+  const TestAuthority authority;
+  const int64_t long_ago = TestAuthority::NowSeconds() - 350 * Validity::kDaySeconds;
+  const std::string folder = authority.UserFolder("web", Validity::Days(long_ago, 365));
+  CredentialSource source(folder, "");
+  auto now = CredentialSource::Clock::now();
+  const auto log_after_hours = [&](int hours) {
+    testing::internal::CaptureStderr();
+    EXPECT_TRUE(source.Current(now += std::chrono::hours(hours)).ok());
+    return testing::internal::GetCapturedStderr();
+  };
+  EXPECT_EQ(log_after_hours(0), "");
+  EXPECT_THAT(log_after_hours(1), HasSubstr("certs user web --renew"));
+  EXPECT_EQ(log_after_hours(23), "");
+  EXPECT_THAT(log_after_hours(1), HasSubstr("valid only until"));
+
+  CopyCertificate(authority.UserFolder("web", TestAuthority::Expired()), folder);
+  EXPECT_THAT(log_after_hours(1), HasSubstr("keeps its former"));
+  std::this_thread::sleep_for(std::chrono::seconds(1));  // The cause quotes the wall clock.
+  EXPECT_EQ(log_after_hours(1), "");
+
+  CopyCertificate(authority.UserFolder("web", Validity::Days(TestAuthority::NowSeconds(), 7)),
+                  folder);
+  EXPECT_EQ(log_after_hours(24), "");
 }
 
 }  // namespace

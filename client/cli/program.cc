@@ -3,6 +3,7 @@
 #include "client/cli/program.h"
 
 #include <chrono>
+#include <cstdint>
 #include <map>
 #include <string>
 #include <utility>
@@ -198,7 +199,12 @@ absl::Status PrepareCredentials(const CredentialDefaults& defaults, Context* con
   if (name == "completion bash" || (absl::StartsWith(name, "certs ") && name != "certs refuse")) {
     return absl::OkStatus();
   }
-  return ReadCredentials(options.certs_dir, options.token_file).status();
+  const auto credentials = ReadCredentials(options.certs_dir, options.token_file);
+  if (!credentials.ok()) return credentials.status();
+  const std::string warning =
+      ExpiryWarning(*credentials, static_cast<int64_t>(Context::NowMs() / 1000));
+  if (!warning.empty()) context->Note("warning: " + warning);
+  return absl::OkStatus();
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 
+#include <ctime>
 #include <memory>
 #include <utility>
 
@@ -14,6 +15,10 @@
 
 namespace rasputin::client {
 namespace {
+
+// The command line warns in its own words, and has usually ended before the first check.
+constexpr std::chrono::minutes kExpiryCheckInterval(1);
+constexpr std::chrono::minutes kExpiryWarningInterval = std::chrono::hours(24);
 
 // Reading costs far less than parsing. Unlike times of change, it misses no replacement.
 std::string BytesOfFiles(const std::string& certs_dir, const std::string& token_file) {
@@ -39,10 +44,18 @@ CredentialSource::CredentialSource(std::string certs_dir, std::string token_file
 
 absl::StatusOr<CredentialsPtr> CredentialSource::Current(Clock::time_point now) {
   const std::lock_guard<std::mutex> lock(mutex_);
+  if (newest_ == nullptr) next_expiry_check_ = now + kExpiryCheckInterval;
   if (newest_ == nullptr || now >= next_read_) Read(now);
   if (newest_ == nullptr) return absl::UnauthenticatedError(problem_.message());
   if (now >= next_trial_) set_aside_ = false;
+  if (now >= next_expiry_check_) WarnOfExpiry(now);
   return InUse();
+}
+
+void CredentialSource::WarnOfExpiry(Clock::time_point now) {
+  const std::string warning = ExpiryWarning(*InUse(), std::time(nullptr));
+  LOG_IF(WARNING, !warning.empty()) << warning;
+  next_expiry_check_ = now + (warning.empty() ? kExpiryCheckInterval : kExpiryWarningInterval);
 }
 
 void CredentialSource::OnAccepted(const CredentialsPtr& used) {
@@ -76,11 +89,12 @@ void CredentialSource::Read(Clock::time_point now) {
   std::string bytes = certs_dir_.empty() ? "" : BytesOfFiles(certs_dir_, token_file_);
   // The same bytes can become usable through their mode or the date.
   const bool usable = newest_ != nullptr && problem_.ok();
-  if (bytes == bytes_ && (usable || !due)) return;
+  const bool changed = bytes != bytes_;
+  if (!changed && (usable || !due)) return;
   bytes_ = std::move(bytes);
   absl::StatusOr<Credentials> read = ReadCredentials(certs_dir_, token_file_);
   const absl::Status problem = read.ok() ? Adopt(*std::move(read)) : read.status();
-  LOG_IF(WARNING, !problem.ok() && problem != problem_ && newest_ != nullptr)
+  LOG_IF(WARNING, !problem.ok() && changed && newest_ != nullptr)
       << "the Rasputin client keeps its former credentials: " << problem.message();
   problem_ = problem;
 }

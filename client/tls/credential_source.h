@@ -40,6 +40,7 @@ class CredentialSource {
  private:
   // The callers of these hold `mutex_`.
   void Read(Clock::time_point now);
+  void WarnOfExpiry(Clock::time_point now);
   absl::Status Adopt(Credentials credentials);
   const CredentialsPtr& InUse() const { return set_aside_ ? former_ : newest_; }
 
@@ -52,6 +53,7 @@ class CredentialSource {
   bool set_aside_ = false;  // `newest_` was refused, and waits for `next_trial_`.
   Clock::time_point next_trial_;
   Clock::time_point next_read_;
+  Clock::time_point next_expiry_check_;
   std::string bytes_;     // The content of all files when they were last parsed.
   absl::Status problem_;  // Says why that content is not used.
 };

@@ -72,6 +72,19 @@ absl::Status CheckServer(const Credentials& credentials, const x509_st* certific
                    "; call it by a name that it has, or add this one with `rasputin certs node`"));
 }
 
+std::string ExpiryWarning(const Credentials& credentials, int64_t now_seconds) {
+  const auto& own = credentials.folder.identity;
+  if (!own.has_value()) return "";
+  const int64_t end = own->expires_at_seconds;
+  if (end - now_seconds > kExpiryWarningSeconds) return "";
+  const auto chain = ParseCertificates(credentials.folder.chain_pem);
+  if (!chain.ok() || end - now_seconds > (end - ValidFromSeconds(chain->front().get())) / 4)
+    return "";
+  return absl::StrCat("the certificate in ", credentials.certs_dir, " is valid only until ",
+                      DateText(end), "; get a new one, for example with `rasputin certs ",
+                      own->is_node() ? "node HOST" : "user " + own->user, " --renew`");
+}
+
 std::string HideTokens(absl::string_view text) {
   std::string hidden;
   while (!text.empty()) {

@@ -5,6 +5,7 @@
 #ifndef RASPUTIN_CLIENT_TLS_CREDENTIALS_H_
 #define RASPUTIN_CLIENT_TLS_CREDENTIALS_H_
 
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -38,6 +39,10 @@ absl::StatusOr<Credentials> ReadCredentials(const std::string& certs_dir,
 // with the server's address.
 absl::Status CheckServer(const Credentials& credentials, const x509_st* certificate,
                          const std::string& host);
+
+// Returns a sentence if the client's own certificate expires within 30 days, and else nothing. One
+// that is meant to be short-lived counts only in the last quarter of its time.
+std::string ExpiryWarning(const Credentials& credentials, int64_t now_seconds);
 
 // Returns the text without the tokens in it, whole or damaged.
 std::string HideTokens(absl::string_view text);

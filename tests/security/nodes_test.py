@@ -168,6 +168,12 @@ class NodesTest(SecurityCase):
         await_true(is_reached, "the node to come back")
         self.assertTrue(cluster.caller(2).ok("KvService/Get", key=b"meanwhile").found)
 
+    def test_the_command_line_warns_before_its_certificate_expires(self):
+        cluster = self.founded(1)
+        old = cluster.folder_with(cluster.authority.sign(certificates.user("root"), seconds=7200))
+        self.assertIn("certs user root --renew", cluster.rasputin("whoami", folder=old))
+        self.assertNotIn("warning", cluster.rasputin("whoami"))
+
     def test_client_auth_certificate_takes_no_token_alone(self):
         cluster = self.founded(1, "--client-auth=certificate")
         token = cluster.add_user("web", grant("read", "default"))
