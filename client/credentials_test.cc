@@ -5,6 +5,9 @@
 #include <grpcpp/server.h>
 #include <grpcpp/server_builder.h>
 #include <gtest/gtest.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include <atomic>
 #include <chrono>
@@ -27,6 +30,7 @@
 #include "client/status.h"
 #include "client/testing/fake_server.h"
 #include "client/tls/credential_source.h"
+#include "client/tls/diagnosis.h"
 #include "google/rpc/status.pb.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
@@ -380,6 +384,27 @@ TEST(CredentialSource, LogsANearExpiryDailyAndUnusableFilesOnce) {
   CopyCertificate(authority.UserFolder("web", Validity::Days(TestAuthority::NowSeconds(), 7)),
                   folder);
   EXPECT_EQ(log_after_hours(24), "");
+}
+
+TEST(Diagnosis, SparesANodeThatIsTooBusyToAnswer) {
+  const int listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+  sockaddr_in address = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}, {}};
+  socklen_t size = sizeof(address);
+  ASSERT_EQ(bind(listener, reinterpret_cast<sockaddr*>(&address), size), 0);
+  ASSERT_EQ(getsockname(listener, reinterpret_cast<sockaddr*>(&address), &size), 0);
+  ASSERT_EQ(listen(listener, 8), 0);
+  Diagnosis diagnosis({"127.0.0.1:" + std::to_string(ntohs(address.sin_port))});
+  const auto credentials = std::make_shared<const Credentials>();
+  // A probe gives up after two seconds, and the shortest pause is one more.
+  const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(3500);
+  while (std::chrono::steady_clock::now() < end) {
+    EXPECT_EQ(diagnosis.Ask(credentials).misfit, "");
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  int probes = 0;
+  for (int fd = 0; (fd = accept(listener, nullptr, nullptr)) >= 0; ++probes) close(fd);
+  close(listener);
+  EXPECT_LE(probes, 1);
 }
 
 }  // namespace

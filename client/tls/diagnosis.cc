@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -14,6 +15,10 @@ namespace rasputin::client {
 namespace {
 
 constexpr auto kProbeInterval = std::chrono::seconds(1);
+// When all clients reconnect at once, probes are slow and take handshakes from real connections. So
+// after a round that finds nothing, the pause is a multiple of its time.
+constexpr int kPauseFactor = 16;
+constexpr auto kPauseMax = std::chrono::seconds(30);
 
 }  // namespace
 
@@ -26,7 +31,7 @@ Diagnosis::Finding Diagnosis::Ask(const CredentialsPtr& credentials) {
   if (running_.valid() && running_.wait_for(Clock::duration(0)) == std::future_status::ready) {
     last_ = running_.get();
   }
-  if (last_.credentials == credentials && Clock::now() < last_.ended + kProbeInterval) {
+  if (last_.credentials == credentials && Clock::now() < last_.holds_until) {
     return last_.finding;
   }
   if (!running_.valid()) {
@@ -38,13 +43,18 @@ Diagnosis::Finding Diagnosis::Ask(const CredentialsPtr& credentials) {
 Diagnosis::Round Diagnosis::ProbeAll(const CredentialsPtr& credentials) const {
   pthread_setname_np(pthread_self(), "tls-probe");
   const TlsClientContext context(*credentials);
+  const Clock::time_point began = Clock::now();
   Finding finding = {"", true};
   for (const std::string& endpoint : endpoints_) {
     const absl::Status status = Probe(endpoint, context, stop_);
     finding.everywhere &= !status.ok();
     if (finding.misfit.empty()) finding.misfit = std::string(status.message());
   }
-  return {credentials, finding, Clock::now()};
+  const Clock::time_point now = Clock::now();
+  const Clock::duration pause =
+      finding.misfit.empty() ? kPauseFactor * (now - began) : Clock::duration(0);
+  return {credentials, finding,
+          now + std::clamp<Clock::duration>(pause, kProbeInterval, kPauseMax)};
 }
 
 }  // namespace rasputin::client

@@ -36,7 +36,7 @@ class Diagnosis {
   struct Round {
     CredentialsPtr credentials;
     Finding finding;
-    Clock::time_point ended;
+    Clock::time_point holds_until;
   };
 
   Round ProbeAll(const CredentialsPtr& credentials) const;
