@@ -164,9 +164,10 @@ int Issue(const Context& context, const absl::StatusOr<CertificateOrder>& order)
   const Identity& holder = order->holder;
   if (order->renew) {
     advice = "Copy the files over the old ones of their holder. No restart is needed.\n";
-    absl::StrAppend(&advice,
-                    "The old certificate works until it expires. If its key was stolen, run:\n",
-                    "  rasputin certs refuse ", old_key_id, "\n");
+    absl::StrAppend(
+        &advice, "The old certificate works until it expires. If its key was stolen, wait until\n",
+        "all its holders have read the new files, and run:\n", "  rasputin certs refuse ",
+        old_key_id, "\n");
   } else if (!holder.is_node() && holder.user != kRootUser) {
     absl::StrAppend(&advice, "The cluster must know the user too: `rasputin user create ",
                     holder.user, " --role ROLE`.\n");

@@ -46,7 +46,8 @@ class Certificate:
         names = [x509.UniformResourceIdentifier(uri) for uri in uris]
         names += [x509.IPAddress(ipaddress.ip_address(host))] if host else []
         if names:
-            draft = draft.add_extension(x509.SubjectAlternativeName(names), critical=False)
+            draft = draft.add_extension(x509.SubjectAlternativeName(names),
+                                        critical=not common_name)
         topmost = self._certificate.subject == self._certificate.issuer
         return Certificate(draft.sign(self._key, hashes.SHA256()), key,
                            b"" if topmost else self.chain)
@@ -60,7 +61,8 @@ class Certificate:
 
 
 def _name(common_name):
-    return x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, common_name)])
+    return x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, common_name)]
+                     if common_name else [])
 
 
 def _draft(common_name, key, seconds, authority):
