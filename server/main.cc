@@ -62,9 +62,15 @@ int g_terminal = STDERR_FILENO;
 
 // Standard error becomes the log file, to which every line is appended, whoever else writes or cuts
 // it. False: it cannot be opened (errno), and nothing has changed.
-bool LogInto(const std::string& path) {
+bool LogInto(const std::string& path, bool again) {
+  const bool is_new = access(path.c_str(), F_OK) != 0;
   const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
   if (file < 0) return false;
+  // A group that may read the log, as a log shipper's does, still may after a rotation.
+  struct stat old = {};
+  if (again && is_new && fstat(STDERR_FILENO, &old) == 0) {
+    fchmod(file, 0600 | (old.st_mode & S_IRGRP));
+  }
   dup2(file, STDERR_FILENO);
   close(file);
   return true;
@@ -73,7 +79,7 @@ bool LogInto(const std::string& path) {
 // Errors of the start still reach the terminal.
 void OpenLogFile(const std::string& path) {
   g_terminal = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 3);
-  if (LogInto(path)) return;
+  if (LogInto(path, /*again=*/false)) return;
   const int cause = errno;
   g_terminal = STDERR_FILENO;
   Die(absl::StrCat("--logfile ", path, " cannot be used: ", strerror(cause)), 1);
@@ -83,7 +89,7 @@ void OpenLogFile(const std::string& path) {
 void ReopenLogFile(const std::string& path) {
   if (path.empty()) {
     LOG(INFO) << "asked to open the log again: there is no --logfile, nothing to do";
-  } else if (LogInto(path)) {
+  } else if (LogInto(path, /*again=*/true)) {
     LOG(INFO) << "--logfile " << path << " was opened again";
   } else {
     PLOG(ERROR) << "--logfile " << path << " cannot be opened again, the old file is used on";

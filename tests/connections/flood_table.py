@@ -111,6 +111,7 @@ class Trial:
         self._scale = scale
         cluster.start([f"--client-memory-bytes={scale.memory_mib}MiB",
                        f"--connections-max={scale.places}"])
+        cluster.as_root("collection", "create", floods.LARGE_COLLECTION)
         cluster.serve_newcomer()
         cluster.serve_newcomer(floods.LARGE_KEY, bytes(8000))
         self._clients = RunningClients(cluster)

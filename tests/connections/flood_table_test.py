@@ -3,8 +3,10 @@
 
 import os
 import re
+import signal
 import sys
 import tempfile
+import time
 import unittest
 
 sys.dont_write_bytecode = True
@@ -37,6 +39,13 @@ class FloodTableTest(unittest.TestCase):
             for name, mode in (("node0", 0o700), ("node0.log", 0o600), ("node0/state", 0o700),
                                ("node0/state/CURRENT", 0o600)):
                 self.assertEqual((trial.cluster.folder / name).stat().st_mode & 0o777, mode, name)
+            log = trial.cluster.folder / "node0.log"
+            for mode in (0o600, 0o640):
+                log.rename(log.with_suffix(".old")).chmod(mode)
+                trial.cluster.nodes[0].process.send_signal(signal.SIGHUP)
+                while not log.exists() or "opened again" not in log.read_text():
+                    time.sleep(0.01)
+                self.assertEqual(log.stat().st_mode & 0o777, mode)
 
 
 if __name__ == "__main__":

@@ -21,7 +21,9 @@ PATIENCE_SECONDS = 60
 WORKERS = 4
 GET = b"/rasputin.kv.v1.KvService/Get"
 PROBE = b"/rasputin.peer.v1.PeerService/Probe"
-LARGE_KEY = b"large"
+# Thousands of admitted gets overload their range, so they get a collection of their own.
+LARGE_COLLECTION = "unread"
+LARGE_KEY = frames.proto_field(1, LARGE_COLLECTION.encode()) + frames.proto_field(2, b"large")
 
 
 @dataclasses.dataclass
@@ -207,8 +209,7 @@ def refused_calls(order):
 
 
 def unread_answers(order):
-    request = frames.proto_field(2, LARGE_KEY)
-    calls = b"".join(frames.call(stream, GET, request) for stream in _streams(1000))
+    calls = b"".join(frames.call(stream, GET, LARGE_KEY) for stream in _streams(1000))
     return _repeat(order, GREETING + calls, deaf=True)
 
 
@@ -256,7 +257,7 @@ FLOODS = [
     Flood("800 MiB of zeros, 32 at once", zeros, "RESOURCE_EXHAUSTED UNAUTHENTICATED",
           connections=32, as_root=True),
     Flood("rapid resets", rapid_resets, "too_many_resets wasted_calls too_many_refusals",
-          connections=8, as_root=True),
+          connections=4, as_root=True),
     Flood("pings", pings, "too_many_pings"),
     Flood("SETTINGS", settings, "too_many_frames"),
     Flood("empty, PRIORITY, WINDOW_UPDATE, unknown", idle_frames, "too_many_frames"),

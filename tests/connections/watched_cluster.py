@@ -96,11 +96,14 @@ class Cluster(contextlib.ExitStack):
         self.callback(stopping.set)
         for node in self.nodes:
             node.await_page("/healthz")
-        self._command("--endpoints", self.nodes[0].address("clients"), "--timeout=60s",
-                      *([f"--certs-dir={self.root}"] if self.tls else []), "cluster", "init")
+        self.as_root("cluster", "init")
         for node in self.nodes:
             node.await_page("/readyz")
         self.target = max(self.nodes, key=lambda node: node.metrics()["ranges_led"])
+
+    def as_root(self, *words):
+        self._command("--endpoints", self.nodes[0].address("clients"), "--timeout=60s",
+                      *([f"--certs-dir={self.root}"] if self.tls else []), *words)
 
     def _command(self, *words):
         own = {name: value for name, value in os.environ.items() if "RASPUTIN_" not in name}
@@ -139,12 +142,12 @@ class Cluster(contextlib.ExitStack):
         return grpc.secure_channel(node.address("clients"), grpc.ssl_channel_credentials(*files),
                                    options)
 
-    def serve_newcomer(self, key=b"newcomer", value=b"value"):
-        """Returns the seconds until a new client of the target has written a key."""
+    def serve_newcomer(self, key=proto_field(2, b"newcomer"), value=b"value"):
+        """Returns the seconds until a new client of the target has written the encoded key."""
         began = time.monotonic()
         while True:
             with contextlib.suppress(grpc.RpcError), self.connect(self.target) as channel:
-                _call(channel, "Set", proto_field(2, key) + proto_field(4, value))
+                _call(channel, "Set", key + proto_field(4, value))
                 return time.monotonic() - began
             time.sleep(0.01)
 
