@@ -53,6 +53,16 @@ class CallCheckTest : public ::testing::Test {
   Denials denials_;
 };
 
+TEST_F(CallCheckTest, ALargeRequestOutsideKvServiceIsRefusedUnparsed) {
+  Set(BookOf({}));
+  for (const Rpc rpc : {Rpc::kAuthWhoAmI, Rpc::kHealthCheck, Rpc::kCollectionDropCollection}) {
+    absl::Cord request(std::string(65537, 'x'));
+    CallCheck check(&authenticator_, {true, &web_, {}, false}, rpc);
+    const absl::Status status = check.Check(now_, &request, &results_, &denials_);
+    EXPECT_TRUE(absl::StrContains(status.message(), "at most 65536")) << status;
+  }
+}
+
 TEST_F(CallCheckTest, OnlyPlaintextWithoutATokenIsAnonymous) {
   Set(BookOf({}));
   EXPECT_EQ(Who({}, {}, false), "");

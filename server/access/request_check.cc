@@ -34,6 +34,26 @@ using type::v1::ACTION_WRITE;
 // first.
 constexpr size_t kUncountedBatchBytesMax = 64 << 10;
 
+// Protobuf's parser can take thirty times the size of a request. Outside KvService, only a role
+// needs more than this.
+constexpr size_t kSmallRequestBytesMax = 64 << 10;
+
+bool MayBeLarge(Demand demand) {
+  switch (demand) {
+    case Demand::kGet:
+    case Demand::kSet:
+    case Demand::kCas:
+    case Demand::kDelete:
+    case Demand::kBatch:
+    case Demand::kScan:
+    case Demand::kPipeline:
+    case Demand::kAdmin:
+      return true;
+    default:
+      return false;
+  }
+}
+
 absl::string_view RealName(absl::string_view collection) {
   return collection.empty() ? "default" : collection;
 }
@@ -231,6 +251,11 @@ rasputin::v1::ErrorReason ReasonOf(absl::StatusCode code) {
 
 absl::Status CheckRequest(const Principal& principal, Demand demand, absl::Cord* request,
                           absl::Cord* results, Denials* denials) {
+  if (request->size() > kSmallRequestBytesMax && !MayBeLarge(demand) && !principal.has_all_keys()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the request has ", request->size(), " bytes, and this call takes at most ",
+                     kSmallRequestBytesMax, ": check its names and keys"));
+  }
   const Grants& grants = principal.grants();
   Check check(principal, request, denials);
   switch (demand) {
