@@ -33,6 +33,15 @@ constexpr Duration kLongWait = std::chrono::seconds(10);
 constexpr uint32_t kEntriesListed = 1000;
 // A larger request is not parsed, since it could unfold into millions of empty grants.
 constexpr size_t kRequestBytesMax = kRoleBytesMax + 1024;
+// A command must begin again if range::kAccessChangesKept others get ahead of it. So a user without
+// `admin` may have only this many under way at a node, or he could hold off his own revocation.
+constexpr int kRunningChangesMax = 128;
+
+CallResult TooManyChanges() {
+  return RefuseCall(absl::StatusCode::kResourceExhausted, rasputin::v1::ERROR_REASON_OVERLOADED,
+                    absl::StrCat("this user has ", kRunningChangesMax,
+                                 " changes of tokens under way; not executed, retry later"));
+}
 
 CallResult Refuse(const absl::Status& status) {
   if (!absl::IsPermissionDenied(status)) return RefuseInvalid(status);
@@ -92,6 +101,11 @@ void AuthCalls::Change(const ClockReading& now, CallId id, const ClientCall& cal
   absl::StatusOr<AuthChange> change =
       ToChange(*request, {*call.caller, *options_, static_cast<uint64_t>(now.wall_us / 1'000'000)});
   if (!change.ok()) return calls_->Finish(id, Refuse(change.status()));
+  const Caller& caller = *call.caller;
+  int& running = running_changes_[caller.user];
+  if (!caller.is_admin && running >= kRunningChangesMax)
+    return calls_->Finish(id, TooManyChanges());
+  ++running;
   Response response;
   if constexpr (std::is_same_v<Response, api::CreateTokenResponse>) {
     response.set_text(change->token_text);
@@ -99,11 +113,14 @@ void AuthCalls::Change(const ClockReading& now, CallId id, const ClientCall& cal
   }
   RightsChanger::Request job;
   job.command = std::move(change->command);
+  if (caller.is_admin) job.administrator = {caller.user, caller.credential_id};
   job.deadline = deadline;
   job.confirmation_wait = request->wait() ? kLongWait : kShortWait;
   job.wanted = [this, id] { return calls_->Contains(id); };
-  job.done = [this, id, response](const RangeAnswer& answer, uint64_t revision,
-                                  const std::set<uint64_t>& unconfirmed) mutable {
+  job.done = [this, id, response, user = caller.user](
+                 const RangeAnswer& answer, uint64_t revision,
+                 const std::set<uint64_t>& unconfirmed) mutable {
+    if (--running_changes_.at(user) == 0) running_changes_.erase(user);
     if (answer.response.outcome != Outcome::kOk) {
       return calls_->Finish(id, ToCallResult(answer, *router_));
     }

@@ -6,6 +6,9 @@
 #ifndef RASPUTIN_SERVER_CALLS_AUTH_CALLS_H_
 #define RASPUTIN_SERVER_CALLS_AUTH_CALLS_H_
 
+#include <map>
+#include <string>
+
 #include "client/route/router.h"
 #include "server/calls/call_table.h"
 #include "server/directory/meta_client.h"
@@ -36,6 +39,7 @@ class AuthCalls {
   MetaClient* const meta_;
   const client::Router* const router_;
   RightsChanger changer_;
+  std::map<std::string, int> running_changes_;  // The key is the user. No count is 0.
 };
 
 }  // namespace rasputin::server

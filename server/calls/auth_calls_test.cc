@@ -255,6 +255,54 @@ TEST_F(AuthCallsTest, SelfMadeTokensEndWithTheirCredential) {
   EXPECT_EQ(copies_[0].book.refused_size(), 0);
 }
 
+TEST_F(AuthCallsTest, AnAdministratorWhomAnOldCopyAdmitsChangesNothing) {
+  const std::string key_id(64, 'a');
+  const auto change_with = [&](const std::string& credential_id) {
+    ActAsWeb(credential_id);
+    web_.is_admin = true;
+    const Code code = CODE(CreateToken, "");
+    cluster_.caller = &root_;
+    return code;
+  };
+  CALL(PutRole, "role {name: 'boss' grants {action: ACTION_ADMIN}}");
+  EXPECT_EQ(change_with(key_id), Code::kFailedPrecondition);
+  CALL(PutUser, "user {name: 'web' roles: 'boss' roles: 'shop'}");
+  const std::string token = BODY(CreateToken, "user: 'web'").token().id();
+  EXPECT_EQ(change_with(token), Code::kOk);
+  EXPECT_EQ(change_with(key_id), Code::kOk);
+  CALL(DeleteToken, "id: '", token, "'");
+  CALL(RefuseCertificate, "certificate {key_id: '", key_id, "'}");
+  EXPECT_EQ(change_with(token), Code::kFailedPrecondition);
+  EXPECT_EQ(change_with(key_id), Code::kFailedPrecondition);
+  EXPECT_EQ(copies_[0].book.tokens_size(), 2);
+}
+
+TEST_F(AuthCallsTest, AConcurrentCallCannotUndoTheRefusalOfItsOwnKey) {
+  const Caller thief{"root", std::string(64, 'a'), 1000, 0, true};
+  api::RefuseCertificateRequest request;
+  request.mutable_certificate()->set_key_id(thief.credential_id);
+  FakeCall refusal;
+  FakeCall undoing;
+  cluster_.Start(2, Method::kRefuseCertificate, request.SerializeAsString(), &refusal);
+  cluster_.caller = &thief;
+  request.set_undo(true);
+  cluster_.Start(2, Method::kRefuseCertificate, request.SerializeAsString(), &undoing);
+  cluster_.RunUntilDone(refusal);
+  cluster_.RunUntilDone(undoing);
+  EXPECT_EQ(undoing.result->code, Code::kFailedPrecondition);
+  EXPECT_EQ(copies_[0].book.refused_size(), 1);
+}
+
+TEST_F(AuthCallsTest, AUserHasOnlySoManyChangesUnderWay) {
+  ActAsWeb(std::string(64, 'a'));
+  std::vector<FakeCall> calls(129);
+  for (FakeCall& call : calls) cluster_.Start(2, Method::kCreateToken, "", &call);
+  for (const FakeCall& call : calls) cluster_.RunUntilDone(call);
+  EXPECT_EQ(calls.back().result->code, Code::kResourceExhausted);
+  EXPECT_EQ(copies_[0].book.tokens_size(), 128);
+  EXPECT_EQ(CODE(CreateToken, ""), Code::kOk);
+}
+
 TEST_F(AuthCallsTest, ALostAnswerCausesNoFalseFailure) {
   bool lost = false;
   cluster_.intercept = [&](StoreId store,

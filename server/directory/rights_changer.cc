@@ -67,8 +67,20 @@ void RightsChanger::ReadHead(const ClockReading& now, const std::shared_ptr<Job>
                  }
                  if (!result.access().changeable()) return job->Finish(NeedsUpgrade());
                  *job->command.mutable_seen() = result.access().head();
-                 Send(when, job);
+                 CheckAuthor(when, job);
                });
+}
+
+// This must follow ReadHead. A revocation that the check misses is then newer than `seen`, so the
+// command cannot undo it.
+void RightsChanger::CheckAuthor(const ClockReading& now, const std::shared_ptr<Job>& job) {
+  if (!job->administrator.has_value()) return Send(now, job);
+  CheckAdministrator(now, *job->administrator, job->deadline, meta_,
+                     [this, job](const ClockReading& when, RangeAnswer answer) {
+                       if (!job->wanted()) answer.response.outcome = Outcome::kDeadlineExceeded;
+                       if (answer.response.outcome != Outcome::kOk) return job->Finish(answer);
+                       Send(when, job);
+                     });
 }
 
 void RightsChanger::Send(const ClockReading& now, const std::shared_ptr<Job>& job) {

@@ -10,9 +10,11 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
 
 #include "rasputin/storage/v1/access.pb.h"
+#include "server/directory/admin_check.h"
 #include "server/directory/meta_client.h"
 #include "server/routing/dispatcher.h"
 #include "server/routing/front_options.h"
@@ -23,6 +25,8 @@ class RightsChanger {
  public:
   struct Request {
     storage::v1::AccessCommand command;  // The changer sets `id`, `seen` and `now_seconds`.
+    // If it is set, each attempt first checks that he has not been revoked.
+    std::optional<Administrator> administrator;
     Instant deadline;
     Duration confirmation_wait{};
     // Once this returns false, no new command is sent and no store is asked again.
@@ -43,6 +47,7 @@ class RightsChanger {
   struct Job;
 
   void ReadHead(const ClockReading& now, const std::shared_ptr<Job>& job);
+  void CheckAuthor(const ClockReading& now, const std::shared_ptr<Job>& job);
   void Send(const ClockReading& now, const std::shared_ptr<Job>& job);
   // If the store does not confirm, it is asked again after `pause`.
   void Ask(const ClockReading& now, const std::shared_ptr<Job>& job, StoreId store, Duration pause);

@@ -107,7 +107,7 @@ absl::Status Node::Start() {
     join_loop_.ReportNoStore(/*soon=*/flags_.single_node || !flags_.seed_peers.empty());
   }
   if (!manifest.has_value()) LogSeedAdvice(info_, flags_.single_node);
-  if (manifest.has_value()) rights_keeper_.Load(*manifest);
+  if (manifest.has_value()) rights_keeper_.LoadAtRestart(*manifest);
   rights_.OnFirstCopy([this] {
     slow_work_.AddAfter({},
                         [this] { runtime_.access()->Run([this] { dispatch_.ReconsiderHeld(); }); });

@@ -102,6 +102,13 @@ void RightsKeeper::Load(const storage::v1::StoreManifest& manifest) {
   needs_file_ = unusable || (!whole && has_certificates_);
 }
 
+void RightsKeeper::LoadAtRestart(const storage::v1::StoreManifest& manifest) {
+  Load(manifest);
+  if (holder_->Get() != nullptr) return;
+  holder_->Confirm(-1);
+  holder_->Set(storage::v1::AccessBook());
+}
+
 void RightsKeeper::OnRights(RightsUpdate update) {
   {
     const std::lock_guard<std::mutex> lock(mutex_);

@@ -2,7 +2,7 @@
 //
 // One thread builds the table for RightsHolder, and another writes the file. So the shard waits for
 // neither, and a full or stalled disk delays only the confirmation. Both skip to the newest state
-// if changes come faster than they work. The class is thread-safe, except for Load.
+// if changes come faster than they work. The class is thread-safe, except for loading.
 
 #ifndef RASPUTIN_SERVER_RIGHTS_RIGHTS_KEEPER_H_
 #define RASPUTIN_SERVER_RIGHTS_RIGHTS_KEEPER_H_
@@ -36,6 +36,9 @@ class RightsKeeper final : public RightsPort {
   // store, only the refused keys count. It must be called before the first OnRights, and again
   // whenever the node has become another store by then.
   void Load(const storage::v1::StoreManifest& manifest);
+  // Replaces Load for a store that has run before. A missing file then counts as a damaged one, so
+  // that root need not wait for the meta range, which he may have come to repair.
+  void LoadAtRestart(const storage::v1::StoreManifest& manifest);
 
   void OnRights(RightsUpdate update) override;
   storage::v1::AccessPosition Confirmed() const override;

@@ -49,7 +49,7 @@ server::FrontOptions OptionsWithSecrets() {
 
 // Raises the cluster version, and lets an administrator make all further calls.
 void AllowChangesOfRights(server::FakeCluster* cluster) {
-  static const server::Caller admin{"admin", "", 0, 0, true};
+  static const server::Caller admin{"root", "", 0, 0, true};
   cluster->caller = &admin;
   storage::v1::MetaCommand command;
   command.mutable_raise_version()->set_version(2);

@@ -2,6 +2,7 @@
 """Checks a node's copy of the rights after damage to its files and after a lost majority."""
 
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 from tests.command_line.servers import RASPUTIND
 from tests.security.callers import PATIENCE_SECONDS, UNKNOWN_CALLER
@@ -12,7 +13,7 @@ READ = grant("read", "default")
 
 class SavedRightsTest(SecurityCase):
 
-    def test_a_damaged_file_admits_only_root_until_the_meta_range_is_back(self):
+    def test_a_damaged_or_lost_file_admits_only_root_until_the_meta_range_is_back(self):
         cluster = self.new_cluster(2)
         cluster.found("--first-replicas=1")
         token = cluster.add_user("web", READ)
@@ -26,9 +27,35 @@ class SavedRightsTest(SecurityCase):
         self.expect("root", cluster.caller().get(b"k"), "OK")
         self.expect("web", cluster.caller(token=token).get(b"k"), "UNAVAILABLE")
         self.assertEqual(cluster.http(0, "readyz")[0], 503)
+        cluster.kill(0)
+        saved.unlink()
+        cluster.launch(0)
+        self.expect("root, without the file", cluster.caller().call("KvService/Set", key=b"k"),
+                    "OK")
+        self.expect("web, without the file", cluster.caller(token=token).get(b"k"), "UNAVAILABLE")
         cluster.launch(1)
         cluster.await_page(0, "readyz")
         self.expect("web, when the node is ready", cluster.caller(token=token).get(b"k"), "OK")
+
+    def test_a_node_that_missed_a_revocation_does_not_let_it_be_undone(self):
+        cluster = self.new_cluster(1)
+        cluster.found()
+        token = cluster.add_user("ops", grant("admin"))
+        cluster.launch(1)  # This node holds no replica.
+        cluster.await_page(1, "readyz")
+        cluster.caller().ok("AuthService/PutRole", role=dict(name="other"), wait=True)
+        cluster.kill(1)
+        cluster.caller().ok("AuthService/DeleteUser", name="ops")
+        cluster.kill(0)
+        cluster.launch(1)
+        revoked = cluster.caller(1, token=token)
+        self.expect("by the old copy", revoked.call("AuthService/WhoAmI"), "OK")
+        with ThreadPoolExecutor() as pool:
+            change = pool.submit(revoked.call, "AuthService/PutUser",
+                                 user=dict(name="ops", roles=["ops"]))
+            cluster.launch(0)
+            self.expect("the change", change.result(), "FAILED_PRECONDITION", UNKNOWN_CALLER)
+        self.assertFalse(cluster.caller().ok("AuthService/ListUsers").users)
 
     def test_a_quarantined_node_comes_back_with_the_present_rights(self):
         cluster = self.new_cluster(3)
