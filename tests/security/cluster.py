@@ -207,6 +207,8 @@ class Cluster(nodes.Nodes):
 class SecurityCase(unittest.TestCase):
     """Prints what it checks."""
 
+    has_own_network = False
+
     def setUp(self):
         print(f"\n{self._testMethodName}", flush=True)
 
@@ -228,5 +230,5 @@ class SecurityCase(unittest.TestCase):
 def main():
     # The client's own complaints about refused handshakes would bury what the tests print.
     os.environ["GRPC_VERBOSITY"] = "NONE"
-    nodes.enter_own_network()
+    SecurityCase.has_own_network = nodes.enter_own_network()
     unittest.main(module="__main__", verbosity=0)

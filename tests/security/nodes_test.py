@@ -191,6 +191,20 @@ class NodesTest(SecurityCase):
         self.assertIn("certs user root --renew", cluster.rasputin("whoami", folder=old))
         self.assertNotIn("warning", cluster.rasputin("whoami"))
 
+    def test_an_open_port_without_certificates_brings_a_warning(self):
+        if not self.has_own_network:
+            self.skipTest("the port would be open to others")
+        cluster, warning = self.new_cluster(1), "anybody who reaches 0.0.0.0"
+        flags = ["--listen-host=0.0.0.0", f"--http-host={cluster.host(0)}"]
+        cluster.found(*flags, tls=False)
+        self.show("log", cluster.await_log(0, warning))
+        self.assertIn(warning, cluster.rasputin("cluster", "status", folder=""))
+        self.expect("another address", cluster.connect(cluster.endpoint(1)).get(b"k"), "OK")
+        self.assertEqual(cluster.http(1, "healthz")[0], 0, "HTTP must keep to --http-host")
+        cluster.restart(0, *flags, "--tls=off", tls=False)
+        self.assertNotIn(warning, cluster.rasputin("cluster", "status", folder=""))
+        self.assertEqual(cluster.said(0).count(warning), 1)
+
     def test_client_auth_certificate_takes_no_token_alone(self):
         cluster = self.founded(1, "--client-auth=certificate")
         token = cluster.add_user("web", grant("read", "default"))

@@ -3,6 +3,7 @@
 
 import shutil
 import subprocess
+import time
 
 from tests.security import certificates
 from tests.security.callers import DENIED, NO_CONNECTION, PATIENCE_SECONDS, UNKNOWN_CALLER
@@ -115,13 +116,15 @@ class OperationTest(SecurityCase):
         for step in ("add", "switch", "finish"):
             # The loads read their folders in place, so they get each step before the nodes do.
             cluster.make_certs("rotate", step)
+            time.sleep(1.1)  # A client reads its files once a second, and does not tell when.
+            self.await_progress()
             old_root = cluster.folder_with(cluster.authority.sign(certificates.user("root")))
             connected = cluster.caller(0, old_root)
             self.assertEqual(connected.get(b"k").code, "OK")
             for node in cluster.seeds:
                 line = cluster.reload(node, lambda: cluster.copy_certs(node))
                 self.await_progress()
-            self.show("log after `certs rotate %s`" % step, line)
+            self.show(f"log after `certs rotate {step}`", line)
         self.expect("root of the old authority", cluster.caller(0, old_root).get(b"k"),
                     NO_CONNECTION)
         await_true(lambda: connected.get(b"k").code != "OK", "his open connection to end")

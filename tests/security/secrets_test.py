@@ -9,6 +9,7 @@ import os
 import pathlib
 import shutil
 import subprocess
+import sys
 from unittest import mock
 
 from tests.security import certificates
@@ -16,6 +17,9 @@ from tests.security.callers import UNKNOWN_CALLER
 from tests.security.cluster import RASPUTIN, SecurityCase, await_true, grant, main
 
 VERBOSE = dict(GRPC_TRACE="all", GRPC_VERBOSITY="DEBUG", GLOG_v="9")
+# A stock client leaves tracing on, and so prints the token that it sends.
+STOCK_CLIENT = ("import sys; from tests.security.callers import Caller; "
+                "Caller(sys.argv[1], token=input()).get(b'k')")
 
 
 def forms_of(secret):
@@ -152,6 +156,9 @@ class SecretsTest(SecurityCase):
         self.command("kv", "get", "control", "--output", "json")
         cluster.certs_of(1).with_name(control.hex()).symlink_to(cluster.certs_of(1))
         cluster.restart(1, f"--certs-dir={cluster.home / control.hex()}", tls=False)
+        self.places.append(("trace of a stock client", subprocess.run(
+            [sys.executable, "-c", STOCK_CLIENT, cluster.endpoint(0)], check=True,
+            input=control.hex().encode(), capture_output=True).stderr))
 
         self.look_at_client(token_file)
         self.send_headers(token, [revoked, expired])
@@ -167,7 +174,7 @@ class SecretsTest(SecurityCase):
                   f"{len(found)} found")
         self.show("the control was found in", ", ".join(sorted(kinds)))
         self.assertFalse(found, "\n".join(found))
-        self.assertLessEqual({"file", "log", "output", "process"}, kinds)
+        self.assertLessEqual({"file", "log", "output", "process", "trace"}, kinds)
         for file in [token_file, *keys]:
             self.assertTrue(holds(file.read_bytes(), forms), f"the search misses {file}")
             self.assertEqual(file.stat().st_mode & 0o777, 0o600, file)
