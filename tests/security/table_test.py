@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """Has every kind of principal make every case of rules.py, at a leader and at a follower."""
 
-import concurrent.futures
 import itertools
 import time
 
@@ -177,16 +176,13 @@ class TableTest(SecurityCase):
         self.assertNotEqual(whole_state(root), before)
         self.assertGreater(direct, 0)
 
-    def mistakes(self, root, pairs):
-        pool, found = self.enterContext(concurrent.futures.ThreadPoolExecutor(16)), []
+    @staticmethod
+    def mistakes(root, pairs):
+        found = []
         for case, group in itertools.groupby(pairs, lambda pair: pair[0]):
             # This get gives the leader its permit to serve the next ones directly.
             root.get(b"k3", "orders")
-            calls = [(who, node) for _, who in group for node in (LEADER, FOLLOWER)]
-            # Changes of collections and ranges would get in each other's way.
-            alone = calls[0][0].may(case) and case.rpc.startswith(("Collection", "Cluster"))
-            found += (map if alone else pool.map)(lambda call: call[0].mistake(case, call[1]),
-                                                  calls)
+            found += [who.mistake(case, node) for _, who in group for node in (LEADER, FOLLOWER)]
         return list(filter(None, found))
 
 
