@@ -17,7 +17,8 @@ from typing import List, NamedTuple, Optional, Sequence
 _LIBC = ctypes.CDLL(None, use_errno=True)
 _CLONE_NEWUSER, _CLONE_NEWNET = 0x10000000, 0x40000000
 _SIOCGIFFLAGS, _SIOCSIFFLAGS, _IFF_UP = 0x8913, 0x8914, 1
-_PR_SET_PDEATHSIG = 1
+# A preexec_fn would make Python fork, and gRPC's handlers of a fork can crash the child.
+_DIES_WITH_PARENT = ("setpriv", "--pdeathsig", "KILL")
 _STOP_SECONDS = 60
 
 # What the nodes of every recorded directory are started with besides their places.
@@ -101,9 +102,8 @@ class Nodes:
         assert self._processes[node] is None
         with open(self.log(node), "ab") as output:
             self._processes[node] = subprocess.Popen(
-                [programs.rasputind] + self.command(node) + list(flags), stdin=subprocess.DEVNULL,
-                stdout=output, stderr=subprocess.STDOUT,
-                preexec_fn=lambda: _LIBC.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL))
+                [*_DIES_WITH_PARENT, programs.rasputind, *self.command(node), *flags],
+                stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT)
 
     def stop(self, node: int) -> int:
         """Asks the node to stop, and returns its exit code; CHECK: within a minute."""
