@@ -226,14 +226,18 @@ def newcomers(order):
     """Connects at an even pace, with a full handshake and one get. Returns how many were served."""
     script = GREETING + frames.call(1, GET, frames.proto_field(2, b"newcomer"))
     began = time.monotonic()
-    served = 0
-    for number in range(order.connections):
+
+    def come(number):
         due = began + (number + order.worker / WORKERS) * order.seconds / order.connections
         time.sleep(max(0, due - time.monotonic()))
         with _ended_by_server(), _connect(order) as connection:
             connection.sendall(script)
-            served += frames.read_answers(connection, 1)
-    return served
+            return frames.read_answers(connection, 1)
+        return False
+
+    # Many are under way at a time, so that the latency of one does not set the pace.
+    with concurrent.futures.ThreadPoolExecutor(16) as threads:
+        return sum(threads.map(come, range(order.connections)))
 
 
 @dataclasses.dataclass
