@@ -6,7 +6,7 @@ programs share the copies. README.md explains the limits of patching a header.
 """
 
 load("@bazel_tools//tools/cpp:toolchain_utils.bzl", "find_cpp_toolchain")
-load("@rules_cc//cc:defs.bzl", "cc_binary", "cc_test")
+load("//third_party/cc:defs.bzl", "cc_binary", "cc_test")
 
 _PATCH_PATH = "tests/mutants/patches/%s.patch"
 
