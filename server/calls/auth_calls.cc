@@ -44,6 +44,10 @@ CallResult TooManyChanges() {
 }
 
 CallResult Refuse(const absl::Status& status) {
+  if (absl::IsFailedPrecondition(status)) {
+    return RefuseCall(status.code(), rasputin::v1::ERROR_REASON_FAILED_PRECONDITION,
+                      std::string(status.message()));
+  }
   if (!absl::IsPermissionDenied(status)) return RefuseInvalid(status);
   return RefuseCall(status.code(), rasputin::v1::ERROR_REASON_PERMISSION_DENIED,
                     std::string(status.message()));

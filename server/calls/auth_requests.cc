@@ -209,7 +209,7 @@ absl::StatusOr<AuthChange> ToChange(const auth::v1::DeleteTokenRequest& request,
 }
 
 absl::StatusOr<AuthChange> ToChange(const auth::v1::RefuseCertificateRequest& request,
-                                    const AuthContext&) {
+                                    const AuthContext& context) {
   const type::v1::RefusedCertificate& refused = request.certificate();
   if (!client::IsKeyId(refused.key_id())) {
     return InvalidArgumentError(
@@ -217,6 +217,13 @@ absl::StatusOr<AuthChange> ToChange(const auth::v1::RefuseCertificateRequest& re
   }
   absl::Status status = CheckLimit("the note", refused.note().size(), "bytes", kNoteBytesMax);
   if (!status.ok()) return status;
+  // In Kubernetes all nodes share one key. Refusing it would stop the cluster, and so the undo too.
+  const auto& own_key_id = context.options.own_key_id;
+  if (!request.undo() && own_key_id != nullptr && own_key_id() == refused.key_id()) {
+    return absl::FailedPreconditionError(
+        "this node still uses that key, and would be cut off; renew its certificate first, or ask "
+        "a node that has another key");
+  }
   AuthChange change = ChangeOf(AccessKind::kRefused, refused.key_id());
   if (!request.undo()) *change.command.mutable_entry()->mutable_refused() = refused;
   return change;

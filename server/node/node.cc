@@ -166,6 +166,7 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
 
   FrontOptions front = FrontOptionsOf(flags_, RandomId());
   front.security = [this] { return ReportSecurity(flags_, audit_, tls_.Expiries()); };
+  front.own_key_id = [this] { return tls_.KeyId(); };
   front.own_store = info_.Descriptor();
   front.own_store.set_store_id(manifest.store_id());
   front.book = store_list_.Load(info_.seeds, identity_check_.RecentProbes());

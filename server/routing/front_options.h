@@ -103,6 +103,8 @@ struct FrontOptions {
   // Measures the processors since its last call, or returns nullopt if it cannot. The function is
   // called once a second, may be null, and must not block.
   std::function<std::optional<type::v1::ProcessorLoad>(Instant now)> processor_load;
+  // Returns the key id of the node's certificate. The function may be null, and must not block.
+  std::function<std::string()> own_key_id;
   // These draw from a cryptographic source, never from `seed`, and must not block. Without them the
   // front end refuses to change the rights.
   std::function<uint64_t()> secret_number;

@@ -64,6 +64,11 @@ std::map<std::string, int64_t> NodeTls::Expiries() const {
   return credentials == nullptr ? std::map<std::string, int64_t>() : credentials->expiries();
 }
 
+std::string NodeTls::KeyId() const {
+  const std::shared_ptr<const Credentials> credentials = trust_.credentials();
+  return credentials == nullptr ? "" : credentials->identity().key_id;
+}
+
 PeerCaller NodeTls::caller() {
   return [this](const std::string& address, const std::string& path, const auto& request,
                 auto* response, consensus::Duration timeout) {

@@ -41,6 +41,8 @@ class NodeTls {
   PeerCaller caller();
   // See Credentials::expiries. The map is empty without certificates.
   std::map<std::string, int64_t> Expiries() const;
+  // Returns the key id of the certificate in use, or an empty string without one.
+  std::string KeyId() const;
 
  private:
   void Reload();

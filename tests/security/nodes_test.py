@@ -168,7 +168,7 @@ class NodesTest(SecurityCase):
         await_true(is_reached, "the node to come back")
         self.assertTrue(cluster.caller(2).ok("KvService/Get", key=b"meanwhile").found)
 
-    def test_a_shared_key_without_a_subject_as_from_cert_manager_is_refused_and_renewed(self):
+    def test_a_shared_key_without_a_subject_as_from_cert_manager_is_renewed_then_refused(self):
         cluster = self.new_cluster(3)
         sign, key = cluster.authority.sign, certificates.read_key(cluster.certs_of(3) / "tls.key")
         sign(certificates.user("root"), common_name="").save(cluster.root)
@@ -176,12 +176,14 @@ class NodesTest(SecurityCase):
             sign(certificates.NODE, host=cluster.host(node), common_name="",
                  key=key).save(cluster.certs_of(node))
         cluster.found()
-        cluster.lead_all_at(0)
-        self.show("certs refuse", cluster.rasputin("certs", "refuse", cluster.certs_of(0),
-                                                   endpoints=cluster.endpoint(0)))
-        self.show("log", cluster.await_log(0, "was refused with"))
+        stolen = cluster.folder_with(sign(certificates.NODE, host=cluster.host(0), key=key))
+        declined = cluster.rasputin("certs", "refuse", stolen, code=4)
+        self.show("certs refuse", declined)
+        self.assertIn("this node still uses that key", declined)
         for node in cluster.seeds:
             cluster.reload(node, lambda: cluster.copy_certs(node))
+        cluster.rasputin("certs", "refuse", stolen, "--wait")
+        self.assertIn("refused", cluster.rasputin("whoami", folder=stolen, code=4))
         for node in cluster.seeds:
             cluster.rasputin("kv", "set", "k", "v", endpoints=cluster.endpoint(node))
 
