@@ -49,16 +49,23 @@ server::FrontOptions OptionsWithSecrets() {
 
 // Raises the cluster version, and lets an administrator make all further calls.
 void AllowChangesOfRights(server::FakeCluster* cluster) {
-  static const server::Caller admin{"root", "", 0, 0, true};
-  cluster->caller = &admin;
+  static const server::Caller root{"root", "", 0, 0, true};
+  static const server::Caller admin{"operator", "", 0, 0, true};
+  cluster->caller = &root;
   storage::v1::MetaCommand command;
   command.mutable_raise_version()->set_version(2);
   for (const uint64_t store : {1, 2, 3, 4})
     command.mutable_raise_version()->add_prepared_store_ids(store);
   cluster->ApplyToMeta(command);
+  auth::v1::PutRoleRequest role;
+  role.mutable_role()->set_name("administrators");
+  role.mutable_role()->add_grants()->set_action(type::v1::ACTION_ADMIN);
+  EXPECT_TRUE(cluster->Call(1, Method::kPutRole, role).ok());
   auth::v1::PutUserRequest user;
+  user.mutable_user()->add_roles(role.role().name());
   user.mutable_user()->set_name(admin.user);
   EXPECT_TRUE(cluster->Call(1, Method::kPutUser, user).ok());
+  cluster->caller = &admin;
 }
 
 // Four stores; keys in three ranges, each led by another of the first three. The fourth has no

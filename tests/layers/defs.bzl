@@ -4,6 +4,7 @@
 REPRESENTATIVES = {
     "api": "//api/rasputin/type/v1:type",
     "client": "//client/internal:session",
+    "client/identity": "//client/identity:identity",
     "client/route": "//client/route:host_port",
     "consensus": "//consensus/log:segment_file",
     "consensus/core": "//consensus/core:types",
