@@ -11,15 +11,30 @@ import os
 import pathlib
 import re
 import subprocess
+import sys
 import tempfile
 
 # The folders that imports of protos are relative to, and the protos below each.
 _PROTOS = (("api", "**/*.proto"), ("third_party", "grpc/**/*.proto"),
            ("third_party/googleapis", "**/*.proto"), ("third_party", "etcd/*.proto"))
 _BATCH_FILES_MAX = 16
+_RPC_LISTER = "server/access/list_rpcs.py"
+
+
+def _list_rpcs(root: pathlib.Path, folder: str) -> None:
+    """Writes server/access/rpc.h, which names the RPCs of the client port."""
+    protos = [*root.glob("api/rasputin/**/*.proto"), *root.glob("third_party/grpc/**/*.proto")]
+    descriptors = os.path.join(folder, "descriptors")
+    subprocess.run(["protoc", f"-I{root / 'api'}", f"-I{root / 'third_party'}", f"-o{descriptors}",
+                    *(proto for proto in protos if proto.name != "peer.proto")], check=True)
+    header = pathlib.Path(folder, _RPC_LISTER).with_name("rpc.h")
+    header.parent.mkdir(parents=True)
+    header.write_bytes(subprocess.check_output([sys.executable, root / _RPC_LISTER, descriptors]))
 
 
 def _generate_headers(root: pathlib.Path, folder: str) -> None:
+    if (root / _RPC_LISTER).exists():
+        _list_rpcs(root, folder)
     for import_root, pattern in _PROTOS:
         protos = [str(proto) for proto in (root / import_root).glob(pattern)]
         if protos:
@@ -50,9 +65,10 @@ def _batches(units: list[str]) -> list[list[str]]:
 def _check_together(root: pathlib.Path, units: list[str], paths: list[str], generated: str) -> str:
     flags = ["-xc++", "-std=c++17", "-DNDEBUG", "-w", "-I.", "-isystem", generated]
     flags += [word for unit in units[:-1] for word in ("-include", unit)]
-    # These options keep the comments, since a NOLINT changes the result.
-    expanded = subprocess.run(["g++", "-E", "-fdirectives-only", *flags, units[-1]], cwd=root,
-                              capture_output=True, check=False)
+    # These options keep the comments, since a NOLINT changes the result. They do not work with the
+    # way in which Google Benchmark uses __COUNTER__.
+    expanded = subprocess.run(["g++", "-E", "-fdirectives-only", "-U__COUNTER__", *flags,
+                               units[-1]], cwd=root, capture_output=True, check=False)
     if expanded.returncode != 0:
         return expanded.stderr.decode()
     read = set(re.findall(rb'^# 1 "(?:\./)?(.*)"', expanded.stdout, re.MULTILINE))
