@@ -160,7 +160,7 @@ void RightsLoad::Change(Method method, const Message& message, const std::string
   const auto answered = [this, key](const server::CallResult& result) {
     if (result.code != Code::kOk) return OnRefused(key, result.code);
     const auto response = Decode<Response>(result.body);
-    std::string changed = key;
+    std::string changed = key;  // NOLINT(performance-unnecessary-copy-*): tokens change it.
     if constexpr (std::is_same_v<Response, api::CreateTokenResponse>) {
       tokens_.push_back({response.token().user(), response.token().id(), response.text()});
       changed = "t" + response.token().id();
