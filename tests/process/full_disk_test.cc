@@ -37,8 +37,9 @@ constexpr size_t kValueBytes = 128 << 10;
 // Of the log and the engine, so that a test meets their limits soon.
 const std::vector<std::string> kSmall = {"--log-segment-bytes=4194304",
                                          "--log-reserve-bytes=8388608", "--flush-bytes=4194304"};
-// The log has room in its file while flushes need the disk.
-const std::vector<std::string> kFlushOften = {"--log-segment-bytes=33554432",
+// The log has room in its first file for all 404 values that a test may write, while flushes need
+// the disk. How many it takes before a flush fails depends on the timing of threads.
+const std::vector<std::string> kFlushOften = {"--log-segment-bytes=67108864",
                                               "--flush-bytes=1048576"};
 
 class FullDiskTest : public ::testing::Test {
@@ -245,7 +246,7 @@ TEST_F(FullDiskTest, AServerAloneReadsOnWhileItsDiskIsFullAndWritesOnAfterwards)
 }
 
 TEST_F(FullDiskTest, AFlushThatMeetsAFullDiskIsFinishedLaterOrDoneAgainAfterACrash) {
-  Begin(1, 192, kFlushOften);
+  Begin(1, 384, kFlushOften);
   if (IsSkipped() || HasFatalFailure()) return;
   ASSERT_EQ(SetUntilRefused("before", 4), absl::OkStatus());
   for (const bool crash : {false, true}) {
