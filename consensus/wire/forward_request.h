@@ -61,6 +61,8 @@ enum class ForwardKind : uint8_t {
   // Begins to write `prepared` and `in_force` of `body`, an admin.v1.StoreVersion, into the
   // manifest. Returns the store's own StoreVersion at once.
   kRecordVersion = 9,
+  // Asks whether the store still coordinates the attempt to commit that `body` names.
+  kAttemptStatus = 10,
 };
 
 template <typename Operation, typename RequestId>

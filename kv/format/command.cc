@@ -24,6 +24,14 @@ bool IsMutation(uint8_t operation) {
     case Operation::kCas:
     case Operation::kDelete:
     case Operation::kBatch:
+    case Operation::kCommit:
+    case Operation::kPrepare:
+    case Operation::kCheck:
+    case Operation::kResolve:
+    case Operation::kEnd:
+    case Operation::kClose:
+    case Operation::kClientLeaseGrant:
+    case Operation::kClientLeaseEnd:
     case Operation::kSplit:
     case Operation::kMeta:
     case Operation::kMergeBegin:

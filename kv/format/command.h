@@ -26,6 +26,19 @@ enum class Operation : uint8_t {
   kCas = 17,
   kDelete = 18,
   kBatch = 19,
+  // The following reads and writes need cluster version 3. Their bodies are in rasputin.storage.v1.
+  kChanges = 4,
+  kWatch = 5,
+  kTxnRead = 6,
+  kClientLeaseRead = 7,
+  kCommit = 20,
+  kPrepare = 21,
+  kCheck = 22,
+  kResolve = 23,
+  kEnd = 24,
+  kClose = 25,
+  kClientLeaseGrant = 26,
+  kClientLeaseEnd = 27,
   // The remaining operations belong to range/, and kv does not interpret their bodies.
   kMetaRead = 3,  // The body is a MetaQuery.
   kSplit = 32,
@@ -67,7 +80,7 @@ struct RequestId {
 
 struct Command {
   uint64_t generation = 0;  // The range's generation when the command was proposed.
-  uint64_t version = 0;     // A hybrid timestamp: 48 bits of Unix milliseconds, 16 of a counter.
+  uint64_t version = 0;     // A hybrid timestamp: 48 bits of Unix milliseconds, 16 of a fraction.
   uint64_t origin = 0;      // The proposing store, which finds the caller by `origin_sequence`.
   uint64_t origin_sequence = 0;
   std::optional<RequestId> session;

@@ -20,6 +20,9 @@ enum class OutcomeCode : uint8_t {
   kFailedPrecondition = 5,
   kNotFound = 6,
   kAlreadyExists = 7,
+  kLocked = 8,       // A lock stands in the way, and nothing was changed or remembered.
+  kHistoryGone = 9,  // The version lies below the horizon, which `version` gives.
+  kNotClosed = 10,   // The read can be answered once the range is closed at `version`.
 };
 
 struct Outcome {
@@ -29,6 +32,7 @@ struct Outcome {
   // For a scan, this is the user key before which the page ended. It is empty if the page reached
   // the end of the collection.
   std::string scanned_to{};
+  uint64_t version = 0;  // See kHistoryGone and kNotClosed.
 };
 
 }  // namespace rasputin::kv

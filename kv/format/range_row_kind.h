@@ -16,6 +16,7 @@ inline constexpr uint8_t kAbsorbedSuffix = 0x01;
 inline constexpr uint8_t kAppliedRow = 0x01;
 inline constexpr uint8_t kDescriptorRow = 0x02;
 inline constexpr uint8_t kHighestAbsorbedRow = 0x03;
+inline constexpr uint8_t kWindowRow = 0x04;
 // The rows of the session table (kv/range_state/session_table.h) are contiguous.
 inline constexpr uint8_t kSessionRowsBegin = 0x10;
 inline constexpr uint8_t kSessionQueueRow = 0x10;

@@ -545,6 +545,15 @@ Response ToResponse(const kv::Outcome& outcome) {
     case kv::OutcomeCode::kAlreadyExists:
       response.outcome = Outcome::kAlreadyExists;
       break;
+    case kv::OutcomeCode::kLocked:
+      response.outcome = Outcome::kLocked;
+      break;
+    case kv::OutcomeCode::kHistoryGone:
+      response.outcome = Outcome::kHistoryGone;
+      break;
+    case kv::OutcomeCode::kNotClosed:
+      response.outcome = Outcome::kNotLeader;
+      break;
   }
   return response;
 }

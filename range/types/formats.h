@@ -13,7 +13,9 @@ namespace rasputin::range {
 // "Cluster version", explains how it is raised and how to add one.
 inline constexpr uint32_t kFirstClusterVersion = 1;
 inline constexpr uint32_t kRightsClusterVersion = 2;  // It allows users, roles and tokens.
-inline constexpr uint32_t kNewestClusterVersion = kRightsClusterVersion;
+// It allows transactions, history, change streams, expiry and client leases.
+inline constexpr uint32_t kTransactionsClusterVersion = 3;
+inline constexpr uint32_t kNewestClusterVersion = kTransactionsClusterVersion;
 
 // Reads a cluster version from a field, which programs of the first version leave at 0.
 constexpr uint32_t VersionOrFirst(uint32_t field) {

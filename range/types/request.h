@@ -40,6 +40,10 @@ enum class Outcome : uint8_t {
   kSessionExpired = 10,
   kDeadlineExceeded = 11,  // The request was not executed.
   kDataLoss = 12,          // The replica is damaged [H-18].
+  // After these three the request was not executed.
+  kLocked = 13,        // It has waited for a lock for a while, and may be sent again.
+  kHistoryGone = 14,   // `body` holds the horizon as 8 bytes, big-endian.
+  kClocksDiffer = 15,  // A version is too far ahead of the leader's clock.
 };
 
 struct Response {

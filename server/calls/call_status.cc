@@ -113,6 +113,12 @@ CodeAndReason ClassifyOutcome(Outcome outcome, bool unreachable) {
       return {absl::StatusCode::kDeadlineExceeded, rasputin::v1::ERROR_REASON_DEADLINE_EXCEEDED};
     case Outcome::kDataLoss:
       return {absl::StatusCode::kDataLoss, rasputin::v1::ERROR_REASON_DATA_LOSS};
+    case Outcome::kLocked:
+      return {absl::StatusCode::kAborted, rasputin::v1::ERROR_REASON_CONFLICT};
+    case Outcome::kHistoryGone:
+      return {absl::StatusCode::kOutOfRange, rasputin::v1::ERROR_REASON_HISTORY_GONE};
+    case Outcome::kClocksDiffer:
+      return {absl::StatusCode::kUnavailable, rasputin::v1::ERROR_REASON_CLOCKS_DIFFER};
   }
   LOG(FATAL) << "an outcome without a code: " << static_cast<int>(outcome);
 }

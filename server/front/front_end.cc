@@ -176,6 +176,18 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
       return kv_calls.Start(now, id, call.method, std::move(call.request), deadline);
     case Method::kPipeline:
       return pipeline_calls.Start(now, id, std::move(call));
+    case Method::kCommit:
+      break;
+    case Method::kSnapshot:
+      break;
+    case Method::kSubscribe:
+    case Method::kWatch:
+      break;
+    case Method::kGrantClientLease:
+    case Method::kKeepClientLeaseAlive:
+    case Method::kRevokeClientLease:
+    case Method::kGetClientLease:
+      break;
     case Method::kCreateCollection:
       return collection_calls.Create(now, id, call.request, deadline);
     case Method::kGetCollection:

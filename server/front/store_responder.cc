@@ -67,6 +67,8 @@ Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
       return ConfirmRights(request.body);
     case ForwardKind::kRecordVersion:
       return RecordVersion(now, request.body);
+    case ForwardKind::kAttemptStatus:
+      return {};
     case ForwardKind::kRange:
     case ForwardKind::kChangeReplicas:
       break;

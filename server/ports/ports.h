@@ -43,6 +43,14 @@ enum class Method : uint8_t {
   kScan = 5,
   kBatch = 6,
   kPipeline = 7,  // One message of the stream. Its results are pages.
+  kCommit = 8,
+  kSnapshot = 9,
+  kSubscribe = 10,
+  kWatch = 11,
+  kGrantClientLease = 12,
+  kKeepClientLeaseAlive = 13,
+  kRevokeClientLease = 14,
+  kGetClientLease = 15,
   kCreateCollection = 16,
   kGetCollection = 17,
   kListCollections = 18,
@@ -126,6 +134,7 @@ struct Caller {
   uint64_t client_id_mask = 0;      // See storage.v1.UserRecord.
   bool is_admin = false;            // The caller may act on the tokens of others.
   const Sight* sight = nullptr;     // With null, the caller sees everything.
+  bool operates = false;            // The caller may act on the client leases of others.
 };
 
 struct ClientCall {

@@ -24,6 +24,18 @@ bool IsKnownOperation(uint32_t number) {
     case kv::Operation::kCas:
     case kv::Operation::kDelete:
     case kv::Operation::kBatch:
+    case kv::Operation::kChanges:
+    case kv::Operation::kWatch:
+    case kv::Operation::kTxnRead:
+    case kv::Operation::kClientLeaseRead:
+    case kv::Operation::kCommit:
+    case kv::Operation::kPrepare:
+    case kv::Operation::kCheck:
+    case kv::Operation::kResolve:
+    case kv::Operation::kEnd:
+    case kv::Operation::kClose:
+    case kv::Operation::kClientLeaseGrant:
+    case kv::Operation::kClientLeaseEnd:
     case kv::Operation::kSplit:
     case kv::Operation::kMeta:
     case kv::Operation::kMergeBegin:
@@ -57,7 +69,7 @@ wire::ForwardReply ToFrame(const ForwardReply& reply) {
 }
 
 absl::StatusOr<ForwardRequest> FromFrame(wire::ForwardRequest frame) {
-  if (frame.kind < wire::ForwardKind::kRange || frame.kind > wire::ForwardKind::kRecordVersion) {
+  if (frame.kind < wire::ForwardKind::kRange || frame.kind > wire::ForwardKind::kAttemptStatus) {
     return absl::InvalidArgumentError("a forwarded request of an unknown kind");
   }
   const bool needs_operation = frame.kind == wire::ForwardKind::kRange;
@@ -73,7 +85,7 @@ ForwardReply FromFrame(const wire::ForwardReply& frame) {
   ForwardReply reply;
   reply.id = frame.id;
   const bool known = frame.outcome >= static_cast<uint32_t>(range::Outcome::kOk) &&
-                     frame.outcome <= static_cast<uint32_t>(range::Outcome::kDataLoss);
+                     frame.outcome <= static_cast<uint32_t>(range::Outcome::kClocksDiffer);
   reply.response.outcome =
       known ? static_cast<range::Outcome>(frame.outcome) : range::Outcome::kOutcomeUnknown;
   reply.response.body = frame.body;
