@@ -279,6 +279,14 @@ void Store::OnDirectReads(const ClockReading& now, const DirectReadLoad& load) {
   impl_->loads.OnDirectReads(now.boot, load.range, work, &replica->load);
 }
 
+uint64_t Store::ClockVersion(const ClockReading& now) {
+  impl_->intake.ObserveClock(now);
+  return impl_->versions.Next(0);
+}
+
+std::vector<StaleLock> Store::TakeStaleLocks(const ClockReading&) { return {}; }
+Instant Store::StaleLocksDue() const { return Instant::max(); }
+
 // Each remaining call belongs to one part.
 
 absl::Status Store::Bootstrap(SegmentDirectory* directory, const StoreManifest& manifest) {

@@ -43,6 +43,10 @@ struct StoreCounters {
   uint64_t snapshot_bytes_sent = 0;
   uint64_t snapshots_installed = 0;
   uint64_t replicas_removed = 0;
+  uint64_t lock_waits = 0;              // Counts requests that began to wait for a lock.
+  uint64_t locks_met_when_applied = 0;  // Counts own proposals that a lock made void.
+  uint64_t closes_on_demand = 0;        // Counts closes that the store proposed for its readers.
+  uint64_t follower_reads = 0;          // Counts gets and pages that were answered as a follower.
 };
 
 class Store {
@@ -104,6 +108,15 @@ class Store {
   // under way, a new voter lags, or the lease would not hold. INVALID_ARGUMENT means no voters.
   absl::Status ChangeReplicas(const ClockReading& now, RangeId range, Generation generation,
                               const ReplicaChange& change, Completion* completion);
+
+  // Returns the time by the clock that gives versions, as a version. It may fall.
+  uint64_t ClockVersion(const ClockReading& now);
+  // Returns locks and outcome rows of the ranges that this store leads, if they have held up a
+  // request for 100 ms or have stood for a second. One that stays is returned again, at most every
+  // 100 ms. The call is cheap before StaleLocksDue.
+  std::vector<StaleLock> TakeStaleLocks(const ClockReading& now);
+  // Returns when to call TakeStaleLocks next, or Instant::max(). Any turn may change it.
+  consensus::Instant StaleLocksDue() const;
 
   // Returns the record of the merge that absorbed `range`, if this store has one. A store that
   // applied the merge keeps the record for good.

@@ -55,7 +55,8 @@ enum class Operation : uint8_t {
 
 // Returns whether the operation goes through the log.
 constexpr bool IsWrite(Operation operation) { return operation >= Operation::kSet; }
-// Returns whether this is a client's operation on keys. All others manage ranges.
+// Returns whether a client has asked for this operation on keys. The others finish what was begun,
+// or manage ranges.
 constexpr bool IsOfClients(Operation operation) {
   switch (operation) {
     case Operation::kGet:
@@ -64,6 +65,13 @@ constexpr bool IsOfClients(Operation operation) {
     case Operation::kCas:
     case Operation::kDelete:
     case Operation::kBatch:
+    case Operation::kChanges:
+    case Operation::kWatch:
+    case Operation::kTxnRead:
+    case Operation::kClientLeaseRead:
+    case Operation::kCommit:
+    case Operation::kPrepare:
+    case Operation::kClientLeaseGrant:
       return true;
     default:
       return false;

@@ -1,7 +1,7 @@
 // A read permit lets any thread read one range's rows from the engine, without a turn.
 //
 // The holder reads a row, then reads the clock, and answers only if the permit still Holds. The
-// store grants and revokes permits (range/turn/read_permits.h). Only `revoked` changes after the
+// store grants and revokes permits (range/turn/read_permits.h). Only the atomics change after the
 // grant, so a permit is thread-safe.
 
 #ifndef RASPUTIN_RANGE_TYPES_READ_PERMIT_H_
@@ -31,6 +31,11 @@ struct ReadPermit {
   consensus::ClockReading granted_at;
   consensus::DualInstant until;  // The leader's lease lasts at least this long.
   std::atomic<bool> revoked{false};
+  uint64_t clock_version = 0;  // The store's version clock showed this at the grant.
+  // Every change up to this version is in the engine. The holder loads it before he reads a row,
+  // and reads none while it is kSuspended, which means that the range has locks.
+  static constexpr uint64_t kSuspended = ~uint64_t{0};
+  std::atomic<uint64_t> floor{0};
 };
 
 // Gets that were served under a permit. The store counts them as load of the range.

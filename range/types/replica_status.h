@@ -10,6 +10,7 @@
 
 #include "consensus/core/core.h"
 #include "range/types/request.h"
+#include "range/types/store_summary.h"
 
 namespace rasputin::range {
 
@@ -27,6 +28,7 @@ struct ReplicaStatus {
   uint64_t approximate_bytes = 0;    // The engine's last estimate, or 0 if there is none.
   // A leader lists the progress of the other members here.
   std::vector<consensus::MemberProgress> members;
+  VersionSummary versions;
 };
 
 }  // namespace rasputin::range

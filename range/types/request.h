@@ -6,6 +6,7 @@
 #ifndef RASPUTIN_RANGE_TYPES_REQUEST_H_
 #define RASPUTIN_RANGE_TYPES_REQUEST_H_
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -62,10 +63,17 @@ struct Response {
 class Completion {
  public:
   virtual void Done(Response response) = 0;
+  // Reports, before Done and perhaps more than once, that the request waits for something other
+  // than the store's own work, such as a lock. The store then bounds its memory.
+  virtual void OnWaiting() {}
 
  protected:
   ~Completion() = default;
 };
+
+// No request waits longer than this for a lock or a change, because other nodes take a store that
+// is silent for a second for dead.
+inline constexpr consensus::Duration kWaitMax = std::chrono::milliseconds(300);
 
 // A change of the members of a range. Repeating a finished change succeeds and does nothing.
 struct ReplicaChange {

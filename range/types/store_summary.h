@@ -6,6 +6,7 @@
 #define RASPUTIN_RANGE_TYPES_STORE_SUMMARY_H_
 
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "consensus/core/types.h"
@@ -23,6 +24,25 @@ struct LedRange {
 struct ReplicaCounts {
   uint64_t replicas = 0;
   uint64_t serving = 0;  // Counts the replicas that lead with a valid lease.
+};
+
+// A lock or an outcome row whose attempt the leader's node should finish.
+struct StaleLock {
+  consensus::RangeId range;
+  std::string row_key;  // The key of the row in the engine.
+  std::string row;
+};
+
+// The locks and the history of one replica; see admin.v1.DescribeRangeResponse.
+struct VersionSummary {
+  uint64_t floor = 0;
+  uint64_t locks = 0;  // Outcome rows count too.
+  uint64_t oldest_lock_version = 0;
+  uint64_t waiting_requests = 0;
+  bool window_open = false;
+  uint64_t horizon = 0;
+  uint64_t retention_ms = 0;
+  uint64_t holds = 0;
 };
 
 }  // namespace rasputin::range

@@ -59,6 +59,8 @@ class Admission {
   int64_t ScanCost(uint64_t collection) const;
   FairItem ItemOf(const range::Request& request) const;
   void OnDone(Entry* entry, range::Response response);
+  // Gives the place of a request that waits in the store to others.
+  void OnWaiting(Entry* entry);
   void Release(uint64_t id);
   void Refuse(Entry* entry, const FairRefusal& refusal);
   std::unique_ptr<Entry> Remove(uint64_t id);

@@ -315,6 +315,12 @@ void FrontEnd::OnRemoved(RangeId range) {
   impl_->merger.OnRemoved(range);
 }
 
+bool FrontEnd::AllowsDirectGets(uint64_t collection_id) const {
+  const std::string* name = impl_->router.CollectionName(collection_id);
+  const auto* collection = name == nullptr ? nullptr : impl_->router.FindCollection(*name);
+  return collection != nullptr && !collection->options().real_time_order();
+}
+
 void FrontEnd::LookForStores() { impl_->store_watch.ReadSoon(); }
 
 void FrontEnd::BeginTurn() { impl_->admission.BeginTurn(); }

@@ -55,6 +55,10 @@ class FrontEnd {
   void OnLeader(RangeId range, StoreId leader);
   void OnRemoved(RangeId range);
 
+  // Returns whether gets of the collection may be answered without the front end. It may be called
+  // within the store's turn.
+  bool AllowsDirectGets(uint64_t collection_id) const;
+
   // Has the list of stores read soon. Call it when an unknown store appears or a connection ends.
   void LookForStores();
 

@@ -167,6 +167,7 @@ struct ReplicaSummary {
   Duration lease_left{};
   uint64_t approximate_bytes = 0;
   std::vector<MemberSummary> members;  // Empty unless the replica leads.
+  range::VersionSummary versions;
 };
 
 // The local store.
@@ -203,6 +204,10 @@ class StorePort {
   virtual std::vector<LedRange> ListLed(const ClockReading& now) const = 0;
   // See range::Store::ListSupporting.
   virtual std::vector<StoreId> ListSupporting(const ClockReading& now) const = 0;
+  // See range::Store::ClockVersion, TakeStaleLocks and StaleLocksDue.
+  virtual uint64_t ClockVersion(const ClockReading& now) = 0;
+  virtual std::vector<range::StaleLock> TakeStaleLocks(const ClockReading& now) = 0;
+  virtual Instant StaleLocksDue() const = 0;
   virtual const storage::v1::StoreManifest& manifest() const = 0;
 };
 

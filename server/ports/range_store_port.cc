@@ -45,6 +45,7 @@ std::optional<ReplicaSummary> RangeStorePort::FindReplica(const ClockReading& no
   summary.last_index = status->last.value();
   summary.lease_left = status->lease_left;
   summary.approximate_bytes = status->approximate_bytes;
+  summary.versions = status->versions;
   for (const consensus::MemberProgress& progress : status->members) {
     MemberSummary member;
     member.replica_id = progress.id.value();
@@ -99,6 +100,14 @@ std::vector<LedRange> RangeStorePort::ListLed(const ClockReading& now) const {
 std::vector<StoreId> RangeStorePort::ListSupporting(const ClockReading& now) const {
   return store_->ListSupporting(now);
 }
+
+uint64_t RangeStorePort::ClockVersion(const ClockReading& now) { return store_->ClockVersion(now); }
+
+std::vector<range::StaleLock> RangeStorePort::TakeStaleLocks(const ClockReading& now) {
+  return store_->TakeStaleLocks(now);
+}
+
+Instant RangeStorePort::StaleLocksDue() const { return store_->StaleLocksDue(); }
 
 const storage::v1::StoreManifest& RangeStorePort::manifest() const { return store_->manifest(); }
 

@@ -37,6 +37,9 @@ class RangeStorePort final : public StorePort {
   type::v1::RangeLoad TotalLoad(const ClockReading& now) override;
   std::vector<LedRange> ListLed(const ClockReading& now) const override;
   std::vector<StoreId> ListSupporting(const ClockReading& now) const override;
+  uint64_t ClockVersion(const ClockReading& now) override;
+  std::vector<range::StaleLock> TakeStaleLocks(const ClockReading& now) override;
+  Instant StaleLocksDue() const override;
   const storage::v1::StoreManifest& manifest() const override;
 
  private:

@@ -21,6 +21,14 @@ admin::v1::DescribeRangeResponse ReportReplica(StoreId store, const ReplicaSumma
   report.mutable_lease_left()->set_seconds(left / kNanosPerSecond);
   report.mutable_lease_left()->set_nanos(static_cast<int32_t>(left % kNanosPerSecond));
   report.set_approximate_bytes(replica.approximate_bytes);
+  report.set_floor_version(replica.versions.floor);
+  report.set_locks(replica.versions.locks);
+  report.set_oldest_lock_version(replica.versions.oldest_lock_version);
+  report.set_waiting_requests(replica.versions.waiting_requests);
+  report.set_keeps_history(replica.versions.window_open);
+  report.set_oldest_version(replica.versions.horizon);
+  report.set_history_retention_ms(replica.versions.retention_ms);
+  report.set_history_holds(replica.versions.holds);
   for (const MemberSummary& member : replica.members) {
     admin::v1::MemberStatus* status = report.add_members();
     status->set_replica_id(member.replica_id);

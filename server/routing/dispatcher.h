@@ -43,6 +43,10 @@ struct RangeCall : range::RangeRequest {
   bool repeatable = false;        // The call only reads, has a RequestId, or is idempotent.
   bool maybe_executed = false;    // An earlier attempt had an unknown outcome.
   bool wants_descriptor = false;  // Asks for RangeAnswer::descriptor.
+  // The read goes to the local replica first, if there is one, and to the leader if that refuses.
+  bool any_replica = false;
+  // kLocked and kClocksDiffer end the call. Otherwise it is sent again until its deadline.
+  bool waits_once = false;
   // If set, the call goes only to this range at this generation, and a mismatch is final.
   std::optional<range::RangeDescriptor> pinned;
   uint64_t collection = 0;  // If not 0, the call goes only to ranges of this collection.
@@ -74,6 +78,8 @@ inline bool IsNotExecuted(range::Outcome outcome) {
     case range::Outcome::kRangeMismatch:
     case range::Outcome::kOverloaded:
     case range::Outcome::kDeadlineExceeded:
+    case range::Outcome::kLocked:
+    case range::Outcome::kClocksDiffer:
       return true;
     default:
       return false;
@@ -149,6 +155,8 @@ class Dispatcher {
   void OnNotLeader(const ClockReading& now, PendingCall* pending, StoreId from,
                    range::Response response);
   void OnMismatch(const ClockReading& now, PendingCall* pending, range::Response response);
+  // Handles kLocked and kClocksDiffer, which pass with time.
+  void OnHeldUp(const ClockReading& now, PendingCall* pending, range::Response response);
   void OnFailure(const ClockReading& now, PendingCall* pending, client::Failure failure,
                  bool better_route, range::Response response);
   void OnTimer(const ClockReading& now, uint64_t id);

@@ -217,6 +217,12 @@ struct FakeCluster::Node final : StorePort, PeerPort, StoresPort {
     }
     return led;
   }
+  uint64_t ClockVersion(const ClockReading& now) override {
+    const auto wall_us = static_cast<uint64_t>(now.wall_us);
+    return (wall_us / 1000 << 16) + (wall_us % 1000 << 16) / 1000;
+  }
+  std::vector<range::StaleLock> TakeStaleLocks(const ClockReading&) override { return {}; }
+  Instant StaleLocksDue() const override { return Instant::max(); }
   std::vector<StoreId> ListSupporting(const ClockReading&) const override {
     std::vector<StoreId> supporting;
     for (const auto& [other, node] : cluster->nodes_) {
