@@ -25,6 +25,11 @@ struct FrontCounters {
   uint64_t empty_pages = 0;  // Counts scan pages that ended among deletions without a row.
   uint64_t moves_done = 0;   // Counts the placement controller's successful moves.
   uint64_t moves_failed = 0;
+  uint64_t client_leases_granted = 0;
+  uint64_t client_leases_expired = 0;
+  uint64_t client_leases_revoked = 0;
+  uint64_t client_lease_keys_deleted = 0;
+  uint64_t client_leases_counted = 0;  // This many lie in the ranges that the store leads now.
   std::array<uint64_t, kFairLimits> refused{};  // Counts this store's refusals by FairLimit.
   uint64_t expired = 0;  // Counts requests whose deadline passed in this store's queue.
 };
