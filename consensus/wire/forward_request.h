@@ -63,6 +63,9 @@ enum class ForwardKind : uint8_t {
   kRecordVersion = 9,
   // Asks whether the store still coordinates the attempt to commit that `body` names.
   kAttemptStatus = 10,
+  // Succeeds if the store knows `real_time_order` as it is in `body`, a type.v1.Collection.
+  // Otherwise the store begins to read that collection.
+  kCollectionChanged = 11,
 };
 
 template <typename Operation, typename RequestId>

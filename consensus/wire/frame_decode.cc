@@ -500,7 +500,7 @@ bool ReadRequestNumber(WireReader& reader, uint32_t number, ForwardRequest* requ
       request->hops = ReadUint32(reader);
       return true;
     case 3:
-      request->kind = ReadEnum(reader, ForwardKind::kAttemptStatus);
+      request->kind = ReadEnum(reader, ForwardKind::kCollectionChanged);
       return true;
     case 4:
       request->payload.range = ReadId<RangeId>(reader);

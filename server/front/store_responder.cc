@@ -69,6 +69,8 @@ Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
       return RecordVersion(now, request.body);
     case ForwardKind::kAttemptStatus:
       return {};
+    case ForwardKind::kCollectionChanged:
+      return {};
     case ForwardKind::kRange:
     case ForwardKind::kChangeReplicas:
       break;

@@ -47,6 +47,22 @@ struct UpgradeOptions {
   Duration finish_after{};
 };
 
+// Settings for holds, retention and real-time order; see server/history/README.md.
+struct HistoryOptions {
+  // A snapshot stays readable for this long after its last use.
+  Duration snapshot_hold = std::chrono::minutes(1);
+  // A subscriber may be away, and any client may take nothing, for this long.
+  Duration subscription_hold = std::chrono::minutes(10);
+  // A hold is renewed after this time, or after a third of its duration if that is less.
+  Duration renewal_period = std::chrono::minutes(1);
+  // No hold is taken or renewed for a version that is older than this.
+  Duration hold_age_max = std::chrono::hours(6);
+  // How often a store checks the retention of the ranges that it leads. Zero turns that off.
+  Duration retention_period{};
+  // Real-time order holds while the wall clocks of all nodes differ by less than this.
+  Duration clock_distance_max = std::chrono::milliseconds(1);
+};
+
 // The space on the store's disk. 0 means unknown.
 struct DiskSpace {
   uint64_t capacity_bytes = 0;
@@ -84,6 +100,7 @@ struct FrontOptions {
   type::v1::StoreDescriptor own_store;
   AutopilotOptions autopilot;
   UpgradeOptions upgrade;
+  HistoryOptions history;
   // Limits the requests of clients at this store; see server/admission/admission.h.
   FairOptions fair;
   // A request that was refused for overload is *parked* until its retry. These limits apply to the

@@ -1,0 +1,92 @@
+// Takes snapshots [T-18], and keeps the history that this node's clients need [T-6].
+//
+// All clients of a collection share one hold in each of its ranges, which this class renews.
+// README.md gives the rules. Callbacks are never called from within the function that takes them.
+// The class reads no rows, and is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_HISTORY_HOLDS_H_
+#define RASPUTIN_SERVER_HISTORY_HOLDS_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "server/directory/cluster_version.h"
+#include "server/history/key_interval.h"
+#include "server/routing/dispatcher.h"
+
+namespace rasputin::server {
+
+class RangeCloser;
+
+using HoldId = uint64_t;  // No hold has the id 0. Unknown ids are ignored.
+
+class Holds {
+ public:
+  // `version` is valid if the outcome is kOk.
+  using Done = std::function<void(const ClockReading& now, RangeAnswer answer, uint64_t version)>;
+
+  // All pointers must outlive the object.
+  Holds(const FrontOptions* options, const StorePort* store, ClusterVersion* cluster_version,
+        Dispatcher* dispatcher, RangeCloser* closer);
+  ~Holds();
+
+  // Keeps the intervals readable at `from` and above, until `lasts` after Release or after the
+  // death of this node. With `from` 0 it takes a snapshot and holds that. `done` gets the version
+  // that is held. Among the failures are kHistoryGone and that of ClusterVersion::Require. A hold
+  // that has failed needs no Release.
+  HoldId Take(const ClockReading& now, std::vector<KeyInterval> intervals, uint64_t from,
+              Duration lasts, Instant deadline, Done done);
+  // Moves the hold up to `from`, and sends nothing. The former position stays readable for `lasts`,
+  // because the client may never receive what was sent to it.
+  void Advance(HoldId id, uint64_t from);
+  // Reports whether the client takes nothing at present. A hold is not renewed while that has
+  // lasted for HistoryOptions::subscription_hold.
+  void SetStalled(const ClockReading& now, HoldId id, bool stalled);
+  // Ends the renewals. If Take has not answered yet, its `done` is not called.
+  void Release(HoldId id);
+
+  // Closes all ranges of the interval at `at` or above [T-3]. Concurrent calls share log entries.
+  // It needs cluster version 3, which a successful Take proves.
+  void Close(const ClockReading& now, KeyInterval interval, uint64_t at, Instant deadline,
+             Dispatcher::Done done);
+
+  // Returns how far `version` lies behind the store's clock, or zero.
+  Duration AgeOf(const ClockReading& now, uint64_t version) const;
+  // If the outcome is kHistoryGone, tells the user why `version` was not kept. `id` may be 0.
+  void Explain(const ClockReading& now, HoldId id, uint64_t version, RangeAnswer* answer) const;
+
+ private:
+  struct Hold;
+  struct Book;
+
+  Hold* Find(HoldId id) const;
+  Duration PeriodOf(const Hold& hold) const;
+  bool IsTooOld(const ClockReading& now, uint64_t version) const;
+  // These are the steps of Take.
+  void Begin(const ClockReading& now, HoldId id, Instant deadline);
+  void OnClosed(const ClockReading& now, HoldId id, RangeAnswer answer, uint64_t floor,
+                uint64_t horizon, bool several);
+  void Fail(const ClockReading& now, HoldId id, RangeAnswer answer);
+  // Brings the present holds to the ranges of the intervals, without waiting for them.
+  void Send(const ClockReading& now, std::vector<KeyInterval> intervals, uint64_t at);
+  void RenewWithin(const ClockReading& now, uint64_t collection, Duration delay);
+  void Renew(const ClockReading& now, uint64_t collection);
+
+  const HistoryOptions options_;
+  const uint64_t holder_;  // Stands for this process in the windows.
+  const StorePort* const store_;
+  ClusterVersion* const cluster_version_;
+  Dispatcher* const dispatcher_;
+  RangeCloser* const closer_;
+  HoldId next_id_ = 1;
+  uint64_t next_sequence_ = 1;
+  std::map<HoldId, std::unique_ptr<Hold>> holds_;
+  std::map<uint64_t, std::unique_ptr<Book>> books_;  // The key is the collection id.
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_HISTORY_HOLDS_H_
