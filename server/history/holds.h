@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "server/directory/cluster_version.h"
-#include "server/history/key_interval.h"
+#include "server/history/collection_interval.h"
 #include "server/routing/dispatcher.h"
 
 namespace rasputin::server {
@@ -29,7 +29,7 @@ class Holds {
   using Done = std::function<void(const ClockReading& now, RangeAnswer answer, uint64_t version)>;
 
   // All pointers must outlive the object.
-  Holds(const FrontOptions* options, const StorePort* store, ClusterVersion* cluster_version,
+  Holds(const FrontOptions* options, StorePort* store, ClusterVersion* cluster_version,
         Dispatcher* dispatcher, RangeCloser* closer);
   ~Holds();
 
@@ -37,7 +37,7 @@ class Holds {
   // death of this node. With `from` 0 it takes a snapshot and holds that. `done` gets the version
   // that is held. Among the failures are kHistoryGone and that of ClusterVersion::Require. A hold
   // that has failed needs no Release.
-  HoldId Take(const ClockReading& now, std::vector<KeyInterval> intervals, uint64_t from,
+  HoldId Take(const ClockReading& now, std::vector<CollectionInterval> intervals, uint64_t from,
               Duration lasts, Instant deadline, Done done);
   // Moves the hold up to `from`, and sends nothing. The former position stays readable for `lasts`,
   // because the client may never receive what was sent to it.
@@ -50,7 +50,7 @@ class Holds {
 
   // Closes all ranges of the interval at `at` or above [T-3]. Concurrent calls share log entries.
   // It needs cluster version 3, which a successful Take proves.
-  void Close(const ClockReading& now, KeyInterval interval, uint64_t at, Instant deadline,
+  void Close(const ClockReading& now, CollectionInterval interval, uint64_t at, Instant deadline,
              Dispatcher::Done done);
 
   // Returns how far `version` lies behind the store's clock, or zero.
@@ -71,13 +71,13 @@ class Holds {
                 uint64_t horizon, bool several);
   void Fail(const ClockReading& now, HoldId id, RangeAnswer answer);
   // Brings the present holds to the ranges of the intervals, without waiting for them.
-  void Send(const ClockReading& now, std::vector<KeyInterval> intervals, uint64_t at);
+  void Send(const ClockReading& now, std::vector<CollectionInterval> intervals, uint64_t at);
   void RenewWithin(const ClockReading& now, uint64_t collection, Duration delay);
   void Renew(const ClockReading& now, uint64_t collection);
 
   const HistoryOptions options_;
   const uint64_t holder_;  // Stands for this process in the windows.
-  const StorePort* const store_;
+  StorePort* const store_;
   ClusterVersion* const cluster_version_;
   Dispatcher* const dispatcher_;
   RangeCloser* const closer_;

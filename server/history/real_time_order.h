@@ -19,7 +19,7 @@ namespace rasputin::server {
 class RealTimeOrder {
  public:
   // All pointers must outlive the object.
-  RealTimeOrder(const FrontOptions* options, const StorePort* store,
+  RealTimeOrder(const FrontOptions* options, StorePort* store,
                 const ClusterVersion* cluster_version, MetaClient* meta, Dispatcher* dispatcher,
                 const client::Router* router);
 
@@ -54,7 +54,7 @@ class RealTimeOrder {
   void ReadDefault(const ClockReading& now);
 
   const FrontOptions* const options_;
-  const StorePort* const store_;
+  StorePort* const store_;
   const ClusterVersion* const cluster_version_;
   MetaClient* const meta_;
   Dispatcher* const dispatcher_;

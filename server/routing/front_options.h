@@ -61,6 +61,8 @@ struct HistoryOptions {
   Duration retention_period{};
   // Real-time order holds while the wall clocks of all nodes differ by less than this.
   Duration clock_distance_max = std::chrono::milliseconds(1);
+  // Gets may bypass the front end for this long under a read permit that was already given.
+  Duration permit_duration{};
 };
 
 // The space on the store's disk. 0 means unknown.

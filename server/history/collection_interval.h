@@ -2,15 +2,15 @@
 //
 // This is a plain value.
 
-#ifndef RASPUTIN_SERVER_HISTORY_KEY_INTERVAL_H_
-#define RASPUTIN_SERVER_HISTORY_KEY_INTERVAL_H_
+#ifndef RASPUTIN_SERVER_HISTORY_COLLECTION_INTERVAL_H_
+#define RASPUTIN_SERVER_HISTORY_COLLECTION_INTERVAL_H_
 
 #include <cstdint>
 #include <string>
 
 namespace rasputin::server {
 
-struct KeyInterval {
+struct CollectionInterval {
   uint64_t collection = 0;
   std::string start;  // The first user key. Empty means the first of the collection.
   std::string end;    // This user key is excluded. Empty means the end of the collection.
@@ -18,4 +18,4 @@ struct KeyInterval {
 
 }  // namespace rasputin::server
 
-#endif  // RASPUTIN_SERVER_HISTORY_KEY_INTERVAL_H_
+#endif  // RASPUTIN_SERVER_HISTORY_COLLECTION_INTERVAL_H_
