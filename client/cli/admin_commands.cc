@@ -130,6 +130,8 @@ int RangeDescribe(const Context& context) {
                            response->committed_index(), ", last ", response->last_index())},
       {"size", absl::StrCat("about ", response->approximate_bytes(), " bytes")},
   };
+  if (response->locks() > 0) rows.push_back({"locks", LocksText(*response, Context::NowMs())});
+  if (response->keeps_history()) rows.push_back({"history", HistoryText(*response)});
   if (response->has_load()) {
     rows.push_back(
         {"load", absl::StrCat(RateText(response->load().reads_per_second()), " reads/s, ",

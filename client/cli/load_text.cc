@@ -169,6 +169,14 @@ Json ReportJson(const DescribeRangeResponse& report) {
   json["lease_left_ms"] =
       report.lease_left().seconds() * 1000 + report.lease_left().nanos() / 1000000;
   json["approximate_bytes"] = report.approximate_bytes();
+  json["floor_version"] = report.floor_version();
+  json["locks"] = report.locks();
+  json["oldest_lock_version"] = report.oldest_lock_version();
+  json["waiting_requests"] = report.waiting_requests();
+  json["keeps_history"] = report.keeps_history();
+  json["oldest_version"] = report.oldest_version();
+  json["history_retention_ms"] = report.history_retention_ms();
+  json["history_holds"] = report.history_holds();
   json["load"] = report.has_load() ? LoadJson(report.load()) : Json();
   Json thresholds;
   if (report.has_thresholds()) {
@@ -184,6 +192,18 @@ Json ReportJson(const DescribeRangeResponse& report) {
     json["decisions"].push_back(DecisionJson(decision));
   }
   return json;
+}
+
+std::string LocksText(const DescribeRangeResponse& report, uint64_t now_ms) {
+  const uint64_t age_ms = now_ms - std::min(now_ms, report.oldest_lock_version() >> 16);
+  return absl::StrCat(report.locks(), ", the oldest for ", age_ms,
+                      " ms; waiting requests: ", report.waiting_requests());
+}
+
+std::string HistoryText(const DescribeRangeResponse& report) {
+  return absl::StrCat("from version ", report.oldest_version(),
+                      " on; retention: ", report.history_retention_ms(),
+                      " ms; holds of nodes: ", report.history_holds());
 }
 
 std::string ExplainText(const std::string& shown_key, const std::string& collection,
@@ -220,6 +240,8 @@ std::string ExplainText(const std::string& shown_key, const std::string& collect
   if (range.dropped()) absl::StrAppend(&text, "Its collection was dropped: it is empty.\n");
   absl::StrAppend(&text, "Size: about ", SizeText(static_cast<double>(report.approximate_bytes())),
                   ".\n");
+  if (report.locks() > 0) absl::StrAppend(&text, "Locks: ", LocksText(report, now_ms), ".\n");
+  if (report.keeps_history()) absl::StrAppend(&text, "History: ", HistoryText(report), ".\n");
   if (report.has_load()) {
     absl::StrAppend(&text, "Load, the mean of 10 s: ", LoadText(report.load()),
                     ".\nAge, since its last split: ", TimeText(report.load().age_seconds()), ".\n");

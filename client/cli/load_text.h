@@ -38,6 +38,10 @@ Json ReportJson(const admin::v1::DescribeRangeResponse& report);
 std::string TopText(const admin::v1::ListLoadsResponse& loads, size_t rows, uint64_t now_ms);
 Json TopJson(const admin::v1::ListLoadsResponse& loads);
 
+// These two describe a range that has locks, or that keeps history.
+std::string LocksText(const admin::v1::DescribeRangeResponse& report, uint64_t now_ms);
+std::string HistoryText(const admin::v1::DescribeRangeResponse& report);
+
 }  // namespace rasputin::client
 
 #endif  // RASPUTIN_CLIENT_CLI_LOAD_TEXT_H_

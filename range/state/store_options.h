@@ -32,6 +32,11 @@ struct StoreOptions {
   uint64_t snapshot_bytes_per_second = 32 << 20;  // All outgoing snapshots share this rate.
   size_t snapshots_max = 2;                       // Limits concurrent transfers in each direction.
   SplitRules split;
+  // A request waits this long for a lock. It must not exceed kWaitMax (range/types/request.h).
+  consensus::Duration lock_wait_max = std::chrono::milliseconds(300);
+  // A lock goes to the finisher when it has held up a request, or has merely stood, for so long.
+  consensus::Duration lock_stale_if_awaited = std::chrono::milliseconds(100);
+  consensus::Duration lock_stale_after = std::chrono::seconds(1);
   // Limits how many replicas campaign at once. The meta range is exempt, because all routing needs
   // it. An election takes about 10 ms and an attempt fails after D/10. The default allows about
   // 10,000 elections a second, which still finish in time on a busy processor.

@@ -35,6 +35,7 @@ constexpr size_t kCollectionsMax = 4096;
 struct Admission::Entry final : range::Completion {
   explicit Entry(Admission* admission) : owner(admission) {}
   void Done(Response response) override { owner->OnDone(this, std::move(response)); }
+  void OnWaiting() override { owner->OnWaiting(this); }
 
   Admission* const owner;
   FairItem item;
@@ -42,7 +43,8 @@ struct Admission::Entry final : range::Completion {
   range::Completion* completion = nullptr;
   kv::Operation operation = kv::Operation::kNone;
   bool queued = true;
-  int64_t cost = 0;  // The actual cost, which is known once the store has answered.
+  bool has_place = true;  // The queue counts the request.
+  int64_t cost = 0;       // The actual cost, which is known once the store has answered.
 };
 
 Admission::Admission(const FairOptions& options, StorePort* store, FrontCounters* counters)
@@ -90,6 +92,7 @@ uint64_t Admission::Submit(const ClockReading& now, range::Request request) {
   entry->completion = request.completion;
   entry->operation = request.operation;
   entry->queued = true;
+  entry->has_place = true;
   entry->request = std::move(request);
   const std::optional<FairRefusal> refusal = queue_.Push(now.boot, entry->item, &evicted_);
   for (const FairQueue::Evicted& evicted : std::exchange(evicted_, {})) {
@@ -158,7 +161,7 @@ void Admission::OnDone(Entry* entry, Response response) {
   entry->cost = entry->item.cost;
   const uint64_t id = entry->item.id;
   bool ends = true;
-  if (!entry->item.writes && response.outcome == Outcome::kOk) {
+  if (entry->has_place && !entry->item.writes && response.outcome == Outcome::kOk) {
     const uint64_t bytes = response.body.size();
     entry->cost = std::max(CostOfRead(bytes), CostOfTime(response.took));
     if (entry->operation == kv::Operation::kScan) {
@@ -174,9 +177,13 @@ void Admission::OnDone(Entry* entry, Response response) {
   if (ends) Release(id);
 }
 
+void Admission::OnWaiting(Entry* entry) {
+  if (std::exchange(entry->has_place, false)) queue_.Done(entry->item, entry->item.cost);
+}
+
 void Admission::Release(uint64_t id) {
   std::unique_ptr<Entry> entry = Remove(id);
-  queue_.Done(entry->item, entry->cost);
+  if (entry->has_place) queue_.Done(entry->item, entry->cost);
   if (free_.size() < kFreeMax) free_.push_back(std::move(entry));
 }
 

@@ -36,6 +36,12 @@ const char* DefaultMessage(ErrorReason reason) {
       return "the deadline passed before the request was executed";
     case rasputin::v1::ERROR_REASON_DATA_LOSS:
       return "the replica is damaged and has stopped";
+    case rasputin::v1::ERROR_REASON_CONFLICT:
+      return "locks of transactions stood in the way; not executed, try again";
+    case rasputin::v1::ERROR_REASON_HISTORY_GONE:
+      return "the history does not reach back to this version; begin with a new snapshot";
+    case rasputin::v1::ERROR_REASON_CLOCKS_DIFFER:
+      return "the clocks of the stores differ too much; not executed, set them and try again";
     default:
       return "the request was refused";
   }
@@ -55,6 +61,11 @@ ErrorDetail DetailOf(const RangeAnswer& answer, ErrorReason reason, const client
       *detail.mutable_hint() = *store;
     } else if (leader != 0) {
       detail.mutable_hint()->set_store_id(leader);
+    }
+  }
+  if (answer.response.outcome == Outcome::kHistoryGone) {
+    for (const char byte : answer.response.body.Chars()) {
+      detail.set_oldest_version(detail.oldest_version() << 8 | static_cast<uint8_t>(byte));
     }
   }
   const int64_t after = answer.response.retry_after.count();

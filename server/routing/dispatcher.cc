@@ -9,6 +9,7 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <chrono>
 
 #include "client/route/full_key.h"
 #include "server/routing/dispatcher_internal.h"
@@ -20,6 +21,11 @@ using range::Outcome;
 using range::Response;
 
 namespace {
+
+// A call that was held up is not sent again with less time than this. Its answer might come too
+// late, which would turn "not executed" into an unknown outcome.
+constexpr Duration kAttemptTimeMin = std::chrono::milliseconds(20);
+constexpr Duration kHeldUpPauseMin = std::chrono::milliseconds(1);
 
 // Each process starts its ids at another random number. Otherwise a late reply to this store's
 // previous process could pass for the answer to a new request. With 62 bits, ids never overflow.
@@ -129,6 +135,9 @@ void Dispatcher::TrySend(const ClockReading& now, PendingCall* pending,
 StoreId Dispatcher::ChooseStore(const ClockReading& now, PendingCall* pending,
                                 const range::RangeDescriptor& range) {
   pending->destination = StoreId(router_->Leader(range.range_id()));
+  pending->at_follower = pending->call.any_replica && !pending->needs_leader &&
+                         pending->destination != self_ && client::HasMember(range, self_.value());
+  if (pending->at_follower) return pending->destination = self_;
   if (pending->destination.IsSet()) {
     ProbeIfDue(now, pending->destination);
     return reach_.Via(range, pending->destination);
@@ -295,12 +304,23 @@ void Dispatcher::OnAnswer(const ClockReading& now, PendingCall* pending, StoreId
     if (refused) reach_.OnRelayRefused(pending->destination, from);
     return Finish(pending, std::move(response));
   }
+  // A follower may lag or be cut off, so its refusal says nothing about the route.
+  if (pending->at_follower && IsNotExecuted(response.outcome)) {
+    pending->needs_leader = true;
+    pending->state = PendingCall::State::kBackingOff;
+    return TrySend(now, pending, nullptr);
+  }
   switch (response.outcome) {
     case Outcome::kOk:
-      router_->LearnLeader(pending->call.range.value(), response.leader_store.IsSet()
-                                                            ? response.leader_store.value()
-                                                            : from.value());
+      if (response.leader_store.IsSet()) {
+        router_->LearnLeader(pending->call.range.value(), response.leader_store.value());
+      } else if (!pending->call.any_replica) {
+        router_->LearnLeader(pending->call.range.value(), from.value());
+      }
       return Finish(pending, std::move(response));
+    case Outcome::kLocked:
+    case Outcome::kClocksDiffer:
+      return OnHeldUp(now, pending, std::move(response));
     case Outcome::kNotLeader:
       return OnNotLeader(now, pending, from, std::move(response));
     case Outcome::kRangeMismatch:
@@ -348,6 +368,19 @@ void Dispatcher::OnMismatch(const ClockReading& now, PendingCall* pending, Respo
     router_->Forget(pending->call.range.value());
   }
   OnFailure(now, pending, Failure::kRangeMismatch, better, std::move(response));
+}
+
+// The store has waited already, or says how long to wait. So there is no backoff.
+void Dispatcher::OnHeldUp(const ClockReading& now, PendingCall* pending, Response response) {
+  pending->unreachable = false;
+  const Duration pause = std::max(response.retry_after, kHeldUpPauseMin);
+  if (pending->call.waits_once || pause >= pending->call.deadline - now.boot - kAttemptTimeMin) {
+    return Finish(pending, std::move(response));
+  }
+  ++counters_->retries;
+  pending->last_failure = std::move(response);
+  pending->state = PendingCall::State::kBackingOff;
+  SetTimer(pending, now.boot + pause);
 }
 
 void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failure failure,

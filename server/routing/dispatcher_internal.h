@@ -42,6 +42,8 @@ struct Dispatcher::PendingCall {
   bool wrong_collection = false;
   bool parked = false;
   bool unreachable = false;
+  bool at_follower = false;   // The last attempt went to the local replica, which may not lead.
+  bool needs_leader = false;  // The local replica has refused the read.
   std::optional<range::Response> last_failure;
 };
 

@@ -348,6 +348,10 @@ void Shard::OnInstalled(RangeId range, consensus::LogPosition position) {
             << " index=" << position.index.value();
 }
 
+void Shard::OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) {
+  if (front_->AllowsDirectGets(permit->collection_id)) permits_.OnPermit(permit);
+}
+
 ClockReading Shard::Now() { return ReadClocks(); }
 
 bool Shard::Forward(StoreId to, ForwardRequest request) {
