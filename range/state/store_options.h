@@ -11,6 +11,7 @@
 
 #include "consensus/core/types.h"
 #include "range/load/split_rules.h"
+#include "range/types/change_options.h"
 
 namespace rasputin::range {
 
@@ -32,6 +33,7 @@ struct StoreOptions {
   uint64_t snapshot_bytes_per_second = 32 << 20;  // All outgoing snapshots share this rate.
   size_t snapshots_max = 2;                       // Limits concurrent transfers in each direction.
   SplitRules split;
+  ChangeOptions changes;
   // A request waits this long for a lock. It must not exceed kWaitMax (range/types/request.h).
   consensus::Duration lock_wait_max = std::chrono::milliseconds(300);
   // A lock goes to the finisher when it has held up a request, or has merely stood, for so long.

@@ -12,6 +12,17 @@
 
 namespace rasputin::server {
 
+struct SubscriptionCounters {
+  uint64_t changes_sent = 0;  // A change counts once for each subscriber.
+  uint64_t reads = 0;         // Counts the requests for changes.
+  uint64_t too_slow = 0;      // Counts the subscriptions that were ended for being slow.
+  // These describe the present.
+  uint64_t open = 0;
+  uint64_t feeds = 0;
+  uint64_t bytes = 0;
+  uint64_t watches = 0;
+};
+
 struct FrontCounters {
   uint64_t calls_started = 0;
   uint64_t calls_done = 0;
@@ -22,6 +33,7 @@ struct FrontCounters {
   uint64_t sets_regrouped = 0;  // Counts combined sets whose batch met a split.
   uint64_t stale_routes = 0;    // Counts answers that reported a range mismatch.
   uint64_t directory_reads = 0;
+  SubscriptionCounters subscriptions;
   uint64_t empty_pages = 0;  // Counts scan pages that ended among deletions without a row.
   uint64_t moves_done = 0;   // Counts the placement controller's successful moves.
   uint64_t moves_failed = 0;

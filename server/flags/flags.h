@@ -55,6 +55,7 @@ struct Flags {
   uint64_t history_age_max_seconds = 6 * 3600;
 
   // Sizes in bytes.
+  uint64_t change_ring_bytes = 32 << 20;
   uint64_t log_segment_bytes = 16 << 20;
   uint64_t log_reserve_bytes = 64 << 20;
   uint64_t log_cache_bytes = 64 << 20;

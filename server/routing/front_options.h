@@ -65,6 +65,24 @@ struct HistoryOptions {
   Duration permit_duration{};
 };
 
+// Settings for subscriptions and watches; see server/changes/README.md.
+struct SubscriptionOptions {
+  // An idle subscriber gets a mark this often, or four times in its hold if that is more often.
+  Duration mark_period = std::chrono::seconds(2);
+  // A subscription ends if one of its ranges has no reachable leader for this long.
+  Duration unavailable_after = std::chrono::seconds(15);
+  // A response ends at this size, or as soon after it as its last version is whole.
+  uint64_t response_bytes = 1 << 20;
+  // It ends before this size even within a version, but its first change always fits.
+  uint64_t response_bytes_max = 3 << 20;
+  // Subscribers of one interval share their reads while they are within this many bytes.
+  uint64_t shared_bytes = 8 << 20;
+  // These limits apply to the whole node.
+  uint64_t subscriptions_max = 50'000;
+  uint64_t watches_max = 100'000;
+  uint64_t memory_bytes = 512 << 20;
+};
+
 // The space on the store's disk. 0 means unknown.
 struct DiskSpace {
   uint64_t capacity_bytes = 0;
@@ -103,6 +121,7 @@ struct FrontOptions {
   AutopilotOptions autopilot;
   UpgradeOptions upgrade;
   HistoryOptions history;
+  SubscriptionOptions subscriptions;
   // Limits the requests of clients at this store; see server/admission/admission.h.
   FairOptions fair;
   // A request that was refused for overload is *parked* until its retry. These limits apply to the
