@@ -10,6 +10,7 @@
 #define RASPUTIN_CLIENT_CLIENT_H_
 
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -17,8 +18,12 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "client/cancellation.h"
 #include "client/limits.h"
+#include "rasputin/change/v1/change.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/lease/v1/lease.pb.h"
+#include "rasputin/txn/v1/txn.pb.h"
 #include "rasputin/type/v1/request.pb.h"
 
 namespace rasputin::client {
@@ -46,6 +51,9 @@ struct ClientOptions {
   // This file holds a token, which is used instead of a certificate to say who calls. It needs
   // `certs_dir`, because a token is never sent in plaintext. It may be replaced too.
   std::string token_file{};
+  // Subscribe and Watch move to another node when theirs has said nothing for this long. It must
+  // exceed the few seconds between the marks of an idle subscription.
+  std::chrono::milliseconds silence_max = std::chrono::seconds(10);
 };
 
 // Errors of all calls: the code and sentence of the server (api/README.md lists them), UNAVAILABLE
@@ -58,6 +66,9 @@ class Client {
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
 
+  const ClientOptions& options() const;
+
+  // Gets and scans with `at`, `staleness_max_ms` or `snapshot` ask a follower first.
   absl::StatusOr<kv::v1::GetResponse> Get(const kv::v1::GetRequest& request);
   // The request id is set by the client; what the caller set is replaced.
   absl::StatusOr<kv::v1::SetResponse> Set(kv::v1::SetRequest request);
@@ -73,6 +84,42 @@ class Client {
   // behind the last key after a broken connection.
   absl::Status Scan(kv::v1::ScanRequest request,
                     const std::function<bool(const kv::v1::KeyValue&)>& row);
+  // Also reports the version up to which the rows include every change, before `row` is called.
+  // With `snapshot` or `at`, all rows are of that version, even after a broken connection.
+  absl::Status Scan(kv::v1::ScanRequest request,
+                    const std::function<bool(const kv::v1::KeyValue&)>& row,
+                    uint64_t* read_version);
+
+  // Runs a transaction at most once. A failed comparison is an answer, so check `success`.
+  // transaction.h builds the request from reads and writes.
+  absl::StatusOr<txn::v1::CommitResponse> Commit(txn::v1::CommitRequest request);
+  // Lets the caller repeat a commit whose outcome is unknown. `id` works as for Batch.
+  absl::StatusOr<txn::v1::CommitResponse> Commit(txn::v1::CommitRequest request,
+                                                 type::v1::RequestId* id);
+  // Takes a snapshot of several intervals, or prolongs one.
+  absl::StatusOr<txn::v1::SnapshotResponse> Snapshot(const txn::v1::SnapshotRequest& request);
+
+  // Passes every change to `take` once, on the calling thread, and moves to another node when its
+  // own fails. The first response only says where the stream begins, and none is partial. `take`
+  // may take its time. The result is OK when `take` returns false or `wait.until` has come.
+  // The call fails if the history is gone (status.h), or if no node serves it within the deadline.
+  // In the second case, call it again with the last `complete_to` as `after`.
+  absl::Status Subscribe(change::v1::SubscribeRequest request,
+                         const std::function<bool(const change::v1::SubscribeResponse&)>& take,
+                         const WaitOptions& wait = {});
+  // Waits until something may have changed. `changed` is false if `wait.until` came first.
+  // The deadline limits only the time in which no node serves the call.
+  absl::StatusOr<change::v1::WatchResponse> Watch(change::v1::WatchRequest request,
+                                                  const WaitOptions& wait = {});
+
+  // Returns the id of a new client lease. Most programs use a LeaseKeeper instead of these calls.
+  absl::StatusOr<uint64_t> GrantLease(std::chrono::milliseconds ttl);
+  // Returns how long the lease lasts from the start of this call. NOT_FOUND: it has ended.
+  absl::StatusOr<std::chrono::milliseconds> KeepLeaseAlive(uint64_t lease_id,
+                                                           const WaitOptions& wait = {});
+  // Ends a lease and deletes its keys. A lease that has ended is not an error.
+  absl::Status RevokeLease(uint64_t lease_id);
+  absl::StatusOr<lease::v1::GetResponse> GetLease(uint64_t lease_id);
 
  private:
   class Impl;

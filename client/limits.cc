@@ -69,6 +69,22 @@ RequestSizes SizesOf(const kv::v1::ScanRequest& request) {
   return sizes;
 }
 
+RequestSizes SizesOf(const txn::v1::CommitRequest& request) {
+  RequestSizes sizes;
+  sizes.request_bytes = request.ByteSizeLong();
+  for (const txn::v1::Comparison& comparison : request.comparisons()) {
+    AddKeyAndValue(comparison.key(), comparison.value(), &sizes);
+  }
+  for (const auto* branch : {&request.operations(), &request.otherwise()}) {
+    for (const txn::v1::Operation& operation : *branch) {
+      AddKeyAndValue(operation.get().key(), "", &sizes);
+      AddKeyAndValue(operation.set().key(), operation.set().value(), &sizes);
+      AddKeyAndValue(operation.delete_().key(), "", &sizes);
+    }
+  }
+  return sizes;
+}
+
 absl::Status CheckLimits(const RequestSizes& sizes, const ClientLimits& limits) {
   if (IsOver(sizes.key_bytes, limits.key_bytes_max)) {
     return OverLimit("the key", sizes.key_bytes, limits.key_bytes_max);

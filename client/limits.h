@@ -10,6 +10,7 @@
 
 #include "absl/status/status.h"
 #include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/txn/v1/txn.pb.h"
 
 namespace rasputin::client {
 
@@ -35,6 +36,8 @@ RequestSizes SizesOf(const kv::v1::CasRequest& request);
 RequestSizes SizesOf(const kv::v1::DeleteRequest& request);
 RequestSizes SizesOf(const kv::v1::BatchRequest& request);
 RequestSizes SizesOf(const kv::v1::ScanRequest& request);
+// The server alone counts the different keys of a commit.
+RequestSizes SizesOf(const txn::v1::CommitRequest& request);
 
 // INVALID_ARGUMENT as a server would give it: which limit, and the actual size.
 absl::Status CheckLimits(const RequestSizes& sizes, const ClientLimits& limits);

@@ -17,6 +17,9 @@ namespace rasputin::client {
 namespace {
 
 constexpr char kReasonUrl[] = "rasputin.v1.ErrorReason";
+constexpr char kOldestVersionUrl[] = "rasputin.v1.ErrorDetail.oldest_version";
+// A node ends its refusal of an unknown field with these words.
+constexpr char kUnknownField[] = "is the client newer?";
 
 absl::Status WithReason(absl::Status status, v1::ErrorReason reason) {
   status.SetPayload(kReasonUrl, absl::Cord(absl::StrCat(static_cast<int>(reason))));
@@ -67,6 +70,9 @@ Failure FailureOf(const CallError& error) {
       return Failure::kNotSent;
     case v1::ERROR_REASON_OUTCOME_UNKNOWN:
       return Failure::kOutcomeUnknown;
+    case v1::ERROR_REASON_CONFLICT:
+    case v1::ERROR_REASON_CLOCKS_DIFFER:
+      return Failure::kHeldUp;
     default:
       return Failure::kFinal;
   }
@@ -85,9 +91,17 @@ absl::Status ToAbslStatus(const CallError& error) {
   if (!error.detail.has_value() && error.code == absl::StatusCode::kPermissionDenied) {
     return WithReason({error.code, error.message}, v1::ERROR_REASON_PERMISSION_DENIED);
   }
+  if (error.detail.has_value() && error.detail->reason() == v1::ERROR_REASON_INVALID_ARGUMENT &&
+      absl::EndsWith(error.message, kUnknownField)) {
+    return InvalidRequestError(absl::StrCat(
+        error.message, " Then upgrade all nodes, and run `rasputin cluster upgrade --finish`"));
+  }
   const bool broken = !error.detail.has_value() && error.code == absl::StatusCode::kUnavailable;
   absl::Status out(broken ? absl::StatusCode::kUnknown : error.code,
                    broken ? absl::StrCat("the connection broke: ", error.message) : error.message);
+  if (error.detail.has_value() && error.detail->oldest_version() != 0) {
+    out.SetPayload(kOldestVersionUrl, absl::Cord(absl::StrCat(error.detail->oldest_version())));
+  }
   return error.detail.has_value() ? WithReason(std::move(out), error.detail->reason()) : out;
 }
 
@@ -123,6 +137,28 @@ absl::Status InvalidRequestError(const std::string& message) {
 
 absl::Status OutcomeUnknownError(const std::string& message) {
   return WithReason(absl::UnknownError(message), v1::ERROR_REASON_OUTCOME_UNKNOWN);
+}
+
+absl::Status ConflictError(const std::string& message) {
+  return WithReason(absl::AbortedError(message), v1::ERROR_REASON_CONFLICT);
+}
+
+absl::Status UnmetConditionError(const std::string& message) {
+  return WithReason(absl::FailedPreconditionError(message), v1::ERROR_REASON_FAILED_PRECONDITION);
+}
+
+bool IsConflict(const absl::Status& status) {
+  return ReasonOf(status) == v1::ERROR_REASON_CONFLICT;
+}
+
+bool HistoryIsGone(const absl::Status& status) {
+  return ReasonOf(status) == v1::ERROR_REASON_HISTORY_GONE;
+}
+
+uint64_t OldestVersionOf(const absl::Status& status) {
+  const absl::optional<absl::Cord> payload = status.GetPayload(kOldestVersionUrl);
+  uint64_t version = 0;
+  return payload.has_value() && absl::SimpleAtoi(std::string(*payload), &version) ? version : 0;
 }
 
 v1::ErrorReason ReasonOf(const absl::Status& status) {

@@ -7,6 +7,7 @@
 #ifndef RASPUTIN_CLIENT_STATUS_H_
 #define RASPUTIN_CLIENT_STATUS_H_
 
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -53,6 +54,17 @@ absl::Status NoTimeLeftError();
 absl::Status InvalidRequestError(const std::string& message);
 // Code UNKNOWN, reason OUTCOME_UNKNOWN.
 absl::Status OutcomeUnknownError(const std::string& message);
+// A transaction changed nothing, because others were in its way. Code ABORTED, reason CONFLICT.
+absl::Status ConflictError(const std::string& message);
+// Nothing was changed, because a condition does not hold. Code and reason FAILED_PRECONDITION.
+absl::Status UnmetConditionError(const std::string& message);
+
+// Returns whether other transactions were in the way. Nothing was changed, so try again.
+bool IsConflict(const absl::Status& status);
+// Returns whether the history does not reach back to the version. Begin with a new snapshot.
+bool HistoryIsGone(const absl::Status& status);
+// Returns the lowest version that the range of such an error can still read, or 0 if it is unknown.
+uint64_t OldestVersionOf(const absl::Status& status);
 
 // The reason kept by ToAbslStatus; UNSPECIFIED: none.
 v1::ErrorReason ReasonOf(const absl::Status& status);

@@ -9,12 +9,6 @@
 
 namespace rasputin::client {
 
-std::string EndOfPrefix(std::string prefix) {
-  while (!prefix.empty() && static_cast<unsigned char>(prefix.back()) == 0xFF) prefix.pop_back();
-  if (!prefix.empty()) prefix.back() = static_cast<char>(prefix.back() + 1);
-  return prefix;
-}
-
 absl::StatusOr<kv::v1::ScanRequest> ScanRangeOf(const Context& context) {
   const CommandLine& line = context.line;
   const bool by_prefix = line.Has("prefix");

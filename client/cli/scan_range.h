@@ -10,12 +10,10 @@
 
 #include "absl/status/statusor.h"
 #include "client/cli/context.h"
+#include "client/prefix.h"
 #include "rasputin/kv/v1/kv.pb.h"
 
 namespace rasputin::client {
-
-// The first key behind all keys that begin with `prefix`; "": there is none.
-std::string EndOfPrefix(std::string prefix);
 
 // Collection, start and end. START may stand beside --prefix if it begins with it: so a command
 // that broke off goes on.

@@ -27,6 +27,7 @@ absl::Status StatusOfRepeat(const absl::Status& status) {
 
 bool MayPass(const absl::Status& status) {
   switch (status.code()) {
+    case absl::StatusCode::kAborted:
     case absl::StatusCode::kUnavailable:
     case absl::StatusCode::kDeadlineExceeded:
     case absl::StatusCode::kResourceExhausted:

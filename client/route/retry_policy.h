@@ -27,6 +27,7 @@ enum class Failure : uint8_t {
   kOutcomeUnknown = 6,  // The store lost track of it. May or may not have been executed.
   kBroken = 7,          // The connection broke after it was written. The same.
   kFinal = 8,           // Any other error: trying again changes nothing.
+  kHeldUp = 9,          // Refused: locks or differing clocks were in the way. Not executed.
 };
 
 // Whether an attempt that failed like this may have been executed.
