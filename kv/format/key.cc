@@ -4,12 +4,44 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
 
 namespace rasputin::kv {
 namespace {
 
 constexpr char kRowFormat = 1;
+constexpr uint8_t kExpiresFlag = 0x01;
+constexpr uint8_t kLeaseFlag = 0x02;
+constexpr uint8_t kDeletedFlag = 0x80;
+
+size_t HeaderBytes(uint8_t flags) {
+  return kRowHeaderBytes + ((flags & kExpiresFlag) != 0 ? 8 : 0) +
+         ((flags & kLeaseFlag) != 0 ? 8 : 0);
+}
+
+absl::Status CutShort(size_t bytes, size_t bytes_min) {
+  return absl::DataLossError(absl::StrCat("a row has ", bytes, " bytes, fewer than ", bytes_min,
+                                          ": the engine's data is damaged"));
+}
+
+absl::Status DecodeWithFlags(absl::string_view row, uint8_t allowed, RowView* view) {
+  if (row.size() < kRowHeaderBytes) return CutShort(row.size(), kRowHeaderBytes);
+  const auto flags = static_cast<uint8_t>(row[1]);
+  if (row[0] != kRowFormat || (flags & ~allowed) != 0) {
+    return absl::DataLossError(absl::StrCat(
+        "a row has format ", static_cast<uint8_t>(row[0]), " and flags ", flags,
+        "; this program knows format 1 with the flags in ", allowed, ": is it older?"));
+  }
+  const size_t header_bytes = HeaderBytes(flags);
+  if (row.size() < header_bytes) return CutShort(row.size(), header_bytes);
+  view->version = ReadFixed64(row.substr(2));
+  view->expires = (flags & kExpiresFlag) != 0 ? ReadFixed64(row.substr(kRowHeaderBytes)) : 0;
+  view->lease_id = (flags & kLeaseFlag) != 0 ? ReadFixed64(row.substr(header_bytes - 8)) : 0;
+  view->payload = row.substr(header_bytes);
+  return absl::OkStatus();
+}
 
 }  // namespace
 
@@ -89,29 +121,65 @@ std::string RangeRowKey(uint64_t range_id, uint8_t kind) {
 
 std::string RangeRowsEnd(uint64_t range_id) { return RangeRowKey(range_id, 0xff); }
 
-std::string EncodeRow(uint64_t version, const CordBytes& bytes, ByteSpan payload) {
+std::string HistoryKey(uint64_t collection_id, absl::string_view user_key, uint64_t until) {
+  std::string key;
+  key.reserve(9 + user_key.size() + 2 + 8);
+  key.push_back(kHistorySpace);
+  AppendFixed64(collection_id, &key);
+  AppendEscaped(user_key, &key);
+  AppendFixed64(until, &key);
+  return key;
+}
+
+std::string HistoryEnd(uint64_t collection_id, absl::string_view end) {
+  if (!end.empty()) return HistoryKey(collection_id, end, 0);
+  if (collection_id == ~uint64_t{0}) return std::string(1, kHistorySpace + 1);
+  std::string key(1, kHistorySpace);
+  AppendFixed64(collection_id + 1, &key);
+  return key;
+}
+
+absl::Status DecodeHistoryKey(absl::string_view key, std::string* user_key, uint64_t* until) {
+  absl::string_view rest = key.substr(std::min<size_t>(key.size(), 9));
+  if (!ConsumeEscaped(&rest, user_key) || rest.size() != 8 || key[0] != kHistorySpace) {
+    return absl::DataLossError("a history row has a malformed key: the engine's data is damaged");
+  }
+  *until = ReadFixed64(rest);
+  return absl::OkStatus();
+}
+
+std::string EncodeRowHeader(const RowHeader& header, size_t payload_bytes) {
+  const uint8_t flags =
+      (header.expires != 0 ? kExpiresFlag : 0) | (header.lease_id != 0 ? kLeaseFlag : 0);
   std::string row;
-  row.reserve(kRowHeaderBytes + payload.size);
+  row.reserve(HeaderBytes(flags) + payload_bytes);
   row.push_back(kRowFormat);
-  row.push_back(0);
-  AppendFixed64(version, &row);
+  row.push_back(static_cast<char>(flags));
+  AppendFixed64(header.version, &row);
+  if (header.expires != 0) AppendFixed64(header.expires, &row);
+  if (header.lease_id != 0) AppendFixed64(header.lease_id, &row);
+  return row;
+}
+
+std::string EncodeRow(uint64_t version, const CordBytes& bytes, ByteSpan payload) {
+  std::string row = EncodeRowHeader({version}, payload.size);
   bytes.AppendTo(payload, &row);
   return row;
 }
 
 absl::Status DecodeRow(absl::string_view row, RowView* view) {
-  if (row.size() < kRowHeaderBytes) {
-    return absl::DataLossError(absl::StrCat("a row has ", row.size(), " bytes, fewer than ",
-                                            kRowHeaderBytes, ": the engine's data is damaged"));
-  }
-  if (row[0] != kRowFormat || row[1] != 0) {
-    return absl::DataLossError(absl::StrCat(
-        "a row has format ", static_cast<uint8_t>(row[0]), " and flags ",
-        static_cast<uint8_t>(row[1]), "; this program knows format 1 without flags: is it older?"));
-  }
-  view->version = ReadFixed64(row.substr(2));
-  view->payload = row.substr(kRowHeaderBytes);
-  return absl::OkStatus();
+  return DecodeWithFlags(row, kExpiresFlag | kLeaseFlag, view);
+}
+
+void MarkDeleted(std::string* row) {
+  CHECK_GE(row->size(), kRowHeaderBytes);
+  (*row)[1] = static_cast<char>((*row)[1] | kDeletedFlag);
+}
+
+absl::Status DecodeHistoryRow(absl::string_view row, RowView* view, bool* deleted) {
+  absl::Status status = DecodeWithFlags(row, kExpiresFlag | kLeaseFlag | kDeletedFlag, view);
+  *deleted = status.ok() && (row[1] & kDeletedFlag) != 0;
+  return status;
 }
 
 }  // namespace rasputin::kv

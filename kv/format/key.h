@@ -15,8 +15,7 @@
 
 namespace rasputin::kv {
 
-// The first byte of an engine key names its key space. `l` and `h` are reserved for transactions
-// and retained history.
+// The first byte of an engine key names its key space.
 inline constexpr char kDataSpace = 'd';
 inline constexpr char kLockSpace = 'l';
 inline constexpr char kHistorySpace = 'h';
@@ -49,16 +48,50 @@ std::string RangeRowKey(uint64_t range_id, uint8_t kind);
 // Returns the exclusive end of the range's range-local keys.
 std::string RangeRowsEnd(uint64_t range_id);
 
-// A data row is {format, flags, version, payload}. No flags are defined yet.
+// Returns {'h', collection id, escaped user key, until}. The row there holds the value that was
+// replaced or deleted at the version `until`, so the rows of a key go from old to new [T-5].
+std::string HistoryKey(uint64_t collection_id, absl::string_view user_key, uint64_t until);
+// Returns the exclusive end of the history of all user keys below `end`. An empty `end` is the end
+// of the collection.
+std::string HistoryEnd(uint64_t collection_id, absl::string_view end);
+// Returns DATA_LOSS if HistoryKey did not make the key.
+absl::Status DecodeHistoryKey(absl::string_view key, std::string* user_key, uint64_t* until);
+
+// Returns the version that lies `ms` milliseconds after `version`, or else the highest one.
+constexpr uint64_t VersionAfter(uint64_t version, uint64_t ms) {
+  return ms > (~version >> 16) ? ~uint64_t{0} : version + (ms << 16);
+}
+// Returns RowHeader::expires for a request's `expires_after_ms`.
+constexpr uint64_t ExpiresAt(uint64_t version, uint64_t expires_after_ms) {
+  return expires_after_ms == 0 ? 0 : VersionAfter(version, expires_after_ms);
+}
+
+struct RowHeader {
+  uint64_t version = 0;
+  uint64_t expires = 0;   // The row is absent from this version on [T-24]. 0 means never.
+  uint64_t lease_id = 0;  // The row ends with this client lease. 0 means that it has none.
+
+  bool ExpiredAt(uint64_t at) const { return expires != 0 && expires <= at; }
+};
+
+// A data row is {format, flags, version, payload}. Flags announce `expires` and `lease_id`, which
+// then follow the version. Without them, this many bytes precede the payload.
 inline constexpr size_t kRowHeaderBytes = 10;
+// Returns the start of a row, with the capacity for a payload of `payload_bytes`.
+std::string EncodeRowHeader(const RowHeader& header, size_t payload_bytes);
+// Returns a row without flags.
 std::string EncodeRow(uint64_t version, const CordBytes& bytes, ByteSpan payload);
 
-struct RowView {
-  uint64_t version = 0;
+struct RowView : RowHeader {
   absl::string_view payload;
 };
 // Returns DATA_LOSS if the row is malformed or has a newer format.
 absl::Status DecodeRow(absl::string_view row, RowView* view);
+
+// A history row is the former data row. This flags it as deleted at `until`, not replaced.
+void MarkDeleted(std::string* row);
+// Works like DecodeRow. `view->version` is the version that wrote the old value.
+absl::Status DecodeHistoryRow(absl::string_view row, RowView* view, bool* deleted);
 
 }  // namespace rasputin::kv
 

@@ -24,6 +24,10 @@ absl::StatusOr<RequestFields> ScanFields(const absl::Cord& request) {
   RequestFields fields;
   fields.collection = Copy(bytes, scan.collection);
   fields.read_index = scan.read_index;
+  fields.at = scan.at;
+  fields.staleness_max_ms = scan.staleness_max_ms;
+  fields.snapshot = scan.snapshot;
+  fields.needs_version_3 = scan.needs_version_3;
   fields.first_key = Copy(bytes, scan.start);
   fields.last_key = Copy(bytes, scan.end);
   fields.request_bytes = request.size();
@@ -72,10 +76,14 @@ absl::StatusOr<RequestFields> ReadFields(Operation operation, const absl::Cord& 
   fields.collection = Copy(bytes, parsed.collection);
   fields.request_id = parsed.request_id;
   fields.read_index = parsed.read_index;
+  fields.at = parsed.at;
+  fields.staleness_max_ms = parsed.staleness_max_ms;
+  fields.lease_id = parsed.operations[0].lease_id;
   fields.operations = static_cast<uint32_t>(parsed.operations.size());
   fields.request_bytes = request.size();
   for (const ParsedOperation& one : parsed.operations) {
     if (one.kind != Operation::kGet) fields.mutates = true;
+    if (one.needs_version_3) fields.needs_version_3 = true;
     fields.key_bytes_max = std::max(fields.key_bytes_max, one.key.size);
     fields.value_bytes_max =
         std::max({fields.value_bytes_max, one.value.size, one.expected_value.size});

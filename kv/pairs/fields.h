@@ -30,6 +30,15 @@ struct RequestFields {
   std::string last_key;
   uint32_t operations = 1;  // The number of operations, if the request is a batch.
 
+  // These fields of a get, a scan or a single set are 0 or false if they are not given.
+  uint64_t at = 0;
+  uint64_t staleness_max_ms = 0;
+  bool snapshot = false;  // The front end must replace it by `at`.
+  uint64_t lease_id = 0;  // The front end must turn such a set into a transaction.
+  // The request has one of those fields or `expires_after_ms`, perhaps with the value 0. Older
+  // stores refuse these, so it needs cluster version 3.
+  bool needs_version_3 = false;
+
   // CheckLimits uses these sizes.
   uint64_t request_bytes = 0;
   uint64_t key_bytes_max = 0;    // The size of the longest key.

@@ -88,11 +88,38 @@ absl::Status ParseConsistency(const WireReader& reader, bool* read_index) {
   return absl::OkStatus();
 }
 
-// Parses one of the fields 2 and 4 to 7, which single requests and the operations of a batch share.
+// Checks the fields that choose the state which a get or a scan reads.
+absl::Status CheckReadPoint(uint64_t at, uint64_t staleness_max_ms, bool snapshot,
+                            bool read_index) {
+  if ((at != 0) + (staleness_max_ms != 0) + snapshot > 1) {
+    return absl::InvalidArgumentError(
+        "at, staleness_max_ms and snapshot exclude each other: give only one");
+  }
+  if (read_index && (at != 0 || staleness_max_ms != 0)) {
+    return absl::InvalidArgumentError(
+        "CONSISTENCY_READ_INDEX reads the newest state: leave it out with at or staleness_max_ms");
+  }
+  return absl::OkStatus();
+}
+
+// Returns the place for a field that limits the life of the written value, or null for any other.
+uint64_t* LifeField(uint32_t field, ParsedOperation* operation) {
+  if (operation->kind == Operation::kSet && field == 5) return &operation->expires_after_ms;
+  if (operation->kind == Operation::kSet && field == 6) return &operation->lease_id;
+  if (operation->kind == Operation::kCas && field == 8) return &operation->expires_after_ms;
+  return nullptr;
+}
+
+// Parses one of the fields 2 and 4 to 8, which single requests and the operations of a batch share.
 // Returns false if this kind of operation has no such field.
 bool ParseOperationField(const WireReader& reader, ParsedOperation* operation, int* expectations) {
   const bool writes = operation->kind == Operation::kSet || operation->kind == Operation::kCas;
   const bool compares = operation->kind == Operation::kCas;
+  if (uint64_t* const life = LifeField(reader.field(), operation)) {
+    *life = reader.number();
+    operation->needs_version_3 = true;
+    return IsNumber(reader);
+  }
   switch (reader.field()) {
     case 2:
       operation->key = reader.span();
@@ -122,6 +149,11 @@ bool ParseOperationField(const WireReader& reader, ParsedOperation* operation, i
 absl::Status CheckOperation(const ParsedOperation& operation, int expectations) {
   if (operation.key.size == 0) {
     return absl::InvalidArgumentError("the key is empty: a key has at least 1 byte");
+  }
+  if (operation.expires_after_ms > kExpiresAfterMsMax) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("expires_after_ms is ", operation.expires_after_ms, "; the limit is ",
+                     kExpiresAfterMsMax, " (100 years): give 0 for a value that never expires"));
   }
   if (operation.kind != Operation::kCas) return absl::OkStatus();
   if (expectations == 0) {
@@ -165,7 +197,7 @@ absl::Status ParseSingle(Operation kind, WireReader reader, ParsedRequest* parse
   FieldSet seen;
   while (reader.Next()) {
     const uint32_t field = reader.field();
-    if (field > 7) return UnknownField(name, field);
+    if (field > 8) return UnknownField(name, field);
     if (!seen.Add(field)) return Repeated(name, field);
     if (field == 1 && IsBytes(reader)) {
       parsed->collection = reader.span();
@@ -175,12 +207,17 @@ absl::Status ParseSingle(Operation kind, WireReader reader, ParsedRequest* parse
     } else if (field == 3 && kind != Operation::kGet && IsBytes(reader)) {
       absl::Status status = ParseRequestId(reader.Message(), &parsed->request_id.emplace());
       if (!status.ok()) return status;
+    } else if ((field == 4 || field == 5) && kind == Operation::kGet && IsNumber(reader)) {
+      (field == 4 ? parsed->at : parsed->staleness_max_ms) = reader.number();
+      operation.needs_version_3 = true;
     } else if (!ParseOperationField(reader, &operation, &expectations)) {
       return UnknownField(name, field);
     }
   }
   if (!reader.ok()) return Malformed(name);
-  return CheckOperation(operation, expectations);
+  absl::Status status =
+      CheckReadPoint(parsed->at, parsed->staleness_max_ms, /*snapshot=*/false, parsed->read_index);
+  return status.ok() ? CheckOperation(operation, expectations) : status;
 }
 
 // Parses the message in the oneof of a BatchOperation.
@@ -189,13 +226,16 @@ absl::Status ParseInner(WireReader reader, ParsedOperation* operation) {
   FieldSet seen;
   while (reader.Next()) {
     const uint32_t field = reader.field();
-    if (field > 7) return UnknownField("BatchOperation", field);
+    if (field > 8) return UnknownField("BatchOperation", field);
     if (!seen.Add(field)) return Repeated("BatchOperation", field);
     if (!ParseOperationField(reader, operation, &expectations)) {
       return UnknownField("an operation of BatchOperation", field);
     }
   }
   if (!reader.ok()) return Malformed("BatchOperation");
+  if (operation->lease_id != 0) {
+    return absl::InvalidArgumentError("a batch takes no lease_id: use Set or Commit for that key");
+  }
   return CheckOperation(*operation, expectations);
 }
 
@@ -288,7 +328,7 @@ absl::Status ParseScan(const absl::Cord& request, ParsedScan* parsed) {
   while (reader.Next()) {
     const uint32_t field = reader.field();
     const bool is_bytes = field <= 3;
-    if (field > 8 || (is_bytes ? !IsBytes(reader) : !IsNumber(reader))) {
+    if (field > 11 || (is_bytes ? !IsBytes(reader) : !IsNumber(reader))) {
       return UnknownField("ScanRequest", field);
     }
     if (!seen.Add(field)) return Repeated("ScanRequest", field);
@@ -319,10 +359,20 @@ absl::Status ParseScan(const absl::Cord& request, ParsedScan* parsed) {
       case 8:
         parsed->page_bytes_max = reader.number() & 0xffffffff;
         break;
+      case 9:
+        parsed->at = reader.number();
+        break;
+      case 10:
+        parsed->staleness_max_ms = reader.number();
+        break;
+      case 11:
+        parsed->snapshot = reader.number() != 0;
+        break;
     }
+    if (field >= 9) parsed->needs_version_3 = true;
   }
   if (!reader.ok()) return Malformed("ScanRequest");
-  return absl::OkStatus();
+  return CheckReadPoint(parsed->at, parsed->staleness_max_ms, parsed->snapshot, parsed->read_index);
 }
 
 }  // namespace rasputin::kv

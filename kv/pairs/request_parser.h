@@ -19,6 +19,9 @@
 
 namespace rasputin::kv {
 
+// A value may expire after at most 100 years.
+inline constexpr uint64_t kExpiresAfterMsMax = uint64_t{36'525} * 24 * 60 * 60 * 1000;
+
 enum class Expectation : uint8_t { kNone = 0, kValue = 1, kVersion = 2, kAbsent = 3 };
 
 // One operation of a request. Its spans are relative to the whole request.
@@ -29,6 +32,9 @@ struct ParsedOperation {
   Expectation expectation = Expectation::kNone;  // Never kNone for kCas.
   ByteSpan expected_value;
   uint64_t expected_version = 0;
+  uint64_t expires_after_ms = 0;  // Used by kSet and kCas.
+  uint64_t lease_id = 0;          // Used by kSet, but not in a batch.
+  bool needs_version_3 = false;   // See RequestFields.
   // The operation's position in the client's batch, which is added to RequestId.sequence.
   uint32_t position = 0;
   ByteSpan message;  // In a batch, this spans the whole BatchOperation.
@@ -38,6 +44,8 @@ struct ParsedRequest {
   ByteSpan collection;
   std::optional<RequestId> request_id;
   bool read_index = false;
+  uint64_t at = 0;  // Only a single get has this and the next.
+  uint64_t staleness_max_ms = 0;
   absl::InlinedVector<ParsedOperation, 1> operations;
 };
 
@@ -50,6 +58,10 @@ struct ParsedScan {
   bool keys_only = false;
   uint64_t page_rows_max = 0;
   uint64_t page_bytes_max = 0;
+  uint64_t at = 0;
+  uint64_t staleness_max_ms = 0;
+  bool snapshot = false;
+  bool needs_version_3 = false;  // See RequestFields.
 };
 
 // `operation` must be kGet, kSet, kCas, kDelete or kBatch. `*parsed` must be newly constructed.

@@ -19,27 +19,25 @@
 #include "kv/engine/indexed_batch.h"
 #include "kv/format/command.h"
 #include "kv/format/outcome.h"
+#include "kv/range_state/range_scope.h"
 
 namespace rasputin::kv {
-
-// The ids that locate a range's range-local rows and its data in the engine.
-struct RangeScope {
-  uint64_t range_id = 0;
-  uint64_t collection_id = 0;
-};
 
 // Applies a Set, Cas, Delete or Batch command (see "Formats" in kv/README.md). It consults and
 // updates the session table [H-17], and adds rows with `command.version` to `edits`. The outcome
 // holds the encoded response or a refusal. Every replica refuses a malformed body in the same way
 // and changes nothing. An error status means an engine failure, damaged data or an operation of
-// another type, and it stops the replica [H-18].
+// another type, and it stops the replica [H-18]. If any operation meets a lock, the outcome is
+// kLocked and the whole command changes nothing [T-14].
 absl::StatusOr<Outcome> Apply(const RangeScope& scope, const Command& command, IndexedBatch* edits);
 
 // The results of a batch hold at most about this many bytes of values. Beyond that, a get answers
 // RESOURCE_EXHAUSTED, and a cas or delete sets `value_omitted`.
 inline constexpr uint64_t kBatchResponseBytesMax = 16 << 20;
 
-// Answers an encoded GetRequest from the applied state.
+// Answers an encoded GetRequest from the applied state. All reads may be refused with kLocked,
+// kNotClosed or kHistoryGone (see ReadRowAt). The caller judges `staleness_max_ms`; with it, a read
+// ignores `scope.clock`.
 absl::StatusOr<Outcome> Get(const RangeScope& scope, const absl::Cord& request,
                             const Engine& engine);
 // Answers an encoded BatchRequest that holds only gets (RequestFields::mutates is false).
@@ -60,9 +58,9 @@ inline constexpr uint64_t kPagePassesMax = 2000;
 // the first row always fits. The response says whether more rows may follow and where to resume. If
 // the range ends before the scan does, the scan resumes at `end`.
 //
-// A page also ends after stepping over more than `passes_max` deleted entries, so it may have
-// `more` set and no rows. If `empty` is not null, the deleted span before the first row is recorded
-// there, and later scans skip it.
+// A page also ends before a locked key, and after `passes_max` deleted, expired or later entries,
+// so it may have `more` set and no rows. If `empty` is not null, the deleted span before the first
+// row is recorded there, and later scans skip it.
 absl::StatusOr<Outcome> ScanPage(const RangeScope& scope, absl::string_view start,
                                  absl::string_view end, const absl::Cord& request,
                                  const Engine& engine, uint64_t passes_max = kPagePassesMax,

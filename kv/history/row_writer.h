@@ -1,0 +1,69 @@
+// Writes and deletes users' rows for one command. Every such write goes through this class.
+//
+// While the window is open, it moves old values to the history [T-5]. While it is closed, a put
+// reads nothing. It also tells the scope's sink and raises its removal version. It does not look at
+// locks. Keys are user keys. An error means an engine failure or damage [H-18]. Not thread-safe.
+
+#ifndef RASPUTIN_KV_HISTORY_ROW_WRITER_H_
+#define RASPUTIN_KV_HISTORY_ROW_WRITER_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
+#include "kv/engine/indexed_batch.h"
+#include "kv/format/key.h"
+#include "kv/format/wire.h"
+#include "kv/history/row_reader.h"
+#include "kv/range_state/range_scope.h"
+
+namespace rasputin::kv {
+
+class RowWriter {
+ public:
+  // `scope` and `batch` must outlive the writer.
+  RowWriter(const RangeScope& scope, uint64_t command_version, IndexedBatch* batch);
+  RowWriter(const RowWriter&) = delete;
+  RowWriter& operator=(const RowWriter&) = delete;
+  // Adds the history rows and tells the sink. This comes last because a command may write a key
+  // several times, and only the net change counts.
+  ~RowWriter();
+
+  // `header.version` is the command's, or for a resolve the transaction's. An `expires` that does
+  // not lie above it is raised to the next version.
+  absl::Status Put(absl::string_view key, RowHeader header, absl::string_view payload);
+  absl::Status Put(absl::string_view key, RowHeader header, const CordBytes& bytes,
+                   ByteSpan payload);
+  // Deletes the row at `version` and returns it. If it is absent or expired then, nothing changes.
+  absl::StatusOr<std::optional<OwnedRow>> Delete(absl::string_view key, uint64_t version);
+
+ private:
+  struct NetChange {
+    std::optional<OwnedRow> before;  // It may have expired.
+    bool deletes = false;
+    std::string after;  // The new row, which is only kept for a sink.
+  };
+
+  absl::Status PutRow(absl::string_view key, const RowHeader& header, std::string row);
+  // Records that `key` is about to get the row `after`, or to be deleted if that is empty.
+  absl::Status Record(absl::string_view key, uint64_t version, absl::string_view after);
+  void Finish(absl::string_view key, uint64_t version, NetChange change);
+  void Report(absl::string_view key, uint64_t version, absl::string_view after) const;
+  void NoteRemoval() const;
+
+  const RangeScope& scope_;
+  const uint64_t command_version_;
+  IndexedBatch* const batch_;
+  const bool keeps_history_;
+  const uint64_t horizon_;                                         // The horizon after the command.
+  std::map<std::pair<uint64_t, std::string>, NetChange> changes_;  // By version and key.
+};
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_HISTORY_ROW_WRITER_H_

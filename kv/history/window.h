@@ -1,0 +1,73 @@
+// A range's window: the span of versions for which it keeps replaced and deleted values [T-6].
+//
+// The object mirrors the range's window row, and every method that changes it also writes the row.
+// It is one null pointer while the range has no hold, retention, history or expiring row. Only the
+// versions of commands move it, so all replicas agree. Not thread-safe.
+
+#ifndef RASPUTIN_KV_HISTORY_WINDOW_H_
+#define RASPUTIN_KV_HISTORY_WINDOW_H_
+
+#include <cstdint>
+#include <memory>
+
+#include "absl/status/status.h"
+#include "absl/strings/cord.h"
+#include "kv/engine/engine.h"
+#include "kv/engine/indexed_batch.h"
+#include "kv/range_state/range_scope.h"
+
+namespace rasputin::kv {
+
+struct WindowState;  // See window_state.h, which only kv/history includes.
+
+class Window {
+ public:
+  Window();
+  Window(Window&&) noexcept;
+  Window& operator=(Window&&) noexcept;
+  ~Window();
+
+  // Reads the range's window row. Fails with DATA_LOSS or an error of the engine.
+  absl::Status Load(uint64_t range_id, const Engine& engine);
+
+  bool empty() const { return state_ == nullptr; }
+  // Returns whether a command with this version keeps history.
+  bool IsOpen(uint64_t version) const { return !empty() && IsHeld(version); }
+  // Returns the lowest version at which a range with this floor can be read [T-7]. It never falls.
+  uint64_t Horizon(uint64_t floor) const;
+  uint64_t retention_ms() const;
+  // Returns the encoded storage.v1.CloseResult of a range with this floor.
+  absl::Cord Describe(uint64_t floor) const;
+
+  // Writes a copy for the child of a split, which loads it once the batch is written. Do not call
+  // it for a child that begins another collection.
+  void Split(uint64_t child_range_id, IndexedBatch* batch);
+  // Joins the window of the right neighbour, which froze at `right_floor`. `scope` is that of this
+  // range before the merge. Do not call it if the neighbour belongs to a dropped collection.
+  void Merge(const RangeScope& scope, const Window& right, uint64_t right_floor,
+             IndexedBatch* batch);
+  // Deletes the window of a range whose data is deleted.
+  void Drop(uint64_t range_id, IndexedBatch* batch);
+
+  // The rest serves kv/history. state() is null if the window is empty.
+  WindowState* state() { return state_.get(); }
+  const WindowState* state() const { return state_.get(); }
+  // Returns the state, which it creates if need be. Save must follow a change of its row.
+  WindowState& Edit();
+  // Writes the row, or deletes row and state if they have nothing left to say.
+  void Save(uint64_t range_id, IndexedBatch* batch);
+
+ private:
+  bool IsHeld(uint64_t version) const;
+
+  std::unique_ptr<WindowState> state_;
+};
+
+// Returns the range's horizon, also for a scope without a window.
+inline uint64_t HorizonOf(const RangeScope& scope) {
+  return scope.window == nullptr ? scope.floor : scope.window->Horizon(scope.floor);
+}
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_HISTORY_WINDOW_H_

@@ -1,0 +1,41 @@
+// What a command or a read needs to know about its range.
+//
+// The replica owns all that a scope points to, and makes a scope for each call. For a command, the
+// scope includes the pending edits of the batch. For a read, it must agree with the engine.
+
+#ifndef RASPUTIN_KV_RANGE_STATE_RANGE_SCOPE_H_
+#define RASPUTIN_KV_RANGE_STATE_RANGE_SCOPE_H_
+
+#include <cstdint>
+
+#include "absl/strings/string_view.h"
+
+namespace rasputin::kv {
+
+class ChangeSink;  // See kv/history/change_sink.h.
+class LockTable;   // See kv/locks/lock_table.h.
+class Window;      // See kv/history/window.h.
+
+struct RangeScope {
+  uint64_t range_id = 0;
+  uint64_t collection_id = 0;
+  // The range has the user keys [start, end). An empty `end` is the end of the collection.
+  absl::string_view start{};
+  absl::string_view end{};
+  // The highest version applied so far. It does not include the command that is being applied.
+  uint64_t floor = 0;
+  // For a linearizable read, this is the leader's clock as a version [T-24]. It is taken when the
+  // read arrives, or else a scan among rows that keep expiring would ask for closes for ever.
+  uint64_t clock = 0;
+  // Without a window, no history is kept and expired rows stay on disk. A replica always has one.
+  Window* window = nullptr;
+  LockTable* locks = nullptr;     // This may be null if the range has no locks.
+  ChangeSink* changes = nullptr;  // This is null if nobody listens.
+  // If this is not null, each command that deletes a row or writes one that expires raises it to
+  // its own version [T-16]. Sweeping an expired row raises it to the row's `expires`.
+  uint64_t* removal_version = nullptr;
+};
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_RANGE_STATE_RANGE_SCOPE_H_
