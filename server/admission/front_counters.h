@@ -23,6 +23,23 @@ struct SubscriptionCounters {
   uint64_t watches = 0;
 };
 
+// Counts what this node's coordinator and finisher did; see server/transactions/README.md.
+struct TransactionCounters {
+  uint64_t in_one_range = 0;  // Counts transactions that were answered by one command.
+  uint64_t committed = 0;     // These three count attempts by how they ended.
+  uint64_t aborted = 0;
+  uint64_t unknown = 0;
+  uint64_t ordered_attempts = 0;
+  uint64_t votes_forgotten = 0;
+  uint64_t answers_repeated = 0;  // Counts prepares that found the request's answer at the home.
+  uint64_t lock_free_reads = 0;   // These two count branches without writes.
+  uint64_t locked_reads = 0;
+  uint64_t queued = 0;              // Counts waits for another transaction of this node.
+  uint64_t refused = 0;             // Counts transactions beyond the limits of TransactionOptions.
+  uint64_t finished_committed = 0;  // These two count the attempts that the finisher completed.
+  uint64_t finished_aborted = 0;
+};
+
 struct FrontCounters {
   uint64_t calls_started = 0;
   uint64_t calls_done = 0;
@@ -37,6 +54,7 @@ struct FrontCounters {
   uint64_t empty_pages = 0;  // Counts scan pages that ended among deletions without a row.
   uint64_t moves_done = 0;   // Counts the placement controller's successful moves.
   uint64_t moves_failed = 0;
+  TransactionCounters transactions;
   uint64_t client_leases_granted = 0;
   uint64_t client_leases_expired = 0;
   uint64_t client_leases_revoked = 0;

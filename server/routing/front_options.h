@@ -83,6 +83,26 @@ struct SubscriptionOptions {
   uint64_t memory_bytes = 512 << 20;
 };
 
+// Settings for transactions over several ranges; see server/transactions/README.md.
+struct TransactionOptions {
+  // After so many attempts have met locks, the ranges are asked in key order [T-15].
+  uint32_t parallel_attempts = 1;
+  // After so many pairs of reads have differed, a branch without writes takes locks [T-16].
+  uint32_t lock_free_attempts = 3;
+  // A coordinator gives an attempt up if its votes take longer. Each later step gets as long.
+  Duration attempt_duration = std::chrono::seconds(4);
+  // A finisher leaves an attempt to a coordinator that is at work for at most this long [T-13].
+  Duration finisher_patience = std::chrono::seconds(5);
+  // Outcome rows are gathered for this long, so that one command ends many [T-12].
+  Duration end_delay = std::chrono::milliseconds(20);
+  // The node refuses further transactions while it works on so many, or on so many bytes.
+  uint64_t transactions_max = 16'384;
+  uint64_t bytes_max = 256 << 20;
+  // If this is not 0, all attempts share one client id and take at least so many sequences. Tests
+  // make ranges forget votes with it: 512 keeps those of the last two attempts.
+  uint32_t crowded_sequences = 0;
+};
+
 // The space on the store's disk. 0 means unknown.
 struct DiskSpace {
   uint64_t capacity_bytes = 0;
@@ -120,6 +140,7 @@ struct FrontOptions {
   type::v1::StoreDescriptor own_store;
   AutopilotOptions autopilot;
   UpgradeOptions upgrade;
+  TransactionOptions transactions;
   HistoryOptions history;
   SubscriptionOptions subscriptions;
   // Limits the requests of clients at this store; see server/admission/admission.h.

@@ -1,0 +1,96 @@
+// See lock_table.h.
+
+#include "kv/locks/lock_table.h"
+
+#include <glog/logging.h>
+
+namespace rasputin::kv {
+
+const Lock* LockTable::BlocksRead(absl::string_view key) const {
+  const auto it = writes_.lower_bound({key, {}});
+  return it != writes_.end() && it->second->key == key ? it->second : nullptr;
+}
+
+const Lock* LockTable::BlocksWrite(absl::string_view key, const AttemptId& except) const {
+  for (const Index* index : {&writes_, &reads_}) {
+    for (auto it = index->lower_bound({key, {}}); it != index->end(); ++it) {
+      if (it->second->key != key) break;
+      if (!(it->second->attempt == except)) return it->second;
+    }
+  }
+  for (const auto& [position, lock] : intervals_) {
+    if (lock->key > key) break;
+    if (lock->attempt == except) continue;
+    if (lock->end.empty() || key < lock->end) return lock;
+  }
+  return nullptr;
+}
+
+const Lock* LockTable::LowestWriteLock(absl::string_view start, absl::string_view end,
+                                       const AttemptId& except) const {
+  const Lock* lowest = nullptr;
+  for (auto it = writes_.lower_bound({start, {}}); it != writes_.end(); ++it) {
+    const Lock* lock = it->second;
+    if (!end.empty() && lock->key >= end) break;
+    if (lock->attempt == except) continue;
+    if (lowest == nullptr || lock->version < lowest->version) lowest = lock;
+  }
+  return lowest;
+}
+
+const Lock* LockTable::FirstWriteLock(absl::string_view start, absl::string_view end,
+                                      uint64_t version) const {
+  for (auto it = writes_.lower_bound({start, {}}); it != writes_.end(); ++it) {
+    if (!end.empty() && it->second->key >= end) break;
+    if (it->second->version <= version) return it->second;
+  }
+  return nullptr;
+}
+
+const Lock* LockTable::Oldest() const {
+  const Lock* oldest = nullptr;
+  for (const Index* index : {&writes_, &reads_, &intervals_}) {
+    for (const auto& [position, lock] : *index) {
+      if (oldest == nullptr || lock->version < oldest->version) oldest = lock;
+    }
+  }
+  return oldest;
+}
+
+bool LockTable::IsLockedBy(const AttemptId& attempt) const {
+  const auto it = attempts_.find(attempt);
+  if (it == attempts_.end()) return false;
+  // An attempt has at most one outcome row.
+  return it->second.size() > 1 || it->second.front().kind != LockKind::kOutcome;
+}
+
+LockTable::Index* LockTable::IndexOf(LockKind kind) {
+  if (kind == LockKind::kOutcome) return nullptr;
+  if (kind == LockKind::kInterval) return &intervals_;
+  return kind == LockKind::kWrite ? &writes_ : &reads_;
+}
+
+void LockTable::Add(Lock lock) {
+  std::list<Lock>& locks = attempts_[lock.attempt];
+  const Lock& added = locks.emplace_back(std::move(lock));
+  if (Index* index = IndexOf(added.kind)) {
+    CHECK(index->insert({{added.key, added.row_key}, &added}).second) << "a lock was taken twice";
+  }
+}
+
+std::list<Lock> LockTable::Take(const AttemptId& attempt) {
+  auto node = attempts_.extract(attempt);
+  if (node.empty()) return {};
+  for (const Lock& lock : node.mapped()) {
+    if (Index* index = IndexOf(lock.kind)) index->erase({lock.key, lock.row_key});
+  }
+  return std::move(node.mapped());
+}
+
+void LockTable::Merge(LockTable* right) {
+  while (!right->empty()) {
+    for (Lock& lock : right->Take(right->attempts_.begin()->first)) Add(std::move(lock));
+  }
+}
+
+}  // namespace rasputin::kv

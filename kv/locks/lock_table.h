@@ -1,0 +1,104 @@
+// Indexes the lock rows and outcome rows of one range in memory, without their values.
+//
+// The table is replicated state: it changes when commands are applied, so it is ahead of the engine
+// until their batch is committed. It is not responsible for the rows themselves (lock_rows.h), nor
+// for waiting. Keys are users' keys, and an empty `end` is the end of the collection. Pointers to
+// locks are valid until those are removed. Not thread-safe.
+
+#ifndef RASPUTIN_KV_LOCKS_LOCK_TABLE_H_
+#define RASPUTIN_KV_LOCKS_LOCK_TABLE_H_
+
+#include <cstdint>
+#include <list>
+#include <map>
+#include <string>
+#include <tuple>
+#include <utility>
+
+#include "absl/strings/string_view.h"
+
+namespace rasputin::kv {
+
+// Names one attempt to commit; see storage.v1.TxnAttempt.
+struct AttemptId {
+  uint64_t client_id = 0;
+  uint64_t first_sequence = 0;
+
+  friend bool operator==(const AttemptId& a, const AttemptId& b) {
+    return a.client_id == b.client_id && a.first_sequence == b.first_sequence;
+  }
+  friend bool operator<(const AttemptId& a, const AttemptId& b) {
+    return std::tie(a.client_id, a.first_sequence) < std::tie(b.client_id, b.first_sequence);
+  }
+};
+
+enum class LockKind : uint8_t {
+  kWrite = 1,
+  kRead = 2,
+  kInterval = 3,  // A read lock on [key, end).
+  kOutcome = 4,   // The home of a committed attempt. It holds nothing up.
+};
+
+struct Lock {
+  LockKind kind = LockKind::kWrite;
+  AttemptId attempt;
+  uint64_t version = 0;  // The version of the vote.
+  std::string key;
+  std::string end;
+  std::string row_key;  // The key of the row in the engine.
+  // A home names the client's request, if that has an id.
+  uint64_t request_client_id = 0;
+  uint64_t request_sequence = 0;
+};
+
+class LockTable {
+ public:
+  using ByAttempt = std::map<AttemptId, std::list<Lock>>;
+
+  LockTable() = default;
+  LockTable(const LockTable&) = delete;
+  LockTable& operator=(const LockTable&) = delete;
+
+  // Returns true if there is neither a lock nor an outcome row.
+  bool empty() const { return attempts_.empty(); }
+  bool HasWriteLocks() const { return !writes_.empty(); }
+  // Returns all rows. No list is empty.
+  const ByAttempt& attempts() const { return attempts_; }
+
+  // Returns the write lock of the key, or null. It holds up reads [T-14].
+  const Lock* BlocksRead(absl::string_view key) const;
+  // Returns a lock of any kind that covers the key, or null. Those of `except` do not count.
+  const Lock* BlocksWrite(absl::string_view key, const AttemptId& except = {}) const;
+  // Returns the write lock with the lowest version in [start, end), or null [T-4].
+  const Lock* LowestWriteLock(absl::string_view start, absl::string_view end,
+                              const AttemptId& except = {}) const;
+  // Returns the write lock with the lowest key in [start, end) of those up to `version`, or null.
+  const Lock* FirstWriteLock(absl::string_view start, absl::string_view end,
+                             uint64_t version) const;
+  // Returns the lock with the lowest version, or null. Outcome rows do not count.
+  const Lock* Oldest() const;
+  // Returns true if the attempt has a lock here. Outcome rows do not count.
+  bool IsLockedBy(const AttemptId& attempt) const;
+
+  void Add(Lock lock);
+  // Removes and returns all rows of the attempt.
+  std::list<Lock> Take(const AttemptId& attempt);
+  // Takes over all rows of a range that this one absorbs.
+  void Merge(LockTable* right);
+
+ private:
+  // The views are of a lock's `key` and `row_key`.
+  using Index = std::map<std::pair<absl::string_view, absl::string_view>, const Lock*>;
+
+  // Returns null for outcome rows.
+  Index* IndexOf(LockKind kind);
+
+  ByAttempt attempts_;
+  Index writes_;
+  Index reads_;
+  Index intervals_;
+};
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_LOCKS_LOCK_TABLE_H_
