@@ -136,6 +136,8 @@ struct FrontOptions {
   Duration directory_period{};
   // How often RightsFollower reads the rights if nobody tells it of a change.
   Duration rights_period = std::chrono::seconds(3);
+  // The least time to live of a client lease. Leaders look for due leases at least this often.
+  Duration client_lease_ttl_min = std::chrono::seconds(1);
   // This node's addresses and labels. They are written to the meta range if it lists others.
   type::v1::StoreDescriptor own_store;
   AutopilotOptions autopilot;
