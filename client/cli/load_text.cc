@@ -169,12 +169,12 @@ Json ReportJson(const DescribeRangeResponse& report) {
   json["lease_left_ms"] =
       report.lease_left().seconds() * 1000 + report.lease_left().nanos() / 1000000;
   json["approximate_bytes"] = report.approximate_bytes();
-  json["floor_version"] = report.floor_version();
+  json["floor_version"] = absl::StrCat(report.floor_version());
   json["locks"] = report.locks();
-  json["oldest_lock_version"] = report.oldest_lock_version();
+  json["oldest_lock_version"] = absl::StrCat(report.oldest_lock_version());
   json["waiting_requests"] = report.waiting_requests();
   json["keeps_history"] = report.keeps_history();
-  json["oldest_version"] = report.oldest_version();
+  json["oldest_version"] = absl::StrCat(report.oldest_version());
   json["history_retention_ms"] = report.history_retention_ms();
   json["history_holds"] = report.history_holds();
   json["load"] = report.has_load() ? LoadJson(report.load()) : Json();

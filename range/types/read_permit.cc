@@ -20,4 +20,11 @@ bool ReadPermit::Holds(const consensus::ClockReading& now) const {
   return !until.EndedForHolder(now) && !revoked.load();
 }
 
+bool ReadPermit::IsBefore(uint64_t expires, const consensus::ClockReading& now) const {
+  // While the permit holds, the version clock has jumped by at most kWallJumpMaxUs.
+  const int64_t elapsed_us = (now.boot - granted_at.boot) / std::chrono::microseconds(1);
+  const auto ahead_ms = static_cast<uint64_t>((elapsed_us + kWallJumpMaxUs) / 1000 + 1);
+  return clock_version + (ahead_ms << 16) < expires && ceiling.load() < expires;
+}
+
 }  // namespace rasputin::range

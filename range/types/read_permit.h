@@ -19,6 +19,8 @@ namespace rasputin::range {
 struct ReadPermit {
   // Returns whether all rows read between the grant and `now` were current when they were read.
   bool Holds(const consensus::ClockReading& now) const;
+  // Returns whether a row that was just read, and that expires at this version, is surely alive.
+  bool IsBefore(uint64_t expires, const consensus::ClockReading& now) const;
 
   const kv::Engine* engine = nullptr;
   consensus::RangeId range;
@@ -36,6 +38,8 @@ struct ReadPermit {
   // and reads none while it is kSuspended, which means that the range has locks.
   static constexpr uint64_t kSuspended = ~uint64_t{0};
   std::atomic<uint64_t> floor{0};
+  // No command above this version is in the engine. The holder loads it after he has read a row.
+  std::atomic<uint64_t> ceiling{0};
 };
 
 // Gets that were served under a permit. The store counts them as load of the range.
