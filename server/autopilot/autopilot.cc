@@ -367,6 +367,11 @@ void Autopilot::Merge(const ClockReading& now, const RangeDescriptor& right,
           if (merged.end_key() == end) store_->CarryLoad(when, merged, load);
           return Announce(when, DECISION_KIND_MERGE, DECISION_OUTCOME_DONE, id, reason);
         }
+        // A merge that waits for a hold must come back while MergeGuard keeps the window open.
+        if (answer.response.outcome == Outcome::kFailedPrecondition &&
+            answer.response.retry_after > Duration::zero()) {
+          failures_.erase(id);
+        }
         BackOff(when, &failures_[id]);
         Announce(when, DECISION_KIND_MERGE, DECISION_OUTCOME_FAILED, id, FailureOf(reason, answer));
       });

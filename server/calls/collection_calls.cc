@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
+#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/calls/admin_message.h"
 #include "server/calls/call_status.h"
@@ -25,6 +26,11 @@ constexpr uint32_t kCollectionsListed = 1000;
 // A creation continues this long after its call has ended. A split that was already sent may still
 // happen, and its range must be emptied if the collection was dropped meanwhile.
 constexpr Duration kAfterDeadline = std::chrono::seconds(20);
+constexpr uint64_t kRetentionMsMax = uint64_t{36'525} * 86'400'000;
+
+bool UsesHistory(const type::v1::CollectionOptions& options) {
+  return options.history_retention_ms() != 0 || options.real_time_order();
+}
 
 absl::Status CheckName(const std::string& name) {
   constexpr char kAllowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
@@ -45,13 +51,35 @@ absl::Status CheckName(const std::string& name) {
 
 CollectionCalls::CollectionCalls(CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
                                  RangeSplitter* splitter, CollectionDropper* dropper,
-                                 client::Router* router)
+                                 client::Router* router, ClusterVersion* cluster_version,
+                                 RetentionKeeper* retention, RealTimeOrder* order)
     : calls_(calls),
       meta_(meta),
       dispatcher_(dispatcher),
       splitter_(splitter),
       dropper_(dropper),
-      router_(router) {}
+      router_(router),
+      cluster_version_(cluster_version),
+      retention_(retention),
+      order_(order) {}
+
+void CollectionCalls::CheckOptions(const ClockReading& now, CallId id,
+                                   const type::v1::CollectionOptions& options, Instant deadline,
+                                   Dispatcher::Timer then) {
+  if (!UsesHistory(options)) return then(now);
+  if (options.history_retention_ms() > kRetentionMsMax) {
+    return calls_->Finish(
+        id, RefuseInvalid(absl::InvalidArgumentError(
+                absl::StrCat("history_retention_ms is ", options.history_retention_ms(),
+                             "; it must be at most ", kRetentionMsMax, ", which is 100 years"))));
+  }
+  cluster_version_->Require(
+      now, range::kTransactionsClusterVersion, deadline,
+      [this, id, then = std::move(then)](const ClockReading& when, const RangeAnswer& answer) {
+        if (answer.response.outcome == Outcome::kOk) return then(when);
+        calls_->Finish(id, ToCallResult(answer, *router_));
+      });
+}
 
 void CollectionCalls::Create(const ClockReading& now, CallId id, const absl::Cord& request,
                              Instant deadline) {
@@ -68,6 +96,14 @@ void CollectionCalls::Create(const ClockReading& now, CallId id, const absl::Cor
   collection.set_name(wanted->name());
   collection.set_type(wanted->type());
   *collection.mutable_options() = wanted->options();
+  CheckOptions(now, id, collection.options(), deadline,
+               [this, id, collection, deadline](const ClockReading& when) {
+                 Register(when, id, collection, deadline);
+               });
+}
+
+void CollectionCalls::Register(const ClockReading& now, CallId id, const Collection& collection,
+                               Instant deadline) {
   storage::v1::MetaCommand command;
   *command.mutable_create_collection()->mutable_collection() = collection;
   meta_->Command(
@@ -125,7 +161,19 @@ void CollectionCalls::CreateRange(const ClockReading& now, CallId id, const Coll
         if (answer.response.outcome != Outcome::kOk) {
           return calls_->Finish(id, ToCallResult(answer, *router_));
         }
-        MarkReady(when, id, collection, deadline);
+        if (collection.options().history_retention_ms() == 0) {
+          return MarkReady(when, id, collection, deadline);
+        }
+        retention_->Apply(when, collection, deadline,
+                          [this, id, collection, deadline](const ClockReading& later,
+                                                           const RangeAnswer& applied) {
+                            // MarkReady also cleans up after a drop.
+                            const Outcome outcome = applied.response.outcome;
+                            if (outcome != Outcome::kOk && outcome != Outcome::kNotFound) {
+                              return calls_->Finish(id, ToCallResult(applied, *router_));
+                            }
+                            MarkReady(later, id, collection, deadline);
+                          });
       });
 }
 
@@ -227,31 +275,77 @@ void CollectionCalls::Update(const ClockReading& now, CallId id, const absl::Cor
                              Instant deadline) {
   const auto wanted = DecodeRequest<admin::v1::UpdateCollectionRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  meta_->ReadCollection(now, wanted->name(), deadline,
-                        [this, id, options = wanted->options(), deadline](
-                            const ClockReading& when, RangeAnswer answer, Collection found) {
-                          // A collection may be updated while it is being created.
-                          const bool there = found.id() != 0 && !found.dropping();
-                          if (answer.response.outcome != Outcome::kOk && !there) {
-                            return calls_->Finish(id, ToCallResult(answer, *router_));
-                          }
-                          storage::v1::MetaCommand command;
-                          command.mutable_update_collection()->set_collection_id(found.id());
-                          *command.mutable_update_collection()->mutable_options() = options;
-                          meta_->Command(when, command, /*repeatable=*/true, deadline,
-                                         [this, id](const ClockReading&, RangeAnswer updated,
-                                                    storage::v1::MetaResult result) {
-                                           FinishUpdate(id, updated, result.collection());
-                                         });
-                        });
+  meta_->ReadCollection(
+      now, wanted->name(), deadline,
+      [this, id, options = wanted->options(), deadline](const ClockReading& when,
+                                                        RangeAnswer answer, Collection found) {
+        // A collection may be updated while it is being created.
+        const bool there = found.id() != 0 && !found.dropping();
+        if (answer.response.outcome != Outcome::kOk && !there) {
+          return calls_->Finish(id, ToCallResult(answer, *router_));
+        }
+        if (UsesHistory(options) && found.type() != type::v1::COLLECTION_TYPE_KV) {
+          return calls_->Finish(
+              id, RefuseInvalid(absl::InvalidArgumentError(
+                      "only a collection of type kv has a history and real-time order")));
+        }
+        CheckOptions(when, id, options, deadline,
+                     [this, id, found, options, deadline](const ClockReading& later) {
+                       StoreOptions(later, id, found, options, deadline);
+                     });
+      });
 }
 
-void CollectionCalls::FinishUpdate(CallId id, const RangeAnswer& answer,
-                                   const Collection& collection) {
-  if (answer.response.outcome != Outcome::kOk) {
-    return calls_->Finish(id, ToCallResult(answer, *router_));
+void CollectionCalls::StoreOptions(const ClockReading& now, CallId id, const Collection& before,
+                                   const type::v1::CollectionOptions& options, Instant deadline) {
+  storage::v1::MetaCommand command;
+  command.mutable_update_collection()->set_collection_id(before.id());
+  *command.mutable_update_collection()->mutable_options() = options;
+  meta_->Command(now, command, /*repeatable=*/true, deadline,
+                 [this, id, before, deadline](const ClockReading& when, const RangeAnswer& answer,
+                                              const storage::v1::MetaResult& result) {
+                   if (answer.response.outcome != Outcome::kOk) {
+                     return calls_->Finish(id, ToCallResult(answer, *router_));
+                   }
+                   if (!result.collection().ready()) return FinishUpdate(id, result.collection());
+                   router_->LearnCollection(result.collection());
+                   ApplyRetention(when, id, before, result.collection(), deadline);
+                 });
+}
+
+// An unchanged retention is applied too, because this call may repeat one that was interrupted.
+void CollectionCalls::ApplyRetention(const ClockReading& now, CallId id, const Collection& before,
+                                     const Collection& after, Instant deadline) {
+  if (before.options().history_retention_ms() == 0 && after.options().history_retention_ms() == 0) {
+    return AnnounceOrder(now, id, before, after, deadline);
   }
-  if (collection.ready()) router_->LearnCollection(collection);
+  retention_->Apply(
+      now, after, deadline,
+      [this, id, before, after, deadline](const ClockReading& when, RangeAnswer answer) {
+        if (answer.response.outcome == Outcome::kOk) {
+          return AnnounceOrder(when, id, before, after, deadline);
+        }
+        if (answer.response.outcome != Outcome::kNotFound) {
+          answer.response.outcome = Outcome::kOutcomeUnknown;
+          answer.response.message = absl::StrCat(
+              "the options are stored, but some ranges get their retention only when they serve "
+              "again: ",
+              answer.response.message);
+        }
+        calls_->Finish(id, ToCallResult(answer, *router_));
+      });
+}
+
+void CollectionCalls::AnnounceOrder(const ClockReading& now, CallId id, const Collection& before,
+                                    const Collection& after, Instant deadline) {
+  if (!before.options().real_time_order() && !after.options().real_time_order()) {
+    return FinishUpdate(id, after);
+  }
+  order_->Announce(now, after, deadline,
+                   [this, id, after](const ClockReading&) { FinishUpdate(id, after); });
+}
+
+void CollectionCalls::FinishUpdate(CallId id, const Collection& collection) {
   admin::v1::UpdateCollectionResponse response;
   *response.mutable_collection() = collection;
   calls_->Finish(id, OkResult(response));
@@ -266,7 +360,12 @@ void CollectionCalls::Drop(const ClockReading& now, CallId id, const absl::Cord&
   dropper_->Drop(now, wanted->name(), deadline,
                  [this, id](const ClockReading&, RangeAnswer answer, uint64_t ranges_emptied) {
                    if (answer.response.outcome != Outcome::kOk) {
-                     if (ranges_emptied > 0) {
+                     const bool locked = answer.response.outcome == Outcome::kLocked;
+                     if (locked) {
+                       answer.response.message =
+                           "the drop has begun, but must wait for a transaction that is unfinished";
+                     }
+                     if (ranges_emptied > 0 || locked) {
                        absl::StrAppend(
                            &answer.response.message, " (", ranges_emptied,
                            " ranges were emptied; repeat the call for the rest, which "

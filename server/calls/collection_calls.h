@@ -9,7 +9,10 @@
 
 #include "absl/strings/cord.h"
 #include "server/calls/call_table.h"
+#include "server/directory/cluster_version.h"
 #include "server/directory/meta_client.h"
+#include "server/history/real_time_order.h"
+#include "server/history/retention_keeper.h"
 #include "server/range_changes/collection_dropper.h"
 #include "server/range_changes/range_splitter.h"
 #include "server/routing/dispatcher.h"
@@ -19,7 +22,9 @@ namespace rasputin::server {
 class CollectionCalls {
  public:
   CollectionCalls(CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
-                  RangeSplitter* splitter, CollectionDropper* dropper, client::Router* router);
+                  RangeSplitter* splitter, CollectionDropper* dropper, client::Router* router,
+                  ClusterVersion* cluster_version, RetentionKeeper* retention,
+                  RealTimeOrder* order);
 
   void Create(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
   void Get(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
@@ -30,7 +35,11 @@ class CollectionCalls {
  private:
   using Collection = type::v1::Collection;
 
-  // Splits off the first range of a registered collection, then calls MarkReady.
+  // Refuses the call if the options about history are wrong or need an upgrade. Else calls `then`.
+  void CheckOptions(const ClockReading& now, CallId id, const type::v1::CollectionOptions& options,
+                    Instant deadline, Dispatcher::Timer then);
+  void Register(const ClockReading& now, CallId id, const Collection& collection, Instant deadline);
+  // Splits off the first range of a registered collection, sets its retention, and calls MarkReady.
   void CreateRange(const ClockReading& now, CallId id, const Collection& collection,
                    Instant deadline);
   void MarkReady(const ClockReading& now, CallId id, const Collection& collection,
@@ -43,7 +52,14 @@ class CollectionCalls {
   // Lists what the caller's sight shows. Other collections do not count against the limit.
   void ListVisible(const ClockReading& now, CallId id, Instant deadline);
   void FinishCreate(CallId id, const Collection& collection);
-  void FinishUpdate(CallId id, const RangeAnswer& answer, const Collection& collection);
+  // These are the steps of an update, in order.
+  void StoreOptions(const ClockReading& now, CallId id, const Collection& before,
+                    const type::v1::CollectionOptions& options, Instant deadline);
+  void ApplyRetention(const ClockReading& now, CallId id, const Collection& before,
+                      const Collection& after, Instant deadline);
+  void AnnounceOrder(const ClockReading& now, CallId id, const Collection& before,
+                     const Collection& after, Instant deadline);
+  void FinishUpdate(CallId id, const Collection& collection);
 
   CallTable* const calls_;
   MetaClient* const meta_;
@@ -51,6 +67,9 @@ class CollectionCalls {
   RangeSplitter* const splitter_;
   CollectionDropper* const dropper_;
   client::Router* const router_;
+  ClusterVersion* const cluster_version_;
+  RetentionKeeper* const retention_;
+  RealTimeOrder* const order_;
 };
 
 }  // namespace rasputin::server

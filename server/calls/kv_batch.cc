@@ -100,11 +100,10 @@ void KvCalls::SendPart(const ClockReading& now, CallId id, std::vector<uint32_t>
   call.repeatable = !fields->mutates || fields->request_id.has_value();
   call.maybe_executed = batch.maybe_executed;
   call.deadline = batch.deadline;
-  dispatcher_->Send(
-      now, std::move(call),
-      [this, id, indexes = std::move(indexes)](const ClockReading& when, RangeAnswer answer) {
-        if (batches_.count(id) != 0) OnPart(when, id, indexes, std::move(answer));
-      });
+  Send(now, std::move(call), order_->AppliesTo(batch.collection),
+       [this, id, indexes = std::move(indexes)](const ClockReading& when, RangeAnswer answer) {
+         if (batches_.count(id) != 0) OnPart(when, id, indexes, std::move(answer));
+       });
 }
 
 void KvCalls::OnPart(const ClockReading& now, CallId id, const std::vector<uint32_t>& indexes,

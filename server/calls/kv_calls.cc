@@ -8,9 +8,11 @@
 #include <utility>
 
 #include "client/route/full_key.h"
+#include "range/types/formats.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/calls/call_status.h"
 #include "server/calls/kv_calls_internal.h"
+#include "server/calls/kv_ordered_answer.h"
 
 namespace rasputin::server {
 
@@ -41,15 +43,20 @@ kv::Operation OperationOf(Method method) {
 
 KvCalls::KvCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta,
                  Dispatcher* dispatcher, SetCombiner* combiner, const client::Router* router,
-                 FrontCounters* counters)
+                 FrontCounters* counters, ClusterVersion* cluster_version, Holds* holds,
+                 RealTimeOrder* order)
     : limits_(options.limits),
       page_wait_(options.call_duration_max),
+      snapshot_hold_(options.history.snapshot_hold),
       calls_(calls),
       meta_(meta),
       dispatcher_(dispatcher),
       combiner_(combiner),
       router_(router),
-      counters_(counters) {}
+      counters_(counters),
+      cluster_version_(cluster_version),
+      holds_(holds),
+      order_(order) {}
 
 KvCalls::~KvCalls() = default;
 
@@ -61,6 +68,13 @@ void KvCalls::Start(const ClockReading& now, CallId id, Method method, absl::Cor
   if (!fields.ok()) return calls_->Finish(id, RefuseInvalid(fields.status()));
   const absl::Status within = kv::CheckLimits(*fields, limits_);
   if (!within.ok()) return calls_->Finish(id, RefuseInvalid(within));
+  if (fields->needs_version_3) {
+    if (cluster_version_->in_force() < range::kTransactionsClusterVersion) {
+      return StartAfterUpgrade(now, id, method, std::move(request), deadline);
+    }
+    const absl::Status reached = holds_->CheckNotAhead(now, fields->at);
+    if (!reached.ok()) return calls_->Finish(id, RefuseInvalid(reached));
+  }
   // Ranges take the id from the header of the command, so the body stays as it is.
   if (fields->request_id.has_value()) calls_->MaskClientId(id, &*fields->request_id);
 
@@ -68,7 +82,7 @@ void KvCalls::Start(const ClockReading& now, CallId id, Method method, absl::Cor
       fields->collection.empty() ? absl::string_view("default") : fields->collection;
   const type::v1::Collection* known = router_->FindCollection(name);
   if (known != nullptr && known->type() == type::v1::COLLECTION_TYPE_KV) {
-    return Begin(now, id, operation, std::move(request), *fields, known->id(), deadline);
+    return Begin(now, id, operation, std::move(request), *fields, *known, deadline);
   }
   const std::string collection = fields->collection;
   meta_->FindCollection(
@@ -83,22 +97,41 @@ void KvCalls::Start(const ClockReading& now, CallId id, Method method, absl::Cor
               id, RefuseInvalid(absl::InvalidArgumentError("the collection is not of type kv")));
         }
         if (calls_->Contains(id)) {
-          Begin(when, id, operation, request, fields, found.id(), deadline);
+          Begin(when, id, operation, request, fields, found, deadline);
         }
       });
 }
 
+void KvCalls::StartAfterUpgrade(const ClockReading& now, CallId id, Method method,
+                                absl::Cord request, Instant deadline) {
+  cluster_version_->Require(now, range::kTransactionsClusterVersion, WaitUntil(now, deadline),
+                            [this, id, method, request = std::move(request), deadline](
+                                const ClockReading& when, const RangeAnswer& answer) {
+                              if (answer.response.outcome != Outcome::kOk) {
+                                return calls_->Finish(id, ToCallResult(answer, *router_));
+                              }
+                              if (calls_->Contains(id)) Start(when, id, method, request, deadline);
+                            });
+}
+
 void KvCalls::Begin(const ClockReading& now, CallId id, kv::Operation operation, absl::Cord request,
-                    const kv::RequestFields& fields, uint64_t collection, Instant deadline) {
+                    const kv::RequestFields& fields, const type::v1::Collection& collection,
+                    Instant deadline) {
   if (operation == kv::Operation::kScan) {
-    return BeginScan(now, id, request, fields, collection, deadline);
+    return BeginScan(now, id, request, fields, collection.id(), deadline);
   }
-  SendWhole(now, id, operation, std::move(request), fields, collection, deadline);
+  SendWhole(now, id, operation, std::move(request), fields, collection.id(),
+            order_->AppliesTo(collection), deadline);
+}
+
+void KvCalls::Send(const ClockReading& now, RangeCall&& call, bool ordered, Dispatcher::Done done) {
+  if (ordered) done = InRealTimeOrder(order_, call.operation, std::move(done));
+  dispatcher_->Send(now, std::move(call), std::move(done));
 }
 
 void KvCalls::SendWhole(const ClockReading& now, CallId id, kv::Operation operation,
                         absl::Cord request, const kv::RequestFields& fields, uint64_t collection,
-                        Instant deadline) {
+                        bool ordered, Instant deadline) {
   RangeCall call;
   call.operation = operation;
   call.body = request;
@@ -109,22 +142,28 @@ void KvCalls::SendWhole(const ClockReading& now, CallId id, kv::Operation operat
   call.mutates = fields.mutates;
   call.repeatable = !fields.mutates || fields.request_id.has_value();
   call.deadline = deadline;
-  if (operation != kv::Operation::kBatch) {
-    return dispatcher_->Send(now, std::move(call),
-                             [this, id](const ClockReading&, RangeAnswer answer) {
-                               calls_->Finish(id, ToCallResult(answer, *router_));
-                             });
+  call.any_replica = fields.at != 0 || fields.staleness_max_ms != 0;
+  if (fields.at != 0) {
+    return Send(now, std::move(call), ordered,
+                [this, id, at = fields.at](const ClockReading& when, RangeAnswer answer) {
+                  holds_->Explain(when, 0, at, &answer);
+                  calls_->Finish(id, ToCallResult(answer, *router_));
+                });
   }
-  dispatcher_->Send(now, std::move(call),
-                    [this, id, request = std::move(request), fields, collection, deadline](
-                        const ClockReading& when, RangeAnswer answer) {
-                      if (!answer.must_split) {
-                        return calls_->Finish(id, ToCallResult(answer, *router_));
-                      }
-                      if (!calls_->Contains(id)) return;
-                      BeginBatch(when, id, request, fields, collection, deadline,
-                                 answer.maybe_executed);
-                    });
+  if (operation != kv::Operation::kBatch) {
+    return Send(now, std::move(call), ordered, [this, id](const ClockReading&, RangeAnswer answer) {
+      calls_->Finish(id, ToCallResult(answer, *router_));
+    });
+  }
+  Send(now, std::move(call), ordered,
+       [this, id, request = std::move(request), fields, collection, deadline](
+           const ClockReading& when, RangeAnswer answer) {
+         if (!answer.must_split) {
+           return calls_->Finish(id, ToCallResult(answer, *router_));
+         }
+         if (!calls_->Contains(id)) return;
+         BeginBatch(when, id, request, fields, collection, deadline, answer.maybe_executed);
+       });
 }
 
 void KvCalls::BeginScan(const ClockReading& now, CallId id, const absl::Cord& request,
@@ -140,7 +179,28 @@ void KvCalls::BeginScan(const ClockReading& now, CallId id, const absl::Cord& re
   scan->rows_left = scan->request.limit();
   scan->covered_start = scan->request.start();
   scans_[id] = std::move(scan);
+  if (fields.snapshot) return HoldScan(now, id);
   NextPage(now, id);
+}
+
+void KvCalls::HoldScan(const ClockReading& now, CallId id) {
+  Scan& scan = *scans_.at(id);
+  scan.hold = holds_->Take(
+      now, {{scan.collection, scan.request.start(), scan.request.end()}}, scan.request.at(),
+      snapshot_hold_, WaitUntil(now, scan.deadline),
+      [this, id](const ClockReading& when, const RangeAnswer& answer, uint64_t version) {
+        Scan& held = *scans_.at(id);
+        const bool ok = answer.response.outcome == Outcome::kOk;
+        if (!held.request.snapshot()) {
+          // The pages go on meanwhile. The next one tries again if that can help.
+          if (IsNotExecuted(answer.response.outcome)) held.hold = 0;
+          return;
+        }
+        if (!ok) return EndScan(id, ToCallResult(answer, *router_));
+        held.request.clear_snapshot();
+        held.request.set_at(version);
+        NextPage(when, id);
+      });
 }
 
 void KvCalls::NextPage(const ClockReading& now, CallId id) {
@@ -154,9 +214,11 @@ void KvCalls::NextPage(const ClockReading& now, CallId id) {
   call.repeatable = true;
   call.wants_descriptor = true;
   call.deadline = WaitUntil(now, scan.deadline);
-  dispatcher_->Send(now, std::move(call), [this, id](const ClockReading& when, RangeAnswer answer) {
-    if (scans_.count(id) != 0) OnPage(when, id, std::move(answer));
-  });
+  call.any_replica = scan.request.at() != 0 || scan.request.staleness_max_ms() != 0;
+  Send(now, std::move(call), order_->AppliesTo(scan.collection),
+       [this, id](const ClockReading& when, RangeAnswer answer) {
+         if (scans_.count(id) != 0) OnPage(when, id, std::move(answer));
+       });
 }
 
 bool KvCalls::Advance(const kv::ScanPageSummary& read, const range::RangeDescriptor& range,
@@ -176,8 +238,9 @@ bool KvCalls::Advance(const kv::ScanPageSummary& read, const range::RangeDescrip
 }
 
 void KvCalls::OnPage(const ClockReading& now, CallId id, RangeAnswer answer) {
-  if (answer.response.outcome != Outcome::kOk) return EndScan(id, ToCallResult(answer, *router_));
   Scan& scan = *scans_.at(id);
+  holds_->Explain(now, scan.hold, scan.request.at(), &answer);
+  if (answer.response.outcome != Outcome::kOk) return EndScan(id, ToCallResult(answer, *router_));
   absl::Cord page = std::move(answer.response.body);
   const auto read = kv::SummarizeScanPage(page);
   if (!read.ok()) {
@@ -201,24 +264,28 @@ void KvCalls::OnPage(const ClockReading& now, CallId id, RangeAnswer answer) {
   }
   if (last) return EndScan(id, CallResult());
   scan.covered_start = scan.request.start();
+  // A scan of one page needs no hold, and so no log entry.
+  if (scan.request.at() != 0 && scan.hold == 0) HoldScan(now, id);
   if (ready) return NextPage(now, id);
   scan.held = true;
+  holds_->SetStalled(now, scan.hold, true);
 }
 
 void KvCalls::Resume(const ClockReading& now, CallId id) {
   const auto it = scans_.find(id);
   if (it == scans_.end() || !it->second->held) return;
   it->second->held = false;
+  holds_->SetStalled(now, it->second->hold, false);
   NextPage(now, id);
 }
 
 void KvCalls::EndScan(CallId id, CallResult result) {
-  scans_.erase(id);
+  Cancel(id);
   calls_->Finish(id, std::move(result));
 }
 
 void KvCalls::Cancel(CallId id) {
-  scans_.erase(id);
+  if (const auto scan = scans_.extract(id)) holds_->Release(scan.mapped()->hold);
   batches_.erase(id);
 }
 

@@ -19,7 +19,10 @@
 #include "kv/pairs/scan_page.h"
 #include "server/calls/call_table.h"
 #include "server/calls/set_combiner.h"
+#include "server/directory/cluster_version.h"
 #include "server/directory/meta_client.h"
+#include "server/history/holds.h"
+#include "server/history/real_time_order.h"
 #include "server/routing/dispatcher.h"
 
 namespace rasputin::server {
@@ -27,7 +30,8 @@ namespace rasputin::server {
 class KvCalls {
  public:
   KvCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
-          SetCombiner* combiner, const client::Router* router, FrontCounters* counters);
+          SetCombiner* combiner, const client::Router* router, FrontCounters* counters,
+          ClusterVersion* cluster_version, Holds* holds, RealTimeOrder* order);
   ~KvCalls();
 
   // Starts a call. Only a scan may have the deadline Instant::max(); it then lasts while pages
@@ -42,11 +46,18 @@ class KvCalls {
   struct Scan;
   struct Batch;
 
+  // Starts the call again once cluster version 3 is known to be in force.
+  void StartAfterUpgrade(const ClockReading& now, CallId id, Method method, absl::Cord request,
+                         Instant deadline);
   void Begin(const ClockReading& now, CallId id, kv::Operation operation, absl::Cord request,
-             const kv::RequestFields& fields, uint64_t collection, Instant deadline);
+             const kv::RequestFields& fields, const type::v1::Collection& collection,
+             Instant deadline);
+  // Sends a call to its range. With `ordered` the answer waits for real-time order [T-26].
+  void Send(const ClockReading& now, RangeCall&& call, bool ordered, Dispatcher::Done done);
   // Sends the request undivided. A batch is divided only if it turns out to span several ranges.
   void SendWhole(const ClockReading& now, CallId id, kv::Operation operation, absl::Cord request,
-                 const kv::RequestFields& fields, uint64_t collection, Instant deadline);
+                 const kv::RequestFields& fields, uint64_t collection, bool ordered,
+                 Instant deadline);
 
   // Returns the deadline for the next single answer of a call.
   Instant WaitUntil(const ClockReading& now, Instant deadline) const {
@@ -54,6 +65,8 @@ class KvCalls {
   }
   void BeginScan(const ClockReading& now, CallId id, const absl::Cord& request,
                  const kv::RequestFields& fields, uint64_t collection, Instant deadline);
+  // Holds the rest of the scan at its version. Without one it takes a snapshot, and then reads.
+  void HoldScan(const ClockReading& now, CallId id);
   void NextPage(const ClockReading& now, CallId id);
   void OnPage(const ClockReading& now, CallId id, RangeAnswer answer);
   // Moves the scan's start behind the page. Returns false if that was the last page.
@@ -73,12 +86,16 @@ class KvCalls {
 
   const kv::Limits limits_;
   const Duration page_wait_;  // Limits each page of a scan that has no deadline.
+  const Duration snapshot_hold_;
   CallTable* const calls_;
   MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   SetCombiner* const combiner_;
   const client::Router* const router_;
   FrontCounters* const counters_;
+  ClusterVersion* const cluster_version_;
+  Holds* const holds_;
+  RealTimeOrder* const order_;
   std::map<CallId, std::unique_ptr<Scan>> scans_;
   std::map<CallId, std::unique_ptr<Batch>> batches_;
 };

@@ -23,6 +23,7 @@ struct KvCalls::Scan {
   uint64_t rows_left = 0;     // 0 means no limit.
   bool held = false;          // The scan waits for Resume.
   std::string covered_start;  // The first key that the next response covers.
+  HoldId hold = 0;            // Keeps `request.at` readable.
 };
 
 // A batch whose operations lie in several ranges.

@@ -12,9 +12,11 @@
 #include "kv/format/wire.h"
 #include "kv/pairs/request_parser.h"
 #include "kv/range_state/session_table.h"
+#include "range/types/formats.h"
 #include "server/admission/admission.h"
 #include "server/calls/call_status.h"
 #include "server/calls/flat_fields.h"
+#include "server/calls/kv_ordered_answer.h"
 
 namespace rasputin::server {
 
@@ -37,10 +39,11 @@ uint64_t BatchLimit(uint64_t own, uint64_t range, uint64_t collection, uint64_t 
 }
 
 // Appends a BatchOperation with a set to a BatchRequest.
-void AppendSet(absl::string_view key, absl::string_view value, uint64_t position,
-               std::string* batch) {
-  const size_t set_bytes =
-      FieldHeadBytes(key.size()) + key.size() + FieldHeadBytes(value.size()) + value.size();
+void AppendSet(absl::string_view key, absl::string_view value, uint64_t expires_after_ms,
+               uint64_t position, std::string* batch) {
+  const size_t expiry_bytes = expires_after_ms == 0 ? 0 : FieldHeadBytes(expires_after_ms);
+  const size_t set_bytes = FieldHeadBytes(key.size()) + key.size() + FieldHeadBytes(value.size()) +
+                           value.size() + expiry_bytes;
   const size_t position_bytes = position == 0 ? 0 : FieldHeadBytes(position);
   char head[3 * kFieldHeadBytesMax];
   const auto append_head = [&](const char* end) {
@@ -52,6 +55,7 @@ void AppendSet(absl::string_view key, absl::string_view value, uint64_t position
   batch->append(key.data(), key.size());
   append_head(PutField(BytesTag(4), value.size(), head));
   batch->append(value.data(), value.size());
+  if (expires_after_ms != 0) append_head(PutField(NumberTag(5), expires_after_ms, head));
   // The position comes last, because kv::CountOperations takes the first field for the kind.
   if (position != 0) append_head(PutField(NumberTag(5), position, head));
 }
@@ -67,7 +71,7 @@ struct SetCombiner::Set {
   bool has_id() const { return id.client_id != 0; }
   // Only sets of one class may share a batch.
   auto Class() const {
-    return std::tie(range, collection, id.client_id, exact_time_ms, maybe_executed);
+    return std::tie(range, collection, id.client_id, exact_time_ms, maybe_executed, ordered);
   }
   auto Order() const { return std::tuple_cat(Class(), std::tie(id.sequence, deadline, call)); }
   // Returns a call with all that does not depend on the body.
@@ -85,6 +89,7 @@ struct SetCombiner::Set {
   absl::Cord request;  // The encoded SetRequest, in one piece.
   kv::ByteSpan key_span;
   kv::ByteSpan value_span;
+  uint64_t expires_after_ms = 0;
   kv::RequestId id;  // All fields are 0 if the request has none.
   uint64_t collection = 0;
   Instant deadline;
@@ -92,10 +97,12 @@ struct SetCombiner::Set {
   uint64_t exact_time_ms = 0;  // If not 0, the batch must have this `issued_at_ms`.
   uint32_t round = 0;          // Counts the earlier sets of the same class and key.
   bool maybe_executed = false;
+  bool ordered = false;  // The answer waits for real-time order [T-26].
 };
 
 SetCombiner::SetCombiner(const FrontOptions& options, CallTable* calls, Dispatcher* dispatcher,
-                         const client::Router* router, FrontCounters* counters)
+                         const client::Router* router, FrontCounters* counters,
+                         const ClusterVersion* cluster_version, RealTimeOrder* order)
     : limits_(options.limits),
       batch_sets_max_(BatchLimit(kBatchSetsMax, options.fair.range_requests_max,
                                  options.fair.collection_requests_max,
@@ -105,7 +112,9 @@ SetCombiner::SetCombiner(const FrontOptions& options, CallTable* calls, Dispatch
       calls_(calls),
       dispatcher_(dispatcher),
       router_(router),
-      counters_(counters) {}
+      counters_(counters),
+      cluster_version_(cluster_version),
+      order_(order) {}
 
 SetCombiner::~SetCombiner() = default;
 
@@ -121,6 +130,11 @@ bool SetCombiner::Add(CallId call, absl::Cord* request, Instant deadline) {
   const kv::ParsedOperation& operation = parsed.operations[0];
   if (operation.key.size > limits_.key_bytes_max) return false;
   if (operation.value.size > limits_.value_bytes_max) return false;
+  if (operation.needs_version_3 &&
+      (operation.lease_id != 0 ||
+       cluster_version_->in_force() < range::kTransactionsClusterVersion)) {
+    return false;
+  }
   const absl::string_view name = bytes.substr(parsed.collection.offset, parsed.collection.size);
   const type::v1::Collection* collection = router_->FindCollection(name.empty() ? "default" : name);
   if (collection == nullptr || collection->type() != type::v1::COLLECTION_TYPE_KV) return false;
@@ -130,6 +144,8 @@ bool SetCombiner::Add(CallId call, absl::Cord* request, Instant deadline) {
   set.request = std::move(*request);
   set.key_span = operation.key;
   set.value_span = operation.value;
+  set.expires_after_ms = operation.expires_after_ms;
+  set.ordered = order_->AppliesTo(*collection);
   set.id = parsed.request_id.value_or(kv::RequestId());
   if (set.has_id()) calls_->MaskClientId(call, &set.id);
   set.collection = collection->id();
@@ -229,19 +245,25 @@ size_t SetCombiner::CountFitting(const ClockReading& now, absl::Span<Set* const>
   return count;
 }
 
+void SetCombiner::Send(const ClockReading& now, RangeCall&& call, bool ordered,
+                       Dispatcher::Done done) {
+  if (ordered) done = InRealTimeOrder(order_, call.operation, std::move(done));
+  dispatcher_->Send(now, std::move(call), std::move(done));
+}
+
 void SetCombiner::SendAlone(const ClockReading& now, const Set& set) {
   RangeCall call = set.NewCall();
   call.operation = kv::Operation::kSet;
   // Without this copy, the log entry could keep a whole message of a pipeline in memory.
   call.body = std::string(set.request);
   call.first_key = call.last_key = client::FullKey(set.collection, set.key());
-  dispatcher_->Send(now, std::move(call),
-                    [this, id = set.call](const ClockReading&, RangeAnswer answer) {
-                      if (answer.response.outcome == Outcome::kOk) {
-                        LearnTime(answer.range, answer.response.body.Flatten());
-                      }
-                      calls_->Finish(id, ToCallResult(answer, *router_));
-                    });
+  Send(now, std::move(call), set.ordered,
+       [this, id = set.call](const ClockReading&, RangeAnswer answer) {
+         if (answer.response.outcome == Outcome::kOk) {
+           LearnTime(answer.range, answer.response.body.Flatten());
+         }
+         calls_->Finish(id, ToCallResult(answer, *router_));
+       });
 }
 
 void SetCombiner::SendBatch(const ClockReading& now, std::vector<Set> sets) {
@@ -259,11 +281,11 @@ void SetCombiner::SendBatch(const ClockReading& now, std::vector<Set> sets) {
   call.body = EncodeBatch(sets, call.id.value_or(kv::RequestId()));
   call.first_key = client::FullKey(sets[0].collection, first_key);
   call.last_key = client::FullKey(sets[0].collection, last_key);
-  dispatcher_->Send(
-      now, std::move(call),
-      [this, sets = std::move(sets)](const ClockReading& when, RangeAnswer answer) mutable {
-        OnBatchAnswer(when, std::move(sets), std::move(answer));
-      });
+  const bool ordered = sets[0].ordered;
+  Send(now, std::move(call), ordered,
+       [this, sets = std::move(sets)](const ClockReading& when, RangeAnswer answer) mutable {
+         OnBatchAnswer(when, std::move(sets), std::move(answer));
+       });
 }
 
 // A range knows its collection, so the batch does not name it.
@@ -273,6 +295,7 @@ absl::Cord SetCombiner::EncodeBatch(const std::vector<Set>& sets, const kv::Requ
   size_t bytes = kHeadBytesMax;
   for (const Set& set : sets) {
     bytes += kOperationHeadBytesMax + set.key_span.size + set.value_span.size;
+    if (set.expires_after_ms != 0) bytes += kFieldHeadBytesMax;
   }
   std::string batch(kCombinedSetsMark);
   batch.reserve(bytes);
@@ -284,7 +307,7 @@ absl::Cord SetCombiner::EncodeBatch(const std::vector<Set>& sets, const kv::Requ
   kv::AppendBytesField(2, encoded_id, &batch);
   for (const Set& set : sets) {
     const uint64_t position = set.id.sequence - id.sequence;
-    AppendSet(set.key(), set.value(), position, &batch);
+    AppendSet(set.key(), set.value(), set.expires_after_ms, position, &batch);
   }
   return absl::Cord(std::move(batch));
 }

@@ -17,6 +17,8 @@
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
 #include "server/calls/call_table.h"
+#include "server/directory/cluster_version.h"
+#include "server/history/real_time_order.h"
 #include "server/routing/dispatcher.h"
 
 namespace rasputin::server {
@@ -28,11 +30,12 @@ class SetCombiner {
 
   // All pointers must outlive the combiner.
   SetCombiner(const FrontOptions& options, CallTable* calls, Dispatcher* dispatcher,
-              const client::Router* router, FrontCounters* counters);
+              const client::Router* router, FrontCounters* counters,
+              const ClusterVersion* cluster_version, RealTimeOrder* order);
   ~SetCombiner();
 
   // Takes over a call of Set and moves from `request`. Returns false instead if the request is
-  // large or invalid, or if its collection is not cached.
+  // large or invalid, names a client lease or needs an upgrade, or if its collection is not cached.
   bool Add(CallId call, absl::Cord* request, Instant deadline);
   // Sends all sets that were added. Returns true if there were any.
   bool Run(const ClockReading& now);
@@ -47,6 +50,7 @@ class SetCombiner {
   void SendClass(const ClockReading& now, absl::Span<Set*> sets);
   // Returns how many sets from the front fit into one batch; at least one.
   size_t CountFitting(const ClockReading& now, absl::Span<Set* const> sets) const;
+  void Send(const ClockReading& now, RangeCall&& call, bool ordered, Dispatcher::Done done);
   void SendAlone(const ClockReading& now, const Set& set);
   void SendBatch(const ClockReading& now, std::vector<Set> sets);
   static absl::Cord EncodeBatch(const std::vector<Set>& sets, const kv::RequestId& id);
@@ -62,6 +66,8 @@ class SetCombiner {
   Dispatcher* const dispatcher_;
   const client::Router* const router_;
   FrontCounters* const counters_;
+  const ClusterVersion* const cluster_version_;
+  RealTimeOrder* const order_;
   std::vector<Set> added_;
   // The versions of each range have reached at least this time. This map is never iterated.
   absl::flat_hash_map<uint64_t, uint64_t> range_time_ms_;

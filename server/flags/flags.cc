@@ -76,6 +76,7 @@ Flag Port(const char* name, int Flags::*field, const char* sentence) {
 
 Unit UnitOf(absl::string_view placeholder) {
   return placeholder == "BYTES"                           ? Unit::kBytes
+         : placeholder == "US"                            ? Unit::kMicroseconds
          : placeholder == "MS"                            ? Unit::kMilliseconds
          : placeholder == "S" || placeholder == "SECONDS" ? Unit::kSeconds
          : placeholder == "MILLICORES"                    ? Unit::kMillicores
@@ -337,6 +338,20 @@ std::vector<Flag> PlacementFlags() {
   };
 }
 
+std::vector<Flag> HistoryFlags() {
+  return {
+      Number("subscription-hold-seconds", "S", &Flags::subscription_hold_seconds, 1, 86400,
+             "A subscriber may be away for so long and still resume. A subscription or a snapshot "
+             "scan may stall for as long."),
+      Number("history-age-max-seconds", "S", &Flags::history_age_max_seconds, 1, 86400 * 365,
+             "No snapshot or subscription keeps history that is older than this, so that none can "
+             "fill the disk. A full backup must fit into this time."),
+      Number("clock-distance-max-us", "US", &Flags::clock_distance_max_us, 0, 500000,
+             "Answers about collections with real-time order wait until their versions are so far "
+             "in the past. The order holds while clocks differ by less."),
+  };
+}
+
 std::vector<Flag> QueueFlags() {
   constexpr uint64_t kRequestsMax = 1 << 24;
   constexpr uint64_t kBytesMax = uint64_t{1} << 40;
@@ -401,6 +416,7 @@ std::vector<Flag> AllFlags() {
   for (Flag& flag : SplitFlags()) flags.push_back(std::move(flag));
   for (Flag& flag : PlacementFlags()) flags.push_back(std::move(flag));
   for (Flag& flag : QueueFlags()) flags.push_back(std::move(flag));
+  for (Flag& flag : HistoryFlags()) flags.push_back(std::move(flag));
   flags.push_back(
       Number("connections-max", "COUNT", &Flags::connections_max, 16, 1 << 20,
              "Connections of clients that may be open at a time, half of them from one address; "

@@ -51,7 +51,7 @@ struct Flags {
   double clock_rate_error_max = 0.01;
   uint64_t finish_upgrade_after_seconds = 86400;  // With 0, only an operator finishes an upgrade.
   uint64_t clock_distance_max_us = 1000;
-  uint64_t history_hold_seconds = 600;
+  uint64_t subscription_hold_seconds = 600;
   uint64_t history_age_max_seconds = 6 * 3600;
 
   // Sizes in bytes.

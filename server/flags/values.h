@@ -19,7 +19,7 @@ namespace rasputin::server {
 std::optional<bool> ParseSwitch(absl::string_view text);
 
 // What a number without a unit counts.
-enum class Unit : uint8_t { kCount, kBytes, kMilliseconds, kSeconds, kMillicores };
+enum class Unit : uint8_t { kCount, kBytes, kMicroseconds, kMilliseconds, kSeconds, kMillicores };
 
 struct ParsedNumber {
   std::optional<uint64_t> value;

@@ -35,6 +35,7 @@
 #include "server/calls/kv_pipeline_calls.h"
 #include "server/calls/peer_calls.h"
 #include "server/calls/set_combiner.h"
+#include "server/calls/snapshot_calls.h"
 #include "server/directory/cluster_version.h"
 #include "server/directory/descriptor_publisher.h"
 #include "server/directory/directory_follower.h"
@@ -43,6 +44,11 @@
 #include "server/directory/store_watch.h"
 #include "server/directory/upgrader.h"
 #include "server/front/store_responder.h"
+#include "server/history/holds.h"
+#include "server/history/merge_guard.h"
+#include "server/history/range_closer.h"
+#include "server/history/real_time_order.h"
+#include "server/history/retention_keeper.h"
 #include "server/range_changes/collection_dropper.h"
 #include "server/range_changes/range_merger.h"
 #include "server/range_changes/range_splitter.h"
@@ -56,7 +62,7 @@ class FrontEnd::Impl {
   Impl(const FrontOptions& front_options, const FrontPorts& ports)
       : options(front_options),
         decisions(ports.store->manifest().store_id()),
-        responder(&options, ports.store, &decisions, &cluster_version, ReportsOfAutopilot(),
+        responder(&options, ports.store, &decisions, &cluster_version, &order, ReportsOfAutopilot(),
                   [this](const storage::v1::AccessPosition& change) {
                     return rights_follower.OnChange(change);
                   }),
@@ -70,15 +76,23 @@ class FrontEnd::Impl {
         store_watch(options, ports.store->manifest(), ports.stores, &meta, &dispatcher, &router),
         publisher(ports.store, &meta, &dispatcher),
         rights_follower(options.rights_period, ports.rights, &meta),
+        closer(&meta, &dispatcher),
+        holds(&options, ports.store, &cluster_version, &dispatcher, &closer),
+        retention(&options, ports.store, &meta, &dispatcher, &router, &closer),
+        merge_guard(&options, &cluster_version, &dispatcher),
+        order(&options, ports.store, &cluster_version, &meta, &dispatcher, &router),
         splitter(&meta, &dispatcher, &router),
-        merger(&meta, &dispatcher, &router),
+        merger(&meta, &dispatcher, &router, &merge_guard),
         dropper(&meta, &dispatcher, &router),
         calls(&router),
-        combiner(options, &calls, &dispatcher, &router, &counters),
-        kv_calls(options, &calls, &meta, &dispatcher, &combiner, &router, &counters),
+        combiner(options, &calls, &dispatcher, &router, &counters, &cluster_version, &order),
+        kv_calls(options, &calls, &meta, &dispatcher, &combiner, &router, &counters,
+                 &cluster_version, &holds, &order),
         pipeline_calls(&options, &calls, &kv_calls, &dispatcher, &router),
+        snapshot_calls(&options, &calls, &meta, &holds, &order, &router),
         auth_calls(&options, &calls, &meta, &dispatcher, &router),
-        collection_calls(&calls, &meta, &dispatcher, &splitter, &dropper, &router),
+        collection_calls(&calls, &meta, &dispatcher, &splitter, &dropper, &router, &cluster_version,
+                         &retention, &order),
         directory_calls(options, &calls, &meta, &leader_finder, &router),
         follow_calls(&calls, &follower, &dispatcher, &router),
         range_calls(options, &calls, &meta, &dispatcher, &leader_finder, &splitter, &merger,
@@ -138,6 +152,12 @@ class FrontEnd::Impl {
   DescriptorPublisher publisher;
   RightsFollower rights_follower;
 
+  RangeCloser closer;
+  Holds holds;
+  RetentionKeeper retention;
+  MergeGuard merge_guard;
+  RealTimeOrder order;
+
   RangeSplitter splitter;
   RangeMerger merger;
   CollectionDropper dropper;
@@ -146,6 +166,7 @@ class FrontEnd::Impl {
   SetCombiner combiner;
   KvCalls kv_calls;
   KvPipelineCalls pipeline_calls;
+  SnapshotCalls snapshot_calls;
   AuthCalls auth_calls;
   CollectionCalls collection_calls;
   DirectoryCalls directory_calls;
@@ -179,7 +200,7 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
     case Method::kCommit:
       break;
     case Method::kSnapshot:
-      break;
+      return snapshot_calls.Start(now, id, call.request, deadline);
     case Method::kSubscribe:
     case Method::kWatch:
       break;
@@ -316,9 +337,7 @@ void FrontEnd::OnRemoved(RangeId range) {
 }
 
 bool FrontEnd::AllowsDirectGets(uint64_t collection_id) const {
-  const std::string* name = impl_->router.CollectionName(collection_id);
-  const auto* collection = name == nullptr ? nullptr : impl_->router.FindCollection(*name);
-  return collection != nullptr && !collection->options().real_time_order();
+  return !impl_->order.AppliesTo(collection_id);
 }
 
 void FrontEnd::LookForStores() { impl_->store_watch.ReadSoon(); }
@@ -329,6 +348,8 @@ bool FrontEnd::WaitsForNextTurn() const { return impl_->admission.WaitsForNextTu
 
 void FrontEnd::Run(const ClockReading& now) {
   impl_->upgrader.Run(now);
+  impl_->order.Run(now);
+  impl_->retention.Run(now);
   bool worked = true;
   while (worked) {
     worked = impl_->pipeline_calls.Run(now);

@@ -42,11 +42,13 @@ Response Refusal(Outcome outcome, std::string message = "") {
 
 StoreResponder::StoreResponder(const FrontOptions* options, StorePort* store,
                                const DecisionLog* decisions, ClusterVersion* version,
-                               AutopilotReports autopilot, OnRightsChange on_rights_change)
+                               RealTimeOrder* order, AutopilotReports autopilot,
+                               OnRightsChange on_rights_change)
     : options_(options),
       store_(store),
       decisions_(decisions),
       version_(version),
+      order_(order),
       autopilot_(std::move(autopilot)),
       on_rights_change_(std::move(on_rights_change)) {}
 
@@ -70,7 +72,7 @@ Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
     case ForwardKind::kAttemptStatus:
       return {};
     case ForwardKind::kCollectionChanged:
-      return {};
+      return order_->OnAnnounced(now, request.body);
     case ForwardKind::kRange:
     case ForwardKind::kChangeReplicas:
       break;

@@ -17,6 +17,7 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/autopilot/decision_log.h"
 #include "server/directory/cluster_version.h"
+#include "server/history/real_time_order.h"
 #include "server/ports/ports.h"
 #include "server/routing/front_options.h"
 #include "server/routing/store_request_handler.h"
@@ -44,7 +45,7 @@ class StoreResponder final : public StoreRequestHandler {
 
   // All pointers must outlive the responder.
   StoreResponder(const FrontOptions* options, StorePort* store, const DecisionLog* decisions,
-                 ClusterVersion* version, AutopilotReports autopilot,
+                 ClusterVersion* version, RealTimeOrder* order, AutopilotReports autopilot,
                  OnRightsChange on_rights_change);
 
   range::Response Answer(const ClockReading& now, ForwardKind kind,
@@ -69,6 +70,7 @@ class StoreResponder final : public StoreRequestHandler {
   StorePort* const store_;
   const DecisionLog* const decisions_;
   ClusterVersion* const version_;
+  RealTimeOrder* const order_;
   const AutopilotReports autopilot_;
   const OnRightsChange on_rights_change_;
 };

@@ -11,11 +11,18 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
+#include <utility>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "server/directory/cluster_version.h"
 #include "server/history/collection_interval.h"
 #include "server/routing/dispatcher.h"
+
+namespace rasputin::storage::v1 {
+class HoldRequest;
+}  // namespace rasputin::storage::v1
 
 namespace rasputin::server {
 
@@ -55,6 +62,11 @@ class Holds {
 
   // Returns how far `version` lies behind the store's clock, or zero.
   Duration AgeOf(const ClockReading& now, uint64_t version) const;
+  // Returns INVALID_ARGUMENT for a client's version that no range can have reached.
+  absl::Status CheckNotAhead(const ClockReading& now, uint64_t version) const;
+  // Answers kHistoryGone if neither a hold nor the retention may keep `version` for `lasts`.
+  RangeAnswer CheckProlonging(const ClockReading& now, uint64_t version, Duration lasts,
+                              uint64_t retention_ms) const;
   // If the outcome is kHistoryGone, tells the user why `version` was not kept. `id` may be 0.
   void Explain(const ClockReading& now, HoldId id, uint64_t version, RangeAnswer* answer) const;
 
@@ -63,17 +75,21 @@ class Holds {
   struct Book;
 
   Hold* Find(HoldId id) const;
-  Duration PeriodOf(const Hold& hold) const;
+  Book& BookOf(uint64_t collection);
   bool IsTooOld(const ClockReading& now, uint64_t version) const;
   // These are the steps of Take.
   void Begin(const ClockReading& now, HoldId id, Instant deadline);
-  void OnClosed(const ClockReading& now, HoldId id, RangeAnswer answer, uint64_t floor,
-                uint64_t horizon, bool several);
+  void OnClosed(const ClockReading& now, HoldId id, uint64_t floor, uint64_t horizon,
+                bool floors_differ);
   void Fail(const ClockReading& now, HoldId id, RangeAnswer answer);
-  // Brings the present holds to the ranges of the intervals, without waiting for them.
-  void Send(const ClockReading& now, std::vector<CollectionInterval> intervals, uint64_t at);
-  void RenewWithin(const ClockReading& now, uint64_t collection, Duration delay);
-  void Renew(const ClockReading& now, uint64_t collection);
+  void SetWished(Hold* hold, bool wished);
+  void Promise(const ClockReading& now, const Hold& hold);
+  // Returns the one hold that covers all wishes and promises for the collection.
+  storage::v1::HoldRequest JointHold(const ClockReading& now, uint64_t collection);
+  // Brings the joint holds to the ranges of the intervals, without waiting for them.
+  void Send(const ClockReading& now, const std::vector<CollectionInterval>& intervals, uint64_t at);
+  void WatchRenewals(const ClockReading& now);
+  void Renew(const ClockReading& now);
 
   const HistoryOptions options_;
   const uint64_t holder_;  // Stands for this process in the windows.
@@ -85,6 +101,8 @@ class Holds {
   uint64_t next_sequence_ = 1;
   std::map<HoldId, std::unique_ptr<Hold>> holds_;
   std::map<uint64_t, std::unique_ptr<Book>> books_;  // The key is the collection id.
+  std::set<std::pair<Instant, HoldId>> renewals_;
+  Instant timer_at_ = Instant::max();
 };
 
 }  // namespace rasputin::server

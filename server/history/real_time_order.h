@@ -55,7 +55,6 @@ class RealTimeOrder {
 
   const FrontOptions* const options_;
   StorePort* const store_;
-  const ClusterVersion* const cluster_version_;
   MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   const client::Router* const router_;

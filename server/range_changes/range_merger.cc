@@ -32,6 +32,7 @@ constexpr Duration kPublishDuration = std::chrono::seconds(10);
 constexpr Duration kGrace = std::chrono::seconds(2);
 constexpr Duration kAskDuration = std::chrono::seconds(2);
 constexpr int kRoundsMax = 5;
+constexpr int kWindowChecksMax = 3;
 constexpr Duration kRoundPause = std::chrono::milliseconds(100);
 
 std::set<uint64_t> StoresOf(const RangeDescriptor& range) {
@@ -81,6 +82,7 @@ struct RangeMerger::MergeState {
   Instant deadline;
   Done done;  // This is null for the rollback of an orphaned merge.
   int rounds = 0;
+  int window_checks = 0;
   RangeDescriptor left;  // The descriptor after the last step.
   RangeDescriptor right;
   uint64_t right_generation = 0;  // The generation that the left range has noted.
@@ -88,8 +90,9 @@ struct RangeMerger::MergeState {
   std::string failure;  // The reason for the rollback.
 };
 
-RangeMerger::RangeMerger(MetaClient* meta, Dispatcher* dispatcher, client::Router* router)
-    : meta_(meta), dispatcher_(dispatcher), router_(router) {}
+RangeMerger::RangeMerger(MetaClient* meta, Dispatcher* dispatcher, client::Router* router,
+                         MergeGuard* guard)
+    : meta_(meta), dispatcher_(dispatcher), router_(router), guard_(guard) {}
 
 void RangeMerger::Merge(const ClockReading& now, const Request& wanted, Instant deadline,
                         Done done) {
@@ -161,7 +164,7 @@ void RangeMerger::OnFound(const ClockReading& now, std::shared_ptr<MergeState> s
   state->right_generation = right->generation();
   std::string obstacle = range::MergeObstacle(state->left, state->right);
   if (obstacle.empty()) obstacle = range::StoresObstacle(state->left, state->right);
-  if (obstacle.empty()) return Begin(now, std::move(state));
+  if (obstacle.empty()) return CheckWindows(now, state);
   const bool noted = left->has_merge() && left->merge().right_range_id() == wanted;
   const bool frozen =
       right->has_frozen_by() && right->frozen_by().left_range_id() == state->left_id;
@@ -224,6 +227,19 @@ void RangeMerger::RetryOrFail(const ClockReading& now, std::shared_ptr<MergeStat
   needs_timers_ |= noted_.count(state->left_id) != 0;
   dispatcher_->After(now, kRoundPause,
                      [this, state](const ClockReading& when) { ClaimLeftRange(when, state); });
+}
+
+// A hold may be in the way only because its renewal has reached one range before the other. So the
+// windows are checked a few times, but not until the deadline, since each check writes to the logs.
+void RangeMerger::CheckWindows(const ClockReading& now, const std::shared_ptr<MergeState>& state) {
+  guard_->Check(now, state->left, state->right, state->deadline,
+                [this, state](const ClockReading& when, RangeAnswer answer) {
+                  if (answer.response.outcome == Outcome::kOk) return Begin(when, state);
+                  if (IsRefusal(answer) && ++state->window_checks < kWindowChecksMax) {
+                    return RetryOrFail(when, state, std::move(answer));
+                  }
+                  Finish(when, state, std::move(answer));
+                });
 }
 
 void RangeMerger::Begin(const ClockReading& now, std::shared_ptr<MergeState> state) {

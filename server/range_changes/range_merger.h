@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "server/directory/meta_client.h"
+#include "server/history/merge_guard.h"
 #include "server/routing/dispatcher.h"
 
 namespace rasputin::server {
@@ -32,7 +33,7 @@ class RangeMerger {
   using Done = std::function<void(const ClockReading& now, RangeAnswer answer,
                                   range::RangeDescriptor merged)>;
 
-  RangeMerger(MetaClient* meta, Dispatcher* dispatcher, client::Router* router);
+  RangeMerger(MetaClient* meta, Dispatcher* dispatcher, client::Router* router, MergeGuard* guard);
 
   struct Request {
     uint64_t left = 0;  // The id of the left range.
@@ -70,6 +71,7 @@ class RangeMerger {
   void ClaimLeftRange(const ClockReading& now, std::shared_ptr<MergeState> state);
   void FindBoth(const ClockReading& now, std::shared_ptr<MergeState> state);
   void OnFound(const ClockReading& now, std::shared_ptr<MergeState> state);
+  void CheckWindows(const ClockReading& now, const std::shared_ptr<MergeState>& state);
   void Begin(const ClockReading& now, std::shared_ptr<MergeState> state);
   void Freeze(const ClockReading& now, std::shared_ptr<MergeState> state);
   void Absorb(const ClockReading& now, std::shared_ptr<MergeState> state);
@@ -92,6 +94,7 @@ class RangeMerger {
   MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   client::Router* const router_;
+  MergeGuard* const guard_;
   std::set<uint64_t> busy_;               // The left ranges for which IsBusy is true.
   std::map<uint64_t, NotedMerge> noted_;  // The key is the id of the left range.
   bool needs_timers_ = false;             // Some noted range may need a timer.

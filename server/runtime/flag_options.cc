@@ -20,6 +20,20 @@ namespace {
 constexpr consensus::Duration kStoresPeriod = std::chrono::seconds(10);
 constexpr consensus::Duration kDirectoryPeriod = std::chrono::seconds(1);
 
+HistoryOptions HistoryOptionsOf(const Flags& flags) {
+  HistoryOptions history;
+  history.subscription_hold = std::chrono::seconds(flags.subscription_hold_seconds);
+  history.snapshot_hold = std::min(history.snapshot_hold, history.subscription_hold);
+  history.hold_age_max = std::chrono::seconds(flags.history_age_max_seconds);
+  // Renewals move the marks of an idle subscription, which must not grow too old between them.
+  history.renewal_period =
+      std::min({history.renewal_period, history.subscription_hold / 3, history.hold_age_max / 3});
+  history.retention_period = kStoresPeriod;
+  history.clock_distance_max = std::chrono::microseconds(flags.clock_distance_max_us);
+  history.permit_duration = std::chrono::milliseconds(flags.lease_duration_ms);
+  return history;
+}
+
 AutopilotOptions AutopilotOptionsOf(const Flags& flags) {
   AutopilotOptions options;
   options.enabled = flags.autopilot;
@@ -136,6 +150,7 @@ FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed) {
   front.directory_period = kDirectoryPeriod;
   front.upgrade.period = kStoresPeriod;
   front.upgrade.finish_after = std::chrono::seconds(flags.finish_upgrade_after_seconds);
+  front.history = HistoryOptionsOf(flags);
   front.autopilot = AutopilotOptionsOf(flags);
   SetPlacement(flags, &front);
   SetRights(flags, &front);
