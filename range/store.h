@@ -38,6 +38,7 @@ namespace rasputin::range {
 
 // The counters start at 0 when the store is opened.
 struct StoreCounters {
+  uint64_t rows_swept = 0;  // Counts the garbage that passes of this store found [T-7].
   uint64_t snapshots_begun = 0;
   uint64_t snapshots_sent = 0;  // Counts the snapshots that their receiver installed.
   uint64_t snapshot_bytes_sent = 0;

@@ -113,6 +113,24 @@ TEST(Row, HasTheDocumentedBytesAndComesBack) {
   EXPECT_EQ(view.payload, "ello");
 }
 
+TEST(Row, WithFlagsAndInTheHistoryHasTheDocumentedBytes) {
+  const uint64_t version = 0x018bcfe568000001;
+  std::string row = EncodeRowHeader({version, ExpiresAt(version, 10'000), 7}, 1) + "v";
+  EXPECT_EQ(Hex(row), "0103018bcfe568000001018bcfe58f100001000000000000000776");
+  RowView view;
+  EXPECT_FALSE(DecodeRow(row.substr(0, 25), &view).ok());
+  MarkDeleted(&row);
+  EXPECT_EQ(Hex(row.substr(0, 2)), "0183");
+  EXPECT_FALSE(DecodeRow(row, &view).ok());
+  bool deleted = false;
+  ASSERT_TRUE(DecodeHistoryRow(row, &view, &deleted).ok());
+  EXPECT_TRUE(deleted);
+  EXPECT_EQ(view.lease_id, 7u);
+  EXPECT_EQ(view.payload, "v");
+  EXPECT_EQ(Hex(HistoryKey(10, "k1", version + 4)), "68000000000000000a6b310001018bcfe568000005");
+  EXPECT_EQ(VersionAfter(version, uint64_t{1} << 48), ~uint64_t{0});
+}
+
 TEST(Row, OfANewerFormatOrCutShortIsDataLoss) {
   const absl::Cord payload("v");
   const std::string row = EncodeRow(1, CordBytes(payload), {0, 1});

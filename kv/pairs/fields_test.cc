@@ -136,6 +136,29 @@ TEST(Fields, SayHowToRead) {
   EXPECT_EQ(fields->last_key, "c");
 }
 
+// An older store refuses such a field even if its value is 0, so replicas would differ.
+TEST(Fields, SayWhatOlderStoresDoNotKnow) {
+  const auto read = [](Operation operation, const std::string& bytes) {
+    return *ReadFields(operation, absl::Cord(bytes));
+  };
+  const std::string key = "\x12\x01k";
+  EXPECT_EQ(read(Operation::kGet, key + "\x20\x07").at, 7u);
+  EXPECT_EQ(read(Operation::kGet, key + "\x28\x07").staleness_max_ms, 7u);
+  EXPECT_EQ(read(Operation::kScan, "\x48\x07").at, 7u);
+  EXPECT_EQ(read(Operation::kScan, "\x50\x07").staleness_max_ms, 7u);
+  EXPECT_TRUE(read(Operation::kScan, "\x58\x01").snapshot);
+  EXPECT_EQ(read(Operation::kSet, key + "\x30\x07").lease_id, 7u);
+  for (const Operation operation : {Operation::kGet, Operation::kSet, Operation::kScan}) {
+    const char tag = operation == Operation::kScan ? '\x48' : '\x28';
+    EXPECT_FALSE(read(operation, key).needs_version_3);
+    EXPECT_TRUE(read(operation, key + tag + '\0').needs_version_3);
+  }
+  v1::BatchRequest batch = SampleBatch();
+  EXPECT_FALSE(read(Operation::kBatch, batch.SerializeAsString()).needs_version_3);
+  batch.mutable_operations(1)->mutable_cas()->set_expires_after_ms(1);
+  EXPECT_TRUE(read(Operation::kBatch, batch.SerializeAsString()).needs_version_3);
+}
+
 struct Refusal {
   Operation operation;
   std::string bytes;
@@ -193,7 +216,13 @@ TEST(Fields, RefuseWhatBreaksARuleAndSayWhich) {
       {Operation::kBatch, std::string("\x22\x04\x0a\x00\x0a\x00", 6), "key is empty"},
       {Operation::kBatch, "\x22\x0a\x0a\x03" + key + "\x0a\x03" + key, "more than once"},
       {Operation::kScan, key + key, "more than once"},
-      {Operation::kScan, "\x48\x01", "field 9 of ScanRequest"},
+      {Operation::kScan, "\x60\x01", "field 12 of ScanRequest"},
+      {Operation::kScan, "\x48\x01\x58\x01", "exclude each other"},
+      {Operation::kGet, key + "\x20\x01\x28\x01", "exclude each other"},
+      {Operation::kGet, key + "\x18\x02\x20\x01", "reads the newest state"},
+      {Operation::kSet, set([](auto* r) { r->set_expires_after_ms(~0ULL); }), "100 years"},
+      {Operation::kBatch, "\x22\x07\x12\x05" + key + "\x30\x01", "takes no lease_id"},
+      {Operation::kBatch, "\x22\x07\x0a\x05" + key + "\x20\x01", "field 4 of an operation"},
       {Operation::kSplit, "", "has no keys"},
   };
   for (const Refusal& refusal : refusals) {

@@ -4,7 +4,6 @@
 
 #include <utility>
 
-#include "kv/format/key.h"
 #include "kv/pairs/batch_division.h"
 
 namespace rasputin::kv {
@@ -12,8 +11,8 @@ namespace {
 
 // A Cord copies pieces up to this size anyway, so such a response is built in one piece.
 constexpr size_t kFlatValueBytesMax = 511;
-// The fields before the value of a GetResponse take at most this much.
-constexpr size_t kGetHeadBytesMax = 16;
+// The fields beside the value of a GetResponse take at most this much.
+constexpr size_t kGetHeadBytesMax = 49;
 
 // The gRPC code and the ErrorReason of a failed outcome.
 struct ErrorCodes {
@@ -49,38 +48,36 @@ void AppendValue(uint32_t field, const ResponseValue& value, absl::Cord* out) {
 
 }  // namespace
 
-absl::string_view OwnedRow::payload() const {
-  return absl::string_view(bytes).substr(kRowHeaderBytes);
-}
-
-absl::StatusOr<std::optional<OwnedRow>> TakeRow(std::optional<std::string> row) {
-  if (!row) return std::optional<OwnedRow>();
-  RowView view;
-  absl::Status status = DecodeRow(*row, &view);
-  if (!status.ok()) return status;
-  return std::optional<OwnedRow>(OwnedRow{view.version, *std::move(row)});
-}
-
 ResponseValue ValueOf(OwnedRow row) {
   ResponseValue value;
   value.bytes = absl::Cord(std::move(row.bytes));
-  value.bytes.RemovePrefix(kRowHeaderBytes);
+  value.bytes.RemovePrefix(row.payload_offset);
   return value;
 }
 
-absl::Cord EncodeGetResponse(std::optional<OwnedRow> row) {
-  if (!row) return absl::Cord();
-  std::string head;
-  const bool is_short = row->payload().size() <= kFlatValueBytesMax;
-  if (is_short) head.reserve(kGetHeadBytesMax + row->payload().size());
-  AppendNumberField(1, 1, &head);
-  AppendNumberField(2, row->version, &head);
-  if (is_short) {
-    AppendBytesField(3, row->payload(), &head);
-    return absl::Cord(head);
+absl::Cord EncodeGetResponse(std::optional<OwnedRow> row, uint64_t read_version) {
+  std::string fields;
+  if (!row) {
+    AppendNumberField(4, read_version, &fields);
+    return absl::Cord(fields);
   }
-  absl::Cord response(std::move(head));
-  AppendValue(3, ValueOf(*std::move(row)), &response);
+  const uint64_t expires = row->expires;
+  const uint64_t lease_id = row->lease_id;
+  const bool is_short = row->payload().size() <= kFlatValueBytesMax;
+  if (is_short) fields.reserve(kGetHeadBytesMax + row->payload().size());
+  AppendNumberField(1, 1, &fields);
+  AppendNumberField(2, row->version, &fields);
+  absl::Cord response;
+  if (is_short) {
+    AppendBytesField(3, row->payload(), &fields);
+  } else {
+    response = std::exchange(fields, {});
+    AppendValue(3, ValueOf(*std::move(row)), &response);
+  }
+  AppendNumberField(4, read_version, &fields);
+  AppendNumberField(5, expires, &fields);
+  AppendNumberField(6, lease_id, &fields);
+  response.Append(fields);
   return response;
 }
 

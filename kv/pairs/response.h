@@ -10,23 +10,13 @@
 #include <optional>
 #include <string>
 
-#include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
 #include "kv/format/outcome.h"
 #include "kv/format/wire.h"
+#include "kv/history/row_reader.h"
 
 namespace rasputin::kv {
-
-// A decoded data row that owns the bytes read from the engine.
-struct OwnedRow {
-  uint64_t version = 0;
-  std::string bytes;  // The whole row.
-
-  absl::string_view payload() const;
-};
-// Decodes a row and takes over its bytes. Passes nullopt through, and fails as DecodeRow does.
-absl::StatusOr<std::optional<OwnedRow>> TakeRow(std::optional<std::string> row);
 
 // The value in a response, or the mark that it was left out.
 struct ResponseValue {
@@ -36,7 +26,7 @@ struct ResponseValue {
 // Returns the row's payload. A large payload is not copied.
 ResponseValue ValueOf(OwnedRow row);
 
-absl::Cord EncodeGetResponse(std::optional<OwnedRow> row);
+absl::Cord EncodeGetResponse(std::optional<OwnedRow> row, uint64_t read_version = 0);
 std::string EncodeSetResponse(uint64_t version);
 // `found` and `version` describe the key after the operation.
 absl::Cord EncodeCasResponse(bool success, bool found, uint64_t version,

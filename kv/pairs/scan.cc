@@ -4,13 +4,12 @@
 // rasputin/kv/v1/kv.proto.
 
 #include <algorithm>
-#include <memory>
 #include <optional>
 #include <utility>
 
 #include "kv/format/key.h"
+#include "kv/history/row_reader.h"
 #include "kv/pairs/request_parser.h"
-#include "kv/pairs/response.h"
 #include "kv/pairs/state_machine.h"
 
 namespace rasputin::kv {
@@ -18,25 +17,24 @@ namespace {
 
 // The key bounds and size limits of a page.
 struct Page {
-  std::string begin;  // Both bounds are engine keys.
+  std::string begin;  // Both bounds are user keys. An empty `end` is the end of the collection.
   std::string end;
   bool range_ends_first = false;
   uint64_t rows_max = 0;
   uint64_t bytes_max = 0;
 };
 
-Page PageOf(const RangeScope& scope, absl::string_view start, absl::string_view end,
-            const absl::Cord& request, const ParsedScan& scan) {
+Page PageOf(absl::string_view start, absl::string_view end, const absl::Cord& request,
+            const ParsedScan& scan) {
   const CordBytes bytes(request);
   std::string start_scratch;
   std::string end_scratch;
   const absl::string_view first = bytes.View(scan.start, &start_scratch);
   const absl::string_view stop = bytes.View(scan.end, &end_scratch);
   Page page;
-  page.begin = DataKey(scope.collection_id, std::max(first, start));
+  page.begin = std::string(std::max(first, start));
   page.range_ends_first = !end.empty() && (stop.empty() || end < stop);
-  const absl::string_view last = page.range_ends_first ? end : stop;
-  page.end = last.empty() ? DataEnd(scope.collection_id) : DataKey(scope.collection_id, last);
+  page.end = std::string(page.range_ends_first ? end : stop);
   page.rows_max =
       scan.page_rows_max == 0 ? kPageRowsMax : std::min(scan.page_rows_max, kPageRowsMax);
   if (scan.limit != 0) page.rows_max = std::min(page.rows_max, scan.limit);
@@ -47,78 +45,25 @@ Page PageOf(const RangeScope& scope, absl::string_view start, absl::string_view 
 
 // Returns the encoded size of a field with this many bytes. An empty field is not encoded.
 uint64_t FieldSize(uint64_t bytes) { return bytes == 0 ? 0 : 1 + VarintSize(bytes) + bytes; }
+uint64_t NumberSize(uint64_t number) { return number == 0 ? 0 : 1 + VarintSize(number); }
 
 // Adds the row and returns true, unless the page would become too large. The first row always fits.
 bool AddRow(absl::string_view key, const RowView& row, bool keys_only, uint64_t bytes_max,
             std::string* page) {
   const absl::string_view value = keys_only ? absl::string_view() : row.payload;
-  const uint64_t version_size = row.version == 0 ? 0 : 1 + VarintSize(row.version);
-  const uint64_t size = FieldSize(key.size()) + version_size + FieldSize(value.size());
+  const uint64_t size = FieldSize(key.size()) + NumberSize(row.version) + FieldSize(value.size()) +
+                        NumberSize(row.expires) + NumberSize(row.lease_id);
   if (!page->empty() && page->size() + FieldSize(size) > bytes_max) return false;
   AppendBytesHeader(1, size, page);
   AppendBytesField(1, key, page);
   AppendNumberField(2, row.version, page);
   AppendBytesField(3, value, page);
+  if (row.expires != 0) AppendNumberField(4, row.expires, page);
+  if (row.lease_id != 0) AppendNumberField(5, row.lease_id, page);
   return true;
 }
 
-// The rows of a page, and the key to resume at if more may follow.
-struct Rows {
-  std::string encoded;
-  std::optional<std::string> resume_key;
-};
-
 constexpr uint64_t kReservedBytesMax = 64 << 10;
-// An empty span is only cached if crossing it took at least `passes_max` divided by this number.
-constexpr uint64_t kEmptySpanDivisor = 8;
-
-// Records the span that the iterator crossed in its first move as empty.
-void NoteEmpty(const Page& page, const EngineIterator& rows, uint64_t passes_max,
-               EmptySpans* empty) {
-  if (empty == nullptr || rows.passed() * kEmptySpanDivisor < passes_max) return;
-  const std::string paused_at = rows.paused_at();
-  if (rows.Valid()) {
-    empty->Add(page.begin, rows.key());
-  } else if (!paused_at.empty()) {
-    empty->Add(page.begin, paused_at);
-  } else if (rows.status().ok()) {
-    empty->Add(page.begin, page.end);
-  }
-}
-
-absl::StatusOr<Rows> ReadRows(const Page& page, bool keys_only, uint64_t passes_max,
-                              const Engine& engine, EmptySpans* empty) {
-  Rows read;
-  uint64_t rows_left = page.rows_max;
-  const std::unique_ptr<EngineIterator> rows =
-      engine.NewPausingIterator(page.begin, page.end, passes_max);
-  rows->Seek(empty == nullptr ? absl::string_view(page.begin) : empty->Skip(page.begin));
-  NoteEmpty(page, *rows, passes_max, empty);
-  for (; rows->Valid(); rows->Next()) {
-    const absl::string_view key = UserKeyOf(rows->key());
-    bool fits = rows_left > 0 && rows->passed() <= passes_max;
-    if (fits) {
-      RowView row;
-      if (absl::Status status = DecodeRow(rows->value(), &row); !status.ok()) return status;
-      fits = AddRow(key, row, keys_only, page.bytes_max, &read.encoded);
-    }
-    if (!fits) {
-      read.resume_key = std::string(key);
-      return read;
-    }
-    if (rows_left == page.rows_max && read.encoded.size() < kReservedBytesMax) {
-      // The other rows are probably like the first, and growing the page would copy it.
-      read.encoded.reserve(std::min((rows_left + 1) * read.encoded.size(), kReservedBytesMax));
-    }
-    --rows_left;
-  }
-  if (const std::string paused_at = rows->paused_at(); !paused_at.empty()) {
-    read.resume_key = std::string(UserKeyOf(paused_at));
-    return read;
-  }
-  if (!rows->status().ok()) return rows->status();
-  return read;
-}
 
 }  // namespace
 
@@ -127,24 +72,40 @@ absl::StatusOr<Outcome> ScanPage(const RangeScope& scope, absl::string_view star
                                  const Engine& engine, uint64_t passes_max, EmptySpans* empty) {
   Outcome outcome;
   ParsedScan scan;
-  const absl::Status status = ParseScan(request, &scan);
+  absl::Status status = ParseScan(request, &scan);
+  if (status.ok() && scan.snapshot) {
+    status = absl::InvalidArgumentError("a range cannot choose a snapshot's version: give `at`");
+  }
   if (!status.ok()) {
     outcome.code = OutcomeCode::kInvalidArgument;
     outcome.message = std::string(status.message());
     return outcome;
   }
-  const Page page = PageOf(scope, start, end, request, scan);
-  Rows rows;
-  if (page.begin < page.end) {
-    absl::StatusOr<Rows> read = ReadRows(page, scan.keys_only, passes_max, engine, empty);
-    if (!read.ok()) return read.status();
-    rows = *std::move(read);
-  }
-  if (!rows.resume_key.has_value() && page.range_ends_first) rows.resume_key = std::string(end);
-  outcome.scanned_to = rows.resume_key.value_or(std::string(UserKeyOf(page.end)));
-  AppendNumberField(2, rows.resume_key.has_value() ? 1 : 0, &rows.encoded);
-  AppendBytesField(3, rows.resume_key.value_or(""), &rows.encoded);
-  outcome.response = absl::Cord(std::move(rows.encoded));
+  const Page page = PageOf(start, end, request, scan);
+  RangeScope read_scope = scope;
+  if (scan.staleness_max_ms != 0) read_scope.clock = 0;
+  std::string encoded;
+  uint64_t rows = 0;
+  absl::StatusOr<RowScanEnd> stop = ScanRowsAt(
+      read_scope, {page.begin, page.end, scan.at, passes_max, empty}, engine,
+      [&](absl::string_view key, const RowView& row) {
+        if (rows == page.rows_max) return false;
+        if (!AddRow(key, row, scan.keys_only, page.bytes_max, &encoded)) return false;
+        if (++rows == 1 && encoded.size() < kReservedBytesMax) {
+          // The other rows are probably like the first, and growing the page would copy it.
+          encoded.reserve(std::min((page.rows_max + 1) * encoded.size(), kReservedBytesMax));
+        }
+        return true;
+      });
+  if (!stop.ok()) return stop.status();
+  if (stop->refusal.has_value()) return *std::move(stop->refusal);
+  std::optional<std::string>& resume_key = stop->resume_key;
+  if (!resume_key.has_value() && page.range_ends_first) resume_key = std::string(end);
+  outcome.scanned_to = resume_key.value_or(page.end);
+  AppendNumberField(2, resume_key.has_value() ? 1 : 0, &encoded);
+  AppendBytesField(3, resume_key.value_or(""), &encoded);
+  AppendNumberField(5, scan.at == 0 ? scope.floor : scan.at, &encoded);
+  outcome.response = absl::Cord(std::move(encoded));
   return outcome;
 }
 

@@ -9,6 +9,9 @@
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "kv/format/key.h"
+#include "kv/history/row_reader.h"
+#include "kv/history/row_writer.h"
+#include "kv/locks/lock_table.h"
 #include "kv/pairs/batch_division.h"
 #include "kv/pairs/request_parser.h"
 #include "kv/pairs/response.h"
@@ -50,22 +53,13 @@ uint32_t ResultField(Operation kind) {
   }
 }
 
-using ReadRow = absl::FunctionRef<absl::StatusOr<std::optional<std::string>>(absl::string_view)>;
-
-absl::StatusOr<std::optional<OwnedRow>> DecodeRead(absl::StatusOr<std::optional<std::string>> row) {
-  if (!row.ok()) return row.status();
-  return TakeRow(*std::move(row));
-}
-
-absl::StatusOr<Outcome> GetOne(absl::string_view key, ReadRow read, uint64_t budget) {
-  absl::StatusOr<std::optional<OwnedRow>> row = DecodeRead(read(key));
-  if (!row.ok()) return row.status();
-  if (row->has_value() && (*row)->payload().size() > budget) {
+Outcome AnswerGetOfBatch(std::optional<OwnedRow> row, uint64_t budget) {
+  if (row.has_value() && row->payload().size() > budget) {
     return Refuse(OutcomeCode::kResourceExhausted,
                   absl::StrCat("the answers of the batch would have over ", kBatchResponseBytesMax,
                                " bytes: get this key by itself"));
   }
-  return Answer(EncodeGetResponse(*std::move(row)));
+  return Answer(EncodeGetResponse(std::move(row)));
 }
 
 // Collects the results of a batch and tracks how many more bytes of values fit.
@@ -109,13 +103,19 @@ class CommandApplier {
         command_(command),
         edits_(edits),
         bytes_(command.body),
-        sessions_(scope.range_id, command.version, edits) {}
+        sessions_(scope.range_id, command.version, edits),
+        rows_(scope, command.version, edits) {}
 
   absl::StatusOr<Outcome> Run() {
     const absl::Status status = ParseRequest(command_.operation, command_.body, &parsed_);
     if (!status.ok()) {
       return Refuse(OutcomeCode::kInvalidArgument, status.message());
     }
+    if (parsed_.operations[0].lease_id != 0) {
+      return Refuse(OutcomeCode::kInvalidArgument,
+                    "a set with a lease_id must reach its range as a transaction: use Commit");
+    }
+    if (scope_.locks != nullptr && MeetsLock()) return RefuseLocked();
     if (command_.session) {
       absl::StatusOr<SessionTable::Admission> admission = sessions_.Admit(*command_.session);
       if (!admission.ok()) return admission.status();
@@ -135,6 +135,17 @@ class CommandApplier {
   }
 
  private:
+  bool MeetsLock() const {
+    std::string scratch;
+    for (const ParsedOperation& operation : parsed_.operations) {
+      const absl::string_view key = bytes_.View(operation.key, &scratch);
+      const Lock* const lock = operation.kind == Operation::kGet ? scope_.locks->BlocksRead(key)
+                                                                 : scope_.locks->BlocksWrite(key);
+      if (lock != nullptr) return true;
+    }
+    return false;
+  }
+
   Outcome ClockAhead() const {
     return Refuse(OutcomeCode::kFailedPrecondition,
                   absl::StrCat("request_id.issued_at_ms is ",
@@ -174,10 +185,11 @@ class CommandApplier {
 
   absl::StatusOr<Outcome> RunOne(const ParsedOperation& operation, uint64_t budget) {
     std::string scratch;
-    std::string key = DataKey(scope_.collection_id, bytes_.View(operation.key, &scratch));
+    const absl::string_view key = bytes_.View(operation.key, &scratch);
     if (operation.kind == Operation::kGet) {
-      return GetOne(
-          key, [this](absl::string_view k) { return edits_->Get(k); }, budget);
+      absl::StatusOr<std::optional<OwnedRow>> row = ReadRow(scope_, key, command_.version, *edits_);
+      if (!row.ok()) return row.status();
+      return AnswerGetOfBatch(*std::move(row), budget);
     }
     if (command_.session) {
       absl::StatusOr<std::optional<Outcome>> repeat = Lookup(operation);
@@ -186,16 +198,22 @@ class CommandApplier {
     }
     switch (operation.kind) {
       case Operation::kSet:
-        return Set(operation, std::move(key));
+        return Set(operation, key);
       case Operation::kCas:
-        return Cas(operation, std::move(key), budget);
+        return Cas(operation, key, budget);
       default:
-        return Delete(operation, std::move(key), budget);
+        return Delete(operation, key, budget);
     }
   }
 
-  Outcome Set(const ParsedOperation& operation, std::string key) {
-    edits_->Put(std::move(key), EncodeRow(command_.version, bytes_, operation.value));
+  absl::Status Put(const ParsedOperation& operation, absl::string_view key) {
+    const RowHeader header{command_.version,
+                           ExpiresAt(command_.version, operation.expires_after_ms)};
+    return rows_.Put(key, header, bytes_, operation.value);
+  }
+
+  absl::StatusOr<Outcome> Set(const ParsedOperation& operation, absl::string_view key) {
+    if (absl::Status status = Put(operation, key); !status.ok()) return status;
     Remember(operation, set_response_);
     return Answer(absl::Cord(set_response_));
   }
@@ -214,15 +232,16 @@ class CommandApplier {
     return false;
   }
 
-  absl::StatusOr<Outcome> Cas(const ParsedOperation& operation, std::string key, uint64_t budget) {
-    absl::StatusOr<std::optional<OwnedRow>> row = DecodeRead(edits_->Get(key));
+  absl::StatusOr<Outcome> Cas(const ParsedOperation& operation, absl::string_view key,
+                              uint64_t budget) {
+    absl::StatusOr<std::optional<OwnedRow>> row = ReadRow(scope_, key, command_.version, *edits_);
     if (!row.ok()) return row.status();
     const bool success = ConditionHolds(operation, *row);
     bool found = true;
     uint64_t version = command_.version;
     ResponseValue value;
     if (success) {
-      edits_->Put(std::move(key), EncodeRow(command_.version, bytes_, operation.value));
+      if (absl::Status status = Put(operation, key); !status.ok()) return status;
       value.bytes = bytes_.Sub(operation.value);
     } else {
       found = row->has_value();
@@ -234,15 +253,14 @@ class CommandApplier {
     });
   }
 
-  absl::StatusOr<Outcome> Delete(const ParsedOperation& operation, std::string key,
+  absl::StatusOr<Outcome> Delete(const ParsedOperation& operation, absl::string_view key,
                                  uint64_t budget) {
-    absl::StatusOr<std::optional<OwnedRow>> row = DecodeRead(edits_->Get(key));
+    absl::StatusOr<std::optional<OwnedRow>> row = rows_.Delete(key, command_.version);
     if (!row.ok()) return row.status();
     if (!row->has_value()) {
       Remember(operation, "");
       return Answer(absl::Cord());
     }
-    edits_->Delete(std::move(key));
     const uint64_t previous_version = (*row)->version;
     return AnswerAndRemember(operation, ValueOf(**std::move(row)), budget,
                              [&](const ResponseValue& v) {
@@ -268,6 +286,7 @@ class CommandApplier {
   const CordBytes bytes_;
   const std::string set_response_ = EncodeSetResponse(command_.version);
   SessionTable sessions_;
+  RowWriter rows_;
   ParsedRequest parsed_;
 };
 
@@ -294,9 +313,12 @@ absl::StatusOr<Outcome> Get(const RangeScope& scope, const absl::Cord& request,
   if (!status.ok()) return Refuse(OutcomeCode::kInvalidArgument, status.message());
   std::string scratch;
   const absl::string_view key = CordBytes(request).View(parsed.operations[0].key, &scratch);
-  return GetOne(
-      DataKey(scope.collection_id, key), [&](absl::string_view k) { return engine.Get(k); },
-      ~uint64_t{0});
+  RangeScope read_scope = scope;
+  if (parsed.staleness_max_ms != 0) read_scope.clock = 0;
+  absl::StatusOr<RowRead> read = ReadRowAt(read_scope, key, parsed.at, engine);
+  if (!read.ok()) return read.status();
+  if (read->refusal.has_value()) return *std::move(read->refusal);
+  return Answer(EncodeGetResponse(std::move(read->row), parsed.at == 0 ? scope.floor : parsed.at));
 }
 
 absl::StatusOr<Outcome> GetBatch(const RangeScope& scope, const absl::Cord& request,
@@ -311,11 +333,10 @@ absl::StatusOr<Outcome> GetBatch(const RangeScope& scope, const absl::Cord& requ
     if (operation.kind != Operation::kGet) {
       return absl::InternalError("a batch that writes was given to be read");
     }
-    absl::StatusOr<Outcome> outcome = GetOne(
-        DataKey(scope.collection_id, bytes.View(operation.key, &scratch)),
-        [&](absl::string_view k) { return engine.Get(k); }, answer.budget());
-    if (!outcome.ok()) return outcome.status();
-    answer.Add(Operation::kGet, *outcome);
+    absl::StatusOr<RowRead> read = ReadRowAt(scope, bytes.View(operation.key, &scratch), 0, engine);
+    if (!read.ok()) return read.status();
+    if (read->refusal.has_value()) return *std::move(read->refusal);
+    answer.Add(Operation::kGet, AnswerGetOfBatch(std::move(read->row), answer.budget()));
   }
   return answer.Take();
 }

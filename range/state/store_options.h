@@ -32,6 +32,9 @@ struct StoreOptions {
   consensus::Duration dead_after = std::chrono::seconds(10);
   uint64_t snapshot_bytes_per_second = 32 << 20;  // All outgoing snapshots share this rate.
   size_t snapshots_max = 2;                       // Limits concurrent transfers in each direction.
+  // Leaders look for garbage this often, and read at least this many rows in one slice [T-7].
+  consensus::Duration sweep_interval = std::chrono::seconds(5);
+  uint64_t sweep_rows = 1000;
   SplitRules split;
   ChangeOptions changes;
   // A request waits this long for a lock. It must not exceed kWaitMax (range/types/request.h).

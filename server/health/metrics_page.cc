@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/log/shared_log.h"
+#include "kv/format/key.h"
 #include "range/store.h"
 #include "server/clock/clock.h"
 #include "server/metrics/load_text.h"
@@ -44,6 +45,13 @@ void MetricsPage::AddStoreMetrics() {
   registry_->AddCounterSource("rasputin_directory_reads_total",
                               "Reads of the meta range by this node's front end.",
                               [this] { return static_cast<double>(directory_reads_.load()); });
+  registry_->AddGauge(
+      "rasputin_history_bytes", "Estimated size of the replaced and deleted values in this store.",
+      [this] {
+        const std::string begin(1, kv::kHistorySpace);
+        const std::string end(1, kv::kHistorySpace + 1);
+        return static_cast<double>(runtime_->engine()->ApproximateBytes(begin, end));
+      });
   registry_->AddGauge("rasputin_engine_unflushed_bytes", "State that is not flushed yet.",
                       [this] { return static_cast<double>(runtime_->engine()->UnflushedBytes()); });
 }

@@ -46,7 +46,8 @@ TEST(FuzzRows, OfDataAndOfRanges) {
     const absl::Status status = kv::DecodeRow(row, &view);
     if (status.ok()) {
       *accepted = true;
-      ASSERT_EQ(view.payload.size() + kv::kRowHeaderBytes, row.size());
+      const size_t flagged_bytes = ((row[1] & 1) != 0 ? 8 : 0) + ((row[1] & 2) != 0 ? 8 : 0);
+      ASSERT_EQ(view.payload.size() + kv::kRowHeaderBytes + flagged_bytes, row.size());
     } else {
       ASSERT_EQ(status.code(), absl::StatusCode::kDataLoss) << status;
     }

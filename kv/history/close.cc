@@ -1,0 +1,135 @@
+// See close.h.
+
+#include "kv/history/close.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/strings/string_view.h"
+#include "kv/format/key.h"
+#include "kv/history/row_reader.h"
+#include "kv/history/window.h"
+#include "kv/history/window_state.h"
+#include "rasputin/storage/v1/history.pb.h"
+
+namespace rasputin::kv {
+namespace {
+
+using storage::v1::Hold;
+
+// A released hold runs out at `version`, and so goes with the others that have run out.
+void ReplaceHold(const storage::v1::HoldRequest& request, uint64_t floor, uint64_t version,
+                 storage::v1::Window* row) {
+  auto& holds = *row->mutable_holds();
+  const auto found = std::find_if(holds.begin(), holds.end(), [&](const Hold& hold) {
+    return hold.holder() == request.holder();
+  });
+  Hold& hold = found == holds.end() ? *holds.Add() : *found;
+  if (hold.until() > version && hold.sequence() > request.sequence()) return;
+  hold.set_holder(request.holder());
+  hold.set_from(std::max(row->since(), request.from() == 0 ? floor : request.from()));
+  hold.set_until(VersionAfter(version, request.duration_ms()));
+  hold.set_sequence(request.sequence());
+  std::sort(holds.pointer_begin(), holds.pointer_end(),
+            [](const Hold* a, const Hold* b) { return a->holder() < b->holder(); });
+}
+
+void ChangeWindow(const RangeScope& scope, const storage::v1::CloseCommand& close,
+                  uint64_t version) {
+  storage::v1::Window& row = scope.window->Edit().row;
+  // Otherwise a longer retention or a lower hold would promise rows that are gone [T-7].
+  row.set_since(scope.window->Horizon(scope.floor));
+  if (close.has_retention()) row.set_retention_ms(close.retention().duration_ms());
+  if (close.has_hold()) ReplaceHold(close.hold(), scope.floor, version, &row);
+  auto& holds = *row.mutable_holds();
+  holds.erase(std::remove_if(holds.begin(), holds.end(),
+                             [version](const Hold& hold) { return hold.until() <= version; }),
+              holds.end());
+}
+
+bool Owns(const RangeScope& scope, absl::string_view engine_key, absl::string_view user_key) {
+  return ReadFixed64(engine_key.substr(1)) == scope.collection_id && user_key >= scope.start &&
+         (scope.end.empty() || user_key < scope.end);
+}
+
+void DeleteOldValues(const RangeScope& scope, const std::string& key, bool with_older,
+                     uint64_t horizon, IndexedBatch* batch) {
+  std::string user_key;
+  uint64_t until = 0;
+  if (!DecodeHistoryKey(key, &user_key, &until).ok()) return;
+  if (until > horizon || !Owns(scope, key, user_key)) return;
+  if (with_older) {
+    batch->DeleteRange(HistoryKey(scope.collection_id, user_key, 0),
+                       HistoryKey(scope.collection_id, user_key, until + 1));
+  } else {
+    batch->Delete(key);
+  }
+}
+
+// The row is read again, because the key may have been set since the leader looked.
+absl::Status DeleteIfExpired(const RangeScope& scope, const std::string& key, uint64_t horizon,
+                             IndexedBatch* batch) {
+  if (!Owns(scope, key, UserKeyOf(key))) return absl::OkStatus();
+  const absl::StatusOr<std::optional<OwnedRow>> row = ReadRow(scope, UserKeyOf(key), 0, *batch);
+  if (!row.ok() || !row->has_value() || !(*row)->ExpiredAt(horizon)) return row.status();
+  batch->Delete(key);
+  if (scope.removal_version != nullptr) {
+    *scope.removal_version = std::max(*scope.removal_version, (*row)->expires);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status DeleteGarbage(const RangeScope& scope, const storage::v1::Garbage& garbage,
+                           uint64_t horizon, IndexedBatch* batch) {
+  const std::string data_prefix = DataKey(scope.collection_id, "");
+  for (const std::string& key : garbage.rows()) {
+    if (key.compare(0, data_prefix.size(), data_prefix) != 0) {
+      DeleteOldValues(scope, key, /*with_older=*/false, horizon, batch);
+    } else if (absl::Status status = DeleteIfExpired(scope, key, horizon, batch); !status.ok()) {
+      return status;
+    }
+  }
+  for (const std::string& key : garbage.runs()) {
+    DeleteOldValues(scope, key, /*with_older=*/true, horizon, batch);
+  }
+  WindowState& state = scope.window->Edit();
+  if (state.row.expiring_until() <= garbage.expired_to()) state.row.clear_expiring_until();
+  const uint64_t last_end = std::min(state.row.history_until(), scope.floor);
+  if (last_end != 0 && last_end <= horizon) {
+    batch->DeleteRange(HistoryKey(scope.collection_id, scope.start, 0),
+                       HistoryEnd(scope.collection_id, scope.end));
+    state.row.clear_history_until();
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::StatusOr<Outcome> ApplyClose(const RangeScope& scope, const Command& command,
+                                   IndexedBatch* batch) {
+  CHECK(scope.window != nullptr);
+  Outcome outcome;
+  storage::v1::CloseCommand close;
+  if (!close.ParseFromString(std::string(command.body))) {
+    outcome.code = OutcomeCode::kInvalidArgument;
+    outcome.message = "the command to close the range does not parse";
+    return outcome;
+  }
+  Window& window = *scope.window;
+  const uint64_t floor = std::max(scope.floor, command.version);
+  if (!window.empty() || close.hold().duration_ms() != 0 || close.retention().duration_ms() != 0) {
+    ChangeWindow(scope, close, floor);
+    absl::Status status = DeleteGarbage(scope, close.garbage(), window.Horizon(floor), batch);
+    if (!status.ok()) return status;
+    window.Save(scope.range_id, batch);
+  }
+  outcome.response = window.Describe(floor);
+  return outcome;
+}
+
+}  // namespace rasputin::kv

@@ -1,0 +1,183 @@
+// See garbage_pass.h.
+
+#include "kv/history/garbage_pass.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/strings/string_view.h"
+#include "kv/format/key.h"
+#include "kv/history/garbage_forecast.h"
+#include "kv/history/window.h"
+#include "kv/history/window_state.h"
+#include "rasputin/storage/v1/history.pb.h"
+
+namespace rasputin::kv {
+namespace {
+
+// This many old values of one key are deleted as a span. Many short spans would slow all reads.
+constexpr int kRunRowsMin = 256;
+constexpr uint64_t kCommandBytesMax = 1 << 20;
+
+WindowState* StateOf(const RangeScope& scope) {
+  return scope.window == nullptr ? nullptr : scope.window->state();
+}
+
+bool IsHistoryDue(const WindowState& state, uint64_t horizon, uint64_t floor) {
+  return state.row.history_until() != 0 && state.history.IsDue(horizon, floor);
+}
+
+bool IsDataDue(const WindowState& state, uint64_t horizon, uint64_t floor) {
+  return state.row.expiring_until() != 0 && state.data.IsDue(horizon, floor);
+}
+
+// Sorts the rows of one slice into garbage and forecast.
+class SliceReader {
+ public:
+  SliceReader(const RangeScope& scope, storage::v1::Garbage* garbage)
+      : collection_id_(scope.collection_id),
+        horizon_(HorizonOf(scope)),
+        state_(StateOf(scope)),
+        garbage_(garbage) {}
+
+  // Removes the keys that it has read from the front of `left`.
+  absl::Status Read(const Engine& engine, uint64_t steps_max, KeySpan* left) {
+    const std::unique_ptr<EngineIterator> rows =
+        engine.NewPausingIterator(left->begin, left->end, steps_max);
+    uint64_t steps = 0;
+    for (rows->Seek(left->begin); rows->Valid();) {
+      if (steps > 0 && (steps + rows->passed() >= steps_max || bytes_ >= kCommandBytesMax)) {
+        left->begin = std::string(rows->key());
+        return absl::OkStatus();
+      }
+      const uint64_t row_steps = StepsOf(rows->key().size() + rows->value().size());
+      steps += row_steps;
+      absl::Status status = rows->key()[0] == kDataSpace ? TakeData(row_steps, rows.get())
+                                                         : TakeHistory(row_steps, rows.get());
+      if (!status.ok()) return status;
+    }
+    const std::string paused_at = rows->paused_at();
+    left->begin = paused_at.empty() ? left->end : paused_at;
+    return paused_at.empty() ? rows->status() : absl::OkStatus();
+  }
+
+ private:
+  void AddGarbage(absl::string_view key) {
+    garbage_->add_rows(key.data(), key.size());
+    bytes_ += key.size();
+  }
+
+  absl::Status TakeData(uint64_t steps, EngineIterator* rows) {
+    RowView row;
+    if (absl::Status status = DecodeRow(rows->value(), &row); !status.ok()) return status;
+    if (row.ExpiredAt(horizon_)) {
+      AddGarbage(rows->key());
+    } else if (row.expires != 0) {
+      state_->data.AddEnding(row.expires, horizon_, steps);
+    } else {
+      state_->data.AddLasting(steps);
+    }
+    rows->Next();
+    return absl::OkStatus();
+  }
+
+  absl::Status TakeHistory(uint64_t steps, EngineIterator* rows) {
+    uint64_t until = 0;
+    std::swap(key_, previous_key_);
+    if (absl::Status status = DecodeHistoryKey(rows->key(), &key_, &until); !status.ok())
+      return status;
+    if (key_ != previous_key_) run_rows_ = 0;
+    if (until > horizon_) {
+      state_->history.AddEnding(until, horizon_, steps);
+    } else {
+      AddGarbage(rows->key());
+      if (++run_rows_ == kRunRowsMin) {
+        garbage_->mutable_rows()->DeleteSubrange(garbage_->rows_size() - kRunRowsMin, kRunRowsMin);
+        garbage_->add_runs(HistoryKey(collection_id_, key_, horizon_));
+        rows->Seek(HistoryKey(collection_id_, key_, horizon_ + 1));
+        return absl::OkStatus();
+      }
+    }
+    rows->Next();
+    return absl::OkStatus();
+  }
+
+  const uint64_t collection_id_;
+  const uint64_t horizon_;
+  WindowState* const state_;
+  storage::v1::Garbage* const garbage_;
+  uint64_t bytes_ = 0;
+  std::string key_;
+  std::string previous_key_;
+  int run_rows_ = 0;  // This many rows at the end of `garbage_` belong to `key_`.
+};
+
+}  // namespace
+
+bool IsSweepDue(const RangeScope& scope, uint64_t clock) {
+  const WindowState* const state = StateOf(scope);
+  if (state == nullptr) return false;
+  const uint64_t floor = std::max(scope.floor, clock);
+  const uint64_t horizon = scope.window->Horizon(floor);
+  const storage::v1::Window& row = state->row;
+  // In these two cases the close alone does the work.
+  if (!row.holds().empty() && !scope.window->IsOpen(floor)) return true;
+  if (row.history_until() != 0 && row.history_until() <= horizon) return true;
+  return IsHistoryDue(*state, horizon, floor) || IsDataDue(*state, horizon, floor);
+}
+
+uint64_t TakeStepsWritten(const RangeScope& scope) {
+  WindowState* const state = StateOf(scope);
+  return state == nullptr ? 0 : std::exchange(state->steps_written, 0);
+}
+
+void GarbagePass::Advance(const RangeScope& scope) {
+  WindowState& state = *StateOf(scope);
+  const uint64_t id = scope.collection_id;
+  const uint64_t horizon = HorizonOf(scope);
+  if (stage_ == Stage::kHistory) state.history.Complete(scope.floor);
+  if (stage_ == Stage::kData) {
+    state.data.Complete(scope.floor);
+    // A last pass must clear the bound, even if the rows behind it were overwritten.
+    state.data.AddEnding(std::max(state.row.expiring_until(), horizon + 1), horizon, 1);
+  }
+  first_horizon_ = horizon;
+  if (stage_ < Stage::kHistory && IsHistoryDue(state, horizon, scope.floor)) {
+    stage_ = Stage::kHistory;
+    left_ = {HistoryKey(id, scope.start, 0), HistoryEnd(id, scope.end)};
+    state.history.Reset();
+  } else if (stage_ < Stage::kData && IsDataDue(state, horizon, scope.floor)) {
+    stage_ = Stage::kData;
+    left_ = {DataKey(id, scope.start), scope.end.empty() ? DataEnd(id) : DataKey(id, scope.end)};
+    state.data.Reset();
+  } else {
+    stage_ = Stage::kDone;
+  }
+}
+
+absl::StatusOr<GarbagePass::Slice> GarbagePass::Next(const RangeScope& scope, const Engine& engine,
+                                                     uint64_t steps_max) {
+  const WindowState* const state = StateOf(scope);
+  if (state == nullptr) stage_ = Stage::kDone;
+  if (!done() && left_.begin >= left_.end) Advance(scope);
+  Slice slice;
+  if (done()) return slice;
+  storage::v1::CloseCommand close;
+  storage::v1::Garbage& garbage = *close.mutable_garbage();
+  absl::Status status = SliceReader(scope, &garbage).Read(engine, steps_max, &left_);
+  if (!status.ok()) return status;
+  // If the bound were cleared at once, each single expiring row would cost a pass over all others.
+  const uint64_t bound = VersionAfter(state->row.expiring_until(), state->data.WaitMs());
+  if (stage_ == Stage::kData && left_.begin >= left_.end && bound <= first_horizon_) {
+    garbage.set_expired_to(first_horizon_);
+  }
+  slice.rows =
+      static_cast<uint64_t>(garbage.rows_size()) + uint64_t{kRunRowsMin} * garbage.runs_size();
+  if (slice.rows > 0 || garbage.expired_to() != 0)
+    slice.command = absl::Cord(close.SerializeAsString());
+  return slice;
+}
+
+}  // namespace rasputin::kv

@@ -1,0 +1,145 @@
+// See row_writer.h.
+
+#include "kv/history/row_writer.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+
+#include "kv/history/change_sink.h"
+#include "kv/history/garbage_forecast.h"
+#include "kv/history/window.h"
+#include "kv/history/window_state.h"
+
+namespace rasputin::kv {
+namespace {
+
+enum class Space : uint8_t { kHistory, kData };
+
+// Notes a new row that becomes garbage when the horizon reaches `end`. The bound in the window row
+// is rounded up, so that few commands have to write it.
+void NoteEnding(const RangeScope& scope, Space space, uint64_t end, uint64_t horizon,
+                uint64_t row_bytes, IndexedBatch* batch) {
+  WindowState& state = scope.window->Edit();
+  const bool is_data = space == Space::kData;
+  GarbageForecast& forecast = is_data ? state.data : state.history;
+  const uint64_t bound = is_data ? state.row.expiring_until() : state.row.history_until();
+  if (bound == 0) {  // This is the only row that ends, so no pass has to look for others.
+    forecast.Reset();
+    forecast.Complete(scope.floor);
+  }
+  forecast.AddEnding(end, horizon, StepsOf(row_bytes));
+  state.steps_written += StepsOf(row_bytes);
+  if (end <= bound) return;
+  if (is_data) {
+    state.row.set_expiring_until(RoundUpEnd(end, horizon));
+  } else {
+    state.row.set_history_until(RoundUpEnd(end, horizon));
+  }
+  scope.window->Save(scope.range_id, batch);
+}
+
+RowHeader WithLife(RowHeader header) {
+  if (header.ExpiredAt(header.version)) header.expires = header.version + 1;
+  return header;
+}
+
+}  // namespace
+
+RowWriter::RowWriter(const RangeScope& scope, uint64_t command_version, IndexedBatch* batch)
+    : scope_(scope),
+      command_version_(command_version),
+      batch_(batch),
+      keeps_history_(scope.window != nullptr && scope.window->IsOpen(command_version)),
+      horizon_(keeps_history_ ? scope.window->Horizon(command_version) : command_version) {}
+
+RowWriter::~RowWriter() {
+  for (auto& [id, change] : changes_) Finish(id.second, id.first, std::move(change));
+}
+
+absl::Status RowWriter::Put(absl::string_view key, RowHeader header, absl::string_view payload) {
+  header = WithLife(header);
+  std::string row = EncodeRowHeader(header, payload.size());
+  row.append(payload.data(), payload.size());
+  return PutRow(key, header, std::move(row));
+}
+
+absl::Status RowWriter::Put(absl::string_view key, RowHeader header, const CordBytes& bytes,
+                            ByteSpan payload) {
+  header = WithLife(header);
+  std::string row = EncodeRowHeader(header, payload.size);
+  bytes.AppendTo(payload, &row);
+  return PutRow(key, header, std::move(row));
+}
+
+absl::Status RowWriter::PutRow(absl::string_view key, const RowHeader& header, std::string row) {
+  if (keeps_history_ || scope_.changes != nullptr) {
+    if (absl::Status status = Record(key, header.version, row); !status.ok()) return status;
+  }
+  if (header.expires != 0) {
+    NoteRemoval();
+    if (scope_.window != nullptr) {
+      // A late resolve may write a row that has expired, behind a pass that is under way.
+      const uint64_t end = std::max(header.expires, horizon_ + 1);
+      NoteEnding(scope_, Space::kData, end, horizon_, key.size() + row.size(), batch_);
+    }
+  }
+  batch_->Put(DataKey(scope_.collection_id, key), std::move(row));
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::optional<OwnedRow>> RowWriter::Delete(absl::string_view key, uint64_t version) {
+  absl::StatusOr<std::optional<OwnedRow>> row = ReadRow(scope_, key, version, *batch_);
+  if (!row.ok() || !row->has_value()) return row;
+  if (absl::Status status = Record(key, version, ""); !status.ok()) return status;
+  NoteRemoval();
+  batch_->Delete(DataKey(scope_.collection_id, key));
+  return row;
+}
+
+absl::Status RowWriter::Record(absl::string_view key, uint64_t version, absl::string_view after) {
+  if (!keeps_history_) {
+    Report(key, version, after);
+    return absl::OkStatus();
+  }
+  const auto [place, is_first] = changes_.try_emplace({version, std::string(key)});
+  NetChange& change = place->second;
+  if (is_first) {
+    // An expired row counts too, because a read at an earlier version still sees it.
+    absl::StatusOr<std::optional<OwnedRow>> before = ReadRow(scope_, key, 0, *batch_);
+    if (!before.ok()) {
+      changes_.erase(place);
+      return before.status();
+    }
+    change.before = *std::move(before);
+  }
+  change.deletes = after.empty();
+  if (scope_.changes != nullptr) change.after = std::string(after);
+  return absl::OkStatus();
+}
+
+void RowWriter::Finish(absl::string_view key, uint64_t version, NetChange change) {
+  std::optional<OwnedRow>& before = change.before;
+  const bool existed = before.has_value() && !before->ExpiredAt(version);
+  if (existed || !change.deletes) Report(key, version, change.after);
+  // The version of a resolve may lie below the horizon, where nobody can read the old value.
+  if (!before.has_value() || version <= horizon_ || before->ExpiredAt(horizon_)) return;
+  if (existed && change.deletes) MarkDeleted(&before->bytes);
+  NoteEnding(scope_, Space::kHistory, version, horizon_, key.size() + before->bytes.size(), batch_);
+  batch_->Put(HistoryKey(scope_.collection_id, key, version), std::move(before->bytes));
+}
+
+void RowWriter::Report(absl::string_view key, uint64_t version, absl::string_view after) const {
+  if (scope_.changes == nullptr) return;
+  RowView row;
+  row.version = version;
+  if (!after.empty()) CHECK(DecodeRow(after, &row).ok());
+  scope_.changes->OnChange(key, row, /*deleted=*/after.empty());
+}
+
+void RowWriter::NoteRemoval() const {
+  if (scope_.removal_version == nullptr) return;
+  *scope_.removal_version = std::max(*scope_.removal_version, command_version_);
+}
+
+}  // namespace rasputin::kv

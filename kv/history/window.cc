@@ -1,0 +1,132 @@
+// See window.h.
+
+#include "kv/history/window.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "kv/format/key.h"
+#include "kv/format/range_row_kind.h"
+#include "kv/history/window_state.h"
+#include "rasputin/storage/v1/history.pb.h"
+
+namespace rasputin::kv {
+namespace {
+
+using storage::v1::Hold;
+
+constexpr char kFormat = 1;
+
+void WriteRow(uint64_t range_id, const storage::v1::Window& row, IndexedBatch* batch) {
+  batch->Put(RangeRowKey(range_id, kWindowRow), kFormat + row.SerializeAsString());
+}
+
+// A holder of both ranges gets one hold that covers both of its holds.
+void JoinHolds(const storage::v1::Window& from, storage::v1::Window* into) {
+  std::map<uint64_t, Hold> holds;
+  for (const Hold& hold : into->holds()) holds.emplace(hold.holder(), hold);
+  for (const Hold& hold : from.holds()) {
+    Hold& joint = holds.emplace(hold.holder(), hold).first->second;
+    joint.set_from(std::min(joint.from(), hold.from()));
+    joint.set_until(std::max(joint.until(), hold.until()));
+    joint.set_sequence(std::max(joint.sequence(), hold.sequence()));
+  }
+  into->clear_holds();
+  for (const auto& [holder, hold] : holds) *into->add_holds() = hold;
+}
+
+}  // namespace
+
+Window::Window() = default;
+Window::Window(Window&&) noexcept = default;
+Window& Window::operator=(Window&&) noexcept = default;
+Window::~Window() = default;
+
+absl::Status Window::Load(uint64_t range_id, const Engine& engine) {
+  state_.reset();
+  const absl::StatusOr<std::optional<std::string>> row =
+      engine.Get(RangeRowKey(range_id, kWindowRow));
+  if (!row.ok() || !row->has_value()) return row.status();
+  const std::string& bytes = **row;
+  if (bytes.empty() || bytes[0] != kFormat || !Edit().row.ParseFromString(bytes.substr(1))) {
+    return absl::DataLossError("the window row of a range is damaged, or of a newer program");
+  }
+  return absl::OkStatus();
+}
+
+bool Window::IsHeld(uint64_t version) const {
+  const auto& holds = state_->row.holds();
+  return retention_ms() != 0 ||
+         std::any_of(holds.begin(), holds.end(),
+                     [version](const Hold& hold) { return hold.until() > version; });
+}
+
+uint64_t Window::Horizon(uint64_t floor) const {
+  if (empty()) return floor;
+  uint64_t needed = floor - std::min(floor, VersionAfter(0, retention_ms()));
+  for (const Hold& hold : state_->row.holds()) {
+    if (hold.until() > floor) needed = std::min(needed, hold.from());
+  }
+  return std::max(state_->row.since(), needed);
+}
+
+uint64_t Window::retention_ms() const { return empty() ? 0 : state_->row.retention_ms(); }
+
+absl::Cord Window::Describe(uint64_t floor) const {
+  storage::v1::CloseResult result;
+  result.set_floor(floor);
+  result.set_horizon(Horizon(floor));
+  if (IsOpen(floor)) *result.mutable_window() = state_->row;
+  return absl::Cord(result.SerializeAsString());
+}
+
+void Window::Split(uint64_t child_range_id, IndexedBatch* batch) {
+  if (empty()) return;
+  WriteRow(child_range_id, state_->row, batch);
+  state_->history.Reset();
+  state_->data.Reset();
+}
+
+void Window::Merge(const RangeScope& scope, const Window& right, uint64_t right_floor,
+                   IndexedBatch* batch) {
+  if (empty() && right.empty()) return;
+  // The later `since` would not do: a closed window has none, and garbage above it may be gone.
+  const uint64_t since = std::max(Horizon(scope.floor), right.Horizon(right_floor));
+  storage::v1::Window& row = Edit().row;
+  row.set_since(since);
+  if (!right.empty()) {
+    const storage::v1::Window& other = right.state_->row;
+    row.set_retention_ms(std::max(row.retention_ms(), other.retention_ms()));
+    row.set_history_until(std::max(row.history_until(), other.history_until()));
+    row.set_expiring_until(std::max(row.expiring_until(), other.expiring_until()));
+    JoinHolds(other, &row);
+  }
+  state_->history.Reset();
+  state_->data.Reset();
+  Save(scope.range_id, batch);
+}
+
+void Window::Drop(uint64_t range_id, IndexedBatch* batch) {
+  if (!empty()) batch->Delete(RangeRowKey(range_id, kWindowRow));
+  state_.reset();
+}
+
+WindowState& Window::Edit() {
+  if (empty()) state_ = std::make_unique<WindowState>();
+  return *state_;
+}
+
+void Window::Save(uint64_t range_id, IndexedBatch* batch) {
+  const storage::v1::Window& row = state_->row;
+  if (row.retention_ms() == 0 && row.holds().empty() && row.history_until() == 0 &&
+      row.expiring_until() == 0) {
+    Drop(range_id, batch);
+  } else {
+    WriteRow(range_id, row, batch);
+  }
+}
+
+}  // namespace rasputin::kv

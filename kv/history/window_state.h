@@ -1,0 +1,24 @@
+// The contents of a Window.
+//
+// They have a header of their own so that the many users of window.h need no protobuf.
+
+#ifndef RASPUTIN_KV_HISTORY_WINDOW_STATE_H_
+#define RASPUTIN_KV_HISTORY_WINDOW_STATE_H_
+
+#include <cstdint>
+
+#include "kv/history/garbage_forecast.h"
+#include "rasputin/storage/v1/history.pb.h"
+
+namespace rasputin::kv {
+
+struct WindowState {
+  storage::v1::Window row;  // Only this is replicated.
+  GarbageForecast history;
+  GarbageForecast data;
+  uint64_t steps_written = 0;  // See TakeStepsWritten.
+};
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_HISTORY_WINDOW_STATE_H_
