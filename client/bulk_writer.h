@@ -53,6 +53,7 @@ class BulkWriter {
 
   // A set or a delete. `tag` names it in a refusal. Waits while enough is under way. An error is
   // final: nothing more is sent, and any part of what was added may have been executed.
+  // A set may expire, but one with a client lease is refused, as in any batch.
   absl::Status Add(kv::v1::BatchOperation operation, uint64_t tag);
   // Sends the rest and waits for it. Errors: as Add.
   absl::Status Finish();

@@ -6,31 +6,31 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <atomic>
 #include <chrono>
-#include <optional>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
 #include "client/internal/attempts.h"
-#include "client/internal/endpoints.h"
-#include "client/internal/leader_cache.h"
+#include "client/internal/caller.h"
+#include "client/internal/change_calls.h"
 #include "client/internal/repeat_status.h"
 #include "client/internal/request_stamp.h"
 #include "client/internal/session.h"
 #include "client/status.h"
-#include "rasputin/admin/v1/admin.grpc.pb.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
+#include "rasputin/lease/v1/lease.grpc.pb.h"
+#include "rasputin/txn/v1/txn.grpc.pb.h"
 
 namespace rasputin::client {
 namespace {
 
 using Clock = std::chrono::steady_clock;
 using Stub = kv::v1::KvService::Stub;
+using TxnStub = txn::v1::TxnService::Stub;
+using LeaseStub = lease::v1::LeaseService::Stub;
 
-// How long a directory lookup may take, besides the time to connect, before the call simply goes to
-// any node.
-constexpr auto kLookupPatience = std::chrono::milliseconds(500);
 // With less time left no round of a scan is begun.
 constexpr auto kRoundTimeMin = std::chrono::milliseconds(50);
 
@@ -39,11 +39,20 @@ struct ScanRun {
   kv::v1::ScanRequest request;  // What is still to be read.
   const std::function<bool(const kv::v1::KeyValue&)>& row;
   uint64_t rows_left = 0;  // 0: no limit.
+  uint64_t* read_version = nullptr;
   uint64_t pages = 0;
 };
 
 // True: the scan has all that is wanted.
 bool TakePage(const kv::v1::ScanResponse& page, ScanRun* scan) {
+  if (scan->pages == 0 || page.read_version() < *scan->read_version) {
+    *scan->read_version = page.read_version();
+  }
+  if (scan->request.snapshot()) {
+    // Another attempt must go on with this snapshot instead of taking a new one.
+    scan->request.set_snapshot(false);
+    scan->request.set_at(page.read_version());
+  }
   for (const kv::v1::KeyValue& pair : page.rows()) {
     const bool stopped = !scan->row(pair);
     // What was delivered is not delivered again after a broken connection.
@@ -107,40 +116,94 @@ void KeepRefusedWritesUnknown(const kv::v1::BatchRequest& request,
   }
 }
 
+template <typename Request>
+bool ReadsThePast(const Request& request) {
+  return request.at() != 0 || request.staleness_max_ms() != 0;
+}
+
+const std::string& KeyOf(const txn::v1::Operation& operation) {
+  if (operation.has_get()) return operation.get().key();
+  return operation.has_set() ? operation.set().key() : operation.delete_().key();
+}
+
+CallPlan PlanOfRecentMethod(bool mutation) {
+  CallPlan plan;
+  plan.recent_method = true;
+  plan.mutation = mutation;
+  return plan;
+}
+
+// Aims at the leader of the home [T-11]. A collection whose id is unknown comes first, so that it
+// is looked up for the next time.
+CallPlan PlanOfCommit(const txn::v1::CommitRequest& request, Caller* caller) {
+  CallPlan plan = PlanOfRecentMethod(/*mutation=*/false);
+  std::tuple<bool, uint64_t, absl::string_view> lowest;
+  const auto consider = [&](const std::string& collection, const std::string& key, bool writes) {
+    const decltype(lowest) rank{!writes, caller->CollectionId(collection), key};
+    if (plan.key != nullptr && rank >= lowest) return;
+    lowest = rank;
+    plan.collection = &collection;
+    plan.key = &key;
+    plan.mutation = writes;
+  };
+  for (const auto& one : request.comparisons()) consider(one.collection(), one.key(), false);
+  for (const auto* branch : {&request.operations(), &request.otherwise()}) {
+    for (const auto& one : *branch) consider(one.collection(), KeyOf(one), !one.has_get());
+  }
+  return plan;
+}
+
 }  // namespace
 
 class Client::Impl {
  public:
-  explicit Impl(const ClientOptions& options)
-      : options_(options),
-        endpoints_(options.endpoints, options.certs_dir, options.token_file),
-        session_(RandomId),
-        seed_(RandomId()) {}
+  template <typename AnyStub, typename Request, typename Response>
+  using Method = grpc::Status (AnyStub::*)(grpc::ClientContext*, const Request&, Response*);
 
-  // One attempt: `call` uses the stub and the context given.
-  using Attempt = std::function<grpc::Status(Stub*, grpc::ClientContext*)>;
-  enum class Kind { kRead, kMutation, kStream };
+  explicit Impl(const ClientOptions& options) : caller_(options), session_(RandomId) {}
 
-  // Repeats `attempt` until it succeeds, fails for good, or the deadline passes. Every call repeats
-  // safely: reads by nature, mutations by their request id.
-  absl::Status Call(Kind kind, const std::string& collection, const std::string& key,
-                    const Attempt& attempt) {
-    return CallUntil(Clock::now() + options_.deadline, kind, collection, key, attempt);
+  template <typename AnyStub, typename Request, typename Response>
+  absl::StatusOr<Response> Call(const CallPlan& plan, Method<AnyStub, Request, Response> method,
+                                const Request& request) {
+    Response response;
+    const absl::Status status =
+        caller_.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
+          return (AnyStub(channel).*method)(context, request, &response);
+        });
+    if (!status.ok()) return status;
+    return response;
+  }
+
+  // Writes one key under a new request id.
+  template <typename Request, typename Response>
+  absl::StatusOr<Response> Write(Method<Stub, Request, Response> method, Request* request) {
+    if (const absl::Status within = Check(*request); !within.ok()) return within;
+    *request->mutable_request_id() = session_.Begin(1, NowMs());
+    absl::StatusOr<Response> response =
+        Call({&request->collection(), &request->key(), /*mutation=*/true}, method, *request);
+    session_.Done(request->request_id());
+    return response;
   }
 
   // In rounds of calls, each of which has the whole deadline and begins where the last one ended.
   // One in which nothing arrived is the last.
   absl::Status Scan(ScanRun scan) {
-    const bool bounded = options_.deadline != ClientOptions().deadline;
+    const bool bounded = options().deadline != ClientOptions().deadline;
     const Clock::time_point end =
-        bounded ? std::min(options_.ends_at, Clock::now() + options_.deadline) : options_.ends_at;
-    bool elsewhere = endpoints_.size() > 1;
+        bounded ? std::min(options().ends_at, Clock::now() + options().deadline)
+                : options().ends_at;
+    // A field that is still empty would move when the scan sets it.
+    CallPlan plan{&scan.request.collection(), scan.request.mutable_start()};
+    plan.follower = ReadsThePast(scan.request) || scan.request.snapshot();
+    plan.attempt_time_max = Clock::duration::zero();
+    plan.wait.until = end;
+    bool elsewhere = options().endpoints.size() > 1;
     while (true) {
       const uint64_t pages = scan.pages;
-      const absl::Status status = CallUntil(
-          std::min(end, Clock::now() + options_.deadline), Kind::kStream, scan.request.collection(),
-          scan.request.start(), [&](Stub* stub, grpc::ClientContext* context) {
-            return ReadPages(stub, context, &scan);
+      const absl::Status status =
+          caller_.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
+            Stub stub(channel);
+            return ReadPages(&stub, context, &scan);
           });
       if (status.ok()) return status;
       const bool mute =
@@ -152,7 +215,7 @@ class Client::Impl {
       if (!mute) return status;
       if (pages == 0 || !elsewhere) {
         return absl::DeadlineExceededError(
-            absl::StrCat("nothing arrived for ", TimeText(options_.deadline)));
+            absl::StrCat("nothing arrived for ", TimeText(options().deadline)));
       }
       // The node went silent in the middle; the next one is asked once.
       elsewhere = false;
@@ -161,140 +224,41 @@ class Client::Impl {
 
   template <typename Request>
   absl::Status Check(const Request& request) const {
-    return CheckLimits(SizesOf(request), options_.limits);
+    return CheckLimits(SizesOf(request), options().limits);
   }
 
+  const ClientOptions& options() const { return caller_.options(); }
+  Caller* caller() { return &caller_; }
   Session& session() { return session_; }
 
  private:
-  absl::Status CallUntil(Clock::time_point deadline, Kind kind, const std::string& collection,
-                         const std::string& key, const Attempt& attempt) {
-    AttemptOptions options;
-    options.deadline = std::min(deadline, options_.ends_at);
-    if (kind != Kind::kStream) options.attempt_time_max = options_.attempt_time_max;
-    options.connect_time_max = options_.connect_time_max;
-    options.mutation = kind == Kind::kMutation;
-    options.seed = seed_.fetch_add(1);
-    AttemptHooks hooks;
-    LeaderCache::Route route;
-    hooks.address = [&] {
-      route = RouteFor(collection, key, options.deadline);
-      return std::string(route.address);
-    };
-    hooks.learn = [this](const std::optional<v1::ErrorDetail>& detail, const std::string& address) {
-      return leaders_.LearnFromError(detail, address, Clock::now());
-    };
-    hooks.call = [&](const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context) {
-      grpc::Status status = attempt(kv::v1::KvService::NewStub(channel).get(), context);
-      const bool answered = status.ok() || !status.error_details().empty();
-      if (answered && route.wants_check && options_.look_up_leaders) {
-        leaders_.Check(channel, collection, key);
-      }
-      return status;
-    };
-    return RunAttempts(options, &endpoints_, hooks);
-  }
-
-  // Waits for the directory only if the key's range is unknown.
-  LeaderCache::Route RouteFor(const std::string& collection, const std::string& key,
-                              Clock::time_point deadline) {
-    const Clock::time_point now = Clock::now();
-    leaders_.CollectChecks(now);
-    const LeaderCache::Route route = leaders_.Find(collection, key, now);
-    if (route.range_id != 0 || !options_.look_up_leaders) return route;
-    LookUp(collection, key, deadline);
-    return leaders_.Find(collection, key, now);
-  }
-
-  void LookUp(const std::string& collection, const std::string& key, Clock::time_point deadline) {
-    const Clock::time_point begun = Clock::now();
-    Clock::time_point until = std::min(deadline, begun + kLookupPatience);
-    if (options_.connect_time_max.count() != 0) {
-      until = std::min(until, begun + options_.connect_time_max);
-    }
-    const auto channel = endpoints_.Connect("", until);
-    if (channel == nullptr) return;
-    const Clock::time_point connected = Clock::now();
-    grpc::ClientContext context;
-    const auto patience =
-        std::min<Clock::duration>(kLookupPatience + (connected - begun), deadline - connected);
-    context.set_deadline(std::chrono::system_clock::now() + patience);
-    admin::v1::LookupRangeRequest request;
-    request.set_collection(collection);
-    request.set_key(key);
-    admin::v1::LookupRangeResponse response;
-    const grpc::Status status =
-        admin::v1::DirectoryService::NewStub(channel)->LookupRange(&context, request, &response);
-    if (status.ok()) leaders_.Learn(collection, response, Clock::now());
-    // The node may hang: the call itself goes to another one.
-    if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) endpoints_.Advance();
-  }
-
-  const ClientOptions options_;
-  Endpoints endpoints_;
+  Caller caller_;
   Session session_;
-  std::atomic<uint64_t> seed_;
-  LeaderCache leaders_;
 };
 
 Client::Client(const ClientOptions& options) : impl_(std::make_unique<Impl>(options)) {}
 Client::~Client() = default;
 
+const ClientOptions& Client::options() const { return impl_->options(); }
+
 absl::StatusOr<kv::v1::GetResponse> Client::Get(const kv::v1::GetRequest& request) {
   const absl::Status within = impl_->Check(request);
   if (!within.ok()) return within;
-  kv::v1::GetResponse response;
-  const absl::Status status = impl_->Call(Impl::Kind::kRead, request.collection(), request.key(),
-                                          [&](Stub* stub, grpc::ClientContext* context) {
-                                            return stub->Get(context, request, &response);
-                                          });
-  if (!status.ok()) return status;
-  return response;
+  CallPlan plan{&request.collection(), &request.key()};
+  plan.follower = ReadsThePast(request);
+  return impl_->Call(plan, &Stub::Get, request);
 }
 
 absl::StatusOr<kv::v1::SetResponse> Client::Set(kv::v1::SetRequest request) {
-  const absl::Status within = impl_->Check(request);
-  if (!within.ok()) return within;
-  kv::v1::SetResponse response;
-  *request.mutable_request_id() = impl_->session().Begin(1, NowMs());
-  const absl::Status status =
-      impl_->Call(Impl::Kind::kMutation, request.collection(), request.key(),
-                  [&](Stub* stub, grpc::ClientContext* context) {
-                    return stub->Set(context, request, &response);
-                  });
-  impl_->session().Done(request.request_id());
-  if (!status.ok()) return status;
-  return response;
+  return impl_->Write(&Stub::Set, &request);
 }
 
 absl::StatusOr<kv::v1::CasResponse> Client::Cas(kv::v1::CasRequest request) {
-  const absl::Status within = impl_->Check(request);
-  if (!within.ok()) return within;
-  kv::v1::CasResponse response;
-  *request.mutable_request_id() = impl_->session().Begin(1, NowMs());
-  const absl::Status status =
-      impl_->Call(Impl::Kind::kMutation, request.collection(), request.key(),
-                  [&](Stub* stub, grpc::ClientContext* context) {
-                    return stub->Cas(context, request, &response);
-                  });
-  impl_->session().Done(request.request_id());
-  if (!status.ok()) return status;
-  return response;
+  return impl_->Write(&Stub::Cas, &request);
 }
 
 absl::StatusOr<kv::v1::DeleteResponse> Client::Delete(kv::v1::DeleteRequest request) {
-  const absl::Status within = impl_->Check(request);
-  if (!within.ok()) return within;
-  kv::v1::DeleteResponse response;
-  *request.mutable_request_id() = impl_->session().Begin(1, NowMs());
-  const absl::Status status =
-      impl_->Call(Impl::Kind::kMutation, request.collection(), request.key(),
-                  [&](Stub* stub, grpc::ClientContext* context) {
-                    return stub->Delete(context, request, &response);
-                  });
-  impl_->session().Done(request.request_id());
-  if (!status.ok()) return status;
-  return response;
+  return impl_->Write(&Stub::Delete, &request);
 }
 
 absl::StatusOr<kv::v1::BatchResponse> Client::Batch(kv::v1::BatchRequest request) {
@@ -314,10 +278,11 @@ absl::StatusOr<kv::v1::BatchResponse> Client::Batch(kv::v1::BatchRequest request
   if (!repeats) *id = impl_->session().Begin(operations, NowMs());
   *request.mutable_request_id() = *id;
   // Whichever node gets it divides it over the ranges.
-  absl::Status status = impl_->Call(Impl::Kind::kMutation, request.collection(), FirstKey(request),
-                                    [&](Stub* stub, grpc::ClientContext* context) {
-                                      return stub->Batch(context, request, &response);
-                                    });
+  absl::Status status =
+      impl_->caller()->Call({&request.collection(), &FirstKey(request), /*mutation=*/true},
+                            [&](const Caller::Channel& channel, grpc::ClientContext* context) {
+                              return Stub(channel).Batch(context, request, &response);
+                            });
   if (repeats) {
     status = StatusOfRepeat(status);
     KeepRefusedWritesUnknown(request, &response);
@@ -340,10 +305,98 @@ absl::Status StatusOf(const kv::v1::OperationError& error) {
 
 absl::Status Client::Scan(kv::v1::ScanRequest request,
                           const std::function<bool(const kv::v1::KeyValue&)>& row) {
+  uint64_t read_version = 0;
+  return Scan(std::move(request), row, &read_version);
+}
+
+absl::Status Client::Scan(kv::v1::ScanRequest request,
+                          const std::function<bool(const kv::v1::KeyValue&)>& row,
+                          uint64_t* read_version) {
+  *read_version = 0;
   const absl::Status within = impl_->Check(request);
   if (!within.ok()) return within;
   const uint64_t limit = request.limit();
-  return impl_->Scan({std::move(request), row, limit});
+  return impl_->Scan({std::move(request), row, limit, read_version});
+}
+
+absl::StatusOr<txn::v1::CommitResponse> Client::Commit(txn::v1::CommitRequest request) {
+  type::v1::RequestId id;
+  absl::StatusOr<txn::v1::CommitResponse> response = Commit(std::move(request), &id);
+  impl_->session().Done(id);
+  return response;
+}
+
+absl::StatusOr<txn::v1::CommitResponse> Client::Commit(txn::v1::CommitRequest request,
+                                                       type::v1::RequestId* id) {
+  if (const absl::Status within = impl_->Check(request); !within.ok()) return within;
+  request.clear_request_id();
+  const CallPlan plan = PlanOfCommit(request, impl_->caller());
+  if (!plan.mutation) return impl_->Call(plan, &TxnStub::Commit, request);
+  const bool repeats = id->client_id() != 0;
+  if (!repeats) *id = impl_->session().Begin(1, NowMs());
+  *request.mutable_request_id() = *id;
+  absl::StatusOr<txn::v1::CommitResponse> response = impl_->Call(plan, &TxnStub::Commit, request);
+  if (repeats && !response.ok()) response = StatusOfRepeat(response.status());
+  if (!MayStillBeExecuted(response.status())) {
+    impl_->session().Done(*id);
+    id->Clear();
+  }
+  return response;
+}
+
+absl::StatusOr<txn::v1::SnapshotResponse> Client::Snapshot(
+    const txn::v1::SnapshotRequest& request) {
+  CallPlan plan = PlanOfRecentMethod(/*mutation=*/false);
+  plan.attempt_time_max = options().deadline / 2;  // It may have to close many ranges.
+  return impl_->Call(plan, &TxnStub::Snapshot, request);
+}
+
+absl::Status Client::Subscribe(
+    change::v1::SubscribeRequest request,
+    const std::function<bool(const change::v1::SubscribeResponse&)>& take,
+    const WaitOptions& wait) {
+  return RunSubscribe(impl_->caller(), std::move(request), take, wait);
+}
+
+absl::StatusOr<change::v1::WatchResponse> Client::Watch(change::v1::WatchRequest request,
+                                                        const WaitOptions& wait) {
+  return RunWatch(impl_->caller(), std::move(request), wait);
+}
+
+absl::StatusOr<uint64_t> Client::GrantLease(std::chrono::milliseconds ttl) {
+  lease::v1::GrantRequest request;
+  request.set_ttl_ms(static_cast<uint64_t>(std::max<int64_t>(ttl.count(), 0)));
+  // A lease whose answer is lost has no keys and ends by itself, so repeating does no harm.
+  const auto response =
+      impl_->Call(PlanOfRecentMethod(/*mutation=*/false), &LeaseStub::Grant, request);
+  if (!response.ok()) return response.status();
+  return response->lease_id();
+}
+
+absl::StatusOr<std::chrono::milliseconds> Client::KeepLeaseAlive(uint64_t lease_id,
+                                                                 const WaitOptions& wait) {
+  lease::v1::KeepAliveRequest request;
+  request.set_lease_id(lease_id);
+  CallPlan plan = PlanOfRecentMethod(/*mutation=*/false);
+  plan.wait = wait;
+  // A silent node must not use up the rest of a short lease.
+  plan.attempt_time_max =
+      std::min<Clock::duration>(options().deadline, wait.until - Clock::now()) / 3;
+  const auto response = impl_->Call(plan, &LeaseStub::KeepAlive, request);
+  if (!response.ok()) return response.status();
+  return std::chrono::milliseconds(response->ttl_ms());
+}
+
+absl::Status Client::RevokeLease(uint64_t lease_id) {
+  lease::v1::RevokeRequest request;
+  request.set_lease_id(lease_id);
+  return impl_->Call(PlanOfRecentMethod(/*mutation=*/true), &LeaseStub::Revoke, request).status();
+}
+
+absl::StatusOr<lease::v1::GetResponse> Client::GetLease(uint64_t lease_id) {
+  lease::v1::GetRequest request;
+  request.set_lease_id(lease_id);
+  return impl_->Call(PlanOfRecentMethod(/*mutation=*/false), &LeaseStub::Get, request);
 }
 
 }  // namespace rasputin::client

@@ -19,6 +19,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/cancellation.h"
+#include "client/client_options.h"
 #include "client/limits.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -27,34 +28,6 @@
 #include "rasputin/type/v1/request.pb.h"
 
 namespace rasputin::client {
-
-struct ClientOptions {
-  // host:port of client ports; any subset of the nodes, at least one.
-  std::vector<std::string> endpoints;
-  // For a call with all its repetitions. A scan goes on as long as rows arrive while this is the
-  // default, and ends after so long without any; any other value holds for the whole scan.
-  std::chrono::milliseconds deadline = std::chrono::seconds(10);
-  // For one attempt of a call on single keys: a node that hangs is given up after it. 0: no limit.
-  std::chrono::milliseconds attempt_time_max = std::chrono::seconds(3);
-  // A call ends after so long without a connection to any node. 0: only at its deadline.
-  std::chrono::milliseconds connect_time_max{0};
-  // A request beyond them is refused before it is sent.
-  ClientLimits limits{};
-  // Every call has ended by then, whatever its deadline: for a task of many calls, or any scan.
-  std::chrono::steady_clock::time_point ends_at = std::chrono::steady_clock::time_point::max();
-  // Asks the directory for the leader of a key's range before it is known. False saves a round trip
-  // of a program that makes one call: any node answers.
-  bool look_up_leaders = true;
-  // This folder switches TLS on. It holds the cluster's authority in ca.crt and, unless a token is
-  // used, the user's tls.crt and tls.key. Files that are replaced take effect without a restart.
-  std::string certs_dir{};
-  // This file holds a token, which is used instead of a certificate to say who calls. It needs
-  // `certs_dir`, because a token is never sent in plaintext. It may be replaced too.
-  std::string token_file{};
-  // Subscribe and Watch move to another node when theirs has said nothing for this long. It must
-  // exceed the few seconds between the marks of an idle subscription.
-  std::chrono::milliseconds silence_max = std::chrono::seconds(10);
-};
 
 // Errors of all calls: the code and sentence of the server (api/README.md lists them), UNAVAILABLE
 // when no node could be reached, or UNKNOWN / DEADLINE_EXCEEDED when one was asked and did not

@@ -147,6 +147,10 @@ absl::Status UnmetConditionError(const std::string& message) {
   return WithReason(absl::FailedPreconditionError(message), v1::ERROR_REASON_FAILED_PRECONDITION);
 }
 
+absl::Status AsNotExecuted(const absl::Status& error) {
+  return OutcomeIsUnknown(error) ? WithReason(error, v1::ERROR_REASON_FAILED_PRECONDITION) : error;
+}
+
 bool IsConflict(const absl::Status& status) {
   return ReasonOf(status) == v1::ERROR_REASON_CONFLICT;
 }

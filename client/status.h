@@ -58,6 +58,8 @@ absl::Status OutcomeUnknownError(const std::string& message);
 absl::Status ConflictError(const std::string& message);
 // Nothing was changed, because a condition does not hold. Code and reason FAILED_PRECONDITION.
 absl::Status UnmetConditionError(const std::string& message);
+// Returns an error with the same code and message, for which OutcomeIsUnknown is false.
+absl::Status AsNotExecuted(const absl::Status& error);
 
 // Returns whether other transactions were in the way. Nothing was changed, so try again.
 bool IsConflict(const absl::Status& status);

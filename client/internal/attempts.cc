@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <optional>
-#include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "client/internal/attempt_judge.h"
@@ -46,18 +45,23 @@ class Attempts {
         judge_(JudgeOptionsOf(options, endpoints->size(), time_min_)) {}
 
   absl::Status Run() {
+    const WaitOptions wait{options_.cancellation};
     while (true) {
       const std::string address = hooks_.address();
-      const auto [channel, credentials, finding] = endpoints_->Reach(address, ConnectUntil());
+      const auto [channel, credentials, finding] =
+          endpoints_->Reach(address, ConnectUntil(), wait.cancellation);
+      if (wait.IsCancelled()) return CancelledByCaller();
       if (channel == nullptr) return judge_.Conclude(NotReached(finding));
       if (absl::Status used = judge_.UseToken(credentials->token); !used.ok()) return used;
       grpc::ClientContext context;
       context.set_deadline(ToSystem(AttemptDeadline(Clock::now())));
+      const Cancellation::Hook hook(wait.cancellation, [&context] { context.TryCancel(); });
       const grpc::Status answer = hooks_.call(channel, &context);
       if (answer.ok()) {
         endpoints_->credentials().OnAccepted(credentials);
         return absl::OkStatus();
       }
+      if (wait.IsCancelled()) return CancelledByCaller();
       const CallError error = ErrorOf(answer);
       if (error.code == absl::StatusCode::kUnauthenticated &&
           endpoints_->credentials().OnRefused(credentials, Clock::now()) &&
@@ -66,9 +70,11 @@ class Attempts {
         continue;
       }
       const AttemptJudge::Next next = Failed(error, channel.get());
-      if (next.elsewhere || IsCutOff(error)) endpoints_->Advance();
+      if (next.elsewhere || IsCutOff(error)) {
+        endpoints_->MoveOnFrom(endpoints_->AddressOf(channel.get()));
+      }
       if (!next.decision.retry) return judge_.Conclude(next.status);
-      std::this_thread::sleep_for(next.decision.wait);
+      wait.Pause(next.decision.wait);
     }
   }
 
@@ -140,6 +146,10 @@ class Attempts {
 };
 
 }  // namespace
+
+absl::Status CancelledByCaller() {
+  return absl::CancelledError("the caller has cancelled the call");
+}
 
 std::string TimeText(std::chrono::nanoseconds time) {
   const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(time + kHalfMillisecond);

@@ -18,6 +18,7 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "client/cancellation.h"
 #include "client/internal/endpoints.h"
 #include "rasputin/v1/error.pb.h"
 
@@ -36,6 +37,8 @@ struct AttemptOptions {
   bool repeatable = true;
   // Seeds the jitter of the waits between attempts.
   uint64_t seed = 0;
+  // It ends the call with CANCELLED, and may be null.
+  const Cancellation* cancellation = nullptr;
 };
 
 struct AttemptHooks {
@@ -54,6 +57,9 @@ struct AttemptHooks {
 // of a mutation may have been executed and the last error does not settle that.
 absl::Status RunAttempts(const AttemptOptions& options, Endpoints* endpoints,
                          const AttemptHooks& hooks);
+
+// Returns the error of a call that its caller has cancelled.
+absl::Status CancelledByCaller();
 
 // Formats a duration for error messages, such as "10 s" or "300 ms".
 std::string TimeText(std::chrono::nanoseconds time);

@@ -114,18 +114,19 @@ std::shared_ptr<grpc::Channel> Endpoints::Connect(const std::string& preferred,
   return Reach(preferred, until).channel;
 }
 
-Endpoints::Connection Endpoints::Reach(const std::string& preferred, Clock::time_point until) {
+Endpoints::Connection Endpoints::Reach(const std::string& preferred, Clock::time_point until,
+                                       const Cancellation* cancellation) {
   while (true) {
     const absl::StatusOr<Candidates> candidates = CandidatesFor(preferred);
     if (!candidates.ok())
       return {nullptr, nullptr, {std::string(candidates.status().message()), true}};
-    std::optional<Connection> connection = Await(*candidates, until);
+    std::optional<Connection> connection = Await(*candidates, {cancellation, until});
     if (connection.has_value()) return *std::move(connection);
   }
 }
 
 std::optional<Endpoints::Connection> Endpoints::Await(const Candidates& candidates,
-                                                      Clock::time_point until) {
+                                                      const WaitOptions& wait) {
   const auto& [channels, late, credentials] = candidates;
   Diagnosis::Finding finding;
   size_t begun = 0;  // The number of channels that have started to connect.
@@ -144,8 +145,8 @@ std::optional<Endpoints::Connection> Endpoints::Await(const Candidates& candidat
       next_begins = begun++ == 0 && late ? now : now + kHeadStart;
       continue;
     }
-    if (now >= until || finding.everywhere) return Connection{nullptr, credentials, finding};
-    Clock::time_point poll_at = std::min(until, now + kPollInterval);
+    if (wait.IsOver() || finding.everywhere) return Connection{nullptr, credentials, finding};
+    Clock::time_point poll_at = std::min(wait.until, now + kPollInterval);
     if (begun < channels.size()) poll_at = std::min(poll_at, next_begins);
     const auto& watched = channels[begun - 1];
     watched->WaitForStateChange(watched->GetState(/*try_to_connect=*/true),
@@ -189,6 +190,13 @@ std::string Endpoints::AddressOf(const grpc::Channel* channel) {
 
 void Endpoints::Advance() {
   const std::lock_guard<std::mutex> lock(mutex_);
+  ++next_;
+}
+
+void Endpoints::MoveOnFrom(const std::string& address) {
+  const auto failed = std::find(addresses_.begin(), addresses_.end(), address);
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (failed != addresses_.end()) next_ = static_cast<size_t>(failed - addresses_.begin());
   ++next_;
 }
 

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "client/cancellation.h"
 #include "client/tls/credential_source.h"
 #include "client/tls/credentials.h"
 #include "client/tls/diagnosis.h"
@@ -41,7 +42,8 @@ class Endpoints {
   std::shared_ptr<grpc::Channel> Connect(const std::string& preferred,
                                          std::chrono::steady_clock::time_point until);
   // Works like Connect and says more. Both give up early if the credentials fit no endpoint.
-  Connection Reach(const std::string& preferred, std::chrono::steady_clock::time_point until);
+  Connection Reach(const std::string& preferred, std::chrono::steady_clock::time_point until,
+                   const Cancellation* cancellation = nullptr);
   // Chooses a channel without waiting, and starts to connect it. The candidates are `preferred`,
   // unless it is empty, and then the configured addresses. Returns the first candidate that is not
   // failing, or the very first if all are failing. It is null without usable credentials.
@@ -50,6 +52,8 @@ class Endpoints {
   std::string AddressOf(const grpc::Channel* channel);
   // Makes calls without a preferred node start with the next address.
   void Advance();
+  // Makes them start behind `address`, however many calls report that it has failed.
+  void MoveOnFrom(const std::string& address);
   // Returns the configured addresses, separated by commas.
   std::string ToString() const;
   size_t size() const { return addresses_.size(); }
@@ -72,8 +76,7 @@ class Endpoints {
   Node* NodeAt(const std::string& address);  // The caller holds `mutex_`.
   absl::StatusOr<Candidates> CandidatesFor(const std::string& preferred);
   // Returns no value if there are other credentials to try.
-  std::optional<Connection> Await(const Candidates& candidates,
-                                  std::chrono::steady_clock::time_point until);
+  std::optional<Connection> Await(const Candidates& candidates, const WaitOptions& wait);
   void SetLate(const grpc::Channel* channel, bool late);
 
   const std::vector<std::string> addresses_;

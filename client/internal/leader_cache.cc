@@ -6,7 +6,9 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
+#include "client/internal/request_stamp.h"
 #include "client/route/full_key.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 
@@ -39,7 +41,7 @@ struct LeaderCache::Lookup {
   grpc::Status status;
 };
 
-LeaderCache::LeaderCache() = default;
+LeaderCache::LeaderCache() : follower_choice_(RandomId()) {}
 
 LeaderCache::~LeaderCache() {
   if (queue_ == nullptr) return;
@@ -51,16 +53,40 @@ LeaderCache::~LeaderCache() {
 }
 
 LeaderCache::Route LeaderCache::Find(const std::string& collection, const std::string& key,
-                                     Clock::time_point now) {
+                                     Clock::time_point now, bool follower) {
   const std::lock_guard<std::mutex> lock(mutex_);
   Route route;
   route.range_id = RangeOf(collection, key);
   route.wants_check = TakeCheck(route.range_id, now);
-  if (const auto* store = router_.FindStore(router_.Leader(route.range_id))) {
-    const auto& [address, until] = *avoided_until_.try_emplace(store->client_address()).first;
-    if (now >= until) route.address = address;
-  }
+  if (follower) route.address = FollowerOf(route.range_id, now);
+  if (route.address.empty()) route.address = AddressOf(router_.Leader(route.range_id), now);
   return route;
+}
+
+uint64_t LeaderCache::CollectionId(const std::string& collection) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  const type::v1::Collection* known = router_.FindCollection(NameOf(collection));
+  return known == nullptr ? 0 : known->id();
+}
+
+absl::string_view LeaderCache::AddressOf(uint64_t store_id, Clock::time_point now) {
+  const type::v1::StoreDescriptor* store = router_.FindStore(store_id);
+  if (store == nullptr) return {};
+  const auto& [address, until] = *avoided_until_.try_emplace(store->client_address()).first;
+  return now >= until ? absl::string_view(address) : absl::string_view();
+}
+
+absl::string_view LeaderCache::FollowerOf(uint64_t range_id, Clock::time_point now) {
+  const type::v1::RangeDescriptor* range = router_.Find(range_id);
+  if (range == nullptr) return {};
+  std::vector<absl::string_view> followers;
+  for (const type::v1::ReplicaDescriptor& replica : range->replicas()) {
+    if (replica.store_id() == router_.Leader(range_id)) continue;
+    if (replica.role() == type::v1::REPLICA_ROLE_LEARNER) continue;
+    const absl::string_view address = AddressOf(replica.store_id(), now);
+    if (!address.empty()) followers.push_back(address);
+  }
+  return followers.empty() ? absl::string_view() : followers[follower_choice_ % followers.size()];
 }
 
 uint64_t LeaderCache::RangeOf(const std::string& collection, const std::string& key) const {

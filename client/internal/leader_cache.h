@@ -42,7 +42,12 @@ class LeaderCache {
   ~LeaderCache();
 
   // Returns where to send a request. In all methods an empty collection means the default one.
-  Route Find(const std::string& collection, const std::string& key, Clock::time_point now);
+  // With `follower` it names one of the range's followers, if there is any. Each client keeps to
+  // one, and different clients choose differently.
+  Route Find(const std::string& collection, const std::string& key, Clock::time_point now,
+             bool follower = false);
+  // Returns the id of a collection, or 0 if it is not known yet.
+  uint64_t CollectionId(const std::string& collection);
   // Begins to ask the node at `channel` for the route of the key.
   void Check(const std::shared_ptr<grpc::Channel>& channel, const std::string& collection,
              const std::string& key);
@@ -60,10 +65,13 @@ class LeaderCache {
  private:
   struct Lookup;
 
-  // The callers of these two hold `mutex_`.
+  // The callers of these hold `mutex_`. An address is empty if it is unknown or avoided.
+  absl::string_view AddressOf(uint64_t store_id, Clock::time_point now);
+  absl::string_view FollowerOf(uint64_t range_id, Clock::time_point now);
   uint64_t RangeOf(const std::string& collection, const std::string& key) const;
   bool TakeCheck(uint64_t range_id, Clock::time_point now);
 
+  const uint64_t follower_choice_;
   // The first check makes the queue. That starts gRPC, after which a program cannot fork.
   std::unique_ptr<grpc::CompletionQueue> queue_;
   std::atomic<bool> checking_{false};  // Says without the mutex whether `lookups_` has entries.

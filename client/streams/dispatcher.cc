@@ -119,7 +119,11 @@ void Dispatcher::Route(OperationPtr operation) {
     const absl::Status used = operation->judge->UseToken((*credentials_)->token);
     if (!used.ok()) return Finish(std::move(operation), used);
   }
-  const LeaderCache::Route route = leaders_.Find(*operation->collection, *operation->key, now_);
+  const kv::v1::GetRequest& get = operation->message.get();
+  const bool follower =
+      (get.at() != 0 || get.staleness_max_ms() != 0) && operation->judge == nullptr;
+  const LeaderCache::Route route =
+      leaders_.Find(*operation->collection, *operation->key, now_, follower);
   operation->range_id = route.range_id;
   operation->checks_route |= route.wants_check && options_.look_up_leaders;
   NodeLink* link = route.address.empty() ? nullptr : LinkTo(route.address);

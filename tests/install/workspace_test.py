@@ -38,7 +38,13 @@ class QuickTest(Workspace):
         with open(self.shop / "BUILD.bazel", "a", encoding="utf-8") as build:
             # An output group that no target has makes Bazel analyse the targets and build nothing.
             public = ["@rasputin//client:" + name
-                      for name in ("admin", "bulk_writer", "limits", "pipeline", "status")]
+                      for name in ("admin", "bulk_writer", "cancellation", "client_options",
+                                   "lease_keeper", "limits", "pipeline", "prefix", "status",
+                                   "transaction", "versions")]
+            public += ["@rasputin//client/recipes:" + name
+                       for name in ("cache", "election", "follow_key", "lock")]
+            public += [f"@rasputin//api/rasputin/{name}/v1:{name}_grpc"
+                       for name in ("change", "lease", "txn")]
             build.write(f"filegroup(name='analysed', srcs={public + [':hello']}, output_group='x')")
         self.build(":analysed", "@rasputin//client/route:host_port",
                    "@rasputin//api/rasputin/v1:error", "@rasputin//api/version:commit")

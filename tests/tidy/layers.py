@@ -46,7 +46,7 @@ _SYSTEM_HEADERS = (
     ("rocksdb", re.compile(r"rocksdb/")),
 )
 # Other projects may depend on targets of these packages.
-_MAY_BE_PUBLIC = re.compile(r"api(/|$)|client(/bench|/route|/compat)?$")
+_MAY_BE_PUBLIC = re.compile(r"api(/|$)|client(/bench|/route|/compat|/recipes)?$")
 _GENERATED = re.compile(r"(rasputin|google/rpc)/.*\.pb\.h$")
 _INCLUDE = re.compile(r'^\s*#\s*include\s*["<]([^">]+)[">]')
 _DEPENDENCY = re.compile(r'"((?://|@)[^"]*)"')

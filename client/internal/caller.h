@@ -1,0 +1,72 @@
+// Brings one call of a Client to the node that suits it best, with all its attempts.
+//
+// It owns the client's connections and routes. Every call must be safe to repeat: a read by its
+// nature, and a mutation by its request id. Thread-safe.
+
+#ifndef RASPUTIN_CLIENT_INTERNAL_CALLER_H_
+#define RASPUTIN_CLIENT_INTERNAL_CALLER_H_
+
+#include <grpcpp/channel.h>
+#include <grpcpp/client_context.h>
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "client/cancellation.h"
+#include "client/client_options.h"
+#include "client/internal/endpoints.h"
+#include "client/internal/leader_cache.h"
+
+namespace rasputin::client {
+
+struct CallPlan {
+  // The call goes to the leader of this key. Without one, it goes to any node.
+  const std::string* collection = nullptr;
+  const std::string* key = nullptr;
+  bool mutation = false;
+  // The first attempt goes to a follower.
+  bool follower = false;
+  // Nodes before cluster version 3 lack the method.
+  bool recent_method = false;
+  // It replaces the option of the same name.
+  std::optional<std::chrono::nanoseconds> attempt_time_max{};
+  // It may end the call before its deadline.
+  WaitOptions wait{};
+};
+
+class Caller {
+ public:
+  using Clock = std::chrono::steady_clock;
+  using Channel = std::shared_ptr<grpc::Channel>;
+  using Attempt = std::function<grpc::Status(const Channel&, grpc::ClientContext*)>;
+
+  explicit Caller(const ClientOptions& options);
+
+  // Repeats `attempt` until it succeeds or fails for good, or the deadline passes.
+  absl::Status Call(const CallPlan& plan, const Attempt& attempt);
+  // Makes the calls for any node prefer another one than this.
+  void MoveOnFrom(const Channel& channel);
+  // Returns the id of a collection, or 0 if it is not known yet.
+  uint64_t CollectionId(const std::string& name) { return leaders_.CollectionId(name); }
+  const ClientOptions& options() const { return options_; }
+
+ private:
+  // Waits for the directory only if the key's range is unknown.
+  LeaderCache::Route RouteFor(const CallPlan& plan, bool follower, Clock::time_point deadline);
+  void LookUp(const std::string& collection, const std::string& key, Clock::time_point deadline);
+
+  const ClientOptions options_;
+  Endpoints endpoints_;
+  std::atomic<uint64_t> seed_;
+  LeaderCache leaders_;
+};
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_INTERNAL_CALLER_H_

@@ -1,0 +1,27 @@
+// Carries out Subscribe and Watch of a Client, which outlast connections and nodes.
+//
+// client/client.h describes both calls. They block, and start no thread. Thread-safe.
+
+#ifndef RASPUTIN_CLIENT_INTERNAL_CHANGE_CALLS_H_
+#define RASPUTIN_CLIENT_INTERNAL_CHANGE_CALLS_H_
+
+#include <functional>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "client/cancellation.h"
+#include "client/internal/caller.h"
+#include "rasputin/change/v1/change.pb.h"
+
+namespace rasputin::client {
+
+absl::Status RunSubscribe(Caller* caller, change::v1::SubscribeRequest request,
+                          const std::function<bool(const change::v1::SubscribeResponse&)>& take,
+                          WaitOptions wait);
+
+absl::StatusOr<change::v1::WatchResponse> RunWatch(Caller* caller, change::v1::WatchRequest request,
+                                                   WaitOptions wait);
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_INTERNAL_CHANGE_CALLS_H_

@@ -1,0 +1,160 @@
+// See cache.h.
+
+#include "client/recipes/cache.h"
+
+#include <pthread.h>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "client/internal/request_stamp.h"
+#include "client/prefix.h"
+#include "client/status.h"
+#include "client/versions.h"
+#include "rasputin/kv/v1/kv.pb.h"
+
+namespace rasputin::client {
+namespace {
+
+constexpr size_t kEntryBytes = 128;
+constexpr auto kPause = std::chrono::milliseconds(500);
+
+absl::Status TooLarge(const CacheOptions& options) {
+  return absl::ResourceExhaustedError(
+      absl::StrCat("the cache needs more than ", options.bytes_max,
+                   " bytes; raise bytes_max, or choose a longer prefix"));
+}
+
+}  // namespace
+
+void Cache::State::Set(const std::string& key, Entry entry) {
+  Erase(key);
+  bytes += kEntryBytes + key.size() + entry.value.size();
+  if (entry.expires != 0) expiries.emplace(entry.expires, key);
+  entries.emplace(key, std::move(entry));
+}
+
+void Cache::State::Erase(const std::string& key) {
+  const auto old = entries.extract(key);
+  if (old.empty()) return;
+  bytes -= kEntryBytes + old.key().size() + old.mapped().value.size();
+  expiries.erase({old.mapped().expires, old.key()});
+}
+
+absl::StatusOr<std::unique_ptr<Cache>> Cache::Open(Client* client, const CacheOptions& options) {
+  std::unique_ptr<Cache> cache(new Cache(client, options));
+  if (const absl::Status loaded = cache->Load(); !loaded.ok()) return loaded;
+  cache->thread_ = std::thread(&Cache::Run, cache.get());
+  pthread_setname_np(cache->thread_.native_handle(), "cache");
+  return cache;
+}
+
+Cache::~Cache() {
+  closing_.Cancel();
+  if (thread_.joinable()) thread_.join();
+}
+
+std::optional<std::string> Cache::Get(const std::string& key) const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  const auto found = state_.entries.find(key);
+  if (found == state_.entries.end() || !found->second.LivesAt(VersionAtMs(NowMs()))) {
+    return std::nullopt;
+  }
+  return found->second.value;
+}
+
+std::map<std::string, std::string> Cache::Rows(const std::string& prefix) const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  const uint64_t now = VersionAtMs(NowMs());
+  std::map<std::string, std::string> rows;
+  for (auto row = state_.entries.lower_bound(prefix);
+       row != state_.entries.end() && absl::StartsWith(row->first, prefix); ++row) {
+    if (row->second.LivesAt(now)) rows.emplace_hint(rows.end(), row->first, row->second.value);
+  }
+  return rows;
+}
+
+uint64_t Cache::version() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return state_.version;
+}
+
+bool Cache::Await(uint64_t version, std::chrono::milliseconds patience) const {
+  std::unique_lock<std::mutex> lock(mutex_);
+  return advanced_.wait_for(lock, patience, [&] { return state_.version >= version; });
+}
+
+absl::Status Cache::status() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return status_;
+}
+
+absl::Status Cache::Load() {
+  kv::v1::ScanRequest request;
+  request.set_collection(options_.collection);
+  request.set_start(options_.prefix);
+  request.set_end(EndOfPrefix(options_.prefix));
+  request.set_snapshot(true);
+  State loaded;
+  const auto add = [&](const kv::v1::KeyValue& row) {
+    loaded.Set(row.key(), {row.value(), row.expires()});
+    too_large_ = loaded.bytes > options_.bytes_max;
+    return !too_large_ && !closing_.cancelled();
+  };
+  absl::Status status = client_->Scan(request, add, &loaded.version);
+  if (too_large_) return TooLarge(options_);
+  if (!status.ok() || closing_.cancelled()) return status;
+  const std::lock_guard<std::mutex> lock(mutex_);
+  std::swap(state_, loaded);
+  status_ = absl::OkStatus();
+  advanced_.notify_all();
+  return status;
+}
+
+absl::Status Cache::Follow() {
+  change::v1::SubscribeRequest request;
+  request.set_collection(options_.collection);
+  request.set_start(options_.prefix);
+  request.set_end(EndOfPrefix(options_.prefix));
+  request.set_after(version());
+  const auto apply = [this](const change::v1::SubscribeResponse& response) {
+    Apply(response);
+    return !too_large_;
+  };
+  const absl::Status status = client_->Subscribe(request, apply, {&closing_});
+  return too_large_ ? TooLarge(options_) : status;
+}
+
+void Cache::Apply(const change::v1::SubscribeResponse& response) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  for (const change::v1::Change& change : response.changes()) {
+    if (change.deleted()) {
+      state_.Erase(change.key());
+    } else {
+      state_.Set(change.key(), {change.value(), change.expires()});
+    }
+  }
+  state_.version = response.complete_to();
+  // No change reports an expiry [T-24].
+  while (!state_.expiries.empty() && state_.expiries.begin()->first <= state_.version) {
+    state_.Erase(state_.expiries.begin()->second);
+  }
+  too_large_ = state_.bytes > options_.bytes_max;
+  status_ = absl::OkStatus();
+  advanced_.notify_all();
+}
+
+void Cache::Run() {
+  bool must_load = false;
+  do {
+    absl::Status status = must_load ? Load() : absl::OkStatus();
+    if (status.ok()) {
+      status = Follow();
+      // A collection that was dropped may come back with other keys.
+      must_load = HistoryIsGone(status) || absl::IsNotFound(status) || absl::IsInternal(status);
+    }
+    const std::lock_guard<std::mutex> lock(mutex_);
+    status_ = status;
+  } while (!too_large_ && WaitOptions{&closing_}.Pause(kPause));
+}
+
+}  // namespace rasputin::client

@@ -1,0 +1,61 @@
+// See follow_key.h.
+
+#include "client/recipes/follow_key.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+
+#include "client/internal/repeat_status.h"
+#include "client/internal/request_stamp.h"
+#include "client/versions.h"
+#include "rasputin/change/v1/change.pb.h"
+
+namespace rasputin::client {
+namespace {
+
+constexpr auto kPause = std::chrono::milliseconds(200);
+
+absl::Status AwaitChange(Client* client, const kv::v1::GetRequest& get,
+                         const kv::v1::GetResponse& seen, WaitOptions wait) {
+  if (seen.expires() != 0) {
+    // Expiry is no change [T-24], so the watch need not report it.
+    const auto left =
+        std::chrono::milliseconds(MsOfVersion(seen.expires())) - std::chrono::milliseconds(NowMs());
+    wait.until = std::min(wait.until, std::chrono::steady_clock::now() + std::max(left, kPause));
+  }
+  change::v1::WatchRequest watch;
+  watch.set_collection(get.collection());
+  watch.set_key(get.key());
+  // With 0, the watch would miss a change between the get and its own start.
+  watch.set_after(std::max<uint64_t>({seen.read_version(), seen.version(), 1}));
+  return client->Watch(watch, wait).status();
+}
+
+}  // namespace
+
+absl::Status FollowKey(Client* client, const std::string& collection, const std::string& key,
+                       const std::function<absl::StatusOr<bool>(const kv::v1::GetResponse&)>& take,
+                       const WaitOptions& wait) {
+  const WaitOptions limit{wait.cancellation, std::min(wait.until, client->options().ends_at)};
+  kv::v1::GetRequest get;
+  get.set_collection(collection);
+  get.set_key(key);
+  while (!limit.IsCancelled()) {
+    const absl::StatusOr<kv::v1::GetResponse> seen = client->Get(get);
+    const absl::StatusOr<bool> goes_on = seen.ok() ? take(*seen) : seen.status();
+    if (goes_on.ok() && !*goes_on) return absl::OkStatus();
+    absl::Status status = goes_on.ok() ? AwaitChange(client, get, *seen, limit) : goes_on.status();
+    if (!status.ok()) {
+      if (!MayPass(status)) return status;
+      limit.Pause(kPause);
+    }
+    if (limit.IsOver() && !limit.IsCancelled()) {
+      if (!goes_on.ok()) return status;
+      return absl::DeadlineExceededError("the key did not reach the awaited state in time");
+    }
+  }
+  return absl::CancelledError("the caller has cancelled the wait");
+}
+
+}  // namespace rasputin::client

@@ -1,0 +1,29 @@
+// Reads a key again whenever it may have changed, also through outages of the cluster.
+//
+// It needs no history. So it may skip a state of the key or show one twice, but it always arrives
+// at the newest one. It blocks, and is thread-safe.
+
+#ifndef RASPUTIN_CLIENT_RECIPES_FOLLOW_KEY_H_
+#define RASPUTIN_CLIENT_RECIPES_FOLLOW_KEY_H_
+
+#include <functional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "client/cancellation.h"
+#include "client/client.h"
+#include "rasputin/kv/v1/kv.pb.h"
+
+namespace rasputin::client {
+
+// Calls `take` with the key's state until it returns false. `take` may return the error of a call.
+// Unless that is a refusal, it is called again after a pause. Returns CANCELLED or
+// DEADLINE_EXCEEDED when the wait ends, or the cluster's error if it ends in an outage.
+absl::Status FollowKey(Client* client, const std::string& collection, const std::string& key,
+                       const std::function<absl::StatusOr<bool>(const kv::v1::GetResponse&)>& take,
+                       const WaitOptions& wait = {});
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_RECIPES_FOLLOW_KEY_H_

@@ -1,0 +1,86 @@
+// An interactive transaction: it reads, collects writes, and commits if nothing that it read has
+// changed [T-8]. It takes no locks before the commit, so an abandoned one holds nobody up.
+//
+// Reads see the transaction's own writes. Reads of different keys may not fit together, but such a
+// transaction never commits. Not thread-safe.
+
+#ifndef RASPUTIN_CLIENT_TRANSACTION_H_
+#define RASPUTIN_CLIENT_TRANSACTION_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "client/client.h"
+#include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/txn/v1/txn.pb.h"
+#include "rasputin/type/v1/request.pb.h"
+
+namespace rasputin::client {
+
+// In all methods, an empty collection means `default`.
+class Transaction {
+ public:
+  using Rows = std::map<std::string, std::string>;
+
+  // The client must outlive the transaction.
+  explicit Transaction(Client* client) : client_(client) {}
+
+  // Returns the value, or nothing if the key is absent. A second get returns the same.
+  absl::StatusOr<std::optional<std::string>> Get(const std::string& key,
+                                                 const std::string& collection = "");
+  // Returns the first `limit` rows from `start` to before `end`. 0 and "" set no bound. A new key
+  // among them fails the commit too. The keys count towards the 1 MiB that a commit may name.
+  absl::StatusOr<Rows> Scan(const std::string& start, const std::string& end, size_t limit = 0,
+                            const std::string& collection = "");
+
+  // The last write of a key counts.
+  void Set(std::string key, std::string value, const std::string& collection = "");
+  // Writes a value that expires or has a client lease.
+  void Set(kv::v1::SetOperation set, const std::string& collection = "");
+  void Delete(const std::string& key, const std::string& collection = "");
+  // Adds a condition that running again cannot mend, such as the guard of a lock.
+  void Require(txn::v1::Comparison condition);
+
+  // Returns the version of the commit, or 0 if nothing was read or written. IsConflict (status.h)
+  // means that a new transaction may succeed, and FAILED_PRECONDITION that a required condition is
+  // false. After an unknown outcome, call it again to learn the outcome. It never writes twice.
+  // No other method may follow it (CHECK).
+  absl::StatusOr<uint64_t> Commit();
+  // Checks, without writing, that all reads still hold. The errors are those of Commit.
+  absl::Status Validate();
+
+ private:
+  using Place = std::pair<std::string, std::string>;  // Holds a collection and a key.
+
+  txn::v1::Operation* WriteOf(const std::string& key, const std::string& collection);
+  // Has the commit compare an interval with the rows that it had.
+  void Protect(const Place& start, const std::string& end, std::vector<txn::v1::KeyVersion> seen);
+  absl::StatusOr<uint64_t> Send(bool with_writes);
+
+  Client* const client_;
+  std::vector<txn::v1::Comparison> required_;
+  std::vector<txn::v1::Comparison> reads_;
+  std::map<Place, std::optional<std::string>> values_;
+  std::map<Place, txn::v1::Operation> writes_;
+  type::v1::RequestId open_id_;  // It is set while a repeat can find the outcome.
+  std::optional<absl::StatusOr<uint64_t>> outcome_;
+};
+
+// Runs `body` and commits, and does both again after a conflict, until the client's deadline. So
+// `body` must have no effect outside the transaction. If it returns an error, nothing is written,
+// and that error is the result unless the reads behind it are out of date. An unknown outcome is
+// returned as such, and never leads to another run.
+absl::StatusOr<uint64_t> RunTransaction(Client* client,
+                                        const std::function<absl::Status(Transaction*)>& body);
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_TRANSACTION_H_
