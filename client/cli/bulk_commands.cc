@@ -217,19 +217,24 @@ int KvExport(const Context& context) {
   }
   RowOutput output(options, context.streams.out);
   Progress progress(context, "rows written");
-  const absl::Status status =
-      Client(context.options).Scan(*std::move(request), [&](const kv::v1::KeyValue& row) {
-        if (!context.streams.out_terminal) progress.Show(output.rows() + 1);
-        return output.Write(row);
-      });
+  const auto write = [&](const kv::v1::KeyValue& row) {
+    if (!context.streams.out_terminal) progress.Show(output.rows() + 1);
+    return output.Write(row);
+  };
+  uint64_t version = 0;
+  const absl::Status status = Client(context.options).Scan(*request, write, &version);
   output.End(status.ok());
   progress.Clear();
+  NoteReadVersion(context, version);
   if (!status.ok()) {
     const int code = context.Fail(status, false);
     context.Note(HowToGoOn(output.rows()));
     return code;
   }
-  if (context.streams.out->good()) {
+  if (!context.streams.out->good()) return kDone;
+  if (request->snapshot() || request->at() != 0) {
+    context.Note(absl::StrCat(output.rows(), " rows written"));
+  } else {
     context.Note(absl::StrCat(output.rows(),
                               " rows written. They were read page by page: of what was written "
                               "meanwhile, some may be in it and some not"));

@@ -15,6 +15,7 @@
 #include "client/admin.h"
 #include "client/auth.h"
 #include "client/cli/exit_code.h"
+#include "client/cli/time_flags.h"
 #include "client/output/output.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/type/v1/rights.pb.h"
@@ -49,6 +50,7 @@ constexpr Threshold kThresholds[] = {
 };
 
 std::string TypeName(type::v1::CollectionType type) {
+  if (type == type::v1::COLLECTION_TYPE_CLIENT_LEASES) return "client-leases";
   return type == type::v1::COLLECTION_TYPE_KV ? "kv" : absl::StrCat("type ", int{type});
 }
 
@@ -69,6 +71,10 @@ Json OptionsJson(const CollectionOptions& options) {
   for (const Threshold& one : kThresholds) split[one.json] = (options.split().*one.get)();
   json["split"] = split;
   json["required_labels"] = LabelsOf(options);
+  if (options.history_retention_ms() != 0) {
+    json["history_retention_ms"] = options.history_retention_ms();
+  }
+  if (options.real_time_order()) json["real_time_order"] = true;
   return json;
 }
 
@@ -99,11 +105,27 @@ std::string Description(const Collection& collection) {
     absl::StrAppend(&labels, labels.empty() ? "" : ",", name, "=", value);
   }
   rows.push_back({"require", labels.empty() ? "-" : labels});
+  const uint64_t history_ms = collection.options().history_retention_ms();
+  if (history_ms != 0) rows.push_back({"history", MillisecondsText(history_ms)});
+  if (collection.options().real_time_order()) rows.push_back({"real-time-order", "on"});
   return AlignedTable(rows);
+}
+
+absl::Status ReadHistoryOptions(const CommandLine& line, CollectionOptions* options) {
+  if (line.Has("real-time-order") && line.Has("no-real-time-order")) {
+    return absl::InvalidArgumentError("give either --real-time-order or --no-real-time-order");
+  }
+  if (line.Has("real-time-order")) options->set_real_time_order(true);
+  if (line.Has("no-real-time-order")) options->set_real_time_order(false);
+  if (!line.Has("history")) return absl::OkStatus();
+  const absl::StatusOr<uint64_t> ms = MillisecondsFlag(line, "history", /*may_be_zero=*/true);
+  if (ms.ok()) options->set_history_retention_ms(*ms);
+  return ms.status();
 }
 
 // Changes what the flags say, and nothing else. Limits are the server's.
 absl::Status ReadOptions(const CommandLine& line, CollectionOptions* options) {
+  if (absl::Status history = ReadHistoryOptions(line, options); !history.ok()) return history;
   if (line.Has("replicas")) {
     const absl::StatusOr<uint64_t> replicas =
         line.Number("replicas", 0, std::numeric_limits<uint32_t>::max());
@@ -165,6 +187,11 @@ int CollectionCreate(const Context& context) {
   const auto response = Admin(context.options).CreateCollection(request);
   if (!response.ok()) return context.Fail(response.status(), true);
   const Collection& collection = response->collection();
+  if (collection.options().history_retention_ms() < request.options().history_retention_ms() ||
+      (request.options().real_time_order() && !collection.options().real_time_order())) {
+    context.Note(
+        "it was there, and keeps its own options; see `rasputin collection update --help`");
+  }
   context.Write(CollectionJson(collection),
                 absl::StrCat("collection ", collection.name(), " has id ", collection.id(), "\n"));
   return kDone;

@@ -14,6 +14,14 @@ const FlagRow kFile = {"file", "PATH", "",
                        "Reads the value from a file, byte for byte, instead of the operand."};
 
 const FlagRow kPrefix = {"prefix", "PREFIX", "", "Only keys that begin with this; instead of END."};
+const FlagRow kAt = {
+    "at", "VERSION", "",
+    "Reads the state at a version, at a time like 2026-03-01T12:00:00Z, or at one ago like -5m."};
+const FlagRow kStale = {"stale", "TIME", "",
+                        "Lets any replica answer from a state at most this old."};
+const FlagRow kSnapshot = {"snapshot", "", "",
+                           "Reads all rows at one version, which it names on standard error."};
+const FlagRow kTtl = {"ttl", "TIME", "", "The value expires after this time, such as 30s or 7d."};
 
 std::vector<CommandRow> BulkCommands() {
   return {
@@ -22,10 +30,12 @@ std::vector<CommandRow> BulkCommands() {
        "Writes rows to standard output, one JSON object a line, with the fields of `kv scan "
        "--output json`; bytes that are no text are in key_base64 and value_base64. It goes on as "
        "long as rows arrive, unless --timeout is given. If it breaks off, the last line is not "
-       "valid JSON. The rows are not of one moment.",
+       "valid JSON. The rows are of one moment only with --snapshot or --at.",
        {kCollection,
         kHex,
         kPrefix,
+        kSnapshot,
+        kAt,
         {"format", "FORMAT", "jsonl", "jsonl, or csv for spreadsheets (in UTF-8)."}}},
       {"kv import",
        "[FILE]",
@@ -56,11 +66,17 @@ std::vector<CommandRow> KvCommands() {
        {kCollection,
         kHex,
         {"raw", "", "", "Writes the bytes of the value alone, without a newline."},
+        kAt,
+        kStale,
         {"read-index", "", "", "Asks a quorum instead of relying on the leader's lease."}}},
       {"kv set",
        "KEY [VALUE]",
        "Writes a key, whatever was there. VALUE '-' is read from standard input.",
-       {kCollection, kHex, kFile}},
+       {kCollection,
+        kHex,
+        kFile,
+        kTtl,
+        {"lease", "ID", "", "The key is deleted when this client lease ends."}}},
       {"kv cas",
        "KEY [NEW]",
        "Writes a key if it holds what is expected. NEW '-' is read from standard input; if the "
@@ -68,6 +84,7 @@ std::vector<CommandRow> KvCommands() {
        {kCollection,
         kHex,
         kFile,
+        kTtl,
         {"expect", "VALUE", "", "The key must hold this value."},
         {"expect-version", "VERSION", "", "The key must have this version."},
         {"absent", "", "", "The key must not exist."}}},
@@ -91,8 +108,93 @@ std::vector<CommandRow> KvCommands() {
        {kCollection,
         kHex,
         kPrefix,
+        kSnapshot,
+        kAt,
+        kStale,
         {"limit", "COUNT", "0", "At most so many keys; 0: all."},
         {"keys-only", "", "", "Leaves the values out."}}},
+  };
+}
+
+std::vector<CommandRow> TxnCommands() {
+  return {
+      {"txn",
+       "",
+       "Runs lines from standard input as one transaction. They have these forms:\n\n"
+       "  if KEY value VALUE | version VERSION | absent | present\n"
+       "  set KEY VALUE [--ttl TIME] [--lease ID]\n"
+       "  del KEY\n"
+       "  get KEY          shows the key as it was before the transaction\n"
+       "  else             what follows runs instead if a condition fails\n"
+       "  collection NAME  holds the keys of the lines that follow\n"
+       "  # a comment\n\n"
+       "Put a word with blanks in 'single quotes', or in \"double quotes\" with the escapes of C.\n"
+       "Exit code 1 if a condition fails.",
+       {kCollection,
+        kHex,
+        {"file", "PATH", "", "Reads the lines from this file."},
+        {"encoding", "NAME", "",
+         "Names the encoding of a text that is not UTF-8 and has no byte order mark."}}},
+      {"snapshot",
+       "[START] [END]",
+       "Takes a snapshot of the keys and shows its version. Use that with --at and --after.",
+       {kCollection,
+        kHex,
+        kPrefix,
+        {"hold", "TIME", "1m", "Keeps the version readable for this long, at most 10m."},
+        {"at", "VERSION", "", "Prolongs this snapshot instead of taking a new one."}}},
+  };
+}
+
+std::vector<CommandRow> ChangeCommands() {
+  const FlagRow after = {"after", "VERSION", "",
+                         "Begins after a version, a time like 2026-03-01T12:00:00Z, or one ago "
+                         "like -5m, instead of now."};
+  return {
+      {"watch",
+       "[KEY]",
+       "Waits until a key may have changed. It shows the version for the next --after. It waits "
+       "for ever unless --timeout is given; exit code 1 if that comes first.",
+       {kCollection,
+        kHex,
+        after,
+        {"prefix", "PREFIX", "", "Watches all keys that begin with this, instead of KEY."}}},
+      {"subscribe",
+       "[START] [END]",
+       "Shows every change of the keys, one a line. A line `mark` says that all changes up to its "
+       "version were shown; go on from there with --after. With --output json, each line is one "
+       "object. It runs for ever unless --timeout or --limit is given. Exit code 4 if the history "
+       "is gone.",
+       {kCollection,
+        kHex,
+        kPrefix,
+        after,
+        {"limit", "COUNT", "0", "Ends after at least so many changes; 0: never."},
+        {"keys-only", "", "", "Leaves the values out."},
+        {"by-key", "", "", "Orders only the changes of each key, so that no range waits."}}},
+  };
+}
+
+std::vector<CommandRow> ClientLeaseCommands() {
+  return {
+      {"client-lease grant",
+       "",
+       "Creates a client lease and shows its id. Keys of `kv set --lease` are deleted when it "
+       "ends.",
+       {{"ttl", "TIME", "1m", "It ends when it was not kept alive for this long."}}},
+      {"client-lease keep-alive",
+       "ID",
+       "Keeps a client lease alive. It runs for ever unless --timeout is given. Exit code 1 if the "
+       "lease has ended, and 3 shortly before it may end because no renewal was answered.",
+       {{"once", "", "", "Renews it once and ends."}}},
+      {"client-lease revoke",
+       "ID",
+       "Ends a client lease and deletes its keys. Repeating it is safe.",
+       {}},
+      {"client-lease get",
+       "ID",
+       "Shows the remaining time and the keys of a client lease. Exit code 1 if it has ended.",
+       {kHex}},
   };
 }
 
@@ -105,6 +207,9 @@ std::vector<FlagRow> CollectionOptionFlags() {
       {"split-read-bytes-per-second", "BYTES", "0", "Bytes read a second at which it splits."},
       {"split-written-bytes-per-second", "BYTES", "0", "Bytes written at which it splits."},
       {"require", "NAME=VALUE,...", "none", "Labels of --locality that its stores must have."},
+      {"history", "TIME", "0", "Keeps replaced and deleted values readable, for example for 7d."},
+      {"real-time-order", "", "", "Waits out the distance between clocks before each answer."},
+      {"no-real-time-order", "", "", "Switches --real-time-order off."},
   };
 }
 
@@ -450,9 +555,10 @@ CommandTable MakeTable() {
       {"output", "FORMAT", "table", "table, or json: one JSON value on standard output."},
       {"version", "", "", "Shows the version, the commit and the formats that can be read."},
   };
-  for (const auto& commands : {KvCommands(), BulkCommands(), CollectionCommands(), AdminCommands(),
-                               LoadCommands(), StoreCommands(), WithdrawCommands(), CertsCommands(),
-                               RoleCommands(), UserCommands(), CredentialCommands()}) {
+  for (const auto& commands :
+       {KvCommands(), BulkCommands(), TxnCommands(), ChangeCommands(), ClientLeaseCommands(),
+        CollectionCommands(), AdminCommands(), LoadCommands(), StoreCommands(), WithdrawCommands(),
+        CertsCommands(), RoleCommands(), UserCommands(), CredentialCommands()}) {
     table.commands.insert(table.commands.end(), commands.begin(), commands.end());
   }
   table.commands.push_back(BenchCommand());

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <fstream>
+#include <limits>
 #include <string>
 #include <utility>
 
@@ -12,8 +13,10 @@
 #include "absl/strings/str_cat.h"
 #include "client/cli/bulk_commands.h"
 #include "client/cli/exit_code.h"
+#include "client/cli/records.h"
 #include "client/cli/row_output.h"
 #include "client/cli/scan_range.h"
+#include "client/cli/time_flags.h"
 
 namespace rasputin::client {
 namespace {
@@ -141,7 +144,11 @@ Client OneCallClient(const Context& context) {
 int KvGet(const Context& context) {
   absl::StatusOr<std::string> key = KeyOf(context);
   if (!key.ok()) return context.FailUsage(key.status());
+  const absl::StatusOr<ReadState> state = ReadStateOf(context.line);
+  if (!state.ok()) return context.FailUsage(state.status());
   kv::v1::GetRequest request;
+  request.set_at(state->at);
+  request.set_staleness_max_ms(state->staleness_max_ms);
   request.set_collection(context.line.Text("collection"));
   request.set_key(*key);
   if (context.line.Has("read-index")) {
@@ -151,6 +158,9 @@ int KvGet(const Context& context) {
   if (!response.ok()) return context.Fail(response.status(), false);
   Json json = KeyJson(*key);
   json["found"] = response->found();
+  if (state->at != 0 || state->staleness_max_ms != 0) {
+    json["read_version"] = absl::StrCat(response->read_version());
+  }
   if (!response->found()) {
     context.Write(json, "");
     context.Note("no such key");
@@ -158,6 +168,7 @@ int KvGet(const Context& context) {
   }
   SetVersion(&json, response->version());
   SetBytes(&json, "value", response->value());
+  SetLife(&json, response->expires(), response->lease_id());
   context.Write(json, ValueText(context, response->value()));
   return kDone;
 }
@@ -168,6 +179,14 @@ int KvSet(const Context& context) {
   absl::StatusOr<std::string> value = ValueOf(context, "VALUE");
   if (!value.ok()) return context.FailUsage(value.status());
   kv::v1::SetRequest request;
+  const absl::StatusOr<uint64_t> ttl = MillisecondsFlag(context.line, "ttl");
+  if (!ttl.ok()) return context.FailUsage(ttl.status());
+  request.set_expires_after_ms(*ttl);
+  if (context.line.Has("lease")) {
+    const auto lease_id = context.line.Number("lease", 1, std::numeric_limits<uint64_t>::max());
+    if (!lease_id.ok()) return context.FailUsage(lease_id.status());
+    request.set_lease_id(*lease_id);
+  }
   request.set_collection(context.line.Text("collection"));
   request.set_key(*key);
   request.set_value(*std::move(value));
@@ -184,6 +203,9 @@ int KvCas(const Context& context) {
   absl::StatusOr<std::string> key = KeyOf(context);
   if (!key.ok()) return context.FailUsage(key.status());
   kv::v1::CasRequest request;
+  const absl::StatusOr<uint64_t> ttl = MillisecondsFlag(context.line, "ttl");
+  if (!ttl.ok()) return context.FailUsage(ttl.status());
+  request.set_expires_after_ms(*ttl);
   const absl::Status expectation = SetExpectation(context, &request);
   if (!expectation.ok()) return context.FailUsage(expectation);
   absl::StatusOr<std::string> value = ValueOf(context, "NEW");
@@ -248,11 +270,11 @@ int KvScan(const Context& context) {
   options.keys_only = request->keys_only();
   options.hex = context.hex();
   RowOutput output(options, context.streams.out);
-  const absl::Status status =
-      Client(context.options).Scan(*std::move(request), [&](const kv::v1::KeyValue& row) {
-        return output.Write(row);
-      });
+  const auto write = [&](const kv::v1::KeyValue& row) { return output.Write(row); };
+  uint64_t version = 0;
+  const absl::Status status = Client(context.options).Scan(*std::move(request), write, &version);
   output.End(status.ok());
+  NoteReadVersion(context, version);
   if (status.ok()) return kDone;
   const int code = context.Fail(status, false);
   context.Note(HowToGoOn(output.rows()));

@@ -2,6 +2,7 @@
 
 #include "client/cli/program.h"
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <map>
@@ -18,6 +19,8 @@
 #include "client/cli/bench_command.h"
 #include "client/cli/bulk_commands.h"
 #include "client/cli/certs_commands.h"
+#include "client/cli/change_commands.h"
+#include "client/cli/client_lease_commands.h"
 #include "client/cli/collection_commands.h"
 #include "client/cli/command_table.h"
 #include "client/cli/credential_commands.h"
@@ -26,6 +29,7 @@
 #include "client/cli/load_commands.h"
 #include "client/cli/member_commands.h"
 #include "client/cli/placement_commands.h"
+#include "client/cli/txn_commands.h"
 #include "client/cli/user_commands.h"
 #include "client/cli/withdraw_commands.h"
 #include "client/output/output.h"
@@ -105,6 +109,14 @@ Command FindFunction(const std::string& name) {
       {"token ls", TokenLs},
       {"certs refuse", CertsRefuse},
       {"whoami", WhoAmI},
+      {"txn", Txn},
+      {"snapshot", TakeSnapshot},
+      {"watch", Watch},
+      {"subscribe", Subscribe},
+      {"client-lease grant", ClientLeaseGrant},
+      {"client-lease keep-alive", ClientLeaseKeepAlive},
+      {"client-lease revoke", ClientLeaseRevoke},
+      {"client-lease get", ClientLeaseGet},
   };
   return functions->at(name);
 }
@@ -162,9 +174,12 @@ absl::Status Prepare(const std::string& endpoints, Context* context) {
   if (confirms && !line.Has("timeout")) *timeout = kConfirmTimeout;
   context->options.deadline = *timeout;
   if (!is_init && !line.Has("timeout")) context->options.connect_time_max = kConnectTimeMax;
+  // These wait for events. A short wait must not make their attempts shorter still.
+  const bool waits = name == "watch" || name == "subscribe" || name == "client-lease keep-alive";
+  if (waits) context->options.deadline = std::max(*timeout, ClientOptions().deadline);
   // What the user said holds for the whole command, however many calls it makes. Others repeat
   // their calls, and say so.
-  if (line.Has("timeout") && (absl::StartsWith(name, "kv ") || name == "range ls")) {
+  if (line.Has("timeout") && (absl::StartsWith(name, "kv ") || name == "range ls" || waits)) {
     context->options.ends_at = std::chrono::steady_clock::now() + *timeout;
   }
   return absl::OkStatus();

@@ -79,4 +79,9 @@ Json RangeJson(const RangeDescriptor& range) {
   return json;
 }
 
+void SetLife(Json* key, uint64_t expires, uint64_t lease_id) {
+  if (expires != 0) (*key)["expires"] = absl::StrCat(expires);
+  if (lease_id != 0) (*key)["lease_id"] = absl::StrCat(lease_id);
+}
+
 }  // namespace rasputin::client

@@ -1,4 +1,4 @@
-// How ranges and stores are written, in tables and in JSON: shared by the commands for operators.
+// How ranges, stores and the lives of keys are written, in tables and in JSON.
 //
 // Pure functions.
 
@@ -25,6 +25,8 @@ std::string LabelsOf(const type::v1::StoreDescriptor& store);
 
 Json StoreJson(const type::v1::StoreDescriptor& store);
 Json RangeJson(const type::v1::RangeDescriptor& range);
+// Adds `expires` and `lease_id` to the JSON of a key, unless they are 0.
+void SetLife(Json* key, uint64_t expires, uint64_t lease_id);
 
 }  // namespace rasputin::client
 

@@ -8,6 +8,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "client/cli/records.h"
 #include "client/output/output.h"
 
 namespace rasputin::client {
@@ -45,6 +46,7 @@ Json JsonOf(const kv::v1::KeyValue& row, bool keys_only) {
   SetBytes(&json, "key", row.key());
   json["version"] = absl::StrCat(row.version());
   if (!keys_only) SetBytes(&json, "value", row.value());
+  SetLife(&json, row.expires(), row.lease_id());
   return json;
 }
 

@@ -6,8 +6,21 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "client/cli/time_flags.h"
 
 namespace rasputin::client {
+
+absl::StatusOr<ReadState> ReadStateOf(const CommandLine& line) {
+  if (line.Has("at") + line.Has("stale") + line.Has("snapshot") + line.Has("read-index") > 1) {
+    return absl::InvalidArgumentError(
+        "give at most one of --at, --stale, --snapshot and --read-index");
+  }
+  const absl::StatusOr<uint64_t> at = VersionFlag(line, "at", Context::NowMs());
+  if (!at.ok()) return at.status();
+  const absl::StatusOr<uint64_t> staleness = MillisecondsFlag(line, "stale");
+  if (!staleness.ok()) return staleness.status();
+  return ReadState{*at, *staleness};
+}
 
 absl::StatusOr<kv::v1::ScanRequest> ScanRangeOf(const Context& context) {
   const CommandLine& line = context.line;
@@ -31,7 +44,12 @@ absl::StatusOr<kv::v1::ScanRequest> ScanRangeOf(const Context& context) {
     return absl::InvalidArgumentError(
         "START must come before END, in the order of the bytes: nothing lies between them");
   }
+  const absl::StatusOr<ReadState> state = ReadStateOf(line);
+  if (!state.ok()) return state.status();
   kv::v1::ScanRequest request;
+  request.set_at(state->at);
+  request.set_staleness_max_ms(state->staleness_max_ms);
+  request.set_snapshot(line.Has("snapshot"));
   request.set_collection(line.Text("collection"));
   request.set_start(*std::move(start));
   request.set_end(*std::move(end));
@@ -43,6 +61,15 @@ std::string HowToGoOn(uint64_t rows) {
   return absl::StrCat("it broke off after ", rows,
                       " rows, and what was written is not the whole; to go on from there, run it "
                       "again with the last key as START (that row comes once more)");
+}
+
+void NoteReadVersion(const Context& context, uint64_t read_version) {
+  if (read_version == 0) return;
+  if (context.line.Has("snapshot")) {
+    context.Note(absl::StrCat("to read this snapshot again, use --at ", read_version));
+  } else if (context.line.Has("stale")) {
+    context.Note(absl::StrCat("the rows have every change up to version ", read_version));
+  }
 }
 
 }  // namespace rasputin::client

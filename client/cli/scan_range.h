@@ -1,6 +1,6 @@
 // Which keys a command reads: START, END and --prefix, and how it goes on after it broke off.
 //
-// Pure functions of the line.
+// The functions keep no state.
 
 #ifndef RASPUTIN_CLIENT_CLI_SCAN_RANGE_H_
 #define RASPUTIN_CLIENT_CLI_SCAN_RANGE_H_
@@ -15,12 +15,21 @@
 
 namespace rasputin::client {
 
-// Collection, start and end. START may stand beside --prefix if it begins with it: so a command
-// that broke off goes on.
+// Which state a command reads, by --at and --stale. Both are 0 for the newest.
+struct ReadState {
+  uint64_t at = 0;
+  uint64_t staleness_max_ms = 0;
+};
+absl::StatusOr<ReadState> ReadStateOf(const CommandLine& line);
+
+// Collection, start, end and state. START may stand beside --prefix if it begins with it: so a
+// command that broke off goes on.
 absl::StatusOr<kv::v1::ScanRequest> ScanRangeOf(const Context& context);
 
 // What to do after `rows` rows, for people. No keys are named: the user has seen the last one.
 std::string HowToGoOn(uint64_t rows);
+// Names the version of a scan with --snapshot or --stale on the error stream.
+void NoteReadVersion(const Context& context, uint64_t read_version);
 
 }  // namespace rasputin::client
 

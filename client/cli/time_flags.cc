@@ -22,23 +22,6 @@ constexpr uint64_t kVersionMin = VersionAtMs(1'000'000'000'000);
 // Nanoseconds since 1970 are larger than the versions of the next 400 years.
 constexpr uint64_t kVersionMax = 1'000'000'000'000'000'000;
 
-std::optional<uint64_t> ParseMilliseconds(absl::string_view typed) {
-  // A capital M often means months.
-  if (absl::EndsWith(typed, "M")) return std::nullopt;
-  std::string text = absl::StrReplaceAll(absl::AsciiStrToLower(typed), {{" ", ""}});
-  uint32_t days = 0;
-  if (const size_t unit = text.find('d'); unit != std::string::npos) {
-    if (!absl::SimpleAtoi(text.substr(0, unit), &days)) return std::nullopt;
-    text = "0s" + text.substr(unit + 1);
-  }
-  absl::Duration time;
-  if (!absl::ParseDuration(text, &time)) return std::nullopt;
-  time += days * absl::Hours(24);
-  const bool too_short = time != absl::ZeroDuration() && time < absl::Milliseconds(1);
-  if (too_short || time > kDaysMax * absl::Hours(24)) return std::nullopt;
-  return static_cast<uint64_t>(absl::ToInt64Milliseconds(time));
-}
-
 // A time without a zone is refused, because it would name another moment on each machine.
 std::optional<uint64_t> ParseDateMs(absl::string_view typed) {
   const std::string text = absl::StrReplaceAll(
@@ -67,6 +50,23 @@ std::optional<uint64_t> ParseVersion(absl::string_view text, uint64_t now_ms) {
 }
 
 }  // namespace
+
+std::optional<uint64_t> ParseMilliseconds(absl::string_view typed) {
+  // A capital M often means months.
+  if (absl::EndsWith(typed, "M")) return std::nullopt;
+  std::string text = absl::StrReplaceAll(absl::AsciiStrToLower(typed), {{" ", ""}});
+  uint32_t days = 0;
+  if (const size_t unit = text.find('d'); unit != std::string::npos) {
+    if (!absl::SimpleAtoi(text.substr(0, unit), &days)) return std::nullopt;
+    text = "0s" + text.substr(unit + 1);
+  }
+  absl::Duration time;
+  if (!absl::ParseDuration(text, &time)) return std::nullopt;
+  time += days * absl::Hours(24);
+  const bool too_short = time != absl::ZeroDuration() && time < absl::Milliseconds(1);
+  if (too_short || time > kDaysMax * absl::Hours(24)) return std::nullopt;
+  return static_cast<uint64_t>(absl::ToInt64Milliseconds(time));
+}
 
 absl::StatusOr<uint64_t> VersionFlag(const CommandLine& line, const std::string& flag,
                                      uint64_t now_ms) {

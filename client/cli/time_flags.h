@@ -6,9 +6,11 @@
 #define RASPUTIN_CLIENT_CLI_TIME_FLAGS_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
 #include "client/cli/command_line.h"
 
 namespace rasputin::client {
@@ -21,6 +23,8 @@ absl::StatusOr<uint64_t> VersionFlag(const CommandLine& line, const std::string&
 // the flag has no value and no default.
 absl::StatusOr<uint64_t> MillisecondsFlag(const CommandLine& line, const std::string& flag,
                                           bool may_be_zero = false);
+// Reads the same forms from a text.
+std::optional<uint64_t> ParseMilliseconds(absl::string_view typed);
 // Writes a time in a form that MillisecondsFlag reads.
 std::string MillisecondsText(uint64_t ms);
 
