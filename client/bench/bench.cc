@@ -106,6 +106,7 @@ absl::StatusOr<Measurement> Measure(const BenchOptions& options, System* system,
   loop.outstanding = row.outstanding;
   loop.operations_per_second = options.operations_per_second;
   loop.splits = options.splits;
+  loop.subscribers = options.subscribers;
   loop.warmup = options.warmup;
   loop.duration = options.duration;
   loop.stop = options.stop;
@@ -167,9 +168,9 @@ absl::StatusOr<std::vector<System>> Prepare(const BenchOptions& options, const L
   }
   for (System& system : systems) {
     const auto new_link = options.lean_client ? NewHttp2Link : NewGrpcLink;
-    system.load =
-        std::make_unique<Load>(options.load, options.workload, system.cluster.get(),
-                               system.protocol.get(), [&] { return new_link(system.credentials); });
+    system.load = std::make_unique<Load>(
+        options.load, options.workload, system.cluster.get(), system.protocol.get(),
+        [new_link, credentials = system.credentials] { return new_link(credentials); });
     if (live && options.ranges > 1) live(absl::StrCat("making ", options.ranges, " ranges"));
     absl::Status status =
         SplitEvenly(system.cluster.get(), options.workload.keys, options.ranges, options.stop);

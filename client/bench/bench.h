@@ -39,6 +39,7 @@ struct BenchOptions {
   uint64_t operations_per_second = 0;  // With 0 the loops are closed.
   uint32_t ranges = 1;                 // The keys are divided into so many ranges first.
   uint32_t splits = 0;                 // So many splits happen during each loop.
+  uint32_t subscribers = 0;            // See LoopOptions.
   bool lean_client = false;            // Calls go through http2_link.h instead of the gRPC library.
   bool skip_load = false;              // The keys are there already.
   // Whose CPU is counted; empty: who listens on the addresses used. Names that begin with "etcd"

@@ -28,7 +28,8 @@ Dispatcher::Dispatcher(const LoopState& state, const Protocol* protocol, Link* l
 void Dispatcher::Add(uint32_t place, uint32_t connection, LoopClock::time_point now) {
   if (connection >= lanes_.size()) lanes_.resize(size_t{connection} + 1);
   Lane& lane = lanes_[connection];
-  const bool batched = pipeline_ && table_[place].operation.action != Action::kScan;
+  const Action action = table_[place].operation.action;
+  const bool batched = pipeline_ && action != Action::kScan && !IsTransaction(action);
   (batched ? lane.batched : lane.singles).push_back(place);
   pending_[place].added = now;
   Wake(connection);
@@ -140,6 +141,7 @@ void Dispatcher::OnEnd(uint32_t call, absl::string_view error) {
   } else if (ended.kind == Kind::kBatch) {
     protocol_->CheckBatch({table_, ended.places}, ended.response, judge);
   } else {
+    response_ = ended.response;
     judge(ended.places[0], protocol_->Check(table_[ended.places[0]].operation, ended.response));
   }
   free_calls_.push_back(call);

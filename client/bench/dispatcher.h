@@ -39,6 +39,8 @@ class Dispatcher final : public Link::Listener {
   void CancelOlderThan(LoopClock::time_point time);
   void CancelStreams();
   bool HasCalls() const { return free_calls_.size() < calls_.size(); }
+  // Returns the response of the single call whose success is being reported to Done.
+  absl::string_view response() const { return response_; }
 
   void OnResponse(uint32_t call, absl::string_view response) override;
   void OnWritten(uint32_t call) override;
@@ -87,6 +89,7 @@ class Dispatcher final : public Link::Listener {
   std::vector<Call> calls_;
   std::vector<uint32_t> free_calls_;
   WireWriter writer_;
+  absl::string_view response_;
 };
 
 }  // namespace rasputin::client

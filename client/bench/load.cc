@@ -7,9 +7,11 @@
 #include <algorithm>
 #include <chrono>
 #include <deque>
+#include <optional>
 #include <thread>
 #include <utility>
 
+#include "client/bench/subscribers.h"
 #include "client/bench/worker.h"
 
 namespace rasputin::client {
@@ -53,6 +55,7 @@ void Watch(const LoopState& state, const LoopEvents& events,
 void Merge(const LoopResult& part, LoopResult* result) {
   result->operations += part.operations;
   result->errors += part.errors;
+  result->conflicts += part.conflicts;
   result->unsent += part.unsent;
   result->latency.Merge(part.latency);
   if (result->first_error.empty()) result->first_error = part.first_error;
@@ -70,6 +73,7 @@ Load::Load(const LoadOptions& options, const WorkloadOptions& workload, ClusterC
       workload_(workload),
       cluster_(cluster),
       protocol_(protocol),
+      new_link_(new_link),
       next_new_key_(workload.keys) {
   options_.threads = std::clamp<uint32_t>(options_.threads, 1, options_.connections);
   for (uint32_t i = 0; i < options_.threads; ++i) links_.push_back(new_link());
@@ -101,6 +105,11 @@ absl::StatusOr<LoopResult> Load::Run(const LoopOptions& loop, const LoopEvents& 
     if (!connected.ok() && !has_connected_) return connected;
   }
   has_connected_ = true;
+  std::optional<Subscribers> subscribers;
+  if (loop.subscribers != 0) {
+    subscribers.emplace(&state, protocol_, new_link_());
+    if (absl::Status opened = subscribers->Open(); !opened.ok()) return opened;
+  }
 
   state.began = LoopClock::now();
   state.count_from = state.began + loop.warmup;
@@ -111,7 +120,10 @@ absl::StatusOr<LoopResult> Load::Run(const LoopOptions& loop, const LoopEvents& 
     running.push_back(StartThread("bench-worker", [one = &worker] { one->Run(); }));
   }
   std::promise<void> end;
-  const std::future<void> ended = end.get_future();
+  const std::shared_future<void> ended = end.get_future();
+  auto receiver = StartThread("bench-changes", [&subscribers, ended] {
+    if (subscribers.has_value()) subscribers->Run(ended);
+  });
   auto follower = StartThread("bench-routes", [&] { FollowDirectory(&state, ended); });
   auto splitter = StartThread("bench-split", [&] { return SplitOnSchedule(state); });
   Watch(state, events, running);
@@ -120,16 +132,18 @@ absl::StatusOr<LoopResult> Load::Run(const LoopOptions& loop, const LoopEvents& 
   result.seconds = std::chrono::duration<double>(until - state.count_from).count();
   end.set_value();
   follower.get();
+  receiver.get();
   if (absl::Status split = splitter.get(); !split.ok()) return split;
 
   if (!loop.every_key_once) next_new_key_ = state.next_new_key;
   for (const Worker& worker : workers) Merge(worker.result(), &result);
+  if (subscribers.has_value()) subscribers->AddTo(&result);
   result.ranges = routes_->ranges;
   return result;
 }
 
 // A node forwards what it does not lead, so old routes cause no errors and must expire instead.
-void Load::FollowDirectory(LoopState* state, const std::future<void>& ended) {
+void Load::FollowDirectory(LoopState* state, const std::shared_future<void>& ended) {
   while (ended.wait_for(kProgressInterval) == std::future_status::timeout) {
     if (!state->failed.exchange(false) && LoopClock::now() < routes_expire_) continue;
     if (Resolve().ok()) std::atomic_store(&state->routes, routes_);

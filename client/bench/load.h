@@ -34,24 +34,27 @@ struct LoopEvents {
 
 class Load {
  public:
-  // The pointers must outlive the load. `new_link` is called once for each thread.
+  // The pointers must outlive the load. `new_link` is called once for each thread, and for the
+  // subscribers of each loop.
   Load(const LoadOptions& options, const WorkloadOptions& workload, ClusterControl* cluster,
        const Protocol* protocol, const std::function<std::unique_ptr<Link>()>& new_link);
 
   // Finds the leaders. It must have succeeded once before the other functions are called.
   absl::Status Resolve();
   const std::vector<std::string>& addresses() const { return routes_->addresses; }
-  // Fails if the first loop cannot connect, or if a split fails. Other errors are in the result.
+  // Fails if the first loop cannot connect, or if a split or a subscription is refused. Other
+  // errors are in the result.
   absl::StatusOr<LoopResult> Run(const LoopOptions& loop, const LoopEvents& events);
 
  private:
-  void FollowDirectory(LoopState* state, const std::future<void>& ended);
+  void FollowDirectory(LoopState* state, const std::shared_future<void>& ended);
   absl::Status SplitOnSchedule(const LoopState& state);
 
   LoadOptions options_;
   const WorkloadOptions workload_;
   ClusterControl* const cluster_;
   const Protocol* const protocol_;
+  const std::function<std::unique_ptr<Link>()> new_link_;
   std::vector<std::unique_ptr<Link>> links_;
   std::shared_ptr<const Routes> routes_;
   LoopClock::time_point routes_expire_;

@@ -38,6 +38,9 @@ struct LoopOptions {
   std::chrono::milliseconds duration{0};
   // The counted time is divided into so many intervals, and a range is split in each.
   uint32_t splits = 0;
+  // So many streams follow all changes. A closed loop then pauses while they are, on average, more
+  // than `outstanding` changes behind, so that it finds a rate which could last.
+  uint32_t subscribers = 0;
   // The loop sets each key once instead, and repeats the sets that fail.
   bool every_key_once = false;
   // If this is not 0, the loop ends as soon as the calls under way have. It is optional.
@@ -54,7 +57,10 @@ struct LoopResult {
   Histogram latency;
   // For each split, this is the longest latency of an operation that began in its interval.
   std::vector<uint64_t> split_stalls_ns;
-  size_t ranges = 0;  // The directory listed so many when it was last read.
+  size_t ranges = 0;       // The directory listed so many when it was last read.
+  uint64_t conflicts = 0;  // So often a transfer began again within the counted time.
+  uint64_t events = 0;     // All subscribers together got so many changes within the counted time.
+  Histogram delay;         // It runs from the start of a set to its arrival at a subscriber.
 };
 
 // Only the atomic fields and the routes change while the loop runs.
@@ -70,6 +76,7 @@ struct LoopState {
   LoopClock::time_point count_until;
   std::atomic<uint64_t> next_new_key{0};
   std::atomic<uint64_t> progress{0};     // It counts all successes, also those of the warm-up.
+  std::atomic<uint64_t> delivered{0};    // It counts all events, also those of the warm-up.
   std::atomic<bool> failed{false};       // An operation has failed since the routes were read.
   std::shared_ptr<const Routes> routes;  // Threads use std::atomic_load and std::atomic_store.
 };

@@ -19,6 +19,8 @@ constexpr Mix kMixes[] = {
     {"set", Action::kSet},
     {"cas", Action::kCas},
     {"scan", Action::kScan},
+    {"txn", Action::kTxn},
+    {"transfer", Action::kTransferRead},
     {"ycsb-a", Action::kGet, Action::kSet, 50, Distribution::kZipfian},
     {"ycsb-b", Action::kGet, Action::kSet, 5, Distribution::kZipfian},
     {"ycsb-c", Action::kGet, Action::kGet, 0, Distribution::kZipfian},

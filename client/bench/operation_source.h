@@ -23,10 +23,21 @@ enum class Action : uint8_t {
   kScan,
   kInsert,      // It sets a new key behind all others.
   kGetThenSet,  // It takes two calls, and counts as one operation.
+  // The remaining actions are transactions. They name one key in each third of all keys.
+  kTxn,             // It compares the values as kCas does, and sets the keys.
+  kTransferRead,    // It reads the keys, and goes on as kTransferCommit.
+  kTransferCommit,  // It sets the keys if their versions are the same, or else begins again.
 };
 
+inline constexpr size_t kTransactionKeys = 3;
+// With subscribers, a set carries its start in the second eight bytes of its value.
+inline constexpr size_t kStampedValueBytesMin = 16;
+
+inline bool IsTransaction(Action action) { return action >= Action::kTxn; }
+
 inline bool IsWrite(Action action) {
-  return action == Action::kSet || action == Action::kCas || action == Action::kInsert;
+  return action == Action::kSet || action == Action::kCas || action == Action::kInsert ||
+         action == Action::kTxn || action == Action::kTransferCommit;
 }
 
 enum class Distribution : uint8_t {
@@ -47,7 +58,7 @@ struct Mix {
   Distribution distribution = Distribution::kUniform;
 };
 
-// Knows get, set, cas, scan, and ycsb-a to ycsb-f.
+// Knows get, set, cas, scan, txn, transfer, and ycsb-a to ycsb-f.
 std::optional<Mix> FindMix(absl::string_view name);
 
 struct PlannedOperation {

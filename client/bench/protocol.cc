@@ -1,9 +1,10 @@
-// See protocol.h. The field numbers are those of api/rasputin/kv/v1/kv.proto and
-// third_party/etcd/etcd.proto. The test compares them with the generated messages.
+// See protocol.h. The field numbers are those of api/rasputin and of etcd's API.
+// The test compares them with the generated messages.
 
 #include "client/bench/protocol.h"
 
 #include <algorithm>
+#include <cstring>
 
 #include "absl/strings/str_cat.h"
 #include "client/bench/rows.h"
@@ -14,13 +15,42 @@ namespace {
 constexpr char kNotFound[] = "a key was not found; run once without --skip-load";
 constexpr char kCasFailed[] = "a cas did not find the value that was loaded";
 constexpr char kNoVersion[] = "the answer to a write has no version";
+constexpr char kKeysStart[] = "bench-";
+constexpr char kKeysEnd[] = "bench.";
 
 void AddKey(uint32_t field, uint64_t key, WireWriter* out) {
   WriteBenchKey(key, out->Space(field, kBenchKeyBytes));
 }
 
-void AddValue(uint32_t field, uint64_t key, size_t bytes, WireWriter* out) {
-  WriteBenchValue(key, bytes, out->Space(field, bytes));
+void AddValue(uint32_t field, uint64_t key, size_t bytes, WireWriter* out, uint64_t stamp = 0) {
+  char* value = out->Space(field, bytes);
+  WriteBenchValue(key, bytes, value);
+  if (stamp != 0) std::memcpy(value + sizeof(stamp), &stamp, sizeof(stamp));
+}
+
+uint64_t StampOf(const WorkloadOptions& options, absl::string_view value) {
+  uint64_t stamp = 0;
+  if (value.size() == options.value_bytes && value.size() >= kStampedValueBytesMin) {
+    std::memcpy(&stamp, value.data() + sizeof(stamp), sizeof(stamp));
+  }
+  return stamp;
+}
+
+// With three even ranges, each key of a transaction lies in another one.
+uint64_t KeyOf(const WorkloadOptions& options, const PlannedOperation& transaction, size_t index) {
+  return index * options.keys / kTransactionKeys +
+         transaction.key % (options.keys / kTransactionKeys);
+}
+
+absl::string_view CheckSuccess(Action action, uint64_t success) {
+  if (success != 0) return {};
+  return action == Action::kTransferCommit ? kConflict : kCasFailed;
+}
+
+void AddRequestId(uint32_t field, const type::v1::RequestId& id, WireWriter* out) {
+  if (id.client_id() == 0) return;
+  char* bytes = out->Space(field, id.ByteSizeLong());
+  id.SerializeWithCachedSizesToArray(reinterpret_cast<uint8_t*>(bytes));
 }
 
 absl::string_view CheckValue(uint64_t key, size_t bytes, absl::string_view value) {
@@ -48,11 +78,30 @@ absl::string_view CheckRows(const WorkloadOptions& options, const PlannedOperati
   return key < certain_end ? kNotFound : "";
 }
 
+// Returns the response to one get of a transaction. Both systems give it the same field numbers.
+absl::string_view GetResultAt(absl::string_view response, size_t index) {
+  enum { kResults = 3, kGet = 1 };
+  WireReader results(response);
+  for (size_t i = 0; i <= index; ++i) results.Find(kResults);
+  return BytesField(results.bytes(), kGet);
+}
+
+absl::string_view CheckGets(const Protocol& protocol, const WorkloadOptions& options,
+                            const PlannedOperation& transaction, absl::string_view response) {
+  absl::string_view error;
+  for (size_t i = 0; i < kTransactionKeys && error.empty(); ++i) {
+    error =
+        protocol.Check({Action::kGet, 1, KeyOf(options, transaction, i)}, GetResultAt(response, i));
+  }
+  return error;
+}
+
 class Rasputin final : public Protocol {
  public:
   explicit Rasputin(const WorkloadOptions& options) : options_(options) {}
 
   const char* Method(Action action) const override {
+    if (IsTransaction(action)) return "/rasputin.txn.v1.TxnService/Commit";
     if (action == Action::kScan) return "/rasputin.kv.v1.KvService/Scan";
     if (action == Action::kCas) return "/rasputin.kv.v1.KvService/Cas";
     return IsWrite(action) ? "/rasputin.kv.v1.KvService/Set" : "/rasputin.kv.v1.KvService/Get";
@@ -61,13 +110,11 @@ class Rasputin final : public Protocol {
   void Encode(const BenchRequest& request, WireWriter* out) const override {
     enum { kCollection = 1, kKey = 2, kRequestId = 3, kScanEnd = 3, kValue = 4, kExpected = 5 };
     const auto [action, rows, key] = request.operation;
+    if (IsTransaction(action)) return EncodeTransaction(request, out);
     if (action == Action::kCas) AddValue(kExpected, key, options_.value_bytes, out);
-    if (IsWrite(action)) AddValue(kValue, key, options_.value_bytes, out);
+    if (IsWrite(action)) AddValue(kValue, key, options_.value_bytes, out, request.stamp);
     if (action == Action::kScan) AddKey(kScanEnd, key + rows, out);
-    if (request.id.client_id() != 0) {
-      char* id = out->Space(kRequestId, request.id.ByteSizeLong());
-      request.id.SerializeWithCachedSizesToArray(reinterpret_cast<uint8_t*>(id));
-    }
+    AddRequestId(kRequestId, request.id, out);
     AddKey(kKey, key, out);
     out->Bytes(kCollection, options_.collection);
   }
@@ -77,10 +124,22 @@ class Rasputin final : public Protocol {
     enum { kFound = 1, kVersion = 1, kSuccess = 1, kRows = 1, kValue = 3 };
     const Action action = operation.action;
     if (action == Action::kScan) return CheckRows(options_, operation, response, kRows, kValue);
-    if (action == Action::kCas) return NumberField(response, kSuccess) != 0 ? "" : kCasFailed;
+    if (action == Action::kTransferRead) return CheckGets(*this, options_, operation, response);
+    if (action == Action::kCas || IsTransaction(action)) {
+      return CheckSuccess(action, NumberField(response, kSuccess));
+    }
     if (IsWrite(action)) return NumberField(response, kVersion) != 0 ? "" : kNoVersion;
     if (NumberField(response, kFound) == 0) return kNotFound;
     return CheckValue(operation.key, options_.value_bytes, BytesField(response, kValue));
+  }
+
+  KeyVersions VersionsIn(absl::string_view response) const override {
+    enum { kVersion = 2 };
+    KeyVersions versions;
+    for (size_t i = 0; i < kTransactionKeys; ++i) {
+      versions[i] = NumberField(GetResultAt(response, i), kVersion);
+    }
+    return versions;
   }
 
   Batching batching() const override { return {"/rasputin.kv.v1.KvService/Pipeline", true, 256}; }
@@ -114,11 +173,53 @@ class Rasputin final : public Protocol {
     }
   }
 
+  Subscription EncodeSubscription(WireWriter* out) const override {
+    enum { kCollection = 1, kStart = 2, kEnd = 3 };
+    out->Bytes(kEnd, kKeysEnd);
+    out->Bytes(kStart, kKeysStart);
+    out->Bytes(kCollection, options_.collection);
+    return {"/rasputin.change.v1.ChangeService/Subscribe", false};
+  }
+
+  void ReadStamps(absl::string_view response,
+                  absl::FunctionRef<void(uint64_t)> take) const override {
+    enum { kChanges = 1, kValue = 4 };
+    for (WireReader changes(response); changes.Find(kChanges);) {
+      take(StampOf(options_, BytesField(changes.bytes(), kValue)));
+    }
+  }
+
  private:
   // The requests and responses of a pipeline number their fields alike.
   enum { kEntries = 1, kId = 1, kGet = 2, kSet = 3, kCas = 4, kError = 15 };
   static uint32_t FieldOf(Action action) {
     return action == Action::kCas ? kCas : IsWrite(action) ? kSet : kGet;
+  }
+
+  void EncodeTransaction(const BenchRequest& request, WireWriter* out) const {
+    enum { kRequestId = 1, kComparisons = 2, kOperations = 3 };
+    enum { kCollection = 1, kKey = 2, kComparedValue = 3, kComparedVersion = 4, kValue = 4 };
+    const Action action = request.operation.action;
+    for (size_t i = kTransactionKeys; i-- > 0;) {
+      const uint64_t key = KeyOf(options_, request.operation, i);
+      size_t mark = out->size();
+      if (IsWrite(action)) AddValue(kValue, key, options_.value_bytes, out);
+      AddKey(kKey, key, out);
+      out->Wrap(FieldOf(action), mark);
+      out->Bytes(kCollection, options_.collection);
+      out->Wrap(kOperations, mark);
+      if (!IsWrite(action)) continue;
+      mark = out->size();
+      if (action == Action::kTxn) {
+        AddValue(kComparedValue, key, options_.value_bytes, out);
+      } else {
+        out->Number(kComparedVersion, request.versions[i]);
+      }
+      AddKey(kKey, key, out);
+      out->Bytes(kCollection, options_.collection);
+      out->Wrap(kComparisons, mark);
+    }
+    AddRequestId(kRequestId, request.id, out);
   }
 
   const WorkloadOptions options_;
@@ -129,15 +230,16 @@ class Etcd final : public Protocol {
   explicit Etcd(const WorkloadOptions& options) : options_(options) {}
 
   const char* Method(Action action) const override {
-    if (action == Action::kCas) return "/etcdserverpb.KV/Txn";
+    if (action == Action::kCas || IsTransaction(action)) return "/etcdserverpb.KV/Txn";
     return IsWrite(action) ? "/etcdserverpb.KV/Put" : "/etcdserverpb.KV/Range";
   }
 
   void Encode(const BenchRequest& request, WireWriter* out) const override {
     enum { kKey = 1, kValue = 2, kRangeEnd = 2 };
     const auto [action, rows, key] = request.operation;
+    if (IsTransaction(action)) return EncodeTransaction(request, out);
     size_t mark = out->size();
-    if (IsWrite(action)) AddValue(kValue, key, options_.value_bytes, out);
+    if (IsWrite(action)) AddValue(kValue, key, options_.value_bytes, out, request.stamp);
     if (action == Action::kScan) AddKey(kRangeEnd, key + rows, out);
     AddKey(kKey, key, out);
     if (action != Action::kCas) return;
@@ -157,9 +259,21 @@ class Etcd final : public Protocol {
                           absl::string_view response) const override {
     enum { kHeader = 1, kRevision = 3, kSucceeded = 2, kRows = 2, kValue = 5 };
     const Action action = operation.action;
+    if (action == Action::kTransferRead) return CheckGets(*this, options_, operation, response);
     if (!IsWrite(action)) return CheckRows(options_, operation, response, kRows, kValue);
-    if (action == Action::kCas) return NumberField(response, kSucceeded) != 0 ? "" : kCasFailed;
+    if (action == Action::kCas || IsTransaction(action)) {
+      return CheckSuccess(action, NumberField(response, kSucceeded));
+    }
     return NumberField(BytesField(response, kHeader), kRevision) != 0 ? "" : kNoVersion;
+  }
+
+  KeyVersions VersionsIn(absl::string_view response) const override {
+    enum { kRows = 2, kModRevision = 3 };
+    KeyVersions versions;
+    for (size_t i = 0; i < kTransactionKeys; ++i) {
+      versions[i] = NumberField(BytesField(GetResultAt(response, i), kRows), kModRevision);
+    }
+    return versions;
   }
 
   Batching batching() const override { return {Method(Action::kCas), false, 100}; }
@@ -189,10 +303,51 @@ class Etcd final : public Protocol {
     }
   }
 
+  Subscription EncodeSubscription(WireWriter* out) const override {
+    enum { kCreate = 1, kKey = 1, kRangeEnd = 2 };
+    const size_t mark = out->size();
+    out->Bytes(kRangeEnd, kKeysEnd);
+    out->Bytes(kKey, kKeysStart);
+    out->Wrap(kCreate, mark);
+    return {"/etcdserverpb.Watch/Watch", true};
+  }
+
+  void ReadStamps(absl::string_view response,
+                  absl::FunctionRef<void(uint64_t)> take) const override {
+    enum { kEvents = 11, kRow = 2, kValue = 5 };
+    for (WireReader events(response); events.Find(kEvents);) {
+      take(StampOf(options_, BytesField(BytesField(events.bytes(), kRow), kValue)));
+    }
+  }
+
  private:
   enum { kCompare = 1, kSuccess = 2, kResponses = 3, kRange = 1, kPut = 2, kTxn = 4 };
   static uint32_t FieldOf(Action action) {
     return action == Action::kCas ? kTxn : IsWrite(action) ? kPut : kRange;
+  }
+
+  void EncodeTransaction(const BenchRequest& request, WireWriter* out) const {
+    enum { kTarget = 2, kComparedKey = 3, kComparedRevision = 6 };
+    constexpr uint64_t kTargetIsModRevision = 2;
+    const Action action = request.operation.action;
+    for (size_t i = kTransactionKeys; i-- > 0;) {
+      const uint64_t key = KeyOf(options_, request.operation, i);
+      if (action == Action::kTxn) {
+        // Concatenated messages count as one that has the repeated fields of all.
+        Encode({{Action::kCas, 1, key}, {}}, out);
+        continue;
+      }
+      size_t mark = out->size();
+      Encode({{IsWrite(action) ? Action::kSet : Action::kGet, 1, key}, {}}, out);
+      out->Wrap(FieldOf(action), mark);
+      out->Wrap(kSuccess, mark);
+      if (!IsWrite(action)) continue;
+      mark = out->size();
+      out->Number(kComparedRevision, request.versions[i]);
+      AddKey(kComparedKey, key, out);
+      out->Number(kTarget, kTargetIsModRevision);
+      out->Wrap(kCompare, mark);
+    }
   }
 
   // etcd refuses a Txn that writes a key twice. Both writes would bring the same value, so the

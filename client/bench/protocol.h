@@ -6,6 +6,7 @@
 #ifndef RASPUTIN_CLIENT_BENCH_PROTOCOL_H_
 #define RASPUTIN_CLIENT_BENCH_PROTOCOL_H_
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -20,9 +21,16 @@
 
 namespace rasputin::client {
 
+using KeyVersions = std::array<uint64_t, kTransactionKeys>;
+
+// Check returns this for a transfer whose keys were written since it read them.
+inline constexpr char kConflict[] = "another transfer came first";
+
 struct BenchRequest {
   PlannedOperation operation;
   type::v1::RequestId id;  // It is left out while its client id is 0.
+  KeyVersions versions{};  // A transfer has read these.
+  uint64_t stamp = 0;      // Unless this is 0, a set carries it to the subscribers.
 };
 
 // The requests that travel together are given by their places in a table of all requests.
@@ -50,12 +58,25 @@ class Protocol {
   virtual absl::string_view Check(const PlannedOperation& operation,
                                   absl::string_view response) const = 0;
 
+  // Takes the checked response to a kTransferRead.
+  virtual KeyVersions VersionsIn(absl::string_view response) const = 0;
+
   virtual Batching batching() const = 0;
-  // A batch contains no scan.
+  // A batch contains no scan and no transaction.
   virtual void EncodeBatch(const RequestBatch& batch, WireWriter* out) const = 0;
   // Gives a verdict for each result. On a stream the results name their places themselves.
   virtual void CheckBatch(const RequestBatch& batch, absl::string_view response,
                           Verdict verdict) const = 0;
+
+  struct Subscription {
+    const char* method;
+    bool is_stream;  // The client's side stays open after the request.
+  };
+  // Asks for all later changes of the benchmark's keys. The first response confirms it.
+  virtual Subscription EncodeSubscription(WireWriter* out) const = 0;
+  // Passes on the stamp of each change in a response, or 0 if its value has the wrong size.
+  virtual void ReadStamps(absl::string_view response,
+                          absl::FunctionRef<void(uint64_t)> take) const = 0;
 };
 
 // Batches travel on the Pipeline stream.

@@ -10,6 +10,7 @@
 
 #include "etcd/etcd.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/txn/v1/txn.pb.h"
 
 namespace rasputin::client {
 namespace {
@@ -45,6 +46,29 @@ TEST(RasputinProtocol, AcceptsOnlyAScanWithAllItsRows) {
   EXPECT_NE(protocol->Check({Action::kScan, 2, 7}, bytes), "");
   for (size_t length = 0; length < bytes.size(); ++length) {
     EXPECT_NE(protocol->Check({Action::kScan, 2, 8}, bytes.substr(0, length)), "") << length;
+  }
+}
+
+TEST(Protocols, BothCompareAndWriteTheSameKeyInEachThird) {
+  const BenchRequest request = {{Action::kTransferCommit, 1, 24}, {}, {7, 8, 9}};
+  const auto encode = [&](const Protocol& protocol) {
+    WireWriter writer;
+    protocol.Encode(request, &writer);
+    EXPECT_EQ(protocol.Check(request.operation, ""), kConflict);
+    return std::string(writer.bytes());
+  };
+  txn::v1::CommitRequest ours;
+  etcd::TxnRequest theirs;
+  ASSERT_TRUE(ours.ParseFromString(encode(*RasputinProtocol({30, 16}))));
+  ASSERT_TRUE(theirs.ParseFromString(encode(*EtcdProtocol({30, 16}))));
+  for (int i = 0; i < 3; ++i) {
+    const std::string key = BenchKey(4 + 10 * i);
+    EXPECT_EQ(ours.comparisons().at(i).key(), key);
+    EXPECT_EQ(ours.comparisons().at(i).version(), 7u + i);
+    EXPECT_EQ(ours.operations().at(i).set().key(), key);
+    EXPECT_EQ(theirs.compare().at(i).key(), key);
+    EXPECT_EQ(theirs.compare().at(i).mod_revision(), 7 + i);
+    EXPECT_EQ(theirs.success().at(i).request_put().value(), ours.operations(i).set().value());
   }
 }
 

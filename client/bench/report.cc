@@ -90,6 +90,9 @@ std::vector<std::pair<std::string, std::string>> Settings(const BenchOptions& op
   settings.emplace_back("loading of keys", options.skip_load ? "skipped" : "first");
   if (options.ranges > 1) settings.emplace_back("ranges", absl::StrCat(options.ranges));
   if (options.splits > 0) settings.emplace_back("splits in a loop", absl::StrCat(options.splits));
+  if (options.subscribers > 0) {
+    settings.emplace_back("subscribers", absl::StrCat(options.subscribers));
+  }
   return settings;
 }
 
@@ -100,6 +103,23 @@ std::string ServersText(const BenchSummary& summary) {
       absl::StrJoin(summary.server_us_per_operation, "+", [](std::string* out, const auto& one) {
         absl::StrAppendFormat(out, "%.1f", one.second);
       }));
+}
+
+double DelayMs(const BenchRow& row, double share) {
+  return MedianOf(row, [share](const Measurement& one) {
+    return static_cast<double>(one.loop.delay.Percentile(share)) / 1e6;
+  });
+}
+
+// Adds a column to the table of these rows, unless all its values are 0.
+void AddColumn(const std::vector<BenchRow>& rows, const char* title, double BenchSummary::*value,
+               int decimals, Rows* table) {
+  const auto is_zero = [&](const BenchRow& row) { return Summarize(row).*value == 0; };
+  if (std::all_of(rows.begin(), rows.end(), is_zero)) return;
+  table->front().emplace_back(title);
+  for (size_t i = 0; i < rows.size(); ++i) {
+    (*table)[i + 1].push_back(absl::StrFormat("%.*f", decimals, Summarize(rows[i]).*value));
+  }
 }
 
 }  // namespace
@@ -134,6 +154,15 @@ BenchSummary Summarize(const BenchRow& row) {
   summary.client_us_per_operation = MedianOf(
       row, [](const Measurement& one) { return PerOperation(one, one.client_cpu_seconds); });
   summary.others_share = MedianOf(row, [](const Measurement& one) { return one.others_share; });
+  summary.conflicts_per_operation = MedianOf(row, [](const Measurement& one) {
+    return static_cast<double>(one.loop.conflicts) /
+           static_cast<double>(std::max<uint64_t>(one.loop.operations, 1));
+  });
+  summary.events_per_second = MedianOf(row, [](const Measurement& one) {
+    return one.loop.seconds == 0 ? 0 : static_cast<double>(one.loop.events) / one.loop.seconds;
+  });
+  summary.delay_p50_ms = DelayMs(row, 0.5);
+  summary.delay_p99_ms = DelayMs(row, 0.99);
   for (auto& [name, values] : by_thread) {
     summary.thread_us_per_operation[name] = Median(std::move(values));
   }
@@ -172,6 +201,10 @@ std::string BenchTable(const std::vector<BenchRow>& rows) {
          absl::StrCat(summary.errors), absl::StrFormat("%.1f", summary.client_us_per_operation),
          ServersText(summary), absl::StrFormat("%.0f%%", summary.others_share * 100), ratio});
   }
+  AddColumn(rows, "CONFLICTS/OP", &BenchSummary::conflicts_per_operation, 2, &table);
+  AddColumn(rows, "EVENTS/S", &BenchSummary::events_per_second, 0, &table);
+  AddColumn(rows, "DELAY P50 MS", &BenchSummary::delay_p50_ms, 2, &table);
+  AddColumn(rows, "DELAY P99 MS", &BenchSummary::delay_p99_ms, 2, &table);
   return AlignedTable(table);
 }
 
@@ -193,6 +226,12 @@ nlohmann::ordered_json BenchJson(const BenchOptions& options, const std::vector<
     one["max_ms"] = summary.max_ms;
     one["operations"] = summary.operations;
     one["errors"] = summary.errors;
+    one["conflicts_per_operation"] = summary.conflicts_per_operation;
+    if (options.subscribers > 0) {
+      one["events_per_second"] = summary.events_per_second;
+      one["delay_p50_ms"] = summary.delay_p50_ms;
+      one["delay_p99_ms"] = summary.delay_p99_ms;
+    }
     one["client_us_per_operation"] = summary.client_us_per_operation;
     one["servers_us_per_operation"] = summary.servers_us_per_operation;
     for (const auto& [name, value] : summary.server_us_per_operation) {

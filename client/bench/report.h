@@ -30,6 +30,10 @@ struct BenchSummary {
   double servers_us_per_operation = 0;
   std::map<std::string, double> thread_us_per_operation;  // By name, over all servers.
   double others_share = 0;
+  double conflicts_per_operation = 0;
+  double events_per_second = 0;  // It is the sum over all subscribers.
+  double delay_p50_ms = 0;
+  double delay_p99_ms = 0;
 };
 
 BenchSummary Summarize(const BenchRow& row);

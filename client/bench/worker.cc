@@ -29,6 +29,11 @@ uint32_t ShareOf(uint32_t total, uint32_t index, uint32_t parts) {
   return total / parts + (index < total % parts ? 1 : 0);
 }
 
+Action NextStepOf(Action action) {
+  if (action == Action::kTransferRead) return Action::kTransferCommit;
+  return action == Action::kTransferCommit ? Action::kTransferRead : Action::kSet;
+}
+
 uint64_t RandomOddNumber() {
   std::random_device device;
   return std::uniform_int_distribution<uint64_t>()(device) | 1;
@@ -39,6 +44,7 @@ uint64_t RandomOddNumber() {
 Worker::Worker(LoopState* state, const Protocol* protocol, Link* link, uint32_t index,
                uint32_t workers)
     : state_(state),
+      protocol_(protocol),
       link_(link),
       index_(index),
       workers_(workers),
@@ -93,13 +99,21 @@ void Worker::Run() {
       dispatcher_.CancelOlderThan(now - state_->load.call_deadline);
       next_sweep = now + kDeadlineGrain;
     }
-    link_->Poll(kRestAfterError, &lock, &dispatcher_);
+    // No answer may come to wake a loop that has paused for its subscribers.
+    const bool paused = state_->loop.subscribers != 0 && !IsOpenLoop() && !free_.empty();
+    link_->Poll(paused ? milliseconds(1) : kRestAfterError, &lock, &dispatcher_);
   }
   dispatcher_.CancelStreams();
   while (dispatcher_.HasCalls()) link_->Poll(kDeadlineGrain, &lock, &dispatcher_);
   if (IsOpenLoop() && !state_->IsStopped()) CountUnsent();
   lock.unlock();
   if (pacer.joinable()) pacer.join();
+}
+
+bool Worker::AwaitsSubscribers() const {
+  const LoopOptions& loop = state_->loop;
+  return loop.subscribers != 0 && !IsOpenLoop() &&
+         state_->progress > state_->delivered / loop.subscribers + loop.outstanding;
 }
 
 LoopClock::time_point Worker::NextIntendedStart() const {
@@ -132,16 +146,16 @@ void Worker::StartWhatIsDue(LoopClock::time_point now) {
   over_ |= gave_up_ || now >= state_->count_until;
   for (; !resting_.empty() && resting_.front().first <= now; resting_.pop_front()) {
     if (state_->loop.every_key_once && !gave_up_) {
-      to_set_.push_back(resting_.front().second);
+      continued_.push_back(resting_.front().second);
     } else {
       free_.push_back(resting_.front().second);
     }
   }
-  for (const uint32_t place : to_set_) {
-    requests_[place].operation.action = Action::kSet;
+  for (const uint32_t place : continued_) {
+    requests_[place].operation.action = NextStepOf(requests_[place].operation.action);
     Send(place, now);
   }
-  to_set_.clear();
+  continued_.clear();
   for (; !over_ && !free_.empty() && Plan(free_.front(), now); free_.pop_front()) {
     Send(free_.front(), now);
     ++started_;
@@ -151,7 +165,11 @@ void Worker::StartWhatIsDue(LoopClock::time_point now) {
 
 bool Worker::Plan(uint32_t place, LoopClock::time_point now) {
   slots_[place].started = IsOpenLoop() ? NextIntendedStart() : now;
-  if (slots_[place].started > now) return false;
+  if (slots_[place].started > now || AwaitsSubscribers()) return false;
+  if (state_->loop.subscribers != 0) {
+    requests_[place].stamp =
+        static_cast<uint64_t>(slots_[place].started.time_since_epoch().count());
+  }
   PlannedOperation& operation = requests_[place].operation;
   if (state_->loop.every_key_once) {
     operation = {Action::kSet, 1, state_->next_new_key++};
@@ -180,8 +198,13 @@ void Worker::Finish(uint32_t place, LoopClock::time_point now, absl::string_view
     slot.session->Done(request.id);
     request.id.set_client_id(0);
   }
+  if (error == kConflict) return OnConflict(place, now);
   if (!error.empty()) return Fail(place, now, error);
-  if (request.operation.action == Action::kGetThenSet) return to_set_.push_back(place);
+  if (request.operation.action == Action::kTransferRead) {
+    request.versions = protocol_->VersionsIn(dispatcher_.response());
+    return continued_.push_back(place);
+  }
+  if (request.operation.action == Action::kGetThenSet) return continued_.push_back(place);
   if (request.operation.action == Action::kInsert) source_.Inserted(request.operation.key);
   free_.push_back(place);
   ++unreported_;
@@ -189,6 +212,14 @@ void Worker::Finish(uint32_t place, LoopClock::time_point now, absl::string_view
   if (now < state_->count_until) ++result_.operations;
   // Answers that come after the end have a latency too, or a stall at the end would be hidden.
   RecordLatency(slot.started, now);
+}
+
+void Worker::OnConflict(uint32_t place, LoopClock::time_point now) {
+  if (now >= state_->count_from && now < state_->count_until) ++result_.conflicts;
+  if (!over_) return continued_.push_back(place);
+  // A transfer that never won must not vanish from the latencies.
+  RecordLatency(slots_[place].started, now);
+  free_.push_back(place);
 }
 
 void Worker::Fail(uint32_t place, LoopClock::time_point now, absl::string_view error) {

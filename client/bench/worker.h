@@ -45,6 +45,7 @@ class Worker {
   };
 
   bool IsOpenLoop() const { return state_->loop.operations_per_second != 0; }
+  bool AwaitsSubscribers() const;
   LoopClock::time_point NextIntendedStart() const;
   void Pace();
   void StartWhatIsDue(LoopClock::time_point now);
@@ -52,11 +53,13 @@ class Worker {
   bool Plan(uint32_t place, LoopClock::time_point now);
   void Send(uint32_t place, LoopClock::time_point now);
   void Finish(uint32_t place, LoopClock::time_point now, absl::string_view error);
+  void OnConflict(uint32_t place, LoopClock::time_point now);
   void Fail(uint32_t place, LoopClock::time_point now, absl::string_view error);
   void RecordLatency(LoopClock::time_point started, LoopClock::time_point now);
   void CountUnsent();
 
   LoopState* const state_;
+  const Protocol* const protocol_;
   Link* const link_;
   const uint32_t index_;
   const uint32_t workers_;
@@ -72,7 +75,7 @@ class Worker {
   std::vector<bool> connected_;  // By address.
   // A slot that is not with the dispatcher is in one of these three lists.
   std::deque<uint32_t> free_;
-  std::vector<uint32_t> to_set_;  // Their operations go on with a set.
+  std::vector<uint32_t> continued_;  // Their operations go on with another call.
   std::deque<std::pair<LoopClock::time_point, uint32_t>> resting_;
   bool over_ = false;     // No further operation starts.
   bool gave_up_ = false;  // Failed sets of the first load are no longer repeated.

@@ -49,11 +49,21 @@ absl::Status ReadOperations(const CommandLine& line, BenchOptions* options) {
   for (const std::string& name : SplitList(line.Text("operations"))) {
     std::optional<Mix> mix = FindMix(name);
     if (!mix.has_value()) {
-      return absl::InvalidArgumentError(absl::StrCat(
-          "flag --operations must be a list of set, get, cas, scan and ycsb-a to ycsb-f, not '",
-          name, "'"));
+      return absl::InvalidArgumentError(
+          absl::StrCat("flag --operations must be a list of set, get, cas, scan, txn, transfer and "
+                       "ycsb-a to ycsb-f, not '",
+                       name, "'"));
     }
     mix->distribution = distribution.value_or(mix->distribution);
+    if (IsTransaction(mix->usual) && options->workload.keys < kTransactionKeys) {
+      return absl::InvalidArgumentError("a transaction takes three keys: raise --keys");
+    }
+    if (options->subscribers != 0 && (name != "set" || options->load.pipeline ||
+                                      options->workload.value_bytes < kStampedValueBytesMin)) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "--subscribers needs --operations set, no --pipeline, and a --value-size of at least ",
+          kStampedValueBytesMin));
+    }
     options->operations.push_back(*mix);
   }
   return absl::OkStatus();
@@ -128,9 +138,10 @@ absl::StatusOr<BenchOptions> OptionsOf(const Context& context) {
   NumberFlag rate = {"rate", 0, 100'000'000, 0};
   NumberFlag ranges = {"ranges", 1, 100'000, 0};
   NumberFlag splits = {"splits", 0, 10'000, 0};
+  NumberFlag subscribers = {"subscribers", 0, 100'000, 0};
   NumberFlag rounds = {"rounds", 1, 1000, 0};
-  for (NumberFlag* flag :
-       {&connections, &threads, &keys, &value_bytes, &rate, &ranges, &splits, &rounds}) {
+  for (NumberFlag* flag : {&connections, &threads, &keys, &value_bytes, &rate, &ranges, &splits,
+                           &subscribers, &rounds}) {
     const absl::StatusOr<uint64_t> number = line.Number(flag->name, flag->min, flag->max);
     if (!number.ok()) return number.status();
     flag->value = *number;
@@ -146,6 +157,7 @@ absl::StatusOr<BenchOptions> OptionsOf(const Context& context) {
   options.operations_per_second = rate.value;
   options.ranges = static_cast<uint32_t>(ranges.value);
   options.splits = static_cast<uint32_t>(splits.value);
+  options.subscribers = static_cast<uint32_t>(subscribers.value);
   options.lean_client = line.Has("lean-client");
   options.skip_load = line.Has("skip-load");
   if (ranges.value > keys.value) {

@@ -493,7 +493,9 @@ CommandRow BenchCommand() {
       "which it drops at the end. CPU of servers is counted where they "
       "run on this machine; OTHERS is the share of its processors that other processes took.",
       {{"operations", "LIST", "set,get,cas",
-        "What to do, each alone: set, get, cas, scan (1 to 100 rows), ycsb-a to ycsb-f."},
+        "What to do, each alone: set, get, cas, scan (1 to 100 rows), ycsb-a to ycsb-f, txn "
+        "(compares and sets three keys), transfer (reads three keys, then sets them if "
+        "unchanged)."},
        {"outstanding", "LIST", "1,64,256",
         "How many operations are under way at most; 1600 with --pipeline, or else 1024 with "
         "--rate."},
@@ -511,6 +513,8 @@ CommandRow BenchCommand() {
        {"ranges", "COUNT", "1", "Splits the keys into so many ranges first."},
        {"splits", "COUNT", "0",
         "Splits the first range so often during each loop; the JSON has the stall of each."},
+       {"subscribers", "COUNT", "0",
+        "So many streams follow the sets; shows their events and delay."},
        {"skip-load", "", "",
         "Does not write the keys first. Reads then need a --collection that holds them."},
        {"connections", "COUNT", "4", "TCP connections to each node."},

@@ -18,9 +18,11 @@ import time
 from typing import Callable, Sequence
 
 import builds
+import changes
 import clusters
 import costs
 import machine
+import plain
 import recovery
 from results import Results, table
 from runner import QUIET_IDLE_SHARE, Runner
@@ -28,6 +30,7 @@ import security
 import sweeps
 import target_loads
 import target_rows
+import transactions
 
 _SECTIONS: dict[str, tuple[Callable[[Runner], None], Callable[[Results], str]]] = {
     "targets": (target_loads.measure, target_rows.report),
@@ -39,6 +42,9 @@ _SECTIONS: dict[str, tuple[Callable[[Runner], None], Callable[[Results], str]]] 
     "ycsb": (sweeps.ycsb, sweeps.report_ycsb),
     "executors": (sweeps.executors, sweeps.report_executors),
     "security": (security.measure, security.report),
+    "transactions": (transactions.measure, transactions.report),
+    "changes": (changes.measure, changes.report),
+    "plain": (plain.measure, plain.report),
     "recovery": (recovery.measure, recovery.report),
 }
 
@@ -70,7 +76,7 @@ def _options() -> tuple[argparse.Namespace, list[str]]:
     add("--warmup", type=float, metavar="N", help="the uncounted seconds (default: --seconds / 4)")
     for flag, sentence in (
             ("--programs", "a folder with rasputind and rasputin, which are then not built"),
-            ("--before", "a folder with an older rasputind, whose costs are shown too"),
+            ("--before", "a folder with an older rasputind, for the sections costs and plain"),
             ("--etcd-program", f"an etcd to use instead of building {builds.ETCD_VERSION}"),
             ("--folder", "where each run makes its folder (default: _rasputin_bench)"),
             ("--report", "measure nothing, and print the tables of this results.jsonl")):
@@ -83,6 +89,8 @@ def _options() -> tuple[argparse.Namespace, list[str]]:
             parser.error(f"--{name.replace('_', '-')} must be a number above 0")
     if options.report and not options.report.is_file():
         parser.error("--report must name the results.jsonl of an earlier run")
+    if "plain" in options.sections and not options.before:
+        parser.error("the section plain needs --before, a folder with the older rasputind")
     if options.warmup is None:
         options.warmup = options.seconds / 4
     return options, bench_flags
@@ -96,7 +104,7 @@ def _settings(runner: Runner) -> clusters.Json:
     settings["machine"] = f"{machine.CORES} cores, {platform.machine()}, Linux {platform.release()}"
     settings["file system"] = clusters.run("df", "--output=fstype", runner.folder).split()[-1]
     settings["rasputind"] = clusters.run(server, "--version").splitlines()[0]
-    if {"targets", "ycsb", "security"} & set(options.sections):
+    if {"targets", "ycsb", "security", "transactions", "changes"} & set(options.sections):
         version = clusters.run(options.etcd_program or builds.etcd(), "--version").splitlines()[0]
         settings["etcd"] = [version, *clusters.ETCD_FLAGS]
     if "targets" in options.sections:

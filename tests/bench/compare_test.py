@@ -7,6 +7,7 @@ import sys
 import tempfile
 import unittest
 
+import clusters
 from results import Results
 import target_rows
 
@@ -48,6 +49,17 @@ class CompareTest(unittest.TestCase):
         self.assertIn("lower --state-gib", done.stdout)
         self.assertRegex(done.stdout, r"--executors=2 \| [1-9].* executor-\d")
         self.assertEqual(list(self.folder.glob("*/*/data*")), [])
+
+    def test_transactions_commit_and_every_subscriber_gets_every_set(self):
+        with clusters.Rasputin(pathlib.Path("."), self.folder, nodes=1) as cluster:
+            flags = "--keys 3 --ranges 3 --outstanding 2 --warmup 0 --seconds 0.3".split()
+            txn, transfer = cluster.bench("--operations", "txn,transfer", *flags)["results"]
+            sets, = cluster.bench("--operations", "set", "--subscribers", 5, *flags)["results"]
+        for result in (txn, transfer, sets):
+            self.assertEqual(result["errors"], 0, result)
+            self.assertGreater(result["p50_ms"], 0)
+        self.assertEqual(txn["conflicts_per_operation"], 0)
+        self.assertGreater(sets["delay_p50_ms"], 0)
 
 
 if __name__ == "__main__":

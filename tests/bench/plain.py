@@ -1,0 +1,36 @@
+"""Compares plain sets and gets with those of an older rasputind, under the same client."""
+
+import contextlib
+
+from results import RATE, SERVERS_US, Results, cell, ratio, table
+from runner import LOADS, Runner
+
+# Gets come first, so that they do not meet the compactions that sets leave behind.
+_LOADS = {"lean get": f"{LOADS['get']} --lean-client", "pipelined get": LOADS["pipelined get"],
+          "lean set": f"{LOADS['set']} --lean-client", "pipelined set": LOADS["pipelined set"]}
+
+
+def measure(runner: Runner) -> None:
+    with contextlib.ExitStack() as stack:
+        sides = []
+        for side, programs in (("now", None), ("before", runner.options.before)):
+            # The autopilot could give the two clusters different ranges.
+            sides += runner.start_filled(stack, side,
+                                         runner.rasputin("--autopilot=false", programs=programs))
+        for load, flags in _LOADS.items():
+            for _ in runner.rounds():
+                for side, cluster in runner.in_turn(sides):
+                    runner.measure(f"{side}/{load}", runner.loop, cluster, flags)
+
+
+def report(results: Results) -> str:
+    rows = []
+    for load in _LOADS:
+        names = (f"now/{load}", f"before/{load}")
+        cells = []
+        for field in (RATE, SERVERS_US):
+            now, before = (results.series(name, field) for name in names)
+            cells += [cell(now), cell(before), cell(ratio(now, before))]
+        rows.append([load, *cells, results.errors(*names)])
+    return table(("load", "operations/s", "before", "ratio", "servers' us", "before", "ratio",
+                  "errors"), rows)
