@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kv/client_leases/lease_keys.h"
 #include "range/meta/meta_directory.h"
 #include "range/meta/meta_rows.h"
 #include "range/types/descriptor.h"
@@ -41,6 +42,11 @@ kv::Outcome Answer(const Collection& collection) {
   MetaResult result;
   *result.mutable_collection() = collection;
   return Done(result);
+}
+
+kv::Outcome NotDroppable() {
+  return Refusal(kv::OutcomeCode::kFailedPrecondition,
+                 "this collection belongs to the cluster and cannot be dropped");
 }
 
 kv::Outcome NoSuchId(uint64_t collection_id) {
@@ -106,13 +112,15 @@ absl::Status PutCollection(const Collection& collection, kv::IndexedBatch* batch
 
 absl::StatusOr<kv::Outcome> CreateCollection(const Collection& wanted, uint64_t* next_id,
                                              kv::IndexedBatch* batch) {
-  if (!IsCollectionName(wanted.name())) {
+  const bool is_for_leases = wanted.name() == kv::kClientLeaseCollection &&
+                             wanted.type() == type::v1::COLLECTION_TYPE_CLIENT_LEASES;
+  if (!is_for_leases && !IsCollectionName(wanted.name())) {
     return Refusal(
         kv::OutcomeCode::kInvalidArgument,
         absl::StrCat("a collection's name has 1 to ", kCollectionNameBytesMax,
                      " characters of a-z A-Z 0-9 - _ . (this one has ", wanted.name().size(), ")"));
   }
-  if (wanted.type() != type::v1::COLLECTION_TYPE_KV) {
+  if (!is_for_leases && wanted.type() != type::v1::COLLECTION_TYPE_KV) {
     return Refusal(kv::OutcomeCode::kInvalidArgument, "the collection's type must be kv");
   }
   if (std::string wrong = WhatIsWrongWith(wanted.options()); !wrong.empty()) {
@@ -172,14 +180,14 @@ absl::StatusOr<kv::Outcome> UpdateCollection(const storage::v1::UpdateCollection
 
 absl::StatusOr<kv::Outcome> DropCollection(uint64_t collection_id, kv::IndexedBatch* batch) {
   if (collection_id == kMetaCollectionId || collection_id == kDefaultCollectionId) {
-    return Refusal(kv::OutcomeCode::kFailedPrecondition,
-                   "this collection belongs to the cluster and cannot be dropped");
+    return NotDroppable();
   }
   absl::StatusOr<std::optional<Collection>> found =
       Load<Collection>(CollectionRow(collection_id), *batch);
   if (!found.ok()) return found.status();
   if (!found->has_value()) return NoSuchId(collection_id);
   Collection collection = **found;
+  if (collection.type() == type::v1::COLLECTION_TYPE_CLIENT_LEASES) return NotDroppable();
   if (!collection.dropping()) {
     collection.set_dropping(true);
     if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;

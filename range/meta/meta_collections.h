@@ -38,8 +38,8 @@ absl::StatusOr<kv::Outcome> CreateCollection(const type::v1::Collection& wanted,
 absl::StatusOr<kv::Outcome> MarkReady(uint64_t collection_id, kv::IndexedBatch* batch);
 absl::StatusOr<kv::Outcome> UpdateCollection(const storage::v1::UpdateCollection& command,
                                              kv::IndexedBatch* batch);
-// Marks the collection as dropping, so that nodes stop serving it. The meta collection and
-// `default` cannot be dropped.
+// Marks the collection as dropping, so that nodes stop serving it. The meta collection,
+// `default` and the collection of client leases cannot be dropped.
 absl::StatusOr<kv::Outcome> DropCollection(uint64_t collection_id, kv::IndexedBatch* batch);
 // `next_id` is the allocator's counter. A missing collection with a lower id was already removed.
 absl::StatusOr<kv::Outcome> RemoveCollection(uint64_t collection_id, uint64_t next_id,
