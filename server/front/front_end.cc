@@ -21,6 +21,8 @@
 #include "server/calls/auth_calls.h"
 #include "server/calls/call_deadline.h"
 #include "server/calls/call_table.h"
+#include "server/calls/client_lease_calls.h"
+#include "server/calls/client_lease_ids.h"
 #include "server/calls/cluster_lease_calls.h"
 #include "server/calls/cluster_load_calls.h"
 #include "server/calls/cluster_placement_calls.h"
@@ -36,6 +38,9 @@
 #include "server/calls/peer_calls.h"
 #include "server/calls/set_combiner.h"
 #include "server/calls/snapshot_calls.h"
+#include "server/client_leases/lease_ranges.h"
+#include "server/client_leases/lease_reaper.h"
+#include "server/client_leases/lease_sweeper.h"
 #include "server/directory/cluster_version.h"
 #include "server/directory/descriptor_publisher.h"
 #include "server/directory/directory_follower.h"
@@ -81,6 +86,10 @@ class FrontEnd::Impl {
         retention(&options, ports.store, &meta, &dispatcher, &router, &closer),
         merge_guard(&options, &cluster_version, &dispatcher),
         order(&options, ports.store, &cluster_version, &meta, &dispatcher, &router),
+        lease_ranges(&meta, &dispatcher, &router),
+        lease_sweeper(&lease_ranges, &counters),
+        lease_reaper(options.client_lease_ttl_min, ports.store, &dispatcher, &router, &lease_ranges,
+                     &lease_sweeper, &counters),
         splitter(&meta, &dispatcher, &router),
         merger(&meta, &dispatcher, &router, &merge_guard),
         dropper(&meta, &dispatcher, &router),
@@ -90,6 +99,9 @@ class FrontEnd::Impl {
                  &cluster_version, &holds, &order),
         pipeline_calls(&options, &calls, &kv_calls, &dispatcher, &router),
         snapshot_calls(&options, &calls, &meta, &holds, &order, &router),
+        client_lease_ids(&meta, &splitter, &lease_ranges),
+        client_lease_calls(&options, &calls, &meta, &cluster_version, &dispatcher, &router,
+                           &client_lease_ids, &lease_ranges, &lease_sweeper, &counters),
         auth_calls(&options, &calls, &meta, &dispatcher, &router),
         collection_calls(&calls, &meta, &dispatcher, &splitter, &dropper, &router, &cluster_version,
                          &retention, &order),
@@ -158,6 +170,10 @@ class FrontEnd::Impl {
   MergeGuard merge_guard;
   RealTimeOrder order;
 
+  LeaseRanges lease_ranges;
+  LeaseSweeper lease_sweeper;
+  LeaseReaper lease_reaper;
+
   RangeSplitter splitter;
   RangeMerger merger;
   CollectionDropper dropper;
@@ -167,6 +183,8 @@ class FrontEnd::Impl {
   KvCalls kv_calls;
   KvPipelineCalls pipeline_calls;
   SnapshotCalls snapshot_calls;
+  ClientLeaseIds client_lease_ids;
+  ClientLeaseCalls client_lease_calls;
   AuthCalls auth_calls;
   CollectionCalls collection_calls;
   DirectoryCalls directory_calls;
@@ -208,7 +226,7 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
     case Method::kKeepClientLeaseAlive:
     case Method::kRevokeClientLease:
     case Method::kGetClientLease:
-      break;
+      return client_lease_calls.Start(now, id, call.method, call.request, deadline);
     case Method::kCreateCollection:
       return collection_calls.Create(now, id, call.request, deadline);
     case Method::kGetCollection:
@@ -318,6 +336,7 @@ void FrontEnd::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads
   impl_->publisher.OnDescriptor(descriptor, leads);
   impl_->merger.OnDescriptor(descriptor, leads);
   if (leads) {
+    impl_->lease_reaper.OnLeader(RangeId(descriptor.range_id()), impl_->dispatcher.self());
     impl_->drop_watch.OnLeader(RangeId(descriptor.range_id()), impl_->dispatcher.self());
     impl_->placement.OnLeader(RangeId(descriptor.range_id()), impl_->dispatcher.self());
   }
@@ -327,6 +346,7 @@ void FrontEnd::OnLeader(RangeId range, StoreId leader) {
   impl_->router.LearnLeader(range.value(), leader.value());
   impl_->publisher.OnLeader(range, leader);
   impl_->merger.OnLeader(range, leader);
+  impl_->lease_reaper.OnLeader(range, leader);
   impl_->drop_watch.OnLeader(range, leader);
   impl_->placement.OnLeader(range, leader);
 }
@@ -364,6 +384,7 @@ void FrontEnd::Run(const ClockReading& now) {
     worked |= impl_->follower.Run(now);
     worked |= impl_->follow_calls.Run(now);
     worked |= impl_->rights_follower.Run(now);
+    worked |= impl_->lease_reaper.Run(now);
     worked |= impl_->drop_watch.Run(now);
     worked |= impl_->placement.Run(now);
     const size_t delivered = impl_->calls.Deliver();
@@ -376,7 +397,8 @@ Instant FrontEnd::NextDeadline() const {
   if (impl_->admission.HasWork() || impl_->calls.HasFinished() || impl_->publisher.HasWork() ||
       impl_->merger.HasWork() || impl_->store_watch.HasWork() || impl_->follower.HasWork() ||
       impl_->follow_calls.HasWork() || impl_->drop_watch.HasWork() || impl_->placement.HasWork() ||
-      impl_->combiner.HasWork() || impl_->pipeline_calls.HasWork()) {
+      impl_->combiner.HasWork() || impl_->pipeline_calls.HasWork() ||
+      impl_->lease_reaper.HasWork()) {
     return Instant::min();
   }
   return std::min({impl_->dispatcher.NextDeadline(), impl_->autopilot.NextDeadline(),
