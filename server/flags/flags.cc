@@ -253,6 +253,8 @@ std::vector<Flag> SizeFlags() {
              "leases go there."),
       Number("log-cache-bytes", "BYTES", &Flags::log_cache_bytes, 1 << 20, uint64_t{1} << 40,
              "Recent log entries kept in memory."),
+      Number("change-ring-bytes", "BYTES", &Flags::change_ring_bytes, 1 << 16, uint64_t{1} << 40,
+             "Recent changes kept in memory for subscribers."),
       Number("log-live-bytes-max", "BYTES", &Flags::log_live_bytes_max, 64 << 20, uint64_t{1} << 42,
              "Size of the log beyond which state is flushed so that the log can be cut."),
       Number("flush-bytes", "BYTES", &Flags::flush_bytes, 1 << 20, uint64_t{1} << 36,

@@ -21,6 +21,7 @@
 #include "server/calls/auth_calls.h"
 #include "server/calls/call_deadline.h"
 #include "server/calls/call_table.h"
+#include "server/calls/change_calls.h"
 #include "server/calls/client_lease_calls.h"
 #include "server/calls/client_lease_ids.h"
 #include "server/calls/cluster_lease_calls.h"
@@ -107,6 +108,8 @@ class FrontEnd::Impl {
                          &retention, &order),
         directory_calls(options, &calls, &meta, &leader_finder, &router),
         follow_calls(&calls, &follower, &dispatcher, &router),
+        change_calls({&options, ports.store, &dispatcher, &holds, &order, &counters.subscriptions},
+                     &calls, &meta, &cluster_version, &router),
         range_calls(options, &calls, &meta, &dispatcher, &leader_finder, &splitter, &merger,
                     &router),
         lease_calls(options, &calls, &meta, &dispatcher, &leader_finder, &router),
@@ -189,6 +192,7 @@ class FrontEnd::Impl {
   CollectionCalls collection_calls;
   DirectoryCalls directory_calls;
   DirectoryFollowCalls follow_calls;
+  ChangeCalls change_calls;
   ClusterRangeCalls range_calls;
   ClusterLeaseCalls lease_calls;
   ClusterReplicaCalls replica_calls;
@@ -220,8 +224,9 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
     case Method::kSnapshot:
       return snapshot_calls.Start(now, id, call.request, deadline);
     case Method::kSubscribe:
+      return change_calls.Subscribe(now, id, call.request, deadline);
     case Method::kWatch:
-      break;
+      return change_calls.Watch(now, id, call.request, deadline);
     case Method::kGrantClientLease:
     case Method::kKeepClientLeaseAlive:
     case Method::kRevokeClientLease:
@@ -306,6 +311,7 @@ CallId FrontEnd::Start(const ClockReading& now, ClientCall call) {
 void FrontEnd::Resume(const ClockReading& now, CallId call) {
   impl_->kv_calls.Resume(now, call);
   impl_->follow_calls.Resume(call);
+  impl_->change_calls.Resume(call);
 }
 
 void FrontEnd::Cancel(CallId call) {
@@ -313,6 +319,7 @@ void FrontEnd::Cancel(CallId call) {
   impl_->kv_calls.Cancel(call);
   impl_->pipeline_calls.Cancel(call);
   impl_->follow_calls.Cancel(call);
+  impl_->change_calls.Cancel(call);
 }
 
 void FrontEnd::OnForward(const ClockReading& now, StoreId from, ForwardRequest request) {
@@ -383,6 +390,7 @@ void FrontEnd::Run(const ClockReading& now) {
     worked |= impl_->store_watch.Run(now);
     worked |= impl_->follower.Run(now);
     worked |= impl_->follow_calls.Run(now);
+    worked |= impl_->change_calls.Run(now);
     worked |= impl_->rights_follower.Run(now);
     worked |= impl_->lease_reaper.Run(now);
     worked |= impl_->drop_watch.Run(now);
@@ -398,7 +406,7 @@ Instant FrontEnd::NextDeadline() const {
       impl_->merger.HasWork() || impl_->store_watch.HasWork() || impl_->follower.HasWork() ||
       impl_->follow_calls.HasWork() || impl_->drop_watch.HasWork() || impl_->placement.HasWork() ||
       impl_->combiner.HasWork() || impl_->pipeline_calls.HasWork() ||
-      impl_->lease_reaper.HasWork()) {
+      impl_->change_calls.HasWork() || impl_->lease_reaper.HasWork()) {
     return Instant::min();
   }
   return std::min({impl_->dispatcher.NextDeadline(), impl_->autopilot.NextDeadline(),

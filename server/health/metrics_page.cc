@@ -16,6 +16,7 @@
 namespace rasputin::server {
 
 void MetricsPage::AddStoreMetrics() {
+  changes_.AddTo(registry_);
   consensus::log::SharedLog* log = runtime_->shard()->store()->log();
   registry_->AddCounterSource("rasputin_log_syncs_total", "Syncs of the shared log.",
                               [log] { return static_cast<double>(log->stats().syncs); });
@@ -71,6 +72,7 @@ void MetricsPage::Sample() {
   replicas_ = counts.replicas;
   ranges_led_ = counts.serving;
   directory_reads_ = shard->front()->counters().directory_reads;
+  changes_.Update(shard->front()->counters().subscriptions, store->counters().changes);
   StoreActivity activity;
   activity.total = store->TotalLoad(ReadClocks());
   activity.ranges = store->ListLoads(ReadClocks(), kRangesShown);

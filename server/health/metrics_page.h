@@ -12,6 +12,7 @@
 #include <string>
 
 #include "server/http/http_server.h"
+#include "server/metrics/change_metrics.h"
 #include "server/metrics/metrics.h"
 #include "server/runtime/store_runtime.h"
 
@@ -39,6 +40,7 @@ class MetricsPage {
   std::atomic<uint64_t> directory_reads_{0};
   std::mutex activity_mutex_;
   std::string activity_text_;  // It shows the load of the store and of its busiest ranges.
+  ChangeMetrics changes_;
 };
 
 }  // namespace rasputin::server

@@ -136,6 +136,7 @@ range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed) {
   options.log_segment_bytes = flags.log_segment_bytes;
   options.log_reserve_bytes = flags.log_reserve_bytes;
   options.log_cache_bytes = flags.log_cache_bytes;
+  options.changes.ring_bytes = flags.change_ring_bytes;
   options.flush_bytes = flags.flush_bytes;
   options.log_live_bytes_max = flags.log_live_bytes_max;
   options.split = SplitRulesOf(flags);

@@ -1,0 +1,73 @@
+// Finds the changes of an interval in its data and history rows, in the order of versions [T-20].
+//
+// The rows lie in the order of keys. One search therefore notes where the changes of each key
+// begin. Reading then merges the keys: each change that is read brings in the next one of its key.
+// So time grows with the keys plus the changes, and memory only with the changed keys. Writes may
+// go on between the calls. The class is not thread-safe.
+
+#ifndef RASPUTIN_KV_CHANGES_CATCH_UP_H_
+#define RASPUTIN_KV_CHANGES_CATCH_UP_H_
+
+#include <cstdint>
+#include <string>
+
+#include "absl/container/btree_set.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
+#include "kv/changes/change.h"
+#include "kv/engine/engine.h"
+
+namespace rasputin::kv {
+
+class CatchUp {
+ public:
+  // It serves the user keys [start, end) from a position up to `mark`, which is complete [T-4].
+  CatchUp(uint64_t collection, absl::string_view start, absl::string_view end,
+          const ChangePosition& from, uint64_t mark);
+
+  // Returns whether Read takes this position. Several readers can follow each other.
+  bool Covers(const ChangePosition& from) const {
+    return !(from < begin_) && !(merged_to_ < from) && from < end_;
+  }
+  // Adds changes to the page, and returns the position after them. That is `from` while the search
+  // lasts. It takes its work from `*steps` (row_slice.h), and overdraws them only to finish a
+  // version. `from` must lie above the horizon. An error means an engine failure or damage.
+  absl::StatusOr<ChangePosition> Read(const Engine& engine, const ChangePosition& from,
+                                      ChangePage* page, int64_t* steps);
+
+  uint64_t bytes() const { return bytes_; }
+  // Frees about this many bytes. It first forgets what was read, and then the latest changes,
+  // which will need another search. It keeps enough to get on.
+  void Shrink(uint64_t bytes);
+
+ private:
+  enum class Stage : uint8_t { kSearchingData, kSearchingHistory, kMerging };
+
+  absl::Status SearchData(const Engine& engine, int64_t* steps);
+  absl::Status SearchHistory(const Engine& engine, int64_t* steps);
+  // Returns the lowest version of the key that lies at or after `begin_`.
+  uint64_t FirstVersionOf(absl::string_view key) const;
+  void Note(uint64_t version, absl::string_view key);
+  // Completes a change of which only the position is set. Returns the version of the key's next
+  // change, or 0.
+  absl::StatusOr<uint64_t> Load(const Engine& engine, EngineIterator* history,
+                                KeyChange* change) const;
+
+  const uint64_t collection_;
+  const KeySpan history_;
+  Stage stage_ = Stage::kSearchingData;
+  KeySpan unsearched_;
+  ChangePosition begin_;
+  ChangePosition last_read_;  // A reader may repeat its last read, which began here.
+  ChangePosition merged_to_;
+  ChangePosition end_;
+  // After the search, this holds all changes in [begin_, merged_to_), and at least the first change
+  // of each key in [merged_to_, end_).
+  absl::btree_set<ChangePosition> positions_;
+  uint64_t bytes_ = 0;
+};
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_CHANGES_CATCH_UP_H_

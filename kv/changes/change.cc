@@ -1,0 +1,64 @@
+// See change.h.
+
+#include "kv/changes/change.h"
+
+#include <utility>
+
+#include "kv/format/wire.h"
+#include "rasputin/change/v1/change.pb.h"
+
+namespace rasputin::kv {
+namespace {
+
+using Fields = change::v1::Change;
+using change::v1::SubscribeResponse;
+
+}  // namespace
+
+bool ChangePage::Add(const KeyChange& change) {
+  const ChangePosition& position = change.position;
+  const bool first = bytes_.empty();
+  if (!first && bytes_.size() >= bytes_wanted_ && !EndsWith(position.version)) return false;
+  fields_.clear();
+  AppendBytesField(Fields::kKeyFieldNumber, position.key, &fields_);
+  AppendNumberField(Fields::kVersionFieldNumber, position.version, &fields_);
+  AppendNumberField(Fields::kDeletedFieldNumber, change.deleted, &fields_);
+  if (!keys_only_) AppendBytesField(Fields::kValueFieldNumber, change.value, &fields_);
+  AppendNumberField(Fields::kExpiresFieldNumber, change.expires, &fields_);
+  AppendNumberField(Fields::kLeaseIdFieldNumber, change.lease_id, &fields_);
+  if (!first && bytes_.size() + fields_.size() > bytes_max_) return false;
+  AppendBytesField(SubscribeResponse::kChangesFieldNumber, fields_, &bytes_);
+  last_version_ = position.version;
+  return true;
+}
+
+std::optional<std::vector<EncodedChange>> SplitChanges(const absl::Cord& page) {
+  std::vector<EncodedChange> changes;
+  const CordBytes bytes(page);
+  WireReader reader(page);
+  for (uint64_t begin = 0; reader.Next();) {
+    if (reader.type() != WireType::kBytes) return std::nullopt;
+    EncodedChange& change = changes.emplace_back();
+    const uint64_t end = reader.span().offset + reader.span().size;
+    bytes.AppendTo({begin, end - begin}, &change.bytes);
+    begin = end;
+    for (WireReader fields = reader.Message(); change.position.version == 0;) {
+      if (!fields.Next()) return std::nullopt;
+      if (fields.field() == Fields::kKeyFieldNumber) {
+        bytes.AppendTo(fields.span(), &change.position.key);
+      } else if (fields.field() == Fields::kVersionFieldNumber) {
+        change.position.version = fields.number();
+      }
+    }
+  }
+  if (!reader.ok()) return std::nullopt;
+  return changes;
+}
+
+absl::Cord ToSubscribeResponse(std::string changes, uint64_t mark, bool partial) {
+  AppendNumberField(SubscribeResponse::kCompleteToFieldNumber, mark, &changes);
+  AppendNumberField(SubscribeResponse::kPartialFieldNumber, partial, &changes);
+  return absl::Cord(std::move(changes));
+}
+
+}  // namespace rasputin::kv

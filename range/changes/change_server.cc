@@ -1,0 +1,563 @@
+// See change_server.h.
+//
+// Each request is a Waiter until it is answered. A waiter is either in one of two queues, or parked
+// at the Interest of its interval, where a change finds it.
+
+#include "range/changes/change_server.h"
+
+#include <algorithm>
+#include <chrono>
+#include <deque>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "kv/changes/change.h"
+#include "kv/changes/row_slice.h"
+#include "kv/changes/watched_interval.h"
+#include "kv/format/key.h"
+#include "kv/history/change_sink.h"
+#include "kv/history/row_reader.h"
+#include "kv/history/window.h"
+#include "kv/locks/lock_table.h"
+#include "range/changes/catch_ups.h"
+#include "range/changes/change_ring.h"
+#include "range/changes/interval_map.h"
+#include "rasputin/storage/v1/changes.pb.h"
+
+namespace rasputin::range {
+namespace {
+
+using consensus::ClockReading;
+using consensus::Duration;
+using consensus::Instant;
+using kv::ChangePosition;
+using std::chrono::microseconds;
+
+// An interest outlives its last request by this much, so that a repeated watch finds it.
+constexpr Duration kInterestKeptFor = std::chrono::seconds(5);
+constexpr Duration kSweepPeriod = std::chrono::seconds(2);
+// Nobody takes the own store for dead, so its watches may wait longer than kWaitMax.
+constexpr microseconds kLocalWatchWaitMax = std::chrono::seconds(2);
+// The requests that need no long search get this many steps in a turn (kv/changes/row_slice.h).
+constexpr int64_t kQuickSteps = 4000;
+constexpr int64_t kQuickWatchSteps = 32;
+constexpr uint64_t kNoNews = ~uint64_t{0};
+
+Response Refuse(Outcome outcome, std::string message) {
+  Response response;
+  response.outcome = outcome;
+  response.message = std::move(message);
+  return response;
+}
+
+Response HistoryGone(uint64_t horizon) {
+  Response response = Refuse(Outcome::kHistoryGone, kv::RefuseHistoryGone(horizon).message);
+  std::string body;
+  kv::AppendFixed64(horizon, &body);
+  response.body = body;
+  return response;
+}
+
+// [T-4] Returns the version up to which the interval will not change any more.
+uint64_t MarkOf(const kv::RangeScope& scope, absl::string_view start, absl::string_view end) {
+  const kv::Lock* lock =
+      scope.locks == nullptr ? nullptr : scope.locks->LowestWriteLock(start, end);
+  return lock == nullptr ? scope.floor : std::min(scope.floor, lock->version - 1);
+}
+
+}  // namespace
+
+class ChangeServer::Impl {
+ public:
+  Impl(const ChangeOptions& options, const kv::Engine* engine, Reply reply)
+      : options_(options),
+        engine_(engine),
+        reply_(std::move(reply)),
+        catch_ups_(engine, options.catch_up_bytes) {
+    ring_memory_.bytes_max = options.ring_bytes;
+  }
+
+  void Submit(const ClockReading& now, ChangeSource* source, Request request);
+  void OnApplied(ChangeSource* source);
+  void OnSplit(RangeId parent, ChangeSource* child);
+  void Forget(RangeId range);
+  absl::Status Run(const ClockReading& now, uint64_t clock_version, bool stalled);
+  Instant NextDeadline() const;
+  ChangeCounters counters() const;
+
+ private:
+  struct Waiter;
+  using Waiters = std::map<uint64_t, Waiter*>;  // The key is the waiter's id.
+
+  struct Interest {
+    Waiters readers;   // They stay when they are woken, to learn of the lowest new version.
+    Waiters watchers;  // They leave when they are woken.
+    std::optional<kv::WatchedInterval> watched;
+    Instant used_at;
+    uint64_t bytes = 0;
+  };
+
+  struct RangeState final : kv::ChangeSink {
+    void OnChange(absl::string_view key, const kv::RowView& row, bool deleted) override;
+
+    Impl* server = nullptr;
+    ChangeSource* source = nullptr;
+    std::string end;  // The range ended here at the last OnApplied.
+    // After a split, and until the next Run, the ring is complete up to this key.
+    std::optional<std::string> end_before_split;
+    std::optional<ChangeRing> ring;  // It exists while the window is open.
+    IntervalMap<Interest> interests;
+    Waiters waiters;
+    Waiters awaiting_marks;  // Every batch wakes these.
+  };
+
+  struct Waiter {
+    bool is_watch() const { return request.operation == kv::Operation::kWatch; }
+
+    uint64_t id = 0;
+    Request request;
+    storage::v1::ChangesRead read;
+    storage::v1::WatchRead watch;
+    std::string start;
+    std::string end;
+    bool cut = false;  // The request reaches beyond `end`, where the range ends.
+    ChangePosition from;
+    // If this is set, the interval has no change from `from` up to this version, exclusive.
+    std::optional<uint64_t> first_news;
+    RangeState* range = nullptr;
+    Interest* interest = nullptr;
+    bool queued = false;  // It is in the quick queue.
+    Instant until;
+    uint64_t bytes = 0;
+  };
+
+  struct Turn {
+    ClockReading now;
+    uint64_t clock_version = 0;
+    bool searches = false;  // Long searches of the engine are allowed.
+    int64_t steps = 0;
+  };
+
+  RangeState* StateOf(ChangeSource* source);
+  void OnNewEnd(RangeState* range, const kv::RangeScope& scope);
+  Interest* InterestOf(const Turn& turn, const Waiter& waiter);
+  template <typename Erases>
+  void EraseInterests(RangeState* range, const Erases& erases);
+  void Sweep(Instant now);
+
+  void SetUntil(Waiter* waiter, Instant until);
+  void Wake(Waiter* waiter);
+  void Unpark(Waiter* waiter);
+  absl::Status Drain(std::deque<uint64_t>* queue, Turn* turn);
+  // These answer the waiter, park it, or queue it for a search.
+  absl::Status ServeChanges(Waiter* waiter, Turn* turn);
+  absl::Status ServeWatch(Waiter* waiter, Turn* turn);
+  template <typename Result>
+  void Succeed(Waiter* waiter, Result* result);
+  void Finish(Waiter* waiter, Response response);
+
+  const ChangeOptions options_;
+  const kv::Engine* const engine_;
+  const Reply reply_;
+  ChangeRing::Memory ring_memory_;
+  CatchUps catch_ups_;
+  std::map<RangeId, RangeState> ranges_;
+  std::set<RangeId> just_split_;
+  uint64_t next_id_ = 1;
+  std::map<uint64_t, Waiter> waiters_;
+  std::set<std::pair<Instant, uint64_t>> timeouts_;
+  std::deque<uint64_t> quick_queue_;
+  std::deque<uint64_t> search_queue_;
+  uint64_t waiting_bytes_ = 0;  // The memory of waiters and interests.
+  Instant sweep_at_ = Instant::max();
+  bool stalled_ = false;
+  ChangeCounters counters_;
+};
+
+void ChangeServer::Impl::RangeState::OnChange(absl::string_view key, const kv::RowView& row,
+                                              bool deleted) {
+  if (ring.has_value()) {
+    ring->Add({{row.version, std::string(key)},
+               deleted,
+               std::string(row.payload),
+               row.expires,
+               row.lease_id});
+  }
+  interests.ForEachAt(key, [&](Interest& interest) {
+    if (interest.watched.has_value()) interest.watched->OnChange(row);
+    for (const auto& [id, reader] : interest.readers) {
+      reader->first_news = std::min(*reader->first_news, row.version);
+      server->Wake(reader);
+    }
+    while (!interest.watchers.empty()) {
+      Waiter* watcher = interest.watchers.begin()->second;
+      server->Unpark(watcher);
+      server->Wake(watcher);
+    }
+  });
+}
+
+ChangeServer::Impl::RangeState* ChangeServer::Impl::StateOf(ChangeSource* source) {
+  const auto [at, is_new] = ranges_.try_emplace(RangeId(source->scope().range_id));
+  RangeState* range = &at->second;
+  if (is_new) {
+    range->server = this;
+    range->source = source;
+    range->end = std::string(source->scope().end);
+    source->SetChangeSink(range);
+  }
+  return range;
+}
+
+void ChangeServer::Impl::OnApplied(ChangeSource* source) {
+  const kv::RangeScope scope = source->scope();
+  const bool open = scope.window != nullptr && scope.window->IsOpen(scope.floor);
+  if (!open && scope.changes == nullptr) return;
+  RangeState* range = StateOf(source);
+  if (scope.end != range->end) OnNewEnd(range, scope);
+  for (const auto& [id, waiter] : std::exchange(range->awaiting_marks, {})) Wake(waiter);
+  if (open) {
+    if (!range->ring.has_value()) range->ring.emplace(scope.range_id, scope.floor, &ring_memory_);
+    range->ring->Settle();
+  } else if (range->ring.has_value()) {
+    range->ring.reset();
+    sweep_at_ = Instant::min();
+  }
+}
+
+void ChangeServer::Impl::OnNewEnd(RangeState* range, const kv::RangeScope& scope) {
+  if (EndsBefore(range->end, scope.end)) {
+    range->ring.reset();  // It lacks the changes of the absorbed keys.
+    range->end_before_split.reset();
+  } else if (!range->end_before_split.has_value()) {
+    range->end_before_split = range->end;
+    just_split_.insert(RangeId(scope.range_id));
+  }
+  range->end = std::string(scope.end);
+  catch_ups_.ForgetRange(scope.range_id);
+  for (const auto& [id, waiter] : range->waiters) {
+    Unpark(waiter);
+    Wake(waiter);
+  }
+  // These would miss changes, and be trusted again after a merge.
+  EraseInterests(
+      range, [&](absl::string_view end, const Interest&) { return EndsBefore(scope.end, end); });
+}
+
+void ChangeServer::Impl::OnSplit(RangeId parent, ChangeSource* child) {
+  OnApplied(child);
+  const kv::RangeScope scope = child->scope();
+  const auto left = ranges_.find(parent);
+  const auto right = ranges_.find(RangeId(scope.range_id));
+  if (left == ranges_.end() || right == ranges_.end()) return;
+  const std::optional<std::string>& known_to = left->second.end_before_split;
+  if (!known_to.has_value() || EndsBefore(*known_to, scope.end)) return;
+  if (left->second.source->scope().collection_id != scope.collection_id) return;
+  if (!left->second.ring.has_value() || !right->second.ring.has_value()) return;
+  right->second.ring->Inherit(*left->second.ring, scope.start);
+}
+
+void ChangeServer::Impl::Forget(RangeId range) {
+  catch_ups_.ForgetRange(range.value());
+  const auto at = ranges_.find(range);
+  if (at == ranges_.end()) return;
+  while (!at->second.waiters.empty()) {
+    Finish(at->second.waiters.begin()->second,
+           Refuse(Outcome::kNotLeader, "the replica has left this store"));
+  }
+  EraseInterests(&at->second, [](absl::string_view, const Interest&) { return true; });
+  at->second.source->SetChangeSink(nullptr);
+  just_split_.erase(range);
+  ranges_.erase(at);
+}
+
+ChangeServer::Impl::Interest* ChangeServer::Impl::InterestOf(const Turn& turn,
+                                                             const Waiter& waiter) {
+  Interest& interest = waiter.range->interests.At(waiter.start, waiter.end);
+  if (interest.bytes == 0) {
+    interest.bytes = 2 * sizeof(Interest) + 3 * (waiter.start.size() + waiter.end.size());
+    waiting_bytes_ += interest.bytes;
+  }
+  interest.used_at = turn.now.boot;
+  return &interest;
+}
+
+template <typename Erases>
+void ChangeServer::Impl::EraseInterests(RangeState* range, const Erases& erases) {
+  range->interests.EraseIf([&](absl::string_view end, const Interest& interest) {
+    if (!erases(end, interest)) return false;
+    waiting_bytes_ -= interest.bytes;
+    return true;
+  });
+}
+
+void ChangeServer::Impl::Sweep(Instant now) {
+  catch_ups_.ForgetUnused(now);
+  for (auto next = ranges_.begin(); next != ranges_.end();) {
+    auto& [id, range] = *next++;
+    EraseInterests(&range, [&](absl::string_view, const Interest& interest) {
+      return interest.readers.empty() && interest.watchers.empty() &&
+             now >= interest.used_at + kInterestKeptFor;
+    });
+    if (!range.ring.has_value() && range.interests.empty() && range.waiters.empty()) Forget(id);
+  }
+  sweep_at_ = waiting_bytes_ == 0 && catch_ups_.empty() ? Instant::max() : now + kSweepPeriod;
+}
+
+void ChangeServer::Impl::Submit(const ClockReading& now, ChangeSource* source, Request request) {
+  Completion* completion = request.completion;
+  if (waiting_bytes_ >= options_.waiting_bytes) {
+    return reply_(completion,
+                  Refuse(Outcome::kOverloaded,
+                         absl::StrCat("watches and subscriptions take their limit of ",
+                                      options_.waiting_bytes,
+                                      " bytes at a store: use fewer and wider intervals")));
+  }
+  Waiter made;
+  const std::string body(std::exchange(request.body, {}));
+  made.request = std::move(request);
+  const bool is_watch = made.is_watch();
+  const bool parsed = is_watch ? made.watch.ParseFromString(body)
+                               : made.read.ParseFromString(body) && made.read.from_version() != 0;
+  made.start = is_watch ? made.watch.start() : made.read.start();
+  made.end = is_watch ? made.watch.end() : made.read.end();
+  const kv::RangeScope scope = source->scope();
+  made.cut = EndsBefore(scope.end, made.end);
+  if (made.cut) made.end = std::string(scope.end);
+  if (!parsed || made.start < scope.start || !IsBeforeEnd(made.start, made.end)) {
+    return reply_(completion,
+                  Refuse(Outcome::kInvalidArgument, "the request for changes is malformed"));
+  }
+  Duration wait = kWaitMax;
+  if (is_watch) {
+    wait = microseconds(std::min<uint64_t>(made.watch.wait_us(), kLocalWatchWaitMax.count()));
+    if (made.watch.store_id() != source->LeaderStore().value()) wait = std::min(wait, kWaitMax);
+  }
+  // The asker must learn at once of the next range, and of what "now" is.
+  if (made.cut || made.watch.from_now()) wait = Duration::zero();
+
+  const uint64_t id = next_id_++;
+  Waiter* waiter = &waiters_.emplace_hint(waiters_.end(), id, std::move(made))->second;
+  waiter->id = id;
+  waiter->from = {waiter->read.from_version(), waiter->read.from_key()};
+  waiter->bytes = 2 * sizeof(Waiter) + 3 * body.size();
+  waiter->range = StateOf(source);
+  waiter->range->waiters[id] = waiter;
+  waiting_bytes_ += waiter->bytes;
+  sweep_at_ = std::min(sweep_at_, now.boot + kSweepPeriod);
+  SetUntil(waiter, std::min(now.boot + wait, waiter->request.deadline));
+  Wake(waiter);
+  completion->OnWaiting();
+}
+
+void ChangeServer::Impl::SetUntil(Waiter* waiter, Instant until) {
+  timeouts_.erase({waiter->until, waiter->id});
+  waiter->until = until;
+  timeouts_.insert({until, waiter->id});
+}
+
+void ChangeServer::Impl::Wake(Waiter* waiter) {
+  if (!std::exchange(waiter->queued, true)) quick_queue_.push_back(waiter->id);
+}
+
+void ChangeServer::Impl::Unpark(Waiter* waiter) {
+  waiter->range->awaiting_marks.erase(waiter->id);
+  waiter->first_news.reset();
+  if (Interest* interest = std::exchange(waiter->interest, nullptr); interest != nullptr) {
+    (waiter->is_watch() ? interest->watchers : interest->readers).erase(waiter->id);
+  }
+}
+
+absl::Status ChangeServer::Impl::Run(const ClockReading& now, uint64_t clock_version,
+                                     bool stalled) {
+  stalled_ = stalled;
+  while (!timeouts_.empty() && timeouts_.begin()->first <= now.boot) {
+    Waiter* waiter = &waiters_.at(timeouts_.begin()->second);
+    timeouts_.erase(timeouts_.begin());
+    if (stalled) {
+      Finish(waiter, Refuse(Outcome::kOverloaded,
+                            "the storage engine is stalled by compaction; retry later"));
+    } else {
+      Wake(waiter);
+    }
+  }
+  if (now.boot >= sweep_at_) Sweep(now.boot);
+  if (stalled) return absl::OkStatus();
+  for (const RangeId id : std::exchange(just_split_, {})) ranges_.at(id).end_before_split.reset();
+  Turn turn{now, clock_version, /*searches=*/false, kQuickSteps};
+  if (absl::Status status = Drain(&quick_queue_, &turn); !status.ok()) return status;
+  turn.searches = true;
+  turn.steps = std::max<int64_t>(static_cast<int64_t>(options_.slice_rows), 1);
+  return Drain(&search_queue_, &turn);
+}
+
+absl::Status ChangeServer::Impl::Drain(std::deque<uint64_t>* queue, Turn* turn) {
+  while (!queue->empty() && turn->steps > 0) {
+    const auto at = waiters_.find(queue->front());
+    queue->pop_front();
+    if (at == waiters_.end()) continue;
+    Waiter* waiter = &at->second;
+    waiter->queued = false;
+    const bool leader_only = waiter->is_watch() || waiter->read.leader_only();
+    if (auto refusal =
+            waiter->range->source->RefuseChanges(turn->now, waiter->request, leader_only);
+        refusal.has_value()) {
+      Finish(waiter, *std::move(refusal));
+    } else {
+      absl::Status status =
+          waiter->is_watch() ? ServeWatch(waiter, turn) : ServeChanges(waiter, turn);
+      if (!status.ok()) return status;
+    }
+    turn->steps -= kv::kSeekSteps;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ChangeServer::Impl::ServeChanges(Waiter* waiter, Turn* turn) {
+  const kv::RangeScope scope = waiter->range->source->scope();
+  const std::optional<ChangeRing>& ring = waiter->range->ring;
+  const storage::v1::ChangesRead& read = waiter->read;
+  const uint64_t mark = MarkOf(scope, waiter->start, waiter->end);
+  ChangePosition& from = waiter->from;
+  if (waiter->first_news.has_value()) {
+    from = std::max(from, ChangePosition{std::min(*waiter->first_news, mark + 1), {}});
+  }
+  Unpark(waiter);
+  if (const uint64_t horizon = kv::HorizonOf(scope); from.mark() < horizon) {
+    Finish(waiter, HistoryGone(horizon));
+    return absl::OkStatus();
+  }
+  kv::ChangePage page(read.bytes_wanted(), options_.answer_bytes_max, read.keys_only());
+  if (from.version <= mark && ring.has_value() && ring->Covers(from)) {
+    from = ring->Read(waiter->start, waiter->end, from, mark, &page, &turn->steps);
+    turn->steps -= kv::StepsOfBytes(page.bytes().size());
+    counters_.ring_reads += !page.bytes().empty();
+  } else if (from.version <= mark && turn->searches) {
+    const int64_t steps = turn->steps;
+    absl::StatusOr<ChangePosition> next = catch_ups_.Read(
+        turn->now.boot, scope, waiter->start, waiter->end, from, mark, &page, &turn->steps);
+    if (!next.ok()) return next.status();
+    from = *std::move(next);
+    counters_.rows_searched += static_cast<uint64_t>(steps - turn->steps);
+    counters_.history_reads += !page.bytes().empty();
+  }
+  const bool more = from.version <= mark;
+  const bool new_mark =
+      from.version > read.from_version() && (read.wants_marks() || !read.from_key().empty());
+  if (!page.bytes().empty() || (new_mark && !more) || turn->now.boot >= waiter->until) {
+    storage::v1::ChangesResult result;
+    result.set_changes(std::move(page.bytes()));
+    result.set_next_version(from.version);
+    // A position within a version makes the subscriber's response partial.
+    if (page.EndsWith(from.version) || from.version == read.from_version()) {
+      result.set_next_key(from.key);
+    }
+    result.set_floor(scope.floor);
+    result.set_more(more);
+    Succeed(waiter, &result);
+  } else if (more) {
+    search_queue_.push_back(waiter->id);
+  } else if (read.wants_marks() || from.version <= scope.floor) {
+    // Changes may be waiting behind a lock, and an aborted transaction frees them without a write.
+    waiter->range->awaiting_marks[waiter->id] = waiter;
+  } else {
+    waiter->first_news = kNoNews;
+    waiter->interest = InterestOf(*turn, *waiter);
+    waiter->interest->readers[waiter->id] = waiter;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ChangeServer::Impl::ServeWatch(Waiter* waiter, Turn* turn) {
+  Unpark(waiter);
+  const kv::RangeScope scope = waiter->range->source->scope();
+  Interest* interest = InterestOf(*turn, *waiter);
+  if (!interest->watched.has_value()) interest->watched.emplace(scope, waiter->start, waiter->end);
+  kv::WatchedInterval& watched = *interest->watched;
+  const int64_t allowed = turn->searches ? turn->steps : kQuickWatchSteps;
+  int64_t left = allowed;
+  if (absl::Status status = watched.Update(scope, *engine_, &left); !status.ok()) return status;
+  turn->steps -= allowed - left;
+  counters_.rows_searched += static_cast<uint64_t>(allowed - left);
+
+  storage::v1::WatchResult result;
+  if (waiter->watch.from_now()) {
+    result.set_version(MarkOf(scope, waiter->start, waiter->end));
+  } else if (watched.changed_at() > waiter->watch.after()) {
+    result.set_changed(true);
+    result.set_version(scope.floor);
+  } else if (watched.next_expiry() <= turn->clock_version) {
+    result.set_changed(true);
+    result.set_version(turn->clock_version);
+    result.set_needs_close(true);
+  } else if (turn->now.boot >= waiter->until) {
+    if (!watched.searching()) result.set_version(MarkOf(scope, waiter->start, waiter->end));
+  } else if (watched.searching()) {
+    search_queue_.push_back(waiter->id);
+    return absl::OkStatus();
+  } else {
+    const uint64_t expires_in_ms = ((watched.next_expiry() - turn->clock_version) >> 16) + 1;
+    if (const microseconds in(expires_in_ms * 1000); in < kLocalWatchWaitMax) {
+      SetUntil(waiter, std::min<Instant>(waiter->until, turn->now.boot + in));
+    }
+    waiter->interest = interest;
+    interest->watchers[waiter->id] = waiter;
+    return absl::OkStatus();
+  }
+  Succeed(waiter, &result);
+  return absl::OkStatus();
+}
+
+template <typename Result>
+void ChangeServer::Impl::Succeed(Waiter* waiter, Result* result) {
+  if (waiter->cut) result->set_range_end(waiter->end);
+  Response response;
+  response.body = absl::Cord(result->SerializeAsString());
+  response.leader_store = waiter->range->source->LeaderStore();
+  Finish(waiter, std::move(response));
+}
+
+void ChangeServer::Impl::Finish(Waiter* waiter, Response response) {
+  const uint64_t id = waiter->id;
+  Unpark(waiter);
+  reply_(waiter->request.completion, std::move(response));
+  waiting_bytes_ -= waiter->bytes;
+  timeouts_.erase({waiter->until, id});
+  waiter->range->waiters.erase(id);
+  waiters_.erase(id);
+}
+
+Instant ChangeServer::Impl::NextDeadline() const {
+  if (!stalled_ && (!quick_queue_.empty() || !search_queue_.empty())) return Instant::min();
+  return timeouts_.empty() ? sweep_at_ : std::min(sweep_at_, timeouts_.begin()->first);
+}
+
+ChangeCounters ChangeServer::Impl::counters() const {
+  ChangeCounters counters = counters_;
+  counters.ring_bytes = ring_memory_.bytes;
+  counters.catch_up_bytes = catch_ups_.bytes();
+  counters.waiting = waiters_.size();
+  return counters;
+}
+
+ChangeServer::ChangeServer(const ChangeOptions& options, const kv::Engine* engine, Reply reply)
+    : impl_(std::make_unique<Impl>(options, engine, std::move(reply))) {}
+ChangeServer::~ChangeServer() = default;
+
+void ChangeServer::Submit(const ClockReading& now, ChangeSource* source, Request request) {
+  impl_->Submit(now, source, std::move(request));
+}
+void ChangeServer::OnApplied(ChangeSource* source) { impl_->OnApplied(source); }
+void ChangeServer::OnSplit(RangeId parent, ChangeSource* child) { impl_->OnSplit(parent, child); }
+void ChangeServer::Forget(RangeId range) { impl_->Forget(range); }
+absl::Status ChangeServer::Run(const ClockReading& now, uint64_t clock_version, bool stalled) {
+  return impl_->Run(now, clock_version, stalled);
+}
+Instant ChangeServer::NextDeadline() const { return impl_->NextDeadline(); }
+ChangeCounters ChangeServer::counters() const { return impl_->counters(); }
+
+}  // namespace rasputin::range

@@ -1,0 +1,126 @@
+// See change_calls.h.
+
+#include "server/calls/change_calls.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "range/types/formats.h"
+#include "rasputin/change/v1/change.pb.h"
+#include "server/calls/call_status.h"
+#include "server/calls/strict_request.h"
+
+namespace rasputin::server {
+namespace {
+
+using range::Outcome;
+using type::v1::Collection;
+
+// No clock of the cluster is an hour ahead of this node's.
+constexpr uint64_t kAfterAheadMax = uint64_t{3'600'000} << 16;
+
+absl::Status Check(const ClockReading& now, const ChangeContext& context, const std::string& start,
+                   const std::string& end, uint64_t after) {
+  // The end may be the successor of the longest key.
+  const uint64_t limit = context.front_options->limits.key_bytes_max;
+  if (start.size() > limit || end.size() > limit + 1) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "the key has ", std::max(start.size(), end.size()), " bytes; the limit is ", limit));
+  }
+  if (!end.empty() && end <= start) {
+    return absl::InvalidArgumentError("the interval is empty: `end` must lie after its first key");
+  }
+  if (const uint64_t clock = context.store->ClockVersion(now); after > clock + kAfterAheadMax) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("`after` is ", after, ", which lies in the future; the present is ", clock,
+                     ": pass a version or a mark that this cluster has given"));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+ChangeCalls::ChangeCalls(const ChangeContext& context, CallTable* calls, MetaClient* meta,
+                         ClusterVersion* cluster_version, const client::Router* router)
+    : context_(context),
+      calls_(calls),
+      meta_(meta),
+      cluster_version_(cluster_version),
+      router_(router),
+      subscriptions_(
+          &context_,
+          [calls](CallId id, absl::Cord page) { return calls->Page(id, std::move(page)); },
+          [this](CallId id, const RangeAnswer& failure) { Finish(id, failure); }),
+      watches_(&context_, [this](CallId id, const RangeAnswer& answer) { Finish(id, answer); }) {}
+
+void ChangeCalls::Subscribe(const ClockReading& now, CallId id, const absl::Cord& request,
+                            Instant deadline) {
+  change::v1::SubscribeRequest wanted;
+  absl::Status valid = ParseRequest(std::string(request), &wanted);
+  if (valid.ok()) valid = Check(now, context_, wanted.start(), wanted.end(), wanted.after());
+  if (!valid.ok()) return calls_->Finish(id, RefuseInvalid(valid));
+  Prepare(now, id, wanted.collection(), deadline,
+          [this, id, wanted, deadline](const ClockReading& when, const Collection& collection) {
+            Subscriptions::Request subscription;
+            subscription.interval = {collection.id(), wanted.start(), wanted.end()};
+            subscription.after = wanted.after();
+            subscription.by_key = wanted.by_key();
+            subscription.keys_only = wanted.keys_only();
+            subscription.retention_ms = collection.options().history_retention_ms();
+            subscriptions_.Start(when, id, std::move(subscription), deadline);
+          });
+}
+
+void ChangeCalls::Watch(const ClockReading& now, CallId id, const absl::Cord& request,
+                        Instant deadline) {
+  change::v1::WatchRequest wanted;
+  absl::Status valid = ParseRequest(std::string(request), &wanted);
+  const bool one_key = wanted.end().empty() && !wanted.to_end();
+  if (wanted.to_end() && !wanted.end().empty()) {
+    valid.Update(absl::InvalidArgumentError("`end` and `to_end` are both set: set only one"));
+  } else if (one_key && wanted.key().empty()) {
+    valid.Update(absl::InvalidArgumentError(
+        "the key is empty: name a key, or set `to_end` to watch the whole collection"));
+  }
+  if (valid.ok()) valid = Check(now, context_, wanted.key(), wanted.end(), wanted.after());
+  if (!valid.ok()) return calls_->Finish(id, RefuseInvalid(valid));
+  if (one_key) wanted.set_end(wanted.key() + '\0');
+  Prepare(now, id, wanted.collection(), deadline,
+          [this, id, wanted, deadline](const ClockReading& when, const Collection& collection) {
+            watches_.Start(when, id, {collection.id(), wanted.key(), wanted.end()}, wanted.after(),
+                           deadline);
+          });
+}
+
+void ChangeCalls::Prepare(const ClockReading& now, CallId id, const std::string& name,
+                          Instant deadline, Begin begin) {
+  auto found = [this, id, begin = std::move(begin)](const ClockReading& when, RangeAnswer answer,
+                                                    Collection collection) {
+    if (answer.response.outcome != Outcome::kOk) return Finish(id, answer);
+    if (collection.type() != type::v1::COLLECTION_TYPE_KV) {
+      return Finish(id,
+                    ChangeFailure(Outcome::kInvalidArgument, "the collection is not of type kv"));
+    }
+    if (calls_->Contains(id)) begin(when, collection);
+  };
+  cluster_version_->Require(
+      now, range::kTransactionsClusterVersion, deadline,
+      [this, id, name, deadline, found](const ClockReading& when, RangeAnswer answer) {
+        if (answer.response.outcome != Outcome::kOk) return Finish(id, answer);
+        meta_->FindCollection(when, name, deadline, found);
+      });
+}
+
+void ChangeCalls::Finish(CallId id, const RangeAnswer& answer) {
+  calls_->Finish(id, ToCallResult(answer, *router_));
+}
+
+void ChangeCalls::Cancel(CallId id) {
+  subscriptions_.Cancel(id);
+  watches_.Cancel(id);
+}
+
+}  // namespace rasputin::server

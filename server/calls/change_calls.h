@@ -1,0 +1,57 @@
+// Serves Subscribe and Watch of ChangeService.
+//
+// This class checks the requests and finds their collections. The work is done in server/changes.
+// It is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_CALLS_CHANGE_CALLS_H_
+#define RASPUTIN_SERVER_CALLS_CHANGE_CALLS_H_
+
+#include <functional>
+#include <string>
+
+#include "absl/strings/cord.h"
+#include "client/route/router.h"
+#include "server/calls/call_table.h"
+#include "server/changes/change_context.h"
+#include "server/changes/subscriptions.h"
+#include "server/changes/watches.h"
+#include "server/directory/cluster_version.h"
+#include "server/directory/meta_client.h"
+
+namespace rasputin::server {
+
+class ChangeCalls {
+ public:
+  // All pointers must outlive the object.
+  ChangeCalls(const ChangeContext& context, CallTable* calls, MetaClient* meta,
+              ClusterVersion* cluster_version, const client::Router* router);
+
+  // `deadline` limits only the time until the first response.
+  void Subscribe(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
+  void Watch(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
+  void Resume(CallId id) { subscriptions_.Resume(id); }
+  void Cancel(CallId id);
+
+  bool Run(const ClockReading& now) { return subscriptions_.Run(now); }
+  bool HasWork() const { return subscriptions_.HasWork(); }
+
+ private:
+  using Begin = std::function<void(const ClockReading& now, const type::v1::Collection&)>;
+
+  // Checks the cluster version and finds the collection. Calls `begin` if the client still waits.
+  void Prepare(const ClockReading& now, CallId id, const std::string& name, Instant deadline,
+               Begin begin);
+  void Finish(CallId id, const RangeAnswer& answer);
+
+  const ChangeContext context_;
+  CallTable* const calls_;
+  MetaClient* const meta_;
+  ClusterVersion* const cluster_version_;
+  const client::Router* const router_;
+  Subscriptions subscriptions_;
+  Watches watches_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_CALLS_CHANGE_CALLS_H_

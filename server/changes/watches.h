@@ -1,0 +1,70 @@
+// Serves the watches of a node [T-23].
+//
+// It asks the leaders of an interval again and again, until one reports a change or the time is
+// over. It needs cluster version 3 and no history. The class is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_CHANGES_WATCHES_H_
+#define RASPUTIN_SERVER_CHANGES_WATCHES_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "server/changes/change_context.h"
+#include "server/history/collection_interval.h"
+
+namespace rasputin::server {
+
+class Watches {
+ public:
+  // With kOk, the body is an encoded WatchResponse.
+  using Ended = std::function<void(CallId id, const RangeAnswer& answer)>;
+
+  Watches(const ChangeContext* context, Ended ended)
+      : context_(context), ended_(std::move(ended)) {}
+
+  // With `after` 0, the watch counts from now on.
+  void Start(const ClockReading& now, CallId id, CollectionInterval interval, uint64_t after,
+             Instant deadline);
+  // Ignores an unknown id.
+  void Cancel(CallId id);
+
+ private:
+  // The part of an interval that lies in one range.
+  struct Piece {
+    std::string start;
+    std::string end;
+    std::optional<uint64_t> unchanged_to;  // It is empty until "now" has a version.
+    std::optional<Instant> answered_at;
+  };
+  struct Watch {
+    CollectionInterval interval;
+    Instant began;
+    Instant waits_until;  // This leaves time for the last answers before `deadline`.
+    Instant deadline;
+    std::vector<Piece> pieces;
+    size_t pieces_done = 0;
+  };
+
+  void Ask(const ClockReading& now, CallId id, size_t index);
+  void OnAnswer(const ClockReading& now, CallId id, size_t index, const RangeAnswer& answer);
+  void OnFailure(const ClockReading& now, CallId id, size_t index, RangeAnswer answer);
+  void OnChanged(const ClockReading& now, CallId id, uint64_t version, bool needs_close);
+  void OnPieceDone(const ClockReading& now, CallId id);
+  static uint64_t UnchangedTo(const Watch& watch);
+  void Answer(const ClockReading& now, CallId id, uint64_t collection, bool changed,
+              uint64_t version);
+
+  const ChangeContext* const context_;
+  const Ended ended_;
+  std::map<CallId, Watch> watches_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_CHANGES_WATCHES_H_
