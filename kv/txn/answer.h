@@ -1,0 +1,55 @@
+// Joins votes, decides by them, and builds the answer of a transaction.
+//
+// Ranges, coordinators and finishers all use these functions, so that they agree. The functions are
+// pure.
+
+#ifndef RASPUTIN_KV_TXN_ANSWER_H_
+#define RASPUTIN_KV_TXN_ANSWER_H_
+
+#include <cstdint>
+#include <string>
+
+#include "rasputin/storage/v1/txn.pb.h"
+
+namespace rasputin::kv {
+
+// The gets of one branch may return so many bytes. A branch that reads more is refused.
+inline constexpr uint64_t kTxnGetBytesMax = 16 << 20;
+inline constexpr char kTxnTooLargeMessage[] =
+    "the gets of the transaction would return over 16 MiB: read fewer keys in it, or read them at "
+    "the version of a snapshot; not executed";
+inline constexpr char kGuardFailedMessage[] =
+    "the client lease has ended: grant a new one; not executed";
+
+// Says how long a single value in an answer may be. Longer ones are left out.
+struct ValueLimits {
+  uint64_t get_bytes_max = 0;
+  uint64_t deleted_bytes_max = 0;
+};
+// These return the limits for a branch with so many gets and deletions: for the answer that the
+// client gets, and for the one that a range remembers.
+ValueLimits FirstAnswerLimits(uint64_t gets, uint64_t deletes);
+ValueLimits RememberedLimits(uint64_t gets, uint64_t deletes);
+
+// Returns true for a set and a deletion.
+bool Writes(const storage::v1::TxnOperation& operation);
+bool HasResult(const storage::v1::TxnOperation& operation);
+
+// Returns the earlier of two expiries, where 0 means never.
+uint64_t EarlierExpiry(uint64_t a, uint64_t b);
+// Adds the versions, expiries and rows of `more` to `all`. It does not look at verdicts.
+void JoinVotes(storage::v1::TxnVotes more, storage::v1::TxnVotes* all);
+// Returns the version at which an attempt with these joined yes votes is committed, or 0 [T-10].
+uint64_t CommitVersionOf(const storage::v1::TxnVotes& all);
+
+// Encodes the txn.v1.CommitResponse of the branch that `outline` describes. `seen` has the rows of
+// its participants; a missing one counts as absent.
+std::string EncodeAnswer(const storage::v1::TxnOutline& outline, const storage::v1::TxnVotes& seen,
+                         uint64_t version);
+// Does the same within RememberedLimits.
+std::string EncodeRememberedAnswer(const storage::v1::TxnOutline& outline,
+                                   const storage::v1::TxnVotes& seen, uint64_t version);
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_TXN_ANSWER_H_

@@ -1,0 +1,140 @@
+// See judge.h.
+
+#include "kv/txn/judge.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "kv/txn/answer.h"
+
+namespace rasputin::kv {
+namespace {
+
+using storage::v1::TxnComparison;
+using storage::v1::TxnOperation;
+using storage::v1::TxnParticipant;
+using storage::v1::TxnRow;
+using storage::v1::TxnVotes;
+
+constexpr uint64_t kPassesPerScan = 1 << 16;
+
+bool Matches(const TxnComparison& comparison, const std::optional<OwnedRow>& row) {
+  switch (comparison.expected_case()) {
+    case TxnComparison::kValue:
+      return row.has_value() && row->payload() == comparison.value();
+    case TxnComparison::kVersion:
+      return row.has_value() && row->version == comparison.version();
+    default:
+      return row.has_value() == comparison.exists();
+  }
+}
+
+// A blind set depends on nothing, not even on when the old row expires.
+bool NeedsRow(const TxnParticipant& participant) {
+  if (!participant.comparisons().empty()) return !participant.comparisons(0).has_interval();
+  return IsShown(participant) || !participant.guards().empty();
+}
+
+}  // namespace
+
+void ShowRow(const OwnedRow& row, uint64_t value_bytes_max, TxnRow* out) {
+  out->set_version(row.version);
+  out->set_expires(row.expires);
+  out->set_lease_id(row.lease_id);
+  out->set_value_omitted(row.payload().size() > value_bytes_max);
+  if (!out->value_omitted()) out->set_value(row.payload().data(), row.payload().size());
+}
+
+bool IsShown(const TxnParticipant& participant) {
+  return participant.gets() > 0 || participant.write().kind() == TxnOperation::KIND_DELETE;
+}
+
+std::optional<OwnedRow> Judge::Read(absl::string_view key) {
+  if (batch_ != nullptr) {
+    absl::StatusOr<std::optional<OwnedRow>> row = ReadRow(scope_, UserPart(key), version_, *batch_);
+    status_.Update(row.status());
+    return row.ok() ? *std::move(row) : std::nullopt;
+  }
+  absl::StatusOr<RowRead> read = ReadRowAt(scope_, UserPart(key), /*at=*/0, *engine_);
+  status_.Update(read.status());
+  if (!read.ok()) return std::nullopt;
+  if (read->refusal.has_value()) refusal_ = std::move(read->refusal);
+  return std::move(read->row);
+}
+
+bool Judge::HasContent(absl::string_view start, const storage::v1::TxnInterval& content,
+                       TxnRow* seen) {
+  const int expected = std::min(content.keys_size(), content.versions_size());
+  int next = 0;
+  bool same = true;
+  const auto visit = [&](absl::string_view key, const RowView& row) {
+    seen->set_version(std::max(seen->version(), row.version));
+    seen->set_expires(EarlierExpiry(seen->expires(), row.expires));
+    same = next < expected && key == content.keys(next) && row.version == content.versions(next);
+    ++next;
+    return same;
+  };
+  const absl::string_view end = UserPart(content.end());
+  if (batch_ != nullptr) {
+    status_.Update(ForEachRow(scope_, UserPart(start), end, version_, *batch_, visit));
+    return same && next == expected;
+  }
+  std::optional<std::string> from(UserPart(start));
+  while (same && from.has_value() && !refusal_.has_value()) {
+    absl::StatusOr<RowScanEnd> scan =
+        ScanRowsAt(scope_, {*from, end, /*at=*/0, kPassesPerScan}, *engine_, visit);
+    status_.Update(scan.status());
+    if (!scan.ok()) return false;
+    refusal_ = std::move(scan->refusal);
+    from = std::move(scan->resume_key);
+  }
+  return same && next == expected;
+}
+
+bool Judge::Holds(const TxnComparison& comparison) {
+  if (!comparison.has_interval()) return Matches(comparison, Read(comparison.key()));
+  TxnRow seen;
+  return HasContent(comparison.key(), comparison.interval(), &seen);
+}
+
+TxnVotes Judge::Inspect(const storage::v1::TxnPart& part) {
+  TxnVotes votes;
+  votes.set_version(version_);
+  bool comparisons_hold = true;
+  bool guards_hold = true;
+  uint64_t get_bytes = 0;
+  for (const TxnParticipant& participant : part.participants()) {
+    TxnRow* seen = votes.add_rows();
+    seen->set_participant(participant.number());
+    const std::optional<OwnedRow> row =
+        NeedsRow(participant) ? Read(participant.key()) : std::nullopt;
+    if (row.has_value()) {
+      get_bytes += participant.gets() * row->payload().size();
+      const bool shows = IsShown(participant) && get_bytes <= part.get_bytes_max();
+      const uint64_t bytes_max =
+          participant.gets() > 0 ? kTxnGetBytesMax : part.deleted_bytes_max();
+      ShowRow(*row, shows ? bytes_max : 0, seen);
+    }
+    for (const TxnComparison& comparison : participant.comparisons()) {
+      const bool matches = comparison.has_interval()
+                               ? HasContent(participant.key(), comparison.interval(), seen)
+                               : Matches(comparison, row);
+      if (matches != comparison.negated()) continue;
+      if (!comparisons_hold && votes.failed_comparison() <= comparison.position()) continue;
+      comparisons_hold = false;
+      votes.set_failed_participant(participant.number());
+      votes.set_failed_comparison(comparison.position());
+    }
+    for (const uint64_t version : participant.guards()) guards_hold &= seen->version() == version;
+    votes.set_expires(EarlierExpiry(votes.expires(), seen->expires()));
+  }
+  votes.set_verdict(TxnVotes::VERDICT_YES);
+  if (get_bytes > part.get_bytes_max()) votes.set_verdict(TxnVotes::VERDICT_TOO_LARGE);
+  if (!guards_hold) votes.set_verdict(TxnVotes::VERDICT_GUARD_FAILED);
+  if (!comparisons_hold) votes.set_verdict(TxnVotes::VERDICT_COMPARISON_FAILED);
+  if (votes.verdict() != TxnVotes::VERDICT_YES) votes.clear_rows();
+  return votes;
+}
+
+}  // namespace rasputin::kv

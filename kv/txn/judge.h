@@ -1,0 +1,66 @@
+// Reads the rows that a transaction names, and says whether its conditions hold.
+//
+// It serves commands and reads alike. The caller has checked that the keys lie in the range and are
+// not locked. Keys are full keys. After a failure all rows look absent, so the caller must look at
+// status() and refusal() before it uses any result. Not thread-safe.
+
+#ifndef RASPUTIN_KV_TXN_JUDGE_H_
+#define RASPUTIN_KV_TXN_JUDGE_H_
+
+#include <cstdint>
+#include <optional>
+
+#include "absl/status/status.h"
+#include "absl/strings/string_view.h"
+#include "kv/engine/engine.h"
+#include "kv/engine/indexed_batch.h"
+#include "kv/format/outcome.h"
+#include "kv/history/row_reader.h"
+#include "kv/range_state/range_scope.h"
+#include "rasputin/storage/v1/txn.pb.h"
+
+namespace rasputin::kv {
+
+// Returns the user's key in a full key. The end of a collection gives an empty one.
+inline absl::string_view UserPart(absl::string_view key) { return absl::ClippedSubstr(key, 8); }
+
+// Describes `row` in `out`, with its value unless that is longer than `value_bytes_max`.
+void ShowRow(const OwnedRow& row, uint64_t value_bytes_max, storage::v1::TxnRow* out);
+// Returns true if a result shows what the participant holds.
+bool IsShown(const storage::v1::TxnParticipant& participant);
+
+class Judge {
+ public:
+  // Judges for the command with this version.
+  Judge(const RangeScope& scope, uint64_t version, const IndexedBatch& batch)
+      : scope_(scope), version_(version), batch_(&batch) {}
+  // Judges for a read of the newest state.
+  Judge(const RangeScope& scope, const Engine& engine)
+      : scope_(scope), version_(scope.floor), engine_(&engine) {}
+
+  std::optional<OwnedRow> Read(absl::string_view key);
+  // Judges a comparison of a whole transaction.
+  bool Holds(const storage::v1::TxnComparison& comparison);
+  // Judges all participants. A yes has one row for each, in the same order.
+  storage::v1::TxnVotes Inspect(const storage::v1::TxnPart& part);
+
+  const absl::Status& status() const { return status_; }
+  // Only reads are refused.
+  const std::optional<Outcome>& refusal() const { return refusal_; }
+
+ private:
+  // Notes the highest version and the first expiry of the rows that it visits in `seen`.
+  bool HasContent(absl::string_view start, const storage::v1::TxnInterval& content,
+                  storage::v1::TxnRow* seen);
+
+  const RangeScope& scope_;
+  const uint64_t version_;
+  const IndexedBatch* const batch_ = nullptr;
+  const Engine* const engine_ = nullptr;
+  absl::Status status_;
+  std::optional<Outcome> refusal_;
+};
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_TXN_JUDGE_H_

@@ -1,0 +1,298 @@
+// See voter.h.
+
+#include "kv/txn/voter.h"
+
+#include <list>
+#include <utility>
+
+#include "kv/history/row_writer.h"
+#include "kv/locks/lock_rows.h"
+#include "kv/txn/answer.h"
+#include "kv/txn/commit.h"
+#include "kv/txn/judge.h"
+
+namespace rasputin::kv {
+namespace {
+
+using storage::v1::TxnLock;
+using storage::v1::TxnOutcome;
+using storage::v1::TxnPart;
+using storage::v1::TxnParticipant;
+using storage::v1::TxnRow;
+using storage::v1::TxnVotes;
+
+constexpr uint32_t kHome = 0;
+
+TxnVotes VoteOf(TxnVotes::Verdict verdict) {
+  TxnVotes vote;
+  vote.set_verdict(verdict);
+  return vote;
+}
+
+Outcome AnswerWith(const google::protobuf::MessageLite& message) {
+  return {OutcomeCode::kOk, absl::Cord(message.SerializeAsString()), ""};
+}
+
+// A no that cannot be remembered would not stop a late prepare.
+Outcome RefuseUnfenced() {
+  return {OutcomeCode::kFailedPrecondition,
+          {},
+          "the clock of a transaction's coordinator is minutes ahead of the range: set the clocks"};
+}
+
+RequestId RequestOf(const storage::v1::TxnOutline& outline) {
+  const type::v1::RequestId& id = outline.request_id();
+  return {id.client_id(), id.sequence(), id.acked_below(), id.issued_at_ms()};
+}
+
+}  // namespace
+
+Voter::Voter(const RangeScope& scope, uint64_t version, const storage::v1::TxnAttempt& attempt,
+             IndexedBatch* edits)
+    : scope_(scope),
+      version_(version),
+      attempt_(attempt),
+      id_(IdOf(attempt)),
+      edits_(edits),
+      sessions_(scope.range_id, version, edits) {}
+
+// An attempt with more participants than a client has slots also uses the following client ids.
+SessionTable::Admission Voter::Admit(uint32_t participant) {
+  const uint64_t client_id = id_.client_id + participant / kSessionSlots;
+  if (admitted_client_ == client_id) return admission_;
+  const absl::StatusOr<SessionTable::Admission> admission =
+      sessions_.Admit({client_id, id_.first_sequence, 0, attempt_.issued_at_ms()});
+  status_.Update(admission.status());
+  admitted_client_ = client_id;
+  return admission_ = admission.value_or(SessionTable::Admission::kExpired);
+}
+
+TxnVotes Voter::Recall(uint32_t participant) {
+  const SessionTable::Admission admission = Admit(participant);
+  if (admission == SessionTable::Admission::kClockAhead)
+    return VoteOf(TxnVotes::VERDICT_CLOCKS_DIFFER);
+  if (admission == SessionTable::Admission::kExpired) return VoteOf(TxnVotes::VERDICT_FORGOTTEN);
+  std::string remembered;
+  const absl::StatusOr<SessionTable::LookupResult> found =
+      sessions_.Lookup(id_.first_sequence + participant, Operation::kPrepare, &remembered);
+  status_.Update(found.status());
+  TxnVotes vote;
+  if (!found.ok() || *found == SessionTable::LookupResult::kNew) return vote;
+  if (*found != SessionTable::LookupResult::kRepeat) return VoteOf(TxnVotes::VERDICT_FORGOTTEN);
+  if (!vote.ParseFromString(remembered)) {
+    status_.Update(absl::DataLossError("a remembered vote does not parse: the data is damaged"));
+  }
+  return vote;
+}
+
+void Voter::Remember(uint32_t participant, const TxnVotes& vote) {
+  Admit(participant);
+  sessions_.Remember(id_.first_sequence + participant, Operation::kPrepare,
+                     vote.SerializeAsString());
+}
+
+TxnVotes Voter::Fence(uint32_t participant) {
+  TxnVotes vote = Recall(participant);
+  if (vote.verdict() != TxnVotes::VERDICT_UNSPECIFIED) return vote;
+  vote.set_verdict(TxnVotes::VERDICT_NO);
+  Remember(participant, vote);
+  return vote;
+}
+
+bool Voter::FindLock(const std::string& key, uint32_t participant, TxnLock* lock) {
+  if (scope_.locks == nullptr || scope_.locks->attempts().count(id_) == 0) return false;
+  const absl::StatusOr<bool> found = ReadLock(LockRowKey(key, id_, participant), *edits_, lock);
+  status_.Update(found.status());
+  return found.value_or(false);
+}
+
+Outcome Voter::Prepare(const TxnPart& part, bool blocked) {
+  for (const TxnParticipant& participant : part.participants()) {
+    if (Recall(participant.number()).verdict() != TxnVotes::VERDICT_UNSPECIFIED) {
+      return AnswerWith(RepeatVotes(part));
+    }
+  }
+  std::optional<Outcome> earlier;
+  if (part.outline().has_request_id()) {
+    SessionTable requests(scope_.range_id, version_, edits_);
+    absl::StatusOr<std::optional<Outcome>> found = FindAnswer(RequestOf(part.outline()), &requests);
+    status_.Update(found.status());
+    if (found.ok()) earlier = *std::move(found);
+  }
+  const TxnVotes no = VoteOf(TxnVotes::VERDICT_NO);
+  TxnVotes votes = no;
+  if (earlier.has_value()) {
+    votes.set_verdict(TxnVotes::VERDICT_ANSWERED);
+    votes.mutable_outcome()->set_answer(std::string(earlier->response));
+  } else if (!blocked) {
+    Judge judge(scope_, version_, *edits_);
+    votes = judge.Inspect(part);
+    status_.Update(judge.status());
+  }
+  if (votes.verdict() == TxnVotes::VERDICT_YES) {
+    TakeLocks(part, &votes);
+  } else {
+    for (const TxnParticipant& participant : part.participants())
+      Remember(participant.number(), no);
+  }
+  if (earlier.has_value() && earlier->code != OutcomeCode::kOk) return *std::move(earlier);
+  return AnswerWith(votes);
+}
+
+TxnVotes Voter::RepeatVotes(const TxnPart& part) {
+  TxnVotes all = VoteOf(TxnVotes::VERDICT_YES);
+  for (const TxnParticipant& participant : part.participants()) {
+    TxnLock lock;
+    TxnVotes vote = FindLock(participant.key(), participant.number(), &lock)
+                        ? lock.vote()
+                        : Fence(participant.number());
+    if (vote.verdict() != TxnVotes::VERDICT_YES) return vote;
+    // The first answer may have been lost, and the vote has no long value.
+    if (!vote.rows().empty() && vote.rows(0).value_omitted()) {
+      Judge judge(scope_, vote.version(), *edits_);
+      const std::optional<OwnedRow> row = judge.Read(participant.key());
+      status_.Update(judge.status());
+      if (row.has_value() && row->version == vote.rows(0).version()) {
+        ShowRow(*row, participant.gets() > 0 ? kTxnGetBytesMax : part.deleted_bytes_max(),
+                vote.mutable_rows(0));
+      }
+    }
+    JoinVotes(std::move(vote), &all);
+  }
+  return all;
+}
+
+// Leaves only the rows that results show in `votes`.
+void Voter::TakeLocks(const TxnPart& part, TxnVotes* votes) {
+  google::protobuf::RepeatedPtrField<TxnRow> rows;
+  rows.Swap(votes->mutable_rows());
+  for (int i = 0; i < part.participants_size(); ++i) {
+    const TxnParticipant& participant = part.participants(i);
+    TxnLock lock;
+    TxnVotes* vote = lock.mutable_vote();
+    vote->set_verdict(TxnVotes::VERDICT_YES);
+    vote->set_version(version_);
+    vote->set_expires(rows[i].expires());
+    if (IsShown(participant)) {
+      TxnRow* kept = &(*vote->add_rows() = rows[i]);
+      if (kept->value().size() > part.remembered_bytes_max()) {
+        kept->clear_value();
+        kept->set_value_omitted(true);
+      }
+      *votes->add_rows() = std::move(rows[i]);
+    }
+    Remember(participant.number(), *vote);
+    *lock.mutable_attempt() = attempt_;
+    lock.set_exclusive(participant.exclusive());
+    lock.set_home(part.home());
+    if (!participant.comparisons().empty())
+      lock.set_end(participant.comparisons(0).interval().end());
+    if (participant.has_write()) *lock.mutable_write() = participant.write();
+    if (participant.number() == kHome) *lock.mutable_outline() = part.outline();
+    WriteLock(LockRowKey(participant.key(), id_, participant.number()), lock, scope_.locks, edits_);
+  }
+}
+
+// A remembered yes without a lock counts as no. Its lock was resolved, so the home is decided or
+// can never commit, and the finisher's own result does not matter.
+Outcome Voter::Check(const storage::v1::TxnCheck& check) {
+  storage::v1::TxnCheckResult result;
+  result.mutable_votes()->set_verdict(TxnVotes::VERDICT_YES);
+  for (const TxnParticipant& participant : check.participants()) {
+    TxnLock lock;
+    if (!FindLock(participant.key(), participant.number(), &lock)) {
+      if (Fence(participant.number()).verdict() == TxnVotes::VERDICT_CLOCKS_DIFFER)
+        return RefuseUnfenced();
+      result.mutable_votes()->set_verdict(TxnVotes::VERDICT_NO);
+      continue;
+    }
+    JoinVotes(lock.vote(), result.mutable_votes());
+    if (participant.number() != kHome) continue;
+    *result.mutable_outline() = lock.outline();
+    result.set_committed_at(lock.committed_at());
+  }
+  return AnswerWith(result);
+}
+
+Outcome Voter::Resolve(const storage::v1::TxnResolve& resolve) {
+  const std::optional<TxnOutcome> stands =
+      resolve.home().empty() ? resolve.outcome() : DecideAtHome(resolve);
+  if (!stands.has_value()) return RefuseUnfenced();
+  ReleaseLocks(stands->committed_at());
+  return AnswerWith(*stands);
+}
+
+std::optional<TxnOutcome> Voter::DecideAtHome(const storage::v1::TxnResolve& resolve) {
+  TxnLock home;
+  if (!FindLock(resolve.home(), kHome, &home)) {
+    // Either the attempt was not committed, or all its locks were resolved before it was ended.
+    const TxnVotes vote = Fence(kHome);
+    if (vote.verdict() == TxnVotes::VERDICT_CLOCKS_DIFFER) return std::nullopt;
+    TxnOutcome stands = vote.outcome();
+    stands.set_unknown(!vote.has_outcome() && vote.verdict() != TxnVotes::VERDICT_NO);
+    return stands;
+  }
+  if (home.committed_at() != 0) {
+    TxnOutcome stands = Recall(kHome).outcome();
+    stands.set_committed_at(home.committed_at());
+    return stands;
+  }
+  const TxnOutcome& wanted = resolve.outcome();
+  const bool commits = wanted.committed_at() != 0;
+  // A coordinator that has missed a vote or this answer learns the outcome from the home's vote.
+  if ((!commits || resolve.by_finisher()) && Recall(kHome).verdict() == TxnVotes::VERDICT_YES) {
+    *home.mutable_vote()->mutable_outcome() = wanted;
+    Remember(kHome, commits ? home.vote() : VoteOf(TxnVotes::VERDICT_NO));
+  }
+  if (commits && home.outline().has_request_id()) {
+    const RequestId request = RequestOf(home.outline());
+    SessionTable requests(scope_.range_id, version_, edits_);
+    const absl::StatusOr<std::optional<Outcome>> earlier = FindAnswer(request, &requests);
+    status_.Update(earlier.status());
+    if (earlier.ok() && !earlier->has_value()) {
+      requests.Remember(request.sequence, Operation::kCommit, wanted.answer());
+    }
+  }
+  TxnOutcome stands;
+  stands.set_committed_at(wanted.committed_at());
+  return stands;
+}
+
+void Voter::ReleaseLocks(uint64_t committed_at) {
+  if (scope_.locks == nullptr) return;
+  std::list<Lock> locks = scope_.locks->Take(id_);
+  // A replica that has loaded its table lists the locks in another order than one that has voted.
+  locks.sort([](const Lock& a, const Lock& b) { return a.row_key < b.row_key; });
+  RowWriter writer(scope_, version_, edits_);
+  for (Lock& lock : locks) {
+    if (lock.kind == LockKind::kOutcome) {
+      scope_.locks->Add(std::move(lock));
+      continue;
+    }
+    TxnLock row;
+    if (committed_at != 0) {
+      status_.Update(ReadListedLock(lock, *edits_, &row));
+      status_.Update(WriteRow(lock.key, row.write(), committed_at, &writer));
+    }
+    if (!row.has_outline()) {
+      edits_->Delete(std::move(lock.row_key));
+      continue;
+    }
+    row.clear_write();
+    row.set_committed_at(committed_at);
+    WriteLock(std::move(lock.row_key), row, scope_.locks, edits_);
+  }
+}
+
+void Voter::End() {
+  if (scope_.locks == nullptr) return;
+  for (Lock& lock : scope_.locks->Take(id_)) {
+    if (lock.kind == LockKind::kOutcome) {
+      edits_->Delete(std::move(lock.row_key));
+    } else {
+      scope_.locks->Add(std::move(lock));
+    }
+  }
+}
+
+}  // namespace rasputin::kv

@@ -1,0 +1,72 @@
+// Applies one prepare, check, resolve or end of one attempt to a range [T-9] [T-12].
+//
+// A participant gets a lock only while the session table has nothing for it, and every vote leaves
+// something there. So a participant that has no lock after a check will never get one. The caller
+// has checked that a prepare's keys lie in the range. After each call, it must look at status(): an
+// error there stops the replica [H-18]. Not thread-safe.
+
+#ifndef RASPUTIN_KV_TXN_VOTER_H_
+#define RASPUTIN_KV_TXN_VOTER_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "kv/engine/indexed_batch.h"
+#include "kv/format/outcome.h"
+#include "kv/locks/lock_table.h"
+#include "kv/range_state/range_scope.h"
+#include "kv/range_state/session_table.h"
+#include "rasputin/storage/v1/txn.pb.h"
+
+namespace rasputin::kv {
+
+class Voter {
+ public:
+  // `version` is the command's. All arguments must outlive the voter.
+  Voter(const RangeScope& scope, uint64_t version, const storage::v1::TxnAttempt& attempt,
+        IndexedBatch* edits);
+
+  // `blocked` says that a lock of another attempt stands in the way.
+  Outcome Prepare(const storage::v1::TxnPart& part, bool blocked);
+  Outcome Check(const storage::v1::TxnCheck& check);
+  Outcome Resolve(const storage::v1::TxnResolve& resolve);
+  void End();
+
+  const absl::Status& status() const { return status_; }
+
+ private:
+  using TxnVotes = storage::v1::TxnVotes;
+
+  // Opens the session that has the participant's slot.
+  SessionTable::Admission Admit(uint32_t participant);
+  // Returns the remembered vote. Its verdict is unspecified if the participant has never voted.
+  TxnVotes Recall(uint32_t participant);
+  // Recall must have found no vote, or a vote that is still remembered.
+  void Remember(uint32_t participant, const TxnVotes& vote);
+  // Works like Recall, but a participant that has never voted votes no from now on [T-13].
+  TxnVotes Fence(uint32_t participant);
+  bool FindLock(const std::string& key, uint32_t participant, storage::v1::TxnLock* lock);
+
+  // Answers a prepare of which at least one participant is not new.
+  TxnVotes RepeatVotes(const storage::v1::TxnPart& part);
+  void TakeLocks(const storage::v1::TxnPart& part, TxnVotes* votes);
+  // Returns the outcome that stands at the home, or nullopt if the home cannot be fenced.
+  std::optional<storage::v1::TxnOutcome> DecideAtHome(const storage::v1::TxnResolve& resolve);
+  void ReleaseLocks(uint64_t committed_at);
+
+  const RangeScope& scope_;
+  const uint64_t version_;
+  const storage::v1::TxnAttempt& attempt_;
+  const AttemptId id_;
+  IndexedBatch* const edits_;
+  SessionTable sessions_;
+  std::optional<uint64_t> admitted_client_;
+  SessionTable::Admission admission_ = SessionTable::Admission::kExpired;
+  absl::Status status_;
+};
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_TXN_VOTER_H_
