@@ -43,42 +43,6 @@ absl::Status Repeated(absl::string_view message, uint32_t field) {
 bool IsBytes(const WireReader& reader) { return reader.type() == WireType::kBytes; }
 bool IsNumber(const WireReader& reader) { return reader.type() == WireType::kVarint; }
 
-absl::Status ParseRequestId(WireReader reader, RequestId* id) {
-  FieldSet seen;
-  while (reader.Next()) {
-    const uint32_t field = reader.field();
-    if (field > 4 || !IsNumber(reader)) return UnknownField("RequestId", field);
-    if (!seen.Add(field)) return Repeated("RequestId", field);
-    switch (field) {
-      case 1:
-        id->client_id = reader.number();
-        break;
-      case 2:
-        id->sequence = reader.number();
-        break;
-      case 3:
-        id->acked_below = reader.number();
-        break;
-      case 4:
-        id->issued_at_ms = reader.number();
-        break;
-    }
-  }
-  if (!reader.ok()) return Malformed("RequestId");
-  if (id->client_id == 0) return absl::InvalidArgumentError("request_id.client_id is 0");
-  if (id->sequence == 0) return absl::InvalidArgumentError("request_id.sequence is 0");
-  if (id->issued_at_ms == 0) return absl::InvalidArgumentError("request_id.issued_at_ms is 0");
-  if (id->acked_below > id->sequence) {
-    return absl::InvalidArgumentError(absl::StrCat("request_id.acked_below is ", id->acked_below,
-                                                   ", above the request's own sequence ",
-                                                   id->sequence));
-  }
-  if (id->sequence > std::numeric_limits<uint64_t>::max() / 2) {
-    return absl::InvalidArgumentError("request_id.sequence is above 2^63 - 1");
-  }
-  return absl::OkStatus();
-}
-
 absl::Status ParseConsistency(const WireReader& reader, bool* read_index) {
   if (reader.number() > 2) {
     return absl::InvalidArgumentError(
@@ -301,6 +265,42 @@ absl::Status ParseBatch(const absl::Cord& request, ParsedRequest* parsed) {
 }
 
 }  // namespace
+
+absl::Status ParseRequestId(WireReader reader, RequestId* id) {
+  FieldSet seen;
+  while (reader.Next()) {
+    const uint32_t field = reader.field();
+    if (field > 4 || !IsNumber(reader)) return UnknownField("RequestId", field);
+    if (!seen.Add(field)) return Repeated("RequestId", field);
+    switch (field) {
+      case 1:
+        id->client_id = reader.number();
+        break;
+      case 2:
+        id->sequence = reader.number();
+        break;
+      case 3:
+        id->acked_below = reader.number();
+        break;
+      case 4:
+        id->issued_at_ms = reader.number();
+        break;
+    }
+  }
+  if (!reader.ok()) return Malformed("RequestId");
+  if (id->client_id == 0) return absl::InvalidArgumentError("request_id.client_id is 0");
+  if (id->sequence == 0) return absl::InvalidArgumentError("request_id.sequence is 0");
+  if (id->issued_at_ms == 0) return absl::InvalidArgumentError("request_id.issued_at_ms is 0");
+  if (id->acked_below > id->sequence) {
+    return absl::InvalidArgumentError(absl::StrCat("request_id.acked_below is ", id->acked_below,
+                                                   ", above the request's own sequence ",
+                                                   id->sequence));
+  }
+  if (id->sequence > std::numeric_limits<uint64_t>::max() / 2) {
+    return absl::InvalidArgumentError("request_id.sequence is above 2^63 - 1");
+  }
+  return absl::OkStatus();
+}
 
 absl::Status ParseRequest(Operation operation, const absl::Cord& request, ParsedRequest* parsed) {
   switch (operation) {

@@ -70,6 +70,8 @@ absl::Status ParseRequest(Operation operation, const absl::Cord& request, Parsed
 // `kind` must be kGet, kSet, kCas or kDelete.
 absl::Status ParseRequestAt(Operation kind, const absl::Cord& bytes, ByteSpan span,
                             ParsedRequest* parsed);
+// Parses a rasputin.type.v1.RequestId.
+absl::Status ParseRequestId(WireReader reader, RequestId* id);
 absl::Status ParseScan(const absl::Cord& request, ParsedScan* parsed);
 
 }  // namespace rasputin::kv

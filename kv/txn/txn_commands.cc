@@ -151,7 +151,7 @@ absl::StatusOr<Outcome> Prepare(const RangeScope& scope, const Command& command,
   const bool blocked = IsBlocked(scope, *part);
   if (blocked && part->waits()) return RefuseLocked();
   Voter voter(scope, command.version, part->attempt(), edits);
-  return ResultOf(voter, voter.Prepare(*part, blocked));
+  return ResultOf(voter, voter.Prepare(*part, blocked || part->yields()));
 }
 
 absl::StatusOr<Outcome> Check(const RangeScope& scope, const Command& command,

@@ -39,6 +39,7 @@
 #include "server/calls/peer_calls.h"
 #include "server/calls/set_combiner.h"
 #include "server/calls/snapshot_calls.h"
+#include "server/calls/txn_calls.h"
 #include "server/client_leases/lease_ranges.h"
 #include "server/client_leases/lease_reaper.h"
 #include "server/client_leases/lease_sweeper.h"
@@ -60,6 +61,9 @@
 #include "server/range_changes/range_splitter.h"
 #include "server/routing/dispatcher.h"
 #include "server/routing/leader_finder.h"
+#include "server/transactions/coordinator.h"
+#include "server/transactions/finisher.h"
+#include "server/transactions/resolver.h"
 
 namespace rasputin::server {
 
@@ -68,7 +72,8 @@ class FrontEnd::Impl {
   Impl(const FrontOptions& front_options, const FrontPorts& ports)
       : options(front_options),
         decisions(ports.store->manifest().store_id()),
-        responder(&options, ports.store, &decisions, &cluster_version, &order, ReportsOfAutopilot(),
+        responder(&options, ports.store, &decisions, &cluster_version, &order, &coordinator,
+                  ReportsOfAutopilot(),
                   [this](const storage::v1::AccessPosition& change) {
                     return rights_follower.OnChange(change);
                   }),
@@ -87,6 +92,9 @@ class FrontEnd::Impl {
         retention(&options, ports.store, &meta, &dispatcher, &router, &closer),
         merge_guard(&options, &cluster_version, &dispatcher),
         order(&options, ports.store, &cluster_version, &meta, &dispatcher, &router),
+        resolver(&options.transactions, &dispatcher, &router),
+        coordinator(&options, ports.store, &meta, &dispatcher, &router, &resolver, &counters),
+        finisher(&options, ports.store, &dispatcher, &resolver, &counters),
         lease_ranges(&meta, &dispatcher, &router),
         lease_sweeper(&lease_ranges, &counters),
         lease_reaper(options.client_lease_ttl_min, ports.store, &dispatcher, &router, &lease_ranges,
@@ -99,6 +107,7 @@ class FrontEnd::Impl {
         kv_calls(options, &calls, &meta, &dispatcher, &combiner, &router, &counters,
                  &cluster_version, &holds, &order),
         pipeline_calls(&options, &calls, &kv_calls, &dispatcher, &router),
+        txn_calls(&options, &calls, &meta, &cluster_version, &coordinator, &order, &router),
         snapshot_calls(&options, &calls, &meta, &holds, &order, &router),
         client_lease_ids(&meta, &splitter, &lease_ranges),
         client_lease_calls(&options, &calls, &meta, &cluster_version, &dispatcher, &router,
@@ -173,6 +182,10 @@ class FrontEnd::Impl {
   MergeGuard merge_guard;
   RealTimeOrder order;
 
+  Resolver resolver;
+  Coordinator coordinator;
+  Finisher finisher;
+
   LeaseRanges lease_ranges;
   LeaseSweeper lease_sweeper;
   LeaseReaper lease_reaper;
@@ -185,6 +198,7 @@ class FrontEnd::Impl {
   SetCombiner combiner;
   KvCalls kv_calls;
   KvPipelineCalls pipeline_calls;
+  TxnCalls txn_calls;
   SnapshotCalls snapshot_calls;
   ClientLeaseIds client_lease_ids;
   ClientLeaseCalls client_lease_calls;
@@ -220,7 +234,7 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
     case Method::kPipeline:
       return pipeline_calls.Start(now, id, std::move(call));
     case Method::kCommit:
-      break;
+      return txn_calls.Commit(now, id, call.request, deadline);
     case Method::kSnapshot:
       return snapshot_calls.Start(now, id, call.request, deadline);
     case Method::kSubscribe:
@@ -382,6 +396,8 @@ void FrontEnd::Run(const ClockReading& now) {
     worked = impl_->pipeline_calls.Run(now);
     worked |= impl_->combiner.Run(now);
     worked |= impl_->dispatcher.Run(now);
+    worked |= impl_->coordinator.Run(now);
+    worked |= impl_->finisher.Run(now);
     worked |= impl_->admission.Run(now);
     worked |= impl_->publisher.Run(now);
     worked |= impl_->merger.Run(now);
@@ -411,6 +427,7 @@ Instant FrontEnd::NextDeadline() const {
   }
   return std::min({impl_->dispatcher.NextDeadline(), impl_->autopilot.NextDeadline(),
                    impl_->headroom.NextDeadline(), impl_->admission.NextDeadline(),
+                   impl_->coordinator.NextDeadline(), impl_->finisher.NextDeadline(),
                    impl_->rights_follower.NextDeadline()});
 }
 

@@ -42,13 +42,14 @@ Response Refusal(Outcome outcome, std::string message = "") {
 
 StoreResponder::StoreResponder(const FrontOptions* options, StorePort* store,
                                const DecisionLog* decisions, ClusterVersion* version,
-                               RealTimeOrder* order, AutopilotReports autopilot,
-                               OnRightsChange on_rights_change)
+                               RealTimeOrder* order, const Coordinator* coordinator,
+                               AutopilotReports autopilot, OnRightsChange on_rights_change)
     : options_(options),
       store_(store),
       decisions_(decisions),
       version_(version),
       order_(order),
+      coordinator_(coordinator),
       autopilot_(std::move(autopilot)),
       on_rights_change_(std::move(on_rights_change)) {}
 
@@ -70,7 +71,7 @@ Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
     case ForwardKind::kRecordVersion:
       return RecordVersion(now, request.body);
     case ForwardKind::kAttemptStatus:
-      return {};
+      return coordinator_->DescribeAttempt(request.body);
     case ForwardKind::kCollectionChanged:
       return order_->OnAnnounced(now, request.body);
     case ForwardKind::kRange:

@@ -21,6 +21,7 @@
 #include "server/ports/ports.h"
 #include "server/routing/front_options.h"
 #include "server/routing/store_request_handler.h"
+#include "server/transactions/coordinator.h"
 
 namespace rasputin::server {
 
@@ -45,8 +46,8 @@ class StoreResponder final : public StoreRequestHandler {
 
   // All pointers must outlive the responder.
   StoreResponder(const FrontOptions* options, StorePort* store, const DecisionLog* decisions,
-                 ClusterVersion* version, RealTimeOrder* order, AutopilotReports autopilot,
-                 OnRightsChange on_rights_change);
+                 ClusterVersion* version, RealTimeOrder* order, const Coordinator* coordinator,
+                 AutopilotReports autopilot, OnRightsChange on_rights_change);
 
   range::Response Answer(const ClockReading& now, ForwardKind kind,
                          const range::RangeRequest& request, StoreId target) override;
@@ -71,6 +72,7 @@ class StoreResponder final : public StoreRequestHandler {
   const DecisionLog* const decisions_;
   ClusterVersion* const version_;
   RealTimeOrder* const order_;
+  const Coordinator* const coordinator_;
   const AutopilotReports autopilot_;
   const OnRightsChange on_rights_change_;
 };

@@ -80,13 +80,10 @@ class StoreResponderTest : public ::testing::Test {
   std::optional<GetPlanResponse> plan_;
   std::vector<type::v1::MergeWish> colocations_;
   ClusterVersion version_{&options_, FrontPorts{cluster_.store_port(1)}, /*meta=*/nullptr};
-  StoreResponder responder_{&options_,
-                            cluster_.store_port(1),
-                            &decisions_,
-                            &version_,
-                            /*order=*/nullptr,
-                            Reports(),
-                            [](const auto& change) { return change; }};
+  StoreResponder responder_{&options_,         cluster_.store_port(1),
+                            &decisions_,       &version_,
+                            /*order=*/nullptr, /*coordinator=*/nullptr,
+                            Reports(),         [](const auto& change) { return change; }};
 };
 
 TEST_F(StoreResponderTest, StatusCountsReplicasAndLeaders) {

@@ -1,4 +1,4 @@
-// Carries out transactions: as one command if their keys lie in one range, and else by votes.
+// Carries out transactions: as one command if their keys lie in one range, and else as a Job.
 //
 // README.md has the protocol. The class is not responsible for names of collections, the limits of
 // requests or the cluster version (server/calls/txn_calls.h), nor for the attempts of other nodes
@@ -7,31 +7,24 @@
 #ifndef RASPUTIN_SERVER_TRANSACTIONS_COORDINATOR_H_
 #define RASPUTIN_SERVER_TRANSACTIONS_COORDINATOR_H_
 
-#include <functional>
+#include <cstdint>
+#include <map>
 #include <memory>
-#include <optional>
+#include <set>
+#include <utility>
 
 #include "absl/strings/cord.h"
-#include "kv/format/command.h"
 #include "server/directory/meta_client.h"
 #include "server/routing/dispatcher.h"
-
-namespace rasputin::storage::v1 {
-class Transaction;
-}  // namespace rasputin::storage::v1
+#include "server/transactions/attempt_numbers.h"
+#include "server/transactions/commit_call.h"
+#include "server/transactions/key_queue.h"
 
 namespace rasputin::server {
 
+class Job;
+struct JobContext;
 class Resolver;
-
-struct CommitCall {
-  // It has at least one key, and each branch writes a key at most once.
-  std::shared_ptr<const storage::v1::Transaction> transaction;
-  std::optional<kv::RequestId> id;  // The client id is already masked.
-  Instant deadline;
-  // No further attempt begins once this returns false. It may be null.
-  std::function<bool()> is_wanted;
-};
 
 class Coordinator {
  public:
@@ -47,14 +40,27 @@ class Coordinator {
   // Answers ForwardKind::kAttemptStatus.
   range::Response DescribeAttempt(const absl::Cord& attempt) const;
 
-  // Continues the transactions whose wait for others has ended. Returns true if there were any.
+  // Continues the jobs whose wait or time has ended. Returns true if there were any.
   bool Run(const ClockReading& now);
   Instant NextDeadline() const;
 
  private:
-  struct Parts;
+  struct Running {
+    std::shared_ptr<Job> job;
+    uint64_t bytes = 0;
+  };
 
-  const std::unique_ptr<Parts> parts_;
+  void StartJob(const ClockReading& now, CommitCall call, bool maybe_executed,
+                Dispatcher::Done done);
+  void OnEnd(uint64_t ticket);
+
+  AttemptNumbers numbers_;
+  KeyQueue queue_;
+  const std::unique_ptr<JobContext> context_;
+  uint64_t next_ticket_ = 1;
+  std::map<uint64_t, Running> jobs_;  // By ticket.
+  uint64_t bytes_ = 0;
+  std::set<std::pair<Instant, uint64_t>> deadlines_;
 };
 
 }  // namespace rasputin::server

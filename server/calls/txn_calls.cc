@@ -1,0 +1,103 @@
+// See txn_calls.h.
+
+#include "server/calls/txn_calls.h"
+
+#include <utility>
+
+#include "kv/format/wire.h"
+#include "range/types/formats.h"
+#include "server/calls/call_status.h"
+#include "server/calls/txn_request.h"
+
+namespace rasputin::server {
+namespace {
+
+// Returns CommitResponse.version.
+uint64_t VersionIn(const absl::Cord& response) {
+  for (kv::WireReader reader(response); reader.Next();) {
+    if (reader.field() == 2) return reader.number();
+  }
+  return 0;
+}
+
+}  // namespace
+
+struct TxnCalls::Call {
+  CallId id = 0;
+  Instant deadline;
+  TxnRequest request;
+  size_t collections_found = 0;
+  bool ordered_by_time = false;  // One of the collections has real-time order [T-26].
+};
+
+void TxnCalls::Commit(const ClockReading& now, CallId id, const absl::Cord& request,
+                      Instant deadline) {
+  const auto call = std::make_shared<Call>();
+  call->id = id;
+  call->deadline = deadline;
+  const absl::Status status = ParseTxnRequest(request, options_->limits, &call->request);
+  if (!status.ok()) return calls_->Finish(id, RefuseInvalid(status));
+  if (call->request.id.has_value()) calls_->MaskClientId(id, &*call->request.id);
+  if (cluster_version_->in_force() >= range::kTransactionsClusterVersion)
+    return FindCollections(now, call);
+  cluster_version_->Require(now, range::kTransactionsClusterVersion, deadline,
+                            [this, call](const ClockReading& when, const RangeAnswer& answer) {
+                              if (answer.response.outcome != range::Outcome::kOk)
+                                return Answer(when, *call, answer);
+                              FindCollections(when, call);
+                            });
+}
+
+void TxnCalls::FindCollections(const ClockReading& now, const std::shared_ptr<Call>& call) {
+  if (!calls_->Contains(call->id)) return;
+  while (call->collections_found < call->request.collections.size()) {
+    const std::string& name = call->request.collections[call->collections_found].name;
+    if (const type::v1::Collection* known = router_->FindCollection(name)) {
+      if (!TakeCollection(*known, call.get())) return;
+      continue;
+    }
+    auto on_found = [this, call](const ClockReading& when, const RangeAnswer& answer,
+                                 const type::v1::Collection& found) {
+      if (answer.response.outcome != range::Outcome::kOk) return Answer(when, *call, answer);
+      if (TakeCollection(found, call.get())) FindCollections(when, call);
+    };
+    return meta_->FindCollection(now, name, call->deadline, std::move(on_found));
+  }
+  call->request.BindCollections();
+  Send(now, call);
+}
+
+bool TxnCalls::TakeCollection(const type::v1::Collection& collection, Call* call) {
+  if (collection.type() != type::v1::COLLECTION_TYPE_KV) {
+    calls_->Finish(call->id,
+                   RefuseInvalid(absl::InvalidArgumentError("a collection is not of type kv")));
+    return false;
+  }
+  call->request.collections[call->collections_found++].id = collection.id();
+  call->ordered_by_time |= order_->AppliesTo(collection);
+  return true;
+}
+
+void TxnCalls::Send(const ClockReading& now, const std::shared_ptr<Call>& call) {
+  CommitCall commit;
+  commit.transaction = call->request.transaction;
+  commit.id = call->request.id;
+  commit.deadline = call->deadline;
+  commit.is_wanted = [this, id = call->id] { return calls_->Contains(id); };
+  coordinator_->Commit(now, std::move(commit),
+                       [this, call](const ClockReading& when, const RangeAnswer& answer) {
+                         Answer(when, *call, answer);
+                       });
+}
+
+void TxnCalls::Answer(const ClockReading& now, const Call& call, const RangeAnswer& answer) {
+  CallResult result = ToCallResult(answer, *router_);
+  if (!call.ordered_by_time || result.code != absl::StatusCode::kOk)
+    return calls_->Finish(call.id, std::move(result));
+  order_->WhenPast(now, VersionIn(answer.response.body),
+                   [this, id = call.id, result = std::move(result)](const ClockReading&) {
+                     calls_->Finish(id, result);
+                   });
+}
+
+}  // namespace rasputin::server
