@@ -538,6 +538,40 @@ CommandRow BenchCommand() {
        {"result", "PATH", "", "Also writes the result as JSON to a file."}}};
 }
 
+std::vector<CommandRow> BackupCommands() {
+  const FlagRow collections = {"collection", "NAME,...", "",
+                               "Only these collections instead of all."};
+  return {
+      {"backup",
+       "FOLDER",
+       "Saves all collections as of one moment in a new or empty folder, while the cluster serves. "
+       "Users, roles and tokens are not saved.",
+       {collections,
+        {"follow", "", "",
+         "Goes on to save every change until Ctrl-C, and shows a line for each mark that is "
+         "durable. It continues a backup that the folder holds."},
+        {"mark-interval", "TIME", "1s", "How often --follow makes the changes durable."},
+        {"bytes-per-second", "BYTES", "0", "Copies the rows no faster than this; 0: no limit."},
+        {"hold", "TIME", "5m", "The copying survives an outage of this length; 1s to 10m."}}},
+      {"verify-backup",
+       "FOLDER",
+       "Reads a whole backup, and shows its collections and the marks between which it can be "
+       "restored. It needs no cluster. Exit code 1 if it is damaged or incomplete.",
+       {}},
+      {"restore",
+       "FOLDER",
+       "Checks a backup, and loads it into collections that are empty or do not exist. If it "
+       "breaks off, repeat it.",
+       {collections,
+        {"at", "VERSION", "",
+         "Restores this mark or time, such as 2026-03-01T12:00:00Z, instead of the last mark."},
+        {"into", "NAME", "", "Gives the one collection that is restored another name."},
+        {"with-leased-keys", "", "",
+         "Also restores keys that had a client lease. They then stay for good."},
+        {"without-options", "", "", "Leaves the options of the collections as they are."}}},
+  };
+}
+
 CommandTable MakeTable() {
   CommandTable table;
   table.program = "rasputin";
@@ -560,9 +594,10 @@ CommandTable MakeTable() {
       {"version", "", "", "Shows the version, the commit and the formats that can be read."},
   };
   for (const auto& commands :
-       {KvCommands(), BulkCommands(), TxnCommands(), ChangeCommands(), ClientLeaseCommands(),
-        CollectionCommands(), AdminCommands(), LoadCommands(), StoreCommands(), WithdrawCommands(),
-        CertsCommands(), RoleCommands(), UserCommands(), CredentialCommands()}) {
+       {KvCommands(), BulkCommands(), BackupCommands(), TxnCommands(), ChangeCommands(),
+        ClientLeaseCommands(), CollectionCommands(), AdminCommands(), LoadCommands(),
+        StoreCommands(), WithdrawCommands(), CertsCommands(), RoleCommands(), UserCommands(),
+        CredentialCommands()}) {
     table.commands.insert(table.commands.end(), commands.begin(), commands.end());
   }
   table.commands.push_back(BenchCommand());

@@ -16,6 +16,7 @@
 #include "api/version/commit.h"
 #include "api/version/version.h"
 #include "client/cli/admin_commands.h"
+#include "client/cli/backup_commands.h"
 #include "client/cli/bench_command.h"
 #include "client/cli/bulk_commands.h"
 #include "client/cli/certs_commands.h"
@@ -108,6 +109,9 @@ Command FindFunction(const std::string& name) {
       {"token revoke", TokenRevoke},
       {"token ls", TokenLs},
       {"certs refuse", CertsRefuse},
+      {"backup", Backup},
+      {"verify-backup", VerifyBackup},
+      {"restore", Restore},
       {"whoami", WhoAmI},
       {"txn", Txn},
       {"snapshot", TakeSnapshot},
@@ -211,7 +215,8 @@ absl::Status PrepareCredentials(const CredentialDefaults& defaults, Context* con
   options.token_file = line.Has("token-file") ? line.Text("token-file") : defaults.token_file;
   // These commands call no node, and some of them repair the credentials.
   const std::string& name = line.command->name;
-  if (name == "completion bash" || (absl::StartsWith(name, "certs ") && name != "certs refuse")) {
+  if (name == "completion bash" || name == "verify-backup" ||
+      (absl::StartsWith(name, "certs ") && name != "certs refuse")) {
     return absl::OkStatus();
   }
   const auto credentials = ReadCredentials(options.certs_dir, options.token_file);
@@ -233,7 +238,7 @@ int RunProgram(const std::vector<std::string>& arguments, const std::string& end
   context.line = *std::move(line);
   if (context.line.Has("version")) {
     *streams.out << "rasputin " << api::Version() << " (commit " << api::Commit()
-                 << "; reads formats: API v1, rows as jsonl and csv)\n";
+                 << "; reads formats: API v1, rows as jsonl and csv, backup 1)\n";
     return streams.out->flush().good() ? kDone : kRefused;
   }
   if (context.line.help) {

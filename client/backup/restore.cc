@@ -1,0 +1,312 @@
+// See restore.h.
+//
+// A restore writes the rows, and then replays the changes. The last record of a key decides its
+// state, so doing all of it again over a partial result gives the same.
+
+#include "client/backup/restore.h"
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
+#include "client/admin.h"
+#include "client/backup/record_file.h"
+#include "client/bulk_writer.h"
+#include "client/versions.h"
+#include "google/protobuf/util/message_differencer.h"
+
+namespace rasputin::client::backup {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+using type::v1::CollectionOptions;
+
+struct Target {
+  const SavedCollection* saved = nullptr;
+  std::optional<CollectionOptions> options;  // Those in the cluster, if the collection exists.
+  uint64_t unfinished_version = 0;           // The version of kUnfinishedKey, or 0.
+  // A backup of an unfinished restore has that key itself. It is written last.
+  std::optional<std::string> saved_unfinished;
+};
+using Targets = std::map<std::string, Target>;  // The key is the name in the cluster.
+
+absl::Status ReadCollection(const std::string& folder, const SavedCollection& saved, uint64_t at,
+                            const std::function<absl::Status(Record*)>& take) {
+  absl::Status rows = ReadRecords(saved.RowsPath(folder), saved.rows, UINT64_MAX, take);
+  if (!rows.ok() || at == saved.version) return rows;
+  return ReadRecords(saved.ChangesPath(folder), saved.changes, at, take);
+}
+
+absl::Status CheckFiles(const std::string& folder, const SavedCollection& saved, uint64_t at) {
+  uint64_t reached = 0;
+  absl::Status status = ReadCollection(folder, saved, at, [&](const Record* record) {
+    reached = record->version();
+    return absl::OkStatus();
+  });
+  if (!absl::IsDataLoss(status) || reached <= saved.version) return status;
+  return absl::DataLossError(
+      absl::StrCat(status.message(), ", or restore with --at ", MarkText(reached - 1)));
+}
+
+absl::StatusOr<Targets> Choose(const Manifest& manifest, const RestoreOptions& options,
+                               uint64_t at) {
+  if (at < manifest.first_mark || at > manifest.last_mark) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the backup does not reach to ", MarkText(at), "; choose a mark from ",
+                     MarkText(manifest.first_mark), " to ", MarkText(manifest.last_mark)));
+  }
+  const std::vector<std::string>& names = options.collections;
+  Targets targets;
+  for (const SavedCollection& saved : manifest.collections) {
+    const std::string& name = saved.collection.name();
+    if (!names.empty() && std::count(names.begin(), names.end(), name) == 0) continue;
+    if (at <= saved.absent_at || at > saved.complete_to) continue;
+    if (at < saved.version) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("the collection '", name,
+                       "' was created about then, and was not saved yet; choose a mark up to ",
+                       MarkText(saved.absent_at), " or from ", MarkText(saved.version)));
+    }
+    targets[name].saved = &saved;
+  }
+  for (const std::string& name : names) {
+    if (targets.count(name) != 0) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat("the backup has no collection '", absl::CEscape(name), "' at mark ",
+                     MarkText(at), "; `rasputin verify-backup` lists what it has"));
+  }
+  if (targets.empty()) {
+    return absl::FailedPreconditionError(
+        "all collections were dropped by then; choose an earlier mark with --at");
+  }
+  if (options.into.empty()) return targets;
+  if (targets.size() == 1) return Targets{{options.into, targets.begin()->second}};
+  return absl::FailedPreconditionError(
+      "--into renames one collection; choose it with --collection");
+}
+
+class Restorer {
+ public:
+  Restorer(const ClientOptions& cluster, const RestoreOptions& options, Targets targets,
+           Restored* result)
+      : options_(options),
+        targets_(std::move(targets)),
+        result_(result),
+        client_(cluster),
+        admin_(cluster) {}
+
+  absl::Status Run() {
+    absl::Status status = ForEach(&Restorer::Inspect);
+    if (status.ok()) status = ForEach(&Restorer::Check);
+    // Checking the files may have taken long.
+    if (status.ok()) status = ForEach(&Restorer::Inspect);
+    if (status.ok()) status = ForEach(&Restorer::Create);
+    if (status.ok()) status = SetUnfinished(true);
+    result_->begun = status.ok();
+    if (status.ok()) status = ForEach(&Restorer::Load);
+    if (status.ok()) status = SetUnfinished(false);
+    return status;
+  }
+
+ private:
+  absl::Status ForEach(absl::Status (Restorer::*step)(const std::string&, Target*)) {
+    for (auto& [name, target] : targets_) {
+      if (absl::Status status = (this->*step)(name, &target); !status.ok()) return status;
+    }
+    return absl::OkStatus();
+  }
+
+  // The value of kUnfinishedKey is this text and the mark.
+  static std::string OriginOf(const Target& target) {
+    return absl::StrCat("restoring ", target.saved->collection.name(), " of backup ",
+                        target.saved->version, " at ");
+  }
+
+  absl::Status Check(const std::string&, Target* target) {
+    return CheckFiles(options_.folder, *target->saved, result_->mark);
+  }
+
+  // Accepts a collection that is missing or empty, or that this restore can finish.
+  absl::Status Inspect(const std::string& name, Target* target) {
+    const auto found = admin_.GetCollection(name);
+    if (!found.ok()) return absl::IsNotFound(found.status()) ? absl::OkStatus() : found.status();
+    if (!found->collection().ready()) return absl::OkStatus();
+    target->options = found->collection().options();
+    kv::v1::GetRequest get;
+    get.set_collection(name);
+    get.set_key(kUnfinishedKey);
+    const auto unfinished = client_.Get(get);
+    if (!unfinished.ok()) return unfinished.status();
+    target->unfinished_version = unfinished->version();
+    absl::string_view rest = unfinished->value();
+    if (uint64_t mark = 0;
+        absl::ConsumePrefix(&rest, OriginOf(*target)) && absl::SimpleAtoi(rest, &mark)) {
+      // A later mark writes or deletes every key that an earlier one has written.
+      if (mark <= result_->mark) return absl::OkStatus();
+      return absl::FailedPreconditionError(
+          absl::StrCat("the collection '", name,
+                       "' holds an unfinished restore of a later mark; finish it with --at ", mark,
+                       ", or restore elsewhere"));
+    }
+    kv::v1::ScanRequest scan;
+    scan.set_collection(name);
+    scan.set_limit(1);
+    scan.set_keys_only(true);
+    bool has_keys = false;
+    absl::Status scanned = client_.Scan(scan, [&](const auto&) { return has_keys = true; });
+    if (!has_keys) return scanned;
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the collection '", name,
+        "' is not empty, and a restore overwrites nothing; use an empty cluster, drop the "
+        "collection, or restore it under another name with --collection and --into"));
+  }
+
+  // The history begins after the replay, whose states the saved cluster never had.
+  CollectionOptions OptionsWhileLoading(const Target& target) const {
+    CollectionOptions options = target.saved->collection.options();
+    options.clear_history_retention_ms();
+    options.clear_real_time_order();
+    return options_.with_options ? options : CollectionOptions();
+  }
+
+  absl::Status Create(const std::string& name, Target* target) {
+    if (target->options.has_value()) return absl::OkStatus();
+    admin::v1::CreateCollectionRequest request;
+    request.set_name(name);
+    request.set_type(target->saved->collection.type());
+    *request.mutable_options() = OptionsWhileLoading(*target);
+    const auto created = admin_.CreateCollection(request);
+    if (created.ok()) target->options = created->collection().options();
+    return created.status();
+  }
+
+  absl::Status SetOptions(const std::string& name, const CollectionOptions& options,
+                          Target* target) {
+    if (!options_.with_options ||
+        google::protobuf::util::MessageDifferencer::Equivalent(options, *target->options)) {
+      return absl::OkStatus();
+    }
+    admin::v1::UpdateCollectionRequest request;
+    request.set_name(name);
+    *request.mutable_options() = options;
+    target->options = options;
+    return admin_.UpdateCollection(request).status();
+  }
+
+  // Sets or removes kUnfinishedKey in all collections at once.
+  absl::Status SetUnfinished(bool unfinished) {
+    txn::v1::CommitRequest request;
+    for (const auto& [name, target] : targets_) {
+      txn::v1::Comparison* unchanged = request.add_comparisons();
+      unchanged->set_collection(name);
+      unchanged->set_key(kUnfinishedKey);
+      unchanged->set_version(target.unfinished_version);
+      if (target.unfinished_version == 0) unchanged->set_absent(true);
+      txn::v1::Operation* operation = request.add_operations();
+      operation->set_collection(name);
+      if (unfinished || target.saved_unfinished.has_value()) {
+        operation->mutable_set()->set_key(kUnfinishedKey);
+        operation->mutable_set()->set_value(
+            unfinished ? absl::StrCat(OriginOf(target), result_->mark) : *target.saved_unfinished);
+      } else {
+        operation->mutable_delete_()->set_key(kUnfinishedKey);
+      }
+    }
+    const auto committed = client_.Commit(std::move(request));
+    if (!committed.ok()) return committed.status();
+    if (!committed->success()) {
+      return absl::FailedPreconditionError(
+          "another restore has written to the same collections, so they may hold old values; "
+          "restore into empty ones, with one command at a time");
+    }
+    for (auto& [name, target] : targets_) target.unfinished_version = committed->version();
+    cluster_ms_ = MsOfVersion(committed->version());
+    cluster_ms_at_ = Clock::now();
+    return absl::OkStatus();
+  }
+
+  // A record that is left out becomes a deletion, because it has replaced an older value.
+  kv::v1::BatchOperation OperationOf(Record* record) {
+    const uint64_t now_ms =
+        cluster_ms_ + (Clock::now() - cluster_ms_at_) / std::chrono::milliseconds(1);
+    const bool leased = record->lease_id() != 0 && !options_.with_leased_keys;
+    const bool expired = record->expires() != 0 && (record->expires() <= result_->mark ||
+                                                    MsOfVersion(record->expires()) <= now_ms);
+    ++(leased ? result_->leased : expired ? result_->expired : result_->written);
+    kv::v1::BatchOperation operation;
+    if (record->deleted() || leased || expired) {
+      operation.mutable_delete_()->set_key(record->key());
+      return operation;
+    }
+    kv::v1::SetOperation* set = operation.mutable_set();
+    set->set_key(record->key());
+    set->set_value(std::move(*record->mutable_value()));
+    if (record->expires() != 0) set->set_expires_after_ms(MsOfVersion(record->expires()) - now_ms);
+    return operation;
+  }
+
+  absl::Status Load(const std::string& name, Target* target) {
+    absl::Status status = SetOptions(name, OptionsWhileLoading(*target), target);
+    if (!status.ok()) return status;
+    BulkOptions bulk;
+    bulk.collection = name;
+    BulkWriter writer(&client_, bulk);
+    const auto or_refusal = [&](const absl::Status& sent) {
+      const std::vector<BulkWriter::Refusal> refusals = writer.TakeRefusals();
+      return refusals.empty() ? sent : refusals[0].status;
+    };
+    status = ReadCollection(options_.folder, *target->saved, result_->mark, [&](Record* record) {
+      options_.on_record();
+      if (record->key() != kUnfinishedKey) return or_refusal(writer.Add(OperationOf(record), 0));
+      target->saved_unfinished = record->value();
+      if (record->deleted()) target->saved_unfinished.reset();
+      return absl::OkStatus();
+    });
+    if (status.ok()) status = or_refusal(writer.Finish());
+    if (status.ok()) status = SetOptions(name, target->saved->collection.options(), target);
+    result_->collections.push_back(name);
+    return status;
+  }
+
+  const RestoreOptions& options_;
+  Targets targets_;
+  Restored* const result_;
+  Client client_;
+  Admin admin_;
+  // Expiry goes by the cluster's clock, since that of this machine may be wrong.
+  uint64_t cluster_ms_ = 0;
+  Clock::time_point cluster_ms_at_;
+};
+
+}  // namespace
+
+absl::StatusOr<Manifest> Verify(const std::string& folder) {
+  absl::StatusOr<Manifest> manifest = ReadManifest(folder);
+  if (!manifest.ok()) return manifest;
+  for (const SavedCollection& saved : manifest->collections) {
+    if (absl::Status sound = CheckFiles(folder, saved, UINT64_MAX); !sound.ok()) return sound;
+  }
+  return manifest;
+}
+
+absl::Status Restore(const ClientOptions& cluster, const RestoreOptions& options,
+                     Restored* result) {
+  const absl::StatusOr<Manifest> manifest = ReadManifest(options.folder);
+  if (!manifest.ok()) return manifest.status();
+  result->mark = options.at == 0 ? manifest->last_mark : options.at;
+  // A date names the start of a millisecond. That of the first or the last mark means the mark.
+  for (const uint64_t mark : {manifest->first_mark, manifest->last_mark}) {
+    if (options.at == VersionAtMs(MsOfVersion(mark))) result->mark = mark;
+  }
+  absl::StatusOr<Targets> targets = Choose(*manifest, options, result->mark);
+  if (!targets.ok()) return targets.status();
+  return Restorer(cluster, options, *std::move(targets), result).Run();
+}
+
+}  // namespace rasputin::client::backup

@@ -1,0 +1,51 @@
+// Checks a backup, and loads its state at one mark into empty collections [T-27].
+//
+// A collection holds the key kUnfinishedKey until all collections are restored. Repeating an
+// interrupted restore finishes it. Errors are those of the client and of file.h, and
+// FAILED_PRECONDITION for a request that does not fit the backup or the cluster.
+
+#ifndef RASPUTIN_CLIENT_BACKUP_RESTORE_H_
+#define RASPUTIN_CLIENT_BACKUP_RESTORE_H_
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "client/backup/manifest.h"
+#include "client/client.h"
+
+namespace rasputin::client::backup {
+
+inline constexpr char kUnfinishedKey[] = "!rasputin-restore-unfinished";
+
+struct RestoreOptions {
+  std::string folder;
+  uint64_t at = 0;                       // 0 means the last mark.
+  std::vector<std::string> collections;  // None means all.
+  std::string into;                      // Another name for the only collection, or empty.
+  bool with_leased_keys = false;         // They become keys without a lease.
+  bool with_options = true;
+  std::function<void()> on_record;  // It must be set.
+};
+
+struct Restored {
+  bool begun = false;  // The cluster may have been changed.
+  uint64_t mark = 0;
+  std::vector<std::string> collections;
+  // These count rows and changes. The last two are not part of the first.
+  uint64_t written = 0;
+  uint64_t expired = 0;
+  uint64_t leased = 0;
+};
+
+// Reads all files of a backup, and returns its manifest if they are sound.
+absl::StatusOr<Manifest> Verify(const std::string& folder);
+
+// Changes nothing before it has checked the files that it needs and all target collections.
+absl::Status Restore(const ClientOptions& cluster, const RestoreOptions& options, Restored* result);
+
+}  // namespace rasputin::client::backup
+
+#endif  // RASPUTIN_CLIENT_BACKUP_RESTORE_H_
