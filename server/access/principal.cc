@@ -62,6 +62,7 @@ Principal::Principal(Proof proof, Caller named, const Rights* rights)
     grants_ = user->grants;
     caller_.client_id_mask = user->client_id_mask;
   }
+  caller_.operates = grants_.Has(type::v1::ACTION_OPERATE);
   caller_.is_admin = grants_.Has(type::v1::ACTION_ADMIN);
 }
 

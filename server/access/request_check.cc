@@ -9,12 +9,16 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "client/route/full_key.h"
 #include "kv/format/command.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/fields.h"
 #include "kv/pairs/limits.h"
 #include "kv/pairs/request_parser.h"
 #include "rasputin/admin/v1/admin.pb.h"
+#include "rasputin/change/v1/change.pb.h"
+#include "rasputin/storage/v1/txn.pb.h"
+#include "rasputin/txn/v1/txn.pb.h"
 #include "rasputin/type/v1/rights.pb.h"
 #include "rasputin/v1/error.pb.h"
 #include "server/access/grants.h"
@@ -22,10 +26,12 @@
 #include "server/calls/admin_message.h"
 #include "server/calls/call_status.h"
 #include "server/calls/pipeline_message.h"
+#include "server/calls/txn_request.h"
 
 namespace rasputin::server {
 namespace {
 
+using storage::v1::TxnOperation;
 using type::v1::ACTION_INSPECT;
 using type::v1::ACTION_READ;
 using type::v1::ACTION_WRITE;
@@ -34,8 +40,8 @@ using type::v1::ACTION_WRITE;
 // first.
 constexpr size_t kUncountedBatchBytesMax = 64 << 10;
 
-// Protobuf's parser can take thirty times the size of a request. Outside KvService, only a role
-// needs more than this.
+// Protobuf's parser can take thirty times the size of a request. Apart from keys with values,
+// only a role needs more than this.
 constexpr size_t kSmallRequestBytesMax = 64 << 10;
 
 bool MayBeLarge(Demand demand) {
@@ -47,6 +53,7 @@ bool MayBeLarge(Demand demand) {
     case Demand::kBatch:
     case Demand::kScan:
     case Demand::kPipeline:
+    case Demand::kCommit:
     case Demand::kAdmin:
       return true;
     default:
@@ -82,6 +89,11 @@ kv::Operation OperationOf(PipelineKind kind) {
   return kv::Operation::kNone;
 }
 
+kv::Operation OperationOf(TxnOperation::Kind kind) {
+  if (kind == TxnOperation::KIND_GET) return kv::Operation::kGet;
+  return kind == TxnOperation::KIND_SET ? kv::Operation::kSet : kv::Operation::kDelete;
+}
+
 // Checks one request.
 class Check {
  public:
@@ -95,6 +107,10 @@ class Check {
   absl::Status Keys(kv::Operation operation);
   absl::Status Scan();
   absl::Status Pipeline(absl::Cord* results);
+  absl::Status Commit();
+  absl::Status Snapshot();
+  absl::Status Subscribe();
+  absl::Status Watch();
   template <typename Request>
   absl::Status Manage();
   absl::Status GetCollection();
@@ -102,6 +118,8 @@ class Check {
 
  private:
   absl::Status Deny(const char* deed, absl::string_view collection);
+  absl::Status Key(kv::Operation kind, absl::string_view collection, absl::string_view key);
+  absl::Status Interval(absl::string_view collection, KeyInterval keys);
   absl::Status Operations(const kv::ParsedRequest& parsed);
   absl::Status Entry(absl::string_view message, const PipelineEntry& entry);
 
@@ -131,6 +149,23 @@ absl::Status Check::Deny(const char* deed, absl::string_view collection) {
                    "; start the nodes with --certs-dir, and connect with a certificate or token"));
 }
 
+absl::Status Check::Key(kv::Operation kind, absl::string_view collection, absl::string_view key) {
+  const bool writes = kind != kv::Operation::kGet;
+  if (writes && !grants_.CoversKey(ACTION_WRITE, collection, key)) {
+    return Deny("write there in", collection);
+  }
+  if (kind != kv::Operation::kSet && !grants_.CoversKey(ACTION_READ, collection, key)) {
+    return Deny(writes ? "read the old value that cas and delete return in" : "read there in",
+                collection);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Check::Interval(absl::string_view collection, KeyInterval keys) {
+  return Require(grants_.Covers(ACTION_READ, collection, keys), "read all keys of this interval in",
+                 collection);
+}
+
 absl::Status Check::Operations(const kv::ParsedRequest& parsed) {
   const kv::CordBytes bytes(request_);
   std::string name_copy;
@@ -138,14 +173,7 @@ absl::Status Check::Operations(const kv::ParsedRequest& parsed) {
   const absl::string_view collection = RealName(bytes.View(parsed.collection, &name_copy));
   for (const kv::ParsedOperation& operation : parsed.operations) {
     const absl::string_view key = bytes.View(operation.key, &key_copy);
-    const bool writes = operation.kind != kv::Operation::kGet;
-    if (writes && !grants_.CoversKey(ACTION_WRITE, collection, key)) {
-      return Deny("write there in", collection);
-    }
-    if (operation.kind != kv::Operation::kSet && !grants_.CoversKey(ACTION_READ, collection, key)) {
-      return Deny(writes ? "read the old value that cas and delete return in" : "read there in",
-                  collection);
-    }
+    if (absl::Status status = Key(operation.kind, collection, key); !status.ok()) return status;
   }
   return absl::OkStatus();
 }
@@ -205,6 +233,58 @@ absl::Status Check::Pipeline(absl::Cord* results) {
   request_ = std::move(kept);
   *results = errors.Take();
   return absl::OkStatus();
+}
+
+absl::Status Check::Commit() {
+  if (principal_.has_all_keys()) return absl::OkStatus();
+  TxnRequest parsed;
+  if (absl::Status read = ParseTxnRequest(request_, kv::Limits(), &parsed); !read.ok()) return read;
+  const auto name_of = [&parsed](const std::string& key) -> absl::string_view {
+    return parsed.collections[client::CollectionOf(key)].name;
+  };
+  const storage::v1::Transaction& transaction = *parsed.transaction;
+  for (const storage::v1::TxnComparison& one : transaction.comparisons()) {
+    const absl::string_view key = client::UserKeyOf(one.key());
+    absl::Status status =
+        one.has_interval()
+            ? Interval(name_of(one.key()), {key, client::UserKeyOf(one.interval().end())})
+            : Key(kv::Operation::kGet, name_of(one.key()), key);
+    if (!status.ok()) return status;
+  }
+  for (const auto* branch : {&transaction.operations(), &transaction.otherwise()}) {
+    for (const TxnOperation& one : *branch) {
+      absl::Status status =
+          Key(OperationOf(one.kind()), name_of(one.key()), client::UserKeyOf(one.key()));
+      if (!status.ok()) return status;
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Check::Snapshot() {
+  if (principal_.has_all_keys()) return absl::OkStatus();
+  const auto request = DecodeRequest<txn::v1::SnapshotRequest>(request_);
+  if (!request.ok()) return request.status();
+  for (const txn::v1::Interval& one : request->intervals()) {
+    absl::Status status = Interval(RealName(one.collection()), {one.start(), one.end()});
+    if (!status.ok()) return status;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Check::Subscribe() {
+  const auto request = DecodeRequest<change::v1::SubscribeRequest>(request_);
+  if (!request.ok()) return request.status();
+  return Interval(RealName(request->collection()), {request->start(), request->end()});
+}
+
+absl::Status Check::Watch() {
+  const auto request = DecodeRequest<change::v1::WatchRequest>(request_);
+  if (!request.ok()) return request.status();
+  const absl::string_view collection = RealName(request->collection());
+  if (request->to_end()) return Interval(collection, {request->key(), {}});
+  if (request->end().empty()) return Key(kv::Operation::kGet, collection, request->key());
+  return Interval(collection, {request->key(), request->end()});
 }
 
 template <typename Request>
@@ -267,6 +347,9 @@ absl::Status CheckRequest(const Principal& principal, Demand demand, absl::Cord*
       return check.Require(
           grants.Has(ACTION_READ) || grants.Has(ACTION_WRITE) || grants.Has(ACTION_INSPECT),
           "read or write in any range");
+    case Demand::kClientLeases:
+      return check.Require(grants.Has(ACTION_WRITE) || grants.Has(type::v1::ACTION_OPERATE),
+                           "use client leases without a grant to write or to operate");
     case Demand::kInspect:
       return check.Require(grants.Has(ACTION_INSPECT), "inspect the cluster");
     case Demand::kOperate:
@@ -287,6 +370,14 @@ absl::Status CheckRequest(const Principal& principal, Demand demand, absl::Cord*
       return check.Scan();
     case Demand::kPipeline:
       return check.Pipeline(results);
+    case Demand::kCommit:
+      return check.Commit();
+    case Demand::kSnapshot:
+      return check.Snapshot();
+    case Demand::kSubscribe:
+      return check.Subscribe();
+    case Demand::kWatch:
+      return check.Watch();
     case Demand::kCreateCollection:
       return check.Manage<admin::v1::CreateCollectionRequest>();
     case Demand::kUpdateCollection:

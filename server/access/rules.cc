@@ -22,6 +22,16 @@ Rule RuleOf(Rpc rpc) {
     case Rpc::kKvDelete: return {Demand::kDelete, Effect::kData};
     case Rpc::kKvBatch: return {Demand::kBatch, Effect::kData};
     case Rpc::kKvPipeline: return {Demand::kPipeline, Effect::kData};
+    case Rpc::kTxnCommit: return {Demand::kCommit, Effect::kData};
+    case Rpc::kTxnSnapshot: return {Demand::kSnapshot, Effect::kNone};
+    case Rpc::kChangeSubscribe: return {Demand::kSubscribe, Effect::kNone};
+    case Rpc::kChangeWatch: return {Demand::kWatch, Effect::kNone};
+    // The front end keeps a caller without `operate` to his own leases.
+    case Rpc::kLeaseGrant:
+    case Rpc::kLeaseKeepAlive:
+    case Rpc::kLeaseRevoke:
+      return {Demand::kClientLeases, Effect::kData};
+    case Rpc::kLeaseGet: return {Demand::kClientLeases, Effect::kNone};
     case Rpc::kCollectionCreateCollection: return {Demand::kCreateCollection, Effect::kCluster};
     case Rpc::kCollectionUpdateCollection: return {Demand::kUpdateCollection, Effect::kCluster};
     case Rpc::kCollectionDropCollection: return {Demand::kDropCollection, Effect::kCluster};

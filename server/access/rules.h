@@ -17,8 +17,9 @@ namespace rasputin::server {
 enum class Demand : uint8_t {
   // These do not depend on the request.
   kNothing,
-  kUser,     // Any user may call, but no node and no anonymous caller.
-  kAnyKeys,  // Any grant to read or write will do, and so will `inspect`.
+  kUser,          // Any user may call, but no node and no anonymous caller.
+  kAnyKeys,       // Any grant to read or write will do, and so will `inspect`.
+  kClientLeases,  // Any grant to write will do, and so will `operate`.
   kInspect,
   kOperate,
   kAdmin,
@@ -30,6 +31,10 @@ enum class Demand : uint8_t {
   kBatch,
   kScan,
   kPipeline,
+  kCommit,
+  kSnapshot,
+  kSubscribe,
+  kWatch,
   kCreateCollection,
   kUpdateCollection,
   kDropCollection,

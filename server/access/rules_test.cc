@@ -20,10 +20,12 @@ namespace {
 using Fields = std::map<std::string, std::string>;
 
 void Collect(const google::protobuf::Descriptor& message, Fields* fields) {
-  if (message.options().map_entry() || !fields->emplace(message.name(), "").second) return;
+  const bool of_leases = message.file()->package() == "rasputin.lease.v1";
+  const std::string name = absl::StrCat(of_leases ? "lease." : "", message.name());
+  if (message.options().map_entry() || !fields->emplace(name, "").second) return;
   for (int i = 0; i < message.field_count(); ++i) {
     const google::protobuf::FieldDescriptor& field = *message.field(i);
-    absl::StrAppend(&fields->at(message.name()), i == 0 ? "" : " ", field.name());
+    absl::StrAppend(&fields->at(name), i == 0 ? "" : " ", field.name());
     if (field.message_type() != nullptr) Collect(*field.message_type(), fields);
   }
 }
@@ -38,24 +40,40 @@ TEST(Rules, NameExactlyTheMethodsOfTheClientPort) {
 // Before you add a field here, ask whether it names a collection, a key or a user, returns a value
 // or changes something. If so, request_check.cc or the RPC's rule must take it into account.
 const Fields kJudged = {
-    {"GetRequest", "collection key consistency"},
-    {"SetRequest", "collection key request_id value"},
+    {"GetRequest", "collection key consistency at staleness_max_ms"},
+    {"SetRequest", "collection key request_id value expires_after_ms lease_id"},
     {"RequestId", "client_id sequence acked_below issued_at_ms"},
     {"CasRequest",
-     "collection key request_id value expected_value expected_version expected_absent"},
+     "collection key request_id value expected_value expected_version expected_absent "
+     "expires_after_ms"},
     {"DeleteRequest", "collection key request_id"},
     {"ScanRequest",
-     "collection start end consistency limit keys_only page_rows_max page_bytes_max"},
+     "collection start end consistency limit keys_only page_rows_max page_bytes_max at "
+     "staleness_max_ms snapshot"},
     {"BatchRequest", "collection request_id consistency operations"},
     {"BatchOperation", "get set cas delete position"},
     {"GetOperation", "key"},
-    {"SetOperation", "key value"},
-    {"CasOperation", "key value expected_value expected_version expected_absent"},
+    {"SetOperation", "key value expires_after_ms lease_id"},
+    {"CasOperation", "key value expected_value expected_version expected_absent expires_after_ms"},
     {"DeleteOperation", "key"},
     {"PipelineRequest", "operations timeout_ms"},
     {"PipelineOperation", "id get set cas delete"},
+    {"CommitRequest", "request_id comparisons operations otherwise"},
+    {"Comparison", "collection key value version absent interval present"},
+    {"IntervalContent", "end rows"},
+    {"KeyVersion", "key version"},
+    {"Operation", "collection get set delete"},
+    {"SnapshotRequest", "intervals at hold_ms"},
+    {"Interval", "collection start end"},
+    {"SubscribeRequest", "collection start end after by_key keys_only"},
+    {"WatchRequest", "collection key end after to_end"},
+    {"lease.GrantRequest", "ttl_ms"},
+    {"lease.KeepAliveRequest", "lease_id"},
+    {"lease.RevokeRequest", "lease_id"},
+    {"lease.GetRequest", "lease_id"},
     {"CreateCollectionRequest", "name type options"},
-    {"CollectionOptions", "replication_factor split placement"},
+    {"CollectionOptions",
+     "replication_factor split placement history_retention_ms real_time_order"},
     {"SplitThresholds",
      "size_bytes requests_per_second cpu_millicores read_bytes_per_second "
      "written_bytes_per_second"},

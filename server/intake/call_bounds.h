@@ -1,6 +1,6 @@
 // Limits how many client calls a node has at a time, and the total size of their requests.
 //
-// A follower is a stream that follows the range directory for as long as its client likes. At most
+// A follower is a call that follows keys or the directory for as long as its client likes. At most
 // half of the calls may be followers, so that there is room for other calls. Only calls() is
 // thread-safe.
 

@@ -46,6 +46,14 @@ constexpr FrontMethod kFrontMethods[] = {
     {"/rasputin.kv.v1.KvService/Scan", Method::kScan},
     {"/rasputin.kv.v1.KvService/Batch", Method::kBatch},
     {"/rasputin.kv.v1.KvService/Pipeline", Method::kPipeline},
+    {"/rasputin.txn.v1.TxnService/Commit", Method::kCommit},
+    {"/rasputin.txn.v1.TxnService/Snapshot", Method::kSnapshot},
+    {"/rasputin.change.v1.ChangeService/Subscribe", Method::kSubscribe},
+    {"/rasputin.change.v1.ChangeService/Watch", Method::kWatch},
+    {"/rasputin.lease.v1.LeaseService/Grant", Method::kGrantClientLease},
+    {"/rasputin.lease.v1.LeaseService/KeepAlive", Method::kKeepClientLeaseAlive},
+    {"/rasputin.lease.v1.LeaseService/Revoke", Method::kRevokeClientLease},
+    {"/rasputin.lease.v1.LeaseService/Get", Method::kGetClientLease},
     {"/rasputin.admin.v1.CollectionService/CreateCollection", Method::kCreateCollection},
     {"/rasputin.admin.v1.CollectionService/GetCollection", Method::kGetCollection},
     {"/rasputin.admin.v1.CollectionService/ListCollections", Method::kListCollections},
@@ -370,7 +378,9 @@ void CallDispatch::SetRetired(std::string text) {
 }
 
 bool CallDispatch::Follows(const ServerCall* call) const {
-  return routes_[call->method].method == Method::kFollowRanges;
+  const Method method = routes_[call->method].method;
+  return method == Method::kFollowRanges || method == Method::kSubscribe ||
+         method == Method::kWatch;
 }
 
 bool CallDispatch::RefuseIfTooMany(ServerCall* call) {
@@ -405,9 +415,10 @@ CallResult CallDispatch::Overloaded(CallBounds::Breach breach, uint64_t calls) {
       break;
     case CallBounds::Breach::kFollowers:
       refused_followers_->Increment();
-      text = absl::StrCat(bounds_.followers_max(),
-                          " streams follow the directory at this node, all that may (half of "
-                          "--calls-max): follow it at other nodes as well; retry later");
+      text =
+          absl::StrCat(bounds_.followers_max(),
+                       " calls follow changes or the directory at this node, all that may (half of "
+                       "--calls-max): use other nodes as well; retry later");
       break;
     case CallBounds::Breach::kBytes:
       refused_bytes_->Add(calls);

@@ -13,7 +13,10 @@
 #include "grpc/reflection/v1alpha/reflection.pb.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/auth/v1/auth.pb.h"
+#include "rasputin/change/v1/change.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/lease/v1/lease.pb.h"
+#include "rasputin/txn/v1/txn.pb.h"
 #include "rasputin/v1/error.pb.h"
 
 namespace rasputin::server {
@@ -63,11 +66,15 @@ CallShape ShapeOf(const google::protobuf::MethodDescriptor& method) {
 }  // namespace
 
 std::vector<std::string> Catalog::endless() {
-  return {"/grpc.health.v1.Health/Watch", "/rasputin.admin.v1.DirectoryService/FollowRanges"};
+  return {"/grpc.health.v1.Health/Watch", "/rasputin.admin.v1.DirectoryService/FollowRanges",
+          "/rasputin.change.v1.ChangeService/Subscribe", "/rasputin.change.v1.ChangeService/Watch"};
 }
 
 Catalog::Catalog() {
   AddFile(kv::v1::GetRequest::descriptor()->file());
+  AddFile(txn::v1::CommitRequest::descriptor()->file());
+  AddFile(change::v1::WatchRequest::descriptor()->file());
+  AddFile(lease::v1::GrantRequest::descriptor()->file());
   AddFile(admin::v1::InitRequest::descriptor()->file());
   AddFile(auth::v1::WhoAmIRequest::descriptor()->file());
   AddFile(grpc::health::v1::HealthCheckRequest::descriptor()->file());
@@ -86,7 +93,9 @@ void Catalog::AddFile(const FileDescriptor* file) {
       const google::protobuf::MethodDescriptor* method = service->method(m);
       const std::string path = absl::StrCat("/", service->full_name(), "/", method->name());
       const CallShape shape = ShapeOf(*method);
-      if (shape == CallShape::kUnary && service->full_name() == "rasputin.kv.v1.KvService") {
+      const bool carries_values = service->full_name() == "rasputin.kv.v1.KvService" ||
+                                  method->full_name() == "rasputin.txn.v1.TxnService.Commit";
+      if (shape == CallShape::kUnary && carries_values) {
         frequent_.push_back(path);
       } else {
         others_[path] = shape;

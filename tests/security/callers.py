@@ -114,7 +114,7 @@ class Caller:
             return _failure(error, [])
         if not method.server_streaming:
             return Answer("OK", [result])
-        answer = read_stream(result, lambda response: method.name == "Watch" or (
+        answer = read_stream(result, lambda response: method.name in ("Watch", "Subscribe") or (
             method.name == "FollowRanges" and response.complete))
         result.cancel()
         return answer

@@ -202,7 +202,10 @@ class RightsTest(SecurityCase):
         follow = caller.start("DirectoryService/FollowRanges",
                               request_of("DirectoryService/FollowRanges"))
         next(follow)
-        return dict(pipeline=caller.open_pipeline(b"a"), scan=scan, FollowRanges=follow)
+        changes = caller.start("ChangeService/Subscribe", request_of("ChangeService/Subscribe"))
+        next(changes)
+        return dict(pipeline=caller.open_pipeline(b"a"), scan=scan, FollowRanges=follow,
+                    Subscribe=changes)
 
     def expect_ends(self, cause, streams, code, since):
         for name, stream in streams.items():
@@ -238,6 +241,19 @@ class RightsTest(SecurityCase):
                 (name, caller.ok("AuthService/WhoAmI").expires_at_seconds,
                  self.open_streams(caller)) for name, caller in callers.items()]:
             self.expect_ends(name + " expires", streams, UNKNOWN_CALLER, end)
+
+    def test_a_client_lease_obeys_only_its_owner_and_operators(self):
+        owner, other = (self.user(name, grant("write", "default")) for name in ("tenant", "rival"))
+        lease = dict(lease_id=owner.ok("LeaseService/Grant", ttl_ms=600_000).lease_id)
+        owner.ok("KvService/Set", key=b"leased", **lease)
+        for rpc in ("KeepAlive", "Get"):
+            self.assertIn(other.call("LeaseService/" + rpc, **lease).code, (DENIED, "NOT_FOUND"))
+        self.assertIn(other.call("KvService/Set", key=b"own", **lease).code, (DENIED, "NOT_FOUND"))
+        other.call("LeaseService/Revoke", **lease)
+        self.assertEqual([one.key for one in owner.ok("LeaseService/Get", **lease).keys],
+                         [b"leased"])
+        self.user("janitor", grant("operate")).ok("LeaseService/Revoke", **lease)
+        self.assertFalse(self.root.ok("KvService/Get", key=b"leased").found)
 
     def test_a_scan_survives_a_change_for_somebody_else(self):
         scan = self.user("patient", grant("read", "default")).start(

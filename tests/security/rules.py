@@ -23,13 +23,21 @@ OK_OR_VOID = ("OK", "NOT_FOUND", "ALREADY_EXISTS", "FAILED_PRECONDITION", "INVAL
 # These fields have no bearing on rights. Every other field must be set in some case.
 NEUTRAL_FIELDS = {
     "RequestId": "acked_below",
-    "ScanRequest": "consistency page_rows_max page_bytes_max",
+    "ScanRequest": "consistency page_rows_max page_bytes_max at staleness_max_ms snapshot",
+    "GetRequest": "at staleness_max_ms",
+    "SetRequest": "expires_after_ms",
+    "SetOperation": "expires_after_ms",
+    "CasOperation": "expires_after_ms",
+    "CommitRequest": "request_id",
+    "IntervalContent": "rows",
+    "SnapshotRequest": "at hold_ms",
+    "SubscribeRequest": "after by_key keys_only",
     "BatchRequest": "request_id consistency",
     "BatchOperation": "position",
-    "CasRequest": "request_id",
+    "CasRequest": "request_id expires_after_ms",
     "DeleteRequest": "request_id",
     "PipelineRequest": "timeout_ms",
-    "CollectionOptions": "replication_factor placement",
+    "CollectionOptions": "replication_factor placement history_retention_ms real_time_order",
     "SplitThresholds": "requests_per_second cpu_millicores read_bytes_per_second "
                        "written_bytes_per_second",
     "Role": "revision",
@@ -146,6 +154,53 @@ def _data_cases():
     yield Case("DirectoryService/FollowRanges", has("read write inspect", "orders"), {})
 
 
+def _commit_cases():
+    for collection, key in KEYS:
+        for name, actions in (("get", "read"), ("set", "write"), ("delete", "read write")):
+            inside = {"collection": "orders", name: dict(key=b"k2")}
+            judged = {"collection": collection, name: dict(key=key)}
+            for fields in (dict(operations=[inside, judged]),
+                           dict(operations=[inside], otherwise=[judged])):
+                rule = every(on_key(actions, "orders", b"k2"), on_key(actions, collection, key))
+                yield Case("TxnService/Commit", rule, fields, _codes_in(collection))
+    for key in (START, END):
+        for expected in (dict(value=b"x"), dict(version=1), dict(absent=True), dict(present=True)):
+            yield Case("TxnService/Commit", on_key("read", "orders", key),
+                       dict(comparisons=[dict(collection="orders", key=key, **expected)]))
+    for collection, start, end in INTERVALS:
+        yield Case("TxnService/Commit", covers("read", collection, start, end), dict(
+            comparisons=[dict(collection=collection, key=start, interval=dict(end=end))]),
+            _codes_in(collection))
+
+
+def _history_cases():
+    inside = dict(collection="orders", start=START, end=END)
+    for collection, start, end in INTERVALS:
+        keys, codes = dict(collection=collection, start=start, end=end), _codes_in(collection)
+        rule = covers("read", **keys)
+        yield Case("ChangeService/Watch", rule,
+                   dict(collection=collection, key=start, end=end, to_end=not end, after=1), codes)
+        yield Case("TxnService/Snapshot", every(rule, covers("read", **inside)),
+                   dict(intervals=[inside, keys]), codes)
+        yield Case("ChangeService/Subscribe", rule, keys, codes)
+    for key in (START, END):
+        yield Case("ChangeService/Watch", on_key("read", "orders", key),
+                   dict(collection="orders", key=key, after=1))
+
+
+def _client_lease_cases():
+    rule, ended, gone = has("write operate", "orders"), dict(lease_id=ABSENT_ID), ("NOT_FOUND",)
+    yield Case("LeaseService/Grant", rule, dict(ttl_ms=1000))
+    yield Case("LeaseService/KeepAlive", rule, ended, gone)
+    yield Case("LeaseService/Get", rule, ended, gone)
+    yield Case("LeaseService/Revoke", rule, ended)
+    for key in (START, END):
+        rule = on_key("write", "orders", key)
+        yield Case("KvService/Set", rule, dict(collection="orders", key=key, **ended), gone)
+        yield Case("TxnService/Commit", rule,
+                   dict(operations=[dict(collection="orders", set=dict(key=key, **ended))]), gone)
+
+
 def _collection_cases():
     options = dict(split=dict(size_bytes=1 << 30))
     yield Case("CollectionService/ListCollections", _anybody, {})
@@ -245,5 +300,6 @@ def _peer_cases(address):
 
 def all_cases(token_of_other, peer_address):
     """Returns the cases in an order in which none removes what a later one needs."""
-    return [*_data_cases(), *_standard_cases(), *_peer_cases(peer_address),
+    return [*_history_cases(), *_data_cases(), *_commit_cases(), *_client_lease_cases(),
+            *_standard_cases(), *_peer_cases(peer_address),
             *_auth_cases(token_of_other), *_collection_cases(), *_cluster_cases()]
