@@ -27,6 +27,7 @@ PARSER.add_argument("--commit")
 ARGUMENTS, REST = PARSER.parse_known_args()
 TODAY = nodes.Programs(os.path.join(ARGUMENTS.bin, "server/rasputind"),
                        os.path.join(ARGUMENTS.bin, "client/rasputin"))
+NEW = 3  # The newest cluster version.
 HOLD = ["--finish-upgrade-after-seconds=0"]
 SOON = ["--finish-upgrade-after-seconds=1"]
 
@@ -93,9 +94,9 @@ class TodayTest(ClusterTest):
     def test_a_new_cluster_and_the_successor_of_a_damaged_store_have_the_newest_version(self):
         self.start(TODAY)
         self.do("cluster init")
-        self.assertTrue(self.state([2, 2, 2])["finished"])
+        self.assertTrue(self.state([NEW, NEW, NEW])["finished"])
         self.assertEqual(self.do("cluster upgrade --finish"),
-                         {"cluster_version": 2, "previous_version": 2})
+                         {"cluster_version": NEW, "previous_version": NEW})
         self.assertEqual(self.call("cluster status").stderr, b"")
         self.cluster.kill(2)
         (self.data(2) / "DAMAGED").write_text("marked by a test")
@@ -108,29 +109,50 @@ class TodayTest(ClusterTest):
         self.start(TODAY, [0, 1])
         self.expect_refusal("store 3 does not answer")
         self.start(TODAY, [2])
-        state = self.state([2, 2, 2])
+        state = self.state([NEW, NEW, NEW])
         self.assertEqual((state["cluster_version"], state["prepared_store_ids"]), (1, []))
         self.assertAlmostEqual(state["finishes_in_seconds"], 86400, delta=3600)
         self.until(lambda: b"closes by itself in 2" in self.call("cluster status").stderr)
 
         in_the_way = self.data(2) / "log/MANIFEST.unfinished"
         in_the_way.mkdir()
-        self.expect_refusal("store 3 has not confirmed cluster version 2 (")
-        state = self.state([2, 2, 2])
+        self.expect_refusal(f"store 3 has not confirmed cluster version {NEW} (")
+        state = self.state([NEW, NEW, NEW])
         self.assertEqual((state["cluster_version"], state["prepared_store_ids"]), (1, [1, 2]))
         self.do("kv set key value", node=2)
         in_the_way.rmdir()
-        self.until(lambda: self.state([2, 2, 2])["finished"])
+        self.until(lambda: self.state([NEW, NEW, NEW])["finished"])
+
+    def test_old_rows_take_part_in_the_new_calls_once_the_upgrade_is_finished(self):
+        self.unpack()
+        self.start(TODAY, flags=HOLD)
+        self.state([NEW, NEW, NEW])
+        script = pathlib.Path(self.cluster.folder, "script")
+        script.write_text("set a 1\nset zz 2\n")
+        new_calls = [f"txn --file {script}", "kv set brief value --ttl 1h", "kv scan --snapshot",
+                     "collection update default --history 1h"]
+        for command in new_calls + ["subscribe"]:
+            done = self.call(command)
+            self.assertEqual(done.returncode, 4, command)
+            self.assertIn(b"cluster upgrade --finish", done.stderr)
+        self.finish()
+        old_rows = self.call("kv scan").stdout
+        self.assertNotEqual(old_rows, b"")
+        self.assertEqual(self.call("kv scan --snapshot").stdout, old_rows)
+        before = time.time_ns() // 1_000_000 + 1 << 16
+        for command in ["range split zz"] + new_calls:
+            self.assertEqual(self.call(command).returncode, 0, command)
+        self.assertEqual(self.call(f"kv scan --at {before}").stdout, old_rows)
 
     def test_an_upgrade_finishes_by_itself_unless_one_node_holds_it(self):
         self.unpack()
         self.start(TODAY, [0, 1], SOON)
         self.start(TODAY, [2], HOLD)
-        state = self.state([2, 2, 2])
+        state = self.state([NEW, NEW, NEW])
         self.assertEqual((state["holding_store_ids"], state["finishes_in_seconds"]), ([3], None))
         self.start(TODAY, [2], SOON)
         for node in range(3):
-            self.until(lambda: "cluster version 2 is in force" in self.log(node))
+            self.until(lambda: f"cluster version {NEW} is in force" in self.log(node))
 
         # A recovery can leave the meta range behind the manifests. Nothing holds the upgrade then.
         manifests = [(self.data(node) / "log/MANIFEST").read_bytes() for node in range(3)]
@@ -141,7 +163,7 @@ class TodayTest(ClusterTest):
         for node in range(3):
             (self.data(node) / "log/MANIFEST").write_bytes(manifests[node])
         self.start(TODAY, flags=HOLD)
-        self.until(lambda: self.state([2, 2, 2])["finished"])
+        self.until(lambda: self.state([NEW, NEW, NEW])["finished"])
 
 
 class MixedTest(ClusterTest):
@@ -153,7 +175,7 @@ class MixedTest(ClusterTest):
     def expect_no_way_back(self, node):
         self.start(self.old, [node])
         self.assertEqual(self.until(lambda: self.cluster.ended(node)), 1)
-        self.assertIn("format 2; this version reads up to 1", self.log(node))
+        self.assertIn(f"format {NEW}; this version reads up to 1", self.log(node))
 
     def test_a_mixed_cluster_cannot_finish_and_can_go_back(self):
         for node in range(3):
@@ -164,14 +186,14 @@ class MixedTest(ClusterTest):
         self.do("cluster init")
         self.do("kv set key value")
         for node in (0, 2):
-            self.state([2, 2, 1], node)
+            self.state([NEW, NEW, 1], node)
             self.do("lease transfer 1 %d" % (node + 1))
-            state = self.state([2, 2, 1], node)
+            state = self.state([NEW, NEW, 1], node)
             self.assertEqual((state["cluster_version"], state["finished"]), (1, False))
             self.expect_refusal("store 3 knows only cluster version 1")
         self.expect_refusal("the node asked knows only cluster version 1", node=2)
         self.start(TODAY, [2], HOLD)
-        self.state([2, 2, 2])
+        self.state([NEW, NEW, NEW])
         self.start(self.old)
         self.state([1, 1, 1])
         self.assertEqual(self.do("kv get key")["value"], "value")
@@ -181,7 +203,7 @@ class MixedTest(ClusterTest):
         shutil.rmtree(self.data(2))
         self.start(self.old, [0, 1])
         self.start(TODAY, [2], ["--join-as-new-store"])
-        self.state([1, 1, None, 2])
+        self.state([1, 1, None, NEW])
         self.start(self.old, [2])
         self.state([1, 1, None, 1])
 
@@ -190,7 +212,7 @@ class MixedTest(ClusterTest):
         copy = shutil.copytree(self.data(2), self.data(9))
         self.start(TODAY)
         self.finish()
-        self.until(lambda: all("2 is in force" in self.log(node) for node in range(3)))
+        self.until(lambda: all(f"{NEW} is in force" in self.log(node) for node in range(3)))
         self.expect_no_way_back(2)
 
         shutil.rmtree(self.data(2))
@@ -202,7 +224,7 @@ class MixedTest(ClusterTest):
         (self.data(2) / "DAMAGED").write_text("marked by a test")
         self.start(self.old, [2])
         self.until(lambda: "the joining node's program does not know" in self.log(2))
-        self.state([2, 2, None])
+        self.state([NEW, NEW, None])
         self.start(TODAY, [2])
         self.until(lambda: self.call("kv set key value", node=2).returncode == 0)
         self.expect_no_way_back(2)
