@@ -7,6 +7,7 @@
 
 #include "consensus/lease/lease_table.h"
 #include "kv/engine/indexed_batch.h"
+#include "range/changes/change_server.h"
 #include "range/leases/lease_driver.h"
 #include "range/leases/lease_handover.h"
 #include "range/leases/lease_peers.h"
@@ -20,6 +21,7 @@
 #include "range/lifecycle/unknown_ranges.h"
 #include "range/load/load_book.h"
 #include "range/replica/replica.h"
+#include "range/replica/stale_locks.h"
 #include "range/replica/version_clock.h"
 #include "range/review/load_reviewer.h"
 #include "range/review/replica_reports.h"
@@ -67,7 +69,9 @@ class Store::Impl {
         opened_at(now),
         manifest(std::move(manifest)),
         log(std::move(opened_log)),
-        lease_driver(options, this->manifest, recovered, log.get(), now) {}
+        lease_driver(options, this->manifest, recovered, log.get(), now) {
+    replicas.OnDrop([this](Replica* replica) { changes.Forget(replica->range()); });
+  }
 
   ReplicaContext MakeContext();
   absl::Status Recover(Recovered recovered);
@@ -87,6 +91,10 @@ class Store::Impl {
   VersionClock versions{opened_at};
   LoadBook loads{opened_at.boot, options.seed};
   kv::IndexedBatch batch{ports.engine};
+  StaleLocks stale_locks{options.lock_stale_if_awaited, options.lock_stale_after, ports.engine};
+  ChangeServer changes{options.changes, ports.engine, [this](Completion* to, Response response) {
+                         outbox.answers()->push_back({to, std::move(response)});
+                       }};
   ReplicaTable replicas{MakeContext()};
   Outbox outbox{ports.transport, &replicas, manifest};
 
@@ -157,6 +165,10 @@ ReplicaContext Store::Impl::MakeContext() {
   context.apply_entries_max = options.apply_entries_max;
   context.scan_passes_max = options.scan_passes_max;
   context.empty_spans = batch.empty_spans();
+  context.changes = &changes;
+  context.stale_locks = &stale_locks;
+  context.lock_wait_max = options.lock_wait_max;
+  context.clock_rate_error_max = options.clock_rate_error_max;
   return context;
 }
 
@@ -224,6 +236,8 @@ absl::Status Store::RunTurn(const ClockReading& now) {
     if (!parts.replicas.HasAwake()) break;
   }
   if (absl::Status status = parts.reads.Serve(now); !status.ok()) return status;
+  absl::Status served = parts.changes.Run(now, parts.versions.Now(), parts.applier.stalled());
+  if (!served.ok()) return served;
   if (!parts.applier.stalled()) parts.outgoing.BeginTransfers(now);
   if (absl::Status status = parts.outgoing.PumpTransfers(now); !status.ok()) return status;
   parts.outbox.SendMessages();
@@ -237,8 +251,9 @@ Instant Store::NextDeadline() const {
   const Impl& parts = *impl_;
   if (parts.replicas.HasAwake() || parts.outbox.HasAnswers()) return Instant::min();
   const Instant at = std::min({parts.timers.NextDeadline(), parts.reads.NextDeadline(),
-                               parts.truncator.NextDeadline(), parts.watcher.NextDeadline(),
-                               parts.handover.NextDeadline(), parts.outgoing.NextDeadline()});
+                               parts.changes.NextDeadline(), parts.truncator.NextDeadline(),
+                               parts.watcher.NextDeadline(), parts.handover.NextDeadline(),
+                               parts.outgoing.NextDeadline()});
   if (parts.applier.stalled()) return std::min(at, parts.applier.pacer().retry_at());
   return std::min({at, parts.removals.NextDeadline(), parts.checks.NextDeadline(),
                    parts.incoming.NextDeadline(parts.groups.durable())});
@@ -251,6 +266,12 @@ StoreCounters Store::counters() const {
   counters.snapshot_bytes_sent = impl_->outgoing.bytes_sent();
   counters.snapshots_installed = impl_->installer.installed_count();
   counters.replicas_removed = impl_->removals.removed_count();
+  const ReplicaContext& context = impl_->replicas.context();
+  counters.lock_waits = context.lock_waits.begun;
+  counters.locks_met_when_applied = context.locks_met_when_applied;
+  counters.closes_on_demand = context.closes_on_demand;
+  counters.follower_reads = context.follower_reads;
+  counters.changes = impl_->changes.counters();
   return counters;
 }
 
@@ -281,11 +302,17 @@ void Store::OnDirectReads(const ClockReading& now, const DirectReadLoad& load) {
 
 uint64_t Store::ClockVersion(const ClockReading& now) {
   impl_->intake.ObserveClock(now);
-  return impl_->versions.Next(0);
+  return impl_->versions.Now();
 }
 
-std::vector<StaleLock> Store::TakeStaleLocks(const ClockReading&) { return {}; }
-Instant Store::StaleLocksDue() const { return Instant::max(); }
+std::vector<StaleLock> Store::TakeStaleLocks(const ClockReading& now) {
+  const ReplicaTable& replicas = impl_->replicas;
+  return impl_->stale_locks.Take(now.boot, impl_->versions.Now(), [&replicas](RangeId range) {
+    return replicas.Leads(range) ? replicas.Find(range)->scope().locks : nullptr;
+  });
+}
+
+Instant Store::StaleLocksDue() const { return impl_->stale_locks.due(); }
 
 // Each remaining call belongs to one part.
 

@@ -82,6 +82,17 @@ TEST(LoadText, ExplainsAKeyInWords) {
   EXPECT_THAT(text, HasSubstr("  1 s ago: split, failed: no answer\n"));
 }
 
+TEST(LoadText, ExplainsLocksAndHistory) {
+  admin::v1::DescribeRangeResponse report = Report();
+  report.set_locks(3);
+  report.set_oldest_lock_version(uint64_t{100'000} << 16);
+  report.set_keeps_history(true);
+  report.set_oldest_version(77);
+  const std::string text = ExplainText("k", "orders", report, false, 101'500);
+  EXPECT_THAT(text, HasSubstr("Locks: 3, the oldest for 1500 ms"));
+  EXPECT_THAT(text, HasSubstr("History: from version 77 on"));
+}
+
 TEST(LoadText, ExplainsWhatIsUnderWayWithARange) {
   admin::v1::DescribeRangeResponse report = Report();
   report.set_serving(false);

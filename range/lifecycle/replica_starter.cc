@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "range/changes/change_server.h"
+
 namespace rasputin::range {
 namespace {
 
@@ -62,6 +64,9 @@ absl::StatusOr<bool> ReplicaStarter::CreateChild(const ClockReading& now, SplitE
   applied.term = kFirstTerm;
   applied.version_floor = split.version_floor;
   Replica* child = replicas_->Add(std::move(split.right), applied);
+  if (!child->scope().window->empty()) {
+    replicas_->context().changes->OnSplit(RangeId(split.left.range_id()), child);
+  }
   Pending pending;
   pending.hard_state.term = Term(kFirstTerm);
   pending.hard_state.vote = split.child_leader;

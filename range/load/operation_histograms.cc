@@ -14,7 +14,8 @@ namespace {
 
 constexpr uint32_t kBucketBits = 12;
 constexpr uint32_t kBucketMax = (1 << kBucketBits) - 1;
-constexpr std::array<const char*, 6> kNames = {"get", "scan", "set", "cas", "delete", "batch"};
+constexpr std::array<const char*, 7> kNames = {"get",    "scan",  "set",   "cas",
+                                               "delete", "batch", "commit"};
 constexpr uint32_t kMeasures = 2;  // Latency, size.
 constexpr uint32_t kUnnamed = kNames.size();
 
@@ -32,6 +33,9 @@ uint32_t IndexOf(kv::Operation operation) {
       return 4;
     case kv::Operation::kBatch:
       return 5;
+    case kv::Operation::kCommit:
+    case kv::Operation::kPrepare:
+      return 6;
     default:
       return kUnnamed;
   }
@@ -102,7 +106,7 @@ void OperationHistograms::AddBucket(uint32_t histogram, uint32_t finest, uint32_
   counts_[slot] = SaturatedSum(counts_[slot], count);
 }
 
-// Twelve histograms of 4,096 >> shift buckets fit into 192 slots at a shift of 8 at the latest.
+// Fourteen histograms of 4,096 >> shift buckets fit into 192 slots at a shift of 9 at the latest.
 void OperationHistograms::Coarsen() {
   std::vector<uint16_t> keys(keys_.size());
   std::vector<uint32_t> counts(counts_.size());

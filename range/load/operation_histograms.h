@@ -37,7 +37,7 @@ class OperationHistograms {
   // `slots`: a power of two, at least 256 (CHECK); 6 bytes each, three of four are used.
   explicit OperationHistograms(size_t slots = kSlotsOfRange);
 
-  // Of other operations than get, scan, set, cas, delete and batch nothing is kept.
+  // Only get, scan, set, cas, delete, batch and commit are kept. A prepare counts as a commit.
   void Add(kv::Operation operation, uint64_t latency_us, uint64_t size_bytes) {
     AddBuckets(operation, BucketOf(latency_us), BucketOf(size_bytes));
   }

@@ -10,8 +10,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/core/configuration_codec.h"
+#include "kv/engine/indexed_batch.h"
+#include "kv/format/command.h"
 #include "kv/range_state/range_rows.h"
 #include "kv/range_state/range_snapshot.h"
+#include "range/replica/range_data.h"
 #include "range/types/descriptor.h"
 
 namespace rasputin::range {
@@ -49,6 +52,31 @@ absl::Status WriteNow(SharedLog* log) {
   while (std::unique_ptr<consensus::log::WriteJob> job = log->TakeWrite()) {
     if (absl::Status status = log->Execute(job.get()); !status.ok()) return status;
     log->FinishWrite(std::move(job));
+  }
+  return absl::OkStatus();
+}
+
+// Applies the commands on rows from `next` on to a batch that is thrown away.
+absl::Status Rehearse(const SharedLog& log, Index next, uint64_t generation, kv::Engine* engine,
+                      RangeData* data) {
+  kv::IndexedBatch scratch(engine);
+  const RangeId range(data->scope().range_id);
+  for (const Index last = log.Last(range).index; next <= last;) {
+    const auto entries = log.ReadEntries(range, next, last, kReadBytes);
+    if (!entries.ok()) return entries.status();
+    for (const Entry& entry : *entries) {
+      next = entry.index.Next();
+      if (entry.type == consensus::EntryType::kConfig) ++generation;
+      if (entry.type != consensus::EntryType::kCommand) continue;
+      const absl::StatusOr<kv::Command> command = kv::DecodeCommand(entry.payload);
+      if (!command.ok()) return command.status();
+      if (command->generation == generation) {
+        if (command->operation >= kv::Operation::kSplit) return absl::OkStatus();
+        const auto outcome = data->Apply({}, entry.term, *command, &scratch);
+        if (!outcome.ok()) return outcome.status();
+      }
+      data->SetFloor(command->version);
+    }
   }
   return absl::OkStatus();
 }
@@ -169,6 +197,26 @@ absl::StatusOr<StoreReport> OfflineStore::Inspect() const {
     *report.add_replicas() = *std::move(replica);
   }
   return report;
+}
+
+absl::StatusOr<std::vector<kv::Lock>> OfflineStore::ListLocks(
+    const RangeDescriptor& descriptor) const {
+  const auto applied = kv::ReadAppliedState(descriptor.range_id(), *engine_);
+  if (!applied.ok()) return applied.status();
+  if (!applied->has_value()) return absl::NotFoundError("the store has no replica of the range");
+  RangeData data(&descriptor, (*applied)->version_floor);
+  absl::Status status = data.Load(engine_);
+  if (!status.ok()) return status;
+  // The engine lacks what it had not flushed, and most locks are younger than that.
+  status =
+      Rehearse(*log_, Index((*applied)->index).Next(), descriptor.generation(), engine_, &data);
+  if (!status.ok()) return status;
+  std::vector<kv::Lock> locks;
+  if (data.scope().locks == nullptr) return locks;
+  for (const auto& [attempt, rows] : data.scope().locks->attempts()) {
+    locks.insert(locks.end(), rows.begin(), rows.end());
+  }
+  return locks;
 }
 
 absl::Status OfflineStore::MakeLone(RangeId range) {

@@ -17,6 +17,7 @@
 #include "consensus/core/configuration.h"
 #include "consensus/log/shared_log.h"
 #include "kv/engine/engine.h"
+#include "kv/locks/lock_table.h"
 #include "range/store.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
@@ -33,6 +34,9 @@ class OfflineStore {
 
   const storage::v1::StoreManifest& manifest() const { return manifest_; }
   absl::StatusOr<storage::v1::StoreReport> Inspect() const;
+  // Returns the locks and outcome rows that the replica will have if its log is committed. It does
+  // not look beyond a step of a split or merge in that log.
+  absl::StatusOr<std::vector<kv::Lock>> ListLocks(const RangeDescriptor& descriptor) const;
 
   // Appends a configuration whose only member is the local replica, in a term above any that it
   // knows, and ends its binding. Returns NOT_FOUND if there is no such replica.

@@ -1,4 +1,4 @@
-// See replica.h: proposing, reading, waiting. Applying is in replica_apply.cc.
+// See replica.h: proposing, and the callers that wait for their proposals.
 
 #include "range/replica/replica.h"
 
@@ -11,11 +11,15 @@
 #include "absl/strings/str_cat.h"
 #include "kv/pairs/fields.h"
 #include "kv/range_state/session_table.h"
+#include "kv/txn/txn_commands.h"
+#include "range/changes/change_server.h"
 #include "range/load/figures.h"
 #include "range/load/split_rules.h"
-#include "range/meta/meta_state.h"
+#include "range/replica/lock_queue.h"
+#include "range/replica/refusals.h"
 #include "range/types/descriptor.h"
 #include "range/types/merge.h"
+#include "rasputin/storage/v1/history.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {
@@ -32,25 +36,20 @@ ReplicaId SelfIn(const RangeDescriptor& descriptor, StoreId store) {
   LOG(FATAL) << "store " << store << " is no member of range " << descriptor.range_id();
 }
 
-Response Refuse(Outcome outcome, std::string message) {
-  Response response;
-  response.outcome = outcome;
-  response.message = std::move(message);
-  return response;
-}
-
 Response OutcomeUnknown() {
   return Refuse(Outcome::kOutcomeUnknown,
                 "the leader lost its leadership before the write was committed: it may or may not "
                 "take effect; read, or repeat it with a request id");
 }
 
-// Followers serve no reads, so nobody waits for them to apply a change of rows.
-consensus::Announce AnnouncementOf(kv::Operation operation) {
-  const bool changes_rows = operation == kv::Operation::kSet || operation == kv::Operation::kCas ||
-                            operation == kv::Operation::kDelete ||
-                            operation == kv::Operation::kBatch;
-  return changes_rows ? consensus::Announce::kLazily : consensus::Announce::kAtOnce;
+// Returns the version above which the request asks its command to lie.
+uint64_t VersionToExceed(const Request& request) {
+  if (request.operation == kv::Operation::kResolve) {
+    return kv::VersionToExceed(request.operation, request.body);
+  }
+  if (request.operation != kv::Operation::kClose) return 0;
+  storage::v1::CloseCommand close;
+  return close.ParseFromString(std::string(request.body)) && close.at() > 0 ? close.at() - 1 : 0;
 }
 
 }  // namespace
@@ -60,9 +59,18 @@ Replica::Replica(ReplicaContext* context, RangeDescriptor descriptor,
     : context_(context),
       descriptor_(std::move(descriptor)),
       self_(SelfIn(descriptor_, context->store)),
-      scope_{descriptor_.range_id(), descriptor_.collection_id()},
+      data_(&descriptor_, applied.version_floor),
       applied_(applied),
-      highest_version_(applied.version_floor) {}
+      highest_version_(applied.version_floor),
+      log_failure_(data_.Load(context->ports->engine)) {
+  TellChangeServer();
+}
+
+Replica::~Replica() = default;
+
+void Replica::TellChangeServer() {
+  if (!data_.window().empty() || scope().changes != nullptr) context_->changes->OnApplied(this);
+}
 
 void Replica::Start(const consensus::CoreOptions& options, const consensus::HardState& hard_state,
                     bool leads_first_term, const ClockReading& now, Index committed) {
@@ -118,6 +126,19 @@ Response Replica::NotLeader() const {
   return response;
 }
 
+Response Replica::Mismatch() const {
+  Response response = Refuse(Outcome::kRangeMismatch, "");
+  response.descriptors.push_back(descriptor_);
+  return response;
+}
+
+// Half of the time is left for the answer. Otherwise the sender could not know at its deadline that
+// the request was not executed.
+Instant Replica::WaitDeadline(const ClockReading& now, const Request& request) const {
+  return now.boot +
+         (std::min(request.deadline, now.boot + 2 * context_->lock_wait_max) - now.boot) / 2;
+}
+
 void Replica::Submit(const ClockReading& now, Request request, std::vector<Answer>* answers) {
   CHECK(request.completion != nullptr);
   if (group_ == nullptr) {
@@ -130,10 +151,15 @@ void Replica::Submit(const ClockReading& now, Request request, std::vector<Answe
     answers->push_back(
         {request.completion, Refuse(Outcome::kDeadlineExceeded,
                                     "the deadline passed before the request was taken up")});
+  } else if (request.operation == kv::Operation::kChanges ||
+             request.operation == kv::Operation::kWatch) {
+    context_->changes->Submit(now, this, std::move(request));
   } else if (!kv::IsWrite(request.operation)) {
     SubmitRead(now, std::move(request), answers);
-  } else {
-    Propose(now, std::move(request), answers);
+  } else if (MindsLocks(now) && Leads()) {
+    SubmitAmongLocks(now, std::move(request), answers);
+  } else if (auto refusal = Propose(now, request, now.boot, WaitDeadline(now, request), answers)) {
+    answers->push_back({request.completion, *std::move(refusal)});
   }
   QueryBindingIfDue(now);
 }
@@ -147,26 +173,14 @@ void Replica::QueryBindingIfDue(const ClockReading& now) {
   group_->core().QueryBinding(now);
 }
 
-void Replica::SubmitRead(const ClockReading& now, Request request, std::vector<Answer>* answers) {
-  consensus::Core& core = group_->core();
-  if (core.role() != consensus::Role::kLeader) {
-    answers->push_back({request.completion, NotLeader()});
-    return;
-  }
-  PendingRead read;
-  read.needed = core.commit_index();
-  read.arrived = now.boot;
-  const bool round = request.read_index || !core.MayServeRead(now);
-  read.request = std::move(request);
-  if (round) {
-    read.context = next_read_context_;
-    if (!core.RequestReadIndex(now, read.context)) {
-      answers->push_back({read.request.completion, NotLeader()});
-      return;
-    }
-    ++next_read_context_;
-  }
-  reads_.push_back(std::move(read));
+// Nobody waits for followers to apply a change of rows or locks, unless they have readers.
+consensus::Announce Replica::AnnouncementOf(const ClockReading& now,
+                                            const kv::Command& command) const {
+  const bool on_rows =
+      command.operation >= kv::Operation::kSet && command.operation <= kv::Operation::kEnd;
+  const bool has_readers =
+      now.boot < followers_read_until_ || data_.window().IsOpen(command.version);
+  return on_rows && !has_readers ? consensus::Announce::kLazily : consensus::Announce::kAtOnce;
 }
 
 absl::StatusOr<kv::Command> Replica::MakeCommand(const ClockReading& now, const Request& request) {
@@ -206,10 +220,16 @@ absl::StatusOr<kv::Command> Replica::MakeCommand(const ClockReading& now, const 
     if (absl::Status status = CheckMergeStep(now, request); !status.ok()) return status;
   }
   command.version = context_->versions->Next(highest_version_);
+  command.version = std::max(command.version, VersionToExceed(request) + 1);
   return command;
 }
 
 std::optional<Response> Replica::RefuseByClock(const kv::Command& command) const {
+  if (command.operation == kv::Operation::kPrepare || command.operation == kv::Operation::kClose) {
+    if (const uint64_t limit = context_->versions->Limit(); command.version > limit) {
+      return RefuseAhead(context_->store, command.version, context_->versions->Now(), limit);
+    }
+  }
   if (!command.session.has_value()) return std::nullopt;
   const uint64_t issued_ms = command.session->issued_at_ms;
   const uint64_t version_ms = command.version >> 16;
@@ -263,56 +283,46 @@ absl::Status Replica::RaiseVersionFloor() {
   return absl::OkStatus();
 }
 
-void Replica::Propose(const ClockReading& now, Request request, std::vector<Answer>* answers) {
+std::optional<Response> Replica::Propose(const ClockReading& now, const Request& request,
+                                         Instant arrived, Instant waits_until,
+                                         std::vector<Answer>* answers) {
   consensus::Core& core = group_->core();
   if (!core.IsServingLeader(now)) {
-    answers->push_back({request.completion, NotLeader()});
-    return;
+    return NotLeader();
   }
   if (context_->log->OutOfSpace() || context_->ports->engine->OutOfSpace()) {
-    answers->push_back(
-        {request.completion,
-         Refuse(Outcome::kOverloaded,
-                absl::StrCat("the disk of store ", context_->store.value(),
-                             ", which leads the range, is full: writes are refused until space is "
-                             "freed there or another store leads; reads go on; not executed"))});
-    return;
+    return Refuse(
+        Outcome::kOverloaded,
+        absl::StrCat("the disk of store ", context_->store.value(),
+                     ", which leads the range, is full: writes are refused until space is "
+                     "freed there or another store leads; reads go on; not executed"));
   }
   if (std::optional<Response> refusal = RefuseBySize(now, request); refusal.has_value()) {
-    answers->push_back({request.completion, *std::move(refusal)});
-    return;
+    return refusal;
   }
   if (absl::Status status = RaiseVersionFloor(); !status.ok()) {
     log_failure_ = absl::Status(
         status.code(), absl::StrCat("the log of range ", range().value(),
                                     " could not be read: the store stops: ", status.message()));
-    answers->push_back({request.completion, NotLeader()});
-    return;
+    return NotLeader();
   }
   absl::StatusOr<kv::Command> command = MakeCommand(now, request);
   if (!command.ok()) {
     const Outcome outcome = absl::IsInvalidArgument(command.status())
                                 ? Outcome::kInvalidArgument
                                 : Outcome::kFailedPrecondition;
-    answers->push_back(
-        {request.completion, Refuse(outcome, std::string(command.status().message()))});
-    return;
+    return Refuse(outcome, std::string(command.status().message()));
   }
   if (std::optional<Response> refusal = RefuseByClock(*command); refusal.has_value()) {
-    answers->push_back({request.completion, *std::move(refusal)});
-    return;
+    return refusal;
   }
   const consensus::ProposeResult result =
-      core.Propose(now, kv::EncodeCommand(*command), AnnouncementOf(request.operation));
+      core.Propose(now, kv::EncodeCommand(*command), AnnouncementOf(now, *command));
   switch (result.status) {
     case consensus::ProposeStatus::kNotLeader:
-      answers->push_back({request.completion, NotLeader()});
-      return;
+      return NotLeader();
     case consensus::ProposeStatus::kOverloaded:
-      answers->push_back(
-          {request.completion,
-           Refuse(Outcome::kOverloaded, "the range has too many uncommitted writes; retry later")});
-      return;
+      return Refuse(Outcome::kOverloaded, "the range has too many uncommitted writes; retry later");
     case consensus::ProposeStatus::kChangeUnderWay:
     case consensus::ProposeStatus::kNotReady:
     case consensus::ProposeStatus::kInvalid:
@@ -328,10 +338,12 @@ void Replica::Propose(const ClockReading& now, Request request, std::vector<Answ
     answers->push_back({waiters_.back().completion, OutcomeUnknown()});
     waiters_.pop_back();
   }
+  if (request.operation == kv::Operation::kFreeze) waits_until = FreezeDeadline(now, request);
   waiters_.push_back({result.term, result.index, command->origin_sequence, request.operation,
-                      request.completion, FreezeDeadline(now, request), now.boot,
-                      request.body.size()});
+                      request.completion, waits_until, arrived, request.body.size(),
+                      command->version});
   RecordLoad(now, request, request.last_key, request.body.size());
+  return std::nullopt;
 }
 
 void Replica::RecordLoad(const ClockReading& now, const Request& request,
@@ -354,110 +366,15 @@ void Replica::RecordLoad(const ClockReading& now, const Request& request,
   context_->loads->OnRequest(now.boot, range(), work, &load);
 }
 
-void Replica::OnReadIndex(const consensus::ReadIndexResult& result) {
-  for (PendingRead& read : reads_) {
-    if (read.context != result.context || read.context == 0) continue;
-    read.context = 0;
-    read.refused = result.failed;
-    read.confirmed = !result.failed;
-    if (read.confirmed) read.needed = std::max(read.needed, result.index);
-  }
-}
-
-bool Replica::Servable(const ClockReading& now, const PendingRead& read) const {
-  // This uses the core's index, because during a stall applied() is ahead of the engine.
-  if (group_->core().applied_index() < read.needed) return false;
-  if (read.confirmed) return true;
-  return !read.request.read_index && group_->core().MayServeRead(now);
-}
-
-absl::StatusOr<kv::Outcome> Replica::Execute(const Request& request) const {
-  const kv::Engine& engine = *context_->ports->engine;
-  switch (request.operation) {
-    case kv::Operation::kGet:
-      return kv::Get(scope_, request.body, engine);
-    case kv::Operation::kMetaRead:
-      return AnswerMetaQuery(request.body, engine);
-    default:
-      break;
-  }
-  const absl::string_view start(descriptor_.start_key());
-  const std::string prefix = CollectionPrefix(descriptor_.collection_id() + 1);
-  const bool to_end_of_collection =
-      descriptor_.end_key().empty() || descriptor_.end_key() >= prefix;
-  const absl::string_view end =
-      to_end_of_collection ? absl::string_view() : UserKey(descriptor_.end_key());
-  return kv::ScanPage(scope_, UserKey(start), end, request.body, engine, context_->scan_passes_max,
-                      context_->empty_spans);
-}
-
-absl::Status Replica::ExecuteReads(const ClockReading& now, std::vector<ReadAnswer>* done,
-                                   std::vector<Answer>* answers) {
-  const bool leads = group_->core().role() == consensus::Role::kLeader;
-  size_t kept = 0;
-  for (PendingRead& read : reads_) {
-    if (Servable(now, read)) {
-      // Scans are timed, because their cost depends on deleted entries and on disk reads.
-      const bool is_scan = read.request.operation == kv::Operation::kScan;
-      const Instant began = is_scan ? context_->ports->clock->Now().boot : Instant();
-      absl::StatusOr<kv::Outcome> outcome = Execute(read.request);
-      if (!outcome.ok()) return outcome.status();
-      ReadAnswer answer;
-      answer.replica = this;
-      answer.generation = read.request.generation;
-      answer.by_lease = !read.confirmed;
-      answer.answer = {read.request.completion, ToResponse(*outcome)};
-      answer.arrived = read.arrived;
-      if (is_scan) {
-        answer.answer.response.took = context_->ports->clock->Now().boot - began;
-        answer.last_key = outcome->scanned_to.empty()
-                              ? descriptor_.end_key()
-                              : CollectionPrefix(descriptor_.collection_id()) + outcome->scanned_to;
-      }
-      answer.request = std::move(read.request);
-      done->push_back(std::move(answer));
-    } else if (read.refused || (!leads && !read.confirmed)) {
-      answers->push_back({read.request.completion, NotLeader()});
-    } else if (now.boot >= read.request.deadline) {
-      answers->push_back({read.request.completion,
-                          Refuse(Outcome::kDeadlineExceeded,
-                                 "the deadline passed while the leader waited for its lease")});
-    } else {
-      if (&reads_[kept] != &read) reads_[kept] = std::move(read);
-      ++kept;
-    }
-  }
-  reads_.resize(kept);
-  return absl::OkStatus();
-}
-
-void Replica::RequeueRead(ReadAnswer read) {
-  PendingRead pending;
-  pending.needed = group_->core().commit_index();
-  pending.arrived = read.arrived;
-  pending.request = std::move(read.request);
-  reads_.push_back(std::move(pending));
-}
-
-void Replica::RecordRead(const ClockReading& now, const ClockReading& after,
-                         const ReadAnswer& read) {
-  const uint64_t answer_bytes = read.answer.response.body.size();
-  absl::string_view last_key = read.request.last_key;
-  if (read.request.operation == kv::Operation::kScan) {
-    // This key sorts after every collection, so it stands for the end of the keyspace.
-    static constexpr char kBehindAll[] = "\xff\xff\xff\xff\xff\xff\xff\xff";
-    last_key = read.last_key.empty() ? absl::string_view(kBehindAll) : read.last_key;
-  }
-  RecordLoad(now, read.request, last_key, answer_bytes);
-  context_->loads->OnAnswer(read.request.operation, after.boot - read.arrived,
-                            read.request.body.size() + answer_bytes, &load);
-}
-
 std::optional<Response> Replica::RefuseBySize(const ClockReading& now, const Request& request) {
   if (load.meter == nullptr || now.boot >= load.meter->full_until) return std::nullopt;
   switch (request.operation) {
     case kv::Operation::kSet:
     case kv::Operation::kCas:
+      break;
+    case kv::Operation::kCommit:
+    case kv::Operation::kPrepare:
+      if (!kv::AddsData(request.operation, request.body)) return std::nullopt;
       break;
     case kv::Operation::kBatch: {
       const kv::BatchCount count = kv::CountOperations(request.body);
@@ -482,10 +399,9 @@ std::optional<Response> Replica::RefuseBySize(const ClockReading& now, const Req
 }
 
 Instant Replica::WaiterDeadline(consensus::Duration timeout) const {
-  Instant freezes = Instant::max();
-  for (const PendingFreeze& freeze : freezes_) freezes = std::min(freezes, freeze.until);
-  if (!HasWaiters() || group_ == nullptr) return freezes;
-  if (group_->core().role() == consensus::Role::kLeader) return freezes;
+  Instant due = LocksDue();
+  for (const PendingFreeze& freeze : freezes_) due = std::min(due, freeze.until);
+  if (!HasWaiters() || group_ == nullptr || Leads()) return due;
   return leadership_ended_.has_value() ? *leadership_ended_ + timeout : Instant::min();
 }
 
@@ -513,49 +429,11 @@ void Replica::AbandonWaiters(std::vector<Answer>* answers) {
 
 void Replica::Stop(std::vector<Answer>* answers) {
   AbandonWaiters(answers);
-  for (PendingRead& read : reads_) answers->push_back({read.request.completion, NotLeader()});
+  EndLockQueue(NotLeader(), answers);
+  for (PendingRequest& read : reads_) answers->push_back({read.request.completion, NotLeader()});
   for (const PendingFreeze& freeze : freezes_) answers->push_back({freeze.completion, NotLeader()});
   reads_.clear();
   freezes_.clear();
-}
-
-Response ToResponse(const kv::Outcome& outcome) {
-  Response response;
-  response.body = outcome.response;
-  response.message = outcome.message;
-  switch (outcome.code) {
-    case kv::OutcomeCode::kOk:
-      response.outcome = Outcome::kOk;
-      break;
-    case kv::OutcomeCode::kInvalidArgument:
-      response.outcome = Outcome::kInvalidArgument;
-      break;
-    case kv::OutcomeCode::kSessionExpired:
-      response.outcome = Outcome::kSessionExpired;
-      break;
-    case kv::OutcomeCode::kResourceExhausted:
-      response.outcome = Outcome::kOverloaded;
-      break;
-    case kv::OutcomeCode::kFailedPrecondition:
-      response.outcome = Outcome::kFailedPrecondition;
-      break;
-    case kv::OutcomeCode::kNotFound:
-      response.outcome = Outcome::kNotFound;
-      break;
-    case kv::OutcomeCode::kAlreadyExists:
-      response.outcome = Outcome::kAlreadyExists;
-      break;
-    case kv::OutcomeCode::kLocked:
-      response.outcome = Outcome::kLocked;
-      break;
-    case kv::OutcomeCode::kHistoryGone:
-      response.outcome = Outcome::kHistoryGone;
-      break;
-    case kv::OutcomeCode::kNotClosed:
-      response.outcome = Outcome::kNotLeader;
-      break;
-  }
-  return response;
 }
 
 }  // namespace rasputin::range

@@ -24,13 +24,20 @@
 #include "kv/format/outcome.h"
 #include "kv/pairs/state_machine.h"
 #include "kv/range_state/range_rows.h"
+#include "range/changes/change_source.h"
 #include "range/load/load_book.h"
+#include "range/replica/pending_request.h"
+#include "range/replica/range_data.h"
 #include "range/replica/version_clock.h"
 #include "range/types/ports.h"
 #include "range/types/request.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {
+
+class ChangeServer;
+class LockQueue;
+class StaleLocks;
 
 // The log of a new range begins after this position, which stands for the state that the range was
 // created with. So a replica without that state cannot catch up from the log alone [H-15].
@@ -53,12 +60,15 @@ struct ReplicaContext {
   uint64_t batch_bytes_max = 0;           // Beyond this size, entries wait for the next batch.
   kv::EmptySpans* empty_spans = nullptr;  // Lets scans skip spans of deleted rows.
   uint64_t scan_passes_max = 0;           // See kv::ScanPage.
-};
-
-// An answer that the store gives at the end of the turn.
-struct Answer {
-  Completion* completion = nullptr;
-  Response response;
+  ChangeServer* changes = nullptr;
+  StaleLocks* stale_locks = nullptr;
+  consensus::Duration lock_wait_max{};
+  double clock_rate_error_max = 0;
+  // The replicas raise these; see StoreCounters.
+  WaitTotals lock_waits;
+  uint64_t locks_met_when_applied = 0;
+  uint64_t closes_on_demand = 0;
+  uint64_t follower_reads = 0;
 };
 
 // A child that an applied split asks the store to create [H-15].
@@ -107,16 +117,17 @@ struct ApplyResults {
 struct ReadAnswer {
   class Replica* replica = nullptr;
   Generation generation;  // The read was admitted under this generation.
-  bool by_lease = true;   // This is false if a read index round confirmed the read.
-  Request request;
+  bool by_lease = true;   // The answer is valid only under the lease.
+  PendingRequest pending;
   Answer answer;
-  consensus::Instant arrived;
   std::string last_key;  // A scan ended at this full key.
 };
 
-class Replica {
+class Replica final : public ChangeSource {
  public:
+  // The engine must hold the range's rows as of `applied`.
   Replica(ReplicaContext* context, RangeDescriptor descriptor, const kv::AppliedState& applied);
+  ~Replica();
 
   // Starts the consensus group, whose log records must be durable. `committed` is an index known to
   // be committed; see IsReplaying.
@@ -140,6 +151,15 @@ class Replica {
     return {consensus::Term(applied_.term), applied()};
   }
 
+  // Returns whether the engine has all that the started replica has applied. During a stall it has
+  // not, and then the rows must not be read.
+  bool IsWritten() const { return group_->core().applied_index() == applied(); }
+  const kv::RangeScope& scope() const override { return data_.scope(); }
+  void SetChangeSink(kv::ChangeSink* sink) override { data_.SetChangeSink(sink); }
+  std::optional<Response> RefuseChanges(const ClockReading& now, const Request& request,
+                                        bool leader_only) override;
+  VersionSummary SummarizeVersions() const;
+
   // Admits a request whose range, generation and bounds were checked. Writes are proposed, reads
   // wait for ExecuteReads. Refusals are added to `answers`.
   void Submit(const ClockReading& now, Request request, std::vector<Answer>* answers);
@@ -152,7 +172,7 @@ class Replica {
   // Tells all waiting callers that `left` absorbed the range and their requests were not executed.
   void StopAbsorbed(const RangeDescriptor& left, std::vector<Answer>* answers);
 
-  // An error means that a proposal could not read the log, and the store must stop [H-18].
+  // An error means that the log or the rows could not be read, and the store must stop [H-18].
   const absl::Status& log_failure() const { return log_failure_; }
 
   // Applies committed entries to `batch`, and returns whether it applied any. `results` must be
@@ -165,22 +185,26 @@ class Replica {
   void OnCommitted();
 
   void OnReadIndex(const consensus::ReadIndexResult& result);
-  // Executes the reads that may be served now, and refuses those that never can be.
+  // Executes the reads that may be served now, and refuses those that never can be. It may
+  // propose a close for them, or make them wait for locks.
   absl::Status ExecuteReads(const ClockReading& now, std::vector<ReadAnswer>* done,
                             std::vector<Answer>* answers);
   // A read whose check failed waits again, or is refused.
   void RequeueRead(ReadAnswer read);
   bool HasReads() const { return !reads_.empty(); }
+  // Goes on with the requests that need not wait for locks any longer, and has the locks watched.
+  void TendLocks(const ClockReading& now, std::vector<Answer>* answers);
+  consensus::Instant LocksDue() const;
 
   // Answers kOutcomeUnknown to proposals that are still open `timeout` after the leadership ended.
   void ExpireWaiters(const ClockReading& now, consensus::Duration timeout,
                      std::vector<Answer>* answers);
   // Answers callers who asked for a freeze that all members hold by now.
   void CheckFreezes(const ClockReading& now, std::vector<Answer>* answers);
-  // Returns when ExpireWaiters or CheckFreezes next has work, or Instant::max().
+  // Returns when TendLocks, ExpireWaiters or CheckFreezes next has work, or Instant::max().
   consensus::Instant WaiterDeadline(consensus::Duration timeout) const;
 
-  StoreId LeaderStore() const;
+  StoreId LeaderStore() const override;
   Response NotLeader() const;
 
   // Counts the request as load of the range. RequestWork explains `bytes`.
@@ -205,9 +229,11 @@ class Replica {
     uint64_t origin_sequence = 0;
     kv::Operation operation = kv::Operation::kNone;
     Completion* completion = nullptr;
-    consensus::Instant until = consensus::Instant::max();  // Becomes PendingFreeze::until.
+    // This becomes PendingFreeze::until or PendingRequest::waits_until.
+    consensus::Instant until = consensus::Instant::max();
     consensus::Instant arrived;
     uint64_t request_bytes = 0;
+    uint64_t version = 0;
   };
   // The range is frozen; the caller is told when all members hold the log up to `position`.
   struct PendingFreeze {
@@ -222,23 +248,22 @@ class Replica {
     Completion* completion = nullptr;
     bool begun = false;  // The first entry was applied: it will be completed, by whoever leads.
   };
-  struct PendingRead {
-    Request request;
-    consensus::Instant arrived;
-    consensus::Index needed;  // The read waits until this index is applied.
-    uint64_t context = 0;     // Names the read index round under way, or is 0.
-    bool refused = false;     // The leadership that was to confirm it has ended.
-    bool confirmed = false;   // A read index round has confirmed the leadership.
-  };
 
   void QueryBindingIfDue(const ClockReading& now);
-  void SubmitRead(const ClockReading& now, Request request, std::vector<Answer>* answers);
-  void Propose(const ClockReading& now, Request request, std::vector<Answer>* answers);
+  bool Leads() const { return group_->core().role() == consensus::Role::kLeader; }
+  Response Mismatch() const;
+  // Returns until when a request that arrives now may wait for locks.
+  consensus::Instant WaitDeadline(const ClockReading& now, const Request& request) const;
+  // Appends the request to the log, or returns its refusal.
+  std::optional<Response> Propose(const ClockReading& now, const Request& request,
+                                  consensus::Instant arrived, consensus::Instant waits_until,
+                                  std::vector<Answer>* answers);
+  consensus::Announce AnnouncementOf(const ClockReading& now, const kv::Command& command) const;
   // Returns the command to log, or the reason to refuse the request.
   absl::StatusOr<kv::Command> MakeCommand(const ClockReading& now, const Request& request);
   // Refuses a command whose request id is too old or too far in the future. Applying would refuse
   // it too. But a logged version is a floor for all later ones, which does harm if the wrong clock
-  // is this store's.
+  // is this store's. It also refuses a vote or a close too far ahead of the clock [T-2].
   std::optional<Response> RefuseByClock(const kv::Command& command) const;
   // Refuses a write that adds data to an oversized range.
   std::optional<Response> RefuseBySize(const ClockReading& now, const Request& request);
@@ -283,13 +308,40 @@ class Replica {
   // Answers the waiters at or before the entry; `outcome` is null where the entry is not a command.
   void AnswerWaiters(const consensus::Entry& entry, const kv::Command* command,
                      const kv::Outcome* outcome, bool mismatch, std::vector<Answer>* answers);
-  absl::StatusOr<kv::Outcome> Execute(const Request& request) const;
-  bool Servable(const ClockReading& now, const PendingRead& read) const;
+  void TellChangeServer();
+
+  // These are in replica_read.cc.
+  void SubmitRead(const ClockReading& now, Request request, std::vector<Answer>* answers);
+  bool Servable(const ClockReading& now, const PendingRequest& read) const;
+  absl::StatusOr<kv::Outcome> Execute(const PendingRequest& read);
+  // Executes a servable read. Returns false if it must wait for a close, and otherwise takes it.
+  absl::StatusOr<bool> Serve(const ClockReading& now, PendingRequest* read,
+                             std::vector<ReadAnswer>* done, std::vector<Answer>* answers);
+  // Sees to what a read waits for, or returns why it cannot wait.
+  std::optional<Response> KeepWaiting(const ClockReading& now, const PendingRequest& read,
+                                      std::vector<Answer>* answers);
+  // Sees to it that the floor rises towards `version` [T-3], or returns why it cannot.
+  std::optional<Response> CloseAt(const ClockReading& now, uint64_t version,
+                                  std::vector<Answer>* answers);
+
+  // These are in replica_locks.cc.
+  LockQueue& EnsureLockQueue();
+  bool MindsLocks(const ClockReading& now) const {
+    return scope().locks != nullptr || lock_queue_ != nullptr || now.boot < drop_waits_until_;
+  }
+  void SubmitAmongLocks(const ClockReading& now, Request request, std::vector<Answer>* answers);
+  // See LockQueue::Proceed.
+  std::optional<consensus::LogPosition> Proceed(const ClockReading& now, PendingRequest pending,
+                                                std::vector<Answer>* answers);
+  // Returns true if the applied proposal has gone to the lock queue, which will answer it.
+  bool WaitAfterApplying(const Waiter& waiter, const kv::Command& command,
+                         const kv::Outcome& outcome, std::vector<Answer>* answers);
+  void EndLockQueue(const Response& refusal, std::vector<Answer>* answers);
 
   ReplicaContext* context_;
   RangeDescriptor descriptor_;
   ReplicaId self_;
-  kv::RangeScope scope_;
+  RangeData data_;
   kv::AppliedState applied_;
   consensus::Index replays_to_;
   std::unique_ptr<consensus::Group> group_;
@@ -301,7 +353,10 @@ class Replica {
   size_t waiters_head_ = 0;
   std::optional<PendingChange> change_;
   std::optional<consensus::Instant> leadership_ended_;
-  std::vector<PendingRead> reads_;
+  std::vector<PendingRequest> reads_;
+  std::unique_ptr<LockQueue> lock_queue_;
+  consensus::Instant followers_read_until_;  // Until then, followers may have readers [T-19].
+  consensus::Instant drop_waits_until_;      // Until then, no prepare may get ahead of a drop.
   std::vector<PendingFreeze> freezes_;
   // These committed entries wait for the next batch, or for the range in `awaited_`.
   std::vector<consensus::Entry> deferred_;
@@ -310,9 +365,6 @@ class Replica {
   uint64_t next_read_context_ = 1;
   consensus::Instant next_query_;
 };
-
-// Converts an outcome of the kv layer into a response.
-Response ToResponse(const kv::Outcome& outcome);
 
 }  // namespace rasputin::range
 

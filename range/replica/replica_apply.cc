@@ -8,11 +8,20 @@
 
 #include "absl/strings/str_cat.h"
 #include "range/meta/meta_state.h"
+#include "range/replica/lock_queue.h"
+#include "range/replica/refusals.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {
+namespace {
+
+bool MayChangeLocks(kv::Operation operation) {
+  return operation == kv::Operation::kPrepare || !kv::IsOfClients(operation);
+}
+
+}  // namespace
 
 absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResults* results) {
   if (absorbed_) return false;
@@ -34,6 +43,7 @@ absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResul
   if (deferred_.empty()) awaited_.reset();
   if (next == 0) return false;
   kv::WriteAppliedState(range().value(), applied_, batch);
+  TellChangeServer();
   return true;
 }
 
@@ -66,6 +76,9 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
   applied_.term = entry.term.value();
   applied_.version_floor = std::max(applied_.version_floor, command->version);
   highest_version_ = std::max(highest_version_, command->version);
+  data_.SetFloor(applied_.version_floor);
+  if (command->operation == kv::Operation::kClose) TellChangeServer();
+  if (lock_queue_ != nullptr && MayChangeLocks(command->operation)) lock_queue_->OnChange();
   AnswerWaiters(entry, &*command, &outcome, mismatch, &results->answers);
   context_->ports->observer->OnApplied(range(), entry.index, entry.term, entry.payload);
   if (group_->core().role() != consensus::Role::kLeader) {
@@ -107,7 +120,7 @@ absl::StatusOr<kv::Outcome> Replica::ApplyCommand(const kv::Command& command,
     case kv::Operation::kDropRange:
       return ApplyMergeStep(command, batch, results);
     default:
-      return kv::Apply(scope_, command, batch);
+      return data_.Apply(context_->turn_began, entry.term, command, batch);
   }
 }
 
@@ -146,12 +159,15 @@ absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool
   kv::WriteAppliedState(child, first, batch);
   absl::Status copied = kv::CopySessions(range().value(), child, batch);
   if (!copied.ok()) return copied;
+  if (absl::Status status = data_.Split(halves.right, batch); !status.ok()) return status;
   storage::v1::SplitResult result;
   *result.mutable_left() = halves.left;
   *result.mutable_right() = halves.right;
   kv::Outcome outcome;
   outcome.response = absl::Cord(result.SerializeAsString());
   descriptor_ = halves.left;
+  data_.OnDescriptor();
+  data_.client_leases().OnBoundsChanged(scope());
   results->effects.emplace_back(SplitEffect{
       std::move(halves.left), std::move(halves.right), ReplicaId(split.child_leader_replica_id()),
       first.version_floor, proposed_here && split.child_leader_replica_id() == self_.value()});
@@ -167,8 +183,9 @@ void Replica::AnswerWaiters(const consensus::Entry& entry, const kv::Command* co
     if (command == nullptr || !IsProposalOf(waiter, entry, *command)) {
       response = NotLeader();
     } else if (mismatch) {
-      response.outcome = Outcome::kRangeMismatch;
-      response.descriptors.push_back(descriptor_);
+      response = Mismatch();
+    } else if (scope().locks != nullptr && WaitAfterApplying(waiter, *command, *outcome, answers)) {
+      continue;
     } else if (waiter.operation == kv::Operation::kFreeze &&
                outcome->code == kv::OutcomeCode::kOk) {
       freezes_.push_back({applied_position(), waiter.until, waiter.completion});

@@ -9,7 +9,9 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "kv/history/row_reader.h"
 #include "kv/range_state/session_table.h"
+#include "range/replica/refusals.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
 #include "range/types/merge.h"
@@ -24,13 +26,6 @@ using storage::v1::MergeRanges;
 
 // A merge takes a few round trips.
 constexpr consensus::Duration kFrozenRetryAfter = std::chrono::milliseconds(10);
-
-Response Refuse(Outcome outcome, std::string message) {
-  Response response;
-  response.outcome = outcome;
-  response.message = std::move(message);
-  return response;
-}
 
 template <typename Body>
 Body Parse(const absl::Cord& encoded) {
@@ -55,7 +50,10 @@ std::optional<Response> Replica::RefuseClosed(const Request& request) const {
   // that still knows the collection by its name must not write there.
   const bool other_collection =
       !absl::StartsWith(request.first_key, CollectionPrefix(descriptor_.collection_id()));
-  if (kv::IsOfClients(operation) && (descriptor_.dropped() || other_collection)) {
+  // Checks, resolves and ends pass, because only the log can tell them that no lock is left.
+  const bool needs_rows = kv::IsOfClients(operation) || operation == Operation::kClose ||
+                          operation == Operation::kClientLeaseEnd;
+  if (needs_rows && (descriptor_.dropped() || other_collection)) {
     return Refuse(Outcome::kNotFound, "the collection was dropped");
   }
   return std::nullopt;
@@ -184,6 +182,10 @@ absl::StatusOr<kv::Outcome> Replica::ApplyMergeStep(const kv::Command& command,
     outcome.message = std::string(after.status().message());
     return outcome;
   }
+  // Without the lock or the outcome row here, a finisher would undo the rest of a transaction.
+  if (command.operation == Operation::kDropRange && scope().locks != nullptr) {
+    return kv::RefuseLocked();
+  }
   outcome.response = absl::Cord(after->SerializeAsString());
   if (after->generation() == descriptor_.generation()) return outcome;
   if (command.operation == Operation::kMerge) {
@@ -194,8 +196,11 @@ absl::StatusOr<kv::Outcome> Replica::ApplyMergeStep(const kv::Command& command,
   }
   if (command.operation == Operation::kDropRange) {
     kv::DeleteRangeData(range().value(), descriptor_.start_key(), descriptor_.end_key(), batch);
+    data_.Drop(batch);
   }
   descriptor_ = *std::move(after);
+  data_.OnDescriptor();
+  if (command.operation == Operation::kMerge) data_.client_leases().OnBoundsChanged(scope());
   kv::WriteDescriptor(range().value(), descriptor_.SerializeAsString(), batch);
   return outcome;
 }
@@ -220,6 +225,7 @@ absl::Status Replica::Absorb(const kv::Command& command, const RangeDescriptor& 
     highest = std::max(highest, *absorbed);
   }
   kv::WriteHighestAbsorbed(range().value(), highest, batch);
+  data_.Absorb(&right->data_, merge.frozen().version_floor(), batch);
   MergeEffect effect{after, AbsorbedBy(merge, after)};
   kv::DeleteRangeRows(right_id, batch);
   kv::WriteAbsorbed(right_id, effect.absorbed.SerializeAsString(), batch);
@@ -235,7 +241,8 @@ void Replica::StopAbsorbed(const RangeDescriptor& left, std::vector<Answer>* ans
   for (; waiters_head_ < waiters_.size(); ++waiters_head_) {
     answers->push_back({waiters_[waiters_head_].completion, mismatch});
   }
-  for (PendingRead& read : reads_) answers->push_back({read.request.completion, mismatch});
+  EndLockQueue(mismatch, answers);
+  for (PendingRequest& read : reads_) answers->push_back({read.request.completion, mismatch});
   for (const PendingFreeze& freeze : freezes_) answers->push_back({freeze.completion, mismatch});
   reads_.clear();
   freezes_.clear();

@@ -78,7 +78,7 @@ TEST(VersionClockAmongPeers, OfTwoThatDifferTheEarlierIsBelieved) {
   EXPECT_EQ(Shown(kNow, {kNow - kHour}), kNow - kHour);
 }
 
-TEST(VersionClockAmongPeers, AnOwnClockWithinAMinuteOfTheMedianIsFollowed) {
+TEST(VersionClockAmongPeers, AtFirstAnOwnClockWithinAMinuteOfTheMedianIsFollowed) {
   EXPECT_EQ(Shown(kNow + 60'000, {kNow, kNow}), kNow + 60'000);
   EXPECT_EQ(Shown(kNow + 60'001, {kNow, kNow}), kNow);
   EXPECT_EQ(Shown(kNow - 60'001, {kNow, kNow}), kNow);
@@ -131,6 +131,60 @@ TEST(VersionClockAmongPeers, AStepOfTheOwnClockDoesNotMoveWhatIsKnownOfThePeers)
   EXPECT_EQ(clock.wall_us() / 1000, kNow + 2000);
   EXPECT_EQ(clock.Observe(At(3000, kNow + 3000)), 0);
   EXPECT_EQ(clock.Observe(At(4000, kNow + 4000 + kYear)), kYear * 1000) << "a new occasion";
+}
+
+TEST(VersionClock, TheLowerBitsHoldTheFractionOfTheMillisecond) {
+  ClockReading now = At(0, kNow);
+  now.wall_us += 250;
+  EXPECT_EQ(VersionClock(now).Now(), (uint64_t{kNow} << 16) + 0x4000);
+}
+
+class WellKnownPeers : public testing::Test {
+ protected:
+  WellKnownPeers() { Hear(3000, 0); }
+
+  // Lets time pass while two peers seem to be wrong by `error_ms`.
+  void Hear(int64_t for_ms, int64_t error_ms) {
+    for (const int64_t end = boot_ms + for_ms; boot_ms < end; boot_ms += 500) {
+      const ClockReading peer = At(boot_ms, kNow + boot_ms + error_ms);
+      for (const uint64_t store : {2, 3}) {
+        clock.OnPeer(consensus::StoreId(store), peer.boot, static_cast<uint64_t>(peer.wall_us));
+      }
+    }
+  }
+  // Returns how wrong the versions are if the local clock is wrong by `error_ms`.
+  int64_t ErrorWith(int64_t error_ms) {
+    clock.Observe(At(boot_ms, kNow + boot_ms + error_ms));
+    return clock.wall_us() / 1000 - kNow - boot_ms;
+  }
+
+  VersionClock clock{At(0, kNow)};
+  int64_t boot_ms = 0;
+};
+
+TEST_F(WellKnownPeers, OutvoteAClockBeyondASecond) {
+  EXPECT_EQ(ErrorWith(1000), 1000);
+  EXPECT_EQ(ErrorWith(1001), 0);
+  EXPECT_EQ(ErrorWith(-1000), -1000);
+  EXPECT_EQ(ErrorWith(-1001), 0);
+  EXPECT_EQ((clock.Limit() - clock.Now()) >> 16, 1000u);
+}
+
+TEST_F(WellKnownPeers, CountAgainstTheLocalClockOnlyIfTheySeemBehindForLong) {
+  Hear(9000, -3000);
+  EXPECT_EQ(ErrorWith(0), 0);
+  EXPECT_EQ(ErrorWith(-3000), -3000) << "all three may have been set back";
+  Hear(12'000, -3000);
+  EXPECT_EQ(ErrorWith(0), -3000);
+}
+
+TEST_F(WellKnownPeers, AreNotTrustedDuringAndJustAfterASilence) {
+  boot_ms += 30'000;
+  EXPECT_EQ(ErrorWith(5000), 5000);
+  Hear(500, -30'000);  // These readings waited in a socket.
+  EXPECT_EQ(ErrorWith(0), 0);
+  Hear(1500, 0);
+  EXPECT_EQ(ErrorWith(5000), 0);
 }
 
 }  // namespace

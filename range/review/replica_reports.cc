@@ -15,6 +15,7 @@ ReplicaStatus StatusOf(const Replica& replica, const ClockReading& now) {
   status.applied = replica.applied();
   status.leader_store = replica.LeaderStore();
   status.approximate_bytes = replica.load.size_bytes;
+  status.versions = replica.SummarizeVersions();
   if (!replica.started()) return status;
   const consensus::Core& core = replica.group().core();
   status.role = core.role();

@@ -44,6 +44,7 @@ absl::Status Applier::ApplyAll(const ClockReading& now) {
     const absl::StatusOr<bool> applied = replica->ApplyCommitted(batch_, &results_);
     if (!applied.ok()) return applied.status();
     RevokeReadPermitIfChanged(replica);
+    UpdateReadPermit(*replica);
     if (*applied) in_batch_.push_back(replica);
     if (replica->awaited().has_value()) merge_waits_->Await(now, *replica);
   }
@@ -65,6 +66,7 @@ absl::Status Applier::OnBatchWritten(const ClockReading& now, bool had_stalled) 
   for (Replica* replica : in_batch_) {
     if (had_stalled) unreported.push_back(replica->range());
     replica->OnCommitted();
+    UpdateReadPermit(*replica);
     replicas_->Wake(replica);
     truncator_->MarkDirty(replica);
     merge_waits_->OnProgress(replica->range());

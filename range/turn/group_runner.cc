@@ -50,6 +50,7 @@ absl::Status GroupRunner::RunAwake(const ClockReading& now) {
           absl::StrCat("the log of range ", replica->range().value(),
                        " could not be read: the store stops: it does not guess what stood there"));
     }
+    replica->TendLocks(now, outbox_->answers());
     if (!replica->log_failure().ok()) return replica->log_failure();
     if (group.Collect(&effects)) appended.push_back(replica);
     RevokeReadPermitIfUncovered(replica);

@@ -5,39 +5,36 @@
 #include <memory>
 #include <string>
 
-#include "absl/strings/match.h"
+#include "kv/locks/lock_table.h"
 #include "kv/pairs/request_parser.h"
-#include "range/types/descriptor.h"
 #include "range/types/read_permit.h"
 
 namespace rasputin::range {
 
-void GrantReadPermit(const ClockReading& now, const absl::Cord& get, const Ports& ports,
+void GrantReadPermit(const ClockReading& now, const absl::Cord& get, const ReplicaContext& context,
                      Replica* replica) {
   if (const auto held = replica->permit.lock(); held != nullptr && held->Holds(now)) return;
   RevokeReadPermit(replica);
   const consensus::Core& core = replica->group().core();
-  // While the engine stalls, the descriptor may be ahead of the rows.
-  if (core.applied_index() != replica->applied()) return;
   kv::ParsedRequest parsed;
   if (!kv::ParseRequest(kv::Operation::kGet, get, &parsed).ok()) return;
 
   const RangeDescriptor& descriptor = replica->descriptor();
   // With make_shared, the replica's weak pointer would keep the memory of an ended permit.
   const std::shared_ptr<ReadPermit> permit = std::make_unique<ReadPermit>();
-  permit->engine = ports.engine;
+  permit->engine = context.ports->engine;
   permit->range = replica->range();
   permit->generation = descriptor.generation();
   permit->collection = std::string(get.Subcord(parsed.collection.offset, parsed.collection.size));
   permit->collection_id = descriptor.collection_id();
-  permit->start = std::string(UserKey(descriptor.start_key()));
-  if (absl::StartsWith(descriptor.end_key(), CollectionPrefix(descriptor.collection_id()))) {
-    permit->end = std::string(UserKey(descriptor.end_key()));
-  }
+  permit->start = std::string(replica->scope().start);
+  permit->end = std::string(replica->scope().end);
   permit->granted_at = now;
+  permit->clock_version = context.versions->Now();
   permit->until = core.LeaseEnd();
   replica->permit = permit;
-  ports.observer->OnReadPermit(permit);
+  UpdateReadPermit(*replica);
+  context.ports->observer->OnReadPermit(permit);
 }
 
 void RevokeReadPermitIfUncovered(Replica* replica) {
@@ -57,6 +54,18 @@ void RevokeReadPermitIfChanged(Replica* replica) {
 void RevokeReadPermit(Replica* replica) {
   if (const auto permit = replica->permit.lock()) permit->revoked.store(true);
   replica->permit.reset();
+}
+
+void UpdateReadPermit(const Replica& replica) {
+  const std::shared_ptr<ReadPermit> permit = replica.permit.lock();
+  if (permit == nullptr) return;
+  const kv::RangeScope& scope = replica.scope();
+  permit->ceiling.store(scope.floor);
+  if (scope.locks != nullptr && scope.locks->HasWriteLocks()) {
+    permit->floor.store(ReadPermit::kSuspended);
+  } else if (replica.IsWritten()) {
+    permit->floor.store(scope.floor);
+  }
 }
 
 }  // namespace rasputin::range

@@ -14,7 +14,7 @@ namespace rasputin::range {
 
 // Gives the observer a permit, unless the replica has one that holds. The replica must just have
 // served the encoded GetRequest `get` by lease, in the turn that began at `now`.
-void GrantReadPermit(const ClockReading& now, const absl::Cord& get, const Ports& ports,
+void GrantReadPermit(const ClockReading& now, const absl::Cord& get, const ReplicaContext& context,
                      Replica* replica);
 // Revokes the permit unless the lease still covers it. Call it before the group's messages leave,
 // because they may let another replica lead.
@@ -23,6 +23,10 @@ void RevokeReadPermitIfUncovered(Replica* replica);
 // to the engine, because they may remove the range's rows.
 void RevokeReadPermitIfChanged(Replica* replica);
 void RevokeReadPermit(Replica* replica);
+// Tells the permit of new versions and locks. Call it both before and after the applied commands
+// are written to the engine. So the permit is suspended before anybody can learn of a vote, and
+// until the resolved value can be read.
+void UpdateReadPermit(const Replica& replica);
 
 }  // namespace rasputin::range
 

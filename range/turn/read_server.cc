@@ -32,24 +32,31 @@ absl::Status ReadServer::Serve(const ClockReading& now) {
   reading_.erase(std::unique(reading_.begin(), reading_.end()), reading_.end());
   std::vector<ReadAnswer> done;
   for (Replica* replica : reading_) {
+    const uint64_t closes = replicas_->context().closes_on_demand;
     if (absl::Status status = replica->ExecuteReads(now, &done, outbox_->answers()); !status.ok()) {
       return status;
+    }
+    // A close must be logged, and a read that now waits for a lock needs a timer.
+    if (replicas_->context().closes_on_demand != closes ||
+        replica->LocksDue() < replica->scheduled) {
+      replicas_->Wake(replica);
     }
   }
   const ClockReading after = done.empty() ? now : clock_->Now();
   for (ReadAnswer& read : done) {
     Replica& replica = *read.replica;
+    const Request& request = read.pending.request;
     const bool same_range = read.generation.value() == replica.descriptor().generation();
     if (same_range && (!read.by_lease || replica.group().core().MayServeRead(after))) {
       replica.RecordRead(now, after, read);
-      if (read.by_lease && read.request.operation == kv::Operation::kGet) {
-        GrantReadPermit(now, read.request.body, *replicas_->context().ports, &replica);
+      if (read.by_lease && request.operation == kv::Operation::kGet) {
+        GrantReadPermit(now, request.body, replicas_->context(), &replica);
       }
       outbox_->answers()->push_back(std::move(read.answer));
     } else if (same_range) {
       replica.RequeueRead(std::move(read));
     } else {
-      outbox_->answers()->push_back({read.request.completion, replicas_->Mismatch(read.request)});
+      outbox_->answers()->push_back({request.completion, replicas_->Mismatch(request)});
     }
   }
   reading_.erase(std::remove_if(reading_.begin(), reading_.end(),

@@ -122,6 +122,22 @@ TEST_F(AdmissionTest, OnlySoManyRefusedOnesOfACollectionWaitToBeTriedAgain) {
   EXPECT_FALSE(parked_again.result.has_value());
 }
 
+TEST_F(AdmissionTest, ARequestThatWaitsInTheStoreGivesUpItsPlace) {
+  Open(RangeOf(2), 1);
+  cluster_->intercept = [this](StoreId, const range::Request& request) {
+    EXPECT_EQ(cluster_->front(1).load().held_requests, 1u);
+    request.completion->OnWaiting();
+    request.completion->OnWaiting();
+    EXPECT_EQ(cluster_->front(1).load().held_requests, 0u);
+    return std::nullopt;
+  };
+  cluster_->Release(1);
+  cluster_->intercept = nullptr;
+  cluster_->Settle();
+  EXPECT_TRUE(calls_[0].ok());
+  EXPECT_EQ(cluster_->front(1).load().held_requests, 0u);
+}
+
 TEST_F(AdmissionTest, WhatExpiresWhileItWaitsIsNotExecutedAndTheClientIsToldSo) {
   FrontOptions options;
   // Each lane runs one request at a time.

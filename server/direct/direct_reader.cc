@@ -108,6 +108,9 @@ bool DirectReader::Get(absl::string_view request) {
   if (entry == nullptr || !ShouldRead(entry.get())) return false;
 
   const range::ReadPermit& permit = *entry->permit;
+  // A lock that comes after this instant belongs to a transaction that the get may precede [T-14].
+  const uint64_t floor = permit.floor.load();
+  if (floor == range::ReadPermit::kSuspended) return false;
   const absl::StatusOr<std::optional<std::string>> read =
       permit.engine->Get(kv::DataKey(permit.collection_id, get->key));
   const consensus::Instant began = now_.boot;
@@ -126,7 +129,10 @@ bool DirectReader::Get(absl::string_view request) {
     }
     kv::RowView row;
     if (!kv::DecodeRow(*stored, &row).ok()) return false;
-    AppendFoundResponse(row.version, row.payload, &answer_);
+    if (row.expires != 0 && !permit.IsBefore(row.expires, now_)) return false;
+    AppendGetResponse(&row, floor, &answer_);
+  } else {
+    AppendGetResponse(nullptr, floor, &answer_);
   }
   permits_->Count(entry, get->key, answer_.size(), now_.boot - began);
   return true;

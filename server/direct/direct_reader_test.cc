@@ -98,6 +98,38 @@ TEST_F(DirectReaderTest, AnswersOnlyWithinThePermit) {
   EXPECT_EQ(Serve(Request("c", "other")), kShard);
 }
 
+TEST_F(DirectReaderTest, ReadsNothingWhileTheRangeHasLocks) {
+  permit->floor = range::ReadPermit::kSuspended;
+  engine.on_get = [this] { permit->floor = 9; };
+  EXPECT_EQ(Get("c"), kShard);
+  EXPECT_EQ(Get("d"), kShard);
+  permit->floor = 9;
+  EXPECT_EQ(Get("c"), "value");
+}
+
+TEST_F(DirectReaderTest, ShowsAnExpiringRowOnlyWhileClockAndCommandsAreBeforeItsEnd) {
+  const uint64_t expires = kv::VersionAfter(7, 900);
+  kv::EngineBatch batch;
+  batch.Put(kv::DataKey(2, "e"), kv::EncodeRowHeader({7, expires, 5}, 1) + "v");
+  ASSERT_TRUE(engine.Write(batch).ok());
+  permit->floor = 9;
+  absl::Cord request(Request("e"));
+  absl::Cord answer;
+  ASSERT_TRUE(reader.Serve(DirectReader::kGetPath, &request, &answer));
+  kv::v1::GetResponse response;
+  ASSERT_TRUE(response.ParseFromString(std::string(answer)));
+  EXPECT_EQ(response.value(), "v");
+  EXPECT_EQ(response.read_version(), 9u);
+  EXPECT_EQ(response.expires(), expires);
+  EXPECT_EQ(response.lease_id(), 5u);
+  permit->ceiling = expires;
+  EXPECT_EQ(Get("e"), kShard);
+  permit->ceiling = 9;
+  now.boot += std::chrono::milliseconds(450);
+  EXPECT_EQ(Get("e"), kShard);
+  EXPECT_EQ(Get("c"), "value");
+}
+
 TEST_F(DirectReaderTest, LeavesUnusualRequestsToTheShard) {
   const std::string plain = Request("cc");
   for (const std::string& bytes :

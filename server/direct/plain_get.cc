@@ -2,6 +2,7 @@
 
 #include "server/direct/plain_get.h"
 
+#include <algorithm>
 #include <cstddef>
 
 #include "kv/format/wire.h"
@@ -41,10 +42,14 @@ std::optional<PlainGet> ParsePlainGet(absl::string_view request) {
   return get;
 }
 
-void AppendFoundResponse(uint64_t version, absl::string_view value, std::string* out) {
+void AppendGetResponse(const kv::RowView* row, uint64_t floor, std::string* out) {
+  if (row == nullptr) return kv::AppendNumberField(4, floor, out);
   kv::AppendNumberField(1, 1, out);
-  kv::AppendNumberField(2, version, out);
-  kv::AppendBytesField(3, value, out);
+  kv::AppendNumberField(2, row->version, out);
+  kv::AppendBytesField(3, row->payload, out);
+  kv::AppendNumberField(4, std::max(floor, row->version), out);
+  if (row->expires != 0) kv::AppendNumberField(5, row->expires, out);
+  if (row->lease_id != 0) kv::AppendNumberField(6, row->lease_id, out);
 }
 
 }  // namespace rasputin::server

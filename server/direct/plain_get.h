@@ -10,6 +10,7 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
+#include "kv/format/key.h"
 
 namespace rasputin::server {
 
@@ -22,8 +23,9 @@ struct PlainGet {
 // Returns nullopt unless the request is valid, has its fields in order and allows a read by lease.
 std::optional<PlainGet> ParsePlainGet(absl::string_view request);
 
-// Appends the GetResponse for a key that exists. The response for a missing key is empty.
-void AppendFoundResponse(uint64_t version, absl::string_view value, std::string* out);
+// Appends the GetResponse for `row`, or for a missing key if that is null. The range was complete
+// up to `floor` before the row was read.
+void AppendGetResponse(const kv::RowView* row, uint64_t floor, std::string* out);
 
 }  // namespace rasputin::server
 

@@ -4,6 +4,7 @@
 #include "server/front/front_end.h"
 
 #include <string>
+#include <utility>
 
 #include "client/route/full_key.h"
 #include "gtest/gtest.h"
@@ -85,6 +86,29 @@ TEST(FrontEnd, ALeaderWhoseRangeIsFrozenIsAskedAgainAndNobodyElse) {
   Value(&cluster, 1, "k");
   EXPECT_EQ((cluster.forwards[{1, 3}]), 5);
   EXPECT_EQ(cluster.forwards.size(), 1u) << "no follower";
+}
+
+// Answers sets with `first`, and with `then` for the next `times`.
+FakeCluster::Interceptor RefuseSets(range::Outcome first, range::Outcome then, int times) {
+  return [=](StoreId, const range::Request& request) mutable -> std::optional<range::Response> {
+    if (request.range.value() != kDefaultRange || times-- < 0) return std::nullopt;
+    range::Response response;
+    response.outcome = std::exchange(first, then);
+    response.retry_after = milliseconds(100);
+    return response;
+  };
+}
+
+TEST(FrontEnd, RepeatsWhatWasHeldUpAndStaysHonestAtTheDeadline) {
+  using range::Outcome;
+  FakeCluster cluster;
+  cluster.intercept = RefuseSets(Outcome::kClocksDiffer, Outcome::kLocked, 20);
+  EXPECT_TRUE(cluster.Call(1, Method::kSet, Set("k", "v")).ok());
+  cluster.intercept = RefuseSets(Outcome::kLocked, Outcome::kLocked, 1000);
+  EXPECT_EQ(cluster.Call(1, Method::kSet, Set("k", "v")).result->code, absl::StatusCode::kAborted);
+  cluster.intercept = RefuseSets(Outcome::kOutcomeUnknown, Outcome::kLocked, 1000);
+  EXPECT_EQ(cluster.Call(1, Method::kSet, SetWithId("k", "v")).result->code,
+            absl::StatusCode::kUnknown);
 }
 
 TEST(FrontEnd, HealsARouteThatASplitHasMadeStale) {

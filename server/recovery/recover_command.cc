@@ -24,6 +24,7 @@
 #include "absl/strings/strip.h"
 #include "google/protobuf/util/json_util.h"
 #include "kv/engine/rocks_engine.h"
+#include "kv/locks/lock_table.h"
 #include "range/offline/offline_store.h"
 #include "range/offline/recovery_plan.h"
 #include "server/clock/clock.h"
@@ -291,6 +292,33 @@ void Show(const StoreReport& report, const std::vector<RangeVerdict>& verdicts, 
   }
 }
 
+// A lock that cannot be read must not keep the operator from reviving the other ranges.
+void ShowLocks(const Opened& opened, std::ostream* out) {
+  bool any = false;
+  for (const ReplicaReport& replica : opened.report.replicas()) {
+    const range::RangeDescriptor& range = replica.range();
+    const absl::StatusOr<std::vector<kv::Lock>> locks = opened.store->ListLocks(range);
+    if (!locks.ok()) {
+      *out << "the locks of range " << range.range_id()
+           << " cannot be read: " << locks.status().message() << "\n";
+      continue;
+    }
+    for (const kv::Lock& lock : *locks) {
+      any = true;
+      const char* kind = lock.kind == kv::LockKind::kOutcome ? "is committed at"
+                         : lock.kind == kv::LockKind::kWrite ? "has a write lock on"
+                         : lock.kind == kv::LockKind::kRead  ? "has a read lock on"
+                                                             : "has a read lock from";
+      *out << "transaction " << lock.attempt.client_id << "/" << lock.attempt.first_sequence << " "
+           << kind << " collection " << range.collection_id() << " '" << absl::CHexEscape(lock.key)
+           << "' in range " << range.range_id() << ", version " << lock.version << "\n";
+    }
+  }
+  if (!any) return;
+  *out << "These transactions were under way. If one of their ranges has lost its majority, they "
+          "may stay half done:\ncheck their keys after the recovery.\n";
+}
+
 int Fail(const absl::Status& status, std::ostream* err) {
   *err << "rasputind recover: " << status.message() << "\n";
   if (absl::IsInvalidArgument(status)) return kUsage;
@@ -399,6 +427,7 @@ int RunRecover(const std::vector<std::string>& arguments, std::ostream* out, std
     verdicts = *std::move(plan);
   }
   Show(opened->report, verdicts, out);
+  ShowLocks(*opened, out);
   if (options->command == "lost-majority") {
     return LostMajority(*options, verdicts, &*opened, out, err);
   }

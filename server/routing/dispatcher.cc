@@ -312,7 +312,7 @@ void Dispatcher::OnAnswer(const ClockReading& now, PendingCall* pending, StoreId
   }
   switch (response.outcome) {
     case Outcome::kOk:
-      if (response.leader_store.IsSet()) {
+      if (response.leader_store.IsSet() && !pending->at_follower) {
         router_->LearnLeader(pending->call.range.value(), response.leader_store.value());
       } else if (!pending->call.any_replica) {
         router_->LearnLeader(pending->call.range.value(), from.value());

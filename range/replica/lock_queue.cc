@@ -1,0 +1,169 @@
+// See lock_queue.h.
+
+#include "range/replica/lock_queue.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "range/replica/refusals.h"
+#include "range/replica/request_claims.h"
+
+namespace rasputin::range {
+namespace {
+
+using consensus::Instant;
+using kv::Operation;
+
+constexpr consensus::Duration kFullRetryAfter = std::chrono::milliseconds(50);
+// This covers what the store and the front end keep of a request besides its body.
+constexpr uint64_t kBytesPerRequest = 1 << 10;
+
+}  // namespace
+
+LockQueue::~LockQueue() {
+  for (const Waiting& request : waiting_) totals_->bytes -= request.bytes;
+}
+
+void LockQueue::Submit(Instant now, PendingRequest write, Proceed proceed,
+                       std::vector<Answer>* answers) {
+  kv::Claims claims = ClaimsOf(write, scope_->locks);
+  if (claims.claims.empty()) {
+    Request& request = write.request;
+    if (request.operation == Operation::kPrepare && !waiting_.empty() &&
+        WouldOvertake(LocksAskedBy(request.body), waiting_.end())) {
+      MakeYield(&request.body);
+    }
+    proceed(std::move(write));
+    return;
+  }
+  Waiting request{std::move(write), std::move(claims)};
+  if (HoldsUp(now, request, waiting_.end())) {
+    Insert(std::move(request), answers);
+  } else {
+    Release(std::move(request), proceed);
+  }
+}
+
+void LockQueue::Add(Instant now, PendingRequest pending, std::vector<Answer>* answers) {
+  kv::Claims claims = ClaimsOf(pending, scope_->locks);
+  Waiting request{std::move(pending), std::move(claims)};
+  HoldsUp(now, request, waiting_.begin());  // This reports the lock.
+  Insert(std::move(request), answers);
+}
+
+bool LockQueue::WouldOvertake(const std::vector<kv::Claim>& locks, Place place) const {
+  return std::any_of(waiting_.begin(), place, [&locks](const Waiting& request) {
+    return Conflict(locks, request.claims.claims);
+  });
+}
+
+void LockQueue::Insert(Waiting request, std::vector<Answer>* answers) {
+  PendingRequest& pending = request.pending;
+  request.bytes = kBytesPerRequest + pending.request.body.size();
+  for (const kv::Claim& claim : request.claims.claims) {
+    request.bytes += sizeof(claim) + claim.key.size() + claim.end.size();
+  }
+  if (waiting_.size() >= kRequestsOfRangeMax || totals_->bytes >= kBytesOfStoreMax) {
+    answers->push_back({pending.request.completion, RefuseLocked(kFullRetryAfter)});
+    return;
+  }
+  totals_->bytes += request.bytes;
+  if (!std::exchange(pending.has_waited, true)) ++totals_->begun;
+  pending.request.completion->OnWaiting();
+  due_ = std::min(due_, pending.waits_until);
+  auto place = waiting_.end();
+  while (place != waiting_.begin() && std::prev(place)->pending.arrived > pending.arrived) --place;
+  waiting_.insert(place, std::move(request));
+}
+
+bool LockQueue::HoldsUpClose(Instant now, uint64_t version) {
+  if (scope_->locks == nullptr) return false;
+  bool held = false;
+  for (const auto& [attempt, rows] : scope_->locks->attempts()) {
+    const bool awaited = std::any_of(rows.begin(), rows.end(), [version](const kv::Lock& lock) {
+      return lock.kind == kv::LockKind::kWrite && lock.version <= version;
+    });
+    if (awaited) stale_->OnAwaited(now, RangeId(scope_->range_id), attempt);
+    held |= awaited;
+  }
+  return held;
+}
+
+bool LockQueue::HoldsUp(Instant now, const Waiting& request, Place place) {
+  const Operation operation = request.pending.request.operation;
+  if (operation == Operation::kClose) return HoldsUpClose(now, request.pending.at);
+  const kv::LockTable* locks = scope_->locks;
+  if (const kv::Lock* lock = locks == nullptr ? nullptr : request.claims.BlockerIn(*locks)) {
+    stale_->OnAwaited(now, RangeId(scope_->range_id), lock->attempt);
+    return true;
+  }
+  // A read is executed before any proposal is applied.
+  if (!kv::IsWrite(operation)) return false;
+  if (request.claims.BlockerIn(expected_) != nullptr) return true;
+  if (operation != Operation::kPrepare) return false;
+  // The requests in front may wait for this very attempt if it has locks here. Otherwise they wait
+  // for attempts that are further on in the order of keys, so there is no deadlock [T-15].
+  if (locks != nullptr && locks->IsLockedBy(request.claims.except)) return false;
+  return WouldOvertake(request.claims.claims, place);
+}
+
+void LockQueue::Release(Waiting request, Proceed proceed) {
+  const bool locks = request.pending.request.operation == Operation::kPrepare;
+  const std::optional<consensus::LogPosition> position = proceed(std::move(request.pending));
+  if (!locks || !position.has_value()) return;
+  size_t number = 0;
+  for (kv::Claim& claim : request.claims.claims) {
+    kv::Lock lock;
+    lock.kind = claim.kind;
+    lock.attempt = {position->term.value(), position->index.value()};
+    lock.key = std::move(claim.key);
+    lock.end = std::move(claim.end);
+    lock.row_key =
+        absl::StrCat(position->term.value(), "/", position->index.value(), "/", ++number);
+    expected_.Add(std::move(lock));
+  }
+}
+
+void LockQueue::OnProgress(consensus::Term term, consensus::Index applied) {
+  const kv::AttemptId unapplied{term.value(), applied.value() + 1};
+  while (!expected_.empty()) {
+    const kv::AttemptId first = expected_.attempts().begin()->first;
+    if (!(first < unapplied)) return;
+    expected_.Take(first);
+    OnChange();
+  }
+}
+
+void LockQueue::Run(Instant now, Generation generation, Proceed proceed,
+                    std::vector<Answer>* answers) {
+  if (now < due_) return;
+  due_ = Instant::max();
+  for (auto it = waiting_.begin(); it != waiting_.end();) {
+    const PendingRequest& pending = it->pending;
+    const bool late = now >= pending.waits_until;
+    if (!late && pending.request.generation == generation && HoldsUp(now, *it, it)) {
+      due_ = std::min(due_, pending.waits_until);
+      ++it;
+      continue;
+    }
+    totals_->bytes -= it->bytes;
+    if (late) {
+      answers->push_back({pending.request.completion, RefuseLocked()});
+    } else {
+      Release(std::move(*it), proceed);
+    }
+    it = waiting_.erase(it);
+  }
+}
+
+void LockQueue::RefuseAll(const Response& refusal, std::vector<Answer>* answers) {
+  for (const Waiting& request : std::exchange(waiting_, {})) {
+    totals_->bytes -= request.bytes;
+    answers->push_back({request.pending.request.completion, refusal});
+  }
+}
+
+}  // namespace rasputin::range

@@ -1,0 +1,48 @@
+// A request that a replica has admitted and not yet executed, and an answer that it has made.
+//
+// They are plain values.
+
+#ifndef RASPUTIN_RANGE_REPLICA_PENDING_REQUEST_H_
+#define RASPUTIN_RANGE_REPLICA_PENDING_REQUEST_H_
+
+#include <cstdint>
+
+#include "consensus/core/types.h"
+#include "range/types/request.h"
+
+namespace rasputin::range {
+
+// An answer that the store gives at the end of the turn.
+struct Answer {
+  Completion* completion = nullptr;
+  Response response;
+};
+
+// Sums up the waiting for locks at one store.
+struct WaitTotals {
+  uint64_t begun = 0;  // So many requests have begun to wait.
+  uint64_t bytes = 0;  // Those that wait now take about this much memory.
+};
+
+struct PendingRequest {
+  Request request;
+  consensus::Instant arrived;
+  consensus::Instant waits_until;  // It waits for locks until then [T-14].
+  bool has_waited = false;         // It has been in the LockQueue.
+  // A read asks for the state at this version, unless it is 0. A close that awaits locks was
+  // applied at it.
+  uint64_t at = 0;
+
+  // The other fields are for reads.
+  uint64_t clock = 0;        // The version clock showed this at the arrival.
+  uint64_t closed_at = 0;    // The read waits until the range is closed at this version [T-3].
+  consensus::Index needed;   // The read waits until this index is applied.
+  uint64_t context = 0;      // Names the read index round under way, or is 0.
+  bool refused = false;      // The leadership that was to confirm it has ended.
+  bool confirmed = false;    // A read index round has confirmed the leadership.
+  bool any_replica = false;  // It names a version or allows staleness, so it needs no lease.
+};
+
+}  // namespace rasputin::range
+
+#endif  // RASPUTIN_RANGE_REPLICA_PENDING_REQUEST_H_

@@ -1,0 +1,130 @@
+// See range_data.h.
+
+#include "range/replica/range_data.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "kv/history/close.h"
+#include "kv/locks/lock_rows.h"
+#include "kv/locks/lock_table.h"
+#include "kv/pairs/state_machine.h"
+#include "kv/txn/txn_commands.h"
+#include "range/types/descriptor.h"
+#include "rasputin/storage/v1/history.pb.h"
+
+namespace rasputin::range {
+
+RangeData::RangeData(const RangeDescriptor* descriptor, uint64_t floor)
+    : descriptor_(descriptor), removal_version_(floor) {
+  scope_.range_id = descriptor->range_id();
+  scope_.collection_id = descriptor->collection_id();
+  scope_.floor = floor;
+  scope_.window = &window_;
+  scope_.removal_version = &removal_version_;
+  OnDescriptor();
+}
+
+RangeData::~RangeData() = default;
+
+absl::Status RangeData::Load(kv::Engine* engine) {
+  auto locks =
+      kv::LoadLocks(descriptor_->start_key(), descriptor_->end_key(), kv::IndexedBatch(engine));
+  if (!locks.ok()) return locks.status();
+  SetLocks(*std::move(locks));
+  return window_.Load(scope_.range_id, *engine);
+}
+
+void RangeData::SetLocks(std::unique_ptr<kv::LockTable> locks) {
+  locks_ = std::move(locks);
+  scope_.locks = locks_.get();
+}
+
+void RangeData::FreeLocksIfEmpty() {
+  if (locks_ != nullptr && locks_->empty()) SetLocks(nullptr);
+}
+
+void RangeData::OnDescriptor() {
+  const std::string prefix = CollectionPrefix(scope_.collection_id);
+  const auto user_key = [&prefix](const std::string& bound) {
+    return absl::StartsWith(bound, prefix) ? UserKey(bound) : absl::string_view();
+  };
+  scope_.start = user_key(descriptor_->start_key());
+  scope_.end = user_key(descriptor_->end_key());
+}
+
+absl::StatusOr<kv::Outcome> RangeData::Apply(consensus::Instant now, consensus::Term term,
+                                             const kv::Command& command, kv::IndexedBatch* batch) {
+  switch (command.operation) {
+    case kv::Operation::kPrepare:
+      if (locks_ == nullptr) SetLocks(std::make_unique<kv::LockTable>());
+      [[fallthrough]];
+    case kv::Operation::kCommit:
+    case kv::Operation::kCheck:
+    case kv::Operation::kResolve:
+    case kv::Operation::kEnd: {
+      absl::StatusOr<kv::Outcome> outcome = kv::ApplyTxn(scope_, command, batch);
+      FreeLocksIfEmpty();
+      return outcome;
+    }
+    case kv::Operation::kClose:
+      return kv::ApplyClose(scope_, command, batch);
+    case kv::Operation::kClientLeaseGrant:
+    case kv::Operation::kClientLeaseEnd:
+      return client_leases_.Apply(now, term, scope_, command, batch);
+    default:
+      return kv::Apply(scope_, command, batch);
+  }
+}
+
+absl::Status RangeData::Split(const RangeDescriptor& child, kv::IndexedBatch* batch) {
+  if (child.collection_id() != scope_.collection_id) return absl::OkStatus();
+  window_.Split(child.range_id(), batch);
+  if (locks_ == nullptr) return absl::OkStatus();
+  absl::Status status = kv::SplitLocks(child.start_key(), locks_.get(), batch);
+  FreeLocksIfEmpty();
+  return status;
+}
+
+void RangeData::Absorb(RangeData* right, uint64_t right_floor, kv::IndexedBatch* batch) {
+  if (right->descriptor_->dropped()) return;
+  window_.Merge(scope_, right->window_, right_floor, batch);
+  removal_version_ = std::max({removal_version_, scope_.floor, right_floor});
+  if (right->locks_ == nullptr) return;
+  if (locks_ == nullptr) SetLocks(std::make_unique<kv::LockTable>());
+  locks_->Merge(right->locks_.get());
+  right->SetLocks(nullptr);
+}
+
+void RangeData::Drop(kv::IndexedBatch* batch) {
+  CHECK(locks_ == nullptr) << "range " << scope_.range_id << " is dropped with its locks";
+  window_.Drop(scope_.range_id, batch);
+}
+
+VersionSummary RangeData::Summarize() const {
+  VersionSummary summary;
+  summary.floor = scope_.floor;
+  summary.horizon = window_.Horizon(scope_.floor);
+  summary.window_open = window_.IsOpen(scope_.floor);
+  if (summary.window_open) {
+    storage::v1::CloseResult state;
+    CHECK(state.ParseFromString(std::string(window_.Describe(scope_.floor))));
+    summary.retention_ms = state.window().retention_ms();
+    summary.holds = static_cast<uint64_t>(state.window().holds_size());
+  }
+  if (locks_ == nullptr) return summary;
+  summary.oldest_lock_version = scope_.floor;
+  for (const auto& [attempt, rows] : locks_->attempts()) {
+    summary.locks += rows.size();
+    for (const kv::Lock& lock : rows) {
+      summary.oldest_lock_version = std::min(summary.oldest_lock_version, lock.version);
+    }
+  }
+  return summary;
+}
+
+}  // namespace rasputin::range

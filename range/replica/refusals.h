@@ -1,0 +1,27 @@
+// Makes the responses with which a replica refuses a request.
+//
+// The functions are pure.
+
+#ifndef RASPUTIN_RANGE_REPLICA_REFUSALS_H_
+#define RASPUTIN_RANGE_REPLICA_REFUSALS_H_
+
+#include <cstdint>
+#include <string>
+
+#include "kv/format/outcome.h"
+#include "range/types/request.h"
+
+namespace rasputin::range {
+
+Response Refuse(Outcome outcome, std::string message);
+// The sender may ask again after `retry_after` [T-14].
+Response RefuseLocked(consensus::Duration retry_after = {});
+// Says that `version` lies above `limit`, while the clock of `store` shows `clock` [T-2].
+Response RefuseAhead(StoreId store, uint64_t version, uint64_t clock, uint64_t limit);
+
+// Converts an outcome of the kv layer into a response.
+Response ToResponse(const kv::Outcome& outcome);
+
+}  // namespace rasputin::range
+
+#endif  // RASPUTIN_RANGE_REPLICA_REFUSALS_H_

@@ -1,0 +1,277 @@
+// See replica.h: reads at the leader and at followers, and the closes that they need.
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "kv/pairs/request_parser.h"
+#include "kv/pairs/state_machine.h"
+#include "kv/txn/txn_commands.h"
+#include "range/meta/meta_state.h"
+#include "range/replica/lock_queue.h"
+#include "range/replica/refusals.h"
+#include "range/replica/replica.h"
+#include "range/types/descriptor.h"
+#include "rasputin/storage/v1/history.pb.h"
+
+namespace rasputin::range {
+namespace {
+
+using consensus::Instant;
+using kv::Operation;
+
+// After a read that a follower might have served, commits are announced at once for this long.
+constexpr consensus::Duration kFollowersReadFor = std::chrono::seconds(10);
+// A follower with more committed entries than this left to apply serves no changes.
+constexpr uint64_t kEntriesBehindMax = 4096;
+// Reads that waited for a lock have left admission control. Beyond this many bytes of answers at
+// once, they are sent back through it.
+constexpr uint64_t kReleasedBytesMax = 4 << 20;
+
+// Nobody waits for the answer to a close on demand, because the reads watch the floor.
+class Unawaited final : public Completion {
+ public:
+  void Done(Response) override {}
+};
+Unawaited unawaited;
+
+// Says which state a read asks for. Both numbers are 0 for the newest one.
+struct ReadTime {
+  uint64_t at = 0;
+  uint64_t staleness_max_ms = 0;
+};
+
+ReadTime TimeOf(const Request& request) {
+  if (request.operation == Operation::kGet) {
+    kv::ParsedRequest get;
+    if (kv::ParseRequest(Operation::kGet, request.body, &get).ok()) {
+      return {get.at, get.staleness_max_ms};
+    }
+  } else if (request.operation == Operation::kScan) {
+    kv::ParsedScan scan;
+    if (kv::ParseScan(request.body, &scan).ok()) return {scan.at, scan.staleness_max_ms};
+  }
+  return {};
+}
+
+}  // namespace
+
+void Replica::SubmitRead(const ClockReading& now, Request request, std::vector<Answer>* answers) {
+  consensus::Core& core = group_->core();
+  const ReadTime time = TimeOf(request);
+  PendingRequest read;
+  read.any_replica = time.at != 0 || time.staleness_max_ms != 0;
+  if (!Leads() && (!read.any_replica || FindReplica(descriptor_, self_) == nullptr)) {
+    answers->push_back({request.completion, NotLeader()});
+    return;
+  }
+  read.arrived = now.boot;
+  read.waits_until = WaitDeadline(now, request);
+  read.clock = context_->versions->Now();
+  read.closed_at = read.at = time.at;
+  if (time.staleness_max_ms != 0) {
+    const uint64_t bound = std::min(time.staleness_max_ms, read.clock >> 16) << 16;
+    read.closed_at = read.clock - bound;
+    followers_read_until_ = now.boot + kFollowersReadFor;
+    // This close lets followers answer the next reads. If this read needs it, KeepWaiting meets a
+    // refusal again.
+    if (Leads()) CloseAt(now, read.clock - bound / 4, answers);
+  }
+  if (!read.any_replica) {
+    read.needed = core.commit_index();
+    if (request.read_index || !core.MayServeRead(now)) {
+      read.context = next_read_context_++;
+      read.refused = !core.RequestReadIndex(now, read.context);
+    }
+  }
+  read.request = std::move(request);
+  reads_.push_back(std::move(read));
+}
+
+void Replica::OnReadIndex(const consensus::ReadIndexResult& result) {
+  for (PendingRequest& read : reads_) {
+    if (read.context != result.context || read.context == 0) continue;
+    read.context = 0;
+    read.refused = result.failed;
+    read.confirmed = !result.failed;
+    if (read.confirmed) read.needed = std::max(read.needed, result.index);
+  }
+}
+
+bool Replica::Servable(const ClockReading& now, const PendingRequest& read) const {
+  if (!IsWritten() || applied() < read.needed || scope().floor < read.closed_at) return false;
+  if (read.confirmed || read.any_replica) return true;
+  return !read.request.read_index && group_->core().MayServeRead(now);
+}
+
+absl::StatusOr<kv::Outcome> Replica::Execute(const PendingRequest& read) {
+  const kv::Engine& engine = *context_->ports->engine;
+  const absl::Cord& body = read.request.body;
+  kv::RangeScope scope = data_.scope();
+  scope.clock = read.clock;
+  switch (read.request.operation) {
+    case Operation::kGet:
+      return kv::Get(scope, body, engine);
+    case Operation::kMetaRead:
+      return AnswerMetaQuery(body, engine);
+    case Operation::kTxnRead:
+      return kv::TxnRead(scope, body, engine);
+    case Operation::kClientLeaseRead: {
+      ClientLeaseKeeper::Moment moment;
+      moment.now = context_->ports->clock->Now().boot;
+      moment.term = group_->core().term();
+      moment.generation = Generation(descriptor_.generation());
+      moment.settled = Leads() && applied_.term == moment.term.value();
+      moment.clock_rate_error_max = context_->clock_rate_error_max;
+      return data_.client_leases().Read(moment, scope, body, engine);
+    }
+    default:
+      return kv::ScanPage(scope, scope.start, scope.end, body, engine, context_->scan_passes_max,
+                          context_->empty_spans);
+  }
+}
+
+absl::StatusOr<bool> Replica::Serve(const ClockReading& now, PendingRequest* read,
+                                    std::vector<ReadAnswer>* done, std::vector<Answer>* answers) {
+  const Request& request = read->request;
+  // Reads of many rows are timed, because their cost depends on deleted entries and on the disk.
+  const bool timed =
+      request.operation == Operation::kScan || request.operation == Operation::kTxnRead;
+  const Instant began = timed ? context_->ports->clock->Now().boot : Instant();
+  const absl::StatusOr<kv::Outcome> outcome = Execute(*read);
+  if (!outcome.ok()) return outcome.status();
+  if (outcome->code == kv::OutcomeCode::kNotClosed) {
+    read->closed_at = outcome->version;
+    return false;
+  }
+  const bool same_range = request.generation.value() == descriptor_.generation();
+  if (outcome->code == kv::OutcomeCode::kLocked && same_range) {
+    if (Leads()) {
+      EnsureLockQueue().Add(now.boot, std::move(*read), answers);
+    } else {
+      answers->push_back({request.completion, NotLeader()});
+    }
+    return true;
+  }
+  ReadAnswer& answer = done->emplace_back();
+  answer.replica = this;
+  answer.generation = request.generation;
+  answer.by_lease = !read->confirmed && !read->any_replica;
+  answer.answer = {request.completion, ToResponse(*outcome)};
+  if (timed) answer.answer.response.took = context_->ports->clock->Now().boot - began;
+  if (request.operation == Operation::kScan) {
+    answer.last_key = outcome->scanned_to.empty()
+                          ? descriptor_.end_key()
+                          : CollectionPrefix(descriptor_.collection_id()) + outcome->scanned_to;
+  }
+  answer.pending = std::move(*read);
+  return true;
+}
+
+std::optional<Response> Replica::KeepWaiting(const ClockReading& now, const PendingRequest& read,
+                                             std::vector<Answer>* answers) {
+  if (read.refused || (!Leads() && !read.confirmed)) return NotLeader();
+  if (now.boot >= read.request.deadline) {
+    return Refuse(Outcome::kDeadlineExceeded,
+                  "the deadline passed while the leader waited for its lease or its log");
+  }
+  if (scope().floor >= read.closed_at) return std::nullopt;
+  if (read.request.generation.value() != descriptor_.generation()) return Mismatch();
+  // A client may name any version. One that no clock has reached must not raise the floor, because
+  // values would expire early and other ranges would refuse transactions with this one.
+  if (const uint64_t limit = context_->versions->Fastest(); read.at > limit) {
+    return RefuseAhead(context_->store, read.at, context_->versions->Now(), limit);
+  }
+  return CloseAt(now, read.closed_at, answers);
+}
+
+std::optional<Response> Replica::CloseAt(const ClockReading& now, uint64_t version,
+                                         std::vector<Answer>* answers) {
+  if (scope().floor >= version) return std::nullopt;
+  // Any command closes the range at its version. Those of earlier terms may be lost.
+  if (waiters_head_ < waiters_.size() && Leads() && waiters_.back().term == group_->core().term()) {
+    const Waiter& last = waiters_.back();
+    if (last.version >= version || last.completion == &unawaited) return std::nullopt;
+  }
+  storage::v1::CloseCommand close;
+  close.set_at(version);
+  Request request;
+  request.operation = Operation::kClose;
+  request.body = close.SerializeAsString();
+  request.completion = &unawaited;
+  std::optional<Response> refusal = Propose(now, request, now.boot, now.boot, answers);
+  if (!refusal.has_value()) ++context_->closes_on_demand;
+  return refusal;
+}
+
+absl::Status Replica::ExecuteReads(const ClockReading& now, std::vector<ReadAnswer>* done,
+                                   std::vector<Answer>* answers) {
+  size_t kept = 0;
+  uint64_t released_bytes = 0;
+  for (PendingRequest& read : reads_) {
+    const bool released = read.has_waited;
+    if (released && released_bytes >= kReleasedBytesMax) {
+      answers->push_back({read.request.completion, RefuseLocked()});
+      continue;
+    }
+    if (Servable(now, read)) {
+      const size_t before = done->size();
+      const absl::StatusOr<bool> taken = Serve(now, &read, done, answers);
+      if (!taken.ok()) return taken.status();
+      if (released && done->size() > before) {
+        released_bytes += done->back().answer.response.body.size();
+      }
+      if (*taken) continue;
+    }
+    if (std::optional<Response> refusal = KeepWaiting(now, read, answers); refusal.has_value()) {
+      answers->push_back({read.request.completion, *std::move(refusal)});
+      continue;
+    }
+    if (&reads_[kept] != &read) reads_[kept] = std::move(read);
+    ++kept;
+  }
+  reads_.resize(kept);
+  return absl::OkStatus();
+}
+
+void Replica::RequeueRead(ReadAnswer read) {
+  read.pending.needed = group_->core().commit_index();
+  read.pending.context = 0;
+  reads_.push_back(std::move(read.pending));
+}
+
+void Replica::RecordRead(const ClockReading& now, const ClockReading& after,
+                         const ReadAnswer& read) {
+  const Request& request = read.pending.request;
+  const uint64_t answer_bytes = read.answer.response.body.size();
+  // Only leaders measure ranges, because neither a split nor a new leader would relieve a follower.
+  if (read.pending.any_replica && !Leads()) {
+    ++context_->follower_reads;
+    return context_->loads->OnFollowed(answer_bytes);
+  }
+  absl::string_view last_key = request.last_key;
+  if (request.operation == Operation::kScan) {
+    // This key sorts after every collection, so it stands for the end of the keyspace.
+    static constexpr char kBehindAll[] = "\xff\xff\xff\xff\xff\xff\xff\xff";
+    last_key = read.last_key.empty() ? absl::string_view(kBehindAll) : read.last_key;
+  }
+  RecordLoad(now, request, last_key, answer_bytes);
+  context_->loads->OnAnswer(request.operation, after.boot - read.pending.arrived,
+                            request.body.size() + answer_bytes, &load);
+}
+
+std::optional<Response> Replica::RefuseChanges(const ClockReading& now, const Request& request,
+                                               bool leader_only) {
+  if (request.generation.value() != descriptor_.generation()) return Mismatch();
+  const consensus::Core& core = group_->core();
+  if (core.MayServeRead(now)) return std::nullopt;
+  // A follower's changes are never wrong, but a subscriber must not wait where none will come.
+  const StoreId leader = LeaderStore();
+  const bool follows = leader.IsSet() && FindReplica(descriptor_, self_) != nullptr &&
+                       !context_->leases->SupportFrom(leader).until.EndedForHolder(now) &&
+                       core.commit_index().value() <= applied_.index + kEntriesBehindMax;
+  if (leader_only || !follows) return NotLeader();
+  return std::nullopt;
+}
+
+}  // namespace rasputin::range

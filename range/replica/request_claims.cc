@@ -1,0 +1,119 @@
+// See request_claims.h.
+
+#include "range/replica/request_claims.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "kv/pairs/request_parser.h"
+#include "range/types/descriptor.h"
+#include "rasputin/storage/v1/txn.pb.h"
+
+namespace rasputin::range {
+namespace {
+
+using kv::Claim;
+using kv::LockKind;
+using kv::Operation;
+
+// Unlike UserKey, this accepts the keys of malformed requests.
+std::string WithoutCollection(const std::string& full_key) {
+  return full_key.substr(std::min(full_key.size(), sizeof(uint64_t)));
+}
+
+bool ByKey(const Claim& a, const Claim& b) { return a.key < b.key; }
+
+std::vector<Claim> ClaimsOfPairs(const Request& request) {
+  std::vector<Claim> claims;
+  kv::ParsedRequest parsed;
+  if (!kv::ParseRequest(request.operation, request.body, &parsed).ok()) return claims;
+  claims.reserve(parsed.operations.size());
+  for (const kv::ParsedOperation& operation : parsed.operations) {
+    claims.push_back({operation.kind == Operation::kGet ? LockKind::kRead : LockKind::kWrite,
+                      std::string(request.body.Subcord(operation.key.offset, operation.key.size)),
+                      {}});
+  }
+  return claims;
+}
+
+std::vector<Claim> ClaimsOfScan(const PendingRequest& scan, const kv::LockTable& locks) {
+  const absl::string_view start = UserKey(scan.request.first_key);
+  const kv::Lock* first = nullptr;
+  for (const auto& [attempt, rows] : locks.attempts()) {
+    for (const kv::Lock& lock : rows) {
+      if (lock.kind != LockKind::kWrite || lock.key < start) continue;
+      if (scan.at != 0 && lock.version > scan.at) continue;
+      if (first == nullptr || lock.key < first->key) first = &lock;
+    }
+  }
+  if (first == nullptr) return {};
+  return {Claim{LockKind::kRead, first->key, {}}};
+}
+
+bool Covers(const Claim& claim, const std::string& key) {
+  if (claim.kind != LockKind::kInterval) return key == claim.key;
+  return key >= claim.key && (claim.end.empty() || key < claim.end);
+}
+
+bool WritesInto(const std::vector<Claim>& writer, const std::vector<Claim>& other) {
+  for (const Claim& claim : other) {
+    auto it = std::lower_bound(writer.begin(), writer.end(), claim, ByKey);
+    for (; it != writer.end() && Covers(claim, it->key); ++it) {
+      if (it->kind == LockKind::kWrite) return true;
+    }
+  }
+  return false;
+}
+
+}  // namespace
+
+kv::Claims ClaimsOf(const PendingRequest& pending, const kv::LockTable* locks) {
+  const Request& request = pending.request;
+  kv::Claims claims;
+  switch (request.operation) {
+    case Operation::kGet:
+    case Operation::kSet:
+    case Operation::kCas:
+    case Operation::kDelete:
+    case Operation::kBatch:
+      claims.claims = ClaimsOfPairs(request);
+      break;
+    case Operation::kScan:
+      if (locks != nullptr) claims.claims = ClaimsOfScan(pending, *locks);
+      break;
+    default:
+      claims = kv::ClaimsOf(request.operation, request.body, request.id);
+  }
+  std::stable_sort(claims.claims.begin(), claims.claims.end(), ByKey);
+  return claims;
+}
+
+std::vector<Claim> LocksAskedBy(const absl::Cord& prepare) {
+  std::vector<Claim> claims;
+  storage::v1::TxnPart part;
+  if (!part.ParseFromString(std::string(prepare))) return claims;
+  for (const auto& participant : part.participants()) {
+    Claim& claim = claims.emplace_back();
+    claim.kind = participant.exclusive() ? LockKind::kWrite : LockKind::kRead;
+    claim.key = WithoutCollection(participant.key());
+    if (participant.comparisons().empty() || !participant.comparisons(0).has_interval()) continue;
+    claim.kind = LockKind::kInterval;
+    claim.end = WithoutCollection(participant.comparisons(0).interval().end());
+  }
+  std::stable_sort(claims.begin(), claims.end(), ByKey);
+  return claims;
+}
+
+void MakeYield(absl::Cord* prepare) {
+  storage::v1::TxnPart addition;
+  addition.set_yields(true);
+  prepare->Append(addition.SerializeAsString());
+}
+
+bool Conflict(const std::vector<Claim>& a, const std::vector<Claim>& b) {
+  return WritesInto(a, b) || WritesInto(b, a);
+}
+
+}  // namespace rasputin::range
