@@ -7,6 +7,7 @@
 
 #include "kv/client_leases/lease_keys.h"
 #include "kv/client_leases/lease_rows.h"
+#include "kv/history/row_reader.h"
 #include "kv/range_state/range_scope.h"
 #include "range/client_leases/countdowns.h"
 #include "rasputin/storage/v1/client_lease.pb.h"
@@ -61,6 +62,8 @@ absl::StatusOr<kv::Outcome> ClientLeaseKeeper::Apply(consensus::Instant now, con
                        "the range of the client lease has changed or has a new leader; try again"};
   }
   const absl::Status status = kv::EndClientLeases(scope, command.version, end, edits, &result);
+  // A single row holds up no others, so it waits for its turn as a deletion does [T-14].
+  if (end.rows_size() == 1 && result.locked_size() == 1) return kv::RefuseLocked();
   if (countdowns_ != nullptr && end.step() == ClientLeaseEnd::STEP_REMOVE_ROWS) {
     for (const uint32_t position : result.matched()) {
       const storage::v1::ClientLeaseRow& row = end.rows(static_cast<int>(position));

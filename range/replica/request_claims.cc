@@ -80,6 +80,12 @@ kv::Claims ClaimsOf(const PendingRequest& pending, const kv::LockTable* locks) {
     case Operation::kBatch:
       claims.claims = ClaimsOfPairs(request);
       break;
+    case Operation::kClientLeaseEnd:
+      // A command with several keys does not wait, but leaves the locked ones out.
+      if (request.first_key == request.last_key) {
+        claims.claims.push_back({LockKind::kWrite, WithoutCollection(request.first_key), {}});
+      }
+      break;
     case Operation::kScan:
       if (locks != nullptr) claims.claims = ClaimsOfScan(pending, *locks);
       break;

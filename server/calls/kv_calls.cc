@@ -13,6 +13,7 @@
 #include "server/calls/call_status.h"
 #include "server/calls/kv_calls_internal.h"
 #include "server/calls/kv_ordered_answer.h"
+#include "server/calls/txn_calls.h"
 
 namespace rasputin::server {
 
@@ -44,7 +45,7 @@ kv::Operation OperationOf(Method method) {
 KvCalls::KvCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta,
                  Dispatcher* dispatcher, SetCombiner* combiner, const client::Router* router,
                  FrontCounters* counters, ClusterVersion* cluster_version, Holds* holds,
-                 RealTimeOrder* order)
+                 RealTimeOrder* order, TxnCalls* txn_calls)
     : limits_(options.limits),
       page_wait_(options.call_duration_max),
       snapshot_hold_(options.history.snapshot_hold),
@@ -56,7 +57,8 @@ KvCalls::KvCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta
       counters_(counters),
       cluster_version_(cluster_version),
       holds_(holds),
-      order_(order) {}
+      order_(order),
+      txn_calls_(txn_calls) {}
 
 KvCalls::~KvCalls() = default;
 
@@ -69,6 +71,9 @@ void KvCalls::Start(const ClockReading& now, CallId id, Method method, absl::Cor
   const absl::Status within = kv::CheckLimits(*fields, limits_);
   if (!within.ok()) return calls_->Finish(id, RefuseInvalid(within));
   if (fields->needs_version_3) {
+    if (operation == kv::Operation::kSet && fields->lease_id != 0) {
+      return txn_calls_->Set(now, id, request, deadline);
+    }
     if (cluster_version_->in_force() < range::kTransactionsClusterVersion) {
       return StartAfterUpgrade(now, id, method, std::move(request), deadline);
     }

@@ -27,11 +27,13 @@
 
 namespace rasputin::server {
 
+class TxnCalls;
+
 class KvCalls {
  public:
   KvCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
           SetCombiner* combiner, const client::Router* router, FrontCounters* counters,
-          ClusterVersion* cluster_version, Holds* holds, RealTimeOrder* order);
+          ClusterVersion* cluster_version, Holds* holds, RealTimeOrder* order, TxnCalls* txn_calls);
   ~KvCalls();
 
   // Starts a call. Only a scan may have the deadline Instant::max(); it then lasts while pages
@@ -96,6 +98,7 @@ class KvCalls {
   ClusterVersion* const cluster_version_;
   Holds* const holds_;
   RealTimeOrder* const order_;
+  TxnCalls* const txn_calls_;
   std::map<CallId, std::unique_ptr<Scan>> scans_;
   std::map<CallId, std::unique_ptr<Batch>> batches_;
 };

@@ -2,12 +2,17 @@
 
 #include "server/calls/txn_calls.h"
 
+#include <string>
 #include <utility>
 
 #include "kv/format/wire.h"
 #include "range/types/formats.h"
+#include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/txn/v1/txn.pb.h"
 #include "server/calls/call_status.h"
+#include "server/calls/client_lease_calls.h"
 #include "server/calls/txn_request.h"
+#include "server/client_leases/lease_attachment.h"
 
 namespace rasputin::server {
 namespace {
@@ -27,12 +32,37 @@ struct TxnCalls::Call {
   Instant deadline;
   TxnRequest request;
   size_t collections_found = 0;
+  bool is_set = false;           // The client expects a SetResponse.
   bool ordered_by_time = false;  // One of the collections has real-time order [T-26].
 };
 
 void TxnCalls::Commit(const ClockReading& now, CallId id, const absl::Cord& request,
                       Instant deadline) {
+  Begin(now, id, request, deadline, /*is_set=*/false);
+}
+
+void TxnCalls::Set(const ClockReading& now, CallId id, const absl::Cord& request,
+                   Instant deadline) {
+  kv::v1::SetRequest set;
+  if (!set.ParseFromString(std::string(request))) {
+    return calls_->Finish(
+        id, RefuseInvalid(absl::InvalidArgumentError("the request is not an encoded SetRequest")));
+  }
+  txn::v1::CommitRequest commit;
+  if (set.has_request_id()) *commit.mutable_request_id() = set.request_id();
+  commit.add_operations()->set_collection(set.collection());
+  kv::v1::SetOperation* operation = commit.mutable_operations(0)->mutable_set();
+  operation->set_key(set.key());
+  operation->set_value(std::move(*set.mutable_value()));
+  operation->set_expires_after_ms(set.expires_after_ms());
+  operation->set_lease_id(set.lease_id());
+  Begin(now, id, absl::Cord(commit.SerializeAsString()), deadline, /*is_set=*/true);
+}
+
+void TxnCalls::Begin(const ClockReading& now, CallId id, const absl::Cord& request,
+                     Instant deadline, bool is_set) {
   const auto call = std::make_shared<Call>();
+  call->is_set = is_set;
   call->id = id;
   call->deadline = deadline;
   const absl::Status status = ParseTxnRequest(request, options_->limits, &call->request);
@@ -64,6 +94,7 @@ void TxnCalls::FindCollections(const ClockReading& now, const std::shared_ptr<Ca
     return meta_->FindCollection(now, name, call->deadline, std::move(on_found));
   }
   call->request.BindCollections();
+  if (NamesClientLeases(*call->request.transaction)) return AttachAndSend(now, call);
   Send(now, call);
 }
 
@@ -76,6 +107,16 @@ bool TxnCalls::TakeCollection(const type::v1::Collection& collection, Call* call
   call->request.collections[call->collections_found++].id = collection.id();
   call->ordered_by_time |= order_->AppliesTo(collection);
   return true;
+}
+
+void TxnCalls::AttachAndSend(const ClockReading& now, const std::shared_ptr<Call>& call) {
+  AttachKeys(now, leases_, calls_->CallerOf(call->id), call->request.transaction, call->deadline,
+             [this, call](const ClockReading& when, const RangeAnswer& answer, bool is_foreign) {
+               if (is_foreign) return calls_->Finish(call->id, RefuseForeignLease());
+               if (answer.response.outcome != range::Outcome::kOk)
+                 return Answer(when, *call, answer);
+               Send(when, call);
+             });
 }
 
 void TxnCalls::Send(const ClockReading& now, const std::shared_ptr<Call>& call) {
@@ -92,6 +133,11 @@ void TxnCalls::Send(const ClockReading& now, const std::shared_ptr<Call>& call) 
 
 void TxnCalls::Answer(const ClockReading& now, const Call& call, const RangeAnswer& answer) {
   CallResult result = ToCallResult(answer, *router_);
+  if (call.is_set && result.code == absl::StatusCode::kOk) {
+    kv::v1::SetResponse response;
+    response.set_version(VersionIn(answer.response.body));
+    result.body = response.SerializeAsString();
+  }
   if (!call.ordered_by_time || result.code != absl::StatusCode::kOk)
     return calls_->Finish(call.id, std::move(result));
   order_->WhenPast(now, VersionIn(answer.response.body),

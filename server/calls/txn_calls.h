@@ -18,29 +18,37 @@
 
 namespace rasputin::server {
 
+class LeaseRanges;
+
 class TxnCalls {
  public:
   // All pointers must outlive the object.
   TxnCalls(const FrontOptions* options, CallTable* calls, MetaClient* meta,
            ClusterVersion* cluster_version, Coordinator* coordinator, RealTimeOrder* order,
-           const client::Router* router)
+           LeaseRanges* leases, const client::Router* router)
       : options_(options),
         calls_(calls),
         meta_(meta),
         cluster_version_(cluster_version),
         coordinator_(coordinator),
         order_(order),
+        leases_(leases),
         router_(router) {}
 
   void Commit(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
+  // Carries out a valid SetRequest as a commit, because it names a client lease [T-25].
+  void Set(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
 
  private:
   struct Call;
 
+  void Begin(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline,
+             bool is_set);
   // Finds the ids of the collections that have none yet, and then sends the transaction.
   void FindCollections(const ClockReading& now, const std::shared_ptr<Call>& call);
   // Takes the next collection's id. Returns false if it has refused the call instead.
   bool TakeCollection(const type::v1::Collection& collection, Call* call);
+  void AttachAndSend(const ClockReading& now, const std::shared_ptr<Call>& call);
   void Send(const ClockReading& now, const std::shared_ptr<Call>& call);
   void Answer(const ClockReading& now, const Call& call, const RangeAnswer& answer);
 
@@ -50,6 +58,7 @@ class TxnCalls {
   ClusterVersion* const cluster_version_;
   Coordinator* const coordinator_;
   RealTimeOrder* const order_;
+  LeaseRanges* const leases_;
   const client::Router* const router_;
 };
 

@@ -18,7 +18,7 @@ using range::Outcome;
 using storage::v1::ClientLeaseEnd;
 using storage::v1::ClientLeaseRead;
 
-// Most locks are gone after a few milliseconds. Those that stay are left to a later try.
+// Most locks are gone after a few milliseconds. A check gives up on those that stay.
 constexpr Duration kLockPause = std::chrono::milliseconds(3);
 constexpr Duration kLockPatience = std::chrono::milliseconds(250);
 constexpr Duration kEndPause = std::chrono::milliseconds(20);
@@ -38,7 +38,9 @@ RangeCall CallOf(kv::Operation operation, std::string full_key, std::string body
 }  // namespace
 
 struct LeaseRanges::RowJob {
-  ClientLeaseEnd command;  // Without a step, the job only checks keys.
+  bool OnlyReads() const { return command.step() == ClientLeaseEnd::STEP_UNSPECIFIED; }
+
+  ClientLeaseEnd command;
   Rows rows;
   size_t open = 0;  // So many rows have no final verdict.
   Instant deadline;
@@ -182,7 +184,7 @@ void LeaseRanges::SendPart(const ClockReading& now, const std::shared_ptr<RowJob
   ClientLeaseEnd command = job->command;
   ClientLeaseRead read;
   read.set_kind(ClientLeaseRead::KIND_CHECK_KEYS);
-  const bool reads = command.step() == ClientLeaseEnd::STEP_UNSPECIFIED;
+  const bool reads = job->OnlyReads();
   for (const size_t place : part) {
     const Row& row = job->rows[place];
     storage::v1::ClientLeaseRow* sent = reads ? read.add_rows() : command.add_rows();
@@ -212,18 +214,23 @@ void LeaseRanges::OnPart(const ClockReading& now, const std::shared_ptr<RowJob>&
     job->rows[place].verdict = failed ? Verdict::kFailed : Verdict::kUnmatched;
   for (const uint32_t position : result.matched())
     job->rows[part.at(position)].verdict = Verdict::kMatched;
-  // A range also puts rows off when their values are large, so progress earns another try.
-  const bool repeats = now.boot + kLockPause < job->patience_ends ||
-                       static_cast<size_t>(result.locked_size()) < part.size();
   Places again;
   for (const uint32_t position : result.locked()) {
     job->rows[part.at(position)].verdict = Verdict::kLocked;
-    if (repeats) again.push_back(part[position]);
+    again.push_back(part[position]);
   }
   job->open -= part.size() - again.size();
-  if (!again.empty()) {
+  if (again.size() < part.size()) {
+    // The range may only have put these off because their values are large.
+    Divide(now, job, again);
+  } else if (!job->OnlyReads()) {
+    // Alone, a row waits at its leader. Overlapping read locks could otherwise keep it for ever.
+    for (const size_t place : again) SendPart(now, job, {place});
+  } else if (now.boot + kLockPause < job->patience_ends) {
     dispatcher_->After(now, kLockPause,
                        [=](const ClockReading& when) { Divide(when, job, again); });
+  } else {
+    job->open -= again.size();
   }
   if (job->open == 0) job->done(now, job->failure, std::move(job->rows));
 }

@@ -27,8 +27,8 @@ class LeaseRanges {
   using Done = std::function<void(const ClockReading& now, RangeAnswer answer, Result result)>;
 
   enum class Verdict : uint8_t {
-    kFailed,     // Its range did not answer in time.
-    kLocked,     // A lock stood in the way for too long.
+    kFailed,     // Its range has refused, or the deadline has passed.
+    kLocked,     // A check could not read the key because of a lock.
     kMatched,    // The step has changed the row, or the key names its lease.
     kUnmatched,  // There was nothing to do. The collection may have been dropped.
   };
@@ -71,7 +71,7 @@ class LeaseRanges {
   void Grant(const ClockReading& now, const storage::v1::ClientLeaseGrant& grant, Instant deadline,
              Done done);
 
-  // These two send one request to each range of the rows, and repeat locked rows for a moment.
+  // These two send one request to each range of the rows, and repeat the rows that were locked.
   void Change(const ClockReading& now, storage::v1::ClientLeaseEnd command, Rows rows,
               Instant deadline, RowsDone done);
   void CheckKeys(const ClockReading& now, Rows keys, Instant deadline, RowsDone done);

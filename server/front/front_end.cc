@@ -104,10 +104,11 @@ class FrontEnd::Impl {
         dropper(&meta, &dispatcher, &router),
         calls(&router),
         combiner(options, &calls, &dispatcher, &router, &counters, &cluster_version, &order),
+        txn_calls(&options, &calls, &meta, &cluster_version, &coordinator, &order, &lease_ranges,
+                  &router),
         kv_calls(options, &calls, &meta, &dispatcher, &combiner, &router, &counters,
-                 &cluster_version, &holds, &order),
+                 &cluster_version, &holds, &order, &txn_calls),
         pipeline_calls(&options, &calls, &kv_calls, &dispatcher, &router),
-        txn_calls(&options, &calls, &meta, &cluster_version, &coordinator, &order, &router),
         snapshot_calls(&options, &calls, &meta, &holds, &order, &router),
         client_lease_ids(&meta, &splitter, &lease_ranges),
         client_lease_calls(&options, &calls, &meta, &cluster_version, &dispatcher, &router,
@@ -196,9 +197,9 @@ class FrontEnd::Impl {
 
   CallTable calls;
   SetCombiner combiner;
+  TxnCalls txn_calls;
   KvCalls kv_calls;
   KvPipelineCalls pipeline_calls;
-  TxnCalls txn_calls;
   SnapshotCalls snapshot_calls;
   ClientLeaseIds client_lease_ids;
   ClientLeaseCalls client_lease_calls;

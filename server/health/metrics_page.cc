@@ -17,6 +17,7 @@ namespace rasputin::server {
 
 void MetricsPage::AddStoreMetrics() {
   changes_.AddTo(registry_);
+  client_leases_.AddTo(registry_);
   consensus::log::SharedLog* log = runtime_->shard()->store()->log();
   registry_->AddCounterSource("rasputin_log_syncs_total", "Syncs of the shared log.",
                               [log] { return static_cast<double>(log->stats().syncs); });
@@ -72,6 +73,7 @@ void MetricsPage::Sample() {
   replicas_ = counts.replicas;
   ranges_led_ = counts.serving;
   directory_reads_ = shard->front()->counters().directory_reads;
+  client_leases_.Update(shard->front()->counters());
   changes_.Update(shard->front()->counters().subscriptions, store->counters().changes);
   StoreActivity activity;
   activity.total = store->TotalLoad(ReadClocks());

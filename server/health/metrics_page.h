@@ -13,6 +13,7 @@
 
 #include "server/http/http_server.h"
 #include "server/metrics/change_metrics.h"
+#include "server/metrics/client_lease_metrics.h"
 #include "server/metrics/metrics.h"
 #include "server/runtime/store_runtime.h"
 
@@ -41,6 +42,7 @@ class MetricsPage {
   std::mutex activity_mutex_;
   std::string activity_text_;  // It shows the load of the store and of its busiest ranges.
   ChangeMetrics changes_;
+  ClientLeaseMetrics client_leases_;
 };
 
 }  // namespace rasputin::server

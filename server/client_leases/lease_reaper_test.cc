@@ -1,0 +1,208 @@
+// Checks that front ends finish the work on client leases, whatever fails in between [T-25].
+
+#include <gtest/gtest.h>
+
+#include <chrono>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "client/route/full_key.h"
+#include "kv/client_leases/lease_keys.h"
+#include "kv/format/key.h"
+#include "kv/range_state/range_scope.h"
+#include "range/client_leases/client_lease_keeper.h"
+#include "range/meta/meta_version.h"
+#include "range/types/formats.h"
+#include "rasputin/lease/v1/lease.pb.h"
+#include "rasputin/storage/v1/client_lease.pb.h"
+#include "server/front/testing/fake_cluster.h"
+
+namespace rasputin::server {
+namespace {
+
+using std::chrono::seconds;
+using storage::v1::ClientLeaseRead;
+
+constexpr uint64_t kKeys = client::kDefaultCollectionId;
+constexpr uint64_t kLeases = kKeys + 1;
+
+// Gives each range of a fake cluster a real keeper.
+class Reaper : public testing::Test {
+ protected:
+  Reaper() {
+    kv::IndexedBatch batch(cluster_.engine());
+    range::meta::WriteClusterVersion(range::kTransactionsClusterVersion, &batch);
+    EXPECT_TRUE(batch.Commit().ok());
+    cluster_.intercept = [this](StoreId store, const range::Request& request) {
+      return Serve(store, request);
+    };
+    first_ = Grant(3'600'000);
+    Lead(1);
+  }
+
+  std::optional<range::Response> Serve(StoreId store, const range::Request& request) {
+    const bool reads = request.operation == kv::Operation::kClientLeaseRead;
+    if (!reads && request.operation != kv::Operation::kClientLeaseGrant &&
+        request.operation != kv::Operation::kClientLeaseEnd)
+      return std::nullopt;
+    const range::RangeDescriptor& range = *cluster_.RangeOf(request.first_key);
+    if (range.generation() != request.generation.value() ||
+        cluster_.Leader(range.range_id()) != store.value())
+      return std::nullopt;
+    kv::RangeScope scope{range.range_id(), range.collection_id(),
+                         client::UserKeyOf(range.start_key())};
+    if (!range.end_key().empty()) scope.end = client::UserKeyOf(range.end_key());
+    range::ClientLeaseKeeper& keeper = keepers_[range.range_id()];
+    range::Response response;
+    if (reads) {
+      response.body = keeper
+                          .Read({cluster_.now.boot, term_, request.generation, true}, scope,
+                                request.body, *cluster_.engine())
+                          .value()
+                          .response;
+      return response;
+    }
+    ++commands_;
+    if (refuses_()) {
+      response.outcome = range::Outcome::kOutcomeUnknown;
+      return response;
+    }
+    const kv::Command command = {range.generation(), ++version_,  0, 0, {},
+                                 request.operation,  request.body};
+    kv::IndexedBatch batch(cluster_.engine());
+    response.body = keeper.Apply(cluster_.now.boot, term_, scope, command, &batch).value().response;
+    EXPECT_TRUE(batch.Commit().ok());
+    return response;
+  }
+
+  void Lead(uint64_t store) {
+    const uint64_t range = cluster_.RangeOf(client::KeyPrefix(kLeases))->range_id();
+    term_ = term_.Next();
+    cluster_.SetLeader(range, store);
+    cluster_.TellObservers(range);
+    cluster_.Settle();
+  }
+  uint64_t Grant(uint64_t ttl_ms) {
+    lease::v1::GrantRequest request;
+    request.set_ttl_ms(ttl_ms);
+    const FakeCall call = cluster_.Call(1, Method::kGrantClientLease, request);
+    EXPECT_TRUE(call.ok()) << call.result->message;
+    return call.Body<lease::v1::GrantResponse>().lease_id();
+  }
+  // Writes the rows that an attaching transaction leaves. A stale attachment has lost its key.
+  void Attach(uint64_t lease_id, const std::string& key, bool stale = false) {
+    kv::EngineBatch batch;
+    const std::string row = kv::EncodeRowHeader({++version_, 0, lease_id}, 0);
+    if (!stale) batch.Put(kv::DataKey(kKeys, key), row);
+    batch.Put(kv::DataKey(kLeases, kv::AttachmentKey(lease_id, client::FullKey(kKeys, key))), row);
+    EXPECT_TRUE(cluster_.engine()->Write(batch).ok());
+  }
+  // Leaves out the counter of ids and the row of the first lease.
+  int CountRows(uint64_t collection) {
+    const auto rows =
+        cluster_.engine()->NewIterator(kv::DataKey(collection, ""), kv::DataEnd(collection));
+    int count = collection == kLeases ? -2 : 0;
+    for (rows->Seek(kv::DataKey(collection, "")); rows->Valid(); rows->Next()) ++count;
+    return count;
+  }
+
+  FakeCluster cluster_;
+  std::map<uint64_t, range::ClientLeaseKeeper> keepers_;
+  consensus::Term term_{1};
+  uint64_t version_ = 100;
+  uint64_t first_ = 0;
+  int commands_ = 0;
+  std::function<bool()> refuses_ = [] { return false; };
+};
+
+TEST_F(Reaper, ThousandsOfLeasesEndWithFewCommandsUnderANewLeader) {
+  for (int i = 0; i < 2048; ++i) Attach(Grant(5000), std::to_string(i));
+  for (int i = 0; i < 1100; ++i) Attach(first_ + 9, "many" + std::to_string(i));
+  cluster_.SplitSilently(client::FullKey(kKeys, "5"), 900);
+  Lead(2);
+  commands_ = 0;
+  cluster_.Advance(seconds(4));
+  EXPECT_EQ(commands_, 0);
+  EXPECT_EQ(cluster_.front(1).counters().client_leases_counted, 0u);
+  EXPECT_EQ(cluster_.front(2).counters().client_leases_counted, 2049u);
+  cluster_.Advance(seconds(2));
+  EXPECT_EQ(CountRows(kKeys), 0);
+  EXPECT_EQ(CountRows(kLeases), 0);
+  EXPECT_LT(commands_, 64);
+  EXPECT_EQ(cluster_.front(2).counters().client_leases_expired, 2048u);
+  EXPECT_EQ(cluster_.front(2).counters().client_lease_keys_deleted, 3148u);
+}
+
+TEST_F(Reaper, ARestartedNodeFinishesAfterEachStep) {
+  for (int steps = 0; steps < 4; ++steps) {
+    Attach(Grant(1000), "key");
+    commands_ = 0;
+    refuses_ = [this, steps] { return commands_ > steps; };
+    cluster_.Advance(seconds(2));
+    EXPECT_GT(CountRows(kLeases), 0) << steps;
+    refuses_ = [] { return false; };
+    cluster_.RestartFront(1);
+    Lead(1);
+    cluster_.Advance(seconds(2));
+    EXPECT_EQ(CountRows(kKeys) + CountRows(kLeases), 0) << steps;
+  }
+}
+
+TEST_F(Reaper, AnUnavailableRangeKeepsOnlyItsOwnLeaseAndRevokeSaysSo) {
+  cluster_.SplitSilently(client::FullKey(kKeys, "m"), 900);
+  cluster_.SetLeader(900, 0);
+  lease::v1::RevokeRequest revoke;
+  revoke.set_lease_id(Grant(1000));
+  Attach(revoke.lease_id(), "z");
+  Attach(Grant(1000), "a");
+  cluster_.Advance(seconds(6));
+  EXPECT_EQ(cluster_.Call(2, Method::kRevokeClientLease, revoke).result->code,
+            absl::StatusCode::kUnknown);
+  EXPECT_EQ(CountRows(kKeys), 1);
+  EXPECT_EQ(CountRows(kLeases), 2);
+  cluster_.SetLeader(900, 3);
+  cluster_.Advance(seconds(8));
+  EXPECT_EQ(CountRows(kKeys) + CountRows(kLeases), 0);
+}
+
+TEST_F(Reaper, KeepAliveLogsNothingAndWaitsForAnEndThatIsUnderWay) {
+  lease::v1::KeepAliveRequest request;
+  request.set_lease_id(Grant(1000));
+  refuses_ = [] { return true; };
+  EXPECT_TRUE(cluster_.Call(2, Method::kKeepClientLeaseAlive, request).ok());
+  cluster_.Advance(seconds(2));
+  FakeCall call;
+  cluster_.Start(2, Method::kKeepClientLeaseAlive, request.SerializeAsString(), &call);
+  cluster_.Advance(seconds(1));
+  EXPECT_FALSE(call.result.has_value());
+  refuses_ = [] { return false; };
+  cluster_.RunUntilDone(call);
+  EXPECT_EQ(call.result->code, absl::StatusCode::kNotFound);
+}
+
+TEST_F(Reaper, PruningSparesKeysThatAreAttachedOrAreAttachedAgainMeanwhile) {
+  for (int i = 0; i < 600; ++i) Attach(first_, std::to_string(i), /*stale=*/i != 599);
+  ClientLeaseRead read;
+  read.set_kind(ClientLeaseRead::KIND_DESCRIBE);
+  read.add_lease_ids(first_);
+  read.set_attaches(1);
+  range::Request request;
+  request.operation = kv::Operation::kClientLeaseRead;
+  request.first_key = client::KeyPrefix(kLeases);
+  request.generation = consensus::Generation(cluster_.RangeOf(request.first_key)->generation());
+  request.body = read.SerializeAsString();
+  ASSERT_TRUE(Serve(StoreId(1), request).has_value());
+  commands_ = 0;
+  refuses_ = [this] {
+    if (commands_ == 1) Attach(first_, "0");
+    return false;
+  };
+  cluster_.Advance(seconds(2));
+  EXPECT_EQ(CountRows(kKeys), 2);
+  EXPECT_EQ(CountRows(kLeases), 2);
+}
+
+}  // namespace
+}  // namespace rasputin::server
