@@ -90,6 +90,10 @@ absl::StatusOr<kv::Outcome> ClientLeaseKeeper::Read(const Moment& moment,
       return ToOutcome(kv::ListAttachments(scope, read, engine, &result), result);
     case ClientLeaseRead::KIND_CHECK_KEYS:
       return ToOutcome(kv::CheckLeasedKeys(scope, read, engine, &result), result);
+    case ClientLeaseRead::KIND_COUNT:
+      result.set_counted(countdowns_ == nullptr ? 0 : countdowns_->size());
+      result.set_resume_key(std::string(scope.end));
+      return ToOutcome(absl::OkStatus(), result);
     case ClientLeaseRead::KIND_LIST_DUE:
       if (read.period_ms() == 0) return Malformed();
       break;

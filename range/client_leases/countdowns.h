@@ -27,6 +27,7 @@ class Countdowns {
   Countdowns(consensus::Term term, double clock_rate_error_max);
 
   consensus::Term term() const { return term_; }
+  uint64_t size() const { return by_id_.size(); }
 
   void OnGranted(consensus::Instant now, uint64_t lease_id, const storage::v1::ClientLease& lease);
   void Forget(uint64_t lease_id);

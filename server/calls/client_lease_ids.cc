@@ -5,6 +5,7 @@
 #include <chrono>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
 #include "kv/client_leases/lease_keys.h"
 
@@ -12,6 +13,10 @@ namespace rasputin::server {
 namespace {
 
 constexpr Duration kReservationTime = std::chrono::seconds(5);
+// A range that is silent for this long ends the count, because new leases may not need it.
+constexpr Duration kCountTime = std::chrono::milliseconds(500);
+// So many leases take about 260 MB of their leaders' memory.
+constexpr uint64_t kLeasesMax = 2'000'000;
 
 }  // namespace
 
@@ -30,7 +35,7 @@ void ClientLeaseIds::Advance(const ClockReading& now) {
   const auto on_found = [this](const ClockReading& when, const RangeAnswer& answer,
                                const MetaClient::Collection& found) {
     if (Fails(when, answer)) return;
-    if (found.ready()) return Reserve(when);
+    if (found.ready()) return Count(when, "", 0);
     if (found.id() != 0) return CreateRange(when, found.id());
     storage::v1::MetaCommand command;
     MetaClient::Collection* wanted = command.mutable_create_collection()->mutable_collection();
@@ -59,6 +64,25 @@ void ClientLeaseIds::AdvanceAfter(const ClockReading& now,
         if (answer.response.outcome == range::Outcome::kAlreadyExists || !Fails(when, answer))
           Advance(when);
       });
+}
+
+void ClientLeaseIds::Count(const ClockReading& now, const std::string& start, uint64_t so_far) {
+  storage::v1::ClientLeaseRead read;
+  read.set_kind(storage::v1::ClientLeaseRead::KIND_COUNT);
+  const auto on_answer = [=](const ClockReading& when, const RangeAnswer&,
+                             const LeaseRanges::Result& result) {
+    const uint64_t sum = so_far + result.counted();
+    if (!result.resume_key().empty()) return Count(when, result.resume_key(), sum);
+    if (sum < kLeasesMax) return Reserve(when);
+    RangeAnswer refusal;
+    refusal.response.outcome = range::Outcome::kOverloaded;
+    refusal.response.retry_after = std::chrono::seconds(1);
+    refusal.response.message = absl::StrCat(
+        "the cluster has ", sum, " client leases, and its limit is ", kLeasesMax,
+        ": revoke unused ones, let keys share a lease, or use expires_after_ms; not executed");
+    Fails(when, refusal);
+  };
+  ranges_->Read(now, ranges_->FullKeyOf(start), read, now.boot + kCountTime, on_answer);
 }
 
 void ClientLeaseIds::Reserve(const ClockReading& now) {

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <string>
 
 #include "server/client_leases/lease_ranges.h"
 #include "server/directory/meta_client.h"
@@ -29,6 +30,8 @@ class ClientLeaseIds {
   void Advance(const ClockReading& now);
   void CreateRange(const ClockReading& now, uint64_t collection_id);
   void AdvanceAfter(const ClockReading& now, const storage::v1::MetaCommand& command);
+  // Adds up the leases from the key `start` on, and reserves ids unless there are too many.
+  void Count(const ClockReading& now, const std::string& start, uint64_t so_far);
   void Reserve(const ClockReading& now);
   // Fails all callers and returns true, unless the outcome is kOk.
   bool Fails(const ClockReading& now, const RangeAnswer& answer);

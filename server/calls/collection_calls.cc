@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
+#include "kv/client_leases/lease_keys.h"
 #include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/calls/admin_message.h"
@@ -35,6 +36,10 @@ bool UsesHistory(const type::v1::CollectionOptions& options) {
 absl::Status CheckName(const std::string& name) {
   constexpr char kAllowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
   if (name.empty()) return absl::InvalidArgumentError("the name of the collection is empty");
+  if (name == kv::kClientLeaseCollection) {
+    return absl::InvalidArgumentError(
+        "this collection belongs to the cluster, and cannot be created or dropped");
+  }
   if (name.size() > kNameBytesMax) {
     return absl::InvalidArgumentError("the name of the collection has " +
                                       std::to_string(name.size()) +

@@ -182,6 +182,24 @@ TEST_F(Reaper, KeepAliveLogsNothingAndWaitsForAnEndThatIsUnderWay) {
   EXPECT_EQ(call.result->code, absl::StatusCode::kNotFound);
 }
 
+TEST_F(Reaper, GrantsStopWhenAllRangesTogetherHoldTooManyLeases) {
+  cluster_.SplitSilently(client::FullKey(kLeases, kv::ClientLeaseKey(first_ + 1)), 900);
+  cluster_.intercept = [this](StoreId store, const range::Request& request) {
+    std::optional<range::Response> response = Serve(store, request);
+    storage::v1::ClientLeaseResult result;
+    if (response.has_value() && result.ParseFromString(std::string(response->body))) {
+      result.set_counted(result.counted() + 1'000'000);
+      response->body = result.SerializeAsString();
+    }
+    return response;
+  };
+  lease::v1::GrantRequest request;
+  request.set_ttl_ms(1000);
+  const CallResult result = *cluster_.Call(2, Method::kGrantClientLease, request).result;
+  EXPECT_EQ(result.code, absl::StatusCode::kResourceExhausted);
+  EXPECT_NE(result.message.find("has 2000001 client leases"), std::string::npos) << result.message;
+}
+
 TEST_F(Reaper, PruningSparesKeysThatAreAttachedOrAreAttachedAgainMeanwhile) {
   for (int i = 0; i < 600; ++i) Attach(first_, std::to_string(i), /*stale=*/i != 599);
   ClientLeaseRead read;
