@@ -16,6 +16,37 @@ constexpr const char* kNames[kFairLimits] = {"",
                                              "node-bytes",
                                              "queue-wait"};
 
+constexpr char kAttemptsHelp[] = "Attempts of this node to commit by votes.";
+constexpr char kReadsHelp[] = "Attempts of this node to run a branch without writes.";
+constexpr char kFinishedHelp[] = "Attempts that this node completed for their coordinators.";
+constexpr struct {
+  uint64_t TransactionCounters::*count;
+  const char* name;
+  const char* help;
+  const char* labels;
+} kTransactionMetrics[] = {
+    {&TransactionCounters::in_one_range, "rasputin_txn_one_range_total",
+     "Transactions of this node that were one command.", ""},
+    {&TransactionCounters::committed, "rasputin_txn_attempts_total", kAttemptsHelp,
+     "outcome=\"committed\""},
+    {&TransactionCounters::aborted, "rasputin_txn_attempts_total", kAttemptsHelp,
+     "outcome=\"aborted\""},
+    {&TransactionCounters::unknown, "rasputin_txn_attempts_total", kAttemptsHelp,
+     "outcome=\"unknown\""},
+    {&TransactionCounters::ordered_attempts, "rasputin_txn_ordered_attempts_total",
+     "Attempts that asked the ranges in key order.", ""},
+    {&TransactionCounters::queued, "rasputin_txn_queued_total",
+     "Waits for another transaction of this node.", ""},
+    {&TransactionCounters::lock_free_reads, "rasputin_txn_reads_total", kReadsHelp, "locks=\"no\""},
+    {&TransactionCounters::locked_reads, "rasputin_txn_reads_total", kReadsHelp, "locks=\"yes\""},
+    {&TransactionCounters::finished_committed, "rasputin_txn_finished_total", kFinishedHelp,
+     "outcome=\"committed\""},
+    {&TransactionCounters::finished_aborted, "rasputin_txn_finished_total", kFinishedHelp,
+     "outcome=\"aborted\""},
+    {&TransactionCounters::refused, "rasputin_txn_refused_total",
+     "Transactions refused because this node had too many.", ""},
+};
+
 Counter* AddMovesCounter(MetricsRegistry* registry, const char* outcome) {
   return registry->AddCounter("rasputin_placement_moves_total",
                               "Replicas and leaderships that this store moved by itself.",
@@ -39,6 +70,9 @@ FrontMetrics::FrontMetrics(MetricsRegistry* registry)
   for (int i = 1; i < kFairLimits; ++i) {
     refused_[static_cast<size_t>(i)] = AddRefusedCounter(registry, kNames[i]);
   }
+  for (const auto& metric : kTransactionMetrics) {
+    transactions_.push_back(registry->AddCounter(metric.name, metric.help, metric.labels));
+  }
   const auto gauge = [&](const char* name, const char* help, std::atomic<uint64_t>* value) {
     registry->AddGauge(name, help, [value] { return static_cast<double>(value->load()); });
   };
@@ -59,6 +93,11 @@ void FrontMetrics::Update(const FrontCounters& counters, const FrontLoad& load) 
   }
   if (counters.moves_failed != last_.moves_failed) {
     moves_failed_->Add(counters.moves_failed - last_.moves_failed);
+  }
+  for (size_t i = 0; i < transactions_.size(); ++i) {
+    const auto count = kTransactionMetrics[i].count;
+    const uint64_t added = counters.transactions.*count - last_.transactions.*count;
+    if (added != 0) transactions_[i]->Add(added);
   }
   last_ = counters;
   waiting_.store(load.waiting_requests, std::memory_order_relaxed);

@@ -8,6 +8,7 @@
 #include <array>
 #include <atomic>
 #include <string>
+#include <vector>
 
 #include "server/front/front_end.h"
 #include "server/metrics/metrics.h"
@@ -29,6 +30,7 @@ class FrontMetrics {
   Counter* const expired_;
   Counter* const moves_done_;
   Counter* const moves_failed_;
+  std::vector<Counter*> transactions_;
   FrontCounters last_;
   std::atomic<uint64_t> waiting_{0};
   std::atomic<uint64_t> held_{0};
