@@ -40,6 +40,8 @@ void ChangeRecorder::Run(Client* client, const std::string& name) {
     request.set_after(position_.complete_to);  // Only this thread writes it.
     status = client->Subscribe(
         request, [this](const auto& response) { return Take(response); }, wait);
+    // A node may still take the name for a former collection. The follower finds real drops.
+    if (absl::IsNotFound(status)) status = absl::UnavailableError(status.message());
     const std::lock_guard<std::mutex> lock(mutex_);
     position_.stream = status;
   } while (MayPassWithTime(status) && wait.Pause(std::chrono::seconds(1)));

@@ -192,7 +192,7 @@ void KvCalls::HoldScan(const ClockReading& now, CallId id) {
   Scan& scan = *scans_.at(id);
   scan.hold = holds_->Take(
       now, {{scan.collection, scan.request.start(), scan.request.end()}}, scan.request.at(),
-      snapshot_hold_, WaitUntil(now, scan.deadline),
+      snapshot_hold_, std::min(scan.deadline, now.boot + page_wait_),
       [this, id](const ClockReading& when, const RangeAnswer& answer, uint64_t version) {
         Scan& held = *scans_.at(id);
         const bool ok = answer.response.outcome == Outcome::kOk;
