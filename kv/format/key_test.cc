@@ -140,7 +140,7 @@ TEST(Row, OfANewerFormatOrCutShortIsDataLoss) {
   }
   for (int position : {0, 1}) {
     std::string newer = row;
-    newer[position] = 2;
+    newer[position] = 4;
     EXPECT_EQ(DecodeRow(newer, &view).code(), absl::StatusCode::kDataLoss);
   }
 }
