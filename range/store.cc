@@ -8,6 +8,7 @@
 #include "consensus/lease/lease_table.h"
 #include "kv/engine/indexed_batch.h"
 #include "range/changes/change_server.h"
+#include "range/garbage/sweeper.h"
 #include "range/leases/lease_driver.h"
 #include "range/leases/lease_handover.h"
 #include "range/leases/lease_peers.h"
@@ -146,6 +147,7 @@ class Store::Impl {
                      &truncator,
                      &outgoing};
   RequestIntake intake{ports.observer, &versions, &applier.pacer(), &replicas, &outbox};
+  Sweeper sweeper{&options, ports.engine, &replicas, &intake, opened_at};
 
   LoadReviewer reviewer{&options, ports.engine, log.get(), &loads, &replicas};
 };
@@ -230,6 +232,9 @@ absl::Status Store::RunTurn(const ClockReading& now) {
   parts.watcher.WakeEndedLeases(now);
   if (absl::Status status = parts.RunLifecycle(now); !status.ok()) return status;
   parts.handover.AbdicateIfDue(now);
+  if (!parts.applier.stalled()) {
+    if (absl::Status status = parts.sweeper.Run(now); !status.ok()) return status;
+  }
   for (int round = 0; round < kRoundsMax; ++round) {
     if (absl::Status status = parts.groups.RunAwake(now); !status.ok()) return status;
     if (absl::Status status = parts.applier.ApplyAll(now); !status.ok()) return status;
@@ -256,11 +261,13 @@ Instant Store::NextDeadline() const {
                                parts.outgoing.NextDeadline()});
   if (parts.applier.stalled()) return std::min(at, parts.applier.pacer().retry_at());
   return std::min({at, parts.removals.NextDeadline(), parts.checks.NextDeadline(),
+                   parts.sweeper.NextDeadline(),
                    parts.incoming.NextDeadline(parts.groups.durable())});
 }
 
 StoreCounters Store::counters() const {
   StoreCounters counters;
+  counters.rows_swept = impl_->sweeper.rows_swept();
   counters.snapshots_begun = impl_->outgoing.begun_count();
   counters.snapshots_sent = impl_->outgoing.sent_count();
   counters.snapshot_bytes_sent = impl_->outgoing.bytes_sent();
