@@ -53,7 +53,7 @@ void operator delete(void* block, size_t /*size*/) noexcept { operator delete(bl
 namespace rasputin::range {
 namespace {
 
-// 3.3 and 3.9 KB were measured. A container that allocates while it is empty (a deque: 600 bytes)
+// 3.4 and 4.1 KB were measured. A container that allocates while it is empty (a deque: 600 bytes)
 // does not fit in between; the rest of the 10 KiB that a range may cost is the front end's, and the
 // allocator's.
 constexpr size_t kBytesPerReplicaMax = 4500;

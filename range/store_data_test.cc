@@ -16,6 +16,7 @@
 #include "range/testing/test_cluster.h"
 #include "range/types/descriptor.h"
 #include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/storage/v1/changes.pb.h"
 #include "rasputin/storage/v1/history.pb.h"
 #include "rasputin/storage/v1/txn.pb.h"
 
@@ -215,6 +216,31 @@ TEST_F(StoreDataTest, AFollowerThatIsCutOffServesOnlyWithinTheBound) {
   cluster.RunFor(1000);
   EXPECT_EQ(End(Get("k", 0, 1000)), Outcome::kNotLeader);
   EXPECT_EQ(Value(Get("k", 0, ~uint64_t{0})), "old");
+}
+
+TEST_F(StoreDataTest, AFollowerServesChangesOnlyWhileItHearsItsLeader) {
+  storage::v1::ChangesRead read;
+  read.set_from_version(Hold() + 1);
+  End(Set("k", "new"));
+  store = 2;
+  Call* changes = Send(Operation::kChanges, "", read.SerializeAsString());
+  EXPECT_FALSE(Waits(changes));
+  EXPECT_NE(Body<storage::v1::ChangesResult>(changes).changes(), "");
+  EXPECT_EQ(End(Send(Operation::kWatch, "", "")), Outcome::kNotLeader);
+  cluster.Isolate(2, true);
+  cluster.RunFor(2000);
+  EXPECT_EQ(End(Send(Operation::kChanges, "", read.SerializeAsString())), Outcome::kNotLeader);
+}
+
+TEST_F(StoreDataTest, AFollowerThatLagsDoesNotCallANewCollectionDropped) {
+  cluster.Isolate(store = 2, true);
+  steps.Step(kLeft, Operation::kSplit, SplitBody(CollectionPrefix(3), kRight, 3));
+  Request get;
+  get.range = RangeId(kLeft);
+  get.generation = Generation(Status().descriptor.generation());
+  get.operation = Operation::kGet;
+  get.first_key = CollectionPrefix(3) + "k";
+  EXPECT_EQ(cluster.Call(2, get).outcome, Outcome::kNotLeader);
 }
 
 TEST_F(StoreDataTest, AFrozenFollowerServesNothing) {

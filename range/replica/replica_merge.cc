@@ -54,6 +54,10 @@ std::optional<Response> Replica::RefuseClosed(const Request& request) const {
   const bool needs_rows = kv::IsOfClients(operation) || operation == Operation::kClose ||
                           operation == Operation::kClientLeaseEnd;
   if (needs_rows && (descriptor_.dropped() || other_collection)) {
+    // A replica that lags may only have missed the split that created the collection.
+    if (other_collection && !group_->core().MayServeRead(context_->ports->clock->Now())) {
+      return NotLeader();
+    }
     return Refuse(Outcome::kNotFound, "the collection was dropped");
   }
   return std::nullopt;

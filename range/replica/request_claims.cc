@@ -39,15 +39,8 @@ std::vector<Claim> ClaimsOfPairs(const Request& request) {
 }
 
 std::vector<Claim> ClaimsOfScan(const PendingRequest& scan, const kv::LockTable& locks) {
-  const absl::string_view start = UserKey(scan.request.first_key);
-  const kv::Lock* first = nullptr;
-  for (const auto& [attempt, rows] : locks.attempts()) {
-    for (const kv::Lock& lock : rows) {
-      if (lock.kind != LockKind::kWrite || lock.key < start) continue;
-      if (scan.at != 0 && lock.version > scan.at) continue;
-      if (first == nullptr || lock.key < first->key) first = &lock;
-    }
-  }
+  const kv::Lock* first = locks.FirstWriteLock(UserKey(scan.request.first_key), {},
+                                               scan.at == 0 ? ~uint64_t{0} : scan.at);
   if (first == nullptr) return {};
   return {Claim{LockKind::kRead, first->key, {}}};
 }

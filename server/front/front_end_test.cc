@@ -111,6 +111,36 @@ TEST(FrontEnd, RepeatsWhatWasHeldUpAndStaysHonestAtTheDeadline) {
             absl::StatusCode::kUnknown);
 }
 
+TEST(FrontEnd, AsksItsOwnFollowerFirstForAStaleReadAndLearnsNoLeaderFromIt) {
+  FakeCluster cluster;
+  storage::v1::MetaCommand raise;
+  raise.mutable_raise_version()->set_version(3);
+  for (const uint64_t store : {1, 2, 3}) {
+    raise.mutable_raise_version()->add_prepared_store_ids(store);
+  }
+  cluster.ApplyToMeta(raise);
+  cluster.SetLeader(kDefaultRange, 3);
+  Value(&cluster, 1, "k");
+  std::string asked;
+  range::Response local;
+  local.leader_store = StoreId(2);
+  cluster.intercept = [&](StoreId store,
+                          const range::Request& request) -> std::optional<range::Response> {
+    if (request.operation != kv::Operation::kGet) return std::nullopt;
+    asked += std::to_string(store.value());
+    return store == StoreId(1) ? std::optional(local) : std::nullopt;
+  };
+  kv::v1::GetRequest stale = Get("k");
+  stale.set_staleness_max_ms(1000);
+  EXPECT_TRUE(cluster.Call(1, Method::kGet, stale).ok());
+  EXPECT_EQ(std::exchange(asked, ""), "1");
+  for (const auto refusal : {range::Outcome::kNotLeader, range::Outcome::kRangeMismatch}) {
+    local.outcome = refusal;
+    EXPECT_TRUE(cluster.Call(1, Method::kGet, stale).ok());
+    EXPECT_EQ(std::exchange(asked, ""), "13");
+  }
+}
+
 TEST(FrontEnd, HealsARouteThatASplitHasMadeStale) {
   FakeCluster cluster;
   ASSERT_TRUE(cluster.Call(3, Method::kSet, Set("x", "1")).ok());

@@ -16,6 +16,7 @@
 namespace rasputin::server {
 
 void MetricsPage::AddStoreMetrics() {
+  AddReplicaCounters();
   changes_.AddTo(registry_);
   client_leases_.AddTo(registry_);
   consensus::log::SharedLog* log = runtime_->shard()->store()->log();
@@ -58,6 +59,19 @@ void MetricsPage::AddStoreMetrics() {
                       [this] { return static_cast<double>(runtime_->engine()->UnflushedBytes()); });
 }
 
+void MetricsPage::AddReplicaCounters() {
+  registry_->AddCounterSource("rasputin_lock_waits_total",
+                              "Requests that began to wait for a lock at this store.",
+                              [this] { return static_cast<double>(lock_waits_.load()); });
+  registry_->AddCounterSource(
+      "rasputin_closes_on_demand_total",
+      "Log entries that this store proposed so that reads could be answered.",
+      [this] { return static_cast<double>(closes_on_demand_.load()); });
+  registry_->AddCounterSource("rasputin_follower_reads_total",
+                              "Gets and pages of scans that this store answered as a follower.",
+                              [this] { return static_cast<double>(follower_reads_.load()); });
+}
+
 HttpResponse MetricsPage::Render() {
   runtime_->access()->RunWithin(ShardAccess::kPageWaitMax, [this] { Sample(); });
   const std::lock_guard<std::mutex> lock(activity_mutex_);
@@ -72,9 +86,13 @@ void MetricsPage::Sample() {
   const range::ReplicaCounts counts = store->CountReplicas(ReadClocks());
   replicas_ = counts.replicas;
   ranges_led_ = counts.serving;
+  const range::StoreCounters counters = store->counters();
+  lock_waits_ = counters.lock_waits;
+  closes_on_demand_ = counters.closes_on_demand;
+  follower_reads_ = counters.follower_reads;
   directory_reads_ = shard->front()->counters().directory_reads;
   client_leases_.Update(shard->front()->counters());
-  changes_.Update(shard->front()->counters().subscriptions, store->counters().changes);
+  changes_.Update(shard->front()->counters().subscriptions, counters.changes);
   StoreActivity activity;
   activity.total = store->TotalLoad(ReadClocks());
   activity.ranges = store->ListLoads(ReadClocks(), kRangesShown);

@@ -31,6 +31,7 @@ class MetricsPage {
   HttpResponse Render();
 
  private:
+  void AddReplicaCounters();
   // Updates the fields below. It runs inside the shard.
   void Sample();
 
@@ -38,6 +39,9 @@ class MetricsPage {
   StoreRuntime* const runtime_;
   std::atomic<uint64_t> replicas_{0};
   std::atomic<uint64_t> ranges_led_{0};
+  std::atomic<uint64_t> lock_waits_{0};
+  std::atomic<uint64_t> closes_on_demand_{0};
+  std::atomic<uint64_t> follower_reads_{0};
   std::atomic<uint64_t> directory_reads_{0};
   std::mutex activity_mutex_;
   std::string activity_text_;  // It shows the load of the store and of its busiest ranges.
