@@ -1,5 +1,6 @@
 """Three real nodes, and plain gRPC clients that repeat a call until it is answered."""
 
+import concurrent.futures
 import itertools
 import os
 import random
@@ -56,6 +57,10 @@ class Cluster(nodes.Nodes):
             time.sleep(0.03)
         return answer.responses
 
+    def resident_bytes(self, node):
+        with open(f"/proc/{self._processes[node].pid}/statm", encoding="ascii") as pages:
+            return int(pages.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
+
     def metric(self, node, name):
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with opener.open(self.page(node, "metrics"), timeout=PATIENCE_SECONDS) as page:
@@ -87,3 +92,30 @@ class Session:
                          else dict(key=key, absent=True) for key, row in read.items()],
             operations=[{"set": {"key": key, "value": value}} for key, value in writes.items()])
         return response.version if response.success else None
+
+
+class Loops:
+    """Repeats each step in a thread of its own, until the `with` block ends."""
+
+    def __init__(self):
+        self.running = True
+        self._pool = concurrent.futures.ThreadPoolExecutor(16)
+        self._futures = []
+
+    def add(self, step, *arguments):
+        def loop():
+            while self.running:
+                step(*arguments)
+        self._futures.append(self._pool.submit(loop))
+
+    def healthy(self):
+        """Raises what a thread has raised."""
+        return all(not future.done() or future.result() is None for future in self._futures)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.running = False
+        self._pool.shutdown()
+        self.healthy()

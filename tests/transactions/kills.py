@@ -4,7 +4,6 @@ Run it from the top of the source tree, as `python3 -m tests.transactions.kills`
 """
 
 import argparse
-import concurrent.futures
 import itertools
 import random
 import sys
@@ -15,7 +14,7 @@ import grpc
 
 from tests.released import nodes
 from tests.security.callers import request_of
-from tests.transactions.cluster import PASSING, Cluster, Session, until
+from tests.transactions.cluster import PASSING, Cluster, Loops, Session, until
 from tests.transactions.record import Record
 
 ACCOUNTS = [b"account/%02d" % number for number in range(30)]
@@ -115,33 +114,6 @@ class Load:
             self.resumed += self.mark != began_at
             time.sleep(0.03)
         stream.cancel()
-
-
-class Loops:
-    """Repeats each step in a thread of its own, until the `with` block ends."""
-
-    def __init__(self):
-        self.running = True
-        self._pool = concurrent.futures.ThreadPoolExecutor(16)
-        self._futures = []
-
-    def add(self, step, *arguments):
-        def loop():
-            while self.running:
-                step(*arguments)
-        self._futures.append(self._pool.submit(loop))
-
-    def healthy(self):
-        """Raises what a thread has raised."""
-        return all(not future.done() or future.result() is None for future in self._futures)
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.running = False
-        self._pool.shutdown()
-        self.healthy()
 
 
 def kill_under_load(cluster, kills):
