@@ -29,9 +29,14 @@ constexpr sim::RealTime kSimulatedLength = 30 * sim::kSecond;
 std::string Simulated(const Hunt& hunt, uint64_t seed) {
   sim::SimulationOptions options;
   options.seed = seed;
-  options.length = kSimulatedLength;
+  options.transactions = hunt.instrument == Instrument::kTransactions;
+  options.length = options.transactions ? sim::kTransactionsLength : kSimulatedLength;
   options.liveness = hunt.instrument == Instrument::kTopologies;
-  options.adjust = FindProfile(hunt.with)->adjust;
+  if (options.transactions) {
+    options.focus = FindFocus(hunt.with)->focus;
+  } else {
+    options.adjust = FindProfile(hunt.with)->adjust;
+  }
   const sim::Report report = sim::Simulate(options);
   if (!report.violation.has_value()) return "";
   return report.violation->guarantee + ": " + report.violation->details;
@@ -108,6 +113,7 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
   switch (hunt.instrument) {
     case Instrument::kSimulator:
     case Instrument::kTopologies:
+    case Instrument::kTransactions:
       return Simulated(hunt, seed);
     case Instrument::kUpgrades:
       return sim::RunUpgrade(seed).violation;
@@ -149,6 +155,8 @@ bool Knows(const Hunt& hunt) {
   switch (hunt.instrument) {
     case Instrument::kSimulator:
       return FindProfile(hunt.with) != nullptr;
+    case Instrument::kTransactions:
+      return FindFocus(hunt.with) != nullptr;
     case Instrument::kCores:
       return consensus::CoreRunOf(hunt.with).has_value();
     case Instrument::kStores:

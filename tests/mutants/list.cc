@@ -168,6 +168,8 @@ const char* ToString(Instrument instrument) {
       return "simulator";
     case Instrument::kTopologies:
       return "simulator, liveness";
+    case Instrument::kTransactions:
+      return "simulator, transactions";
     case Instrument::kUpgrades:
       return "simulator, upgrades";
     case Instrument::kCores:

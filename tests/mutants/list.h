@@ -13,17 +13,18 @@
 namespace rasputin::mutants {
 
 enum class Instrument : uint8_t {
-  kSimulator,   // Safety mode; `with`: the profile (profiles.h), empty: what the seed draws.
-  kTopologies,  // The simulator's liveness mode.
-  kUpgrades,    // An upgrade in the simulator (tests/sim/upgrade_run.h).
-  kCores,       // A cluster of cores; `with`: the run (consensus/core/testing/core_runs.h).
-  kStores,      // Whole stores; `with`: the situation (store_runs.h).
-  kLeases,      // Store leases under faults (consensus/lease/testing/lease_model.h).
-  kModel,       // All states of three replicas; `with`: the exploration (model_faults.h).
-  kDirectory,   // Random histories told to the directory (range/testing/directory_runs.h).
-  kLogCrashes,  // The shared log on a disk that crashes (consensus/log/testing/crash_run.h).
-  kLogDamage,   // The shared log on a disk that changes a byte.
-  kComparison,  // `with`: the scenario (tests/compare/scenarios.h).
+  kSimulator,     // Safety mode; `with`: the profile (profiles.h), empty: what the seed draws.
+  kTopologies,    // The simulator's liveness mode.
+  kUpgrades,      // An upgrade in the simulator (tests/sim/upgrade_run.h).
+  kTransactions,  // The simulator with transactions; `with`: the focus (profiles.h), or empty.
+  kCores,         // A cluster of cores; `with`: the run (consensus/core/testing/core_runs.h).
+  kStores,        // Whole stores; `with`: the situation (store_runs.h).
+  kLeases,        // Store leases under faults (consensus/lease/testing/lease_model.h).
+  kModel,         // All states of three replicas; `with`: the exploration (model_faults.h).
+  kDirectory,     // Random histories told to the directory (range/testing/directory_runs.h).
+  kLogCrashes,    // The shared log on a disk that crashes (consensus/log/testing/crash_run.h).
+  kLogDamage,     // The shared log on a disk that changes a byte.
+  kComparison,    // `with`: the scenario (tests/compare/scenarios.h).
 };
 const char* ToString(Instrument instrument);
 

@@ -19,8 +19,6 @@ namespace wire = consensus::wire;
 using range::RangeDescriptor;
 using range::RangeId;
 
-// How often all stores are looked at.
-constexpr RealTime kSampleInterval = 25 * kMillisecond;
 constexpr uint64_t kSamplesPerLogSample = 40;
 
 // Simulated work takes no processor time. So each machine is at its limit, at ease, or without a
@@ -60,6 +58,8 @@ void Cluster::AddNode(const ClockErrors& clock) {
   node.store = options_.store;
   node.speed = options_.speed;
   node.front_end = options_.front_ends;
+  node.patient_connections = options_.patient_connections;
+  node.front = options_.front;
   node.front.autopilot = options_.autopilot;
   if (options_.autopilot.enabled && options_.placement) {
     node.front.processor_load = [seed = options_.seed,
@@ -112,6 +112,7 @@ Cluster::~Cluster() = default;
 storage::v1::BootstrapRecord Cluster::MakeBootstrapRecord() {
   storage::v1::BootstrapRecord record;
   record.set_cluster_id(7);
+  record.set_cluster_version(options_.cluster_version);
   for (int number = 0; number < options_.stores; ++number) {
     type::v1::StoreDescriptor* store = record.add_stores();
     store->set_store_id(static_cast<uint64_t>(number) + 1);
@@ -165,7 +166,7 @@ void Cluster::Start() {
 void Cluster::SampleRegularly() {
   checkers_.Sample();
   if (++samples_ % kSamplesPerLogSample == 0) checkers_.SampleLogs();
-  scheduler_.After(kSampleInterval, "sample", 0, [this] { SampleRegularly(); });
+  scheduler_.After(options_.sample_interval, "sample", 0, [this] { SampleRegularly(); });
 }
 
 int Cluster::ServingNode(RangeId range) {
@@ -298,9 +299,12 @@ void Cluster::OnProcessEnded(int ended) {
 void Cluster::SendForward(int from, int to, server::ForwardRequest request) {
   if (to >= stores()) return;  // A joining store is listed before it exists.
   coverage_.OnForward(request.hops);
-  network_.Send(from, to, "forward", false, [this, from, to, request = std::move(request)] {
+  const RealTime held = forward_listener_ == nullptr ? 0 : forward_listener_(from, request);
+  auto deliver = [this, from, to, request = std::move(request)] {
     node(to).DeliverForward(from, request);
-  });
+  };
+  if (held > 0) return scheduler_.After(held, "late forward", 0, std::move(deliver));
+  network_.Send(from, to, "forward", false, std::move(deliver));
 }
 
 void Cluster::SendForwardReply(int from, int to, server::ForwardReply reply) {

@@ -43,6 +43,10 @@ struct ClusterOptions {
   range::PlacementRules placement_rules;
   consensus::Duration stores_period{};  // See server::FrontOptions.
   uint64_t zones = 0;                   // Named by the stores' labels, in turn; 0: no labels.
+  server::FrontOptions front;           // The fields above replace their namesakes in it.
+  uint32_t cluster_version = 0;         // The cluster begins with it; 0 is the first.
+  bool patient_connections = false;     // See NodeOptions.
+  RealTime sample_interval = 25 * kMillisecond;  // How often all stores are looked at.
   bool trace = false;
 };
 
@@ -92,6 +96,9 @@ class Cluster : private NodeListener, private StoreView {
   using AppliedListener =
       std::function<void(int node, range::RangeId, consensus::Index, const absl::Cord& command)>;
   void set_applied_listener(AppliedListener listener) { applied_listener_ = std::move(listener); }
+  // Called for each request between front ends. It returns how long the request is held back.
+  using ForwardListener = std::function<RealTime(int from, const server::ForwardRequest&)>;
+  void set_forward_listener(ForwardListener listener) { forward_listener_ = std::move(listener); }
   // A store whose process ends for a fault that was made is started again after this long. Any
   // other end of a process by itself, or 0: it is a violation.
   void set_restart_after_failure(RealTime delay) { restart_after_failure_ = delay; }
@@ -146,6 +153,7 @@ class Cluster : private NodeListener, private StoreView {
   std::vector<DescriptorListener> descriptor_listeners_;
   EventListener event_listener_;
   AppliedListener applied_listener_;
+  ForwardListener forward_listener_;
   RealTime restart_after_failure_ = 0;
   uint64_t process_failures_ = 0;
   DataLossListener data_loss_listener_;

@@ -121,10 +121,48 @@ enum class Situation : uint8_t {
   kDiedWhileWriting,
   kStoppedByItsDisk,
   kAllDeadAtOnce,
+  // Only runs with transactions reach the rest.
+  kCoordinatorDeadAfterSomeVotes,
+  kCoordinatorDeadAfterAllVotes,
+  kTwoFinishers,
+  kFinisherCommitted,
+  kFinisherAborted,
+  kLatePrepare,
+  kSplitUnderALock,
+  kSplitOfAnIntervalLock,
+  kMergeUnderALock,
+  kMoveUnderALock,
+  kLeaderChangedUnderALock,
+  kHomeFrozen,
+  kDropUnderALock,
+  kVoteForgotten,
+  kLockMetWhenApplied,
+  kOrderedAttempt,
+  kLockFreeRead,
+  kLockedRead,
+  kAnswerFoundAtTheHome,
+  kOtherwiseOverRanges,
+  kClocksDiffer,
+  kWindowByAHoldOnly,
+  kRetentionGrew,
+  kGarbageCollected,
+  kHistoryGone,
+  kFollowerRead,
+  kRingExceeded,
+  kPartialResponse,
+  kSubscriberResumed,
+  kWatchFired,
+  kExpirySeen,
+  kClientLeaseExpired,
+  kLeasedKeyDeleted,
+  kRealTimeOrder,
+  kRefusedBeforeTheUpgrade,
   kCount,
 };
 
 constexpr size_t kSituations = static_cast<size_t>(Situation::kCount);
+// So many come before those of transactions.
+constexpr size_t kPlainSituations = static_cast<size_t>(Situation::kCoordinatorDeadAfterSomeVotes);
 // How often a run, or several, got into each.
 using SituationCounts = std::array<uint64_t, kSituations>;
 

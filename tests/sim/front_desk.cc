@@ -17,10 +17,13 @@ struct FrontDesk::Completion final : server::CallCompletion {
   FrontAnswer answer;
   Answered answered;
   Admitted caller;
+  std::shared_ptr<FrontStream> stream;
+  server::CallId id = 0;
 
   // All pipelines at a node count as one stream, so that their messages share its windows.
   uint64_t stream_number() const override { return 1; }
   bool Page(absl::Cord response) override {
+    if (stream != nullptr) return !stream->cancelled && stream->page(response);
     answer.pages.push_back(std::move(response));
     answer.pages_at.push_back(desk.hooks_.now());
     return true;
@@ -46,7 +49,8 @@ FrontDesk::FrontDesk(range::Store* store, const server::FrontOptions& options, H
 FrontDesk::~FrontDesk() = default;
 
 bool FrontDesk::Call(server::Method method, absl::Cord request, consensus::Instant deadline,
-                     bool direct, Answered answered, Admitted caller) {
+                     bool direct, Answered answered, Admitted caller,
+                     std::shared_ptr<FrontStream> stream) {
   using server::DirectReader;
   FrontAnswer answer;
   const bool single = method == server::Method::kGet;
@@ -68,7 +72,7 @@ bool FrontDesk::Call(server::Method method, absl::Cord request, consensus::Insta
     }
   }
   new_calls_.push_back({method, std::move(request), deadline, std::move(answered),
-                        std::move(answer), std::move(caller)});
+                        std::move(answer), std::move(caller), std::move(stream)});
   return true;
 }
 
@@ -109,6 +113,7 @@ void FrontDesk::TakeInputs(const consensus::ClockReading& now) {
     completion->answered = std::move(call.answered);
     completion->answer = std::move(call.so_far);
     completion->caller = std::move(call.caller);
+    completion->stream = std::move(call.stream);
     server::ClientCall client_call;
     client_call.method = call.method;
     client_call.request = std::move(call.request);
@@ -116,9 +121,22 @@ void FrontDesk::TakeInputs(const consensus::ClockReading& now) {
     client_call.completion = completion.get();
     client_call.caller = completion->caller.get();
     completions_.push_back(std::move(completion));
-    front_.Start(now, std::move(client_call));
+    completions_.back()->id = front_.Start(now, std::move(client_call));
   }
   new_calls_.clear();
+  SteerStreams(now);
+}
+
+void FrontDesk::SteerStreams(const consensus::ClockReading& now) {
+  for (const auto& completion : completions_) {
+    if (completion->stream == nullptr || completion->answered == nullptr) continue;
+    if (completion->stream->cancelled) {
+      front_.Cancel(completion->id);
+      completion->answered = nullptr;
+    } else if (std::exchange(completion->stream->resumed, false)) {
+      front_.Resume(now, completion->id);
+    }
+  }
 }
 
 void FrontDesk::Run(const consensus::ClockReading& now) {

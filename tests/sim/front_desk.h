@@ -32,6 +32,14 @@ struct FrontAnswer {
   std::vector<RealTime> pages_at;  // When each was there.
 };
 
+// The client's end of a call whose pages are taken one by one. The next turn sees the flags.
+struct FrontStream {
+  // Takes a page. After false, the next one waits for `resumed`.
+  std::function<bool(const absl::Cord&)> page;
+  bool resumed = false;
+  bool cancelled = false;
+};
+
 class FrontDesk : private server::PeerPort,
                   private server::DecisionsPort,
                   private server::StoresPort {
@@ -61,8 +69,10 @@ class FrontDesk : private server::PeerPort,
   // With `direct`, gets under a read permit are answered at once. Returns true if anything is left
   // for the next turn.
   bool Call(server::Method method, absl::Cord request, consensus::Instant deadline, bool direct,
-            Answered answered, Admitted caller);
-  server::PermitExchange& permits() { return permits_; }
+            Answered answered, Admitted caller, std::shared_ptr<FrontStream> stream);
+  void OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) {
+    if (front_.AllowsDirectGets(permit->collection_id)) permits_.OnPermit(permit);
+  }
   // Inputs, taken at the next turn.
   void OnForward(int from, server::ForwardRequest request);
   void OnForwardReply(int from, server::ForwardReply reply);
@@ -92,11 +102,13 @@ class FrontDesk : private server::PeerPort,
     Answered answered;
     FrontAnswer so_far;
     Admitted caller;
+    std::shared_ptr<FrontStream> stream;
   };
 
   void OnDecision(const type::v1::Decision& decision) override { hooks_.decided(decision); }
   void OnStores(const std::vector<type::v1::StoreDescriptor>& stores,
                 const range::RangeDescriptor& meta_range) override;
+  void SteerStreams(const consensus::ClockReading& now);
   bool Forward(range::StoreId to, server::ForwardRequest request) override;
   void Reply(range::StoreId to, server::ForwardReply reply) override;
 

@@ -24,7 +24,10 @@
 ABSL_FLAG(uint64_t, seed, 0, "run only this seed");
 ABSL_FLAG(uint64_t, first_seed, 1, "first seed of a series");
 ABSL_FLAG(uint64_t, seeds, 100, "how many seeds");
-ABSL_FLAG(int64_t, seconds, 60, "simulated seconds with faults, per seed");
+ABSL_FLAG(int64_t, seconds, -1,
+          "simulated seconds with faults, per seed (-1: 60, or 2 with --transactions)");
+ABSL_FLAG(bool, transactions, false,
+          "run transactions, snapshots, change streams, expiry and client leases");
 ABSL_FLAG(bool, liveness, false, "liveness mode: frozen random topologies instead of any fault");
 ABSL_FLAG(bool, damage, false, "also damage the disks of a minority, which has to be replaced");
 ABSL_FLAG(bool, placement, false, "placement controllers act in every seed, not just in some");
@@ -84,6 +87,7 @@ struct Totals {
     sum.messages_lost += report.messages_lost;
     sum.process_failures += report.process_failures;
     sum.checked_operations += report.checked_operations;
+    for (const auto& [name, count] : report.totals) sum.totals[name] += count;
     sum.damage.Add(report.damage);
     recoveries.push_back(report.recovery);
     for (size_t i = 0; i < kSituations; ++i) {
@@ -128,6 +132,9 @@ void Print(const Totals& totals, double real_seconds) {
   std::printf("operations: %" PRIu64 " acknowledged, %" PRIu64 " unknown, %" PRIu64
               " not executed, %" PRIu64 " checked for linearizability\n",
               sum.acknowledged, sum.unknown, sum.not_executed, sum.checked_operations);
+  for (const auto& [name, count] : sum.totals) {
+    std::printf("  %10" PRIu64 " %s\n", count, name.c_str());
+  }
   std::printf("elections %" PRIu64 ", abdications %" PRIu64 ", releases %" PRIu64
               ", catch-ups %" PRIu64 ", transfers %" PRIu64 ", splits %" PRIu64 ", merges %" PRIu64
               "\n",
@@ -177,10 +184,12 @@ void PrintDamage(const DamageReport& damage) {
 // With --coverage all of them, otherwise those that no seed got into.
 void PrintSituations(const Totals& totals) {
   const bool all = absl::GetFlag(FLAGS_coverage);
+  const size_t first = absl::GetFlag(FLAGS_transactions) ? kPlainSituations : 0;
+  const size_t end = absl::GetFlag(FLAGS_transactions) ? kSituations : kPlainSituations;
   size_t missed = 0;
-  for (size_t i = 0; i < kSituations; ++i) missed += totals.seeds_in[i] == 0 ? 1 : 0;
-  std::printf("situations: %zu of %zu\n", kSituations - missed, kSituations);
-  for (size_t i = 0; i < kSituations; ++i) {
+  for (size_t i = first; i < end; ++i) missed += totals.seeds_in[i] == 0 ? 1 : 0;
+  std::printf("situations: %zu of %zu\n", end - first - missed, end - first);
+  for (size_t i = first; i < end; ++i) {
     if (!all && (totals.seeds_in[i] != 0 || totals.seeds == 1)) continue;
     std::printf("  %8" PRIu64 " times in %6" PRIu64 " seeds: %s\n", totals.sum.situations[i],
                 totals.seeds_in[i], NameOf(static_cast<Situation>(i)));
@@ -216,7 +225,9 @@ void PrintSeed(const SimulationOptions& options, const Report& report) {
 SimulationOptions OptionsFromFlags(uint64_t seed) {
   SimulationOptions options;
   options.seed = seed;
-  options.length = absl::GetFlag(FLAGS_seconds) * kSecond;
+  options.transactions = absl::GetFlag(FLAGS_transactions);
+  if (options.transactions) options.length = kTransactionsLength;
+  if (absl::GetFlag(FLAGS_seconds) >= 0) options.length = absl::GetFlag(FLAGS_seconds) * kSecond;
   options.liveness = absl::GetFlag(FLAGS_liveness);
   options.damage = absl::GetFlag(FLAGS_damage);
   options.placement = absl::GetFlag(FLAGS_placement);
@@ -232,6 +243,12 @@ int Main() {
   google::InstallFailureFunction(&OnCheckFailure);
   if (absl::GetFlag(FLAGS_mutant) != 0 && !mutants::BuiltWithPatches()) {
     std::fprintf(stderr, "this program has no mutants: use bazel run //tests/mutants:sim\n");
+    return 2;
+  }
+  if (absl::GetFlag(FLAGS_transactions) &&
+      (absl::GetFlag(FLAGS_liveness) || absl::GetFlag(FLAGS_damage) ||
+       !absl::GetFlag(FLAGS_history).empty())) {
+    std::fprintf(stderr, "use --transactions without --liveness, --damage and --history\n");
     return 2;
   }
   const mutants::ScopedMutant switched_on(absl::GetFlag(FLAGS_mutant));

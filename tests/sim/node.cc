@@ -167,6 +167,11 @@ void Node::TellOfFrontEnd() {
 
 // A connection over which an answer does not come for a second or two is broken.
 void Node::WatchConnection(int peer) {
+  if (options_.patient_connections) {
+    if (watched_.empty()) Schedule(kSecond, "watch", &Node::CheckConnections);
+    watched_.insert(peer);
+    return;
+  }
   const uint64_t incarnation = incarnation_;
   for (const RealTime delay : {kSecond, 2 * kSecond}) {
     scheduler_->After(delay, "watch", static_cast<uint64_t>(options_.number),
@@ -175,6 +180,13 @@ void Node::WatchConnection(int peer) {
                         if (front_desk_->CheckConnection(peer)) RequestTurn();
                       });
   }
+}
+
+void Node::CheckConnections() {
+  for (const int peer : watched_) {
+    if (front_desk_->CheckConnection(peer)) RequestTurn();
+  }
+  Schedule(kSecond, "watch", &Node::CheckConnections);
 }
 
 void Node::CountTornTail() {
@@ -204,6 +216,7 @@ void Node::End(CrashKind crash) {
   ++incarnation_;
   ended_counters_ = store_counters();
   front_desk_.reset();
+  watched_.clear();
   new_book_.reset();
   waiters_.clear();
   changes_.clear();
@@ -586,12 +599,13 @@ void Node::Submit(range::Request request, RealTime time_left, Reply reply) {
 }
 
 void Node::Call(server::Method method, absl::Cord request, RealTime time_left,
-                FrontDesk::Answered answered, FrontDesk::Admitted caller) {
+                FrontDesk::Answered answered, FrontDesk::Admitted caller,
+                std::shared_ptr<FrontStream> stream) {
   if (!alive()) return;
   // Other executors go on while the shard hangs. Some gets take a turn, as large ones would.
   const bool direct = !paused() && random_.Chance(0.8);
   if (front_desk_->Call(method, std::move(request), Now().boot + consensus::Duration(time_left),
-                        direct, std::move(answered), std::move(caller))) {
+                        direct, std::move(answered), std::move(caller), std::move(stream))) {
     RequestTurn();
   }
 }
@@ -667,7 +681,7 @@ void Node::OnLeader(range::RangeId range, range::StoreId leader) {
 }
 
 void Node::OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) {
-  if (front_desk_ != nullptr) front_desk_->permits().OnPermit(permit);
+  if (front_desk_ != nullptr) front_desk_->OnReadPermit(permit);
 }
 
 void Node::OnRemoved(range::RangeId range) {

@@ -15,6 +15,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -48,6 +49,8 @@ struct NodeOptions {
   MachineSpeed speed;
   bool front_end = false;      // The process has one, which takes calls and forwards.
   server::FrontOptions front;  // Seed and book are the node's own.
+  // Connections are checked once a second, not for each request, so that long waits are normal.
+  bool patient_connections = false;
   // Called before a process opens the store.
   std::function<void(int node)> before_start;
 };
@@ -165,6 +168,8 @@ class Node : private range::Transport, private range::Observer, private range::C
   // The engine's next write fails. The process ends [H-18].
   void FailEngine();
   void set_speed(const MachineSpeed& speed) { options_.speed = speed; }
+  // The next turn will use a time that was read before a pause.
+  bool clock_is_stale() const { return stale_now_.has_value(); }
   SimClock* clock() { return &clock_; }
 
   // Inputs from the network; dropped if the process is dead.
@@ -175,7 +180,12 @@ class Node : private range::Transport, private range::Observer, private range::C
   void Submit(range::Request request, RealTime time_left, Reply reply);
   // A client's call to the front end; as Submit.
   void Call(server::Method method, absl::Cord request, RealTime time_left,
-            FrontDesk::Answered answered, FrontDesk::Admitted caller = nullptr);
+            FrontDesk::Answered answered, FrontDesk::Admitted caller = nullptr,
+            std::shared_ptr<FrontStream> stream = nullptr);
+  // Has the front end look at the flags of its streams.
+  void WakeStreams() {
+    if (alive()) RequestTurn();
+  }
   // `open` is called for each new front end. It may add to the options, and returns the port.
   using OpenRights = std::function<server::RightsPort*(server::FrontOptions*)>;
   void FollowRights(OpenRights open) { open_rights_ = std::move(open); }
@@ -225,6 +235,7 @@ class Node : private range::Transport, private range::Observer, private range::C
   void WriteBook();
   void TellOfFrontEnd();
   void WatchConnection(int peer);
+  void CheckConnections();
   void RequestTurn();
   void Turn();
   void SubmitPending(const consensus::ClockReading& now);
@@ -256,6 +267,7 @@ class Node : private range::Transport, private range::Observer, private range::C
   std::unique_ptr<FrontDesk> front_desk_;
   server::VersionPort* versions_ = nullptr;
   OpenRights open_rights_;
+  std::set<int> watched_;                           // The peers of patient connections.
   server::FrontCounters front_seen_;                // What was told of them.
   storage::v1::StoreBook book_;                     // On the disk.
   std::optional<storage::v1::StoreBook> new_book_;  // On its way there.

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdio>
+#include <set>
 #include <string>
 
 #include "tests/sim/coverage.h"
@@ -20,12 +21,13 @@ std::string Describe(const SimulationOptions& options, const Report& report) {
   }
   return text + "\nreplay: bazel run //tests/sim:sim -- --seed=" + std::to_string(options.seed) +
          " --seconds=" + std::to_string(options.length / kSecond) +
-         (options.liveness ? " --liveness" : "") + " --trace";
+         (options.liveness ? " --liveness" : "") + (options.transactions ? " --transactions" : "") +
+         " --trace";
 }
 
 std::string NeverMet(const Report& sum) {
   std::string names;
-  for (size_t i = 0; i < kSituations; ++i) {
+  for (size_t i = 0; i < kPlainSituations; ++i) {
     if (sum.situations[i] == 0) names += std::string("\n") + NameOf(static_cast<Situation>(i));
   }
   return names;
@@ -59,7 +61,7 @@ TEST(Simulation, HoldsUnderAnyFaultsInEverySituation) {
     for (size_t i = 0; i < kSituations; ++i) sum.situations[i] += report.situations[i];
   }
   EXPECT_EQ(NeverMet(sum), "") << "in " << seed - 1 << " seeds";
-  std::printf("%lu seeds met all %zu situations\n", seed - 1, size_t{kSituations});
+  std::printf("%lu seeds met all %zu situations\n", seed - 1, kPlainSituations);
   // A simulator in which nothing happens violates nothing. A half or less of what these seeds reach
   // (of the rarest, torn tails, they reach about ten), so that changed code does not fail by luck.
   EXPECT_GT(sum.acknowledged, 50'000u);
@@ -76,6 +78,31 @@ TEST(Simulation, HoldsUnderAnyFaultsInEverySituation) {
   EXPECT_GT(sum.engine_failures, 30u);
   RecordProperty("acknowledged", std::to_string(sum.acknowledged));
   RecordProperty("elections", std::to_string(sum.elections));
+}
+
+TEST(Simulation, TransactionsHoldInEverySituation) {
+  constexpr uint64_t kSeedsMin = 60;
+  constexpr uint64_t kSeedsMax = 2000;
+  std::set<std::string> unmet;
+  for (size_t i = kPlainSituations; i < kSituations; ++i)
+    unmet.insert(NameOf(static_cast<Situation>(i)));
+  SimulationOptions options;
+  options.transactions = true;
+  options.length = kTransactionsLength;
+  uint64_t acknowledged = 0;
+  for (; options.seed <= (unmet.empty() ? kSeedsMin : kSeedsMax); ++options.seed) {
+    const Report report = Simulate(options);
+    ASSERT_FALSE(report.violation.has_value()) << Describe(options, report);
+    if (options.seed <= 5) {
+      EXPECT_EQ(Simulate(options).hash, report.hash) << Describe(options, report);
+    }
+    acknowledged += report.acknowledged;
+    for (size_t i = kPlainSituations; i < kSituations; ++i) {
+      if (report.situations[i] != 0) unmet.erase(NameOf(static_cast<Situation>(i)));
+    }
+  }
+  EXPECT_EQ(unmet, std::set<std::string>());
+  EXPECT_GT(acknowledged, 3000u);
 }
 
 TEST(Simulation, MakesProgressInFrozenTopologies) {

@@ -8,12 +8,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
-#include "kv/engine/state_hash.h"
-#include "kv/range_state/range_snapshot.h"
-#include "range/types/descriptor.h"
 #include "tests/linearizability/checker.h"
 #include "tests/linearizability/instants.h"
 #include "tests/sim/cluster.h"
+#include "tests/sim/cluster_draw.h"
+#include "tests/sim/cluster_report.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/directory_keeper.h"
 #include "tests/sim/liveness.h"
@@ -22,6 +21,7 @@
 #include "tests/sim/quarantine.h"
 #include "tests/sim/rights_load.h"
 #include "tests/sim/store_fates.h"
+#include "tests/sim/transactions/transaction_run.h"
 #include "tests/sim/workload.h"
 
 namespace rasputin::sim {
@@ -34,8 +34,6 @@ using range::RangeId;
 // election, the slowest back-off of clients, and twice as much for luck.
 constexpr int kRecoveryLeases = 10;
 constexpr RealTime kWarmUp = 3 * kSecond;
-// Several times what the load of a run explains.
-constexpr double kTurnsPerSecondMax = 4000;
 // In a run with damage: how many stores may be replaced, the fewest voters of a range, and how long
 // after all other faults it may take until everything is whole.
 constexpr int kReplacements = 10;
@@ -45,150 +43,6 @@ constexpr RealTime kRepairMax = 120 * kSecond;
 constexpr RealTime kSettleMax = 60 * kSecond;
 // A range whose move failed rests for up to two minutes, and snapshots leave one after the other.
 constexpr RealTime kPlacementMax = 600 * kSecond;
-
-ClockErrors DrawClock(double rate_error_max, Random* random) {
-  const auto most = static_cast<int64_t>(rate_error_max * 1e6) - 1;
-  const auto draw = [&]() -> int64_t {
-    switch (random->Below(4)) {
-      case 0:
-        return 0;
-      case 1:
-        return most;
-      case 2:
-        return -most;
-      default:
-        return random->Between(-most, most);
-    }
-  };
-  ClockErrors errors;
-  errors.boot_ppm = draw();
-  errors.raw_ppm = random->Chance(0.5) ? errors.boot_ppm : draw();
-  errors.wall_offset_us = random->Between(-2'000'000, 2'000'000);
-  return errors;
-}
-
-// Often so small that whoever is away for a while needs a snapshot.
-void DrawLogLimits(ClusterOptions* cluster, Random* random) {
-  cluster->store.log_retain_bytes = uint64_t{1 << 10} << random->Below(10);
-  cluster->store.log_retain_dead_bytes = cluster->store.log_retain_bytes / 4;
-  cluster->store.dead_after = random->Between(1, 10) * cluster->store.lease_duration;
-  cluster->store.snapshot_bytes_per_second = uint64_t{16 << 10} << random->Below(12);
-}
-
-// Often so few that what is replayed after a start takes many turns, with others' words between
-// them. From a generator of its own, as autopilots.
-void DrawTurns(uint64_t seed, ClusterOptions* cluster) {
-  Random random = Random(seed).Fork(11);
-  if (random.Chance(1.0 / 3)) cluster->store.apply_entries_max = size_t{1} << random.Below(8);
-}
-
-// So eager that ranges merge again within a run, and split again under its load.
-void DrawAutopilot(ClusterOptions* cluster, Random random) {
-  cluster->autopilot.enabled = cluster->front_ends && random.Chance(0.5);
-  cluster->autopilot.merges_max = 1 + static_cast<uint32_t>(random.Below(3));
-  cluster->autopilot.merge_rules.age_min = std::chrono::seconds(1 + random.Below(4));
-  cluster->autopilot.merge_rules.observed_min = std::chrono::seconds(1);
-  cluster->store.split.requests_per_second = random.Chance(0.5) ? 1'000'000 : 5 + random.Below(40);
-  cluster->store.split.busy_requests_per_second = 5;
-  cluster->autopilot.merge_rules.relief_age_min = std::chrono::seconds(1);
-  // In most seeds, ranges merge under any load that is below their threshold.
-  if (random.Chance(0.8)) cluster->autopilot.merge_rules.idle_requests_per_second = 1e6;
-  cluster->store.split.sustained = std::chrono::seconds(2);
-  cluster->store.split.pause = std::chrono::seconds(1);
-}
-
-// So impatient that stores are given up, and replicas moved back again, within a run. From a
-// generator of its own, as autopilots.
-void DrawPlacement(const SimulationOptions& options, ClusterOptions* cluster) {
-  Random random = Random(options.seed).Fork(9);
-  cluster->placement = cluster->front_ends && (random.Chance(1.0 / 3) || options.placement);
-  if (!cluster->placement) return;
-  cluster->spares = static_cast<int>(random.Below(3));
-  if (options.stores_max != 0) {
-    cluster->spares = std::min(cluster->spares, options.stores_max - cluster->stores);
-  }
-  cluster->stores += cluster->spares;
-  while (cluster->clocks.size() < static_cast<size_t>(cluster->stores)) {
-    cluster->clocks.push_back(DrawClock(cluster->store.clock_rate_error_max, &random));
-  }
-  cluster->stores_period = std::chrono::seconds(1 + random.Below(10));
-  cluster->zones = random.Below(4);
-  range::PlacementRules& rules = cluster->placement_rules;
-  rules.replication_factor = cluster->replicas == 5 && random.Chance(0.5) ? 5 : 3;
-  rules.store_suspect_after = std::chrono::milliseconds(random.Between(1500, 4000));
-  rules.store_dead_after =
-      rules.store_suspect_after + std::chrono::milliseconds(random.Between(500, 6000));
-  rules.move_pause = std::chrono::milliseconds(random.Between(500, 5000));
-  rules.leftover_after = std::chrono::milliseconds(random.Between(1000, 5000));
-  rules.moves_max = 1 + static_cast<uint32_t>(random.Below(8));
-  rules.transfers_max = 1 + static_cast<uint32_t>(random.Below(16));
-}
-
-// Often so small that a handful of clients is too many for a range.
-server::FairOptions DrawFair(uint64_t seed) {
-  Random random = Random(seed).Fork(8);
-  server::FairOptions fair;
-  if (random.Chance(0.6)) return fair;
-  fair.turn_cost = random.Between(1, 6);
-  fair.lane_cost_max = random.Between(1, 12);
-  fair.lane_requests_min = 1;
-  fair.quantum = random.Between(1, 8);
-  fair.range_requests_max = static_cast<uint64_t>(random.Between(1, 4));
-  fair.collection_requests_max = fair.range_requests_max + random.Below(3);
-  fair.node_requests_max = fair.collection_requests_max + random.Below(3);
-  fair.wait_max = std::chrono::milliseconds(random.Between(1, 500));
-  return fair;
-}
-
-ClusterOptions DrawCluster(const SimulationOptions& options, Random* random) {
-  ClusterOptions cluster;
-  cluster.seed = options.seed;
-  cluster.trace = options.trace;
-  int members = random->Chance(0.6) ? 3 : 5;
-  if (options.stores_max != 0) members = std::min(members, options.stores_max);
-  cluster.replicas = members == 5 && random->Chance(0.5) ? 5 : 3;
-  cluster.front_ends = random->Chance(0.5) || options.placement;
-  cluster.fair = DrawFair(options.seed);
-  // A front end on a store without any range would have to be told of the meta range.
-  cluster.spares = cluster.front_ends ? 0 : static_cast<int>(random->Below(3));
-  cluster.stores = members + cluster.spares;
-  if (options.stores_max != 0) cluster.stores = std::min(cluster.stores, options.stores_max);
-  cluster.spares = cluster.stores - members;
-  // What commands come to does not depend on where batches end.
-  Random batches = Random(options.seed).Fork(12);
-  if (batches.Chance(0.3)) cluster.store.apply_entries_max = 1 + batches.Below(5);
-  // Few keys are ever deleted at a time: every other one ends a page.
-  if (Random(options.seed).Fork(13).Chance(0.5)) cluster.store.scan_passes_max = 1;
-  cluster.store.lease_duration = std::chrono::milliseconds(random->Chance(0.5) ? 2000 : 800);
-  cluster.store.log_segment_bytes = uint64_t{64 << 10} << random->Below(4);
-  cluster.store.log_reserve_bytes = cluster.store.log_segment_bytes;
-  cluster.store.log_cache_bytes = random->Chance(0.3) ? 4 << 10 : 4 << 20;
-  cluster.store.flush_bytes = uint64_t{2 << 10} << random->Below(8);
-  if (random->Chance(0.3)) cluster.store.append_bytes_max = uint64_t{1} << random->Below(10);
-  cluster.store.log_live_bytes_max = 4 * cluster.store.log_segment_bytes;
-  for (int i = 0; i < cluster.stores; ++i) {
-    cluster.clocks.push_back(DrawClock(cluster.store.clock_rate_error_max, random));
-  }
-  cluster.split_frames = random->Chance(0.3);
-  cluster.encode = random->Chance(0.8);
-  DrawLogLimits(&cluster, random);
-  // From a generator of its own: what else a seed means did not change when it came to be.
-  DrawAutopilot(&cluster, random->Fork(4));
-  DrawPlacement(options, &cluster);
-  DrawTurns(options.seed, &cluster);
-  // A hunt has rights only if its profile asks for them.
-  cluster.rights = options.adjust == nullptr && Random(options.seed).Fork(19).Chance(0.4);
-  cluster.link.in_order = random->Chance(0.7);
-  // Far apart: elections take long enough to collide.
-  if (random->Chance(0.25)) cluster.link.delay_min = random->Between(5, 60) * kMillisecond;
-  if (random->Chance(0.3)) cluster.link.loss = 0.02;
-  if (random->Chance(0.3)) cluster.link.duplicate = 0.02;
-  if (random->Chance(0.3)) {
-    cluster.link.tail_chance = 0.01;
-    cluster.link.tail_mean = random->Between(10, 1000) * kMillisecond;
-  }
-  return cluster;
-}
 
 struct NamedWeight {
   const char* name;
@@ -231,8 +85,6 @@ WorkloadOptions DrawWorkload(const SimulationOptions& options, Random* random) {
   return workload;
 }
 
-range::StoreId StoreIdOf(int node) { return range::StoreId(static_cast<uint64_t>(node) + 1); }
-
 bool StartsBefore(const RangeDescriptor& a, const RangeDescriptor& b) {
   return a.start_key() < b.start_key();
 }
@@ -258,10 +110,8 @@ class SafetyRun {
   std::vector<RangeDescriptor> SortedRanges();
   bool DirectoryConverges();
   void JudgeDirectory();
-  bool ReplicasConverge();
   uint64_t SnapshotsInstalled();
   void JudgeReplicas();
-  void JudgeTurns();
   void JudgeRights();
   void Violate(const std::string& guarantee, const std::string& details) {
     cluster_->checkers().Report(guarantee, details);
@@ -507,38 +357,6 @@ void SafetyRun::JudgeDirectory() {
   }
 }
 
-// Every member of every range holds the same rows.
-bool SafetyRun::ReplicasConverge() {
-  report_.strays = 0;
-  for (const auto& [range, descriptor] : cluster_->KnownRanges()) {
-    std::optional<uint64_t> hash;
-    for (int i = 0; i < cluster_->stores(); ++i) {
-      if (cluster_->node(i).retired()) continue;
-      const bool member = range::FindStore(descriptor, StoreIdOf(i)) != nullptr;
-      const range::ReplicaStatus* found = nullptr;
-      const std::vector<range::ReplicaStatus> replicas = cluster_->node(i).ListReplicas();
-      for (const range::ReplicaStatus& replica : replicas) {
-        if (replica.descriptor.range_id() == range.value()) found = &replica;
-      }
-      if (!member) {
-        if (found != nullptr) ++report_.strays;
-        continue;
-      }
-      if (found == nullptr || found->descriptor.generation() != descriptor.generation()) {
-        return false;
-      }
-      uint64_t own = 0;
-      for (const kv::KeySpan& span :
-           kv::SpansOf({range.value(), descriptor.start_key(), descriptor.end_key()})) {
-        own = own * 31 + *kv::StateHash(cluster_->node(i).engine(), span.begin, span.end);
-      }
-      if (hash.value_or(own) != own) return false;
-      hash = own;
-    }
-  }
-  return true;
-}
-
 uint64_t SafetyRun::SnapshotsInstalled() {
   uint64_t sum = 0;
   for (int i = 0; i < cluster_->stores(); ++i) {
@@ -556,7 +374,7 @@ void SafetyRun::JudgeReplicas() {
   uint64_t installed = SnapshotsInstalled();
   const RealTime begin = cluster_->scheduler().now();
   RealTime progress_at = begin;
-  while (!Failed() && !ReplicasConverge()) {
+  while (!Failed() && !ReplicasAgree(cluster_.get(), &report_)) {
     const RealTime now = cluster_->scheduler().now();
     if (now - progress_at > 120 * kSecond || now - begin > 1200 * kSecond) {
       return Violate("Convergence", "the members of a range do not come to hold the same rows");
@@ -574,62 +392,19 @@ void SafetyRun::JudgeRights() {
   Violate("Convergence", "a node does not come to enforce and save the newest rights");
 }
 
-// A timer that lies in the past for ever would keep a real executor spinning.
-void SafetyRun::JudgeTurns() {
-  for (int i = 0; i < cluster_->stores(); ++i) {
-    const double turns = static_cast<double>(cluster_->node(i).counters().turns);
-    const double seconds = static_cast<double>(cluster_->scheduler().now()) / 1e9;
-    if (turns / seconds < kTurnsPerSecondMax) continue;
-    Violate("Idle Cost",
-            absl::StrCat("store ", i + 1, " took ", turns / seconds, " turns per second"));
-  }
-}
-
 void SafetyRun::Count() {
-  const Checkers::Counters& counters = cluster_->checkers().counters();
-  report_.violation = cluster_->checkers().violation();
-  report_.hash = cluster_->scheduler().hash();
+  CountCluster(cluster_.get(), &report_);
   report_.plan = ToString(plan_);
   report_.operations = OperationsOf(workload_->options());
-  report_.stores = cluster_->stores();
   report_.clients = workload_->options().clients;
-  report_.simulated = cluster_->scheduler().now();
-  report_.events = cluster_->scheduler().events_run();
   report_.acknowledged = workload_->acknowledged();
   report_.unknown = workload_->unknown();
   report_.not_executed = workload_->not_executed();
-  report_.elections = counters.elections;
-  report_.abdications = counters.abdications;
-  report_.releases = counters.releases;
-  report_.pulls = counters.pulls;
-  report_.transfers = counters.transfers_started;
   report_.splits = nemesis_->counters().splits_done;
   report_.merges = merges_->counters().done + nemesis_->counters().merges_done;
   report_.changes_asked = nemesis_->counters().changes_asked;
   report_.changes_done = nemesis_->counters().changes_done;
-  report_.messages = cluster_->network().stats().sent;
-  report_.messages_lost = cluster_->network().stats().lost + cluster_->network().stats().cut;
-  report_.process_failures = cluster_->process_failures();
-  for (int i = 0; i < cluster_->stores(); ++i) {
-    const Node::Counters& node = cluster_->node(i).counters();
-    const range::StoreCounters store = cluster_->node(i).store_counters();
-    report_.snapshots_begun += store.snapshots_begun;
-    report_.snapshots_installed += store.snapshots_installed;
-    report_.replicas_removed += store.replicas_removed;
-    report_.kills += node.kills;
-    report_.power_losses += node.power_losses;
-    report_.torn_tails += node.torn_tails;
-    report_.pauses += node.pauses;
-    report_.disk_errors += node.disk_errors;
-    report_.looks_for_space += node.looks_for_space;
-    report_.engine_stalls += node.engine_stalls;
-    report_.engine_failures += node.engine_failures;
-    cluster_->coverage().Hit(Situation::kTornTailAtARestart, node.torn_tails);
-    cluster_->coverage().Hit(Situation::kDiedWhileWriting, node.kills_during_write);
-    cluster_->coverage().Hit(Situation::kStoppedByItsDisk, node.disk_errors + node.engine_failures);
-  }
   if (damage_ != nullptr) report_.damage = damage_->report();
-  report_.situations = cluster_->coverage().counts();
   if (options_.keep_history) report_.history = workload_->history();
 }
 
@@ -645,7 +420,7 @@ Report SafetyRun::Go() {
   if (!Failed() && rights_ != nullptr) JudgeRights();
   if (!Failed()) JudgeHistory();
   if (!Failed()) JudgeCounters();
-  if (!Failed()) JudgeTurns();
+  if (!Failed()) JudgeTurns(cluster_.get());
   Count();
   return std::move(report_);
 }
@@ -653,6 +428,7 @@ Report SafetyRun::Go() {
 }  // namespace
 
 Report Simulate(const SimulationOptions& options) {
+  if (options.transactions) return transactions::RunTransactions(options);
   return options.liveness ? RunLiveness(options) : SafetyRun(options).Go();
 }
 

@@ -1,0 +1,274 @@
+// See judge.h.
+
+#include "tests/sim/transactions/judge.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "tests/sim/transactions/timeline.h"
+
+namespace rasputin::sim::transactions {
+
+namespace {
+
+using Cause = State::Cause;
+
+// Says which events must come before which.
+class Graph {
+ public:
+  void Add(size_t before, size_t after) {
+    if (before == after) return;
+    edges_.resize(std::max({edges_.size(), before + 1, after + 1}));
+    edges_[before].push_back(after);
+  }
+  // Returns the events of one cycle, or nothing.
+  std::vector<size_t> FindCycle() {
+    marks_.assign(edges_.size(), Mark::kNew);
+    for (size_t event = 0; event < edges_.size(); ++event) {
+      if (Visit(event)) break;
+    }
+    return path_;
+  }
+
+ private:
+  enum class Mark : uint8_t { kNew, kOnPath, kDone };
+
+  bool Visit(size_t event) {
+    if (marks_[event] == Mark::kDone) return false;
+    if (marks_[event] == Mark::kOnPath) {
+      path_.erase(path_.begin(), std::find(path_.begin(), path_.end(), event));
+      return true;
+    }
+    marks_[event] = Mark::kOnPath;
+    path_.push_back(event);
+    for (const size_t next : edges_[event]) {
+      if (Visit(next)) return true;
+    }
+    path_.pop_back();
+    marks_[event] = Mark::kDone;
+    return false;
+  }
+
+  std::vector<std::vector<size_t>> edges_;
+  std::vector<Mark> marks_;
+  std::vector<size_t> path_;
+};
+
+// Returns the states that the operation may have seen, and in which the fact is `truth`.
+std::vector<size_t> Candidates(const Op& op, const Fact& fact, bool truth,
+                               const Timeline& timeline) {
+  const size_t first = StateAt(timeline, op.version, op.reads == Op::Reads::kBefore);
+  std::vector<size_t> found;
+  for (size_t i = timeline.size(); i-- > first;) {
+    const State& state = timeline[i];
+    // A guessed end may lie anywhere in the life of its value.
+    const bool at_version =
+        i == first || op.reads == Op::Reads::kFrom || (!truth && i == first + 1 && state.guessed);
+    const bool begun = state.not_before <= op.end && (state.guessed || state.from <= op.newest);
+    if (at_version && begun && Holds(fact, state) == truth) found.insert(found.begin(), i);
+    const bool known = state.known_by < op.start;
+    if (known && op.order != Op::Order::kNone) break;
+    if (state.from < op.oldest && (known || state.cause == Cause::kExpiry)) break;
+  }
+  return found;
+}
+
+class Trial {
+ public:
+  explicit Trial(Journal* journal) : journal_(*journal), timelines_(BuildTimelines(journal)) {}
+
+  Verdict Go() {
+    std::vector<size_t> done;
+    for (size_t i = 0; i < journal_.ops.size(); ++i) {
+      const Op& op = journal_.ops[i];
+      if (op.fate == Op::Fate::kDone) done.push_back(i);
+      if (op.fate != Op::Fate::kUnknown || op.writes.size() != 1) continue;
+      murky_.insert(op.writes[0].key);
+    }
+    // In this order, each read is held against all that was known when it began.
+    std::stable_sort(done.begin(), done.end(), [this](size_t a, size_t b) {
+      return journal_.ops[a].end < journal_.ops[b].end;
+    });
+    CheckLeases();
+    for (const auto& [key, timeline] : timelines_) OrderWrites(timeline);
+    for (const Feed& feed : journal_.feeds) CheckFeed(feed);
+    for (const size_t op : done) CheckReads(op);
+    for (const size_t op : done) OrderByRealTime(op, done);
+    std::string cycle;
+    for (const size_t event : graph_.FindCycle()) {
+      absl::StrAppend(
+          &cycle, "\n    ",
+          event < journal_.ops.size() ? ToString(journal_.ops[event]) : "the end of a value");
+    }
+    if (!cycle.empty()) Fail("Strict Serializability", "each must come before the next:" + cycle);
+    return verdict_;
+  }
+
+ private:
+  void Fail(const std::string& guarantee, const std::string& details) {
+    if (!verdict_.guarantee.empty()) return;
+    verdict_.guarantee = guarantee;
+    verdict_.details = details;
+  }
+
+  // Adds the states of the key around this version.
+  void FailAt(const std::string& guarantee, std::string details, const std::string& key,
+              uint64_t version) {
+    const Timeline& timeline = timelines_.at(key);
+    const size_t at = StateAt(timeline, version, false);
+    for (size_t i = at - std::min<size_t>(at, 2); i < std::min(at + 3, timeline.size()); ++i) {
+      absl::StrAppend(&details, "\n    ", ToString(timeline[i]));
+    }
+    Fail(guarantee, details);
+  }
+
+  // Returns the guarantee that the write of this value has broken, or else `otherwise`.
+  const char* Blame(const Fact& fact, const char* otherwise) const {
+    if (!fact.value || !fact.version) return otherwise;
+    for (const Op& op : journal_.ops) {
+      for (const Write& write : op.writes) {
+        if (write.key != fact.key || write.value != fact.value || op.fate != Op::Fate::kDone)
+          continue;
+        return op.version == fact.version ? otherwise : "Exactly Once";
+      }
+    }
+    return "Refused Means Not Done";
+  }
+
+  size_t EventOf(const State& state) {
+    if (state.cause == Cause::kWrite) return state.op;
+    return events_.emplace(&state, journal_.ops.size() + events_.size()).first->second;
+  }
+
+  void CheckLeases() {
+    for (const auto& [id, lease] : journal_.leases) {
+      if (lease.found_ended >= lease.EarliestEnd()) continue;
+      Fail("Client Leases",
+           absl::StrCat("lease ", id, " had ended at ", lease.found_ended / kMicrosecond,
+                        " us, and was promised until ", lease.EarliestEnd() / kMicrosecond, " us"));
+    }
+  }
+
+  void OrderWrites(const Timeline& timeline) {
+    for (size_t i = 1; i < timeline.size(); ++i) {
+      const State& before = timeline[i - 1];
+      const size_t earlier = EventOf(before);
+      graph_.Add(earlier, EventOf(timeline[i]));
+      if (before.cause != Cause::kWrite || before.from != timeline[i].from) continue;
+      FailAt("Versions", "two writes of a key have one version", before.row.key, before.from);
+    }
+  }
+
+  void CheckFeed(const Feed& feed) {
+    std::set<const State*> listed;
+    for (const Change& change : feed.changes) {
+      ++verdict_.changes;
+      Timeline& timeline = timelines_.at(change.fact.key);
+      State& state = timeline[StateAt(timeline, change.version, false)];
+      if (state.from != change.version || !Holds(change.fact, state) ||
+          state.cause == Cause::kExpiry || change.heard < state.not_before ||
+          !feed.span.Has(change.fact.key) || !listed.insert(&state).second) {
+        return FailAt(Blame(change.fact, "Changes"),
+                      absl::StrCat(feed.what, " wrongly lists ", ToString(change.fact), " at ",
+                                   VersionText(change.version)),
+                      change.fact.key, change.version);
+      }
+      state.known_by = std::min(state.known_by, change.heard);
+    }
+    for (const auto& [key, timeline] : timelines_) {
+      if (!feed.span.Has(key)) continue;
+      for (size_t i = 1; i < timeline.size() && timeline[i].from <= feed.mark; ++i) {
+        const State& state = timeline[i];
+        const bool late = state.cause == Cause::kWrite && state.not_before > feed.marked;
+        if (!late && (listed.count(&state) != 0 || !IsChangeAfter(timeline, i, feed.after)))
+          continue;
+        return FailAt("Changes",
+                      absl::StrCat(feed.what, " is complete from ", VersionText(feed.after), " to ",
+                                   VersionText(feed.mark), " without the ", ToString(state)),
+                      key, state.from);
+      }
+    }
+  }
+
+  static bool IsChangeAfter(const Timeline& timeline, size_t i, uint64_t after) {
+    const State& state = timeline[i];
+    if (!state.guessed) return state.cause != Cause::kExpiry && state.from > after;
+    const bool happened = i + 1 == timeline.size() || timeline[i + 1].from > state.from;
+    return happened && timeline[i - 1].from >= after;
+  }
+
+  void CheckReads(size_t position) {
+    const Op& op = journal_.ops[position];
+    const uint64_t near = op.version != 0 ? op.version : op.newest;
+    for (const Fact& fact : op.facts) {
+      if (fact.present && !fact.version && !fact.value && murky_.count(fact.key) != 0) continue;
+      if (Explain(position, fact, true, true)) continue;
+      const char* guarantee =
+          op.order == Op::Order::kStrict ? "Strict Serializability" : "Snapshots";
+      return FailAt(Blame(fact, guarantee), ToString(op) + " saw " + ToString(fact), fact.key,
+                    near);
+    }
+    if (op.refuted.empty()) return;
+    for (const Fact& fact : op.refuted) {
+      if (murky_.count(fact.key) != 0 || Explain(position, fact, false, op.refuted.size() == 1))
+        return;
+    }
+    FailAt("Strict Serializability", ToString(op) + " denied " + ToString(op.refuted[0]),
+           op.refuted[0].key, near);
+  }
+
+  // Returns whether some state explains the read. If the read is `certain`, the operation comes
+  // after the first such state, and before whatever ends the last.
+  bool Explain(size_t position, const Fact& fact, bool truth, bool certain) {
+    ++verdict_.facts;
+    const Op& op = journal_.ops[position];
+    Timeline& timeline = timelines_.at(fact.key);
+    const std::vector<size_t> states = Candidates(op, fact, truth, timeline);
+    if (states.empty() || !certain) return !states.empty();
+    State& first = timeline[states.front()];
+    first.known_by = std::min(first.known_by, op.end);
+    if (first.cause == Cause::kExpiry) ++verdict_.expiries_seen;
+    if (op.order != Op::Order::kStrict) return true;
+    graph_.Add(EventOf(first), position);
+    if (states.back() + 1 < timeline.size())
+      graph_.Add(position, EventOf(timeline[states.back() + 1]));
+    return true;
+  }
+
+  void OrderByRealTime(size_t position, const std::vector<size_t>& done) {
+    const Op& op = journal_.ops[position];
+    uint64_t shown = op.writes.empty() ? 0 : op.version;
+    for (const Fact& fact : op.facts) shown = std::max(shown, fact.version.value_or(0));
+    for (const size_t other : done) {
+      const Op& later = journal_.ops[other];
+      if (later.start <= op.end) continue;
+      if (op.order == Op::Order::kStrict && later.order == Op::Order::kStrict)
+        graph_.Add(position, other);
+      // Without `oldest`, some process was about to use a time from before its pause.
+      if (!journal_.real_time_order || later.oldest == 0 || later.version >= shown) continue;
+      if (later.writes.empty() && later.order != Op::Order::kFresh) continue;
+      Fail("Real-Time Order",
+           absl::StrCat(ToString(op), " showed ", VersionText(shown), " before ", ToString(later)));
+    }
+  }
+
+  const Journal& journal_;
+  Timelines timelines_;
+  // A single set of these keys may have been done and replaced without anybody seeing its value.
+  std::set<std::string> murky_;
+  std::map<const State*, size_t> events_;  // Numbers the states that no operation wrote.
+  Graph graph_;
+  Verdict verdict_;
+};
+
+}  // namespace
+
+Verdict Judge(Journal* journal) { return Trial(journal).Go(); }
+
+}  // namespace rasputin::sim::transactions

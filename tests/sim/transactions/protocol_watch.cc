@@ -1,0 +1,189 @@
+// See protocol_watch.h.
+
+#include "tests/sim/transactions/protocol_watch.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "absl/strings/cord.h"
+#include "absl/strings/str_cat.h"
+#include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/storage/v1/history.pb.h"
+#include "rasputin/storage/v1/storage.pb.h"
+#include "tests/sim/transactions/replica_rows.h"
+#include "tests/sim/transactions/timeline.h"
+
+namespace rasputin::sim::transactions {
+
+using kv::Operation;
+
+namespace {
+
+std::string BodyText(const kv::Command& command) {
+  switch (command.operation) {
+    case Operation::kCommit:
+      return "commit " + Parse<storage::v1::Transaction>(command.body).ShortDebugString();
+    case Operation::kPrepare:
+      return "prepare " + Parse<storage::v1::TxnPart>(command.body).ShortDebugString();
+    case Operation::kCheck:
+      return "check " + Parse<storage::v1::TxnCheck>(command.body).ShortDebugString();
+    case Operation::kResolve:
+      return "resolve " + Parse<storage::v1::TxnResolve>(command.body).ShortDebugString();
+    case Operation::kEnd:
+      return "end " + Parse<storage::v1::TxnEnd>(command.body).ShortDebugString();
+    case Operation::kClose:
+      return "close " + Parse<storage::v1::CloseCommand>(command.body).ShortDebugString();
+    default:
+      return absl::StrCat("operation ", static_cast<int>(command.operation));
+  }
+}
+
+}  // namespace
+
+bool IsNew(Operation operation) {
+  return (operation >= Operation::kChanges && operation < Operation::kSet) ||
+         (operation >= Operation::kCommit && operation < Operation::kSplit);
+}
+
+ProtocolWatch::ProtocolWatch(Stage* stage, Prepared prepared)
+    : stage_(stage), prepared_(std::move(prepared)), upgraded_(!stage->load.upgrade) {
+  stage->cluster.set_applied_listener(
+      [this](int, range::RangeId range, consensus::Index index, const absl::Cord& bytes) {
+        if (index <= applied_[range]) return;
+        applied_[range] = index;
+        if (const auto command = kv::DecodeCommand(bytes); command.ok()) OnCommand(range, *command);
+      });
+  stage->cluster.AddDescriptorListener(
+      [this](int node, const range::RangeDescriptor& range, bool) { OnDescriptor(node, range); });
+}
+
+void ProtocolWatch::CheckAllowed(Operation operation, const absl::Cord& body) {
+  if (upgraded_) return;
+  bool is_new = IsNew(operation);
+  if (operation == Operation::kSet)
+    is_new = Parse<kv::v1::SetRequest>(body).expires_after_ms() != 0;
+  if (operation == Operation::kCas)
+    is_new = Parse<kv::v1::CasRequest>(body).expires_after_ms() != 0;
+  const auto is_old_read = [](const auto& read) {
+    return read.at() != 0 || read.staleness_max_ms() != 0;
+  };
+  if (operation == Operation::kGet) is_new = is_old_read(Parse<kv::v1::GetRequest>(body));
+  if (operation == Operation::kScan) is_new = is_old_read(Parse<kv::v1::ScanRequest>(body));
+  if (!is_new) return;
+  stage_->Violate("Cluster Version", absl::StrCat("operation ", static_cast<int>(operation),
+                                                  " uses version 3 before the upgrade"));
+}
+
+ProtocolWatch::Attempt& ProtocolWatch::Find(const storage::v1::TxnAttempt& id) {
+  const auto [at, added] = attempts_.try_emplace({id.client_id(), id.first_sequence()});
+  Attempt& attempt = at->second;
+  if (added) {
+    attempt.coordinator = static_cast<int>(id.coordinator_store()) - 1;
+    attempt.kills = stage_->cluster.node(attempt.coordinator).counters().kills;
+  }
+  return attempt;
+}
+
+void ProtocolWatch::OnForward(int from, const server::ForwardRequest& request) {
+  CheckAllowed(request.payload.operation, request.payload.body);
+  if (request.payload.operation != Operation::kCheck || request.hops > 1) return;
+  Attempt& attempt = Find(Parse<storage::v1::TxnCheck>(request.payload.body).attempt());
+  if (from == attempt.coordinator || attempt.resolved) return;
+  if (attempt.finishers.insert(from).second && attempt.finishers.size() == 2)
+    stage_->Hit(Situation::kTwoFinishers);
+}
+
+void ProtocolWatch::OnCommand(range::RangeId range, const kv::Command& command) {
+  if (stage_->cluster.scheduler().trace()) {
+    stage_->cluster.scheduler().Note(
+        absl::StrCat("range ", range.value(), " applies from store ", command.origin, " at ",
+                     VersionText(command.version), ": ", BodyText(command)));
+  }
+  stage_->newest = std::max(stage_->newest, command.version);
+  CheckAllowed(command.operation, command.body);
+  if (command.operation == Operation::kPrepare) OnPrepare(range, command);
+  if (command.operation == Operation::kResolve) OnResolve(range, command);
+  if (command.operation == Operation::kMeta && !upgraded_)
+    upgraded_ = Parse<storage::v1::MetaCommand>(command.body).has_raise_version();
+}
+
+void ProtocolWatch::OnPrepare(range::RangeId range, const kv::Command& command) {
+  const auto part = Parse<storage::v1::TxnPart>(command.body);
+  Attempt& attempt = Find(part.attempt());
+  if (attempt.resolved) return stage_->Hit(Situation::kLatePrepare);
+  if (part.has_outline()) attempt.participants = part.outline().keys_size();
+  if (part.outline().otherwise()) stage_->Hit(Situation::kOtherwiseOverRanges);
+  for (const auto& participant : part.participants()) attempt.prepared.insert(participant.number());
+  attempt.leaders.emplace(range, command.origin);
+  prepared_(range, attempt.coordinator);
+}
+
+void ProtocolWatch::OnResolve(range::RangeId range, const kv::Command& command) {
+  const auto resolve = Parse<storage::v1::TxnResolve>(command.body);
+  const bool committed = resolve.outcome().committed_at() != 0;
+  Attempt& attempt = Find(resolve.attempt());
+  if (const auto leader = attempt.leaders.extract(range);
+      leader && committed && leader.mapped() != command.origin)
+    stage_->Hit(Situation::kLeaderChangedUnderALock);
+  if (std::exchange(attempt.resolved, true)) return;
+  ++stage_->totals[committed ? "attempts over ranges committed" : "attempts over ranges aborted"];
+  if (stage_->cluster.node(attempt.coordinator).counters().kills == attempt.kills) return;
+  stage_->Hit(attempt.prepared.size() == attempt.participants
+                  ? Situation::kCoordinatorDeadAfterAllVotes
+                  : Situation::kCoordinatorDeadAfterSomeVotes);
+}
+
+void ProtocolWatch::OnDescriptor(int node, const range::RangeDescriptor& range) {
+  if (ranges_[range.range_id()].generation() >= range.generation()) return;
+  const range::RangeDescriptor before = std::exchange(ranges_[range.range_id()], range);
+  if (before.generation() == 0) return;
+  const bool merged = before.end_key() != range.end_key() && before.has_merge();
+  const bool split = before.end_key() != range.end_key() && !merged;
+  merges_ += merged ? 1 : 0;
+  splits_ += split ? 1 : 0;
+  std::set<Situation> met;
+  for (const auto& lock : LocksIn(stage_->cluster.node(node).engine(), split ? before : range)) {
+    if (lock.committed_at() != 0) continue;
+    if (split) met.insert(Situation::kSplitUnderALock);
+    if (split && lock.end() == range.end_key()) met.insert(Situation::kSplitOfAnIntervalLock);
+    if (merged) met.insert(Situation::kMergeUnderALock);
+    if (range.replicas_size() > before.replicas_size()) met.insert(Situation::kMoveUnderALock);
+    if (range.has_frozen_by() && lock.has_outline()) met.insert(Situation::kHomeFrozen);
+  }
+  for (const Situation situation : met) stage_->Hit(situation);
+}
+
+void ProtocolWatch::ReadCounters() {
+  for (int number = 0; number < stage_->cluster.stores(); ++number) {
+    Node& node = stage_->cluster.node(number);
+    if (!node.alive()) continue;
+    const server::FrontCounters& front = node.front_desk()->counters();
+    const range::StoreCounters store = node.store()->counters();
+    const std::pair<Situation, uint64_t> counts[] = {
+        {Situation::kFinisherCommitted, front.transactions.finished_committed},
+        {Situation::kFinisherAborted, front.transactions.finished_aborted},
+        {Situation::kVoteForgotten, front.transactions.votes_forgotten},
+        {Situation::kOrderedAttempt, front.transactions.ordered_attempts},
+        {Situation::kLockFreeRead, front.transactions.lock_free_reads},
+        {Situation::kLockedRead, front.transactions.locked_reads},
+        {Situation::kAnswerFoundAtTheHome, front.transactions.answers_repeated},
+        {Situation::kClientLeaseExpired, front.client_leases_expired},
+        {Situation::kLeasedKeyDeleted, front.client_lease_keys_deleted},
+        {Situation::kLockMetWhenApplied, store.locks_met_when_applied},
+        {Situation::kFollowerRead, store.follower_reads},
+        {Situation::kGarbageCollected, store.rows_swept},
+        {Situation::kRingExceeded, store.changes.history_reads},
+    };
+    SituationCounts& counted = counted_[{number, node.counters().starts}];
+    for (const auto& [situation, count] : counts) {
+      stage_->cluster.coverage().Hit(
+          situation, count - std::exchange(counted[static_cast<size_t>(situation)], count));
+    }
+  }
+}
+
+}  // namespace rasputin::sim::transactions

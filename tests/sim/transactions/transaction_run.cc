@@ -1,0 +1,335 @@
+// See transaction_run.h.
+
+#include "tests/sim/transactions/transaction_run.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "kv/format/key.h"
+#include "rasputin/admin/v1/admin.pb.h"
+#include "tests/sim/cluster_report.h"
+#include "tests/sim/store_fates.h"
+#include "tests/sim/transactions/actions.h"
+#include "tests/sim/transactions/judge.h"
+#include "tests/sim/transactions/meddler.h"
+#include "tests/sim/transactions/protocol_watch.h"
+#include "tests/sim/transactions/replica_rows.h"
+#include "tests/sim/transactions/setup.h"
+#include "tests/sim/transactions/subscriber.h"
+
+namespace rasputin::sim::transactions {
+
+namespace {
+
+// Without faults, each step of the beginning and the ending must succeed within this time.
+constexpr RealTime kStepMax = 60 * kSecond;
+
+// Stands for the cluster versions in a store's manifest.
+class Manifest final : public server::VersionPort {
+ public:
+  void Record(uint32_t prepared, uint32_t in_force) override {
+    versions_ = {std::max(versions_.prepared, prepared), std::max(versions_.in_force, in_force),
+                 ""};
+  }
+  server::RecordedVersions recorded() const override { return versions_; }
+
+ private:
+  server::RecordedVersions versions_;
+};
+
+// Leaves out what the meddler does.
+FaultPlan PlanOfNemesis(FaultPlan plan) {
+  plan.wall_steps = plan.splits = plan.merges = false;
+  return plan;
+}
+
+class TransactionRun {
+ public:
+  explicit TransactionRun(const SimulationOptions& options);
+  Report Go();
+
+ private:
+  using Tried = std::function<void(bool succeeded)>;
+
+  bool Failed() const { return cluster_.checkers().violation().has_value(); }
+  // Runs until `problem` returns "". Like Insist, it does nothing after a violation.
+  void Await(const std::function<std::string()>& problem);
+  // Repeats `attempt` until it succeeds.
+  void Insist(const std::string& what, const std::function<void(const Tried&)>& attempt);
+  void CreateCollection(const std::string& name, uint64_t* id);
+  void Prepare();
+  void Tick();
+  void Burst();
+  void Upgrade();
+  void Disturb();
+  void Recover();
+  void ReadEverything();
+  std::string RowsLeft(char space, const char* what);
+  void Settle();
+  void Count();
+
+  const RealTime length_;
+  const Setup setup_;
+  std::vector<Manifest> manifests_;
+  Stage stage_{setup_.cluster, setup_.load};
+  Cluster& cluster_ = stage_.cluster;
+  Promises promises_{&stage_};
+  Reader reader_{&stage_, &promises_};
+  Writer writer_{&stage_};
+  Actions actions_{&stage_, &reader_, &writer_};
+  Meddler meddler_{&stage_, &promises_, setup_.plan};
+  ProtocolWatch watch_;
+  std::deque<Subscriber> subscribers_;
+  std::optional<Nemesis> nemesis_;
+  std::optional<StoreFates> fates_;
+  Report report_;
+};
+
+TransactionRun::TransactionRun(const SimulationOptions& options)
+    : length_(options.length),
+      setup_(DrawSetup(options)),
+      manifests_(setup_.cluster.stores),
+      watch_(&stage_, [this](range::RangeId range, int coordinator) {
+        meddler_.OnPrepared(range, coordinator);
+      }) {
+  server::UpgradeOptions upgrade;
+  upgrade.period = std::chrono::seconds(1);
+  for (int node = 0; node < cluster_.stores(); ++node) {
+    manifests_[node].Record(setup_.cluster.cluster_version, setup_.cluster.cluster_version);
+    cluster_.node(node).SetProgram(upgrade, &manifests_[node]);
+  }
+  cluster_.set_restart_after_failure(200 * kMillisecond);
+  cluster_.set_start_listener([this](int node) { JournalReplicas(node, &stage_); });
+  cluster_.set_forward_listener([this](int from, const server::ForwardRequest& request) {
+    watch_.OnForward(from, request);
+    const bool late = !stage_.ending && IsNew(request.payload.operation) &&
+                      stage_.random.Chance(setup_.load.held_back);
+    return late ? stage_.random.ExponentialNs(setup_.load.held_back_mean) : 0;
+  });
+}
+
+void TransactionRun::Await(const std::function<std::string()>& problem) {
+  const RealTime begin = stage_.now();
+  while (!Failed() && !problem().empty()) {
+    if (stage_.now() - begin > kStepMax) return stage_.Violate("Liveness", problem());
+    cluster_.RunFor(5 * kMillisecond + (stage_.now() - begin) / 8);
+  }
+}
+
+void TransactionRun::Insist(const std::string& what,
+                            const std::function<void(const Tried&)>& attempt) {
+  bool succeeded = false;
+  RealTime next = 0;
+  Await([&] {
+    if (!succeeded && stage_.now() >= next) {
+      next = kNever;
+      attempt([&](bool success) {
+        succeeded = success;
+        next = stage_.now() + 150 * kMillisecond;
+      });
+    }
+    return succeeded ? "" : what + " does not succeed";
+  });
+}
+
+void TransactionRun::CreateCollection(const std::string& name, uint64_t* id) {
+  admin::v1::CreateCollectionRequest request;
+  request.set_name(name);
+  request.set_type(type::v1::COLLECTION_TYPE_KV);
+  request.mutable_options()->set_real_time_order(setup_.load.real_time_order);
+  Insist("creating a collection", [&](const Tried& tried) {
+    stage_.Call(Method::kCreateCollection, request, [id, tried](const Reply& reply) {
+      if (reply.ok())
+        *id = Parse<admin::v1::CreateCollectionResponse>(reply.body).collection().id();
+      tried(reply.ok());
+    });
+  });
+}
+
+void TransactionRun::Prepare() {
+  cluster_.Start();
+  Tick();
+  const LoadOptions& load = setup_.load;
+  if (load.drop) CreateCollection(kDroppedCollection, &stage_.dropped_collection_id);
+  // The collection that was created first has the homes.
+  if (load.real_time_order || (load.drop && stage_.random.Chance(0.5))) {
+    stage_.collection = "created";
+    CreateCollection(stage_.collection, &stage_.collection_id);
+  }
+  if (load.real_time_order) stage_.Hit(Situation::kRealTimeOrder);
+  for (int group = 1; group < load.groups; ++group) {
+    const uint64_t before = watch_.splits();
+    Insist("a first split", [&](const Tried& tried) {
+      meddler_.Split(Stage::Key(group, ""),
+                     [this, before, tried](const Reply&) { tried(watch_.splits() > before); });
+    });
+  }
+  for (const auto& [id, range] : cluster_.checkers().ranges()) {
+    const int leader = cluster_.LeadingNode(id);
+    if (leader >= 0) cluster_.node(leader).TransferLease(id, range::StoreId(1 + id.value() % 3));
+  }
+}
+
+void TransactionRun::Tick() {
+  stage_.clocks.Exchange();
+  watch_.ReadCounters();
+  if (!stage_.ending && stage_.random.Chance(0.3)) JournalReplicas(stage_.SomeNode(), &stage_);
+  stage_.After(100 * kMillisecond, [this] { Tick(); });
+}
+
+void TransactionRun::Burst() {
+  if (stage_.ending) return;
+  actions_.Burst();
+  if (stage_.random.Chance(0.3)) meddler_.ChangeSomeRange();
+  stage_.After(stage_.random.ExponentialNs(setup_.load.burst_interval_mean), [this] { Burst(); });
+}
+
+void TransactionRun::Upgrade() {
+  stage_.After(stage_.random.ExponentialNs(200 * kMillisecond), [this] {
+    stage_.Call(Method::kFinishUpgrade, admin::v1::FinishUpgradeRequest(),
+                [this](const Reply& reply) {
+                  if (!reply.ok()) Upgrade();
+                });
+  });
+}
+
+void TransactionRun::Disturb() {
+  nemesis_.emplace(&cluster_, PlanOfNemesis(setup_.plan), std::vector<std::string>(),
+                   cluster_.ClientEndpoint(0), stage_.random.Fork(2));
+  if (setup_.cluster.placement) {
+    fates_.emplace(&cluster_, cluster_.ClientEndpoint(1), stage_.random.Fork(3));
+    nemesis_->set_store_fates(&*fates_);
+    fates_->Start();
+  }
+  nemesis_->Start();
+  meddler_.Start();
+  if (setup_.load.upgrade) Upgrade();
+  for (int i = 0; i < setup_.load.subscribers; ++i) {
+    Subscriber* subscriber = &subscribers_.emplace_back(&stage_, &reader_, &promises_);
+    // Until a late one comes, the windows may be closed.
+    stage_.After(stage_.random.Chance(0.3) ? stage_.random.Between(0, length_) : 0,
+                 [subscriber] { subscriber->Start(); });
+  }
+  Burst();
+  cluster_.RunFor(length_);
+}
+
+void TransactionRun::Recover() {
+  stage_.ending = true;
+  nemesis_->StopAndHeal();
+  stage_.clocks.Align();
+  const RealTime healed = stage_.now();
+  Plan plan;
+  for (int group = 0; group < setup_.load.groups; ++group) {
+    plan.operations.gets.push_back(Stage::Key(group, "free"));
+    plan.operations.writes.push_back({Stage::Key(group, "free"), ""});
+  }
+  Insist("a commit after the faults", [&](const Tried& tried) {
+    writer_.Submit("last commit", plan,
+                   [tried](const Op& op) { tried(op.fate == Op::Fate::kDone); });
+  });
+  report_.recovery = stage_.now() - healed;
+  Await([this] { return actions_.idle() ? writer_.Unsettled() : "a client does not end"; });
+}
+
+void TransactionRun::ReadEverything() {
+  const auto last = stage_.written.back();
+  Insist("a watch of the last write", [&](const Tried& tried) {
+    reader_.Watch(Span::Of(last.first), last.second - 1,
+                  [tried](bool changed, uint64_t) { tried(changed); });
+  });
+  uint64_t end = 0;
+  Insist("a snapshot without the keys of abandoned leases", [&](const Tried& tried) {
+    reader_.Scan({}, {0, 0, true}, [&end, tried](const std::vector<Fact>& facts, uint64_t version) {
+      end = version;
+      tried(version != 0 && std::none_of(facts.begin(), facts.end(), [](const Fact& fact) {
+              return fact.lease_id.value_or(0) != 0;
+            }));
+    });
+  });
+  for (Subscriber& subscriber : subscribers_) {
+    Await([&] { return subscriber.mark() >= end ? "" : "a subscriber does not catch up"; });
+    subscriber.Stop();
+  }
+}
+
+std::string TransactionRun::RowsLeft(char space, const char* what) {
+  for (const auto& [id, range] : cluster_.checkers().ranges()) {
+    for (const auto& replica : range.replicas()) {
+      const Node& node = cluster_.node(static_cast<int>(replica.store_id()) - 1);
+      if (node.retired() || CountRows(node.engine(), range, space) == 0) continue;
+      return absl::StrCat("range ", id.value(), " keeps ", what, " on store ", replica.store_id());
+    }
+  }
+  return "";
+}
+
+void TransactionRun::Settle() {
+  Await([this] { return RowsLeft(kv::kLockSpace, "a lock or an outcome row"); });
+  Await([this] {
+    return ReplicasAgree(&cluster_, &report_)
+               ? ""
+               : "the members of a range do not come to hold the same rows";
+  });
+  for (int node = 0; node < cluster_.stores(); ++node) JournalReplicas(node, &stage_);
+  if (!setup_.load.await_garbage) return;
+  Insist("ending the retention", [this](const Tried& tried) {
+    meddler_.SetRetention(0, [tried](const Reply& reply) { tried(reply.ok()); });
+  });
+  Await([this] { return RowsLeft(kv::kHistorySpace, "history that nobody needs"); });
+}
+
+void TransactionRun::Count() {
+  watch_.ReadCounters();
+  CountCluster(&cluster_, &report_);
+  report_.plan = sim::ToString(setup_.plan);
+  report_.operations = setup_.actions;
+  report_.clients = setup_.load.clients;
+  report_.splits = watch_.splits();
+  report_.merges = watch_.merges();
+  if (nemesis_) {
+    report_.changes_asked = nemesis_->counters().changes_asked;
+    report_.changes_done = nemesis_->counters().changes_done;
+  }
+  for (const Op& op : stage_.journal.ops) {
+    if (op.end != kNever) {
+      ++report_.acknowledged;
+    } else if (!op.writes.empty()) {
+      ++(op.fate == Op::Fate::kRefused ? report_.not_executed : report_.unknown);
+    }
+    if (op.fate == Op::Fate::kDone && op.order == Op::Order::kStrict) ++report_.checked_operations;
+  }
+  report_.totals = stage_.totals;
+}
+
+Report TransactionRun::Go() {
+  Prepare();
+  if (!Failed()) Disturb();
+  if (!Failed()) Recover();
+  if (!Failed()) ReadEverything();
+  if (!Failed()) Settle();
+  if (!Failed()) {
+    const Verdict verdict = Judge(&stage_.journal);
+    if (!verdict.guarantee.empty()) stage_.Violate(verdict.guarantee, verdict.details);
+    stage_.totals["judged: reads of a key"] = verdict.facts;
+    stage_.totals["judged: changes in streams and windows"] = verdict.changes;
+    cluster_.coverage().Hit(Situation::kExpirySeen, verdict.expiries_seen);
+    JudgeTurns(&cluster_);
+  }
+  Count();
+  return std::move(report_);
+}
+
+}  // namespace
+
+Report RunTransactions(const SimulationOptions& options) { return TransactionRun(options).Go(); }
+
+}  // namespace rasputin::sim::transactions

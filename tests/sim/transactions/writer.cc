@@ -1,0 +1,294 @@
+// See writer.h.
+
+#include "tests/sim/transactions/writer.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "absl/strings/cord.h"
+#include "absl/strings/str_cat.h"
+#include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/txn/v1/txn.pb.h"
+#include "tests/sim/transactions/timeline.h"
+
+namespace rasputin::sim::transactions {
+
+namespace {
+
+using Operations = google::protobuf::RepeatedPtrField<txn::v1::Operation>;
+
+template <typename Set>
+void FillSet(const Write& write, Set* set) {
+  set->set_key(write.key);
+  set->set_value(*write.value);
+  set->set_expires_after_ms(write.ttl_ms);
+}
+
+void FillBranch(const Branch& branch, const std::string& collection, Operations* out) {
+  for (const Write& write : branch.writes) {
+    txn::v1::Operation* operation = out->Add();
+    if (write.value) {
+      FillSet(write, operation->mutable_set());
+      operation->mutable_set()->set_lease_id(write.lease_id);
+    } else {
+      operation->mutable_delete_()->set_key(write.key);
+    }
+  }
+  for (const std::string& key : branch.gets) out->Add()->mutable_get()->set_key(key);
+  for (txn::v1::Operation& operation : *out) operation.set_collection(collection);
+}
+
+void FillComparison(const Condition& condition, txn::v1::Comparison* out) {
+  if (condition.span) {
+    out->set_key(condition.span->start);
+    out->mutable_interval()->set_end(condition.span->end);
+    for (const Fact& fact : condition.facts) {
+      if (!fact.present) continue;
+      txn::v1::KeyVersion* row = out->mutable_interval()->add_rows();
+      row->set_key(fact.key);
+      row->set_version(*fact.version);
+    }
+    return;
+  }
+  const Fact& fact = condition.facts[0];
+  out->set_key(fact.key);
+  if (!fact.present) return out->set_absent(true);
+  if (fact.version) return out->set_version(*fact.version);
+  if (fact.value) return out->set_value(*fact.value);
+  out->set_present(true);
+}
+
+txn::v1::CommitRequest CommitOf(const Plan& plan, const std::string& collection) {
+  txn::v1::CommitRequest commit;
+  for (const Condition& condition : plan.conditions) {
+    txn::v1::Comparison* comparison = commit.add_comparisons();
+    comparison->set_collection(collection);
+    FillComparison(condition, comparison);
+  }
+  FillBranch(plan.operations, collection, commit.mutable_operations());
+  FillBranch(plan.otherwise, collection, commit.mutable_otherwise());
+  if (plan.into_dropped) {
+    txn::v1::Operation* operation = commit.add_operations();
+    operation->set_collection(kDroppedCollection);
+    FillSet(plan.operations.writes[0], operation->mutable_set());
+  }
+  return commit;
+}
+
+std::unique_ptr<google::protobuf::Message> MessageOf(const Plan& plan,
+                                                     const std::string& collection,
+                                                     const type::v1::RequestId& id) {
+  const auto with_id = [&](auto message) {
+    if (!plan.without_id) *message.mutable_request_id() = id;
+    return std::make_unique<decltype(message)>(std::move(message));
+  };
+  if (plan.method == Method::kCommit) return with_id(CommitOf(plan, collection));
+  const Write& write = plan.operations.writes[0];
+  if (plan.method == Method::kDelete) {
+    kv::v1::DeleteRequest deletion;
+    deletion.set_collection(collection);
+    deletion.set_key(write.key);
+    return with_id(deletion);
+  }
+  if (plan.method == Method::kSet) {
+    kv::v1::SetRequest set;
+    set.set_collection(collection);
+    FillSet(write, &set);
+    set.set_lease_id(write.lease_id);
+    return with_id(set);
+  }
+  kv::v1::CasRequest cas;
+  cas.set_collection(collection);
+  FillSet(write, &cas);
+  cas.set_expected_absent(true);
+  if (const auto& version = plan.conditions[0].facts[0].version) cas.set_expected_version(*version);
+  return with_id(cas);
+}
+
+void AddConditions(const Plan& plan, Op* op) {
+  for (const Condition& condition : plan.conditions) {
+    op->facts.insert(op->facts.end(), condition.facts.begin(), condition.facts.end());
+  }
+}
+
+void AddDeletion(const Write& write, const kv::v1::DeleteResponse& response, Op* op) {
+  if (!response.found()) return op->facts.push_back({write.key});
+  op->facts.push_back({write.key, true, response.previous_version(), response.previous_value()});
+  op->writes.push_back(write);
+}
+
+void ReadCommit(const Plan& plan, const txn::v1::CommitResponse& response, Op* op) {
+  const Branch& branch = response.success() ? plan.operations : plan.otherwise;
+  if (response.success()) {
+    AddConditions(plan, op);
+  } else {
+    CHECK_LT(response.failed_comparison(), plan.conditions.size());
+    op->refuted = plan.conditions[response.failed_comparison()].facts;
+  }
+  CHECK_EQ(static_cast<size_t>(response.results_size()),
+           branch.writes.size() + branch.gets.size() +
+               (plan.into_dropped && response.success() ? 1 : 0));
+  op->version = response.version();
+  auto result = response.results().begin();
+  for (const Write& write : branch.writes) {
+    if (write.value) {
+      CHECK_EQ(result->set().version(), response.version());
+      op->writes.push_back(write);
+    } else {
+      AddDeletion(write, result->delete_(), op);
+    }
+    ++result;
+  }
+  for (const std::string& key : branch.gets) {
+    op->facts.push_back(FactOf(key, result->get().found(), result->get()));
+    ++result;
+  }
+  if (branch.writes.empty()) op->reads = Op::Reads::kAt;
+}
+
+// Replaces what `op` says of versions, reads and writes.
+void ReadAnswer(const Plan& plan, const absl::Cord& body, Op* op) {
+  op->facts.clear();
+  op->refuted.clear();
+  op->writes.clear();
+  if (plan.method == Method::kCommit)
+    return ReadCommit(plan, Parse<txn::v1::CommitResponse>(body), op);
+  const Write& write = plan.operations.writes[0];
+  if (plan.method == Method::kSet) {
+    op->version = Parse<kv::v1::SetResponse>(body).version();
+    op->writes = {write};
+  } else if (plan.method == Method::kDelete) {
+    const auto response = Parse<kv::v1::DeleteResponse>(body);
+    op->version = response.version();
+    AddDeletion(write, response, op);
+  } else if (const auto cas = Parse<kv::v1::CasResponse>(body); cas.success()) {
+    op->version = cas.version();
+    op->writes = {write};
+    AddConditions(plan, op);
+  } else {
+    op->refuted = plan.conditions[0].facts;
+    op->facts = {cas.found() ? Fact{write.key, true, cas.version(), cas.value()} : Fact{write.key}};
+  }
+  if (op->writes.empty()) op->reads = Op::Reads::kFrom;
+}
+
+std::string Summarise(const Op& op) {
+  std::string text = (op.refuted.empty() ? "success at " : "failure at ") + VersionText(op.version);
+  for (const Fact& fact : op.facts) absl::StrAppend(&text, ", ", ToString(fact));
+  return text;
+}
+
+uint64_t LeaseOf(const Plan& plan) {
+  return plan.operations.writes.empty() ? 0 : plan.operations.writes[0].lease_id;
+}
+
+}  // namespace
+
+struct Writer::Request {
+  Plan plan;
+  type::v1::RequestId id;
+  std::unique_ptr<google::protobuf::Message> message;
+  Op* op = nullptr;
+  Done done;
+  int under_way = 0;
+  bool maybe_executed = false;
+  std::string answer;  // The summary of the first final answer.
+};
+
+type::v1::RequestId Writer::NextId() {
+  type::v1::RequestId id;
+  id.set_client_id(stage_->random.Next() | 1);
+  if (!idle_sessions_.empty()) {
+    id = idle_sessions_.back();
+    idle_sessions_.pop_back();
+  }
+  // A step of 1,024 takes the slot of the previous request, whose repeats may still be under way.
+  id.set_sequence(id.sequence() + (stage_->random.Chance(0.1) ? 1024 : 1));
+  if (stage_->random.Chance(0.3)) id.set_acked_below(id.sequence());
+  id.set_issued_at_ms(stage_->clocks.TrueMs());
+  return id;
+}
+
+void Writer::Submit(const std::string& kind, Plan plan, Done done) {
+  const auto request = std::make_shared<Request>();
+  Op* op = request->op = stage_->Begin(kind);
+  const std::string number = op->what.substr(op->what.find('#'));
+  for (Write& write : plan.operations.writes) {
+    if (write.value) *write.value += number;
+  }
+  for (Write& write : plan.otherwise.writes) {
+    if (write.value) *write.value += number + "-otherwise";
+  }
+  op->reads = Op::Reads::kBefore;
+  op->writes = plan.operations.writes;
+  AddConditions(plan, op);
+  if (op->writes.empty() && plan.otherwise.writes.empty()) plan.without_id = true;
+  if (!plan.without_id) request->id = NextId();
+  request->message = MessageOf(plan, stage_->collection, request->id);
+  request->plan = std::move(plan);
+  request->done = std::move(done);
+  unsettled_[op->what];
+  Send(request, 0);
+  if (request->plan.without_id || !stage_->random.Chance(stage_->load.repeated)) return;
+  Send(request, stage_->random.ExponentialNs((stage_->random.Chance(0.7) ? 1 : 50) * kMillisecond));
+}
+
+void Writer::Send(const std::shared_ptr<Request>& request, RealTime delay) {
+  ++request->under_way;
+  stage_->After(delay, [this, request] {
+    stage_->Call(request->plan.method, *request->message,
+                 [this, request](const Reply& reply) { OnReply(request, reply); });
+  });
+}
+
+void Writer::OnReply(const std::shared_ptr<Request>& request, const Reply& reply) {
+  const Plan& plan = request->plan;
+  Op* op = request->op;
+  if (reply.ok() || (reply.reason == v1::ERROR_REASON_NOT_FOUND && LeaseOf(plan) != 0))
+    OnAnswer(request.get(), reply);
+  request->maybe_executed = request->maybe_executed || reply.unknown;
+  if (--request->under_way == 0) {
+    if (op->fate == Op::Fate::kUnknown && !request->maybe_executed) op->fate = Op::Fate::kRefused;
+    if (op->fate != Op::Fate::kUnknown || plan.without_id || plan.into_dropped) {
+      unsettled_.erase(op->what);
+    } else {
+      unsettled_[op->what] = reply.message;
+      Send(request, stage_->random.ExponentialNs(100 * kMillisecond));
+    }
+  }
+  if (request->done != nullptr) std::exchange(request->done, nullptr)(*op);
+}
+
+// That the lease of a write has ended is as final as a response.
+void Writer::OnAnswer(Request* request, const Reply& reply) {
+  Op told = *request->op;
+  if (reply.ok()) ReadAnswer(request->plan, reply.body, &told);
+  const std::string answer = reply.ok() ? Summarise(told) : "no lease";
+  if (!request->answer.empty()) {
+    ++stage_->totals["repeats with the same answer"];
+    if (answer == request->answer) return;
+    return stage_->Violate(
+        "Exactly Once", absl::StrCat(ToString(*request->op), " was answered with ", request->answer,
+                                     ", and then with ", answer));
+  }
+  request->answer = answer;
+  if (!request->plan.without_id) idle_sessions_.push_back(request->id);
+  *request->op = std::move(told);
+  if (reply.ok()) return stage_->Complete(request->op);
+  request->op->fate = Op::Fate::kRefused;
+  LeaseLife& lease = stage_->journal.leases.at(LeaseOf(request->plan));
+  lease.found_ended = std::min(lease.found_ended, stage_->now());
+}
+
+std::string Writer::Unsettled() const {
+  if (unsettled_.empty()) return "";
+  return unsettled_.begin()->first + " gets no answer: " + unsettled_.begin()->second;
+}
+
+}  // namespace rasputin::sim::transactions
