@@ -243,7 +243,7 @@ class StubsTest(unittest.TestCase):
     def test_go_stubs_compile_in_an_existing_module(self):
         self.shell("go mod init example.org/shop/v2")
         self.generate("Go")
-        self.shell("go build example.org/shop/v2/rasputin/{kv,admin}/v1")
+        self.shell("go build example.org/shop/v2/rasputin/{kv,admin,txn,change,lease}/v1")
 
     def test_python_example_writes_once(self):
         self.check_safe_write("Python", "safe_write.py")
@@ -258,6 +258,15 @@ class StubsTest(unittest.TestCase):
                                      f"{self.dead_address} {proxy.address} {self.node.address}"))
         total = sum(n * n for n in range(1, 1001) if n != 2)
         self.assertEqual(output, f"written: 1000\nsum: {total}\n")
+
+    def test_python_transfer_shows_in_the_stream_of_changes(self):
+        self.generate("Python")
+        shutil.copy(self.api / "examples/transfer.py", self.project)
+        self.node.cli("range", "split", "account/b")
+        command = replaced(api_block("Transactions and changes", "sh"), THREE_NODES,
+                           f"{self.dead_address} {self.node.address}")
+        self.assertEqual(self.shell(command), "account/a 70\naccount/b 130\n")
+        self.assertEqual(self.shell(command), "account/a 40\naccount/b 160\n")
 
     def test_python_block_of_the_root_readme_prints_hello(self):
         self.generate("Python")

@@ -1,0 +1,424 @@
+// Tests commits, subscriptions, leases and recipes against nodes that fail at exact moments.
+
+#include <gmock/gmock.h>
+#include <grpcpp/server.h>
+#include <grpcpp/server_builder.h>
+#include <gtest/gtest.h>
+
+#include <chrono>
+#include <deque>
+#include <functional>
+#include <future>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "client/client.h"
+#include "client/internal/change_cursor.h"
+#include "client/lease_keeper.h"
+#include "client/pipeline.h"
+#include "client/recipes/cache.h"
+#include "client/recipes/lock.h"
+#include "client/route/full_key.h"
+#include "client/status.h"
+#include "client/transaction.h"
+#include "google/protobuf/text_format.h"
+#include "google/rpc/status.pb.h"
+#include "rasputin/admin/v1/admin.grpc.pb.h"
+#include "rasputin/change/v1/change.grpc.pb.h"
+#include "rasputin/kv/v1/kv.grpc.pb.h"
+#include "rasputin/lease/v1/lease.grpc.pb.h"
+#include "rasputin/txn/v1/txn.grpc.pb.h"
+
+namespace rasputin::client {
+namespace {
+
+using change::v1::SubscribeResponse;
+using std::chrono::milliseconds;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::Pair;
+using Texts = std::vector<std::string>;
+
+constexpr milliseconds kLong(60000);
+
+template <typename Message>
+Message Parse(const std::string& text) {
+  Message message;
+  EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text, &message)) << text;
+  return message;
+}
+
+grpc::Status Broken() { return {grpc::UNAVAILABLE, "broken"}; }
+// A reply with this status never ends.
+grpc::Status Silence() { return {grpc::CANCELLED, "silent"}; }
+
+grpc::Status Refusal(grpc::StatusCode code, const std::string& detail) {
+  google::rpc::Status rich;
+  rich.add_details()->PackFrom(Parse<v1::ErrorDetail>("reason: ERROR_REASON_" + detail));
+  return {code, "refused", rich.SerializeAsString()};
+}
+
+struct Reply {
+  Texts messages{};
+  grpc::Status status{};
+  milliseconds delay{0};
+};
+
+// Gives each method's replies in order, and repeats the last. Other methods are unimplemented.
+class Script {
+ public:
+  void On(const std::string& method, std::deque<Reply> replies) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    replies_[method].swap(replies);
+  }
+
+  Texts Requests(const std::string& method) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    return requests_[method];
+  }
+
+  template <typename Out>
+  grpc::Status Play(const std::string& method, grpc::ServerContext* context,
+                    const google::protobuf::Message& request, Out* out) {
+    const Reply reply = Next(method, request.ShortDebugString());
+    std::this_thread::sleep_for(reply.delay);
+    for (const std::string& text : reply.messages) Send(text, out);
+    while (reply.status.error_code() == grpc::CANCELLED && !context->IsCancelled()) {
+      std::this_thread::sleep_for(milliseconds(2));
+    }
+    return reply.status;
+  }
+
+ private:
+  Reply Next(const std::string& method, const std::string& request) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    requests_[method].push_back(request);
+    std::deque<Reply>& replies = replies_[method];
+    if (replies.empty()) return {{}, {grpc::UNIMPLEMENTED, ""}};
+    Reply reply = replies.front();
+    if (replies.size() > 1) replies.pop_front();
+    return reply;
+  }
+
+  template <typename Message>
+  static void Send(const std::string& text, Message* out) {
+    *out = Parse<Message>(text);
+  }
+  template <typename Message>
+  static void Send(const std::string& text, grpc::ServerWriter<Message>* out) {
+    out->Write(Parse<Message>(text));
+  }
+
+  std::mutex mutex_;
+  std::map<std::string, std::deque<Reply>> replies_;
+  std::map<std::string, Texts> requests_;
+};
+
+template <typename Message>
+using Single = Message;
+
+#define SCRIPTED(package, Method, Out)                                                           \
+  grpc::Status Method(grpc::ServerContext* context, const package::v1::Method##Request* request, \
+                      Out<package::v1::Method##Response>* out) override {                        \
+    return Play(#Method, context, *request, out);                                                \
+  }
+
+class Node : public Script,
+             admin::v1::DirectoryService::Service,
+             change::v1::ChangeService::Service,
+             kv::v1::KvService::Service,
+             lease::v1::LeaseService::Service,
+             txn::v1::TxnService::Service {
+ public:
+  Node() {
+    grpc::ServerBuilder builder;
+    builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port_);
+    builder.RegisterService(static_cast<admin::v1::DirectoryService::Service*>(this));
+    builder.RegisterService(static_cast<change::v1::ChangeService::Service*>(this));
+    builder.RegisterService(static_cast<kv::v1::KvService::Service*>(this));
+    builder.RegisterService(static_cast<lease::v1::LeaseService::Service*>(this));
+    builder.RegisterService(static_cast<txn::v1::TxnService::Service*>(this));
+    server_ = builder.BuildAndStart();
+  }
+  ~Node() override { server_->Shutdown(std::chrono::system_clock::now()); }
+
+  std::string address() const { return absl::StrCat("127.0.0.1:", port_); }
+
+ private:
+  SCRIPTED(admin, LookupRange, Single)
+  SCRIPTED(change, Subscribe, grpc::ServerWriter)
+  SCRIPTED(change, Watch, Single)
+  SCRIPTED(kv, Get, Single)
+  SCRIPTED(kv, Scan, grpc::ServerWriter)
+  SCRIPTED(lease, Get, Single)
+  SCRIPTED(lease, Grant, Single)
+  SCRIPTED(lease, KeepAlive, Single)
+  SCRIPTED(lease, Revoke, Single)
+  SCRIPTED(txn, Commit, Single)
+
+  int port_ = 0;
+  std::unique_ptr<grpc::Server> server_;
+};
+
+Reply Say(const std::string& message) { return {Texts(1, message)}; }
+Reply Fail(const grpc::Status& status) { return {{}, status}; }
+
+std::string Change(const std::string& key, int version) {
+  return absl::StrCat("changes {key: '", key, "' version: ", version, "} ");
+}
+
+bool Eventually(const std::function<bool()>& condition) {
+  const WaitOptions wait{nullptr, std::chrono::steady_clock::now() + kLong};
+  while (!condition()) {
+    if (!wait.Pause(milliseconds(2))) return false;
+  }
+  return true;
+}
+
+// Returns each response up to `mark` as its keys and its mark.
+Texts Follow(Client* client, uint64_t mark) {
+  Texts seen;
+  const absl::Status status = client->Subscribe({}, [&](const SubscribeResponse& response) {
+    std::string& line = seen.emplace_back();
+    for (const auto& change : response.changes()) line += change.key();
+    absl::StrAppend(&line, response.complete_to());
+    return response.complete_to() < mark;
+  });
+  EXPECT_EQ(status, absl::OkStatus());
+  return seen;
+}
+
+bool GoOn(const SubscribeResponse&) { return true; }
+
+class Scripted : public ::testing::Test {
+ protected:
+  Node node_;
+  ClientOptions options_{{node_.address()}, kLong, kLong};
+  Client client_{options_};
+};
+
+TEST_F(Scripted, ACommitKeepsItsIdThroughLostAnswersConflictsAndDifferingClocks) {
+  node_.On("Commit",
+           {Fail(Broken()), Fail(Refusal(grpc::ABORTED, "CONFLICT")),
+            Fail(Refusal(grpc::UNAVAILABLE, "CLOCKS_DIFFER")), Say("success: true version: 7")});
+  Transaction transaction(&client_);
+  transaction.Set("k", "v");
+  EXPECT_EQ(transaction.Commit().value_or(0), 7u);
+  EXPECT_EQ(transaction.Commit().value_or(0), 7u);
+  const Texts sent = node_.Requests("Commit");
+  EXPECT_THAT(sent.at(0), HasSubstr("sequence: 1"));
+  EXPECT_EQ(sent, Texts(4, sent[0]));
+}
+
+TEST_F(Scripted, AnUnknownOutcomeIsSettledByARepeatAndNeverByAnotherRun) {
+  const Reply denied = Fail(Refusal(grpc::PERMISSION_DENIED, "PERMISSION_DENIED"));
+  node_.On("Commit",
+           {Fail(Broken()), denied, denied, Say("success: true"), Fail(Broken()), denied});
+  Transaction transaction(&client_);
+  transaction.Set("k", "v");
+  EXPECT_TRUE(OutcomeIsUnknown(transaction.Commit().status()));
+  EXPECT_TRUE(OutcomeIsUnknown(transaction.Commit().status()));
+  EXPECT_TRUE(transaction.Commit().ok());
+  EXPECT_EQ(node_.Requests("Commit"), Texts(4, node_.Requests("Commit").at(0)));
+  int runs = 0;
+  const auto result = RunTransaction(&client_, [&](Transaction* another) {
+    another->Set("k", std::to_string(++runs));
+    return absl::OkStatus();
+  });
+  EXPECT_TRUE(OutcomeIsUnknown(result.status()));
+  EXPECT_EQ(runs, 1);
+}
+
+TEST_F(Scripted, ACommitGoesToTheLeaderOfItsHomeAndAStaleGetToAFollower) {
+  Node leader;
+  Node follower;
+  auto route = Parse<admin::v1::LookupRangeResponse>(absl::StrCat(
+      "route {leader_store_id: 1 range {range_id: 2 generation: 1 collection_id: 10 ",
+      "replicas {store_id: 1} replicas {store_id: 2}}} stores {store_id: 1 client_address: '",
+      leader.address(), "'} stores {store_id: 2 client_address: '", follower.address(), "'}"));
+  route.mutable_route()->mutable_range()->set_start_key(FullKey(10, "m"));
+  route.mutable_route()->mutable_range()->set_end_key(FullKey(10, "n"));
+  for (Node* node : {&node_, &leader, &follower}) {
+    node->On("LookupRange", {Say(route.ShortDebugString())});
+    node->On("Get", {Say("value: '" + node->address() + "'")});
+    node->On("Commit", {Say(node == &leader ? "success: true" : "")});
+  }
+  const auto commit = Parse<txn::v1::CommitRequest>(
+      "comparisons {key: 'a' absent: true} operations {set {key: 'z'}} otherwise {set {key: 'm'}}");
+  EXPECT_TRUE(Eventually([&] { return client_.Commit(commit).value().success(); }));
+  const auto stale = Parse<kv::v1::GetRequest>("key: 'm' staleness_max_ms: 5");
+  EXPECT_TRUE(Eventually([&] { return client_.Get(stale).value().value() == follower.address(); }));
+  Pipeline pipeline(options_);
+  EXPECT_TRUE(Eventually([&] {
+    std::string answerer;
+    pipeline.Get(stale, [&](auto response) { answerer = response.value().value(); });
+    pipeline.Flush();
+    return answerer == follower.address();
+  }));
+  follower.On("Get", {Fail(Refusal(grpc::UNAVAILABLE, "NOT_LEADER"))});
+  EXPECT_EQ(client_.Get(stale).value().value(), leader.address());
+}
+
+TEST_F(Scripted, AnOldServerIsNamedAsTheCause) {
+  for (const absl::Status& status :
+       {client_.Commit({}).status(), client_.Subscribe({}, GoOn), client_.Watch({}).status(),
+        client_.GrantLease(kLong).status()}) {
+    EXPECT_THAT(status.ToString(), HasSubstr("the server is too old"));
+    EXPECT_FALSE(OutcomeIsUnknown(status));
+  }
+}
+
+TEST_F(Scripted, ABrokenSnapshotScanGoesOnAtItsVersion) {
+  node_.On("Scan", {{{"rows {key: 'a'} more: true resume_key: 'b' read_version: 9"}, Broken()},
+                    Say("rows {key: 'b'} read_version: 9")});
+  std::string keys;
+  uint64_t version = 0;
+  const auto add = [&](const kv::v1::KeyValue& row) { return !(keys += row.key()).empty(); };
+  ASSERT_TRUE(client_.Scan(Parse<kv::v1::ScanRequest>("snapshot: true"), add, &version).ok());
+  EXPECT_EQ(keys, "ab");
+  EXPECT_EQ(version, 9u);
+  EXPECT_THAT(node_.Requests("Scan"), ElementsAre("snapshot: true", "start: \"b\" at: 9"));
+}
+
+// Jepsen found that etcd takes revision 0 for "now". A stream that resumed with 0 would have a gap.
+TEST_F(Scripted, ASubscriptionResumesAfterItsMarkAndDeliversWholeVersions) {
+  const std::string half = Change("b", 7) + "complete_to: 6 partial: true";
+  node_.On("Subscribe", {{{"complete_to: 5"}, Broken()},
+                         {{"complete_to: 4", Change("a", 6) + half}, Broken()},
+                         {{"complete_to: 6", half, Change("c", 7) + "complete_to: 7"}, Silence()}});
+  EXPECT_THAT(Follow(&client_, 7), ElementsAre("5", "5", "a6", "6", "bc7"));
+  EXPECT_THAT(node_.Requests("Subscribe"), ElementsAre("", "after: 5", "after: 6"));
+}
+
+TEST_F(Scripted, ChangesAboveTheMarkDoNotComeAgain) {
+  node_.On("Subscribe", {{{Change("b", 8) + "complete_to: 5"}, Broken()},
+                         Say(Change("a", 8) + Change("b", 8) + Change("b", 9) + "complete_to: 9")});
+  EXPECT_THAT(Follow(&client_, 9), ElementsAre("b5", "ab9"));
+}
+
+TEST(ChangeCursor, FailsInsteadOfRepeatingAChange) {
+  ChangeCursor cursor(5, /*bytes_max=*/1);
+  auto response = Parse<SubscribeResponse>(Change("a", 7) + Change("b", 8));
+  ASSERT_TRUE(cursor.Take(&response).ok());
+  EXPECT_FALSE(cursor.BeginStream().ok());
+  response = Parse<SubscribeResponse>(Change("c", 8) + "complete_to: 8");
+  ASSERT_TRUE(cursor.Take(&response).ok());
+  EXPECT_EQ(cursor.BeginStream().value_or(0), 8u);
+  EXPECT_FALSE(cursor.Take(&response).ok());
+}
+
+TEST_F(Scripted, ASubscriptionLeavesANodeThatIsSilentOrCutOff) {
+  Node cut_off;
+  Node healthy;
+  node_.On("Subscribe", {{{"complete_to: 5"}, Silence()}});
+  cut_off.On("Subscribe", {Fail(Refusal(grpc::UNAVAILABLE, "NOT_LEADER"))});
+  healthy.On("Subscribe", {Say(Change("a", 6) + "complete_to: 6")});
+  options_.endpoints = {node_.address(), cut_off.address(), healthy.address()};
+  options_.silence_max = milliseconds(200);
+  Client client(options_);
+  EXPECT_THAT(Follow(&client, 6), ::testing::Contains("a6"));
+}
+
+TEST_F(Scripted, ASubscriptionEndsIfItsStreamsKeepBreakingOrItsHistoryIsGone) {
+  node_.On("Subscribe", {{{"complete_to: 5"}, Broken()}});
+  options_.deadline = milliseconds(200);
+  EXPECT_FALSE(Client(options_).Subscribe({}, GoOn).ok());
+  node_.On("Subscribe",
+           {{{"complete_to: 5"}, Refusal(grpc::OUT_OF_RANGE, "HISTORY_GONE oldest_version: 8")}});
+  const absl::Status status = client_.Subscribe({}, GoOn);
+  EXPECT_TRUE(HistoryIsGone(status));
+  EXPECT_EQ(OldestVersionOf(status), 8u);
+}
+
+TEST_F(Scripted, AnotherThreadCancelsWaitsThatHaveNoOtherEnd) {
+  node_.On("Subscribe", {{{"complete_to: 5"}, Silence()}});
+  node_.On("Watch", {Fail(Silence())});
+  options_.deadline = options_.silence_max = std::chrono::hours(10);
+  Client client(options_);
+  Cancellation stop;
+  auto subscribed =
+      std::async(std::launch::async, [&] { return client.Subscribe({}, GoOn, {&stop}); });
+  auto watched = std::async(std::launch::async, [&] { return client.Watch({}, {&stop}).status(); });
+  for (const char* method : {"Subscribe", "Watch"}) {
+    EXPECT_TRUE(Eventually([&] { return !node_.Requests(method).empty(); }));
+  }
+  stop.Cancel();
+  EXPECT_TRUE(absl::IsCancelled(subscribed.get()));
+  EXPECT_TRUE(absl::IsCancelled(watched.get()));
+}
+
+TEST_F(Scripted, AWatchFromNowDoesNotBeginAnewAfterAFailure) {
+  node_.On("Watch", {Fail(Broken()), Say("version: 5"), Say("changed: true version: 6")});
+  EXPECT_EQ(client_.Watch({}).value().version(), 6u);
+  EXPECT_THAT(node_.Requests("Watch"), ElementsAre("", "after: 1", "after: 5"));
+}
+
+TEST_F(Scripted, AKeeperWithoutAnswersGivesUpBeforeTheLeaseCanEnd) {
+  node_.On("KeepAlive", {Say("ttl_ms: 300")});
+  const auto keeper = LeaseKeeper::Keep(&client_, 1).value();
+  node_.On("KeepAlive", {Fail(Silence())});
+  std::this_thread::sleep_for(milliseconds(280));
+  EXPECT_THAT(keeper->status().ToString(), HasSubstr("not renewed in time"));
+  EXPECT_TRUE(keeper->lost().Await());
+}
+
+TEST_F(Scripted, AKeeperRenewsUntilTheLeaseHasEnded) {
+  node_.On("Grant", {Say("lease_id: 1")});
+  node_.On("KeepAlive",
+           {Fail(Broken()), Say("ttl_ms: 3000"), Fail(Refusal(grpc::NOT_FOUND, "NOT_FOUND"))});
+  const auto began = std::chrono::steady_clock::now();
+  const auto keeper = LeaseKeeper::Grant(&client_, milliseconds(3000)).value();
+  keeper->lost().Await();
+  EXPECT_TRUE(absl::IsNotFound(keeper->status())) << keeper->status();
+  EXPECT_GT(std::chrono::steady_clock::now() - began, milliseconds(1900));  // It waited twice.
+}
+
+// Jepsen found that etcd gave out locks whose lease had ended during the wait (etcd's issue 11456).
+TEST_F(Scripted, ALockIsNotHeldIfItsLeaseRanOutBeforeTheAnswerCame) {
+  node_.On("Get", {Say(""), Fail(Refusal(grpc::PERMISSION_DENIED, "PERMISSION_DENIED"))});
+  node_.On("Grant", {Say("lease_id: 4")});
+  node_.On("KeepAlive", {Say("ttl_ms: 1"), Say("ttl_ms: 1"), Say("ttl_ms: 1"), Fail(Silence())});
+  node_.On("Commit", {{{"success: true version: 7"}, {}, milliseconds(300)}});
+  EXPECT_FALSE(Lock::Acquire(&client_, {"k", "", milliseconds(100)}).ok());
+  EXPECT_THAT(node_.Requests("Revoke"), ElementsAre("lease_id: 4"));
+}
+
+TEST_F(Scripted, AContenderWatchesFromItsReadAndRecognisesItsOwnUnansweredClaim) {
+  node_.On("Get", {Say("found: true version: 2 lease_id: 3 read_version: 5"), Say(""),
+                   Say("found: true version: 7 lease_id: 4")});
+  node_.On("Watch", {Say("changed: true"), Fail(Silence())});
+  node_.On("Grant", {Say("lease_id: 4")});
+  node_.On("Commit", {Fail(Refusal(grpc::UNKNOWN, "SESSION_EXPIRED"))});
+  EXPECT_EQ(Lock::Acquire(&client_, {"k", "", kLong}).value()->token(), 7u);
+  EXPECT_EQ(node_.Requests("Watch").at(0), "key: \"k\" after: 5");
+}
+
+TEST_F(Scripted, ACacheLoadsAnewWhenTheHistoryIsGoneAndHidesWhatHasExpired) {
+  node_.On("Scan", {Say("rows {key: 'old'} read_version: 5"),
+                    Say("rows {key: 'new'} rows {key: 'short' expires: 99} read_version: 8")});
+  node_.On("Subscribe", {Fail(Refusal(grpc::OUT_OF_RANGE, "HISTORY_GONE")),
+                         {{Change("z", 9) + "complete_to: 9"}, Silence()}});
+  const auto cache = Cache::Open(&client_, {""}).value();
+  ASSERT_TRUE(cache->Await(9, kLong));
+  EXPECT_THAT(cache->Rows(), ElementsAre(Pair("new", ""), Pair("z", "")));
+  EXPECT_FALSE(cache->Get("short").has_value());
+  EXPECT_THAT(node_.Requests("Subscribe"), ElementsAre("after: 5", "after: 8"));
+}
+
+TEST_F(Scripted, ACacheFreesWhatHasExpiredAndStopsAtItsLimit) {
+  node_.On("Scan", {Say("rows {key: 'a' expires: 6} read_version: 5")});
+  node_.On("Subscribe",
+           {{{Change("b", 6) + "complete_to: 6", Change("c", 7) + "complete_to: 7"}, Silence()}});
+  EXPECT_TRUE(absl::IsResourceExhausted(Cache::Open(&client_, {"", "", 1}).status()));
+  const auto cache = Cache::Open(&client_, {"", "", 200}).value();
+  EXPECT_TRUE(Eventually([&] { return absl::IsResourceExhausted(cache->status()); }));
+  EXPECT_EQ(cache->version(), 7u);
+}
+
+}  // namespace
+}  // namespace rasputin::client
