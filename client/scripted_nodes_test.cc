@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "client/admin.h"
 #include "client/client.h"
 #include "client/internal/change_cursor.h"
 #include "client/lease_keeper.h"
@@ -129,6 +130,7 @@ using Single = Message;
   }
 
 class Node : public Script,
+             admin::v1::ClusterService::Service,
              admin::v1::DirectoryService::Service,
              change::v1::ChangeService::Service,
              kv::v1::KvService::Service,
@@ -138,6 +140,7 @@ class Node : public Script,
   Node() {
     grpc::ServerBuilder builder;
     builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port_);
+    builder.RegisterService(static_cast<admin::v1::ClusterService::Service*>(this));
     builder.RegisterService(static_cast<admin::v1::DirectoryService::Service*>(this));
     builder.RegisterService(static_cast<change::v1::ChangeService::Service*>(this));
     builder.RegisterService(static_cast<kv::v1::KvService::Service*>(this));
@@ -150,6 +153,7 @@ class Node : public Script,
   std::string address() const { return absl::StrCat("127.0.0.1:", port_); }
 
  private:
+  SCRIPTED(admin, GetStatus, Single)
   SCRIPTED(admin, LookupRange, Single)
   SCRIPTED(change, Subscribe, grpc::ServerWriter)
   SCRIPTED(change, Watch, Single)
@@ -265,9 +269,11 @@ TEST_F(Scripted, ACommitGoesToTheLeaderOfItsHomeAndAStaleGetToAFollower) {
 }
 
 TEST_F(Scripted, AnOldServerIsNamedAsTheCause) {
+  node_.On("GetStatus", {Say("initialized: true")});
+  const auto create = Parse<admin::v1::CreateCollectionRequest>("options {real_time_order: true}");
   for (const absl::Status& status :
        {client_.Commit({}).status(), client_.Subscribe({}, GoOn), client_.Watch({}).status(),
-        client_.GrantLease(kLong).status()}) {
+        client_.GrantLease(kLong).status(), Admin(options_).CreateCollection(create).status()}) {
     EXPECT_THAT(status.ToString(), HasSubstr("the server is too old"));
     EXPECT_FALSE(OutcomeIsUnknown(status));
   }
