@@ -4,6 +4,8 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
+
 namespace rasputin::server {
 namespace {
 
@@ -14,6 +16,8 @@ constexpr int kMovesMax = 8;
 }  // namespace
 
 bool KeyQueue::Enter(uint64_t ticket, std::vector<Wanted> keys) {
+  // A member waits for the first of its keys that is taken, and should hear of a compared one.
+  std::partition(keys.begin(), keys.end(), [](const Wanted& wanted) { return wanted.compared; });
   const auto [it, is_new] = members_.emplace(ticket, Member{std::move(keys)});
   CHECK(is_new);
   if (TryTake(ticket, &it->second)) return true;
