@@ -9,6 +9,7 @@ import unittest
 import zlib
 
 from tests.backup.harness import Cluster, Test, await_mark, until
+from tests.security import cluster as secure
 
 UNFINISHED = b"!rasputin-restore-unfinished"
 
@@ -222,6 +223,23 @@ class FaultsTest(Test):
             self.ends(process)
             print(f"{command[0]} of {megabytes} MiB: {peak} MiB of memory")
             self.assertLess(peak, 128)
+
+
+class RightsTest(Test):
+    def test_a_reader_saves_what_he_sees_and_a_lost_right_is_no_drop(self):
+        cluster = secure.Cluster(1)
+        self.addCleanup(cluster.close)
+        cluster.found()
+        cluster.rasputin("collection", "create", "orders")
+        cluster.add_user("saver", secure.grant("read", "orders"))
+        follower = self.spawn([secure.RASPUTIN, "--endpoints", cluster.endpoints(), "--certs-dir",
+                               cluster.user_folder("saver"), "--output=json", "backup",
+                               self.backup, "--follow", "--mark-interval=50ms"])
+        root = cluster.caller()
+        await_mark(follower, root.ok("KvService/Set", collection="orders", key=b"k").version)
+        root.ok("AuthService/PutUser", user=dict(name="saver"))
+        self.ends(follower, 4, "the same command continues it")
+        self.assertNotRegex(cluster.rasputin("verify-backup", self.backup), "default|dropped")
 
 
 if __name__ == "__main__":
