@@ -77,6 +77,10 @@ class Reaper : public testing::Test {
     return response;
   }
 
+  void Pass(Duration time) {
+    const Instant end = cluster_.now.boot + time;
+    while (cluster_.now.boot < end) cluster_.Advance(std::chrono::milliseconds(5));
+  }
   void Lead(uint64_t store) {
     const uint64_t range = cluster_.RangeOf(client::KeyPrefix(kLeases))->range_id();
     term_ = term_.Next();
@@ -123,11 +127,11 @@ TEST_F(Reaper, ThousandsOfLeasesEndWithFewCommandsUnderANewLeader) {
   cluster_.SplitSilently(client::FullKey(kKeys, "5"), 900);
   Lead(2);
   commands_ = 0;
-  cluster_.Advance(seconds(4));
+  Pass(seconds(4));
   EXPECT_EQ(commands_, 0);
   EXPECT_EQ(cluster_.front(1).counters().client_leases_counted, 0u);
   EXPECT_EQ(cluster_.front(2).counters().client_leases_counted, 2049u);
-  cluster_.Advance(seconds(2));
+  Pass(seconds(2));
   EXPECT_EQ(CountRows(kKeys), 0);
   EXPECT_EQ(CountRows(kLeases), 0);
   EXPECT_LT(commands_, 64);
@@ -140,12 +144,12 @@ TEST_F(Reaper, ARestartedNodeFinishesAfterEachStep) {
     Attach(Grant(1000), "key");
     commands_ = 0;
     refuses_ = [this, steps] { return commands_ > steps; };
-    cluster_.Advance(seconds(2));
+    Pass(seconds(2));
     EXPECT_GT(CountRows(kLeases), 0) << steps;
     refuses_ = [] { return false; };
     cluster_.RestartFront(1);
     Lead(1);
-    cluster_.Advance(seconds(2));
+    Pass(seconds(2));
     EXPECT_EQ(CountRows(kKeys) + CountRows(kLeases), 0) << steps;
   }
 }
@@ -157,13 +161,13 @@ TEST_F(Reaper, AnUnavailableRangeKeepsOnlyItsOwnLeaseAndRevokeSaysSo) {
   revoke.set_lease_id(Grant(1000));
   Attach(revoke.lease_id(), "z");
   Attach(Grant(1000), "a");
-  cluster_.Advance(seconds(6));
+  Pass(seconds(6));
   EXPECT_EQ(cluster_.Call(2, Method::kRevokeClientLease, revoke).result->code,
             absl::StatusCode::kUnknown);
   EXPECT_EQ(CountRows(kKeys), 1);
   EXPECT_EQ(CountRows(kLeases), 2);
   cluster_.SetLeader(900, 3);
-  cluster_.Advance(seconds(8));
+  Pass(seconds(8));
   EXPECT_EQ(CountRows(kKeys) + CountRows(kLeases), 0);
 }
 
@@ -172,10 +176,10 @@ TEST_F(Reaper, KeepAliveLogsNothingAndWaitsForAnEndThatIsUnderWay) {
   request.set_lease_id(Grant(1000));
   refuses_ = [] { return true; };
   EXPECT_TRUE(cluster_.Call(2, Method::kKeepClientLeaseAlive, request).ok());
-  cluster_.Advance(seconds(2));
+  Pass(seconds(2));
   FakeCall call;
   cluster_.Start(2, Method::kKeepClientLeaseAlive, request.SerializeAsString(), &call);
-  cluster_.Advance(seconds(1));
+  Pass(seconds(1));
   EXPECT_FALSE(call.result.has_value());
   refuses_ = [] { return false; };
   cluster_.RunUntilDone(call);
@@ -217,7 +221,7 @@ TEST_F(Reaper, PruningSparesKeysThatAreAttachedOrAreAttachedAgainMeanwhile) {
     if (commands_ == 1) Attach(first_, "0");
     return false;
   };
-  cluster_.Advance(seconds(2));
+  Pass(seconds(2));
   EXPECT_EQ(CountRows(kKeys), 2);
   EXPECT_EQ(CountRows(kLeases), 2);
 }
