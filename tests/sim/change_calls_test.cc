@@ -1,0 +1,367 @@
+// Tests Subscribe and Watch on three simulated nodes, in situations that are made on purpose.
+
+#include <glog/logging.h>
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <chrono>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "range/types/formats.h"
+#include "rasputin/admin/v1/admin.pb.h"
+#include "rasputin/change/v1/change.pb.h"
+#include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/txn/v1/txn.pb.h"
+#include "tests/sim/cluster.h"
+
+namespace rasputin::sim {
+namespace {
+
+using absl::StatusCode;
+using change::v1::SubscribeRequest;
+using change::v1::WatchRequest;
+using change::v1::WatchResponse;
+using server::Method;
+using Positions = std::vector<std::pair<uint64_t, std::string>>;
+
+// Receives one call. For a subscription it checks the marks.
+struct Receiver {
+  bool Take(const absl::Cord& page) {
+    change::v1::SubscribeResponse response;
+    CHECK(response.ParseFromString(std::string(page)));
+    EXPECT_GE(response.complete_to(), mark);
+    for (const auto& change : response.changes()) {
+      EXPECT_GT(change.version(), mark);
+      EXPECT_TRUE(wanted.by_key() ||
+                  response.partial() == (change.version() > response.complete_to()));
+      EXPECT_EQ(change.value().empty(), wanted.keys_only());
+      seen.emplace_back(change.version(), change.key());
+    }
+    mark = response.complete_to();
+    partial += response.partial();
+    largest = std::max(largest, page.size());
+    return reads;
+  }
+  StatusCode code() const { return result.value().code; }
+  template <typename Response>
+  Response As() const {
+    CHECK(code() == StatusCode::kOk) << result->message;
+    Response response;
+    CHECK(response.ParseFromString(std::string(result->body)));
+    return response;
+  }
+
+  SubscribeRequest wanted;
+  std::shared_ptr<FrontStream> stream = std::make_shared<FrontStream>();
+  bool reads = true;
+  Positions seen;
+  uint64_t mark = 0;
+  int partial = 0;
+  size_t largest = 0;
+  std::optional<server::CallResult> result;
+};
+
+class ChangeCalls : public testing::Test {
+ protected:
+  void Boot() {
+    options_.front_ends = options_.patient_connections = true;
+    options_.store.log_segment_bytes = options_.store.log_reserve_bytes = 256 << 10;
+    options_.front.history.subscription_hold = std::chrono::seconds(30);
+    options_.sample_interval = kSecond;
+    options_.cluster_version = version_;
+    cluster_ = std::make_unique<Cluster>(options_);
+    cluster_->Start();
+    Run(5 * kSecond);
+    leader_ = cluster_->ServingNode(range::RangeId(2));
+    CHECK_GE(leader_, 0);
+    node_ = (leader_ + 1) % 3;
+  }
+  void Run(RealTime length = 100 * kMillisecond) { cluster_->RunFor(length); }
+
+  Receiver& Start(int node, Method method, const google::protobuf::Message& request,
+                  RealTime time_left = 10 * kSecond) {
+    Receiver& call = calls_.emplace_back();
+    call.stream->page = [&call](const absl::Cord& page) { return call.Take(page); };
+    cluster_->node(node).Call(
+        method, absl::Cord(request.SerializeAsString()), time_left,
+        [&call](FrontAnswer answer) { call.result = std::move(answer.result); }, nullptr,
+        call.stream);
+    return call;
+  }
+  Receiver& Await(Receiver& call) {
+    while (!call.result.has_value() && call.mark == 0) Run(kMillisecond);
+    return call;
+  }
+  Receiver& Call(Method method, const google::protobuf::Message& request) {
+    return Await(Start(leader_, method, request));
+  }
+  Receiver& Subscribe(const SubscribeRequest& request = {}) {
+    Receiver& call = Start(node_, Method::kSubscribe, request, 3600 * kSecond);
+    call.wanted = request;
+    return Await(call);
+  }
+  Receiver& SubscribeAfter(uint64_t mark, bool by_key = false) {
+    SubscribeRequest request;
+    request.set_after(mark);
+    request.set_by_key(by_key);
+    return Subscribe(request);
+  }
+  void Resume(const Receiver& call) {
+    call.stream->resumed = true;
+    cluster_->node(node_).WakeStreams();
+  }
+  // Watches one key, or the whole collection if the key is empty.
+  Receiver& Watch(const std::string& key, uint64_t after) {
+    WatchRequest request;
+    request.set_key(key);
+    request.set_to_end(key.empty());
+    request.set_after(after);
+    return Start(node_, Method::kWatch, request);
+  }
+  // Sets the key of each letter, in one transaction. The letters must be in order.
+  uint64_t Write(const std::string& letters, uint64_t expires_after_ms = 0) {
+    txn::v1::CommitRequest request;
+    for (const char letter : letters) {
+      kv::v1::SetOperation* set = request.add_operations()->mutable_set();
+      set->set_key(std::string(1, letter));
+      set->set_value(std::string(100, 'v'));
+      set->set_expires_after_ms(expires_after_ms);
+    }
+    const uint64_t version = Call(Method::kCommit, request).As<txn::v1::CommitResponse>().version();
+    for (const char letter : letters) written_.emplace_back(version, std::string(1, letter));
+    return version;
+  }
+  void Split(const std::string& key) {
+    admin::v1::SplitRangeRequest request;
+    request.set_split_key(key);
+    ASSERT_EQ(Call(Method::kSplitRange, request).code(), StatusCode::kOk);
+  }
+  const server::SubscriptionCounters& counters() {
+    return cluster_->node(node_).front_desk()->counters().subscriptions;
+  }
+  uint64_t ReadsIn(RealTime length) {
+    const uint64_t before = counters().reads;
+    Run(length);
+    return counters().reads - before;
+  }
+
+  ClusterOptions options_;
+  server::SubscriptionOptions& limits_ = options_.front.subscriptions;
+  uint32_t version_ = range::kNewestClusterVersion;
+  std::deque<Receiver> calls_;
+  std::unique_ptr<Cluster> cluster_;
+  int leader_ = 0;
+  int node_ = 0;  // The subscribers and watches are here.
+  Positions written_;
+};
+
+TEST_F(ChangeCalls, SubscribersShareOneFeedAndALaggardRejoinsIt) {
+  limits_.shared_bytes = 1000;
+  Boot();
+  std::vector<Receiver*> all;
+  for (int i = 0; i < 50; ++i) all.push_back(&Subscribe());
+  Write("a");
+  Run();
+  all[0]->reads = false;
+  const server::SubscriptionCounters before = counters();
+  for (int i = 0; i < 40; ++i) Write("b");
+  EXPECT_LE(counters().reads, before.reads + 40);
+  EXPECT_LE(counters().bytes, before.bytes + 1000);
+  all[0]->reads = true;
+  Resume(*all[0]);
+  Run();
+  EXPECT_EQ(counters().feeds, 1u);
+  for (Receiver* one : all) {
+    EXPECT_EQ(one->seen, written_);
+    one->stream->cancelled = true;
+  }
+  Run(kSecond);
+  EXPECT_EQ(counters().open + counters().feeds + counters().bytes, 0u);
+}
+
+TEST_F(ChangeCalls, AStreamClosesSilentRangesAndFollowsSplitsAndMerges) {
+  Boot();
+  SubscribeRequest keys;
+  keys.set_keys_only(true);
+  const Receiver& all = Subscribe(keys);
+  Write("az");
+  const uint64_t idle_reads = ReadsIn(9 * kSecond);
+  Split("m");
+  Write("az");
+  Write("z");
+  Run();
+  EXPECT_EQ(all.seen, written_);
+  EXPECT_EQ(cluster_->node(node_).store_counters().changes.history_reads, 0u);
+  admin::v1::MergeRangesRequest merge;
+  merge.set_range_id(2);
+  ASSERT_EQ(Call(Method::kMergeRanges, merge).code(), StatusCode::kOk);
+  Write("az");
+  Run(3 * kSecond);
+  EXPECT_EQ(all.seen, written_);
+  EXPECT_LT(ReadsIn(9 * kSecond), idle_reads * 3 / 2);
+}
+
+TEST_F(ChangeCalls, LargeVersionsComeInPartsEvenWhenMemoryIsFull) {
+  limits_.response_bytes = 200;
+  limits_.response_bytes_max = 300;
+  limits_.memory_bytes = 6000;
+  options_.store.changes.answer_bytes_max = 400;
+  Boot();
+  Split("m");
+  const Receiver& ordered = Subscribe();
+  Receiver& by_key = SubscribeAfter(0, /*by_key=*/true);
+  EXPECT_EQ(Subscribe().code(), StatusCode::kResourceExhausted);
+  for (const char* letters : {"a", "abcdewxyz", "z", "vwxyz", "abcde"}) Write(letters);
+  Run(kSecond);
+  EXPECT_EQ(ordered.seen, written_);
+  EXPECT_GE(ordered.mark, written_.back().first);
+  EXPECT_GT(ordered.partial, 0);
+  EXPECT_LE(ordered.largest, 300u);
+  std::sort(by_key.seen.begin(), by_key.seen.end());
+  EXPECT_EQ(by_key.seen, written_);
+}
+
+TEST_F(ChangeCalls, MarksAdvanceWhileIdleAndStayValidForTheHoldOnly) {
+  Boot();
+  const Receiver& first = Subscribe();
+  for (int i = 0; i < 12; ++i) {
+    const uint64_t mark = first.mark;
+    Run(5 * kSecond);
+    ASSERT_GT(first.mark, mark);
+  }
+  // All that the node sends from here on is lost on the way.
+  const uint64_t received = first.mark;
+  Write("a");
+  Run(25 * kSecond);
+  first.stream->cancelled = true;
+  node_ = leader_;
+  const Receiver& second = SubscribeAfter(received);
+  Run();
+  EXPECT_EQ(second.seen, written_);
+  second.stream->cancelled = true;
+  Run(60 * kSecond);
+  Write("a");
+  EXPECT_EQ(SubscribeAfter(second.mark).code(), StatusCode::kOutOfRange);
+}
+
+TEST_F(ChangeCalls, ClientsThatAreSlowOrNeverReadAreEnded) {
+  limits_.response_bytes = 1;
+  Boot();
+  const Receiver& fast = Subscribe();
+  Receiver& slow = Subscribe();
+  Receiver& deaf = Subscribe();
+  slow.reads = deaf.reads = false;
+  for (int i = 0; i < 240; ++i) {
+    Write("a");
+    Run(250 * kMillisecond);
+    if (i % 4 == 0) Resume(slow);
+    ASSERT_TRUE(i > 100 || counters().open == 3);
+  }
+  for (const Receiver* one : {&slow, &deaf}) {
+    EXPECT_EQ(one->code(), StatusCode::kOutOfRange);
+    EXPECT_TRUE(absl::StrContains(one->result->message, "too slow")) << one->result->message;
+  }
+  EXPECT_EQ(fast.seen, written_);
+}
+
+TEST_F(ChangeCalls, AStuckReplicaIsPassedByAndACutOffNodeGivesUp) {
+  Boot();
+  const Receiver& all = Subscribe();
+  cluster_->node(node_).StallEngine(true);
+  Write("a");
+  Run(4 * kSecond);
+  EXPECT_EQ(all.seen, written_);
+  cluster_->node(node_).StallEngine(false);
+  for (const int step : {1, 2}) cluster_->network().CutBoth(node_, (node_ + step) % 3);
+  Run(25 * kSecond);
+  EXPECT_EQ(all.code(), StatusCode::kUnavailable);
+}
+
+TEST_F(ChangeCalls, ADropEndsSubscriptionsAndWatches) {
+  Boot();
+  admin::v1::CreateCollectionRequest create;
+  create.set_name("jobs");
+  create.set_type(type::v1::COLLECTION_TYPE_KV);
+  ASSERT_EQ(Call(Method::kCreateCollection, create).code(), StatusCode::kOk);
+  SubscribeRequest subscribe;
+  subscribe.set_collection("jobs");
+  const Receiver& stream = Subscribe(subscribe);
+  WatchRequest watch;
+  watch.set_collection("jobs");
+  watch.set_key("k");
+  const Receiver& waiting = Start(node_, Method::kWatch, watch);
+  Run();
+  admin::v1::DropCollectionRequest drop;
+  drop.set_name("jobs");
+  ASSERT_EQ(Call(Method::kDropCollection, drop).code(), StatusCode::kOk);
+  Run(3 * kSecond);
+  EXPECT_EQ(stream.code(), StatusCode::kNotFound);
+  EXPECT_EQ(waiting.code(), StatusCode::kNotFound);
+}
+
+TEST_F(ChangeCalls, AWatchOverRangesMissesNoWriteOfALeaderWithASlowClock) {
+  Boot();
+  Split("m");
+  cluster_->node(node_).clock()->StepWall(-400'000);
+  cluster_->node(leader_).TransferLease(range::RangeId(2), range::StoreId(node_ + 1));
+  Run(3 * kSecond);
+  EXPECT_FALSE(Await(Watch("", 0)).As<WatchResponse>().changed());
+  Receiver& first = Watch("", 0);
+  Run();
+  const uint64_t version = Write("z");
+  const auto event = Await(first).As<WatchResponse>();
+  EXPECT_TRUE(event.changed());
+  EXPECT_GE(event.version(), version);
+  Write("a");
+  const auto next = Await(Watch("", event.version())).As<WatchResponse>();
+  EXPECT_TRUE(next.changed());
+  EXPECT_FALSE(Await(Watch("", next.version())).As<WatchResponse>().changed());
+  EXPECT_EQ(counters().watches + counters().bytes, 0u);
+}
+
+TEST_F(ChangeCalls, AWatchReportsAnExpiryOnce) {
+  Boot();
+  const Receiver& watch = Watch("k", Write("k", 1000));
+  Run(950 * kMillisecond);
+  EXPECT_FALSE(watch.result.has_value());
+  Run();
+  const auto event = watch.As<WatchResponse>();
+  EXPECT_TRUE(event.changed());
+  EXPECT_FALSE(Await(Watch("k", event.version())).As<WatchResponse>().changed());
+}
+
+TEST_F(ChangeCalls, BadAndSurplusRequestsAreRefused) {
+  limits_.subscriptions_max = limits_.watches_max = 1;
+  Boot();
+  SubscribeRequest backwards;
+  backwards.set_start("b");
+  backwards.set_end("a");
+  EXPECT_EQ(Subscribe(backwards).code(), StatusCode::kInvalidArgument);
+  EXPECT_EQ(SubscribeAfter(~uint64_t{0}).code(), StatusCode::kInvalidArgument);
+  EXPECT_EQ(Await(Watch(std::string(8193, 'k'), 0)).code(), StatusCode::kInvalidArgument);
+  WatchRequest watch;
+  EXPECT_EQ(Call(Method::kWatch, watch).code(), StatusCode::kInvalidArgument);
+  watch.set_end("z");
+  watch.set_to_end(true);
+  EXPECT_EQ(Call(Method::kWatch, watch).code(), StatusCode::kInvalidArgument);
+  EXPECT_NE(Subscribe().mark, 0u);
+  EXPECT_EQ(Subscribe().code(), StatusCode::kResourceExhausted);
+  Watch(std::string(8192, 'k'), 0);
+  EXPECT_EQ(Await(Watch("k", 0)).code(), StatusCode::kResourceExhausted);
+}
+
+TEST_F(ChangeCalls, BothCallsNeedAFinishedUpgrade) {
+  version_ = range::kRightsClusterVersion;
+  Boot();
+  EXPECT_EQ(Subscribe().code(), StatusCode::kFailedPrecondition);
+  EXPECT_EQ(Await(Watch("k", 0)).code(), StatusCode::kFailedPrecondition);
+}
+
+}  // namespace
+}  // namespace rasputin::sim
