@@ -59,7 +59,10 @@ class ChangeStream {
       if (Await(until)) return grpc::Status::OK;
     }
     grpc::Status status = Finish();
-    if (silent_) return {grpc::StatusCode::DEADLINE_EXCEEDED, "the node has gone silent"};
+    if (silent_) {
+      return {grpc::StatusCode::DEADLINE_EXCEEDED,
+              "the node sent nothing: it may hang, or a range may have no leader"};
+    }
     if (status.ok()) return {grpc::StatusCode::UNAVAILABLE, "the node has ended the stream"};
     return status;
   }

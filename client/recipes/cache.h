@@ -52,8 +52,8 @@ class Cache {
   // Waits until the cache has a write to one of its keys, given the version of that write. Returns
   // false if `patience` ends first.
   bool Await(uint64_t version, std::chrono::milliseconds patience) const;
-  // Returns why the cache does not follow at present, or OK. An outage shows after the client's
-  // deadline. The cache keeps trying unless it is too large.
+  // Returns why the cache does not follow at present, or OK. By default an outage shows within
+  // about 30 s. The cache keeps trying unless it is too large.
   absl::Status status() const;
 
  private:
