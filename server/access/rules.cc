@@ -29,8 +29,7 @@ Rule RuleOf(Rpc rpc) {
     // The front end keeps a caller without `operate` to his own leases.
     case Rpc::kLeaseGrant:
     case Rpc::kLeaseKeepAlive:
-    case Rpc::kLeaseRevoke:
-      return {Demand::kClientLeases, Effect::kData};
+    case Rpc::kLeaseRevoke: return {Demand::kClientLeases, Effect::kData};
     case Rpc::kLeaseGet: return {Demand::kClientLeases, Effect::kNone};
     case Rpc::kCollectionCreateCollection: return {Demand::kCreateCollection, Effect::kCluster};
     case Rpc::kCollectionUpdateCollection: return {Demand::kUpdateCollection, Effect::kCluster};

@@ -158,6 +158,8 @@ class FrontEnd::Impl {
   }
 
   void Start(const ClockReading& now, CallId id, ClientCall call, Instant deadline);
+  void StartAdministration(const ClockReading& now, CallId id, const ClientCall& call,
+                           Instant deadline);
 
   const FrontOptions options;
   FrontCounters counters;
@@ -247,6 +249,14 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
     case Method::kRevokeClientLease:
     case Method::kGetClientLease:
       return client_lease_calls.Start(now, id, call.method, call.request, deadline);
+    default:
+      return StartAdministration(now, id, call, deadline);
+  }
+}
+
+void FrontEnd::Impl::StartAdministration(const ClockReading& now, CallId id, const ClientCall& call,
+                                         Instant deadline) {
+  switch (call.method) {
     case Method::kCreateCollection:
       return collection_calls.Create(now, id, call.request, deadline);
     case Method::kGetCollection:
@@ -303,8 +313,9 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
     case Method::kRefuseCertificate:
     case Method::kListRefusedCertificates:
       return auth_calls.Start(now, id, call, deadline);
+    default:
+      LOG(FATAL) << "no such method: " << static_cast<int>(call.method);
   }
-  LOG(FATAL) << "no such method: " << static_cast<int>(call.method);
 }
 
 FrontEnd::FrontEnd(const FrontOptions& options, const FrontPorts& ports)
