@@ -220,6 +220,7 @@ TEST_F(StoreDataTest, AFollowerThatIsCutOffServesOnlyWithinTheBound) {
 
 TEST_F(StoreDataTest, AFollowerServesChangesOnlyWhileItHearsItsLeader) {
   storage::v1::ChangesRead read;
+  read.set_wait_us(300'000);
   read.set_from_version(Hold() + 1);
   End(Set("k", "new"));
   store = 2;

@@ -40,8 +40,8 @@ using std::chrono::microseconds;
 // An interest outlives its last request by this much, so that a repeated watch finds it.
 constexpr Duration kInterestKeptFor = std::chrono::seconds(5);
 constexpr Duration kSweepPeriod = std::chrono::seconds(2);
-// Nobody takes the own store for dead, so its watches may wait longer than kWaitMax.
-constexpr microseconds kLocalWatchWaitMax = std::chrono::seconds(2);
+// A request keeps its memory for at most this long, even if its client has gone.
+constexpr microseconds kLongestWait = std::chrono::seconds(30);
 // The requests that need no long search get this many steps in a turn (kv/changes/row_slice.h).
 constexpr int64_t kQuickSteps = 4000;
 constexpr int64_t kQuickWatchSteps = 32;
@@ -332,11 +332,8 @@ void ChangeServer::Impl::Submit(const ClockReading& now, ChangeSource* source, R
     return reply_(completion,
                   Refuse(Outcome::kInvalidArgument, "the request for changes is malformed"));
   }
-  Duration wait = kWaitMax;
-  if (is_watch) {
-    wait = microseconds(std::min<uint64_t>(made.watch.wait_us(), kLocalWatchWaitMax.count()));
-    if (made.watch.store_id() != source->LeaderStore().value()) wait = std::min(wait, kWaitMax);
-  }
+  const uint64_t wait_us = is_watch ? made.watch.wait_us() : made.read.wait_us();
+  Duration wait = microseconds(std::min<uint64_t>(wait_us, kLongestWait.count()));
   // The asker must learn at once of the next range, and of what "now" is.
   if (made.cut || made.watch.from_now()) wait = Duration::zero();
 
@@ -501,7 +498,7 @@ absl::Status ChangeServer::Impl::ServeWatch(Waiter* waiter, Turn* turn) {
     return absl::OkStatus();
   } else {
     const uint64_t expires_in_ms = ((watched.next_expiry() - turn->clock_version) >> 16) + 1;
-    if (const microseconds in(expires_in_ms * 1000); in < kLocalWatchWaitMax) {
+    if (const microseconds in(expires_in_ms * 1000); in < kLongestWait) {
       SetUntil(waiter, std::min<Instant>(waiter->until, turn->now.boot + in));
     }
     waiter->interest = interest;

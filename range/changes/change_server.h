@@ -27,7 +27,7 @@ class ChangeServer {
   ChangeServer(const ChangeOptions& options, const kv::Engine* engine, Reply reply);
   ~ChangeServer();
 
-  // Takes a request whose range and first key were checked. Run answers it within kWaitMax.
+  // Takes a request whose range and first key were checked. Run answers it within its `wait_us`.
   void Submit(const consensus::ClockReading& now, ChangeSource* source, Request request);
 
   // Call this after a replica was made, after each close that it applies, and after each of its

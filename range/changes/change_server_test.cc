@@ -155,6 +155,7 @@ struct Bench {
     read.set_from_version(from.version);
     read.set_from_key(from.key);
     read.set_bytes_wanted(100);
+    read.set_wait_us(300'000);
     return Submit(kv::Operation::kChanges, read.SerializeAsString());
   }
   const Call& Watch(uint64_t after, const std::string& key, const std::string& end = "") {
@@ -162,7 +163,7 @@ struct Bench {
     read.set_start(key);
     read.set_end(end.empty() ? key + '\0' : end);
     read.set_after(after);
-    read.set_wait_us(1'000'000);
+    read.set_wait_us(300'000);
     return Submit(kv::Operation::kWatch, read.SerializeAsString());
   }
   const Call& Await(const Call& call) {

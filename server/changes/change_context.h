@@ -6,6 +6,8 @@
 #define RASPUTIN_SERVER_CHANGES_CHANGE_CONTEXT_H_
 
 #include <algorithm>
+#include <chrono>
+#include <cstdint>
 #include <string>
 #include <utility>
 
@@ -31,6 +33,19 @@ struct ChangeContext {
   Duration mark_period() const { return std::min(options().mark_period, hold() / 4); }
   bool IsMemoryFull() const { return counters->bytes > options().memory_bytes; }
 };
+
+// Returns how much longer than range::kWaitMax each of `count` requests waits for news, so that the
+// node repeats only some hundred of them a second. `turn` spreads their ends.
+inline Duration ExtraWait(uint64_t count, uint64_t turn) {
+  const uint64_t longest_ms = std::min<uint64_t>(3 * count, 20'000);
+  const std::chrono::milliseconds wait(longest_ms - longest_ms * (turn % 64) / 128);
+  return std::max<Duration>(wait - range::kWaitMax, Duration::zero());
+}
+
+// Returns the pause after a failure. It grows with ExtraWait, so that retries cause no overload.
+inline Duration RetryPause(Duration extra_wait) {
+  return std::chrono::milliseconds(50) + extra_wait / 4;
+}
 
 // Returns a failure that the front end has found itself.
 inline RangeAnswer ChangeFailure(range::Outcome outcome, std::string message) {

@@ -24,7 +24,6 @@ constexpr uint64_t kReadBytes = 4 << 20;
 constexpr uint64_t kReadBytesMin = 4 << 10;
 // Only large values and versions make the changes that wait for other ranges exceed this.
 constexpr uint64_t kWaitingBytesMax = 64 << 20;
-constexpr Duration kRetryPause = milliseconds(50);
 // [T-21] These limit how often a range is closed while a change waits for it, and while none does.
 constexpr Duration kClosePauseMin = milliseconds(20);
 constexpr Duration kClosePausePerRange = milliseconds(1);
@@ -138,6 +137,11 @@ void IntervalReader::Read(const ClockReading& now) {
   CloseSilent(now);
 }
 
+Duration IntervalReader::NextExtraWait() const {
+  const SubscriptionCounters& node = *context_->counters;
+  return std::min(ExtraWait(node.feeds + pieces_.size(), node.reads), context_->hold() / 16);
+}
+
 void IntervalReader::Send(const ClockReading& now, const std::string& start, Piece* piece) {
   // A follower cannot know that it lags, so the leader is asked now and then. A catch-up stays
   // with its replica, which has searched the history for it.
@@ -155,6 +159,8 @@ void IntervalReader::Send(const ClockReading& now, const std::string& start, Pie
   read.set_keys_only(keys_only_);
   read.set_wants_marks(order_ == Order::kByVersion && spans_ranges());
   read.set_leader_only(piece->at_leader);
+  const Duration extra = NextExtraWait();
+  read.set_wait_us((range::kWaitMax + extra) / std::chrono::microseconds(1));
 
   RangeCall call;
   call.operation = kv::Operation::kChanges;
@@ -163,7 +169,8 @@ void IntervalReader::Send(const ClockReading& now, const std::string& start, Pie
   call.repeatable = true;
   call.any_replica = !piece->at_leader;
   call.wants_descriptor = spans_ranges();
-  call.deadline = now.boot + range::kWaitMax + 2 * context_->front_options->attempt_wait;
+  call.extra_wait = extra;
+  call.deadline = now.boot + range::kWaitMax + extra + 2 * context_->front_options->attempt_wait;
   piece->read = next_read_++;
   ++context_->counters->reads;
   auto done = [weak = weak_from_this(), start, id = piece->read](const ClockReading& when,
@@ -236,7 +243,7 @@ void IntervalReader::OnFailure(const ClockReading& now, Pieces::iterator at, Ran
   piece.more = false;
   piece.follower_due = now.boot;
   piece.leader_due = piece.at_leader ? now.boot + context_->mark_period() / 2 : now.boot;
-  Later(now, kRetryPause, at->first, [id = piece.read](Piece* paused) {
+  Later(now, RetryPause(NextExtraWait()), at->first, [id = piece.read](Piece* paused) {
     if (paused->read == id) paused->read = 0;
   });
 }
@@ -260,8 +267,9 @@ void IntervalReader::CloseSilent(const ClockReading& now) {
     if (!piece.changes.empty()) waiting = std::max(waiting, piece.changes.back().position.version);
     if (piece.shed) waiting = std::max(waiting, piece.next.version);
   }
-  const Duration idle = std::max<Duration>(
-      context_->mark_period(), kIdlePausePerRange * static_cast<int64_t>(pieces_.size()));
+  const Duration idle =
+      std::max<Duration>(context_->mark_period() + 2 * NextExtraWait(),
+                         kIdlePausePerRange * static_cast<int64_t>(pieces_.size()));
   for (auto& [start, piece] : pieces_) {
     if (piece.closing || (piece.more && piece.floor != 0)) continue;
     const bool is_idle = piece.floor != 0 && now.boot >= piece.floor_rose_at + idle;

@@ -73,6 +73,7 @@ class IntervalReader : public std::enable_shared_from_this<IntervalReader> {
 
   const Piece& Lowest() const;
   kv::EncodedChange Pop(Piece* piece);
+  Duration NextExtraWait() const;
   void Send(const ClockReading& now, const std::string& start, Piece* piece);
   void OnAnswer(const ClockReading& now, Pieces::iterator at, RangeAnswer answer);
   void OnFailure(const ClockReading& now, Pieces::iterator at, RangeAnswer answer);

@@ -16,10 +16,6 @@ namespace {
 
 using range::Outcome;
 
-// A leader at this node waits this long. Other stores answer after range::kWaitMax.
-constexpr Duration kLocalWait = std::chrono::seconds(2);
-constexpr Duration kRetryPause = std::chrono::milliseconds(50);
-
 // Estimates a watch with its request, which copies the bounds several times.
 uint64_t MemoryOf(const CollectionInterval& interval) {
   return 1024 + 4 * (interval.start.size() + interval.end.size());
@@ -40,10 +36,9 @@ void Watches::Start(const ClockReading& now, CallId id, CollectionInterval inter
   ++context_->counters->watches;
   context_->counters->bytes += MemoryOf(interval);
   Watch& watch = watches_[id];
-  watch.pieces.push_back({interval.start, interval.end, std::nullopt, std::nullopt});
+  watch.pieces.push_back({interval.start, interval.end, std::nullopt, false, std::nullopt});
   if (after != 0) watch.pieces[0].unchanged_to = after;
   watch.interval = std::move(interval);
-  watch.began = now.boot;
   watch.deadline = deadline;
   watch.waits_until =
       deadline - std::min((deadline - now.boot) / 10, context_->front_options->answer_reserve_max);
@@ -62,22 +57,24 @@ void Watches::Ask(const ClockReading& now, CallId id, size_t index) {
   const Watch& watch = watches_.at(id);
   const Piece& piece = watch.pieces[index];
   // The first answer comes early, so that a late last one is not taken for a missing leader.
-  const Duration left = (watch.waits_until - now.boot) / (piece.answered_at.has_value() ? 1 : 2);
-  const Duration wait = std::clamp(left, Duration::zero(), kLocalWait);
+  const Duration left = (watch.waits_until - now.boot) / (piece.answered ? 1 : 2);
+  const Duration extra = ExtraWait(watches_.size() + watch.pieces.size(), id + index);
+  const Duration wait = std::clamp(left, Duration::zero(), range::kWaitMax + extra);
   storage::v1::WatchRead read;
   read.set_start(piece.start);
   read.set_end(piece.end);
   read.set_after(piece.unchanged_to.value_or(0));
   read.set_from_now(!piece.unchanged_to.has_value());
   read.set_wait_us(std::chrono::ceil<std::chrono::microseconds>(wait).count());
-  read.set_store_id(context_->dispatcher->self().value());
 
   RangeCall call;
   call.operation = kv::Operation::kWatch;
   call.body = absl::Cord(read.SerializeAsString());
   call.first_key = client::FullKey(watch.interval.collection, piece.start);
   call.repeatable = true;
-  call.deadline = std::min(watch.deadline, now.boot + 2 * kLocalWait);
+  call.extra_wait = extra;
+  call.deadline =
+      std::min(watch.deadline, now.boot + wait + 2 * context_->front_options->attempt_wait);
   context_->dispatcher->Send(now, std::move(call),
                              [this, id, index](const ClockReading& when, RangeAnswer answer) {
                                if (watches_.count(id) != 0) OnAnswer(when, id, index, answer);
@@ -105,24 +102,25 @@ void Watches::OnAnswer(const ClockReading& now, CallId id, size_t index,
   }
   Piece& piece = watch.pieces[index];
   piece.unchanged_to = std::max(piece.unchanged_to.value_or(0), result.version());
-  piece.answered_at = now.boot;
+  piece.answered = true;
+  piece.failing_since.reset();
   if (now.boot >= watch.waits_until) return OnPieceDone(now, id);
   Ask(now, id, index);
 }
 
 void Watches::OnFailure(const ClockReading& now, CallId id, size_t index, RangeAnswer answer) {
-  const Watch& watch = watches_.at(id);
-  const std::optional<Instant>& answered_at = watch.pieces[index].answered_at;
-  const bool unavailable =
-      now.boot >= answered_at.value_or(watch.began) + context_->options().unavailable_after;
+  Watch& watch = watches_.at(id);
+  Piece& piece = watch.pieces[index];
+  if (!piece.failing_since.has_value()) piece.failing_since = now.boot;
+  const bool unavailable = now.boot >= *piece.failing_since + context_->options().unavailable_after;
+  const Duration pause = RetryPause(ExtraWait(watches_.size(), id));
   if (IsNotExecuted(answer.response.outcome) && !unavailable) {
-    if (now.boot + kRetryPause < watch.waits_until) {
-      return context_->dispatcher->After(now, kRetryPause,
-                                         [this, id, index](const ClockReading& when) {
-                                           if (watches_.count(id) != 0) Ask(when, id, index);
-                                         });
+    if (now.boot + pause < watch.waits_until) {
+      return context_->dispatcher->After(now, pause, [this, id, index](const ClockReading& when) {
+        if (watches_.count(id) != 0) Ask(when, id, index);
+      });
     }
-    if (answered_at.has_value()) return OnPieceDone(now, id);
+    if (piece.answered) return OnPieceDone(now, id);
   }
   if (unavailable && answer.response.outcome == Outcome::kDeadlineExceeded) {
     answer = ChangeFailure(Outcome::kNotLeader, {});

@@ -40,11 +40,11 @@ class Watches {
     std::string start;
     std::string end;
     std::optional<uint64_t> unchanged_to;  // It is empty until "now" has a version.
-    std::optional<Instant> answered_at;
+    bool answered = false;
+    std::optional<Instant> failing_since;
   };
   struct Watch {
     CollectionInterval interval;
-    Instant began;
     Instant waits_until;  // This leaves time for the last answers before `deadline`.
     Instant deadline;
     std::vector<Piece> pieces;

@@ -265,7 +265,7 @@ void Dispatcher::ForwardTo(const ClockReading& now, PendingCall* pending, StoreI
   remote.call_id = pending->id;
   remote_attempts_[request.id] = remote;
   const uint64_t id = request.id;
-  SetTimer(pending, std::min(call.deadline, now.boot + options_.attempt_wait));
+  SetTimer(pending, std::min(call.deadline, now.boot + options_.attempt_wait + call.extra_wait));
   if (ports_.peers->Forward(store, std::move(request))) return;
   remote_attempts_.erase(id);
   OnSilence(now, *pending);
@@ -427,8 +427,9 @@ void Dispatcher::Unpark(PendingCall* pending) {
 }
 
 void Dispatcher::OnCallTimer(const ClockReading& now, PendingCall* pending) {
-  const bool silent = pending->state == PendingCall::State::kSent && pending->next_hop != self_ &&
-                      now.boot >= pending->sent_at + options_.attempt_wait;
+  const bool silent =
+      pending->state == PendingCall::State::kSent && pending->next_hop != self_ &&
+      now.boot >= pending->sent_at + options_.attempt_wait + pending->call.extra_wait;
   if (silent) OnSilence(now, *pending);
   Unpark(pending);
   if (now.boot >= pending->call.deadline) return Expire(pending);

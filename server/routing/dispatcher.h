@@ -53,6 +53,8 @@ struct RangeCall : range::RangeRequest {
   // A store request goes to this store, through a relay if necessary. It is never retried.
   StoreId store;
   StoreId target;  // The new leader, for kTransferLease.
+  // The store may keep the request for this long on purpose, which does not count as silence.
+  Duration extra_wait{};
   Instant deadline;
 };
 

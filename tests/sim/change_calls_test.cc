@@ -325,6 +325,23 @@ TEST_F(ChangeCalls, AWatchOverRangesMissesNoWriteOfALeaderWithASlowClock) {
   EXPECT_EQ(counters().watches + counters().bytes, 0u);
 }
 
+TEST_F(ChangeCalls, ManyWatchesAreRepeatedRarelyAndStillWakeAtOnce) {
+  Boot();
+  const uint64_t after = Write("k");
+  for (int i = 0; i < 300; ++i) Watch("k" + std::to_string(i), after);
+  const Receiver& watch = Watch("k", after);
+  Run(2 * kSecond);
+  const server::FrontCounters& front = cluster_->node(node_).front_desk()->counters();
+  const server::FrontCounters before = front;
+  Run(3 * kSecond);
+  EXPECT_LT(front.forwarded - before.forwarded, 2000u);
+  EXPECT_EQ(front.retries, before.retries);
+  Write("k");
+  Run(10 * kMillisecond);
+  EXPECT_TRUE(watch.As<WatchResponse>().changed());
+  EXPECT_EQ(counters().watches, 300u);
+}
+
 TEST_F(ChangeCalls, AWatchReportsAnExpiryOnce) {
   Boot();
   const Receiver& watch = Watch("k", Write("k", 1000));
