@@ -14,6 +14,7 @@
 #include "consensus/log/testing/memory_directory.h"
 #include "range/testing/directory_runs.h"
 #include "tests/compare/scenarios.h"
+#include "tests/mutants/focuses.h"
 #include "tests/mutants/model_faults.h"
 #include "tests/mutants/profiles.h"
 #include "tests/mutants/store_runs.h"

@@ -8,6 +8,7 @@ namespace rasputin::mutants {
 namespace {
 
 constexpr auto kSim = Instrument::kSimulator;
+constexpr auto kTxn = Instrument::kTransactions;
 constexpr auto kCores = Instrument::kCores;
 constexpr auto kStores = Instrument::kStores;
 constexpr auto kLeases = Instrument::kLeases;
@@ -66,6 +67,7 @@ constexpr MutantInfo kMutants[] = {
     {43, "a merge's right range serves reads while frozen", {kStores, "asks-frozen", 10, true}},
     {44, "a stale descriptor overwrites a newer one", {Instrument::kDirectory, "", 1000, true}},
     {45, "a relay loop", {kSim, "front-ends", 600, false}},
+    {47, "a subscription skips a change at a split", {kTxn, "splits", 200, false}},
     {48, "a version goes backwards at a leader change", {kSim, "wall-steps", 600, false}},
     {49, "a released term binds again", {kModel, "Mutant49ReleasedTermBinds", 1, true}},
     {50,
@@ -158,6 +160,50 @@ constexpr MutantInfo kMutants[] = {
     {121,
      "the cluster version is raised before all manifests have it",
      {Instrument::kUpgrades, "", 200, false}},
+    {130, "a check does not make a missing vote a no", {kTxn, "finishers", 200, false}},
+    {131, "a late prepare runs again", {kTxn, "finishers", 200, false}},
+    {132, "the others are resolved before the home", {kTxn, "finishers", 200, false}},
+    {133, "an attempt is ended before all its locks are resolved", {kTxn, "finishers", 200, false}},
+    {134, "a finisher carries its own result, not the home's", {kTxn, "finishers", 200, false}},
+    {135, "a coordinator takes a forgotten vote for a no", {kTxn, "lost-votes", 200, false}},
+    {136, "a prepare ignores the remembered answer", {kTxn, "repeats", 200, false}},
+    {137, "a failed comparison is not remembered", {kTxn, "repeats", 200, false}},
+    {138, "votes ignore when rows expire", {kTxn, "expiry", 200, false}},
+    {139, "compared keys are not locked", {kTxn, "locks", 200, false}},
+    {140, "a resolve does not raise the floor", {kTxn, "locks", 200, false}},
+    {141, "a merge does not join the floors", {kTxn, "merges", 200, false}},
+    {142, "gets pass a lock", {kTxn, "locks", 200, false}},
+    {143, "sets pass a lock", {kTxn, "locks", 200, false}},
+    {144, "a transaction without writes reads only once", {kTxn, "slow-reads", 200, false}},
+    {145, "the second read does not close the range", {kTxn, "slow-reads", 200, false}},
+    {146, "the second read of an absent key ignores removals", {kTxn, "slow-reads", 200, false}},
+    {147, "the floor does not count for an absent key", {kTxn, "slow-reads", 200, false}},
+    {148, "a snapshot does not wait for locks", {kTxn, "snapshots", 200, false}},
+    {149, "a snapshot takes its version from the node's clock", {kTxn, "snapshots", 200, false}},
+    {150, "pages at a version pass locks", {kTxn, "snapshots", 200, false}},
+    {151, "a range is closed only in its leader's memory", {kTxn, "handovers", 200, false}},
+    {152, "a range is not closed for a read at a version", {kTxn, "handovers", 200, false}},
+    {153, "a mark is taken from the clock", {kTxn, "streams", 200, false}},
+    {154, "a mark ignores locks", {kTxn, "streams", 200, false}},
+    {155, "a transaction has the home's version, not the highest", {kTxn, "locks", 200, false}},
+    {156, "reads do not wait for real-time order", {kTxn, "real-time", 200, false}},
+    {157,
+     "garbage is deleted by a horizon that is only in memory",
+     {kTxn, "retention", 200, false}},
+    {158, "a retention that grows does not raise `since`", {kTxn, "retention", 200, false}},
+    {159, "a split loses the window", {kTxn, "splits", 200, false}},
+    {160, "a merge loses the window", {kTxn, "merges", 200, false}},
+    {161, "a row expires by the leader's clock alone", {kTxn, "expiry", 200, false}},
+    {162, "a deposed leader ends a client lease", {kTxn, "client-leases", 200, false}},
+    {163, "a subscription skips a change at a merge", {kTxn, "merges", 200, false}},
+    {164, "a subscription skips a change at the ring's end", {kTxn, "streams", 200, false}},
+    {165, "half a version is delivered as a whole one", {kTxn, "streams", 200, false}},
+    {166, "a mark is sent ahead of its changes", {kTxn, "streams", 200, false}},
+    {167, "an interval lock is not repeated at a split", {kTxn, "intervals", 200, false}},
+    {168,
+     "new commands are sent before the cluster version allows them",
+     {kTxn, "upgrade", 200, false}},
+    {169, "direct gets pass a lock", {kTxn, "locks", 200, false}},
 };
 
 }  // namespace
@@ -200,7 +246,6 @@ const std::vector<MutantInfo>& AllMutants() {
 const std::vector<Unbuilt>& UnbuiltMutants() {
   static const auto* unbuilt = new std::vector<Unbuilt>{
       {46, "async answers before the leader's sync", "there are no asynchronous writes yet"},
-      {47, "a subscription skips an event at a split", "there are no subscriptions yet"},
   };
   return *unbuilt;
 }

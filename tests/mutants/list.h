@@ -16,7 +16,7 @@ enum class Instrument : uint8_t {
   kSimulator,     // Safety mode; `with`: the profile (profiles.h), empty: what the seed draws.
   kTopologies,    // The simulator's liveness mode.
   kUpgrades,      // An upgrade in the simulator (tests/sim/upgrade_run.h).
-  kTransactions,  // The simulator with transactions; `with`: the focus (profiles.h), or empty.
+  kTransactions,  // The simulator with transactions; `with`: the focus (focuses.h).
   kCores,         // A cluster of cores; `with`: the run (consensus/core/testing/core_runs.h).
   kStores,        // Whole stores; `with`: the situation (store_runs.h).
   kLeases,        // Store leases under faults (consensus/lease/testing/lease_model.h).

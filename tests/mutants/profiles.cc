@@ -6,7 +6,6 @@
 
 #include "tests/sim/cluster.h"
 #include "tests/sim/nemesis.h"
-#include "tests/sim/transactions/load_options.h"
 #include "tests/sim/workload.h"
 
 namespace rasputin::mutants {
@@ -16,7 +15,6 @@ using sim::ClusterOptions;
 using sim::FaultPlan;
 using sim::kMillisecond;
 using sim::WorkloadOptions;
-using sim::transactions::LoadOptions;
 
 void WallSteps(ClusterOptions*, WorkloadOptions*, FaultPlan* plan) {
   plan->wall_steps = plan->isolations = plan->transfers = true;
@@ -182,43 +180,7 @@ constexpr Profile kProfiles[] = {
     {"leaving-stores", LeavingStores},
 };
 
-// Impatient finishers race with slow coordinators, whose votes are soon forgotten.
-void Finishers(ClusterOptions* cluster, LoadOptions* load, FaultPlan*) {
-  cluster->store.lock_stale_if_awaited = cluster->front.transactions.finisher_patience =
-      std::chrono::milliseconds(1);
-  cluster->front.transactions.crowded_sequences = 1024;
-  load->mix = {};
-  load->mix.payments = load->mix.mixes = load->mix.receipts = load->mix.gets = 1;
-  load->held_back = 0.2;
-}
-
-// Keys come and go between the reads of a transaction, under clocks that differ.
-void SlowReads(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
-  *plan = {};
-  cluster->front.transactions.lock_free_attempts = 3;
-  load->mix = {};
-  load->mix.tokens = load->mix.writes = load->mix.sums = 1;
-  load->actions = 8;
-  load->aimed = 0;
-  load->held_back = 0.3;
-  load->held_back_mean = 5 * kMillisecond;
-  load->clock_offset_max = 20 * kMillisecond;
-}
-
-constexpr Focus kFocuses[] = {
-    {"", nullptr},
-    {"finishers", Finishers},
-    {"slow-reads", SlowReads},
-};
-
 }  // namespace
-
-const Focus* FindFocus(const std::string& name) {
-  for (const Focus& focus : kFocuses) {
-    if (name == focus.name) return &focus;
-  }
-  return nullptr;
-}
 
 const Profile* FindProfile(const std::string& name) {
   for (const Profile& profile : kProfiles) {

@@ -19,13 +19,6 @@ struct Profile {
 // nullptr: no profile is called so. The one without a name changes nothing.
 const Profile* FindProfile(const std::string& name);
 
-// A focus is a profile for runs with transactions.
-struct Focus {
-  const char* name;
-  void (*focus)(sim::ClusterOptions*, sim::transactions::LoadOptions*, sim::FaultPlan*);
-};
-const Focus* FindFocus(const std::string& name);
-
 }  // namespace rasputin::mutants
 
 #endif  // RASPUTIN_TESTS_MUTANTS_PROFILES_H_

@@ -1,0 +1,217 @@
+// See focuses.h.
+
+#include "tests/mutants/focuses.h"
+
+#include <chrono>
+
+#include "tests/sim/cluster.h"
+#include "tests/sim/nemesis.h"
+#include "tests/sim/transactions/load_options.h"
+
+namespace rasputin::mutants {
+namespace {
+
+using sim::ClusterOptions;
+using sim::FaultPlan;
+using sim::kMillisecond;
+using sim::transactions::LoadOptions;
+using std::chrono::milliseconds;
+
+// Each focus begins with three stores that have neither faults nor load, which keeps seeds cheap.
+void Calm(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  cluster->stores = cluster->replicas = 3;
+  cluster->spares = 0;
+  cluster->placement = cluster->autopilot.enabled = cluster->encode = cluster->split_frames = false;
+  cluster->link = {};
+  cluster->fair = {};
+  cluster->store.changes = {};
+  cluster->front.transactions.parallel_attempts = 1;
+  *load = {};
+  load->subscribers = 0;
+  load->repeated = load->expiring = 0;
+  *plan = {};
+}
+
+void HoldBack(double share, int mean_ms, LoadOptions* load) {
+  load->held_back = share;
+  load->held_back_mean = mean_ms * kMillisecond;
+}
+
+// Impatient finishers race with slow coordinators.
+void Finishers(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  cluster->store.lock_stale_if_awaited = cluster->store.lock_stale_after = milliseconds(5);
+  cluster->front.transactions.finisher_patience = milliseconds(1);
+  cluster->front.transactions.end_delay = milliseconds(0);
+  load->mix.mixes = 1;
+  load->clients = 1;
+  load->actions = 8;
+  HoldBack(0.5, 20, load);
+}
+
+// A vote is lost, a finisher commits, and the range forgets the vote before it is asked again.
+void LostVotes(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Finishers(cluster, load, plan);
+  cluster->front.transactions.crowded_sequences = 1024;
+  cluster->front.attempt_wait = milliseconds(150);
+  cluster->link.loss = 0.05;
+  load->mix = {};
+  load->mix.receipts = load->mix.payments = load->mix.appends = 1;
+  load->clients = 3;
+  load->held_back = 0;
+}
+
+// Each write goes to two nodes.
+void Repeats(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  load->mix.payments = load->mix.mixes = 1;
+  load->repeated = 1;
+}
+
+// Gets and sets meet locks that last long, in ranges whose clocks differ.
+void Locks(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  load->mix.skews = load->mix.mixes = load->mix.writes = load->mix.gets = 1;
+  load->actions = 6;
+  load->clock_offset_max = 20 * kMillisecond;
+  HoldBack(0.3, 5, load);
+}
+
+// Rows expire between two votes, and between two reads under a clock that steps back.
+void Expiry(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Locks(cluster, load, plan);
+  load->mix.skews = 0;
+  load->mix.gets = 4;
+  load->expiring = 1;
+  load->ttl_mean = 20 * kMillisecond;
+  load->clock_step_interval_mean = 5 * kMillisecond;
+  plan->wall_steps = true;
+}
+
+// Keys come and go between the reads of a transaction.
+void SlowReads(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  cluster->front.transactions.lock_free_attempts = 3;
+  load->mix.writes = 3;
+  load->mix.sums = 1;
+  load->actions = 12;
+  load->clock_offset_max = 2 * kMillisecond;
+  HoldBack(0.5, 5, load);
+}
+
+// Snapshots begin while acknowledged transactions still have locks.
+void Snapshots(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Locks(cluster, load, plan);
+  load->mix = {};
+  load->mix.mixes = load->mix.snapshots = 2;
+  load->mix.old_reads = 1;
+  load->clock_offset_max = 100 * kMillisecond;
+  HoldBack(0.5, 20, load);
+}
+
+// A range is read at the version of a fast clock, and then gets a leader with a slow one.
+void Handovers(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  load->mix.writes = load->mix.old_reads = 1;
+  load->clients = 1;
+  load->burst_interval_mean = 40 * kMillisecond;
+  load->clock_offset_max = 400 * kMillisecond;
+  plan->transfers = true;
+  plan->operator_interval_mean = 50 * kMillisecond;
+}
+
+// A get sees a write whose own answer still waits, and its client then writes elsewhere.
+void RealTimeOrder(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  load->mix.writes = load->mix.gets = 1;
+  load->clock_offset_max = 20 * kMillisecond;
+  load->real_time_order = true;
+}
+
+// Only a changing retention keeps history, and garbage is deleted soon.
+void Retention(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  cluster->store.sweep_interval = milliseconds(20);
+  load->mix.writes = load->mix.old_reads = 1;
+  load->retention = true;
+}
+
+// Subscribers fall out of a tiny ring, and get one change in each response.
+void Streams(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Locks(cluster, load, plan);
+  cluster->store.changes.ring_bytes = 256;
+  cluster->front.subscriptions.response_bytes = cluster->front.subscriptions.response_bytes_max = 1;
+  load->mix.gets = 0;
+  load->actions = 3;
+  load->subscribers = 2;
+}
+
+// Ranges split while subscribers lag.
+void Splits(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  load->mix.writes = 1;
+  load->subscribers = 2;
+  HoldBack(0.3, 20, load);
+  plan->splits = true;
+  plan->operator_interval_mean = 100 * kMillisecond;
+}
+
+// Ranges whose clocks differ merge while subscribers lag.
+void Merges(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Splits(cluster, load, plan);
+  load->retention = true;  // Ranges do not merge while only one of them has the held history.
+  load->clock_offset_max = 100 * kMillisecond;
+  load->clients = 1;
+  load->burst_interval_mean = 50 * kMillisecond;
+  plan->merges = plan->transfers = true;
+}
+
+// A range splits within a locked interval, and its child is written before the resolve.
+void Intervals(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  cluster->front.transactions.finisher_patience = milliseconds(1000);
+  load->mix.intervals = load->mix.writes = 1;
+  load->clients = 2;
+  load->clock_offset_max = 400 * kMillisecond;
+  HoldBack(0.5, 100, load);
+  plan->splits = true;
+  plan->operator_interval_mean = 80 * kMillisecond;
+}
+
+// A lease runs out at a leader that is cut off, while the next leader keeps it alive.
+void ClientLeases(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  load->groups = 2;
+  load->mix.leases = 1;
+  plan->isolations = true;
+  plan->interval_mean = 500 * kMillisecond;
+  plan->length_mean = 800 * kMillisecond;
+}
+
+// Clients commit before the upgrade is finished.
+void Upgrade(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  load->mix.mixes = 1;
+  load->clients = 1;
+  load->upgrade = true;
+}
+
+constexpr Focus kFocuses[] = {
+    {"finishers", Finishers}, {"lost-votes", LostVotes}, {"repeats", Repeats},
+    {"locks", Locks},         {"expiry", Expiry},        {"slow-reads", SlowReads},
+    {"snapshots", Snapshots}, {"handovers", Handovers},  {"real-time", RealTimeOrder},
+    {"retention", Retention}, {"streams", Streams},      {"splits", Splits},
+    {"merges", Merges},       {"intervals", Intervals},  {"client-leases", ClientLeases},
+    {"upgrade", Upgrade},
+};
+
+}  // namespace
+
+const Focus* FindFocus(const std::string& name) {
+  for (const Focus& focus : kFocuses) {
+    if (name == focus.name) return &focus;
+  }
+  return nullptr;
+}
+
+}  // namespace rasputin::mutants
