@@ -54,8 +54,8 @@ absl::Status CheckFiles(const std::string& folder, const SavedCollection& saved,
       absl::StrCat(status.message(), ", or restore with --at ", MarkText(reached - 1)));
 }
 
-absl::StatusOr<Targets> Choose(const Manifest& manifest, const RestoreOptions& options,
-                               uint64_t at) {
+absl::StatusOr<Targets> Choose(const Manifest& manifest, const RestoreOptions& options, uint64_t at,
+                               std::map<std::string, uint64_t>* dropped) {
   if (at < manifest.first_mark || at > manifest.last_mark) {
     return absl::FailedPreconditionError(
         absl::StrCat("the backup does not reach to ", MarkText(at), "; choose a mark from ",
@@ -66,7 +66,11 @@ absl::StatusOr<Targets> Choose(const Manifest& manifest, const RestoreOptions& o
   for (const SavedCollection& saved : manifest.collections) {
     const std::string& name = saved.collection.name();
     if (!names.empty() && std::count(names.begin(), names.end(), name) == 0) continue;
-    if (at <= saved.absent_at || at > saved.complete_to) continue;
+    if (at <= saved.absent_at) continue;
+    if (at > saved.complete_to) {
+      (*dropped)[name] = saved.complete_to;
+      continue;
+    }
     if (at < saved.version) {
       return absl::FailedPreconditionError(
           absl::StrCat("the collection '", name,
@@ -74,9 +78,13 @@ absl::StatusOr<Targets> Choose(const Manifest& manifest, const RestoreOptions& o
                        MarkText(saved.absent_at), " or from ", MarkText(saved.version)));
     }
     targets[name].saved = &saved;
+    dropped->erase(name);
   }
   for (const std::string& name : names) {
     if (targets.count(name) != 0) continue;
+    if (dropped->count(name) != 0) {
+      return absl::FailedPreconditionError(DroppedText(name, dropped->at(name)));
+    }
     return absl::FailedPreconditionError(
         absl::StrCat("the backup has no collection '", absl::CEscape(name), "' at mark ",
                      MarkText(at), "; `rasputin verify-backup` lists what it has"));
@@ -86,7 +94,9 @@ absl::StatusOr<Targets> Choose(const Manifest& manifest, const RestoreOptions& o
         "all collections were dropped by then; choose an earlier mark with --at");
   }
   if (options.into.empty()) return targets;
-  if (targets.size() == 1) return Targets{{options.into, targets.begin()->second}};
+  if (targets.size() == 1 && dropped->empty()) {
+    return Targets{{options.into, targets.begin()->second}};
+  }
   return absl::FailedPreconditionError(
       "--into renames one collection; choose it with --collection");
 }
@@ -286,6 +296,13 @@ class Restorer {
 
 }  // namespace
 
+std::string DroppedText(const std::string& name, uint64_t last_mark) {
+  return absl::StrCat("the collection '", name,
+                      "' is not restored, because it was dropped at some time after ",
+                      DateOf(last_mark), "; to get its state of then, use --collection ", name,
+                      " --at ", last_mark);
+}
+
 absl::StatusOr<Manifest> Verify(const std::string& folder) {
   absl::StatusOr<Manifest> manifest = ReadManifest(folder);
   if (!manifest.ok()) return manifest;
@@ -304,7 +321,7 @@ absl::Status Restore(const ClientOptions& cluster, const RestoreOptions& options
   for (const uint64_t mark : {manifest->first_mark, manifest->last_mark}) {
     if (options.at == VersionAtMs(MsOfVersion(mark))) result->mark = mark;
   }
-  absl::StatusOr<Targets> targets = Choose(*manifest, options, result->mark);
+  absl::StatusOr<Targets> targets = Choose(*manifest, options, result->mark, &result->dropped);
   if (!targets.ok()) return targets.status();
   return Restorer(cluster, options, *std::move(targets), result).Run();
 }

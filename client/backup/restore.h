@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -34,11 +35,17 @@ struct Restored {
   bool begun = false;  // The cluster may have been changed.
   uint64_t mark = 0;
   std::vector<std::string> collections;
+  // These were left out, because they were dropped at some time after the given mark. They may
+  // still have existed at `mark`.
+  std::map<std::string, uint64_t> dropped;
   // These count rows and changes. The last two are not part of the first.
   uint64_t written = 0;
   uint64_t expired = 0;
   uint64_t leased = 0;
 };
+
+// Returns a sentence that says how to restore an entry of Restored::dropped.
+std::string DroppedText(const std::string& name, uint64_t last_mark);
 
 // Reads all files of a backup, and returns its manifest if they are sound.
 absl::StatusOr<Manifest> Verify(const std::string& folder);

@@ -177,6 +177,11 @@ int Restore(const Context& context) {
                {"expired", restored.expired},
                {"leased", restored.leased}};
   SetMark(&json, "", restored.mark);
+  json["dropped"] = Json::array();
+  for (const auto& [name, last_mark] : restored.dropped) {
+    json["dropped"].push_back(name);
+    context.Note(backup::DroppedText(name, last_mark));
+  }
   context.Write(json, absl::StrCat("restored ", absl::StrJoin(restored.collections, ", "),
                                    " at mark ", MarkText(restored.mark), "\n", restored.written,
                                    " rows and changes written; left out: ", restored.expired,

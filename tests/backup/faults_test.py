@@ -177,6 +177,22 @@ class FaultsTest(Test):
                            "--at", int(saved[1]["first_mark"]) - 1)
         self.cluster.fails(4, "has no collection", *restore, "--at", saved[0]["first_mark"])
 
+    def test_a_restore_names_a_collection_whose_last_changes_were_lost_with_its_drop(self):
+        self.cluster.run("collection", "create", "orders")
+        saved = self.cluster.run("backup", self.backup)["last_mark"]
+        unsaved = self.cluster.set(b"k", collection="orders")
+        self.cluster.run("collection", "drop", "orders", "--yes")
+        await_mark(self.follow(), self.cluster.set(b"k"))
+        restore = ("restore", self.backup, "--at", unsaved)
+        advice = f"--collection orders --at {saved}"
+        self.cluster.fails(4, advice, *restore, "--collection=orders")
+        self.cluster.fails(4, "choose it with --collection", *restore, "--into=other")
+        empty = Cluster(self)
+        self.ends(empty.start(*restore), 0, advice)
+        self.assertEqual(empty.run(*restore)["dropped"], ["orders"])
+        self.assertEqual(empty.run("restore", self.backup, *advice.split())["collections"],
+                         ["orders"])
+
     def test_a_date_chooses_the_moment(self):
         follower = self.follow()
         after = (self.cluster.set(b"early") >> 16) + 1
