@@ -196,7 +196,7 @@ absl::StatusOr<uint64_t> RunTransaction(Client* client,
   while (true) {
     Transaction transaction(client);
     absl::Status status = body(&transaction);
-    if (status.ok()) {
+    if (status.ok() || transaction.ended()) {
       absl::StatusOr<uint64_t> version = transaction.Commit();
       if (version.ok()) return version;
       status = version.status();

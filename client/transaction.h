@@ -56,6 +56,8 @@ class Transaction {
   absl::StatusOr<uint64_t> Commit();
   // Checks, without writing, that all reads still hold. The errors are those of Commit.
   absl::Status Validate();
+  // Returns whether Commit was called.
+  bool ended() const { return outcome_.has_value(); }
 
  private:
   using Place = std::pair<std::string, std::string>;  // Holds a collection and a key.
@@ -77,7 +79,8 @@ class Transaction {
 // Runs `body` and commits, and does both again after a conflict, until the client's deadline. So
 // `body` must have no effect outside the transaction. If it returns an error, nothing is written,
 // and that error is the result unless the reads behind it are out of date. An unknown outcome is
-// returned as such, and never leads to another run.
+// returned as such, and never leads to another run. If `body` calls Commit itself, that outcome
+// counts instead of what `body` returns.
 absl::StatusOr<uint64_t> RunTransaction(Client* client,
                                         const std::function<absl::Status(Transaction*)>& body);
 

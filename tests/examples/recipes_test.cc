@@ -145,6 +145,17 @@ TEST_F(Recipes, AnErrorOfTheBodyCountsOnlyIfItsReadsStillHold) {
   EXPECT_FALSE(Get("never").found());
 }
 
+TEST_F(Recipes, ABodyThatCommitsByItselfRunsAgainAfterAConflict) {
+  const auto version = RunTransaction(&client_, [&](Transaction* transaction) {
+    const std::optional<std::string> value = transaction->Get("eager").value();
+    if (!value.has_value()) Set("eager", "other");
+    transaction->Set("eager", value.value_or("") + "+own");
+    return transaction->Commit().status();
+  });
+  EXPECT_EQ(version.value(), Get("eager").version());
+  EXPECT_EQ(Get("eager").value(), "other+own");
+}
+
 TEST_F(Recipes, PipelinesAndBulkWritersCarryExpiryAndLeases) {
   const auto lease = LeaseKeeper::Grant(&client_, kLong).value();
   kv::v1::SetRequest set;
