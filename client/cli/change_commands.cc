@@ -18,10 +18,25 @@
 #include "client/output/output.h"
 #include "client/prefix.h"
 #include "client/status.h"
+#include "client/versions.h"
 #include "rasputin/change/v1/change.pb.h"
 
 namespace rasputin::client {
 namespace {
+
+// A wrong time zone would hide changes. This only warns, because the own clock may be the wrong
+// one.
+absl::StatusOr<uint64_t> AfterOf(const Context& context) {
+  constexpr uint64_t kAheadMaxMs = 60'000;
+  const uint64_t now_ms = Context::NowMs();
+  absl::StatusOr<uint64_t> after = VersionFlag(context.line, "after", now_ms);
+  if (const uint64_t ms = MsOfVersion(after.value_or(0)); ms > now_ms + kAheadMaxMs) {
+    context.Note(
+        absl::StrCat("--after lies ", MillisecondsText(ms - now_ms),
+                     " in the future, and no change before then is shown; check its time zone"));
+  }
+  return after;
+}
 
 absl::StatusOr<change::v1::WatchRequest> WatchOf(const Context& context) {
   const CommandLine& line = context.line;
@@ -32,7 +47,7 @@ absl::StatusOr<change::v1::WatchRequest> WatchOf(const Context& context) {
   const auto key = by_prefix ? BytesOf(line.Text("prefix"), context.hex(), "--prefix")
                              : BytesOf(line.Operand(0), context.hex(), "KEY");
   if (!key.ok()) return key.status();
-  const absl::StatusOr<uint64_t> after = VersionFlag(line, "after", Context::NowMs());
+  const absl::StatusOr<uint64_t> after = AfterOf(context);
   if (!after.ok()) return after.status();
   change::v1::WatchRequest request;
   request.set_collection(line.Text("collection"));
@@ -46,7 +61,7 @@ absl::StatusOr<change::v1::WatchRequest> WatchOf(const Context& context) {
 absl::StatusOr<change::v1::SubscribeRequest> SubscriptionOf(const Context& context) {
   const auto range = ScanRangeOf(context);
   if (!range.ok()) return range.status();
-  const absl::StatusOr<uint64_t> after = VersionFlag(context.line, "after", Context::NowMs());
+  const absl::StatusOr<uint64_t> after = AfterOf(context);
   if (!after.ok()) return after.status();
   change::v1::SubscribeRequest request;
   request.set_collection(range->collection());

@@ -3,6 +3,7 @@
 #include "client/cli/txn_commands.h"
 
 #include <algorithm>
+#include <chrono>
 #include <fstream>
 #include <string>
 
@@ -112,6 +113,11 @@ int TakeSnapshot(const Context& context) {
   if (!range.ok()) return context.FailUsage(range.status());
   const absl::StatusOr<uint64_t> hold = MillisecondsFlag(context.line, "hold");
   if (!hold.ok()) return context.FailUsage(hold.status());
+  if (std::chrono::milliseconds(*hold) > std::chrono::minutes(10)) {
+    return context.FailUsage(
+        absl::InvalidArgumentError("flag --hold must be at most 10m; prolong the snapshot with "
+                                   "--at, or give the collection a --history"));
+  }
   txn::v1::SnapshotRequest request;
   request.set_at(range->at());
   request.set_hold_ms(*hold);

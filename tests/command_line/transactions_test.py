@@ -136,6 +136,13 @@ class TransactionsTest(unittest.TestCase):
         self.assertEqual([process.wait() for process in (*watchers, subscriber)], [0] * 4)
         self.cli("watch", 2)
 
+    def test_a_start_in_the_future_and_a_long_hold_are_explained(self):
+        later = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(minutes=55)
+        for command in ("watch k", "subscribe"):
+            done = self.server.run(*command.split(), "--after", later.isoformat(), "--timeout=1s")
+            self.assertIn(b"time zone", done.stderr)
+        self.assertIn(b"--history", self.cli("snapshot --hold 1h", 2).stderr)
+
     def test_values_expire(self):
         self.cli("kv set brief 1 --ttl 1ms")
         self.cli("kv cas brief2 1 --absent --ttl 1ms")
