@@ -295,7 +295,11 @@ std::optional<Response> Replica::Propose(const ClockReading& now, const Request&
         Outcome::kOverloaded,
         absl::StrCat("the disk of store ", context_->store.value(),
                      ", which leads the range, is full: writes are refused until space is "
-                     "freed there or another store leads; reads go on; not executed"));
+                     "freed there or another store leads; ",
+                     request.operation == kv::Operation::kClose
+                         ? "snapshots, subscriptions and reads of expired keys need a write too"
+                         : "reads go on",
+                     "; not executed"));
   }
   if (std::optional<Response> refusal = RefuseBySize(now, request); refusal.has_value()) {
     return refusal;

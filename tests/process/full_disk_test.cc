@@ -191,6 +191,9 @@ TEST_F(FullDiskTest, OneFullDiskOfThreeStopsOnlyTheWritesThatItsStoreLeads) {
   EXPECT_EQ(refused.code(), absl::StatusCode::kResourceExhausted);
   EXPECT_THAT(std::string(refused.message()),
               AllOf(HasSubstr("the disk of store"), HasSubstr("full"), HasSubstr("not executed")));
+  txn::v1::SnapshotRequest snapshot;
+  snapshot.add_intervals();
+  EXPECT_THAT(client_->Snapshot(snapshot).status().ToString(), HasSubstr("need a write too"));
   ExpectNothingIsLost("disk full");
   EXPECT_EQ(Set("elsewhere", "k"), absl::OkStatus());
   std::cout << "write led by another store -> OK" << std::endl;
