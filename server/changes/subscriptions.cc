@@ -116,6 +116,7 @@ void Subscriptions::Resume(CallId id) {
   if (subscriber == nullptr || !subscriber->awaits_resume) return;
   subscriber->awaits_resume = false;
   subscriber->ready = true;
+  subscriber->quiet_ticks = 0;
   unwritten_bytes_ -= std::exchange(subscriber->unwritten_bytes, 0);
   Enqueue(subscriber);
 }
@@ -329,8 +330,9 @@ void Subscriptions::Review(const ClockReading& now, Subscriber* subscriber) {
   const Duration lag = context_->holds->AgeOf(now, mark);
   const IntervalReader* reader =
       subscriber->feed != nullptr ? subscriber->feed->reader.get() : subscriber->own_reader.get();
-  const bool waits_for_cluster =
-      subscriber->ready && !subscriber->queued && reader != nullptr && !reader->IsBehind();
+  // A client that was ready for a whole tick is not slow, even if a range owes it changes.
+  const bool waits_for_cluster = subscriber->ready && !subscriber->queued && reader != nullptr &&
+                                 (!reader->IsBehind() || subscriber->quiet_ticks > 0);
   if (waits_for_cluster || lag < subscriber->least_lag) subscriber->least_lag = lag;
   const bool stalled =
       subscriber->awaits_resume && now.boot - subscriber->sent_at > context_->hold();
@@ -349,7 +351,8 @@ void Subscriptions::Review(const ClockReading& now, Subscriber* subscriber) {
   // A client that does not read must not make the others pause.
   unwritten_bytes_ -= std::exchange(subscriber->unwritten_bytes, 0);
   if (++subscriber->quiet_ticks < 2) return;
-  subscriber->mark_due = true;
+  // A mark that waited for a slow client would take the place of its changes, each time anew.
+  subscriber->mark_due = subscriber->ready;
   if (subscriber->ready) return Enqueue(subscriber);
   Detach(subscriber);
   if (subscriber->own_reader != nullptr) subscriber->own_reader->Shed(/*always=*/true);
