@@ -71,10 +71,12 @@ std::vector<size_t> Candidates(const Op& op, const Fact& fact, bool truth,
     const bool at_version =
         i == first || op.reads == Op::Reads::kFrom || (!truth && i == first + 1 && state.guessed);
     const bool begun = state.not_before <= op.end && (state.guessed || state.from <= op.newest);
-    if (at_version && begun && Holds(fact, state) == truth) found.insert(found.begin(), i);
-    const bool known = state.known_by < op.start;
-    if (known && op.order != Op::Order::kNone) break;
-    if (state.from < op.oldest && (known || state.cause == Cause::kExpiry)) break;
+    const bool expired = state.row.expires.value_or(0) != 0 && *state.row.expires < op.oldest;
+    if (at_version && begun && !expired && Holds(fact, state) == truth) {
+      found.insert(found.begin(), i);
+    }
+    const bool hides_older = op.order != Op::Order::kNone || state.from < op.oldest;
+    if (hides_older && state.known_by < op.start) break;
   }
   return found;
 }

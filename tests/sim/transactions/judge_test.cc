@@ -104,6 +104,14 @@ TEST_F(JudgeTest, FindsAnExpiredValueThatReturns) {
   EXPECT_EQ(Broken(), "Strict Serializability");
 }
 
+TEST_F(JudgeTest, FindsALateExpiryButAllowsAWriteThatOutlastsItsValue) {
+  Commit(0, kMs, {{"x", "1", 2}}).end = 30;
+  Add(10, Op::Reads::kAt, 1, {{"x"}}).oldest = 4 * kMs;
+  EXPECT_EQ(Broken(), "");
+  Get(40, Row("x", "1", kMs)).oldest = 4 * kMs;
+  EXPECT_EQ(Broken(), "Strict Serializability");
+}
+
 TEST_F(JudgeTest, FindsLeasedKeysThatGoEarlyOrOutliveARevocation) {
   journal_.leases[9].promised_until = 30;
   Commit(0, 7, {{"x", "1", 0, 9}});

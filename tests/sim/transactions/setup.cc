@@ -46,7 +46,7 @@ LoadOptions DrawLoad(Random* random) {
 void DrawStore(range::StoreOptions* store, Random* random) {
   store->lease_duration = milliseconds(400);
   store->snapshot_bytes_per_second = 32 << 20;
-  store->log_segment_bytes = store->log_reserve_bytes = 64 << 10;
+  store->log_segment_bytes = store->log_reserve_bytes = 32 << 10;
   store->lock_wait_max = milliseconds(random->Between(50, 300));
   store->lock_stale_if_awaited = milliseconds(1 << random->Below(8));
   store->lock_stale_after = milliseconds(random->Between(130, 400));
@@ -127,9 +127,9 @@ Setup DrawSetup(const SimulationOptions& options) {
   Setup setup{DrawCluster(options, &random), DrawLoad(&random), DrawPlan(&random), ""};
   ClusterOptions& cluster = setup.cluster;
   // Large clusters, placement and encoding cost much time, so few seeds have them.
-  if (!options.placement && random.Chance(0.85)) {
+  if (!options.placement && random.Chance(0.92)) {
     cluster.placement = cluster.encode = cluster.split_frames = false;
-    cluster.stores = std::min(cluster.stores, 4);
+    cluster.stores = std::min(cluster.stores, random.Chance(0.6) ? 4 : 3);
     cluster.replicas = 3;
     cluster.spares = 0;
   }
