@@ -299,7 +299,11 @@ absl::StatusOr<RowRead> ReadRowAt(const RangeScope& scope, absl::string_view key
   read.refusal = RefuseVersion(scope, at);
   if (read.refusal.has_value()) return read;
   const uint64_t version = at == 0 ? scope.floor : at;
-  const Lock* const lock = scope.locks == nullptr ? nullptr : scope.locks->BlocksRead(key);
+  const Lock* lock = nullptr;
+  if (scope.locks != nullptr) {
+    lock = scope.locks->BlocksRead(key);
+    if (lock == nullptr && at == 0) lock = scope.locks->Overdue(key, scope.floor);
+  }
   if (lock != nullptr && (at == 0 || lock->version <= at)) {
     read.refusal = RefuseLocked();
     return read;
@@ -326,9 +330,9 @@ absl::StatusOr<RowScanEnd> ScanRowsAt(const RangeScope& scope, const RowScan& sc
   RowScanEnd end;
   end.refusal = RefuseVersion(scope, scan.at);
   if (end.refusal.has_value() || (!scan.end.empty() && scan.start >= scan.end)) return end;
-  const uint64_t up_to = scan.at == 0 ? ~uint64_t{0} : scan.at;
   const Lock* const lock =
-      scope.locks == nullptr ? nullptr : scope.locks->FirstWriteLock(scan.start, scan.end, up_to);
+      scope.locks == nullptr ? nullptr
+                             : scope.locks->BlocksScan(scan.start, scan.end, scan.at, scope.floor);
   if (lock == nullptr) return RowScanner(scope, scan, engine, visit).Run();
   if (lock->key > scan.start) {
     RowScan before = scan;

@@ -50,6 +50,7 @@ bool AddToTable(absl::string_view row_key, const TxnLock& row, LockTable* locks)
   lock.kind = KindOf(row);
   lock.attempt = IdOf(row.attempt());
   lock.version = row.vote().version();
+  lock.expires = row.vote().expires();
   lock.end = std::string(absl::ClippedSubstr(row.end(), kCollectionBytes));
   lock.row_key = std::string(row_key);
   lock.request_client_id = row.outline().request_id().client_id();

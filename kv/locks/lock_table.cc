@@ -47,14 +47,31 @@ const Lock* LockTable::FirstWriteLock(absl::string_view start, absl::string_view
   return nullptr;
 }
 
-const Lock* LockTable::Oldest() const {
-  const Lock* oldest = nullptr;
-  for (const Index* index : {&writes_, &reads_, &intervals_}) {
-    for (const auto& [position, lock] : *index) {
-      if (oldest == nullptr || lock->version < oldest->version) oldest = lock;
-    }
+const Lock* LockTable::Overdue(absl::string_view key, uint64_t version,
+                               const AttemptId& except) const {
+  return expiring_.empty() ? nullptr : FirstOverdue(key, std::string(key) + '\0', version, except);
+}
+
+const Lock* LockTable::FirstOverdue(absl::string_view start, absl::string_view end,
+                                    uint64_t version, const AttemptId& except) const {
+  const Lock* first = nullptr;
+  for (const auto& [position, lock] : expiring_) {
+    if (lock->expires > version) break;
+    if (lock->attempt == except || (!end.empty() && lock->key >= end)) continue;
+    const bool reaches_start = lock->kind == LockKind::kInterval
+                                   ? lock->end.empty() || lock->end > start
+                                   : lock->key >= start;
+    if (reaches_start && (first == nullptr || lock->key < first->key)) first = lock;
   }
-  return oldest;
+  return first;
+}
+
+const Lock* LockTable::BlocksScan(absl::string_view start, absl::string_view end, uint64_t at,
+                                  uint64_t floor) const {
+  if (at != 0) return FirstWriteLock(start, end, at);
+  const Lock* write = FirstWriteLock(start, end, ~uint64_t{0});
+  const Lock* overdue = FirstOverdue(start, end, floor);
+  return write == nullptr || (overdue != nullptr && overdue->key < write->key) ? overdue : write;
 }
 
 bool LockTable::IsLockedBy(const AttemptId& attempt) const {
@@ -75,6 +92,9 @@ void LockTable::Add(Lock lock) {
   const Lock& added = locks.emplace_back(std::move(lock));
   if (Index* index = IndexOf(added.kind)) {
     CHECK(index->insert({{added.key, added.row_key}, &added}).second) << "a lock was taken twice";
+    if (added.expires != 0 && added.kind != LockKind::kWrite) {
+      expiring_.insert({{added.expires, added.row_key}, &added});
+    }
   }
 }
 
@@ -83,6 +103,7 @@ std::list<Lock> LockTable::Take(const AttemptId& attempt) {
   if (node.empty()) return {};
   for (const Lock& lock : node.mapped()) {
     if (Index* index = IndexOf(lock.kind)) index->erase({lock.key, lock.row_key});
+    expiring_.erase({lock.expires, lock.row_key});
   }
   return std::move(node.mapped());
 }

@@ -43,6 +43,7 @@ struct Lock {
   LockKind kind = LockKind::kWrite;
   AttemptId attempt;
   uint64_t version = 0;  // The version of the vote.
+  uint64_t expires = 0;  // The first row that the vote saw expires then. 0 means that none does.
   std::string key;
   std::string end;
   std::string row_key;  // The key of the row in the engine.
@@ -75,8 +76,15 @@ class LockTable {
   // Returns the write lock with the lowest key in [start, end) of those up to `version`, or null.
   const Lock* FirstWriteLock(absl::string_view start, absl::string_view end,
                              uint64_t version) const;
-  // Returns the lock with the lowest version, or null. Outcome rows do not count.
-  const Lock* Oldest() const;
+  // A read lock or an interval lock is overdue once a row that it saw has expired. It then holds up
+  // reads of the newest state [T-10]. These return the first lock on the key, or in [start, end),
+  // that is overdue at `version`, or null. An interval lock may begin before `start`.
+  const Lock* Overdue(absl::string_view key, uint64_t version, const AttemptId& except = {}) const;
+  const Lock* FirstOverdue(absl::string_view start, absl::string_view end, uint64_t version,
+                           const AttemptId& except = {}) const;
+  // Returns the first lock that holds up a scan, or null. An `at` of 0 asks for the newest state.
+  const Lock* BlocksScan(absl::string_view start, absl::string_view end, uint64_t at,
+                         uint64_t floor) const;
   // Returns true if the attempt has a lock here. Outcome rows do not count.
   bool IsLockedBy(const AttemptId& attempt) const;
 
@@ -97,6 +105,8 @@ class LockTable {
   Index writes_;
   Index reads_;
   Index intervals_;
+  // The locks that can become overdue, by `expires` and `row_key`.
+  std::map<std::pair<uint64_t, absl::string_view>, const Lock*> expiring_;
 };
 
 }  // namespace rasputin::kv

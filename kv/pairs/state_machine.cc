@@ -141,7 +141,7 @@ class CommandApplier {
       const absl::string_view key = bytes_.View(operation.key, &scratch);
       const Lock* const lock = operation.kind == Operation::kGet ? scope_.locks->BlocksRead(key)
                                                                  : scope_.locks->BlocksWrite(key);
-      if (lock != nullptr) return true;
+      if (lock != nullptr || scope_.locks->Overdue(key, command_.version) != nullptr) return true;
     }
     return false;
   }

@@ -99,8 +99,9 @@ Claims ClaimsOfCommit(const Transaction& transaction, const std::optional<Reques
 
 bool HasLocks(const RangeScope& scope) { return scope.locks != nullptr && !scope.locks->empty(); }
 
-bool IsBlocked(const RangeScope& scope, const TxnPart& part) {
-  return HasLocks(scope) && ListClaims(part, part.attempt()).BlockerIn(*scope.locks) != nullptr;
+bool IsBlocked(const RangeScope& scope, const TxnPart& part, uint64_t version) {
+  return HasLocks(scope) &&
+         ListClaims(part, part.attempt()).BlockerIn(*scope.locks, version) != nullptr;
 }
 
 // A request is routed by its first and last key, so the end of an interval may lie outside.
@@ -131,7 +132,8 @@ absl::StatusOr<Outcome> Commit(const RangeScope& scope, const Command& command,
   const Body<Transaction> transaction(command.body);
   if (std::optional<Outcome> refusal = RefuseUnfit(scope, transaction)) return *std::move(refusal);
   if (HasLocks(scope) &&
-      ClaimsOfCommit(*transaction, command.session).BlockerIn(*scope.locks) != nullptr) {
+      ClaimsOfCommit(*transaction, command.session).BlockerIn(*scope.locks, command.version) !=
+          nullptr) {
     return RefuseLocked();
   }
   return ApplyCommit(scope, command, *transaction, edits);
@@ -148,7 +150,7 @@ absl::StatusOr<Outcome> Prepare(const RangeScope& scope, const Command& command,
   for (const auto& participant : part->participants()) {
     if (!numbers.insert(participant.number()).second) return RefuseMalformed();
   }
-  const bool blocked = IsBlocked(scope, *part);
+  const bool blocked = IsBlocked(scope, *part, command.version);
   if (blocked && part->waits()) return RefuseLocked();
   Voter voter(scope, command.version, part->attempt(), edits);
   return ResultOf(voter, voter.Prepare(*part, blocked || part->yields()));
@@ -211,7 +213,7 @@ absl::StatusOr<Outcome> TxnRead(const RangeScope& scope, const absl::Cord& reque
   // The version of an answer is never 0, not even in a range that has had no command.
   const uint64_t closed_at = std::max<uint64_t>(part->closed_at(), 1);
   if (scope.floor < closed_at) return RefuseNotClosed(closed_at);
-  if (IsBlocked(scope, *part)) return RefuseLocked();
+  if (IsBlocked(scope, *part, scope.floor)) return RefuseLocked();
   Judge judge(scope, engine);
   storage::v1::TxnVotes votes = judge.Inspect(*part);
   if (!judge.status().ok()) return judge.status();
@@ -237,15 +239,17 @@ bool AddsData(Operation operation, const absl::Cord& body) {
          std::any_of(whole->otherwise().begin(), whole->otherwise().end(), IsSet);
 }
 
-const Lock* Claims::BlockerIn(const LockTable& locks) const {
+const Lock* Claims::BlockerIn(const LockTable& locks, uint64_t version) const {
   for (const Claim& claim : claims) {
     const Lock* lock = nullptr;
     if (claim.kind == LockKind::kInterval) {
       lock = locks.LowestWriteLock(claim.key, claim.end, except);
+      if (lock == nullptr) lock = locks.FirstOverdue(claim.key, claim.end, version, except);
     } else if (claim.kind == LockKind::kWrite) {
       lock = locks.BlocksWrite(claim.key, except);
     } else {
       lock = locks.BlocksRead(claim.key);
+      if (lock == nullptr) lock = locks.Overdue(claim.key, version, except);
     }
     if (lock == nullptr || lock->attempt == except) continue;
     if (!only.has_value()) return lock;

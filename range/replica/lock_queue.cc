@@ -29,7 +29,7 @@ LockQueue::~LockQueue() {
 
 void LockQueue::Submit(Instant now, PendingRequest write, Proceed proceed,
                        std::vector<Answer>* answers) {
-  kv::Claims claims = ClaimsOf(write, scope_->locks);
+  kv::Claims claims = ClaimsOf(write, scope_->locks, scope_->floor);
   if (claims.claims.empty()) {
     Request& request = write.request;
     if (request.operation == Operation::kPrepare && !waiting_.empty() &&
@@ -48,7 +48,7 @@ void LockQueue::Submit(Instant now, PendingRequest write, Proceed proceed,
 }
 
 void LockQueue::Add(Instant now, PendingRequest pending, std::vector<Answer>* answers) {
-  kv::Claims claims = ClaimsOf(pending, scope_->locks);
+  kv::Claims claims = ClaimsOf(pending, scope_->locks, scope_->floor);
   Waiting request{std::move(pending), std::move(claims)};
   HoldsUp(now, request, waiting_.begin());  // This reports the lock.
   Insert(std::move(request), answers);
@@ -96,13 +96,14 @@ bool LockQueue::HoldsUp(Instant now, const Waiting& request, Place place) {
   const Operation operation = request.pending.request.operation;
   if (operation == Operation::kClose) return HoldsUpClose(now, request.pending.at);
   const kv::LockTable* locks = scope_->locks;
-  if (const kv::Lock* lock = locks == nullptr ? nullptr : request.claims.BlockerIn(*locks)) {
+  if (const kv::Lock* lock =
+          locks == nullptr ? nullptr : request.claims.BlockerIn(*locks, scope_->floor)) {
     stale_->OnAwaited(now, RangeId(scope_->range_id), lock->attempt);
     return true;
   }
   // A read is executed before any proposal is applied.
   if (!kv::IsWrite(operation)) return false;
-  if (request.claims.BlockerIn(expected_) != nullptr) return true;
+  if (request.claims.BlockerIn(expected_, scope_->floor) != nullptr) return true;
   if (operation != Operation::kPrepare) return false;
   // The requests in front may wait for this very attempt if it has locks here. Otherwise they wait
   // for attempts that are further on in the order of keys, so there is no deadlock [T-15].

@@ -38,9 +38,9 @@ std::vector<Claim> ClaimsOfPairs(const Request& request) {
   return claims;
 }
 
-std::vector<Claim> ClaimsOfScan(const PendingRequest& scan, const kv::LockTable& locks) {
-  const kv::Lock* first = locks.FirstWriteLock(UserKey(scan.request.first_key), {},
-                                               scan.at == 0 ? ~uint64_t{0} : scan.at);
+std::vector<Claim> ClaimsOfScan(const PendingRequest& scan, const kv::LockTable& locks,
+                                uint64_t floor) {
+  const kv::Lock* first = locks.BlocksScan(UserKey(scan.request.first_key), {}, scan.at, floor);
   if (first == nullptr) return {};
   return {Claim{LockKind::kRead, first->key, {}}};
 }
@@ -62,7 +62,7 @@ bool WritesInto(const std::vector<Claim>& writer, const std::vector<Claim>& othe
 
 }  // namespace
 
-kv::Claims ClaimsOf(const PendingRequest& pending, const kv::LockTable* locks) {
+kv::Claims ClaimsOf(const PendingRequest& pending, const kv::LockTable* locks, uint64_t floor) {
   const Request& request = pending.request;
   kv::Claims claims;
   switch (request.operation) {
@@ -80,7 +80,7 @@ kv::Claims ClaimsOf(const PendingRequest& pending, const kv::LockTable* locks) {
       }
       break;
     case Operation::kScan:
-      if (locks != nullptr) claims.claims = ClaimsOfScan(pending, *locks);
+      if (locks != nullptr) claims.claims = ClaimsOfScan(pending, *locks, floor);
       break;
     default:
       claims = kv::ClaimsOf(request.operation, request.body, request.id);

@@ -6,6 +6,7 @@
 #ifndef RASPUTIN_RANGE_REPLICA_REQUEST_CLAIMS_H_
 #define RASPUTIN_RANGE_REPLICA_REQUEST_CLAIMS_H_
 
+#include <cstdint>
 #include <vector>
 
 #include "absl/strings/cord.h"
@@ -16,7 +17,7 @@
 namespace rasputin::range {
 
 // A scan claims only the first of its keys that `locks` hold up. `locks` may be null.
-kv::Claims ClaimsOf(const PendingRequest& pending, const kv::LockTable* locks);
+kv::Claims ClaimsOf(const PendingRequest& pending, const kv::LockTable* locks, uint64_t floor);
 
 // Returns the locks that the body of a kPrepare asks for.
 std::vector<kv::Claim> LocksAskedBy(const absl::Cord& prepare);

@@ -61,7 +61,7 @@ void UpdateReadPermit(const Replica& replica) {
   if (permit == nullptr) return;
   const kv::RangeScope& scope = replica.scope();
   permit->ceiling.store(scope.floor);
-  if (scope.locks != nullptr && scope.locks->HasWriteLocks()) {
+  if (scope.locks != nullptr && scope.locks->BlocksScan({}, {}, /*at=*/0, scope.floor) != nullptr) {
     permit->floor.store(ReadPermit::kSuspended);
   } else if (replica.IsWritten()) {
     permit->floor.store(scope.floor);

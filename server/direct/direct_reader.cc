@@ -132,6 +132,8 @@ bool DirectReader::Get(absl::string_view request) {
     if (row.expires != 0 && !permit.IsBefore(row.expires, now_)) return false;
     AppendGetResponse(&row, floor, &answer_);
   } else {
+    // A sweep may just have removed an expired row that a transaction has seen [T-10].
+    if (permit.floor.load() == range::ReadPermit::kSuspended) return false;
     AppendGetResponse(nullptr, floor, &answer_);
   }
   permits_->Count(entry, get->key, answer_.size(), now_.boot - began);

@@ -18,6 +18,7 @@
 #include "kv/locks/lock_rows.h"
 #include "range/testing/test_cluster.h"
 #include "rasputin/admin/v1/admin.pb.h"
+#include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/testing/fake_cluster.h"
 #include "server/ports/range_store_port.h"
@@ -455,6 +456,42 @@ TEST_F(Transactions, DoNotCommitAfterARowThatTheySawHasExpired) {
   EXPECT_EQ(Show(Await(call)), "else0");
 }
 
+TEST_F(Transactions, HideTheExpiryOfARowThatTheySawWhileTheyCanCommit) {
+  CommitRequest expiring = Txn("c=1");
+  expiring.mutable_operations(0)->mutable_set()->set_expires_after_ms(50);
+  CommitRequest none = Txn("?a");
+  none.mutable_comparisons(0)->mutable_interval()->set_end("e");
+  kv::v1::GetRequest get;
+  get.set_key("c");
+  kv::v1::BatchRequest batch;
+  batch.add_operations()->mutable_get()->set_key("c");
+  batch.add_operations()->mutable_set()->set_key("g");
+  for (const bool by_interval : {false, true}) {
+    Commit(3, expiring);
+    CommitRequest request = Txn(by_interval ? "?b i=1" : "?c=1 i=1");
+    if (by_interval) {
+      auto* interval = request.mutable_comparisons(0)->mutable_interval();
+      interval->set_end("d");
+      interval->add_rows()->set_key("c");
+      interval->mutable_rows(0)->set_version(LastVersion());
+    }
+    HoldReplies(Operation::kPrepare, "i");
+    FakeCall& call = Start(2, request);
+    RunFor(10);
+    EXPECT_EQ(Commit(3, Txn("c")), "ok 1");
+    RunFor(50);
+    FakeCall* readers[] = {&Start(3, Txn("c f=1")), &Start(3, batch, 5000, Method::kBatch),
+                           &Start(3, Txn("c q=1")), &Start(3, get, 5000, Method::kGet),
+                           &Start(3, Txn("c")),     &Start(3, none)};
+    RunFor(50);
+    EXPECT_EQ(Commit(3, Txn("a d")), "ok _ _");
+    for (const FakeCall* reader : readers) EXPECT_FALSE(reader->result.has_value());
+    holds_ = nullptr;
+    EXPECT_EQ(Show(Await(call)), "ok");
+    for (FakeCall* reader : readers) EXPECT_TRUE(Await(*reader).ok());
+  }
+}
+
 TEST_F(Transactions, ThatOnlyReadSeeOneState) {
   Commit(3, Txn("a=1 i=1"));
   HoldRequests(Operation::kTxnRead, "i");
@@ -568,6 +605,22 @@ TEST_F(Transactions, NeedTheClusterVersion) {
 TEST(LockRows, HaveTheDocumentedKey) {
   EXPECT_EQ(absl::BytesToHexString(kv::LockRowKey(client::FullKey(10, "k1"), {7, 1}, 0)),
             "6c000000000000000a6b31000100000000000000070000000000000001");
+}
+
+TEST(LockTable, HoldsUpOnlyScansOfTheNewestStateWithAnOverdueLock) {
+  kv::Lock lock;
+  lock.kind = kv::LockKind::kRead;
+  lock.attempt = {7, 1};
+  lock.key = "c";
+  lock.expires = 100;
+  kv::LockTable locks;
+  locks.Add(lock);
+  EXPECT_NE(locks.BlocksScan("c", "", /*at=*/0, /*floor=*/100), nullptr);
+  EXPECT_EQ(locks.BlocksScan("c", "", 0, 99), nullptr);
+  EXPECT_EQ(locks.BlocksScan("c", "", 100, 100), nullptr);
+  EXPECT_EQ(locks.BlocksScan("", "c", 0, 100), nullptr);
+  locks.Take(lock.attempt);
+  EXPECT_EQ(locks.BlocksScan("", "", 0, 100), nullptr);
 }
 
 TEST(AttemptNumbers, OpenAnotherClientIdOnlyToSpareVotesThatAreNeeded) {
