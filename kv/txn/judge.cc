@@ -63,32 +63,66 @@ std::optional<OwnedRow> Judge::Read(absl::string_view key) {
   return std::move(read->row);
 }
 
-bool Judge::HasContent(absl::string_view start, const storage::v1::TxnInterval& content,
+void Judge::ReadRows(absl::string_view start, absl::string_view end, RowVisitor visit) {
+  if (batch_ != nullptr) {
+    status_.Update(ForEachRow(scope_, UserPart(start), UserPart(end), version_, *batch_, visit));
+    return;
+  }
+  bool goes_on = true;
+  std::optional<std::string> from(UserPart(start));
+  while (goes_on && from.has_value() && !refusal_.has_value()) {
+    absl::StatusOr<RowScanEnd> scan = ScanRowsAt(
+        scope_, {*from, UserPart(end), /*at=*/0, kPassesPerScan}, *engine_,
+        [&](absl::string_view key, const RowView& row) { return goes_on = visit(key, row); });
+    status_.Update(scan.status());
+    if (!scan.ok()) return;
+    refusal_ = std::move(scan->refusal);
+    from = std::move(scan->resume_key);
+  }
+}
+
+// The spans that the walk meets are joined into one, [begin, reached).
+void Judge::Walk(const std::string& start, const std::string& end, Visitor visit) {
+  std::string begin = start;
+  std::string reached = start;
+  for (bool goes_on = true; goes_on && reached < end;) {
+    const std::string from = reached;
+    const auto known = walked_.upper_bound(from);
+    if (known == walked_.end() || known->second > from) {
+      const std::string& to = known == walked_.end() ? end : std::min(end, known->second);
+      reached = to;
+      ReadRows(from, to, [&](absl::string_view key, const RowView& row) {
+        const auto kept = rows_.emplace(FullKey(scope_.collection_id, key), row).first;
+        goes_on = visit(key, row);
+        if (!goes_on) reached = kept->first + '\0';
+        return goes_on;
+      });
+      continue;
+    }
+    begin = std::min(begin, known->second);
+    reached = known->first;
+    walked_.erase(known);
+    const auto stop = rows_.lower_bound(std::min(end, reached));
+    for (auto row = rows_.lower_bound(from); goes_on && row != stop; ++row) {
+      goes_on = visit(UserPart(row->first), row->second);
+    }
+  }
+  walked_.emplace(std::move(reached), std::move(begin));
+}
+
+bool Judge::HasContent(const std::string& start, const storage::v1::TxnInterval& content,
                        TxnRow* seen) {
   const int expected = std::min(content.keys_size(), content.versions_size());
   int next = 0;
   bool same = true;
-  const auto visit = [&](absl::string_view key, const RowView& row) {
+  const auto visit = [&](absl::string_view key, const RowHeader& row) {
     seen->set_version(std::max(seen->version(), row.version));
     seen->set_expires(EarlierExpiry(seen->expires(), row.expires));
     same = next < expected && key == content.keys(next) && row.version == content.versions(next);
     ++next;
     return same;
   };
-  const absl::string_view end = UserPart(content.end());
-  if (batch_ != nullptr) {
-    status_.Update(ForEachRow(scope_, UserPart(start), end, version_, *batch_, visit));
-    return same && next == expected;
-  }
-  std::optional<std::string> from(UserPart(start));
-  while (same && from.has_value() && !refusal_.has_value()) {
-    absl::StatusOr<RowScanEnd> scan =
-        ScanRowsAt(scope_, {*from, end, /*at=*/0, kPassesPerScan}, *engine_, visit);
-    status_.Update(scan.status());
-    if (!scan.ok()) return false;
-    refusal_ = std::move(scan->refusal);
-    from = std::move(scan->resume_key);
-  }
+  Walk(start, content.end(), visit);
   return same && next == expected;
 }
 

@@ -8,12 +8,16 @@
 #define RASPUTIN_KV_TXN_JUDGE_H_
 
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <string>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/indexed_batch.h"
+#include "kv/format/key.h"
 #include "kv/format/outcome.h"
 #include "kv/history/row_reader.h"
 #include "kv/range_state/range_scope.h"
@@ -49,8 +53,15 @@ class Judge {
   const std::optional<Outcome>& refusal() const { return refusal_; }
 
  private:
+  // Gets the user's key of a row, and returns whether to go on.
+  using Visitor = absl::FunctionRef<bool(absl::string_view key, const RowHeader& row)>;
+
+  // Visits the rows in [start, end). Each span is read from the engine only once, or overlapping
+  // intervals could cross the same deleted rows thousands of times in one turn.
+  void Walk(const std::string& start, const std::string& end, Visitor visit);
+  void ReadRows(absl::string_view start, absl::string_view end, RowVisitor visit);
   // Notes the highest version and the first expiry of the rows that it visits in `seen`.
-  bool HasContent(absl::string_view start, const storage::v1::TxnInterval& content,
+  bool HasContent(const std::string& start, const storage::v1::TxnInterval& content,
                   storage::v1::TxnRow* seen);
 
   const RangeScope& scope_;
@@ -59,6 +70,9 @@ class Judge {
   const Engine* const engine_ = nullptr;
   absl::Status status_;
   std::optional<Outcome> refusal_;
+  std::map<std::string, std::string>
+      walked_;                             // Maps the end of each span that was read to its start.
+  std::map<std::string, RowHeader> rows_;  // The rows in those spans.
 };
 
 }  // namespace rasputin::kv

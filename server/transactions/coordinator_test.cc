@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <random>
 #include <string>
 #include <utility>
 #include <vector>
@@ -489,6 +490,35 @@ TEST_F(Transactions, HideTheExpiryOfARowThatTheySawWhileTheyCanCommit) {
     holds_ = nullptr;
     EXPECT_EQ(Show(Await(call)), "ok");
     for (FakeCall* reader : readers) EXPECT_TRUE(Await(*reader).ok());
+  }
+}
+
+TEST_F(Transactions, JudgeOverlappingIntervalsEachByItself) {
+  Commit(3, Txn("b=1 c=1 e=1"));
+  const uint64_t version = LastVersion();
+  std::mt19937 random(1);
+  for (int round = 0; round < 60; ++round) {
+    CommitRequest request = Txn(round % 3 == 0 ? "" : round % 3 == 1 ? "-g" : "-q");
+    std::string expected;
+    for (int i = 0; i < 6; ++i) {
+      const auto start = static_cast<char>('a' + random() % 6);
+      const auto end = static_cast<char>(start + 1 + random() % static_cast<unsigned>('g' - start));
+      request.add_comparisons()->set_key(std::string(1, start));
+      auto* interval = request.mutable_comparisons(i)->mutable_interval();
+      interval->set_end(std::string(1, end));
+      for (const char key : {'b', 'c', 'e'}) {
+        if (key < start || key >= end) continue;
+        if (random() % 10 == 0) {
+          if (expected.empty()) expected = absl::StrCat("else", i);
+          continue;
+        }
+        auto* row = interval->add_rows();
+        row->set_key(std::string(1, key));
+        row->set_version(version);
+      }
+    }
+    if (expected.empty()) expected = request.operations().empty() ? "ok" : "ok _";
+    EXPECT_EQ(Commit(2, request), expected) << request.ShortDebugString();
   }
 }
 
