@@ -60,6 +60,14 @@ void AppendSet(absl::string_view key, absl::string_view value, uint64_t expires_
   if (position != 0) append_head(PutField(NumberTag(5), position, head));
 }
 
+// A lock holds up only the set of its key, and a session has surely expired only for the oldest
+// set. After an earlier attempt without an answer, the dispatcher reports a lock as an unknown
+// outcome.
+bool MayConcernOnlySome(Outcome outcome, bool has_id) {
+  return outcome == Outcome::kLocked ||
+         (has_id && (outcome == Outcome::kSessionExpired || outcome == Outcome::kOutcomeUnknown));
+}
+
 }  // namespace
 
 struct SetCombiner::Set {
@@ -278,6 +286,7 @@ void SetCombiner::SendBatch(const ClockReading& now, std::vector<Set> sets) {
     if (set.has_id()) call.id->issued_at_ms = std::min(call.id->issued_at_ms, set.id.issued_at_ms);
   }
   call.operation = kv::Operation::kBatch;
+  call.waits_once = true;
   call.body = EncodeBatch(sets, call.id.value_or(kv::RequestId()));
   call.first_key = client::FullKey(sets[0].collection, first_key);
   call.last_key = client::FullKey(sets[0].collection, last_key);
@@ -320,8 +329,7 @@ void SetCombiner::OnBatchAnswer(const ClockReading& now, std::vector<Set> sets,
     for (Set& set : sets) added_.push_back(std::move(set));
   } else if (answer.response.outcome == Outcome::kOk) {
     OnBatchResults(now, sets, std::move(answer));
-  } else if (answer.response.outcome == Outcome::kSessionExpired && sets[0].has_id()) {
-    // That is certain only of the oldest set.
+  } else if (MayConcernOnlySome(answer.response.outcome, sets[0].has_id())) {
     for (const Set& set : sets) SendAlone(now, set);
   } else {
     const CallResult error = ToCallResult(answer, *router_);

@@ -522,6 +522,19 @@ TEST_F(Transactions, JudgeOverlappingIntervalsEachByItself) {
   }
 }
 
+TEST_F(Transactions, DoNotFailASetThatWasCombinedWithOneOfALockedKey) {
+  HoldRequests(Operation::kPrepare, "i");
+  Start(2, Txn("a=1 i=1"));
+  RunFor(10);
+  kv::v1::SetRequest set;
+  set.set_key("a");
+  FakeCall& locked = Start(3, set, 800, Method::kSet);
+  set.set_key("b");
+  EXPECT_TRUE(Await(Start(3, set, 800, Method::kSet)).ok());
+  EXPECT_EQ(sent_[Operation::kBatch], 1);
+  EXPECT_EQ(Show(Await(locked)), "ABORTED");
+}
+
 TEST_F(Transactions, ThatOnlyReadSeeOneState) {
   Commit(3, Txn("a=1 i=1"));
   HoldRequests(Operation::kTxnRead, "i");
