@@ -374,7 +374,7 @@ void Dispatcher::OnMismatch(const ClockReading& now, PendingCall* pending, Respo
 void Dispatcher::OnHeldUp(const ClockReading& now, PendingCall* pending, Response response) {
   pending->unreachable = false;
   const Duration pause = std::max(response.retry_after, kHeldUpPauseMin);
-  if (pause >= pending->call.deadline - now.boot - kAttemptTimeMin) {
+  if (pending->call.waits_once || pause >= pending->call.deadline - now.boot - kAttemptTimeMin) {
     return Finish(pending, std::move(response));
   }
   ++counters_->retries;

@@ -45,6 +45,8 @@ struct RangeCall : range::RangeRequest {
   bool wants_descriptor = false;  // Asks for RangeAnswer::descriptor.
   // The read goes to the local replica first, if there is one, and to the leader if that refuses.
   bool any_replica = false;
+  // kLocked and kClocksDiffer end the call. Otherwise it is sent again until its deadline.
+  bool waits_once = false;
   // If set, the call goes only to this range at this generation, and a mismatch is final.
   std::optional<range::RangeDescriptor> pinned;
   uint64_t collection = 0;  // If not 0, the call goes only to ranges of this collection.
