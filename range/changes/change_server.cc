@@ -334,6 +334,8 @@ void ChangeServer::Impl::Submit(const ClockReading& now, ChangeSource* source, R
   }
   const uint64_t wait_us = is_watch ? made.watch.wait_us() : made.read.wait_us();
   Duration wait = microseconds(std::min<uint64_t>(wait_us, kLongestWait.count()));
+  // Retries may have used up time. An answer at the deadline would count as a failure.
+  if (now.boot + wait >= made.request.deadline) wait = (made.request.deadline - now.boot) / 2;
   // The asker must learn at once of the next range, and of what "now" is.
   if (made.cut || made.watch.from_now()) wait = Duration::zero();
 
@@ -346,7 +348,7 @@ void ChangeServer::Impl::Submit(const ClockReading& now, ChangeSource* source, R
   waiter->range->waiters[id] = waiter;
   waiting_bytes_ += waiter->bytes;
   sweep_at_ = std::min(sweep_at_, now.boot + kSweepPeriod);
-  SetUntil(waiter, std::min(now.boot + wait, waiter->request.deadline));
+  SetUntil(waiter, now.boot + wait);
   Wake(waiter);
   completion->OnWaiting();
 }

@@ -111,6 +111,8 @@ void Watches::OnAnswer(const ClockReading& now, CallId id, size_t index,
 void Watches::OnFailure(const ClockReading& now, CallId id, size_t index, RangeAnswer answer) {
   Watch& watch = watches_.at(id);
   Piece& piece = watch.pieces[index];
+  // An overloaded leader is there, and no other node would fare better.
+  if (answer.response.outcome == Outcome::kOverloaded) piece.failing_since.reset();
   if (!piece.failing_since.has_value()) piece.failing_since = now.boot;
   const bool unavailable = now.boot >= *piece.failing_since + context_->options().unavailable_after;
   const Duration pause = RetryPause(ExtraWait(watches_.size(), id));
