@@ -1,3 +1,4 @@
+#!/usr/bin/python3
 """What a backup keeps, and how both commands meet kills, full disks, damage and mistakes."""
 
 import datetime

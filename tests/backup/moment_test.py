@@ -1,3 +1,4 @@
+#!/usr/bin/python3
 """A backup under load equals one moment of the history, and a followed one restores to any mark."""
 
 import concurrent.futures
