@@ -88,6 +88,18 @@ void Expiry(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   plan->wall_steps = true;
 }
 
+// A row expires under a read lock, and a range with a slow clock then votes below that version.
+void LateVotes(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Expiry(cluster, load, plan);
+  load->groups = 2;
+  load->ttl_mean = 10 * kMillisecond;
+  load->clock_offset_max = 100 * kMillisecond;
+  load->mix.mixes = 2;
+  load->actions = 12;
+  HoldBack(0.5, 10, load);
+  plan->wall_steps = false;
+}
+
 // Keys come and go between the reads of a transaction.
 void SlowReads(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   Calm(cluster, load, plan);
@@ -173,9 +185,10 @@ void Intervals(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   load->mix.intervals = load->mix.writes = 1;
   load->clients = 2;
   load->clock_offset_max = 400 * kMillisecond;
-  HoldBack(0.5, 100, load);
-  plan->splits = true;
-  plan->operator_interval_mean = 80 * kMillisecond;
+  HoldBack(0.3, 100, load);
+  load->groups = 2;
+  plan->splits = plan->merges = plan->transfers = true;
+  plan->operator_interval_mean = 20 * kMillisecond;
 }
 
 // A lease runs out at a leader that is cut off, while the next leader keeps it alive.
@@ -197,11 +210,14 @@ void Upgrade(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
 }
 
 constexpr Focus kFocuses[] = {
-    {"finishers", Finishers}, {"lost-votes", LostVotes}, {"repeats", Repeats},
-    {"locks", Locks},         {"expiry", Expiry},        {"slow-reads", SlowReads},
-    {"snapshots", Snapshots}, {"handovers", Handovers},  {"real-time", RealTimeOrder},
-    {"retention", Retention}, {"streams", Streams},      {"splits", Splits},
-    {"merges", Merges},       {"intervals", Intervals},  {"client-leases", ClientLeases},
+    {"finishers", Finishers},  {"lost-votes", LostVotes},
+    {"repeats", Repeats},      {"locks", Locks},
+    {"expiry", Expiry},        {"late-votes", LateVotes},
+    {"slow-reads", SlowReads}, {"snapshots", Snapshots},
+    {"handovers", Handovers},  {"real-time", RealTimeOrder},
+    {"retention", Retention},  {"streams", Streams},
+    {"splits", Splits},        {"merges", Merges},
+    {"intervals", Intervals},  {"client-leases", ClientLeases},
     {"upgrade", Upgrade},
 };
 

@@ -75,11 +75,12 @@ class ProgramsTest(unittest.TestCase):
                       self.expect_exit(2, "tests/mutants/core_rules", mutant="seven"))
 
     def test_the_patches_change_no_trace_while_all_mutants_are_off(self):
-        flags = ("--seeds=5", "--seconds=10", "--verbose")
-        plain, patched = (re.findall(r"hash (\w+)", self.expect_exit(0, program, *flags))
-                          for program in ("tests/sim/sim", "tests/mutants/sim"))
-        self.assertEqual(len(plain), 5)
-        self.assertEqual(plain, patched, "put every effect of a patch behind mutants::IsOn()")
+        for mode in ("--seconds=10", "--transactions"):
+            flags = ("--seeds=5", mode, "--verbose")
+            plain, patched = (re.findall(r"hash (\w+)", self.expect_exit(0, program, *flags))
+                              for program in ("tests/sim/sim", "tests/mutants/sim"))
+            self.assertEqual(len(plain), 5)
+            self.assertEqual(plain, patched, "put every effect of a patch behind mutants::IsOn()")
 
     def test_only_the_patched_simulator_runs_a_mutant(self):
         self.assertIn("//tests/mutants:sim", self.expect_exit(2, "tests/sim/sim", "--mutant=29"))
