@@ -466,7 +466,7 @@ TEST_F(Merges, VersionsGoOnAboveThoseOfTheRightRange) {
     EXPECT_TRUE(set.ParseFromString(std::string(response.body)));
     return set.version();
   };
-  cluster_->SetWallError(2, 40'000);
+  cluster_->SetWallError(2, 900);  // A store would not follow a greater error [T-2].
   const uint64_t right = version(Set(kRight, "z", "1"));
   Merge();
   const uint64_t merged = version(Set(kLeft, "z", "2"));

@@ -473,9 +473,10 @@ class Trial : private Bench {
 
   // The model, the sink and the rows show the same changes above the horizon, each once.
   void CheckChanges(const Range& range) {
-    const auto add = [&](uint64_t version, const std::string& key, std::string text, Changes* to) {
+    const auto add = [&](uint64_t version, const std::string& key, const std::string& text,
+                         Changes* to) {
       if (version <= range.horizon || !range.Has(key)) return;
-      EXPECT_TRUE(to->insert({{version, key}, std::move(text)}).second);
+      EXPECT_TRUE(to->insert({{version, key}, text}).second);
     };
     Changes expected;
     for (const auto& [key, writes] : writes_) {

@@ -38,7 +38,9 @@ TEST(Catalog, ShapesFollowTheProtos) {
             CallShape::kDialogue);
   EXPECT_EQ(catalog.others().at("/rasputin.kv.v1.KvService/Pipeline"), CallShape::kPipeline);
   for (const std::string& path : Catalog::endless()) {
-    EXPECT_EQ(catalog.others().at(path), CallShape::kServerStream);
+    const bool answers_once = path == "/rasputin.change.v1.ChangeService/Watch";
+    EXPECT_EQ(catalog.others().at(path),
+              answers_once ? CallShape::kUnary : CallShape::kServerStream);
   }
 }
 

@@ -177,7 +177,7 @@ std::string CrashesAfterAMerge(uint64_t seed) {
 std::string MergesWithAWrongClock(uint64_t seed) {
   MergeRun run(seed);
   run.cluster.RunFor(3000);
-  run.cluster.SetWallError(2, 40'000);
+  run.cluster.SetWallError(2, 900);  // A store would not follow a greater error [T-2].
   const auto version = [](const range::Response& response) {
     kv::v1::SetResponse set;
     CHECK(set.ParseFromString(std::string(response.body)));
