@@ -232,6 +232,20 @@ class HistoryTest : public BeforeUpgradeTest {
   FakeCall scan_;
 };
 
+TEST_F(HistoryTest, ASnapshotIsGivenOnlyWhenEveryRangeIsClosedAtIt) {
+  windows_[right_].ahead = 500 * kMs;
+  cluster_.intercept = [this](StoreId store, const range::Request& request) {
+    if (request.range.value() != kLeft || windows_[kLeft].commands.empty()) {
+      return Play(store, request);
+    }
+    std::optional<range::Response> refusal = range::Response();
+    refusal->outcome = range::Outcome::kNotLeader;
+    return refusal;
+  };
+  EXPECT_FALSE(cluster_.Call(3, Method::kSnapshot, SnapshotOf(0)).ok());
+  EXPECT_EQ(windows_[kLeft].commands.size(), 1u);
+}
+
 TEST_F(HistoryTest, ASnapshotIsTheHighestFloorEvenOfARangeThatTheNodeDoesNotKnow) {
   cluster_.SplitSilently(client::FullKey(2, "t"), 9000);
   windows_[9000].ahead = 7;

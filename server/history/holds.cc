@@ -55,6 +55,7 @@ struct Holds::Hold {
   Duration period{};
   Duration duration{};  // Each renewal covers the next period, and then the time that it lasts.
   Instant renew_at;
+  Instant deadline;     // Take answers by then.
   Done done;            // This is null once Take has answered.
   bool wished = false;  // The hold is among the wishes of its books.
   std::optional<Instant> stalled_since;
@@ -112,6 +113,7 @@ HoldId Holds::Take(const ClockReading& now, std::vector<CollectionInterval> inte
   lasts = std::max(lasts, kLastsMin);
   hold.period = std::min(options_.renewal_period, lasts / 3);
   hold.duration = hold.period + lasts;
+  hold.deadline = deadline;
   hold.done = std::move(done);
   cluster_version_->Require(now, range::kTransactionsClusterVersion, deadline,
                             [this, id, deadline](const ClockReading& when, RangeAnswer answer) {
@@ -158,9 +160,20 @@ void Holds::OnClosed(const ClockReading& now, HoldId id, uint64_t floor, uint64_
     Explain(now, id, hold.from, &gone);
     return Fail(now, id, std::move(gone));
   }
+  if (hold.is_snapshot && floors_differ) {
+    // [T-18] Otherwise a write that begins after the answer could get a version below it.
+    SetWished(&hold, true);
+    RangeCloser::Request request;
+    request.at = floor;
+    request.hold = [this](const ClockReading& when, uint64_t of) { return JointHold(when, of); };
+    auto closed = [=](const ClockReading& when, RangeAnswer answer, RangeCloser::Result) {
+      if (Find(id) == nullptr) return;
+      if (answer.response.outcome != Outcome::kOk) return Fail(when, id, std::move(answer));
+      OnClosed(when, id, floor, horizon, /*floors_differ=*/false);
+    };
+    return closer_->Close(now, hold.intervals, std::move(request), hold.deadline, closed);
+  }
   if (!IsTooOld(now, hold.from)) Promise(now, hold);
-  // This lets followers give the pages, and moves the hold above the start of every window.
-  if (hold.is_snapshot && floors_differ) Send(now, hold.intervals, floor);
   std::exchange(hold.done, nullptr)(now, RangeAnswer(), hold.from);
 }
 
