@@ -65,6 +65,7 @@ struct Subscriptions::Subscriber {
   // The size of the last response, until it is written or the next tick comes.
   uint64_t unwritten_bytes = 0;
   Duration least_lag{};  // The lowest age of its mark since it last waited for the cluster.
+  Instant least_lag_at;
 };
 
 Subscriptions::Subscriptions(const ChangeContext* context, Page page, Ended ended)
@@ -106,6 +107,7 @@ void Subscriptions::Start(const ClockReading& now, CallId id, Request request, I
 
 void Subscriptions::OnHeld(const ClockReading& now, Subscriber* subscriber, uint64_t mark) {
   subscriber->least_lag = context_->holds->AgeOf(now, mark);
+  subscriber->least_lag_at = now.boot;
   Send(now, subscriber,
        {kv::ToSubscribeResponse({}, mark, false), ChangePosition::After(mark), 0, mark});
   TickLater(now);
@@ -333,12 +335,17 @@ void Subscriptions::Review(const ClockReading& now, Subscriber* subscriber) {
   // A client that was ready for a whole tick is not slow, even if a range owes it changes.
   const bool waits_for_cluster = subscriber->ready && !subscriber->queued && reader != nullptr &&
                                  (!reader->IsBehind() || subscriber->quiet_ticks > 0);
-  if (waits_for_cluster || lag < subscriber->least_lag) subscriber->least_lag = lag;
+  if (waits_for_cluster || lag < subscriber->least_lag) {
+    subscriber->least_lag = lag;
+    subscriber->least_lag_at = now.boot;
+  }
+  // A lag that grows faster than time passes comes from a step of the wall clock.
+  const Duration lost = std::min(lag - subscriber->least_lag, now.boot - subscriber->least_lag_at);
   const bool stalled =
       subscriber->awaits_resume && now.boot - subscriber->sent_at > context_->hold();
   const bool retained =
       static_cast<uint64_t>(lag / std::chrono::milliseconds(1)) < subscriber->request.retention_ms;
-  if (stalled || (lag > subscriber->least_lag + context_->hold() && !retained)) {
+  if (stalled || (lost > context_->hold() && !retained)) {
     ++context_->counters->too_slow;
     const std::string message = absl::StrCat(
         "the subscriber is too slow: it is ", Seconds(lag), " behind, and took its last response ",

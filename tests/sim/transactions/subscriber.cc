@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/cord.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "tests/sim/transactions/timeline.h"
@@ -115,7 +116,13 @@ void Subscriber::OnChange(const Change& change) {
 
 void Subscriber::OnEnd(const Reply& reply) {
   stage_->cluster.scheduler().Note("a stream has ended: " + reply.message);
-  promises_->Check(reply, span_, mark_, std::max(hold_.asked, hold_.given));
+  // A node gives a slow client up by its own timer, also while no range gives new versions.
+  const RealTime lasts = stage_->cluster.options().front.history.subscription_hold.count();
+  if (!absl::StrContains(reply.message, "too slow")) {
+    promises_->Check(reply, span_, mark_, std::max(hold_.asked, hold_.given));
+  } else if (stage_->now() - hold_.asked < lasts - lasts / 50) {  // Clock rates err by less.
+    stage_->Violate("Kept History", "a stream has ended within its first hold: " + reply.message);
+  }
   if (reply.reason == v1::ERROR_REASON_HISTORY_GONE) mark_ = 0;
   ComeBack();
 }
