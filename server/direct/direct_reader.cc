@@ -2,6 +2,7 @@
 
 #include "server/direct/direct_reader.h"
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <optional>
@@ -25,12 +26,12 @@ constexpr size_t kBytesPerSkippedGet = 1 << 10;
 // A larger message mostly holds values to write, and is not worth copying.
 constexpr size_t kMessageBytesMax = 320 << 10;
 
-// Returns false for an unreadable message, of which no operation may be answered.
-bool HasGets(absl::string_view message) {
+// Returns 0 for an unreadable message, of which no operation may be answered.
+size_t CountGets(absl::string_view message) {
   PipelineReader reader(message);
-  bool found = false;
-  for (PipelineEntry entry; reader.Next(&entry);) found |= entry.kind == PipelineKind::kGet;
-  return found && reader.ok();
+  size_t found = 0;
+  for (PipelineEntry entry; reader.Next(&entry);) found += entry.kind == PipelineKind::kGet;
+  return reader.ok() ? found : 0;
 }
 
 }  // namespace
@@ -64,7 +65,8 @@ bool DirectReader::ServeSingle(absl::string_view request, absl::Cord* response) 
 
 bool DirectReader::ServePipeline(absl::Cord* request, absl::Cord* response) {
   const absl::string_view message = request->Flatten();
-  if (!HasGets(message)) return false;
+  const size_t asked = CountGets(message);
+  if (asked == 0) return false;
   now_ = clock_->Now();
   const consensus::Instant began = now_.boot;
   PipelineReader reader(message);
@@ -74,8 +76,10 @@ bool DirectReader::ServePipeline(absl::Cord* request, absl::Cord* response) {
   for (PipelineEntry entry; reader.Next(&entry);) {
     if (entry.kind == PipelineKind::kGet && results.HasRoomFor(AnswerGauge::kBytesMin) &&
         Get(entry.request)) {
-      results.Add(entry.id, PipelineKind::kGet, absl::string_view(answer_));
-      ++gets;
+      std::string* page = results.Begin(entry.id, PipelineKind::kGet, answer_.size());
+      page->append(answer_);
+      // Results tend to be alike, so this saves copying a growing page.
+      if (++gets == 1) page->reserve(std::min(asked * (page->size() + 2), kMessageBytesMax));
     } else {
       rest.append(entry.field.data(), entry.field.size());
     }

@@ -6,6 +6,7 @@
 #include <cstddef>
 
 #include "kv/format/wire.h"
+#include "server/calls/flat_fields.h"
 
 namespace rasputin::server {
 namespace {
@@ -44,10 +45,13 @@ std::optional<PlainGet> ParsePlainGet(absl::string_view request) {
 
 void AppendGetResponse(const kv::RowView* row, uint64_t floor, std::string* out) {
   if (row == nullptr) return kv::AppendNumberField(4, floor, out);
-  kv::AppendNumberField(1, 1, out);
-  kv::AppendNumberField(2, row->version, out);
-  kv::AppendBytesField(3, row->payload, out);
-  kv::AppendNumberField(4, std::max(floor, row->version), out);
+  char fields[3 * kFieldHeadBytesMax];
+  char* end = PutField(NumberTag(2), row->version, PutField(NumberTag(1), 1, fields));
+  if (!row->payload.empty()) end = PutField(BytesTag(3), row->payload.size(), end);
+  out->append(fields, static_cast<size_t>(end - fields));
+  out->append(row->payload.data(), row->payload.size());
+  end = PutField(NumberTag(4), std::max(floor, row->version), fields);
+  out->append(fields, static_cast<size_t>(end - fields));
   if (row->expires != 0) kv::AppendNumberField(5, row->expires, out);
   if (row->lease_id != 0) kv::AppendNumberField(6, row->lease_id, out);
 }
