@@ -94,6 +94,7 @@ void JournalReplicas(int node, Stage* stage) {
     const auto range = Parse<RangeDescriptor>(absl::Cord(encoded));
     const auto applied = kv::ReadAppliedState(range.range_id(), engine).value();
     if (range.collection_id() != stage->collection_id || !applied) continue;
+    if (range.has_frozen_by()) continue;  // Its floor promises nothing [T-3].
     kv::Window window;
     CHECK(window.Load(range.range_id(), engine).ok());
     Feed feed;
