@@ -232,6 +232,17 @@ class HistoryTest : public BeforeUpgradeTest {
   FakeCall scan_;
 };
 
+TEST_F(HistoryTest, AMergeDoesNotRelyOnHistoryThatIsAboutToEnd) {
+  storage::v1::Hold& foreign = windows_[right_].holds[7];
+  foreign.set_holder(7);
+  foreign.set_from(Clock());
+  foreign.set_until(Clock() + 1000 * kMs);
+  const uint64_t version = Snapshot("b");
+  EXPECT_TRUE(Merge().ok());
+  Pass(seconds(5));
+  EXPECT_TRUE(Keeps(right_, version));
+}
+
 TEST_F(HistoryTest, ASnapshotIsGivenOnlyWhenEveryRangeIsClosedAtIt) {
   windows_[right_].ahead = 500 * kMs;
   cluster_.intercept = [this](StoreId store, const range::Request& request) {

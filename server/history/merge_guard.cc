@@ -40,6 +40,18 @@ bool WouldLoseHistory(const CloseResult& range, const CloseResult& other) {
   });
 }
 
+// Returns true if a holder of `range` has no hold in `other`. The horizon of `other` may then pass
+// his version between the check and the merge, for example because a retention moves on.
+bool MayLoseHistory(const CloseResult& range, const CloseResult& other) {
+  const auto& holds = range.window().holds();
+  const auto& others = other.window().holds();
+  return !IsGuarded(other) && std::any_of(holds.begin(), holds.end(), [&](const Hold& hold) {
+    const auto same = [&hold](const Hold& one) { return one.holder() == hold.holder(); };
+    return hold.holder() != kHolder && hold.until() > range.floor() &&
+           std::none_of(others.begin(), others.end(), same);
+  });
+}
+
 }  // namespace
 
 struct MergeGuard::Pair {
@@ -86,7 +98,8 @@ void MergeGuard::Judge(const ClockReading& now, const Pair& pair) {
   for (const size_t side : {0, 1}) {
     const CloseResult& own = pair.windows[side];
     const bool needed = WouldLoseHistory(pair.windows[1 - side], own);
-    if (!needed && !IsGuarded(own)) continue;
+    const bool unsure = !needed && MayLoseHistory(pair.windows[1 - side], own);
+    if (!needed && !unsure && !IsGuarded(own)) continue;
     // A hold that has done its work only has to outlast the merge.
     storage::v1::CloseCommand command;
     command.mutable_hold()->set_holder(kHolder);
@@ -94,8 +107,14 @@ void MergeGuard::Judge(const ClockReading& now, const Pair& pair) {
     command.mutable_hold()->set_from(needed ? own.horizon() : pair.windows[1 - side].horizon());
     command.mutable_hold()->set_duration_ms(
         WholeMs(needed ? 2 * passing : 2 * options_.renewal_period));
-    dispatcher_->Send(now, CloseCall(command, pair.ranges[side].start_key(), pair.deadline),
-                      [](const ClockReading&, const RangeAnswer&) {});
+    RangeCall call = CloseCall(command, pair.ranges[side].start_key(), pair.deadline);
+    if (unsure) {
+      auto check_again = [this, pair](const ClockReading& when, const RangeAnswer&) {
+        Check(when, pair.ranges[0], pair.ranges[1], pair.deadline, pair.done);
+      };
+      return dispatcher_->Send(now, std::move(call), std::move(check_again));
+    }
+    dispatcher_->Send(now, std::move(call), [](const ClockReading&, const RangeAnswer&) {});
     if (!needed) continue;
     answer.response.outcome = Outcome::kFailedPrecondition;
     answer.response.retry_after = options_.renewal_period;
