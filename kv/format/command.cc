@@ -32,6 +32,14 @@ bool IsMutation(uint8_t operation) {
     case Operation::kClose:
     case Operation::kClientLeaseGrant:
     case Operation::kClientLeaseEnd:
+    case Operation::kObjectPut:
+    case Operation::kObjectDelete:
+    case Operation::kObjectBegin:
+    case Operation::kObjectProlong:
+    case Operation::kObjectPiece:
+    case Operation::kObjectAbandon:
+    case Operation::kObjectCollect:
+    case Operation::kObjectForget:
     case Operation::kSplit:
     case Operation::kMeta:
     case Operation::kMergeBegin:

@@ -39,6 +39,16 @@ enum class Operation : uint8_t {
   kClose = 25,
   kClientLeaseGrant = 26,
   kClientLeaseEnd = 27,
+  // These belong to kv/object, and need cluster version 4.
+  kObjectRead = 9,
+  kObjectPut = 56,
+  kObjectDelete = 57,
+  kObjectBegin = 58,
+  kObjectProlong = 59,
+  kObjectPiece = 60,
+  kObjectAbandon = 61,
+  kObjectCollect = 62,
+  kObjectForget = 63,
   // The remaining operations belong to range/, and kv does not interpret their bodies.
   kMetaRead = 3,  // The body is a MetaQuery.
   kSplit = 32,
@@ -72,6 +82,15 @@ constexpr bool IsOfClients(Operation operation) {
     case Operation::kCommit:
     case Operation::kPrepare:
     case Operation::kClientLeaseGrant:
+    case Operation::kObjectRead:
+    case Operation::kObjectPut:
+    case Operation::kObjectDelete:
+    case Operation::kObjectBegin:
+    case Operation::kObjectProlong:
+    case Operation::kObjectPiece:
+    case Operation::kObjectAbandon:
+    case Operation::kObjectCollect:
+    case Operation::kObjectForget:
       return true;
     default:
       return false;

@@ -84,6 +84,16 @@ enum class Method : uint8_t {
   kListTokens = 88,
   kRefuseCertificate = 89,
   kListRefusedCertificates = 90,
+  kObjectPut = 120,  // The request is the first message; see CallCompletion::TakeInput.
+  kObjectGet = 121,
+  kObjectStat = 122,
+  kObjectDelete = 123,
+  kObjectList = 124,
+  kObjectBeginUpload = 125,
+  kObjectPutPiece = 126,
+  kObjectProlongUpload = 127,
+  kObjectPublish = 128,
+  kObjectAbortUpload = 129,
 };
 
 // How a call ended, in gRPC's terms.
@@ -93,6 +103,12 @@ struct CallResult {
   absl::Cord body;      // The encoded response on success. It is empty for a stream.
   // On failure, an encoded google.rpc.Status with an ErrorDetail, for `grpc-status-details-bin`.
   std::string details;
+};
+
+// Further messages of a client's stream.
+struct CallInput {
+  std::vector<absl::Cord> messages;
+  bool ended = false;  // The client has closed its side in good order, so these are the last.
 };
 
 // Receives the answer to a call. The front end does not own it, and forgets it after Done.
@@ -108,6 +124,9 @@ class CallCompletion {
   virtual void OnOperations(Method /*method*/, absl::StatusCode /*code*/, uint32_t /*count*/) {}
   // The messages of one pipeline share a number that no other stream has. 0 means no stream.
   virtual uint64_t stream_number() const { return 0; }
+  // Takes the messages that have arrived behind the request. If there are none and the stream goes
+  // on, this asks for more, and FrontEnd::Resume follows when they are there.
+  virtual CallInput TakeInput() { return {{}, true}; }
 
  protected:
   ~CallCompletion() = default;

@@ -36,6 +36,15 @@ bool IsKnownOperation(uint32_t number) {
     case kv::Operation::kClose:
     case kv::Operation::kClientLeaseGrant:
     case kv::Operation::kClientLeaseEnd:
+    case kv::Operation::kObjectRead:
+    case kv::Operation::kObjectPut:
+    case kv::Operation::kObjectDelete:
+    case kv::Operation::kObjectBegin:
+    case kv::Operation::kObjectProlong:
+    case kv::Operation::kObjectPiece:
+    case kv::Operation::kObjectAbandon:
+    case kv::Operation::kObjectCollect:
+    case kv::Operation::kObjectForget:
     case kv::Operation::kSplit:
     case kv::Operation::kMeta:
     case kv::Operation::kMergeBegin:

@@ -103,6 +103,20 @@ struct TransactionOptions {
   uint32_t crowded_sequences = 0;
 };
 
+// Settings for objects; see server/calls/object/README.md.
+struct ObjectOptions {
+  // The size of the pieces of new uploads, at most 1 MiB. An object up to this size needs none.
+  uint32_t piece_bytes = 1 << 20;
+  // An upload ends when nothing has prolonged it for this long.
+  Duration upload_duration = std::chrono::minutes(10);
+  // The Put and Get streams of a node hold at most this many bytes together.
+  uint64_t memory_bytes = 256 << 20;
+  // One read of a list, of an upload's pieces or of the collector takes about this many steps.
+  uint32_t steps_max = 4096;
+  // For each step that the collector took in a range, it leaves the range alone for this long.
+  Duration rest_per_step = std::chrono::milliseconds(5);
+};
+
 // The space on the store's disk. 0 means unknown.
 struct DiskSpace {
   uint64_t capacity_bytes = 0;
@@ -143,6 +157,7 @@ struct FrontOptions {
   AutopilotOptions autopilot;
   UpgradeOptions upgrade;
   TransactionOptions transactions;
+  ObjectOptions objects;
   HistoryOptions history;
   SubscriptionOptions subscriptions;
   // Limits the requests of clients at this store; see server/admission/admission.h.

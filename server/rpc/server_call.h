@@ -29,6 +29,9 @@ enum class CallShape : uint8_t {
   // Each request of the stream is a ServerCall of its own, and many may be under way. Its pages go
   // to the stream, where small ones that wait are concatenated. Done with an error ends the stream.
   kPipeline = 4,
+  // Many messages, one response. The first message is the request, which the rights judge. The sink
+  // fetches the others with TakeInput, so flow control makes the client wait for it.
+  kClientStream = 5,
 };
 
 class ServerCall : public CallCompletion {
@@ -68,6 +71,7 @@ class CallSink {
   // A request has come (kDialogue: each of them).
   virtual void OnCall(ServerCall* call) = 0;
   // kServerStream: the page was taken by the network; the next may follow.
+  // kClientStream: the input that TakeInput has asked for is there.
   virtual void OnPageWritten(ServerCall* call) = 0;
   // The client has gone or the deadline has passed: the call must be forgotten.
   virtual void OnGone(ServerCall* call) = 0;

@@ -1,0 +1,58 @@
+// The C++ client of ObjectService. Its transfers take little memory and survive the death of nodes.
+//
+// OBJECTS.md is the manual, object.proto describes the messages, and client.h the errors. The
+// deadline of the options applies to each step of a transfer, and `ends_at` to all of it. Calls
+// block, and run their callbacks on the calling thread. Thread-safe.
+
+#ifndef RASPUTIN_CLIENT_OBJECTS_H_
+#define RASPUTIN_CLIENT_OBJECTS_H_
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <optional>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
+#include "client/client_options.h"
+#include "rasputin/object/v1/object.pb.h"
+
+namespace rasputin::client {
+
+class Objects {
+ public:
+  // Writes up to `size` further bytes to `buffer`, and returns their number, or 0 at the end. It may
+  // take its time, and is never asked for the same bytes twice. An error ends the call.
+  using Source = std::function<absl::StatusOr<size_t>(char* buffer, size_t size)>;
+  // Takes the next bytes of an object, and may take its time. An error ends the call.
+  using Sink = std::function<absl::Status(const object::v1::ObjectInfo&, absl::string_view bytes)>;
+
+  explicit Objects(const ClientOptions& options);
+  ~Objects();
+  Objects(const Objects&) = delete;
+  Objects& operator=(const Objects&) = delete;
+
+  // Writes `request.data`, which may have any size, followed by the bytes of `source` if there is
+  // one. The client sets the request id and the checksums. A failed condition is an answer, so
+  // check `success`. After an error the object is unchanged, unless OutcomeIsUnknown (status.h).
+  absl::StatusOr<object::v1::PutResponse> Put(object::v1::PutRequest request,
+                                              const Source& source = nullptr);
+  // Passes each requested byte to `sink` once, after checking it, and returns nullopt if there is no
+  // such object. Otherwise `sink` is called at least once. A wrong checksum gives DATA_LOSS.
+  absl::StatusOr<std::optional<object::v1::ObjectInfo>> Get(object::v1::GetRequest request,
+                                                            const Sink& sink);
+  absl::StatusOr<object::v1::StatResponse> Stat(const object::v1::StatRequest& request);
+  absl::StatusOr<object::v1::DeleteResponse> Delete(object::v1::DeleteRequest request);
+  // Passes the objects of all pages to `take`, until it returns false. `limit` applies to a page.
+  absl::Status List(object::v1::ListRequest request,
+                    const std::function<bool(const object::v1::ObjectInfo&)>& take);
+
+ private:
+  class Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_OBJECTS_H_
