@@ -40,6 +40,8 @@ bool IsMutation(uint8_t operation) {
     case Operation::kObjectAbandon:
     case Operation::kObjectCollect:
     case Operation::kObjectForget:
+    case Operation::kRecord:
+    case Operation::kRollUp:
     case Operation::kSplit:
     case Operation::kMeta:
     case Operation::kMergeBegin:

@@ -49,6 +49,10 @@ enum class Operation : uint8_t {
   kObjectAbandon = 61,
   kObjectCollect = 62,
   kObjectForget = 63,
+  // These belong to kv/timeseries, and need cluster version 4.
+  kTimeseriesRead = 10,
+  kRecord = 64,
+  kRollUp = 65,
   // The remaining operations belong to range/, and kv does not interpret their bodies.
   kMetaRead = 3,  // The body is a MetaQuery.
   kSplit = 32,
@@ -91,6 +95,9 @@ constexpr bool IsOfClients(Operation operation) {
     case Operation::kObjectAbandon:
     case Operation::kObjectCollect:
     case Operation::kObjectForget:
+    case Operation::kTimeseriesRead:
+    case Operation::kRecord:
+    case Operation::kRollUp:
       return true;
     default:
       return false;

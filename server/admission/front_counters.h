@@ -40,6 +40,15 @@ struct TransactionCounters {
   uint64_t finished_aborted = 0;
 };
 
+struct TimeseriesCounters {
+  uint64_t cells_recorded = 0;
+  uint64_t cells_refused = 0;  // This includes the points of OTLP that gave no cell.
+  uint64_t cells_queried = 0;
+  uint64_t cells_rolled_up = 0;
+  uint64_t cells_expired = 0;
+  uint64_t records_divided_again = 0;  // Counts the parts of records that met a split.
+};
+
 struct FrontCounters {
   uint64_t calls_started = 0;
   uint64_t calls_done = 0;
@@ -55,6 +64,7 @@ struct FrontCounters {
   uint64_t moves_done = 0;   // Counts the placement controller's successful moves.
   uint64_t moves_failed = 0;
   TransactionCounters transactions;
+  TimeseriesCounters timeseries;
   uint64_t client_leases_granted = 0;
   uint64_t client_leases_expired = 0;
   uint64_t client_leases_revoked = 0;

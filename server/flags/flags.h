@@ -81,6 +81,7 @@ struct Flags {
   // Counts and times.
   uint64_t connection_streams_max = 1024;
   uint64_t connections_max = 16384;
+  uint64_t range_series_max = 100'000;
   uint64_t executors = 0;  // With 0, the number follows from the usable cores.
 
   // Back-pressure: what may wait, or be under way, at this node.

@@ -94,6 +94,11 @@ enum class Method : uint8_t {
   kObjectProlongUpload = 127,
   kObjectPublish = 128,
   kObjectAbortUpload = 129,
+  kTimeseriesRecord = 140,
+  kTimeseriesQuery = 141,
+  kTimeseriesScan = 142,
+  kTimeseriesListMetrics = 143,
+  kOtlpExport = 144,  // See third_party/otlp/otlp.proto.
 };
 
 // How a call ended, in gRPC's terms.

@@ -45,6 +45,9 @@ bool IsKnownOperation(uint32_t number) {
     case kv::Operation::kObjectAbandon:
     case kv::Operation::kObjectCollect:
     case kv::Operation::kObjectForget:
+    case kv::Operation::kTimeseriesRead:
+    case kv::Operation::kRecord:
+    case kv::Operation::kRollUp:
     case kv::Operation::kSplit:
     case kv::Operation::kMeta:
     case kv::Operation::kMergeBegin:

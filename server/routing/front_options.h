@@ -117,6 +117,22 @@ struct ObjectOptions {
   Duration rest_per_step = std::chrono::milliseconds(5);
 };
 
+// Settings for time series; see server/calls/timeseries/README.md.
+struct TimeseriesOptions {
+  // A range refuses new series while it has so many.
+  uint64_t range_series_max = 100'000;
+  // A query is refused if it needs more series, cells or memory for its points.
+  uint64_t query_series_max = 100'000;
+  uint64_t query_cells_max = 1'000'000;
+  uint64_t query_bytes_max = 64 << 20;
+  // All calls of the node hold at most this many bytes of cells, points and labels.
+  uint64_t memory_bytes = 256 << 20;
+  // One read takes about so many steps. A step is a row, or 256 bytes of one.
+  uint32_t page_steps = 8192;
+  // One roll-up command handles about so many rows.
+  uint32_t roll_up_rows = 1000;
+};
+
 // The space on the store's disk. 0 means unknown.
 struct DiskSpace {
   uint64_t capacity_bytes = 0;
@@ -158,6 +174,7 @@ struct FrontOptions {
   UpgradeOptions upgrade;
   TransactionOptions transactions;
   ObjectOptions objects;
+  TimeseriesOptions timeseries;
   HistoryOptions history;
   SubscriptionOptions subscriptions;
   // Limits the requests of clients at this store; see server/admission/admission.h.

@@ -31,6 +31,8 @@ struct RequestHeaders {
   // The first KiB of the first header `authorization`. It is a secret, and must never be logged.
   std::optional<std::string> authorization;
   bool authorization_repeated = false;  // The call has more than one such header.
+  // The first 256 bytes of the header `rasputin-collection`, which only OTLP uses.
+  std::string collection;
   std::optional<consensus::Duration> timeout;
   Encoding encoding = Encoding::kIdentity;
   bool is_post = false;

@@ -1,0 +1,45 @@
+// The C++ client of TimeseriesService, which records and queries metrics.
+//
+// timeseries.proto describes the calls, and client.h their errors. Programs that measure often use
+// a TimeseriesRecorder, which counts in memory. Blocking; thread-safe.
+
+#ifndef RASPUTIN_CLIENT_TIMESERIES_H_
+#define RASPUTIN_CLIENT_TIMESERIES_H_
+
+#include <memory>
+
+#include "absl/status/statusor.h"
+#include "client/client_options.h"
+#include "rasputin/timeseries/v1/timeseries.pb.h"
+#include "rasputin/type/v1/request.pb.h"
+
+namespace rasputin::client {
+
+class Timeseries {
+ public:
+  explicit Timeseries(const ClientOptions& options);
+  ~Timeseries();
+  Timeseries(const Timeseries&) = delete;
+  Timeseries& operator=(const Timeseries&) = delete;
+
+  // Sets the request id, and repeats the call until the deadline. Check the answer's `refusals`.
+  absl::StatusOr<timeseries::v1::RecordResponse> Record(timeseries::v1::RecordRequest request);
+  // Lets the caller go on after the deadline. `id` is empty at first. While the outcome is unknown,
+  // it names the request, which may be sent again with it. Otherwise it is empty again.
+  absl::StatusOr<timeseries::v1::RecordResponse> Record(timeseries::v1::RecordRequest request,
+                                                        type::v1::RequestId* id);
+  // Returns the points of all pages in one response.
+  absl::StatusOr<timeseries::v1::QueryResponse> Query(const timeseries::v1::QueryRequest& request);
+  // Returns one page.
+  absl::StatusOr<timeseries::v1::ScanResponse> Scan(const timeseries::v1::ScanRequest& request);
+  absl::StatusOr<timeseries::v1::ListMetricsResponse> ListMetrics(
+      const timeseries::v1::ListMetricsRequest& request);
+
+ private:
+  class Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_TIMESERIES_H_
