@@ -55,6 +55,7 @@ enum class Operation : uint8_t {
   kRollUp = 65,
   // The remaining operations belong to range/, and kv does not interpret their bodies.
   kMetaRead = 3,  // The body is a MetaQuery.
+  kSurvey = 11,   // The body is a SurveyRead. It needs cluster version 4.
   kSplit = 32,
   kMeta = 33,
   // These are the steps of merging and dropping ranges (see storage.proto).
@@ -69,6 +70,11 @@ enum class Operation : uint8_t {
 
 // Returns whether the operation goes through the log.
 constexpr bool IsWrite(Operation operation) { return operation >= Operation::kSet; }
+// Returns whether the operation belongs to a log, an object or a time series.
+constexpr bool IsOfItems(Operation operation) {
+  const auto number = static_cast<uint8_t>(operation);
+  return (number >= 8 && number <= 10) || (number >= 48 && number <= 67);
+}
 // Returns whether a client has asked for this operation on keys. The others finish what was begun,
 // or manage ranges.
 constexpr bool IsOfClients(Operation operation) {
@@ -100,7 +106,7 @@ constexpr bool IsOfClients(Operation operation) {
     case Operation::kRollUp:
       return true;
     default:
-      return false;
+      return IsOfItems(operation);
   }
 }
 

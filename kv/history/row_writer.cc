@@ -91,10 +91,15 @@ absl::Status RowWriter::PutRow(absl::string_view key, const RowHeader& header, s
 absl::StatusOr<std::optional<OwnedRow>> RowWriter::Delete(absl::string_view key, uint64_t version) {
   absl::StatusOr<std::optional<OwnedRow>> row = ReadRow(scope_, key, version, *batch_);
   if (!row.ok() || !row->has_value()) return row;
+  if (absl::Status status = Remove(key, version); !status.ok()) return status;
+  return row;
+}
+
+absl::Status RowWriter::Remove(absl::string_view key, uint64_t version) {
   if (absl::Status status = Record(key, version, ""); !status.ok()) return status;
   NoteRemoval();
   batch_->Delete(DataKey(scope_.collection_id, key));
-  return row;
+  return absl::OkStatus();
 }
 
 absl::Status RowWriter::Record(absl::string_view key, uint64_t version, absl::string_view after) {

@@ -41,6 +41,8 @@ class RowWriter {
                    ByteSpan payload);
   // Deletes the row at `version` and returns it. If it is absent or expired then, nothing changes.
   absl::StatusOr<std::optional<OwnedRow>> Delete(absl::string_view key, uint64_t version);
+  // Deletes a row that the caller knows to exist. While the window is closed, it reads nothing.
+  absl::Status Remove(absl::string_view key, uint64_t version);
 
  private:
   struct NetChange {

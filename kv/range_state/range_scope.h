@@ -12,9 +12,10 @@
 
 namespace rasputin::kv {
 
-class ChangeSink;  // See kv/history/change_sink.h.
-class LockTable;   // See kv/locks/lock_table.h.
-class Window;      // See kv/history/window.h.
+class ChangeSink;      // See kv/history/change_sink.h.
+class CollectionType;  // See kv/collection_type.h.
+class LockTable;       // See kv/locks/lock_table.h.
+class Window;          // See kv/history/window.h.
 
 struct RangeScope {
   uint64_t range_id = 0;
@@ -34,6 +35,8 @@ struct RangeScope {
   // If this is not null, each command that deletes a row or writes one that expires raises it to
   // its own version [T-16]. Sweeping an expired row raises it to the row's `expires`.
   uint64_t* removal_version = nullptr;
+  // The type of a collection whose keys are item keys. It is null if they are plain keys.
+  const CollectionType* item_type = nullptr;
 };
 
 }  // namespace rasputin::kv

@@ -171,8 +171,25 @@ absl::StatusOr<kv::Outcome> UpdateCollection(const storage::v1::UpdateCollection
   if (!found.ok()) return found.status();
   if (!found->has_value() || (*found)->dropping()) return NoSuchId(command.collection_id());
   Collection collection = **found;
+  const uint64_t quota = command.options().quota_bytes();
+  if (quota == 0 || quota > collection.options().quota_bytes()) collection.clear_over_quota();
   *collection.mutable_options() = command.options();
   if (Serialize(collection) != Serialize(**found)) {
+    if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;
+  }
+  return Answer(collection);
+}
+
+absl::StatusOr<kv::Outcome> JudgeQuota(const storage::v1::JudgeQuota& command,
+                                       kv::IndexedBatch* batch) {
+  absl::StatusOr<std::optional<Collection>> found =
+      Load<Collection>(CollectionRow(command.collection_id()), *batch);
+  if (!found.ok()) return found.status();
+  if (!found->has_value()) return NoSuchId(command.collection_id());
+  Collection collection = **found;
+  if (collection.options().quota_bytes() == command.quota_bytes() &&
+      collection.over_quota() != command.exceeded()) {
+    collection.set_over_quota(command.exceeded());
     if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;
   }
   return Answer(collection);

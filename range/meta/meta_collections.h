@@ -40,6 +40,8 @@ absl::StatusOr<kv::Outcome> UpdateCollection(const storage::v1::UpdateCollection
                                              kv::IndexedBatch* batch);
 // Marks the collection as dropping, so that nodes stop serving it. The meta collection,
 // `default` and the collection of client leases cannot be dropped.
+absl::StatusOr<kv::Outcome> JudgeQuota(const storage::v1::JudgeQuota& command,
+                                       kv::IndexedBatch* batch);
 absl::StatusOr<kv::Outcome> DropCollection(uint64_t collection_id, kv::IndexedBatch* batch);
 // `next_id` is the allocator's counter. A missing collection with a lower id was already removed.
 absl::StatusOr<kv::Outcome> RemoveCollection(uint64_t collection_id, uint64_t next_id,

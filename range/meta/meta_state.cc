@@ -341,6 +341,8 @@ absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Indexed
       return meta::MarkReady(command.collection_ready().collection_id(), batch);
     case MetaCommand::kUpdateCollection:
       return meta::UpdateCollection(command.update_collection(), batch);
+    case MetaCommand::kJudgeQuota:
+      return meta::JudgeQuota(command.judge_quota(), batch);
     case MetaCommand::kDropCollection:
       return meta::DropCollection(command.drop_collection().collection_id(), batch);
     case MetaCommand::kRemoveCollection:

@@ -15,7 +15,9 @@ inline constexpr uint32_t kFirstClusterVersion = 1;
 inline constexpr uint32_t kRightsClusterVersion = 2;  // It allows users, roles and tokens.
 // It allows transactions, history, change streams, expiry and client leases.
 inline constexpr uint32_t kTransactionsClusterVersion = 3;
-inline constexpr uint32_t kNewestClusterVersion = kTransactionsClusterVersion;
+// It allows logs, objects, time series, bulk files, early answers and quotas.
+inline constexpr uint32_t kCollectionsClusterVersion = 4;
+inline constexpr uint32_t kNewestClusterVersion = kCollectionsClusterVersion;
 
 // Reads a cluster version from a field, which programs of the first version leave at 0.
 constexpr uint32_t VersionOrFirst(uint32_t field) {

@@ -20,6 +20,7 @@ bool IsKnownOperation(uint32_t number) {
     case kv::Operation::kGet:
     case kv::Operation::kScan:
     case kv::Operation::kMetaRead:
+    case kv::Operation::kSurvey:
     case kv::Operation::kSet:
     case kv::Operation::kCas:
     case kv::Operation::kDelete:

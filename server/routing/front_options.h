@@ -166,6 +166,10 @@ struct FrontOptions {
   Duration directory_period{};
   // How often RightsFollower reads the rights if nobody tells it of a change.
   Duration rights_period = std::chrono::seconds(3);
+  // How often Upkeep visits a led range of logs, objects or time series that has changed.
+  Duration upkeep_period = std::chrono::seconds(1);
+  // How often the leader of the meta range measures the collections that have a quota.
+  Duration quota_period = std::chrono::seconds(1);
   // The least time to live of a client lease. Leaders look for due leases at least this often.
   Duration client_lease_ttl_min = std::chrono::seconds(1);
   // This node's addresses and labels. They are written to the meta range if it lists others.

@@ -1,0 +1,108 @@
+// What the range layer needs of a collection type. kv/types/table.cc lists all types.
+//
+// A type has no state, and its functions are deterministic and never wait. Its rows lie under
+// DataKey, and DecodeRow must accept them, so further flags belong into the payload. An error
+// status means an engine failure or damage, and stops the store [H-18]. A malformed body is an
+// Outcome.
+//
+// Closes, changes, watches and the commands of transactions work on the rows of any type, and do
+// not pass through this interface. A type finds what has expired with a read of its own, which its
+// job in server/calls/upkeep.h sends.
+
+#ifndef RASPUTIN_KV_COLLECTION_TYPE_H_
+#define RASPUTIN_KV_COLLECTION_TYPE_H_
+
+#include <cstdint>
+#include <string>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/cord.h"
+#include "absl/strings/string_view.h"
+#include "kv/engine/engine.h"
+#include "kv/engine/indexed_batch.h"
+#include "kv/format/command.h"
+#include "kv/format/key.h"
+#include "kv/format/outcome.h"
+#include "kv/range_state/range_scope.h"
+
+namespace rasputin::kv {
+
+// Says which refusals for lack of room apply to a write.
+enum class Growth : uint8_t {
+  // It deletes, tidies up or finishes something. It runs as long as the log can be written.
+  kNone = 0,
+  // It adds data, so an oversized range and a full engine refuse it.
+  kRows = 1,
+  // It is a piece, which is also refused while the disk is nearly full.
+  kBulk = 2,
+};
+
+// Says which replica may answer a read, and when. By default the read is linearizable.
+struct ReadPlan {
+  // Any replica answers whose floor has reached this version. A leader closes the range for it.
+  uint64_t at = 0;
+  // Any replica answers whose floor is at most so old [T-19].
+  uint64_t staleness_max_ms = 0;
+  // The read is linearizable, and also waits until the floor has reached this version.
+  uint64_t at_least_version = 0;
+  // Any replica answers at once, however far it lags. This suits rows that never change.
+  bool any_state = false;
+};
+
+// Says what a row means to subscribers and watchers.
+enum class RowRole : uint8_t {
+  // They are not told of it, as with a piece. Only a watch of exactly this row sees it.
+  kHidden = 0,
+  // RowWriter writes and deletes it. It holds one change, with the row's own key and version.
+  kChanging = 1,
+  // It is written once and has no history, as with a batch. The type reports the new row to
+  // `scope.changes`, and removes it silently. It may silently join neighbouring rows under the key
+  // and the version of the last one. No split key may then lie between their former keys.
+  kWrittenOnce = 2,
+};
+
+class CollectionType {
+ public:
+  // `value` is the type's public message, which becomes rasputin.change.v1.Change.value.
+  using ChangeVisitor =
+      absl::FunctionRef<void(absl::string_view user_key, uint64_t version, std::string value)>;
+
+  // Returns whether the operation is this type's. The other functions get no others.
+  virtual bool Owns(Operation operation) const = 0;
+
+  // Applies a committed command. It may only touch keys in [scope.start, scope.end). After kLocked
+  // it is proposed again when the lock on the request's `first_key` has gone.
+  virtual absl::StatusOr<Outcome> Apply(const RangeScope& scope, const Command& command,
+                                        IndexedBatch* batch) const = 0;
+  // This is only asked while room is short.
+  virtual Growth GrowthOf(Operation operation, const absl::Cord& body) const = 0;
+
+  virtual ReadPlan PlanRead(Operation operation, const absl::Cord& body) const = 0;
+  // Answers a read from the keys in [scope.start, scope.end), with bounded work. After kNotClosed
+  // and kLocked it is executed again when that can help. `Outcome::scanned_to` may name the last
+  // key that it has read, for splits by load.
+  virtual absl::StatusOr<Outcome> Read(const RangeScope& scope, Operation operation,
+                                       const absl::Cord& body, const Engine& engine) const = 0;
+
+  // [C-9] Returns `position` if the range may split there in the item `name`. Otherwise it returns
+  // a position nearby where it may, or "" for the beginning of the item, which is always allowed.
+  // `position` is any nonempty string of bytes whose item key lies in the range.
+  virtual absl::StatusOr<std::string> SplitPosition(const RangeScope& scope, absl::string_view name,
+                                                    absl::string_view position,
+                                                    const IndexedBatch& rows) const = 0;
+
+  virtual RowRole RoleOf(absl::string_view position) const = 0;
+  // Visits the changes in a row that is not hidden. Those of a joined row keep their former keys
+  // and versions.
+  virtual absl::Status ListChanges(absl::string_view user_key, const RowView& row,
+                                   ChangeVisitor visit) const = 0;
+
+ protected:
+  ~CollectionType() = default;
+};
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_COLLECTION_TYPE_H_
