@@ -32,6 +32,9 @@ bool IsMutation(uint8_t operation) {
     case Operation::kClose:
     case Operation::kClientLeaseGrant:
     case Operation::kClientLeaseEnd:
+    case Operation::kLogAppend:
+    case Operation::kLogTrim:
+    case Operation::kLogRemove:
     case Operation::kObjectPut:
     case Operation::kObjectDelete:
     case Operation::kObjectBegin:

@@ -39,6 +39,11 @@ enum class Operation : uint8_t {
   kClose = 25,
   kClientLeaseGrant = 26,
   kClientLeaseEnd = 27,
+  // These belong to kv/log, and need cluster version 4.
+  kLogRead = 8,
+  kLogAppend = 48,
+  kLogTrim = 49,
+  kLogRemove = 50,
   // These belong to kv/object, and need cluster version 4.
   kObjectRead = 9,
   kObjectPut = 56,
@@ -92,6 +97,10 @@ constexpr bool IsOfClients(Operation operation) {
     case Operation::kCommit:
     case Operation::kPrepare:
     case Operation::kClientLeaseGrant:
+    case Operation::kLogRead:
+    case Operation::kLogAppend:
+    case Operation::kLogTrim:
+    case Operation::kLogRemove:
     case Operation::kObjectRead:
     case Operation::kObjectPut:
     case Operation::kObjectDelete:

@@ -37,6 +37,10 @@ bool IsKnownOperation(uint32_t number) {
     case kv::Operation::kClose:
     case kv::Operation::kClientLeaseGrant:
     case kv::Operation::kClientLeaseEnd:
+    case kv::Operation::kLogRead:
+    case kv::Operation::kLogAppend:
+    case kv::Operation::kLogTrim:
+    case kv::Operation::kLogRemove:
     case kv::Operation::kObjectRead:
     case kv::Operation::kObjectPut:
     case kv::Operation::kObjectDelete:

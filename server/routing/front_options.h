@@ -103,6 +103,22 @@ struct TransactionOptions {
   uint32_t crowded_sequences = 0;
 };
 
+// Settings for streams of records; see kv/log/README.md.
+struct RecordLogOptions {
+  // Small rows are packed when they add up to this size. A row of an eighth of it is not small.
+  uint32_t pack_bytes = 256 << 10;
+  // A response ends with the row in which it reaches this size.
+  uint32_t page_bytes = 1 << 20;
+  // One read of a range looks at no more partitions or streams than this.
+  uint32_t steps_max = 128;
+  // An idle follower gets a response this often.
+  Duration idle_period = std::chrono::seconds(2);
+  // The node refuses further reads while it has so many.
+  uint32_t reads_max = 50'000;
+  // Reads wait for their turn while the node fetches so many pages.
+  uint32_t pages_max = 64;
+};
+
 // Settings for objects; see server/calls/object/README.md.
 struct ObjectOptions {
   // The size of the pieces of new uploads, at most 1 MiB. An object up to this size needs none.
@@ -177,6 +193,7 @@ struct FrontOptions {
   AutopilotOptions autopilot;
   UpgradeOptions upgrade;
   TransactionOptions transactions;
+  RecordLogOptions logs;
   ObjectOptions objects;
   TimeseriesOptions timeseries;
   HistoryOptions history;

@@ -1,0 +1,63 @@
+// The calls for collections of the type `log`; LOGS.md is the manual.
+//
+// Like Client, it goes straight to leaders, and repeats a mutation under one request id, which
+// replaces the caller's. It has the same errors. log_producer.h and log_group_member.h build on it.
+// Calls block. Thread-safe.
+
+#ifndef RASPUTIN_CLIENT_LOG_H_
+#define RASPUTIN_CLIENT_LOG_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
+#include "client/cancellation.h"
+#include "client/client_options.h"
+#include "rasputin/log/v1/log.pb.h"
+
+namespace rasputin::client {
+
+class Log {
+ public:
+  using Take = std::function<bool(const log::v1::ReadResponse&)>;
+
+  explicit Log(const ClientOptions& options);
+  ~Log();
+  Log(const Log&) = delete;
+  Log& operator=(const Log&) = delete;
+
+  // A failed condition is an answer, so check `success`.
+  absl::StatusOr<log::v1::AppendResponse> Append(log::v1::AppendRequest request);
+  // Passes each record to `take` once and in order, on the calling thread, and reads on at another
+  // node when its own fails. The first response says where the read begins, and later ones may be
+  // empty too. `take` may take its time. The result is OK at the end of the read, when `take`
+  // returns false, or when `wait.until` has come. The deadline limits only the time in which no
+  // node serves the read. OUT_OF_RANGE means that the next offset is trimmed or lies beyond the
+  // end.
+  absl::Status Read(log::v1::ReadRequest request, const Take& take, const WaitOptions& wait = {});
+  absl::StatusOr<log::v1::TrimResponse> Trim(const log::v1::TrimRequest& request);
+  // Returns all pages as one.
+  absl::StatusOr<log::v1::DescribeResponse> Describe(log::v1::DescribeRequest request);
+  // Returns one page.
+  absl::StatusOr<log::v1::ListResponse> List(const log::v1::ListRequest& request);
+
+  absl::StatusOr<log::v1::SetPositionResponse> SetPosition(log::v1::SetPositionRequest request);
+  // Most programs use a LogGroupMember instead of these three.
+  absl::Status Join(log::v1::JoinRequest request);
+  absl::StatusOr<log::v1::ClaimResponse> Claim(log::v1::ClaimRequest request);
+  absl::Status Release(log::v1::ReleaseRequest request);
+
+ private:
+  class Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+// Returns the CRC-32 of the key modulo `partition_count`, which must not be 0.
+uint32_t PartitionOfKey(absl::string_view key, uint32_t partition_count);
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_LOG_H_
