@@ -46,6 +46,8 @@ class Group {
   void OnDurable(const ClockReading& now, log::Lsn durable, TurnEffects* effects);
   // LSN of the earliest append that is not durable; 0: none.
   log::Lsn FirstPendingLsn() const;
+  // The entries that were collected are durable here up to this index.
+  Index DurableIndex() const;
 
   // Committed entries in order that are durable here, at least up to which the owner may apply. An
   // entry is handed out once, and at most `entries_max` at a time.
@@ -77,8 +79,6 @@ class Group {
     Index last;
     std::vector<Message> send_after;
   };
-
-  Index DurableIndex() const;
 
   RangeId range_;
   View view_;

@@ -33,6 +33,7 @@ struct BasicRangeRequest {
   std::string first_key;
   std::string last_key;
   bool read_index = false;  // [H-10] Read with a quorum round even if the lease is valid.
+  bool early = false;       // [C-15] The leader may answer the write before a quorum has it.
 };
 
 // What the sender asks for. The numbers are those of peer.v1.ForwardKind. All kinds but kRange are
@@ -88,7 +89,8 @@ template <typename Operation, typename RequestId, typename FromOperation, typena
 BasicForwardRequest<Operation, RequestId> ConvertRequest(
     BasicForwardRequest<FromOperation, FromId>&& from) {
   auto& [id, hops, kind, target, time_left, payload] = from;
-  auto& [range, generation, operation, body, from_id, first_key, last_key, read_index] = payload;
+  auto& [range, generation, operation, body, from_id, first_key, last_key, read_index, early] =
+      payload;
   std::optional<RequestId> request_id;
   if (from_id.has_value()) {
     const auto& [client_id, sequence, acked_below, issued_at_ms] = *from_id;
@@ -100,7 +102,7 @@ BasicForwardRequest<Operation, RequestId> ConvertRequest(
           target,
           time_left,
           {range, generation, static_cast<Operation>(operation), std::move(body), request_id,
-           std::move(first_key), std::move(last_key), read_index}};
+           std::move(first_key), std::move(last_key), read_index, early}};
 }
 
 }  // namespace rasputin::consensus::wire

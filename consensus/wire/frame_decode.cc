@@ -520,6 +520,9 @@ bool ReadRequestNumber(WireReader& reader, uint32_t number, ForwardRequest* requ
     case 13:
       request->time_left = ReadMicroseconds(reader);
       return true;
+    case 14:
+      request->payload.early = reader.ReadVarint() != 0;
+      return true;
     default:
       return false;
   }

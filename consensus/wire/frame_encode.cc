@@ -216,6 +216,7 @@ void PutRequest(Sink& sink, const ForwardRequest& request) {
   sink.Varint(11, request.payload.read_index ? 1 : 0);
   sink.Varint(12, request.target.value());
   sink.Varint(13, ToMicroseconds(request.time_left));
+  sink.Varint(14, request.payload.early ? 1 : 0);
 }
 
 template <typename Sink>

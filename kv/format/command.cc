@@ -1,5 +1,5 @@
 // See command.h. The header is {format, operation, flags, generation, version, origin,
-// origin sequence, [session]}; see kv/README.md for the bytes.
+// origin sequence, [session], [early writes]}; see kv/README.md for the bytes.
 
 #include "kv/format/command.h"
 
@@ -15,8 +15,10 @@ namespace {
 
 constexpr uint8_t kFormat = 1;
 constexpr uint8_t kHasSession = 1;
-// A header has three single bytes (format, operation, flags) and at most eight varints.
-constexpr size_t kHeaderBytesMax = 3 + 8 * 10;
+constexpr uint8_t kHasEarlyWrites = 2;
+constexpr uint8_t kIsEarly = 4;
+// A header has three single bytes (format, operation, flags) and at most ten varints.
+constexpr size_t kHeaderBytesMax = 3 + 10 * 10;
 
 bool IsMutation(uint8_t operation) {
   switch (static_cast<Operation>(operation)) {
@@ -81,7 +83,9 @@ absl::Cord EncodeCommand(const Command& command) {
   header.reserve(kHeaderBytesMax);
   header.push_back(static_cast<char>(kFormat));
   header.push_back(static_cast<char>(command.operation));
-  header.push_back(static_cast<char>(command.session ? kHasSession : 0));
+  header.push_back(static_cast<char>((command.session ? kHasSession : 0) |
+                                     (command.early_writes_open != 0 ? kHasEarlyWrites : 0) |
+                                     (command.early ? kIsEarly : 0)));
   AppendVarint(command.generation, &header);
   AppendVarint(command.version, &header);
   AppendVarint(command.origin, &header);
@@ -91,6 +95,10 @@ absl::Cord EncodeCommand(const Command& command) {
     AppendVarint(command.session->sequence, &header);
     AppendVarint(command.session->acked_below, &header);
     AppendVarint(command.session->issued_at_ms, &header);
+  }
+  if (command.early_writes_open != 0) {
+    AppendVarint(command.early_writes, &header);
+    AppendVarint(command.early_writes_open, &header);
   }
   absl::Cord encoded(std::move(header));
   encoded.Append(command.body);
@@ -111,7 +119,7 @@ absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded) {
                                                    "; this program knows format ", kFormat,
                                                    ": is it older?"));
   }
-  if (!IsMutation(operation) || (flags & ~kHasSession) != 0) {
+  if (!IsMutation(operation) || (flags & ~(kHasSession | kHasEarlyWrites | kIsEarly)) != 0) {
     return absl::InvalidArgumentError(absl::StrCat("a command has operation ", operation,
                                                    " and flags ", flags,
                                                    ", which this program does not know"));
@@ -126,6 +134,10 @@ absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded) {
     ok = TakeVarint(&in, &id.client_id) && TakeVarint(&in, &id.sequence) &&
          TakeVarint(&in, &id.acked_below) && TakeVarint(&in, &id.issued_at_ms);
   }
+  if (ok && (flags & kHasEarlyWrites) != 0) {
+    ok = TakeVarint(&in, &command.early_writes) && TakeVarint(&in, &command.early_writes_open);
+  }
+  command.early = (flags & kIsEarly) != 0;
   if (!ok) return absl::InvalidArgumentError("not a command: its header is cut short");
   command.body = encoded.Subcord(head_size - in.size(), encoded.size());
   return command;

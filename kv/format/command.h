@@ -135,6 +135,12 @@ struct Command {
   std::optional<RequestId> session;
   Operation operation = Operation::kNone;
   absl::Cord body;
+  // The leader may have answered already, so no limit may refuse the command any more [C-16].
+  bool early = false;
+  // These count the early writes of the leader's term, including this command's, and those of them
+  // that it had not applied yet. Both are 0 if the second is.
+  uint64_t early_writes = 0;
+  uint64_t early_writes_open = 0;
 };
 
 absl::Cord EncodeCommand(const Command& command);

@@ -38,6 +38,11 @@ struct RequestFields {
   // The request has one of those fields or `expires_after_ms`, perhaps with the value 0. Older
   // stores refuse these, so it needs cluster version 3.
   bool needs_version_3 = false;
+  uint64_t at_least_version = 0;
+  // The request has `at_least_version` or `durability`, and so needs cluster version 4.
+  bool needs_version_4 = false;
+  // The request holds only sets, and does not ask for DURABILITY_QUORUM [C-15].
+  bool may_be_early = false;
 
   // CheckLimits uses these sizes.
   uint64_t request_bytes = 0;

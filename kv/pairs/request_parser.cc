@@ -52,9 +52,23 @@ absl::Status ParseConsistency(const WireReader& reader, bool* read_index) {
   return absl::OkStatus();
 }
 
+absl::Status ParseDurability(const WireReader& reader, ParsedRequest* parsed) {
+  if (reader.number() > 2) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("durability ", reader.number(), " is unknown to this server"));
+  }
+  parsed->wants_quorum = reader.number() == 1;
+  parsed->needs_version_4 = true;
+  return absl::OkStatus();
+}
+
 // Checks the fields that choose the state which a get or a scan reads.
-absl::Status CheckReadPoint(uint64_t at, uint64_t staleness_max_ms, bool snapshot,
-                            bool read_index) {
+absl::Status CheckReadPoint(uint64_t at, uint64_t staleness_max_ms, bool snapshot, bool read_index,
+                            uint64_t at_least_version) {
+  if (at_least_version != 0 && (at != 0 || snapshot)) {
+    return absl::InvalidArgumentError(
+        "at and snapshot fix the version of a read: leave at_least_version out with them");
+  }
   if ((at != 0) + (staleness_max_ms != 0) + snapshot > 1) {
     return absl::InvalidArgumentError(
         "at, staleness_max_ms and snapshot exclude each other: give only one");
@@ -174,13 +188,18 @@ absl::Status ParseSingle(Operation kind, WireReader reader, ParsedRequest* parse
     } else if ((field == 4 || field == 5) && kind == Operation::kGet && IsNumber(reader)) {
       (field == 4 ? parsed->at : parsed->staleness_max_ms) = reader.number();
       operation.needs_version_3 = true;
+    } else if (field == 6 && kind == Operation::kGet && IsNumber(reader)) {
+      parsed->at_least_version = reader.number();
+      parsed->needs_version_4 = true;
+    } else if (field == 7 && kind == Operation::kSet && IsNumber(reader)) {
+      if (absl::Status status = ParseDurability(reader, parsed); !status.ok()) return status;
     } else if (!ParseOperationField(reader, &operation, &expectations)) {
       return UnknownField(name, field);
     }
   }
   if (!reader.ok()) return Malformed(name);
-  absl::Status status =
-      CheckReadPoint(parsed->at, parsed->staleness_max_ms, /*snapshot=*/false, parsed->read_index);
+  absl::Status status = CheckReadPoint(parsed->at, parsed->staleness_max_ms, /*snapshot=*/false,
+                                       parsed->read_index, parsed->at_least_version);
   return status.ok() ? CheckOperation(operation, expectations) : status;
 }
 
@@ -238,7 +257,7 @@ absl::Status ParseBatch(const absl::Cord& request, ParsedRequest* parsed) {
   while (reader.Next()) {
     const uint32_t field = reader.field();
     absl::Status status;
-    if (field < 4 && !seen.Add(field)) return Repeated("BatchRequest", field);
+    if (field <= 5 && field != 4 && !seen.Add(field)) return Repeated("BatchRequest", field);
     if (field == 1 && IsBytes(reader)) {
       parsed->collection = reader.span();
     } else if (field == 2 && IsBytes(reader)) {
@@ -252,6 +271,8 @@ absl::Status ParseBatch(const absl::Cord& request, ParsedRequest* parsed) {
       if (operation.position == 0) {
         operation.position = static_cast<uint32_t>(parsed->operations.size() - 1);
       }
+    } else if (field == 5 && IsNumber(reader)) {
+      status = ParseDurability(reader, parsed);
     } else {
       return UnknownField("BatchRequest", field);
     }
@@ -328,7 +349,7 @@ absl::Status ParseScan(const absl::Cord& request, ParsedScan* parsed) {
   while (reader.Next()) {
     const uint32_t field = reader.field();
     const bool is_bytes = field <= 3;
-    if (field > 11 || (is_bytes ? !IsBytes(reader) : !IsNumber(reader))) {
+    if (field > 12 || (is_bytes ? !IsBytes(reader) : !IsNumber(reader))) {
       return UnknownField("ScanRequest", field);
     }
     if (!seen.Add(field)) return Repeated("ScanRequest", field);
@@ -368,11 +389,16 @@ absl::Status ParseScan(const absl::Cord& request, ParsedScan* parsed) {
       case 11:
         parsed->snapshot = reader.number() != 0;
         break;
+      case 12:
+        parsed->at_least_version = reader.number();
+        parsed->needs_version_4 = true;
+        break;
     }
     if (field >= 9) parsed->needs_version_3 = true;
   }
   if (!reader.ok()) return Malformed("ScanRequest");
-  return CheckReadPoint(parsed->at, parsed->staleness_max_ms, parsed->snapshot, parsed->read_index);
+  return CheckReadPoint(parsed->at, parsed->staleness_max_ms, parsed->snapshot, parsed->read_index,
+                        parsed->at_least_version);
 }
 
 }  // namespace rasputin::kv

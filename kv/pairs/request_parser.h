@@ -44,8 +44,11 @@ struct ParsedRequest {
   ByteSpan collection;
   std::optional<RequestId> request_id;
   bool read_index = false;
-  uint64_t at = 0;  // Only a single get has this and the next.
+  uint64_t at = 0;  // Only a single get has this and the next two.
   uint64_t staleness_max_ms = 0;
+  uint64_t at_least_version = 0;
+  bool wants_quorum = false;     // The request asks for DURABILITY_QUORUM.
+  bool needs_version_4 = false;  // See RequestFields.
   absl::InlinedVector<ParsedOperation, 1> operations;
 };
 
@@ -61,6 +64,8 @@ struct ParsedScan {
   uint64_t at = 0;
   uint64_t staleness_max_ms = 0;
   bool snapshot = false;
+  uint64_t at_least_version = 0;
+  bool needs_version_4 = false;  // See RequestFields.
   bool needs_version_3 = false;  // See RequestFields.
 };
 

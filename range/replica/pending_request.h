@@ -36,6 +36,7 @@ struct PendingRequest {
   // The other fields are for reads.
   uint64_t clock = 0;        // The version clock showed this at the arrival.
   uint64_t closed_at = 0;    // The read waits until the range is closed at this version [T-3].
+  uint64_t at_least = 0;     // The client has asked for at least this version [C-19].
   consensus::Index needed;   // The read waits until this index is applied.
   uint64_t context = 0;      // Names the read index round under way, or is 0.
   bool refused = false;      // The leadership that was to confirm it has ended.

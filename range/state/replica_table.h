@@ -57,6 +57,7 @@ class ReplicaTable {
     awake_.push_back(replica);
   }
   bool HasAwake() const { return !awake_.empty(); }
+  const std::vector<Replica*>& awake() const { return awake_; }
   // Empties the queue. The caller clears Replica::awake as it runs each replica.
   std::vector<Replica*> TakeAwake() { return std::exchange(awake_, {}); }
 

@@ -37,6 +37,10 @@ struct StoreOptions {
   uint64_t sweep_rows = 1000;
   SplitRules split;
   ChangeOptions changes;
+  // [C-17] A range answers nothing early while an early write of this age is not applied. All such
+  // writes of the store have at most this size together.
+  consensus::Duration async_window = std::chrono::seconds(1);
+  uint64_t async_window_bytes = 8 << 20;
   // A request waits this long for a lock. It must not exceed kWaitMax (range/types/request.h).
   consensus::Duration lock_wait_max = std::chrono::milliseconds(300);
   // A lock goes to the finisher when it has held up a request, or has merely stood, for so long.

@@ -31,6 +31,17 @@ class Transport {
   virtual void Send(StoreId to, std::vector<consensus::Message> messages) = 0;
 };
 
+// Writes that this store answered early in one term, and that are gone; see range/async/README.md.
+struct EarlyLoss {
+  RangeId range;
+  consensus::Term term;
+  uint64_t writes = 0;
+  // Their versions lie above the first of these, and not above the second.
+  uint64_t after_version = 0;
+  uint64_t last_version = 0;
+  bool certain = true;  // If false, the store has left the range, and they may have survived.
+};
+
 // Is told what happens in the store, in order.
 class Observer {
  public:
@@ -48,6 +59,7 @@ class Observer {
   // A get was served by lease, and further ones need no turn. The permit replaces earlier ones for
   // its keys. It must not be used after the store is closed.
   virtual void OnReadPermit(const std::shared_ptr<const ReadPermit>& /*permit*/) {}
+  virtual void OnEarlyLoss(const EarlyLoss& /*loss*/) {}
   // A command was applied. The simulator's checkers use this.
   virtual void OnApplied(RangeId /*range*/, consensus::Index /*index*/, consensus::Term /*term*/,
                          const absl::Cord& /*command*/) {}

@@ -26,6 +26,18 @@ struct ReplicaCounts {
   uint64_t serving = 0;  // Counts the replicas that lead with a valid lease.
 };
 
+// Counts the writes that a store has answered early; see range/async/README.md.
+struct EarlyCounters {
+  uint64_t answered = 0;
+  uint64_t waited = 0;  // Counts commands that might have been early, but had to await the quorum.
+  uint64_t in_doubt = 0;  // Their leadership has ended, and their fate is not known yet.
+  // These two count over the whole life of the store.
+  uint64_t lost = 0;
+  uint64_t unknown = 0;
+  uint64_t window_bytes = 0;
+  consensus::Instant window_since = consensus::Instant::max();  // The oldest was proposed then.
+};
+
 // A lock or an outcome row whose attempt the leader's node should finish.
 struct StaleLock {
   consensus::RangeId range;

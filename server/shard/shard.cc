@@ -348,6 +348,12 @@ void Shard::OnInstalled(RangeId range, consensus::LogPosition position) {
             << " index=" << position.index.value();
 }
 
+void Shard::OnEarlyLoss(const range::EarlyLoss& loss) {
+  LOG(WARNING) << (loss.certain ? "async-lost" : "async-unknown") << " range=" << loss.range.value()
+               << " term=" << loss.term.value() << " writes=" << loss.writes
+               << " after_version=" << loss.after_version << " last_version=" << loss.last_version;
+}
+
 void Shard::OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) {
   if (front_->AllowsDirectGets(permit->collection_id)) permits_.OnPermit(permit);
 }

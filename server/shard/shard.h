@@ -132,6 +132,7 @@ class Shard final : public range::Transport,
   void OnLeader(RangeId range, StoreId leader) override;
   void OnRemoved(RangeId range) override;
   void OnInstalled(RangeId range, consensus::LogPosition position) override;
+  void OnEarlyLoss(const range::EarlyLoss& loss) override;
   void OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) override;
   ClockReading Now() override;
   bool Forward(StoreId to, ForwardRequest request) override;
