@@ -3,10 +3,34 @@
 #include "kv/engine/engine.h"
 
 #include <glog/logging.h>
+#include <isa-l/crc.h>
 
 #include <utility>
 
 namespace rasputin::kv {
+
+uint32_t ValueChecksum(absl::string_view value) {
+  CHECK_LT(value.size(), size_t{1} << 31);
+  auto* const bytes = reinterpret_cast<unsigned char*>(const_cast<char*>(value.data()));
+  return ~crc32_iscsi(bytes, static_cast<int>(value.size()), ~uint32_t{0});
+}
+
+ValueHead HeadOf(absl::string_view value) {
+  return {std::string(value.substr(0, kValueHeadBytes)), value.size(), std::nullopt};
+}
+
+ValueHead NameOf(absl::string_view value) {
+  ValueHead name = HeadOf(value);
+  name.checksum = ValueChecksum(value);
+  return name;
+}
+
+absl::StatusOr<std::optional<ValueHead>> Engine::GetHead(absl::string_view key) const {
+  const absl::StatusOr<std::optional<std::string>> value = Get(key);
+  if (!value.ok()) return value.status();
+  if (!value->has_value()) return std::optional<ValueHead>();
+  return std::optional<ValueHead>(HeadOf(**value));
+}
 
 void EngineBatch::Put(std::string key, std::string value) {
   size_bytes_ += key.size() + value.size();
@@ -26,6 +50,12 @@ void EngineBatch::DeleteRange(std::string begin, std::string end) {
 void EngineBatch::Clear() {
   edits_.clear();
   size_bytes_ = 0;
+}
+
+void EngineBatch::Truncate(size_t edits) {
+  for (; edits_.size() > edits; edits_.pop_back()) {
+    size_bytes_ -= edits_.back().key.size() + edits_.back().value.size();
+  }
 }
 
 void CheckSpans(const std::vector<KeySpan>& spans) {

@@ -7,7 +7,9 @@
 #ifndef RASPUTIN_KV_ENGINE_ENGINE_H_
 #define RASPUTIN_KV_ENGINE_ENGINE_H_
 
+#include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -18,6 +20,31 @@
 #include "absl/strings/string_view.h"
 
 namespace rasputin::kv {
+
+class BulkValues;
+
+// A large value may be *separated*: it lies in a bulk file (see kv/bulk). This many of its first
+// bytes are known without reading that file.
+inline constexpr size_t kValueHeadBytes = 64;
+
+// What can be learnt of a value without reading a bulk file.
+struct ValueHead {
+  std::string bytes;  // The first kValueHeadBytes, or the whole value if it is shorter.
+  uint64_t size = 0;
+  // Only a separated value has it. Replicas may differ in that, so state machines must ignore it.
+  std::optional<uint32_t> checksum;
+
+  friend bool operator==(const ValueHead& a, const ValueHead& b) {
+    return a.size == b.size && a.checksum == b.checksum && a.bytes == b.bytes;
+  }
+};
+
+// Returns the CRC-32C of the bytes.
+uint32_t ValueChecksum(absl::string_view value);
+// Returns the head without a checksum.
+ValueHead HeadOf(absl::string_view value);
+// Returns the head with its checksum. Together with the key, this names a value among replicas.
+ValueHead NameOf(absl::string_view value);
 
 // A list of edits that the engine applies atomically and in order.
 class EngineBatch {
@@ -33,6 +60,7 @@ class EngineBatch {
   void Delete(std::string key);
   void DeleteRange(std::string begin, std::string end);
   void Clear();
+  void Truncate(size_t edits);  // Keeps only the first edits.
   bool Empty() const { return edits_.empty(); }
   const std::vector<Edit>& edits() const { return edits_; }
   uint64_t SizeBytes() const { return size_bytes_; }
@@ -50,8 +78,16 @@ class EngineIterator {
   virtual void Seek(absl::string_view key) = 0;
   virtual bool Valid() const = 0;  // False at the end, or after an error: see status().
   virtual void Next() = 0;
-  virtual absl::string_view key() const = 0;    // Valid until the next move.
-  virtual absl::string_view value() const = 0;  // Valid until the next move.
+  virtual absl::string_view key() const = 0;  // Valid until the next move.
+  // The result is valid until the next move. Only this call reads a separated value. If that fails,
+  // the result is empty, and the iterator has failed for good: see status() and value_watch.h.
+  virtual absl::string_view value() const = 0;
+  // Works like value(), but saves the copy of a separated value. Earlier views become invalid.
+  virtual std::string TakeValue() { return std::string(value()); }
+  // These return the fields of ValueHead, and read no bulk file.
+  virtual absl::string_view value_head() const { return value().substr(0, kValueHeadBytes); }
+  virtual uint64_t value_size() const { return value().size(); }
+  virtual std::optional<uint32_t> value_checksum() const { return std::nullopt; }
   virtual absl::Status status() const = 0;
   // Returns how many deleted or overwritten entries the iterator has stepped over since its
   // creation. This measures work that produced no row.
@@ -80,6 +116,16 @@ class EngineIngest {
   // Stages a row. Keys must ascend and lie within the spans (CHECK). Returns RESOURCE_EXHAUSTED if
   // the disk is full. After any error the object may only be destroyed.
   virtual absl::Status Put(absl::string_view key, absl::string_view value) = 0;
+  // Returns whether the engine has the separated value `name` under `key`, and knows of no damage
+  // to it. If so, the value is kept for PutHeld, whatever becomes of its row. Keys may come in any
+  // order, but must lie within the spans.
+  virtual absl::StatusOr<bool> Hold(absl::string_view /*key*/, const ValueHead& /*name*/) {
+    return false;
+  }
+  // Works like Put for a value that Hold has kept. No byte of it is read or written.
+  virtual absl::Status PutHeld(absl::string_view /*key*/) {
+    return absl::InternalError("no value is held for a staged row");
+  }
 };
 
 class Engine {
@@ -94,6 +140,8 @@ class Engine {
   // another thread: each sees the state after a whole batch, and no later one sees an earlier
   // state.
   virtual absl::StatusOr<std::optional<std::string>> Get(absl::string_view key) const = 0;
+  // Works like Get, but reads no bulk file.
+  virtual absl::StatusOr<std::optional<ValueHead>> GetHead(absl::string_view key) const;
   // Iterates [begin, end) of a snapshot taken now. An empty `end` is unbounded.
   virtual std::unique_ptr<EngineIterator> NewIterator(absl::string_view begin,
                                                       absl::string_view end) const = 0;
@@ -132,6 +180,14 @@ class Engine {
   virtual absl::Status Ingest(EngineIngest* staged) = 0;
   // Estimates the size of the rows in [begin, end).
   virtual uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const = 0;
+
+  // Returns null unless this engine separates values. See bulk_values.h.
+  virtual BulkValues* bulk() const { return nullptr; }
+  // Has `step` run in each flush, in any thread, after its last write and before any of its writes
+  // is durable. An error fails the flush. Call this before the first Write.
+  virtual void SetBeforeFlush(std::function<absl::Status()> step) = 0;
+  // Durably marks the engine's files, so that programs which know no bulk files refuse them.
+  virtual absl::Status MarkSeparated() { return absl::OkStatus(); }
 };
 
 }  // namespace rasputin::kv

@@ -88,6 +88,25 @@ absl::StatusOr<std::optional<std::string>> IndexedBatch::Get(absl::string_view k
   return engine_->Get(key);
 }
 
+absl::StatusOr<std::optional<ValueHead>> IndexedBatch::GetHead(absl::string_view key) const {
+  if (const Edit* edit = Find(key)) {
+    if (edit->kind != Edit::Kind::kPut) return std::optional<ValueHead>();
+    return std::optional<ValueHead>(HeadOf(edit->value));
+  }
+  absl::StatusOr<std::optional<ValueHead>> head = engine_->GetHead(key);
+  if (head.ok() && head->has_value()) (*head)->checksum.reset();
+  return head;
+}
+
+void IndexedBatch::RollBack(size_t count) {
+  latest_.clear();
+  indexed_ = 0;
+  ordered_.clear();
+  walks_ = 0;
+  while (!range_deletions_.empty() && range_deletions_.back() >= count) range_deletions_.pop_back();
+  batch_.Truncate(count);
+}
+
 void IndexedBatch::IndexNewEdits() const {
   for (; indexed_ < batch_.edits().size(); ++indexed_) {
     if (batch_.edits()[indexed_].kind == Edit::Kind::kDeleteRange) continue;
@@ -122,6 +141,19 @@ absl::Status IndexedBatch::ForEach(
 absl::Status IndexedBatch::ForEachWhile(
     absl::string_view begin, absl::string_view end,
     absl::FunctionRef<bool(absl::string_view key, absl::string_view value)> visit) const {
+  return Walk(begin, end, /*whole=*/true,
+              [visit](absl::string_view key, absl::string_view value, uint64_t) {
+                return visit(key, value);
+              });
+}
+
+absl::Status IndexedBatch::ForEachHeadWhile(absl::string_view begin, absl::string_view end,
+                                            HeadVisitor visit) const {
+  return Walk(begin, end, /*whole=*/false, visit);
+}
+
+absl::Status IndexedBatch::Walk(absl::string_view begin, absl::string_view end, bool whole,
+                                HeadVisitor visit) const {
   if (walks_ <= kWalksMax && ++walks_ > kWalksMax) {
     const std::vector<Edit>& edits = batch_.edits();
     for (uint32_t i = 0; i < edits.size(); ++i) {
@@ -132,7 +164,9 @@ absl::Status IndexedBatch::ForEachWhile(
   const auto visit_pending = [&] {
     const Edit* edit = Find(pending.key());
     pending.Next();
-    return edit->kind != Edit::Kind::kPut || visit(edit->key, edit->value);
+    const absl::string_view value = edit->value;
+    return edit->kind != Edit::Kind::kPut ||
+           visit(edit->key, whole ? value : value.substr(0, kValueHeadBytes), value.size());
   };
   const std::unique_ptr<EngineIterator> rows = engine_->NewIterator(begin, end);
   for (rows->Seek(begin); rows->Valid(); rows->Next()) {
@@ -143,7 +177,9 @@ absl::Status IndexedBatch::ForEachWhile(
     if (!pending.AtEnd() && pending.key() == rows->key()) {
       go_on = visit_pending();
     } else if (Find(rows->key()) == nullptr) {
-      go_on = visit(rows->key(), rows->value());
+      const absl::string_view bytes = whole ? rows->value() : rows->value_head();
+      if (!rows->Valid()) break;  // A separated value could not be read.
+      go_on = visit(rows->key(), bytes, rows->value_size());
     }
     if (!go_on) return absl::OkStatus();
   }

@@ -32,6 +32,8 @@ class IndexedBatch {
   IndexedBatch& operator=(const IndexedBatch&) = delete;
 
   absl::StatusOr<std::optional<std::string>> Get(absl::string_view key) const;
+  // Works like Get, but reads no bulk file. The result has no checksum.
+  absl::StatusOr<std::optional<ValueHead>> GetHead(absl::string_view key) const;
   // Clears the cache for scans. Call it after the engine was changed directly, as by
   // Engine::Ingest.
   void ForgetRows() { empty_spans_.Clear(); }
@@ -52,6 +54,15 @@ class IndexedBatch {
   absl::Status ForEachWhile(
       absl::string_view begin, absl::string_view end,
       absl::FunctionRef<bool(absl::string_view key, absl::string_view value)> visit) const;
+  // Works like ForEachWhile, but reads no bulk file. `head` and `size` are those of ValueHead.
+  using HeadVisitor =
+      absl::FunctionRef<bool(absl::string_view key, absl::string_view head, uint64_t size)>;
+  absl::Status ForEachHeadWhile(absl::string_view begin, absl::string_view end,
+                                HeadVisitor visit) const;
+
+  size_t edit_count() const { return batch_.edits().size(); }
+  // Takes back the edits that were made since edit_count() returned `count`.
+  void RollBack(size_t count);
 
   bool Empty() const { return batch_.Empty(); }
   uint64_t SizeBytes() const { return batch_.SizeBytes(); }
@@ -90,6 +101,9 @@ class IndexedBatch {
   // Iterates in order over the distinct keys in [begin, end) that have a pending put.
   class PendingKeys;
 
+  // Visits whole values, or only their heads.
+  absl::Status Walk(absl::string_view begin, absl::string_view end, bool whole,
+                    HeadVisitor visit) const;
   // Brings `latest_` up to date. Only reads call it, so blind writes pay for no index.
   void IndexNewEdits() const;
   // Returns the newest pending edit that affects `key`, or null if there is none.

@@ -236,6 +236,7 @@ absl::Status MemoryEngine::StartFlush() {
 
 void MemoryEngine::CompleteFlush() {
   if (!flushing_) return;
+  if (before_flush_) CHECK(before_flush_().ok());
   flushed_ = *flushing_;
   unflushed_bytes_ -= flushing_bytes_;
   flushing_.reset();
@@ -268,6 +269,7 @@ absl::StatusOr<std::unique_ptr<EngineIngest>> MemoryEngine::NewIngest(std::vecto
 absl::Status MemoryEngine::Ingest(EngineIngest* staged) {
   if (!write_failure_.ok()) return write_failure_;
   if (out_of_space_) return absl::ResourceExhaustedError("the disk is full");
+  if (before_flush_) CHECK(before_flush_().ok());
   auto* const ingest = static_cast<Staged*>(staged);
   ++sequence_;
   for (const KeySpan& span : ingest->spans()) RemoveRange(span.begin, span.end);

@@ -9,11 +9,13 @@
 #define RASPUTIN_KV_ENGINE_MEMORY_ENGINE_H_
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -44,6 +46,10 @@ class MemoryEngine : public Engine {
   // Also completes a running flush.
   absl::Status Ingest(EngineIngest* staged) override;
   uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const override;
+  // The step must not fail.
+  void SetBeforeFlush(std::function<absl::Status()> step) override {
+    before_flush_ = std::move(step);
+  }
 
   // Completes the running flush, if there is one, and so makes its writes durable.
   void CompleteFlush();
@@ -90,6 +96,7 @@ class MemoryEngine : public Engine {
   uint64_t flushing_bytes_ = 0;  // The part of `unflushed_bytes_` that is being flushed.
   uint64_t unflushed_bytes_ = 0;
   mutable std::multiset<uint64_t> snapshots_;  // The sequences at which open iterators read.
+  std::function<absl::Status()> before_flush_;
   absl::Status write_failure_;
   bool out_of_space_ = false;
 };

@@ -16,6 +16,7 @@
 #include <rocksdb/utilities/table_properties_collectors.h>
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -44,6 +45,8 @@ constexpr char kCurrentFile[] = "/CURRENT";
 constexpr char kStagingDirectory[] = "/staged";
 constexpr char kFlushFile[] = "/flush.sst";  // It lies in the staging directory.
 constexpr char kFormatText[] = "rasputin engine, format 1\n";
+// In this format, rows may name values in bulk files.
+constexpr char kSeparatedFormatText[] = "rasputin engine, format 2\n";
 // The cache has only four shards: the row cache takes most lookups, and each shard must be large
 // enough for its hot blocks.
 constexpr int kCacheShardBits = 2;
@@ -63,6 +66,17 @@ constexpr size_t kDeletionWindowKeys = 4096;
 constexpr size_t kDeletionsPerWindowMax = 3072;
 
 rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size()}; }
+
+// Replaces the file FORMAT atomically and durably.
+rocksdb::Status WriteFormat(const std::string& folder, const char* text, rocksdb::Env* env) {
+  const std::string path = folder + kFormatFile;
+  const std::string staged = path + ".new";
+  rocksdb::Status status = rocksdb::WriteStringToFile(env, text, staged, /*should_sync=*/true);
+  if (status.ok()) status = env->RenameFile(staged, path);
+  std::unique_ptr<rocksdb::Directory> directory;
+  if (status.ok()) status = env->NewDirectory(folder, &directory);
+  return status.ok() ? directory->Fsync() : status;
+}
 
 // The environments through which one engine reaches its files (see rocks_files.h).
 struct Environments {
@@ -95,11 +109,13 @@ struct Parts {
 
   absl::Status Flush(const Memtable& memtable) {
     const std::string path = absl::StrCat(db->GetName(), kStagingDirectory, kFlushFile);
-    absl::Status status = FlushMemtable(memtable, path, db.get(), files.waits.get());
+    absl::Status status = before_flush ? before_flush() : absl::OkStatus();
+    if (status.ok()) status = FlushMemtable(memtable, path, db.get(), files.waits.get());
     if (memtable.counts().deletions > kDeletionsPerWindowMax) reclaim.LookForDeletions();
     return status;
   }
 
+  std::function<absl::Status()> before_flush;
   const Environments files;
   const std::unique_ptr<rocksdb::DB> db;
   const std::unique_ptr<RowCache> row_cache;
@@ -210,6 +226,17 @@ class RocksEngine : public Engine {
 
   uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const override {
     return BytesInTables(begin, end) + write_back_->ApproximateBytes(begin, end);
+  }
+
+  void SetBeforeFlush(std::function<absl::Status()> step) override {
+    parts_->before_flush = std::move(step);
+  }
+
+  absl::Status MarkSeparated() override {
+    const rocksdb::Status status =
+        WriteFormat(db_->GetName(), kSeparatedFormatText, files_.staging_env.get());
+    if (LacksDescriptors(status)) return absl::UnavailableError(status.ToString());
+    return ToStatus(status, "writing the engine's format");
   }
 
   absl::StatusOr<uint64_t> VerifyNext(std::string* last) const {
@@ -372,15 +399,15 @@ bool IsLocked(const rocksdb::Status& status) {
   return is_held && absl::StartsWith(text, "While lock file");
 }
 
-// Returns whether FORMAT names an unknown format, as opposed to being damaged. Formats 0, 3, 5 and
-// 9 are never assigned, because they are one flipped bit away from 1.
+// Returns whether FORMAT names an unknown format, as opposed to being damaged. Formats 0, 3, 5, 6
+// and 9 are never assigned, because they are one flipped bit away from 1 or 2.
 bool IsOtherFormat(absl::string_view text) {
   const absl::string_view known(kFormatText);
   const absl::string_view title = known.substr(0, known.rfind(' ') + 1);
   if (!absl::ConsumePrefix(&text, title) || !absl::ConsumeSuffix(&text, "\n")) return false;
   uint32_t format = 0;
   if (!absl::SimpleAtoi(text, &format)) return false;
-  return format != 0 && format != 3 && format != 5 && format != 9;
+  return format != 0 && format != 3 && format != 5 && format != 6 && format != 9;
 }
 
 // RocksDB treats a directory without CURRENT as new and removes the files in it. That is only right
@@ -408,14 +435,15 @@ absl::Status ClaimDirectory(const RocksOptions& options, rocksdb::Env* env) {
   if (!status.ok()) return Unusable(options, status);
   status = rocksdb::ReadFileToString(env, format_path, &format);
   if (status.ok()) {
-    if (format == kFormatText) return absl::OkStatus();
+    if (format == kFormatText || format == kSeparatedFormatText) return absl::OkStatus();
     if (!IsOtherFormat(format) && env->FileExists(options.path + kCurrentFile).ok()) {
       return absl::DataLossError(absl::StrCat(format_path, " is damaged"));
     }
-    return absl::FailedPreconditionError(absl::StrCat(
-        "the engine directory ", options.path, " says '",
-        absl::StripSuffix(absl::string_view(format).substr(0, 60), "\n"), "'; this program knows '",
-        absl::StripSuffix(kFormatText, "\n"), "': use the program that wrote it, or a newer one"));
+    return absl::FailedPreconditionError(
+        absl::StrCat("the engine directory ", options.path, " says '",
+                     absl::StripSuffix(absl::string_view(format).substr(0, 60), "\n"),
+                     "'; this program knows '", absl::StripSuffix(kSeparatedFormatText, "\n"),
+                     "': use the program that wrote it, or a newer one"));
   }
   if (!status.IsNotFound() && !status.IsPathNotFound()) return Unusable(options, status);
   std::vector<std::string> children;
@@ -427,12 +455,7 @@ absl::Status ClaimDirectory(const RocksOptions& options, rocksdb::Env* env) {
         absl::StrCat("the engine directory ", options.path, " holds ", child,
                      " and no FORMAT file: it is not Rasputin's; give an empty directory"));
   }
-  const std::string staged = format_path + ".new";
-  status = rocksdb::WriteStringToFile(env, kFormatText, staged, /*should_sync=*/true);
-  if (status.ok()) status = env->RenameFile(staged, format_path);
-  std::unique_ptr<rocksdb::Directory> directory;
-  if (status.ok()) status = env->NewDirectory(options.path, &directory);
-  if (status.ok()) status = directory->Fsync();
+  status = WriteFormat(options.path, kFormatText, env);
   return status.ok() ? absl::OkStatus() : Unusable(options, status);
 }
 

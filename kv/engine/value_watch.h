@@ -1,0 +1,52 @@
+// Learns of each separated value that its thread fails to read while the watch lives.
+//
+// Such a failure concerns one value and must not stop the store. State machines need not tell it
+// from other errors: their caller sets up a watch, and discards their result if it saw a failure.
+// Only the innermost watch of a thread is told.
+
+#ifndef RASPUTIN_KV_ENGINE_VALUE_WATCH_H_
+#define RASPUTIN_KV_ENGINE_VALUE_WATCH_H_
+
+#include <cstdint>
+
+#include "absl/status/status.h"
+
+namespace rasputin::kv {
+
+class ValueWatch {
+ public:
+  // Says when the thread may read bulk files.
+  enum class Files : uint8_t {
+    kAlways,
+    kIfInMemory,  // Otherwise the read fails, and the value is loaded in the background.
+    kNever,
+  };
+
+  explicit ValueWatch(Files files = Files::kAlways) : files_(files), outer_(current_) {
+    current_ = this;
+  }
+  ~ValueWatch() { current_ = outer_; }
+  ValueWatch(const ValueWatch&) = delete;
+  ValueWatch& operator=(const ValueWatch&) = delete;
+
+  // Returns the first failure: DATA_LOSS for a damaged value, and UNAVAILABLE for one that cannot
+  // be read just now.
+  const absl::Status& failure() const { return failure_; }
+
+  // The engine calls these.
+  static Files files() { return current_ == nullptr ? Files::kAlways : current_->files_; }
+  static void Report(const absl::Status& failure) {
+    if (current_ != nullptr) current_->failure_.Update(failure);
+  }
+
+ private:
+  static inline thread_local ValueWatch* current_ = nullptr;
+
+  const Files files_;
+  ValueWatch* const outer_;
+  absl::Status failure_;
+};
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_ENGINE_VALUE_WATCH_H_
