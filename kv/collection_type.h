@@ -13,6 +13,7 @@
 #define RASPUTIN_KV_COLLECTION_TYPE_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/functional/function_ref.h"
@@ -23,6 +24,7 @@
 #include "kv/engine/engine.h"
 #include "kv/engine/indexed_batch.h"
 #include "kv/format/command.h"
+#include "kv/format/early_answer.h"
 #include "kv/format/key.h"
 #include "kv/format/outcome.h"
 #include "kv/range_state/range_scope.h"
@@ -78,6 +80,13 @@ class CollectionType {
                                         IndexedBatch* batch) const = 0;
   // This is only asked while room is short.
   virtual Growth GrowthOf(Operation operation, const absl::Cord& body) const = 0;
+  // [C-16] The leader asks this before it logs a command that may be answered early. `engine` has
+  // the applied state. Without a result, the answer waits for the quorum.
+  virtual std::optional<EarlyAnswer> AnswerEarly(const RangeScope& /*scope*/,
+                                                 const Command& /*command*/,
+                                                 const Engine& /*engine*/) const {
+    return std::nullopt;
+  }
 
   virtual ReadPlan PlanRead(Operation operation, const absl::Cord& body) const = 0;
   // Answers a read from the keys in [scope.start, scope.end), with bounded work. After kNotClosed
