@@ -80,7 +80,7 @@ class EngineIterator {
   virtual void Next() = 0;
   virtual absl::string_view key() const = 0;  // Valid until the next move.
   // The result is valid until the next move. Only this call reads a separated value. If that fails,
-  // the result is empty, and the iterator has failed for good: see status() and value_watch.h.
+  // the result is empty, and the iterator has failed until a Seek: see status() and value_watch.h.
   virtual absl::string_view value() const = 0;
   // Works like value(), but saves the copy of a separated value. Earlier views become invalid.
   virtual std::string TakeValue() { return std::string(value()); }
@@ -125,6 +125,10 @@ class EngineIngest {
   // Works like Put for a value that Hold has kept. No byte of it is read or written.
   virtual absl::Status PutHeld(absl::string_view /*key*/) {
     return absl::InternalError("no value is held for a staged row");
+  }
+  // Works like Put for a value that nobody could supply. It reads as damaged until it is repaired.
+  virtual absl::Status PutLost(absl::string_view /*key*/, const ValueHead& /*name*/) {
+    return absl::DataLossError("a value is lost, and this engine cannot keep its name alone");
   }
 };
 

@@ -8,8 +8,13 @@
 #define RASPUTIN_KV_ENGINE_VALUE_WATCH_H_
 
 #include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
 
 #include "absl/status/status.h"
+#include "absl/strings/string_view.h"
+#include "kv/engine/engine.h"
 
 namespace rasputin::kv {
 
@@ -32,11 +37,16 @@ class ValueWatch {
   // Returns the first failure: DATA_LOSS for a damaged value, and UNAVAILABLE for one that cannot
   // be read just now.
   const absl::Status& failure() const { return failure_; }
+  // These say which value that was. There must have been a failure.
+  const std::string& key() const { return value_->first; }
+  const ValueHead& name() const { return value_->second; }
 
   // The engine calls these.
   static Files files() { return current_ == nullptr ? Files::kAlways : current_->files_; }
-  static void Report(const absl::Status& failure) {
-    if (current_ != nullptr) current_->failure_.Update(failure);
+  static void Report(const absl::Status& failure, absl::string_view key, const ValueHead& name) {
+    if (current_ == nullptr || !current_->failure_.ok()) return;
+    current_->failure_ = failure;
+    current_->value_ = std::make_unique<std::pair<std::string, ValueHead>>(std::string(key), name);
   }
 
  private:
@@ -45,6 +55,7 @@ class ValueWatch {
   const Files files_;
   ValueWatch* const outer_;
   absl::Status failure_;
+  std::unique_ptr<std::pair<std::string, ValueHead>> value_;
 };
 
 }  // namespace rasputin::kv

@@ -42,6 +42,7 @@ struct PendingRequest {
   bool refused = false;      // The leadership that was to confirm it has ended.
   bool confirmed = false;    // A read index round has confirmed the leadership.
   bool any_replica = false;  // It names a version or allows staleness, so it needs no lease.
+  uint8_t loads = 0;         // So many times it has waited for a value to be loaded from the disk.
 };
 
 }  // namespace rasputin::range

@@ -63,6 +63,8 @@ struct Flags {
   uint64_t flush_bytes = 32 << 20;
   uint64_t async_window_ms = 1000;
   uint64_t async_window_bytes = 8 << 20;
+  uint64_t bulk_free_bytes_min = 1 << 30;
+  uint64_t bulk_reserve_bytes = 256 << 20;
   uint64_t scrub_bytes_per_second = 8 << 20;
   uint64_t block_cache_bytes = 128 << 20;
   uint64_t table_bytes = 64 << 20;

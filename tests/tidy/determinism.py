@@ -34,7 +34,9 @@ _IMPURE = (
 )
 
 # RocksDB calls back on threads of its own; the port's implementation must hold a lock there.
-_MAY_USE = {"thread": re.compile(r"^kv/(?:\w+/)*\w*rocks\w*\.(?:h|cc)$")}
+# Any thread may read an engine, so the one for bulk files needs locks too.
+_MAY_USE = {"thread": re.compile(
+    r"^kv/(?:(?:\w+/)*\w*rocks\w*|bulk/\w+|engine/value_watch)\.(?:h|cc)$")}
 
 
 def _is_pure(source):
