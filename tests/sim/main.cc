@@ -9,14 +9,18 @@
 #include <cstdio>
 #include <cstdlib>
 #include <fstream>
+#include <map>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "absl/flags/flag.h"
 #include "absl/flags/parse.h"
 #include "absl/flags/usage.h"
+#include "absl/strings/str_join.h"
 #include "tests/linearizability/history.h"
 #include "tests/mutants/switch.h"
+#include "tests/sim/collections/collection_run.h"
 #include "tests/sim/coverage.h"
 #include "tests/sim/shrink.h"
 #include "tests/sim/simulation.h"
@@ -24,10 +28,13 @@
 ABSL_FLAG(uint64_t, seed, 0, "run only this seed");
 ABSL_FLAG(uint64_t, first_seed, 1, "first seed of a series");
 ABSL_FLAG(uint64_t, seeds, 100, "how many seeds");
-ABSL_FLAG(int64_t, seconds, -1,
-          "simulated seconds with faults, per seed (-1: 60, or 2 with --transactions)");
+ABSL_FLAG(
+    int64_t, seconds, -1,
+    "simulated seconds with faults, per seed (-1: 60, or 2 with --transactions or --collections)");
 ABSL_FLAG(bool, transactions, false,
           "run transactions, snapshots, change streams, expiry and client leases");
+ABSL_FLAG(bool, collections, false, "run large values, logs, objects, time series and async");
+ABSL_FLAG(std::vector<std::string>, workloads, {}, "with --collections: run only these workloads");
 ABSL_FLAG(bool, liveness, false, "liveness mode: frozen random topologies instead of any fault");
 ABSL_FLAG(bool, damage, false, "also damage the disks of a minority, which has to be replaced");
 ABSL_FLAG(bool, placement, false, "placement controllers act in every seed, not just in some");
@@ -53,6 +60,7 @@ struct Totals {
   Report sum;
   std::vector<RealTime> recoveries;
   SituationCounts seeds_in{};  // Seeds that got into each situation.
+  std::map<std::string, uint64_t> seeds_in_named;
 
   void Add(const Report& report) {
     ++seeds;
@@ -88,6 +96,10 @@ struct Totals {
     sum.process_failures += report.process_failures;
     sum.checked_operations += report.checked_operations;
     for (const auto& [name, count] : report.totals) sum.totals[name] += count;
+    for (const auto& [name, count] : report.named_situations) {
+      sum.named_situations[name] += count;
+      if (count != 0) ++seeds_in_named[name];
+    }
     sum.damage.Add(report.damage);
     recoveries.push_back(report.recovery);
     for (size_t i = 0; i < kSituations; ++i) {
@@ -181,8 +193,19 @@ void PrintDamage(const DamageReport& damage) {
       Percentile(damage.repairs, 1), damage.marks_lost);
 }
 
+void PrintNamedSituations(const Totals& totals) {
+  std::printf("situations: %zu of %zu\n", totals.seeds_in_named.size(),
+              totals.sum.named_situations.size());
+  for (const auto& [name, times] : totals.sum.named_situations) {
+    if (!absl::GetFlag(FLAGS_coverage) && (times != 0 || totals.seeds == 1)) continue;
+    std::printf("  %8" PRIu64 " times in %6" PRIu64 " seeds: %s\n", times,
+                times == 0 ? 0 : totals.seeds_in_named.at(name), name.c_str());
+  }
+}
+
 // With --coverage all of them, otherwise those that no seed got into.
 void PrintSituations(const Totals& totals) {
+  if (absl::GetFlag(FLAGS_collections)) return PrintNamedSituations(totals);
   const bool all = absl::GetFlag(FLAGS_coverage);
   const size_t first = absl::GetFlag(FLAGS_transactions) ? kPlainSituations : 0;
   const size_t end = absl::GetFlag(FLAGS_transactions) ? kSituations : kPlainSituations;
@@ -226,7 +249,10 @@ SimulationOptions OptionsFromFlags(uint64_t seed) {
   SimulationOptions options;
   options.seed = seed;
   options.transactions = absl::GetFlag(FLAGS_transactions);
-  if (options.transactions) options.length = kTransactionsLength;
+  options.collections = absl::GetFlag(FLAGS_collections);
+  if (options.transactions || options.collections) options.length = kTransactionsLength;
+  if (!absl::GetFlag(FLAGS_workloads).empty()) options.without = collections::WorkloadNames();
+  for (const std::string& name : absl::GetFlag(FLAGS_workloads)) options.without.erase(name);
   if (absl::GetFlag(FLAGS_seconds) >= 0) options.length = absl::GetFlag(FLAGS_seconds) * kSecond;
   options.liveness = absl::GetFlag(FLAGS_liveness);
   options.damage = absl::GetFlag(FLAGS_damage);
@@ -239,16 +265,30 @@ SimulationOptions OptionsFromFlags(uint64_t seed) {
   return options;
 }
 
+// Returns "" if the flags fit together.
+std::string ProblemOfModes() {
+  const bool plain = absl::GetFlag(FLAGS_liveness) || absl::GetFlag(FLAGS_damage) ||
+                     !absl::GetFlag(FLAGS_history).empty();
+  if (absl::GetFlag(FLAGS_transactions) && plain)
+    return "use --transactions without --liveness, --damage and --history";
+  if (absl::GetFlag(FLAGS_collections) && (plain || absl::GetFlag(FLAGS_transactions)))
+    return "use --collections without --transactions, --liveness, --damage and --history";
+  const std::set<std::string> names = collections::WorkloadNames();
+  for (const std::string& name : absl::GetFlag(FLAGS_workloads)) {
+    if (!absl::GetFlag(FLAGS_collections) || names.count(name) == 0)
+      return "--workloads needs --collections, and takes some of " + absl::StrJoin(names, ",");
+  }
+  return "";
+}
+
 int Main() {
   google::InstallFailureFunction(&OnCheckFailure);
   if (absl::GetFlag(FLAGS_mutant) != 0 && !mutants::BuiltWithPatches()) {
     std::fprintf(stderr, "this program has no mutants: use bazel run //tests/mutants:sim\n");
     return 2;
   }
-  if (absl::GetFlag(FLAGS_transactions) &&
-      (absl::GetFlag(FLAGS_liveness) || absl::GetFlag(FLAGS_damage) ||
-       !absl::GetFlag(FLAGS_history).empty())) {
-    std::fprintf(stderr, "use --transactions without --liveness, --damage and --history\n");
+  if (const std::string problem = ProblemOfModes(); !problem.empty()) {
+    std::fprintf(stderr, "%s\n", problem.c_str());
     return 2;
   }
   const mutants::ScopedMutant switched_on(absl::GetFlag(FLAGS_mutant));

@@ -26,6 +26,8 @@ bool Parse(absl::string_view flags, SimulationOptions* options) {
       options->liveness = true;
     } else if (flag == "--transactions") {
       options->transactions = true;
+    } else if (flag == "--collections") {
+      options->collections = true;
     } else if (flag == "--placement") {
       options->placement = true;
     } else if (absl::ConsumePrefix(&flag, "--without=")) {

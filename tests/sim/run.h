@@ -25,8 +25,11 @@ struct FaultPlan;
 namespace transactions {
 struct LoadOptions;
 }  // namespace transactions
+namespace collections {
+struct LoadOptions;
+}  // namespace collections
 
-// A run with transactions is dense with faults, so this length is enough.
+// A run with transactions or collections is dense with faults, so this length is enough.
 inline constexpr RealTime kTransactionsLength = 2 * kSecond;
 
 struct SimulationOptions {
@@ -36,11 +39,14 @@ struct SimulationOptions {
   bool damage = false;        // Disks of a minority are damaged as well.
   bool placement = false;     // Placement controllers act in every seed, not just in some.
   bool transactions = false;  // See transactions/README.md.
+  bool collections = false;   // See collections/README.md.
   bool trace = false;
   // Changes what a seed of the safety mode drew, for hunts that need a situation; may be null.
   void (*adjust)(ClusterOptions*, WorkloadOptions*, FaultPlan*) = nullptr;
   // Does the same for a run with transactions.
   void (*focus)(ClusterOptions*, transactions::LoadOptions*, FaultPlan*) = nullptr;
+  // Does the same for a run with collections.
+  void (*aim)(ClusterOptions*, collections::LoadOptions*, FaultPlan*) = nullptr;
   bool keep_history = false;  // In the report.
   // For a smaller run of a failing seed (shrink.h). Names of faults that its plan would have, and
   // of operations of its clients; 0: as many stores and clients as the seed says.
@@ -89,7 +95,10 @@ struct Report {
   uint64_t process_failures = 0;
   uint64_t checked_operations = 0;
   RealTime recovery = 0;  // From the end of all faults (or the freeze) to the first write.
-  std::map<std::string, uint64_t> totals;  // Counts what a run with transactions has checked.
+  // Counts what a run with transactions or collections has checked.
+  std::map<std::string, uint64_t> totals;
+  // Counts the situations of a run with collections, and lists also those that it has missed.
+  std::map<std::string, uint64_t> named_situations;
   DamageReport damage;
   linearizability::History history;
 };

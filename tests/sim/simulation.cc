@@ -13,6 +13,7 @@
 #include "tests/sim/cluster.h"
 #include "tests/sim/cluster_draw.h"
 #include "tests/sim/cluster_report.h"
+#include "tests/sim/collections/collection_run.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/directory_keeper.h"
 #include "tests/sim/liveness.h"
@@ -428,6 +429,7 @@ Report SafetyRun::Go() {
 }  // namespace
 
 Report Simulate(const SimulationOptions& options) {
+  if (options.collections) return collections::RunCollections(options);
   if (options.transactions) return transactions::RunTransactions(options);
   return options.liveness ? RunLiveness(options) : SafetyRun(options).Go();
 }

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "client/route/full_key.h"
-#include "range/types/descriptor.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "tests/sim/transactions/replica_rows.h"
 
@@ -84,7 +83,7 @@ void Meddler::Change(range::RangeId id) {
   } else if (choice < 4 && plan_.merges) {
     Merge(range);
   } else if (choice == 4 && plan_.changes && !stage_->cluster.options().placement) {
-    Move(range);
+    stage_->Move(range);
   } else if (const int leader = stage_->cluster.LeadingNode(id); leader >= 0 && plan_.transfers) {
     const auto& target = range.replicas(static_cast<int>(random_.Below(range.replicas_size())));
     stage_->cluster.node(leader).TransferLease(id, range::StoreId(target.store_id()));
@@ -108,25 +107,6 @@ void Meddler::Merge(const range::RangeDescriptor& range) {
   }
   promises_->OnMergeAsked(request.range_id());
   stage_->Call(Method::kMergeRanges, request, Ignore, 2 * kSecond);
-}
-
-void Meddler::Move(const range::RangeDescriptor& range) {
-  admin::v1::ChangeReplicasRequest request;
-  request.set_range_id(range.range_id());
-  for (int store = 1; store <= stage_->cluster.stores(); ++store) {
-    if (range::FindStore(range, range::StoreId(store)) == nullptr) request.set_add_store_id(store);
-  }
-  if (range.replicas_size() > 2) {
-    request.set_remove_store_id(
-        range.replicas(static_cast<int>(random_.Below(range.replicas_size()))).store_id());
-  }
-  ++stage_->totals["moves asked for"];
-  stage_->Call(
-      Method::kChangeReplicas, request,
-      [this](const Reply& reply) {
-        if (reply.ok()) ++stage_->totals["moves done"];
-      },
-      2 * kSecond);
 }
 
 void Meddler::Drop(range::RangeId locked) {

@@ -32,7 +32,6 @@ class Meddler {
   void Strike(int number);
   void Change(range::RangeId id);
   void Merge(const range::RangeDescriptor& range);
-  void Move(const range::RangeDescriptor& range);
   void Drop(range::RangeId locked);
 
   Stage* const stage_;

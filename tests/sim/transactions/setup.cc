@@ -3,7 +3,6 @@
 #include "tests/sim/transactions/setup.h"
 
 #include <algorithm>
-#include <chrono>
 
 #include "absl/strings/str_cat.h"
 #include "range/types/formats.h"
@@ -13,8 +12,6 @@
 namespace rasputin::sim::transactions {
 
 namespace {
-
-using std::chrono::milliseconds;
 
 LoadOptions DrawLoad(Random* random) {
   LoadOptions load;
@@ -41,44 +38,6 @@ LoadOptions DrawLoad(Random* random) {
   if (load.drop) load.mix.receipts += 4;
   load.await_garbage = random->Chance(0.1);
   return load;
-}
-
-void DrawStore(range::StoreOptions* store, Random* random) {
-  store->lease_duration = milliseconds(400);
-  store->snapshot_bytes_per_second = 32 << 20;
-  store->log_segment_bytes = store->log_reserve_bytes = 32 << 10;
-  store->lock_wait_max = milliseconds(random->Between(50, 300));
-  store->lock_stale_if_awaited = milliseconds(1 << random->Below(8));
-  store->lock_stale_after = milliseconds(random->Between(130, 400));
-  store->sweep_interval = milliseconds(random->Between(50, 400));
-  if (random->Chance(0.3)) store->sweep_rows = random->Between(2, 8);
-  if (random->Chance(0.6)) store->changes.ring_bytes = 128 << random->Below(6);
-  if (random->Chance(0.3)) store->changes.catch_up_bytes = 256 << random->Below(4);
-  if (random->Chance(0.3)) store->changes.slice_rows = random->Between(2, 20);
-  if (random->Chance(0.3)) store->changes.answer_bytes_max = random->Between(1, 200);
-}
-
-void DrawFront(server::FrontOptions* front, Random* random) {
-  front->attempt_wait = front->status_wait = milliseconds(400);
-  front->client_lease_ttl_min = milliseconds(200);
-  if (random->Chance(0.3)) front->directory_period = milliseconds(1000);
-  server::TransactionOptions& transactions = front->transactions;
-  transactions.parallel_attempts = random->Chance(0.15) ? 0 : random->Between(1, 2);
-  transactions.lock_free_attempts = random->Below(4);
-  transactions.attempt_duration = milliseconds(random->Between(300, 1500));
-  transactions.finisher_patience = milliseconds(1 << random->Below(11));
-  transactions.end_delay = milliseconds(random->Between(0, 30));
-  if (random->Chance(0.3)) transactions.crowded_sequences = 512 << random->Below(2);
-  front->history.snapshot_hold = milliseconds(random->Between(300, 1500));
-  front->history.subscription_hold = milliseconds(random->Between(600, 3000));
-  front->history.retention_period = front->history.renewal_period = milliseconds(1000);
-  front->subscriptions.unavailable_after = milliseconds(1000);
-  if (random->Chance(0.3)) front->subscriptions.shared_bytes = random->Between(100, 1000);
-  if (random->Chance(0.4)) {
-    front->subscriptions.response_bytes = random->Between(1, 100);
-    front->subscriptions.response_bytes_max = front->subscriptions.response_bytes
-                                              << random->Below(4);
-  }
 }
 
 void LeaveOut(const SimulationOptions& options, Setup* setup) {
@@ -125,30 +84,8 @@ void Reconcile(Setup* setup) {
 Setup DrawSetup(const SimulationOptions& options) {
   Random random = Random(options.seed).Fork(21);
   Setup setup{DrawCluster(options, &random), DrawLoad(&random), DrawPlan(&random), ""};
-  ClusterOptions& cluster = setup.cluster;
-  // Large clusters, placement and encoding cost much time, so few seeds have them.
-  if (!options.placement && random.Chance(0.92)) {
-    cluster.placement = cluster.encode = cluster.split_frames = false;
-    cluster.stores = std::min(cluster.stores, random.Chance(0.6) ? 4 : 3);
-    cluster.replicas = 3;
-    cluster.spares = 0;
-  }
-  cluster.autopilot.enabled = cluster.autopilot.enabled && random.Chance(0.3);
-  cluster.patient_connections = true;
-  cluster.sample_interval = 200 * kMillisecond;
-  cluster.link.delay_min = std::max(cluster.link.delay_min / 10, 50 * kMicrosecond);
-  cluster.link.tail_mean /= 10;
-  cluster.link.loss /= 4;
-  for (ClockErrors& clock : cluster.clocks) clock.wall_offset_us = 0;
-  DrawStore(&cluster.store, &random);
-  DrawFront(&cluster.front, &random);
-  FaultPlan& plan = setup.plan;
-  plan.interval_mean = random.Between(150, 1000) * kMillisecond;
-  plan.length_mean = random.Between(20, 500) * kMillisecond;
-  plan.operator_interval_mean = random.Between(300, 1500) * kMillisecond;
-  for (bool* on : {&plan.splits, &plan.merges, &plan.transfers, &plan.changes})
-    *on = *on || random.Chance(0.5);
-  if (options.focus != nullptr) options.focus(&cluster, &setup.load, &plan);
+  DrawShortRun(options, &random, &setup.cluster, &setup.plan);
+  if (options.focus != nullptr) options.focus(&setup.cluster, &setup.load, &setup.plan);
   LeaveOut(options, &setup);
   Reconcile(&setup);
   return setup;

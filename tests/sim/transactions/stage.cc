@@ -4,27 +4,20 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <memory>
 #include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "absl/status/status.h"
-#include "absl/strings/cord.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
-#include "client/status.h"
 #include "tests/sim/transactions/timeline.h"
 
 namespace rasputin::sim::transactions {
 
 Stage::Stage(const ClusterOptions& cluster_options, const LoadOptions& load_options)
-    : load(load_options),
-      cluster(cluster_options),
-      random(Random(cluster_options.seed).Fork(20)),
-      clocks(&cluster, load.clock_offset_max, random.Fork(1)),
+    : FrontStage(cluster_options, load_options.clock_offset_max),
+      load(load_options),
       collection_id(client::kDefaultCollectionId) {
   journal.real_time_order = load.real_time_order;
   for (int group = 0; group < load.groups; ++group) {
@@ -51,66 +44,6 @@ Span Stage::SomeSpan() {
   if (span.end < span.start) std::swap(span.start, span.end);
   if (span.start == span.end || random.Chance(0.5)) span.end += '+';
   return span;
-}
-
-int Stage::SomeNode() {
-  int node = 0;
-  for (int tries = 0; tries < 8; ++tries) {
-    node = static_cast<int>(random.Below(cluster.stores()));
-    if (cluster.node(node).alive()) break;
-  }
-  return node;
-}
-
-Reply Stage::ReplyOf(FrontAnswer answer) {
-  Reply reply{std::move(answer.result), std::move(answer.pages)};
-  if (reply.ok()) return reply;
-  const absl::Status status =
-      client::ToAbslStatus(client::MakeCallError(reply.code, reply.message, reply.details));
-  reply.reason = client::ReasonOf(status);
-  reply.unknown = client::OutcomeIsUnknown(status);
-  if (reply.reason == v1::ERROR_REASON_CLOCKS_DIFFER) Hit(Situation::kClocksDiffer);
-  if (absl::StrContains(reply.message, "needs cluster version"))
-    Hit(Situation::kRefusedBeforeTheUpgrade);
-  if (absl::IsInternal(status) || absl::IsUnimplemented(status) || absl::IsDataLoss(status))
-    Violate("Errors", reply.message);
-  return reply;
-}
-
-void Stage::Call(Method method, const google::protobuf::Message& request, Replied replied,
-                 RealTime patience) {
-  if (patience == 0) patience = (ending ? 1000 : random.Between(30, 900)) * kMillisecond;
-  const int node = SomeNode();
-  const int client =
-      cluster.ClientEndpoint(static_cast<int>(random.Below(cluster.options().clients)));
-  std::string name;
-  if (cluster.scheduler().trace()) {
-    name = absl::StrCat("call at store ", node + 1, " ", request.GetTypeName(), " ",
-                        request.ShortDebugString());
-    cluster.scheduler().Note(name);
-  }
-  const auto finish = [this, method, name, once = std::make_shared<Replied>(std::move(replied))](
-                          const FrontAnswer& answer) {
-    if (*once == nullptr) return;
-    if (!name.empty()) cluster.scheduler().Note(name + " has ended: " + answer.result.message);
-    cluster.scheduler().Hash(std::string(answer.result.body));
-    if (answer.result.code == absl::StatusCode::kInvalidArgument &&
-        method < Method::kCreateCollection)
-      Violate("Errors", answer.result.message);
-    std::exchange(*once, nullptr)(ReplyOf(answer));
-  };
-  const auto answered = [this, node, client, finish](FrontAnswer answer) {
-    cluster.network().Send(node, client, "answer", false,
-                           [finish, answer = std::move(answer)] { finish(answer); });
-  };
-  cluster.network().Send(
-      client, node, "call", false,
-      [this, node, method, patience, answered, body = absl::Cord(request.SerializeAsString())] {
-        cluster.node(node).Call(method, body, patience, answered);
-      });
-  After(patience + 20 * kMillisecond, [finish] {
-    finish({{absl::StatusCode::kDeadlineExceeded, "no answer in time", {}, {}}, {}, {}});
-  });
 }
 
 Op* Stage::Begin(const std::string& kind) {

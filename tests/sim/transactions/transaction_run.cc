@@ -29,22 +29,6 @@ namespace rasputin::sim::transactions {
 
 namespace {
 
-// Without faults, each step of the beginning and the ending must succeed within this time.
-constexpr RealTime kStepMax = 60 * kSecond;
-
-// Stands for the cluster versions in a store's manifest.
-class Manifest final : public server::VersionPort {
- public:
-  void Record(uint32_t prepared, uint32_t in_force) override {
-    versions_ = {std::max(versions_.prepared, prepared), std::max(versions_.in_force, in_force),
-                 ""};
-  }
-  server::RecordedVersions recorded() const override { return versions_; }
-
- private:
-  server::RecordedVersions versions_;
-};
-
 // Leaves out what the meddler does.
 FaultPlan PlanOfNemesis(FaultPlan plan) {
   plan.wall_steps = plan.splits = plan.merges = false;
@@ -57,13 +41,8 @@ class TransactionRun {
   Report Go();
 
  private:
-  using Tried = std::function<void(bool succeeded)>;
+  using Tried = Stage::Tried;
 
-  bool Failed() const { return cluster_.checkers().violation().has_value(); }
-  // Runs until `problem` returns "". Like Insist, it does nothing after a violation.
-  void Await(const std::function<std::string()>& problem);
-  // Repeats `attempt` until it succeeds.
-  void Insist(const std::string& what, const std::function<void(const Tried&)>& attempt);
   void CreateCollection(const std::string& name, uint64_t* id);
   void Prepare();
   void Tick();
@@ -116,36 +95,12 @@ TransactionRun::TransactionRun(const SimulationOptions& options)
   });
 }
 
-void TransactionRun::Await(const std::function<std::string()>& problem) {
-  const RealTime begin = stage_.now();
-  while (!Failed() && !problem().empty()) {
-    if (stage_.now() - begin > kStepMax) return stage_.Violate("Liveness", problem());
-    cluster_.RunFor(5 * kMillisecond + (stage_.now() - begin) / 8);
-  }
-}
-
-void TransactionRun::Insist(const std::string& what,
-                            const std::function<void(const Tried&)>& attempt) {
-  bool succeeded = false;
-  RealTime next = 0;
-  Await([&] {
-    if (!succeeded && stage_.now() >= next) {
-      next = kNever;
-      attempt([&](bool success) {
-        succeeded = success;
-        next = stage_.now() + 150 * kMillisecond;
-      });
-    }
-    return succeeded ? "" : what + " does not succeed";
-  });
-}
-
 void TransactionRun::CreateCollection(const std::string& name, uint64_t* id) {
   admin::v1::CreateCollectionRequest request;
   request.set_name(name);
   request.set_type(type::v1::COLLECTION_TYPE_KV);
   request.mutable_options()->set_real_time_order(setup_.load.real_time_order);
-  Insist("creating a collection", [&](const Tried& tried) {
+  stage_.Insist("creating a collection", [&](const Tried& tried) {
     stage_.Call(Method::kCreateCollection, request, [id, tried](const Reply& reply) {
       if (reply.ok())
         *id = Parse<admin::v1::CreateCollectionResponse>(reply.body).collection().id();
@@ -167,7 +122,7 @@ void TransactionRun::Prepare() {
   if (load.real_time_order) stage_.Hit(Situation::kRealTimeOrder);
   for (int group = 1; group < load.groups; ++group) {
     const uint64_t before = watch_.splits();
-    Insist("a first split", [&](const Tried& tried) {
+    stage_.Insist("a first split", [&](const Tried& tried) {
       meddler_.Split(Stage::Key(group, ""),
                      [this, before, tried](const Reply&) { tried(watch_.splits() > before); });
     });
@@ -232,22 +187,22 @@ void TransactionRun::Recover() {
     plan.operations.gets.push_back(Stage::Key(group, "free"));
     plan.operations.writes.push_back({Stage::Key(group, "free"), ""});
   }
-  Insist("a commit after the faults", [&](const Tried& tried) {
+  stage_.Insist("a commit after the faults", [&](const Tried& tried) {
     writer_.Submit("last commit", plan,
                    [tried](const Op& op) { tried(op.fate == Op::Fate::kDone); });
   });
   report_.recovery = stage_.now() - healed;
-  Await([this] { return actions_.idle() ? writer_.Unsettled() : "a client does not end"; });
+  stage_.Await([this] { return actions_.idle() ? writer_.Unsettled() : "a client does not end"; });
 }
 
 void TransactionRun::ReadEverything() {
   const auto last = stage_.written.back();
-  Insist("a watch of the last write", [&](const Tried& tried) {
+  stage_.Insist("a watch of the last write", [&](const Tried& tried) {
     reader_.Watch(Span::Of(last.first), last.second - 1,
                   [tried](bool changed, uint64_t) { tried(changed); });
   });
   uint64_t end = 0;
-  Insist("a snapshot without the keys of abandoned leases", [&](const Tried& tried) {
+  stage_.Insist("a snapshot without the keys of abandoned leases", [&](const Tried& tried) {
     reader_.Scan({}, {0, 0, true}, [&end, tried](const std::vector<Fact>& facts, uint64_t version) {
       end = version;
       tried(version != 0 && std::none_of(facts.begin(), facts.end(), [](const Fact& fact) {
@@ -256,7 +211,7 @@ void TransactionRun::ReadEverything() {
     });
   });
   for (Subscriber& subscriber : subscribers_) {
-    Await([&] { return subscriber.mark() >= end ? "" : "a subscriber does not catch up"; });
+    stage_.Await([&] { return subscriber.mark() >= end ? "" : "a subscriber does not catch up"; });
     subscriber.Stop();
   }
 }
@@ -273,18 +228,18 @@ std::string TransactionRun::RowsLeft(char space, const char* what) {
 }
 
 void TransactionRun::Settle() {
-  Await([this] { return RowsLeft(kv::kLockSpace, "a lock or an outcome row"); });
-  Await([this] {
+  stage_.Await([this] { return RowsLeft(kv::kLockSpace, "a lock or an outcome row"); });
+  stage_.Await([this] {
     return ReplicasAgree(&cluster_, &report_)
                ? ""
                : "the members of a range do not come to hold the same rows";
   });
   for (int node = 0; node < cluster_.stores(); ++node) JournalReplicas(node, &stage_);
   if (!setup_.load.await_garbage) return;
-  Insist("ending the retention", [this](const Tried& tried) {
+  stage_.Insist("ending the retention", [this](const Tried& tried) {
     meddler_.SetRetention(0, [tried](const Reply& reply) { tried(reply.ok()); });
   });
-  Await([this] { return RowsLeft(kv::kHistorySpace, "history that nobody needs"); });
+  stage_.Await([this] { return RowsLeft(kv::kHistorySpace, "history that nobody needs"); });
 }
 
 void TransactionRun::Count() {
@@ -312,11 +267,11 @@ void TransactionRun::Count() {
 
 Report TransactionRun::Go() {
   Prepare();
-  if (!Failed()) Disturb();
-  if (!Failed()) Recover();
-  if (!Failed()) ReadEverything();
-  if (!Failed()) Settle();
-  if (!Failed()) {
+  if (!stage_.Failed()) Disturb();
+  if (!stage_.Failed()) Recover();
+  if (!stage_.Failed()) ReadEverything();
+  if (!stage_.Failed()) Settle();
+  if (!stage_.Failed()) {
     const Verdict verdict = Judge(&stage_.journal);
     if (!verdict.guarantee.empty()) stage_.Violate(verdict.guarantee, verdict.details);
     stage_.totals["judged: reads of a key"] = verdict.facts;

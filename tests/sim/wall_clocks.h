@@ -2,8 +2,8 @@
 //
 // It knows a bound for all clocks, which promises about time are judged by. Not thread-safe.
 
-#ifndef RASPUTIN_TESTS_SIM_TRANSACTIONS_WALL_CLOCKS_H_
-#define RASPUTIN_TESTS_SIM_TRANSACTIONS_WALL_CLOCKS_H_
+#ifndef RASPUTIN_TESTS_SIM_WALL_CLOCKS_H_
+#define RASPUTIN_TESTS_SIM_WALL_CLOCKS_H_
 
 #include <cstdint>
 #include <utility>
@@ -12,7 +12,7 @@
 #include "tests/sim/cluster.h"
 #include "tests/sim/random.h"
 
-namespace rasputin::sim::transactions {
+namespace rasputin::sim {
 
 class WallClocks {
  public:
@@ -69,6 +69,6 @@ class WallClocks {
   std::vector<int64_t> offsets_us_;
 };
 
-}  // namespace rasputin::sim::transactions
+}  // namespace rasputin::sim
 
-#endif  // RASPUTIN_TESTS_SIM_TRANSACTIONS_WALL_CLOCKS_H_
+#endif  // RASPUTIN_TESTS_SIM_WALL_CLOCKS_H_
