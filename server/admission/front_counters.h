@@ -49,6 +49,16 @@ struct TimeseriesCounters {
   uint64_t records_divided_again = 0;  // Counts the parts of records that met a split.
 };
 
+// Counts what this node did for objects; see server/calls/object/README.md.
+struct ObjectCounters {
+  uint64_t bytes_put = 0;
+  uint64_t bytes_got = 0;
+  uint64_t uploads_begun = 0;
+  uint64_t uploads_timed_out = 0;
+  uint64_t uploads_collected = 0;  // It includes the pieces of objects that have ended.
+  uint64_t stream_bytes = 0;       // The streams hold this much now.
+};
+
 struct FrontCounters {
   uint64_t calls_started = 0;
   uint64_t calls_done = 0;
@@ -64,6 +74,7 @@ struct FrontCounters {
   uint64_t moves_done = 0;   // Counts the placement controller's successful moves.
   uint64_t moves_failed = 0;
   TransactionCounters transactions;
+  ObjectCounters objects;
   TimeseriesCounters timeseries;
   uint64_t client_leases_granted = 0;
   uint64_t client_leases_expired = 0;

@@ -1,4 +1,5 @@
-// Implements call_handlers.h with one handler for a single request and one for many.
+// Implements call_handlers.h with handlers for a single request, a client's stream and many
+// requests.
 
 #include "server/rpc/call_handlers.h"
 
@@ -204,6 +205,80 @@ class OneRequestHandler final : public CallHandler {
   std::shared_ptr<RelayedCall> call_;
 };
 
+// Serves kClientStream. The call has no effect before the sink has learnt of the stream's end.
+class ClientStreamHandler final : public CallHandler {
+ public:
+  using CallHandler::CallHandler;
+
+  bool Advance() override {
+    if (call_ == nullptr) {
+      TakeRequest();
+    } else if (wanted_) {
+      Feed();
+    }
+    return false;
+  }
+  void OnInputWanted() override {
+    wanted_ = true;
+    stream_->Resume();
+  }
+  void OnReview() override {
+    if (Review()) return;
+    if (call_ == nullptr) return Refuse();
+    if (!ended_) return CutOff(ToRefusal(refusal_));
+    if (!std::exchange(withdrawn_, true)) return call_->Withdraw(ToRefusal(refusal_));
+    CutOff(LostWhileRunning());
+  }
+  void OnGone() override {
+    if (guard_.has_value()) guard_->OnEnded();
+    // A call that has all its messages counts against the sink's limits until it ends.
+    if (call_ != nullptr) call_->Abandon(/*cancel=*/!ended_);
+  }
+  void OnPage(RelayedCall*, absl::Cord) override {}
+  void OnDone(RelayedCall*, CallResult result) override {
+    if (guard_.has_value()) guard_->OnEnded();
+    if (result.code != absl::StatusCode::kOk) return Finish(std::move(result));
+    stream_->Answer(std::move(result.body));
+  }
+
+ private:
+  static constexpr size_t kFeedBytes = 1 << 20;
+  static constexpr size_t kFeedMessagesMax = 256;
+
+  void TakeRequest() {
+    std::optional<absl::Cord> request = stream_->TakeOnlyRequest();
+    if (stream_->finished()) NewCall()->ReportRefusal(stream_->status().code());
+    if (!request.has_value()) return;
+    if (!Allows(&*request)) return Refuse();
+    call_ = NewCall();
+    ended_ = stream_->input().AtEnd() && stream_->input().status().ok();
+    if (ended_) call_->EndInput();
+    Start(call_.get(), *std::move(request));
+  }
+  void Feed() {
+    if (!Review()) return CutOff(ToRefusal(refusal_));
+    // The connection unpacks only the next message in small steps.
+    const size_t count = stream_->headers().encoding == Encoding::kZlib ? 1 : kFeedMessagesMax;
+    CallInput input;
+    for (size_t bytes = 0; bytes < kFeedBytes && input.messages.size() < count;) {
+      std::optional<absl::Cord> message = stream_->Take();
+      if (!message.has_value()) break;
+      bytes += message->size();
+      input.messages.push_back(*std::move(message));
+    }
+    const absl::Status& status = stream_->input().status();
+    if (!status.ok()) return CutOff({status.code(), std::string(status.message()), {}, {}});
+    input.ended = ended_ = stream_->input().AtEnd();
+    if (input.messages.empty() && !ended_) return;
+    wanted_ = false;
+    call_->Feed(std::move(input));
+  }
+
+  std::shared_ptr<RelayedCall> call_;
+  bool wanted_ = false;
+  bool ended_ = false;  // The sink has been sent the end.
+};
+
 // Serves kPipeline and kDialogue. A dialogue has one request under way, and its pages stay apart.
 class ManyRequestsHandler final : public CallHandler {
  public:
@@ -312,6 +387,8 @@ std::unique_ptr<StreamHandler> MakeCallHandler(ServerStream* stream, const Metho
   std::unique_ptr<CallHandler> handler;
   if (method.shape == CallShape::kUnary || method.shape == CallShape::kServerStream) {
     handler = std::make_unique<OneRequestHandler>(stream, method, calls, direct);
+  } else if (method.shape == CallShape::kClientStream) {
+    handler = std::make_unique<ClientStreamHandler>(stream, method, calls, direct);
   } else {
     handler = std::make_unique<ManyRequestsHandler>(stream, method, calls, direct);
   }

@@ -57,6 +57,15 @@ void RelayedCall::ReportPageWritten() {
   });
 }
 
+void RelayedCall::Feed(CallInput input) {
+  queue_->Deliver([call = shared_from_this(), input = std::move(input)]() mutable {
+    if (!call->open_) return;
+    call->input_ = std::move(input);
+    call->input_wanted_ = false;
+    call->calls_->sink_->OnPageWritten(call.get());
+  });
+}
+
 void RelayedCall::Withdraw(CallResult refusal) {
   queue_->Deliver([call = shared_from_this(), refusal = std::move(refusal)] {
     if (call->open_) call->calls_->sink_->OnWithdrawn(call.get(), refusal);
@@ -93,6 +102,15 @@ void RelayedCall::End(const CallResult& result) {
   open[index_].swap(open.back());
   calls_->ended_.push_back(std::move(open.back()));
   open.pop_back();
+}
+
+CallInput RelayedCall::TakeInput() {
+  if (input_.messages.empty() && !input_.ended && !std::exchange(input_wanted_, true)) {
+    queue_->Post([call = shared_from_this()] {
+      if (call->receiver_ != nullptr) call->receiver_->OnInputWanted();
+    });
+  }
+  return {std::exchange(input_.messages, {}), input_.ended};
 }
 
 bool RelayedCall::Page(absl::Cord page) {

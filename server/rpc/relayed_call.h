@@ -50,6 +50,8 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
    public:
     virtual void OnPage(RelayedCall* call, absl::Cord page) = 0;
     virtual void OnDone(RelayedCall* call, CallResult result) = 0;
+    // The sink of a kClientStream asks for one Feed.
+    virtual void OnInputWanted() {}
 
    protected:
     ~Receiver() = default;
@@ -68,12 +70,16 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   // Replaces Start for a call that the port has refused, so that the sink counts it.
   void ReportRefusal(absl::StatusCode code);
   void ReportPageWritten();
+  // Says, before Start, that the request of a kClientStream is its only message.
+  void EndInput() { input_.ended = true; }
+  void Feed(CallInput input);
   // See CallSink::OnWithdrawn.
   void Withdraw(CallResult refusal);
   // The receiver gets nothing more. With `cancel`, the sink is told to forget the call.
   void Abandon(bool cancel);
 
-  // These two are called inside the shard.
+  // These are called inside the shard.
+  CallInput TakeInput() override;
   bool Page(absl::Cord page) override;
   void Done(CallResult result) override;
 
@@ -89,6 +95,8 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   bool open_ = false;
   size_t index_ = 0;  // The place in OpenCalls, while the call is open.
   CallResult result_;
+  CallInput input_;
+  bool input_wanted_ = false;
   std::function<void(const CallResult&)> witness_;
 };
 

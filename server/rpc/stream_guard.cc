@@ -72,7 +72,7 @@ void StreamGuard::Prepare(const absl::Cord& request, RelayedCall* call) {
   call->principal = check_.principal();
   if (call->principal->proof() != Principal::Proof::kNone)
     call->caller = &call->principal->caller();
-  if (call->shape() == CallShape::kUnary || call->shape() == CallShape::kServerStream) {
+  if (call->shape() != CallShape::kPipeline && call->shape() != CallShape::kDialogue) {
     check_.KeepRequest(request);
   }
   if (!check_.rule().audited() || executor_->audit_ == nullptr) return;

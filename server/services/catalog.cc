@@ -59,6 +59,7 @@ void AnswerFile(const FileDescriptor* file, ServerReflectionResponse* response) 
 
 CallShape ShapeOf(const google::protobuf::MethodDescriptor& method) {
   if (method.full_name() == "rasputin.kv.v1.KvService.Pipeline") return CallShape::kPipeline;
+  if (method.client_streaming() && !method.server_streaming()) return CallShape::kClientStream;
   if (method.client_streaming()) return CallShape::kDialogue;
   return method.server_streaming() ? CallShape::kServerStream : CallShape::kUnary;
 }
