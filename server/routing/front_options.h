@@ -141,7 +141,7 @@ struct TimeseriesOptions {
   uint64_t query_series_max = 100'000;
   uint64_t query_cells_max = 1'000'000;
   uint64_t query_bytes_max = 64 << 20;
-  // All calls of the node hold at most this many bytes of cells, points and labels.
+  // All reads of the node hold at most this many bytes of points and labels.
   uint64_t memory_bytes = 256 << 20;
   // One read takes about so many steps. A step is a row, or 256 bytes of one.
   uint32_t page_steps = 8192;
