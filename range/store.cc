@@ -21,6 +21,7 @@
 #include "range/lifecycle/tombstones.h"
 #include "range/lifecycle/unknown_ranges.h"
 #include "range/load/load_book.h"
+#include "range/repair/value_repairer.h"
 #include "range/replica/replica.h"
 #include "range/replica/stale_locks.h"
 #include "range/replica/version_clock.h"
@@ -35,6 +36,7 @@
 #include "range/state/outbox.h"
 #include "range/state/replica_table.h"
 #include "range/turn/applier.h"
+#include "range/turn/bulk_gate.h"
 #include "range/turn/effect_handler.h"
 #include "range/turn/group_runner.h"
 #include "range/turn/log_truncator.h"
@@ -125,6 +127,8 @@ class Store::Impl {
   SnapshotInstaller installer{&batch,  log.get(), ports.observer, &replicas,
                               &outbox, &peers,    &starter,       &removals};
   IncomingSnapshots incoming{&options, ports.engine, &replicas, &outbox, &admission, &installer};
+  ValueRepairer repairer{&options,  ports.engine, &replicas, &outbox,
+                         &absorbed, &incoming,    &outgoing};
 
   MessageRouter router{log.get(), &replicas, &outbox,  &tombstones, &absorbed,
                        &removals, &checks,   &unknown, &incoming,   &outgoing};
@@ -147,6 +151,7 @@ class Store::Impl {
                      &truncator,
                      &outgoing};
   RequestIntake intake{ports.observer, &versions, &applier.pacer(), &replicas, &outbox};
+  BulkGate gate{&options, &replicas, &intake};
   Sweeper sweeper{&options, ports.engine, &replicas, &intake, opened_at};
 
   LoadReviewer reviewer{&options, ports.engine, log.get(), &loads, &replicas};
@@ -232,12 +237,14 @@ absl::Status Store::RunTurn(const ClockReading& now) {
   parts.watcher.WakeEndedLeases(now);
   if (absl::Status status = parts.RunLifecycle(now); !status.ok()) return status;
   parts.handover.AbdicateIfDue(now);
+  if (absl::Status status = parts.repairer.Run(now); !status.ok()) return status;
   if (!parts.applier.stalled()) {
     if (absl::Status status = parts.sweeper.Run(now); !status.ok()) return status;
   }
   for (int round = 0; round < kRoundsMax; ++round) {
     if (absl::Status status = parts.groups.RunAwake(now); !status.ok()) return status;
     if (absl::Status status = parts.applier.ApplyAll(now); !status.ok()) return status;
+    parts.gate.Run(now);
     if (!parts.replicas.HasAwake()) break;
   }
   if (absl::Status status = parts.reads.Serve(now); !status.ok()) return status;
@@ -255,10 +262,10 @@ absl::Status Store::RunTurn(const ClockReading& now) {
 Instant Store::NextDeadline() const {
   const Impl& parts = *impl_;
   if (parts.replicas.HasAwake() || parts.outbox.HasAnswers()) return Instant::min();
-  const Instant at = std::min({parts.timers.NextDeadline(), parts.reads.NextDeadline(),
-                               parts.changes.NextDeadline(), parts.truncator.NextDeadline(),
-                               parts.watcher.NextDeadline(), parts.handover.NextDeadline(),
-                               parts.outgoing.NextDeadline()});
+  const Instant at = std::min(
+      {parts.timers.NextDeadline(), parts.reads.NextDeadline(), parts.changes.NextDeadline(),
+       parts.truncator.NextDeadline(), parts.watcher.NextDeadline(), parts.handover.NextDeadline(),
+       parts.outgoing.NextDeadline(), parts.repairer.NextDeadline(), parts.gate.NextDeadline()});
   if (parts.applier.stalled()) return std::min(at, parts.applier.pacer().retry_at());
   return std::min({at, parts.removals.NextDeadline(), parts.checks.NextDeadline(),
                    parts.sweeper.NextDeadline(),
@@ -333,10 +340,11 @@ absl::Status Store::ForgetStores(SegmentDirectory* directory, const std::vector<
   return AddForgottenStores(directory, stores);
 }
 void Store::Step(const ClockReading& now, std::vector<consensus::Message> messages) {
+  impl_->repairer.TakeMessages(&messages);
   impl_->router.Step(now, std::move(messages));
 }
 void Store::Submit(const ClockReading& now, Request request) {
-  impl_->intake.Submit(now, std::move(request));
+  impl_->gate.Submit(now, std::move(request));
 }
 void Store::OnLeaseUpdates(const ClockReading& now,
                            std::vector<consensus::lease::LeaseUpdate> updates) {

@@ -175,10 +175,11 @@ void Core::Impl::EmitCommitted() {
   // A follower hands out only what is durable here; a leader may be ahead of its own disk [H-9].
   Index until = commit_;
   if (role_ != Role::kLeader) until = std::min(until, log_.Persisted());
-  while (handed_out_ < until) {
+  while (handed_out_ < until && handed_out_bytes_ < options_.max_unapplied_bytes) {
     auto read = log_.Read(handed_out_.Next(), until, options_.max_append_bytes);
     if (!read.ok()) return StopDamaged();
     handed_out_ = read->back().index;
+    for (const Entry& entry : *read) handed_out_bytes_ += entry.payload.size();
     ready_.committed.insert(ready_.committed.end(), std::make_move_iterator(read->begin()),
                             std::make_move_iterator(read->end()));
   }
@@ -208,8 +209,9 @@ Ready Core::Impl::TakeReady() {
 bool Core::Impl::HasReady() const {
   if (!ready_.Empty() || hard_state_changed_ || log_.HasPending()) return true;
   if (damaged_) return false;
-  if (role_ == Role::kLeader) return flush_needed_ || handed_out_ < commit_;
-  return handed_out_ < std::min(commit_, log_.Persisted());
+  const bool has_room = handed_out_bytes_ < options_.max_unapplied_bytes;
+  if (role_ == Role::kLeader) return flush_needed_ || (has_room && handed_out_ < commit_);
+  return has_room && handed_out_ < std::min(commit_, log_.Persisted());
 }
 
 void Core::Impl::OnPersisted(const ClockReading& now, uint64_t persist_sequence) {
@@ -228,6 +230,7 @@ void Core::Impl::OnPersisted(const ClockReading& now, uint64_t persist_sequence)
 void Core::Impl::OnApplied(Index applied) {
   CHECK(applied >= applied_ && applied <= handed_out_) << "applied what was not handed out";
   applied_ = applied;
+  if (applied_ == handed_out_) handed_out_bytes_ = 0;
   ForgetAppliedConfigurations();
   if (role_ != Role::kLeader) return;
   flush_needed_ = true;  // May be announced now [H-15].

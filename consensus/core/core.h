@@ -46,6 +46,8 @@ struct CoreOptions {
   uint64_t max_append_bytes = 1 << 20;        // Payload bytes per AppendRequest.
   uint64_t max_inflight_bytes = 16 << 20;     // Per follower, sent and not yet answered.
   uint64_t max_uncommitted_bytes = 64 << 20;  // Proposals beyond are refused (back-pressure).
+  // After so many bytes of committed entries, the rest stay in the log until all are applied.
+  uint64_t max_unapplied_bytes = 16 << 20;
   uint64_t seed = 1;
   // Whether NextDeadline includes the end of the leader lease. If not, the owner ticks each leader
   // whenever support of a store begins or ends, by either clock, for SupportFrom or

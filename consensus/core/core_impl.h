@@ -247,7 +247,8 @@ class Core::Impl {
   Index commit_;
   Index applied_;
   Index handed_out_;
-  Index held_by_all_;  // As last announced by a leader.
+  uint64_t handed_out_bytes_ = 0;  // Counts the payloads since `applied_` last reached it.
+  Index held_by_all_;              // As last announced by a leader.
   ClockReading now_;
   uint64_t random_state_;
 

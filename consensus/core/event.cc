@@ -64,6 +64,12 @@ const char* ToString(EventType type) {
       return "shard-hung";
     case EventType::kShardRecovered:
       return "shard-recovered";
+    case EventType::kValueDamaged:
+      return "value-damaged";
+    case EventType::kValueRepaired:
+      return "value-repaired";
+    case EventType::kValueLost:
+      return "value-lost";
   }
   return "unknown";
 }

@@ -42,6 +42,10 @@ enum class EventType : uint8_t {
   kDiskRecovered = 39,
   kShardHung = 40,  // [S-7].
   kShardRecovered = 41,
+  // Values in bulk files [C-6]. detail: their size in bytes.
+  kValueDamaged = 56,
+  kValueRepaired = 57,  // peer_store: who had it.
+  kValueLost = 58,
 };
 
 enum class AbdicationReason : uint8_t {

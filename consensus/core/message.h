@@ -127,6 +127,7 @@ struct SnapshotAck {
   uint64_t snapshot_id = 0;
   uint64_t next_sequence = 0;  // All chunks below it have arrived.
   SnapshotStatus status = SnapshotStatus::kReceiving;
+  absl::Cord reply{};  // Opaque to consensus: which of the named values the receiver has [C-7].
 };
 
 // "You, the receiver, are no member any more": said for a committed configuration only [H-14]. Or:
@@ -136,9 +137,14 @@ struct Removed {
   absl::Cord absorbed{};  // Opaque to consensus: what absorbed the range. Empty: the range lives.
 };
 
+// Stores ask each other for damaged values with this [C-6]. No core receives it.
+struct Repair {
+  absl::Cord data;  // Opaque to consensus.
+};
+
 using MessageBody = std::variant<ProbeRequest, ProbeReply, VoteRequest, VoteReply, AppendRequest,
                                  AppendReply, PullRequest, PullReply, Release, ReleaseAck,
-                                 ReleaseQuery, SnapshotChunk, SnapshotAck, Removed>;
+                                 ReleaseQuery, SnapshotChunk, SnapshotAck, Removed, Repair>;
 
 struct Message {
   RangeId range;

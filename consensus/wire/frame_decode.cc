@@ -351,7 +351,9 @@ SnapshotAck ReadSnapshotAck(WireReader& reader) {
   SnapshotAck body;
   bool has_status = false;
   reader.ReadNested([&](Field field) {
-    if (field.type != kWireVarint) {
+    if (field.type == kWireBytes && field.number == 4) {
+      body.reply = reader.ReadBytes();
+    } else if (field.type != kWireVarint) {
       reader.Skip(field.type);
     } else if (field.number == 1) {
       body.snapshot_id = reader.ReadVarint();
@@ -378,6 +380,15 @@ Removed ReadRemoved(WireReader& reader) {
     } else {
       reader.Skip(field.type);
     }
+  });
+  return body;
+}
+
+Repair ReadRepair(WireReader& reader) {
+  Repair body;
+  reader.ReadNested([&](Field field) {
+    if (field.type != kWireBytes || field.number != 1) return reader.Skip(field.type);
+    body.data = reader.ReadBytes();
   });
   return body;
 }
@@ -426,6 +437,9 @@ bool ReadBody(WireReader& reader, uint32_t number, Budget& budget, MessageBody* 
       return true;
     case 29:
       *body = ReadRemoved(reader);
+      return true;
+    case 30:
+      *body = ReadRepair(reader);
       return true;
     default:
       return false;

@@ -71,6 +71,7 @@ uint32_t BodyField(const ReleaseQuery&) { return 26; }
 uint32_t BodyField(const SnapshotChunk&) { return 27; }
 uint32_t BodyField(const SnapshotAck&) { return 28; }
 uint32_t BodyField(const Removed&) { return 29; }
+uint32_t BodyField(const Repair&) { return 30; }
 
 template <typename Sink>
 void PutBody(Sink& sink, const ProbeRequest& body) {
@@ -170,12 +171,18 @@ void PutBody(Sink& sink, const SnapshotAck& body) {
   sink.Varint(1, body.snapshot_id);
   sink.Varint(2, body.next_sequence);
   sink.Varint(3, static_cast<uint64_t>(body.status));
+  sink.Bytes(4, body.reply);
 }
 
 template <typename Sink>
 void PutBody(Sink& sink, const Removed& body) {
   sink.Varint(1, body.generation.value());
   sink.Bytes(2, body.absorbed);
+}
+
+template <typename Sink>
+void PutBody(Sink& sink, const Repair& body) {
+  sink.Bytes(1, body.data);
 }
 
 template <typename Sink>

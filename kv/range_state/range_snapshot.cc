@@ -4,6 +4,8 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -14,6 +16,11 @@ namespace rasputin::kv {
 namespace {
 
 constexpr char kChunkFormat = 1;
+constexpr char kNamesFormat = 2;
+// This bit in the length of a value says that only its name follows.
+constexpr uint32_t kByName = uint32_t{1} << 31;
+// The writer looks up each name in the store's thread.
+constexpr size_t kNamesMax = 256;
 constexpr size_t kCollectionBytes = 8;
 constexpr size_t kLengthBytes = 4;
 // A chunk ends after stepping over this many deleted entries, at about 0.3 us each. The store's
@@ -58,7 +65,35 @@ bool ConsumeBytes(absl::string_view* in, uint32_t length, absl::string_view* byt
   return true;
 }
 
+void AppendRow(absl::string_view key, absl::string_view value, std::string* chunk,
+               uint32_t flag = 0) {
+  AppendLength(key.size(), chunk);
+  AppendLength(value.size() | flag, chunk);
+  absl::StrAppend(chunk, key, value);
+}
+
+ValueHead NameAt(const EngineIterator& row) {
+  return {std::string(row.value_head()), row.value_size(), row.value_checksum()};
+}
+
+absl::StatusOr<ValueHead> DecodeValueName(absl::string_view bytes) {
+  uint32_t size = 0;
+  uint32_t checksum = 0;
+  if (!ConsumeLength(&bytes, &size) || !ConsumeLength(&bytes, &checksum) ||
+      bytes.size() != std::min<size_t>(size, kValueHeadBytes)) {
+    return absl::DataLossError("a snapshot has a malformed name of a value");
+  }
+  return ValueHead{std::string(bytes), size, checksum};
+}
+
 }  // namespace
+
+std::string EncodeValueName(const ValueHead& name) {
+  std::string bytes;
+  AppendLength(name.size, &bytes);
+  AppendLength(name.checksum.value_or(0), &bytes);
+  return bytes + name.bytes;
+}
 
 std::vector<KeySpan> SpansOf(const RangeBounds& bounds) {
   CHECK_GE(bounds.start_key.size(), kCollectionBytes);
@@ -71,15 +106,18 @@ std::vector<KeySpan> SpansOf(const RangeBounds& bounds) {
 }
 
 RangeSnapshotReader::RangeSnapshotReader(const Engine& engine, const RangeBounds& bounds,
-                                         uint64_t chunk_bytes_max)
-    : chunk_bytes_max_(chunk_bytes_max) {
+                                         uint64_t chunk_bytes_max, MayOmit may_omit)
+    : engine_(engine), may_omit_(std::move(may_omit)), chunk_bytes_max_(chunk_bytes_max) {
   for (const KeySpan& span : SpansOf(bounds)) {
     rows_.push_back(engine.NewPausingIterator(span.begin, span.end, kPassesMax));
     rows_.back()->Seek(span.begin);
+    if (engine.bulk() == nullptr) continue;
+    scouts_.push_back(engine.NewPausingIterator(span.begin, span.end, kPassesMax));
   }
 }
 
 absl::StatusOr<std::string> RangeSnapshotReader::Next() {
+  if (unanswered_names_ > 0) return absl::AbortedError("the snapshot waits for a reply");
   std::string chunk;
   uint64_t passed = 0;
   while (span_ < rows_.size()) {
@@ -93,21 +131,92 @@ absl::StatusOr<std::string> RangeSnapshotReader::Next() {
         continue;
       }
       if (!row.status().ok()) return row.status();
+      if (!scouts_.empty()) scouts_[span_].reset();
       rows_[span_++].reset();
       continue;
     }
-    const uint64_t bytes = 2 * kLengthBytes + row.key().size() + row.value().size();
+    const bool separated = row.value_checksum().has_value();
+    if (separated && names_values_ && held_.empty()) return chunk.empty() ? NameValues(row) : chunk;
+    const bool held = separated && names_values_ && held_.front();
+    const uint64_t bytes = 2 * kLengthBytes + row.key().size() +
+                           (held ? 2 * kLengthBytes + kValueHeadBytes : row.value_size());
     const bool full = chunk.size() + bytes > chunk_bytes_max_ || passed > kPassesMax;
     if (!chunk.empty() && full) return chunk;
     if (chunk.empty()) chunk.push_back(kChunkFormat);
-    AppendLength(row.key().size(), &chunk);
-    AppendLength(row.value().size(), &chunk);
-    absl::StrAppend(&chunk, row.key(), row.value());
     const uint64_t before = row.passed();
-    row.Next();
+    if (!separated) {
+      AppendRow(row.key(), row.value(), &chunk);
+      row.Next();
+    } else if (absl::Status status = AddSeparated(&row, &chunk); !status.ok()) {
+      if (absl::IsAborted(status) && chunk.size() > 1) return chunk;
+      return status;
+    }
     passed += row.passed() - before;
   }
   return chunk;
+}
+
+std::string RangeSnapshotReader::NameValues(const EngineIterator& row) {
+  std::string chunk(1, kNamesFormat);
+  AppendRow(row.key(), EncodeValueName(NameAt(row)), &chunk);
+  ++name_chunks_;
+  unanswered_names_ = 1;
+  EngineIterator& scout = *scouts_[span_];
+  const uint64_t steps_end = scout.passed() + kPassesMax;
+  scout.Seek(std::string(row.key()) + '\0');
+  for (uint64_t rows = 0; scout.Valid() && rows + scout.passed() < steps_end;
+       ++rows, scout.Next()) {
+    if (unanswered_names_ == kNamesMax || chunk.size() >= chunk_bytes_max_) break;
+    if (!scout.value_checksum().has_value()) continue;
+    AppendRow(scout.key(), EncodeValueName(NameAt(scout)), &chunk);
+    ++unanswered_names_;
+  }
+  return chunk;
+}
+
+void RangeSnapshotReader::OnReply(absl::string_view reply) {
+  uint32_t name_chunks = 0;
+  if (!ConsumeLength(&reply, &name_chunks)) return;
+  names_values_ = !scouts_.empty();
+  if (name_chunks != name_chunks_ || reply.size() != unanswered_names_) return;
+  for (const char held : reply) held_.push_back(held != 0);
+  unanswered_names_ = 0;
+}
+
+absl::Status RangeSnapshotReader::AddSeparated(EngineIterator* row, std::string* chunk) {
+  const std::string key(row->key());
+  const ValueHead name = NameAt(*row);
+  ValueWatch watch;
+  if (names_values_ && held_.front()) {
+    AppendRow(key, EncodeValueName(name), chunk, kByName);
+    row->Next();
+  } else if (const absl::string_view value = row->value(); watch.failure().ok()) {
+    AppendRow(key, value, chunk);
+    row->Next();
+  } else {
+    absl::Status status = AddRepaired(key, name, chunk);
+    row->Seek(status.ok() ? key + '\0' : key);  // Only a seek revives the iterator.
+    if (!status.ok()) return status;
+  }
+  if (names_values_) held_.pop_front();
+  return absl::OkStatus();
+}
+
+absl::Status RangeSnapshotReader::AddRepaired(const std::string& key, const ValueHead& name,
+                                              std::string* chunk) const {
+  ValueWatch watch;
+  const absl::StatusOr<std::optional<std::string>> row = engine_.Get(key);
+  if (!row.ok() && watch.failure().ok()) return row.status();
+  const bool same = row.ok() ? row->has_value() && NameOf(**row) == name : watch.name() == name;
+  if (!same) return absl::CancelledError("a damaged value of the snapshot was replaced");
+  if (row.ok()) {
+    AppendRow(key, **row, chunk);
+  } else if (may_omit_ != nullptr && may_omit_(watch) && names_values_) {
+    AppendRow(key, EncodeValueName(name), chunk, kByName);
+  } else {
+    return absl::AbortedError("the snapshot waits for a repair");
+  }
+  return absl::OkStatus();
 }
 
 RangeSnapshotWriter::RangeSnapshotWriter(const RangeBounds& bounds,
@@ -117,7 +226,9 @@ RangeSnapshotWriter::RangeSnapshotWriter(const RangeBounds& bounds,
       spans_(SpansOf(bounds)),
       extra_rows_(std::move(extra_rows)),
       staged_(std::move(staged)),
-      engine_(engine) {}
+      engine_(engine) {
+  AppendLength(name_chunks_, &reply_);
+}
 
 absl::StatusOr<std::unique_ptr<RangeSnapshotWriter>> RangeSnapshotWriter::Begin(
     const RangeBounds& bounds, std::vector<KeySpan> replaced,
@@ -138,10 +249,15 @@ absl::Status RangeSnapshotWriter::PutExtraRows(const std::string* key) {
 }
 
 absl::Status RangeSnapshotWriter::Add(absl::string_view chunk) {
-  if (chunk.empty() || chunk[0] != kChunkFormat) {
+  if (chunk.empty() || (chunk[0] != kChunkFormat && chunk[0] != kNamesFormat)) {
     return absl::DataLossError(absl::StrCat(
         "a chunk of a snapshot has format ", chunk.empty() ? 0 : static_cast<uint8_t>(chunk[0]),
-        "; this program knows format 1: it is older, or the chunk is damaged"));
+        "; this program knows formats 1 and 2: it is older, or the chunk is damaged"));
+  }
+  const bool of_names = chunk[0] == kNamesFormat;
+  if (of_names) {
+    reply_.clear();
+    AppendLength(++name_chunks_, &reply_);
   }
   chunk.remove_prefix(1);
   while (!chunk.empty()) {
@@ -150,7 +266,8 @@ absl::Status RangeSnapshotWriter::Add(absl::string_view chunk) {
     absl::string_view key;
     absl::string_view value;
     if (!ConsumeLength(&chunk, &key_bytes) || !ConsumeLength(&chunk, &value_bytes) ||
-        !ConsumeBytes(&chunk, key_bytes, &key) || !ConsumeBytes(&chunk, value_bytes, &value)) {
+        !ConsumeBytes(&chunk, key_bytes, &key) ||
+        !ConsumeBytes(&chunk, value_bytes & ~kByName, &value)) {
       return absl::DataLossError("a chunk of a snapshot is cut short");
     }
     while (span_ < spans_.size() && key >= absl::string_view(spans_[span_].end)) ++span_;
@@ -159,13 +276,35 @@ absl::Status RangeSnapshotWriter::Add(absl::string_view chunk) {
       return absl::DataLossError(
           "a snapshot has rows that are not the range's, or not in their order");
     }
+    if (of_names) {
+      if (absl::Status status = AddName(key, value); !status.ok()) return status;
+      continue;
+    }
     last_key_ = std::string(key);
     if (absl::Status status = PutExtraRows(&last_key_); !status.ok()) return status;
     if (last_key_ == RangeRowKey(range_id_, kAppliedRow)) applied_row_ = std::string(value);
     if (last_key_ == RangeRowKey(range_id_, kDescriptorRow)) descriptor_row_ = std::string(value);
-    if (absl::Status status = staged_->Put(key, value); !status.ok()) return status;
+    absl::Status status =
+        (value_bytes & kByName) != 0 ? PutByName(value) : staged_->Put(key, value);
+    if (!status.ok()) return status;
   }
   return absl::OkStatus();
+}
+
+absl::Status RangeSnapshotWriter::AddName(absl::string_view key, absl::string_view name) {
+  const absl::StatusOr<ValueHead> head = DecodeValueName(name);
+  if (!head.ok()) return head.status();
+  const absl::StatusOr<bool> held = staged_->Hold(key, *head);
+  if (!held.ok()) return held.status();
+  if (*held) held_.emplace(key);
+  reply_.push_back(*held ? 1 : 0);
+  return absl::OkStatus();
+}
+
+absl::Status RangeSnapshotWriter::PutByName(absl::string_view name) {
+  if (held_.erase(last_key_) != 0) return staged_->PutHeld(last_key_);
+  const absl::StatusOr<ValueHead> head = DecodeValueName(name);
+  return head.ok() ? staged_->PutLost(last_key_, *head) : head.status();
 }
 
 absl::Status RangeSnapshotWriter::Ingest() { return engine_->Ingest(staged_.get()); }

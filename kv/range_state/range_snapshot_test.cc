@@ -182,7 +182,7 @@ TEST(RangeSnapshot, ADamagedChunkIsRefusedAndNothingIsChanged) {
   chunks[1].pop_back();
   refused(chunks);
   chunks = good;
-  chunks[1][0] = 2;
+  chunks[1][0] = 3;
   refused(chunks);
   chunks = good;
   chunks[1].clear();

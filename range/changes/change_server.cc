@@ -18,6 +18,7 @@
 #include "kv/changes/change.h"
 #include "kv/changes/row_slice.h"
 #include "kv/changes/watched_interval.h"
+#include "kv/engine/value_watch.h"
 #include "kv/format/key.h"
 #include "kv/history/change_sink.h"
 #include "kv/history/row_reader.h"
@@ -407,9 +408,13 @@ absl::Status ChangeServer::Impl::Drain(std::deque<uint64_t>* queue, Turn* turn) 
         refusal.has_value()) {
       Finish(waiter, *std::move(refusal));
     } else {
+      kv::ValueWatch watch;
       absl::Status status =
           waiter->is_watch() ? ServeWatch(waiter, turn) : ServeChanges(waiter, turn);
-      if (!status.ok()) return status;
+      if (!status.ok()) {
+        if (watch.failure().ok()) return status;
+        Finish(waiter, waiter->range->source->RefuseUnreadable(watch));
+      }
     }
     turn->steps -= kv::kSeekSteps;
   }

@@ -69,6 +69,10 @@ struct Call final : Completion {
 struct FakeReplica final : ChangeSource {
   const kv::RangeScope& scope() const override { return state; }
   void SetChangeSink(kv::ChangeSink* sink) override { state.changes = sink; }
+  Response RefuseUnreadable(const kv::ValueWatch&) override {
+    ADD_FAILURE() << "this engine separates no values";
+    return {};
+  }
   std::optional<Response> RefuseChanges(const consensus::ClockReading&, const Request&,
                                         bool) override {
     return std::nullopt;

@@ -7,6 +7,7 @@
 
 #include <optional>
 
+#include "kv/engine/value_watch.h"
 #include "kv/range_state/range_scope.h"
 #include "range/types/request.h"
 
@@ -22,6 +23,8 @@ class ChangeSource {
   // `leader_only` it must be a serving leader; otherwise a follower will do.
   virtual std::optional<Response> RefuseChanges(const consensus::ClockReading& now,
                                                 const Request& request, bool leader_only) = 0;
+  // Returns the answer to a request that could not read a separated value [C-6].
+  virtual Response RefuseUnreadable(const kv::ValueWatch& watch) = 0;
   // Returns the store that leads the range, as far as that is known.
   virtual StoreId LeaderStore() const = 0;
 

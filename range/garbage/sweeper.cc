@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "kv/engine/value_watch.h"
 #include "kv/history/window.h"
 #include "kv/range_state/range_scope.h"
 #include "range/replica/replica.h"
@@ -91,10 +92,11 @@ absl::Status Sweeper::RunSlice(const ClockReading& now) {
     Replica* const replica = replicas_->Find(sweep->range);
     if (!sweep->failed && replicas_->Leads(sweep->range) &&
         replica->descriptor().generation() == sweep->generation.value()) {
+      kv::ValueWatch watch;  // A pass that meets a damaged value is begun again later.
       absl::StatusOr<kv::GarbagePass::Slice> slice =
           sweep->pass.Next(replica->scope(), *engine_, SliceSteps(now));
-      if (!slice.ok()) return slice.status();
-      if (!sweep->pass.done()) {
+      if (!slice.ok() && watch.failure().ok()) return slice.status();
+      if (watch.failure().ok() && !sweep->pass.done()) {
         rows_swept_ += slice->rows;
         if (!slice->command.empty()) Close(now, std::move(slice->command), &*sweep);
         sweeps_.splice(sweeps_.end(), sweeps_, sweep);

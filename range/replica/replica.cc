@@ -15,6 +15,7 @@
 #include "range/changes/change_server.h"
 #include "range/load/figures.h"
 #include "range/load/split_rules.h"
+#include "range/replica/damaged_values.h"
 #include "range/replica/lock_queue.h"
 #include "range/replica/refusals.h"
 #include "range/types/descriptor.h"
@@ -143,6 +144,9 @@ void Replica::Submit(const ClockReading& now, Request request, std::vector<Answe
   CHECK(request.completion != nullptr);
   if (group_ == nullptr) {
     answers->push_back({request.completion, NotLeader()});
+  } else if (blocked) {
+    const std::string& key = context_->damaged->blocked().at(range()).key;
+    answers->push_back({request.completion, RefuseForValue(key)});
   } else if (std::optional<Response> closed = RefuseClosed(request); closed.has_value()) {
     answers->push_back({request.completion, *std::move(closed)});
   } else if (request.operation == kv::Operation::kFreeze && IsFrozen(descriptor_)) {
@@ -320,6 +324,7 @@ std::optional<Response> Replica::Propose(const ClockReading& now, const Request&
   if (std::optional<Response> refusal = RefuseByClock(*command); refusal.has_value()) {
     return refusal;
   }
+  if (std::optional<Response> refusal = RefuseByDamage(*command)) return refusal;
   const consensus::ProposeResult result =
       core.Propose(now, kv::EncodeCommand(*command), AnnouncementOf(now, *command));
   switch (result.status) {

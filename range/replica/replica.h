@@ -21,6 +21,7 @@
 #include "absl/status/statusor.h"
 #include "consensus/driver/group.h"
 #include "kv/engine/indexed_batch.h"
+#include "kv/engine/value_watch.h"
 #include "kv/format/outcome.h"
 #include "kv/pairs/state_machine.h"
 #include "kv/range_state/range_rows.h"
@@ -36,6 +37,7 @@
 namespace rasputin::range {
 
 class ChangeServer;
+class DamagedValues;
 class LockQueue;
 class StaleLocks;
 
@@ -62,6 +64,9 @@ struct ReplicaContext {
   uint64_t scan_passes_max = 0;           // See kv::ScanPage.
   ChangeServer* changes = nullptr;
   StaleLocks* stale_locks = nullptr;
+  DamagedValues* damaged = nullptr;
+  consensus::Instant keys_applied_at = consensus::Instant::min();  // See BulkGate.
+  uint64_t item_bytes_applied = 0;  // Counts the commands of logs, objects and time series.
   consensus::Duration lock_wait_max{};
   double clock_rate_error_max = 0;
   // The replicas raise these; see StoreCounters.
@@ -158,6 +163,7 @@ class Replica final : public ChangeSource {
   void SetChangeSink(kv::ChangeSink* sink) override { data_.SetChangeSink(sink); }
   std::optional<Response> RefuseChanges(const ClockReading& now, const Request& request,
                                         bool leader_only) override;
+  Response RefuseUnreadable(const kv::ValueWatch& watch) override;
   VersionSummary SummarizeVersions() const;
 
   // Admits a request whose range, generation and bounds were checked. Writes are proposed, reads
@@ -178,7 +184,7 @@ class Replica final : public ChangeSource {
   // Applies committed entries to `batch`, and returns whether it applied any. `results` must be
   // held back until the batch is written.
   absl::StatusOr<bool> ApplyCommitted(kv::IndexedBatch* batch, ApplyResults* results);
-  bool HasApplicable() const { return !deferred_.empty() || group_->HasApplicable(); }
+  bool HasApplicable() const { return !blocked && (!deferred_.empty() || group_->HasApplicable()); }
   // This is set while the next entry is a merge that waits for the right neighbour.
   const std::optional<AwaitedRange>& awaited() const { return awaited_; }
   // Call this after the batch is written.
@@ -216,6 +222,7 @@ class Replica final : public ChangeSource {
   // The parts of the store keep these fields here, to save a lookup for each replica.
   bool awake = false;                                        // ReplicaTable has queued the replica.
   bool dirty = false;                                        // LogTruncator has queued the replica.
+  bool blocked = false;                                      // Its next command needs a repair.
   consensus::Instant scheduled = consensus::Instant::max();  // See ReplicaTimers.
   StoreId reported_leader;          // GroupRunner told the observer of this leader last.
   uint64_t installed_snapshot = 0;  // The id of the snapshot that made the replica, or 0.
@@ -289,7 +296,7 @@ class Replica final : public ChangeSource {
   bool IsProposalOf(const Waiter& waiter, const consensus::Entry& entry,
                     const kv::Command& command) const;
   bool ProposedHere(const consensus::Entry& entry, const kv::Command& command) const;
-  // Returns false if the entry cannot be applied yet; see awaited().
+  // Returns false if the entry cannot be applied yet; see awaited() and `blocked`.
   absl::StatusOr<bool> ApplyEntry(const consensus::Entry& entry, kv::IndexedBatch* batch,
                                   ApplyResults* results);
   absl::Status ApplyConfiguration(const consensus::Entry& entry, kv::IndexedBatch* batch,
@@ -323,6 +330,15 @@ class Replica final : public ChangeSource {
   // Sees to it that the floor rises towards `version` [T-3], or returns why it cannot.
   std::optional<Response> CloseAt(const ClockReading& now, uint64_t version,
                                   std::vector<Answer>* answers);
+
+  // These are in replica_damage.cc.
+  Response RefuseForValue(const std::string& key) const;
+  // Refuses a command that would need a value which is known to be damaged.
+  std::optional<Response> RefuseByDamage(const kv::Command& command);
+  // Takes back a command that could not read a value, and that began when the batch had `edits`.
+  void Block(const kv::ValueWatch& watch, size_t edits, kv::IndexedBatch* batch);
+  // Undoes what that command did to locks and window. The engine must have all earlier commands.
+  void ReloadData();
 
   // These are in replica_locks.cc.
   LockQueue& EnsureLockQueue();

@@ -24,7 +24,7 @@ bool MayChangeLocks(kv::Operation operation) {
 }  // namespace
 
 absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResults* results) {
-  if (absorbed_) return false;
+  if (absorbed_ || blocked) return false;
   std::vector<consensus::Entry> entries = std::move(deferred_);
   deferred_.clear();
   if (entries.empty()) entries = group_->TakeApplicable(context_->apply_entries_max);
@@ -43,7 +43,7 @@ absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResul
   if (deferred_.empty()) awaited_.reset();
   if (next == 0) return false;
   kv::WriteAppliedState(range().value(), applied_, batch);
-  TellChangeServer();
+  if (!blocked) TellChangeServer();
   return true;
 }
 
@@ -68,7 +68,13 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
   if (!mismatch) {
     awaited_ = Awaits(*command);
     if (awaited_.has_value()) return false;
+    kv::ValueWatch watch;
+    const size_t edits = batch->edit_count();
     absl::StatusOr<kv::Outcome> applied = ApplyCommand(*command, entry, batch, results);
+    if (!watch.failure().ok()) {
+      Block(watch, edits, batch);
+      return false;
+    }
     if (!applied.ok()) return applied.status();
     outcome = *std::move(applied);
   }
@@ -80,6 +86,8 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
   if (command->operation == kv::Operation::kClose) TellChangeServer();
   if (lock_queue_ != nullptr && MayChangeLocks(command->operation)) lock_queue_->OnChange();
   AnswerWaiters(entry, &*command, &outcome, mismatch, &results->answers);
+  if (command->operation <= kv::Operation::kEnd) context_->keys_applied_at = context_->turn_began;
+  if (kv::IsOfItems(command->operation)) context_->item_bytes_applied += entry.payload.size();
   context_->ports->observer->OnApplied(range(), entry.index, entry.term, entry.payload);
   if (group_->core().role() != consensus::Role::kLeader) {
     context_->loads->OnFollowed(entry.payload.size());
@@ -100,7 +108,10 @@ bool Replica::ProposedHere(const consensus::Entry& entry, const kv::Command& com
                      [&](const Waiter& waiter) { return IsProposalOf(waiter, entry, command); });
 }
 
-void Replica::OnCommitted() { group_->core().OnApplied(applied()); }
+void Replica::OnCommitted() {
+  group_->core().OnApplied(applied());
+  if (blocked) ReloadData();
+}
 
 absl::StatusOr<kv::Outcome> Replica::ApplyCommand(const kv::Command& command,
                                                   const consensus::Entry& entry,

@@ -138,7 +138,12 @@ absl::StatusOr<bool> Replica::Serve(const ClockReading& now, PendingRequest* rea
   const bool timed =
       request.operation == Operation::kScan || request.operation == Operation::kTxnRead;
   const Instant began = timed ? context_->ports->clock->Now().boot : Instant();
+  kv::ValueWatch watch;
   const absl::StatusOr<kv::Outcome> outcome = Execute(*read);
+  if (!watch.failure().ok()) {
+    answers->push_back({request.completion, RefuseUnreadable(watch)});
+    return true;
+  }
   if (!outcome.ok()) return outcome.status();
   if (outcome->code == kv::OutcomeCode::kNotClosed) {
     read->closed_at = outcome->version;

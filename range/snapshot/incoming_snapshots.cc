@@ -100,7 +100,11 @@ SnapshotAck IncomingSnapshots::TakeChunk(const ClockReading& now, const Message&
     found = transfers_.find(message.range);
   }
   absl::Status taken = TakePieces(now, chunk, &found->second);
-  if (taken.ok()) return found->second.receiver->Ack();
+  if (taken.ok()) {
+    SnapshotAck ack = found->second.receiver->Ack();
+    ack.reply = found->second.writer->reply();
+    return ack;
+  }
   transfers_.erase(found);
   return answer(absl::IsDataLoss(taken) ? SnapshotStatus::kLost : SnapshotStatus::kBusy);
 }
@@ -153,7 +157,7 @@ absl::Status IncomingSnapshots::TakePieces(const ClockReading& now, const Snapsh
   // The header is the first piece, and was read when the transfer began.
   const size_t first = chunk.sequence == 0 && !pieces.empty() ? 1 : 0;
   for (size_t i = first; i < pieces.size(); ++i) {
-    status = staged->writer->Add(std::string(pieces[i]));
+    status = staged->writer->Add(pieces[i].Flatten());
     if (!status.ok()) return status;
   }
   if (!staged->receiver->complete()) return absl::OkStatus();

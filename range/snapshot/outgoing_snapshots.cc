@@ -6,11 +6,13 @@
 
 #include <algorithm>
 #include <chrono>
+#include <string>
 #include <variant>
 #include <vector>
 
 #include "absl/strings/cord.h"
-#include "kv/range_state/range_snapshot.h"
+#include "kv/engine/value_watch.h"
+#include "range/replica/damaged_values.h"
 #include "range/replica/replica.h"
 #include "range/snapshot/snapshot_format.h"
 #include "rasputin/storage/v1/storage.pb.h"
@@ -82,7 +84,10 @@ absl::Status OutgoingSnapshots::PumpTransfers(const ClockReading& now) {
 void OutgoingSnapshots::OnAck(const ClockReading& now, const Message& message) {
   const auto found = transfers_.find({message.range, message.from});
   if (found == transfers_.end()) return;
-  found->second.sender->OnAck(now.boot, std::get<SnapshotAck>(message.body));
+  const auto& ack = std::get<SnapshotAck>(message.body);
+  if (ack.snapshot_id != found->second.sender->snapshot_id()) return;
+  found->second.reader->OnReply(std::string(ack.reply));
+  found->second.sender->OnAck(now.boot, ack);
 }
 
 consensus::Index OutgoingSnapshots::TruncationLimit(RangeId range) const {
@@ -119,13 +124,17 @@ void OutgoingSnapshots::BeginTransfer(const ClockReading& now, const Transfer& t
   header.set_format(kSnapshotFormat);
   *header.mutable_range() = replica->descriptor();
   absorbed_->AddToHeader(replica->descriptor(), &header);
-  auto reader = std::make_shared<kv::RangeSnapshotReader>(*engine_, BoundsOf(replica->descriptor()),
-                                                          ChunkBytesMax(*options_));
+  const auto may_omit = [this](const kv::ValueWatch& watch) {
+    const DamagedValues::Damage* damage = replicas_->context().damaged->Meet(watch);
+    return damage != nullptr && (damage->lost || damage->overdue);
+  };
   Outgoing outgoing;
+  outgoing.reader = std::make_unique<kv::RangeSnapshotReader>(
+      *engine_, BoundsOf(replica->descriptor()), ChunkBytesMax(*options_), may_omit);
   outgoing.to_store = member->store;
   outgoing.sender = std::make_unique<SnapshotSender>(
-      options, absl::Cord(header.SerializeAsString()), [reader] { return reader->Next(); },
-      now.boot);
+      options, absl::Cord(header.SerializeAsString()),
+      [reader = outgoing.reader.get()] { return reader->Next(); }, now.boot);
   transfers_.emplace(transfer, std::move(outgoing));
   ++begun_count_;
 }

@@ -17,6 +17,7 @@
 #include "consensus/log/shared_log.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/indexed_batch.h"
+#include "kv/range_state/range_snapshot.h"
 #include "range/lifecycle/absorbed_ranges.h"
 #include "range/snapshot/snapshot_sender.h"
 #include "range/snapshot/token_bucket.h"
@@ -59,6 +60,7 @@ class OutgoingSnapshots {
   using Transfer = std::pair<RangeId, ReplicaId>;  // Names the range and the receiving member.
   struct Outgoing {
     StoreId to_store;
+    std::unique_ptr<kv::RangeSnapshotReader> reader;
     std::unique_ptr<SnapshotSender> sender;
   };
 

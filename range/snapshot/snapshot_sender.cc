@@ -31,9 +31,10 @@ bool SnapshotSender::MakeChunk() {
     chunk.data = std::move(header_);
   } else {
     absl::StatusOr<std::string> piece = source_();
+    if (absl::IsAborted(piece.status())) return false;
     if (!piece.ok()) {
       failure_ = piece.status();
-      state_ = State::kFailed;
+      state_ = absl::IsCancelled(failure_) ? State::kGivenUp : State::kFailed;
       return false;
     }
     chunk.last = piece->empty();
@@ -66,9 +67,13 @@ std::vector<SnapshotChunk> SnapshotSender::Pump(Instant now, TokenBucket* bucket
     }
     retry_at_ = now + options_.retry_interval;
   }
-  while (MayMake() && bucket->MayTake(now)) {
+  while (MayMake() && now >= source_due_ && bucket->MayTake(now)) {
     if (unacked_.empty()) waits_since_ = now;
-    if (!MakeChunk()) return {};
+    if (!MakeChunk()) {
+      if (state_ != State::kSending) return {};
+      source_due_ = now + options_.retry_interval / 8;
+      break;
+    }
     send(unacked_.back());
     retry_at_ = now + options_.retry_interval;
   }
@@ -77,6 +82,7 @@ std::vector<SnapshotChunk> SnapshotSender::Pump(Instant now, TokenBucket* bucket
 
 void SnapshotSender::OnAck(Instant now, const SnapshotAck& ack) {
   if (state_ != State::kSending || ack.snapshot_id != options_.snapshot_id) return;
+  source_due_ = Instant::min();
   waits_since_ = now;
   switch (ack.status) {
     case SnapshotStatus::kReceiving:
@@ -103,7 +109,7 @@ Instant SnapshotSender::NextDeadline(const TokenBucket& bucket) const {
   if (!unacked_.empty()) {
     at = std::min(waits_since_ + options_.timeout, std::max(retry_at_, bucket.NextAt()));
   }
-  if (MayMake()) at = std::min(at, bucket.NextAt());
+  if (MayMake()) at = std::min(at, std::max(source_due_, bucket.NextAt()));
   return at;
 }
 

@@ -34,7 +34,8 @@ struct SnapshotSenderOptions {
 
 class SnapshotSender {
  public:
-  // Returns the next piece of the state, or an empty string at the end.
+  // Returns the next piece of the state, or an empty string at the end. After ABORTED it is asked
+  // again soon, and after CANCELLED the transfer is given up.
   using Source = std::function<absl::StatusOr<std::string>()>;
 
   enum class State : uint8_t {
@@ -66,7 +67,7 @@ class SnapshotSender {
  private:
   size_t Window() const { return acked_ == 0 ? 1 : kSnapshotWindowChunks; }
   bool MayMake() const { return !all_made_ && unacked_.size() < Window(); }
-  // Returns false if the source failed.
+  // Returns false if the source gave nothing.
   bool MakeChunk();
 
   const SnapshotSenderOptions options_;
@@ -82,6 +83,7 @@ class SnapshotSender {
   uint64_t bytes_sent_ = 0;
   consensus::Instant waits_since_;  // This has a meaning only while unacked_ is not empty.
   consensus::Instant retry_at_;
+  consensus::Instant source_due_ = consensus::Instant::min();  // The source is not asked earlier.
 };
 
 }  // namespace rasputin::range

@@ -6,6 +6,8 @@
 
 #include <algorithm>
 
+#include "range/types/descriptor.h"
+
 namespace rasputin::range {
 namespace {
 
@@ -17,6 +19,14 @@ bool IsLeader(const Replica& replica) {
 
 ReplicaTable::ReplicaTable(ReplicaContext context) : context_(std::move(context)) {
   context_.find = [this](RangeId range) { return Find(range); };
+  context_.damaged = &damaged_;
+}
+
+Replica* ReplicaTable::FindByKey(const std::string& key) const {
+  auto it = by_start_.upper_bound(key);
+  if (it == by_start_.begin()) return nullptr;
+  Replica* replica = Find((--it)->second);
+  return Contains(replica->descriptor(), key) ? replica : nullptr;
 }
 
 bool ReplicaTable::Leads(RangeId range) const {

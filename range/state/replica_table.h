@@ -15,6 +15,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "kv/range_state/range_rows.h"
+#include "range/replica/damaged_values.h"
 #include "range/replica/replica.h"
 #include "range/types/request.h"
 
@@ -24,7 +25,7 @@ class ReplicaTable {
  public:
   using Map = std::map<RangeId, std::unique_ptr<Replica>>;
 
-  // The table fills in `context.find`.
+  // The table fills in `context.find` and `context.damaged`.
   explicit ReplicaTable(ReplicaContext context);
   ReplicaTable(const ReplicaTable&) = delete;
   ReplicaTable& operator=(const ReplicaTable&) = delete;
@@ -37,6 +38,8 @@ class ReplicaTable {
     auto it = by_id_.find(range);
     return it == by_id_.end() ? nullptr : it->second;
   }
+  // Returns the replica that holds the full key, or null.
+  Replica* FindByKey(const std::string& key) const;
   bool Leads(RangeId range) const;
   bool LeadsAny() const;
   // Returns the answer to a request with a stale route. It carries the local descriptors for the
@@ -62,6 +65,7 @@ class ReplicaTable {
   std::vector<Replica*> TakeAwake() { return std::exchange(awake_, {}); }
 
  private:
+  DamagedValues damaged_;
   ReplicaContext context_;
   Map replicas_;
   absl::flat_hash_map<RangeId, Replica*> by_id_;  // Serves Find, and is never iterated.

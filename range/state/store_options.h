@@ -35,6 +35,10 @@ struct StoreOptions {
   // Leaders look for garbage this often, and read at least this many rows in one slice [T-7].
   consensus::Duration sweep_interval = std::chrono::seconds(5);
   uint64_t sweep_rows = 1000;
+  // After more repairs of values within a day, the store gives itself up [C-6].
+  size_t repairs_per_day_max = 64;
+  // Limits the large writes of logs and objects that are under way beside writes of keys.
+  uint64_t bulk_beside_keys_bytes = 1 << 20;
   SplitRules split;
   ChangeOptions changes;
   // [C-17] A range answers nothing early while an early write of this age is not applied. All such

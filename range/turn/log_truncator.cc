@@ -41,9 +41,12 @@ LogTruncator::LogTruncator(const StoreOptions* options, kv::Engine* engine,
 
 absl::Status LogTruncator::Run(const ClockReading& now) {
   next_run_ = now.boot + kRunInterval;
+  item_bytes_at_run_ = item_bytes();
+  if (item_bytes() - item_bytes_at_flush_ > options_->flush_bytes) next_flush_ = now.boot;
   if (now.boot >= next_flush_ && (engine_->BytesAwaitingFlush() > options_->flush_bytes ||
                                   log_->stats().bytes_live > options_->log_live_bytes_max)) {
     next_flush_ = now.boot + kRunInterval;
+    item_bytes_at_flush_ = item_bytes();
     // On a full disk the flush waits for space like everything else: reads go on.
     absl::Status status = engine_->StartFlush();
     if (!status.ok() && !absl::IsResourceExhausted(status)) return status;

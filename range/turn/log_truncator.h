@@ -2,7 +2,8 @@
 //
 // It runs twice a second, after a turn's answers are given, and only while there is something to
 // truncate. A run looks at a few ranges only, so runs follow each other quickly while a flush has
-// left many to truncate. The class is not thread-safe.
+// left many to truncate. An upload brings runs and flushes forward, because a short log reuses its
+// segments, while a growing one must first fill new ones with zeros. The class is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_TURN_LOG_TRUNCATOR_H_
 #define RASPUTIN_RANGE_TURN_LOG_TRUNCATOR_H_
@@ -42,12 +43,15 @@ class LogTruncator {
     dirty_.push_back(replica);
   }
   consensus::Instant NextDeadline() const {
-    return dirty_.empty() && !absorbed_->HasRetiredLogs() ? consensus::Instant::max() : next_run_;
+    if (dirty_.empty() && !absorbed_->HasRetiredLogs()) return consensus::Instant::max();
+    const bool grew = item_bytes() - item_bytes_at_run_ > options_->flush_bytes / 4;
+    return grew ? consensus::Instant::min() : next_run_;
   }
   // Call this when NextDeadline() has come.
   absl::Status Run(const ClockReading& now);
 
  private:
+  uint64_t item_bytes() const { return replicas_->context().item_bytes_applied; }
   // Returns true if nothing is left to do until more is applied or the slowest member advances.
   absl::StatusOr<bool> Truncate(const ClockReading& now, Replica* replica);
   bool HasDeadMember(const ClockReading& now, const RangeDescriptor& descriptor) const;
@@ -64,6 +68,8 @@ class LogTruncator {
   consensus::Instant next_run_;
   consensus::Instant next_flush_ = consensus::Instant::min();  // No flush is started before this.
   uint64_t cuts_ = 0;                                          // Counts the truncations.
+  uint64_t item_bytes_at_run_ = 0;
+  uint64_t item_bytes_at_flush_ = 0;
   std::vector<Replica*> dirty_;
 };
 

@@ -37,11 +37,15 @@ constexpr EventType kKnown[] = {EventType::kCampaignProbing,
                                 EventType::kDiskStalled,
                                 EventType::kDiskRecovered,
                                 EventType::kShardHung,
-                                EventType::kShardRecovered};
+                                EventType::kShardRecovered,
+                                EventType::kValueDamaged,
+                                EventType::kValueRepaired,
+                                EventType::kValueLost};
 
 bool IsWarning(EventType type) {
   return type == EventType::kLeasesSuspended || type == EventType::kClockSuspect ||
-         type == EventType::kDiskStalled || type == EventType::kShardHung;
+         type == EventType::kDiskStalled || type == EventType::kShardHung ||
+         type == EventType::kValueDamaged || type == EventType::kValueLost;
 }
 
 bool IsWorthALine(EventType type) {

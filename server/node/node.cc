@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "consensus/core/types.h"
+#include "kv/engine/bulk_values.h"
 #include "kv/engine/rocks_engine.h"
 #include "range/store.h"
 #include "server/bootstrap/random_id.h"
@@ -76,6 +77,10 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
       scrubber_(
           flags.scrub_bytes_per_second, &slow_work_,
           {[this](std::string* last) { return kv::VerifyNextTable(*runtime_.engine(), last); },
+           [this](std::string* last) -> absl::StatusOr<uint64_t> {
+             kv::BulkValues* values = runtime_.engine()->bulk();
+             return values == nullptr ? 0 : values->VerifyNext(last);
+           },
            fatal_}),
       operator_service_(flags.storage_dir, flags.lease_duration_ms, &slow_work_, OperatorPorts()),
       readiness_(&slow_work_, ReadinessPorts()),

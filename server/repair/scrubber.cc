@@ -21,7 +21,7 @@ Scrubber::Scrubber(uint64_t bytes_per_second, Scheduler* scheduler, Ports ports)
 
 void Scrubber::AddMetrics(MetricsRegistry* registry) const {
   registry->AddCounterSource("rasputin_scrubbed_bytes_total",
-                             "Bytes of the engine's tables that were read to find damage.",
+                             "Bytes of tables and bulk files that were read to find damage.",
                              [this] { return static_cast<double>(scrubbed_bytes_.load()); });
 }
 
@@ -40,11 +40,13 @@ void Scrubber::Step() {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     if (scheduler_->shutting_down() || stopped_) return;
-    const absl::StatusOr<uint64_t> read = ports_.verify_next_table(&last_table_);
+    const absl::StatusOr<uint64_t> read =
+        at_values_ ? ports_.verify_next_values(&last_) : ports_.verify_next_table(&last_);
     if (absl::IsDataLoss(read.status())) return ports_.fatal(read.status());
     if (!read.ok()) LOG(ERROR) << read.status().message();
     bytes = read.value_or(0);
-    pass_done = last_table_.empty();
+    pass_done = last_.empty() && at_values_;
+    if (last_.empty()) at_values_ = !at_values_;
   }
   scrubbed_bytes_ += bytes;
   const std::chrono::milliseconds wait(bytes * 1000 / bytes_per_second_);

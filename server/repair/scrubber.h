@@ -1,6 +1,6 @@
-// Reads all tables of the engine again and again, to find damage in data that no client reads.
+// Reads all tables and bulk files again and again, to find damage in data that no client reads.
 //
-// It reads one table at a time on the scheduler, and pauses to keep to a given rate. The class is
+// It reads one file at a time on the scheduler, and pauses to keep to a given rate. The class is
 // thread-safe.
 
 #ifndef RASPUTIN_SERVER_REPAIR_SCRUBBER_H_
@@ -25,6 +25,8 @@ class Scrubber {
     // Verifies the table after `*last`, stores its name there and returns its size in bytes. It
     // leaves `*last` empty at the end of a pass. See kv::VerifyNextTable.
     std::function<absl::StatusOr<uint64_t>(std::string* last)> verify_next_table;
+    // Does the same for bulk files, whose damage the store repairs [C-6]. See kv::BulkValues.
+    std::function<absl::StatusOr<uint64_t>(std::string* last)> verify_next_values;
     // Ends the process because a table is damaged.
     std::function<void(const absl::Status&)> fatal;
   };
@@ -46,8 +48,9 @@ class Scrubber {
   const Ports ports_;
   std::atomic<uint64_t> scrubbed_bytes_{0};
 
-  std::mutex mutex_;  // It guards the fields below and is held while a port is called.
-  std::string last_table_;
+  std::mutex mutex_;        // It guards the fields below and is held while a port is called.
+  bool at_values_ = false;  // The pass has read all tables.
+  std::string last_;
   bool stopped_ = false;
 };
 

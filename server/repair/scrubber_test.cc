@@ -20,7 +20,7 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
-// The engine has one table of 3,000 bytes, and the rate is 1,000 bytes a second.
+// The engine has one table of 3,000 bytes and 500 in bulk files. The rate is 1,000 bytes a second.
 class ScrubberTest : public ::testing::Test {
  protected:
   Scrubber::Ports Ports() {
@@ -30,6 +30,10 @@ class ScrubberTest : public ::testing::Test {
       if (!error_.ok()) return error_;
       *last = last->empty() ? "table" : "";
       return last->empty() ? 0 : 3000;
+    };
+    ports.verify_next_values = [this](std::string*) -> absl::StatusOr<uint64_t> {
+      read_at_ms_.push_back(scheduler_.elapsed().count());
+      return 500;
     };
     ports.fatal = [this](const absl::Status& error) { fatal_ = error; };
     return ports;
@@ -47,8 +51,8 @@ TEST_F(ScrubberTest, KeepsToItsRateAndPausesBetweenPasses) {
   scrubber_.AddMetrics(&registry);
   scrubber_.Start();
   scheduler_.Advance(606'000);
-  EXPECT_THAT(read_at_ms_, ElementsAre(2000, 5100, 605'100));
-  EXPECT_THAT(registry.Render(), HasSubstr("rasputin_scrubbed_bytes_total 6000\n"));
+  EXPECT_THAT(read_at_ms_, ElementsAre(2000, 5100, 5200, 605'200));
+  EXPECT_THAT(registry.Render(), HasSubstr("rasputin_scrubbed_bytes_total 6500\n"));
 }
 
 TEST_F(ScrubberTest, OnlyDamageEndsTheProcess) {
@@ -57,7 +61,7 @@ TEST_F(ScrubberTest, OnlyDamageEndsTheProcess) {
   scheduler_.Advance(2000);
   EXPECT_TRUE(fatal_.ok());
   error_ = absl::DataLossError("bad block");
-  scheduler_.Advance(600'000);
+  scheduler_.Advance(600'100);
   EXPECT_EQ(fatal_, error_);
   EXPECT_TRUE(scheduler_.idle());
 }

@@ -103,6 +103,7 @@ struct BodyText {
   std::string operator()(const SnapshotChunk&) { return "SnapshotChunk"; }
   std::string operator()(const SnapshotAck&) { return "SnapshotAck"; }
   std::string operator()(const Removed&) { return "Removed"; }
+  std::string operator()(const Repair&) { return "Repair"; }
 };
 
 std::string EventText(Event event) {
