@@ -11,6 +11,8 @@ from clusters import Failure
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 ETCD_VERSION = "v3.7.4"
+NATS_VERSION = "v2.11.9"
+SEAWEEDFS_VERSION = "4.18"
 
 _ETCD_PACKAGE = "go.etcd.io/etcd/server/v3/etcdmain"
 _ETCD_MAIN = f"""package main
@@ -38,7 +40,8 @@ def rasputin() -> pathlib.Path:
     """Returns the folder of the programs."""
     if not all(map(shutil.which, ("db_bench", "strace", "go"))):
         _build(ROOT, "third_party/install.sh", "test", "bench", "go")
-    _build(ROOT, "third_party/bazel.sh", "build", "//server:rasputind", "//client:rasputin")
+    _build(ROOT, "third_party/bazel.sh", "build", "//server:rasputind", "//client:rasputin",
+           "//tests/bench/generator")
     # The build server would take processor time and memory from what is measured.
     if not os.environ.get("RASPUTIN_KEEP_BAZEL"):
         subprocess.run(["third_party/bazel.sh", "shutdown"], cwd=ROOT, capture_output=True,
@@ -58,6 +61,40 @@ def etcd() -> pathlib.Path:
             _build(module, "go", "build", "-o", "etcd", ".")
             (module / "etcd").rename(program)
     return program
+
+
+def nats_server() -> pathlib.Path:
+    folder = _cache(f"nats-server-{NATS_VERSION}")
+    if not (folder / "nats-server").exists():
+        _build(folder, "env", f"GOBIN={folder}", "CGO_ENABLED=0", "go", "install",
+               f"github.com/nats-io/nats-server/v2@{NATS_VERSION}")
+    return folder / "nats-server"
+
+
+def weed() -> pathlib.Path:
+    """Takes SeaweedFS from the PATH, or else from conda-forge."""
+    folder = _cache(f"seaweedfs-{SEAWEEDFS_VERSION}")
+    program = pathlib.Path(shutil.which("weed") or folder / "bin/weed")
+    if not program.exists():
+        if not shutil.which("micromamba"):
+            raise Failure("row O2 needs SeaweedFS: put `weed` or `micromamba` on the PATH")
+        shutil.rmtree(folder)
+        _build(ROOT, "micromamba", "create", "--yes", "--prefix", str(folder), "--channel",
+               "conda-forge", "--override-channels", f"seaweedfs={SEAWEEDFS_VERSION}")
+    return program
+
+
+def unpacked(*packages: str) -> pathlib.Path:
+    """Returns the folder `usr` of Debian packages. Installing them would start their services."""
+    usr = _cache(packages[0]) / "usr"
+    if not usr.exists():
+        with tempfile.TemporaryDirectory(dir=usr.parent) as name:
+            folder = pathlib.Path(name)
+            _build(folder, "apt-get", "download", *packages)
+            for package in list(folder.glob("*.deb")):
+                _build(folder, "dpkg", "--extract", package.name, ".")
+            (folder / "usr").rename(usr)
+    return usr
 
 
 def _compile(name: str, *flags: str) -> pathlib.Path:

@@ -26,7 +26,7 @@ import processor_limit
 
 Json = dict[str, Any]
 _Self = TypeVar("_Self", bound="Cluster")
-_HOST = "127.0.0.1"
+HOST = "127.0.0.1"
 
 # etcd takes snapshots rarely and has room for all revisions.
 ETCD_FLAGS = ("--snapshot-count=100000", "--quota-backend-bytes=8589934592", "--log-level=error")
@@ -38,10 +38,11 @@ class Failure(Exception):
 
 def find_program(programs: pathlib.Path, name: str) -> pathlib.Path:
     """Finds a program in a flat folder, or in one that is laid out like bazel-bin."""
-    for folder in (programs, programs / "server", programs / "client"):
+    for folder in (programs, programs / "server", programs / "client",
+                   programs / "tests/bench/generator"):
         if (folder / name).is_file():
             return (folder / name).resolve()
-    raise Failure(f"{programs} has no {name}; name a folder with rasputind and rasputin")
+    raise Failure(f"{programs} has no {name}; name a folder that has it, such as bazel-bin")
 
 
 def run(*words: object, timeout: Optional[float] = 600) -> str:
@@ -62,20 +63,20 @@ def _free_ports(count: int) -> list[int]:
     ports: set[int] = set()
     while len(ports) < count:
         with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.bind((_HOST, random.randrange(10_000, 20_000)))
+            probe.bind((HOST, random.randrange(10_000, 20_000)))
             ports.add(probe.getsockname()[1])
     return list(ports)
 
 
 def _listens(port: int) -> bool:
     with socket.socket() as probe:
-        return probe.connect_ex((_HOST, port)) == 0
+        return probe.connect_ex((HOST, port)) == 0
 
 
-def _page(port: int, path: str) -> Optional[str]:
+def read_page(port: int, path: str) -> Optional[str]:
     """Returns the text of a page, or None unless its status is 200."""
     try:
-        with contextlib.closing(http.client.HTTPConnection(_HOST, port, timeout=5)) as connection:
+        with contextlib.closing(http.client.HTTPConnection(HOST, port, timeout=5)) as connection:
             connection.request("GET", path)
             response = connection.getresponse()
             return response.read().decode() if response.status == 200 else None
@@ -96,9 +97,9 @@ class Cluster(abc.ABC):
         self.environment: Mapping[str, str] = {}
         ports = _free_ports(3 * nodes)
         self.client_ports, self.peer_ports, self.http_ports = ports[::3], ports[1::3], ports[2::3]
-        self.endpoints = [f"{_HOST}:{port}" for port in self.client_ports]
+        self.endpoints = [f"{HOST}:{port}" for port in self.client_ports]
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
-        self._limits = contextlib.ExitStack()
+        self._fixtures = contextlib.ExitStack()
 
     @abc.abstractmethod
     def _command(self, node: int) -> list[str]:
@@ -123,7 +124,7 @@ class Cluster(abc.ABC):
     def __exit__(self, *_: object) -> None:
         for node in list(self._processes):
             self.kill(node)
-        self._limits.close()
+        self._fixtures.close()
         for node in self.nodes:
             shutil.rmtree(self.data(node), ignore_errors=True)
 
@@ -140,7 +141,7 @@ class Cluster(abc.ABC):
                 self._command(node), stdin=subprocess.DEVNULL, stdout=output, stderr=output,
                 env={**os.environ, **self.environment})
         if self.cores is not None:
-            self._limits.enter_context(processor_limit.limit(self._processes[node].pid, self.cores))
+            self._fixtures.enter_context(processor_limit.limit(self._processes[node].pid, self.cores))
 
     def kill(self, node: int) -> None:
         process = self._processes.pop(node)
@@ -185,6 +186,8 @@ class Rasputin(Cluster):
     `client` replaces the program `rasputin` of `programs`, so that old servers get today's load.
     """
 
+    advertised = HOST
+
     def __init__(self, programs: pathlib.Path, folder: pathlib.Path, *, nodes: int = 3,
                  flags: Sequence[str] = (), cores: Optional[float] = None,
                  client: Optional[pathlib.Path] = None) -> None:
@@ -194,8 +197,8 @@ class Rasputin(Cluster):
         self._server = find_program(programs, "rasputind")
 
     def _command(self, node: int) -> list[str]:
-        seeds = ",".join(f"{_HOST}:{port}" for port in self.peer_ports)
-        return [str(self._server), f"--listen-host={_HOST}", f"--advertise-host={_HOST}",
+        seeds = ",".join(f"{self.advertised}:{port}" for port in self.peer_ports)
+        return [str(self._server), f"--listen-host={HOST}", f"--advertise-host={self.advertised}",
                 f"--peer-port={self.peer_ports[node]}", f"--cli-port={self.client_ports[node]}",
                 f"--http-port={self.http_ports[node]}", f"--storage-dir={self.data(node)}",
                 f"--seed-peers={seeds}" if len(self.nodes) > 1 else "--single-node",
@@ -205,13 +208,13 @@ class Rasputin(Cluster):
         if len(self.nodes) > 1:
             self.cli("cluster", "init", "--timeout", "60s")
         self.wait_until("readiness", lambda: all(
-            _page(port, "/readyz") is not None for port in self.http_ports))
+            read_page(port, "/readyz") is not None for port in self.http_ports))
 
     def metrics(self, nodes: Sequence[int] = ()) -> dict[str, float]:
         """Returns each metric as its sum over all labels and `nodes`, by default all that run."""
         sums: dict[str, float] = {}
         for node in nodes or list(self._processes):
-            page = _page(self.http_ports[node], "/metrics")
+            page = read_page(self.http_ports[node], "/metrics")
             if page is None:
                 raise Failure(f"a node shows no metrics; see {self.folder}/output{node}")
             for line in page.splitlines():
@@ -231,18 +234,19 @@ class Etcd(Cluster):
         self._server = server
 
     def _command(self, node: int) -> list[str]:
-        peers = [f"{self.scheme}://{_HOST}:{port}" for port in self.peer_ports]
+        peers = [f"{self.scheme}://{HOST}:{port}" for port in self.peer_ports]
         members = ",".join(f"member{number}={peer}" for number, peer in enumerate(peers))
         client = f"{self.scheme}://{self.endpoints[node]}"
         # With a port of its own for HTTP, etcd serves gRPC without a multiplexer in between.
         return [str(self._server), f"--name=member{node}", f"--data-dir={self.data(node)}",
                 f"--listen-client-urls={client}", f"--advertise-client-urls={client}",
-                f"--listen-client-http-urls=http://{_HOST}:{self.http_ports[node]}",
+                f"--listen-client-http-urls=http://{HOST}:{self.http_ports[node]}",
                 f"--listen-peer-urls={peers[node]}", f"--initial-advertise-peer-urls={peers[node]}",
                 f"--initial-cluster={members}", *ETCD_FLAGS]
 
     def _initialise(self) -> None:
-        self.wait_until("a leader", lambda: all(_page(port, "/health") for port in self.http_ports))
+        self.wait_until("a leader", lambda: all(
+            read_page(port, "/health") for port in self.http_ports))
 
     def _bench_flags(self) -> list[str]:
         return ["--etcd", ",".join(self.endpoints)]

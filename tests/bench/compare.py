@@ -20,6 +20,8 @@ from typing import Callable, Sequence
 import builds
 import changes
 import clusters
+import collection_loads
+import collection_rows
 import costs
 import machine
 import plain
@@ -44,6 +46,7 @@ _SECTIONS: dict[str, tuple[Callable[[Runner], None], Callable[[Results], str]]] 
     "security": (security.measure, security.report),
     "transactions": (transactions.measure, transactions.report),
     "changes": (changes.measure, changes.report),
+    "collections": (collection_loads.measure, collection_rows.report),
     "plain": (plain.measure, plain.report),
     "recovery": (recovery.measure, recovery.report),
 }
@@ -62,14 +65,19 @@ def _options() -> tuple[argparse.Namespace, list[str]]:
     add = parser.add_argument
     add("--sections", type=_list_of(list(_SECTIONS)), default=["targets"], metavar="LIST",
         help=f"any of {', '.join(_SECTIONS)} (default: targets)")
-    add("--rows", type=_list_of(target_rows.NAMES), default=target_rows.NAMES, metavar="LIST",
-        help=f"the rows of the targets: any of {', '.join(target_rows.NAMES)} (default: all)")
+    rows = target_rows.NAMES + collection_rows.NAMES
+    add("--rows", type=_list_of(rows), default=rows, metavar="LIST",
+        help=f"the rows of targets and collections: any of {', '.join(rows)} (default: all)")
+    add("--profile", action="store_true",
+        help="records a profile of Rasputin with perf for each row of the collections")
     for flag, kind, default, sentence in (
             ("--rounds", int, 5, "how often each figure is measured"),
             ("--seconds", float, 10, "how long each loop is counted"),
             ("--keys", int, 100_000, "the number of keys"),
             ("--quiet-patience", float, 1, "the seconds that a loop waits for an idle machine"),
             ("--fill-seconds", float, 600, "how long splitting and loading one cluster may take"),
+            ("--bulk-mib", int, 1024, "the size of the log in L3 and of the object in O1"),
+            ("--query-minutes", int, 60, "the span of the query in M2"),
             ("--state-gib", float, 10, "the size of the state for the recovery"),
             ("--log-gib", float, 1, "the size of the log for the recovery")):
         add(flag, type=kind, default=default, metavar="N", help=f"{sentence} (default: {default})")
@@ -84,13 +92,16 @@ def _options() -> tuple[argparse.Namespace, list[str]]:
     add("--server-flag", action="append", default=[], metavar="FLAG",
         help="a flag for rasputind, as in --server-flag=--autopilot=false")
     options, bench_flags = parser.parse_known_args()
-    for name in ("rounds", "seconds", "keys", "fill_seconds", "state_gib", "log_gib"):
+    for name in ("rounds", "seconds", "keys", "fill_seconds", "state_gib", "log_gib", "bulk_mib",
+                 "query_minutes"):
         if not 0 < getattr(options, name) < math.inf:
             parser.error(f"--{name.replace('_', '-')} must be a number above 0")
     if options.report and not options.report.is_file():
         parser.error("--report must name the results.jsonl of an earlier run")
     if "plain" in options.sections and not options.before:
         parser.error("the section plain needs --before, a folder with the older rasputind")
+    if "collections" in options.sections and bench_flags:
+        parser.error(f"the section collections does not know {bench_flags[0]}")
     if options.warmup is None:
         options.warmup = options.seconds / 4
     return options, bench_flags

@@ -1,5 +1,6 @@
 """Measures what the machine allows without Rasputin, and watches processes from outside."""
 
+import contextlib
 import multiprocessing
 import os
 import pathlib
@@ -10,7 +11,7 @@ import statistics
 import subprocess
 import tempfile
 import time
-from typing import Callable, Sequence
+from typing import Callable, Iterator, Sequence
 
 from clusters import Failure, Json, run
 from results import RATE
@@ -32,9 +33,31 @@ def idle_share(seconds: float) -> float:
     return passed[3] / max(sum(passed), 1)
 
 
+def _processor_clocks(pids: Sequence[int]) -> list[int]:
+    return [~pid << 3 | 2 for pid in pids]  # This is clock_getcpuclockid on Linux.
+
+
+@contextlib.contextmanager
+def cores_of(pids: Sequence[int]) -> Iterator[Json]:
+    """At its end, fills in how long its body took and how many cores the processes kept busy."""
+    used: Json = {}
+    clocks = _processor_clocks(pids)
+    began, before = time.monotonic(), sum(map(time.clock_gettime, clocks))
+    yield used
+    used["seconds"] = time.monotonic() - began
+    used["servers_cores"] = (sum(map(time.clock_gettime, clocks)) - before) / used["seconds"]
+
+
+def drop_from_page_cache(folder: pathlib.Path) -> None:
+    """Makes the next read of each synced file in the folder go to the disk."""
+    for path in filter(pathlib.Path.is_file, folder.rglob("*")):
+        with contextlib.suppress(FileNotFoundError), path.open("rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
 def busiest_process(pids: Sequence[int], seconds: float) -> Json:
     """Watches processes, and returns the greatest use of a core and of memory."""
-    clocks = [~pid << 3 | 2 for pid in pids]  # This is clock_getcpuclockid on Linux.
+    clocks = _processor_clocks(pids)
     before = [time.clock_gettime(clock) for clock in clocks]
     time.sleep(seconds)
     used = max(time.clock_gettime(clock) - then for clock, then in zip(clocks, before))

@@ -78,6 +78,8 @@ ROWS = (
           Figure(f"rasputin {load}", "client_us_per_operation"))
       for load in ("get", "lean get", "pipelined get")),
 )
+COLUMNS = ("row", "figure", "measured", "beside", "its figure", "ratio", "reach", "beyond",
+           "result")
 NAMES = tuple(dict.fromkeys(row.name for row in ROWS))
 
 
@@ -98,7 +100,8 @@ def _meets(value: float, goal: str) -> bool:
     return value >= bound if relation == ">=" else value <= bound
 
 
-def _line(row: Row, results: Results, rounds: int) -> list[str]:
+def judge(row: Row, results: Results, rounds: int) -> list[str]:
+    """Returns the cells of a row."""
     ours = results.series(*row.ours)
     base = results.series(*row.base) if row.base else {}
     judged = ratio(ours, base) if row.base else ours
@@ -119,7 +122,5 @@ def _line(row: Row, results: Results, rounds: int) -> list[str]:
 
 def report(results: Results) -> str:
     options = results.named("options")[0]
-    return table(("row", "figure", "measured", "beside", "its figure", "ratio", "reach", "beyond",
-                  "result"),
-                 (_line(row, results, options["rounds"]) for row in ROWS
-                  if row.name in options["rows"]))
+    return table(COLUMNS, (judge(row, results, options["rounds"]) for row in ROWS
+                           if row.name in options["rows"]))

@@ -1,0 +1,52 @@
+"""Defines the rows L1 to F1 by the measurements that they compare, and says how the sides differ."""
+
+from results import RATE, Results, cell, table
+from target_rows import COLUMNS, Figure, Row, judge
+
+MEGABYTES = "megabytes_per_second"
+CELLS = "cells_per_second"
+
+_RIVALS = {
+    "jetstream": "JetStream",
+    "redis": "Redis",
+    "files": "three plain files, synced once",
+    "seaweedfs": "SeaweedFS (no sync, no names)",
+    "victoriametrics": "VictoriaMetrics (no sync, no replicas)",
+    "quorum": "the same with a quorum",
+    "alone": "the same alone",
+}
+
+
+def _row(load: str, title: str, rival: str, field: str, reach: str, beyond: str) -> Row:
+    return Row(load[:2], title, Figure(f"{load} rasputin", field), Figure(f"{load} {rival}", field),
+               reach, beyond)
+
+
+ROWS = (
+    _row("L1", "appends/s of 256 B, 256 callers", "jetstream", RATE, ">= 3", ">= 5"),
+    _row("L2", "MB/s appended in batches of 64 KiB", "jetstream", MEGABYTES, ">= 2", ">= 4"),
+    _row("L2", "the same", "redis", MEGABYTES, ">= 1", ">= 2"),
+    _row("L3", "MB/s of reading old records", "jetstream", MEGABYTES, ">= 1", ">= 2"),
+    _row("O1", "MB/s of putting a large object", "files", MEGABYTES, ">= 0.4", ">= 0.8"),
+    _row("O2 put", "objects of 16 KiB put a second", "seaweedfs", RATE, ">= 1", ">= 2"),
+    _row("O2 get", "objects of 16 KiB got a second", "seaweedfs", RATE, ">= 1", ">= 2"),
+    _row("M1", "cells recorded a second", "victoriametrics", CELLS, ">= 1", ">= 3"),
+    _row("M2", "a quantile over 1,000 series, ms", "victoriametrics", "p50_ms", "<= 1", "<= 0.5"),
+    _row("A1", "async set, 20 ms between nodes, p50, ms", "quorum", "p50_ms", "<= 0.05", "<= 0.03"),
+    _row("F1", "kv set beside O1, p99, ms", "alone", "p99_ms", "<= 3", "<= 1.5"),
+)
+NAMES = tuple(dict.fromkeys(row.name for row in ROWS))
+
+
+def report(results: Results) -> str:
+    options = results.named("options")[0]
+    lines = [judge(row, results, options["rounds"]) for row in ROWS if row.name in options["rows"]]
+    beside = COLUMNS.index("beside")
+    for line in lines:
+        line[beside] = _RIVALS[line[beside].split()[-1]]
+    versions = {one["name"]: one["version"] for one in results.records if "version" in one}
+    fields = ("servers_cores", "generator_cores", "p50_ms", "p99_ms")
+    return table(COLUMNS, lines) + "\n" + table(
+        ("measurement", "servers' cores", "generator's cores", "p50 ms", "p99 ms", "program"),
+        ([name, *(cell(results.series(name, field)) for field in fields), version]
+         for name, version in versions.items()))
