@@ -50,11 +50,15 @@ def _copy_and_patch(ctx, originals, patches):
     return copies
 
 def _compile(target, ctx, copies):
+    units = [file.basename for file in ctx.rule.files.srcs if file.extension == "cc"]
+    included = depset([file for file in copies if file.basename not in units] + [ctx.file._switch])
     _, outputs = cc_common.compile(
         name = ctx.label.name + ".mutated",
-        srcs = [file for file in copies if file.extension == "cc"],
-        private_hdrs = [file for file in copies if file.extension == "h"] + [ctx.file._switch],
-        compilation_contexts = [target[CcInfo].compilation_context],
+        srcs = [file for file in copies if file.basename in units],
+        compilation_contexts = [
+            target[CcInfo].compilation_context,
+            cc_common.create_compilation_context(headers = included),
+        ],
         user_compile_flags = ctx.rule.attr.copts,
         local_defines = ctx.rule.attr.local_defines,
         **_toolchain_arguments(ctx)
@@ -105,7 +109,8 @@ def _patch_aspect_impl(target, ctx):
         return []
     deps = [dep[_PatchedInfo] for dep in ctx.rule.attr.deps if _PatchedInfo in dep]
     hdrs = getattr(ctx.rule.files, "hdrs", [])
-    files = [file for file in ctx.rule.files.srcs + hdrs if file.is_source]
+    joined = getattr(ctx.rule.files, "textual_hdrs", [])  # See third_party/cc/unity.bzl.
+    files = [file for file in ctx.rule.files.srcs + hdrs + joined if file.is_source]
     by_path = {patch.path: patch for patch in ctx.files._patches}
     patched = [file for file in files if _PATCH_PATH % file.path in by_path]
     own_headers = [file for file in patched if file.extension == "h"]
@@ -115,6 +120,9 @@ def _patch_aspect_impl(target, ctx):
     if own_headers or any([dep.exports_patched_header for dep in deps]):
         sources = [file for file in files if file.extension == "cc"]
         headers = all_headers.to_list()
+
+    if sources and joined:
+        sources = sources + ctx.rule.files.srcs
 
     objects = []
     if sources:
