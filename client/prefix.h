@@ -1,21 +1,8 @@
-// Turns a prefix into the interval that scans, snapshots, subscriptions and watches take.
-//
-// The function is pure.
+// Offers EndOfPrefix, which turns a prefix into the end of a scan.
 
 #ifndef RASPUTIN_CLIENT_PREFIX_H_
 #define RASPUTIN_CLIENT_PREFIX_H_
 
-#include <string>
-
-namespace rasputin::client {
-
-// Returns the first key behind all keys that begin with `prefix`, or "" if there is none.
-inline std::string EndOfPrefix(std::string prefix) {
-  while (!prefix.empty() && static_cast<unsigned char>(prefix.back()) == 0xFF) prefix.pop_back();
-  if (!prefix.empty()) prefix.back() = static_cast<char>(prefix.back() + 1);
-  return prefix;
-}
-
-}  // namespace rasputin::client
+#include "client/route/prefix.h"  // IWYU pragma: export
 
 #endif  // RASPUTIN_CLIENT_PREFIX_H_

@@ -37,7 +37,7 @@ class NewRpcTest(unittest.TestCase):
         result = compile_rules("rpc\nPop(Nothing) returns (Nothing);")
         print(result.stderr)
         self.assertNotEqual(result.returncode, 0)
-        self.assertRegex(result.stderr, "error: .*kQueuePop.* not handled in switch")
+        self.assertRegex(result.stderr, "error: .*give each RPC of the protos one line in kRules")
 
 
 if __name__ == "__main__":

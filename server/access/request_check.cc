@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "client/route/full_key.h"
+#include "client/route/prefix.h"
 #include "kv/format/command.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/fields.h"
@@ -22,6 +23,7 @@
 #include "rasputin/type/v1/rights.pb.h"
 #include "rasputin/v1/error.pb.h"
 #include "server/access/grants.h"
+#include "server/access/item_names.h"
 #include "server/access/key_set.h"
 #include "server/calls/admin_message.h"
 #include "server/calls/call_status.h"
@@ -54,11 +56,19 @@ bool MayBeLarge(Demand demand) {
     case Demand::kScan:
     case Demand::kPipeline:
     case Demand::kCommit:
+    case Demand::kRecord:
+    case Demand::kFillItem:
     case Demand::kAdmin:
       return true;
     default:
       return false;
   }
+}
+
+absl::Status TooLarge(size_t bytes) {
+  return absl::InvalidArgumentError(
+      absl::StrCat("the request has ", bytes, " bytes, and this call takes at most ",
+                   kSmallRequestBytesMax, ": check its names and keys"));
 }
 
 absl::string_view RealName(absl::string_view collection) {
@@ -115,8 +125,13 @@ class Check {
   absl::Status Manage();
   absl::Status GetCollection();
   absl::Status LookupRange();
+  absl::Status Item(Demand demand) {
+    return principal_.has_all_keys() ? absl::OkStatus() : Item(demand, request_.Flatten());
+  }
+  absl::Status Record();
 
  private:
+  absl::Status Item(Demand demand, absl::string_view message);
   absl::Status Deny(const char* deed, absl::string_view collection);
   absl::Status Key(kv::Operation kind, absl::string_view collection, absl::string_view key);
   absl::Status Interval(absl::string_view collection, KeyInterval keys);
@@ -258,7 +273,9 @@ absl::Status Check::Commit() {
       if (!status.ok()) return status;
     }
   }
-  return absl::OkStatus();
+  return ForEachPayload(
+      request_.Flatten(), txn::v1::CommitRequest::kPositionsFieldNumber,
+      [this](absl::string_view position) { return Item(Demand::kReadAndWriteItem, position); });
 }
 
 absl::Status Check::Snapshot() {
@@ -312,6 +329,39 @@ absl::Status Check::LookupRange() {
   return Require(allowed, "read or write there in", collection);
 }
 
+absl::Status Check::Item(Demand demand, absl::string_view message) {
+  const auto given = FindName(message, 1);
+  const auto name = FindName(message, 2);
+  if (!given.ok()) return given.status();
+  if (!name.ok()) return name.status();
+  const absl::string_view collection = RealName(*given);
+  if (demand == Demand::kListItems) {
+    const std::string end = client::EndOfPrefix(std::string(*name));
+    return Require(grants_.Covers(ACTION_READ, collection, {*name, end}),
+                   "read all names with this prefix in", collection);
+  }
+  if (demand != Demand::kReadItem) {
+    absl::Status written = Key(kv::Operation::kSet, collection, *name);
+    if (!written.ok() || demand != Demand::kReadAndWriteItem) return written;
+  }
+  return Key(kv::Operation::kGet, collection, *name);
+}
+
+absl::Status Check::Record() {
+  if (principal_.has_all_keys()) return absl::OkStatus();
+  const absl::string_view message = request_.Flatten();
+  const auto collection = FindName(message, 1);
+  if (!collection.ok()) return collection.status();
+  bool has_cells = false;
+  absl::Status status = ForEachPayload(message, 2, [&](absl::string_view cell) {
+    has_cells = true;
+    const auto metric = FindName(cell, 1);
+    return metric.ok() ? Key(kv::Operation::kSet, RealName(*collection), *metric) : metric.status();
+  });
+  if (!status.ok() || has_cells) return status;
+  return absl::InvalidArgumentError("the request has no cells: give at least one");
+}
+
 rasputin::v1::ErrorReason ReasonOf(absl::StatusCode code) {
   switch (code) {
     case absl::StatusCode::kUnauthenticated:
@@ -332,9 +382,7 @@ rasputin::v1::ErrorReason ReasonOf(absl::StatusCode code) {
 absl::Status CheckRequest(const Principal& principal, Demand demand, absl::Cord* request,
                           absl::Cord* results, Denials* denials) {
   if (request->size() > kSmallRequestBytesMax && !MayBeLarge(demand) && !principal.has_all_keys()) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("the request has ", request->size(), " bytes, and this call takes at most ",
-                     kSmallRequestBytesMax, ": check its names and keys"));
+    return TooLarge(request->size());
   }
   const Grants& grants = principal.grants();
   Check check(principal, request, denials);
@@ -388,6 +436,14 @@ absl::Status CheckRequest(const Principal& principal, Demand demand, absl::Cord*
       return check.GetCollection();
     case Demand::kLookupRange:
       return check.LookupRange();
+    case Demand::kRecord:
+      return check.Record();
+    case Demand::kReadItem:
+    case Demand::kWriteItem:
+    case Demand::kFillItem:
+    case Demand::kReadAndWriteItem:
+    case Demand::kListItems:
+      return check.Item(demand);
   }
   return check.Require(false, "make this call");
 }

@@ -40,6 +40,13 @@ enum class Demand : uint8_t {
   kDropCollection,
   kGetCollection,
   kLookupRange,
+  kRecord,
+  // These depend on the collection and on the name of a stream, an object or a metric.
+  kReadItem,
+  kWriteItem,
+  kFillItem,  // This is kWriteItem for requests that carry data, and may thus be large.
+  kReadAndWriteItem,
+  kListItems,  // The name is a prefix.
 };
 
 // Says what a call may change.

@@ -20,8 +20,12 @@ namespace {
 using Fields = std::map<std::string, std::string>;
 
 void Collect(const google::protobuf::Descriptor& message, Fields* fields) {
-  const bool of_leases = message.file()->package() == "rasputin.lease.v1";
-  const std::string name = absl::StrCat(of_leases ? "lease." : "", message.name());
+  std::string name = message.name();
+  // These packages have messages with the same names as others.
+  for (const char* package : {"lease.", "log.", "object.", "timeseries."}) {
+    if (message.file()->package() == absl::StrCat("rasputin.", package, "v1"))
+      name.insert(0, package);
+  }
   if (message.options().map_entry() || !fields->emplace(name, "").second) return;
   for (int i = 0; i < message.field_count(); ++i) {
     const google::protobuf::FieldDescriptor& field = *message.field(i);
@@ -40,8 +44,8 @@ TEST(Rules, NameExactlyTheMethodsOfTheClientPort) {
 // Before you add a field here, ask whether it names a collection, a key or a user, returns a value
 // or changes something. If so, request_check.cc or the RPC's rule must take it into account.
 const Fields kJudged = {
-    {"GetRequest", "collection key consistency at staleness_max_ms"},
-    {"SetRequest", "collection key request_id value expires_after_ms lease_id"},
+    {"GetRequest", "collection key consistency at staleness_max_ms at_least_version"},
+    {"SetRequest", "collection key request_id value expires_after_ms lease_id durability"},
     {"RequestId", "client_id sequence acked_below issued_at_ms"},
     {"CasRequest",
      "collection key request_id value expected_value expected_version expected_absent "
@@ -49,8 +53,8 @@ const Fields kJudged = {
     {"DeleteRequest", "collection key request_id"},
     {"ScanRequest",
      "collection start end consistency limit keys_only page_rows_max page_bytes_max at "
-     "staleness_max_ms snapshot"},
-    {"BatchRequest", "collection request_id consistency operations"},
+     "staleness_max_ms snapshot at_least_version"},
+    {"BatchRequest", "collection request_id consistency operations durability"},
     {"BatchOperation", "get set cas delete position"},
     {"GetOperation", "key"},
     {"SetOperation", "key value expires_after_ms lease_id"},
@@ -58,7 +62,7 @@ const Fields kJudged = {
     {"DeleteOperation", "key"},
     {"PipelineRequest", "operations timeout_ms"},
     {"PipelineOperation", "id get set cas delete"},
-    {"CommitRequest", "request_id comparisons operations otherwise"},
+    {"CommitRequest", "request_id comparisons operations otherwise positions"},
     {"Comparison", "collection key value version absent interval present"},
     {"IntervalContent", "end rows"},
     {"KeyVersion", "key version"},
@@ -71,9 +75,48 @@ const Fields kJudged = {
     {"lease.KeepAliveRequest", "lease_id"},
     {"lease.RevokeRequest", "lease_id"},
     {"lease.GetRequest", "lease_id"},
+    {"log.AppendRequest",
+     "collection stream request_id partition records expected_offset durability time_ms"},
+    {"log.Record", "key value headers"},
+    {"log.Header", "name value"},
+    {"log.ReadRequest",
+     "collection stream partition from_offset from_time_ms from_end from_group follow limit "
+     "staleness_max_ms at skip_trimmed at_least_version"},
+    {"log.TrimRequest", "collection stream partition before beyond_end"},
+    {"log.DescribeRequest", "collection stream group at page_token"},
+    {"log.ListRequest", "collection prefix after limit"},
+    {"log.SetPositionRequest",
+     "collection stream request_id partition group next_offset claim expected_offset"},
+    {"log.JoinRequest", "collection stream request_id group lease_id"},
+    {"log.ClaimRequest", "collection stream request_id partition group lease_id"},
+    {"log.ReleaseRequest", "collection stream request_id partition group claim"},
+    {"Level", "interval_ms keep_ms buckets_joined"},
+    {"LogPosition", "collection stream partition group next_offset claim expected_offset"},
+    {"object.PutRequest", "collection name request_id data options size crc32c"},
+    {"object.PutOptions", "attributes expected_version expected_absent expires_after_ms expires"},
+    {"object.Attributes", "content_type metadata"},
+    {"object.GetRequest", "collection name consistency at offset length version"},
+    {"object.StatRequest", "collection name consistency at"},
+    {"object.DeleteRequest", "collection name request_id expected_version"},
+    {"object.ListRequest", "collection prefix consistency at start limit"},
+    {"object.BeginUploadRequest", "collection name options size"},
+    {"object.PutPieceRequest", "collection name data upload_id offset crc32c"},
+    {"object.ProlongUploadRequest", "collection name upload_id"},
+    {"object.PublishRequest", "collection name request_id upload_id options size crc32c"},
+    {"object.AbortUploadRequest", "collection name upload_id"},
+    {"timeseries.RecordRequest", "collection cells request_id durability replace"},
+    {"timeseries.Cell", "metric labels time_ms values histogram level"},
+    {"timeseries.Histogram", "count sum min max last last_time_ms buckets counts buckets_joined"},
+    {"timeseries.QueryRequest",
+     "collection metric conditions from_ms to_ms step_ms quantiles group_by with_buckets at "
+     "at_least_version"},
+    {"timeseries.Condition", "label values negated"},
+    {"timeseries.ScanRequest", "collection prefix at page_token"},
+    {"timeseries.ListMetricsRequest", "collection prefix"},
     {"CreateCollectionRequest", "name type options"},
     {"CollectionOptions",
-     "replication_factor split placement history_retention_ms real_time_order"},
+     "replication_factor split placement history_retention_ms real_time_order durability "
+     "quota_bytes retention_ms retention_bytes partitions keep_ms levels"},
     {"SplitThresholds",
      "size_bytes requests_per_second cpu_millicores read_bytes_per_second "
      "written_bytes_per_second"},

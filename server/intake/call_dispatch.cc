@@ -54,6 +54,29 @@ constexpr FrontMethod kFrontMethods[] = {
     {"/rasputin.lease.v1.LeaseService/KeepAlive", Method::kKeepClientLeaseAlive},
     {"/rasputin.lease.v1.LeaseService/Revoke", Method::kRevokeClientLease},
     {"/rasputin.lease.v1.LeaseService/Get", Method::kGetClientLease},
+    {"/rasputin.log.v1.LogService/Append", Method::kLogAppend},
+    {"/rasputin.log.v1.LogService/Read", Method::kLogRead},
+    {"/rasputin.log.v1.LogService/Trim", Method::kLogTrim},
+    {"/rasputin.log.v1.LogService/Describe", Method::kLogDescribe},
+    {"/rasputin.log.v1.LogService/List", Method::kLogList},
+    {"/rasputin.log.v1.LogService/SetPosition", Method::kLogSetPosition},
+    {"/rasputin.log.v1.LogService/Join", Method::kLogJoin},
+    {"/rasputin.log.v1.LogService/Claim", Method::kLogClaim},
+    {"/rasputin.log.v1.LogService/Release", Method::kLogRelease},
+    {"/rasputin.object.v1.ObjectService/Put", Method::kObjectPut},
+    {"/rasputin.object.v1.ObjectService/Get", Method::kObjectGet},
+    {"/rasputin.object.v1.ObjectService/Stat", Method::kObjectStat},
+    {"/rasputin.object.v1.ObjectService/Delete", Method::kObjectDelete},
+    {"/rasputin.object.v1.ObjectService/List", Method::kObjectList},
+    {"/rasputin.object.v1.ObjectService/BeginUpload", Method::kObjectBeginUpload},
+    {"/rasputin.object.v1.ObjectService/PutPiece", Method::kObjectPutPiece},
+    {"/rasputin.object.v1.ObjectService/ProlongUpload", Method::kObjectProlongUpload},
+    {"/rasputin.object.v1.ObjectService/Publish", Method::kObjectPublish},
+    {"/rasputin.object.v1.ObjectService/AbortUpload", Method::kObjectAbortUpload},
+    {"/rasputin.timeseries.v1.TimeseriesService/Record", Method::kTimeseriesRecord},
+    {"/rasputin.timeseries.v1.TimeseriesService/Query", Method::kTimeseriesQuery},
+    {"/rasputin.timeseries.v1.TimeseriesService/Scan", Method::kTimeseriesScan},
+    {"/rasputin.timeseries.v1.TimeseriesService/ListMetrics", Method::kTimeseriesListMetrics},
     {"/rasputin.admin.v1.CollectionService/CreateCollection", Method::kCreateCollection},
     {"/rasputin.admin.v1.CollectionService/GetCollection", Method::kGetCollection},
     {"/rasputin.admin.v1.CollectionService/ListCollections", Method::kListCollections},
@@ -380,7 +403,7 @@ void CallDispatch::SetRetired(std::string text) {
 bool CallDispatch::Follows(const ServerCall* call) const {
   const Method method = routes_[call->method].method;
   return method == Method::kFollowRanges || method == Method::kSubscribe ||
-         method == Method::kWatch;
+         method == Method::kWatch || method == Method::kLogRead;
 }
 
 bool CallDispatch::RefuseIfTooMany(ServerCall* call) {
@@ -415,10 +438,10 @@ CallResult CallDispatch::Overloaded(CallBounds::Breach breach, uint64_t calls) {
       break;
     case CallBounds::Breach::kFollowers:
       refused_followers_->Increment();
-      text =
-          absl::StrCat(bounds_.followers_max(),
-                       " calls follow changes or the directory at this node, all that may (half of "
-                       "--calls-max): use other nodes as well; retry later");
+      text = absl::StrCat(
+          bounds_.followers_max(),
+          " calls follow changes, logs or the directory at this node, all that may (half of "
+          "--calls-max): use other nodes as well; retry later");
       break;
     case CallBounds::Breach::kBytes:
       refused_bytes_->Add(calls);

@@ -16,6 +16,9 @@
 #include "rasputin/change/v1/change.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/lease/v1/lease.pb.h"
+#include "rasputin/log/v1/log.pb.h"
+#include "rasputin/object/v1/object.pb.h"
+#include "rasputin/timeseries/v1/timeseries.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "rasputin/v1/error.pb.h"
 
@@ -64,11 +67,21 @@ CallShape ShapeOf(const google::protobuf::MethodDescriptor& method) {
   return method.server_streaming() ? CallShape::kServerStream : CallShape::kUnary;
 }
 
+bool CarriesValues(const google::protobuf::MethodDescriptor& method) {
+  const std::string& name = method.full_name();
+  return method.service()->full_name() == "rasputin.kv.v1.KvService" ||
+         name == "rasputin.txn.v1.TxnService.Commit" ||
+         name == "rasputin.log.v1.LogService.Append" ||
+         name == "rasputin.object.v1.ObjectService.PutPiece" ||
+         name == "rasputin.timeseries.v1.TimeseriesService.Record";
+}
+
 }  // namespace
 
 std::vector<std::string> Catalog::endless() {
   return {"/grpc.health.v1.Health/Watch", "/rasputin.admin.v1.DirectoryService/FollowRanges",
-          "/rasputin.change.v1.ChangeService/Subscribe", "/rasputin.change.v1.ChangeService/Watch"};
+          "/rasputin.change.v1.ChangeService/Subscribe", "/rasputin.change.v1.ChangeService/Watch",
+          "/rasputin.log.v1.LogService/Read"};
 }
 
 Catalog::Catalog() {
@@ -76,6 +89,9 @@ Catalog::Catalog() {
   AddFile(txn::v1::CommitRequest::descriptor()->file());
   AddFile(change::v1::WatchRequest::descriptor()->file());
   AddFile(lease::v1::GrantRequest::descriptor()->file());
+  AddFile(log::v1::AppendRequest::descriptor()->file());
+  AddFile(object::v1::PutRequest::descriptor()->file());
+  AddFile(timeseries::v1::RecordRequest::descriptor()->file());
   AddFile(admin::v1::InitRequest::descriptor()->file());
   AddFile(auth::v1::WhoAmIRequest::descriptor()->file());
   AddFile(grpc::health::v1::HealthCheckRequest::descriptor()->file());
@@ -94,9 +110,7 @@ void Catalog::AddFile(const FileDescriptor* file) {
       const google::protobuf::MethodDescriptor* method = service->method(m);
       const std::string path = absl::StrCat("/", service->full_name(), "/", method->name());
       const CallShape shape = ShapeOf(*method);
-      const bool carries_values = service->full_name() == "rasputin.kv.v1.KvService" ||
-                                  method->full_name() == "rasputin.txn.v1.TxnService.Commit";
-      if (shape == CallShape::kUnary && carries_values) {
+      if (shape == CallShape::kUnary && CarriesValues(*method)) {
         frequent_.push_back(path);
       } else {
         others_[path] = shape;

@@ -23,21 +23,44 @@ OK_OR_VOID = ("OK", "NOT_FOUND", "ALREADY_EXISTS", "FAILED_PRECONDITION", "INVAL
 # These fields have no bearing on rights. Every other field must be set in some case.
 NEUTRAL_FIELDS = {
     "RequestId": "acked_below",
-    "ScanRequest": "consistency page_rows_max page_bytes_max at staleness_max_ms snapshot",
-    "GetRequest": "at staleness_max_ms",
-    "SetRequest": "expires_after_ms",
+    "LogPosition": "partition next_offset claim expected_offset",
+    "Cell": "labels time_ms histogram level",
+    "ScanRequest": "consistency page_rows_max page_bytes_max at staleness_max_ms snapshot "
+                   "at_least_version page_token",
+    "GetRequest": "at staleness_max_ms at_least_version offset length version",
+    "SetRequest": "expires_after_ms durability",
     "SetOperation": "expires_after_ms",
     "CasOperation": "expires_after_ms",
     "CommitRequest": "request_id",
     "IntervalContent": "rows",
     "SnapshotRequest": "at hold_ms",
     "SubscribeRequest": "after by_key keys_only",
-    "BatchRequest": "request_id consistency",
+    "BatchRequest": "request_id consistency durability",
     "BatchOperation": "position",
     "CasRequest": "request_id expires_after_ms",
-    "DeleteRequest": "request_id",
+    "DeleteRequest": "request_id expected_version",
+    "AppendRequest": "request_id partition records expected_offset durability time_ms",
+    "ReadRequest": "partition from_offset from_time_ms from_end from_group follow limit "
+                   "staleness_max_ms at skip_trimmed at_least_version",
+    "TrimRequest": "partition before beyond_end",
+    "DescribeRequest": "group at page_token",
+    "ListRequest": "limit consistency at",
+    "SetPositionRequest": "request_id partition next_offset claim expected_offset",
+    "JoinRequest": "request_id join_token known_version",
+    "ClaimRequest": "request_id partition",
+    "ReleaseRequest": "request_id partition",
+    "PutRequest": "request_id options size crc32c",
+    "StatRequest": "consistency at",
+    "BeginUploadRequest": "options size",
+    "PutPieceRequest": "offset crc32c",
+    "PublishRequest": "request_id options size crc32c",
+    "RecordRequest": "request_id durability replace",
+    "QueryRequest": "conditions from_ms to_ms step_ms quantiles group_by with_buckets at "
+                    "at_least_version",
     "PipelineRequest": "timeout_ms",
-    "CollectionOptions": "replication_factor placement history_retention_ms real_time_order",
+    "CollectionOptions": "replication_factor placement history_retention_ms real_time_order "
+                         "durability quota_bytes retention_ms retention_bytes partitions keep_ms "
+                         "levels",
     "SplitThresholds": "requests_per_second cpu_millicores read_bytes_per_second "
                        "written_bytes_per_second",
     "Role": "revision",
@@ -57,7 +80,6 @@ NEUTRAL_FIELDS = {
     "LeasesRequest": "messages",
     "Hello": "wall_us lease_duration_us clock_rate_error_max_ppb known_version",
     "BootstrapRequest": "manifest versioned_manifest",
-    "JoinRequest": "join_token known_version",
     "StoreDescriptor": "store_id client_address locality state",
 }
 
@@ -201,6 +223,37 @@ def _client_lease_cases():
                    dict(operations=[dict(collection="orders", set=dict(key=key, **ended))]), gone)
 
 
+def _item_cases():
+    """`orders` holds keys, so an allowed call is refused for the type. See items_test.py."""
+    member, upload = dict(group="g", lease_id=ABSENT_ID), dict(upload_id=1)
+    calls = [("LogService/" + rpc, "stream", *rest) for rpc, *rest in (
+        ("Append", "write", {}), ("Trim", "write", {}), ("Read", "read", {}),
+        ("Describe", "read", {}), ("SetPosition", "read write", dict(group="g")),
+        ("Join", "read write", member), ("Claim", "read write", member),
+        ("Release", "read write", dict(group="g", claim=1)))]
+    calls += [("ObjectService/" + rpc, "name", *rest) for rpc, *rest in (
+        ("Put", "write", dict(data=b"x")), ("Delete", "write", {}), ("Stat", "read", {}),
+        ("Get", "read", dict(consistency="CONSISTENCY_READ_INDEX")), ("BeginUpload", "write", {}),
+        ("PutPiece", "write", dict(data=b"x", **upload)), ("ProlongUpload", "write", upload),
+        ("Publish", "write", upload), ("AbortUpload", "write", upload))]
+    calls.append(("TimeseriesService/Query", "metric", "read", {}))
+    for collection, name in (("orders", START), ("orders", END), ("orders2", START)):
+        for rpc, field, actions, more in calls:
+            yield Case(rpc, on_key(actions, collection, name),
+                       {"collection": collection, field: name, **more}, OK_OR_VOID)
+        yield Case("TxnService/Commit", on_key("read write", collection, name), dict(
+            positions=[dict(collection=collection, stream=name, group="g")]), OK_OR_VOID)
+        yield Case("TimeseriesService/Record", on_key("write", collection, name), dict(
+            collection=collection,
+            cells=[dict(metric=one, values=[1]) for one in (START, name, START)]), OK_OR_VOID)
+    for prefix, end in ((b"k4", END), (END, b"k6"), (b"k", b"l"), (b"", b"")):
+        for rpc, more in (("LogService/List", dict(after=b"a")), ("TimeseriesService/Scan", {}),
+                          ("ObjectService/List", dict(start=b"a")),
+                          ("TimeseriesService/ListMetrics", {})):
+            yield Case(rpc, covers("read", "orders", prefix, end),
+                       dict(collection="orders", prefix=prefix, **more), OK_OR_VOID)
+
+
 def _collection_cases():
     options = dict(split=dict(size_bytes=1 << 30))
     yield Case("CollectionService/ListCollections", _anybody, {})
@@ -301,5 +354,5 @@ def _peer_cases(address):
 def all_cases(token_of_other, peer_address):
     """Returns the cases in an order in which none removes what a later one needs."""
     return [*_history_cases(), *_data_cases(), *_commit_cases(), *_client_lease_cases(),
-            *_standard_cases(), *_peer_cases(peer_address),
+            *_item_cases(), *_standard_cases(), *_peer_cases(peer_address),
             *_auth_cases(token_of_other), *_collection_cases(), *_cluster_cases()]
