@@ -26,8 +26,10 @@ def until(condition, what):
 class Cluster(nodes.Nodes):
     """Starts and initialises the nodes. Threads may share it."""
 
+    BASE_PORT = 26500
+
     def __init__(self, bin_folder, folder, flags=()):
-        super().__init__(folder, 26500, flags=["--autopilot=false", *flags])
+        super().__init__(folder, self.BASE_PORT, flags=["--autopilot=false", *flags])
         self.programs = nodes.Programs(os.path.join(bin_folder, "server/rasputind"),
                                        os.path.join(bin_folder, "client/rasputin"))
         self.callers = [None] * self.count
