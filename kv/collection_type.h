@@ -25,6 +25,7 @@
 #include "kv/engine/indexed_batch.h"
 #include "kv/format/command.h"
 #include "kv/format/early_answer.h"
+#include "kv/format/item_key.h"
 #include "kv/format/key.h"
 #include "kv/format/outcome.h"
 #include "kv/range_state/range_scope.h"
@@ -75,7 +76,7 @@ class CollectionType {
   virtual bool Owns(Operation operation) const = 0;
 
   // Applies a committed command. It may only touch keys in [scope.start, scope.end). After kLocked
-  // it is proposed again when the lock on the request's `first_key` has gone.
+  // it is proposed again when the locks of the range have changed.
   virtual absl::StatusOr<Outcome> Apply(const RangeScope& scope, const Command& command,
                                         IndexedBatch* batch) const = 0;
   // This is only asked while room is short.
@@ -111,6 +112,14 @@ class CollectionType {
  protected:
   ~CollectionType() = default;
 };
+
+// Returns the role of any row. `item_type` is that of a RangeScope.
+inline RowRole RoleOfRow(const CollectionType* item_type, absl::string_view user_key) {
+  if (item_type == nullptr) return RowRole::kChanging;
+  const std::optional<ItemKeyParts> item = ParseItemKey(user_key);
+  if (!item.has_value() || item->position.empty()) return RowRole::kHidden;
+  return item_type->RoleOf(item->position);
+}
 
 }  // namespace rasputin::kv
 

@@ -50,11 +50,12 @@ absl::StatusOr<bool> ChangeCursor::Take(change::v1::SubscribeResponse* response)
 }
 
 bool ChangeCursor::IsNew(const change::v1::Change& change) {
-  if (!ahead_.empty() && ahead_.count({change.version(), change.key()}) != 0) return false;
+  if (!ahead_.empty() && ahead_.count({change.version(), change.key(), change.position()}) != 0)
+    return false;
   if (change.version() <= mark_) return true;
   if (ahead_bytes_ < bytes_max_) {
-    ahead_.emplace(change.version(), change.key());
-    ahead_bytes_ += kEntryBytes + change.key().size();
+    ahead_.emplace(change.version(), change.key(), change.position());
+    ahead_bytes_ += kEntryBytes + change.key().size() + change.position().size();
   } else {
     unremembered_to_ = std::max(unremembered_to_, change.version());
   }
@@ -62,8 +63,10 @@ bool ChangeCursor::IsNew(const change::v1::Change& change) {
 }
 
 void ChangeCursor::Forget() {
-  while (!ahead_.empty() && ahead_.begin()->first <= mark_) {
-    ahead_bytes_ -= kEntryBytes + ahead_.begin()->second.size();
+  while (!ahead_.empty()) {
+    const auto& [version, key, position] = *ahead_.begin();
+    if (version > mark_) return;
+    ahead_bytes_ -= kEntryBytes + key.size() + position.size();
     ahead_.erase(ahead_.begin());
   }
 }

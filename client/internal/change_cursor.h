@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <set>
 #include <string>
-#include <utility>
+#include <tuple>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -37,7 +37,8 @@ class ChangeCursor {
   uint64_t mark_;
   const size_t bytes_max_;
   change::v1::SubscribeResponse held_;
-  std::set<std::pair<uint64_t, std::string>> ahead_;  // Holds the version and key of each change.
+  // Holds the version, key and position of each change.
+  std::set<std::tuple<uint64_t, std::string, std::string>> ahead_;
   size_t ahead_bytes_ = 0;
   uint64_t unremembered_to_ = 0;  // This is the highest version that found no room in `ahead_`.
 };

@@ -10,12 +10,15 @@
 #include <utility>
 
 #include "kv/changes/row_slice.h"
+#include "kv/collection_type.h"
+#include "kv/format/item_key.h"
 #include "kv/format/key.h"
 
 namespace rasputin::kv {
 namespace {
 
 constexpr uint64_t kAfterAll = ~uint64_t{0};
+constexpr uint64_t kJoinedBytesMax = 32 << 20;
 
 uint64_t MemoryOf(const ChangePosition& position) { return 64 + position.key.size(); }
 
@@ -43,19 +46,35 @@ absl::StatusOr<bool> HasRowBefore(const std::string& end, EngineIterator* rows) 
   return rows->key() < end;
 }
 
-void CopyRow(const RowView& row, KeyChange* change) {
-  change->value.assign(row.payload.data(), row.payload.size());
-  change->expires = row.expires;
-  change->lease_id = row.lease_id;
+// Returns an iterator at the first row from `user_key` on, if that belongs to the same item and is
+// written once. Otherwise it returns null.
+absl::StatusOr<std::unique_ptr<EngineIterator>> SeekJoined(const Engine& engine,
+                                                           uint64_t collection,
+                                                           const CollectionType* type,
+                                                           absl::string_view user_key) {
+  std::unique_ptr<EngineIterator> rows;
+  const std::optional<ItemKeyParts> item = ParseItemKey(user_key);
+  if (!item.has_value() || item->position.empty()) return rows;
+  const KeySpan span = DataSpan(collection, user_key, ItemEnd(item->name));
+  rows = engine.NewIterator(span.begin, span.end);
+  rows->Seek(span.begin);
+  const bool found =
+      rows->Valid() && RoleOfRow(type, UserKeyOf(rows->key())) == RowRole::kWrittenOnce;
+  if (found) rows->value();  // Reading it may fail.
+  if (!rows->status().ok()) return rows->status();
+  if (!found) rows.reset();
+  return rows;
 }
 
 }  // namespace
 
-CatchUp::CatchUp(uint64_t collection, absl::string_view start, absl::string_view end,
+CatchUp::CatchUp(const RangeScope& scope, absl::string_view start, absl::string_view end,
                  const ChangePosition& from, uint64_t mark)
-    : collection_(collection),
-      history_{HistoryKey(collection, start, 0), HistoryEnd(collection, end)},
-      unsearched_(DataSpan(collection, start, end)),
+    : collection_(scope.collection_id),
+      item_type_(scope.item_type),
+      data_(DataSpan(collection_, start, end)),
+      history_{HistoryKey(collection_, start, 0), HistoryEnd(collection_, end)},
+      unsearched_(data_),
       begin_(from),
       last_read_(from),
       merged_to_(from),
@@ -76,9 +95,20 @@ absl::Status CatchUp::SearchData(const Engine& engine, int64_t* steps) {
   RowSlice rows(engine, &unsearched_, steps);
   for (; rows.Valid(); rows.Next()) {
     RowView row;
-    if (absl::Status status = DecodeRow(rows.value(), &row); !status.ok()) return status;
     const absl::string_view key = UserKeyOf(rows.key());
-    if (row.version >= FirstVersionOf(key)) Note(row.version, key);
+    const RowRole role = RoleOfRow(item_type_, key);
+    if (role == RowRole::kHidden) continue;
+    if (absl::Status status = DecodeRow(rows.value_head(), &row); !status.ok()) return status;
+    if (role == RowRole::kChanging) {
+      if (row.version >= FirstVersionOf(key)) Note(row.version, key);
+    } else if (row.version >= begin_.version) {
+      const absl::string_view value = rows.value();
+      if (!rows.status().ok()) return rows.status();
+      if (absl::Status status = NoteJoined(rows.key(), value, steps); !status.ok()) return status;
+    }
+  }
+  if (item_type_ != nullptr && rows.AtEnd()) {
+    if (absl::Status status = SearchBehindEnd(engine, steps); !status.ok()) return status;
   }
   const absl::StatusOr<bool> done = rows.Finish();
   if (done.value_or(false)) {
@@ -88,13 +118,37 @@ absl::Status CatchUp::SearchData(const Engine& engine, int64_t* steps) {
   return done.status();
 }
 
+absl::Status CatchUp::NoteJoined(absl::string_view data_key, absl::string_view value,
+                                 int64_t* steps) {
+  RowView row;
+  if (absl::Status status = DecodeRow(value, &row); !status.ok()) return status;
+  *steps -= StepsOfBytes(value.size());
+  const auto note = [&](absl::string_view key, uint64_t version, const std::string&) {
+    --*steps;
+    const std::string place = DataKey(collection_, key);
+    if (place >= data_.begin && place < data_.end && version >= FirstVersionOf(key))
+      Note(version, key);
+  };
+  return item_type_->ListChanges(UserKeyOf(data_key), row, note);
+}
+
+// After a merge a reader may keep the former bound, and rows may be joined across it.
+absl::Status CatchUp::SearchBehindEnd(const Engine& engine, int64_t* steps) {
+  const auto row = SeekJoined(engine, collection_, item_type_, UserKeyOf(data_.end));
+  if (!row.ok() || *row == nullptr) return row.status();
+  return NoteJoined((*row)->key(), (*row)->value(), steps);
+}
+
 absl::Status CatchUp::SearchHistory(const Engine& engine, int64_t* steps) {
   RowSlice rows(engine, &unsearched_, steps);
   while (rows.Valid()) {
     HistoryRow row;
-    if (absl::Status status = row.Decode(rows.key(), rows.value()); !status.ok()) return status;
+    if (absl::Status status = row.Decode(rows.key(), rows.value_head()); !status.ok())
+      return status;
     const uint64_t first = FirstVersionOf(row.key);
-    if (row.until < first) {
+    if (RoleOfRow(item_type_, row.key) != RowRole::kChanging) {
+      rows.SkipTo(HistoryKey(collection_, row.key, kAfterAll));
+    } else if (row.until < first) {
       rows.SkipTo(HistoryKey(collection_, row.key, first));
     } else if (row.version >= first || row.deleted) {
       Note(row.version >= first ? row.version : row.until, row.key);
@@ -118,7 +172,7 @@ absl::StatusOr<uint64_t> CatchUp::Load(const Engine& engine, EngineIterator* his
     if (absl::Status status = DecodeRow(**data, &newest); !status.ok()) return status;
   }
   if (newest.version == version) {
-    CopyRow(newest, change);
+    if (absl::Status status = Fill(newest, change); !status.ok()) return status;
     return 0;
   }
   const std::string end = HistoryKey(collection_, key, kAfterAll);
@@ -129,14 +183,16 @@ absl::StatusOr<uint64_t> CatchUp::Load(const Engine& engine, EngineIterator* his
     if (!has_row.ok()) return has_row.status();
     if (!*has_row) break;
     HistoryRow row;
-    if (absl::Status status = row.Decode(history->key(), history->value()); !status.ok()) {
+    const absl::string_view value = history->value();
+    if (!history->status().ok()) return history->status();
+    if (absl::Status status = row.Decode(history->key(), value); !status.ok()) {
       return status;
     }
     if (row.version > version) {
       next = row.version;
     } else if (row.version == version) {
       found = true;
-      CopyRow(row, change);
+      if (absl::Status status = Fill(row, change); !status.ok()) return status;
       if (row.deleted) next = row.until;
     } else if (row.deleted) {
       found = change->deleted = true;
@@ -145,6 +201,51 @@ absl::StatusOr<uint64_t> CatchUp::Load(const Engine& engine, EngineIterator* his
   }
   if (!found) return absl::DataLossError("a row above the horizon has vanished from the history");
   return next != 0 ? next : newest.version;
+}
+
+absl::Status CatchUp::Fill(const RowView& row, KeyChange* change) const {
+  change->expires = row.expires;
+  change->lease_id = row.lease_id;
+  if (item_type_ == nullptr) {
+    change->value.assign(row.payload.data(), row.payload.size());
+    return absl::OkStatus();
+  }
+  const auto take = [change](absl::string_view, uint64_t, std::string value) {
+    change->value = std::move(value);
+  };
+  return item_type_->ListChanges(change->position.key, row, take);
+}
+
+absl::StatusOr<bool> CatchUp::LoadJoined(const Engine& engine, KeyChange* change, int64_t* steps) {
+  const std::string& key = change->position.key;
+  auto at = joined_.lower_bound(key);
+  if (at == joined_.end() || at->second.from > key) {
+    const auto found = SeekJoined(engine, collection_, item_type_, key);
+    if (!found.ok()) return found.status();
+    if (*found == nullptr) return false;
+    Joined joined{key, {}, 0};
+    const auto keep = [&](absl::string_view part, uint64_t, std::string value) {
+      joined.bytes += 128 + part.size() + value.size();
+      joined.values.emplace(part, std::move(value));
+    };
+    const std::string row_key(UserKeyOf((*found)->key()));
+    RowView row;
+    absl::Status status = DecodeRow((*found)->value(), &row);
+    if (status.ok()) status = item_type_->ListChanges(row_key, row, keep);
+    if (!status.ok()) return status;
+    *steps -= StepsOfBytes(joined.bytes);
+    at = joined_.try_emplace(row_key).first;
+    joined_bytes_ += joined.bytes - at->second.bytes;
+    at->second = std::move(joined);
+  }
+  const auto value = at->second.values.find(key);
+  const bool exists = value != at->second.values.end();
+  if (exists) change->value = value->second;
+  if (at->first == key || joined_bytes_ > kJoinedBytesMax) {
+    joined_bytes_ -= at->second.bytes;
+    joined_.erase(at);
+  }
+  return exists;
 }
 
 absl::StatusOr<ChangePosition> CatchUp::Read(const Engine& engine, const ChangePosition& from,
@@ -163,10 +264,17 @@ absl::StatusOr<ChangePosition> CatchUp::Read(const Engine& engine, const ChangeP
     if (!first && *steps <= 0 && !page->EndsWith(at->version)) break;
     KeyChange change;
     change.position = *at;
-    const absl::StatusOr<uint64_t> later = Load(engine, history.get(), &change);
+    absl::StatusOr<bool> exists = true;
+    absl::StatusOr<uint64_t> later = uint64_t{0};
+    if (RoleOfRow(item_type_, at->key) == RowRole::kWrittenOnce) {
+      exists = LoadJoined(engine, &change, steps);
+    } else {
+      later = Load(engine, history.get(), &change);
+    }
+    if (!exists.ok()) return exists.status();
     if (!later.ok()) return later.status();
     *steps -= kSeekSteps + StepsOfBytes(change.value.size());
-    if (!page->Add(change)) break;
+    if (*exists && !page->Add(change)) break;
     if (*later != 0) Note(*later, change.position.key);
     at = positions_.upper_bound(change.position);
   }
@@ -176,6 +284,8 @@ absl::StatusOr<ChangePosition> CatchUp::Read(const Engine& engine, const ChangeP
 }
 
 void CatchUp::Shrink(uint64_t bytes) {
+  joined_.clear();
+  if (std::exchange(joined_bytes_, 0) >= bytes) return;
   const uint64_t wanted = bytes_ > bytes ? bytes_ - bytes : 0;
   while (bytes_ > wanted && *positions_.begin() < last_read_) {
     begin_ = *positions_.begin();

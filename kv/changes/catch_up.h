@@ -9,6 +9,7 @@
 #define RASPUTIN_KV_CHANGES_CATCH_UP_H_
 
 #include <cstdint>
+#include <map>
 #include <string>
 
 #include "absl/container/btree_set.h"
@@ -17,13 +18,15 @@
 #include "absl/strings/string_view.h"
 #include "kv/changes/change.h"
 #include "kv/engine/engine.h"
+#include "kv/format/key.h"
+#include "kv/range_state/range_scope.h"
 
 namespace rasputin::kv {
 
 class CatchUp {
  public:
   // It serves the user keys [start, end) from a position up to `mark`, which is complete [T-4].
-  CatchUp(uint64_t collection, absl::string_view start, absl::string_view end,
+  CatchUp(const RangeScope& scope, absl::string_view start, absl::string_view end,
           const ChangePosition& from, uint64_t mark);
 
   // Returns whether Read takes this position. Several readers can follow each other.
@@ -36,15 +39,24 @@ class CatchUp {
   absl::StatusOr<ChangePosition> Read(const Engine& engine, const ChangePosition& from,
                                       ChangePage* page, int64_t* steps);
 
-  uint64_t bytes() const { return bytes_; }
+  uint64_t bytes() const { return bytes_ + joined_bytes_; }
   // Frees about this many bytes. It first forgets what was read, and then the latest changes,
   // which will need another search. It keeps enough to get on.
   void Shrink(uint64_t bytes);
 
  private:
   enum class Stage : uint8_t { kSearchingData, kSearchingHistory, kMerging };
+  // What was found between `from` and a joined row. It saves reading that row for each change.
+  struct Joined {
+    std::string from;
+    std::map<std::string, std::string> values;  // By user key.
+    uint64_t bytes = 0;
+  };
 
   absl::Status SearchData(const Engine& engine, int64_t* steps);
+  // Notes the changes in a row that is written once, which may have been joined from several.
+  absl::Status NoteJoined(absl::string_view data_key, absl::string_view value, int64_t* steps);
+  absl::Status SearchBehindEnd(const Engine& engine, int64_t* steps);
   absl::Status SearchHistory(const Engine& engine, int64_t* steps);
   // Returns the lowest version of the key that lies at or after `begin_`.
   uint64_t FirstVersionOf(absl::string_view key) const;
@@ -53,8 +65,13 @@ class CatchUp {
   // change, or 0.
   absl::StatusOr<uint64_t> Load(const Engine& engine, EngineIterator* history,
                                 KeyChange* change) const;
+  absl::Status Fill(const RowView& row, KeyChange* change) const;
+  // Works like Load for a row that is written once. Returns false if that was removed.
+  absl::StatusOr<bool> LoadJoined(const Engine& engine, KeyChange* change, int64_t* steps);
 
   const uint64_t collection_;
+  const CollectionType* const item_type_;
+  const KeySpan data_;
   const KeySpan history_;
   Stage stage_ = Stage::kSearchingData;
   KeySpan unsearched_;
@@ -66,6 +83,8 @@ class CatchUp {
   // of each key in [merged_to_, end_).
   absl::btree_set<ChangePosition> positions_;
   uint64_t bytes_ = 0;
+  std::map<std::string, Joined> joined_;  // By the user key of the row.
+  uint64_t joined_bytes_ = 0;
 };
 
 }  // namespace rasputin::kv

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "kv/format/item_key.h"
 #include "kv/format/wire.h"
 #include "rasputin/change/v1/change.pb.h"
 
@@ -20,7 +21,13 @@ bool ChangePage::Add(const KeyChange& change) {
   const bool first = bytes_.empty();
   if (!first && bytes_.size() >= bytes_wanted_ && !EndsWith(position.version)) return false;
   fields_.clear();
-  AppendBytesField(Fields::kKeyFieldNumber, position.key, &fields_);
+  // SplitChanges reads no further than the version.
+  if (const auto item = item_keys_ ? ParseItemKey(position.key) : std::nullopt; item.has_value()) {
+    AppendBytesField(Fields::kKeyFieldNumber, item->name, &fields_);
+    AppendBytesField(Fields::kPositionFieldNumber, item->position, &fields_);
+  } else {
+    AppendBytesField(Fields::kKeyFieldNumber, position.key, &fields_);
+  }
   AppendNumberField(Fields::kVersionFieldNumber, position.version, &fields_);
   AppendNumberField(Fields::kDeletedFieldNumber, change.deleted, &fields_);
   if (!keys_only_) AppendBytesField(Fields::kValueFieldNumber, change.value, &fields_);
@@ -45,6 +52,9 @@ std::optional<std::vector<EncodedChange>> SplitChanges(const absl::Cord& page) {
     for (WireReader fields = reader.Message(); change.position.version == 0;) {
       if (!fields.Next()) return std::nullopt;
       if (fields.field() == Fields::kKeyFieldNumber) {
+        bytes.AppendTo(fields.span(), &change.position.key);
+      } else if (fields.field() == Fields::kPositionFieldNumber) {
+        change.position.key = ItemKey(change.position.key);
         bytes.AppendTo(fields.span(), &change.position.key);
       } else if (fields.field() == Fields::kVersionFieldNumber) {
         change.position.version = fields.number();

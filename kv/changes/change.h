@@ -53,9 +53,13 @@ struct EncodedChange {
 class ChangePage {
  public:
   // The page ends with the version in which it reaches `bytes_wanted`. It ends before `bytes_max`
-  // even within a version, but its first change always fits.
-  ChangePage(uint64_t bytes_wanted, uint64_t bytes_max, bool keys_only)
-      : bytes_wanted_(bytes_wanted), bytes_max_(bytes_max), keys_only_(keys_only) {}
+  // even within a version, but its first change always fits. With `item_keys`, each key is
+  // encoded as a name and a position.
+  ChangePage(uint64_t bytes_wanted, uint64_t bytes_max, bool keys_only, bool item_keys)
+      : bytes_wanted_(bytes_wanted),
+        bytes_max_(bytes_max),
+        keys_only_(keys_only),
+        item_keys_(item_keys) {}
 
   // Adds the next change, or returns false if the page is full.
   bool Add(const KeyChange& change);
@@ -67,6 +71,7 @@ class ChangePage {
   const uint64_t bytes_wanted_;
   const uint64_t bytes_max_;
   const bool keys_only_;
+  const bool item_keys_;
   uint64_t last_version_ = 0;
   std::string bytes_;
   std::string fields_;

@@ -37,10 +37,16 @@ class RowSlice {
   }
 
   bool Valid() const { return rows_->Valid() && (*steps_ > 0 || !moved_); }
+  bool AtEnd() const { return !rows_->Valid() && rows_->status().ok(); }
   absl::string_view key() const { return rows_->key(); }
   absl::string_view value() const { return rows_->value(); }
+  absl::string_view value_head() const { return rows_->value_head(); }
+  uint64_t value_size() const { return rows_->value_size(); }
+  absl::Status status() const { return rows_->status(); }
   void Next() {
-    *steps_ -= StepsOfBytes(value().size()) + static_cast<int64_t>(rows_->passed() - passed_);
+    const bool separated = rows_->value_checksum().has_value();
+    *steps_ -= StepsOfBytes(separated ? 0 : value_size()) +
+               static_cast<int64_t>(rows_->passed() - passed_);
     passed_ = rows_->passed();
     moved_ = true;
     rows_->Next();

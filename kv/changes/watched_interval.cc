@@ -8,6 +8,7 @@
 
 #include "absl/status/statusor.h"
 #include "kv/changes/row_slice.h"
+#include "kv/collection_type.h"
 #include "kv/history/window.h"
 
 namespace rasputin::kv {
@@ -49,11 +50,12 @@ absl::Status WatchedInterval::NoteRow(const RangeScope& scope, absl::string_view
 
 absl::Status WatchedInterval::ReadKey(const RangeScope& scope, const Engine& engine,
                                       int64_t* steps) {
-  const absl::StatusOr<std::optional<std::string>> row = engine.Get(span_.begin);
+  const absl::StatusOr<std::optional<ValueHead>> row = engine.GetHead(span_.begin);
   if (!row.ok()) return row.status();
   unsearched_.reset();
-  *steps -= kSeekSteps + StepsOfBytes(row->has_value() ? (*row)->size() : 0);
-  if (row->has_value()) return NoteRow(scope, **row);
+  *steps -= kSeekSteps +
+            StepsOfBytes(row->has_value() && !(*row)->checksum.has_value() ? (*row)->size : 0);
+  if (row->has_value()) return NoteRow(scope, (*row)->bytes);
   NoteRemovals(scope);
   return absl::OkStatus();
 }
@@ -69,7 +71,8 @@ absl::Status WatchedInterval::Update(const RangeScope& scope, const Engine& engi
   if (may_be_swept_) NoteRemovals(scope);
   RowSlice rows(engine, &*unsearched_, steps);
   for (; rows.Valid(); rows.Next()) {
-    if (absl::Status status = NoteRow(scope, rows.value()); !status.ok()) return status;
+    if (RoleOfRow(scope.item_type, UserKeyOf(rows.key())) == RowRole::kHidden) continue;
+    if (absl::Status status = NoteRow(scope, rows.value_head()); !status.ok()) return status;
   }
   const absl::StatusOr<bool> done = rows.Finish();
   if (done.value_or(false)) unsearched_.reset();

@@ -30,6 +30,7 @@ class WatchedInterval {
   // engine failure or damage.
   absl::Status Update(const RangeScope& scope, const Engine& engine, int64_t* steps);
 
+  bool is_one_key() const { return is_one_key_; }
   // While this is true, the other two may still leave rows out.
   bool searching() const { return unsearched_.has_value(); }
   // No key was written or deleted above this version, and none has expired.

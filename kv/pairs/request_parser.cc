@@ -309,15 +309,19 @@ absl::Status ParseRequestId(WireReader reader, RequestId* id) {
     }
   }
   if (!reader.ok()) return Malformed("RequestId");
-  if (id->client_id == 0) return absl::InvalidArgumentError("request_id.client_id is 0");
-  if (id->sequence == 0) return absl::InvalidArgumentError("request_id.sequence is 0");
-  if (id->issued_at_ms == 0) return absl::InvalidArgumentError("request_id.issued_at_ms is 0");
-  if (id->acked_below > id->sequence) {
-    return absl::InvalidArgumentError(absl::StrCat("request_id.acked_below is ", id->acked_below,
+  return CheckRequestId(*id);
+}
+
+absl::Status CheckRequestId(const RequestId& id) {
+  if (id.client_id == 0) return absl::InvalidArgumentError("request_id.client_id is 0");
+  if (id.sequence == 0) return absl::InvalidArgumentError("request_id.sequence is 0");
+  if (id.issued_at_ms == 0) return absl::InvalidArgumentError("request_id.issued_at_ms is 0");
+  if (id.acked_below > id.sequence) {
+    return absl::InvalidArgumentError(absl::StrCat("request_id.acked_below is ", id.acked_below,
                                                    ", above the request's own sequence ",
-                                                   id->sequence));
+                                                   id.sequence));
   }
-  if (id->sequence > std::numeric_limits<uint64_t>::max() / 2) {
+  if (id.sequence > std::numeric_limits<uint64_t>::max() / 2) {
     return absl::InvalidArgumentError("request_id.sequence is above 2^63 - 1");
   }
   return absl::OkStatus();

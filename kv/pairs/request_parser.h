@@ -77,6 +77,8 @@ absl::Status ParseRequestAt(Operation kind, const absl::Cord& bytes, ByteSpan sp
                             ParsedRequest* parsed);
 // Parses a rasputin.type.v1.RequestId.
 absl::Status ParseRequestId(WireReader reader, RequestId* id);
+// Makes the same checks on an id that was parsed elsewhere.
+absl::Status CheckRequestId(const RequestId& id);
 absl::Status ParseScan(const absl::Cord& request, ParsedScan* parsed);
 
 }  // namespace rasputin::kv

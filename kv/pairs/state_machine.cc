@@ -15,6 +15,7 @@
 #include "kv/pairs/batch_division.h"
 #include "kv/pairs/request_parser.h"
 #include "kv/pairs/response.h"
+#include "kv/range_state/apply_once.h"
 #include "kv/range_state/session_table.h"
 
 namespace rasputin::kv {
@@ -31,13 +32,6 @@ Outcome Answer(absl::Cord response) {
   Outcome outcome;
   outcome.response = std::move(response);
   return outcome;
-}
-
-Outcome SessionExpired() {
-  return Refuse(OutcomeCode::kSessionExpired,
-                absl::StrCat("the request_id is older than what is remembered (",
-                             kIssuedAgeMaxMs / 60000, " minutes, ", kSessionSlots,
-                             " sequences per client): whether it was executed is unknown"));
 }
 
 uint32_t ResultField(Operation kind) {
@@ -117,10 +111,9 @@ class CommandApplier {
     }
     if (scope_.locks != nullptr && MeetsLock()) return RefuseLocked();
     if (command_.session) {
-      absl::StatusOr<SessionTable::Admission> admission = sessions_.Admit(*command_.session);
-      if (!admission.ok()) return admission.status();
-      if (*admission == SessionTable::Admission::kExpired) return SessionExpired();
-      if (*admission == SessionTable::Admission::kClockAhead) return ClockAhead();
+      auto refusal = AdmitSession(*command_.session, command_.version, &sessions_);
+      if (!refusal.ok()) return refusal.status();
+      if (refusal->has_value()) return **std::move(refusal);
     }
     if (command_.operation != Operation::kBatch) {
       return RunOne(parsed_.operations[0], kBatchResponseBytesMax);
@@ -146,35 +139,6 @@ class CommandApplier {
     return false;
   }
 
-  Outcome ClockAhead() const {
-    return Refuse(OutcomeCode::kFailedPrecondition,
-                  absl::StrCat("request_id.issued_at_ms is ",
-                               command_.session->issued_at_ms - (command_.version >> 16),
-                               " ms ahead of the cluster; at most ", kClockAheadMaxMs,
-                               " ms are allowed: set the client's clock"));
-  }
-
-  // Returns the session table's answer for the operation, or nullopt if the operation is new.
-  absl::StatusOr<std::optional<Outcome>> Lookup(const ParsedOperation& operation) {
-    std::string remembered;
-    absl::StatusOr<SessionTable::LookupResult> lookup =
-        sessions_.Lookup(SequenceOf(operation), operation.kind, &remembered);
-    if (!lookup.ok()) return lookup.status();
-    switch (*lookup) {
-      case SessionTable::LookupResult::kNew:
-        return std::optional<Outcome>();
-      case SessionTable::LookupResult::kForgotten:
-        return std::optional<Outcome>(SessionExpired());
-      case SessionTable::LookupResult::kMismatch:
-        return std::optional<Outcome>(
-            Refuse(OutcomeCode::kInvalidArgument,
-                   "request_id.sequence was used before for a request of another kind"));
-      case SessionTable::LookupResult::kRepeat:
-        break;
-    }
-    return std::optional<Outcome>(Answer(absl::Cord(std::move(remembered))));
-  }
-
   uint64_t SequenceOf(const ParsedOperation& operation) const {
     return command_.session->sequence + operation.position;
   }
@@ -192,7 +156,8 @@ class CommandApplier {
       return AnswerGetOfBatch(*std::move(row), budget);
     }
     if (command_.session) {
-      absl::StatusOr<std::optional<Outcome>> repeat = Lookup(operation);
+      absl::StatusOr<std::optional<Outcome>> repeat =
+          AnswerRepeat(SequenceOf(operation), operation.kind, &sessions_);
       if (!repeat.ok()) return repeat.status();
       if (repeat->has_value()) return **std::move(repeat);
     }

@@ -14,6 +14,7 @@ namespace rasputin::kv {
 
 class ChangeSink;      // See kv/history/change_sink.h.
 class CollectionType;  // See kv/collection_type.h.
+class EmptySpans;      // See kv/engine/empty_spans.h.
 class LockTable;       // See kv/locks/lock_table.h.
 class Window;          // See kv/history/window.h.
 
@@ -37,6 +38,9 @@ struct RangeScope {
   uint64_t* removal_version = nullptr;
   // The type of a collection whose keys are item keys. It is null if they are plain keys.
   const CollectionType* item_type = nullptr;
+  // For a read, these are `passes_max` and `empty` of ScanPage.
+  uint64_t scan_passes_max = 0;
+  EmptySpans* empty_spans = nullptr;
 };
 
 }  // namespace rasputin::kv

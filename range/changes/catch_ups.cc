@@ -25,7 +25,7 @@ absl::StatusOr<kv::ChangePosition> CatchUps::Read(consensus::Instant now,
   auto [at, last] = entries_.equal_range(key);
   while (at != last && !at->second.catch_up.Covers(from)) ++at;
   if (at == last) {
-    at = entries_.emplace(key, Entry{{scope.collection_id, start, end, from, mark}, now});
+    at = entries_.emplace(key, Entry{{scope, start, end, from, mark}, now});
   }
   kv::CatchUp& catch_up = at->second.catch_up;
   bytes_ -= catch_up.bytes();

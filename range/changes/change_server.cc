@@ -19,11 +19,13 @@
 #include "kv/changes/row_slice.h"
 #include "kv/changes/watched_interval.h"
 #include "kv/engine/value_watch.h"
+#include "kv/collection_type.h"
 #include "kv/format/key.h"
 #include "kv/history/change_sink.h"
 #include "kv/history/row_reader.h"
 #include "kv/history/window.h"
 #include "kv/locks/lock_table.h"
+#include "kv/types/table.h"
 #include "range/changes/catch_ups.h"
 #include "range/changes/change_ring.h"
 #include "range/changes/interval_map.h"
@@ -181,14 +183,21 @@ class ChangeServer::Impl {
 
 void ChangeServer::Impl::RangeState::OnChange(absl::string_view key, const kv::RowView& row,
                                               bool deleted) {
-  if (ring.has_value()) {
-    ring->Add({{row.version, std::string(key)},
-               deleted,
-               std::string(row.payload),
-               row.expires,
-               row.lease_id});
+  const kv::RangeScope& scope = source->scope();
+  const bool hidden = kv::RoleOfRow(scope.item_type, key) == kv::RowRole::kHidden;
+  if (ring.has_value() && !hidden) {
+    const auto add = [&](absl::string_view changed, uint64_t version, std::string value) {
+      ring->Add(
+          {{version, std::string(changed)}, deleted, std::move(value), row.expires, row.lease_id});
+    };
+    if (deleted) {
+      add(key, row.version, {});
+    } else if (!kv::TypeOf(scope).ListChanges(key, row, add).ok()) {
+      ring.reset();  // The catch-up that takes its place reports the malformed row.
+    }
   }
   interests.ForEachAt(key, [&](Interest& interest) {
+    if (hidden && !(interest.watched.has_value() && interest.watched->is_one_key())) return;
     if (interest.watched.has_value()) interest.watched->OnChange(row);
     for (const auto& [id, reader] : interest.readers) {
       reader->first_news = std::min(*reader->first_news, row.version);
@@ -435,7 +444,8 @@ absl::Status ChangeServer::Impl::ServeChanges(Waiter* waiter, Turn* turn) {
     Finish(waiter, HistoryGone(horizon));
     return absl::OkStatus();
   }
-  kv::ChangePage page(read.bytes_wanted(), options_.answer_bytes_max, read.keys_only());
+  kv::ChangePage page(read.bytes_wanted(), options_.answer_bytes_max, read.keys_only(),
+                      scope.item_type != nullptr);
   if (from.version <= mark && ring.has_value() && ring->Covers(from)) {
     from = ring->Read(waiter->start, waiter->end, from, mark, &page, &turn->steps);
     turn->steps -= kv::StepsOfBytes(page.bytes().size());

@@ -105,6 +105,9 @@ void LoadBook::AddAnswers(kv::Operation operation, consensus::Duration latency, 
   histograms_.AddBuckets(operation, latency_bucket, size_bucket, count);
   // Null: the range was idle for long, or the leadership ended, while the request waited.
   if (load->meter == nullptr) return;
+  if (kv::IsOfItems(operation)) {
+    operation = kv::IsWrite(operation) ? kv::Operation::kSet : kv::Operation::kGet;
+  }
   load->meter->histograms.AddBuckets(operation, latency_bucket, size_bucket, count);
 }
 

@@ -41,6 +41,12 @@ uint32_t IndexOf(kv::Operation operation) {
   }
 }
 
+const char* NameOf(uint32_t index, bool of_items) {
+  if (of_items && index == IndexOf(kv::Operation::kGet)) return "read";
+  if (of_items && index == IndexOf(kv::Operation::kSet)) return "write";
+  return kNames[index];
+}
+
 uint32_t SaturatedSum(uint32_t a, uint32_t b) { return a + b < a ? ~uint32_t{0} : a + b; }
 
 }  // namespace
@@ -134,7 +140,7 @@ void OperationHistograms::AddBuckets(kv::Operation operation, uint32_t latency_b
   AddBucket(index * kMeasures + 1, size_bucket, count);
 }
 
-std::vector<type::v1::OperationLoad> OperationHistograms::Export() const {
+std::vector<type::v1::OperationLoad> OperationHistograms::Export(bool of_items) const {
   std::vector<std::pair<uint32_t, uint32_t>> entries;
   for (size_t i = 0; i < keys_.size(); ++i) {
     if (keys_[i] != 0) entries.emplace_back(keys_[i] - 1u, counts_[i]);
@@ -145,7 +151,7 @@ std::vector<type::v1::OperationLoad> OperationHistograms::Export() const {
   for (const auto& [key, count] : entries) {
     const uint32_t histogram = key >> kBucketBits;
     const uint32_t operation = histogram / kMeasures;
-    if (operation != last) operations.emplace_back().set_operation(kNames[operation]);
+    if (operation != last) operations.emplace_back().set_operation(NameOf(operation, of_items));
     last = operation;
     type::v1::HistogramBucket* bucket =
         (histogram % kMeasures == 0 ? operations.back().mutable_latency_us()

@@ -45,8 +45,9 @@ class OperationHistograms {
   void AddBuckets(kv::Operation operation, uint32_t latency_bucket, uint32_t size_bucket,
                   uint32_t count = 1);
 
-  // Of the operations that there were, in the order above.
-  std::vector<type::v1::OperationLoad> Export() const;
+  // Of the operations that there were, in the order above. The table of a range with items keeps
+  // their operations as gets and sets, which `of_items` names "read" and "write".
+  std::vector<type::v1::OperationLoad> Export(bool of_items = false) const;
   bool empty() const { return used_ == 0; }
   // One bucket here is 2^coarseness of the finest.
   uint32_t coarseness() const { return shift_; }

@@ -101,6 +101,25 @@ Place IsolateHotKey(const RangeDescriptor& range, const LoadDivision& division) 
           "over more keys, or read it less often"};
 }
 
+// The hot key of a stream is its head, which cannot be alone in a range. A split before it would
+// only cut off the records so far, again and again. So a split must leave other requests behind.
+Place PartFromHotItem(const SplitInput& input, const LoadDivision& division) {
+  std::string key = division.key;
+  if (division.left < 1 - division.same - division.left) {
+    key.clear();
+    for (const KeySample& sample : *input.samples) {
+      if (sample.key > division.key && (key.empty() || sample.key < key)) key = sample.key;
+    }
+  }
+  const std::string hot = absl::StrCat(FormatShare(division.same),
+                                       " of the requests are for one partition, object or series");
+  if (division.same > kReliefHotShareMax || !Legal(*input.descriptor, key)) {
+    return {"", absl::StrCat(
+                    hot, ", which no split divides; spread them over more partitions or names")};
+  }
+  return {key, absl::StrCat(hot, ": most of the others go on without it")};
+}
+
 Place FollowTail(const RangeDescriptor& range, const LoadDivision& division, uint64_t size_bytes,
                  const SplitThresholds& thresholds) {
   const bool tail = division.kind == LoadDivision::Kind::kTail;
@@ -126,8 +145,8 @@ LoadDivision DivisionOf(const SplitInput& input) {
   return input.samples == nullptr ? LoadDivision() : DivideLoad(*input.samples);
 }
 
-Place PlaceByLoad(const SplitInput& input, const LoadDivision& division,
-                  const SplitThresholds& thresholds) {
+Place PlaceBySamples(const SplitInput& input, const LoadDivision& division,
+                     const SplitThresholds& thresholds) {
   const RangeDescriptor& range = *input.descriptor;
   switch (division.kind) {
     case LoadDivision::Kind::kUnknown:
@@ -139,7 +158,8 @@ Place PlaceByLoad(const SplitInput& input, const LoadDivision& division,
                            FormatShare(division.right), " right of it, ",
                            FormatShare(division.across), " across")};
     case LoadDivision::Kind::kHotKey:
-      return IsolateHotKey(range, division);
+      return input.round == nullptr ? IsolateHotKey(range, division)
+                                    : PartFromHotItem(input, division);
     case LoadDivision::Kind::kTail:
     case LoadDivision::Kind::kHead:
       return FollowTail(range, division, input.size_bytes, thresholds);
@@ -152,6 +172,15 @@ Place PlaceByLoad(const SplitInput& input, const LoadDivision& division,
                                FormatShare(division.right), " right")};
   }
   return {};
+}
+
+Place PlaceByLoad(const SplitInput& input, const LoadDivision& division,
+                  const SplitThresholds& thresholds) {
+  Place place = PlaceBySamples(input, division, thresholds);
+  if (place.key.empty() || input.round == nullptr) return place;
+  place.key = input.round(place.key);
+  if (Legal(*input.descriptor, place.key)) return place;
+  return {"", "the key that divides the load would part rows that change together"};
 }
 
 // Returns what the range has to wait for, or "" if it can be split now.
@@ -181,7 +210,8 @@ Place PlaceForRelief(const SplitInput& input, const SplitThresholds& thresholds,
             "they move along the keys, so one half would get them all; keys that do not grow in "
             "order would spread them"};
   }
-  if (division.kind == Kind::kHotKey && division.same > kReliefHotShareMax) {
+  if (division.kind == Kind::kHotKey && division.same > kReliefHotShareMax &&
+      input.round == nullptr) {
     return {
         "",
         absl::StrCat(

@@ -33,6 +33,9 @@ struct SplitInput {
   // Asked where the range is to be split by its size: see MiddleKey. Empty: no key divides it.
   // Null: somebody only wants to know whether a threshold is exceeded.
   std::function<std::optional<std::string>()> middle;
+  // Moves a full key to the nearest one that the collection's type allows [C-9]. It is null if
+  // every key is allowed.
+  std::function<std::string(const std::string&)> round;
 };
 
 // A quiet range has neither verdict nor reason. Beyond a threshold it is split:

@@ -8,9 +8,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "kv/client_leases/lease_keys.h"
+#include "kv/types/table.h"
 #include "range/meta/meta_directory.h"
 #include "range/meta/meta_rows.h"
+#include "range/meta/meta_version.h"
 #include "range/types/descriptor.h"
+#include "range/types/formats.h"
 
 namespace rasputin::range::meta {
 namespace {
@@ -120,8 +123,13 @@ absl::StatusOr<kv::Outcome> CreateCollection(const Collection& wanted, uint64_t*
         absl::StrCat("a collection's name has 1 to ", kCollectionNameBytesMax,
                      " characters of a-z A-Z 0-9 - _ . (this one has ", wanted.name().size(), ")"));
   }
-  if (!is_for_leases && wanted.type() != type::v1::COLLECTION_TYPE_KV) {
-    return Refusal(kv::OutcomeCode::kInvalidArgument, "the collection's type must be kv");
+  const absl::StatusOr<uint32_t> version = LoadClusterVersion(*batch);
+  if (!version.ok()) return version.status();
+  const bool has_items = *version >= kCollectionsClusterVersion && kv::HasItems(wanted.type());
+  if (!is_for_leases && !has_items && wanted.type() != type::v1::COLLECTION_TYPE_KV) {
+    return Refusal(
+        kv::OutcomeCode::kInvalidArgument,
+        "the collection's type must be kv, or from cluster version 4 on log, object or timeseries");
   }
   if (std::string wrong = WhatIsWrongWith(wanted.options()); !wrong.empty()) {
     return Refusal(kv::OutcomeCode::kInvalidArgument, std::move(wrong));

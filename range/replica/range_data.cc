@@ -12,8 +12,8 @@
 #include "kv/history/close.h"
 #include "kv/locks/lock_rows.h"
 #include "kv/locks/lock_table.h"
-#include "kv/pairs/state_machine.h"
 #include "kv/txn/txn_commands.h"
+#include "kv/types/table.h"
 #include "range/types/descriptor.h"
 #include "rasputin/storage/v1/history.pb.h"
 
@@ -26,6 +26,9 @@ RangeData::RangeData(const RangeDescriptor* descriptor, uint64_t floor)
   scope_.floor = floor;
   scope_.window = &window_;
   scope_.removal_version = &removal_version_;
+  if (const kv::TypeEntry* type = kv::FindType(descriptor->collection_type())) {
+    scope_.item_type = &type->get();
+  }
   OnDescriptor();
 }
 
@@ -77,7 +80,7 @@ absl::StatusOr<kv::Outcome> RangeData::Apply(consensus::Instant now, consensus::
     case kv::Operation::kClientLeaseEnd:
       return client_leases_.Apply(now, term, scope_, command, batch);
     default:
-      return kv::Apply(scope_, command, batch);
+      return kv::TypeOf(scope_).Apply(scope_, command, batch);
   }
 }
 

@@ -12,6 +12,7 @@
 #include "kv/pairs/fields.h"
 #include "kv/range_state/session_table.h"
 #include "kv/txn/txn_commands.h"
+#include "kv/types/table.h"
 #include "range/changes/change_server.h"
 #include "range/load/figures.h"
 #include "range/load/split_rules.h"
@@ -51,6 +52,14 @@ uint64_t VersionToExceed(const Request& request) {
   if (request.operation != kv::Operation::kClose) return 0;
   storage::v1::CloseCommand close;
   return close.ParseFromString(std::string(request.body)) && close.at() > 0 ? close.at() - 1 : 0;
+}
+
+// Deletions, and the commands that they need, go on as long as the log can be written [C-8].
+bool NeedsRoom(const kv::RangeScope& scope, const Request& request) {
+  return request.operation == kv::Operation::kSplit ||
+         request.operation == kv::Operation::kMergeBegin ||
+         request.operation == kv::Operation::kClientLeaseGrant ||
+         kv::GrowthOf(scope, request.operation, request.body) != kv::Growth::kNone;
 }
 
 }  // namespace
@@ -149,6 +158,10 @@ void Replica::Submit(const ClockReading& now, Request request, std::vector<Answe
     answers->push_back({request.completion, RefuseForValue(key)});
   } else if (std::optional<Response> closed = RefuseClosed(request); closed.has_value()) {
     answers->push_back({request.completion, *std::move(closed)});
+  } else if (kv::IsOfOtherType(scope(), request.operation)) {
+    answers->push_back({request.completion, Refuse(Outcome::kInvalidArgument,
+                                                   "the collection has another type than this call "
+                                                   "needs: see `rasputin collection ls`")});
   } else if (request.operation == kv::Operation::kFreeze && IsFrozen(descriptor_)) {
     SubmitFreezeAgain(now, request, answers);
   } else if (now.boot >= request.deadline) {
@@ -180,8 +193,7 @@ void Replica::QueryBindingIfDue(const ClockReading& now) {
 // Nobody waits for followers to apply a change of rows or locks, unless they have readers.
 consensus::Announce Replica::AnnouncementOf(const ClockReading& now,
                                             const kv::Command& command) const {
-  const bool on_rows =
-      command.operation >= kv::Operation::kSet && command.operation <= kv::Operation::kEnd;
+  const bool on_rows = command.operation <= kv::Operation::kEnd || kv::IsOfItems(command.operation);
   const bool has_readers =
       now.boot < followers_read_until_ || data_.window().IsOpen(command.version);
   return on_rows && !has_readers ? consensus::Announce::kLazily : consensus::Announce::kAtOnce;
@@ -294,7 +306,8 @@ std::optional<Response> Replica::Propose(const ClockReading& now, const Request&
   if (!core.IsServingLeader(now)) {
     return NotLeader();
   }
-  if (context_->log->OutOfSpace() || context_->ports->engine->OutOfSpace()) {
+  if (context_->log->OutOfSpace() ||
+      (context_->ports->engine->OutOfSpace() && NeedsRoom(scope(), request))) {
     return Refuse(
         Outcome::kOverloaded,
         absl::StrCat("the disk of store ", context_->store.value(),
@@ -377,22 +390,8 @@ void Replica::RecordLoad(const ClockReading& now, const Request& request,
 
 std::optional<Response> Replica::RefuseBySize(const ClockReading& now, const Request& request) {
   if (load.meter == nullptr || now.boot >= load.meter->full_until) return std::nullopt;
-  switch (request.operation) {
-    case kv::Operation::kSet:
-    case kv::Operation::kCas:
-      break;
-    case kv::Operation::kCommit:
-    case kv::Operation::kPrepare:
-      if (!kv::AddsData(request.operation, request.body)) return std::nullopt;
-      break;
-    case kv::Operation::kBatch: {
-      const kv::BatchCount count = kv::CountOperations(request.body);
-      if (count.mutations == count.deletes) return std::nullopt;
-      break;
-    }
-    default:
-      return std::nullopt;
-  }
+  if (kv::GrowthOf(scope(), request.operation, request.body) == kv::Growth::kNone)
+    return std::nullopt;
   // A refused request keeps the meter alive, because the limit would be lost with the meter.
   load.meter->last_request = std::max(load.meter->last_request, now.boot);
   const SizeCap& cap = load.meter->cap;

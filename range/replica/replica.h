@@ -165,6 +165,8 @@ class Replica final : public ChangeSource {
                                         bool leader_only) override;
   Response RefuseUnreadable(const kv::ValueWatch& watch) override;
   VersionSummary SummarizeVersions() const;
+  // Works like kv::NearestSplitKey for a full key. Returns "" if the rows cannot be read.
+  std::string RoundSplitKey(const std::string& key) const;
 
   // Admits a request whose range, generation and bounds were checked. Writes are proposed, reads
   // wait for ExecuteReads. Refusals are added to `answers`.

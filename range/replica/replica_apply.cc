@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kv/types/survey.h"
 #include "range/meta/meta_state.h"
 #include "range/replica/lock_queue.h"
 #include "range/replica/refusals.h"
@@ -135,6 +136,12 @@ absl::StatusOr<kv::Outcome> Replica::ApplyCommand(const kv::Command& command,
   }
 }
 
+std::string Replica::RoundSplitKey(const std::string& key) const {
+  const auto allowed =
+      kv::NearestSplitKey(scope(), UserKey(key), kv::IndexedBatch(context_->ports->engine));
+  return allowed.ok() ? CollectionPrefix(descriptor_.collection_id()) + *allowed : "";
+}
+
 absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool proposed_here,
                                                 kv::IndexedBatch* batch, ApplyResults* results) {
   storage::v1::SplitCommand split;
@@ -149,6 +156,18 @@ absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool
     refusal.message = std::string(status.message());
     return refusal;
   }
+  const bool begins_collection = split.child_collection_id() != descriptor_.collection_id();
+  if (!begins_collection) {
+    // [C-9] Commands that were applied since the proposal may have made the key unfit.
+    const auto allowed = kv::NearestSplitKey(scope(), UserKey(split_key), *batch);
+    if (!allowed.ok()) return allowed.status();
+    if (*allowed != UserKey(split_key)) {
+      return kv::Outcome{
+          kv::OutcomeCode::kInvalidArgument,
+          {},
+          "the split key would part rows that change together; ask for the split again"};
+    }
+  }
   const uint64_t child = split.child_range_id();
   // A split may be repeated after its child was absorbed. The id must not be used again.
   const absl::StatusOr<uint64_t> absorbed = kv::ReadHighestAbsorbed(range().value(), *batch);
@@ -161,6 +180,7 @@ absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool
   }
   if (*absorbed != 0) kv::WriteHighestAbsorbed(child, *absorbed, batch);
   SplitDescriptors halves = Split(descriptor_, split_key, child, split.child_collection_id());
+  if (begins_collection) halves.right.set_collection_type(split.child_collection_type());
   kv::WriteDescriptor(range().value(), halves.left.SerializeAsString(), batch);
   kv::WriteDescriptor(child, halves.right.SerializeAsString(), batch);
   kv::AppliedState first;

@@ -52,7 +52,8 @@ std::optional<Response> Replica::RefuseClosed(const Request& request) const {
       !absl::StartsWith(request.first_key, CollectionPrefix(descriptor_.collection_id()));
   // Checks, resolves and ends pass, because only the log can tell them that no lock is left.
   const bool needs_rows = kv::IsOfClients(operation) || operation == Operation::kClose ||
-                          operation == Operation::kClientLeaseEnd;
+                          operation == Operation::kClientLeaseEnd ||
+                          operation == Operation::kSurvey;
   if (needs_rows && (descriptor_.dropped() || other_collection)) {
     // A replica that lags may only have missed the split that created the collection.
     if (other_collection && !group_->core().MayServeRead(context_->ports->clock->Now())) {

@@ -4,9 +4,9 @@
 #include <chrono>
 #include <utility>
 
-#include "kv/pairs/request_parser.h"
-#include "kv/pairs/state_machine.h"
 #include "kv/txn/txn_commands.h"
+#include "kv/types/survey.h"
+#include "kv/types/table.h"
 #include "range/meta/meta_state.h"
 #include "range/replica/lock_queue.h"
 #include "range/replica/refusals.h"
@@ -35,32 +35,19 @@ class Unawaited final : public Completion {
 };
 Unawaited unawaited;
 
-// Says which state a read asks for. Both numbers are 0 for the newest one.
-struct ReadTime {
-  uint64_t at = 0;
-  uint64_t staleness_max_ms = 0;
-};
-
-ReadTime TimeOf(const Request& request) {
-  if (request.operation == Operation::kGet) {
-    kv::ParsedRequest get;
-    if (kv::ParseRequest(Operation::kGet, request.body, &get).ok()) {
-      return {get.at, get.staleness_max_ms};
-    }
-  } else if (request.operation == Operation::kScan) {
-    kv::ParsedScan scan;
-    if (kv::ParseScan(request.body, &scan).ok()) return {scan.at, scan.staleness_max_ms};
-  }
-  return {};
+kv::ReadPlan PlanOf(const kv::RangeScope& scope, const Request& request) {
+  const kv::CollectionType& type = kv::TypeOf(scope);
+  return type.Owns(request.operation) ? type.PlanRead(request.operation, request.body)
+                                      : kv::ReadPlan();
 }
 
 }  // namespace
 
 void Replica::SubmitRead(const ClockReading& now, Request request, std::vector<Answer>* answers) {
   consensus::Core& core = group_->core();
-  const ReadTime time = TimeOf(request);
+  const kv::ReadPlan time = PlanOf(scope(), request);
   PendingRequest read;
-  read.any_replica = time.at != 0 || time.staleness_max_ms != 0;
+  read.any_replica = time.at != 0 || time.staleness_max_ms != 0 || time.any_state;
   if (!Leads() && (!read.any_replica || FindReplica(descriptor_, self_) == nullptr)) {
     answers->push_back({request.completion, NotLeader()});
     return;
@@ -109,9 +96,11 @@ absl::StatusOr<kv::Outcome> Replica::Execute(const PendingRequest& read) {
   const absl::Cord& body = read.request.body;
   kv::RangeScope scope = data_.scope();
   scope.clock = read.clock;
+  scope.scan_passes_max = context_->scan_passes_max;
+  scope.empty_spans = context_->empty_spans;
   switch (read.request.operation) {
-    case Operation::kGet:
-      return kv::Get(scope, body, engine);
+    case Operation::kSurvey:
+      return kv::Survey(scope, body, context_->ports->engine);
     case Operation::kMetaRead:
       return AnswerMetaQuery(body, engine);
     case Operation::kTxnRead:
@@ -126,8 +115,7 @@ absl::StatusOr<kv::Outcome> Replica::Execute(const PendingRequest& read) {
       return data_.client_leases().Read(moment, scope, body, engine);
     }
     default:
-      return kv::ScanPage(scope, scope.start, scope.end, body, engine, context_->scan_passes_max,
-                          context_->empty_spans);
+      return kv::TypeOf(scope).Read(scope, read.request.operation, body, engine);
   }
 }
 
@@ -135,8 +123,8 @@ absl::StatusOr<bool> Replica::Serve(const ClockReading& now, PendingRequest* rea
                                     std::vector<ReadAnswer>* done, std::vector<Answer>* answers) {
   const Request& request = read->request;
   // Reads of many rows are timed, because their cost depends on deleted entries and on the disk.
-  const bool timed =
-      request.operation == Operation::kScan || request.operation == Operation::kTxnRead;
+  const bool timed = request.operation == Operation::kScan ||
+                     request.operation == Operation::kTxnRead || kv::IsOfItems(request.operation);
   const Instant began = timed ? context_->ports->clock->Now().boot : Instant();
   kv::ValueWatch watch;
   const absl::StatusOr<kv::Outcome> outcome = Execute(*read);
@@ -164,7 +152,7 @@ absl::StatusOr<bool> Replica::Serve(const ClockReading& now, PendingRequest* rea
   answer.by_lease = !read->confirmed && !read->any_replica;
   answer.answer = {request.completion, ToResponse(*outcome)};
   if (timed) answer.answer.response.took = context_->ports->clock->Now().boot - began;
-  if (request.operation == Operation::kScan) {
+  if (request.operation == Operation::kScan || !outcome->scanned_to.empty()) {
     answer.last_key = outcome->scanned_to.empty()
                           ? descriptor_.end_key()
                           : CollectionPrefix(descriptor_.collection_id()) + outcome->scanned_to;
@@ -255,7 +243,7 @@ void Replica::RecordRead(const ClockReading& now, const ClockReading& after,
     return context_->loads->OnFollowed(answer_bytes);
   }
   absl::string_view last_key = request.last_key;
-  if (request.operation == Operation::kScan) {
+  if (request.operation == Operation::kScan || !read.last_key.empty()) {
     // This key sorts after every collection, so it stands for the end of the keyspace.
     static constexpr char kBehindAll[] = "\xff\xff\xff\xff\xff\xff\xff\xff";
     last_key = read.last_key.empty() ? absl::string_view(kBehindAll) : read.last_key;

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "kv/range_state/range_snapshot.h"
+#include "kv/types/table.h"
 #include "range/load/middle_key.h"
 #include "range/types/descriptor.h"
 
@@ -168,7 +169,8 @@ std::optional<RangeReview> LoadReviewer::DescribeLoad(const ClockReading& now, R
   review.load.set_store_share(HighestShareOf(now.boot, review.load, &loads_->total()));
   review.split = DecideSplit(SplitInputOf(now, replica), review.thresholds, options_->split);
   const RangeMeter* meter = replica->load.meter.get();
-  if (!briefly && meter != nullptr) review.operations = meter->histograms.Export();
+  if (!briefly && meter != nullptr)
+    review.operations = meter->histograms.Export(replica->scope().item_type != nullptr);
   return review;
 }
 
@@ -256,8 +258,12 @@ bool LoadReviewer::FollowLeadership(const ClockReading& now, Replica* replica) {
 
 SplitThresholds LoadReviewer::CollectionThresholds(const Replica& replica) const {
   const auto found = collection_thresholds_.find(replica.descriptor().collection_id());
+  SplitRules rules = options_->split;
+  if (const kv::TypeEntry* type = kv::FindType(replica.descriptor().collection_type())) {
+    rules.size_bytes *= type->split_size_factor;
+  }
   return ThresholdsInForce(
-      options_->split, found == collection_thresholds_.end() ? SplitThresholds() : found->second);
+      rules, found == collection_thresholds_.end() ? SplitThresholds() : found->second);
 }
 
 SplitThresholds LoadReviewer::ThresholdsOf(const Replica& replica) const {
@@ -330,6 +336,9 @@ SplitInput LoadReviewer::SplitInputOf(const ClockReading& now, Replica* replica)
   input.descriptor = &replica->descriptor();
   input.size_bytes = replica->load.size_bytes;
   if (meter == nullptr) return input;
+  if (replica->scope().item_type != nullptr) {
+    input.round = [replica](const std::string& key) { return replica->RoundSplitKey(key); };
+  }
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(options_->split.sustained);
   input.sustained = meter->window.Sustained(
       now.boot, std::clamp<int64_t>(seconds.count(), 2, LoadWindow::kSeconds));
@@ -346,9 +355,11 @@ SplitInput LoadReviewer::SplitInputOf(const ClockReading& now, Replica* replica)
 std::optional<std::string> LoadReviewer::FindMiddle(const ClockReading& now, Replica* replica) {
   const RangeDescriptor& descriptor = replica->descriptor();
   std::optional<std::string> key = MiddleKey(descriptor, *engine_);
-  if (key.has_value() && !ValidateSplit(descriptor, *key, descriptor.collection_id()).ok()) {
-    key.reset();
-  }
+  const auto is_legal = [&] {
+    return key.has_value() && ValidateSplit(descriptor, *key, descriptor.collection_id()).ok();
+  };
+  if (is_legal()) key = replica->RoundSplitKey(*key);
+  if (!is_legal()) key.reset();
   if (RangeMeter* meter = replica->load.meter.get(); meter != nullptr) {
     meter->searched = now.boot;
     meter->indivisible = !key.has_value();

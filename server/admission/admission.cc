@@ -29,6 +29,9 @@ constexpr size_t kFreeMax = 1024;
 // With more collections than this, the averages are forgotten and learnt again.
 constexpr size_t kCollectionsMax = 4096;
 
+// The cost of such a read is guessed from the last ones of its collection.
+bool ReadsPages(kv::Operation read) { return read == kv::Operation::kScan || kv::IsOfItems(read); }
+
 }  // namespace
 
 // A request that waits in the queue or runs in the store.
@@ -63,9 +66,9 @@ FairItem Admission::ItemOf(const range::Request& request) const {
   item.range = request.range.value();
   item.writes = kv::IsWrite(request.operation);
   item.bytes = request.body.size() + request.first_key.size() + request.last_key.size();
-  item.cost = item.writes                                 ? CostOfWrite(item.bytes)
-              : request.operation == kv::Operation::kScan ? ScanCost(item.collection) / kCostParts
-                                                          : CostOfRead(0);
+  item.cost = item.writes                     ? CostOfWrite(item.bytes)
+              : ReadsPages(request.operation) ? ScanCost(item.collection) / kCostParts
+                                              : CostOfRead(0);
   item.deadline = request.deadline;
   if (request.operation == kv::Operation::kBatch && request.body.StartsWith(kCombinedSetsMark)) {
     item.requests = std::max(kv::CountOperations(request.body).operations, 1u);
@@ -164,7 +167,7 @@ void Admission::OnDone(Entry* entry, Response response) {
   if (entry->has_place && !entry->item.writes && response.outcome == Outcome::kOk) {
     const uint64_t bytes = response.body.size();
     entry->cost = std::max(CostOfRead(bytes), CostOfTime(response.took));
-    if (entry->operation == kv::Operation::kScan) {
+    if (ReadsPages(entry->operation)) {
       const int64_t before = ScanCost(entry->item.collection);
       if (scan_costs_.size() >= kCollectionsMax) scan_costs_.clear();
       scan_costs_[entry->item.collection] =

@@ -11,6 +11,7 @@
 #include "range/types/formats.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "server/calls/call_status.h"
+#include "server/calls/collection_checks.h"
 #include "server/calls/strict_request.h"
 
 namespace rasputin::server {
@@ -65,7 +66,7 @@ void ChangeCalls::Subscribe(const ClockReading& now, CallId id, const absl::Cord
   Prepare(now, id, wanted.collection(), deadline,
           [this, id, wanted, deadline](const ClockReading& when, const Collection& collection) {
             Subscriptions::Request subscription;
-            subscription.interval = {collection.id(), wanted.start(), wanted.end()};
+            subscription.interval = IntervalOf(collection, wanted.start(), wanted.end());
             subscription.after = wanted.after();
             subscription.by_key = wanted.by_key();
             subscription.keys_only = wanted.keys_only();
@@ -90,8 +91,8 @@ void ChangeCalls::Watch(const ClockReading& now, CallId id, const absl::Cord& re
   if (one_key) wanted.set_end(wanted.key() + '\0');
   Prepare(now, id, wanted.collection(), deadline,
           [this, id, wanted, deadline](const ClockReading& when, const Collection& collection) {
-            watches_.Start(when, id, {collection.id(), wanted.key(), wanted.end()}, wanted.after(),
-                           deadline);
+            watches_.Start(when, id, IntervalOf(collection, wanted.key(), wanted.end()),
+                           wanted.after(), deadline);
           });
 }
 
@@ -100,9 +101,8 @@ void ChangeCalls::Prepare(const ClockReading& now, CallId id, const std::string&
   auto found = [this, id, begin = std::move(begin)](const ClockReading& when, RangeAnswer answer,
                                                     Collection collection) {
     if (answer.response.outcome != Outcome::kOk) return Finish(id, answer);
-    if (collection.type() != type::v1::COLLECTION_TYPE_KV) {
-      return Finish(id,
-                    ChangeFailure(Outcome::kInvalidArgument, "the collection is not of type kv"));
+    if (!IsOfUsers(collection.type())) {
+      return calls_->Finish(id, RefuseOtherType(collection, type::v1::COLLECTION_TYPE_KV));
     }
     if (calls_->Contains(id)) begin(when, collection);
   };

@@ -6,8 +6,11 @@
 #include <utility>
 
 #include "client/route/full_key.h"
+#include "kv/types/table.h"
 #include "server/calls/admin_message.h"
 #include "server/calls/call_status.h"
+#include "server/calls/collection_checks.h"
+#include "server/calls/items.h"
 
 namespace rasputin::server {
 
@@ -95,17 +98,41 @@ void ClusterRangeCalls::Split(const ClockReading& now, CallId id, const absl::Co
         if (answer.response.outcome != Outcome::kOk) {
           return calls_->Finish(id, ToCallResult(answer, *router_));
         }
-        splitter_->Split(when, client::FullKey(collection.id(), key), collection.id(), deadline,
-                         [this, id](const ClockReading&, RangeAnswer split, SplitRanges ranges) {
-                           if (split.response.outcome != Outcome::kOk) {
-                             return calls_->Finish(id, ToCallResult(split, *router_));
-                           }
-                           admin::v1::SplitRangeResponse response;
-                           if (ranges.left.range_id() != 0) *response.mutable_left() = ranges.left;
-                           *response.mutable_right() = ranges.right;
-                           calls_->Finish(id, OkResult(response));
-                         });
+        if (!kv::HasItems(collection.type()))
+          return SplitAt(when, id, collection.id(), key, deadline);
+        SplitNear(when, id, collection.id(), OperatorsKey(collection, key), deadline);
       });
+}
+
+void ClusterRangeCalls::SplitNear(const ClockReading& now, CallId id, uint64_t collection,
+                                  const std::string& key, Instant deadline) {
+  storage::v1::SurveyRead read;
+  read.set_key(key);
+  read.set_split_key(true);
+  auto on_answer = [this, id, collection, deadline](const ClockReading& when, RangeAnswer answer) {
+    const storage::v1::SurveyResult result = DecodeRangeAnswer<storage::v1::SurveyResult>(&answer);
+    if (answer.response.outcome != Outcome::kOk)
+      return calls_->Finish(id, ToCallResult(answer, *router_));
+    SplitAt(when, id, collection, result.key(), deadline);
+  };
+  dispatcher_->Send(now,
+                    ItemRead(kv::Operation::kSurvey, collection, key,
+                             absl::Cord(read.SerializeAsString()), deadline),
+                    on_answer);
+}
+
+void ClusterRangeCalls::SplitAt(const ClockReading& now, CallId id, uint64_t collection,
+                                const std::string& key, Instant deadline) {
+  splitter_->Split(now, client::FullKey(collection, key), collection, deadline,
+                   [this, id](const ClockReading&, RangeAnswer split, SplitRanges ranges) {
+                     if (split.response.outcome != Outcome::kOk) {
+                       return calls_->Finish(id, ToCallResult(split, *router_));
+                     }
+                     admin::v1::SplitRangeResponse response;
+                     if (ranges.left.range_id() != 0) *response.mutable_left() = ranges.left;
+                     *response.mutable_right() = ranges.right;
+                     calls_->Finish(id, OkResult(response));
+                   });
 }
 
 void ClusterRangeCalls::Merge(const ClockReading& now, CallId id, const absl::Cord& request,

@@ -5,6 +5,9 @@
 #ifndef RASPUTIN_SERVER_CALLS_CLUSTER_RANGE_CALLS_H_
 #define RASPUTIN_SERVER_CALLS_CLUSTER_RANGE_CALLS_H_
 
+#include <cstdint>
+#include <string>
+
 #include "absl/strings/cord.h"
 #include "client/route/router.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -29,6 +32,11 @@ class ClusterRangeCalls {
   void Merge(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
 
  private:
+  // Asks the range for the nearest key that its type allows [C-9], and splits there.
+  void SplitNear(const ClockReading& now, CallId id, uint64_t collection, const std::string& key,
+                 Instant deadline);
+  void SplitAt(const ClockReading& now, CallId id, uint64_t collection, const std::string& key,
+               Instant deadline);
   // Adds the placement controller's decisions about the range, then answers the call.
   void AddPlacement(const ClockReading& now, CallId id, admin::v1::DescribeRangeResponse report,
                     Instant deadline);

@@ -11,10 +11,13 @@
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
 #include "kv/client_leases/lease_keys.h"
+#include "kv/types/options.h"
+#include "kv/types/table.h"
 #include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/calls/admin_message.h"
 #include "server/calls/call_status.h"
+#include "server/calls/collection_checks.h"
 
 namespace rasputin::server {
 
@@ -27,10 +30,15 @@ constexpr uint32_t kCollectionsListed = 1000;
 // A creation continues this long after its call has ended. A split that was already sent may still
 // happen, and its range must be emptied if the collection was dropped meanwhile.
 constexpr Duration kAfterDeadline = std::chrono::seconds(20);
-constexpr uint64_t kRetentionMsMax = uint64_t{36'525} * 86'400'000;
 
-bool UsesHistory(const type::v1::CollectionOptions& options) {
-  return options.history_retention_ms() != 0 || options.real_time_order();
+uint32_t ClusterVersionFor(type::v1::CollectionType type,
+                           const type::v1::CollectionOptions& options) {
+  if (kv::HasItems(type) || options.quota_bytes() != 0 ||
+      options.durability() != type::v1::DURABILITY_UNSPECIFIED) {
+    return range::kCollectionsClusterVersion;
+  }
+  const bool uses_history = options.history_retention_ms() != 0 || options.real_time_order();
+  return uses_history ? range::kTransactionsClusterVersion : range::kFirstClusterVersion;
 }
 
 absl::Status CheckName(const std::string& name) {
@@ -68,18 +76,12 @@ CollectionCalls::CollectionCalls(CallTable* calls, MetaClient* meta, Dispatcher*
       retention_(retention),
       order_(order) {}
 
-void CollectionCalls::CheckOptions(const ClockReading& now, CallId id,
-                                   const type::v1::CollectionOptions& options, Instant deadline,
-                                   Dispatcher::Timer then) {
-  if (!UsesHistory(options)) return then(now);
-  if (options.history_retention_ms() > kRetentionMsMax) {
-    return calls_->Finish(
-        id, RefuseInvalid(absl::InvalidArgumentError(
-                absl::StrCat("history_retention_ms is ", options.history_retention_ms(),
-                             "; it must be at most ", kRetentionMsMax, ", which is 100 years"))));
-  }
+void CollectionCalls::RequireVersion(const ClockReading& now, CallId id,
+                                     type::v1::CollectionType type,
+                                     const type::v1::CollectionOptions& options, Instant deadline,
+                                     Dispatcher::Timer then) {
   cluster_version_->Require(
-      now, range::kTransactionsClusterVersion, deadline,
+      now, ClusterVersionFor(type, options), deadline,
       [this, id, then = std::move(then)](const ClockReading& when, const RangeAnswer& answer) {
         if (answer.response.outcome == Outcome::kOk) return then(when);
         calls_->Finish(id, ToCallResult(answer, *router_));
@@ -92,19 +94,23 @@ void CollectionCalls::Create(const ClockReading& now, CallId id, const absl::Cor
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
   const absl::Status name = CheckName(wanted->name());
   if (!name.ok()) return calls_->Finish(id, RefuseInvalid(name));
-  if (wanted->type() != type::v1::COLLECTION_TYPE_KV) {
-    return calls_->Finish(id,
-                          RefuseInvalid(absl::InvalidArgumentError(
-                              "the type of the collection is missing or unknown; kv is known")));
+  if (!IsOfUsers(wanted->type())) {
+    return calls_->Finish(
+        id,
+        RefuseInvalid(absl::InvalidArgumentError("the type of the collection is missing or "
+                                                 "unknown; choose kv, log, object or timeseries")));
   }
   Collection collection;
   collection.set_name(wanted->name());
   collection.set_type(wanted->type());
   *collection.mutable_options() = wanted->options();
-  CheckOptions(now, id, collection.options(), deadline,
-               [this, id, collection, deadline](const ClockReading& when) {
-                 Register(when, id, collection, deadline);
-               });
+  const absl::Status valid =
+      kv::SettleOptions(collection.type(), nullptr, collection.mutable_options());
+  if (!valid.ok()) return calls_->Finish(id, RefuseInvalid(valid));
+  RequireVersion(now, id, collection.type(), collection.options(), deadline,
+                 [this, id, collection, deadline](const ClockReading& when) {
+                   Register(when, id, collection, deadline);
+                 });
 }
 
 void CollectionCalls::Register(const ClockReading& now, CallId id, const Collection& collection,
@@ -160,8 +166,8 @@ void CollectionCalls::OnRegistered(const ClockReading& now, CallId id, const Col
 
 void CollectionCalls::CreateRange(const ClockReading& now, CallId id, const Collection& collection,
                                   Instant deadline) {
-  splitter_->Split(
-      now, client::KeyPrefix(collection.id()), collection.id(), deadline,
+  splitter_->BeginCollection(
+      now, collection, deadline,
       [this, id, collection, deadline](const ClockReading& when, RangeAnswer answer, SplitRanges) {
         if (answer.response.outcome != Outcome::kOk) {
           return calls_->Finish(id, ToCallResult(answer, *router_));
@@ -282,22 +288,19 @@ void CollectionCalls::Update(const ClockReading& now, CallId id, const absl::Cor
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
   meta_->ReadCollection(
       now, wanted->name(), deadline,
-      [this, id, options = wanted->options(), deadline](const ClockReading& when,
-                                                        RangeAnswer answer, Collection found) {
+      [this, id, options = wanted->options(), deadline](
+          const ClockReading& when, RangeAnswer answer, Collection found) mutable {
         // A collection may be updated while it is being created.
         const bool there = found.id() != 0 && !found.dropping();
         if (answer.response.outcome != Outcome::kOk && !there) {
           return calls_->Finish(id, ToCallResult(answer, *router_));
         }
-        if (UsesHistory(options) && found.type() != type::v1::COLLECTION_TYPE_KV) {
-          return calls_->Finish(
-              id, RefuseInvalid(absl::InvalidArgumentError(
-                      "only a collection of type kv has a history and real-time order")));
-        }
-        CheckOptions(when, id, options, deadline,
-                     [this, id, found, options, deadline](const ClockReading& later) {
-                       StoreOptions(later, id, found, options, deadline);
-                     });
+        const absl::Status valid = kv::SettleOptions(found.type(), &found.options(), &options);
+        if (!valid.ok()) return calls_->Finish(id, RefuseInvalid(valid));
+        RequireVersion(when, id, found.type(), options, deadline,
+                       [this, id, found, options, deadline](const ClockReading& later) {
+                         StoreOptions(later, id, found, options, deadline);
+                       });
       });
 }
 

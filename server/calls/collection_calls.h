@@ -35,9 +35,10 @@ class CollectionCalls {
  private:
   using Collection = type::v1::Collection;
 
-  // Refuses the call if the options about history are wrong or need an upgrade. Else calls `then`.
-  void CheckOptions(const ClockReading& now, CallId id, const type::v1::CollectionOptions& options,
-                    Instant deadline, Dispatcher::Timer then);
+  // Refuses the call if the type or the options need an upgrade. Else calls `then`.
+  void RequireVersion(const ClockReading& now, CallId id, type::v1::CollectionType type,
+                      const type::v1::CollectionOptions& options, Instant deadline,
+                      Dispatcher::Timer then);
   void Register(const ClockReading& now, CallId id, const Collection& collection, Instant deadline);
   // Splits off the first range of a registered collection, sets its retention, and calls MarkReady.
   void CreateRange(const ClockReading& now, CallId id, const Collection& collection,

@@ -10,6 +10,7 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/calls/admin_message.h"
 #include "server/calls/call_status.h"
+#include "server/calls/collection_checks.h"
 #include "server/calls/hidden_ranges.h"
 
 namespace rasputin::server {
@@ -54,24 +55,24 @@ void DirectoryCalls::Lookup(const ClockReading& now, CallId id, const absl::Cord
         if (answer.response.outcome != Outcome::kOk) {
           return calls_->Finish(id, ToCallResult(answer, *router_));
         }
-        meta_->FindRange(when, client::FullKey(collection.id(), key), deadline,
-                         [this, id, deadline](const ClockReading& later, RangeAnswer found,
-                                              RangeDescriptor range) {
-                           if (found.response.outcome != Outcome::kOk) {
-                             return calls_->Finish(id, ToCallResult(found, *router_));
-                           }
-                           bool all_known = true;
-                           for (const auto& replica : range.replicas()) {
-                             all_known &= router_->FindStore(replica.store_id()) != nullptr;
-                           }
-                           if (all_known) return FinishLookup(id, range);
-                           meta_->ReadStores(
-                               later, deadline,
-                               [this, id, range](const ClockReading&, const RangeAnswer&,
-                                                 const std::vector<type::v1::StoreDescriptor>&) {
-                                 FinishLookup(id, range);
-                               });
-                         });
+        meta_->FindRange(
+            when, client::FullKey(collection.id(), OperatorsKey(collection, key)), deadline,
+            [this, id, deadline](const ClockReading& later, RangeAnswer found,
+                                 RangeDescriptor range) {
+              if (found.response.outcome != Outcome::kOk) {
+                return calls_->Finish(id, ToCallResult(found, *router_));
+              }
+              bool all_known = true;
+              for (const auto& replica : range.replicas()) {
+                all_known &= router_->FindStore(replica.store_id()) != nullptr;
+              }
+              if (all_known) return FinishLookup(id, range);
+              meta_->ReadStores(later, deadline,
+                                [this, id, range](const ClockReading&, const RangeAnswer&,
+                                                  const std::vector<type::v1::StoreDescriptor>&) {
+                                  FinishLookup(id, range);
+                                });
+            });
       });
 }
 

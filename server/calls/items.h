@@ -39,6 +39,19 @@ RangeCall ItemRead(kv::Operation operation, uint64_t collection, absl::string_vi
 RangeCall ItemWrite(kv::Operation operation, uint64_t collection, absl::string_view key,
                     absl::Cord body, const std::optional<kv::RequestId>& id, Instant deadline);
 
+// Decodes the body of a successful answer. A malformed one changes the outcome to kDataLoss.
+template <typename Message>
+Message DecodeRangeAnswer(RangeAnswer* answer) {
+  Message message;
+  range::Response& response = answer->response;
+  if (response.outcome == range::Outcome::kOk &&
+      !message.ParseFromString(std::string(response.body))) {
+    response.outcome = range::Outcome::kDataLoss;
+    response.message = "a store sent a malformed answer";
+  }
+  return message;
+}
+
 // Returns the key at which an interval goes on behind `range`, or nullopt if it ends in that range.
 // An empty `end` is the end of the collection.
 std::optional<std::string> KeyAfterRange(const range::RangeDescriptor& range,

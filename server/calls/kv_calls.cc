@@ -8,9 +8,11 @@
 #include <utility>
 
 #include "client/route/full_key.h"
+#include "kv/pairs/pairs_type.h"
 #include "range/types/formats.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/calls/call_status.h"
+#include "server/calls/collection_checks.h"
 #include "server/calls/kv_calls_internal.h"
 #include "server/calls/kv_ordered_answer.h"
 #include "server/calls/txn_calls.h"
@@ -98,8 +100,7 @@ void KvCalls::Start(const ClockReading& now, CallId id, Method method, absl::Cor
           return calls_->Finish(id, ToCallResult(answer, *router_));
         }
         if (found.type() != type::v1::COLLECTION_TYPE_KV) {
-          return calls_->Finish(
-              id, RefuseInvalid(absl::InvalidArgumentError("the collection is not of type kv")));
+          return calls_->Finish(id, RefuseOtherType(found, type::v1::COLLECTION_TYPE_KV));
         }
         if (calls_->Contains(id)) {
           Begin(when, id, operation, request, fields, found, deadline);
@@ -122,6 +123,10 @@ void KvCalls::StartAfterUpgrade(const ClockReading& now, CallId id, Method metho
 void KvCalls::Begin(const ClockReading& now, CallId id, kv::Operation operation, absl::Cord request,
                     const kv::RequestFields& fields, const type::v1::Collection& collection,
                     Instant deadline) {
+  if (collection.over_quota() &&
+      kv::PairsType().GrowthOf(operation, request) != kv::Growth::kNone) {
+    return calls_->Finish(id, RefuseOverQuota(collection));
+  }
   if (operation == kv::Operation::kScan) {
     return BeginScan(now, id, request, fields, collection.id(), deadline);
   }

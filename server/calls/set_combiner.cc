@@ -146,6 +146,7 @@ bool SetCombiner::Add(CallId call, absl::Cord* request, Instant deadline) {
   const absl::string_view name = bytes.substr(parsed.collection.offset, parsed.collection.size);
   const type::v1::Collection* collection = router_->FindCollection(name.empty() ? "default" : name);
   if (collection == nullptr || collection->type() != type::v1::COLLECTION_TYPE_KV) return false;
+  if (collection->over_quota()) return false;
 
   Set& set = added_.emplace_back();
   set.call = call;

@@ -13,6 +13,7 @@
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/calls/admin_message.h"
 #include "server/calls/call_status.h"
+#include "server/calls/collection_checks.h"
 
 namespace rasputin::server {
 
@@ -114,13 +115,12 @@ void SnapshotCalls::Resolve(const ClockReading& now, const std::shared_ptr<Call>
 }
 
 bool SnapshotCalls::AddInterval(const type::v1::Collection& collection, Call* call) {
-  if (collection.type() != type::v1::COLLECTION_TYPE_KV) {
-    calls_->Finish(call->id,
-                   RefuseInvalid(absl::InvalidArgumentError("the collection is not of type kv")));
+  if (!IsOfUsers(collection.type())) {
+    calls_->Finish(call->id, RefuseOtherType(collection, type::v1::COLLECTION_TYPE_KV));
     return false;
   }
   const txn::v1::Interval& interval = call->request.intervals(call->resolved++);
-  call->intervals.push_back({collection.id(), interval.start(), interval.end()});
+  call->intervals.push_back(IntervalOf(collection, interval.start(), interval.end()));
   call->retention_ms = std::min(call->retention_ms, collection.options().history_retention_ms());
   call->ordered |= order_->AppliesTo(collection);
   return true;

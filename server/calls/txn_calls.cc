@@ -2,15 +2,18 @@
 
 #include "server/calls/txn_calls.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
+#include "client/route/full_key.h"
 #include "kv/format/wire.h"
 #include "range/types/formats.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/calls/call_status.h"
 #include "server/calls/client_lease_calls.h"
+#include "server/calls/collection_checks.h"
 #include "server/calls/txn_request.h"
 #include "server/client_leases/lease_attachment.h"
 
@@ -23,6 +26,16 @@ uint64_t VersionIn(const absl::Cord& response) {
     if (reader.field() == 2) return reader.number();
   }
   return 0;
+}
+
+// `collection` is a position in TxnRequest::collections.
+bool SetsKeyOf(uint64_t collection, const storage::v1::Transaction& transaction) {
+  const auto sets = [collection](const storage::v1::TxnOperation& operation) {
+    return operation.kind() == storage::v1::TxnOperation::KIND_SET &&
+           client::CollectionOf(operation.key()) == collection;
+  };
+  return std::any_of(transaction.operations().begin(), transaction.operations().end(), sets) ||
+         std::any_of(transaction.otherwise().begin(), transaction.otherwise().end(), sets);
 }
 
 }  // namespace
@@ -100,8 +113,12 @@ void TxnCalls::FindCollections(const ClockReading& now, const std::shared_ptr<Ca
 
 bool TxnCalls::TakeCollection(const type::v1::Collection& collection, Call* call) {
   if (collection.type() != type::v1::COLLECTION_TYPE_KV) {
-    calls_->Finish(call->id,
-                   RefuseInvalid(absl::InvalidArgumentError("a collection is not of type kv")));
+    calls_->Finish(call->id, RefuseOtherType(collection, type::v1::COLLECTION_TYPE_KV));
+    return false;
+  }
+  if (collection.over_quota() && collection.type() == type::v1::COLLECTION_TYPE_KV &&
+      SetsKeyOf(call->collections_found, *call->request.transaction)) {
+    calls_->Finish(call->id, RefuseOverQuota(collection));
     return false;
   }
   call->request.collections[call->collections_found++].id = collection.id();

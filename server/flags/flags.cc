@@ -300,7 +300,8 @@ std::vector<Flag> SplitFlags() {
   return {
       Number("split-size-bytes", "BYTES", &Flags::split_size_bytes, 1 << 10, kMost,
              "Data of a range beyond which it splits; beyond twice as much it takes no more. A "
-             "collection may have its own, as of the next four."),
+             "collection may have its own, as of the next four. Logs and objects get four times as "
+             "much."),
       Number("split-requests-per-second", "COUNT", &Flags::split_requests_per_second, 0, kMost,
              "Reads and writes of a range beyond which it splits; 0: no threshold."),
       Number("split-cpu-millicores", "MILLICORES", &Flags::split_cpu_millicores, 0, 1 << 20,

@@ -18,6 +18,7 @@
 #include "server/autopilot/drop_watch.h"
 #include "server/autopilot/headroom_watch.h"
 #include "server/autopilot/placement_controller.h"
+#include "server/autopilot/quota_watch.h"
 #include "server/calls/auth_calls.h"
 #include "server/calls/call_deadline.h"
 #include "server/calls/call_table.h"
@@ -34,12 +35,14 @@
 #include "server/calls/collection_calls.h"
 #include "server/calls/directory_calls.h"
 #include "server/calls/directory_follow_calls.h"
+#include "server/calls/items.h"
 #include "server/calls/kv_calls.h"
 #include "server/calls/kv_pipeline_calls.h"
 #include "server/calls/peer_calls.h"
 #include "server/calls/set_combiner.h"
 #include "server/calls/snapshot_calls.h"
 #include "server/calls/txn_calls.h"
+#include "server/calls/upkeep.h"
 #include "server/client_leases/lease_ranges.h"
 #include "server/client_leases/lease_reaper.h"
 #include "server/client_leases/lease_sweeper.h"
@@ -103,6 +106,8 @@ class FrontEnd::Impl {
         merger(&meta, &dispatcher, &router, &merge_guard),
         dropper(&meta, &dispatcher, &router),
         calls(&router),
+        items(&options, ports.store, &calls, &meta, &dispatcher, &router),
+        upkeep(ports.store, &items),
         combiner(options, &calls, &dispatcher, &router, &counters, &cluster_version, &order),
         txn_calls(&options, &calls, &meta, &cluster_version, &coordinator, &order, &lease_ranges,
                   &router),
@@ -134,6 +139,7 @@ class FrontEnd::Impl {
         autopilot(options.autopilot, ports.store, ports.decisions, &meta, &dispatcher, &splitter,
                   &merger, &router, &decisions, &headroom),
         drop_watch(&meta, &dispatcher, &dropper),
+        quota_watch(&items),
         placement(options, ports.decisions, &calls, &meta, &dispatcher, &lease_calls,
                   &replica_calls, &decisions, &counters) {}
 
@@ -198,6 +204,8 @@ class FrontEnd::Impl {
   CollectionDropper dropper;
 
   CallTable calls;
+  Items items;
+  Upkeep upkeep;
   SetCombiner combiner;
   TxnCalls txn_calls;
   KvCalls kv_calls;
@@ -222,6 +230,7 @@ class FrontEnd::Impl {
   HeadroomWatch headroom;
   Autopilot autopilot;
   DropWatch drop_watch;
+  QuotaWatch quota_watch;
   PlacementController placement;
 };
 
@@ -371,6 +380,8 @@ void FrontEnd::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads
   if (leads) {
     impl_->lease_reaper.OnLeader(RangeId(descriptor.range_id()), impl_->dispatcher.self());
     impl_->drop_watch.OnLeader(RangeId(descriptor.range_id()), impl_->dispatcher.self());
+    impl_->quota_watch.OnLeader(RangeId(descriptor.range_id()), impl_->dispatcher.self());
+    impl_->upkeep.OnLeading(RangeId(descriptor.range_id()));
     impl_->placement.OnLeader(RangeId(descriptor.range_id()), impl_->dispatcher.self());
   }
 }
@@ -381,6 +392,8 @@ void FrontEnd::OnLeader(RangeId range, StoreId leader) {
   impl_->merger.OnLeader(range, leader);
   impl_->lease_reaper.OnLeader(range, leader);
   impl_->drop_watch.OnLeader(range, leader);
+  impl_->quota_watch.OnLeader(range, leader);
+  if (leader == impl_->dispatcher.self()) impl_->upkeep.OnLeading(range);
   impl_->placement.OnLeader(range, leader);
 }
 
@@ -422,6 +435,8 @@ void FrontEnd::Run(const ClockReading& now) {
     worked |= impl_->rights_follower.Run(now);
     worked |= impl_->lease_reaper.Run(now);
     worked |= impl_->drop_watch.Run(now);
+    worked |= impl_->quota_watch.Run(now);
+    worked |= impl_->upkeep.Run(now);
     worked |= impl_->placement.Run(now);
     const size_t delivered = impl_->calls.Deliver();
     impl_->counters.calls_done += delivered;
@@ -434,7 +449,8 @@ Instant FrontEnd::NextDeadline() const {
       impl_->merger.HasWork() || impl_->store_watch.HasWork() || impl_->follower.HasWork() ||
       impl_->follow_calls.HasWork() || impl_->drop_watch.HasWork() || impl_->placement.HasWork() ||
       impl_->combiner.HasWork() || impl_->pipeline_calls.HasWork() ||
-      impl_->change_calls.HasWork() || impl_->lease_reaper.HasWork()) {
+      impl_->change_calls.HasWork() || impl_->lease_reaper.HasWork() || impl_->upkeep.HasWork() ||
+      impl_->quota_watch.HasWork()) {
     return Instant::min();
   }
   return std::min({impl_->dispatcher.NextDeadline(), impl_->autopilot.NextDeadline(),

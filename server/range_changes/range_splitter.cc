@@ -12,6 +12,7 @@
 #include <memory>
 #include <utility>
 
+#include "kv/types/table.h"
 #include "range/types/descriptor.h"
 
 namespace rasputin::server {
@@ -46,6 +47,7 @@ RefusalCause WhyRefused(const range::RangeDescriptor& range, const std::string& 
 struct RangeSplitter::SplitState {
   std::string full_key;
   uint64_t collection_id = 0;
+  type::v1::CollectionType new_type = type::v1::COLLECTION_TYPE_UNSPECIFIED;
   Instant deadline;
   Done done;
   uint64_t child_id = 0;
@@ -63,9 +65,25 @@ void RangeSplitter::Split(const ClockReading& now, const std::string& full_key,
   state->collection_id = collection_id;
   state->deadline = deadline;
   state->done = std::move(done);
-  const auto* known = router_->Locate(full_key);
-  if (known != nullptr && known->start_key() == full_key &&
-      known->collection_id() == collection_id) {
+  Start(now, std::move(state));
+}
+
+void RangeSplitter::BeginCollection(const ClockReading& now, const type::v1::Collection& collection,
+                                    Instant deadline, Done done) {
+  auto state = std::make_shared<SplitState>();
+  state->full_key = range::CollectionPrefix(collection.id());
+  state->collection_id = collection.id();
+  // Older programs would leave the type out of their descriptors.
+  if (kv::HasItems(collection.type())) state->new_type = collection.type();
+  state->deadline = deadline;
+  state->done = std::move(done);
+  Start(now, std::move(state));
+}
+
+void RangeSplitter::Start(const ClockReading& now, std::shared_ptr<SplitState> state) {
+  const auto* known = router_->Locate(state->full_key);
+  if (known != nullptr && known->start_key() == state->full_key &&
+      known->collection_id() == state->collection_id) {
     state->ranges.right = *known;
     return Publish(now, std::move(state));
   }
@@ -88,6 +106,7 @@ void RangeSplitter::SendSplit(const ClockReading& now, std::shared_ptr<SplitStat
   command.set_split_key(state->full_key);
   command.set_child_range_id(state->child_id);
   command.set_child_collection_id(state->collection_id);
+  command.set_child_collection_type(state->new_type);
   RangeCall call;
   call.operation = kv::Operation::kSplit;
   call.body = absl::Cord(command.SerializeAsString());

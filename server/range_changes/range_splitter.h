@@ -32,10 +32,15 @@ class RangeSplitter {
   // the outcome is kFailedPrecondition or kInvalidArgument, with the range's reason.
   void Split(const ClockReading& now, const std::string& full_key, uint64_t collection_id,
              Instant deadline, Done done);
+  // Works like Split for the first range of a collection, and gives it the collection's type.
+  void BeginCollection(const ClockReading& now, const type::v1::Collection& collection,
+                       Instant deadline, Done done);
 
  private:
   struct SplitState;
 
+  // Only publishes the range if it is known to exist.
+  void Start(const ClockReading& now, std::shared_ptr<SplitState> state);
   // Allocates an id for the child, then sends the split.
   void Begin(const ClockReading& now, std::shared_ptr<SplitState> state);
   void SendSplit(const ClockReading& now, std::shared_ptr<SplitState> state);

@@ -16,6 +16,7 @@
 #include "kv/pairs/fields.h"
 #include "kv/pairs/state_machine.h"
 #include "range/meta/meta_state.h"
+#include "range/replica/refusals.h"
 #include "range/types/descriptor.h"
 
 namespace rasputin::server {
@@ -28,42 +29,7 @@ namespace {
 
 Response FromKv(const absl::StatusOr<kv::Outcome>& outcome) {
   CHECK(outcome.ok()) << outcome.status();
-  Response response;
-  response.body = outcome->response;
-  response.message = outcome->message;
-  switch (outcome->code) {
-    case kv::OutcomeCode::kOk:
-      response.outcome = Outcome::kOk;
-      break;
-    case kv::OutcomeCode::kInvalidArgument:
-      response.outcome = Outcome::kInvalidArgument;
-      break;
-    case kv::OutcomeCode::kSessionExpired:
-      response.outcome = Outcome::kSessionExpired;
-      break;
-    case kv::OutcomeCode::kResourceExhausted:
-      response.outcome = Outcome::kOverloaded;
-      break;
-    case kv::OutcomeCode::kFailedPrecondition:
-      response.outcome = Outcome::kFailedPrecondition;
-      break;
-    case kv::OutcomeCode::kNotFound:
-      response.outcome = Outcome::kNotFound;
-      break;
-    case kv::OutcomeCode::kAlreadyExists:
-      response.outcome = Outcome::kAlreadyExists;
-      break;
-    case kv::OutcomeCode::kLocked:
-      response.outcome = Outcome::kLocked;
-      break;
-    case kv::OutcomeCode::kHistoryGone:
-      response.outcome = Outcome::kHistoryGone;
-      break;
-    case kv::OutcomeCode::kNotClosed:
-      response.outcome = Outcome::kNotLeader;
-      break;
-  }
-  return response;
+  return range::ToResponse(*outcome);
 }
 
 // Returns true for a client's request to an emptied range, or to one that has absorbed its keys.

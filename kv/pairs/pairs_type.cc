@@ -1,0 +1,74 @@
+// See pairs_type.h.
+
+#include "kv/pairs/pairs_type.h"
+
+#include <string>
+
+#include "kv/pairs/fields.h"
+#include "kv/pairs/request_parser.h"
+#include "kv/pairs/state_machine.h"
+
+namespace rasputin::kv {
+namespace {
+
+class Pairs final : public CollectionType {
+ public:
+  bool Owns(Operation operation) const override {
+    return operation == Operation::kGet || operation == Operation::kScan ||
+           (operation >= Operation::kSet && operation <= Operation::kBatch);
+  }
+
+  absl::StatusOr<Outcome> Apply(const RangeScope& scope, const Command& command,
+                                IndexedBatch* batch) const override {
+    return kv::Apply(scope, command, batch);
+  }
+
+  Growth GrowthOf(Operation operation, const absl::Cord& body) const override {
+    if (operation == Operation::kBatch) {
+      const BatchCount count = CountOperations(body);
+      return count.mutations == count.deletes ? Growth::kNone : Growth::kRows;
+    }
+    const bool sets = operation == Operation::kSet || operation == Operation::kCas;
+    return sets ? Growth::kRows : Growth::kNone;
+  }
+
+  ReadPlan PlanRead(Operation operation, const absl::Cord& body) const override {
+    if (operation == Operation::kGet) {
+      ParsedRequest get;
+      if (!ParseRequest(operation, body, &get).ok()) return {};
+      return {get.at, get.staleness_max_ms, get.at_least_version};
+    }
+    ParsedScan scan;
+    if (!ParseScan(body, &scan).ok()) return {};
+    return {scan.at, scan.staleness_max_ms, scan.at_least_version};
+  }
+
+  absl::StatusOr<Outcome> Read(const RangeScope& scope, Operation operation, const absl::Cord& body,
+                               const Engine& engine) const override {
+    if (operation == Operation::kGet) return Get(scope, body, engine);
+    return ScanPage(scope, scope.start, scope.end, body, engine, scope.scan_passes_max,
+                    scope.empty_spans);
+  }
+
+  absl::StatusOr<std::string> SplitPosition(const RangeScope&, absl::string_view,
+                                            absl::string_view position,
+                                            const IndexedBatch&) const override {
+    return std::string(position);
+  }
+
+  RowRole RoleOf(absl::string_view) const override { return RowRole::kChanging; }
+
+  absl::Status ListChanges(absl::string_view user_key, const RowView& row,
+                           ChangeVisitor visit) const override {
+    visit(user_key, row.version, std::string(row.payload));
+    return absl::OkStatus();
+  }
+};
+
+constexpr Pairs kPairs{};
+
+}  // namespace
+
+const CollectionType& PairsType() { return kPairs; }
+
+}  // namespace rasputin::kv

@@ -1,0 +1,169 @@
+// See options.h.
+
+#include "kv/types/options.h"
+
+#include <algorithm>
+#include <cstdint>
+
+#include "absl/strings/str_cat.h"
+#include "kv/types/table.h"
+
+namespace rasputin::kv {
+namespace {
+
+using type::v1::CollectionOptions;
+using type::v1::Level;
+
+constexpr uint64_t kHourMs = 3'600'000;
+constexpr uint64_t kDayMs = 24 * kHourMs;
+constexpr uint64_t kTimeMsMax = 36'525 * kDayMs;
+constexpr uint32_t kPartitionsMax = 1024;
+constexpr int kLevelsMax = 8;
+constexpr uint32_t kBucketsJoinedMax = 64;
+// This bounds the cells that one cell of the last level covers.
+constexpr uint64_t kIntervalRatioMax = 10'000;
+
+template <typename... Parts>
+absl::Status Invalid(const Parts&... parts) {
+  return absl::InvalidArgumentError(absl::StrCat(parts...));
+}
+
+absl::Status CheckFitsType(type::v1::CollectionType type, const CollectionOptions& options) {
+  const bool is_kv = type == type::v1::COLLECTION_TYPE_KV;
+  const bool is_log = type == type::v1::COLLECTION_TYPE_LOG;
+  const bool is_object = type == type::v1::COLLECTION_TYPE_OBJECT;
+  const bool is_series = type == type::v1::COLLECTION_TYPE_TIMESERIES;
+  const bool of_users = is_kv || HasItems(type);
+  const struct {
+    const char* name;
+    bool given;
+    bool fits;
+  } all[] = {
+      {"history_retention_ms", options.history_retention_ms() != 0, of_users},
+      {"real_time_order", options.real_time_order(), is_kv},
+      {"async durability", options.durability() == type::v1::DURABILITY_ASYNC,
+       of_users && !is_object},
+      {"quota_bytes", options.quota_bytes() != 0, of_users},
+      {"retention_ms", options.retention_ms() != 0, is_log},
+      {"retention_bytes", options.retention_bytes() != 0, is_log},
+      {"partitions", options.partitions() != 0, is_log},
+      {"keep_ms", options.keep_ms() != 0, is_object},
+      {"levels", !options.levels().empty(), is_series},
+  };
+  for (const auto& option : all) {
+    if (!option.given || option.fits) continue;
+    return Invalid("a collection of type ", NameOfType(type), " has no ", option.name,
+                   ": leave the option out, or create a collection of another type");
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckTime(const char* name, uint64_t ms) {
+  if (ms <= kTimeMsMax) return absl::OkStatus();
+  return Invalid(name, " is ", ms, "; it must be at most ", kTimeMsMax, ", which is 100 years");
+}
+
+Level MakeLevel(uint64_t interval_ms, uint64_t keep_ms, uint32_t buckets_joined) {
+  Level level;
+  level.set_interval_ms(interval_ms);
+  level.set_keep_ms(keep_ms);
+  level.set_buckets_joined(buckets_joined);
+  return level;
+}
+
+CollectionOptions DefaultsOf(type::v1::CollectionType type) {
+  CollectionOptions options;
+  if (type == type::v1::COLLECTION_TYPE_LOG) options.set_partitions(1);
+  if (type == type::v1::COLLECTION_TYPE_OBJECT) options.set_keep_ms(kHourMs);
+  if (type == type::v1::COLLECTION_TYPE_TIMESERIES) {
+    *options.add_levels() = MakeLevel(10'000, 6 * kHourMs, 1);
+    *options.add_levels() = MakeLevel(300'000, 7 * kDayMs, 2);
+    *options.add_levels() = MakeLevel(kHourMs, 400 * kDayMs, 4);
+  }
+  return options;
+}
+
+absl::Status CheckLevel(const Level& level, const Level& first, const Level* finer) {
+  absl::Status status = CheckTime("interval_ms", level.interval_ms());
+  status.Update(CheckTime("keep_ms", level.keep_ms()));
+  if (!status.ok()) return status;
+  if (level.interval_ms() == 0) return Invalid("interval_ms is 0; it must be at least 1");
+  if (level.buckets_joined() == 0 || level.buckets_joined() > kBucketsJoinedMax) {
+    return Invalid("buckets_joined is ", level.buckets_joined(), "; it must be from 1 to ",
+                   kBucketsJoinedMax);
+  }
+  if (level.keep_ms() != 0 && level.keep_ms() < level.interval_ms()) {
+    return Invalid("keep_ms is ", level.keep_ms(), "; it must be at least the interval of ",
+                   level.interval_ms(), ", or 0 for ever");
+  }
+  if (finer == nullptr) return absl::OkStatus();
+  if (level.interval_ms() % finer->interval_ms() != 0 ||
+      level.interval_ms() / first.interval_ms() > kIntervalRatioMax) {
+    return Invalid("interval_ms is ", level.interval_ms(), "; it must be a multiple of ",
+                   finer->interval_ms(), ", and at most ", kIntervalRatioMax, " times the first");
+  }
+  if (level.buckets_joined() % finer->buckets_joined() != 0) {
+    return Invalid("buckets_joined is ", level.buckets_joined(), "; it must be a multiple of ",
+                   finer->buckets_joined());
+  }
+  if (level.keep_ms() != 0 && (finer->keep_ms() == 0 || level.keep_ms() <= finer->keep_ms())) {
+    return Invalid("keep_ms is ", level.keep_ms(),
+                   "; it must be longer than at the level before, or 0 for ever");
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckLimits(const CollectionOptions& options) {
+  if (!type::v1::Durability_IsValid(options.durability())) {
+    return Invalid("durability is ", int{options.durability()}, "; it must be quorum or async");
+  }
+  if (options.partitions() > kPartitionsMax) {
+    return Invalid("partitions is ", options.partitions(), "; it must be at most ", kPartitionsMax);
+  }
+  const auto& levels = options.levels();
+  if (levels.size() > kLevelsMax) {
+    return Invalid("there are ", levels.size(), " levels; at most ", kLevelsMax, " are allowed");
+  }
+  for (int i = 0; i < levels.size(); ++i) {
+    const absl::Status status = CheckLevel(levels[i], levels[0], i == 0 ? nullptr : &levels[i - 1]);
+    if (!status.ok()) return Invalid("levels[", i, "].", status.message());
+  }
+  absl::Status status = CheckTime("history_retention_ms", options.history_retention_ms());
+  status.Update(CheckTime("retention_ms", options.retention_ms()));
+  status.Update(CheckTime("keep_ms", options.keep_ms()));
+  return status;
+}
+
+absl::Status CheckUnchanged(const CollectionOptions& before, const CollectionOptions& after) {
+  if (before.partitions() != after.partitions()) {
+    return Invalid("the collection has ", before.partitions(),
+                   " partitions, which cannot change because keys would lose their order: create "
+                   "another collection");
+  }
+  const auto same_cells = [](const Level& a, const Level& b) {
+    return a.interval_ms() == b.interval_ms() && a.buckets_joined() == b.buckets_joined();
+  };
+  if (std::equal(before.levels().begin(), before.levels().end(), after.levels().begin(),
+                 after.levels().end(), same_cells)) {
+    return absl::OkStatus();
+  }
+  return Invalid(
+      "of the levels only the time to keep can change: repeat their intervals and joined buckets, "
+      "or create another collection");
+}
+
+}  // namespace
+
+absl::Status SettleOptions(type::v1::CollectionType type, const CollectionOptions* before,
+                           CollectionOptions* options) {
+  if (absl::Status status = CheckFitsType(type, *options); !status.ok()) return status;
+  const CollectionOptions fallback = before == nullptr ? DefaultsOf(type) : *before;
+  if (options->partitions() == 0) options->set_partitions(fallback.partitions());
+  if (options->keep_ms() == 0) options->set_keep_ms(fallback.keep_ms());
+  if (options->levels().empty()) *options->mutable_levels() = fallback.levels();
+  absl::Status status = CheckLimits(*options);
+  if (before != nullptr) status.Update(CheckUnchanged(*before, *options));
+  return status;
+}
+
+}  // namespace rasputin::kv

@@ -1,0 +1,20 @@
+// Checks the options that depend on a collection's type, and fills in their defaults.
+//
+// The functions are pure. The meta range checks the options that all types share.
+
+#ifndef RASPUTIN_KV_TYPES_OPTIONS_H_
+#define RASPUTIN_KV_TYPES_OPTIONS_H_
+
+#include "absl/status/status.h"
+#include "rasputin/type/v1/collection.pb.h"
+
+namespace rasputin::kv {
+
+// Completes the options of a collection. `before` is null for a new one. Returns INVALID_ARGUMENT
+// if an option belongs to another type, is out of its limits or cannot change.
+absl::Status SettleOptions(type::v1::CollectionType type, const type::v1::CollectionOptions* before,
+                           type::v1::CollectionOptions* options);
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_TYPES_OPTIONS_H_

@@ -1,0 +1,78 @@
+// See survey.h.
+
+#include "kv/types/survey.h"
+
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "kv/changes/row_slice.h"
+#include "kv/collection_type.h"
+#include "kv/format/item_key.h"
+#include "rasputin/storage/v1/storage.pb.h"
+
+namespace rasputin::kv {
+namespace {
+
+// A count takes about as long as a page of a scan.
+constexpr int64_t kCountSteps = 2000;
+
+// Returns the lowest name whose item lies behind a key that belongs to no item.
+std::string NameAfter(absl::string_view key) {
+  std::string name;
+  for (size_t i = 0; i < key.size(); ++i) {
+    const bool escapes = key[i] == '\0';
+    if (escapes && (i + 1 == key.size() || key[i + 1] == '\0')) break;
+    name.push_back(key[i]);
+    if (escapes && key[++i] != '\xff') break;
+  }
+  return name;
+}
+
+absl::Status Count(KeySpan span, const Engine& engine, storage::v1::SurveyResult* result) {
+  int64_t steps = kCountSteps;
+  RowSlice rows(engine, &span, &steps);
+  for (; rows.Valid(); rows.Next()) {
+    result->set_bytes(result->bytes() + rows.key().size() + rows.value_size());
+  }
+  const absl::StatusOr<bool> done = rows.Finish();
+  if (done.ok() && !*done) result->set_key(std::string(UserKeyOf(span.begin)));
+  return done.status();
+}
+
+}  // namespace
+
+absl::StatusOr<std::string> NearestSplitKey(const RangeScope& scope, absl::string_view user_key,
+                                            const IndexedBatch& rows) {
+  if (scope.item_type == nullptr || user_key == scope.start) return std::string(user_key);
+  const std::optional<ItemKeyParts> item = ParseItemKey(user_key);
+  if (!item.has_value()) return ItemKey(NameAfter(user_key));
+  if (item->position.empty()) return std::string(user_key);
+  const absl::StatusOr<std::string> position =
+      scope.item_type->SplitPosition(scope, item->name, item->position, rows);
+  if (!position.ok()) return position.status();
+  return ItemKey(item->name, *position);
+}
+
+absl::StatusOr<Outcome> Survey(const RangeScope& scope, const absl::Cord& request, Engine* engine) {
+  storage::v1::SurveyRead read;
+  if (!read.ParseFromString(std::string(request)) || read.key() < scope.start ||
+      (!scope.end.empty() && read.key() >= scope.end)) {
+    return Outcome{OutcomeCode::kInvalidArgument, {}, "the survey of a range is malformed"};
+  }
+  storage::v1::SurveyResult result;
+  result.set_floor(scope.floor);
+  const KeySpan span = DataSpan(scope.collection_id, read.key(), scope.end);
+  if (read.split_key()) {
+    absl::StatusOr<std::string> key = NearestSplitKey(scope, read.key(), IndexedBatch(engine));
+    if (!key.ok()) return key.status();
+    result.set_key(*std::move(key));
+  } else if (read.count()) {
+    if (absl::Status status = Count(span, *engine, &result); !status.ok()) return status;
+  } else {
+    result.set_bytes(engine->ApproximateBytes(span.begin, span.end));
+  }
+  return Outcome{OutcomeCode::kOk, absl::Cord(result.SerializeAsString()), {}};
+}
+
+}  // namespace rasputin::kv

@@ -1,0 +1,44 @@
+// Lists the collection types. The range layer reaches a type only through this table.
+//
+// All functions are pure.
+
+#ifndef RASPUTIN_KV_TYPES_TABLE_H_
+#define RASPUTIN_KV_TYPES_TABLE_H_
+
+#include <cstdint>
+#include <string>
+
+#include "absl/strings/cord.h"
+#include "kv/collection_type.h"
+#include "rasputin/type/v1/collection.pb.h"
+
+namespace rasputin::kv {
+
+struct TypeEntry {
+  enum class Keys : uint8_t { kPlain, kItems };
+
+  type::v1::CollectionType id;
+  const char* name;
+  // Types with items need cluster version 4, and the descriptors of their ranges name them.
+  Keys keys;
+  // By default its ranges split at so many times the store's size threshold. Bytes in bulk files
+  // are not compacted, so larger ranges cost no more.
+  uint64_t split_size_factor;
+  const CollectionType& (*get)();
+};
+
+// Returns null if the type is not set or not known.
+const TypeEntry* FindType(type::v1::CollectionType id);
+std::string NameOfType(type::v1::CollectionType id);
+bool HasItems(type::v1::CollectionType id);
+
+// Returns the type of a range.
+const CollectionType& TypeOf(const RangeScope& scope);
+// Returns whether the operation belongs to another type than the range's.
+bool IsOfOtherType(const RangeScope& scope, Operation operation);
+// Works like CollectionType::GrowthOf, for any write that the range accepts.
+Growth GrowthOf(const RangeScope& scope, Operation operation, const absl::Cord& body);
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_TYPES_TABLE_H_
