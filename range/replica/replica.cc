@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kv/engine/bulk_values.h"
 #include "kv/pairs/fields.h"
 #include "kv/range_state/session_table.h"
 #include "kv/txn/txn_commands.h"
@@ -54,12 +55,35 @@ uint64_t VersionToExceed(const Request& request) {
   return close.ParseFromString(std::string(request.body)) && close.at() > 0 ? close.at() - 1 : 0;
 }
 
-// Deletions, and the commands that they need, go on as long as the log can be written [C-8].
-bool NeedsRoom(const kv::RangeScope& scope, const Request& request) {
-  return request.operation == kv::Operation::kSplit ||
-         request.operation == kv::Operation::kMergeBegin ||
-         request.operation == kv::Operation::kClientLeaseGrant ||
-         kv::GrowthOf(scope, request.operation, request.body) != kv::Growth::kNone;
+// [C-8] Only what adds data needs room in the engine. All else goes on while the log can be
+// written.
+std::optional<Response> RefuseByDisk(const ReplicaContext& context, const kv::RangeScope& scope,
+                                     const Request& request) {
+  const auto refuse = [&context](absl::string_view state, absl::string_view rest) {
+    return Refuse(
+        Outcome::kOverloaded,
+        absl::StrCat("the disk of store ", context.store.value(), ", which leads the range, ",
+                     state, " are refused until space is freed there or another store leads; ",
+                     rest, "; not executed"));
+  };
+  if (context.log->OutOfSpace()) {
+    return refuse("is full: writes",
+                  request.operation == kv::Operation::kClose
+                      ? "snapshots, subscriptions and reads of expired keys need a write too"
+                      : "reads go on");
+  }
+  const kv::BulkValues* bulk = context.ports->engine->bulk();
+  const bool full = context.ports->engine->OutOfSpace() ||
+                    (bulk != nullptr && bulk->Room(/*for_piece=*/false) == kv::DiskRoom::kFull);
+  if (!full && scope.item_type == nullptr) return std::nullopt;
+  const kv::Growth growth = kv::GrowthOf(scope, request.operation, request.body);
+  if (growth == kv::Growth::kNone) return std::nullopt;
+  if (full) return refuse("is full: writes", "deletions and reads go on");
+  if (growth != kv::Growth::kBulk || bulk == nullptr ||
+      bulk->Room(/*for_piece=*/true) == kv::DiskRoom::kAmple)
+    return std::nullopt;
+  return refuse("has less room than --bulk-free-bytes-min: large writes",
+                "small writes, deletions and reads go on");
 }
 
 }  // namespace
@@ -306,18 +330,7 @@ std::optional<Response> Replica::Propose(const ClockReading& now, const Request&
   if (!core.IsServingLeader(now)) {
     return NotLeader();
   }
-  if (context_->log->OutOfSpace() ||
-      (context_->ports->engine->OutOfSpace() && NeedsRoom(scope(), request))) {
-    return Refuse(
-        Outcome::kOverloaded,
-        absl::StrCat("the disk of store ", context_->store.value(),
-                     ", which leads the range, is full: writes are refused until space is "
-                     "freed there or another store leads; ",
-                     request.operation == kv::Operation::kClose
-                         ? "snapshots, subscriptions and reads of expired keys need a write too"
-                         : "reads go on",
-                     "; not executed"));
-  }
+  if (auto refusal = RefuseByDisk(*context_, scope(), request)) return refusal;
   if (std::optional<Response> refusal = RefuseBySize(now, request); refusal.has_value()) {
     return refusal;
   }
