@@ -1,0 +1,387 @@
+// Connects the parts that kv/bulk/README.md lists, and separates the values of batches and
+// snapshots.
+
+#include "kv/bulk/bulk_engine.h"
+
+#include <glog/logging.h>
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "kv/bulk/bulk_sweeper.h"
+#include "kv/bulk/ledger.h"
+#include "kv/bulk/open_views.h"
+#include "kv/bulk/place.h"
+#include "kv/bulk/reserve.h"
+#include "kv/bulk/size_sample.h"
+#include "kv/bulk/value_reader.h"
+#include "kv/engine/bulk_values.h"
+
+namespace rasputin::kv {
+namespace {
+
+using Edit = EngineBatch::Edit;
+using Row = ValueReader::Row;
+
+class SeparatingEngine final : public BulkEngine, private BulkValues {
+ public:
+  SeparatingEngine(BulkOptions options, Engine* rows, std::shared_ptr<BulkFiles> files)
+      : options_(std::move(options)), rows_(rows), files_(std::move(files)) {}
+
+  absl::Status Load();
+  BulkCounts counts() const override {
+    return {ledger_.file_count(),    ledger_.held_bytes(),  sizes_.total(),
+            ledger_.written_bytes(), ledger_.freed_bytes(), sweeper_.checked()};
+  }
+
+  absl::Status Write(const EngineBatch& batch) override;
+  Row Get(absl::string_view key) const override {
+    Row row = rows_->Get(key);
+    if (row.ok() && row->has_value() && IsPlace(key, **row)) {
+      row = reader_.Resolve(key, std::move(row), [&] { return rows_->Get(key); });
+    }
+    return row;
+  }
+  absl::StatusOr<std::optional<ValueHead>> GetHead(absl::string_view key) const override;
+  Row GetPersisted(absl::string_view key) const override {
+    const auto get = [&] { return rows_->GetPersisted(key); };
+    return reader_.Resolve(key, get(), get);
+  }
+  std::unique_ptr<EngineIterator> NewIterator(absl::string_view begin,
+                                              absl::string_view end) const override {
+    return Iterate(begin, end, 0);
+  }
+  std::unique_ptr<EngineIterator> NewPausingIterator(absl::string_view begin, absl::string_view end,
+                                                     uint64_t passes_max) const override {
+    return Iterate(begin, end, passes_max);
+  }
+  absl::Status StartFlush() override {
+    bytes_since_flush_ = 0;
+    return rows_->StartFlush();
+  }
+  uint64_t UnflushedBytes() const override { return rows_->UnflushedBytes(); }
+  // Places are tiny, but the log must keep the whole values until the places are flushed.
+  uint64_t BytesAwaitingFlush() const override {
+    return rows_->BytesAwaitingFlush() + bytes_since_flush_;
+  }
+  bool OutOfSpace() const override { return rows_->OutOfSpace(); }
+  uint64_t DelayedBytesPerSecond() const override { return rows_->DelayedBytesPerSecond(); }
+  absl::StatusOr<std::unique_ptr<EngineIngest>> NewIngest(std::vector<KeySpan> spans) override;
+  absl::Status Ingest(EngineIngest* staged) override;
+  uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const override {
+    return rows_->ApproximateBytes(begin, end) + sizes_.Sum(begin, end);
+  }
+  BulkValues* bulk() const override { return bulk_; }
+  // The sync comes first [C-2]. It shares the files, because `rows_` may flush when it is closed.
+  void SetBeforeFlush(std::function<absl::Status()> step) override {
+    rows_->SetBeforeFlush([files = files_, step = std::move(step)] {
+      const absl::Status synced = files->Sync();
+      return synced.ok() && step ? step() : synced;
+    });
+  }
+
+ private:
+  class Staged;
+  // The key is the position of an edit in its batch.
+  using Separated = std::map<size_t, std::pair<std::string, Place>>;
+
+  absl::Status Run(Time now) override;
+  Time NextRun() const override {
+    const bool is_idle = ledger_.file_count() == 0 && sweeper_.IsIdle() && reserve_.IsIdle();
+    return is_idle ? Time::max() : next_run_;
+  }
+  uint64_t value_bytes_min() const override { return options_.value_bytes_min; }
+  bool IsBehind() const override { return files_->UnsyncedBytes() >= options_.unsynced_bytes_max; }
+  bool IsLoading() const override { return files_->IsLoading(); }
+  DiskRoom Room(bool for_piece) const override { return reserve_.Room(for_piece); }
+  void SpendReserve() override { reserve_.Spend(); }
+  std::vector<DamagedValue> ListDamaged() override { return reader_.ListDamaged(); }
+  uint64_t damaged_total() const override { return reader_.damaged_total(); }
+  absl::StatusOr<bool> Rewrite(absl::string_view key, absl::string_view value) override;
+  absl::StatusOr<uint64_t> VerifyNext(std::string* last) override {
+    return reader_.VerifyNext(options_.file_bytes, last);
+  }
+
+  std::unique_ptr<EngineIterator> Iterate(absl::string_view begin, absl::string_view end,
+                                          uint64_t passes_max) const;
+  bool Separates(absl::string_view key, absl::string_view value) const {
+    return value.size() >= options_.value_bytes_min && BulkCollectionOf(key) != 0 &&
+           (has_places_ || !options_.may_separate || options_.may_separate());
+  }
+  absl::Status AllowPlaces();
+  absl::StatusOr<Place> Append(absl::string_view key, absl::string_view value);
+  absl::Status SeparateValues(const EngineBatch& batch, Separated* separated);
+  absl::Status WritePlaces(const EngineBatch& batch, const Separated& separated);
+  void OnWritten(const EngineBatch& batch, const Separated& separated);
+
+  const BulkOptions options_;
+  Engine* const rows_;
+  const std::shared_ptr<BulkFiles> files_;
+  BulkValues* const bulk_ = this;
+  OpenViews views_;
+  mutable ValueReader reader_{rows_, files_.get(), &views_};
+  SizeSample sizes_{options_.sample_bytes_max};
+  Ledger ledger_{&options_, rows_, files_.get()};
+  BulkSweeper sweeper_{&options_, rows_, files_.get(), &views_, &ledger_, &sizes_};
+  Reserve reserve_{&options_, files_.get()};
+
+  std::atomic<bool> has_places_{false};  // It is set before the first place is written.
+  std::atomic<uint64_t> bytes_since_flush_{0};
+  Time next_run_ = Time::min();
+  // The values of the batch that `rows_` refused last. A retry uses them again, unless the ledger
+  // has listed them meanwhile, so that the sweeper could find them.
+  Separated refused_;
+  uint64_t refused_at_write_ = 0;
+};
+
+// Its views keep the sweeper from freeing the values that it has written or holds [C-4].
+class SeparatingEngine::Staged final : public EngineIngest {
+ public:
+  Staged(SeparatingEngine* engine, std::vector<KeySpan> spans, std::unique_ptr<EngineIngest> rows)
+      : engine_(engine), spans_(std::move(spans)), rows_(std::move(rows)) {
+    for (const KeySpan& span : spans_) views_.emplace_back(&engine->views_, span);
+  }
+  ~Staged() override {
+    if (sizes_.empty()) return;
+    for (const KeySpan& span : spans_) engine_->sweeper_.Suspect(span);
+  }
+
+  absl::Status Put(absl::string_view key, absl::string_view value) override {
+    if (!engine_->Separates(key, value)) return rows_->Put(key, value);
+    const uint64_t free = engine_->files_->Space().free_bytes;
+    const uint64_t left = engine_->options_.staging_leaves_free_bytes;
+    if (free < left + value.size() || engine_->Room(false) == DiskRoom::kFull) {
+      return absl::ResourceExhaustedError(
+          absl::StrCat("the disk of the engine has ", free,
+                       " bytes free; state that is received may take all but ", left,
+                       ": free space, it is sent again"));
+    }
+    const absl::StatusOr<Place> place = engine_->Append(key, value);
+    return place.ok() ? PutPlace(key, *place) : place.status();
+  }
+
+  absl::StatusOr<bool> Hold(absl::string_view key, const ValueHead& name) override {
+    absl::StatusOr<std::optional<Place>> place = ReadPlace(*engine_->rows_, key);
+    if (!place.ok()) return place.status();
+    if (!place->has_value() || !((*place)->name == name)) return false;
+    if (engine_->reader_.IsDamaged(std::string(key), (*place)->location)) return false;
+    held_[std::string(key)] = **std::move(place);
+    return true;
+  }
+
+  absl::Status PutHeld(absl::string_view key) override {
+    const auto held = held_.extract(std::string(key));
+    return held.empty() ? EngineIngest::PutHeld(key) : PutPlace(key, held.mapped());
+  }
+
+  absl::Status PutLost(absl::string_view key, const ValueHead& name) override {
+    if (BulkCollectionOf(key) == 0) return EngineIngest::PutLost(key, name);
+    if (absl::Status status = engine_->AllowPlaces(); !status.ok()) return status;
+    return PutPlace(key, engine_->ledger_.AddLost(key, name));
+  }
+
+  // The ledger's rows come first. Ingest flushes them, and that syncs the bulk files [C-2].
+  absl::Status Install() {
+    absl::Status status = engine_->ledger_.Write({});
+    if (status.ok()) status = engine_->rows_->Ingest(rows_.get());
+    if (!status.ok() || !engine_->has_places_) return status;
+    for (const KeySpan& span : spans_) {
+      engine_->sizes_.RemoveSpan(span.begin, span.end);
+      engine_->sweeper_.OnReplaced(span);
+    }
+    for (const auto& [key, size] : std::exchange(sizes_, {})) engine_->sizes_.Set(key, size);
+    views_.clear();
+    return status;
+  }
+
+ private:
+  absl::Status PutPlace(absl::string_view key, const Place& place) {
+    sizes_.emplace_back(key, place.location.size);
+    return rows_->Put(key, EncodePlace(place));
+  }
+
+  SeparatingEngine* const engine_;
+  const std::vector<KeySpan> spans_;
+  const std::unique_ptr<EngineIngest> rows_;
+  std::list<OpenViews::View> views_;
+  std::map<std::string, Place> held_;
+  std::vector<std::pair<std::string, uint64_t>> sizes_;  // These places are not installed yet.
+};
+
+absl::Status SeparatingEngine::Load() {
+  SetBeforeFlush(nullptr);
+  const absl::StatusOr<uint64_t> listed = ledger_.Load(&sizes_);
+  if (!listed.ok()) return listed.status();
+  has_places_ = *listed > 0;
+  // The suspects of the last process are lost.
+  if (has_places_) sweeper_.Suspect(KeySpan{"", kLedgerBegin});
+  return absl::OkStatus();
+}
+
+absl::Status SeparatingEngine::AllowPlaces() {
+  if (has_places_) return absl::OkStatus();
+  absl::Status status = rows_->MarkSeparated();
+  has_places_ = status.ok();
+  return status;
+}
+
+absl::StatusOr<Place> SeparatingEngine::Append(absl::string_view key, absl::string_view value) {
+  if (absl::Status status = AllowPlaces(); !status.ok()) return status;
+  const bool is_first = ledger_.file_count() == 0;
+  absl::StatusOr<Place> place = ledger_.Append(key, value);
+  if (is_first && place.ok()) reserve_.Tend(ledger_.held_bytes());
+  return place;
+}
+
+absl::Status SeparatingEngine::Write(const EngineBatch& batch) {
+  Separated separated;
+  absl::Status status;
+  if (batch.SizeBytes() >= options_.value_bytes_min) status = SeparateValues(batch, &separated);
+  if (status.ok()) status = separated.empty() ? rows_->Write(batch) : WritePlaces(batch, separated);
+  if (status.ok()) {
+    if (has_places_) OnWritten(batch, separated);
+    return status;
+  }
+  for (const auto& [position, value] : separated) sweeper_.Suspect(value.first);
+  refused_ = std::move(separated);
+  refused_at_write_ = ledger_.writes();
+  return status;
+}
+
+absl::Status SeparatingEngine::SeparateValues(const EngineBatch& batch, Separated* separated) {
+  if (ledger_.writes() != refused_at_write_) refused_.clear();
+  for (size_t i = 0; i < batch.edits().size(); ++i) {
+    const Edit& edit = batch.edits()[i];
+    if (edit.kind != Edit::Kind::kPut || !Separates(edit.key, edit.value)) continue;
+    if (auto earlier = refused_.extract(i); !earlier.empty() &&
+                                            earlier.mapped().first == edit.key &&
+                                            earlier.mapped().second.name == NameOf(edit.value)) {
+      separated->insert(std::move(earlier));
+      continue;
+    }
+    absl::StatusOr<Place> place = Append(edit.key, edit.value);
+    if (absl::IsResourceExhausted(place.status()) && reserve_.Spend())
+      place = Append(edit.key, edit.value);
+    // The value then stays in its row. Refusing the batch would hold up the deletions behind it.
+    if (absl::IsResourceExhausted(place.status()) || absl::IsUnavailable(place.status())) continue;
+    if (!place.ok()) return place.status();
+    separated->try_emplace(i, edit.key, *std::move(place));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status SeparatingEngine::WritePlaces(const EngineBatch& batch, const Separated& separated) {
+  EngineBatch rows;
+  for (size_t i = 0; i < batch.edits().size(); ++i) {
+    const Edit& edit = batch.edits()[i];
+    if (const auto value = separated.find(i); value != separated.end()) {
+      rows.Put(edit.key, EncodePlace(value->second.second));
+    } else if (edit.kind == Edit::Kind::kPut) {
+      rows.Put(edit.key, edit.value);
+    } else if (edit.kind == Edit::Kind::kDelete) {
+      rows.Delete(edit.key);
+    } else {
+      rows.DeleteRange(edit.key, edit.value);
+    }
+  }
+  return ledger_.Write(std::move(rows));
+}
+
+void SeparatingEngine::OnWritten(const EngineBatch& batch, const Separated& separated) {
+  for (size_t i = 0; i < batch.edits().size(); ++i) {
+    const Edit& edit = batch.edits()[i];
+    if (edit.kind == Edit::Kind::kDeleteRange) {
+      if (sizes_.RemoveSpan(edit.key, edit.value)) sweeper_.Suspect({edit.key, edit.value});
+    } else if (separated.count(i) > 0) {
+      bytes_since_flush_ += edit.value.size();
+      if (sizes_.Set(edit.key, edit.value.size())) sweeper_.Suspect(edit.key);
+    } else if (sizes_.Remove(edit.key)) {
+      sweeper_.Suspect(edit.key);
+    }
+  }
+}
+
+absl::StatusOr<bool> SeparatingEngine::Rewrite(absl::string_view key, absl::string_view value) {
+  const absl::StatusOr<std::optional<Place>> place = ReadPlace(*rows_, key);
+  if (!place.ok()) return place.status();
+  if (!place->has_value() || !((*place)->name == NameOf(value))) return false;
+  EngineBatch batch;
+  batch.Put(std::string(key), std::string(value));
+  if (absl::Status status = Write(batch); !status.ok()) return status;
+  return true;
+}
+
+absl::StatusOr<std::optional<ValueHead>> SeparatingEngine::GetHead(absl::string_view key) const {
+  const Row row = rows_->Get(key);
+  if (!row.ok()) return row.status();
+  if (!row->has_value()) return std::optional<ValueHead>();
+  if (!IsPlace(key, **row)) return std::optional<ValueHead>(HeadOf(**row));
+  Place place;
+  if (absl::Status status = DecodePlace(**row, &place); !status.ok()) return status;
+  return std::optional<ValueHead>(std::move(place.name));
+}
+
+std::unique_ptr<EngineIterator> SeparatingEngine::Iterate(absl::string_view begin,
+                                                          absl::string_view end,
+                                                          uint64_t passes_max) const {
+  if (end.empty() || end > kLedgerBegin) end = kLedgerBegin;
+  const auto iterate_rows = [&] {
+    return passes_max == 0 ? rows_->NewIterator(begin, end)
+                           : rows_->NewPausingIterator(begin, end, passes_max);
+  };
+  if (!has_places_) {
+    std::unique_ptr<EngineIterator> rows = iterate_rows();
+    if (!has_places_) return rows;  // Another thread may just have written the first one.
+  }
+  return reader_.NewIterator({std::string(begin), std::string(end)}, iterate_rows);
+}
+
+absl::StatusOr<std::unique_ptr<EngineIngest>> SeparatingEngine::NewIngest(
+    std::vector<KeySpan> spans) {
+  absl::StatusOr<std::unique_ptr<EngineIngest>> rows = rows_->NewIngest(spans);
+  if (!rows.ok()) return rows;
+  return std::unique_ptr<EngineIngest>(
+      std::make_unique<Staged>(this, std::move(spans), *std::move(rows)));
+}
+
+absl::Status SeparatingEngine::Ingest(EngineIngest* staged) {
+  return static_cast<Staged*>(staged)->Install();
+}
+
+absl::Status SeparatingEngine::Run(Time now) {
+  if (now < next_run_) return absl::OkStatus();
+  ledger_.EndOldFiles(now);
+  if (rows_->OutOfSpace()) {
+    reserve_.Spend();
+  } else {
+    reserve_.Tend(ledger_.held_bytes());
+  }
+  const bool urgent = !sweeper_.IsIdle() && Room(true) != DiskRoom::kAmple;
+  const absl::StatusOr<Time> pause = sweeper_.Run(now, urgent);
+  next_run_ = now + pause.value_or(options_.sweep_interval);
+  return absl::IsResourceExhausted(pause.status()) ? absl::OkStatus() : pause.status();
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<BulkEngine>> BulkEngine::Open(BulkOptions options, Engine* rows,
+                                                             std::shared_ptr<BulkFiles> files) {
+  CHECK(options.value_bytes_min > 0 && options.file_bytes <= uint64_t{1} << 31);
+  auto engine = std::make_unique<SeparatingEngine>(std::move(options), rows, std::move(files));
+  if (absl::Status status = engine->Load(); !status.ok()) return status;
+  return std::unique_ptr<BulkEngine>(std::move(engine));
+}
+
+}  // namespace rasputin::kv

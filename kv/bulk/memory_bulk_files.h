@@ -1,0 +1,70 @@
+// Bulk files in memory, with the faults of a disk, for the simulator and for tests.
+//
+// Nothing happens in the background: the owner calls Sync when he likes. Holes and removals are
+// durable at once, which is the worst case. The class is deterministic and not thread-safe.
+
+#ifndef RASPUTIN_KV_BULK_MEMORY_BULK_FILES_H_
+#define RASPUTIN_KV_BULK_MEMORY_BULK_FILES_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
+#include "kv/bulk/bulk_files.h"
+
+namespace rasputin::kv {
+
+class MemoryBulkFiles final : public BulkFiles {
+ public:
+  absl::StatusOr<std::map<BulkFileId, uint64_t>> List() override;
+  absl::Status Append(BulkFileId file, uint64_t offset, absl::string_view header,
+                      absl::string_view payload) override;
+  absl::StatusOr<std::string> Read(const Extent& extent, Source source) override;
+  bool IsLoading() const override { return false; }
+  absl::Status Sync() override;
+  uint64_t UnsyncedBytes() const override { return unsynced_bytes_; }
+  void Punch(const Extent& extent) override;
+  void Remove(BulkFileId file) override;
+  bool IsFreeing() const override { return false; }
+  DiskSpace Space() const override { return {free_bytes_, kTotalBytes}; }
+  void SetReserve(uint64_t bytes, uint64_t margin_bytes) override;
+  uint64_t ReserveBytes() const override { return reserve_bytes_; }
+
+  // Loses or tears some of the unsynced appends, as `seed` decides. The others leave the cache.
+  void LosePower(uint64_t seed);
+  // Flips a bit of the byte at `offset`. Returns false if there is no such byte.
+  bool FlipBit(BulkFileId file, uint64_t offset);
+  // Other programs take or return space, so that this much is free.
+  void SetFreeBytes(uint64_t bytes) { free_bytes_ = bytes; }
+  // Lists the appended values that still take space.
+  std::vector<Extent> Values() const;
+  uint64_t reads() const { return reads_; }
+
+  static constexpr uint64_t kTotalBytes = uint64_t{1} << 40;
+
+ private:
+  struct Written {
+    std::string bytes;
+    bool cached = true;
+  };
+  using File = std::map<uint64_t, Written>;  // The key is the offset of an append.
+
+  // Returns the append that covers the extent, and where in it the extent begins.
+  std::pair<Written*, uint64_t> Find(const Extent& extent);
+
+  std::map<BulkFileId, File> files_;
+  std::vector<Extent> unsynced_;
+  uint64_t unsynced_bytes_ = 0;
+  uint64_t free_bytes_ = kTotalBytes;
+  uint64_t reserve_bytes_ = 0;
+  uint64_t reads_ = 0;
+};
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_BULK_MEMORY_BULK_FILES_H_

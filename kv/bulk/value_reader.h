@@ -1,0 +1,71 @@
+// Reads rows, and puts the separated values in the stead of their places.
+//
+// It checks every value that it reads, returns no damaged one, and lists those for repair. The
+// methods work as those of Engine and BulkValues. The class is thread-safe.
+
+#ifndef RASPUTIN_KV_BULK_VALUE_READER_H_
+#define RASPUTIN_KV_BULK_VALUE_READER_H_
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
+#include "kv/bulk/bulk_files.h"
+#include "kv/bulk/open_views.h"
+#include "kv/bulk/place.h"
+#include "kv/engine/bulk_values.h"
+#include "kv/engine/engine.h"
+
+namespace rasputin::kv {
+
+class ValueReader {
+ public:
+  using Row = absl::StatusOr<std::optional<std::string>>;
+
+  // The arguments must outlive the object.
+  ValueReader(const Engine* rows, BulkFiles* files, OpenViews* views)
+      : rows_(rows), files_(files), views_(views) {}
+
+  // Returns the value for the place `row`, which `get` has returned for the key.
+  Row Resolve(absl::string_view key, Row row, absl::FunctionRef<Row()> get);
+  std::unique_ptr<EngineIterator> NewIterator(
+      KeySpan span, absl::FunctionRef<std::unique_ptr<EngineIterator>()> iterate_rows);
+
+  absl::StatusOr<uint64_t> VerifyNext(uint64_t bytes_wanted, std::string* last);
+  bool IsDamaged(const std::string& key, const Location& location) const;
+  std::vector<DamagedValue> ListDamaged();
+  uint64_t damaged_total() const { return damaged_total_; }
+
+ private:
+  class Iterator;
+  struct Damage {
+    Place place;
+    std::string where;
+  };
+
+  // Reads the value as the thread's ValueWatch allows.
+  absl::StatusOr<std::string> Read(absl::string_view key, const Place& place);
+  absl::StatusOr<std::string> ReadFrom(BulkFiles::Source source, absl::string_view key,
+                                       const Place& place);
+  void NoteDamage(absl::string_view key, Damage damage);
+
+  const Engine* const rows_;
+  BulkFiles* const files_;
+  OpenViews* const views_;
+  std::atomic<bool> has_damage_{false};
+  std::atomic<uint64_t> damaged_total_{0};
+  mutable std::mutex mutex_;  // It guards `damaged_`.
+  std::map<std::string, Damage> damaged_;
+};
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_BULK_VALUE_READER_H_
