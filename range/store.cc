@@ -7,6 +7,7 @@
 
 #include "consensus/lease/lease_table.h"
 #include "kv/engine/indexed_batch.h"
+#include "range/async/early_ledger.h"
 #include "range/changes/change_server.h"
 #include "range/garbage/sweeper.h"
 #include "range/leases/lease_driver.h"
@@ -77,7 +78,9 @@ class Store::Impl {
   }
 
   ReplicaContext MakeContext();
-  absl::Status Recover(Recovered recovered);
+  absl::Status Recover(const Recovered& recovered);
+  // Saves what ended leaderships have answered early, before a turn can overwrite their entries.
+  absl::Status RunEarlyLedger(const ClockReading& now);
   // Removes, replaces and starts replicas, before the groups run.
   absl::Status RunLifecycle(const ClockReading& now);
 
@@ -98,6 +101,11 @@ class Store::Impl {
   ChangeServer changes{options.changes, ports.engine, [this](Completion* to, Response response) {
                          outbox.answers()->push_back({to, std::move(response)});
                        }};
+  EarlyLedger early{StoreId(manifest.store_id()),
+                    {options.async_window, options.async_window_bytes},
+                    &ports,
+                    log.get(),
+                    &batch};
   ReplicaTable replicas{MakeContext()};
   Outbox outbox{ports.transport, &replicas, manifest};
 
@@ -174,22 +182,31 @@ ReplicaContext Store::Impl::MakeContext() {
   context.empty_spans = batch.empty_spans();
   context.changes = &changes;
   context.stale_locks = &stale_locks;
+  context.early = &early;
   context.lock_wait_max = options.lock_wait_max;
   context.clock_rate_error_max = options.clock_rate_error_max;
   return context;
 }
 
-absl::Status Store::Impl::Recover(Recovered recovered) {
+absl::Status Store::Impl::Recover(const Recovered& recovered) {
   absl::Status status =
       RecordLongestPromise(ports.directory, lease_driver.promise_duration(), &manifest);
   if (!status.ok()) return status;
   StoreRecovery recovery{ports.engine, &batch,    log.get(), ports.observer, &replicas,
                          &tombstones,  &absorbed, &starter,  &removals};
-  status = recovery.Run(opened_at, manifest, std::move(recovered));
+  status = recovery.Run(opened_at, manifest, recovered);
+  if (status.ok()) status = early.Recover(recovered);
   if (!status.ok()) return status;
   peers.Update();
   lease_driver.SetPeers(peers.TakeIfChanged().value_or(std::vector<StoreId>()));
   return absl::OkStatus();
+}
+
+absl::Status Store::Impl::RunEarlyLedger(const ClockReading& now) {
+  if (early.counters().window_bytes > 0) {
+    for (Replica* replica : replicas.awake()) replica->TendEarly(now, outbox.answers());
+  }
+  return early.Run(now.boot);
 }
 
 absl::Status Store::Impl::RunLifecycle(const ClockReading& now) {
@@ -224,7 +241,7 @@ absl::StatusOr<std::unique_ptr<Store>> Store::Open(const StoreOptions& options, 
   if (!log.ok()) return log.status();
   auto impl =
       std::make_unique<Impl>(options, ports, *std::move(manifest), *std::move(log), recovered, now);
-  if (absl::Status status = impl->Recover(std::move(recovered)); !status.ok()) return status;
+  if (absl::Status status = impl->Recover(recovered); !status.ok()) return status;
   return std::unique_ptr<Store>(new Store(std::move(impl)));
 }
 
@@ -235,6 +252,7 @@ absl::Status Store::RunTurn(const ClockReading& now) {
   parts.watcher.WatchWallClock(now);
   parts.timers.WakeDue(now);
   parts.watcher.WakeEndedLeases(now);
+  if (absl::Status status = parts.RunEarlyLedger(now); !status.ok()) return status;
   if (absl::Status status = parts.RunLifecycle(now); !status.ok()) return status;
   parts.handover.AbdicateIfDue(now);
   if (absl::Status status = parts.repairer.Run(now); !status.ok()) return status;
@@ -262,10 +280,11 @@ absl::Status Store::RunTurn(const ClockReading& now) {
 Instant Store::NextDeadline() const {
   const Impl& parts = *impl_;
   if (parts.replicas.HasAwake() || parts.outbox.HasAnswers()) return Instant::min();
-  const Instant at = std::min(
-      {parts.timers.NextDeadline(), parts.reads.NextDeadline(), parts.changes.NextDeadline(),
-       parts.truncator.NextDeadline(), parts.watcher.NextDeadline(), parts.handover.NextDeadline(),
-       parts.outgoing.NextDeadline(), parts.repairer.NextDeadline(), parts.gate.NextDeadline()});
+  const Instant at = std::min({parts.timers.NextDeadline(), parts.reads.NextDeadline(),
+                               parts.changes.NextDeadline(), parts.truncator.NextDeadline(),
+                               parts.watcher.NextDeadline(), parts.handover.NextDeadline(),
+                               parts.outgoing.NextDeadline(), parts.repairer.NextDeadline(),
+                               parts.gate.NextDeadline(), parts.early.NextDeadline()});
   if (parts.applier.stalled()) return std::min(at, parts.applier.pacer().retry_at());
   return std::min({at, parts.removals.NextDeadline(), parts.checks.NextDeadline(),
                    parts.sweeper.NextDeadline(),
@@ -286,6 +305,12 @@ StoreCounters Store::counters() const {
   counters.closes_on_demand = context.closes_on_demand;
   counters.follower_reads = context.follower_reads;
   counters.changes = impl_->changes.counters();
+  counters.early = impl_->early.counters();
+  if (counters.early.window_bytes > 0) {
+    for (const auto& [range, replica] : impl_->replicas.all()) {
+      counters.early.window_since = std::min(counters.early.window_since, replica->EarlySince());
+    }
+  }
   return counters;
 }
 
@@ -356,7 +381,10 @@ void Store::OnPeerClock(StoreId peer, Instant received, uint64_t wall_us) {
 void Store::OnLogDurable(const ClockReading& now, Lsn durable) {
   impl_->groups.OnLogDurable(now, durable);
 }
-void Store::BeginShutdown(const ClockReading& now) { impl_->handover.BeginShutdown(now); }
+void Store::BeginShutdown(const ClockReading& now) {
+  impl_->early.BeginShutdown();
+  impl_->handover.BeginShutdown(now);
+}
 bool Store::LeadsAny() const { return impl_->replicas.LeadsAny(); }
 absl::Status Store::TransferLease(const ClockReading& now, RangeId range, StoreId target) {
   return impl_->handover.TransferLease(now, range, target);

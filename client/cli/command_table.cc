@@ -19,6 +19,9 @@ const FlagRow kAt = {
     "Reads the state at a version, at a time like 2026-03-01T12:00:00Z, or at one ago like -5m."};
 const FlagRow kStale = {"stale", "TIME", "",
                         "Lets any replica answer from a state at most this old."};
+const FlagRow kAtLeast = {
+    "at-least", "VERSION", "",
+    "Waits until a write that was answered early with this version is decided."};
 const FlagRow kSnapshot = {"snapshot", "", "",
                            "Reads all rows at one version, which it names on standard error."};
 const FlagRow kTtl = {"ttl", "TIME", "", "The value expires after this time, such as 30s or 7d."};
@@ -68,6 +71,7 @@ std::vector<CommandRow> KvCommands() {
         {"raw", "", "", "Writes the bytes of the value alone, without a newline."},
         kAt,
         kStale,
+        kAtLeast,
         {"read-index", "", "", "Asks a quorum instead of relying on the leader's lease."}}},
       {"kv set",
        "KEY [VALUE]",
@@ -76,6 +80,7 @@ std::vector<CommandRow> KvCommands() {
         kHex,
         kFile,
         kTtl,
+        {"durability", "MODE", "", "With quorum, it waits even in a collection that is async."},
         {"lease", "ID", "", "The key is deleted when this client lease ends."}}},
       {"kv cas",
        "KEY [NEW]",
@@ -111,6 +116,7 @@ std::vector<CommandRow> KvCommands() {
         kSnapshot,
         kAt,
         kStale,
+        kAtLeast,
         {"limit", "COUNT", "0", "At most so many keys; 0: all."},
         {"keys-only", "", "", "Leaves the values out."}}},
   };

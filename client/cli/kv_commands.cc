@@ -11,6 +11,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "client/cli/async_flags.h"
 #include "client/cli/bulk_commands.h"
 #include "client/cli/exit_code.h"
 #include "client/cli/records.h"
@@ -149,6 +150,7 @@ int KvGet(const Context& context) {
   kv::v1::GetRequest request;
   request.set_at(state->at);
   request.set_staleness_max_ms(state->staleness_max_ms);
+  request.set_at_least_version(state->at_least_version);
   request.set_collection(context.line.Text("collection"));
   request.set_key(*key);
   if (context.line.Has("read-index")) {
@@ -182,6 +184,9 @@ int KvSet(const Context& context) {
   const absl::StatusOr<uint64_t> ttl = MillisecondsFlag(context.line, "ttl");
   if (!ttl.ok()) return context.FailUsage(ttl.status());
   request.set_expires_after_ms(*ttl);
+  const absl::StatusOr<type::v1::Durability> durability = DurabilityFlag(context.line);
+  if (!durability.ok()) return context.FailUsage(durability.status());
+  request.set_durability(*durability);
   if (context.line.Has("lease")) {
     const auto lease_id = context.line.Number("lease", 1, std::numeric_limits<uint64_t>::max());
     if (!lease_id.ok()) return context.FailUsage(lease_id.status());
@@ -195,7 +200,9 @@ int KvSet(const Context& context) {
   if (!response.ok()) return context.Fail(response.status(), true);
   Json json = KeyJson(*key);
   SetVersion(&json, response->version());
+  if (response->early()) json["early"] = true;
   context.Write(json, absl::StrCat("version ", response->version(), "\n"));
+  if (response->early()) context.Note(kEarlyNote);
   return kDone;
 }
 

@@ -19,7 +19,12 @@ absl::StatusOr<ReadState> ReadStateOf(const CommandLine& line) {
   if (!at.ok()) return at.status();
   const absl::StatusOr<uint64_t> staleness = MillisecondsFlag(line, "stale");
   if (!staleness.ok()) return staleness.status();
-  return ReadState{*at, *staleness};
+  if (line.Has("at-least") && (line.Has("at") || line.Has("snapshot"))) {
+    return absl::InvalidArgumentError("--at and --snapshot fix the version: leave --at-least out");
+  }
+  const absl::StatusOr<uint64_t> at_least = VersionFlag(line, "at-least", Context::NowMs());
+  if (!at_least.ok()) return at_least.status();
+  return ReadState{*at, *staleness, *at_least};
 }
 
 absl::StatusOr<kv::v1::ScanRequest> ScanRangeOf(const Context& context) {
@@ -49,6 +54,7 @@ absl::StatusOr<kv::v1::ScanRequest> ScanRangeOf(const Context& context) {
   kv::v1::ScanRequest request;
   request.set_at(state->at);
   request.set_staleness_max_ms(state->staleness_max_ms);
+  request.set_at_least_version(state->at_least_version);
   request.set_snapshot(line.Has("snapshot"));
   request.set_collection(line.Text("collection"));
   request.set_start(*std::move(start));

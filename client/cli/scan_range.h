@@ -15,10 +15,11 @@
 
 namespace rasputin::client {
 
-// Which state a command reads, by --at and --stale. Both are 0 for the newest.
+// Which state a command reads, by --at, --stale and --at-least. All are 0 for the newest.
 struct ReadState {
   uint64_t at = 0;
   uint64_t staleness_max_ms = 0;
+  uint64_t at_least_version = 0;
 };
 absl::StatusOr<ReadState> ReadStateOf(const CommandLine& line);
 

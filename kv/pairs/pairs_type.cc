@@ -2,10 +2,13 @@
 
 #include "kv/pairs/pairs_type.h"
 
+#include <optional>
 #include <string>
 
+#include "kv/format/wire.h"
 #include "kv/pairs/fields.h"
 #include "kv/pairs/request_parser.h"
+#include "kv/pairs/response.h"
 #include "kv/pairs/state_machine.h"
 
 namespace rasputin::kv {
@@ -30,6 +33,28 @@ class Pairs final : public CollectionType {
     }
     const bool sets = operation == Operation::kSet || operation == Operation::kCas;
     return sets ? Growth::kRows : Growth::kNone;
+  }
+
+  // Only a set has an answer that does not depend on the rows.
+  std::optional<EarlyAnswer> AnswerEarly(const RangeScope&, const Command& command,
+                                         const Engine&) const override {
+    ParsedRequest parsed;
+    if (!ParseRequest(command.operation, command.body, &parsed).ok()) return std::nullopt;
+    std::string one = EncodeSetResponse(command.version);
+    AppendNumberField(2, 1, &one);  // SetResponse.early.
+    if (command.operation == Operation::kBatch) {
+      std::string result;
+      AppendBytesField(2, one, &result);  // BatchResult.set.
+      one.clear();
+      AppendBytesField(1, result, &one);  // BatchResponse.results.
+    }
+    EarlyAnswer answer{"", parsed.operations.size(), {}};
+    for (const ParsedOperation& operation : parsed.operations) {
+      if (operation.kind != Operation::kSet || operation.lease_id != 0) return std::nullopt;
+      answer.response += one;
+      answer.positions.push_back(operation.position);
+    }
+    return answer;
   }
 
   ReadPlan PlanRead(Operation operation, const absl::Cord& body) const override {

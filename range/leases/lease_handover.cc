@@ -64,7 +64,8 @@ void LeaseHandover::BeginShutdown(const ClockReading& now) {
       handed = target.replica != replica->self() && core.TransferLeadership(now, target.replica);
     }
     ++rotation;
-    if (!handed) core.Abdicate(now);
+    // Early writes get the time until AbdicateIfDue to reach a quorum.
+    if (!handed && replica->EarlySince() == Instant::max()) core.Abdicate(now);
     replicas_->Wake(replica.get());
   }
 }

@@ -14,6 +14,7 @@
 #include "kv/range_state/session_table.h"
 #include "kv/txn/txn_commands.h"
 #include "kv/types/table.h"
+#include "range/async/early_window.h"
 #include "range/changes/change_server.h"
 #include "range/load/figures.h"
 #include "range/load/split_rules.h"
@@ -352,7 +353,9 @@ std::optional<Response> Replica::Propose(const ClockReading& now, const Request&
   }
   if (std::optional<Response> refusal = RefuseByDamage(*command)) return refusal;
   const consensus::ProposeResult result =
-      core.Propose(now, kv::EncodeCommand(*command), AnnouncementOf(now, *command));
+      request.early || early_ != nullptr
+          ? ProposeInWindow(now, request.early, &*command)
+          : core.Propose(now, kv::EncodeCommand(*command), AnnouncementOf(now, *command));
   switch (result.status) {
     case consensus::ProposeStatus::kNotLeader:
       return NotLeader();
@@ -449,6 +452,7 @@ void Replica::AbandonWaiters(std::vector<Answer>* answers) {
 }
 
 void Replica::Stop(std::vector<Answer>* answers) {
+  EndEarlyWindow();
   AbandonWaiters(answers);
   EndLockQueue(NotLeader(), answers);
   for (PendingRequest& read : reads_) answers->push_back({read.request.completion, NotLeader()});

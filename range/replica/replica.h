@@ -38,6 +38,8 @@ namespace rasputin::range {
 
 class ChangeServer;
 class DamagedValues;
+class EarlyLedger;
+class EarlyWindow;
 class LockQueue;
 class StaleLocks;
 
@@ -67,6 +69,7 @@ struct ReplicaContext {
   DamagedValues* damaged = nullptr;
   consensus::Instant keys_applied_at = consensus::Instant::min();  // See BulkGate.
   uint64_t item_bytes_applied = 0;  // Counts the commands of logs, objects and time series.
+  EarlyLedger* early = nullptr;     // It may be null if no request is early.
   consensus::Duration lock_wait_max{};
   double clock_rate_error_max = 0;
   // The replicas raise these; see StoreCounters.
@@ -204,6 +207,9 @@ class Replica final : public ChangeSource {
   void TendLocks(const ClockReading& now, std::vector<Answer>* answers);
   consensus::Instant LocksDue() const;
 
+  // Gives the early answers that are due [C-15], or ends the window if its leadership has ended.
+  void TendEarly(const ClockReading& now, std::vector<Answer>* answers);
+  consensus::Instant EarlySince() const;  // See EarlyWindow::since.
   // Answers kOutcomeUnknown to proposals that are still open `timeout` after the leadership ended.
   void ExpireWaiters(const ClockReading& now, consensus::Duration timeout,
                      std::vector<Answer>* answers);
@@ -341,6 +347,10 @@ class Replica final : public ChangeSource {
   void Block(const kv::ValueWatch& watch, size_t edits, kv::IndexedBatch* batch);
   // Undoes what that command did to locks and window. The engine must have all earlier commands.
   void ReloadData();
+  // These are in replica_early.cc. The first appends the command, as an early one if it may be.
+  consensus::ProposeResult ProposeInWindow(const ClockReading& now, bool wants_early,
+                                           kv::Command* command);
+  void EndEarlyWindow();
 
   // These are in replica_locks.cc.
   LockQueue& EnsureLockQueue();
@@ -373,6 +383,7 @@ class Replica final : public ChangeSource {
   std::optional<consensus::Instant> leadership_ended_;
   std::vector<PendingRequest> reads_;
   std::unique_ptr<LockQueue> lock_queue_;
+  std::unique_ptr<EarlyWindow> early_;       // It lasts from the first early request of a term on.
   consensus::Instant followers_read_until_;  // Until then, followers may have readers [T-19].
   consensus::Instant drop_waits_until_;      // Until then, no prepare may get ahead of a drop.
   std::vector<PendingFreeze> freezes_;

@@ -8,6 +8,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "kv/types/survey.h"
+#include "range/async/early_ledger.h"
+#include "range/async/early_window.h"
 #include "range/meta/meta_state.h"
 #include "range/replica/lock_queue.h"
 #include "range/replica/refusals.h"
@@ -78,6 +80,7 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
     }
     if (!applied.ok()) return applied.status();
     outcome = *std::move(applied);
+    if (command->early) RecordEarlyWrites(range(), entry.term, *command, batch);
   }
   applied_.index = entry.index.value();
   applied_.term = entry.term.value();
@@ -112,6 +115,7 @@ bool Replica::ProposedHere(const consensus::Entry& entry, const kv::Command& com
 void Replica::OnCommitted() {
   group_->core().OnApplied(applied());
   if (blocked) ReloadData();
+  if (early_ != nullptr) early_->OnApplied(applied());
 }
 
 absl::StatusOr<kv::Outcome> Replica::ApplyCommand(const kv::Command& command,

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "kv/history/row_reader.h"
 #include "kv/range_state/session_table.h"
+#include "range/async/early_ledger.h"
 #include "range/replica/refusals.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
@@ -231,6 +232,8 @@ absl::Status Replica::Absorb(const kv::Command& command, const RangeDescriptor& 
   }
   kv::WriteHighestAbsorbed(range().value(), highest, batch);
   data_.Absorb(&right->data_, merge.frozen().version_floor(), batch);
+  if (context_->early != nullptr) status = context_->early->Settle(RangeId(right_id));
+  if (!status.ok()) return status;
   MergeEffect effect{after, AbsorbedBy(merge, after)};
   kv::DeleteRangeRows(right_id, batch);
   kv::WriteAbsorbed(right_id, effect.absorbed.SerializeAsString(), batch);

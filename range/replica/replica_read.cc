@@ -64,6 +64,8 @@ void Replica::SubmitRead(const ClockReading& now, Request request, std::vector<A
     // refusal again.
     if (Leads()) CloseAt(now, read.clock - bound / 4, answers);
   }
+  read.at_least = time.at_least_version;
+  read.closed_at = std::max(read.closed_at, read.at_least);
   if (!read.any_replica) {
     read.needed = core.commit_index();
     if (request.read_index || !core.MayServeRead(now)) {
@@ -174,6 +176,10 @@ std::optional<Response> Replica::KeepWaiting(const ClockReading& now, const Pend
   // values would expire early and other ranges would refuse transactions with this one.
   if (const uint64_t limit = context_->versions->Fastest(); read.at > limit) {
     return RefuseAhead(context_->store, read.at, context_->versions->Now(), limit);
+  }
+  if (const uint64_t limit = std::max(context_->versions->Fastest(), highest_version_);
+      read.at_least > limit) {
+    return RefuseAhead(context_->store, read.at_least, context_->versions->Now(), limit);
   }
   return CloseAt(now, read.closed_at, answers);
 }

@@ -13,6 +13,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "range/types/descriptor.h"
+#include "range/types/file_checksum.h"
 #include "range/types/formats.h"
 
 namespace rasputin::range {
@@ -22,19 +23,11 @@ using consensus::Duration;
 using storage::v1::StoreManifest;
 
 constexpr char kManifestFile[] = "MANIFEST";
-constexpr size_t kChecksumBytes = 8;
-
-// 64-bit FNV-1a is fast enough, because the manifest is small and rarely written.
-std::string Checksum(absl::string_view bytes) {
-  uint64_t hash = 14695981039346656037ull;
-  for (const char c : bytes) hash = (hash ^ static_cast<uint8_t>(c)) * 1099511628211ull;
-  return CollectionPrefix(hash);
-}
 
 absl::Status WriteManifest(const StoreManifest& manifest,
                            consensus::log::SegmentDirectory* directory) {
   const std::string bytes = manifest.SerializeAsString();
-  return directory->ReplaceFile(kManifestFile, absl::StrCat(Checksum(bytes), bytes));
+  return directory->ReplaceFile(kManifestFile, absl::StrCat(FileChecksum(bytes), bytes));
 }
 
 }  // namespace
@@ -44,9 +37,10 @@ absl::StatusOr<StoreManifest> LoadManifest(consensus::log::SegmentDirectory* dir
   if (!content.ok()) return content.status();
   StoreManifest manifest;
   const absl::string_view view(*content);
-  if (view.size() <= kChecksumBytes ||
-      Checksum(view.substr(kChecksumBytes)) != std::string(view.substr(0, kChecksumBytes)) ||
-      !manifest.ParseFromString(content->substr(kChecksumBytes)) || manifest.store_id() == 0 ||
+  if (view.size() <= kFileChecksumBytes ||
+      FileChecksum(view.substr(kFileChecksumBytes)) !=
+          std::string(view.substr(0, kFileChecksumBytes)) ||
+      !manifest.ParseFromString(content->substr(kFileChecksumBytes)) || manifest.store_id() == 0 ||
       manifest.cluster_id() == 0) {
     return absl::DataLossError(absl::StrCat("log/", kManifestFile, " is damaged"));
   }

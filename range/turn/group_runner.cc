@@ -60,6 +60,7 @@ absl::Status GroupRunner::RunAwake(const ClockReading& now) {
       outgoing_->Enqueue(replica->range(), member);
     }
     effects.snapshots_wanted.clear();
+    replica->TendEarly(now, outbox_->answers());
     replica->ExpireWaiters(now, 2 * lease_duration_, outbox_->answers());
     replica->CheckFreezes(now, outbox_->answers());
     if (replica->HasApplicable()) applier_->Enqueue(replica);

@@ -97,6 +97,7 @@ void KvCalls::SendPart(const ClockReading& now, CallId id, std::vector<uint32_t>
   call.last_key = client::FullKey(batch.collection, fields->last_key);
   call.read_index = fields->read_index;
   call.mutates = fields->mutates;
+  call.early = batch.fields.may_be_early;
   call.repeatable = !fields->mutates || fields->request_id.has_value();
   call.maybe_executed = batch.maybe_executed;
   call.deadline = batch.deadline;

@@ -72,12 +72,21 @@ void KvCalls::Start(const ClockReading& now, CallId id, Method method, absl::Cor
   if (!fields.ok()) return calls_->Finish(id, RefuseInvalid(fields.status()));
   const absl::Status within = kv::CheckLimits(*fields, limits_);
   if (!within.ok()) return calls_->Finish(id, RefuseInvalid(within));
+  if (fields->needs_version_4) {
+    if (cluster_version_->in_force() < range::kCollectionsClusterVersion) {
+      return StartAfterUpgrade(now, range::kCollectionsClusterVersion, id, method,
+                               std::move(request), deadline);
+    }
+    const absl::Status reached = holds_->CheckNotAhead(now, fields->at_least_version);
+    if (!reached.ok()) return calls_->Finish(id, RefuseInvalid(reached));
+  }
   if (fields->needs_version_3) {
     if (operation == kv::Operation::kSet && fields->lease_id != 0) {
       return txn_calls_->Set(now, id, request, deadline);
     }
     if (cluster_version_->in_force() < range::kTransactionsClusterVersion) {
-      return StartAfterUpgrade(now, id, method, std::move(request), deadline);
+      return StartAfterUpgrade(now, range::kTransactionsClusterVersion, id, method,
+                               std::move(request), deadline);
     }
     const absl::Status reached = holds_->CheckNotAhead(now, fields->at);
     if (!reached.ok()) return calls_->Finish(id, RefuseInvalid(reached));
@@ -89,7 +98,7 @@ void KvCalls::Start(const ClockReading& now, CallId id, Method method, absl::Cor
       fields->collection.empty() ? absl::string_view("default") : fields->collection;
   const type::v1::Collection* known = router_->FindCollection(name);
   if (known != nullptr && known->type() == type::v1::COLLECTION_TYPE_KV) {
-    return Begin(now, id, operation, std::move(request), *fields, *known, deadline);
+    return Begin(now, id, operation, std::move(request), *std::move(fields), *known, deadline);
   }
   const std::string collection = fields->collection;
   meta_->FindCollection(
@@ -103,14 +112,14 @@ void KvCalls::Start(const ClockReading& now, CallId id, Method method, absl::Cor
           return calls_->Finish(id, RefuseOtherType(found, type::v1::COLLECTION_TYPE_KV));
         }
         if (calls_->Contains(id)) {
-          Begin(when, id, operation, request, fields, found, deadline);
+          Begin(when, id, operation, request, kv::RequestFields(fields), found, deadline);
         }
       });
 }
 
-void KvCalls::StartAfterUpgrade(const ClockReading& now, CallId id, Method method,
+void KvCalls::StartAfterUpgrade(const ClockReading& now, uint32_t version, CallId id, Method method,
                                 absl::Cord request, Instant deadline) {
-  cluster_version_->Require(now, range::kTransactionsClusterVersion, WaitUntil(now, deadline),
+  cluster_version_->Require(now, version, WaitUntil(now, deadline),
                             [this, id, method, request = std::move(request), deadline](
                                 const ClockReading& when, const RangeAnswer& answer) {
                               if (answer.response.outcome != Outcome::kOk) {
@@ -121,7 +130,7 @@ void KvCalls::StartAfterUpgrade(const ClockReading& now, CallId id, Method metho
 }
 
 void KvCalls::Begin(const ClockReading& now, CallId id, kv::Operation operation, absl::Cord request,
-                    const kv::RequestFields& fields, const type::v1::Collection& collection,
+                    kv::RequestFields&& fields, const type::v1::Collection& collection,
                     Instant deadline) {
   if (collection.over_quota() &&
       kv::PairsType().GrowthOf(operation, request) != kv::Growth::kNone) {
@@ -130,6 +139,7 @@ void KvCalls::Begin(const ClockReading& now, CallId id, kv::Operation operation,
   if (operation == kv::Operation::kScan) {
     return BeginScan(now, id, request, fields, collection.id(), deadline);
   }
+  fields.may_be_early &= collection.options().durability() == type::v1::DURABILITY_ASYNC;
   SendWhole(now, id, operation, std::move(request), fields, collection.id(),
             order_->AppliesTo(collection), deadline);
 }
@@ -150,6 +160,7 @@ void KvCalls::SendWhole(const ClockReading& now, CallId id, kv::Operation operat
   call.last_key = client::FullKey(collection, fields.last_key);
   call.read_index = fields.read_index;
   call.mutates = fields.mutates;
+  call.early = fields.may_be_early;
   call.repeatable = !fields.mutates || fields.request_id.has_value();
   call.deadline = deadline;
   call.any_replica = fields.at != 0 || fields.staleness_max_ms != 0;

@@ -48,12 +48,11 @@ class KvCalls {
   struct Scan;
   struct Batch;
 
-  // Starts the call again once cluster version 3 is known to be in force.
-  void StartAfterUpgrade(const ClockReading& now, CallId id, Method method, absl::Cord request,
-                         Instant deadline);
+  // Starts the call again once the cluster version is known to be in force.
+  void StartAfterUpgrade(const ClockReading& now, uint32_t version, CallId id, Method method,
+                         absl::Cord request, Instant deadline);
   void Begin(const ClockReading& now, CallId id, kv::Operation operation, absl::Cord request,
-             const kv::RequestFields& fields, const type::v1::Collection& collection,
-             Instant deadline);
+             kv::RequestFields&& fields, const type::v1::Collection& collection, Instant deadline);
   // Sends a call to its range. With `ordered` the answer waits for real-time order [T-26].
   void Send(const ClockReading& now, RangeCall&& call, bool ordered, Dispatcher::Done done);
   // Sends the request undivided. A batch is divided only if it turns out to span several ranges.

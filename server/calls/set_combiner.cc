@@ -79,7 +79,7 @@ struct SetCombiner::Set {
   bool has_id() const { return id.client_id != 0; }
   // Only sets of one class may share a batch.
   auto Class() const {
-    return std::tie(range, collection, id.client_id, exact_time_ms, maybe_executed, ordered);
+    return std::tie(range, collection, id.client_id, exact_time_ms, maybe_executed, ordered, early);
   }
   auto Order() const { return std::tuple_cat(Class(), std::tie(id.sequence, deadline, call)); }
   // Returns a call with all that does not depend on the body.
@@ -87,6 +87,7 @@ struct SetCombiner::Set {
     RangeCall result;
     if (has_id()) result.id = id;
     result.mutates = true;
+    result.early = early;
     result.repeatable = has_id();
     result.maybe_executed = maybe_executed;
     result.deadline = deadline;
@@ -106,6 +107,7 @@ struct SetCombiner::Set {
   uint32_t round = 0;          // Counts the earlier sets of the same class and key.
   bool maybe_executed = false;
   bool ordered = false;  // The answer waits for real-time order [T-26].
+  bool early = false;    // The answer need not wait for the quorum [C-15].
 };
 
 SetCombiner::SetCombiner(const FrontOptions& options, CallTable* calls, Dispatcher* dispatcher,
@@ -143,6 +145,9 @@ bool SetCombiner::Add(CallId call, absl::Cord* request, Instant deadline) {
        cluster_version_->in_force() < range::kTransactionsClusterVersion)) {
     return false;
   }
+  if (parsed.needs_version_4 && cluster_version_->in_force() < range::kCollectionsClusterVersion) {
+    return false;
+  }
   const absl::string_view name = bytes.substr(parsed.collection.offset, parsed.collection.size);
   const type::v1::Collection* collection = router_->FindCollection(name.empty() ? "default" : name);
   if (collection == nullptr || collection->type() != type::v1::COLLECTION_TYPE_KV) return false;
@@ -155,6 +160,8 @@ bool SetCombiner::Add(CallId call, absl::Cord* request, Instant deadline) {
   set.value_span = operation.value;
   set.expires_after_ms = operation.expires_after_ms;
   set.ordered = order_->AppliesTo(*collection);
+  set.early =
+      collection->options().durability() == type::v1::DURABILITY_ASYNC && !parsed.wants_quorum;
   set.id = parsed.request_id.value_or(kv::RequestId());
   if (set.has_id()) calls_->MaskClientId(call, &set.id);
   set.collection = collection->id();

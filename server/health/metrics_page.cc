@@ -17,6 +17,7 @@ namespace rasputin::server {
 
 void MetricsPage::AddStoreMetrics() {
   AddReplicaCounters();
+  async_.AddTo(registry_);
   changes_.AddTo(registry_);
   client_leases_.AddTo(registry_);
   consensus::log::SharedLog* log = runtime_->shard()->store()->log();
@@ -87,6 +88,7 @@ void MetricsPage::Sample() {
   replicas_ = counts.replicas;
   ranges_led_ = counts.serving;
   const range::StoreCounters counters = store->counters();
+  async_.Update(Now(), counters.early);
   lock_waits_ = counters.lock_waits;
   closes_on_demand_ = counters.closes_on_demand;
   follower_reads_ = counters.follower_reads;

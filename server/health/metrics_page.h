@@ -12,6 +12,7 @@
 #include <string>
 
 #include "server/http/http_server.h"
+#include "server/metrics/async_metrics.h"
 #include "server/metrics/change_metrics.h"
 #include "server/metrics/client_lease_metrics.h"
 #include "server/metrics/metrics.h"
@@ -45,6 +46,7 @@ class MetricsPage {
   std::atomic<uint64_t> directory_reads_{0};
   std::mutex activity_mutex_;
   std::string activity_text_;  // It shows the load of the store and of its busiest ranges.
+  AsyncMetrics async_;
   ChangeMetrics changes_;
   ClientLeaseMetrics client_leases_;
 };

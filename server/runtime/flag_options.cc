@@ -138,6 +138,8 @@ range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed) {
   options.log_cache_bytes = flags.log_cache_bytes;
   options.changes.ring_bytes = flags.change_ring_bytes;
   options.flush_bytes = flags.flush_bytes;
+  options.async_window = std::chrono::milliseconds(flags.async_window_ms);
+  options.async_window_bytes = flags.async_window_bytes;
   options.log_live_bytes_max = flags.log_live_bytes_max;
   options.split = SplitRulesOf(flags);
   return options;

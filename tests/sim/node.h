@@ -206,6 +206,8 @@ class Node : private range::Transport, private range::Observer, private range::C
   const Counters& counters() const { return counters_; }
   // Of all processes so far.
   range::StoreCounters store_counters() const;
+  // Holds what all processes of the store have reported, by range and term.
+  const auto& early_losses() const { return early_losses_; }
   const kv::MemoryEngine& engine() const { return engine_; }
   kv::MemoryEngine* mutable_engine() { return &engine_; }
   consensus::log::MemoryDirectory* directory() { return &directory_; }
@@ -220,6 +222,9 @@ class Node : private range::Transport, private range::Observer, private range::C
   void OnLeader(range::RangeId range, range::StoreId leader) override;
   void OnInstalled(range::RangeId range, consensus::LogPosition position) override {
     listener_->OnInstalled(options_.number, range, position);
+  }
+  void OnEarlyLoss(const range::EarlyLoss& loss) override {
+    early_losses_[{loss.range, loss.term}] = loss;
   }
   void OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) override;
   void OnRemoved(range::RangeId range) override;
@@ -332,6 +337,7 @@ class Node : private range::Transport, private range::Observer, private range::C
   uint64_t next_waiter_ = 1;
   std::map<uint64_t, std::unique_ptr<Waiter>> waiters_;
   Counters counters_;
+  std::map<std::pair<range::RangeId, consensus::Term>, range::EarlyLoss> early_losses_;
 };
 
 }  // namespace rasputin::sim

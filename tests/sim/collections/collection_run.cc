@@ -16,6 +16,7 @@
 #include "range/types/formats.h"
 #include "tests/sim/cluster_draw.h"
 #include "tests/sim/cluster_report.h"
+#include "tests/sim/collections/async_workload.h"
 #include "tests/sim/collections/troupe.h"
 #include "tests/sim/store_fates.h"
 
@@ -25,6 +26,7 @@ namespace {
 
 std::vector<WorkloadKind> Kinds() {
   std::vector<WorkloadKind> kinds;
+  kinds.push_back(AsyncWorkload());
   return kinds;
 }
 

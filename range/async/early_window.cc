@@ -1,0 +1,127 @@
+// See early_window.h.
+
+#include "range/async/early_window.h"
+
+#include <algorithm>
+#include <bitset>
+
+#include "kv/range_state/session_table.h"
+#include "range/types/merge.h"
+
+namespace rasputin::range {
+namespace {
+
+using kv::kSessionSlots;
+using kv::Operation;
+
+// A command whose sequences are not known uses this slot, which stands for all of its client.
+constexpr uint64_t kAnySlot = kSessionSlots;
+
+// Returns whether the operation may change the generation or lock keys.
+bool MayRefuseLaterCommands(Operation operation) {
+  return operation == Operation::kSplit || operation == Operation::kPrepare ||
+         IsMergeStep(operation);
+}
+
+bool HasOneSequence(Operation operation) {
+  return operation == Operation::kSet || operation == Operation::kCas ||
+         operation == Operation::kDelete;
+}
+
+}  // namespace
+
+bool EarlyWindow::Admits(Instant now, Index last, const kv::Command& command,
+                         const kv::EarlyAnswer& answer) const {
+  // An entry that the window has not seen is a change of members, or is older than the window.
+  if (applied_ < (last == last_ ? barrier_ : last)) return false;
+  if (IsTooOld(now) || !ledger_->Admits(range_, command.body.size())) return false;
+  return !command.session.has_value() || SlotsAreFree(*command.session, answer);
+}
+
+bool EarlyWindow::SlotsAreFree(const kv::RequestId& id, const kv::EarlyAnswer& answer) const {
+  if (slots_.contains(Slot(id.client_id, kAnySlot))) return false;
+  std::bitset<kSessionSlots> own;
+  for (const uint32_t position : answer.positions) {
+    const uint64_t sequence = id.sequence + position;
+    const uint64_t slot = sequence % kSessionSlots;
+    const auto use = slots_.find(Slot(id.client_id, slot));
+    if (own[slot] || (use != slots_.end() && use->second.sequence >= sequence)) return false;
+    own[slot] = true;
+  }
+  return true;
+}
+
+void EarlyWindow::Mark(uint64_t writes, kv::Command* command) const {
+  command->early = writes > 0;
+  command->early_writes_open = marked_ + writes - safe_;
+  if (command->early_writes_open > 0) command->early_writes = marked_ + writes;
+}
+
+void EarlyWindow::OnProposed(Instant now, Index index, const kv::Command& command,
+                             std::optional<kv::EarlyAnswer> answer) {
+  if (index != last_.Next()) barrier_ = index.Previous();
+  if (MayRefuseLaterCommands(command.operation)) barrier_ = index;
+  last_ = index;
+  const std::optional<kv::RequestId>& id = command.session;
+  if (!answer.has_value()) {
+    if (!id.has_value()) return;
+    const bool known = HasOneSequence(command.operation);
+    return UseSlot({id->client_id, known ? id->sequence % kSessionSlots : kAnySlot}, id->sequence,
+                   index);
+  }
+  if (id.has_value()) {
+    for (const uint32_t position : answer->positions) {
+      const uint64_t sequence = id->sequence + position;
+      UseSlot({id->client_id, sequence % kSessionSlots}, sequence, index);
+    }
+  }
+  if (!command.early) {
+    ++ledger_->counters().waited;
+    return;
+  }
+  marked_ += answer->writes;
+  ledger_->counters().window_bytes += command.body.size();
+  open_.push_back({index, now, command.version, command.body.size(), answer->writes, marked_,
+                   std::move(answer->response)});
+}
+
+void EarlyWindow::UseSlot(Slot slot, uint64_t sequence, Index index) {
+  SlotUse& use = slots_[slot];
+  use = {std::max(use.sequence, sequence), index};
+  slots_in_order_.emplace_back(index, slot);
+}
+
+void EarlyWindow::Answer(Instant now, Index committed, Index durable,
+                         absl::FunctionRef<void(Index, std::string)> give) {
+  if (IsTooOld(now)) return;
+  for (; passed_ < open_.size() && open_[passed_].index <= durable; ++passed_) {
+    Open& open = open_[passed_];
+    if (open.index <= committed) continue;
+    answered_ = open.writes_in_term;
+    answered_version_ = open.version;
+    ledger_->counters().answered += open.writes;
+    give(open.index, std::move(open.response));
+  }
+}
+
+void EarlyWindow::OnApplied(Index applied) {
+  applied_ = applied;
+  for (; !open_.empty() && open_.front().index <= applied; open_.pop_front()) {
+    safe_ = open_.front().writes_in_term;
+    ledger_->counters().window_bytes -= open_.front().bytes;
+    if (passed_ > 0) --passed_;
+  }
+  while (!slots_in_order_.empty() && slots_in_order_.front().first <= applied) {
+    const auto use = slots_.find(slots_in_order_.front().second);
+    if (use != slots_.end() && use->second.index <= applied) slots_.erase(use);
+    slots_in_order_.pop_front();
+  }
+  if (slots_.empty()) slots_.rehash(0);  // An idle range keeps no table.
+}
+
+void EarlyWindow::End() {
+  for (const Open& open : open_) ledger_->counters().window_bytes -= open.bytes;
+  ledger_->AddDoubt(range_, {term_, answered_, safe_, answered_version_});
+}
+
+}  // namespace rasputin::range
