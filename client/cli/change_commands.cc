@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "client/cli/exit_code.h"
 #include "client/cli/records.h"
@@ -76,14 +77,17 @@ absl::StatusOr<change::v1::SubscribeRequest> SubscriptionOf(const Context& conte
 std::string ChangeLine(const Context& context, const change::v1::Change& change) {
   const char* const event = change.deleted() ? "del" : "set";
   const bool has_value = !change.deleted() && !context.line.Has("keys-only");
+  const std::string position = absl::BytesToHexString(change.position());
   if (!context.json) {
     return absl::StrCat(event, "\t", change.version(), "\t", Show(change.key(), context.hex()),
+                        position.empty() ? "" : "\t" + position,
                         has_value ? "\t" + Show(change.value(), context.hex()) : "");
   }
   Json json;
   json["event"] = event;
   json["version"] = absl::StrCat(change.version());
   SetBytes(&json, "key", change.key());
+  if (!position.empty()) json["position"] = position;
   if (has_value) SetBytes(&json, "value", change.value());
   SetLife(&json, change.expires(), change.lease_id());
   return json.dump();

@@ -10,10 +10,12 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/admin.h"
 #include "client/auth.h"
+#include "client/cli/collection_flags.h"
 #include "client/cli/exit_code.h"
 #include "client/cli/time_flags.h"
 #include "client/output/output.h"
@@ -49,13 +51,9 @@ constexpr Threshold kThresholds[] = {
      &SplitThresholds::written_bytes_per_second, &SplitThresholds::set_written_bytes_per_second},
 };
 
-std::string TypeName(type::v1::CollectionType type) {
-  if (type == type::v1::COLLECTION_TYPE_CLIENT_LEASES) return "client-leases";
-  return type == type::v1::COLLECTION_TYPE_KV ? "kv" : absl::StrCat("type ", int{type});
-}
-
 std::string StateOf(const Collection& collection) {
   if (collection.dropping()) return "being dropped";
+  if (collection.over_quota()) return "over its quota";
   return collection.ready() ? "ready" : "being created";
 }
 
@@ -75,6 +73,8 @@ Json OptionsJson(const CollectionOptions& options) {
     json["history_retention_ms"] = options.history_retention_ms();
   }
   if (options.real_time_order()) json["real_time_order"] = true;
+  for (const ShownOption& one : ShowTypeOptions(options)) json[one.json_name] = one.json;
+  if (!options.restore_note().empty()) json["restore_note"] = options.restore_note();
   return json;
 }
 
@@ -82,9 +82,10 @@ Json CollectionJson(const Collection& collection) {
   Json json;
   json["id"] = collection.id();
   json["name"] = collection.name();
-  json["type"] = TypeName(collection.type());
+  json["type"] = CollectionTypeName(collection.type());
   json["ready"] = collection.ready();
   json["dropping"] = collection.dropping();
+  if (collection.options().quota_bytes() != 0) json["over_quota"] = collection.over_quota();
   json["options"] = OptionsJson(collection.options());
   return json;
 }
@@ -94,7 +95,7 @@ std::string OrDefault(uint64_t value) { return value == 0 ? "default" : absl::St
 std::string Description(const Collection& collection) {
   Rows rows = {{"collection", collection.name()},
                {"id", absl::StrCat(collection.id())},
-               {"type", TypeName(collection.type())},
+               {"type", CollectionTypeName(collection.type())},
                {"state", StateOf(collection)},
                {"replicas", OrDefault(collection.options().replication_factor())}};
   for (const Threshold& one : kThresholds) {
@@ -108,6 +109,10 @@ std::string Description(const Collection& collection) {
   const uint64_t history_ms = collection.options().history_retention_ms();
   if (history_ms != 0) rows.push_back({"history", MillisecondsText(history_ms)});
   if (collection.options().real_time_order()) rows.push_back({"real-time-order", "on"});
+  for (const ShownOption& one : ShowTypeOptions(collection.options()))
+    rows.push_back({one.flag, one.text});
+  const std::string& note = collection.options().restore_note();
+  if (!note.empty()) rows.push_back({"restore", absl::CEscape(note)});
   return AlignedTable(rows);
 }
 
@@ -126,6 +131,7 @@ absl::Status ReadHistoryOptions(const CommandLine& line, CollectionOptions* opti
 // Changes what the flags say, and nothing else. Limits are the server's.
 absl::Status ReadOptions(const CommandLine& line, CollectionOptions* options) {
   if (absl::Status history = ReadHistoryOptions(line, options); !history.ok()) return history;
+  if (absl::Status typed = ReadTypeOptions(line, options); !typed.ok()) return typed;
   if (line.Has("replicas")) {
     const absl::StatusOr<uint64_t> replicas =
         line.Number("replicas", 0, std::numeric_limits<uint32_t>::max());
@@ -181,13 +187,18 @@ void NoteRolesThatName(const Context& context, const std::string& collection, Js
 int CollectionCreate(const Context& context) {
   admin::v1::CreateCollectionRequest request;
   request.set_name(context.line.Operand(0));
-  request.set_type(type::v1::COLLECTION_TYPE_KV);
+  const auto type = CollectionTypeFlag(context.line);
+  if (!type.ok()) return context.FailUsage(type.status());
+  request.set_type(*type);
   const absl::Status flags = ReadOptions(context.line, request.mutable_options());
   if (!flags.ok()) return context.FailUsage(flags);
   const auto response = Admin(context.options).CreateCollection(request);
   if (!response.ok()) return context.Fail(response.status(), true);
   const Collection& collection = response->collection();
-  if (collection.options().history_retention_ms() < request.options().history_retention_ms() ||
+  CollectionOptions asked = collection.options();
+  ReadTypeOptions(context.line, &asked).IgnoreError();  // The flags were checked above.
+  if (OptionsJson(asked) != OptionsJson(collection.options()) ||
+      collection.options().history_retention_ms() < request.options().history_retention_ms() ||
       (request.options().real_time_order() && !collection.options().real_time_order())) {
     context.Note(
         "it was there, and keeps its own options; see `rasputin collection update --help`");
@@ -204,7 +215,8 @@ int CollectionLs(const Context& context) {
   Rows rows = {{"ID", "NAME", "TYPE", "STATE"}};
   for (const Collection& one : response->collections()) {
     json.push_back(CollectionJson(one));
-    rows.push_back({absl::StrCat(one.id()), one.name(), TypeName(one.type()), StateOf(one)});
+    rows.push_back(
+        {absl::StrCat(one.id()), one.name(), CollectionTypeName(one.type()), StateOf(one)});
   }
   context.Write(json, AlignedTable(rows));
   if (response->more()) context.Note("there are more collections than the 1,000 shown");

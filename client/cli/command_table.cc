@@ -216,16 +216,27 @@ std::vector<FlagRow> CollectionOptionFlags() {
       {"history", "TIME", "0", "Keeps replaced and deleted values readable, for example for 7d."},
       {"real-time-order", "", "", "Waits out the distance between clocks before each answer."},
       {"no-real-time-order", "", "", "Switches --real-time-order off."},
+      {"durability", "MODE", "quorum", "With async, writes are answered before a quorum has them."},
+      {"quota-bytes", "BYTES", "0", "Refuses more data beyond this size; 0: no limit."},
+      {"retention", "TIME", "0", "Log: trims records at this age, such as 7d; 0: never."},
+      {"retention-bytes", "BYTES", "0", "Log: trims each partition to this size; 0: never."},
+      {"keep", "TIME", "1h", "Object: readers of a replaced object get so long to finish."},
+      {"levels", "LEVEL,...", "10s:6h:1,5m:7d:2,1h:400d:4",
+       "Time series: INTERVAL:KEEP:BUCKETS_JOINED for each level; a KEEP of 0 is for ever."},
   };
 }
 
 std::vector<CommandRow> CollectionCommands() {
+  std::vector<FlagRow> create = CollectionOptionFlags();
+  create.insert(
+      create.begin(),
+      {{"type", "TYPE", "kv", "What it holds: kv, log, object or timeseries."},
+       {"partitions", "COUNT", "1", "Log: partitions of each stream, for good; at most 1,024."}});
   return {
       {"collection create", "NAME",
-       "Creates a collection of keys with values. Repeating it is safe, and leaves the options of "
-       "one "
-       "that is there as they are.",
-       CollectionOptionFlags()},
+       "Creates a collection. Repeating it is safe, and leaves the options of one that is there as "
+       "they are.",
+       create},
       {"collection ls", "", "Lists the collections.", {}},
       {"collection describe", "NAME", "Shows a collection with its options.", {}},
       {"collection update", "NAME",

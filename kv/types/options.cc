@@ -18,6 +18,7 @@ constexpr uint64_t kHourMs = 3'600'000;
 constexpr uint64_t kDayMs = 24 * kHourMs;
 constexpr uint64_t kTimeMsMax = 36'525 * kDayMs;
 constexpr uint32_t kPartitionsMax = 1024;
+constexpr uint64_t kNoteBytesMax = 512;
 constexpr int kLevelsMax = 8;
 constexpr uint32_t kBucketsJoinedMax = 64;
 // This bounds the cells that one cell of the last level covers.
@@ -49,6 +50,7 @@ absl::Status CheckFitsType(type::v1::CollectionType type, const CollectionOption
       {"partitions", options.partitions() != 0, is_log},
       {"keep_ms", options.keep_ms() != 0, is_object},
       {"levels", !options.levels().empty(), is_series},
+      {"restore_note", !options.restore_note().empty(), HasItems(type)},
   };
   for (const auto& option : all) {
     if (!option.given || option.fits) continue;
@@ -119,6 +121,10 @@ absl::Status CheckLimits(const CollectionOptions& options) {
   }
   if (options.partitions() > kPartitionsMax) {
     return Invalid("partitions is ", options.partitions(), "; it must be at most ", kPartitionsMax);
+  }
+  if (options.restore_note().size() > kNoteBytesMax) {
+    return Invalid("restore_note has ", options.restore_note().size(), " bytes; the limit is ",
+                   kNoteBytesMax);
   }
   const auto& levels = options.levels();
   if (levels.size() > kLevelsMax) {
