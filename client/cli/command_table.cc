@@ -152,6 +152,49 @@ std::vector<CommandRow> TxnCommands() {
   };
 }
 
+std::vector<CommandRow> ObjectCommands() {
+  const FlagRow collection = {"collection", "NAME", "", "Collection of the type object."};
+  const FlagRow hex = {"hex", "", "", "Names are given, and shown in tables, in hexadecimal."};
+  const FlagRow expect = {"expect-version", "VERSION", "", "The object must have this version."};
+  return {
+      {"object put",
+       "NAME FILE",
+       "Writes an object, which appears as a whole. FILE '-' is standard input. It goes on if a "
+       "node dies; --timeout applies to each piece. Exit code 1 if the condition fails.",
+       {collection,
+        hex,
+        expect,
+        {"absent", "", "", "The object must not exist."},
+        {"ttl", "TIME", "", "The object expires after this time, such as 30s or 7d."},
+        {"content-type", "TYPE", "", "Names the kind of content, such as image/png."},
+        {"meta", "KEY=VALUE", "", "Keeps a text with the object. It may be repeated."},
+        {"size", "BYTES", "", "Refuses an input of any other size, as from a broken pipe."}}},
+      {"object get",
+       "NAME [FILE]",
+       "Reads an object into FILE, which appears as a whole, or else to standard output. It checks "
+       "all bytes, and goes on if a node dies. Exit code 1 if there is no such object.",
+       {collection,
+        hex,
+        kAt,
+        {"offset", "BYTES", "0", "Skips so many bytes."},
+        {"length", "BYTES", "", "Reads at most so many bytes."},
+        {"of-version", "VERSION", "", "Reads only this version, to continue an earlier get."}}},
+      {"object stat",
+       "NAME",
+       "Shows the size, checksum and attributes of an object. Exit code 1 if there is none.",
+       {collection, hex, kAt}},
+      {"object rm",
+       "NAME",
+       "Removes an object. Exit code 1 if there is none, or if it has another version.",
+       {collection, hex, expect}},
+      {"object ls",
+       "[PREFIX]",
+       "Lists objects in order, with their sizes and the times of their writes. Columns are "
+       "separated by tabs.",
+       {collection, hex, kAt, {"limit", "COUNT", "0", "At most so many objects; 0: all."}}},
+  };
+}
+
 std::vector<CommandRow> ChangeCommands() {
   const FlagRow after = {"after", "VERSION", "",
                          "Begins after a version, a time like 2026-03-01T12:00:00Z, or one ago "
@@ -612,9 +655,9 @@ CommandTable MakeTable() {
   };
   for (const auto& commands :
        {KvCommands(), BulkCommands(), BackupCommands(), TxnCommands(), ChangeCommands(),
-        ClientLeaseCommands(), CollectionCommands(), AdminCommands(), LoadCommands(),
-        StoreCommands(), WithdrawCommands(), CertsCommands(), RoleCommands(), UserCommands(),
-        CredentialCommands()}) {
+        ClientLeaseCommands(), ObjectCommands(), CollectionCommands(), AdminCommands(),
+        LoadCommands(), StoreCommands(), WithdrawCommands(), CertsCommands(), RoleCommands(),
+        UserCommands(), CredentialCommands()}) {
     table.commands.insert(table.commands.end(), commands.begin(), commands.end());
   }
   table.commands.push_back(BenchCommand());

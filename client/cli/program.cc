@@ -29,6 +29,7 @@
 #include "client/cli/kv_commands.h"
 #include "client/cli/load_commands.h"
 #include "client/cli/member_commands.h"
+#include "client/cli/object_commands.h"
 #include "client/cli/placement_commands.h"
 #include "client/cli/txn_commands.h"
 #include "client/cli/user_commands.h"
@@ -82,6 +83,11 @@ Command FindFunction(const std::string& name) {
       {"kv scan", KvScan},
       {"kv set", KvSet},
       {"lease transfer", LeaseTransfer},
+      {"object get", ObjectGet},
+      {"object ls", ObjectLs},
+      {"object put", ObjectPut},
+      {"object rm", ObjectRm},
+      {"object stat", ObjectStat},
       {"range describe", RangeDescribe},
       {"range ls", RangeLs},
       {"range merge", RangeMerge},

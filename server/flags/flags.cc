@@ -349,6 +349,16 @@ std::vector<Flag> PlacementFlags() {
   };
 }
 
+std::vector<Flag> ObjectFlags() {
+  return {
+      Number("object-upload-seconds", "S", &Flags::object_upload_seconds, 1, 3600,
+             "An upload is given up when its client has been away for so long."),
+      Number("object-memory-bytes", "BYTES", &Flags::object_memory_bytes, 32 << 20,
+             uint64_t{1} << 40,
+             "Most bytes that the streams which put and get objects hold together."),
+  };
+}
+
 std::vector<Flag> HistoryFlags() {
   return {
       Number("subscription-hold-seconds", "S", &Flags::subscription_hold_seconds, 1, 86400,
@@ -428,6 +438,7 @@ std::vector<Flag> AllFlags() {
   for (Flag& flag : PlacementFlags()) flags.push_back(std::move(flag));
   for (Flag& flag : QueueFlags()) flags.push_back(std::move(flag));
   for (Flag& flag : HistoryFlags()) flags.push_back(std::move(flag));
+  for (Flag& flag : ObjectFlags()) flags.push_back(std::move(flag));
   flags.push_back(
       Number("connections-max", "COUNT", &Flags::connections_max, 16, 1 << 20,
              "Connections of clients that may be open at a time, half of them from one address; "

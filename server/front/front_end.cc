@@ -38,6 +38,7 @@
 #include "server/calls/items.h"
 #include "server/calls/kv_calls.h"
 #include "server/calls/kv_pipeline_calls.h"
+#include "server/calls/object/object_calls.h"
 #include "server/calls/peer_calls.h"
 #include "server/calls/set_combiner.h"
 #include "server/calls/snapshot_calls.h"
@@ -115,6 +116,7 @@ class FrontEnd::Impl {
                  &cluster_version, &holds, &order, &txn_calls),
         pipeline_calls(&options, &calls, &kv_calls, &dispatcher, &router),
         snapshot_calls(&options, &calls, &meta, &holds, &order, &router),
+        object_calls(&items, &upkeep, &holds, &counters.objects),
         client_lease_ids(&meta, &splitter, &lease_ranges),
         client_lease_calls(&options, &calls, &meta, &cluster_version, &dispatcher, &router,
                            &client_lease_ids, &lease_ranges, &lease_sweeper, &counters),
@@ -211,6 +213,7 @@ class FrontEnd::Impl {
   KvCalls kv_calls;
   KvPipelineCalls pipeline_calls;
   SnapshotCalls snapshot_calls;
+  ObjectCalls object_calls;
   ClientLeaseIds client_lease_ids;
   ClientLeaseCalls client_lease_calls;
   AuthCalls auth_calls;
@@ -259,6 +262,7 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
     case Method::kGetClientLease:
       return client_lease_calls.Start(now, id, call.method, call.request, deadline);
     default:
+      if (ObjectCalls::Serves(call.method)) return object_calls.Start(now, id, call, deadline);
       return StartAdministration(now, id, call, deadline);
   }
 }
@@ -345,6 +349,7 @@ CallId FrontEnd::Start(const ClockReading& now, ClientCall call) {
 
 void FrontEnd::Resume(const ClockReading& now, CallId call) {
   impl_->kv_calls.Resume(now, call);
+  impl_->object_calls.Resume(now, call);
   impl_->follow_calls.Resume(call);
   impl_->change_calls.Resume(call);
 }
@@ -352,6 +357,7 @@ void FrontEnd::Resume(const ClockReading& now, CallId call) {
 void FrontEnd::Cancel(CallId call) {
   impl_->calls.Cancel(call);
   impl_->kv_calls.Cancel(call);
+  impl_->object_calls.Cancel(call);
   impl_->pipeline_calls.Cancel(call);
   impl_->follow_calls.Cancel(call);
   impl_->change_calls.Cancel(call);

@@ -47,6 +47,23 @@ constexpr struct {
      "Transactions refused because this node had too many.", ""},
 };
 
+constexpr struct {
+  uint64_t ObjectCounters::*count;
+  const char* name;
+  const char* help;
+} kObjectMetrics[] = {
+    {&ObjectCounters::bytes_put, "rasputin_object_put_bytes_total",
+     "Bytes of objects that clients wrote through this node."},
+    {&ObjectCounters::bytes_got, "rasputin_object_get_bytes_total",
+     "Bytes of this node's responses to gets of objects."},
+    {&ObjectCounters::uploads_begun, "rasputin_object_uploads_begun_total",
+     "Uploads that this node has begun."},
+    {&ObjectCounters::uploads_timed_out, "rasputin_object_uploads_timed_out_total",
+     "Uploads that this node gave up because nobody prolonged them."},
+    {&ObjectCounters::uploads_collected, "rasputin_object_uploads_collected_total",
+     "Uploads and ended objects whose pieces this node has removed for good."},
+};
+
 Counter* AddMovesCounter(MetricsRegistry* registry, const char* outcome) {
   return registry->AddCounter("rasputin_placement_moves_total",
                               "Replicas and leaderships that this store moved by itself.",
@@ -80,6 +97,11 @@ FrontMetrics::FrontMetrics(MetricsRegistry* registry)
         &waiting_);
   gauge("rasputin_requests_held", "The same, and those under way.", &held_);
   gauge("rasputin_requests_held_bytes", "Bytes of these.", &held_bytes_);
+  for (const auto& metric : kObjectMetrics) {
+    objects_.push_back(registry->AddCounter(metric.name, metric.help));
+  }
+  gauge("rasputin_object_stream_bytes", "Bytes that streams of objects hold.",
+        &object_stream_bytes_);
 }
 
 void FrontMetrics::Update(const FrontCounters& counters, const FrontLoad& load) {
@@ -99,6 +121,12 @@ void FrontMetrics::Update(const FrontCounters& counters, const FrontLoad& load) 
     const uint64_t added = counters.transactions.*count - last_.transactions.*count;
     if (added != 0) transactions_[i]->Add(added);
   }
+  for (size_t i = 0; i < objects_.size(); ++i) {
+    const auto count = kObjectMetrics[i].count;
+    const uint64_t added = counters.objects.*count - last_.objects.*count;
+    if (added != 0) objects_[i]->Add(added);
+  }
+  object_stream_bytes_.store(counters.objects.stream_bytes, std::memory_order_relaxed);
   last_ = counters;
   waiting_.store(load.waiting_requests, std::memory_order_relaxed);
   held_.store(load.held_requests, std::memory_order_relaxed);

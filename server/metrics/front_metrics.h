@@ -35,6 +35,8 @@ class FrontMetrics {
   std::atomic<uint64_t> waiting_{0};
   std::atomic<uint64_t> held_{0};
   std::atomic<uint64_t> held_bytes_{0};
+  std::vector<Counter*> objects_;
+  std::atomic<uint64_t> object_stream_bytes_{0};
 };
 
 }  // namespace rasputin::server

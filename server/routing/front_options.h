@@ -129,8 +129,8 @@ struct ObjectOptions {
   uint64_t memory_bytes = 256 << 20;
   // One read of a list, of an upload's pieces or of the collector takes about this many steps.
   uint32_t steps_max = 4096;
-  // For each step that the collector took in a range, it leaves the range alone for this long.
-  Duration rest_per_step = std::chrono::milliseconds(5);
+  // With less free space than this and than a fifth of the disk, ended objects are not kept.
+  uint64_t keep_free_bytes_min = 0;
 };
 
 // Settings for time series; see server/calls/timeseries/README.md.

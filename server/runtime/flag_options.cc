@@ -154,6 +154,9 @@ FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed) {
   front.upgrade.period = kStoresPeriod;
   front.upgrade.finish_after = std::chrono::seconds(flags.finish_upgrade_after_seconds);
   front.history = HistoryOptionsOf(flags);
+  front.objects.upload_duration = std::chrono::seconds(flags.object_upload_seconds);
+  front.objects.memory_bytes = flags.object_memory_bytes;
+  front.objects.keep_free_bytes_min = 2 * flags.bulk_free_bytes_min + flags.bulk_reserve_bytes;
   front.autopilot = AutopilotOptionsOf(flags);
   SetPlacement(flags, &front);
   SetRights(flags, &front);

@@ -24,7 +24,8 @@ class WriteGate {
   static constexpr uint64_t kWritesMax = 32;
 
   void OnCall(Method method) {
-    if (method == Method::kSet || method == Method::kCas || method == Method::kDelete) {
+    if (method == Method::kSet || method == Method::kCas || method == Method::kDelete ||
+        method == Method::kObjectPut) {
       ++writes_;
     } else {
       has_other_ = true;

@@ -1,0 +1,216 @@
+// See objects.h. A small object is one message of Put. A larger one is an upload.
+
+#include "client/objects.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "api/checksum/crc32c.h"
+#include "client/internal/caller.h"
+#include "client/internal/object_transfer.h"
+#include "client/internal/request_stamp.h"
+#include "client/internal/session.h"
+#include "client/status.h"
+
+namespace rasputin::client {
+namespace {
+
+using object::v1::PublishRequest;
+using object::v1::PutRequest;
+using object::v1::PutResponse;
+
+constexpr size_t kSmallBytesMax = 1 << 20;
+constexpr size_t kFirstReadBytes = 64 << 10;
+// An upload that cannot be aborted in this time is left to end by itself.
+constexpr std::chrono::seconds kAbortTime(1);
+
+// The bytes of an object: some in memory, and then those of a source.
+class Input {
+ public:
+  Input(std::string first, const Objects::Source* source)
+      : first_(std::move(first)), source_(source), ended_(*source == nullptr) {}
+
+  // Reads until it is clear whether the object is small. If so, it moves all bytes to `data`.
+  absl::StatusOr<bool> TakeIfSmall(std::string* data) {
+    while (!ended_ && first_.size() <= kSmallBytesMax) {
+      const size_t filled = first_.size();
+      first_.resize(std::clamp(4 * filled, kFirstReadBytes, kSmallBytesMax + 1));
+      if (absl::Status status = Fill(filled, &first_); !status.ok()) return status;
+    }
+    if (first_.size() > kSmallBytesMax) return false;
+    data->swap(first_);
+    return true;
+  }
+
+  absl::Status Read(size_t size, std::string* piece) {
+    piece->resize(size);
+    const size_t copied = first_.copy(piece->data(), size, taken_);
+    taken_ += copied;
+    return Fill(copied, piece);
+  }
+
+ private:
+  // Fills the rest of `buffer`, and shortens it if the source ends.
+  absl::Status Fill(size_t filled, std::string* buffer) {
+    while (!ended_ && filled < buffer->size()) {
+      const absl::StatusOr<size_t> read =
+          (*source_)(buffer->data() + filled, buffer->size() - filled);
+      if (!read.ok()) return read.status();
+      ended_ = *read == 0;
+      filled += *read;
+    }
+    buffer->resize(filled);
+    return absl::OkStatus();
+  }
+
+  std::string first_;
+  size_t taken_ = 0;
+  const Objects::Source* const source_;
+  bool ended_;
+};
+
+// Spares an upload whose condition fails already. Publish judges it again, so errors do not matter.
+std::optional<PutResponse> FailEarly(const ObjectTransfer& transfer,
+                                     const object::v1::PutOptions& options) {
+  if (!options.expected_absent() && options.expected_version() == 0) return std::nullopt;
+  object::v1::StatResponse found;
+  const absl::Status status = transfer.Call(transfer.Plan(/*mutation=*/false), "Stat",
+                                            transfer.NewRequest<object::v1::StatRequest>(), &found);
+  if (!status.ok() || found.info().version() == options.expected_version()) return std::nullopt;
+  PutResponse response;
+  response.set_version(found.info().version());
+  return response;
+}
+
+absl::Status CheckAnnounced(const PutRequest& announced, const PublishRequest& sent) {
+  if (announced.size() != 0 && announced.size() != sent.size()) {
+    return InvalidRequestError(absl::StrCat("the object has ", sent.size(), " bytes, but ",
+                                            announced.size(), " were announced: check its source"));
+  }
+  if (announced.has_crc32c() && announced.crc32c() != sent.crc32c()) {
+    return InvalidRequestError("the object does not have the announced checksum: check its source");
+  }
+  return absl::OkStatus();
+}
+
+void Abort(const ObjectTransfer& transfer, uint64_t upload_id) {
+  auto request = transfer.NewRequest<object::v1::AbortUploadRequest>();
+  request.set_upload_id(upload_id);
+  CallPlan plan = transfer.Plan(/*mutation=*/false);
+  plan.wait.until = Caller::Clock::now() + kAbortTime;
+  object::v1::AbortUploadResponse response;
+  transfer.Call(plan, "AbortUpload", request, &response).IgnoreError();
+}
+
+}  // namespace
+
+class Objects::Impl {
+ public:
+  explicit Impl(const ClientOptions& options) : caller_(options), session_(RandomId) {}
+
+  ObjectTransfer To(const std::string& collection, const std::string& name) {
+    return {&caller_, collection, name};
+  }
+
+  // Changes an object under a new request id.
+  template <typename Response, typename Request>
+  absl::StatusOr<Response> Write(const ObjectTransfer& transfer, const CallPlan& plan,
+                                 absl::string_view method, Request* request) {
+    *request->mutable_request_id() = session_.Begin(1, NowMs());
+    Response response;
+    const absl::Status status = transfer.Call(plan, method, *request, &response);
+    session_.Done(request->request_id());
+    if (!status.ok()) return status;
+    return response;
+  }
+
+  absl::StatusOr<PutResponse> Upload(const ObjectTransfer& transfer, const PutRequest& request,
+                                     const object::v1::BeginUploadResponse& upload, Input* input) {
+    auto publish = transfer.NewRequest<PublishRequest>();
+    publish.set_upload_id(upload.upload_id());
+    *publish.mutable_options() = request.options();
+    absl::Status status = transfer.SendPieces(
+        upload, [input](size_t size, std::string* piece) { return input->Read(size, piece); },
+        &publish);
+    if (status.ok()) status = CheckAnnounced(request, publish);
+    if (!status.ok()) return AsNotExecuted(status);
+    const auto published = Write<object::v1::PublishResponse>(
+        transfer, transfer.PatientPlan(/*mutation=*/true), "Publish", &publish);
+    if (!published.ok()) return published.status();
+    return published->result();
+  }
+
+ private:
+  Caller caller_;
+  Session session_;
+};
+
+Objects::Objects(const ClientOptions& options) : impl_(std::make_unique<Impl>(options)) {}
+
+Objects::~Objects() = default;
+
+absl::StatusOr<PutResponse> Objects::Put(PutRequest request, const Source& source) {
+  const ObjectTransfer transfer = impl_->To(request.collection(), request.name());
+  Input input(std::exchange(*request.mutable_data(), {}), &source);
+  const absl::StatusOr<bool> small = input.TakeIfSmall(request.mutable_data());
+  if (!small.ok()) return AsNotExecuted(small.status());
+  if (*small) {
+    if (!request.has_crc32c()) request.set_crc32c(api::Crc32c(request.data()));
+    return impl_->Write<PutResponse>(transfer, transfer.PatientPlan(/*mutation=*/true), "Put",
+                                     &request);
+  }
+  if (auto failed = FailEarly(transfer, request.options()); failed.has_value()) return *failed;
+  auto begin = transfer.NewRequest<object::v1::BeginUploadRequest>();
+  *begin.mutable_options() = request.options();
+  begin.set_size(request.size());
+  object::v1::BeginUploadResponse upload;
+  const absl::Status begun =
+      transfer.Call(transfer.Plan(/*mutation=*/false), "BeginUpload", begin, &upload);
+  if (!begun.ok()) return AsNotExecuted(begun);
+  absl::StatusOr<PutResponse> response = impl_->Upload(transfer, request, upload, &input);
+  if (!response.ok() || !response->success()) Abort(transfer, upload.upload_id());
+  return response;
+}
+
+absl::StatusOr<std::optional<object::v1::ObjectInfo>> Objects::Get(object::v1::GetRequest request,
+                                                                   const Sink& sink) {
+  const ObjectTransfer transfer = impl_->To(request.collection(), request.name());
+  return transfer.Download(std::move(request), sink);
+}
+
+absl::StatusOr<object::v1::StatResponse> Objects::Stat(const object::v1::StatRequest& request) {
+  const ObjectTransfer transfer = impl_->To(request.collection(), request.name());
+  object::v1::StatResponse response;
+  const absl::Status status =
+      transfer.Call(transfer.Plan(/*mutation=*/false), "Stat", request, &response);
+  if (!status.ok()) return status;
+  return response;
+}
+
+absl::StatusOr<object::v1::DeleteResponse> Objects::Delete(object::v1::DeleteRequest request) {
+  const ObjectTransfer transfer = impl_->To(request.collection(), request.name());
+  return impl_->Write<object::v1::DeleteResponse>(transfer, transfer.Plan(/*mutation=*/true),
+                                                  "Delete", &request);
+}
+
+absl::Status Objects::List(object::v1::ListRequest request,
+                           const std::function<bool(const object::v1::ObjectInfo&)>& take) {
+  do {
+    const ObjectTransfer transfer =
+        impl_->To(request.collection(), std::max(request.prefix(), request.start()));
+    object::v1::ListResponse page;
+    absl::Status status = transfer.Call(transfer.Plan(/*mutation=*/false), "List", request, &page);
+    if (!status.ok() ||
+        !std::all_of(page.objects().begin(), page.objects().end(), std::cref(take))) {
+      return status;
+    }
+    request.set_start(page.next_start());
+  } while (!request.start().empty());
+  return absl::OkStatus();
+}
+
+}  // namespace rasputin::client
