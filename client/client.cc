@@ -150,6 +150,7 @@ CallPlan PlanOfCommit(const txn::v1::CommitRequest& request, Caller* caller) {
   for (const auto* branch : {&request.operations(), &request.otherwise()}) {
     for (const auto& one : *branch) consider(one.collection(), KeyOf(one), !one.has_get());
   }
+  plan.mutation |= !request.positions().empty();
   return plan;
 }
 

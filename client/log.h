@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -41,11 +42,13 @@ class Log {
   absl::StatusOr<log::v1::TrimResponse> Trim(const log::v1::TrimRequest& request);
   // Returns all pages as one.
   absl::StatusOr<log::v1::DescribeResponse> Describe(log::v1::DescribeRequest request);
+  // Returns how many partitions each stream of the collection has. That never changes.
+  absl::StatusOr<uint32_t> PartitionCount(const std::string& collection);
   // Returns one page.
   absl::StatusOr<log::v1::ListResponse> List(const log::v1::ListRequest& request);
 
   absl::StatusOr<log::v1::SetPositionResponse> SetPosition(log::v1::SetPositionRequest request);
-  // Most programs use a LogGroupMember instead of these three.
+  // Most programs use RunLogGroupMember instead of these three.
   absl::Status Join(log::v1::JoinRequest request);
   absl::StatusOr<log::v1::ClaimResponse> Claim(log::v1::ClaimRequest request);
   absl::Status Release(log::v1::ReleaseRequest request);

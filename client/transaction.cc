@@ -157,6 +157,11 @@ void Transaction::Require(txn::v1::Comparison condition) {
   required_.push_back(std::move(condition));
 }
 
+void Transaction::SetPosition(txn::v1::LogPosition position) {
+  CHECK(!outcome_.has_value()) << kEnded;
+  positions_.push_back(std::move(position));
+}
+
 absl::StatusOr<uint64_t> Transaction::Commit() {
   if (!outcome_.has_value() || open_id_.client_id() != 0) outcome_ = Send(/*with_writes=*/true);
   return *outcome_;
@@ -173,8 +178,10 @@ absl::StatusOr<uint64_t> Transaction::Send(bool with_writes) {
   for (const txn::v1::Comparison& read : reads_) *request.add_comparisons() = read;
   if (with_writes) {
     for (const auto& [place, write] : writes_) *request.add_operations() = write;
+    for (const txn::v1::LogPosition& position : positions_) *request.add_positions() = position;
   }
-  if (request.comparisons().empty() && request.operations().empty()) return uint64_t{0};
+  if (request.comparisons().empty() && request.operations().empty() && request.positions().empty())
+    return uint64_t{0};
   const auto response = client_->Commit(std::move(request), &open_id_);
   if (!response.ok()) return response.status();
   if (response->success()) return response->version();
@@ -182,6 +189,11 @@ absl::StatusOr<uint64_t> Transaction::Send(bool with_writes) {
     return UnmetConditionError(absl::StrCat(
         "required condition ", response->failed_comparison() + 1,
         " does not hold, so nothing was written; if it guards a lock, acquire that again"));
+  }
+  if (!positions_.empty() && response->failed_comparison() >= required_.size() + reads_.size()) {
+    return UnmetConditionError(
+        "the claim or the position of a partition has changed, so nothing was written; join the "
+        "group anew");
   }
   return ConflictError("others have changed what the transaction read; run it again");
 }

@@ -48,6 +48,8 @@ class Transaction {
   void Delete(const std::string& key, const std::string& collection = "");
   // Adds a condition that running again cannot mend, such as the guard of a lock.
   void Require(txn::v1::Comparison condition);
+  // Sets the position of a group of readers together with the writes. Its conditions are required.
+  void SetPosition(txn::v1::LogPosition position);
 
   // Returns the version of the commit, or 0 if nothing was read or written. IsConflict (status.h)
   // means that a new transaction may succeed, and FAILED_PRECONDITION that a required condition is
@@ -72,6 +74,7 @@ class Transaction {
   std::vector<txn::v1::Comparison> reads_;
   std::map<Place, std::optional<std::string>> values_;
   std::map<Place, txn::v1::Operation> writes_;
+  std::vector<txn::v1::LogPosition> positions_;
   type::v1::RequestId open_id_;  // It is set while a repeat can find the outcome.
   std::optional<absl::StatusOr<uint64_t>> outcome_;
 };

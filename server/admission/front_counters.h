@@ -40,6 +40,17 @@ struct TransactionCounters {
   uint64_t finished_aborted = 0;
 };
 
+// server/metrics/record_log_metrics.h says what these count.
+struct RecordLogCounters {
+  uint64_t records_appended = 0;
+  uint64_t bytes_appended = 0;
+  uint64_t appends_combined = 0;
+  uint64_t records_read = 0;
+  uint64_t bytes_read = 0;
+  uint64_t retention_trims = 0;
+  uint64_t reads_open = 0;
+};
+
 struct TimeseriesCounters {
   uint64_t cells_recorded = 0;
   uint64_t cells_refused = 0;  // This includes the points of OTLP that gave no cell.
@@ -75,6 +86,7 @@ struct FrontCounters {
   uint64_t moves_failed = 0;
   TransactionCounters transactions;
   ObjectCounters objects;
+  RecordLogCounters logs;
   TimeseriesCounters timeseries;
   uint64_t client_leases_granted = 0;
   uint64_t client_leases_expired = 0;

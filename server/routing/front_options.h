@@ -115,8 +115,6 @@ struct RecordLogOptions {
   Duration idle_period = std::chrono::seconds(2);
   // The node refuses further reads while it has so many.
   uint32_t reads_max = 50'000;
-  // Reads wait for their turn while the node fetches so many pages.
-  uint32_t pages_max = 64;
 };
 
 // Settings for objects; see server/calls/object/README.md.
