@@ -224,6 +224,58 @@ std::vector<CommandRow> ChangeCommands() {
   };
 }
 
+std::vector<CommandRow> LogCommands() {
+  const FlagRow collection = {"collection", "NAME", "default", "Collection of the type log."};
+  const FlagRow partition = {"partition", "NUMBER", "0", "Partition of the stream."};
+  return {
+      {"log append",
+       "STREAM [VALUE]",
+       "Appends one record, or one for each line of standard input, in order. Exit code 1 if "
+       "--expect fails or a line is wrong.",
+       {collection,
+        kHex,
+        {"key", "KEY", "", "Key of the records. It chooses their partition."},
+        {"key-separator", "TEXT", "", "Each line begins with a key and this, such as : or tab."},
+        {"partition", "NUMBER", "", "Partition; otherwise that of the key, or 0 without one."},
+        {"header", "NAME=VALUE", "", "Header of the records. It may be repeated."},
+        {"expect", "OFFSET", "", "Appends VALUE only if it gets this offset."},
+        {"encoding", "NAME", "", "Converts the input to UTF-8, as a byte order mark does."},
+        {"durability", "MODE", "", "quorum waits for the quorum even in an async collection."}}},
+      {"log read",
+       "STREAM",
+       "Shows the values of all partitions, one a line, from the oldest record on. With --output "
+       "json, each line is one object.",
+       {collection,
+        kHex,
+        kStale,
+        kAt,
+        {"partition", "NUMBER", "", "Reads only this partition."},
+        {"from", "OFFSET", "", "Begins at this offset of --partition, or else of partition 0."},
+        {"from-time", "TIME", "", "Begins at a time like 2026-03-01T12:00:00Z or -5m."},
+        {"from-end", "", "", "Begins behind the newest record."},
+        {"group", "NAME", "", "Reads as a member of this group, and stores how far it got."},
+        {"follow", "", "", "Waits for new records, for ever unless --timeout is given."},
+        {"limit", "COUNT", "0", "Ends after so many records; 0: no limit."},
+        {"skip-trimmed", "", "", "Goes on at the oldest record if the next one is trimmed."},
+        {"at-least", "VERSION", "", "Waits for this version, such as that of an early answer."},
+        {"details", "", "", "Shows partition, offset, time and key before each value."}}},
+      {"log trim",
+       "STREAM",
+       "Removes the oldest records of a partition. Repeating it is safe.",
+       {collection, partition, {"before", "OFFSET", "", "The records below this offset go."}}},
+      {"log describe",
+       "STREAM",
+       "Shows the partitions that are in use, and how far the groups have read them.",
+       {collection, kAt, {"group", "NAME", "", "Shows only this group."}}},
+      {"log ls", "[PREFIX]", "Lists the streams. In JSON, each line is one object.", {collection}},
+      {"log set-position",
+       "STREAM OFFSET",
+       "Lets a group read on at an offset; 0 removes its position. Exit code 1 while a member "
+       "reads the partition.",
+       {collection, partition, {"group", "NAME", "", "Group of readers."}}},
+  };
+}
+
 std::vector<CommandRow> ClientLeaseCommands() {
   return {
       {"client-lease grant",
@@ -655,9 +707,9 @@ CommandTable MakeTable() {
   };
   for (const auto& commands :
        {KvCommands(), BulkCommands(), BackupCommands(), TxnCommands(), ChangeCommands(),
-        ClientLeaseCommands(), ObjectCommands(), CollectionCommands(), AdminCommands(),
-        LoadCommands(), StoreCommands(), WithdrawCommands(), CertsCommands(), RoleCommands(),
-        UserCommands(), CredentialCommands()}) {
+        ClientLeaseCommands(), LogCommands(), ObjectCommands(), CollectionCommands(),
+        AdminCommands(), LoadCommands(), StoreCommands(), WithdrawCommands(), CertsCommands(),
+        RoleCommands(), UserCommands(), CredentialCommands()}) {
     table.commands.insert(table.commands.end(), commands.begin(), commands.end());
   }
   table.commands.push_back(BenchCommand());

@@ -28,6 +28,7 @@
 #include "client/cli/exit_code.h"
 #include "client/cli/kv_commands.h"
 #include "client/cli/load_commands.h"
+#include "client/cli/log_commands.h"
 #include "client/cli/member_commands.h"
 #include "client/cli/object_commands.h"
 #include "client/cli/placement_commands.h"
@@ -83,6 +84,12 @@ Command FindFunction(const std::string& name) {
       {"kv scan", KvScan},
       {"kv set", KvSet},
       {"lease transfer", LeaseTransfer},
+      {"log append", LogAppend},
+      {"log describe", LogDescribe},
+      {"log ls", LogList},
+      {"log read", LogRead},
+      {"log set-position", LogSetPosition},
+      {"log trim", LogTrim},
       {"object get", ObjectGet},
       {"object ls", ObjectLs},
       {"object put", ObjectPut},

@@ -3,7 +3,6 @@
 #include "client/internal/change_calls.h"
 
 #include <grpcpp/client_context.h>
-#include <grpcpp/completion_queue.h>
 
 #include <algorithm>
 #include <chrono>
@@ -16,6 +15,7 @@
 #include "client/internal/change_cursor.h"
 #include "client/internal/grpc_error.h"
 #include "client/internal/request_stamp.h"
+#include "client/internal/response_stream.h"
 #include "client/status.h"
 #include "rasputin/change/v1/change.grpc.pb.h"
 
@@ -28,76 +28,11 @@ using change::v1::SubscribeResponse;
 using Clock = std::chrono::steady_clock;
 using Take = std::function<bool(const SubscribeResponse&)>;
 
+constexpr char kSubscribePath[] = "/rasputin.change.v1.ChangeService/Subscribe";
 // With less time left, a watch does not ask again.
 constexpr auto kWatchTimeMin = std::chrono::milliseconds(50);
 // The subscribers of a failed node spread their return over this time.
 constexpr uint64_t kResumePauseMaxMs = 100;
-
-// One stream to one node. It uses a completion queue, because a blocking read has no time limit.
-class ChangeStream {
- public:
-  ChangeStream(const Caller::Channel& channel, const SubscribeRequest& request,
-               const Cancellation* cancellation)
-      : channel_(channel),
-        reader_(ChangeService::NewStub(channel)->AsyncSubscribe(&context_, request, &queue_, this)),
-        hook_(cancellation, [this] { context_.TryCancel(); }) {}
-
-  ~ChangeStream() {
-    context_.TryCancel();
-    if (!finished_) Finish();
-    queue_.Shutdown();
-    while (Await(gpr_inf_future(GPR_CLOCK_MONOTONIC))) {
-    }
-  }
-
-  // It must be called at least once, and not again after an error.
-  grpc::Status Read(std::chrono::nanoseconds patience, SubscribeResponse* response) {
-    const gpr_timespec until = gpr_time_add(gpr_now(GPR_CLOCK_MONOTONIC),
-                                            gpr_time_from_nanos(patience.count(), GPR_TIMESPAN));
-    if (std::exchange(started_, true) || Await(until)) {
-      reader_->Read(response, this);
-      if (Await(until)) return grpc::Status::OK;
-    }
-    grpc::Status status = Finish();
-    if (silent_) {
-      return {grpc::StatusCode::DEADLINE_EXCEEDED,
-              "the node sent nothing: it may hang, or a range may have no leader"};
-    }
-    if (status.ok()) return {grpc::StatusCode::UNAVAILABLE, "the node has ended the stream"};
-    return status;
-  }
-
-  const Caller::Channel& channel() const { return channel_; }
-
- private:
-  // Returns whether the one operation under way has succeeded in time.
-  bool Await(gpr_timespec until) {
-    void* tag = nullptr;
-    bool ok = false;
-    if (queue_.AsyncNext(&tag, &ok, until) != grpc::CompletionQueue::TIMEOUT) return ok;
-    silent_ = true;
-    context_.TryCancel();
-    queue_.Next(&tag, &ok);
-    return false;
-  }
-
-  grpc::Status Finish() {
-    finished_ = true;
-    grpc::Status status;
-    reader_->Finish(&status, this);
-    Await(gpr_inf_future(GPR_CLOCK_MONOTONIC));
-    return status;
-  }
-
-  const Caller::Channel channel_;
-  grpc::CompletionQueue queue_;
-  grpc::ClientContext context_;
-  const std::unique_ptr<grpc::ClientAsyncReader<SubscribeResponse>> reader_;
-  const Cancellation::Hook hook_;
-  bool started_ = false;
-  bool silent_ = false;
-  bool finished_ = false;
-};
 
 // An attempt takes half of the deadline at most, so that a second node gets its turn.
 CallPlan PlanOfWaiting(const ClientOptions& options, const WaitOptions& wait) {
@@ -143,7 +78,7 @@ class Subscription {
                          [this](const Caller::Channel& channel, grpc::ClientContext* attempt) {
                            // The stream has a context of its own, because it outlives the attempt's
                            // deadline.
-                           stream_.emplace(channel, request_, wait_.cancellation);
+                           stream_.emplace(channel, kSubscribePath, request_, wait_.cancellation);
                            return stream_->Read(
                                attempt->deadline() - std::chrono::system_clock::now(), &response_);
                          });
@@ -166,7 +101,7 @@ class Subscription {
   const WaitOptions wait_;
   ChangeCursor cursor_;
   SubscribeResponse response_;
-  std::optional<ChangeStream> stream_;
+  std::optional<ResponseStream<SubscribeResponse>> stream_;
   // Since then, no stream has got beyond its first response.
   std::optional<Clock::time_point> failing_since_;
 };

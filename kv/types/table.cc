@@ -3,6 +3,7 @@
 #include "kv/types/table.h"
 
 #include "absl/strings/str_cat.h"
+#include "kv/log/log_type.h"
 #include "kv/object/object_type.h"
 #include "kv/pairs/pairs_type.h"
 #include "kv/txn/txn_commands.h"
@@ -16,6 +17,7 @@ constexpr TypeEntry kTypes[] = {
     {type::v1::COLLECTION_TYPE_KV, "kv", Keys::kPlain, 1, PairsType},
     // Leases are stored as pairs. Their commands reach ranges of all types, to delete leased rows.
     {type::v1::COLLECTION_TYPE_CLIENT_LEASES, "client-leases", Keys::kPlain, 1, PairsType},
+    {type::v1::COLLECTION_TYPE_LOG, "log", Keys::kItems, 4, LogType},
     {type::v1::COLLECTION_TYPE_OBJECT, "object", Keys::kItems, 4, ObjectType},
 };
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "client/route/full_key.h"
 #include "kv/format/wire.h"
@@ -16,6 +17,7 @@
 #include "server/calls/collection_checks.h"
 #include "server/calls/txn_request.h"
 #include "server/client_leases/lease_attachment.h"
+#include "server/transactions/log_positions.h"
 
 namespace rasputin::server {
 namespace {
@@ -36,6 +38,15 @@ bool SetsKeyOf(uint64_t collection, const storage::v1::Transaction& transaction)
   };
   return std::any_of(transaction.operations().begin(), transaction.operations().end(), sets) ||
          std::any_of(transaction.otherwise().begin(), transaction.otherwise().end(), sets);
+}
+
+// See TxnRequest::comparison_numbers.
+void RenumberFailedComparison(const std::vector<uint32_t>& numbers, absl::Cord* encoded) {
+  txn::v1::CommitResponse response;
+  if (numbers.empty() || !response.ParseFromString(std::string(*encoded))) return;
+  if (response.failed_comparison() >= numbers.size()) return;
+  response.set_failed_comparison(numbers[response.failed_comparison()]);
+  *encoded = response.SerializeAsString();
 }
 
 }  // namespace
@@ -112,7 +123,18 @@ void TxnCalls::FindCollections(const ClockReading& now, const std::shared_ptr<Ca
 }
 
 bool TxnCalls::TakeCollection(const type::v1::Collection& collection, Call* call) {
-  if (collection.type() != type::v1::COLLECTION_TYPE_KV) {
+  const TxnRequest::Collection& use = call->request.collections[call->collections_found];
+  if (use.highest_partition.has_value()) {
+    const bool is_log = collection.type() == type::v1::COLLECTION_TYPE_LOG;
+    const absl::Status exists =
+        CheckPartition(*use.highest_partition, collection.options().partitions());
+    if (!is_log || !exists.ok()) {
+      calls_->Finish(call->id, is_log ? RefuseInvalid(exists)
+                                      : RefuseOtherType(collection, type::v1::COLLECTION_TYPE_LOG));
+      return false;
+    }
+  }
+  if (use.has_keys && collection.type() != type::v1::COLLECTION_TYPE_KV) {
     calls_->Finish(call->id, RefuseOtherType(collection, type::v1::COLLECTION_TYPE_KV));
     return false;
   }
@@ -150,6 +172,7 @@ void TxnCalls::Send(const ClockReading& now, const std::shared_ptr<Call>& call) 
 
 void TxnCalls::Answer(const ClockReading& now, const Call& call, const RangeAnswer& answer) {
   CallResult result = ToCallResult(answer, *router_);
+  RenumberFailedComparison(call.request.comparison_numbers, &result.body);
   if (call.is_set && result.code == absl::StatusCode::kOk) {
     kv::v1::SetResponse response;
     response.set_version(VersionIn(answer.response.body));

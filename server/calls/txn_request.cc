@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <numeric>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
@@ -12,6 +14,10 @@
 #include "kv/format/wire.h"
 #include "kv/pairs/request_parser.h"
 #include "kv/txn/answer.h"
+#include "rasputin/txn/v1/txn.pb.h"
+#include "server/calls/items.h"
+#include "server/calls/strict_request.h"
+#include "server/transactions/log_positions.h"
 
 namespace rasputin::server {
 namespace {
@@ -29,6 +35,7 @@ constexpr uint64_t kStepsMax = 2 * kKeysMax;
 constexpr uint64_t kIntervalRowsMax = 1000;
 constexpr uint64_t kRowsMax = 64'000;
 constexpr uint64_t kNameBytesMax = 255;
+constexpr uint64_t kPositionBytesMax = 8 << 10;
 
 // Keeps the messages of a small transaction in one allocation.
 struct Storage {
@@ -99,12 +106,14 @@ class Parser {
   absl::Status Parse() {
     Transaction& transaction = *request_->transaction;
     Limit(encoded_.size(), limits_.request_bytes_max, "the request", "bytes");
-    Fields fields(WireReader(encoded_), "CommitRequest", "brrr", &status_);
+    Fields fields(WireReader(encoded_), "CommitRequest", "brrrr", &status_);
     while (const uint32_t field = fields.Next()) {
       if (field == 1) status_ = kv::ParseRequestId(fields->Message(), &request_->id.emplace());
       if (field == 2) ParseComparison(fields->Message(), transaction.add_comparisons());
       if (field == 3) ParseOperation(fields->Message(), transaction.add_operations());
       if (field == 4) ParseOperation(fields->Message(), transaction.add_otherwise());
+      if (field == 5) positions_.push_back(fields->span());
+      Limit(positions_.size(), kKeysMax / 2, "the transaction", "or more positions");
       Limit(transaction.comparisons_size(), kStepsMax, "the transaction", "or more comparisons");
       Limit(std::max(transaction.operations_size(), transaction.otherwise_size()), kStepsMax,
             "a branch", "or more operations");
@@ -112,6 +121,7 @@ class Parser {
     if (!status_.ok()) return status_;
     CheckWrittenOnce(transaction.operations(), "operations");
     CheckWrittenOnce(transaction.otherwise(), "otherwise");
+    if (!positions_.empty()) AddPositions(&transaction);
     CheckKeys();
     return status_;
   }
@@ -129,9 +139,15 @@ class Parser {
 
   // Returns the collection's position in the request's list.
   uint64_t CollectionAt(kv::ByteSpan span) {
-    if (!Limit(span.size, kNameBytesMax, "the name of a collection", "bytes")) return 0;
     std::string scratch;
-    const absl::string_view name = span.size == 0 ? "default" : bytes_.View(span, &scratch);
+    const uint64_t collection = CollectionNamed(bytes_.View(span, &scratch));
+    if (status_.ok()) request_->collections[collection].has_keys = true;
+    return collection;
+  }
+
+  uint64_t CollectionNamed(absl::string_view name) {
+    if (!Limit(name.size(), kNameBytesMax, "the name of a collection", "bytes")) return 0;
+    if (name.empty()) name = "default";
     auto& known = request_->collections;
     for (size_t i = 0; i < known.size(); ++i) {
       if (known[i].name == name) return i;
@@ -253,6 +269,34 @@ class Parser {
     return key;
   }
 
+  // Their steps follow the client's own, whatever the order of the fields.
+  void AddPositions(Transaction* transaction) {
+    std::vector<uint32_t>& numbers = request_->comparison_numbers;
+    auto number = static_cast<uint32_t>(transaction->comparisons_size());
+    numbers.resize(number);
+    std::iota(numbers.begin(), numbers.end(), 0);
+    std::set<absl::string_view> written;
+    for (const kv::ByteSpan span : positions_) {
+      if (!Limit(span.size, kPositionBytesMax, "a position", "bytes")) return;
+      txn::v1::LogPosition position;
+      std::string scratch;
+      status_.Update(ParseRequest(bytes_.View(span, &scratch), &position));
+      status_.Update(CheckItemName("stream", position.stream()));
+      status_.Update(CheckGroupName(position.group()));
+      const uint64_t collection = CollectionNamed(position.collection());
+      if (!status_.ok()) return;
+      std::optional<uint32_t>& highest = request_->collections[collection].highest_partition;
+      highest = std::max(highest.value_or(0), position.partition());
+      const int claim = transaction->comparisons_size();
+      AddLogPosition(collection, position, transaction);
+      numbers.resize(transaction->comparisons_size(), number++);
+      keys_.emplace_back(transaction->comparisons(claim).key(), "");
+      keys_.emplace_back(transaction->operations().rbegin()->key(), "");
+      Require(written.insert(keys_.back().first).second,
+              "two positions name the same group and partition: give only the later one");
+    }
+  }
+
   void CheckWrittenOnce(const Branch& branch, const char* name) {
     absl::InlinedVector<std::pair<absl::string_view, int>, 8> writes;
     for (int i = 0; i < branch.size(); ++i) {
@@ -286,6 +330,7 @@ class Parser {
   // Every key of the request, with its end if it begins an interval.
   absl::InlinedVector<std::pair<absl::string_view, absl::string_view>, 8> keys_;
   uint64_t rows_ = 0;
+  std::vector<kv::ByteSpan> positions_;
 };
 
 }  // namespace

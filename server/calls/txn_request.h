@@ -27,6 +27,8 @@ struct TxnRequest {
   struct Collection {
     std::string name;  // It is never empty.
     uint64_t id = 0;   // The caller fills this in.
+    bool has_keys = false;
+    std::optional<uint32_t> highest_partition{};  // It is set if a position names the collection.
   };
 
   // Puts the ids of `collections` into the keys. Until then, their positions stand there.
@@ -35,6 +37,9 @@ struct TxnRequest {
   std::shared_ptr<storage::v1::Transaction> transaction;
   std::optional<kv::RequestId> id;
   absl::InlinedVector<Collection, 1> collections;
+  // A position can add two comparisons. If there are positions, this has the number by which the
+  // client knows each comparison.
+  std::vector<uint32_t> comparison_numbers;
 };
 
 // Returns INVALID_ARGUMENT with a message for the user. `request` must be newly constructed.

@@ -38,6 +38,7 @@
 #include "server/calls/items.h"
 #include "server/calls/kv_calls.h"
 #include "server/calls/kv_pipeline_calls.h"
+#include "server/calls/log/log_calls.h"
 #include "server/calls/object/object_calls.h"
 #include "server/calls/peer_calls.h"
 #include "server/calls/set_combiner.h"
@@ -116,6 +117,7 @@ class FrontEnd::Impl {
                  &cluster_version, &holds, &order, &txn_calls),
         pipeline_calls(&options, &calls, &kv_calls, &dispatcher, &router),
         snapshot_calls(&options, &calls, &meta, &holds, &order, &router),
+        log_calls(&items, &upkeep, &coordinator, &lease_ranges, &holds, &counters.logs),
         object_calls(&items, &upkeep, &holds, &counters.objects),
         client_lease_ids(&meta, &splitter, &lease_ranges),
         client_lease_calls(&options, &calls, &meta, &cluster_version, &dispatcher, &router,
@@ -213,6 +215,7 @@ class FrontEnd::Impl {
   KvCalls kv_calls;
   KvPipelineCalls pipeline_calls;
   SnapshotCalls snapshot_calls;
+  LogCalls log_calls;
   ObjectCalls object_calls;
   ClientLeaseIds client_lease_ids;
   ClientLeaseCalls client_lease_calls;
@@ -262,6 +265,8 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
     case Method::kGetClientLease:
       return client_lease_calls.Start(now, id, call.method, call.request, deadline);
     default:
+      if (LogCalls::Serves(call.method))
+        return log_calls.Start(now, id, call.method, std::move(call.request), deadline);
       if (ObjectCalls::Serves(call.method)) return object_calls.Start(now, id, call, deadline);
       return StartAdministration(now, id, call, deadline);
   }
@@ -340,7 +345,8 @@ CallId FrontEnd::Start(const ClockReading& now, ClientCall call) {
   const CallId id = impl_->calls.Add(call.completion, call.caller);
   ++impl_->counters.calls_started;
   Instant deadline = AnswerBy(impl_->options, now.boot, call.deadline);
-  if (deadline == Instant::max() && call.method != Method::kScan) {
+  if (deadline == Instant::max() && call.method != Method::kScan &&
+      call.method != Method::kLogRead) {
     deadline = now.boot + impl_->options.call_duration_max;
   }
   impl_->Start(now, id, std::move(call), deadline);
@@ -349,6 +355,7 @@ CallId FrontEnd::Start(const ClockReading& now, ClientCall call) {
 
 void FrontEnd::Resume(const ClockReading& now, CallId call) {
   impl_->kv_calls.Resume(now, call);
+  impl_->log_calls.Resume(now, call);
   impl_->object_calls.Resume(now, call);
   impl_->follow_calls.Resume(call);
   impl_->change_calls.Resume(call);
@@ -357,6 +364,7 @@ void FrontEnd::Resume(const ClockReading& now, CallId call) {
 void FrontEnd::Cancel(CallId call) {
   impl_->calls.Cancel(call);
   impl_->kv_calls.Cancel(call);
+  impl_->log_calls.Cancel(call);
   impl_->object_calls.Cancel(call);
   impl_->pipeline_calls.Cancel(call);
   impl_->follow_calls.Cancel(call);
@@ -426,6 +434,7 @@ void FrontEnd::Run(const ClockReading& now) {
   while (worked) {
     worked = impl_->pipeline_calls.Run(now);
     worked |= impl_->combiner.Run(now);
+    worked |= impl_->log_calls.Run(now);
     worked |= impl_->dispatcher.Run(now);
     worked |= impl_->coordinator.Run(now);
     worked |= impl_->finisher.Run(now);
@@ -456,7 +465,7 @@ Instant FrontEnd::NextDeadline() const {
       impl_->follow_calls.HasWork() || impl_->drop_watch.HasWork() || impl_->placement.HasWork() ||
       impl_->combiner.HasWork() || impl_->pipeline_calls.HasWork() ||
       impl_->change_calls.HasWork() || impl_->lease_reaper.HasWork() || impl_->upkeep.HasWork() ||
-      impl_->quota_watch.HasWork()) {
+      impl_->quota_watch.HasWork() || impl_->log_calls.HasWork()) {
     return Instant::min();
   }
   return std::min({impl_->dispatcher.NextDeadline(), impl_->autopilot.NextDeadline(),

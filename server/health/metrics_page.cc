@@ -20,6 +20,7 @@ void MetricsPage::AddStoreMetrics() {
   async_.AddTo(registry_);
   changes_.AddTo(registry_);
   client_leases_.AddTo(registry_);
+  logs_.AddTo(registry_);
   consensus::log::SharedLog* log = runtime_->shard()->store()->log();
   registry_->AddCounterSource("rasputin_log_syncs_total", "Syncs of the shared log.",
                               [log] { return static_cast<double>(log->stats().syncs); });
@@ -93,6 +94,7 @@ void MetricsPage::Sample() {
   closes_on_demand_ = counters.closes_on_demand;
   follower_reads_ = counters.follower_reads;
   directory_reads_ = shard->front()->counters().directory_reads;
+  logs_.Update(shard->front()->counters());
   client_leases_.Update(shard->front()->counters());
   changes_.Update(shard->front()->counters().subscriptions, counters.changes);
   StoreActivity activity;

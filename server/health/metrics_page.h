@@ -16,6 +16,7 @@
 #include "server/metrics/change_metrics.h"
 #include "server/metrics/client_lease_metrics.h"
 #include "server/metrics/metrics.h"
+#include "server/metrics/record_log_metrics.h"
 #include "server/runtime/store_runtime.h"
 
 namespace rasputin::server {
@@ -49,6 +50,7 @@ class MetricsPage {
   AsyncMetrics async_;
   ChangeMetrics changes_;
   ClientLeaseMetrics client_leases_;
+  RecordLogMetrics logs_;
 };
 
 }  // namespace rasputin::server

@@ -1,0 +1,223 @@
+// See log_group_member.h.
+
+#include "client/log_group_member.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <set>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "client/lease_keeper.h"
+#include "client/status.h"
+
+namespace rasputin::client {
+namespace {
+
+using log::v1::ClaimResponse;
+using log::v1::DescribeResponse;
+
+class GroupMember {
+ public:
+  GroupMember(Log* log, const LogGroupOptions& options, const LogHandler& handler,
+              const LeaseKeeper& lease, const WaitOptions& wait)
+      : log_(log),
+        options_(options),
+        handler_(handler),
+        lease_(lease),
+        wait_{&stop_, wait.until},
+        on_cancel_(wait.cancellation, [this] { stop_.Cancel(); }),
+        on_loss_(&lease.lost(), [this] { stop_.Cancel(); }) {}
+
+  absl::Status Run() {
+    StopIf(options_.follow ? Follow() : Drain());
+    stop_.Cancel();
+    for (auto& [partition, worker] : workers_) worker.thread.join();
+    StopIf(lease_.status());
+    return failure_;
+  }
+
+ private:
+  struct Worker {
+    ClaimResponse claim;
+    Cancellation stop;
+    std::thread thread;
+  };
+
+  void StopIf(const absl::Status& status) {
+    if (status.ok()) return;
+    stop_.Cancel();
+    const std::lock_guard<std::mutex> lock(mutex_);
+    failure_.Update(status);
+  }
+
+  template <typename Request>
+  Request NewRequest() const {
+    Request request;
+    request.set_collection(options_.collection);
+    request.set_stream(options_.stream);
+    request.set_group(options_.group);
+    return request;
+  }
+
+  absl::StatusOr<ClaimResponse> Claim(uint32_t partition) {
+    auto request = NewRequest<log::v1::ClaimRequest>();
+    request.set_partition(partition);
+    request.set_lease_id(lease_.id());
+    return log_->Claim(request);
+  }
+
+  absl::Status Release(uint32_t partition, uint64_t claim) {
+    auto request = NewRequest<log::v1::ReleaseRequest>();
+    request.set_partition(partition);
+    request.set_claim(claim);
+    return log_->Release(request);
+  }
+
+  absl::Status Drain() {
+    const auto group = log_->Describe(NewRequest<log::v1::DescribeRequest>());
+    if (!group.ok()) return group.status();
+    for (const log::v1::Partition& used : group->partitions()) {
+      if (wait_.IsOver()) break;
+      const absl::StatusOr<ClaimResponse> claim = Claim(used.partition());
+      if (!claim.ok()) return claim.status();
+      if (!claim->success()) continue;
+      absl::Status status = Read(used.partition(), *claim, wait_);
+      if (status.ok()) status = Release(used.partition(), claim->claim());
+      if (!status.ok()) return status;
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status Follow() {
+    auto join = NewRequest<log::v1::JoinRequest>();
+    join.set_lease_id(lease_.id());
+    absl::Status status = log_->Join(join);
+    while (status.ok()) {
+      const auto group = log_->Describe(NewRequest<log::v1::DescribeRequest>());
+      status = group.ok() ? Balance(*group) : group.status();
+      if (status.ok() && !wait_.Pause(options_.balance_period)) break;
+    }
+    return status;
+  }
+
+  // The first members take the remainder, so the shares add up to all partitions.
+  size_t ShareOf(const DescribeResponse& group) const {
+    const auto members = static_cast<uint32_t>(group.members_size());
+    uint32_t rank = 0;
+    for (const log::v1::Member& member : group.members()) {
+      if (member.lease_id() == lease_.id())
+        return (group.partition_count() + members - 1 - rank) / members;
+      ++rank;
+    }
+    return 0;
+  }
+
+  absl::Status Balance(const DescribeResponse& group) {
+    const size_t share = ShareOf(group);
+    while (workers_.size() > share) {
+      const auto last = workers_.extract(std::prev(workers_.end()));
+      last.mapped().stop.Cancel();
+      last.mapped().thread.join();
+      if (absl::Status status = Release(last.key(), last.mapped().claim.claim()); !status.ok())
+        return status;
+    }
+    std::set<uint32_t> taken;
+    for (const log::v1::Claim& claim : group.claims()) taken.insert(claim.partition());
+    for (uint32_t i = 0; i < group.partition_count() && workers_.size() < share && !wait_.IsOver();
+         ++i) {
+      if (taken.count(i) != 0 || workers_.count(i) != 0) continue;
+      const absl::StatusOr<ClaimResponse> claim = Claim(i);
+      if (!claim.ok()) return claim.status();
+      if (!claim->success()) continue;
+      Worker* const worker = &workers_[i];
+      worker->claim = *claim;
+      worker->thread = std::thread([this, i, worker] {
+        pthread_setname_np(pthread_self(), "log-member");
+        const Cancellation::Hook hook(&stop_, [worker] { worker->stop.Cancel(); });
+        StopIf(Read(i, worker->claim, {&worker->stop}));
+      });
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status Read(uint32_t partition, const ClaimResponse& claim, const WaitOptions& wait) {
+    log::v1::ReadRequest request;
+    request.set_collection(options_.collection);
+    request.set_stream(options_.stream);
+    request.set_partition(partition);
+    request.set_from_group(options_.group);
+    request.set_follow(options_.follow);
+    request.set_skip_trimmed(options_.skip_trimmed);
+    auto position = NewRequest<txn::v1::LogPosition>();
+    position.set_partition(partition);
+    position.set_claim(claim.claim());
+    position.set_expected_offset(claim.next_offset());
+    absl::Status status;
+    for (bool has_left_some = true;
+         status.ok() && std::exchange(has_left_some, false) && !wait.IsOver();) {
+      const auto take = [&](const log::v1::ReadResponse& records) {
+        if (records.batches().empty()) return true;
+        position.set_next_offset(records.next_offset());
+        LogDelivery delivery{records, position};
+        status = Deliver(&delivery);
+        position.set_expected_offset(delivery.position.next_offset());
+        has_left_some = delivery.position.next_offset() != records.next_offset();
+        return status.ok() && !has_left_some;
+      };
+      const absl::Status read = log_->Read(request, take, wait);
+      if (!wait.IsOver()) status.Update(read);
+    }
+    return status;
+  }
+
+  absl::Status Deliver(LogDelivery* delivery) {
+    absl::Status status = lease_.status();
+    if (status.ok()) status = handler_(delivery);
+    if (!status.ok() || delivery->committed) return status;
+    auto request = NewRequest<log::v1::SetPositionRequest>();
+    request.set_partition(delivery->position.partition());
+    request.set_claim(delivery->position.claim());
+    request.set_next_offset(delivery->position.next_offset());
+    const auto response = log_->SetPosition(request);
+    if (!response.ok() || response->success()) return response.status();
+    return UnmetConditionError(absl::StrCat(
+        "the claim of partition ", request.partition(),
+        " has ended, so its last records will be delivered again: join the group anew"));
+  }
+
+  Log* const log_;
+  const LogGroupOptions& options_;
+  const LogHandler& handler_;
+  const LeaseKeeper& lease_;
+  Cancellation stop_;
+  const WaitOptions wait_;
+  const Cancellation::Hook on_cancel_;
+  const Cancellation::Hook on_loss_;
+  std::map<uint32_t, Worker> workers_;  // The key is the partition.
+  std::mutex mutex_;
+  absl::Status failure_;
+};
+
+}  // namespace
+
+absl::Status RunLogGroupMember(Client* client, Log* log, const LogGroupOptions& options,
+                               const LogHandler& handler, const WaitOptions& wait) {
+  const absl::StatusOr<std::unique_ptr<LeaseKeeper>> lease =
+      LeaseKeeper::Grant(client, options.lease_ttl);
+  if (!lease.ok()) return lease.status();
+  absl::Status status = GroupMember(log, options, handler, **lease, wait).Run();
+  (*lease)->Revoke().IgnoreError();  // Otherwise the lease runs out.
+  return status;
+}
+
+}  // namespace rasputin::client

@@ -1,0 +1,137 @@
+// See log_producer.h.
+
+#include "client/log_producer.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "client/status.h"
+#include "google/protobuf/io/coded_stream.h"
+
+namespace rasputin::client {
+namespace {
+
+constexpr uint32_t kSendersMax = 8;
+// These are the limits of log.v1.AppendRequest.
+constexpr int kBatchRecordsMax = 1024;
+constexpr size_t kBatchContentBytesMax = 1 << 20;
+// A record takes about this much memory besides its content.
+constexpr size_t kRecordMemoryBytes = 128;
+
+size_t ContentBytesOf(const log::v1::Record& record) {
+  size_t bytes = record.key().size() + record.value().size();
+  for (const log::v1::Header& header : record.headers()) {
+    const size_t size = header.ByteSizeLong();
+    bytes += 1 + google::protobuf::io::CodedOutputStream::VarintSize64(size) + size;
+  }
+  return bytes;
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<LogProducer>> LogProducer::Open(Log* log,
+                                                               LogProducerOptions options) {
+  const absl::StatusOr<uint32_t> count = log->PartitionCount(options.collection);
+  if (!count.ok()) return count.status();
+  return std::unique_ptr<LogProducer>(new LogProducer(log, std::move(options), *count));
+}
+
+LogProducer::LogProducer(Log* log, LogProducerOptions options, uint32_t partition_count)
+    : log_(log), options_(std::move(options)), partitions_(partition_count) {
+  while (senders_.size() < std::min(partition_count, kSendersMax))
+    senders_.emplace_back([this] { SendBatches(); });
+}
+
+LogProducer::~LogProducer() {
+  Flush().IgnoreError();
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    closing_ = true;
+  }
+  has_work_.notify_all();
+  for (std::thread& sender : senders_) sender.join();
+}
+
+absl::Status LogProducer::Send(log::v1::Record record, std::optional<uint32_t> partition) {
+  const auto count = static_cast<uint32_t>(partitions_.size());
+  const uint32_t number = partition.has_value() ? *partition : PartitionOfKey(record.key(), count);
+  if (number >= count) {
+    return InvalidRequestError(
+        absl::StrCat("there is no partition ", number, ": the stream has 0 to ", count - 1));
+  }
+  const size_t bytes = ContentBytesOf(record);
+  if (bytes > kBatchContentBytesMax) {
+    return InvalidRequestError(
+        absl::StrCat("the record has ", bytes, " bytes; the limit is ", kBatchContentBytesMax));
+  }
+  std::unique_lock<std::mutex> lock(mutex_);
+  answered_.wait(lock, [this] { return memory_bytes_ <= options_.memory_bytes || !failure_.ok(); });
+  if (!failure_.ok()) return failure_;
+  Partition& target = partitions_[number];
+  if (target.waiting.empty() || target.waiting.back().request.records_size() == kBatchRecordsMax ||
+      target.waiting.back().content_bytes + bytes > kBatchContentBytesMax) {
+    target.waiting.emplace_back().request.set_partition(number);
+  }
+  *target.waiting.back().request.add_records() = std::move(record);
+  target.waiting.back().content_bytes += bytes;
+  memory_bytes_ += kRecordMemoryBytes + bytes;
+  if (target.queued++ == target.answered) {
+    ready_.push_back(&target);
+    has_work_.notify_one();
+  }
+  return absl::OkStatus();
+}
+
+void LogProducer::SendBatches() {
+  pthread_setname_np(pthread_self(), "log-producer");
+  std::unique_lock<std::mutex> lock(mutex_);
+  while (true) {
+    has_work_.wait(lock, [this] { return closing_ || (!ready_.empty() && failure_.ok()); });
+    if (closing_) return;
+    Partition* const partition = ready_.front();
+    ready_.pop_front();
+    Batch batch = std::move(partition->waiting.front());
+    partition->waiting.pop_front();
+    ++under_way_;
+    lock.unlock();
+    const auto records = static_cast<size_t>(batch.request.records_size());
+    batch.request.set_collection(options_.collection);
+    batch.request.set_stream(options_.stream);
+    batch.request.set_durability(options_.durability);
+    const absl::Status status = log_->Append(std::move(batch.request)).status();
+    lock.lock();
+    --under_way_;
+    memory_bytes_ -= records * kRecordMemoryBytes + batch.content_bytes;
+    if (status.ok()) {
+      partition->answered += records;
+      if (!partition->waiting.empty()) ready_.push_back(partition);
+    } else if (failure_.ok() || OutcomeIsUnknown(status)) {
+      failure_ = status;
+    }
+    answered_.notify_all();
+  }
+}
+
+absl::Status LogProducer::Flush() {
+  std::unique_lock<std::mutex> lock(mutex_);
+  std::vector<uint64_t> wanted;
+  for (const Partition& partition : partitions_) wanted.push_back(partition.queued);
+  for (size_t i = 0; i < wanted.size(); ++i) {
+    answered_.wait(lock, [&] {
+      return failure_.ok() ? partitions_[i].answered >= wanted[i] : under_way_ == 0;
+    });
+  }
+  return failure_;
+}
+
+uint64_t LogProducer::appended() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  uint64_t sum = 0;
+  for (const Partition& partition : partitions_) sum += partition.answered;
+  return sum;
+}
+
+}  // namespace rasputin::client

@@ -1,0 +1,85 @@
+// Appends single records to a stream in batches, and keeps their order within each partition.
+//
+// Each partition has one request under way. What gathers meanwhile forms the next one, so no record
+// waits for company. After a failure nothing more is sent, so each partition has a beginning of its
+// records, each of them once. It owns up to eight threads. Thread-safe.
+
+#ifndef RASPUTIN_CLIENT_LOG_PRODUCER_H_
+#define RASPUTIN_CLIENT_LOG_PRODUCER_H_
+
+#include <condition_variable>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "client/log.h"
+#include "rasputin/log/v1/log.pb.h"
+#include "rasputin/type/v1/request.pb.h"
+
+namespace rasputin::client {
+
+struct LogProducerOptions {
+  std::string collection;
+  std::string stream;
+  type::v1::Durability durability = type::v1::DURABILITY_UNSPECIFIED;
+  // Send waits while the unanswered records take this much memory.
+  size_t memory_bytes = 16 << 20;
+};
+
+class LogProducer {
+ public:
+  // Asks for the number of partitions. `log` must outlive the producer.
+  static absl::StatusOr<std::unique_ptr<LogProducer>> Open(Log* log, LogProducerOptions options);
+  // Sends what is left. Only Flush tells whether that has succeeded.
+  ~LogProducer();
+  LogProducer(const LogProducer&) = delete;
+  LogProducer& operator=(const LogProducer&) = delete;
+
+  // Queues a record for `partition`, or else for that of its key. Records without a key go to
+  // partition 0. The error is INVALID_ARGUMENT for this record, or the failure of an earlier one.
+  absl::Status Send(log::v1::Record record, std::optional<uint32_t> partition = std::nullopt);
+  // Waits until all records that were queued before the call are answered. After a failure it
+  // returns that; OutcomeIsUnknown (status.h) says whether more than appended() may be there.
+  absl::Status Flush();
+  // Returns how many records were answered.
+  uint64_t appended() const;
+
+ private:
+  struct Batch {
+    log::v1::AppendRequest request;
+    size_t content_bytes = 0;
+  };
+  struct Partition {
+    std::deque<Batch> waiting;
+    uint64_t queued = 0;  // These two count records. While they differ, it is ready or being sent.
+    uint64_t answered = 0;
+  };
+
+  LogProducer(Log* log, LogProducerOptions options, uint32_t partition_count);
+  void SendBatches();
+
+  Log* const log_;
+  const LogProducerOptions options_;
+  mutable std::mutex mutex_;
+  std::condition_variable has_work_;
+  std::condition_variable answered_;
+  std::vector<Partition> partitions_;
+  std::deque<Partition*> ready_;
+  size_t memory_bytes_ = 0;
+  int under_way_ = 0;
+  absl::Status failure_;
+  bool closing_ = false;
+  std::vector<std::thread> senders_;
+};
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_LOG_PRODUCER_H_
