@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "consensus/lease/lease_table.h"
+#include "kv/engine/bulk_values.h"
 #include "kv/engine/indexed_batch.h"
 #include "range/async/early_ledger.h"
 #include "range/changes/change_server.h"
@@ -273,6 +274,10 @@ absl::Status Store::RunTurn(const ClockReading& now) {
   parts.outbox.SendMessages();
   parts.groups.ReportEvents();
   parts.outbox.GiveAnswers();
+  if (kv::BulkValues* bulk = parts.ports.engine->bulk()) {
+    if (parts.log->OutOfSpace()) bulk->SpendReserve();
+    if (absl::Status status = bulk->Run(now.boot.time_since_epoch()); !status.ok()) return status;
+  }
   if (now.boot >= parts.truncator.NextDeadline()) return parts.truncator.Run(now);
   return absl::OkStatus();
 }
@@ -280,14 +285,15 @@ absl::Status Store::RunTurn(const ClockReading& now) {
 Instant Store::NextDeadline() const {
   const Impl& parts = *impl_;
   if (parts.replicas.HasAwake() || parts.outbox.HasAnswers()) return Instant::min();
-  const Instant at = std::min({parts.timers.NextDeadline(), parts.reads.NextDeadline(),
-                               parts.changes.NextDeadline(), parts.truncator.NextDeadline(),
-                               parts.watcher.NextDeadline(), parts.handover.NextDeadline(),
-                               parts.outgoing.NextDeadline(), parts.repairer.NextDeadline(),
-                               parts.gate.NextDeadline(), parts.early.NextDeadline()});
+  const kv::BulkValues* bulk = parts.ports.engine->bulk();
+  const Instant at = std::min(
+      {parts.timers.NextDeadline(), parts.reads.NextDeadline(), parts.changes.NextDeadline(),
+       parts.truncator.NextDeadline(), parts.watcher.NextDeadline(), parts.handover.NextDeadline(),
+       parts.outgoing.NextDeadline(), parts.repairer.NextDeadline(), parts.gate.NextDeadline(),
+       bulk == nullptr ? Instant::max() : Instant(bulk->NextRun()), parts.early.NextDeadline()});
   if (parts.applier.stalled()) return std::min(at, parts.applier.pacer().retry_at());
   return std::min({at, parts.removals.NextDeadline(), parts.checks.NextDeadline(),
-                   parts.sweeper.NextDeadline(),
+                   parts.sweeper.NextDeadline(), parts.applier.NextDeadline(),
                    parts.incoming.NextDeadline(parts.groups.durable())});
 }
 

@@ -35,6 +35,9 @@ namespace {
 using Edit = EngineBatch::Edit;
 using Row = ValueReader::Row;
 
+// A small disk fills within one interval, so the reserve is also tended after so many bytes.
+constexpr uint64_t kTendingBytes = 4 << 20;
+
 class SeparatingEngine final : public BulkEngine, private BulkValues {
  public:
   SeparatingEngine(BulkOptions options, Engine* rows, std::shared_ptr<BulkFiles> files)
@@ -111,15 +114,18 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   uint64_t damaged_total() const override { return reader_.damaged_total(); }
   absl::StatusOr<bool> Rewrite(absl::string_view key, absl::string_view value) override;
   absl::StatusOr<uint64_t> VerifyNext(std::string* last) override {
-    return reader_.VerifyNext(options_.file_bytes, last);
+    return reader_.VerifyNext(last);
   }
 
   std::unique_ptr<EngineIterator> Iterate(absl::string_view begin, absl::string_view end,
                                           uint64_t passes_max) const;
-  bool Separates(absl::string_view key, absl::string_view value) const {
-    return value.size() >= options_.value_bytes_min && BulkCollectionOf(key) != 0 &&
-           (has_places_ || !options_.may_separate || options_.may_separate());
+  bool MaySeparate() const {
+    return has_places_ || !options_.may_separate || options_.may_separate();
   }
+  bool Separates(absl::string_view key, absl::string_view value) const {
+    return value.size() >= options_.value_bytes_min && BulkCollectionOf(key) != 0 && MaySeparate();
+  }
+  void TendReserve();
   absl::Status AllowPlaces();
   absl::StatusOr<Place> Append(absl::string_view key, absl::string_view value);
   absl::Status SeparateValues(const EngineBatch& batch, Separated* separated);
@@ -131,7 +137,7 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   const std::shared_ptr<BulkFiles> files_;
   BulkValues* const bulk_ = this;
   OpenViews views_;
-  mutable ValueReader reader_{rows_, files_.get(), &views_};
+  mutable ValueReader reader_{&options_, rows_, files_.get(), &views_};
   SizeSample sizes_{options_.sample_bytes_max};
   Ledger ledger_{&options_, rows_, files_.get()};
   BulkSweeper sweeper_{&options_, rows_, files_.get(), &views_, &ledger_, &sizes_};
@@ -140,6 +146,8 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   std::atomic<bool> has_places_{false};  // It is set before the first place is written.
   std::atomic<uint64_t> bytes_since_flush_{0};
   Time next_run_ = Time::min();
+  Time next_tending_ = Time::min();
+  uint64_t bytes_since_tending_ = 0;
   // The values of the batch that `rows_` refused last. A retry uses them again, unless the ledger
   // has listed them meanwhile, so that the sweeper could find them.
   Separated refused_;
@@ -241,7 +249,7 @@ absl::StatusOr<Place> SeparatingEngine::Append(absl::string_view key, absl::stri
   if (absl::Status status = AllowPlaces(); !status.ok()) return status;
   const bool is_first = ledger_.file_count() == 0;
   absl::StatusOr<Place> place = ledger_.Append(key, value);
-  if (is_first && place.ok()) reserve_.Tend(ledger_.held_bytes());
+  if (is_first && place.ok()) TendReserve();
   return place;
 }
 
@@ -251,6 +259,7 @@ absl::Status SeparatingEngine::Write(const EngineBatch& batch) {
   if (batch.SizeBytes() >= options_.value_bytes_min) status = SeparateValues(batch, &separated);
   if (status.ok()) status = separated.empty() ? rows_->Write(batch) : WritePlaces(batch, separated);
   if (status.ok()) {
+    bytes_since_tending_ += batch.SizeBytes();
     if (has_places_) OnWritten(batch, separated);
     return status;
   }
@@ -360,14 +369,21 @@ absl::Status SeparatingEngine::Ingest(EngineIngest* staged) {
   return static_cast<Staged*>(staged)->Install();
 }
 
+// An older program would neither spend nor remove the reserve, so it waits for the version too.
+void SeparatingEngine::TendReserve() {
+  bytes_since_tending_ = 0;
+  if (MaySeparate()) reserve_.Tend(ledger_.held_bytes(), rows_->ApproximateBytes("", kLedgerBegin));
+}
+
 absl::Status SeparatingEngine::Run(Time now) {
-  if (now < next_run_) return absl::OkStatus();
-  ledger_.EndOldFiles(now);
   if (rows_->OutOfSpace()) {
     reserve_.Spend();
-  } else {
-    reserve_.Tend(ledger_.held_bytes());
+  } else if (now >= next_tending_ || bytes_since_tending_ > kTendingBytes) {
+    next_tending_ = now + options_.sweep_interval;
+    TendReserve();
   }
+  if (now < next_run_) return absl::OkStatus();
+  ledger_.EndOldFiles(now);
   const bool urgent = !sweeper_.IsIdle() && Room(true) != DiskRoom::kAmple;
   const absl::StatusOr<Time> pause = sweeper_.Run(now, urgent);
   next_run_ = now + pause.value_or(options_.sweep_interval);

@@ -59,6 +59,8 @@ class BulkFiles {
   // Returns DATA_LOSS if the file is missing, too short or unreadable, and UNAVAILABLE if a later
   // attempt may succeed.
   virtual absl::StatusOr<std::string> Read(const Extent& extent, Source source) = 0;
+  // Has the next read look the file up anew, because an operator may replace a damaged one.
+  virtual void Reopen(BulkFileId /*file*/) {}
   virtual bool IsLoading() const = 0;
 
   // Makes all earlier appends durable. After a failure it never succeeds again. The port also

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 
 namespace rasputin::kv {
 
@@ -17,6 +18,8 @@ struct BulkOptions {
   // Says whether the cluster version allows bulk files. It is asked until it returns true. Null
   // means yes. Values that are already separated are read and swept either way.
   std::function<bool()> may_separate;
+  // Is told once, in any thread, where a damaged value lies. It may be null.
+  std::function<void(const std::string& where)> on_damage;
 
   uint64_t value_bytes_min = 32 << 10;  // Values of at least this size are separated [C-1].
   // Values begin at multiples of this, so that a hole frees whole blocks. It must never change for

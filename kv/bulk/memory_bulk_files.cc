@@ -53,11 +53,25 @@ std::pair<MemoryBulkFiles::Written*, uint64_t> MemoryBulkFiles::Find(const Exten
 absl::StatusOr<std::string> MemoryBulkFiles::Read(const Extent& extent, Source source) {
   ++reads_;
   const auto [written, at] = Find(extent);
-  if (written == nullptr) return absl::DataLossError("nothing is there");
+  if (written == nullptr) {
+    ++reads_of_nothing_;
+    return absl::DataLossError("nothing is there");
+  }
   if (source == Source::kMemory && !std::exchange(written->cached, true)) {
     return absl::UnavailableError("it is being loaded");
   }
-  return written->bytes.substr(at, extent.size);
+  return (written->flipped.empty() ? written->bytes : written->flipped).substr(at, extent.size);
+}
+
+absl::string_view MemoryBulkFiles::Unflipped(const Extent& extent) {
+  const auto [written, at] = Find(extent);
+  return written == nullptr ? "" : absl::string_view(written->bytes).substr(at, extent.size);
+}
+
+bool MemoryBulkFiles::IsFlipped(const Extent& extent) {
+  const auto [written, at] = Find(extent);
+  return written != nullptr && !written->flipped.empty() &&
+         absl::string_view(written->flipped).substr(at, extent.size) != Unflipped(extent);
 }
 
 absl::Status MemoryBulkFiles::Sync() {
@@ -95,7 +109,7 @@ void MemoryBulkFiles::LosePower(uint64_t seed) {
     const uint64_t fate = seed >> 62;
     if (fate == 0) continue;
     if (fate == 1) {
-      FlipBit(extent.file, extent.end() - 1);
+      if (Written* const torn = Find(extent).first) torn->bytes.back() ^= 1;
     } else if (extent.offset == 0) {
       Remove(extent.file);
     } else {
@@ -110,8 +124,10 @@ void MemoryBulkFiles::LosePower(uint64_t seed) {
 
 bool MemoryBulkFiles::FlipBit(BulkFileId file, uint64_t offset) {
   const auto [written, at] = Find({file, offset, 1});
-  if (written != nullptr) written->bytes[at] ^= 0x10;
-  return written != nullptr;
+  if (written == nullptr) return false;
+  if (written->flipped.empty()) written->flipped = written->bytes;
+  written->flipped[at] ^= 0x10;
+  return true;
 }
 
 std::vector<Extent> MemoryBulkFiles::Values() const {

@@ -44,12 +44,17 @@ class MemoryBulkFiles final : public BulkFiles {
   // Lists the appended values that still take space.
   std::vector<Extent> Values() const;
   uint64_t reads() const { return reads_; }
+  uint64_t reads_of_nothing() const { return reads_of_nothing_; }
+  // Returns the bytes as they were before any FlipBit, or "" if they are not there.
+  absl::string_view Unflipped(const Extent& extent);
+  bool IsFlipped(const Extent& extent);
 
   static constexpr uint64_t kTotalBytes = uint64_t{1} << 40;
 
  private:
   struct Written {
     std::string bytes;
+    std::string flipped;  // Unless it is empty, reads get this.
     bool cached = true;
   };
   using File = std::map<uint64_t, Written>;  // The key is the offset of an append.
@@ -63,6 +68,7 @@ class MemoryBulkFiles final : public BulkFiles {
   uint64_t free_bytes_ = kTotalBytes;
   uint64_t reserve_bytes_ = 0;
   uint64_t reads_ = 0;
+  uint64_t reads_of_nothing_ = 0;
 };
 
 }  // namespace rasputin::kv

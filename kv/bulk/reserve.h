@@ -1,7 +1,7 @@
 // Holds back disk space for deletions, and judges how much room the disk has [C-8].
 //
-// A deletion needs space in the log and for a flush before it frees any. A store without separated
-// values has no reserve. Only one thread may use the class, except for Room.
+// A deletion needs space in the log and for a flush before it frees any.
+// Only one thread may use the class, except for Room.
 
 #ifndef RASPUTIN_KV_BULK_RESERVE_H_
 #define RASPUTIN_KV_BULK_RESERVE_H_
@@ -40,9 +40,13 @@ class Reserve {
     return true;
   }
 
-  // Brings the reserve towards the size that suits so many bytes of values. It grows with them in
-  // four steps, but takes at most an eighth of the disk and half of what is free.
-  void Tend(uint64_t value_bytes) {
+  // Brings the reserve towards the size that suits the data. It grows with them in four steps, but
+  // takes at most an eighth of the disk and half of what is free.
+  void Tend(uint64_t value_bytes, uint64_t row_bytes) {
+    const DiskSpace space = files_->Space();
+    // Deleting only a few rows would not help a full disk.
+    if (row_bytes >= std::min(4 * options_->reserve_bytes_max, space.total_bytes / 16))
+      value_bytes += row_bytes;
     const uint64_t step = options_->reserve_bytes_max / 4;
     const uint64_t suited =
         step == 0 ? 0 : step * std::min<uint64_t>(4, (value_bytes + step - 1) / step);
@@ -52,7 +56,6 @@ class Reserve {
     if (held >= owed) spent_bytes_ = 0;
     if (held > suited) files_->SetReserve(suited, 0);
     if (held >= suited) return;
-    const DiskSpace space = files_->Space();
     if (held < owed) {
       // Without a margin it would take back at once what it has just given.
       if (space.free_bytes >= owed + owed / 8) files_->SetReserve(owed, owed / 8);

@@ -134,6 +134,7 @@ absl::StatusOr<std::string> ValueReader::ReadFrom(BulkFiles::Source source, absl
     value = absl::DataLossError("its checksum is wrong");
   }
   if (!absl::IsDataLoss(value.status())) return value;
+  files_->Reopen(payload.file);
   const std::string where =
       absl::StrCat("the value of ", payload.size, " bytes at offset ", place.location.offset,
                    " of bulk/", payload.file.collection_id, "/", payload.file.number,
@@ -151,11 +152,11 @@ void ValueReader::NoteDamage(absl::string_view key, Damage damage) {
   const std::lock_guard<std::mutex> lock(mutex_);
   if (damaged_.size() >= kDamagedMax) return;
   Damage& known = damaged_[std::string(key)];
-  const Location& location = damage.place.location;
-  // A value that was lost elsewhere says nothing about this disk.
-  if (location.file != 0 && !(known.place.location == location)) ++damaged_total_;
+  if (known.place.location == damage.place.location) return;
   known = std::move(damage);
   has_damage_ = true;
+  ++damaged_total_;
+  if (options_->on_damage) options_->on_damage(known.where);
 }
 
 bool ValueReader::IsDamaged(const std::string& key, const Location& location) const {
@@ -180,11 +181,11 @@ std::vector<DamagedValue> ValueReader::ListDamaged() {
   return listed;
 }
 
-absl::StatusOr<uint64_t> ValueReader::VerifyNext(uint64_t bytes_wanted, std::string* last) {
+absl::StatusOr<uint64_t> ValueReader::VerifyNext(std::string* last) {
   const std::unique_ptr<EngineIterator> at = rows_->NewIterator(LedgerBound(""), kLedgerEnd);
   uint64_t bytes = 0;
   for (at->Seek(*last + '\0'); at->Valid(); at->Next()) {
-    if (bytes >= bytes_wanted) return bytes;
+    if (bytes >= options_->file_bytes) return bytes;
     *last = std::string(at->key());
     const absl::StatusOr<LedgerRow> row = DecodeLedgerRow(*at);
     if (!row.ok()) return row.status();

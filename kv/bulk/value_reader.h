@@ -19,6 +19,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "kv/bulk/bulk_files.h"
+#include "kv/bulk/bulk_options.h"
 #include "kv/bulk/open_views.h"
 #include "kv/bulk/place.h"
 #include "kv/engine/bulk_values.h"
@@ -31,15 +32,15 @@ class ValueReader {
   using Row = absl::StatusOr<std::optional<std::string>>;
 
   // The arguments must outlive the object.
-  ValueReader(const Engine* rows, BulkFiles* files, OpenViews* views)
-      : rows_(rows), files_(files), views_(views) {}
+  ValueReader(const BulkOptions* options, const Engine* rows, BulkFiles* files, OpenViews* views)
+      : options_(options), rows_(rows), files_(files), views_(views) {}
 
   // Returns the value for the place `row`, which `get` has returned for the key.
   Row Resolve(absl::string_view key, Row row, absl::FunctionRef<Row()> get);
   std::unique_ptr<EngineIterator> NewIterator(
       KeySpan span, absl::FunctionRef<std::unique_ptr<EngineIterator>()> iterate_rows);
 
-  absl::StatusOr<uint64_t> VerifyNext(uint64_t bytes_wanted, std::string* last);
+  absl::StatusOr<uint64_t> VerifyNext(std::string* last);
   bool IsDamaged(const std::string& key, const Location& location) const;
   std::vector<DamagedValue> ListDamaged();
   uint64_t damaged_total() const { return damaged_total_; }
@@ -57,6 +58,7 @@ class ValueReader {
                                        const Place& place);
   void NoteDamage(absl::string_view key, Damage damage);
 
+  const BulkOptions* const options_;
   const Engine* const rows_;
   BulkFiles* const files_;
   OpenViews* const views_;

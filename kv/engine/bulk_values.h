@@ -49,7 +49,8 @@ class BulkValues {
   virtual bool IsBehind() const = 0;
   // Returns true while values are being loaded for ValueWatch::Files::kIfInMemory.
   virtual bool IsLoading() const = 0;
-  // Only a question about a piece looks at the disk, and only it can yield kScarce.
+  // Only a question about a piece looks at the disk, and only it can yield kScarce. Any thread may
+  // call it.
   virtual DiskRoom Room(bool for_piece) const = 0;
   // Gives the reserve to the disk, because another of its writers has found it full.
   virtual void SpendReserve() = 0;

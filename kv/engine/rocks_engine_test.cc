@@ -93,10 +93,10 @@ TEST_F(RocksEngineTest, RefusesADirectoryThatHoldsSomethingElseAndLeavesItAlone)
 
 TEST_F(RocksEngineTest, RefusesANewerFormatAndNamesBoth) {
   Open();
-  WriteFile("FORMAT", "rasputin engine, format 2\n");
+  WriteFile("FORMAT", "rasputin engine, format 4\n");
   const absl::Status status = OpenError();
   EXPECT_EQ(status.code(), absl::StatusCode::kFailedPrecondition);
-  EXPECT_THAT(std::string(status.message()), AllOf(HasSubstr("format 2"), HasSubstr("format 1")));
+  EXPECT_THAT(std::string(status.message()), AllOf(HasSubstr("format 4"), HasSubstr("format 2")));
 }
 
 TEST_F(RocksEngineTest, RefusesADirectoryInUse) {
@@ -197,7 +197,7 @@ TEST_F(RocksEngineTest, DamageIsToldFromWhatAnOperatorHasToMend) {
   for (const char* format : {"rasputin engine, format 3\n", "rasputin engina, format 1\n", "r"}) {
     EXPECT_TRUE(absl::IsDataLoss(damaged("FORMAT", format, false))) << format;
   }
-  for (const char* format : {"rasputin engine, format 2\n", "rasputin engine, format 11\n"}) {
+  for (const char* format : {"rasputin engine, format 4\n", "rasputin engine, format 11\n"}) {
     EXPECT_TRUE(absl::IsFailedPrecondition(damaged("FORMAT", format, false))) << format;
   }
 }

@@ -54,8 +54,9 @@ class ValueWatch {
 
   const Files files_;
   ValueWatch* const outer_;
-  absl::Status failure_;
-  std::unique_ptr<std::pair<std::string, ValueHead>> value_;
+  // Report changes these, also in a watch that is declared const.
+  mutable absl::Status failure_;
+  mutable std::unique_ptr<std::pair<std::string, ValueHead>> value_;
 };
 
 }  // namespace rasputin::kv

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kv/engine/bulk_values.h"
 #include "kv/types/survey.h"
 #include "range/async/early_ledger.h"
 #include "range/async/early_window.h"
@@ -32,10 +33,14 @@ absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResul
   deferred_.clear();
   if (entries.empty()) entries = group_->TakeApplicable(context_->apply_entries_max);
   if (entries.empty()) return false;
+  // Large entries wait while the bulk files are behind, or the kernel would hold up the whole turn.
+  const kv::BulkValues* bulk = context_->ports->engine->bulk();
+  const bool is_behind = bulk != nullptr && bulk->IsBehind();
   size_t next = 0;
   for (; next < entries.size(); ++next) {
     if (next > 0 && batch->SizeBytes() >= context_->batch_bytes_max) break;
     const consensus::Entry& entry = entries[next];
+    if (is_behind && entry.payload.size() >= bulk->value_bytes_min()) break;
     CHECK_EQ(entry.index.value(), applied_.index + 1) << "range " << range();
     const absl::StatusOr<bool> applied = ApplyEntry(entry, batch, results);
     if (!applied.ok()) return applied.status();

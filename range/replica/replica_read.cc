@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "kv/engine/bulk_values.h"
 #include "kv/txn/txn_commands.h"
 #include "kv/types/survey.h"
 #include "kv/types/table.h"
@@ -27,6 +28,9 @@ constexpr uint64_t kEntriesBehindMax = 4096;
 // Reads that waited for a lock have left admission control. Beyond this many bytes of answers at
 // once, they are sent back through it.
 constexpr uint64_t kReleasedBytesMax = 4 << 20;
+// A read has at most so many values loaded in the background, and waits this long for each.
+constexpr uint8_t kLoadsMax = 4;
+constexpr consensus::Duration kLoadPatience = std::chrono::milliseconds(10);
 
 // Nobody waits for the answer to a close on demand, because the reads watch the floor.
 class Unawaited final : public Completion {
@@ -128,9 +132,20 @@ absl::StatusOr<bool> Replica::Serve(const ClockReading& now, PendingRequest* rea
   const bool timed = request.operation == Operation::kScan ||
                      request.operation == Operation::kTxnRead || kv::IsOfItems(request.operation);
   const Instant began = timed ? context_->ports->clock->Now().boot : Instant();
-  kv::ValueWatch watch;
+  // Another thread loads large values from the disk, and the read is then executed again.
+  using Files = kv::ValueWatch::Files;
+  const bool may_wait = now.boot < read->waits_until;
+  if (may_wait && read->loads > 0 && now.boot < read->arrived + read->loads * kLoadPatience &&
+      context_->ports->engine->bulk()->IsLoading())
+    return false;
+  const bool may_load = may_wait && read->loads < kLoadsMax;
+  kv::ValueWatch watch(may_load ? Files::kIfInMemory : Files::kAlways);
   const absl::StatusOr<kv::Outcome> outcome = Execute(*read);
   if (!watch.failure().ok()) {
+    if (may_load && absl::IsUnavailable(watch.failure())) {
+      ++read->loads;
+      return false;
+    }
     answers->push_back({request.completion, RefuseUnreadable(watch)});
     return true;
   }
@@ -165,6 +180,7 @@ absl::StatusOr<bool> Replica::Serve(const ClockReading& now, PendingRequest* rea
 
 std::optional<Response> Replica::KeepWaiting(const ClockReading& now, const PendingRequest& read,
                                              std::vector<Answer>* answers) {
+  if (read.loads > 0 && now.boot < read.waits_until && Servable(now, read)) return std::nullopt;
   if (read.refused || (!Leads() && !read.confirmed)) return NotLeader();
   if (now.boot >= read.request.deadline) {
     return Refuse(Outcome::kDeadlineExceeded,

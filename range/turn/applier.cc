@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 
+#include <chrono>
 #include <iterator>
 #include <utility>
 
@@ -12,6 +13,11 @@
 #include "range/types/request.h"
 
 namespace rasputin::range {
+namespace {
+
+constexpr consensus::Duration kSyncPollInterval = std::chrono::milliseconds(5);
+
+}  // namespace
 
 Applier::Applier(const kv::Engine* engine, kv::IndexedBatch* batch, Observer* observer,
                  ReplicaTable* replicas, Outbox* outbox, MergeWaits* merge_waits,
@@ -32,6 +38,12 @@ Applier::Applier(const kv::Engine* engine, kv::IndexedBatch* batch, Observer* ob
 
 absl::Status Applier::ApplyAll(const ClockReading& now) {
   if (pacer_.stalled() && now.boot < pacer_.retry_at()) return absl::OkStatus();
+  if (now.boot >= wake_at_) {
+    wake_at_ = consensus::Instant::max();
+    for (const RangeId range : std::exchange(awaiting_sync_, {})) {
+      if (Replica* replica = replicas_->Find(range)) replicas_->Wake(replica);
+    }
+  }
   std::vector<Replica*> applying;
   if (!pacer_.stalled()) applying.swap(applying_);
   replicas_->context().batch_bytes_max = pacer_.bytes_max();
@@ -46,7 +58,12 @@ absl::Status Applier::ApplyAll(const ClockReading& now) {
     RevokeReadPermitIfChanged(replica);
     UpdateReadPermit(*replica);
     if (*applied) in_batch_.push_back(replica);
-    if (replica->awaited().has_value()) merge_waits_->Await(now, *replica);
+    if (replica->awaited().has_value()) {
+      merge_waits_->Await(now, *replica);
+    } else if (!*applied && engine_->bulk() != nullptr && replica->HasApplicable()) {
+      awaiting_sync_.insert(replica->range());
+      wake_at_ = std::min(wake_at_, now.boot + kSyncPollInterval);
+    }
   }
   if (in_batch_.empty()) return absl::OkStatus();
   absl::Status committed = batch_->Commit();

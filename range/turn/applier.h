@@ -8,6 +8,7 @@
 #define RASPUTIN_RANGE_TURN_APPLIER_H_
 
 #include <algorithm>
+#include <set>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -37,6 +38,8 @@ class Applier {
   void Enqueue(Replica* replica) { applying_.push_back(replica); }
   // Fills and writes one batch. An error must stop the store [H-18].
   absl::Status ApplyAll(const ClockReading& now);
+  // Returns when to look again at the replicas that wait for a sync of the bulk files.
+  consensus::Instant NextDeadline() const { return wake_at_; }
 
   const WritePacer& pacer() const { return pacer_; }
   bool stalled() const { return pacer_.stalled(); }
@@ -60,6 +63,8 @@ class Applier {
   WritePacer pacer_;
   std::vector<Replica*> applying_;
   std::vector<Replica*> in_batch_;
+  std::set<RangeId> awaiting_sync_;
+  consensus::Instant wake_at_ = consensus::Instant::max();
   ApplyResults results_;  // These are released when the batch is written.
 };
 

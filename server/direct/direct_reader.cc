@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "kv/engine/value_watch.h"
 #include "kv/format/key.h"
 #include "server/admission/answer_gauge.h"
 #include "server/calls/pipeline_message.h"
@@ -115,6 +116,8 @@ bool DirectReader::Get(absl::string_view request) {
   // A lock that comes after this instant belongs to a transaction that the get may precede [T-14].
   const uint64_t floor = permit.floor.load();
   if (floor == range::ReadPermit::kSuspended) return false;
+  // A separated value is too large for this path, so its read may as well fail at once.
+  const kv::ValueWatch watch(kv::ValueWatch::Files::kNever);
   const absl::StatusOr<std::optional<std::string>> read =
       permit.engine->Get(kv::DataKey(permit.collection_id, get->key));
   const consensus::Instant began = now_.boot;

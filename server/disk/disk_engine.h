@@ -6,7 +6,10 @@
 #ifndef RASPUTIN_SERVER_DISK_DISK_ENGINE_H_
 #define RASPUTIN_SERVER_DISK_DISK_ENGINE_H_
 
+#include <glog/logging.h>
+
 #include <memory>
+#include <string>
 #include <utility>
 
 #include "absl/status/statusor.h"
@@ -37,6 +40,9 @@ inline absl::StatusOr<std::unique_ptr<DiskEngine>> OpenDiskEngine(const kv::Rock
   }
   if (!tables.ok()) return tables.status();
   disk->tables = *std::move(tables);
+  bulk.on_damage = [path = rocks.path](const std::string& where) {
+    LOG(WARNING) << "in " << path << ", " << where << "; another member is asked for it";
+  };
   auto engine = kv::BulkEngine::Open(std::move(bulk), disk->tables.get(), disk->files);
   if (!engine.ok()) return engine.status();
   disk->engine = *std::move(engine);

@@ -191,6 +191,10 @@ class Files final : public PosixBulkFiles {
   absl::Status Append(BulkFileId file, uint64_t offset, absl::string_view header,
                       absl::string_view payload) override;
   absl::StatusOr<std::string> Read(const Extent& extent, Source source) override;
+  void Reopen(BulkFileId file) override {
+    const Lock lock(mutex_);
+    open_.erase(file);
+  }
   bool IsLoading() const override { return loader_.unfinished() > 0; }
   absl::Status Sync() override;
   uint64_t UnsyncedBytes() const override { return unsynced_bytes_; }
@@ -498,6 +502,7 @@ void Files::SetReserve(uint64_t bytes, uint64_t margin_bytes) {
 
 void Files::ResizeReserve(uint64_t bytes, uint64_t margin_bytes) {
   if (bytes > reserve_bytes_) {
+    mkdir(folder_.c_str(), 0700);
     const Descriptor file(reserve_path_, O_RDWR | O_CREAT);
     if (fallocate(file.fd, 0, 0, static_cast<off_t>(bytes + margin_bytes)) != 0)
       bytes = reserve_bytes_;

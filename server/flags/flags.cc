@@ -262,7 +262,7 @@ std::vector<Flag> SizeFlags() {
       Number("bulk-free-bytes-min", "BYTES", &Flags::bulk_free_bytes_min, 0, uint64_t{1} << 60,
              "Free space that logs and objects leave; by default at most a tenth of the disk."),
       Number("bulk-reserve-bytes", "BYTES", &Flags::bulk_reserve_bytes, 0, uint64_t{1} << 36,
-             "Most space held back so that large values can be deleted on a full disk."),
+             "Most space held back so that data can be deleted on a full disk."),
       Number("async-window-ms", "MS", &Flags::async_window_ms, 1, 60'000,
              "A range stops answering early while a write so old is not on a quorum."),
       Number("async-window-bytes", "BYTES", &Flags::async_window_bytes, 0, uint64_t{1} << 32,

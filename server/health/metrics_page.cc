@@ -6,9 +6,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/log/shared_log.h"
+#include "kv/engine/bulk_values.h"
 #include "kv/format/key.h"
 #include "range/store.h"
 #include "server/clock/clock.h"
+#include "server/health/bulk_metrics.h"
 #include "server/metrics/load_text.h"
 #include "server/runtime/shard_access.h"
 #include "server/shard/shard.h"
@@ -18,6 +20,7 @@ namespace rasputin::server {
 void MetricsPage::AddStoreMetrics() {
   AddReplicaCounters();
   async_.AddTo(registry_);
+  AddBulkMetrics(runtime_->disk(), registry_);
   changes_.AddTo(registry_);
   client_leases_.AddTo(registry_);
   logs_.AddTo(registry_);
@@ -35,7 +38,11 @@ void MetricsPage::AddStoreMetrics() {
                       [log] { return static_cast<double>(log->stats().bytes_live); });
   registry_->AddGauge(
       "rasputin_disk_full", "1 while the disk is full, so that writes led here are refused.",
-      [this, log] { return log->OutOfSpace() || runtime_->engine()->OutOfSpace() ? 1.0 : 0.0; });
+      [this, log] {
+        const kv::Engine& engine = *runtime_->engine();
+        const bool spent = engine.bulk()->Room(/*for_piece=*/false) == kv::DiskRoom::kFull;
+        return log->OutOfSpace() || engine.OutOfSpace() || spent ? 1.0 : 0.0;
+      });
   registry_->AddGauge("rasputin_disk_stalled",
                       "1 while the disk has not completed a write of the log for half a lease.",
                       [this] { return runtime_->disk_watch().Trouble(Now()).empty() ? 0.0 : 1.0; });

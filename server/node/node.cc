@@ -16,6 +16,7 @@
 #include "kv/engine/bulk_values.h"
 #include "kv/engine/rocks_engine.h"
 #include "range/store.h"
+#include "range/types/formats.h"
 #include "server/bootstrap/random_id.h"
 #include "server/clock/clock.h"
 #include "server/direct/direct_metrics.h"
@@ -74,14 +75,15 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
                    [this](Method method, const auto& request, consensus::Duration timeout) {
                      return runtime_.access()->Call(method, request, timeout);
                    }),
-      scrubber_(
-          flags.scrub_bytes_per_second, &slow_work_,
-          {[this](std::string* last) { return kv::VerifyNextTable(*runtime_.engine(), last); },
-           [this](std::string* last) -> absl::StatusOr<uint64_t> {
-             kv::BulkValues* values = runtime_.engine()->bulk();
-             return values == nullptr ? 0 : values->VerifyNext(last);
-           },
-           fatal_}),
+      scrubber_(flags.scrub_bytes_per_second, &slow_work_,
+                {[this](std::string* last) {
+                   return kv::VerifyNextTable(*runtime_.disk()->tables, last);
+                 },
+                 [this](std::string* last) -> absl::StatusOr<uint64_t> {
+                   kv::BulkValues* values = runtime_.engine()->bulk();
+                   return values == nullptr ? 0 : values->VerifyNext(last);
+                 },
+                 fatal_}),
       operator_service_(flags.storage_dir, flags.lease_duration_ms, &slow_work_, OperatorPorts()),
       readiness_(&slow_work_, ReadinessPorts()),
       metrics_page_(&registry_, &runtime_) {
@@ -164,8 +166,13 @@ absl::Status Node::ObtainStore(LocalStore::Contents found) {
 
 absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::SegmentDirectory* log) {
   if (absl::Status status = store_.storage_dir()->PrepareState(); !status.ok()) return status;
+  kv::BulkOptions bulk = BulkOptionsOf(flags_);
+  bulk.store_id = manifest.store_id();
+  bulk.may_separate = [this] {
+    return versions_.recorded().in_force >= range::kCollectionsClusterVersion;
+  };
   absl::StatusOr<std::unique_ptr<range::Store>> opened =
-      runtime_.Open(RocksOptionsOf(flags_, store_.storage_dir()->state_path()),
+      runtime_.Open(RocksOptionsOf(flags_, store_.storage_dir()->state_path()), bulk,
                     StoreOptionsOf(flags_, RandomId()), log);
   if (!opened.ok()) return opened.status();
 

@@ -28,6 +28,7 @@
 #include "range/offline/offline_store.h"
 #include "range/offline/recovery_plan.h"
 #include "server/clock/clock.h"
+#include "server/disk/disk_engine.h"
 #include "server/disk/posix_directory.h"
 #include "server/recovery/audit_file.h"
 #include "server/storage/quarantine.h"
@@ -180,7 +181,7 @@ std::string KeyText(const std::string& full_key) {
 struct Opened {
   std::unique_ptr<StorageDir> directory;
   std::unique_ptr<PosixDirectory> log;
-  std::unique_ptr<kv::Engine> engine;
+  std::unique_ptr<DiskEngine> disk;
   std::unique_ptr<range::OfflineStore> store;
   StoreReport report;
   storage::v1::StoreBook book;
@@ -210,14 +211,19 @@ absl::StatusOr<Opened> Open(const std::string& path) {
   if (!there.ok()) return there;
   kv::RocksOptions rocks;
   rocks.path = opened.directory->state_path();
-  absl::StatusOr<std::unique_ptr<kv::Engine>> engine = kv::OpenRocksEngine(rocks);
-  if (!engine.ok()) return engine.status();
-  opened.engine = *std::move(engine);
+  kv::BulkOptions bulk;
+  // A tool never changes the format of a directory, and holds back no entry.
+  bulk.may_separate = [] { return false; };
+  bulk.unsynced_bytes_max = ~uint64_t{0};
+  bulk.store_id = StoreOfSegments(opened.directory->log_path());
+  absl::StatusOr<std::unique_ptr<DiskEngine>> disk = OpenDiskEngine(rocks, bulk);
+  if (!disk.ok()) return disk.status();
+  opened.disk = *std::move(disk);
   range::StoreOptions options;
   // Of leases that are never held: shorter than any that the directory knows.
   options.lease_duration = std::chrono::milliseconds(1);
   absl::StatusOr<std::unique_ptr<range::OfflineStore>> store =
-      range::OfflineStore::Open(options, opened.log.get(), opened.engine.get(), ReadClocks());
+      range::OfflineStore::Open(options, opened.log.get(), opened.disk->engine.get(), ReadClocks());
   if (!store.ok()) return store.status();
   opened.store = *std::move(store);
   absl::StatusOr<StoreReport> report = opened.store->Inspect();

@@ -128,6 +128,14 @@ kv::RocksOptions RocksOptionsOf(const Flags& flags, const std::string& state_pat
   return rocks;
 }
 
+kv::BulkOptions BulkOptionsOf(const Flags& flags) {
+  kv::BulkOptions bulk;
+  if (flags.bulk_free_bytes_min != Flags().bulk_free_bytes_min)
+    bulk.free_bytes_min = flags.bulk_free_bytes_min;
+  bulk.reserve_bytes_max = flags.bulk_reserve_bytes;
+  return bulk;
+}
+
 range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed) {
   range::StoreOptions options;
   options.lease_duration = std::chrono::milliseconds(flags.lease_duration_ms);

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <string>
 
+#include "kv/bulk/bulk_options.h"
 #include "kv/engine/rocks_engine.h"
 #include "range/store.h"
 #include "server/flags/flags.h"
@@ -17,6 +18,8 @@
 namespace rasputin::server {
 
 kv::RocksOptions RocksOptionsOf(const Flags& flags, const std::string& state_path);
+// The caller still has to fill in `store_id` and `may_separate`.
+kv::BulkOptions BulkOptionsOf(const Flags& flags);
 range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed);
 // The caller still has to fill in `own_store` and `book`.
 FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed);

@@ -55,15 +55,15 @@ void StoreRuntime::StartThreads(const std::vector<EventQueue*>& client_queues,
 }
 
 absl::StatusOr<std::unique_ptr<range::Store>> StoreRuntime::Open(
-    const kv::RocksOptions& rocks, const range::StoreOptions& options,
+    const kv::RocksOptions& rocks, const kv::BulkOptions& bulk, const range::StoreOptions& options,
     consensus::log::SegmentDirectory* log) {
-  absl::StatusOr<std::unique_ptr<kv::Engine>> engine = kv::OpenRocksEngine(rocks);
-  if (!engine.ok()) return engine.status();
-  engine_ = *std::move(engine);
+  absl::StatusOr<std::unique_ptr<DiskEngine>> disk = OpenDiskEngine(rocks, bulk);
+  if (!disk.ok()) return disk.status();
+  disk_ = *std::move(disk);
 
   range::Ports ports;
   ports.directory = log;
-  ports.engine = engine_.get();
+  ports.engine = engine();
   ports.transport = &shard_;
   ports.observer = &shard_;
   ports.clock = &shard_;
@@ -71,7 +71,7 @@ absl::StatusOr<std::unique_ptr<range::Store>> StoreRuntime::Open(
       range::Store::Open(options, ports, ReadClocks());
   if (opened.ok()) return opened;
   // The engine holds the lock of its folder, which the next attempt needs.
-  engine_.reset();
+  disk_.reset();
   return absl::Status(opened.status().code(), absl::StrCat("--storage-dir ", storage_dir_, ": ",
                                                            opened.status().message()));
 }
@@ -95,6 +95,7 @@ void StoreRuntime::Attach(std::unique_ptr<range::Store> store, const FrontOption
     shard_.Attach(std::move(store), front, std::move(peers.links), std::move(hooks));
     attached();
   });
+  disk_->files->OnLoaded([this] { shard_.RunIfFree(); });
   lease_thread_.Attach(lease_side, peers.lease_peers, versions);
 }
 
@@ -122,6 +123,7 @@ void StoreRuntime::HandOverLeaderships(consensus::Duration timeout,
 }
 
 void StoreRuntime::Stop() {
+  if (disk_ != nullptr) disk_->files->OnLoaded(nullptr);
   lease_thread_.Stop();
   executor_.Stop();
   if (log_writer_ != nullptr) log_writer_->Stop();

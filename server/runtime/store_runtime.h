@@ -17,9 +17,11 @@
 #include "consensus/core/types.h"
 #include "consensus/log/segment_file.h"
 #include "consensus/log/shared_log.h"
+#include "kv/bulk/bulk_options.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/rocks_engine.h"
 #include "range/store.h"
+#include "server/disk/disk_engine.h"
 #include "server/flags/flags.h"
 #include "server/metrics/event_recorder.h"
 #include "server/metrics/metrics.h"
@@ -47,6 +49,7 @@ class StoreRuntime {
   void StartThreads(const std::vector<EventQueue*>& client_queues, EventQueue* peer_queue);
   // Opens the engine and recovers the store from `log`. After an error it may be called again.
   absl::StatusOr<std::unique_ptr<range::Store>> Open(const kv::RocksOptions& rocks,
+                                                     const kv::BulkOptions& bulk,
                                                      const range::StoreOptions& options,
                                                      consensus::log::SegmentDirectory* log);
   // Starts to drive the store that Open returned. The caller sets `hooks.stores` and
@@ -59,7 +62,7 @@ class StoreRuntime {
   // Ends the threads, writes the rest of the log and closes the store.
   void Stop();
   // Closes the engine. Nobody may use engine() any more.
-  void CloseEngine() { engine_.reset(); }
+  void CloseEngine() { disk_.reset(); }
 
   // Returns a sentence if the disk or the shard hangs, and an empty string otherwise.
   std::string Trouble() const;
@@ -69,7 +72,8 @@ class StoreRuntime {
   Executor* executor() { return &executor_; }
   LeaseThread* lease_thread() { return &lease_thread_; }
   // The engine exists from a successful Open until CloseEngine.
-  kv::Engine* engine() { return engine_.get(); }
+  kv::Engine* engine() { return disk_ == nullptr ? nullptr : disk_->engine.get(); }
+  const DiskEngine* disk() const { return disk_.get(); }
   const DiskWatch& disk_watch() const { return disk_watch_; }
   const TurnWatch& turn_watch() const { return turn_watch_; }
 
@@ -82,7 +86,7 @@ class StoreRuntime {
   EventRecorder recorder_;
   DiskWatch disk_watch_;
   TurnWatch turn_watch_;
-  std::unique_ptr<kv::Engine> engine_;
+  std::unique_ptr<DiskEngine> disk_;
   Shard shard_;
   Executor executor_;
   ShardAccess access_;

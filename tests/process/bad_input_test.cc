@@ -572,8 +572,8 @@ TEST_F(BadStartTest, AnotherClustersDirectoryANewerFormatAndDamageAreOneLineAndT
 
   const std::string format = data_ + "/state/FORMAT";
   const std::string old_format = Read(format);
-  Write(format, "rasputin engine, format 2\n");
-  ExpectRefusal("an engine of format 2", Arguments(data_), 1, {"format 2", "format 1", "newer"});
+  Write(format, "rasputin engine, format 4\n");
+  ExpectRefusal("an engine of format 4", Arguments(data_), 1, {"format 4", "format 2", "newer"});
   Write(format, old_format);
 
   const std::string state = data_ + "/state";

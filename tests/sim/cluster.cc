@@ -56,6 +56,7 @@ void Cluster::AddNode(const ClockErrors& clock) {
   NodeOptions node;
   node.number = stores();
   node.store = options_.store;
+  node.bulk = options_.bulk;
   node.speed = options_.speed;
   node.front_end = options_.front_ends;
   node.patient_connections = options_.patient_connections;

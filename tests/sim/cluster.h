@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -30,7 +31,8 @@ struct ClusterOptions {
   int replicas = 3;      // Of the data range; the meta range has one on each store but the spares.
   int clients = 4;       // Endpoints of the network behind the stores.
   range::StoreOptions store;
-  std::vector<ClockErrors> clocks;  // By node; missing ones are exact.
+  std::optional<kv::BulkOptions> bulk;  // See NodeOptions.
+  std::vector<ClockErrors> clocks;      // By node; missing ones are exact.
   MachineSpeed speed;
   LinkBehaviour link;
   bool encode = false;                 // Messages travel encoded, as between real stores.

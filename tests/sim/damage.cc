@@ -267,7 +267,7 @@ void Damage::Look() {
 
 void Damage::ReadEverything() {
   Node& victim = cluster_->node(victim_);
-  if (victim.engine().DamagedRows() > 0) {
+  if (victim.mutable_engine()->DamagedRows() > 0) {
     looked_ = true;
     victim.FailWith(absl::DataLossError("simulated: everything was read, and a block is damaged"));
     return;

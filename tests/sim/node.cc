@@ -6,6 +6,8 @@
 
 #include <algorithm>
 
+#include "kv/engine/bulk_values.h"
+
 namespace rasputin::sim {
 namespace {
 
@@ -19,6 +21,8 @@ constexpr RealTime kTimerGrain = 20 * kMicrosecond;
 constexpr RealTime kSpaceRetryInterval = kSecond;
 // That the compaction which follows a flush reads a damaged block.
 constexpr double kCompactionChance = 0.1;
+constexpr RealTime kScrubInterval = 400 * kMillisecond;
+constexpr int kFilesPerScrub = 16;
 
 }  // namespace
 
@@ -86,22 +90,16 @@ void Node::Start() {
   ++counters_.starts;
   CountTornTail();
   listener_->OnProcessStarted(options_.number);
-  range::Ports ports;
-  ports.directory = &directory_;
-  ports.engine = &engine_;
-  ports.transport = this;
-  ports.observer = this;
-  ports.clock = this;
   running_ = true;
   disk_failed_ = false;
-  absl::StatusOr<std::unique_ptr<range::Store>> opened =
-      range::Store::Open(options_.store, ports, Now());
+  absl::StatusOr<std::unique_ptr<range::Store>> opened = OpenStore();
   running_ = false;
   if (!opened.ok()) {
     // On a full disk it may refuse to start.
     const bool made = disk_failed_ || (disk_full_ && absl::IsResourceExhausted(opened.status())) ||
                       (absl::IsDataLoss(opened.status()) && Damaged());
     failed_at_start_ = true;
+    if (std::exchange(bulk_engine_, nullptr) != nullptr) engine_.Crash();
     listener_->OnProcessFailed(options_.number, opened.status(), made);
     return;
   }
@@ -110,6 +108,47 @@ void Node::Start() {
   if (options_.front_end) OpenFrontDesk();
   RequestTurn();
   RequestLeaseTurn();
+}
+
+absl::StatusOr<std::unique_ptr<range::Store>> Node::OpenStore() {
+  range::Ports ports;
+  ports.directory = &directory_;
+  ports.engine = &engine_;
+  ports.transport = this;
+  ports.observer = this;
+  ports.clock = this;
+  if (options_.bulk.has_value()) {
+    auto opened = kv::BulkEngine::Open(*options_.bulk, &engine_, bulk_disk_.files());
+    if (!opened.ok()) return opened.status();
+    if (absl::Status status = AuditBulkFiles(); !status.ok()) return status;
+    bulk_engine_ = *std::move(opened);
+    ports.engine = bulk_engine_.get();
+    Schedule(kScrubInterval, "scrub", &Node::ScrubBulkFiles);
+  }
+  return range::Store::Open(options_.store, ports, Now());
+}
+
+absl::Status Node::AuditBulkFiles() const {
+  if (bulk_disk_.files()->reads_of_nothing() + bulk_disk_.TakeAudit().rows_without_value == 0)
+    return absl::OkStatus();
+  return absl::InternalError("a row names a value that its bulk file does not hold");
+}
+
+void Node::SyncBulkFiles() {
+  syncing_bulk_ = false;
+  counters_.bulk_backlogs += bulk_engine_->bulk()->IsBehind();
+  bulk_disk_.files()->Sync().IgnoreError();
+}
+
+void Node::ScrubBulkFiles() {
+  absl::Status status = AuditBulkFiles();
+  for (int file = 0; file < kFilesPerScrub && status.ok(); ++file) {
+    status = bulk_engine_->bulk()->VerifyNext(&scrubbed_to_).status();
+    if (scrubbed_to_.empty()) break;
+  }
+  if (!status.ok()) return Fail(status);
+  ArmTimers();
+  Schedule(kScrubInterval, "scrub", &Node::ScrubBulkFiles);
 }
 
 void Node::OpenFrontDesk() {
@@ -223,6 +262,14 @@ void Node::End(CrashKind crash) {
   store_.reset();
   write_.reset();
   directory_.Crash(crash, random_.Next());
+  if (std::exchange(bulk_engine_, nullptr) != nullptr) {
+    counters_.kills_with_dead_values += bulk_disk_.TakeAudit().values_without_row > 0;
+    if (crash != CrashKind::kProcess) {
+      counters_.unsynced_bulk_losses += bulk_disk_.files()->UnsyncedBytes() > 0;
+      bulk_disk_.files()->LosePower(random_.Next());
+    }
+    syncing_bulk_ = false;
+  }
   engine_.Crash();
   engine_failed_ = false;
   messages_.clear();
@@ -310,6 +357,9 @@ void Node::FillDisk(bool full) {
   disk_full_ = full;
   directory_.SetCapacity(full ? 0 : uint64_t{1} << 40);
   if (!full) engine_.SetOutOfSpace(false);
+  bulk_disk_.files()->SetFreeBytes(full ? 0 : kv::MemoryBulkFiles::kTotalBytes);
+  counters_.reserves_spent +=
+      !full && bulk_engine_ != nullptr && bulk_engine_->bulk()->Room(false) == kv::DiskRoom::kFull;
 }
 
 void Node::StallEngine(bool stalled) {
@@ -541,6 +591,11 @@ void Node::LookForSpace() {
 }
 
 void Node::StartFlush() {
+  if (bulk_engine_ != nullptr && !syncing_bulk_ &&
+      bulk_disk_.files()->UnsyncedBytes() >= options_.bulk->unsynced_bytes_max / 2) {
+    syncing_bulk_ = true;
+    Schedule(random_.ExponentialNs(options_.speed.flush_mean), "bulk sync", &Node::SyncBulkFiles);
+  }
   if (flushing_ || !engine_.FlushUnderWay()) return;
   flushing_ = true;
   Schedule(random_.ExponentialNs(options_.speed.flush_mean), "flush", &Node::CompleteFlush);

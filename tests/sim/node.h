@@ -22,8 +22,10 @@
 
 #include "consensus/log/shared_log.h"
 #include "consensus/log/testing/memory_directory.h"
+#include "kv/bulk/bulk_engine.h"
 #include "kv/engine/memory_engine.h"
 #include "range/store.h"
+#include "tests/sim/bulk_disk.h"
 #include "tests/sim/front_desk.h"
 #include "tests/sim/random.h"
 #include "tests/sim/scheduler.h"
@@ -45,6 +47,7 @@ struct MachineSpeed {
 struct NodeOptions {
   int number = 0;  // From 0; the store's id is number + 1.
   range::StoreOptions store;
+  std::optional<kv::BulkOptions> bulk;  // Without these, no value is separated.
   ClockErrors clock;
   MachineSpeed speed;
   bool front_end = false;      // The process has one, which takes calls and forwards.
@@ -109,6 +112,10 @@ class Node : private range::Transport, private range::Observer, private range::C
     uint64_t looks_for_space = 0;  // Of the log writer, on a full disk.
     uint64_t engine_stalls = 0;
     uint64_t engine_failures = 0;
+    uint64_t unsynced_bulk_losses = 0;  // The power failed while bulk files were not synced.
+    uint64_t kills_with_dead_values = 0;
+    uint64_t bulk_backlogs = 0;  // Large entries had to wait for a sync.
+    uint64_t reserves_spent = 0;
   };
 
   Node(const NodeOptions& options, Scheduler* scheduler, const Random& random,
@@ -208,7 +215,14 @@ class Node : private range::Transport, private range::Observer, private range::C
   range::StoreCounters store_counters() const;
   // Holds what all processes of the store have reported, by range and term.
   const auto& early_losses() const { return early_losses_; }
-  const kv::MemoryEngine& engine() const { return engine_; }
+  // Shows the ordinary values, also while the process is dead. See BulkDisk.
+  const kv::Engine& engine() const {
+    if (options_.bulk.has_value()) return bulk_disk_;
+    return engine_;
+  }
+  const BulkDisk& bulk_disk() const { return bulk_disk_; }
+  // Returns false if no row names a value in a bulk file.
+  bool FlipBulkBit(Random* random) { return bulk_disk_.FlipBit(random); }
   kv::MemoryEngine* mutable_engine() { return &engine_; }
   consensus::log::MemoryDirectory* directory() { return &directory_; }
 
@@ -236,6 +250,11 @@ class Node : private range::Transport, private range::Observer, private range::C
   void Schedule(RealTime delay, const char* label, void (Node::*action)());
   void RunWhenAwake(uint64_t incarnation, const char* label, void (Node::*action)());
 
+  absl::StatusOr<std::unique_ptr<range::Store>> OpenStore();
+  // Fails if a row names nothing, which a repair would otherwise hide.
+  absl::Status AuditBulkFiles() const;
+  void SyncBulkFiles();
+  void ScrubBulkFiles();
   void OpenFrontDesk();
   void WriteBook();
   void TellOfFrontEnd();
@@ -268,6 +287,9 @@ class Node : private range::Transport, private range::Observer, private range::C
   SimClock clock_;
   consensus::log::MemoryDirectory directory_;
   kv::MemoryEngine engine_;
+  BulkDisk bulk_disk_{&engine_};
+  std::unique_ptr<kv::BulkEngine> bulk_engine_;
+  std::string scrubbed_to_;
   std::unique_ptr<range::Store> store_;
   std::unique_ptr<FrontDesk> front_desk_;
   server::VersionPort* versions_ = nullptr;
@@ -332,6 +354,7 @@ class Node : private range::Transport, private range::Observer, private range::C
   std::optional<KillKind> kill_at_next_write_;
   bool write_due_ = false;  // Would be complete, but the disk is stalled.
   bool flushing_ = false;
+  bool syncing_bulk_ = false;
 
   range::StoreCounters ended_counters_;  // Of processes that ended.
   uint64_t next_waiter_ = 1;

@@ -69,8 +69,9 @@ class TestRuntime {
     if (write_manifest) {
       CHECK(range::Store::Bootstrap(parts_->log.get(), manifest).ok());
     }
-    auto store = runtime().Open(RocksOptionsOf(flags(), flags().storage_dir + "/state"),
-                                StoreOptionsOf(flags(), 1), parts_->log.get());
+    auto store =
+        runtime().Open(RocksOptionsOf(flags(), flags().storage_dir + "/state"),
+                       BulkOptionsOf(flags()), StoreOptionsOf(flags(), 1), parts_->log.get());
     if (!store.ok()) return store.status();
     Shard::Hooks hooks;
     hooks.stores = [](const auto&, const auto&) {};
