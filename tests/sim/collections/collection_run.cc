@@ -17,6 +17,7 @@
 #include "tests/sim/cluster_draw.h"
 #include "tests/sim/cluster_report.h"
 #include "tests/sim/collections/async_workload.h"
+#include "tests/sim/collections/bulk_workload.h"
 #include "tests/sim/collections/troupe.h"
 #include "tests/sim/store_fates.h"
 
@@ -27,6 +28,8 @@ namespace {
 std::vector<WorkloadKind> Kinds() {
   std::vector<WorkloadKind> kinds;
   kinds.push_back(AsyncWorkload());
+  // It comes last, so that its audit also covers what the others delete at their end.
+  kinds.push_back(BulkWorkload());
   return kinds;
 }
 
