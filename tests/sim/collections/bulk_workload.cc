@@ -127,7 +127,7 @@ void LargeValues::Send(Method method, Request request, Write* write,
   *request.mutable_request_id() = stage_->NewRequestId();
   stage_->Write(method, request, [=](const Reply& reply) {
     write->unknown = reply.unknown;
-    if (reply.ok()) answered(reply.response);
+    if (reply.ok()) answered(reply.body);
     done();
   });
 }
@@ -184,7 +184,7 @@ void LargeValues::Get(const std::string& key, const Then& done) {
   const uint64_t known = KnownAt(key).version;
   stage_->Call(Method::kGet, request, [=](const Reply& reply) {
     if (reply.ok()) {
-      const auto response = Parse<kv::v1::GetResponse>(reply.response);
+      const auto response = Parse<kv::v1::GetResponse>(reply.body);
       sights_.push_back(
           {key, response.value(), std::max({known, response.version(), response.read_version()})});
     }
