@@ -88,8 +88,8 @@ std::optional<PutResponse> FailEarly(const ObjectTransfer& transfer,
 
 absl::Status CheckAnnounced(const PutRequest& announced, const PublishRequest& sent) {
   if (announced.size() != 0 && announced.size() != sent.size()) {
-    return InvalidRequestError(absl::StrCat("the object has ", sent.size(), " bytes, but ",
-                                            announced.size(), " were announced: check its source"));
+    return InvalidRequestError(absl::StrCat(sent.size(), " bytes were read, but ", announced.size(),
+                                            " were announced: check its source"));
   }
   if (announced.has_crc32c() && announced.crc32c() != sent.crc32c()) {
     return InvalidRequestError("the object does not have the announced checksum: check its source");
@@ -133,9 +133,11 @@ class Objects::Impl {
     auto publish = transfer.NewRequest<PublishRequest>();
     publish.set_upload_id(upload.upload_id());
     *publish.mutable_options() = request.options();
-    absl::Status status = transfer.SendPieces(
-        upload, [input](size_t size, std::string* piece) { return input->Read(size, piece); },
-        &publish);
+    const auto read = [&](size_t size, std::string* piece) {
+      const bool too_long = request.size() != 0 && publish.size() > request.size();
+      return too_long ? CheckAnnounced(request, publish) : input->Read(size, piece);
+    };
+    absl::Status status = transfer.SendPieces(upload, read, &publish);
     if (status.ok()) status = CheckAnnounced(request, publish);
     if (!status.ok()) return AsNotExecuted(status);
     const auto published = Write<object::v1::PublishResponse>(

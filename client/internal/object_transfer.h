@@ -46,7 +46,7 @@ class ObjectTransfer {
                     const google::protobuf::MessageLite& request,
                     google::protobuf::MessageLite* response) const;
 
-  // Sends all pieces of an upload, and sets the size and the checksum of `publish`.
+  // Sends all pieces of an upload, and adds each to the size and the checksum of `publish`.
   absl::Status SendPieces(const object::v1::BeginUploadResponse& upload, const ReadPiece& read,
                           object::v1::PublishRequest* publish) const;
   absl::StatusOr<std::optional<object::v1::ObjectInfo>> Download(object::v1::GetRequest request,

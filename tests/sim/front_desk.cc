@@ -28,6 +28,10 @@ struct FrontDesk::Completion final : server::CallCompletion {
     answer.pages_at.push_back(desk.hooks_.now());
     return true;
   }
+  server::CallInput TakeInput() override {
+    if (stream == nullptr) return {{}, true};
+    return {std::exchange(stream->input.messages, {}), stream->input.ended};
+  }
   void Done(server::CallResult result) override {
     answer.result = std::move(result);
     Answered once = std::move(answered);

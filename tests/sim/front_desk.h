@@ -38,6 +38,7 @@ struct FrontStream {
   std::function<bool(const absl::Cord&)> page;
   bool resumed = false;
   bool cancelled = false;
+  server::CallInput input{{}, true};  // The client adds its later messages, and sets `resumed`.
 };
 
 class FrontDesk : private server::PeerPort,

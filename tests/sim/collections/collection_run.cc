@@ -18,6 +18,7 @@
 #include "tests/sim/cluster_report.h"
 #include "tests/sim/collections/async_workload.h"
 #include "tests/sim/collections/bulk_workload.h"
+#include "tests/sim/collections/object_workload.h"
 #include "tests/sim/collections/troupe.h"
 #include "tests/sim/store_fates.h"
 
@@ -30,6 +31,7 @@ std::vector<WorkloadKind> Kinds() {
   kinds.push_back(AsyncWorkload());
   // It comes last, so that its audit also covers what the others delete at their end.
   kinds.push_back(BulkWorkload());
+  kinds.push_back(ObjectWorkload());
   return kinds;
 }
 
