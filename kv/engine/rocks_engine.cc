@@ -182,7 +182,7 @@ class RocksEngine : public Engine {
     return std::optional<std::string>(std::move(value));
   }
 
-  bool OutOfSpace() const override { return files_.waits->waiting > 0; }
+  bool OutOfSpace() const override { return WaitsForSpace() || files_.waits->IsCramped(); }
 
   uint64_t DelayedBytesPerSecond() const override {
     return Property(rocksdb::DB::Properties::kActualDelayedWriteRate);
@@ -300,14 +300,16 @@ class RocksEngine : public Engine {
     return found;
   }
 
+  bool WaitsForSpace() const { return files_.waits->waiting > 0; }
+
   bool HasSpaceToFlush() const {
     uint64_t free = 0;
     if (!files_.env->GetFreeSpace(db_->GetName(), &free).ok()) return true;
-    return !OutOfSpace() && free >= UnflushedBytes() + kFreeBytesToClose;
+    return !WaitsForSpace() && free >= UnflushedBytes() + kFreeBytesToClose;
   }
 
   // Returns whether a background thread waits for space or a descriptor, which may never come.
-  bool IsStuck() const { return OutOfSpace() || files_.waits->waiting_to_open > 0; }
+  bool IsStuck() const { return WaitsForSpace() || files_.waits->waiting_to_open > 0; }
 
   // Returns RESOURCE_EXHAUSTED if the flush has to wait for space; it then continues in the
   // background. Checking the free space first is not enough, because a quota may be exhausted.

@@ -10,8 +10,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <mutex>
+#include <system_error>
 #include <utility>
 
 #include "kv/engine/rocks_read_watch.h"
@@ -29,6 +31,10 @@ using rocksdb::IOStatus;
 using rocksdb::Slice;
 
 constexpr int kRetryMicroseconds = 100'000;
+// A compaction leaves this much to the log and to flushes, or less of a small disk.
+constexpr uint64_t kCompactionLeavesBytes = 32 << 20;
+// The disk counts as full for this long after a compaction has given up.
+constexpr uint64_t kCrampedNs = 2'000'000'000;
 
 // Converts an exhausted quota to the status of a full disk.
 template <typename Status>
@@ -58,30 +64,62 @@ auto WaitForSpace(FileWaits* waits, Attempt attempt) {
 
 class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
  public:
-  WaitingFile(std::unique_ptr<FSWritableFile> file, std::shared_ptr<FileWaits> waits)
-      : FSWritableFileOwnerWrapper(std::move(file)), waits_(std::move(waits)) {}
+  // `table_folder` is empty unless the file is a table in the database's own folder.
+  WaitingFile(std::unique_ptr<FSWritableFile> file, std::shared_ptr<FileWaits> waits,
+              std::filesystem::path table_folder)
+      : FSWritableFileOwnerWrapper(std::move(file)),
+        waits_(std::move(waits)),
+        table_folder_(std::move(table_folder)) {}
 
   IOStatus Append(const Slice& data, const IOOptions& options, IODebugContext* debug) override {
     const IOStatus space = ReserveSpace(data.size(), options, debug);
-    return space.IsNoSpace() ? space : WithQuota(target()->Append(data, options, debug));
+    if (space.IsNoSpace() || given_up_) return space;
+    return WithQuota(target()->Append(data, options, debug));
   }
   IOStatus Append(const Slice& data, const IOOptions& options,
                   const rocksdb::DataVerificationInfo& verification,
                   IODebugContext* debug) override {
     const IOStatus space = ReserveSpace(data.size(), options, debug);
-    if (space.IsNoSpace()) return space;
+    if (space.IsNoSpace() || given_up_) return space;
     return WithQuota(target()->Append(data, options, verification, debug));
+  }
+  // RocksDB would allocate a whole table ahead, and so take the last space of the disk.
+  void PrepareWrite(size_t, size_t, const IOOptions&, IODebugContext*) override {}
+
+  // Giving up is only reported here, because RocksDB may abort after a failed append. It closes a
+  // table before it uses it, and removes the table if that fails.
+  IOStatus Close(const IOOptions& options, IODebugContext* debug) override {
+    IOStatus status = target()->Close(options, debug);
+    if (!given_up_) return status;
+    waits_->cramped_until_ns = rocksdb::Env::Default()->NowNanos() + kCrampedNs;
+    status = IOStatus::IOError("the disk has no room for this compaction");
+    status.SetRetryable(true);
+    return status;
   }
 
  private:
   IOStatus ReserveSpace(size_t bytes, const IOOptions& options, IODebugContext* debug) {
-    if (bytes == 0) return IOStatus::OK();
-    return WaitForSpace(waits_.get(), [&] {
-      return target()->Allocate(target()->GetFileSize(options, debug), bytes, options, debug);
-    });
+    if (bytes == 0 || given_up_) return IOStatus::OK();
+    const uint64_t size = target()->GetFileSize(options, debug);
+    const auto allocate = [&] { return target()->Allocate(size, bytes, options, debug); };
+    // Only compactions give the tables that they write there a priority.
+    const bool compacts = !table_folder_.empty() && GetIOPriority() != rocksdb::Env::IO_TOTAL;
+    if (!compacts) return WaitForSpace(waits_.get(), allocate);
+    given_up_ = (size > 0 && !LeavesRoom(bytes)) || WithQuota(allocate()).IsNoSpace();
+    return IOStatus::OK();
+  }
+
+  bool LeavesRoom(uint64_t bytes) const {
+    std::error_code error;
+    const std::filesystem::space_info space = std::filesystem::space(table_folder_, error);
+    return error || space.capacity == 0 ||
+           space.available >=
+               bytes + std::min<uint64_t>(space.capacity / 32, kCompactionLeavesBytes);
   }
 
   const std::shared_ptr<FileWaits> waits_;
+  const std::filesystem::path table_folder_;
+  bool given_up_ = false;  // Appends are dropped, and closing fails.
 };
 
 // Notes whether the manifest may hold a record that RocksDB believes to have failed.
@@ -153,7 +191,8 @@ class WaitingFileSystem : public rocksdb::FileSystemWrapper {
       std::call_once(folder_known_, [&] { folder_ = name.parent_path(); });
       made = std::make_unique<ManifestFile>(std::move(made), &manifest_in_doubt_);
     }
-    *file = std::make_unique<WaitingFile>(std::move(made), waits_);
+    const bool is_table = name.extension() == ".sst" && name.parent_path() == folder_;
+    *file = std::make_unique<WaitingFile>(std::move(made), waits_, is_table ? folder_ : "");
     return status;
   }
 

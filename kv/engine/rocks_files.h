@@ -5,6 +5,10 @@
 // and block the background thread until that succeeds. Meanwhile the memtables fill up, and
 // the engine refuses writes as in any stall. An exhausted quota counts as a full disk.
 //
+// A compaction gives up instead, and RocksDB repeats it a second later. Waiting would take all
+// space that comes free, and keep the tables from the compaction that could drop their deleted
+// rows.
+//
 // When file descriptors run out, creating a file waits too. Opening a file then fails for a
 // foreground read, while background threads try again. Thread-safe.
 
@@ -15,6 +19,7 @@
 #include <rocksdb/file_system.h>
 
 #include <atomic>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -29,6 +34,12 @@ struct FileWaits {
   std::atomic<int> waiting{0};
   // The number of threads that are waiting for a file descriptor.
   std::atomic<int> waiting_to_open{0};
+  // A compaction gave up for lack of space shortly before this time, in Env::NowNanos. It may be 0.
+  std::atomic<uint64_t> cramped_until_ns{0};
+
+  bool IsCramped() const {
+    return cramped_until_ns > 0 && rocksdb::Env::Default()->NowNanos() < cramped_until_ns;
+  }
 };
 
 // Repeats `attempt` while it fails for lack of space or descriptors and `waits` allows waiting.
