@@ -70,6 +70,13 @@ absl::StatusOr<std::unique_ptr<range::Store>> StoreRuntime::Open(
   absl::StatusOr<std::unique_ptr<range::Store>> opened =
       range::Store::Open(options, ports, ReadClocks());
   if (opened.ok()) return opened;
+  if (absl::IsResourceExhausted(opened.status()) && disk_->files->ReserveBytes() > 0) {
+    kv::BulkOptions spent = bulk;
+    spent.reserve_spent_bytes = disk_->files->ReserveBytes();
+    disk_->files->SetReserve(0, 0);
+    disk_.reset();
+    if (bulk.reserve_spent_bytes == 0) return Open(rocks, spent, options, log);
+  }
   // The engine holds the lock of its folder, which the next attempt needs.
   disk_.reset();
   return absl::Status(opened.status().code(), absl::StrCat("--storage-dir ", storage_dir_, ": ",

@@ -53,6 +53,9 @@ class FullDiskTest : public ::testing::Test {
     options.binary = "server/rasputind";
     options.directory = directory;
     options.flags = flags;
+    // These tests are about a disk with nothing left. tests/collections tests the way out by
+    // deleting.
+    options.flags.push_back("--bulk-reserve-bytes=0");
     servers_ = std::make_unique<ServerCluster>(options);
     data_ = servers_->Home(0) + "/data";
     ASSERT_EQ(mkdir(data_.c_str(), 0700), 0);
@@ -191,6 +194,12 @@ TEST_F(FullDiskTest, OneFullDiskOfThreeStopsOnlyTheWritesThatItsStoreLeads) {
   EXPECT_EQ(refused.code(), absl::StatusCode::kResourceExhausted);
   EXPECT_THAT(std::string(refused.message()),
               AllOf(HasSubstr("the disk of store"), HasSubstr("full"), HasSubstr("not executed")));
+  // Deletions go on until the log is full too [C-8].
+  kv::v1::DeleteRequest deletion;
+  deletion.set_key(std::string(8000, 'k'));
+  absl::Status deleted;
+  for (int i = 0; i < 20'000 && deleted.ok(); ++i) deleted = client_->Delete(deletion).status();
+  EXPECT_EQ(deleted.code(), absl::StatusCode::kResourceExhausted);
   txn::v1::SnapshotRequest snapshot;
   snapshot.add_intervals();
   EXPECT_THAT(client_->Snapshot(snapshot).status().ToString(), HasSubstr("need a write too"));

@@ -63,7 +63,8 @@ class Laggards:
 
 def measure(cluster):
     """Returns the MiB of node 0's history, engine folder and resident memory."""
-    disk = subprocess.run(["du", "-sb", os.path.join(cluster.folder, "n0/state")],
+    disk = subprocess.run(["du", "-sB1", "--exclude=RESERVE",
+                           os.path.join(cluster.folder, "n0/state")],
                           capture_output=True, check=False).stdout.split()[0]
     return [int(size) // MIB for size in (
         cluster.metric(0, "rasputin_history_bytes"), disk, cluster.resident_bytes(0))]
