@@ -684,6 +684,41 @@ std::vector<CommandRow> BackupCommands() {
   };
 }
 
+std::vector<CommandRow> MetricsCommands() {
+  const FlagRow collection = {"collection", "NAME", "metrics",
+                              "Collection of the type timeseries."};
+  return {
+      {"metrics record",
+       "METRIC VALUE",
+       "Records a value. With VALUE '-', it records one from each line of standard input. Write "
+       "'--' before a negative value.",
+       {collection,
+        {"label", "NAME=VALUE", "", "A label of the series; may be repeated."},
+        {"time", "TIME", "", "When it was measured, like 2026-03-01T12:00:00Z or -5m."},
+        {"encoding", "NAME", "", "Of input that is not UTF-8 and has no byte order mark."},
+        {"durability", "MODE", "", "With quorum, it waits even in a collection that is async."}}},
+      {"metrics query",
+       "METRIC",
+       "Adds up the values of a metric. Exit code 1 if there are none. It also takes --output "
+       "openmetrics.",
+       {collection,
+        {"label", "NAME=VALUE", "",
+         "Only series with this label, or with NAME!=VALUE without it; may be repeated."},
+        {"by", "NAME,...", "", "Shows a group for each value of these labels."},
+        {"quantile", "NUMBER,...", "", "Shows these quantiles, like 0.5,0.99."},
+        {"last", "TIME", "1h", "The length of the span."},
+        {"from", "TIME", "", "Its beginning instead, like 2026-03-01T12:00:00Z or -2d."},
+        {"to", "TIME", "", "Its end."},
+        {"step", "TIME", "", "Shows a row for each part of the span of this length."},
+        kAt,
+        {"at-least", "VERSION", "", "Waits for this version, such as that of an early answer."}}},
+      {"metrics series",
+       "[PREFIX]",
+       "Lists the metrics with most series, and their labels with most values.",
+       {collection}},
+  };
+}
+
 CommandTable MakeTable() {
   CommandTable table;
   table.program = "rasputin";
@@ -707,9 +742,9 @@ CommandTable MakeTable() {
   };
   for (const auto& commands :
        {KvCommands(), BulkCommands(), BackupCommands(), TxnCommands(), ChangeCommands(),
-        ClientLeaseCommands(), LogCommands(), ObjectCommands(), CollectionCommands(),
-        AdminCommands(), LoadCommands(), StoreCommands(), WithdrawCommands(), CertsCommands(),
-        RoleCommands(), UserCommands(), CredentialCommands()}) {
+        ClientLeaseCommands(), LogCommands(), ObjectCommands(), MetricsCommands(),
+        CollectionCommands(), AdminCommands(), LoadCommands(), StoreCommands(), WithdrawCommands(),
+        CertsCommands(), RoleCommands(), UserCommands(), CredentialCommands()}) {
     table.commands.insert(table.commands.end(), commands.begin(), commands.end());
   }
   table.commands.push_back(BenchCommand());

@@ -32,6 +32,7 @@
 #include "client/cli/member_commands.h"
 #include "client/cli/object_commands.h"
 #include "client/cli/placement_commands.h"
+#include "client/cli/timeseries_commands.h"
 #include "client/cli/txn_commands.h"
 #include "client/cli/user_commands.h"
 #include "client/cli/withdraw_commands.h"
@@ -95,6 +96,9 @@ Command FindFunction(const std::string& name) {
       {"object put", ObjectPut},
       {"object rm", ObjectRm},
       {"object stat", ObjectStat},
+      {"metrics query", MetricsQuery},
+      {"metrics record", MetricsRecord},
+      {"metrics series", MetricsSeries},
       {"range describe", RangeDescribe},
       {"range ls", RangeLs},
       {"range merge", RangeMerge},
@@ -157,9 +161,11 @@ absl::Status CheckNames(const CommandLine& line) {
 absl::Status Prepare(const std::string& endpoints, Context* context) {
   const CommandLine& line = context->line;
   const std::string output = line.Text("output");
-  if (output != "table" && output != "json") {
-    return absl::InvalidArgumentError(
-        absl::StrCat("flag --output must be table or json, not '", output, "'"));
+  const bool has_openmetrics = line.command->name == "metrics query";
+  if (output != "table" && output != "json" && !(has_openmetrics && output == "openmetrics")) {
+    return absl::InvalidArgumentError(absl::StrCat("flag --output must be table or json",
+                                                   has_openmetrics ? " or openmetrics" : "",
+                                                   ", not '", output, "'"));
   }
   if (absl::Status names = CheckNames(line); !names.ok()) return names;
   context->json = output == "json";

@@ -50,6 +50,17 @@ std::string OutcomesBegin(uint64_t range_id, uint64_t client_id) {
   return key;
 }
 
+bool AreReceiptsOfOneRecord(absl::string_view one, absl::string_view other) {
+  return static_cast<Operation>(one[1]) == Operation::kRecord &&
+         one.substr(0, kOutcomeHeaderBytes) == other.substr(0, kOutcomeHeaderBytes);
+}
+
+// [C-13] Each range has noted its own cells of the request; see kv/timeseries/receipt.h.
+void JoinReceipts(absl::string_view from, std::string* into) {
+  into->resize(std::max(into->size(), from.size()));
+  for (size_t i = kOutcomeHeaderBytes; i < from.size(); ++i) (*into)[i] |= from[i];
+}
+
 }  // namespace
 
 // Lists the clients in the order in which they are checked for being idle. Every client with a row
@@ -272,7 +283,11 @@ absl::Status SessionTable::MergeOutcomes(uint64_t from, uint64_t into, IndexedBa
       status = CheckRow(**held, kOutcomeHeaderBytes, "session outcome");
       if (!status.ok()) return status;
       const uint64_t sequence = ReadFixed64(absl::string_view(**held).substr(2));
-      if (sequence >= ReadFixed64(absl::string_view(row).substr(2))) continue;
+      if (AreReceiptsOfOneRecord(**held, row)) {
+        JoinReceipts(**held, &row);
+      } else if (sequence >= ReadFixed64(absl::string_view(row).substr(2))) {
+        continue;
+      }
     }
     batch->Put(std::move(key), std::move(row));
   }

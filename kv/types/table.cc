@@ -6,6 +6,7 @@
 #include "kv/log/log_type.h"
 #include "kv/object/object_type.h"
 #include "kv/pairs/pairs_type.h"
+#include "kv/timeseries/timeseries_type.h"
 #include "kv/txn/txn_commands.h"
 
 namespace rasputin::kv {
@@ -19,6 +20,7 @@ constexpr TypeEntry kTypes[] = {
     {type::v1::COLLECTION_TYPE_CLIENT_LEASES, "client-leases", Keys::kPlain, 1, PairsType},
     {type::v1::COLLECTION_TYPE_LOG, "log", Keys::kItems, 4, LogType},
     {type::v1::COLLECTION_TYPE_OBJECT, "object", Keys::kItems, 4, ObjectType},
+    {type::v1::COLLECTION_TYPE_TIMESERIES, "timeseries", Keys::kItems, 4, TimeseriesType},
 };
 
 }  // namespace

@@ -29,6 +29,7 @@
 #include "server/calls/call_status.h"
 #include "server/calls/pipeline_message.h"
 #include "server/calls/txn_request.h"
+#include "server/ports/otlp_envelope.h"
 
 namespace rasputin::server {
 namespace {
@@ -57,6 +58,7 @@ bool MayBeLarge(Demand demand) {
     case Demand::kPipeline:
     case Demand::kCommit:
     case Demand::kRecord:
+    case Demand::kExport:
     case Demand::kFillItem:
     case Demand::kAdmin:
       return true;
@@ -129,6 +131,7 @@ class Check {
     return principal_.has_all_keys() ? absl::OkStatus() : Item(demand, request_.Flatten());
   }
   absl::Status Record();
+  absl::Status Export();
 
  private:
   absl::Status Item(Demand demand, absl::string_view message);
@@ -362,6 +365,12 @@ absl::Status Check::Record() {
   return absl::InvalidArgumentError("the request has no cells: give at least one");
 }
 
+absl::Status Check::Export() {
+  const std::string collection = OtlpCollection(request_);
+  return Require(grants_.Covers(ACTION_WRITE, RealName(collection), {}), "write all metrics in",
+                 RealName(collection));
+}
+
 rasputin::v1::ErrorReason ReasonOf(absl::StatusCode code) {
   switch (code) {
     case absl::StatusCode::kUnauthenticated:
@@ -438,6 +447,8 @@ absl::Status CheckRequest(const Principal& principal, Demand demand, absl::Cord*
       return check.LookupRange();
     case Demand::kRecord:
       return check.Record();
+    case Demand::kExport:
+      return check.Export();
     case Demand::kReadItem:
     case Demand::kWriteItem:
     case Demand::kFillItem:

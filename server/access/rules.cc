@@ -50,6 +50,7 @@ constexpr std::pair<Rpc, Rule> kRules[] = {
     {Rpc::kTimeseriesQuery, {Demand::kReadItem, Effect::kNone}},
     {Rpc::kTimeseriesScan, {Demand::kListItems, Effect::kNone}},
     {Rpc::kTimeseriesListMetrics, {Demand::kListItems, Effect::kNone}},
+    {Rpc::kMetricsExport, {Demand::kExport, Effect::kData}},
     {Rpc::kCollectionCreateCollection, {Demand::kCreateCollection, Effect::kCluster}},
     {Rpc::kCollectionUpdateCollection, {Demand::kUpdateCollection, Effect::kCluster}},
     {Rpc::kCollectionDropCollection, {Demand::kDropCollection, Effect::kCluster}},

@@ -41,6 +41,7 @@ enum class Demand : uint8_t {
   kGetCollection,
   kLookupRange,
   kRecord,
+  kExport,
   // These depend on the collection and on the name of a stream, an object or a metric.
   kReadItem,
   kWriteItem,

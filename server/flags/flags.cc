@@ -439,6 +439,8 @@ std::vector<Flag> AllFlags() {
   for (Flag& flag : QueueFlags()) flags.push_back(std::move(flag));
   for (Flag& flag : HistoryFlags()) flags.push_back(std::move(flag));
   for (Flag& flag : ObjectFlags()) flags.push_back(std::move(flag));
+  flags.push_back(Number("range-series-max", "COUNT", &Flags::range_series_max, 1, 1 << 30,
+                         "A range of time series refuses new series while it has so many."));
   flags.push_back(
       Number("connections-max", "COUNT", &Flags::connections_max, 16, 1 << 20,
              "Connections of clients that may be open at a time, half of them from one address; "

@@ -43,6 +43,9 @@
 #include "server/calls/peer_calls.h"
 #include "server/calls/set_combiner.h"
 #include "server/calls/snapshot_calls.h"
+#include "server/calls/timeseries/query_calls.h"
+#include "server/calls/timeseries/record_calls.h"
+#include "server/calls/timeseries/roll_up_job.h"
 #include "server/calls/txn_calls.h"
 #include "server/calls/upkeep.h"
 #include "server/client_leases/lease_ranges.h"
@@ -145,7 +148,9 @@ class FrontEnd::Impl {
         drop_watch(&meta, &dispatcher, &dropper),
         quota_watch(&items),
         placement(options, ports.decisions, &calls, &meta, &dispatcher, &lease_calls,
-                  &replica_calls, &decisions, &counters) {}
+                  &replica_calls, &decisions, &counters) {
+    upkeep.SetJob(type::v1::COLLECTION_TYPE_TIMESERIES, NewRollUpJob(&items, &counters.timeseries));
+  }
 
   // These two return functions that use members which are constructed later. No constructor calls
   // those functions.
@@ -217,6 +222,8 @@ class FrontEnd::Impl {
   SnapshotCalls snapshot_calls;
   LogCalls log_calls;
   ObjectCalls object_calls;
+  RecordCalls record_calls{&items, &counters.timeseries};
+  QueryCalls query_calls{&items, &counters.timeseries};
   ClientLeaseIds client_lease_ids;
   ClientLeaseCalls client_lease_calls;
   AuthCalls auth_calls;
@@ -264,6 +271,14 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
     case Method::kRevokeClientLease:
     case Method::kGetClientLease:
       return client_lease_calls.Start(now, id, call.method, call.request, deadline);
+    case Method::kTimeseriesRecord:
+      return record_calls.Record(now, id, std::move(call.request), deadline);
+    case Method::kOtlpExport:
+      return record_calls.Export(now, id, call.request, deadline);
+    case Method::kTimeseriesQuery:
+    case Method::kTimeseriesScan:
+    case Method::kTimeseriesListMetrics:
+      return query_calls.Start(now, id, call.method, call.request, deadline);
     default:
       if (LogCalls::Serves(call.method))
         return log_calls.Start(now, id, call.method, std::move(call.request), deadline);
@@ -357,6 +372,7 @@ void FrontEnd::Resume(const ClockReading& now, CallId call) {
   impl_->kv_calls.Resume(now, call);
   impl_->log_calls.Resume(now, call);
   impl_->object_calls.Resume(now, call);
+  impl_->query_calls.Resume(now, call);
   impl_->follow_calls.Resume(call);
   impl_->change_calls.Resume(call);
 }
@@ -366,6 +382,7 @@ void FrontEnd::Cancel(CallId call) {
   impl_->kv_calls.Cancel(call);
   impl_->log_calls.Cancel(call);
   impl_->object_calls.Cancel(call);
+  impl_->query_calls.Cancel(call);
   impl_->pipeline_calls.Cancel(call);
   impl_->follow_calls.Cancel(call);
   impl_->change_calls.Cancel(call);

@@ -24,6 +24,7 @@ void MetricsPage::AddStoreMetrics() {
   changes_.AddTo(registry_);
   client_leases_.AddTo(registry_);
   logs_.AddTo(registry_);
+  timeseries_.AddTo(registry_);
   consensus::log::SharedLog* log = runtime_->shard()->store()->log();
   registry_->AddCounterSource("rasputin_log_syncs_total", "Syncs of the shared log.",
                               [log] { return static_cast<double>(log->stats().syncs); });
@@ -103,6 +104,7 @@ void MetricsPage::Sample() {
   directory_reads_ = shard->front()->counters().directory_reads;
   logs_.Update(shard->front()->counters());
   client_leases_.Update(shard->front()->counters());
+  timeseries_.Update(shard->front()->counters());
   changes_.Update(shard->front()->counters().subscriptions, counters.changes);
   StoreActivity activity;
   activity.total = store->TotalLoad(ReadClocks());

@@ -17,6 +17,7 @@
 #include "server/metrics/client_lease_metrics.h"
 #include "server/metrics/metrics.h"
 #include "server/metrics/record_log_metrics.h"
+#include "server/metrics/timeseries_metrics.h"
 #include "server/runtime/store_runtime.h"
 
 namespace rasputin::server {
@@ -51,6 +52,7 @@ class MetricsPage {
   ChangeMetrics changes_;
   ClientLeaseMetrics client_leases_;
   RecordLogMetrics logs_;
+  TimeseriesMetrics timeseries_;
 };
 
 }  // namespace rasputin::server

@@ -77,6 +77,7 @@ constexpr FrontMethod kFrontMethods[] = {
     {"/rasputin.timeseries.v1.TimeseriesService/Query", Method::kTimeseriesQuery},
     {"/rasputin.timeseries.v1.TimeseriesService/Scan", Method::kTimeseriesScan},
     {"/rasputin.timeseries.v1.TimeseriesService/ListMetrics", Method::kTimeseriesListMetrics},
+    {"/opentelemetry.proto.collector.metrics.v1.MetricsService/Export", Method::kOtlpExport},
     {"/rasputin.admin.v1.CollectionService/CreateCollection", Method::kCreateCollection},
     {"/rasputin.admin.v1.CollectionService/GetCollection", Method::kGetCollection},
     {"/rasputin.admin.v1.CollectionService/ListCollections", Method::kListCollections},

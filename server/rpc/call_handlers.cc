@@ -15,6 +15,7 @@
 #include "absl/strings/string_view.h"
 #include "server/access/request_check.h"
 #include "server/access/rules.h"
+#include "server/ports/otlp_envelope.h"
 #include "server/ports/ports.h"
 #include "server/rpc/stream_guard.h"
 
@@ -195,6 +196,9 @@ class OneRequestHandler final : public CallHandler {
     std::optional<absl::Cord> request = stream_->TakeOnlyRequest();
     if (stream_->finished()) NewCall()->ReportRefusal(stream_->status().code());
     if (!request.has_value()) return;
+    if (method_.rpc == Rpc::kMetricsExport) {
+      request = SealOtlp(stream_->headers().collection, *std::move(request));
+    }
     if (!Allows(&*request)) return Refuse();
     absl::Cord response;
     if (ServeDirectly(&*request, &response)) return stream_->Answer(std::move(response));

@@ -162,6 +162,7 @@ FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed) {
   front.upgrade.period = kStoresPeriod;
   front.upgrade.finish_after = std::chrono::seconds(flags.finish_upgrade_after_seconds);
   front.history = HistoryOptionsOf(flags);
+  front.timeseries.range_series_max = flags.range_series_max;
   front.objects.upload_duration = std::chrono::seconds(flags.object_upload_seconds);
   front.objects.memory_bytes = flags.object_memory_bytes;
   front.objects.keep_free_bytes_min = 2 * flags.bulk_free_bytes_min + flags.bulk_reserve_bytes;

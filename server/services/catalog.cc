@@ -11,6 +11,7 @@
 #include "grpc/health/v1/health.pb.h"
 #include "grpc/reflection/v1/reflection.pb.h"
 #include "grpc/reflection/v1alpha/reflection.pb.h"
+#include "otlp/otlp.pb.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/auth/v1/auth.pb.h"
 #include "rasputin/change/v1/change.pb.h"
@@ -92,6 +93,7 @@ Catalog::Catalog() {
   AddFile(log::v1::AppendRequest::descriptor()->file());
   AddFile(object::v1::PutRequest::descriptor()->file());
   AddFile(timeseries::v1::RecordRequest::descriptor()->file());
+  AddFile(opentelemetry::proto::collector::metrics::v1::Metric::descriptor()->file());
   AddFile(admin::v1::InitRequest::descriptor()->file());
   AddFile(auth::v1::WhoAmIRequest::descriptor()->file());
   AddFile(grpc::health::v1::HealthCheckRequest::descriptor()->file());

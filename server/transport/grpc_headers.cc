@@ -16,6 +16,7 @@ namespace {
 constexpr size_t kHeaderOverheadBytes = 32;
 // Every token is far shorter, and each open call keeps a copy.
 constexpr size_t kAuthorizationBytesMax = 1 << 10;
+constexpr size_t kCollectionBytesMax = 256;
 // Nanoseconds in 64 bits end after 292 years.
 constexpr consensus::Duration kTimeoutMax = std::chrono::hours(100 * 366 * 24);
 
@@ -34,6 +35,8 @@ void RequestHeaders::Add(absl::string_view name, absl::string_view value) {
     path.assign(value.data(), value.size());
   } else if (name == ":method") {
     is_post = value == "POST";
+  } else if (name == "rasputin-collection") {
+    collection = std::string(value.substr(0, kCollectionBytesMax));
   } else if (name == "authorization") {
     authorization_repeated = authorization.has_value();
     if (!authorization_repeated) authorization.emplace(value.substr(0, kAuthorizationBytesMax));

@@ -28,6 +28,7 @@ def _read_protos():
     """Returns all messages, and all RPCs under names such as "KvService/Get"."""
     sources = glob.glob("api/**/*.proto", recursive=True)
     sources += glob.glob("third_party/grpc/**/*.proto", recursive=True)
+    sources.append("third_party/otlp/otlp.proto")
     with tempfile.NamedTemporaryFile(dir=os.environ.get("TEST_TMPDIR")) as out:
         subprocess.run(["/usr/bin/protoc", "-Iapi", "-Ithird_party", "--include_imports",
                         "-o" + out.name, *sources], check=True)
@@ -99,17 +100,17 @@ class Caller:
     def close(self):
         self._channel.close()
 
-    def start(self, rpc, request, seconds=PATIENCE_SECONDS):
+    def start(self, rpc, request, seconds=PATIENCE_SECONDS, headers=()):
         """Returns what a generated stub would return."""
         stub, _ = self._methods(RPCS[rpc].service)[RPCS[rpc].method.name]
-        return stub(request, timeout=seconds, metadata=self.headers)
+        return stub(request, timeout=seconds, metadata=[*self.headers, *headers])
 
-    def call(self, rpc, seconds=PATIENCE_SECONDS, **fields):
+    def call(self, rpc, seconds=PATIENCE_SECONDS, headers=(), **fields):
         """Sends one request. An endless stream is read until it has shown the present state."""
         request, method = request_of(rpc, **fields), RPCS[rpc].method
         try:
             result = self.start(rpc, iter([request]) if method.client_streaming else request,
-                                seconds)
+                                seconds, headers)
         except grpc.RpcError as error:
             return _failure(error, [])
         if not method.server_streaming:

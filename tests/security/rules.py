@@ -57,6 +57,7 @@ NEUTRAL_FIELDS = {
     "RecordRequest": "request_id durability replace",
     "QueryRequest": "conditions from_ms to_ms step_ms quantiles group_by with_buckets at "
                     "at_least_version",
+    "ExportMetricsServiceRequest": "resource_metrics",
     "PipelineRequest": "timeout_ms",
     "CollectionOptions": "replication_factor placement history_retention_ms real_time_order "
                          "durability quota_bytes retention_ms retention_bytes partitions keep_ms "
@@ -91,6 +92,7 @@ class Case(NamedTuple):
     codes: tuple = ("OK",)  # An allowed call ends with one of these.
     root_codes: tuple = ()  # These replace `codes` for root, who cannot have tokens.
     refusal: str = "PERMISSION_DENIED"  # A user without the right gets this code.
+    headers: tuple = ()
 
 
 def _grants(principal, actions, collection):
@@ -328,6 +330,10 @@ def _auth_cases(token_of_other):
 
 
 def _standard_cases():
+    for collection in ("orders", "orders2", ""):
+        yield Case("opentelemetry.proto.collector.metrics.v1.MetricsService/Export",
+                   covers("write", collection or "metrics", b"", b""), {}, OK_OR_VOID,
+                   headers=(("rasputin-collection", collection),))
     yield Case("grpc.health.v1.Health/Check", _anybody, {})
     yield Case("grpc.health.v1.Health/Watch", _anybody, {})
     for version in ("v1", "v1alpha"):

@@ -15,7 +15,8 @@ GRANTS = {action: grant(action) for action in ("inspect", "operate", "admin")}
 GRANTS.update({action: grant(action, "orders", rules.START, rules.END)
                for action in ("read", "write")}, manage=grant("manage", "scratch*"))
 USERS = {"nothing": [], "all": list(GRANTS.values()),
-         "wide": [grant("read", "orders*"), grant("write", "orders", rules.START)]}
+         "wide": [grant("read", "orders*"), grant("write", "orders", rules.START),
+                  grant("write", "metrics")]}
 for _action, _grant in GRANTS.items():
     USERS["only-" + _action] = [_grant]
     USERS["all-but-" + _action] = [one for one in GRANTS.values() if one is not _grant]
@@ -45,7 +46,8 @@ class Principal:
         to_peer = case.rpc.startswith("PeerService/")
         fields = {name: value(self) if callable(value) else value
                   for name, value in case.fields.items()}
-        answer = (self._peers if to_peer else self._clients)[node].call(case.rpc, **fields)
+        answer = (self._peers if to_peer else self._clients)[node].call(
+            case.rpc, headers=case.headers, **fields)
         if answer.code == "OK" and case.rpc in ("KvService/Pipeline", "KvService/Batch"):
             codes = {result.error.code for result in answer.responses[0].results}
             answer = answer._replace(code="+".join(CODE_NAMES[code] for code in codes),

@@ -1,0 +1,252 @@
+// See timeseries_recorder.h.
+
+#include "client/timeseries_recorder.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "api/timeseries/histogram.h"
+#include "api/timeseries/series.h"
+#include "client/cancellation.h"
+#include "client/internal/repeat_status.h"
+#include "client/internal/request_stamp.h"
+#include "client/status.h"
+#include "rasputin/timeseries/v1/timeseries.pb.h"
+
+namespace rasputin::client {
+namespace {
+
+using timeseries::v1::Cell;
+
+// Holds the cells that wait to be sent, and counts losses.
+class Backlog {
+ public:
+  explicit Backlog(uint64_t bytes_max) : bytes_max_(bytes_max) {}
+
+  void Push(const Cell& cell) {
+    std::string bytes = cell.SerializeAsString();
+    std::unique_lock<std::mutex> lock(mutex_);
+    if (bytes_ + bytes.size() > bytes_max_) {
+      lock.unlock();
+      return Lose(cell.histogram().count(),
+                  absl::ResourceExhaustedError("too many cells wait for the cluster: check that it "
+                                               "serves, or raise backlog_bytes_max"));
+    }
+    bytes_ += bytes.size();
+    cells_.push_back(std::move(bytes));
+  }
+
+  size_t size() const {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    return cells_.size();
+  }
+
+  // There must be a cell.
+  std::string Pop() {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    std::string bytes = std::move(cells_.front());
+    cells_.pop_front();
+    bytes_ -= bytes.size();
+    return bytes;
+  }
+
+  void Lose(uint64_t values, const absl::Status& cause) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    lost_ += values;
+    cause_.Update(cause);
+  }
+
+  uint64_t lost() const { return lost_; }
+  absl::Status TakeCause() {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    return std::exchange(cause_, absl::OkStatus());
+  }
+
+ private:
+  const uint64_t bytes_max_;
+  mutable std::mutex mutex_;
+  std::deque<std::string> cells_;
+  uint64_t bytes_ = 0;
+  std::atomic<uint64_t> lost_{0};
+  absl::Status cause_;
+};
+
+class CountingSeries final : public TimeseriesRecorder::Series {
+ public:
+  CountingSeries(Cell named, uint64_t interval_ms, Backlog* backlog)
+      : named_(std::move(named)), interval_ms_(interval_ms), backlog_(backlog) {}
+
+  void Add(double value) override {
+    if (!api::IsRecordable(value)) {
+      return backlog_->Lose(
+          1, InvalidRequestError(
+                 "a value is NaN, infinite or further than 2^64 from 0: leave it out"));
+    }
+    const std::lock_guard<std::mutex> lock(mutex_);
+    const uint64_t now_ms = NowMs();
+    if (HasEnded(now_ms)) Close(now_ms);
+    histogram_.Add(value, now_ms);
+  }
+
+  void HandOver(bool unfinished_too) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    const uint64_t now_ms = NowMs();
+    if (unfinished_too || HasEnded(now_ms)) Close(now_ms);
+  }
+
+ private:
+  // This also holds if the clock was set back.
+  bool HasEnded(uint64_t now_ms) const { return now_ms - start_ms_ >= interval_ms_; }
+
+  void Close(uint64_t now_ms) {
+    start_ms_ = now_ms - now_ms % interval_ms_;
+    if (histogram_.empty()) return;
+    Cell cell = named_;
+    cell.set_time_ms(histogram_.summary().last_time_ms);
+    histogram_.ToMessage(/*with_buckets=*/true, cell.mutable_histogram());
+    histogram_.Clear();
+    backlog_->Push(cell);
+  }
+
+  const Cell named_;
+  const uint64_t interval_ms_;
+  Backlog* const backlog_;
+  std::mutex mutex_;
+  uint64_t start_ms_ = 0;
+  api::Histogram histogram_;
+};
+
+}  // namespace
+
+class TimeseriesRecorder::Impl {
+ public:
+  Impl(Timeseries* client, const RecorderOptions& options)
+      : client_(client),
+        interval_(std::max(options.interval, std::chrono::milliseconds(1))),
+        series_max_(options.series_max),
+        backlog_(options.backlog_bytes_max) {
+    request_.set_collection(options.collection);
+    sender_ = std::thread([this] {
+      pthread_setname_np(pthread_self(), "recorder");
+      // The rounds are not aligned with the intervals, so that programs do not all send at once.
+      while (!stopped_.Await(std::chrono::steady_clock::now() + interval_))
+        Send(/*unfinished_too=*/false).IgnoreError();
+    });
+  }
+
+  ~Impl() {
+    stopped_.Cancel();
+    sender_.join();
+    Send(/*unfinished_too=*/true).IgnoreError();
+  }
+
+  absl::StatusOr<Series*> GetSeries(Cell named) {
+    const absl::StatusOr<std::string> key = api::SeriesKey(named);
+    if (!key.ok()) return InvalidRequestError(std::string(key.status().message()));
+    const std::lock_guard<std::mutex> lock(series_mutex_);
+    if (series_.size() >= series_max_ && series_.count(*key) == 0) {
+      return InvalidRequestError(
+          absl::StrCat("the recorder has ", series_max_,
+                       " series: use labels with fewer values, or raise series_max"));
+    }
+    return &series_.try_emplace(*key, std::move(named), interval_.count(), &backlog_).first->second;
+  }
+
+  // Returns why cells still wait.
+  absl::Status Send(bool unfinished_too) {
+    const std::lock_guard<std::mutex> lock(send_mutex_);
+    for (CountingSeries* series : ListSeries()) series->HandOver(unfinished_too);
+    absl::Status status = request_.cells().empty() ? absl::OkStatus() : SendRequest();
+    for (size_t left = backlog_.size(); status.ok() && left > 0; status = SendRequest()) {
+      for (size_t cells = 0, bytes = 0;
+           left > 0 && cells < api::kRecordCellsMax && bytes < api::kRecordBytesMax / 2;
+           ++cells, --left) {
+        const std::string cell = backlog_.Pop();
+        request_.add_cells()->ParseFromString(cell);
+        bytes += cell.size();
+      }
+    }
+    return status;
+  }
+
+  Backlog& backlog() { return backlog_; }
+
+ private:
+  std::vector<CountingSeries*> ListSeries() {
+    const std::lock_guard<std::mutex> lock(series_mutex_);
+    std::vector<CountingSeries*> all;
+    for (auto& entry : series_) all.push_back(&entry.second);
+    return all;
+  }
+
+  // After an error the request stays as it is, because a part of it may count already.
+  absl::Status SendRequest() {
+    const absl::StatusOr<timeseries::v1::RecordResponse> response = client_->Record(request_, &id_);
+    if (response.ok()) {
+      for (const timeseries::v1::Refusal& refusal : response->refusals()) {
+        for (const int place : refusal.cells()) {
+          if (place < 0 || place >= request_.cells_size()) continue;
+          backlog_.Lose(request_.cells(place).histogram().count(),
+                        UnmetConditionError(refusal.message()));
+        }
+      }
+    } else if (id_.client_id() != 0 ||
+               (!OutcomeIsUnknown(response.status()) && MayPass(response.status()))) {
+      return response.status();
+    } else {
+      for (const Cell& cell : request_.cells())
+        backlog_.Lose(cell.histogram().count(), response.status());
+    }
+    request_.clear_cells();
+    return absl::OkStatus();
+  }
+
+  Timeseries* const client_;
+  const std::chrono::milliseconds interval_;
+  const uint64_t series_max_;
+  Backlog backlog_;
+  std::mutex series_mutex_;
+  std::map<std::string, CountingSeries> series_;
+  std::mutex send_mutex_;  // It guards the request and its id.
+  timeseries::v1::RecordRequest request_;
+  type::v1::RequestId id_;
+  Cancellation stopped_;
+  std::thread sender_;
+};
+
+TimeseriesRecorder::TimeseriesRecorder(Timeseries* client, const RecorderOptions& options)
+    : impl_(std::make_unique<Impl>(client, options)) {}
+TimeseriesRecorder::~TimeseriesRecorder() = default;
+
+absl::StatusOr<TimeseriesRecorder::Series*> TimeseriesRecorder::GetSeries(
+    const std::string& metric, const std::map<std::string, std::string>& labels) {
+  Cell named;
+  named.set_metric(metric);
+  named.mutable_labels()->insert(labels.begin(), labels.end());
+  return impl_->GetSeries(std::move(named));
+}
+
+absl::Status TimeseriesRecorder::Flush() {
+  const absl::Status waiting = impl_->Send(/*unfinished_too=*/true);
+  return waiting.ok() ? impl_->backlog().TakeCause() : waiting;
+}
+
+uint64_t TimeseriesRecorder::lost() const { return impl_->backlog().lost(); }
+
+}  // namespace rasputin::client

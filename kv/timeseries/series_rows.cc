@@ -1,0 +1,112 @@
+// See series_rows.h.
+
+#include "kv/timeseries/series_rows.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "api/timeseries/histogram.h"
+#include "api/timeseries/series.h"
+#include "kv/format/key.h"
+#include "kv/format/range_row_kind.h"
+
+namespace rasputin::kv {
+namespace {
+
+constexpr char kFormat = 1;
+
+}  // namespace
+
+size_t LabelBytes(absl::string_view position) {
+  return api::ForEachLabel(position, [](absl::string_view, absl::string_view) {});
+}
+
+absl::string_view SeriesOf(absl::string_view key) {
+  absl::string_view position = key;
+  const size_t metric_bytes = api::TakeEscaped(&position).size();
+  const size_t label_bytes = LabelBytes(position);
+  return key.substr(0, label_bytes == 0 ? 0 : metric_bytes + label_bytes);
+}
+
+std::string SeriesEnd(absl::string_view series) { return absl::StrCat(series, "\xff"); }
+
+std::string CellKey(absl::string_view series, uint64_t start_ms, int level) {
+  std::string key;
+  key.reserve(series.size() + api::kCellSuffixBytes);
+  key.append(series.data(), series.size());
+  AppendFixed64(start_ms, &key);
+  key.push_back(static_cast<char>(level));
+  return key;
+}
+
+std::optional<CellPlace> PlaceOfCell(absl::string_view series, absl::string_view key) {
+  if (key.size() != series.size() + api::kCellSuffixBytes) return std::nullopt;
+  return CellPlace{ReadFixed64(key.substr(series.size())), static_cast<uint8_t>(key.back())};
+}
+
+absl::Status DecodeCell(absl::string_view key, absl::string_view payload,
+                        timeseries::v1::Cell* cell) {
+  cell->set_metric(api::Unescaped(api::TakeEscaped(&key)));
+  api::Histogram histogram;
+  if (!api::ParseCellPosition(key, cell) || !histogram.AddEncoded(payload))
+    return DamagedSeriesRow();
+  histogram.ToMessage(/*with_buckets=*/true, cell->mutable_histogram());
+  return absl::OkStatus();
+}
+
+absl::Status DamagedSeriesRow() {
+  return absl::DataLossError(
+      "a row of a time series is malformed: this program is older, or the data is damaged");
+}
+
+absl::StatusOr<SeriesHead> SeriesHead::Decode(absl::string_view payload) {
+  SeriesHead head;
+  if (payload.size() % 8 != 0 || payload.size() / 8 > head.oldest_ms.size())
+    return DamagedSeriesRow();
+  for (size_t i = 0; i < payload.size() / 8; ++i)
+    head.oldest_ms[i] = ReadFixed64(payload.substr(i * 8));
+  return head;
+}
+
+std::string SeriesHead::Encode() const {
+  size_t used = oldest_ms.size();
+  while (used > 0 && oldest_ms[used - 1] == kNeverMs) --used;
+  std::string payload;
+  for (size_t i = 0; i < used; ++i) AppendFixed64(oldest_ms[i], &payload);
+  return payload;
+}
+
+uint64_t SeriesHead::DueMs(const CellLevels& levels) const {
+  uint64_t due_ms = kNeverMs;
+  for (int i = 0; i < levels.size(); ++i) due_ms = std::min(due_ms, levels.DueMs(i, oldest_ms[i]));
+  return due_ms;
+}
+
+std::string SeriesCountKey(const RangeScope& scope) {
+  return RangeRowKey(scope.range_id, kSeriesCountRow);
+}
+
+std::string EncodeSeriesCount(const RangeScope& scope, uint64_t count) {
+  std::string row(1, kFormat);
+  AppendFixed64(count, &row);
+  absl::StrAppend(&row, scope.end);
+  return row;
+}
+
+absl::StatusOr<uint64_t> DecodeSeriesCount(const RangeScope& scope,
+                                           const absl::StatusOr<std::optional<std::string>>& row) {
+  if (!row.ok()) return row.status();
+  if (!row->has_value()) return uint64_t{0};
+  const absl::string_view bytes = **row;
+  if (bytes.size() < 9 || bytes[0] != kFormat) return DamagedSeriesRow();
+  return bytes.substr(9) == scope.end ? ReadFixed64(bytes.substr(1)) : 0;
+}
+
+}  // namespace rasputin::kv

@@ -1,0 +1,64 @@
+// Encodes the rows of a series, which are its head and its cells, and a range's count of series.
+//
+// README.md gives the bytes. Keys are user keys, and the key of a series (api::SeriesKey) is that
+// of its head. Errors are DATA_LOSS. The functions are pure.
+
+#ifndef RASPUTIN_KV_TIMESERIES_SERIES_ROWS_H_
+#define RASPUTIN_KV_TIMESERIES_SERIES_ROWS_H_
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
+#include "kv/range_state/range_scope.h"
+#include "kv/timeseries/levels.h"
+#include "rasputin/timeseries/v1/timeseries.pb.h"
+
+namespace rasputin::kv {
+
+// Returns the size of the labels with which an item's position begins, or 0 if they have no end.
+size_t LabelBytes(absl::string_view position);
+// Returns the key of the series with which `key` begins, or no bytes if there is none.
+absl::string_view SeriesOf(absl::string_view key);
+// Returns the exclusive end of the series' keys.
+std::string SeriesEnd(absl::string_view series);
+std::string CellKey(absl::string_view series, uint64_t start_ms, int level);
+
+struct CellPlace {
+  uint64_t start_ms = 0;
+  int level = 0;
+};
+// `key` must begin with `series`. Returns nullopt unless it is the key of a cell.
+std::optional<CellPlace> PlaceOfCell(absl::string_view series, absl::string_view key);
+
+absl::Status DecodeCell(absl::string_view key, absl::string_view payload,
+                        timeseries::v1::Cell* cell);
+absl::Status DamagedSeriesRow();
+
+struct SeriesHead {
+  SeriesHead() { oldest_ms.fill(kNeverMs); }
+  static absl::StatusOr<SeriesHead> Decode(absl::string_view payload);
+  // A head without any time gives no bytes.
+  std::string Encode() const;
+  // No cell of the series is due before this time.
+  uint64_t DueMs(const CellLevels& levels) const;
+
+  // No cell of a level begins before its time here. kNeverMs means that the level has none.
+  std::array<uint64_t, kCellLevelsMax> oldest_ms;
+};
+
+// Returns an engine key.
+std::string SeriesCountKey(const RangeScope& scope);
+std::string EncodeSeriesCount(const RangeScope& scope, uint64_t count);
+// Takes the result of a get. A count that was made for other bounds gives 0.
+absl::StatusOr<uint64_t> DecodeSeriesCount(const RangeScope& scope,
+                                           const absl::StatusOr<std::optional<std::string>>& row);
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_TIMESERIES_SERIES_ROWS_H_
