@@ -139,6 +139,7 @@ void BulkWriter::Write(Batch batch) {
     }
     kv::v1::BatchRequest request;
     request.set_collection(options_.collection);
+    if (options_.waits_for_quorum) request.set_durability(type::v1::DURABILITY_QUORUM);
     for (const auto& operation : batch.operations) *request.add_operations() = operation;
     const absl::StatusOr<kv::v1::BatchResponse> response =
         client_->Batch(std::move(request), &open);

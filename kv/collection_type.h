@@ -79,7 +79,7 @@ class CollectionType {
   // it is proposed again when the locks of the range have changed.
   virtual absl::StatusOr<Outcome> Apply(const RangeScope& scope, const Command& command,
                                         IndexedBatch* batch) const = 0;
-  // A type with items is asked this for each write, so it must be cheap.
+  // This is only asked while room is short.
   virtual Growth GrowthOf(Operation operation, const absl::Cord& body) const = 0;
   // [C-16] The leader asks this before it logs a command that may be answered early. `engine` has
   // the applied state. Without a result, the answer waits for the quorum.

@@ -68,7 +68,7 @@ absl::StatusOr<std::shared_ptr<SnapshotKeeper>> Begin(const std::string& folder,
     const absl::StatusOr<Source::Collections> found = source->List({name});
     if (!found.ok()) return found.status();
     if (!found->empty()) continue;
-    return absl::FailedPreconditionError(absl::StrCat("there is no collection of keys named '",
+    return absl::FailedPreconditionError(absl::StrCat("there is no collection to save named '",
                                                       absl::CEscape(name),
                                                       "'; see `rasputin collection ls`"));
   }

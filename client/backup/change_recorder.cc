@@ -9,6 +9,16 @@
 #include <utility>
 
 namespace rasputin::client::backup {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+
+// A stream that is not read loses its hold. So a snapshot takes over while large objects are saved,
+// and a new stream follows if that has taken long.
+constexpr uint64_t kHoldMs = 300'000;
+constexpr auto kUnreadMax = std::chrono::seconds(60);
+
+}  // namespace
 
 bool MayPassWithTime(const absl::Status& status) {
   return absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
@@ -19,9 +29,13 @@ bool MayPassWithTime(const absl::Status& status) {
 ChangeRecorder::ChangeRecorder(Client* client, const std::string& folder,
                                const SavedCollection& saved,
                                std::shared_ptr<SnapshotKeeper> snapshot)
-    : snapshot_(std::move(snapshot)), writer_(saved.ChangesPath(folder), saved.changes) {
+    : client_(client),
+      name_(saved.collection.name()),
+      snapshot_(std::move(snapshot)),
+      writer_(saved.ChangesPath(folder), saved.changes) {
+  if (const auto make = CopierOf(saved.collection.type())) copier_ = make(client->options(), name_);
   position_.complete_to = saved.complete_to;
-  thread_ = std::thread(&ChangeRecorder::Run, this, client, saved.collection.name());
+  thread_ = std::thread(&ChangeRecorder::Run, this);
 }
 
 ChangeRecorder::~ChangeRecorder() {
@@ -29,22 +43,28 @@ ChangeRecorder::~ChangeRecorder() {
   thread_.join();
 }
 
-void ChangeRecorder::Run(Client* client, const std::string& name) {
+void ChangeRecorder::Run() {
   pthread_setname_np(pthread_self(), "backup-stream");
   WaitOptions wait;
   wait.cancellation = &ended_;
   change::v1::SubscribeRequest request;
-  request.set_collection(name);
+  request.set_collection(name_);
   absl::Status status;
   do {
     request.set_after(position_.complete_to);  // Only this thread writes it.
-    status = client->Subscribe(
-        request, [this](const auto& response) { return Take(response); }, wait);
+    status = client_->Subscribe(
+        request,
+        [this](const auto& response) {
+          return copier_ == nullptr || response.changes().empty() ? Take(response)
+                                                                  : TakeItems(response);
+        },
+        wait);
+    status.Update(std::exchange(copied_, absl::OkStatus()));
     // A node may still take the name for a former collection. The follower finds real drops.
     if (absl::IsNotFound(status)) status = absl::UnavailableError(status.message());
     const std::lock_guard<std::mutex> lock(mutex_);
     position_.stream = status;
-  } while (MayPassWithTime(status) && wait.Pause(std::chrono::seconds(1)));
+  } while ((status.ok() || MayPassWithTime(status)) && wait.Pause(std::chrono::seconds(1)));
 }
 
 bool ChangeRecorder::Take(const change::v1::SubscribeResponse& response) {
@@ -58,6 +78,34 @@ bool ChangeRecorder::Take(const change::v1::SubscribeResponse& response) {
   position_.complete_to = std::max(position_.complete_to, response.complete_to());
   position_.stream = absl::OkStatus();
   return true;
+}
+
+bool ChangeRecorder::TakeItems(const change::v1::SubscribeResponse& response) {
+  const Clock::time_point began = Clock::now();
+  const AddRecord add = [&](Record record) {
+    if (ended_.cancelled()) return absl::CancelledError();
+    if (snapshot_ == nullptr && Clock::now() > began + std::chrono::seconds(1)) {
+      txn::v1::SnapshotRequest request;
+      request.add_intervals()->set_collection(name_);
+      request.set_at(position_.complete_to);
+      request.set_hold_ms(kHoldMs);
+      client_->Snapshot(request).IgnoreError();  // The keeper tries again.
+      snapshot_ = std::make_shared<SnapshotKeeper>(client_, request);
+    }
+    const std::lock_guard<std::mutex> lock(mutex_);
+    // A manifest may now list a part of this version. A later stream then saves all of it again.
+    position_.complete_to = record.version() - 1;
+    return writer_.Add(std::move(record));
+  };
+  for (const Record& change : response.changes()) {
+    copied_ = copier_->SaveChange(change, add);
+    if (!copied_.ok()) return false;
+  }
+  const bool goes_on = Clock::now() < began + kUnreadMax;
+  if (goes_on) snapshot_.reset();
+  const std::lock_guard<std::mutex> lock(mutex_);
+  position_.complete_to = std::max(response.changes().rbegin()->version(), response.complete_to());
+  return goes_on;
 }
 
 absl::StatusOr<ChangeRecorder::Position> ChangeRecorder::Sync() {

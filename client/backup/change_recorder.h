@@ -11,6 +11,7 @@
 #include <string>
 #include <thread>
 
+#include "client/backup/item_copier.h"
 #include "client/backup/manifest.h"
 #include "client/backup/snapshot_keeper.h"
 #include "client/cancellation.h"
@@ -39,11 +40,18 @@ class ChangeRecorder {
   absl::StatusOr<Position> Sync();
 
  private:
-  void Run(Client* client, const std::string& name);
+  void Run();
   bool Take(const change::v1::SubscribeResponse& response);
+  // Saves changes through the copier, which may take long. Returns false to end the stream.
+  bool TakeItems(const change::v1::SubscribeResponse& response);
 
-  std::shared_ptr<SnapshotKeeper> snapshot_;  // Only the thread uses it.
-  std::mutex mutex_;                          // Guards the next two.
+  Client* const client_;
+  const std::string name_;
+  // Only the thread uses the next three.
+  std::shared_ptr<SnapshotKeeper> snapshot_;
+  std::unique_ptr<ItemCopier> copier_;  // It is null for keys and values.
+  absl::Status copied_;                 // Says why TakeItems has ended the stream.
+  std::mutex mutex_;                    // Guards the next two.
   RecordWriter writer_;
   Position position_;
   Cancellation ended_;

@@ -56,8 +56,15 @@ absl::Status Follower::CatchUp() {
   if (absl::Status stepped = Step(); !stepped.ok()) return stepped;
   const absl::StatusOr<uint64_t> present = source_->Present(listed_);
   if (!present.ok()) return present.status();
-  const Clock::time_point until = Clock::now() + source_->client()->options().deadline;
-  while (manifest_.last_mark < *present) {
+  Clock::time_point until;
+  for (uint64_t seen = UINT64_MAX; manifest_.last_mark < *present;) {
+    // A large object may take longer than the deadline, so only a standstill counts.
+    uint64_t bytes = 0;
+    for (const SavedCollection& saved : manifest_.collections) {
+      if (saved.complete_to < *present) bytes += saved.changes.bytes;
+    }
+    if (std::exchange(seen, bytes) != bytes)
+      until = Clock::now() + source_->client()->options().deadline;
     if (Clock::now() > until)
       return absl::DeadlineExceededError("the last changes have not arrived");
     std::this_thread::sleep_for(5 * kPause);

@@ -24,7 +24,9 @@ namespace rasputin::client::backup {
 namespace {
 
 constexpr char kTitle[] = "rasputin-backup";
-constexpr uint64_t kFormat = 1;
+// A backup that has only kv collections keeps the first format, which older programs read.
+constexpr uint64_t kFirstFormat = 1;
+constexpr uint64_t kFormat = 2;
 // This is enough for tens of thousands of collections, dropped ones included.
 constexpr uint64_t kBytesMax = 16 << 20;
 
@@ -59,7 +61,11 @@ std::string Line(absl::string_view name, const Extent& extent) {
 }
 
 std::string Encode(const Manifest& manifest) {
-  std::string text = absl::StrCat(kTitle, " ", kFormat, "\ncluster ", manifest.cluster_id,
+  uint64_t format = kFirstFormat;
+  for (const SavedCollection& saved : manifest.collections) {
+    if (saved.collection.type() != type::v1::COLLECTION_TYPE_KV) format = kFormat;
+  }
+  std::string text = absl::StrCat(kTitle, " ", format, "\ncluster ", manifest.cluster_id,
                                   "\nmarks ", manifest.first_mark, " ", manifest.last_mark, "\n");
   for (const std::string& name : manifest.names) absl::StrAppend(&text, "only ", name, "\n");
   for (const SavedCollection& saved : manifest.collections) {

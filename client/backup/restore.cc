@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
+#include <memory>
 #include <optional>
 #include <utility>
 
@@ -16,7 +17,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "client/admin.h"
+#include "client/backup/item_copier.h"
 #include "client/backup/record_file.h"
+#include "client/backup/record_lanes.h"
 #include "client/bulk_writer.h"
 #include "client/versions.h"
 #include "google/protobuf/util/message_differencer.h"
@@ -33,6 +36,10 @@ struct Target {
   uint64_t unfinished_version = 0;           // The version of kUnfinishedKey, or 0.
   // A backup of an unfinished restore has that key itself. It is written last.
   std::optional<std::string> saved_unfinished;
+  bool was_async = false;  // Nodes may still answer its writes early.
+  // These are for the other types than kv.
+  std::shared_ptr<ItemCopier> copier;
+  bool loaded = false;  // An earlier attempt has finished this collection, at the same mark.
 };
 using Targets = std::map<std::string, Target>;  // The key is the name in the cluster.
 
@@ -101,6 +108,23 @@ absl::StatusOr<Targets> Choose(const Manifest& manifest, const RestoreOptions& o
       "--into renames one collection; choose it with --collection");
 }
 
+absl::Status NotEmpty(const std::string& name) {
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the collection '", name,
+      "' is not empty, and a restore overwrites nothing; use an empty cluster, drop the "
+      "collection, or restore it under another name with --collection and --into"));
+}
+
+// Compares what no update can change.
+bool HasSameShape(const type::v1::Collection& a, const type::v1::Collection& b) {
+  const auto same_cells = [](const type::v1::Level& x, const type::v1::Level& y) {
+    return x.interval_ms() == y.interval_ms() && x.buckets_joined() == y.buckets_joined();
+  };
+  return a.type() == b.type() && a.options().partitions() == b.options().partitions() &&
+         std::equal(a.options().levels().begin(), a.options().levels().end(),
+                    b.options().levels().begin(), b.options().levels().end(), same_cells);
+}
+
 class Restorer {
  public:
   Restorer(const ClientOptions& cluster, const RestoreOptions& options, Targets targets,
@@ -109,17 +133,23 @@ class Restorer {
         targets_(std::move(targets)),
         result_(result),
         client_(cluster),
-        admin_(cluster) {}
+        admin_(cluster) {
+    for (auto& [name, target] : targets_) {
+      if (const auto make = CopierOf(target.saved->collection.type()))
+        target.copier = make(cluster, name);
+    }
+  }
 
   absl::Status Run() {
-    absl::Status status = ForEach(&Restorer::Inspect);
+    absl::Status status = InspectAll();
     if (status.ok()) status = ForEach(&Restorer::Check);
     // Checking the files may have taken long.
-    if (status.ok()) status = ForEach(&Restorer::Inspect);
+    if (status.ok()) status = InspectAll();
     if (status.ok()) status = ForEach(&Restorer::Create);
     if (status.ok()) status = SetUnfinished(true);
     result_->begun = status.ok();
     if (status.ok()) status = ForEach(&Restorer::Load);
+    if (status.ok()) status = ForEach(&Restorer::FinishItems);
     if (status.ok()) status = SetUnfinished(false);
     return status;
   }
@@ -132,9 +162,9 @@ class Restorer {
     return absl::OkStatus();
   }
 
-  // The value of kUnfinishedKey is this text and the mark.
-  static std::string OriginOf(const Target& target) {
-    return absl::StrCat("restoring ", target.saved->collection.name(), " of backup ",
+  // The value of kUnfinishedKey, or the note, is this text and the mark.
+  static std::string OriginOf(const Target& target, absl::string_view verb = "restoring") {
+    return absl::StrCat(verb, " ", target.saved->collection.name(), " of backup ",
                         target.saved->version, " at ");
   }
 
@@ -142,21 +172,34 @@ class Restorer {
     return CheckFiles(options_.folder, *target->saved, result_->mark);
   }
 
+  // A finished collection is only accepted if the restore broke off before it finished the others.
+  absl::Status InspectAll() {
+    resumes_ = false;
+    absl::Status status = ForEach(&Restorer::Inspect);
+    for (const auto& [name, target] : targets_) {
+      if (target.loaded && !resumes_) status.Update(NotEmpty(name));
+    }
+    return status;
+  }
+
   // Accepts a collection that is missing or empty, or that this restore can finish.
   absl::Status Inspect(const std::string& name, Target* target) {
     const auto found = admin_.GetCollection(name);
     if (!found.ok()) return absl::IsNotFound(found.status()) ? absl::OkStatus() : found.status();
+    if (!HasSameShape(found->collection(), target->saved->collection)) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("the collection '", name,
+                       "' has another type, other partitions or other levels than the saved one; "
+                       "drop it, or restore under another name with --collection and --into"));
+    }
     if (!found->collection().ready()) return absl::OkStatus();
     target->options = found->collection().options();
-    kv::v1::GetRequest get;
-    get.set_collection(name);
-    get.set_key(kUnfinishedKey);
-    const auto unfinished = client_.Get(get);
-    if (!unfinished.ok()) return unfinished.status();
-    target->unfinished_version = unfinished->version();
-    absl::string_view rest = unfinished->value();
+    const absl::StatusOr<std::string> note = ReadNote(name, target);
+    if (!note.ok()) return note.status();
+    absl::string_view rest = *note;
     if (uint64_t mark = 0;
         absl::ConsumePrefix(&rest, OriginOf(*target)) && absl::SimpleAtoi(rest, &mark)) {
+      resumes_ = true;
       // A later mark writes or deletes every key that an earlier one has written.
       if (mark <= result_->mark) return absl::OkStatus();
       return absl::FailedPreconditionError(
@@ -164,42 +207,87 @@ class Restorer {
                        "' holds an unfinished restore of a later mark; finish it with --at ", mark,
                        ", or restore elsewhere"));
     }
+    const absl::StatusOr<bool> empty =
+        target->copier == nullptr ? HasNoKeys(name) : target->copier->IsEmpty();
+    if (!empty.ok() || *empty) return empty.status();
+    target->loaded = target->copier != nullptr && *note == FinalNote(*target);
+    return target->loaded ? absl::OkStatus() : NotEmpty(name);
+  }
+
+  absl::StatusOr<std::string> ReadNote(const std::string& name, Target* target) {
+    if (target->copier != nullptr) return target->options->restore_note();
+    kv::v1::GetRequest get;
+    get.set_collection(name);
+    get.set_key(kUnfinishedKey);
+    const auto unfinished = client_.Get(get);
+    if (!unfinished.ok()) return unfinished.status();
+    target->unfinished_version = unfinished->version();
+    return unfinished->value();
+  }
+
+  absl::StatusOr<bool> HasNoKeys(const std::string& name) {
     kv::v1::ScanRequest scan;
     scan.set_collection(name);
     scan.set_limit(1);
     scan.set_keys_only(true);
     bool has_keys = false;
-    absl::Status scanned = client_.Scan(scan, [&](const auto&) { return has_keys = true; });
-    if (!has_keys) return scanned;
-    return absl::FailedPreconditionError(absl::StrCat(
-        "the collection '", name,
-        "' is not empty, and a restore overwrites nothing; use an empty cluster, drop the "
-        "collection, or restore it under another name with --collection and --into"));
+    const absl::Status scanned = client_.Scan(scan, [&](const auto&) { return has_keys = true; });
+    if (!has_keys && !scanned.ok()) return scanned;
+    return !has_keys;
   }
 
-  // The history begins after the replay, whose states the saved cluster never had.
+  std::string FinalNote(const Target& target) const {
+    return absl::StrCat(OriginOf(target, "restored"), result_->mark);
+  }
+
+  // Partitions and levels belong to the data, so they are always restored.
+  CollectionOptions FinalOptions(const Target& target) const {
+    const CollectionOptions& saved = target.saved->collection.options();
+    CollectionOptions options =
+        options_.with_options ? saved : target.options.value_or(CollectionOptions());
+    options.set_partitions(saved.partitions());
+    *options.mutable_levels() = saved.levels();
+    if (target.copier != nullptr) options.set_restore_note(FinalNote(target));
+    return options;
+  }
+
+  // The history begins after the replay, whose states the saved cluster never had. Until then
+  // nothing may be refused, lost, trimmed or rolled up.
   CollectionOptions OptionsWhileLoading(const Target& target) const {
-    CollectionOptions options = target.saved->collection.options();
+    CollectionOptions options = FinalOptions(target);
+    for (type::v1::Level& level : *options.mutable_levels()) level.clear_keep_ms();
+    if (target.copier != nullptr)
+      options.set_restore_note(absl::StrCat(OriginOf(target), result_->mark));
+    if (!options_.with_options) return options;
     options.clear_history_retention_ms();
     options.clear_real_time_order();
-    return options_.with_options ? options : CollectionOptions();
+    options.clear_durability();
+    options.clear_quota_bytes();
+    options.clear_retention_ms();
+    options.clear_retention_bytes();
+    return options;
   }
 
   absl::Status Create(const std::string& name, Target* target) {
-    if (target->options.has_value()) return absl::OkStatus();
-    admin::v1::CreateCollectionRequest request;
-    request.set_name(name);
-    request.set_type(target->saved->collection.type());
-    *request.mutable_options() = OptionsWhileLoading(*target);
-    const auto created = admin_.CreateCollection(request);
-    if (created.ok()) target->options = created->collection().options();
-    return created.status();
+    if (target->loaded) return absl::OkStatus();
+    if (!target->options.has_value()) {
+      admin::v1::CreateCollectionRequest request;
+      request.set_name(name);
+      request.set_type(target->saved->collection.type());
+      *request.mutable_options() = OptionsWhileLoading(*target);
+      const auto created = admin_.CreateCollection(request);
+      if (!created.ok()) return created.status();
+      target->options = created->collection().options();
+    }
+    target->was_async = target->options->durability() == type::v1::DURABILITY_ASYNC;
+    // A quota that an earlier attempt has set would refuse kUnfinishedKey.
+    if (target->copier == nullptr && target->unfinished_version == 0) return absl::OkStatus();
+    return SetOptions(name, OptionsWhileLoading(*target), target);
   }
 
   absl::Status SetOptions(const std::string& name, const CollectionOptions& options,
                           Target* target) {
-    if (!options_.with_options ||
-        google::protobuf::util::MessageDifferencer::Equivalent(options, *target->options)) {
+    if (google::protobuf::util::MessageDifferencer::Equivalent(options, *target->options)) {
       return absl::OkStatus();
     }
     admin::v1::UpdateCollectionRequest request;
@@ -213,6 +301,7 @@ class Restorer {
   absl::Status SetUnfinished(bool unfinished) {
     txn::v1::CommitRequest request;
     for (const auto& [name, target] : targets_) {
+      if (target.copier != nullptr) continue;
       txn::v1::Comparison* unchanged = request.add_comparisons();
       unchanged->set_collection(name);
       unchanged->set_key(kUnfinishedKey);
@@ -228,6 +317,7 @@ class Restorer {
         operation->mutable_delete_()->set_key(kUnfinishedKey);
       }
     }
+    if (request.operations().empty()) return absl::OkStatus();
     const auto committed = client_.Commit(std::move(request));
     if (!committed.ok()) return committed.status();
     if (!committed->success()) {
@@ -261,11 +351,33 @@ class Restorer {
     return operation;
   }
 
+  absl::Status LoadItems(const Target& target) {
+    ItemCopier* const copier = target.copier.get();
+    RecordLanes lanes([copier](const NextRecord& next) { return copier->Load(next); });
+    return lanes.Finish(
+        ReadCollection(options_.folder, *target.saved, result_->mark, [&](Record* record) {
+          options_.on_record();
+          const bool expired = record->expires() != 0 && record->expires() <= result_->mark;
+          ++(expired ? result_->expired : result_->written);
+          if (expired) record->set_deleted(true);
+          const uint64_t lane = copier->LaneOf(*record);
+          return lanes.Add(lane, std::move(*record));
+        }));
+  }
+
+  absl::Status FinishItems(const std::string& name, Target* target) {
+    if (target->copier == nullptr) return absl::OkStatus();
+    return SetOptions(name, FinalOptions(*target), target);
+  }
+
   absl::Status Load(const std::string& name, Target* target) {
+    result_->collections.push_back(name);
+    if (target->copier != nullptr) return target->loaded ? absl::OkStatus() : LoadItems(*target);
     absl::Status status = SetOptions(name, OptionsWhileLoading(*target), target);
     if (!status.ok()) return status;
     BulkOptions bulk;
     bulk.collection = name;
+    bulk.waits_for_quorum = target->was_async;
     BulkWriter writer(&client_, bulk);
     const auto or_refusal = [&](const absl::Status& sent) {
       const std::vector<BulkWriter::Refusal> refusals = writer.TakeRefusals();
@@ -279,8 +391,7 @@ class Restorer {
       return absl::OkStatus();
     });
     if (status.ok()) status = or_refusal(writer.Finish());
-    if (status.ok()) status = SetOptions(name, target->saved->collection.options(), target);
-    result_->collections.push_back(name);
+    if (status.ok()) status = SetOptions(name, FinalOptions(*target), target);
     return status;
   }
 
@@ -289,6 +400,7 @@ class Restorer {
   Restored* const result_;
   Client client_;
   Admin admin_;
+  bool resumes_ = false;  // Some collection holds an unfinished restore.
   // Expiry goes by the cluster's clock, since that of this machine may be wrong.
   uint64_t cluster_ms_ = 0;
   Clock::time_point cluster_ms_at_;

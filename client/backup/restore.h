@@ -1,6 +1,7 @@
 // Checks a backup, and loads its state at one mark into empty collections [T-27].
 //
-// A collection holds the key kUnfinishedKey until all collections are restored. Repeating an
+// A kv collection holds the key kUnfinishedKey until all collections are restored. One of another
+// type says in its option `restore_note` whether it is complete. Repeating an
 // interrupted restore finishes it. Errors are those of the client and of file.h, and
 // FAILED_PRECONDITION for a request that does not fit the backup or the cluster.
 

@@ -71,7 +71,9 @@ absl::StatusOr<uint64_t> Source::ClusterId() {
 absl::StatusOr<Source::Collections> Source::List(const std::vector<std::string>& names) {
   Collections found;
   const auto add = [&](const type::v1::Collection& one) {
-    if (one.type() == type::v1::COLLECTION_TYPE_KV && one.ready() && !one.dropping()) {
+    const bool of_users =
+        one.type() == type::v1::COLLECTION_TYPE_KV || CopierOf(one.type()) != nullptr;
+    if (of_users && one.ready() && !one.dropping()) {
       found[one.id()] = one;
     }
   };
@@ -142,29 +144,43 @@ absl::StatusOr<Source::Copy> Source::CopyMissing(const Manifest& manifest) {
   return copy;
 }
 
+absl::Status Source::SavePairs(const SavedCollection& saved, std::string* last_key,
+                               const AddRecord& add) {
+  kv::v1::ScanRequest request;
+  request.set_collection(saved.collection.name());
+  request.set_at(saved.version);
+  request.set_start(*last_key);
+  return client_.Scan(request, [&](const kv::v1::KeyValue& row) {
+    if (row.key() == *last_key) return true;
+    *last_key = row.key();
+    return add(RecordOf(row)).ok();
+  });
+}
+
 absl::Status Source::CopyRows(SavedCollection* saved) {
   RecordWriter writer(saved->RowsPath(options_->folder), saved->rows);
-  kv::v1::ScanRequest request;
-  request.set_collection(saved->collection.name());
-  request.set_at(saved->version);
+  std::unique_ptr<ItemCopier> copier;
+  if (const auto make = CopierOf(saved->collection.type()))
+    copier = make(client_.options(), saved->collection.name());
   // A follower that is told to stop still saves a new collection, which its last mark needs.
   const bool may_stop = saved->absent_at == 0;
   std::string last_key;
   bool stopped = false;
+  bool got_on = false;
+  const AddRecord add = [&](Record record) {
+    got_on = true;
+    options_->on_row();
+    stopped = !Pace(record.key().size() + record.value().size()) && may_stop;
+    return stopped ? absl::CancelledError() : writer.Add(std::move(record));
+  };
   for (Clock::time_point progress_at = Clock::now();; std::this_thread::sleep_for(kPause)) {
-    request.set_start(last_key);
-    const absl::Status scanned = client_.Scan(request, [&](const kv::v1::KeyValue& row) {
-      if (row.key() == last_key) return true;
-      last_key = row.key();
-      options_->on_row();
-      stopped = !Pace(row.key().size() + row.value().size()) && may_stop;
-      return !stopped && writer.Add(RecordOf(row)).ok();
-    });
+    absl::Status scanned =
+        copier == nullptr ? SavePairs(*saved, &last_key, add) : copier->Save(saved->version, add);
     if (stopped || (!scanned.ok() && options_->should_stop())) {
       return absl::CancelledError("the backup was stopped before all rows were saved");
     }
     if (scanned.ok()) break;
-    if (last_key != request.start()) progress_at = Clock::now();
+    if (std::exchange(got_on, false)) progress_at = Clock::now();
     if (!MayPassWithTime(scanned) || Clock::now() - progress_at > options_->hold) return scanned;
   }
   const absl::StatusOr<Extent> rows = writer.Sync();

@@ -15,6 +15,7 @@
 #include "absl/status/statusor.h"
 #include "client/admin.h"
 #include "client/backup/backup_options.h"
+#include "client/backup/item_copier.h"
 #include "client/backup/manifest.h"
 #include "client/backup/snapshot_keeper.h"
 #include "client/client.h"
@@ -34,7 +35,7 @@ class Source {
 
   // Returns 0 if the user may not see it.
   absl::StatusOr<uint64_t> ClusterId();
-  // Lists those of the named collections that hold keys at present. No name means all.
+  // Lists those of the named collections that hold users' data at present. No name means all.
   absl::StatusOr<Collections> List(const std::vector<std::string>& names);
   // Returns a version above all acknowledged writes, and lets the marks of all streams reach it.
   absl::StatusOr<uint64_t> Present(const Collections& collections);
@@ -46,6 +47,8 @@ class Source {
  private:
   absl::StatusOr<Collections> ListMissing(const Manifest& manifest);
   absl::Status CopyRows(SavedCollection* saved);
+  // Works like ItemCopier::Save for keys and values. It goes on behind `*last_key`.
+  absl::Status SavePairs(const SavedCollection& saved, std::string* last_key, const AddRecord& add);
   // Waits until the limit allows so many bytes more. Returns false if the backup should stop.
   bool Pace(uint64_t bytes);
 

@@ -168,8 +168,9 @@ int Restore(const Context& context) {
   if (!status.ok()) {
     const int code = Fail(context, status);
     if (!restored.begun) return code;
-    context.Note(absl::StrCat("the restore is unfinished while its collections have the key ",
-                              backup::kUnfinishedKey, "; the same command finishes it"));
+    context.Note(absl::StrCat(
+        "the restore is unfinished while its collections have the key ", backup::kUnfinishedKey,
+        ", or `collection describe` says 'restoring'; the same command finishes it"));
     return kOutcomeUnknown;
   }
   Json json = {{"collections", restored.collections},

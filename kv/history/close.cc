@@ -75,11 +75,14 @@ void DeleteOldValues(const RangeScope& scope, const std::string& key, bool with_
 absl::Status DeleteIfExpired(const RangeScope& scope, const std::string& key, uint64_t horizon,
                              IndexedBatch* batch) {
   if (!Owns(scope, key, UserKeyOf(key))) return absl::OkStatus();
-  const absl::StatusOr<std::optional<OwnedRow>> row = ReadRow(scope, UserKeyOf(key), 0, *batch);
-  if (!row.ok() || !row->has_value() || !(*row)->ExpiredAt(horizon)) return row.status();
+  const absl::StatusOr<std::optional<ValueHead>> head = batch->GetHead(key);
+  if (!head.ok() || !head->has_value()) return head.status();
+  RowView row;
+  if (absl::Status status = DecodeRow((*head)->bytes, &row); !status.ok()) return status;
+  if (!row.ExpiredAt(horizon)) return absl::OkStatus();
   batch->Delete(key);
   if (scope.removal_version != nullptr) {
-    *scope.removal_version = std::max(*scope.removal_version, (*row)->expires);
+    *scope.removal_version = std::max(*scope.removal_version, row.expires);
   }
   return absl::OkStatus();
 }

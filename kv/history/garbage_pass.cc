@@ -52,7 +52,7 @@ class SliceReader {
         left->begin = std::string(rows->key());
         return absl::OkStatus();
       }
-      const uint64_t row_steps = StepsOf(rows->key().size() + rows->value().size());
+      const uint64_t row_steps = StepsOf(rows->key().size() + rows->value_size());
       steps += row_steps;
       absl::Status status = rows->key()[0] == kDataSpace ? TakeData(row_steps, rows.get())
                                                          : TakeHistory(row_steps, rows.get());
@@ -71,7 +71,7 @@ class SliceReader {
 
   absl::Status TakeData(uint64_t steps, EngineIterator* rows) {
     RowView row;
-    if (absl::Status status = DecodeRow(rows->value(), &row); !status.ok()) return status;
+    if (absl::Status status = DecodeRow(rows->value_head(), &row); !status.ok()) return status;
     if (row.ExpiredAt(horizon_)) {
       AddGarbage(rows->key());
     } else if (row.expires != 0) {

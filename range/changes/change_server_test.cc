@@ -17,9 +17,12 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "kv/changes/change.h"
+#include "kv/collection_type.h"
 #include "kv/engine/indexed_batch.h"
 #include "kv/engine/memory_engine.h"
+#include "kv/format/item_key.h"
 #include "kv/history/close.h"
 #include "kv/history/row_writer.h"
 #include "kv/history/window.h"
@@ -419,6 +422,113 @@ TEST(IntervalMap, FindsExactlyTheIntervalsOfAKey) {
     map.ForEachAt(key, [&](const Bounds& one) { found.push_back(one); });
     ASSERT_EQ(found, expected);
   }
+}
+
+// Positions that begin with "b" are written once, and their rows list "position:version" of all
+// that was joined. Those with "x" are hidden.
+struct FakeType final : kv::CollectionType {
+  bool Owns(kv::Operation) const override { return false; }
+  absl::StatusOr<kv::Outcome> Apply(const kv::RangeScope&, const kv::Command&,
+                                    kv::IndexedBatch*) const override {
+    return kv::Outcome();
+  }
+  kv::Growth GrowthOf(kv::Operation, const absl::Cord&) const override { return kv::Growth::kNone; }
+  kv::ReadPlan PlanRead(kv::Operation, const absl::Cord&) const override { return {}; }
+  absl::StatusOr<kv::Outcome> Read(const kv::RangeScope&, kv::Operation, const absl::Cord&,
+                                   const kv::Engine&) const override {
+    return kv::Outcome();
+  }
+  absl::StatusOr<std::string> SplitPosition(const kv::RangeScope&, absl::string_view,
+                                            absl::string_view,
+                                            const kv::IndexedBatch&) const override {
+    return std::string();
+  }
+  kv::RowRole RoleOf(absl::string_view position) const override {
+    if (position[0] == 'b') return kv::RowRole::kWrittenOnce;
+    return position[0] == 'x' ? kv::RowRole::kHidden : kv::RowRole::kChanging;
+  }
+  absl::Status ListChanges(absl::string_view key, const kv::RowView& row,
+                           ChangeVisitor visit) const override {
+    if (kv::RoleOfRow(this, key) == kv::RowRole::kChanging) {
+      visit(key, row.version, absl::StrCat("public ", row.payload));
+      return absl::OkStatus();
+    }
+    for (const absl::string_view part : absl::StrSplit(row.payload, ',')) {
+      const std::pair<std::string, std::string> fields = absl::StrSplit(part, ':');
+      visit(kv::ItemKey(kv::ParseItemKey(key)->name, fields.first), std::stoull(fields.second),
+            fields.first);
+    }
+    return absl::OkStatus();
+  }
+};
+
+struct ItemBench : Bench {
+  explicit ItemBench(uint64_t ring_bytes) : Bench(WithRing(ring_bytes)) {
+    scope.item_type = &type;
+    Hold(10);
+  }
+  static ChangeOptions WithRing(uint64_t bytes) {
+    ChangeOptions options;
+    options.ring_bytes = bytes;
+    return options;
+  }
+  // Silently replaces the rows from `first` to `last` by one, or by none if `parts` is empty.
+  void Join(const std::string& first, const std::string& last, uint64_t version,
+            const std::string& parts) {
+    const std::string key = kv::DataKey(2, kv::ItemKey("s", last));
+    batch.DeleteRange(kv::DataKey(2, kv::ItemKey("s", first)), key + '\0');
+    if (!parts.empty()) batch.Put(key, kv::EncodeRowHeader({version}, 0) + parts);
+    Applied();
+  }
+  void Append(const std::string& position) {
+    Set(kv::ItemKey("s", position), absl::StrCat(position, ":", scope.floor + 1));
+  }
+
+  FakeType type;
+};
+
+TEST(ItemChanges, RingAndCatchUpAgreeAfterRowsWereJoined) {
+  for (const uint64_t ring_bytes : {0, 1 << 20}) {
+    ItemBench bench(ring_bytes);
+    bench.Append("b1");
+    bench.Write({{kv::ItemKey("s", "h"), "1"}, {kv::ItemKey("s", "x"), "1"}});
+    bench.Append("b2");
+    bench.Write({{kv::ItemKey("s", "h"), kDeleted}, {kv::ItemKey("s", "x"), kDeleted}});
+    bench.Join("b1", "b2", 14, "b1:12,b2:14");
+    const Call& all = bench.Await(bench.Read({12, ""}));
+    EXPECT_EQ(all.Changes(), Texts({"s@12=b1", "s@13=public 1", "s@14=b2", "s@15=deleted"}));
+    EXPECT_EQ(kv::SplitChanges(absl::Cord(all.As<ChangesResult>().changes()))->at(2).position.key,
+              kv::ItemKey("s", "b2"));
+    // These readers keep the bound of two ranges that have merged.
+    const std::string bound = kv::ItemKey("s", "b2");
+    EXPECT_EQ(bench.Await(bench.Read({12, ""}, "", bound)).Changes(), Texts({"s@12=b1"}));
+    EXPECT_EQ(bench.Await(bench.Read({12, ""}, bound, kv::ItemKey("s", "c"))).Changes(),
+              Texts({"s@14=b2"}));
+  }
+}
+
+TEST(ItemChanges, ACatchUpSkipsWhatWasRemovedAfterItsSearch) {
+  ItemBench bench(0);
+  for (int i = 10; i < 30; ++i) bench.Append(absl::StrCat("b", i));
+  const auto first = bench.Await(bench.Read({12, ""})).As<ChangesResult>();
+  ASSERT_LT(first.next_version(), 30u);
+  bench.Join("b10", "b27", 0, "");
+  bench.Join("b28", "b29", 31, "b28:30,b29:31");
+  EXPECT_EQ(bench.Await(bench.Read({first.next_version(), first.next_key()})).Changes(),
+            Texts({"s@30=b28", "s@31=b29"}));
+}
+
+TEST(ItemChanges, OnlyAWatchOfTheVeryRowSeesAHiddenOne) {
+  ItemBench bench(0);
+  const std::string hidden = kv::ItemKey("s", "x");
+  bench.Set(hidden, "1");
+  const Call& item = bench.Watch(11, kv::ItemKey("s"), kv::ItemEnd("s"));
+  const Call& row = bench.Watch(12, hidden);
+  bench.Set(hidden, "2");
+  EXPECT_TRUE(bench.Changed(row));
+  EXPECT_FALSE(item.done());
+  bench.Append("b1");
+  EXPECT_TRUE(bench.Changed(item));
 }
 
 }  // namespace

@@ -320,5 +320,31 @@ TEST(SplitDecider, DoesNotSplitWhereNoReliefWouldFollow) {
   expect_refusal(Sample("m", 200, 200, 600), 1, "scans cross");
 }
 
+TEST(SplitDecider, ATypeRoundsTheKeyOfASplitByLoad) {
+  Case c;
+  c.Busy();
+  c.input.round = [](const std::string&) { return Key("l"); };
+  EXPECT_EQ(c.Decide().split_key, Key("l"));
+  c.input.round = [](const std::string&) { return Key("b"); };
+  EXPECT_FALSE(c.Decide().split);
+  c.input.size_bytes = 300 * kMiB;
+  EXPECT_EQ(c.Decide().split_key, Key("k"));
+}
+
+TEST(SplitDecider, AHotItemIsOnlyPartedFromOtherLoad) {
+  Case c;
+  c.Busy();
+  c.input.round = [](const std::string& key) { return key; };
+  c.samples = {{Key("m"), 0, 1000, 0, 1000}};
+  ExpectNone(c.Decide(), std::string(kBusy) +
+                             ", but 100% of the requests are for one partition, object or series, "
+                             "which no split divides; spread them over more partitions or names");
+  c.samples = {
+      {Key("m"), 0, 1000, 0, 680}, {Key("t"), 900, 100, 0, 100}, {Key("p"), 680, 320, 0, 220}};
+  EXPECT_EQ(c.Decide().split_key, Key("p"));
+  c.samples = {{Key("m"), 320, 680, 0, 680}};
+  EXPECT_EQ(c.Decide().split_key, Key("m"));
+}
+
 }  // namespace
 }  // namespace rasputin::range

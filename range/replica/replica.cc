@@ -74,15 +74,15 @@ std::optional<Response> RefuseByDisk(const ReplicaContext& context, const kv::Ra
                       : "reads go on");
   }
   const kv::BulkValues* bulk = context.ports->engine->bulk();
-  const bool full = context.ports->engine->OutOfSpace() ||
-                    (bulk != nullptr && bulk->Room(/*for_piece=*/false) == kv::DiskRoom::kFull);
-  if (!full && scope.item_type == nullptr) return std::nullopt;
+  // Only types with items have pieces.
+  const kv::DiskRoom room =
+      bulk == nullptr ? kv::DiskRoom::kAmple : bulk->Room(scope.item_type != nullptr);
+  const bool full = room == kv::DiskRoom::kFull || context.ports->engine->OutOfSpace();
+  if (!full && room == kv::DiskRoom::kAmple) return std::nullopt;
   const kv::Growth growth = kv::GrowthOf(scope, request.operation, request.body);
   if (growth == kv::Growth::kNone) return std::nullopt;
   if (full) return refuse("is full: writes", "deletions and reads go on");
-  if (growth != kv::Growth::kBulk || bulk == nullptr ||
-      bulk->Room(/*for_piece=*/true) == kv::DiskRoom::kAmple)
-    return std::nullopt;
+  if (growth != kv::Growth::kBulk) return std::nullopt;
   return refuse("has less room than --bulk-free-bytes-min: large writes",
                 "small writes, deletions and reads go on");
 }

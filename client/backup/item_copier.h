@@ -1,0 +1,80 @@
+// Copies one collection of logs, objects or time series to and from the records of a backup.
+//
+// A copier uses only the public calls of its type. README.md describes the records. Several threads
+// may run Load at once; nothing else is thread-safe.
+
+#ifndef RASPUTIN_CLIENT_BACKUP_ITEM_COPIER_H_
+#define RASPUTIN_CLIENT_BACKUP_ITEM_COPIER_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "client/backup/file.h"
+#include "client/backup/record_file.h"
+#include "client/backup/record_lanes.h"
+#include "client/client_options.h"
+#include "rasputin/type/v1/collection.pb.h"
+
+namespace rasputin::client::backup {
+
+using AddRecord = std::function<absl::Status(Record)>;
+
+class ItemCopier {
+ public:
+  virtual ~ItemCopier() = default;
+
+  // Saves the state at a version that a snapshot holds. After an error of the cluster, the same
+  // call goes on behind the last record.
+  virtual absl::Status Save(uint64_t at, const AddRecord& add) = 0;
+  // Saves a change with all that it refers to. Load accepts a change that was saved again.
+  virtual absl::Status SaveChange(const Record& change, const AddRecord& add) {
+    return add(change);
+  }
+
+  virtual absl::StatusOr<bool> IsEmpty() = 0;
+  // Records that must keep their order have the same number.
+  virtual uint64_t LaneOf(const Record& record) const { return Checksum(0, record.key()); }
+  // Writes the records of one lane. Doing that again over a partial result gives the same.
+  virtual absl::Status Load(const NextRecord& next) = 0;
+};
+
+std::unique_ptr<ItemCopier> NewLogCopier(const ClientOptions& cluster, const std::string& name);
+std::unique_ptr<ItemCopier> NewObjectCopier(const ClientOptions& cluster, const std::string& name);
+std::unique_ptr<ItemCopier> NewTimeseriesCopier(const ClientOptions& cluster,
+                                                const std::string& name);
+
+// Returns the function that makes copiers for a type, or null if the type has no items.
+inline decltype(&NewLogCopier) CopierOf(type::v1::CollectionType type) {
+  switch (type) {
+    case type::v1::COLLECTION_TYPE_LOG:
+      return NewLogCopier;
+    case type::v1::COLLECTION_TYPE_OBJECT:
+      return NewObjectCopier;
+    case type::v1::COLLECTION_TYPE_TIMESERIES:
+      return NewTimeseriesCopier;
+    default:
+      return nullptr;
+  }
+}
+
+template <typename Message>
+Record MakeRecord(const std::string& name, uint64_t version, const Message& value) {
+  Record record;
+  record.set_key(name);
+  record.set_version(version);
+  record.set_value(value.SerializeAsString());
+  return record;
+}
+
+inline absl::Status MalformedRecordError() {
+  return absl::DataLossError(
+      "the backup is damaged: a record does not fit its collection's type; use another copy");
+}
+
+}  // namespace rasputin::client::backup
+
+#endif  // RASPUTIN_CLIENT_BACKUP_ITEM_COPIER_H_

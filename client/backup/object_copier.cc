@@ -1,0 +1,152 @@
+// Copies objects; see item_copier.h. A record with an object.v1.ObjectInfo is followed by its
+// bytes.
+
+#include <optional>
+#include <utility>
+
+#include "absl/strings/string_view.h"
+#include "client/backup/item_copier.h"
+#include "client/objects.h"
+#include "rasputin/object/v1/object.pb.h"
+
+namespace rasputin::client::backup {
+namespace {
+
+using object::v1::ObjectInfo;
+
+constexpr char kBytesPosition[] = "bytes";
+
+bool HasBytes(const std::optional<Record>& record) {
+  return record.has_value() && record->position() == kBytesPosition;
+}
+
+class ObjectCopier final : public ItemCopier {
+ public:
+  ObjectCopier(const ClientOptions& cluster, std::string name)
+      : objects_(cluster), name_(std::move(name)) {}
+
+  absl::Status Save(uint64_t at, const AddRecord& add) override {
+    object::v1::ListRequest request;
+    request.set_collection(name_);
+    request.set_at(at);
+    request.set_start(begun_.name());
+    absl::Status status;
+    status.Update(objects_.List(request, [&](const ObjectInfo& info) {
+      status = SaveObject(info.name(), at, add);
+      return status.ok();
+    }));
+    return status;
+  }
+
+  absl::Status SaveChange(const Record& change, const AddRecord& add) override {
+    if (!change.deleted()) return SaveObject(change.key(), change.version(), add);
+    begun_.Clear();
+    return add(change);
+  }
+
+  absl::StatusOr<bool> IsEmpty() override {
+    object::v1::ListRequest request;
+    request.set_collection(name_);
+    request.set_limit(1);
+    bool empty = true;
+    const absl::Status status =
+        objects_.List(request, [&](const ObjectInfo&) { return empty = false; });
+    if (!status.ok()) return status;
+    return empty;
+  }
+
+  absl::Status Load(const NextRecord& next) override {
+    absl::Status status;
+    for (std::optional<Record> record = next(); status.ok() && record.has_value();) {
+      const Record head = *std::exchange(record, next());
+      status = head.deleted() ? Delete(head.key()) : Put(head, next, &record);
+      while (status.ok() && HasBytes(record)) record = next();  // The object has expired.
+    }
+    return status;
+  }
+
+ private:
+  absl::Status SaveObject(const std::string& name, uint64_t at, const AddRecord& add) {
+    if (begun_.name() != name || begun_.at() != at) {
+      begun_.set_collection(name_);
+      begun_.set_name(name);
+      begun_.set_at(at);
+      begun_.set_offset(0);
+      has_head_ = false;
+    }
+    const auto found = objects_.Get(begun_, [&](const ObjectInfo& info, absl::string_view bytes) {
+      if (!std::exchange(has_head_, true)) {
+        Record head = MakeRecord(name, at, info);
+        head.set_expires(info.expires());
+        if (absl::Status status = add(std::move(head)); !status.ok()) return status;
+      }
+      if (bytes.empty()) return absl::OkStatus();
+      Record record;
+      record.set_key(name);
+      record.set_version(at);
+      record.set_position(kBytesPosition);
+      record.set_value(bytes.data(), bytes.size());
+      begun_.set_offset(begun_.offset() + bytes.size());
+      return add(std::move(record));
+    });
+    if (!found.ok() || found->has_value()) return found.status();
+    return absl::NotFoundError("an object has vanished, so its collection was dropped");
+  }
+
+  absl::Status Delete(const std::string& name) {
+    object::v1::DeleteRequest request;
+    request.set_collection(name_);
+    request.set_name(name);
+    return objects_.Delete(request).status();
+  }
+
+  // `*record` follows the head. Afterwards it is the first record behind the object's bytes.
+  absl::Status Put(const Record& head, const NextRecord& next, std::optional<Record>* record) {
+    ObjectInfo info;
+    if (head.position() == kBytesPosition || !info.ParseFromString(head.value()))
+      return MalformedRecordError();
+    object::v1::PutRequest request;
+    request.set_collection(name_);
+    request.set_name(head.key());
+    request.set_size(info.size());
+    if (info.has_attributes()) *request.mutable_options()->mutable_attributes() = info.attributes();
+    request.mutable_options()->set_expires(info.expires());
+    uint64_t total = 0;
+    size_t used = 0;
+    bool broken_off = false;
+    const auto put =
+        objects_.Put(request, [&](char* buffer, size_t size) -> absl::StatusOr<size_t> {
+          if (!HasBytes(*record)) {
+            broken_off = total < info.size();
+            if (broken_off) return MalformedRecordError();
+            return size_t{0};
+          }
+          const size_t copied = (*record)->value().copy(buffer, size, used);
+          total += copied;
+          used += copied;
+          if (used == (*record)->value().size()) {
+            *record = next();
+            used = 0;
+          }
+          return copied;
+        });
+    // A backup that was interrupted within an object has saved all of it again.
+    if (broken_off && record->has_value() && (*record)->version() == head.version())
+      return absl::OkStatus();
+    if (put.ok() && put->crc32c() != info.crc32c()) return MalformedRecordError();
+    return put.status();
+  }
+
+  Objects objects_;
+  const std::string name_;
+  object::v1::GetRequest begun_;  // It asks for the rest of the last object.
+  bool has_head_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<ItemCopier> NewObjectCopier(const ClientOptions& cluster, const std::string& name) {
+  return std::make_unique<ObjectCopier>(cluster, name);
+}
+
+}  // namespace rasputin::client::backup

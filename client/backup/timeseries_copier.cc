@@ -1,0 +1,106 @@
+// Copies time series; see item_copier.h. Each record holds a timeseries.v1.Cell.
+
+#include <map>
+#include <optional>
+#include <tuple>
+#include <utility>
+
+#include "api/timeseries/series.h"
+#include "client/backup/item_copier.h"
+#include "client/timeseries.h"
+#include "rasputin/timeseries/v1/timeseries.pb.h"
+
+namespace rasputin::client::backup {
+namespace {
+
+using timeseries::v1::Cell;
+// The key is the metric, the labels, the time and the level.
+using Cells =
+    std::map<std::tuple<std::string, std::map<std::string, std::string>, uint64_t, uint32_t>, Cell>;
+
+constexpr size_t kRequestCellsMax = 1024;
+constexpr uint64_t kRequestBytes = 512 << 10;
+
+// A deletion becomes a cell without values.
+bool ParseCell(const Record& record, Cell* cell) {
+  if (!record.deleted()) return cell->ParseFromString(record.value());
+  cell->set_metric(record.key());
+  return api::ParseCellPosition(record.position(), cell);
+}
+
+class TimeseriesCopier final : public ItemCopier {
+ public:
+  TimeseriesCopier(const ClientOptions& cluster, std::string name)
+      : timeseries_(cluster), name_(std::move(name)) {}
+
+  absl::Status Save(uint64_t at, const AddRecord& add) override {
+    do {
+      const auto page = Scan(at, page_token_);
+      if (!page.ok()) return page.status();
+      for (const Cell& cell : page->cells()) {
+        if (absl::Status status = add(MakeRecord(cell.metric(), at, cell)); !status.ok())
+          return status;
+      }
+      page_token_ = page->next_page_token();
+    } while (!page_token_.empty());
+    return absl::OkStatus();
+  }
+
+  absl::StatusOr<bool> IsEmpty() override {
+    for (std::string token;;) {
+      const auto page = Scan(0, token);
+      if (!page.ok()) return page.status();
+      token = page->next_page_token();
+      if (!page->cells().empty() || token.empty()) return page->cells().empty();
+    }
+  }
+
+  absl::Status Load(const NextRecord& next) override {
+    Cells cells;
+    uint64_t bytes = 0;
+    while (const std::optional<Record> record = next()) {
+      Cell cell;
+      if (!ParseCell(*record, &cell)) return MalformedRecordError();
+      bytes += cell.ByteSizeLong();
+      const std::map<std::string, std::string> labels(cell.labels().begin(), cell.labels().end());
+      cells[{cell.metric(), labels, cell.time_ms(), cell.level()}].Swap(&cell);
+      if (cells.size() < kRequestCellsMax && bytes < kRequestBytes) continue;
+      if (absl::Status status = Replace(std::exchange(cells, {})); !status.ok()) return status;
+      bytes = 0;
+    }
+    return cells.empty() ? absl::OkStatus() : Replace(std::move(cells));
+  }
+
+ private:
+  absl::StatusOr<timeseries::v1::ScanResponse> Scan(uint64_t at, const std::string& token) {
+    timeseries::v1::ScanRequest request;
+    request.set_collection(name_);
+    request.set_at(at);
+    request.set_page_token(token);
+    return timeseries_.Scan(request);
+  }
+
+  absl::Status Replace(Cells cells) {
+    timeseries::v1::RecordRequest request;
+    request.set_collection(name_);
+    request.set_replace(true);
+    request.set_durability(type::v1::DURABILITY_QUORUM);
+    for (auto& [place, cell] : cells) *request.add_cells() = std::move(cell);
+    const auto answer = timeseries_.Record(std::move(request));
+    if (!answer.ok() || answer->refusals().empty()) return answer.status();
+    return absl::FailedPreconditionError(answer->refusals(0).message());
+  }
+
+  Timeseries timeseries_;
+  const std::string name_;
+  std::string page_token_;
+};
+
+}  // namespace
+
+std::unique_ptr<ItemCopier> NewTimeseriesCopier(const ClientOptions& cluster,
+                                                const std::string& name) {
+  return std::make_unique<TimeseriesCopier>(cluster, name);
+}
+
+}  // namespace rasputin::client::backup
