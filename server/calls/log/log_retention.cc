@@ -8,6 +8,8 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <functional>
+#include <set>
 
 #include "rasputin/storage/v1/log.pb.h"
 #include "server/calls/log/log_ranges.h"
@@ -22,11 +24,16 @@ using storage::v1::LogRead;
 constexpr Duration kOnePeriod{1};
 // A rest ends after this long, because the wall clock may have stepped.
 constexpr uint64_t kRestMaxMs = 600'000;
+// A range with many partitions is visited less often. Each period pays for so many pages or trims.
+constexpr int64_t kWorkPerPeriod = 16;
+
+// Works like Upkeep::Done. `work` counts the pages and trims.
+using VisitDone = std::function<void(const ClockReading& now, Duration rest, int64_t work)>;
 
 // Looks once at all heads of a range. The due partitions of one page are trimmed side by side.
 class Visit : public std::enable_shared_from_this<Visit> {
  public:
-  Visit(const ClockReading& now, const UpkeepRange& range, Upkeep::Done done, Items* items,
+  Visit(const ClockReading& now, const UpkeepRange& range, VisitDone done, Items* items,
         RecordLogCounters* counters)
       : collection_(range.collection.id()),
         end_(range.end),
@@ -55,7 +62,7 @@ class Visit : public std::enable_shared_from_this<Visit> {
                                const storage::v1::LogResult&);
 
   void OnPage(const ClockReading& now, const LogAnswer& answer) {
-    if (!answer.ok()) return done_(now, kOnePeriod);
+    if (!answer.ok()) return done_(now, kOnePeriod, work_);
     const uint64_t oldest_ms = answer.result.oldest_time_ms();
     if (!answer.result.names().empty()) {
       rest_ = kOnePeriod;
@@ -65,6 +72,7 @@ class Visit : public std::enable_shared_from_this<Visit> {
     }
     due_.set_key(answer.result.resume_key());
     under_way_ = answer.result.names_size() + 1;
+    work_ += under_way_;
     for (const std::string& key : answer.result.names()) {
       const LogPartition partition{collection_, key};
       ranges_.ReadHead(now, partition, Instant::max(), Then(partition, &Visit::Search));
@@ -111,25 +119,37 @@ class Visit : public std::enable_shared_from_this<Visit> {
 
   void EndOne(const ClockReading& now) {
     if (--under_way_ > 0) return;
-    if (due_.key().empty() || (!end_.empty() && due_.key() >= end_)) return done_(now, rest_);
+    if (due_.key().empty() || (!end_.empty() && due_.key() >= end_)) return done_(now, rest_, work_);
     NextPage(now);
   }
 
   const uint64_t collection_;
   const std::string end_;
-  const Upkeep::Done done_;
+  const VisitDone done_;
   LogRanges ranges_;
   RecordLogCounters* const counters_;
   LogRead due_;  // Asks for the next page.
   int under_way_ = 0;
+  int64_t work_ = 0;
   Duration rest_ = Duration::max();
 };
 
 }  // namespace
 
 Upkeep::Job LogRetentionJob(Items* items, RecordLogCounters* counters) {
-  return [items, counters](const ClockReading& now, const UpkeepRange& range, Upkeep::Done done) {
-    std::make_shared<Visit>(now, range, std::move(done), items, counters)->NextPage(now);
+  const auto pausing = std::make_shared<std::set<uint64_t>>();
+  return [items, counters, pausing](const ClockReading& now, const UpkeepRange& range, const Upkeep::Done& done) {
+    const uint64_t id = range.descriptor.range_id();
+    if (pausing->count(id) != 0) return done(now, kOnePeriod);
+    const auto then = [items, pausing, id, done](const ClockReading& when, Duration rest, int64_t work) {
+      if (work > kWorkPerPeriod) {
+        pausing->insert(id);
+        const Duration pause = std::min<Duration>(items->options().upkeep_period * work / kWorkPerPeriod, std::chrono::milliseconds(kRestMaxMs));
+        items->dispatcher().After(when, pause, [pausing, id](const ClockReading&) { pausing->erase(id); });
+      }
+      done(when, rest);
+    };
+    std::make_shared<Visit>(now, range, then, items, counters)->NextPage(now);
   };
 }
 

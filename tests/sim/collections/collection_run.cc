@@ -21,6 +21,7 @@
 #include "tests/sim/collections/object_workload.h"
 #include "tests/sim/collections/troupe.h"
 #include "tests/sim/store_fates.h"
+#include "tests/sim/collections/log_workload.h"
 
 namespace rasputin::sim::collections {
 
@@ -32,6 +33,7 @@ std::vector<WorkloadKind> Kinds() {
   // It comes last, so that its audit also covers what the others delete at their end.
   kinds.push_back(BulkWorkload());
   kinds.push_back(ObjectWorkload());
+  kinds.push_back(LogWorkload());
   return kinds;
 }
 
