@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
-#include <functional>
-#include <set>
 
 #include "rasputin/storage/v1/log.pb.h"
 #include "server/calls/log/log_ranges.h"
@@ -119,7 +119,8 @@ class Visit : public std::enable_shared_from_this<Visit> {
 
   void EndOne(const ClockReading& now) {
     if (--under_way_ > 0) return;
-    if (due_.key().empty() || (!end_.empty() && due_.key() >= end_)) return done_(now, rest_, work_);
+    if (due_.key().empty() || (!end_.empty() && due_.key() >= end_))
+      return done_(now, rest_, work_);
     NextPage(now);
   }
 
@@ -138,14 +139,19 @@ class Visit : public std::enable_shared_from_this<Visit> {
 
 Upkeep::Job LogRetentionJob(Items* items, RecordLogCounters* counters) {
   const auto pausing = std::make_shared<std::set<uint64_t>>();
-  return [items, counters, pausing](const ClockReading& now, const UpkeepRange& range, const Upkeep::Done& done) {
+  return [items, counters, pausing](const ClockReading& now, const UpkeepRange& range,
+                                    const Upkeep::Done& done) {
     const uint64_t id = range.descriptor.range_id();
     if (pausing->count(id) != 0) return done(now, kOnePeriod);
-    const auto then = [items, pausing, id, done](const ClockReading& when, Duration rest, int64_t work) {
+    const auto then = [items, pausing, id, done](const ClockReading& when, Duration rest,
+                                                 int64_t work) {
       if (work > kWorkPerPeriod) {
         pausing->insert(id);
-        const Duration pause = std::min<Duration>(items->options().upkeep_period * work / kWorkPerPeriod, std::chrono::milliseconds(kRestMaxMs));
-        items->dispatcher().After(when, pause, [pausing, id](const ClockReading&) { pausing->erase(id); });
+        const Duration pause =
+            std::min<Duration>(items->options().upkeep_period * work / kWorkPerPeriod,
+                               std::chrono::milliseconds(kRestMaxMs));
+        items->dispatcher().After(when, pause,
+                                  [pausing, id](const ClockReading&) { pausing->erase(id); });
       }
       done(when, rest);
     };

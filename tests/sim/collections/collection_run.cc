@@ -18,10 +18,10 @@
 #include "tests/sim/cluster_report.h"
 #include "tests/sim/collections/async_workload.h"
 #include "tests/sim/collections/bulk_workload.h"
+#include "tests/sim/collections/log_workload.h"
 #include "tests/sim/collections/object_workload.h"
 #include "tests/sim/collections/troupe.h"
 #include "tests/sim/store_fates.h"
-#include "tests/sim/collections/log_workload.h"
 
 namespace rasputin::sim::collections {
 
