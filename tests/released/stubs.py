@@ -42,6 +42,7 @@ class Protos:
             request = self.message(method.input_type.lstrip("."))
             answer = self.message(method.output_type.lstrip("."))
             shape = {(False, False): channel.unary_unary, (False, True): channel.unary_stream,
+                     (True, False): channel.stream_unary,
                      (True, True): channel.stream_stream}[
                          (method.client_streaming, method.server_streaming)]
             calls[method.name] = (shape("/%s/%s" % (service, method.name),
