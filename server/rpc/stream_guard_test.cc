@@ -54,6 +54,7 @@ class StreamGuardTest : public ::testing::Test, ServerPort::Service, CallSink, D
     methods_[PathOf(Rpc::kKvScan)].shape = CallShape::kServerStream;
     methods_[PathOf(Rpc::kHealthWatch)].shape = CallShape::kServerStream;
     methods_[PathOf(Rpc::kKvPipeline)].shape = CallShape::kPipeline;
+    methods_[PathOf(Rpc::kObjectPut)].shape = CallShape::kClientStream;
     PortOptions options;
     options.host = "127.0.0.1";
     options.accept_loop = &accept_loop_;
@@ -182,6 +183,32 @@ TEST_F(StreamGuardTest, NothingRefusedReachesTheDirectServerOrTheSink) {
   Expect(offered_, {Sets({"n"})});
   Expect(audit_, {"/ refused: 16", "web/default refused: 7", "web/default refused: 7"});
   EXPECT_TRUE(absl::StrContains(registry_.Render(), "{reason=\"denied\"} 3"));
+}
+
+TEST_F(StreamGuardTest, AClientStreamIsReadOnDemandAndOnlyAnOrderlyEndReachesTheSink) {
+  const auto open = [this] {
+    const uint32_t id = Begin(Rpc::kObjectPut);
+    client_->Data(id, RawClient::Message(Keyed("n")) + RawClient::Message("second"));
+    AwaitCalls(1);
+    InShard([this] { EXPECT_TRUE(calls_[0]->TakeInput().messages.empty()); });
+    Await([this] { return calls_[0]->TakeInput().messages.size() == 1; });
+    InShard([this] { EXPECT_FALSE(calls_[0]->TakeInput().ended); });
+    return id;
+  };
+  client_->Data(open(), "", true);
+  Await([this] { return calls_[0]->TakeInput().ended; });
+  InShard([this] { calls_[0]->Done({}); });
+
+  const uint32_t torn = open();
+  client_->Data(torn, RawClient::Message("third").substr(0, 7), true);
+  EXPECT_EQ(client_->AwaitStatus(torn), "13");
+  AwaitCalls(0);
+
+  const uint32_t revoked = open();
+  rights_.Set(BookOf({Allow(kWrite, "default", "x")}));
+  client_->Data(revoked, "", true);
+  EXPECT_EQ(client_->AwaitStatus(revoked), "7");
+  AwaitCalls(0);
 }
 
 TEST_F(StreamGuardTest, AfterARevocationEachCallEndsWithWhatIsKnownOfIt) {

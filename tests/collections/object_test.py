@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Uses objects through plain stubs and the command line."""
 
+import concurrent.futures
 import io
 import json
 import os
@@ -221,6 +222,23 @@ class ObjectTest(ObjectCase):
         self.assertIn(b"No space", self.cli("get", "o", "/dev/full", code=4))
         self.cli("get", "o", file)
         self.assertTrue(file.read_bytes() == DATA and file.stat().st_mode & 0o777 == 0o600)
+
+    def test_the_client_refuses_bytes_that_are_damaged_or_missing(self):
+        self.ok("Put", data=b"123456789")
+        good, sent = self.ok("Get"), []
+        server = grpc.server(concurrent.futures.ThreadPoolExecutor(1), [
+            grpc.method_handlers_generic_handler("rasputin.object.v1.ObjectService", {
+                "Get": grpc.unary_stream_rpc_method_handler(lambda *_: iter(sent))})])
+        endpoint = f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}"
+        server.start()
+        self.addCleanup(server.stop, None)
+        for damage in ({}, {"data": b"123456780"}, {"offset": 1}, {"info": {"crc32c": 1}},
+                       {"info": {"size": 10}}):
+            sent[:] = [good.SerializeToString() + type(good)(**damage).SerializeToString()]
+            run = self.cluster.run(self.cluster.programs,
+                                   ["object", "get", "o", "--collection", "any"], endpoint)
+            self.assertEqual((run.returncode, b"checksum" in run.stderr),
+                             (4, True) if damage else (0, False), run)
 
     def test_mistakes_are_named(self):
         for words, code, text in (
