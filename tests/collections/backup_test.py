@@ -5,14 +5,17 @@ import hashlib
 import json
 import os
 import pathlib
+import re
+import struct
 import subprocess
 import time
+import zlib
 
 from tests.collections import cluster
 from tests.transactions.cluster import until
 
 REFUSED = 4
-OBJECT_MIB = int(os.environ.get("BACKUP_OBJECT_MIB", "24"))
+OBJECT_MIB = int(os.environ.get("BACKUP_OBJECT_MIB", "6"))
 
 
 class BackupTest(cluster.ClusterCase):
@@ -174,17 +177,25 @@ class BackupTest(cluster.ClusterCase):
         record(200, 600)
         self.check_both_marks(self.cells, change)
 
-    def test_an_object_survives_the_death_of_the_backup_that_saves_it(self):
+    def break_off_after_one_block(self, mark):
+        """Leaves the manifest of a backup that was killed behind a head and its first bytes."""
+        with next(self.folder.glob("*.changes")).open("rb") as changes:
+            length, checksum = struct.unpack(">II", changes.read(8))
+        text = (self.folder / "MANIFEST").read_text().split("checksum ")[0]
+        text = re.sub(r"(marks \d+|versions 0 \d+) \d+", rf"\1 {mark}", text)
+        text = re.sub(r"changes \d+ \d+ (\d+) \d+", rf"changes {8 + length} 2 \1 {checksum}", text)
+        (self.folder / "MANIFEST").write_text(f"{text}checksum {zlib.crc32(text.encode())}\n")
+
+    def test_a_backup_that_broke_off_within_an_object_is_continued(self):
         self.create("--type", "object")
-        process, _ = self.follow()
+        process, first_mark = self.follow()
         source = self.folder.with_suffix(".data")
         with source.open("wb") as file:
             for _ in range(OBJECT_MIB):
                 file.write(os.urandom(1 << 20))
         self.cluster.rasputin("object", "put", "large", source, "--collection", self.name)
-        until(lambda: any(self.folder.glob("*.changes")), "the first bytes")
-        process.kill()
-        process.wait()
+        self.stop(process)
+        self.break_off_after_one_block(first_mark)
         self.stop(self.follow()[0])
         self.restore("large")
         infos = [self.cluster.call("ObjectService/Stat", collection=name, name=b"large")[0].info
