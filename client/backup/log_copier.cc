@@ -1,4 +1,6 @@
-// Copies logs; see item_copier.h. Each record holds a log.v1.Event.
+// Copies logs; see item_copier.h.
+//
+// Each record holds a log.v1.Event, and its position begins with the partition.
 
 #include <algorithm>
 #include <map>

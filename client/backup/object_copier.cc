@@ -1,5 +1,6 @@
-// Copies objects; see item_copier.h. A record with an object.v1.ObjectInfo is followed by its
-// bytes.
+// Copies objects; see item_copier.h.
+//
+// A record with an object.v1.ObjectInfo is followed by records with its bytes.
 
 #include <optional>
 #include <utility>

@@ -1,4 +1,6 @@
-// Copies time series; see item_copier.h. Each record holds a timeseries.v1.Cell.
+// Copies time series; see item_copier.h.
+//
+// Each record holds a timeseries.v1.Cell, or names the position of a deleted one.
 
 #include <map>
 #include <optional>

@@ -95,10 +95,9 @@ void CollectionCalls::Create(const ClockReading& now, CallId id, const absl::Cor
   const absl::Status name = CheckName(wanted->name());
   if (!name.ok()) return calls_->Finish(id, RefuseInvalid(name));
   if (!IsOfUsers(wanted->type())) {
-    return calls_->Finish(
-        id,
-        RefuseInvalid(absl::InvalidArgumentError("the type of the collection is missing or "
-                                                 "unknown; choose kv, log, object or timeseries")));
+    return calls_->Finish(id, RefuseInvalid(absl::InvalidArgumentError(
+                                  "the type of the collection is missing or "
+                                  "unknown; choose kv, log, object or timeseries")));
   }
   Collection collection;
   collection.set_name(wanted->name());
