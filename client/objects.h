@@ -22,8 +22,8 @@ namespace rasputin::client {
 
 class Objects {
  public:
-  // Writes up to `size` further bytes to `buffer`, and returns their number, or 0 at the end. It may
-  // take its time, and is never asked for the same bytes twice. An error ends the call.
+  // Writes up to `size` further bytes to `buffer`, and returns their number, or 0 at the end. It
+  // may take its time, and is never asked for the same bytes twice. An error ends the call.
   using Source = std::function<absl::StatusOr<size_t>(char* buffer, size_t size)>;
   // Takes the next bytes of an object, and may take its time. An error ends the call.
   using Sink = std::function<absl::Status(const object::v1::ObjectInfo&, absl::string_view bytes)>;
@@ -38,8 +38,8 @@ class Objects {
   // check `success`. After an error the object is unchanged, unless OutcomeIsUnknown (status.h).
   absl::StatusOr<object::v1::PutResponse> Put(object::v1::PutRequest request,
                                               const Source& source = nullptr);
-  // Passes each requested byte to `sink` once, after checking it, and returns nullopt if there is no
-  // such object. Otherwise `sink` is called at least once. A wrong checksum gives DATA_LOSS.
+  // Passes each requested byte to `sink` once, after checking it, and returns nullopt if there is
+  // no such object. Otherwise `sink` is called at least once. A wrong checksum gives DATA_LOSS.
   absl::StatusOr<std::optional<object::v1::ObjectInfo>> Get(object::v1::GetRequest request,
                                                             const Sink& sink);
   absl::StatusOr<object::v1::StatResponse> Stat(const object::v1::StatRequest& request);

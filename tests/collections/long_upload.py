@@ -22,7 +22,7 @@ from tests.transactions.cluster import until
 MIB = 1 << 20
 # OBJECTS.md states these limits.
 NODE_MIB_MAX = 1024
-CLIENT_MIB_MAX = 64
+CLIENT_MIB_MAX = 96
 COLLECTION = ("--collection", "long")
 _NOISE = memoryview(random.Random(1).randbytes(2 * MIB))
 

@@ -116,7 +116,7 @@ class ObjectTest(ObjectCase):
                             ({"collection": "other"}, "only the first"), ({"crc32c": 0}, "CRC"),
                             ({"options": {"expires": 1}}, "only the first"),
                             ({"size": 1}, "announced"), ({"size": 2**40 + 1}, "at most"),
-                            ({"data": bytes(18 * MIB)}, "")):
+                            ({"data": bytes(21 * MIB)}, "larger than max")):
             self.assertIn(text, self.open_put([later], data=b"12").exception().details())
         self.assertEqual(self.cli("ls"), b"")
         self.assertTrue(self.open_put([{"crc32c": 0xe3069283}], data=b"123456789").result().success)
