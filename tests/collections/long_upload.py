@@ -60,7 +60,7 @@ class Trial:
         peak = int(re.findall(r"VmHWM:\s*(\d+)", status)[0]) >> 10
         self.client_peak_mib = max(self.client_peak_mib, peak)
 
-    def _under_kills(self, what: str, client: Any, kills: int, step: Callable[[int], None]) -> None:
+    def _under_kills(self, what: str, client: Any, kills: int, step: Callable[[int], Any]) -> None:
         """Each node stays down for a third of the bytes between two kills."""
         cluster, began = self._cluster, time.monotonic()
         stride = self._mib // (kills + 1)
