@@ -879,5 +879,18 @@ TEST(LazyAnnouncement, HoldsBackNoOtherCommitBeforeOrBehindIt) {
   EXPECT_TRUE(lone.violations.empty());
 }
 
+TEST(CommittedEntries, StayInTheLogWhileTooManyBytesAreUnapplied) {
+  LoneCore lone;
+  lone.options.max_append_bytes = 1;
+  lone.options.max_unapplied_bytes = 2;
+  lone.apply = false;
+  lone.Start();
+  lone.Step(2, 1, LoneCore::Append({}, {1, 1, 1}, /*commit=*/3));
+  ASSERT_EQ(lone.committed.size(), 2u);
+  lone.core->OnApplied(Index(2));
+  lone.Settle();
+  EXPECT_EQ(lone.committed.size(), 3u);
+}
+
 }  // namespace
 }  // namespace rasputin::consensus

@@ -82,6 +82,7 @@ struct TestCluster::Node : public Transport, public Observer, public Clock {
   }
   ClockReading Now() override { return cluster->NowAt(id); }
 
+  kv::Engine* outer_engine() { return wrapper != nullptr ? wrapper.get() : &engine; }
   absl::Status Open() {
     StoreOptions options = cluster->options_.store;
     options.seed = static_cast<uint64_t>(id);
@@ -89,7 +90,8 @@ struct TestCluster::Node : public Transport, public Observer, public Clock {
     options.log_segment_bytes = 1 << 20;
     options.log_reserve_bytes = 1 << 20;
     reported.clear();
-    Ports ports{&directory, &engine, this, this, this};
+    if (cluster->options_.wrap_engine) wrapper = cluster->options_.wrap_engine(id, &engine);
+    Ports ports{&directory, outer_engine(), this, this, this};
     absl::StatusOr<std::unique_ptr<Store>> opened = Store::Open(options, ports, Now());
     if (!opened.ok()) return opened.status();
     store = *std::move(opened);
@@ -100,6 +102,7 @@ struct TestCluster::Node : public Transport, public Observer, public Clock {
   int id = 0;
   consensus::log::MemoryDirectory directory;
   kv::MemoryEngine engine;
+  std::unique_ptr<kv::Engine> wrapper;
   std::unique_ptr<Store> store;
   std::map<uint64_t, Reported> reported;  // Holds the reports since the last start, by range.
 };
@@ -332,7 +335,9 @@ uint64_t TestCluster::HashOf(int store, const RangeDescriptor& descriptor) const
   uint64_t hash = 0;
   for (const rasputin::kv::KeySpan& span : rasputin::kv::SpansOf(
            {descriptor.range_id(), descriptor.start_key(), descriptor.end_key()})) {
-    hash = hash * 31 + *rasputin::kv::StateHash(nodes_.at(store)->engine, span.begin, span.end);
+    // A store with a damaged value equals no other.
+    hash = hash * 31 +
+           kv::StateHash(*nodes_.at(store)->outer_engine(), span.begin, span.end).value_or(store);
   }
   return hash;
 }

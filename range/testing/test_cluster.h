@@ -27,6 +27,8 @@ struct TestClusterOptions {
   StoreOptions store;
   // If true, an engine's flush completes within a millisecond. Otherwise the test completes it.
   bool complete_flushes = false;
+  // If set, it makes the engine that a starting store uses, on top of the one that holds its rows.
+  std::function<std::unique_ptr<kv::Engine>(int id, kv::Engine* rows)> wrap_engine;
 };
 
 class TestCluster {

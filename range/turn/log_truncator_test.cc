@@ -57,6 +57,19 @@ TEST_F(LogTruncatorTest, HurriesThroughManyRangesOnlyAfterAFlush) {
   for (uint64_t id = kFirst; id < kEnd; ++id) EXPECT_EQ(log->Start(RangeId(id)).index, Index(2));
 }
 
+TEST_F(LogTruncatorTest, AnUploadDoesNotWaitForTheNextRunOrFlush) {
+  options.flush_bytes = 1;
+  truncator.MarkDirty(AddLoneLeader());
+  ASSERT_TRUE(truncator.Run(now).ok());
+  engine.CompleteFlush();
+  AddLeader(Range(6, "m", "z", {1}));
+  EXPECT_GT(truncator.NextDeadline(), now.boot);
+  replicas.context().item_bytes_applied += 2;
+  EXPECT_LE(truncator.NextDeadline(), now.boot);
+  ASSERT_TRUE(truncator.Run(now).ok());
+  EXPECT_TRUE(engine.FlushUnderWay());
+}
+
 TEST_F(LogTruncatorTest, ForgetsADroppedReplica) {
   truncator.MarkDirty(AddLoneLeader());
   EXPECT_EQ(truncator.NextDeadline(), now.boot);

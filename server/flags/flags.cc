@@ -269,7 +269,7 @@ std::vector<Flag> SizeFlags() {
              "Early writes of this store that no quorum has yet; 0: no answer is early."),
       Number("scrub-bytes-per-second", "BYTES", &Flags::scrub_bytes_per_second, 0,
              uint64_t{1} << 36,
-             "How fast the engine's tables are read to find damage before it matters; 0: never."),
+             "How fast tables and bulk files are read to find damage before it matters; 0: never."),
       Number("block-cache-bytes", "BYTES", &Flags::block_cache_bytes, 1 << 20, uint64_t{1} << 42,
              "Memory for cached blocks and rows of the state engine."),
       Number("table-bytes", "BYTES", &Flags::table_bytes, 1 << 20, uint64_t{1} << 30,
