@@ -250,6 +250,7 @@ def _sets_beside_uploads(runner: Runner) -> None:
                 uploads.result()
 
     def both(system: System) -> None:
+        alone(system)  # The stalls of a new cluster would flatter the ratio.
         # The order is fixed, since an upload leaves work behind that would slow the sets alone.
         _measure(runner, "F1 alone", system, lambda: alone(system))
         _measure(runner, "F1 rasputin", system, lambda: beside(system))

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Checks how rows are judged, and that a short comparison runs on real servers."""
 
+import functools
 import pathlib
 import subprocess
 import sys
@@ -8,7 +9,9 @@ import tempfile
 import unittest
 
 import clusters
+import collection_loads
 from results import Results
+import systems
 import target_rows
 
 
@@ -49,6 +52,19 @@ class CompareTest(unittest.TestCase):
         self.assertIn("lower --state-gib", done.stdout)
         self.assertRegex(done.stdout, r"--executors=2 \| [1-9].* executor-\d")
         self.assertEqual(list(self.folder.glob("*/*/data*")), [])
+
+    def test_the_generator_reads_what_it_wrote_and_notices_what_is_missing(self):
+        programs = pathlib.Path(".")
+        with systems.Rasputin(programs, self.folder, [], "") as system:
+            for kind, write, read in (("log", "append", "read"), ("object", "put", "get"),
+                                      ("timeseries", "record", "query")):
+                system.cli("collection", "create", kind, "--type", kind)
+                load = functools.partial(collection_loads.generate, programs, system, name=kind,
+                                         records=4, from_ms=collection_loads.minutes_ago(5))
+                self.assertEqual(load(write, callers=2, end=3)["operations"], 3)
+                self.assertEqual(load(read, stored=3, end=4)["operations"], 4)
+                with self.assertRaises(clusters.Failure):
+                    load(read, stored=4, end=4)
 
     def test_transactions_commit_and_every_subscriber_gets_every_set(self):
         with clusters.Rasputin(pathlib.Path("."), self.folder, nodes=1) as cluster:

@@ -14,6 +14,7 @@
 #include "consensus/log/testing/memory_directory.h"
 #include "range/testing/directory_runs.h"
 #include "tests/compare/scenarios.h"
+#include "tests/mutants/collection_focuses.h"
 #include "tests/mutants/focuses.h"
 #include "tests/mutants/model_faults.h"
 #include "tests/mutants/profiles.h"
@@ -31,10 +32,14 @@ std::string Simulated(const Hunt& hunt, uint64_t seed) {
   sim::SimulationOptions options;
   options.seed = seed;
   options.transactions = hunt.instrument == Instrument::kTransactions;
-  options.length = options.transactions ? sim::kTransactionsLength : kSimulatedLength;
+  options.collections = hunt.instrument == Instrument::kCollections;
+  options.length =
+      options.transactions || options.collections ? sim::kTransactionsLength : kSimulatedLength;
   options.liveness = hunt.instrument == Instrument::kTopologies;
   if (options.transactions) {
     options.focus = FindFocus(hunt.with)->focus;
+  } else if (options.collections) {
+    options.aim = FindCollectionFocus(hunt.with)->aim;
   } else {
     options.adjust = FindProfile(hunt.with)->adjust;
   }
@@ -115,6 +120,7 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
     case Instrument::kSimulator:
     case Instrument::kTopologies:
     case Instrument::kTransactions:
+    case Instrument::kCollections:
       return Simulated(hunt, seed);
     case Instrument::kUpgrades:
       return sim::RunUpgrade(seed).violation;
@@ -156,6 +162,8 @@ bool Knows(const Hunt& hunt) {
   switch (hunt.instrument) {
     case Instrument::kSimulator:
       return FindProfile(hunt.with) != nullptr;
+    case Instrument::kCollections:
+      return FindCollectionFocus(hunt.with) != nullptr;
     case Instrument::kTransactions:
       return FindFocus(hunt.with) != nullptr;
     case Instrument::kCores:

@@ -215,6 +215,8 @@ const char* ToString(Instrument instrument) {
       return "simulator";
     case Instrument::kTopologies:
       return "simulator, liveness";
+    case Instrument::kCollections:
+      return "simulator, collections";
     case Instrument::kTransactions:
       return "simulator, transactions";
     case Instrument::kUpgrades:

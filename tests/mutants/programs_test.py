@@ -75,7 +75,7 @@ class ProgramsTest(unittest.TestCase):
                       self.expect_exit(2, "tests/mutants/core_rules", mutant="seven"))
 
     def test_the_patches_change_no_trace_while_all_mutants_are_off(self):
-        for mode in ("--seconds=10", "--transactions"):
+        for mode in ("--seconds=10", "--transactions", "--collections"):
             flags = ("--seeds=5", mode, "--verbose")
             plain, patched = (re.findall(r"hash (\w+)", self.expect_exit(0, program, *flags))
                               for program in ("tests/sim/sim", "tests/mutants/sim"))

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdio>
+#include <map>
 #include <set>
 #include <string>
 
@@ -22,7 +23,7 @@ std::string Describe(const SimulationOptions& options, const Report& report) {
   return text + "\nreplay: bazel run //tests/sim:sim -- --seed=" + std::to_string(options.seed) +
          " --seconds=" + std::to_string(options.length / kSecond) +
          (options.liveness ? " --liveness" : "") + (options.transactions ? " --transactions" : "") +
-         " --trace";
+         (options.collections ? " --collections" : "") + " --trace";
 }
 
 std::string NeverMet(const Report& sum) {
@@ -103,6 +104,31 @@ TEST(Simulation, TransactionsHoldInEverySituation) {
   }
   EXPECT_EQ(unmet, std::set<std::string>());
   EXPECT_GT(acknowledged, 3000u);
+}
+
+TEST(Simulation, CollectionsHoldInEverySituation) {
+  constexpr uint64_t kSeedsMin = 40;
+  constexpr uint64_t kSeedsMax = 1000;
+  std::map<std::string, uint64_t> met;
+  std::set<std::string> unmet;
+  SimulationOptions options;
+  options.collections = true;
+  options.length = kTransactionsLength;
+  uint64_t acknowledged = 0;
+  for (; options.seed <= (unmet.empty() ? kSeedsMin : kSeedsMax); ++options.seed) {
+    const Report report = Simulate(options);
+    ASSERT_FALSE(report.violation.has_value()) << Describe(options, report);
+    if (options.seed <= 5) {
+      EXPECT_EQ(Simulate(options).hash, report.hash) << Describe(options, report);
+    }
+    acknowledged += report.acknowledged;
+    unmet.clear();
+    for (const auto& [name, times] : report.named_situations) {
+      if ((met[name] += times) == 0) unmet.insert(name);
+    }
+  }
+  EXPECT_EQ(unmet, std::set<std::string>());
+  EXPECT_GT(acknowledged, 2000u);
 }
 
 TEST(Simulation, MakesProgressInFrozenTopologies) {

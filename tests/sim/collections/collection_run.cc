@@ -27,6 +27,8 @@ namespace rasputin::sim::collections {
 
 namespace {
 
+constexpr char kFlipped[] = "a bit was flipped in a bulk file";
+
 std::vector<WorkloadKind> Kinds() {
   std::vector<WorkloadKind> kinds;
   kinds.push_back(AsyncWorkload());
@@ -97,10 +99,16 @@ Setup DrawSetup(const SimulationOptions& options) {
     Random own(random.Next());
     if (kind.tune != nullptr) kind.tune(&own, &cluster);
   }
+  if (random.Chance(0.5)) cluster.store.bulk_beside_keys_bytes = 512;
   if (options.aim != nullptr) options.aim(&cluster, &setup.load, &plan);
   LeaveOut(options, &setup);
   cluster.front.history.permit_duration = cluster.store.lease_duration;
   if (!cluster.placement) plan.drains = plan.decommissions = plan.store_losses = false;
+  // A damaged value must have a copy on another store.
+  if (setup.load.flips > 0) {
+    plan.voters_min = 3;
+    plan.store_losses = false;
+  }
   if (plan.store_losses) plan.voters_min = SIZE_MAX;
   return setup;
 }
@@ -123,6 +131,7 @@ class CollectionRun {
   RealTime HoldBack(int from, const server::ForwardRequest& request);
   void Tick();
   void Prepare();
+  void PlanFlips();
   void Disturb();
   void Recover();
   void AwaitEqualReplicas();
@@ -207,7 +216,18 @@ void CollectionRun::Prepare() {
       [this](int, const range::RangeDescriptor& descriptor, bool) { OnDescriptor(descriptor); });
 }
 
+void CollectionRun::PlanFlips() {
+  stage_.situations[kFlipped] = 0;
+  Node* const victim = &cluster_.node(stage_.SomeNode());
+  for (int flip = 0; flip < setup_.load.flips; ++flip) {
+    stage_.After(stage_.random.Between(0, length_), [this, victim] {
+      if (victim->FlipBulkBit(&stage_.random)) stage_.Hit(kFlipped);
+    });
+  }
+}
+
 void CollectionRun::Disturb() {
+  PlanFlips();
   FaultPlan plan = setup_.plan;
   plan.wall_steps = plan.splits = plan.merges = false;  // Tick and the troupes do these.
   nemesis_.emplace(&cluster_, plan, std::vector<std::string>(), cluster_.ClientEndpoint(0),
@@ -249,6 +269,14 @@ void CollectionRun::AwaitEqualReplicas() {
 }
 
 void CollectionRun::Finish() {
+  for (int number = 0; number < cluster_.stores() && setup_.load.flips > 0; ++number) {
+    const Node& node = cluster_.node(number);
+    stage_.Await([&] {
+      return node.retired() || node.bulk_disk().TakeAudit().damaged_values == 0
+                 ? ""
+                 : "a damaged value is not repaired";
+    });
+  }
   for (Troupe& troupe : troupes_) troupe.AwaitFeeds();
   for (Troupe& troupe : troupes_) {
     if (!stage_.Failed()) troupe.workload().Finish();

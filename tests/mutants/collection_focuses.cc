@@ -1,0 +1,147 @@
+// See collection_focuses.h.
+
+#include "tests/mutants/collection_focuses.h"
+
+#include <chrono>
+
+#include "tests/sim/cluster.h"
+#include "tests/sim/collections/load_options.h"
+#include "tests/sim/nemesis.h"
+
+namespace rasputin::mutants {
+namespace {
+
+using sim::ClusterOptions;
+using sim::FaultPlan;
+using sim::kMillisecond;
+using sim::collections::LoadOptions;
+using std::chrono::milliseconds;
+
+// Each focus begins with one busy workload on three stores without faults, which keeps seeds cheap.
+void Only(const char* workload, ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  cluster->stores = cluster->replicas = 3;
+  cluster->spares = 0;
+  cluster->placement = cluster->autopilot.enabled = cluster->encode = cluster->split_frames = false;
+  cluster->link = {};
+  cluster->fair = {};
+  *load = {};
+  load->workloads = {workload};
+  load->subscribers = load->snapshots = load->repeated = 0;
+  load->burst_interval_mean = 100 * kMillisecond;
+  *plan = {};
+  plan->interval_mean = 400 * kMillisecond;
+  plan->length_mean = plan->operator_interval_mean = 200 * kMillisecond;
+}
+
+// The power fails around slow flushes, while the sweeper is eager.
+void BulkCrashes(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Only("bulk", cluster, load, plan);
+  cluster->store.flush_bytes = 2 << 10;
+  cluster->speed.flush_mean = 60 * kMillisecond;
+  cluster->bulk->sweep_interval = milliseconds(10);
+  cluster->bulk->sweep_flush_bytes = 1;
+  cluster->bulk->file_bytes = 256;
+  cluster->bulk->unsynced_bytes_max = 1 << 20;
+  plan->power_losses = true;
+}
+
+// Members need slow snapshots, whose views stay open while values are replaced.
+void BulkSnapshots(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  BulkCrashes(cluster, load, plan);
+  cluster->speed.flush_mean = 5 * kMillisecond;
+  cluster->store.log_retain_bytes = cluster->store.log_retain_dead_bytes = 256;
+  cluster->store.snapshot_bytes_per_second = 16 << 10;
+  cluster->link.delay_min = 10 * kMillisecond;
+  cluster->stores = 4;
+  plan->changes = true;
+}
+
+// Values are damaged while they are read and replaced, and members lag.
+void Flips(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Only("bulk", cluster, load, plan);
+  load->flips = 40;
+  cluster->link.delay_min = 3 * kMillisecond;
+  plan->isolations = true;
+}
+
+// Clients give uploads up, and their pieces come late to ranges whose clocks differ.
+void LatePieces(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Only("object", cluster, load, plan);
+  cluster->front.objects.upload_duration = milliseconds(100);
+  load->settings = {{"object.uploads", 4},
+                    {"object.late", 12},
+                    {"object.leaving", 50},
+                    {"object.reads", 3},
+                    {"object.names", 1}};
+  load->clock_offset_max = 100 * kMillisecond;
+  plan->splits = plan->transfers = plan->wall_steps = true;
+}
+
+// Nodes also die while they collect.
+void DyingCollectors(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  LatePieces(cluster, load, plan);
+  plan->kills = true;
+}
+
+// One partition is split, trimmed and read, and the nodes that trim it die.
+void LogSplits(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Only("log", cluster, load, plan);
+  load->settings = {{"log.partitions", 1}, {"log.splits", 2}, {"log.trims", 2}, {"log.members", 0}};
+  load->held_back = 0.1;
+  plan->splits = plan->merges = plan->kills = true;
+}
+
+// Each append goes to two nodes, and readers and subscribers meet packed rows.
+void LogPacks(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Only("log", cluster, load, plan);
+  cluster->front.logs.pack_bytes = 256;
+  load->settings = {{"log.partitions", 1}, {"log.trims", 0}, {"log.members", 0}};
+  load->repeated = load->subscribers = 1;
+}
+
+// Values come late and twice, and none expires.
+void RollUps(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Only("timeseries", cluster, load, plan);
+  load->settings = {{"timeseries.late", 5}, {"timeseries.repeats", 3}, {"timeseries.expiry", 0}};
+  plan->splits = true;
+}
+
+// Sets stand behind splits that wait for a distant quorum.
+void EarlySplits(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Only("async", cluster, load, plan);
+  cluster->link.delay_min = 5 * kMillisecond;
+  load->burst_interval_mean = 30 * kMillisecond;
+  load->settings = {{"async.splits", 2}, {"async.cuts", 0}};
+  plan->splits = plan->merges = true;
+}
+
+// A leader with a small window answers while it is cut off.
+void EarlyLosses(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Only("async", cluster, load, plan);
+  cluster->store.async_window_bytes = 256;
+  load->settings = {{"async.cuts", 3}, {"async.ids", 0}, {"async.commits", 0}};
+}
+
+constexpr CollectionFocus kFocuses[] = {
+    {"bulk-crashes", BulkCrashes},
+    {"bulk-snapshots", BulkSnapshots},
+    {"flips", Flips},
+    {"late-pieces", LatePieces},
+    {"dying-collectors", DyingCollectors},
+    {"log-splits", LogSplits},
+    {"log-packs", LogPacks},
+    {"roll-ups", RollUps},
+    {"early-splits", EarlySplits},
+    {"early-losses", EarlyLosses},
+};
+
+}  // namespace
+
+const CollectionFocus* FindCollectionFocus(const std::string& name) {
+  for (const CollectionFocus& focus : kFocuses) {
+    if (name == focus.name) return &focus;
+  }
+  return nullptr;
+}
+
+}  // namespace rasputin::mutants
