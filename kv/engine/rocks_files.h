@@ -4,7 +4,6 @@
 // if it was built with assertions. These files therefore reserve the space for each write first,
 // and block the background thread until that succeeds. Meanwhile the memtables fill up, and
 // the engine refuses writes as in any stall. An exhausted quota counts as a full disk.
-//
 // A compaction gives up instead, and RocksDB repeats it a second later. Waiting would take all
 // space that comes free, and keep the tables from the compaction that could drop their deleted
 // rows.
