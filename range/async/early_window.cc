@@ -61,6 +61,12 @@ void EarlyWindow::OnProposed(Instant now, Index index, const kv::Command& comman
                              std::optional<kv::EarlyAnswer> answer) {
   if (index != last_.Next()) barrier_ = index.Previous();
   if (MayRefuseLaterCommands(command.operation)) barrier_ = index;
+  // A node that does not know yet that the collection is async combines appends. Their ids are in
+  // the body, so any later append may be a repeat of one.
+  if (command.operation == Operation::kLogAppend && !command.session.has_value() &&
+      !answer.has_value()) {
+    barrier_ = index;
+  }
   last_ = index;
   const std::optional<kv::RequestId>& id = command.session;
   if (!answer.has_value()) {

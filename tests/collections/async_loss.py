@@ -72,7 +72,14 @@ class DistantCluster(collections.Cluster):
         """Returns the sum of the nodes' counters of lost writes, once they have no doubts."""
         def total(name):
             return int(sum(self.metric(node, name) for node in range(self.count)))
-        until(lambda: total("rasputin_async_in_doubt") == 0, "the end of all doubts")
+
+        def settled():
+            with contextlib.suppress(KeyError):  # A node that starts lacks the store's metrics.
+                return (all(self.metric(node, "rasputin_replicas") for node in range(self.count))
+                        and total("rasputin_async_in_doubt") == 0)
+            return False
+
+        until(settled, "the end of all doubts")
         return total("rasputin_async_lost_total")
 
     def _start_relay(self):

@@ -69,11 +69,12 @@ class AsyncSets final : public Workload {
   const bool ids_ = stage_->Setting("async.ids", 0, 1) != 0;
   const int64_t commits_ = stage_->Setting("async.commits", 0, 2);
   const int64_t splits_ = stage_->Setting("async.splits", 0, 2);
-  int64_t cuts_left_ = stage_->Setting("async.cuts", 0, 3) / 3;
+  int64_t cuts_left_ = stage_->Setting("async.cuts", 0, 2) / 2;
+  bool resting_ = false;  // The clients have stopped, so that few calls stay without an answer.
   uint64_t collection_ = 0;
   type::v1::RequestId id_;
   uint64_t sets_ = 0;
-  uint64_t unanswered_ = 0;  // Counts the sets that are under way, or whose outcome is unknown.
+  std::set<std::string> unanswered_;  // The values of sets whose outcome no client knows.
   std::map<Write, Answer> answers_;
   std::vector<Read> reads_;
   std::set<Write> committed_;
@@ -93,6 +94,7 @@ void AsyncSets::Prepare() {
 }
 
 void AsyncSets::Act(Then done) {
+  if (resting_) return done();
   if (random_.Between(1, 15) <= commits_) return Commit(done);
   if (cuts_left_ > 0 && random_.Chance(0.2)) return CutOffLeader(done);
   if (random_.Between(1, 30) <= splits_) stage_->Split(kName, SharedKey());
@@ -126,11 +128,12 @@ kv::v1::BatchRequest AsyncSets::DrawSets() {
 
 void AsyncSets::Send(const kv::v1::BatchRequest& sets, int node, const Then& done) {
   const int count = sets.operations_size();
-  unanswered_ += count;
+  for (const auto& one : sets.operations()) unanswered_.insert(one.set().value());
   const auto replied = [this, sets, count, done](const Reply& reply) {
     kv::v1::BatchResponse response;
     if (!reply.ok()) {
-      if (!reply.unknown) unanswered_ -= count;
+      if (reply.unknown) return done();
+      for (const auto& one : sets.operations()) unanswered_.erase(one.set().value());
     } else if (count == 1) {
       *response.add_results()->mutable_set() = Parse<kv::v1::SetResponse>(reply.body);
     } else {
@@ -155,7 +158,7 @@ void AsyncSets::Send(const kv::v1::BatchRequest& sets, int node, const Then& don
 
 void AsyncSets::OnAnswer(const kv::v1::SetOperation& set, const kv::v1::SetResponse& response,
                          bool quorum) {
-  --unanswered_;
+  unanswered_.erase(set.value());
   const Write write(set.value(), response.version());
   const auto [answer, is_new] = answers_.try_emplace(write, Answer{set.key()});
   if (!is_new && answer->second.early) stage_->Hit(kRepeat);
@@ -192,6 +195,7 @@ void AsyncSets::CutOffLeader(const Then& done) {
       cluster->ServingNode(range::RangeId(stage_->Ranges(collection_)[0].range_id()));
   if (leader < 0) return done();
   --cuts_left_;
+  resting_ = !ids_ && random_.Chance(0.6);
   for (int to = 0; to < cluster->stores(); ++to) cluster->network().Cut(leader, to);
   for (int64_t left = random_.Between(1, 6); left > 0; --left) Send(DrawSets(), leader, [] {});
   Node* const node = &cluster->node(leader);
@@ -297,14 +301,15 @@ void AsyncSets::JudgeCounters(uint64_t lost) {
       }
     }
   }
+  for (const Write& write : committed_) unanswered_.erase(write.first);
   // A front end repeats a set with an id by itself, so the client does not see all lost answers.
-  const bool too_many = !ids_ && counted > lost + unanswered_;
+  const bool too_many = !ids_ && counted > lost + unanswered_.size();
   if (too_many || (all_returned && counted + unknown < lost)) {
     stage_->Violate("Loss Count", absl::StrCat("clients lost ", lost, " sets and lack ",
-                                               unanswered_, " answers; stores count ", counted,
-                                               " as lost and ", unknown, " as unknown"));
+                                               unanswered_.size(), " answers; stores count ",
+                                               counted, " as lost and ", unknown, " as unknown"));
   }
-  if (lost > 0 && !ids_ && all_returned && unanswered_ + unknown == 0) stage_->Hit(kExact);
+  if (lost > 0 && !ids_ && all_returned && unanswered_.size() + unknown == 0) stage_->Hit(kExact);
   stage_->totals["early sets lost"] += lost;
   stage_->totals["early sets counted as lost"] += counted;
 }
