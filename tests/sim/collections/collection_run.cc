@@ -20,6 +20,7 @@
 #include "tests/sim/collections/bulk_workload.h"
 #include "tests/sim/collections/log_workload.h"
 #include "tests/sim/collections/object_workload.h"
+#include "tests/sim/collections/timeseries_workload.h"
 #include "tests/sim/collections/troupe.h"
 #include "tests/sim/store_fates.h"
 
@@ -36,6 +37,7 @@ std::vector<WorkloadKind> Kinds() {
   kinds.push_back(BulkWorkload());
   kinds.push_back(ObjectWorkload());
   kinds.push_back(LogWorkload());
+  kinds.push_back(TimeseriesWorkload());
   return kinds;
 }
 
