@@ -131,7 +131,8 @@ class Reading {
 
 class Log::Impl {
  public:
-  explicit Impl(const ClientOptions& options) : caller_(options), session_(RandomId) {}
+  explicit Impl(const ClientOptions& options)
+      : caller_(options), reading_caller_(options), session_(RandomId) {}
 
   template <typename Response>
   absl::StatusOr<Response> Call(const std::string& path, CallPlan plan,
@@ -159,10 +160,12 @@ class Log::Impl {
     return response;
   }
 
-  Caller* caller() { return &caller_; }
+  Caller* reading_caller() { return &reading_caller_; }
 
  private:
   Caller caller_;
+  // Followers of 1,024 partitions take all streams of a connection, so reads have their own.
+  Caller reading_caller_;
   Session session_;
 };
 
@@ -175,10 +178,10 @@ absl::StatusOr<log::v1::AppendResponse> Log::Append(log::v1::AppendRequest reque
 
 absl::Status Log::Read(ReadRequest request, const Take& take, const WaitOptions& wait) {
   // `ends_at` must not make a part of the records look like all of them.
-  const auto ends_at = impl_->caller()->options().ends_at;
+  const auto ends_at = impl_->reading_caller()->options().ends_at;
   const bool must_finish = !request.follow() && ends_at < wait.until;
   const WaitOptions bounded{wait.cancellation, std::min(wait.until, ends_at)};
-  absl::Status status = Reading(impl_->caller(), std::move(request), bounded).Run(take);
+  absl::Status status = Reading(impl_->reading_caller(), std::move(request), bounded).Run(take);
   if (!status.ok() || !must_finish || std::chrono::steady_clock::now() < ends_at) return status;
   return absl::DeadlineExceededError("the read had not come to its end");
 }
