@@ -228,10 +228,10 @@ class Reader {
       if (!list.ok()) return list.status();
       for (const LogBatch& batch : *list) {
         const uint64_t bytes = row->bytes_before + batch.field.offset;
-        if (batch.end_offset > *high ||
-            (batch.end_offset > *low && Reaches(batch.time_ms, bytes))) {
+        if (batch.end_offset > *low && Reaches(batch.time_ms, bytes)) {
           return Found(std::max(*low, batch.first_offset), batch.time_ms, bytes);
         }
+        if (batch.end_offset > *high) return Found(*high, batch.time_ms, bytes);
       }
     }
     *low = last + 1;
@@ -255,7 +255,7 @@ class Reader {
     result_.set_resume_key(scan->resume_key.value_or(""));
     refusal_ = std::move(scan->refusal);
     if (!refusal_.has_value() || refusal_->code != OutcomeCode::kLocked) return status;
-    // A read only waits for the lock on its first key.
+    // The rows so far are answered, so that busy groups cannot make the read begin again for ever.
     const std::string& locked = scope_.locks->BlocksScan(start, end, read_.at(), scope_.floor)->key;
     result_.set_resume_key(locked);
     if (locked != read_.key()) refusal_.reset();
