@@ -25,7 +25,7 @@ using type::v1::RangeDescriptor;
 using type::v1::StoreDescriptor;
 
 // What a change waits for, once for each new text, where somebody can watch it.
-std::function<void(const std::string&)> Progress(const Context& context, std::string before) {
+std::function<void(const std::string&)> StepPrinter(const Context& context, std::string before) {
   if (!context.streams.terminal) return nullptr;
   return [&context, before = std::move(before),
           last = std::string()](const std::string& text) mutable {
@@ -168,7 +168,7 @@ int RangeReplicas(const Context& context) {
   if (context.line.operands().size() == 1) return ShowReplicas(context);
   const absl::StatusOr<admin::v1::ChangeReplicasRequest> request = ParseChange(context);
   if (!request.ok()) return context.FailUsage(request.status());
-  const auto response = Admin(context.options).ChangeReplicas(*request, Progress(context, ""));
+  const auto response = Admin(context.options).ChangeReplicas(*request, StepPrinter(context, ""));
   if (!response.ok()) return context.Fail(response.status(), true);
   context.Write(RangeJson(response->range()),
                 absl::StrCat("range ", response->range().range_id(), " is on the stores ",
@@ -251,7 +251,7 @@ absl::Status ReplaceListed(const Context& context, Admin* admin, uint64_t from, 
     // A copy without a vote is nobody's place to take.
     if (!copy) request.set_add_store_id(to);
     request.set_remove_store_id(from);
-    const auto changed = admin->ChangeReplicas(request, Progress(context, "  "));
+    const auto changed = admin->ChangeReplicas(request, StepPrinter(context, "  "));
     if (!changed.ok()) return changed.status();
     replaced->done.insert(range);
   }

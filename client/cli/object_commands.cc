@@ -168,7 +168,7 @@ class TargetFile {
 
 std::string ChecksumText(uint32_t crc) { return absl::StrCat(absl::Hex(crc, absl::kZeroPad8)); }
 
-std::string TimeText(uint64_t version) {
+std::string TimeOfVersion(uint64_t version) {
   return absl::FormatTime("%Y-%m-%dT%H:%M:%SZ",
                           absl::FromUnixMillis(static_cast<int64_t>(version >> 16)),
                           absl::UTCTimeZone());
@@ -322,8 +322,8 @@ int ObjectStat(const Context& context) {
   std::vector<std::vector<std::string>> rows = {{"size", absl::StrCat(info.size())},
                                                 {"crc32c", ChecksumText(info.crc32c())},
                                                 {"version", absl::StrCat(info.version())},
-                                                {"written", TimeText(info.version())}};
-  if (info.expires() != 0) rows.push_back({"expires", TimeText(info.expires())});
+                                                {"written", TimeOfVersion(info.version())}};
+  if (info.expires() != 0) rows.push_back({"expires", TimeOfVersion(info.expires())});
   const std::string& type = info.attributes().content_type();
   if (!type.empty()) rows.push_back({"type", Show(type, /*hex=*/false)});
   for (const auto& [key, value] : MetadataOf(info)) {
@@ -361,7 +361,7 @@ int ObjectLs(const Context& context) {
           << InfoJson(info).dump(-1, ' ', false, Json::error_handler_t::replace);
     } else {
       out << Show(info.name(), context.hex()) << '\t' << info.size() << '\t'
-          << TimeText(info.version()) << '\n';
+          << TimeOfVersion(info.version()) << '\n';
     }
     return ++count != limit && out.good();
   });
