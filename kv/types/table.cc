@@ -25,7 +25,7 @@ constexpr TypeEntry kTypes[] = {
 
 }  // namespace
 
-const TypeEntry* FindType(type::v1::CollectionType id) {
+const TypeEntry* FindType(int id) {
   for (const TypeEntry& entry : kTypes) {
     if (entry.id == id) return &entry;
   }

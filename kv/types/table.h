@@ -27,8 +27,8 @@ struct TypeEntry {
   const CollectionType& (*get)();
 };
 
-// Returns null if the type is not set or not known.
-const TypeEntry* FindType(type::v1::CollectionType id);
+// Takes a CollectionType. Returns null if it is not set or not known.
+const TypeEntry* FindType(int id);
 std::string NameOfType(type::v1::CollectionType id);
 bool HasItems(type::v1::CollectionType id);
 

@@ -154,7 +154,7 @@ class Upkeep::Impl {
   const StorePort* const store_;
   Items* const items_;
   const Duration period_;
-  std::map<type::v1::CollectionType, Job> jobs_;
+  std::map<int, Job> jobs_;  // By CollectionType.
   std::map<RangeId, LastVisit> ranges_;
   std::deque<RangeId> due_;
   std::map<uint64_t, Reading> readings_;  // By collection.
