@@ -122,6 +122,14 @@ void EarlyLosses(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   load->settings = {{"async.cuts", 3}, {"async.ids", 0}, {"async.commits", 0}};
 }
 
+// The power fails while a leader's log is being synced.
+void EarlyCrashes(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Only("async", cluster, load, plan);
+  cluster->link.delay_min = 10 * kMillisecond;
+  load->settings = {{"async.ids", 0}, {"async.commits", 0}};
+  plan->power_losses = true;
+}
+
 constexpr CollectionFocus kFocuses[] = {
     {"bulk-crashes", BulkCrashes},
     {"bulk-snapshots", BulkSnapshots},
@@ -133,6 +141,7 @@ constexpr CollectionFocus kFocuses[] = {
     {"roll-ups", RollUps},
     {"early-splits", EarlySplits},
     {"early-losses", EarlyLosses},
+    {"early-crashes", EarlyCrashes},
 };
 
 }  // namespace

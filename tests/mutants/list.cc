@@ -9,6 +9,7 @@ namespace {
 
 constexpr auto kSim = Instrument::kSimulator;
 constexpr auto kTxn = Instrument::kTransactions;
+constexpr auto kTypes = Instrument::kCollections;
 constexpr auto kCores = Instrument::kCores;
 constexpr auto kStores = Instrument::kStores;
 constexpr auto kLeases = Instrument::kLeases;
@@ -67,6 +68,7 @@ constexpr MutantInfo kMutants[] = {
     {43, "a merge's right range serves reads while frozen", {kStores, "asks-frozen", 10, true}},
     {44, "a stale descriptor overwrites a newer one", {Instrument::kDirectory, "", 1000, true}},
     {45, "a relay loop", {kSim, "front-ends", 600, false}},
+    {46, "async answers before the leader's sync", {kTypes, "early-crashes", 300, true}},
     {47, "a subscription skips a change at a split", {kTxn, "splits", 200, false}},
     {48, "a version goes backwards at a leader change", {kSim, "wall-steps", 600, false}},
     {49, "a released term binds again", {kModel, "Mutant49ReleasedTermBinds", 1, true}},
@@ -205,6 +207,28 @@ constexpr MutantInfo kMutants[] = {
     {170,
      "a read shows an expiry while a transaction that saw the row can commit",
      {kTxn, "late-votes", 400, false}},
+    {171, "tables are synced before bulk files", {kTypes, "bulk-crashes", 300, true}},
+    {172, "the values of an arriving snapshot are swept", {kTypes, "bulk-snapshots", 300, true}},
+    {173, "a dead value is freed at once", {kTypes, "bulk-crashes", 300, true}},
+    {174, "a value is freed by the flushed state alone", {kTypes, "bulk-crashes", 300, true}},
+    {175, "a value is freed under an open view", {kTypes, "bulk-snapshots", 300, true}},
+    {176, "a late piece is executed", {kTypes, "late-pieces", 300, true}},
+    {177, "a note goes before the ranges are closed", {kTypes, "late-pieces", 300, true}},
+    {178, "a note goes before its pieces", {kTypes, "dying-collectors", 300, true}},
+    {179, "publishing does not look for its upload", {kTypes, "late-pieces", 300, true}},
+    {180, "batches lie at their first offset", {kTypes, "log-splits", 300, true}},
+    {181, "a split beyond the next offset", {kTypes, "log-splits", 300, true}},
+    {182, "a trim goes from new to old", {kTypes, "log-splits", 300, true}},
+    {183, "an early answer behind a split", {kTypes, "early-splits", 300, true}},
+    {184, "the window has no bound", {kTypes, "early-losses", 300, true}},
+    {185, "a repeated append counts again", {kTypes, "log-packs", 300, true}},
+    {186, "a repeated Record counts again", {kTypes, "roll-ups", 300, true}},
+    {187, "packing loses a batch's version", {kTypes, "log-packs", 300, true}},
+    {188, "a rolled-up value stays", {kTypes, "roll-ups", 300, true}},
+    {189, "a late value is dropped", {kTypes, "roll-ups", 300, true}},
+    {190, "a damaged value is served", {kTypes, "flips", 300, true}},
+    {191, "repair takes another version", {kTypes, "flips", 300, true}},
+    {192, "a lost early answer is not counted", {kTypes, "early-losses", 300, true}},
 };
 
 }  // namespace
@@ -244,13 +268,6 @@ const char* ToString(Instrument instrument) {
 const std::vector<MutantInfo>& AllMutants() {
   static const auto* all = new std::vector<MutantInfo>(std::begin(kMutants), std::end(kMutants));
   return *all;
-}
-
-const std::vector<Unbuilt>& UnbuiltMutants() {
-  static const auto* unbuilt = new std::vector<Unbuilt>{
-      {46, "async answers before the leader's sync", "there are no asynchronous writes yet"},
-  };
-  return *unbuilt;
 }
 
 }  // namespace rasputin::mutants

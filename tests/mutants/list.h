@@ -44,14 +44,6 @@ struct MutantInfo {
 // By number.
 const std::vector<MutantInfo>& AllMutants();
 
-// Numbers of the project's list without a switch.
-struct Unbuilt {
-  int number;
-  const char* breaks;
-  const char* why;
-};
-const std::vector<Unbuilt>& UnbuiltMutants();
-
 }  // namespace rasputin::mutants
 
 #endif  // RASPUTIN_TESTS_MUTANTS_LIST_H_
