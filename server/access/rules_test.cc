@@ -116,7 +116,7 @@ const Fields kJudged = {
     {"CreateCollectionRequest", "name type options"},
     {"CollectionOptions",
      "replication_factor split placement history_retention_ms real_time_order durability "
-     "quota_bytes retention_ms retention_bytes partitions keep_ms levels"},
+     "quota_bytes retention_ms retention_bytes partitions keep_ms levels restore_note"},
     {"SplitThresholds",
      "size_bytes requests_per_second cpu_millicores read_bytes_per_second "
      "written_bytes_per_second"},

@@ -141,7 +141,8 @@ class Cluster(abc.ABC):
                 self._command(node), stdin=subprocess.DEVNULL, stdout=output, stderr=output,
                 env={**os.environ, **self.environment})
         if self.cores is not None:
-            self._fixtures.enter_context(processor_limit.limit(self._processes[node].pid, self.cores))
+            limit = processor_limit.limit(self._processes[node].pid, self.cores)
+            self._fixtures.enter_context(limit)
 
     def kill(self, node: int) -> None:
         process = self._processes.pop(node)

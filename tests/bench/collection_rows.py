@@ -1,4 +1,4 @@
-"""Defines the rows L1 to F1 by the measurements that they compare, and says how the sides differ."""
+"""Defines the rows L1 to F1 by the measurements that they compare, and how the sides differ."""
 
 from results import RATE, Results, cell, table
 from target_rows import COLUMNS, Figure, Row, judge

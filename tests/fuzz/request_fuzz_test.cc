@@ -171,7 +171,8 @@ TEST(FuzzRequests, Batch) { Fuzz<kv::v1::BatchRequest, kv::v1::BatchResponse>(Op
 // A batch that is divided and put together again by the front end.
 TEST(FuzzRequests, BatchesAreDividedWithoutLoss) {
   kv::v1::BatchRequest scratch;
-  TryInputs({"divided batches", 2}, [&](Random* random, uint64_t, bool* accepted) {
+  // Few random batches have a valid id, consistency and durability, and only valid operations.
+  TryInputs({"divided batches", 2, 60'000, 0.005}, [&](Random* random, uint64_t, bool* accepted) {
     const std::string bytes = AnyInput(random, &scratch);
     const absl::Cord request = Fragmented(random, bytes);
     const auto keys = kv::BatchKeys(request);

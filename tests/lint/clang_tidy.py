@@ -16,14 +16,16 @@ import tempfile
 
 # The folders that imports of protos are relative to, and the protos below each.
 _PROTOS = (("api", "**/*.proto"), ("third_party", "grpc/**/*.proto"),
-           ("third_party/googleapis", "**/*.proto"), ("third_party", "etcd/*.proto"))
+           ("third_party/googleapis", "**/*.proto"), ("third_party", "etcd/*.proto"),
+           ("third_party", "otlp/*.proto"))
 _BATCH_FILES_MAX = 16
 _RPC_LISTER = "server/access/list_rpcs.py"
 
 
 def _list_rpcs(root: pathlib.Path, folder: str) -> None:
     """Writes server/access/rpc.h, which names the RPCs of the client port."""
-    protos = [*root.glob("api/rasputin/**/*.proto"), *root.glob("third_party/grpc/**/*.proto")]
+    protos = [*root.glob("api/rasputin/**/*.proto"), *root.glob("third_party/grpc/**/*.proto"),
+              *root.glob("third_party/otlp/*.proto")]
     descriptors = os.path.join(folder, "descriptors")
     subprocess.run(["protoc", f"-I{root / 'api'}", f"-I{root / 'third_party'}", f"-o{descriptors}",
                     *(proto for proto in protos if proto.name != "peer.proto")], check=True)

@@ -61,7 +61,7 @@ NEUTRAL_FIELDS = {
     "PipelineRequest": "timeout_ms",
     "CollectionOptions": "replication_factor placement history_retention_ms real_time_order "
                          "durability quota_bytes retention_ms retention_bytes partitions keep_ms "
-                         "levels",
+                         "levels restore_note",
     "SplitThresholds": "requests_per_second cpu_millicores read_bytes_per_second "
                        "written_bytes_per_second",
     "Role": "revision",
