@@ -26,6 +26,17 @@ namespace {
 using log::v1::ClaimResponse;
 using log::v1::DescribeResponse;
 
+// The offset must be that of one of the records.
+void DropRecordsBefore(uint64_t offset, log::v1::ReadResponse* records) {
+  int gone = 0;
+  while (gone + 1 < records->batches_size() && records->batches(gone + 1).first_offset() <= offset)
+    ++gone;
+  records->mutable_batches()->DeleteSubrange(0, gone);
+  log::v1::Batch* const first = records->mutable_batches(0);
+  first->mutable_records()->DeleteSubrange(0, static_cast<int>(offset - first->first_offset()));
+  first->set_first_offset(offset);
+}
+
 class GroupMember {
  public:
   GroupMember(Log* log, const LogGroupOptions& options, const LogHandler& handler,
@@ -165,19 +176,33 @@ class GroupMember {
     absl::Status status;
     for (bool has_left_some = true;
          status.ok() && std::exchange(has_left_some, false) && !wait.IsOver();) {
-      const auto take = [&](const log::v1::ReadResponse& records) {
-        if (records.batches().empty()) return true;
-        position.set_next_offset(records.next_offset());
-        LogDelivery delivery{records, position};
-        status = Deliver(&delivery);
-        position.set_expected_offset(delivery.position.next_offset());
-        has_left_some = delivery.position.next_offset() != records.next_offset();
+      const auto take = [&](const log::v1::ReadResponse& page) {
+        if (page.batches().empty()) return true;
+        status = DeliverPage(page, wait, &position);
+        has_left_some = position.expected_offset() != page.next_offset();
         return status.ok() && !has_left_some;
       };
       const absl::Status read = log_->Read(request, take, wait);
       if (!wait.IsOver()) status.Update(read);
     }
     return status;
+  }
+
+  // A handler that takes only some records gets the rest without another read.
+  absl::Status DeliverPage(const log::v1::ReadResponse& page, const WaitOptions& wait,
+                           txn::v1::LogPosition* position) {
+    position->set_next_offset(page.next_offset());
+    log::v1::ReadResponse rest;
+    for (const log::v1::ReadResponse* records = &page;; records = &rest) {
+      LogDelivery delivery{*records, *position};
+      absl::Status status = Deliver(&delivery);
+      const uint64_t next = delivery.position.next_offset();
+      position->set_expected_offset(next);
+      const bool is_within = records->batches(0).first_offset() < next && next < page.next_offset();
+      if (!status.ok() || !is_within || wait.IsOver()) return status;
+      if (records == &page) rest = page;
+      DropRecordsBefore(next, &rest);
+    }
   }
 
   absl::Status Deliver(LogDelivery* delivery) {

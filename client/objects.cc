@@ -140,8 +140,10 @@ class Objects::Impl {
     absl::Status status = transfer.SendPieces(upload, read, &publish);
     if (status.ok()) status = CheckAnnounced(request, publish);
     if (!status.ok()) return AsNotExecuted(status);
-    const auto published = Write<object::v1::PublishResponse>(
-        transfer, transfer.PatientPlan(/*mutation=*/true), "Publish", &publish);
+    // The node counts the pieces range after range.
+    CallPlan plan = transfer.PatientPlan(/*mutation=*/true);
+    plan.time_added = std::chrono::milliseconds(500) * (publish.size() >> 30);
+    const auto published = Write<object::v1::PublishResponse>(transfer, plan, "Publish", &publish);
     if (!published.ok()) return published.status();
     return published->result();
   }

@@ -24,6 +24,7 @@
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/storage/v1/changes.pb.h"
 #include "rasputin/storage/v1/history.pb.h"
+#include "rasputin/storage/v1/txn.pb.h"
 
 namespace rasputin::range {
 namespace {
@@ -111,6 +112,9 @@ class StoreBulkTest : public ::testing::Test {
   }
   uint64_t Installed(int id) { return cluster.store(id).counters().snapshots_installed; }
 
+  struct Unheard final : Completion {
+    void Done(Response /*response*/) override {}
+  } unheard;
   std::map<int, std::shared_ptr<kv::MemoryBulkFiles>> files;
   std::map<int, kv::Engine*> engines;
   TestCluster cluster{Options()};
@@ -155,6 +159,43 @@ TEST_F(StoreBulkTest, ALostValueStopsNeitherItsRangeNorAMoveAndCanBeReplaced) {
   Put("k");
   EXPECT_EQ(steps.Value(2, "k"), Large("k"));
   EXPECT_TRUE(cluster.Converges(2));
+}
+
+TEST_F(StoreBulkTest, ATransactionCannotLockALostValueThatItsResolveWouldNeed) {
+  const uint64_t now = KeepHistory();
+  Flip({1, 2, 3});
+  EXPECT_EQ(Get("k"), Outcome::kDataLoss);
+  storage::v1::TxnPart part;
+  part.mutable_attempt()->set_client_id(1);
+  part.mutable_attempt()->set_first_sequence(1);
+  part.mutable_attempt()->set_issued_at_ms(now >> 16);
+  part.set_home(DefaultKey("a"));
+  storage::v1::TxnParticipant* blind = part.add_participants();
+  blind->set_number(1);
+  blind->set_key(DefaultKey("k"));
+  blind->set_exclusive(true);
+  blind->mutable_write()->set_kind(storage::v1::TxnOperation::KIND_SET);
+  EXPECT_EQ(steps.Step(2, Operation::kPrepare, part.SerializeAsString()).outcome,
+            Outcome::kDataLoss);
+}
+
+TEST_F(StoreBulkTest, ADeletionOfALostValueIsNotLoggedWhileTheEngineStalls) {
+  Flip({1, 2, 3});
+  EXPECT_EQ(Get("k"), Outcome::kDataLoss);
+  cluster.engine(1).FailWrites(absl::ResourceExhaustedError(""));
+  Request stalled;
+  stalled.range = RangeId(2);
+  stalled.generation = Generation(steps.Of(2).generation());
+  stalled.operation = Operation::kSet;
+  stalled.first_key = stalled.last_key = DefaultKey("other");
+  stalled.body = SetBody("other", "1");
+  stalled.completion = &unheard;
+  cluster.store(1).Submit(cluster.Now(), std::move(stalled));
+  cluster.RunFor(10);
+  EXPECT_EQ(CasAndDelete().outcome, Outcome::kNotLeader);
+  cluster.engine(1).FailWrites(absl::OkStatus());
+  cluster.RunFor(500);
+  EXPECT_EQ(steps.Value(2, "other"), "1");
 }
 
 TEST_F(StoreBulkTest, ALeaderTakesItsCommandBackAndAppliesItOnce) {

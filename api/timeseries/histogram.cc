@@ -2,6 +2,8 @@
 
 #include "api/timeseries/histogram.h"
 
+#include <endian.h>
+
 #include <algorithm>
 #include <array>
 #include <cmath>
@@ -122,8 +124,9 @@ bool DecodeFront(absl::string_view encoded, Decoded* out) {
   Histogram::Summary& summary = out->summary;
   for (double* field : {&summary.sum, &summary.min, &summary.max, &summary.last}) {
     uint64_t bits = 0;
-    for (int i = 0; i < 8; ++i) bits = bits << 8 | static_cast<uint8_t>(*at++);
-    *field = FromBits(bits);
+    std::memcpy(&bits, at, sizeof(bits));
+    at += sizeof(bits);
+    *field = FromBits(be64toh(bits));
   }
   summary.buckets_joined = static_cast<uint8_t>(*at++);
   summary.count = TakeVarint(&at, end);

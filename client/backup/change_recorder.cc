@@ -95,6 +95,7 @@ bool ChangeRecorder::TakeItems(const change::v1::SubscribeResponse& response) {
     const std::lock_guard<std::mutex> lock(mutex_);
     // A manifest may now list a part of this version. A later stream then saves all of it again.
     position_.complete_to = record.version() - 1;
+    position_.stream = absl::OkStatus();
     return writer_.Add(std::move(record));
   };
   for (const Record& change : response.changes()) {

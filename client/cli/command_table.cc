@@ -271,7 +271,7 @@ std::vector<CommandRow> LogCommands() {
       {"log set-position",
        "STREAM OFFSET",
        "Lets a group read on at an offset; 0 removes its position. Exit code 1 while a member "
-       "reads the partition.",
+       "reads the partition, or if it ends before that offset.",
        {collection, partition, {"group", "NAME", "", "Group of readers."}}},
   };
 }

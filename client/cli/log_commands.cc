@@ -116,11 +116,11 @@ class RecordLines {
     if (text_ != nullptr) {
       flags_->Require(IsUtf8(*line),
                       "the text does not fit its encoding: check --encoding, or use --hex");
-    } else if (number_ == 1) {
-      if (absl::StartsWith(*line, "\xef\xbb\xbf")) line->erase(0, 3);
-      flags_->Require(
-          line->size() < 2 || (*line)[1] != '\0',
-          "the text looks like UTF-16 without a byte order mark: say --encoding UTF-16LE");
+    } else {
+      if (number_ == 1 && absl::StartsWith(*line, "\xef\xbb\xbf")) line->erase(0, 3);
+      flags_->Require(line->find('\0') == std::string::npos,
+                      "the text has a zero byte: say --encoding UTF-16LE for such text, or use "
+                      "--hex for binary data");
     }
     if (byte < 0 && line->empty()) return false;
     if (absl::EndsWith(*line, "\r")) line->pop_back();
@@ -285,11 +285,29 @@ ReadRequest ReadRequestOf(const CommandLine& line, LogFlags* flags) {
   return request;
 }
 
+// Returns the bounds of the partitions that are in use.
+absl::StatusOr<std::map<uint32_t, log::v1::Partition>> UsedPartitions(const Context& context,
+                                                                      Log* log) {
+  const auto stream = log->Describe(LogFlags(context).NewRequest<log::v1::DescribeRequest>());
+  if (!stream.ok()) return stream.status();
+  std::map<uint32_t, log::v1::Partition> used;
+  for (const auto& one : stream->partitions()) used[one.partition()] = one;
+  return used;
+}
+
+void NoteOtherPartitions(const Context& context, Log* log) {
+  if (context.line.Has("partition")) return;
+  const auto used = UsedPartitions(context, log);
+  if (used.ok() && used->size() > used->count(0))
+    context.Note("this concerns only partition 0, and others are in use: choose with --partition");
+}
+
 absl::Status ReadPartitions(const Context& context, const ReadRequest& request,
                             const WaitOptions& wait, Log* log, RecordPrinter* printer) {
   const bool one = context.line.Has("partition") || request.has_from_offset();
   const absl::StatusOr<uint32_t> count = one ? 1u : log->PartitionCount(request.collection());
   if (!count.ok()) return count.status();
+  if (one) NoteOtherPartitions(context, log);
   std::vector<absl::Status> results(*count);
   const auto read = [&](uint32_t i) {
     ReadRequest own = request;
@@ -487,7 +505,17 @@ int LogSetPosition(const Context& context) {
   request.set_group(flags.Group());
   request.set_next_offset(flags.Take(context.line.OperandNumber(1, "OFFSET")));
   if (!flags.status().ok()) return context.FailUsage(flags.status());
-  const auto response = Log(context.options).SetPosition(request);
+  Log log(context.options);
+  auto used = UsedPartitions(context, &log);
+  if (!used.ok()) return context.Fail(used.status(), false);
+  // The group would fail until the partition is that long, and would then have skipped records.
+  if (const uint64_t end = (*used)[request.partition()].end_offset(); request.next_offset() > end) {
+    context.Note(absl::StrCat("nothing was changed, because partition ", request.partition(),
+                              " ends at offset ", end, ": check OFFSET and --partition"));
+    return kNo;
+  }
+  NoteOtherPartitions(context, &log);
+  const auto response = log.SetPosition(request);
   if (!response.ok()) return context.Fail(response.status(), true);
   context.Write({{"success", response->success()}, {"position", response->next_offset()}},
                 absl::StrCat("position ", response->next_offset(), "\n"));

@@ -135,6 +135,8 @@ class TargetFile {
       fd_ = open(path_.c_str(), O_WRONLY | O_CLOEXEC);
       return Check(fd_ >= 0);
     }
+    // Renaming would also replace a file that is protected against writing.
+    if (exists && access(path_.c_str(), W_OK) != 0) return Check(false);
     std::error_code error;
     const std::filesystem::path behind_links = std::filesystem::canonical(path_, error);
     if (!error) path_ = behind_links;
@@ -142,8 +144,10 @@ class TargetFile {
         absl::StrCat(".rasputin-", std::random_device()(), ".part"));
     fd_ = open(draft.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
                exists ? old.st_mode & 0777 : 0666);
-    if (fd_ >= 0) draft_ = draft;
-    return Check(fd_ >= 0);
+    if (fd_ < 0) return Check(false);
+    draft_ = draft;
+    if (exists) fchmod(fd_, old.st_mode & 0777);  // The umask may have taken rights away.
+    return absl::OkStatus();
   }
   absl::Status Write(absl::string_view bytes) {
     while (!bytes.empty()) {
@@ -220,6 +224,11 @@ int WriteChange(const Context& context, Json json, bool success, uint64_t versio
                    ? "nothing was changed: no such object"
                    : absl::StrCat("nothing was changed: the object has version ", version));
   return kNo;
+}
+
+// Standard output may lead to a file, which must not be replaced.
+bool NamesOutput(const std::string& path) {
+  return path == "-" || path == "/dev/stdout" || path == "/dev/fd/1" || path == "/proc/self/fd/1";
 }
 
 int GetToOutput(const Context& context, const object::v1::GetRequest& request) {
@@ -300,7 +309,7 @@ int ObjectGet(const Context& context) {
   request.set_offset(arguments.Number("offset", 0));
   request.set_length(arguments.Number("length", 1));
   request.set_version(arguments.Number("of-version", 1));
-  const bool to_output = context.line.operands().size() < 2 || context.line.Operand(1) == "-";
+  const bool to_output = context.line.operands().size() < 2 || NamesOutput(context.line.Operand(1));
   if (to_output && context.json) arguments.Refuse("with --output json, name a FILE for the bytes");
   if (!arguments.status().ok()) return context.FailUsage(arguments.status());
   if (to_output) return GetToOutput(context, request);

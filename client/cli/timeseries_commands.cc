@@ -70,11 +70,10 @@ std::vector<std::string> ListFlag(const CommandLine& line, const std::string& fl
 absl::StatusOr<uint64_t> TimeFlag(const CommandLine& line, const std::string& flag) {
   const absl::StatusOr<uint64_t> version = VersionFlag(line, flag, Context::NowMs());
   if (version.ok()) return *version / VersionAtMs(1);
-  return Wrong(
-      absl::StrCat(
-          "flag --", flag,
-          " must be a time with its zone like 2026-03-01T12:00:00Z, or a time ago like -5m"),
-      line.Text(flag));
+  return Wrong(absl::StrCat("flag --", flag,
+                            " must be a time after 2001 with its zone like 2026-03-01T12:00:00Z, "
+                            "or a time ago like -5m"),
+               line.Text(flag));
 }
 
 struct Label {
@@ -95,7 +94,9 @@ absl::StatusOr<Label> ParseLabel(const std::string& text) {
   const bool quoted = value.size() >= 2 && value.front() == '"' && value.back() == '"';
   const bool is_list = quoted ? absl::StrContains(value, "\",") && absl::StrContains(value, "=\"")
                               : value.find('=', value.find(',')) != absl::string_view::npos;
-  if (is_list || absl::StartsWith(value, "~")) {
+  // A list of values would exclude nothing, and nobody would notice.
+  const bool excludes_list = negated && !quoted && absl::StrContains(value, ',');
+  if (is_list || excludes_list || absl::StartsWith(value, "~")) {
     return Wrong(
         "repeat --label for each label and value, without lists or patterns, or write a value with "
         "such signs as NAME='\"VALUE\"'",
@@ -253,6 +254,11 @@ int MetricsQuery(const Context& context) {
   if (response->step_ms() != query->step_ms()) {
     context.Note(absl::StrCat("the step is ", MillisecondsText(response->step_ms()),
                               ", to fit the oldest cells of this span"));
+  }
+  if (response->from_ms() + 60'000 <= query->from_ms() && context.line.Has("from")) {
+    context.Note(absl::StrCat("the span begins ",
+                              MillisecondsText(query->from_ms() - response->from_ms()),
+                              " earlier, to fit its oldest cells"));
   }
   if (!response->points().empty()) return kDone;
   context.Note(response->series() == 0

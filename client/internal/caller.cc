@@ -35,9 +35,10 @@ Caller::Caller(const ClientOptions& options)
 
 absl::Status Caller::Call(const CallPlan& plan, const Attempt& attempt) {
   AttemptOptions options;
-  options.deadline =
-      std::min({Clock::now() + options_.deadline, options_.ends_at, plan.wait.until});
+  options.deadline = std::min(
+      {Clock::now() + options_.deadline + plan.time_added, options_.ends_at, plan.wait.until});
   options.attempt_time_max = plan.attempt_time_max.value_or(options_.attempt_time_max);
+  if (options.attempt_time_max.count() != 0) options.attempt_time_max += plan.time_added;
   options.connect_time_max = options_.connect_time_max;
   options.mutation = plan.mutation;
   options.seed = seed_.fetch_add(1);

@@ -36,6 +36,8 @@ struct CallPlan {
   bool recent_method = false;
   // It replaces the option of the same name.
   std::optional<std::chrono::nanoseconds> attempt_time_max{};
+  // The call and each of its attempts get this much more time than the options give.
+  std::chrono::nanoseconds time_added{0};
   // It may end the call before its deadline.
   WaitOptions wait{};
 };

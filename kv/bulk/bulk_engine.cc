@@ -381,6 +381,7 @@ absl::Status SeparatingEngine::Run(Time now) {
   } else if (now >= next_tending_ || bytes_since_tending_ > kTendingBytes) {
     next_tending_ = now + options_.sweep_interval;
     TendReserve();
+    reader_.ListDamaged();  // This forgets repaired values, so that a full list has room again.
   }
   if (now < next_run_) return absl::OkStatus();
   ledger_.EndOldFiles(now);

@@ -219,6 +219,20 @@ TEST_F(BulkEngineTest, NeverReturnsADamagedValueAndTakesOnlyTheSameOneBack) {
   EXPECT_EQ(ReadAll(older.get())[Key(1)], Value(1));
 }
 
+TEST_F(BulkEngineTest, NoticesNewDamageAfterAFullListOfItWasRepaired) {
+  constexpr int kListed = 1024;
+  Fill(kListed + 1);
+  const auto meet_damage = [&](int i) {
+    Flip(Key(i));
+    EXPECT_FALSE(engine->Get(Key(i)).ok());
+  };
+  for (int i = 0; i < kListed; ++i) meet_damage(i);
+  for (int i = 0; i < kListed; ++i) ASSERT_TRUE(*engine->bulk()->Rewrite(Key(i), Value(i)));
+  Sweep();
+  meet_damage(kListed);
+  EXPECT_EQ(engine->bulk()->damaged_total(), kListed + 1u);
+}
+
 TEST_F(BulkEngineTest, TakesCommittedValuesOnAFullDiskAndRecoversByDeletions) {
   Fill(20);
   Settle();

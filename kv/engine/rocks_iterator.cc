@@ -23,7 +23,8 @@ absl::string_view ToView(const rocksdb::Slice& slice) { return {slice.data(), sl
 
 // Returns how many entries the iterators of this thread have stepped over.
 uint64_t PassedSoFar() {
-  const rocksdb::PerfContext& counted = *rocksdb::get_perf_context();
+  // Asking the shared library for it would take a twentieth of a scan's time.
+  thread_local const rocksdb::PerfContext& counted = *rocksdb::get_perf_context();
   return counted.internal_key_skipped_count + counted.internal_delete_skipped_count +
          counted.internal_recent_skipped_count;
 }

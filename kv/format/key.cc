@@ -2,9 +2,11 @@
 
 #include "kv/format/key.h"
 
+#include <endian.h>
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <cstring>
 
 #include "absl/strings/str_cat.h"
 
@@ -54,8 +56,8 @@ void AppendFixed64(uint64_t value, std::string* out) {
 uint64_t ReadFixed64(absl::string_view bytes) {
   CHECK_GE(bytes.size(), 8u);
   uint64_t value = 0;
-  for (int i = 0; i < 8; ++i) value = value << 8 | static_cast<uint8_t>(bytes[i]);
-  return value;
+  std::memcpy(&value, bytes.data(), sizeof(value));
+  return be64toh(value);
 }
 
 std::string DataKey(uint64_t collection_id, absl::string_view user_key) {

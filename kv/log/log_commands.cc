@@ -237,6 +237,9 @@ class Appender {
 
 // [C-12] Returns false if the partition begins there or later already.
 bool MoveOldest(const LogPoint& point, LogHead* head) {
+  // A trim up to the end cannot know the time of a record that was appended meanwhile.
+  if (point.offset() == head->oldest().offset() && point.time_ms() > head->oldest().time_ms())
+    head->mutable_oldest()->set_time_ms(point.time_ms());
   if (point.offset() <= head->oldest().offset()) return false;
   if (point.offset() < head->end().offset()) {
     *head->mutable_oldest() = point;

@@ -61,6 +61,25 @@ void JoinReceipts(absl::string_view from, std::string* into) {
   for (size_t i = kOutcomeHeaderBytes; i < from.size(); ++i) (*into)[i] |= from[i];
 }
 
+// A range deletion slows all reads and hastens a flush, and each OTLP export is a client with few
+// outcomes. So those are deleted singly.
+absl::Status DeleteOutcomes(std::string begin, IndexedBatch* batch) {
+  constexpr size_t kSingleDeletionsMax = 8;
+  std::string end = begin + "\xff\xff\xff";  // This sorts after every slot.
+  std::vector<std::string> keys;
+  absl::Status status =
+      batch->ForEachWhile(begin, end, [&keys](absl::string_view key, absl::string_view) {
+        keys.emplace_back(key);
+        return keys.size() <= kSingleDeletionsMax;
+      });
+  if (keys.size() > kSingleDeletionsMax) {
+    batch->DeleteRange(std::move(begin), std::move(end));
+  } else {
+    for (std::string& key : keys) batch->Delete(std::move(key));
+  }
+  return status;
+}
+
 }  // namespace
 
 // Lists the clients in the order in which they are checked for being idle. Every client with a row
@@ -175,9 +194,8 @@ absl::Status SessionTable::DropIdleClients(Queue* queue) {
     const uint64_t idle_until = client.last_used_ms + kIdleDropMs;
     if (idle_until <= now_ms_) {
       batch_->Delete(ClientKey(range_id_, client_id));
-      std::string end = OutcomesBegin(range_id_, client_id);
-      end.append("\xff\xff\xff", 3);  // This sorts after every slot.
-      batch_->DeleteRange(OutcomesBegin(range_id_, client_id), std::move(end));
+      status = DeleteOutcomes(OutcomesBegin(range_id_, client_id), batch_);
+      if (!status.ok()) return status;
     } else {
       queue->Push(range_id_, client_id, idle_until, batch_);
     }

@@ -155,8 +155,19 @@ class SeriesEditor {
     return *std::move(row);
   }
 
+  bool HasCells() {
+    bool found = false;
+    status_.Update(ForEachRow(scope_, CellKey(series_, 0, 0), SeriesEnd(series_), version_, *batch_,
+                              [&found](absl::string_view, const RowView&) {
+                                found = true;
+                                return false;
+                              }));
+    return found;
+  }
+
   // A head has no history, because no read of the past depends on it.
   void SaveHead() {
+    if (std::exchange(has_deleted_, false) && !HasCells()) head_ = SeriesHead();
     if (head_.oldest_ms == saved_head_.oldest_ms) return;
     std::string key = DataKey(scope_.collection_id, series_);
     const std::string payload = head_.Encode();
@@ -196,10 +207,7 @@ class SeriesEditor {
     const std::string key = CellKey(series_, place.start_ms, place.level);
     if (!histogram.empty()) return Write(key, place, "", histogram);
     status_.Update(writer_.Delete(key, version_).status());
-    // This makes the series due, so that the next roll-up finds out whether it has ended.
-    for (uint64_t& oldest_ms : head_.oldest_ms) {
-      if (oldest_ms != kNeverMs) oldest_ms = 0;
-    }
+    has_deleted_ = true;
   }
 
   // Removes the oldest due cells of a level. The first start is always finished, so that each
@@ -258,6 +266,7 @@ class SeriesEditor {
   // These describe the selected series.
   absl::string_view series_;
   bool exists_ = false;
+  bool has_deleted_ = false;  // The series may have lost its last cell.
   SeriesHead head_;
   SeriesHead saved_head_;
 };

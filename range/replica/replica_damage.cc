@@ -7,16 +7,27 @@
 
 #include "absl/strings/str_cat.h"
 #include "kv/engine/value_watch.h"
+#include "kv/format/key.h"
 #include "range/changes/change_server.h"
 #include "range/replica/damaged_values.h"
 #include "range/replica/refusals.h"
 #include "range/replica/replica.h"
+#include "rasputin/storage/v1/txn.pb.h"
 
 namespace rasputin::range {
 namespace {
 
 // A repair takes one round trip. The front end backs off from this time on.
 constexpr consensus::Duration kRepairRetryAfter = std::chrono::milliseconds(5);
+
+// A resolve cannot be refused, and it reads the rows that it replaces if history is kept by then.
+void ReadRowsToBeWritten(const kv::Command& prepare, const kv::IndexedBatch& rows) {
+  storage::v1::TxnPart part;
+  if (!part.ParseFromString(std::string(prepare.body))) return;
+  for (const storage::v1::TxnParticipant& participant : part.participants()) {
+    if (participant.has_write()) rows.Get(kv::kDataSpace + participant.key()).IgnoreError();
+  }
+}
 
 }  // namespace
 
@@ -32,9 +43,11 @@ Response Replica::RefuseForValue(const std::string& key) const {
     return Refuse(
         Outcome::kDataLoss,
         absl::StrCat("a large value is damaged at every member of range ", range().value(),
-                     blocked ? ", which cannot go on without it: put one of its bulk "
-                               "files back, or restore the collection from a backup"
-                             : ": write it anew, or restore it from a backup"));
+                     blocked
+                         ? ", which cannot go on without it: put one of its bulk "
+                           "files back, or restore the collection from a backup"
+                         : ": set its key anew, while the collection keeps no history and has no "
+                           "snapshot or subscriber"));
   }
   Response response = NotLeader();
   response.message = absl::StrCat(
@@ -50,12 +63,14 @@ std::optional<Response> Replica::RefuseByDamage(const kv::Command& command) {
   if (!context_->damaged->Touches(descriptor_)) return std::nullopt;
   const bool reads_rows =
       kv::IsOfClients(command.operation) || command.operation == kv::Operation::kClientLeaseEnd;
-  if (!reads_rows || !IsWritten()) return std::nullopt;
+  if (!reads_rows) return std::nullopt;
+  if (!IsWritten()) return RefuseForValue("");  // The rows to try it on are not in the engine yet.
   RangeData data(&descriptor_, scope().floor);
   if (!data.Load(context_->ports->engine).ok()) return std::nullopt;
   kv::IndexedBatch scratch(context_->ports->engine);
   kv::ValueWatch watch;
   data.Apply(context_->turn_began, group_->core().term(), command, &scratch).IgnoreError();
+  if (command.operation == kv::Operation::kPrepare) ReadRowsToBeWritten(command, scratch);
   if (watch.failure().ok()) return std::nullopt;
   return RefuseUnreadable(watch);
 }

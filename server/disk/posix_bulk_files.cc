@@ -17,6 +17,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
@@ -48,6 +49,9 @@ using Lock = std::lock_guard<std::mutex>;
 constexpr uint64_t kWriteBackBytes = 1 << 20;
 // So many unsynced bytes are synced without being asked.
 constexpr uint64_t kSyncBytes = 16 << 20;
+// Bytes that come faster than this are a *stream*. Only its newest part stays in the page cache.
+constexpr uint64_t kStreamBytesPerMs = 32 << 10;
+constexpr uint64_t kStreamKeptBytes = 64 << 20;
 // Beyond so many waiting loads, a read waits for the disk itself.
 constexpr size_t kLoadsMax = 256;
 constexpr uint64_t kDirectAlignment = 4096;
@@ -218,6 +222,7 @@ class Files final : public PosixBulkFiles {
     SharedDescriptor descriptor;
     uint64_t bytes = 0;
     uint64_t written_back = 0;  // The bytes before this offset are on their way to the disk.
+    Extent written{};
   };
 
   std::string FolderOf(uint64_t collection_id) const {
@@ -233,6 +238,7 @@ class Files final : public PosixBulkFiles {
   void OnAppended(const std::string& path, const SharedDescriptor& descriptor,
                   const Extent& extent);
   absl::Status Fail(const std::string& path, int cause);
+  void UncacheStreams(const std::map<std::string, Unsynced>& synced);
   void PunchAll(BulkFileId file);
   void CheckHoles();
   void ResizeReserve(uint64_t bytes, uint64_t margin_bytes);
@@ -248,6 +254,11 @@ class Files final : public PosixBulkFiles {
   std::mutex reserve_mutex_;  // It is held while the reserve changes.
   std::mutex loaded_mutex_;
   std::function<void()> loaded_;
+
+  // `sync_mutex_` guards these.
+  std::chrono::steady_clock::time_point synced_at_ = std::chrono::steady_clock::now();
+  std::deque<Extent> streamed_;  // These parts of streams are still cached. The oldest is first.
+  uint64_t streamed_bytes_ = 0;
 
   std::mutex mutex_;  // It guards the fields below, and is taken after the others.
   std::map<BulkFileId, OpenFile> open_;
@@ -381,7 +392,8 @@ void Files::OnAppended(const std::string& path, const SharedDescriptor& descript
                        const Extent& extent) {
   const Lock lock(mutex_);
   const uint64_t step_begin = extent.offset - extent.offset % kWriteBackBytes;
-  Unsynced& file = unsynced_.insert({path, {descriptor, 0, step_begin}}).first->second;
+  Unsynced& file = unsynced_.insert({path, {descriptor, 0, step_begin, extent}}).first->second;
+  file.written.size = extent.end() - file.written.offset;
   file.bytes += extent.size;
   unsynced_bytes_ += extent.size;
   for (; file.written_back + kWriteBackBytes <= extent.end();
@@ -414,10 +426,30 @@ absl::Status Files::Sync() {
     const bool is_folder = file.bytes == 0;
     if ((is_folder ? fsync(fd) : fdatasync(fd)) != 0) Fail(path, errno).IgnoreError();
   }
+  UncacheStreams(files);
   files.clear();
   lock.lock();
   unsynced_bytes_ -= std::exchange(syncing_bytes_, 0);
   return failure_;
+}
+
+// A stream would otherwise push all else out of the cache, and make the kernel find new pages for
+// each write, which in a virtual machine takes longer than the write itself.
+void Files::UncacheStreams(const std::map<std::string, Unsynced>& synced) {
+  const auto now = std::chrono::steady_clock::now();
+  const auto ms = (now - std::exchange(synced_at_, now)) / std::chrono::milliseconds(1);
+  for (const auto& [path, file] : synced) {
+    if (file.bytes < kWriteBackBytes || file.bytes < ms * kStreamBytesPerMs) continue;
+    streamed_.push_back(file.written);
+    streamed_bytes_ += file.written.size;
+  }
+  for (; streamed_bytes_ > kStreamKeptBytes; streamed_.pop_front()) {
+    const Extent& oldest = streamed_.front();
+    streamed_bytes_ -= oldest.size;
+    const Descriptor file(PathOf(oldest.file), O_RDONLY);
+    posix_fadvise(file.fd, static_cast<off_t>(oldest.offset), static_cast<off_t>(oldest.size),
+                  POSIX_FADV_DONTNEED);
+  }
 }
 
 absl::StatusOr<std::string> Files::Read(const Extent& extent, Source source) {
@@ -504,8 +536,14 @@ void Files::ResizeReserve(uint64_t bytes, uint64_t margin_bytes) {
   if (bytes > reserve_bytes_) {
     mkdir(folder_.c_str(), 0700);
     const Descriptor file(reserve_path_, O_RDWR | O_CREAT);
-    if (fallocate(file.fd, 0, 0, static_cast<off_t>(bytes + margin_bytes)) != 0)
+    if (fallocate(file.fd, 0, 0, static_cast<off_t>(bytes + margin_bytes)) != 0) {
+      if (errno == EOPNOTSUPP) {
+        LOG_FIRST_N(WARNING, 1) << "the file system of " << parent_
+                                << " cannot reserve space, so deletions may fail on a full disk: "
+                                   "use ext4 or XFS";
+      }
       bytes = reserve_bytes_;
+    }
   }
   const char* const path = reserve_path_.c_str();
   const bool is_there = bytes > 0 && truncate(path, static_cast<off_t>(bytes)) == 0;

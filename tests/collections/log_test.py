@@ -229,7 +229,13 @@ class LogTest(cluster.ClusterCase):
             self.cli("append", stdin=form)
         self.cli("append", "--encoding", "latin1", stdin=text.encode("latin1"))
         self.assertIn(b"--encoding", self.cli("append", stdin=text.encode("utf-16-le"), code=1))
+        self.assertIn(b"--encoding", self.cli("append", stdin="я 1\n".encode("utf-16-le"), code=1))
         self.assertEqual(self.cli("read").decode(), (text + "\n") * 4)
+
+    def test_the_command_line_sets_no_position_beyond_the_end(self):
+        self.append(b"a", b"b")
+        self.assertIn(b"ends at offset 2", self.cli("set-position", 3, "--group", "g", code=1))
+        self.assertEqual(self.cli("set-position", 2, "--group", "g"), b"position 2\n")
 
     def test_keys_choose_partitions_and_keep_their_order(self):
         lines = [(f"k{i % 7}", str(i)) for i in range(3000)]

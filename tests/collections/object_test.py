@@ -223,6 +223,16 @@ class ObjectTest(ObjectCase):
         self.cli("get", "o", file)
         self.assertTrue(file.read_bytes() == DATA and file.stat().st_mode & 0o777 == 0o600)
 
+    def test_a_get_to_dev_stdout_adds_to_the_file_behind_it(self):
+        self.ok("Put", data=b"new")
+        file = self.folder / "all"
+        file.write_bytes(b"old ")
+        with file.open("ab") as output:
+            subprocess.run(self.cluster.command_line("object", "get", "o", "/dev/stdout",
+                                                     "--collection", self.collection),
+                           stdout=output, check=True)
+        self.assertEqual(file.read_bytes(), b"old new")
+
     def test_the_client_refuses_bytes_that_are_damaged_or_missing(self):
         self.ok("Put", data=b"123456789")
         good, sent = self.ok("Get"), []

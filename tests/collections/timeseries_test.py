@@ -190,6 +190,14 @@ class TimeseriesTest(collections.ClusterCase):
         self.record(dict(metric="rtt", time_ms=start, level=1), replace=True)
         self.assertEqual(self.scan(), cells[1:])
 
+    def test_a_series_ends_when_its_last_cell_is_deleted_from_a_level_without_end(self):
+        self.create("--levels", "1s:0:1")
+        start = now_ms() // HOUR * HOUR - HOUR
+        self.record(cell(1, time_ms=start), cell(2, time_ms=start + 1000))
+        for time_ms, series_left in ((start, 1), (start + 1000, 0)):
+            self.record(dict(metric="rtt", time_ms=time_ms), replace=True)
+            self.assertEqual(self.call("TimeseriesService/ListMetrics")[0].series, series_left)
+
     def test_a_query_can_wait_for_an_early_record(self):
         self.create("--durability", "async")
         for count in range(1, 20):
@@ -256,6 +264,7 @@ class TimeseriesTest(collections.ClusterCase):
                           self.metrics("record", "rtt", "-", stdin=f"1\n{text}".encode(), code=2))
         for flag, text, words in (("--quantile", "0,99", "decimal point"),
                                   ("--label", "a=1,b=2", "repeat --label"),
+                                  ("--label", "a!=1,2", "repeat --label"),
                                   ("--label", "a=~x.*", "patterns"),
                                   ("--from", "01/03/2026", "with its zone")):
             self.assertIn(words, self.metrics("query", "rtt", flag, text, code=2))

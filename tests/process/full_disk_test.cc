@@ -37,8 +37,7 @@ constexpr size_t kValueBytes = 128 << 10;
 // Of the log and the engine, so that a test meets their limits soon.
 const std::vector<std::string> kSmall = {"--log-segment-bytes=4194304",
                                          "--log-reserve-bytes=8388608", "--flush-bytes=4194304"};
-// The log has room in its first file for all 404 values that a test may write, while flushes need
-// the disk. How many it takes before a flush fails depends on the timing of threads.
+// The log has room in its first file for all that a test may write, while flushes need the disk.
 const std::vector<std::string> kFlushOften = {"--log-segment-bytes=67108864",
                                               "--flush-bytes=1048576"};
 
@@ -73,12 +72,13 @@ class FullDiskTest : public ::testing::Test {
     admin_ = std::make_unique<client::Admin>(client_options);
   }
 
-  absl::Status Set(const std::string& collection, const std::string& key) {
+  absl::Status Set(const std::string& collection, const std::string& key,
+                   size_t bytes = kValueBytes) {
     kv::v1::SetRequest request;
     request.set_collection(collection);
     request.set_key(key);
     // Not to be compressed away.
-    std::string value(kValueBytes, '\0');
+    std::string value(bytes, '\0');
     for (char& c : value) {
       random_ = random_ * 6364136223846793005u + 1442695040888963407u;
       c = static_cast<char>(random_ >> 56);
@@ -96,6 +96,19 @@ class FullDiskTest : public ::testing::Test {
       if (!status.ok()) return status;
     }
     return absl::OkStatus();
+  }
+
+  // Writes enough for a flush, and goes on slowly until that has met the full disk. The
+  // disk is filled again each time, because a compaction may free some space.
+  absl::Status FillUntilAFlushWaits(const std::string& name) {
+    disk_->Fill(0);
+    absl::Status status = SetUntilRefused(name, 32);
+    for (int i = 0; i < 300 && status.ok(); ++i) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(100));
+      disk_->Fill(0);
+      status = Set("", absl::StrCat(name, "later", i), kValueBytes / 2);
+    }
+    return status;
   }
 
   // Waits until writes are taken again.
@@ -262,8 +275,7 @@ TEST_F(FullDiskTest, AFlushThatMeetsAFullDiskIsFinishedLaterOrDoneAgainAfterACra
   if (IsSkipped() || HasFatalFailure()) return;
   ASSERT_EQ(SetUntilRefused("before", 4), absl::OkStatus());
   for (const bool crash : {false, true}) {
-    disk_->Fill(0);
-    const absl::Status refused = SetUntilRefused(absl::StrCat("crash", crash, "-"), 200);
+    const absl::Status refused = FillUntilAFlushWaits(absl::StrCat("crash", crash, "-"));
     std::cout << "write while a flush of the engine waits for the disk -> " << refused << std::endl;
     EXPECT_EQ(refused.code(), absl::StatusCode::kResourceExhausted);
     EXPECT_THAT(Output("log"), Not(HasSubstr("the disk of --storage-dir is full")))
