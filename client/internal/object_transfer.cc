@@ -32,7 +32,7 @@ using object::v1::GetResponse;
 using object::v1::ObjectInfo;
 using object::v1::PutPieceRequest;
 
-constexpr int kPiecesUnderWay = 4;
+constexpr int kPiecesUnderWay = 8;
 // A download asks for this much at a time. No stream is open while the sink works, so a slow sink
 // meets no deadline and holds nothing at the node.
 constexpr uint64_t kStepBytes = 8 << 20;

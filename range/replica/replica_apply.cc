@@ -36,6 +36,8 @@ absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResul
   // Large entries wait while the bulk files are behind, or the kernel would hold up the whole turn.
   const kv::BulkValues* bulk = context_->ports->engine->bulk();
   const bool is_behind = bulk != nullptr && bulk->IsBehind();
+  // A merge may now wait for the bulk files instead of its right range, which wakes nobody again.
+  awaited_.reset();
   size_t next = 0;
   for (; next < entries.size(); ++next) {
     if (next > 0 && batch->SizeBytes() >= context_->batch_bytes_max) break;
@@ -48,7 +50,6 @@ absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResul
   }
   deferred_.assign(std::make_move_iterator(entries.begin() + static_cast<ptrdiff_t>(next)),
                    std::make_move_iterator(entries.end()));
-  if (deferred_.empty()) awaited_.reset();
   if (next == 0) return false;
   kv::WriteAppliedState(range().value(), applied_, batch);
   if (!blocked) TellChangeServer();

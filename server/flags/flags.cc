@@ -353,6 +353,9 @@ std::vector<Flag> ObjectFlags() {
   return {
       Number("object-upload-seconds", "S", &Flags::object_upload_seconds, 1, 3600,
              "An upload is given up when its client has been away for so long."),
+      Number("object-piece-bytes", "BYTES", &Flags::object_piece_bytes, 64 << 10, 1 << 20,
+             "Pieces of new uploads, and large writes under way beside writes of keys. Less makes "
+             "keys wait less, and uploads and large appends slower."),
       Number("object-memory-bytes", "BYTES", &Flags::object_memory_bytes, 32 << 20,
              uint64_t{1} << 40,
              "Most bytes that the streams which put and get objects hold together."),

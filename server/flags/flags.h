@@ -53,6 +53,7 @@ struct Flags {
   uint64_t clock_distance_max_us = 1000;
   uint64_t subscription_hold_seconds = 600;
   uint64_t object_upload_seconds = 600;
+  uint64_t object_piece_bytes = 1 << 20;
   uint64_t object_memory_bytes = 256 << 20;
   uint64_t history_age_max_seconds = 6 * 3600;
 

@@ -147,6 +147,7 @@ range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed) {
   options.changes.ring_bytes = flags.change_ring_bytes;
   options.flush_bytes = flags.flush_bytes;
   options.async_window = std::chrono::milliseconds(flags.async_window_ms);
+  options.bulk_beside_keys_bytes = flags.object_piece_bytes;
   options.async_window_bytes = flags.async_window_bytes;
   options.log_live_bytes_max = flags.log_live_bytes_max;
   options.split = SplitRulesOf(flags);
@@ -164,6 +165,7 @@ FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed) {
   front.history = HistoryOptionsOf(flags);
   front.timeseries.range_series_max = flags.range_series_max;
   front.objects.upload_duration = std::chrono::seconds(flags.object_upload_seconds);
+  front.objects.piece_bytes = static_cast<uint32_t>(flags.object_piece_bytes);
   front.objects.memory_bytes = flags.object_memory_bytes;
   front.objects.keep_free_bytes_min = 2 * flags.bulk_free_bytes_min + flags.bulk_reserve_bytes;
   front.autopilot = AutopilotOptionsOf(flags);

@@ -291,6 +291,16 @@ class ObjectTest(ObjectCase):
         self.assertTrue(target.getvalue() == DATA)
 
 
+class SmallPiecesTest(ObjectCase):
+    FLAGS = ("--object-piece-bytes=65536",)
+
+    def test_objects_of_any_size_come_back_whole(self):
+        self.assertEqual(self.ok("BeginUpload").piece_bytes, 65536)
+        for size in (65536, 65537, MIB, len(DATA)):
+            self.cli("put", "o", "-", stdin=DATA[:size])
+            self.assertTrue(self.cli("get", "o") == DATA[:size], size)
+
+
 class FailureTest(ObjectCase):
     FLAGS = ("--object-upload-seconds=8",)
 

@@ -91,10 +91,11 @@ void LogSplits(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   plan->splits = plan->merges = plan->kills = true;
 }
 
-// Each append goes to two nodes, and readers and subscribers meet packed rows.
+// Each append goes to two nodes. Readers and subscribers get their records from packed rows.
 void LogPacks(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   Only("log", cluster, load, plan);
-  cluster->front.logs.pack_bytes = 256;
+  cluster->front.logs.pack_bytes = 1024;
+  cluster->store.changes.ring_bytes = 1;
   load->settings = {{"log.partitions", 1}, {"log.trims", 0}, {"log.members", 0}};
   load->repeated = load->subscribers = 1;
 }

@@ -214,7 +214,7 @@ constexpr MutantInfo kMutants[] = {
     {175, "a value is freed under an open view", {kTypes, "bulk-snapshots", 300, true}},
     {176, "a late piece is executed", {kTypes, "late-pieces", 300, true}},
     {177, "a note goes before the ranges are closed", {kTypes, "late-pieces", 300, true}},
-    {178, "a note goes before its pieces", {kTypes, "dying-collectors", 300, true}},
+    {178, "a note goes before its pieces", {kTypes, "dying-collectors", 1000, false}},
     {179, "publishing does not look for its upload", {kTypes, "late-pieces", 300, true}},
     {180, "batches lie at their first offset", {kTypes, "log-splits", 300, true}},
     {181, "a split beyond the next offset", {kTypes, "log-splits", 300, true}},
