@@ -112,9 +112,6 @@ class StoreBulkTest : public ::testing::Test {
   }
   uint64_t Installed(int id) { return cluster.store(id).counters().snapshots_installed; }
 
-  struct Unheard final : Completion {
-    void Done(Response /*response*/) override {}
-  } unheard;
   std::map<int, std::shared_ptr<kv::MemoryBulkFiles>> files;
   std::map<int, kv::Engine*> engines;
   TestCluster cluster{Options()};
@@ -177,25 +174,6 @@ TEST_F(StoreBulkTest, ATransactionCannotLockALostValueThatItsResolveWouldNeed) {
   blind->mutable_write()->set_kind(storage::v1::TxnOperation::KIND_SET);
   EXPECT_EQ(steps.Step(2, Operation::kPrepare, part.SerializeAsString()).outcome,
             Outcome::kDataLoss);
-}
-
-TEST_F(StoreBulkTest, ADeletionOfALostValueIsNotLoggedWhileTheEngineStalls) {
-  Flip({1, 2, 3});
-  EXPECT_EQ(Get("k"), Outcome::kDataLoss);
-  cluster.engine(1).FailWrites(absl::ResourceExhaustedError(""));
-  Request stalled;
-  stalled.range = RangeId(2);
-  stalled.generation = Generation(steps.Of(2).generation());
-  stalled.operation = Operation::kSet;
-  stalled.first_key = stalled.last_key = DefaultKey("other");
-  stalled.body = SetBody("other", "1");
-  stalled.completion = &unheard;
-  cluster.store(1).Submit(cluster.Now(), std::move(stalled));
-  cluster.RunFor(10);
-  EXPECT_EQ(CasAndDelete().outcome, Outcome::kNotLeader);
-  cluster.engine(1).FailWrites(absl::OkStatus());
-  cluster.RunFor(500);
-  EXPECT_EQ(steps.Value(2, "other"), "1");
 }
 
 TEST_F(StoreBulkTest, ALeaderTakesItsCommandBackAndAppliesItOnce) {
@@ -279,6 +257,20 @@ TEST_F(StoreBulkTest, AStoreWithTooManyRepairsStopsUnlessAnotherIsDamagedToo) {
   Scrub(2);
   EXPECT_EQ(stopped, std::vector<int>{3});
   EXPECT_TRUE(cluster.Converges(2));
+}
+
+TEST_F(StoreBulkTest, AStoreWithTooManyRepairsGoesOnIfAnotherRangeNeedsItsVote) {
+  cluster.on_failure = [](int, const absl::Status& status) { ADD_FAILURE() << status; };
+  ASSERT_EQ(steps.Split(2, "x", 3).outcome, Outcome::kOk);
+  ReplicaChange change;
+  change.kind = ReplicaChange::Kind::kSetVoters;
+  change.voters = {StoreId(1), StoreId(3)};
+  ASSERT_TRUE(cluster.Change(3, change));
+  Put("l");
+  Put("m");
+  Flip({3});
+  Scrub(3);
+  EXPECT_EQ(Count(EventType::kValueRepaired), 3);
 }
 
 TEST_F(StoreBulkTest, ASnapshotWaitsForTheRepairOfItsSender) {

@@ -472,6 +472,14 @@ absl::Status CheckSpace(const RocksOptions& options, rocksdb::Env* env) {
                    "; nothing is lost: free space, then start again"));
 }
 
+// A flush that was killed while it waited for space has left the last of it in a staged file.
+void ClearStaging(const RocksOptions& options, rocksdb::Env* env) {
+  rocksdb::FileLock* lock = nullptr;
+  if (!env->LockFile(options.path + "/LOCK", &lock).ok()) return;
+  PrepareStaging(options.path + kStagingDirectory, env).PermitUncheckedError();
+  env->UnlockFile(lock).PermitUncheckedError();
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& options) {
@@ -484,7 +492,10 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& opti
   rocksdb::Options db_options = RocksDbOptions(options);
   db_options.env = files.env.get();
   absl::Status claimed = ClaimDirectory(options, db_options.env);
-  if (claimed.ok()) claimed = CheckSpace(options, db_options.env);
+  if (claimed.ok() && !CheckSpace(options, db_options.env).ok()) {
+    ClearStaging(options, files.staging_env.get());
+    claimed = CheckSpace(options, db_options.env);
+  }
   if (claimed.ok()) claimed = CheckCurrentIsThere(options, db_options.env);
   if (!claimed.ok()) return claimed;
   db_options.info_log = NewInfoLog(options.path + "/LOG");

@@ -140,7 +140,7 @@ absl::Status ValueRepairer::OnAnswer(const ClockReading& now, StoreId from, cons
     const absl::StatusOr<bool> written = Rewrite(*replica, from, answer.key(), answer.value());
     if (!written.value_or(false)) return written.status();
     damaged_->values().erase(found);
-    return CountRepair(now, *replica);
+    return CountRepair(now);
   }
   if (answer.ahead() && replica->blocked && answer.applied_index() == replica->applied().value() &&
       damaged_->blocked().at(replica->range()).key == answer.key()) {
@@ -235,28 +235,31 @@ absl::StatusOr<bool> ValueRepairer::Rewrite(const Replica& replica, StoreId from
   return true;
 }
 
-absl::Status ValueRepairer::CountRepair(const ClockReading& now, const Replica& replica) {
+absl::Status ValueRepairer::CountRepair(const ClockReading& now) {
   repaired_at_.push_back(now.boot);
   while (repaired_at_.front() + kDay <= now.boot) repaired_at_.pop_front();
   if (repaired_at_.size() <= options_->repairs_per_day_max) return absl::OkStatus();
   repaired_at_.pop_front();
-  // Counter-example without these conditions: two stores of three lose a file each. Both give up,
-  // and every range loses its majority, although repairs would have healed everything.
-  if (fetched_at_.has_value() && now.boot < *fetched_at_ + kDay) return absl::OkStatus();
-  if (CountFutureVoters(replica.descriptor()) < 3) return absl::OkStatus();
-  std::set<StoreId> peers;
-  for (const auto& [range, one] : replicas_->all()) {
-    if (one->started()) AddMembers(*one, &peers);
-  }
-  peers.erase(replicas_->store());
-  for (const StoreId peer : peers) {
-    if (replicas_->context().leases->SupportFrom(peer).until.EndedForHolder(now)) {
-      return absl::OkStatus();
-    }
-  }
+  if (!MayGiveUp(now)) return absl::OkStatus();
   return absl::DataLossError(absl::StrCat("more than ", options_->repairs_per_day_max,
                                           " values in bulk files were damaged within a day: check "
                                           "the disk"));
+}
+
+// Counter-example without these conditions: two stores of three lose a file each. Both give up,
+// and every range loses its majority, although repairs would have healed everything.
+bool ValueRepairer::MayGiveUp(const ClockReading& now) const {
+  if (fetched_at_.has_value() && now.boot < *fetched_at_ + kDay) return false;
+  std::set<StoreId> peers;
+  for (const auto& [range, one] : replicas_->all()) {
+    if (!one->started()) continue;
+    if (CountFutureVoters(one->descriptor()) < 3) return false;
+    AddMembers(*one, &peers);
+  }
+  peers.erase(replicas_->store());
+  return std::none_of(peers.begin(), peers.end(), [&](StoreId peer) {
+    return replicas_->context().leases->SupportFrom(peer).until.EndedForHolder(now);
+  });
 }
 
 void ValueRepairer::ReleaseReplicas() {
@@ -282,7 +285,7 @@ absl::Status ValueRepairer::AskForSnapshots(const ClockReading& now, StoreId sto
   const bool is_due = now.boot >= next;
   if (is_due) next = now.boot + options_->lease_duration / 4;
   for (Replica* one : HeldUpBy(replica)) {
-    if (one->IsReplaying() && damage.overdue) {
+    if (one->IsReplaying() && damage.overdue && MayGiveUp(now)) {
       return absl::DataLossError(absl::StrCat("range ", one->range().value(),
                                               " must replay a split, but a value that it needs "
                                               "first is damaged, and no other member has it"));

@@ -63,7 +63,9 @@ class ValueRepairer {
   // Returns whether the value was written.
   absl::StatusOr<bool> Rewrite(const Replica& replica, StoreId from, const std::string& key,
                                const std::string& value);
-  absl::Status CountRepair(const ClockReading& now, const Replica& replica);
+  absl::Status CountRepair(const ClockReading& now);
+  // Returns whether every range of the store would keep its majority without it.
+  bool MayGiveUp(const ClockReading& now) const;
   void DeclareLostIfHopeless(const Replica& replica, Damage* damage);
 
   void ReleaseReplicas();

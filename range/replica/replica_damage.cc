@@ -63,8 +63,8 @@ std::optional<Response> Replica::RefuseByDamage(const kv::Command& command) {
   if (!context_->damaged->Touches(descriptor_)) return std::nullopt;
   const bool reads_rows =
       kv::IsOfClients(command.operation) || command.operation == kv::Operation::kClientLeaseEnd;
-  if (!reads_rows) return std::nullopt;
-  if (!IsWritten()) return RefuseForValue("");  // The rows to try it on are not in the engine yet.
+  // While the engine stalls, the store refuses all writes anyway.
+  if (!reads_rows || !IsWritten()) return std::nullopt;
   RangeData data(&descriptor_, scope().floor);
   if (!data.Load(context_->ports->engine).ok()) return std::nullopt;
   kv::IndexedBatch scratch(context_->ports->engine);

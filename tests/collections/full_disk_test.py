@@ -22,16 +22,18 @@ from tests.transactions.cluster import until
 CLONE_NEWNS = 0x20000
 FLAGS = ("--log-segment-bytes=4194304", "--log-reserve-bytes=8388608", "--flush-bytes=4194304")
 DISK_MIB = 96
+# Small sets can fill a whole memtable between two flushes, and the reserve must have room for it.
+SMALL_SETS_DISK_MIB = 1024
 
 
 @contextlib.contextmanager
-def small_disks():
+def small_disks(mib):
     with tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")) as folder:
         with contextlib.ExitStack() as mounts:
             for node in range(3):
                 disk = pathlib.Path(folder, f"n{node}")
                 disk.mkdir()
-                subprocess.run(["mount", "-t", "tmpfs", f"-osize={DISK_MIB}m", "tmpfs", disk],
+                subprocess.run(["mount", "-t", "tmpfs", f"-osize={mib}m", "tmpfs", disk],
                                check=True)
                 mounts.callback(subprocess.run, ["umount", "--lazy", disk], check=True)
             yield folder
@@ -49,7 +51,8 @@ class FullDiskTest(unittest.TestCase):
             self.skipTest("this system does not permit mounts")
         kinds = os.environ.get("RASPUTIN_KINDS", "large-append,upload")
         for kind in writes.KINDS if kinds == "all" else kinds.split(","):
-            with self.subTest(kind), small_disks() as folder:
+            mib = SMALL_SETS_DISK_MIB if kind in ("small-set", "async-set") else DISK_MIB
+            with self.subTest(kind), small_disks(mib) as folder:
                 with Cluster(bin_folder(), folder, FLAGS) as cluster:
                     try:
                         self.fill_and_empty(cluster, writes.create(cluster, kind))

@@ -113,6 +113,7 @@ class Records(Writes):
 
 KINDS = {
     "large-set": (Sets, 500_000),
+    "small-set": (Sets, 30_000),
     "async-set": (Sets, 30_000, "--durability", "async"),
     "small-append": (Appends, 30_000),
     "large-append": (Appends, 500_000),

@@ -270,6 +270,17 @@ TEST_F(FullDiskTest, AServerAloneReadsOnWhileItsDiskIsFullAndWritesOnAfterwards)
   std::cout << "the server's log says:\n" << Output("log") << std::endl;
 }
 
+TEST_F(FullDiskTest, ANodeStartsInTheSpaceOfAFlushThatWasKilled) {
+  Begin(1, 384, kFlushOften);
+  if (IsSkipped() || HasFatalFailure()) return;
+  ASSERT_EQ(SetUntilRefused("before", 4), absl::OkStatus());
+  servers_->Kill(0);
+  std::ofstream(data_ + "/state/staged/flush.sst") << std::string(8 << 20, 'x');
+  disk_->Fill(0);
+  servers_->Start(0);
+  ExpectNothingIsLost("started on a full disk");
+}
+
 TEST_F(FullDiskTest, AFlushThatMeetsAFullDiskIsFinishedLaterOrDoneAgainAfterACrash) {
   Begin(1, 384, kFlushOften);
   if (IsSkipped() || HasFatalFailure()) return;

@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
 #include "consensus/wire/frame.h"
@@ -319,6 +320,11 @@ void Cluster::OnProcessFailed(int number, const absl::Status& status, bool made)
   scheduler_.Note("store " + std::to_string(number + 1) + " failed: " + status.ToString());
   const bool damaged = made && absl::IsDataLoss(status) && node(number).Damaged();
   if (damaged && data_loss_listener_ != nullptr) return data_loss_listener_(number);
+  // This is the one case in which a damaged value costs a store (range/repair/README.md).
+  if (absl::IsDataLoss(status) && absl::StrContains(status.message(), "must replay a split")) {
+    ++replays_given_up_;
+    return node(number).Retire();
+  }
   if (restart_after_failure_ == 0 || !made) {
     checkers_.Report("Process",
                      "store " + std::to_string(number + 1) + " failed: " + status.ToString());

@@ -105,6 +105,7 @@ class Cluster : private NodeListener, private StoreView {
   // other end of a process by itself, or 0: it is a violation.
   void set_restart_after_failure(RealTime delay) { restart_after_failure_ = delay; }
   uint64_t process_failures() const { return process_failures_; }
+  uint64_t replays_given_up() const { return replays_given_up_; }
   // Called instead of a restart when a process ended because it met damage that was made.
   using DataLossListener = std::function<void(int node)>;
   void set_data_loss_listener(DataLossListener listener) {
@@ -158,6 +159,7 @@ class Cluster : private NodeListener, private StoreView {
   ForwardListener forward_listener_;
   RealTime restart_after_failure_ = 0;
   uint64_t process_failures_ = 0;
+  uint64_t replays_given_up_ = 0;
   DataLossListener data_loss_listener_;
   std::function<void(int node)> start_listener_;
   uint64_t samples_ = 0;

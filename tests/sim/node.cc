@@ -259,6 +259,10 @@ void Node::End(CrashKind crash) {
   new_book_.reset();
   waiters_.clear();
   changes_.clear();
+  if (store_ != nullptr && std::exchange(disk_was_full_, disk_full_)) {
+    const range::EarlyCounters early = store_->counters().early;
+    early_writes_unsaved_ += early.in_doubt + early.lost + early.unknown;
+  }
   store_.reset();
   write_.reset();
   directory_.Crash(crash, random_.Next());
@@ -355,6 +359,7 @@ void Node::StallDisk(bool stalled) {
 
 void Node::FillDisk(bool full) {
   disk_full_ = full;
+  disk_was_full_ |= full;
   directory_.SetCapacity(full ? 0 : uint64_t{1} << 40);
   if (!full) engine_.SetOutOfSpace(false);
   bulk_disk_.files()->SetFreeBytes(full ? 0 : kv::MemoryBulkFiles::kTotalBytes);

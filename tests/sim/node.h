@@ -215,6 +215,8 @@ class Node : private range::Transport, private range::Observer, private range::C
   range::StoreCounters store_counters() const;
   // Holds what all processes of the store have reported, by range and term.
   const auto& early_losses() const { return early_losses_; }
+  // At most so many losses were counted only in memory, on a full disk, when a process ended.
+  uint64_t early_writes_unsaved() const { return early_writes_unsaved_; }
   // Shows the ordinary values, also while the process is dead. See BulkDisk.
   const kv::Engine& engine() const {
     if (options_.bulk.has_value()) return bulk_disk_;
@@ -361,6 +363,8 @@ class Node : private range::Transport, private range::Observer, private range::C
   std::map<uint64_t, std::unique_ptr<Waiter>> waiters_;
   Counters counters_;
   std::map<std::pair<range::RangeId, consensus::Term>, range::EarlyLoss> early_losses_;
+  uint64_t early_writes_unsaved_ = 0;
+  bool disk_was_full_ = false;  // This holds for the life of the running process.
 };
 
 }  // namespace rasputin::sim

@@ -285,12 +285,14 @@ void AsyncSets::JudgeSurvivor(const Write& write, const std::string& key, const 
 void AsyncSets::JudgeCounters(uint64_t lost) {
   uint64_t counted = 0;
   uint64_t unknown = 0;
+  uint64_t unsaved = 0;
   bool all_returned = true;
   for (int number = 0; number < stage_->cluster.stores(); ++number) {
     Node& node = stage_->cluster.node(number);
     all_returned &= node.alive();
     if (!node.alive()) continue;
     const range::EarlyCounters counters = node.store()->counters().early;
+    unsaved += node.early_writes_unsaved();
     counted += counters.lost;
     unknown += counters.unknown + counters.in_doubt;
     for (const auto& [leadership, loss] : node.early_losses()) {
@@ -304,12 +306,15 @@ void AsyncSets::JudgeCounters(uint64_t lost) {
   for (const Write& write : committed_) unanswered_.erase(write.first);
   // A front end repeats a set with an id by itself, so the client does not see all lost answers.
   const bool too_many = !ids_ && counted > lost + unanswered_.size();
-  if (too_many || (all_returned && counted + unknown < lost)) {
+  if (too_many || (all_returned && counted + unknown + unsaved < lost)) {
     stage_->Violate("Loss Count", absl::StrCat("clients lost ", lost, " sets and lack ",
                                                unanswered_.size(), " answers; stores count ",
                                                counted, " as lost and ", unknown, " as unknown"));
   }
   if (lost > 0 && !ids_ && all_returned && unanswered_.size() + unknown == 0) stage_->Hit(kExact);
+  if (all_returned && counted + unknown < lost)
+    stage_->totals["early sets whose count a crash on a full disk lost"] +=
+        lost - counted - unknown;
   stage_->totals["early sets lost"] += lost;
   stage_->totals["early sets counted as lost"] += counted;
 }

@@ -292,6 +292,7 @@ void CollectionRun::Finish() {
 
 void CollectionRun::Count() {
   CountCluster(&cluster_, &report_);
+  stage_.totals["stores lost by damage in the replay of a split"] = cluster_.replays_given_up();
   report_.plan = ToString(setup_.plan);
   report_.operations = absl::StrCat(absl::StrJoin(setup_.actions, " "), " ",
                                     absl::StrJoin(stage_.raised_settings, " "));

@@ -117,7 +117,10 @@ void Troupe::Reshape() {
     const std::string key = workload_->SplitKey(collection.name());
     stage_->Split(collection.name(), key.empty() ? SomeRowKey(collection) : key);
   } else if (choice == 6 && plan_.changes && !stage_->cluster.options().placement) {
-    stage_->Move(range);
+    // Without a free store, a move only removes a member.
+    const int members = range.replicas_size();
+    if (members < stage_->cluster.stores() || static_cast<size_t>(members) > plan_.voters_min)
+      stage_->Move(range);
   } else if (const int leader = stage_->cluster.LeadingNode(id); leader >= 0 && plan_.transfers) {
     const auto& target = range.replicas(static_cast<int>(random_.Below(range.replicas_size())));
     stage_->cluster.node(leader).TransferLease(id, range::StoreId(target.store_id()));
