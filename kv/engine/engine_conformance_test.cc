@@ -212,6 +212,15 @@ TEST_P(EngineConformance, IteratorsSeeTheMomentOfTheirCreation) {
   EXPECT_EQ(Scan("", "~"), Rows());
 }
 
+TEST_P(EngineConformance, TheValueOfAnIteratorOutlastsWritesOfItsKey) {
+  Put("a", "first");
+  const std::unique_ptr<EngineIterator> rows = engine().NewIterator("", "~");
+  rows->Seek("");
+  const absl::string_view value = rows->value();
+  for (int i = 0; i < 10; ++i) Put("a", std::string(100, 'x'));
+  EXPECT_EQ(value, "first");
+}
+
 // The iterator must return each row once, and a pause must not look like the end.
 TEST_P(EngineConformance, AnIteratorThatPausesAmongDeletionsGoesOnWhereItStopped) {
   constexpr int kDeleted = 1000;

@@ -42,12 +42,18 @@ class MemoryEngine::Iterator : public EngineIterator {
     SkipInvisible();
   }
   absl::string_view key() const override { return at_->first; }
-  absl::string_view value() const override { return *Find(at_->second, snapshot_)->value; }
+  absl::string_view value() const override { return value_; }
   absl::Status status() const override { return status_; }
   uint64_t passed() const override { return passed_; }
   std::string paused_at() const override { return absl::IsAborted(status_) ? at_->first : ""; }
 
  private:
+  // A write of the key moves its versions, and with them the bytes of a short string.
+  void SetValue(const std::string& value) {
+    value_ = value;
+    if (value.size() < sizeof(std::string)) value_ = short_value_.assign(value);
+  }
+
   void SkipInvisible() {
     valid_ = false;
     status_ = absl::OkStatus();
@@ -59,7 +65,7 @@ class MemoryEngine::Iterator : public EngineIterator {
         return;
       }
       valid_ = version != nullptr && version->value.has_value();
-      if (valid_) return;
+      if (valid_) return SetValue(*version->value);
       // A move never pauses at its first entry, so resuming always makes progress.
       if (passes_max_ > 0 && ++passes > passes_max_) {
         status_ = absl::AbortedError("the iterator paused: see paused_at()");
@@ -77,6 +83,8 @@ class MemoryEngine::Iterator : public EngineIterator {
   uint64_t passed_ = 0;
   std::map<std::string, Versions, std::less<>>::const_iterator at_;
   bool valid_ = false;
+  absl::string_view value_;
+  std::string short_value_;
   absl::Status status_;
 };
 

@@ -303,7 +303,12 @@ void AsyncSets::JudgeCounters(uint64_t lost) {
       }
     }
   }
-  for (const Write& write : committed_) unanswered_.erase(write.first);
+  // Being committed proves nothing: a set may be skipped behind a split, and lost when it is
+  // resent.
+  for (const auto& [key, row] : stage_->Rows(collection_)) {
+    kv::RowView last;
+    if (kv::DecodeRow(row, &last).ok()) unanswered_.erase(std::string(last.payload));
+  }
   // A front end repeats a set with an id by itself, so the client does not see all lost answers.
   const bool too_many = !ids_ && counted > lost + unanswered_.size();
   if (too_many || (all_returned && counted + unknown + unsaved < lost)) {
