@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <iterator>
 #include <map>
@@ -94,6 +95,11 @@ void MemoryBulkFiles::Punch(const Extent& extent) {
 void MemoryBulkFiles::Remove(BulkFileId file) {
   Punch({file, 0, kTotalBytes});
   files_.erase(file);
+  // A later process may use the number again.
+  const auto is_of_file = [file](const Extent& extent) {
+    return extent.file.number == file.number;
+  };
+  unsynced_.erase(std::remove_if(unsynced_.begin(), unsynced_.end(), is_of_file), unsynced_.end());
 }
 
 void MemoryBulkFiles::SetReserve(uint64_t bytes, uint64_t margin_bytes) {
@@ -104,7 +110,7 @@ void MemoryBulkFiles::SetReserve(uint64_t bytes, uint64_t margin_bytes) {
 }
 
 void MemoryBulkFiles::LosePower(uint64_t seed) {
-  for (const Extent& extent : unsynced_) {
+  for (const Extent& extent : std::exchange(unsynced_, {})) {
     seed = seed * 6364136223846793005u + 1442695040888963407u;
     const uint64_t fate = seed >> 62;
     if (fate == 0) continue;
