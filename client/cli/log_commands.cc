@@ -295,9 +295,13 @@ absl::StatusOr<std::map<uint32_t, log::v1::Partition>> UsedPartitions(const Cont
   return used;
 }
 
-void NoteOtherPartitions(const Context& context, Log* log) {
+// The note is not worth waiting for a range that is down.
+void NoteOtherPartitions(const Context& context) {
   if (context.line.Has("partition")) return;
-  const auto used = UsedPartitions(context, log);
+  ClientOptions impatient = context.options;
+  impatient.deadline = std::chrono::milliseconds(500);
+  Log log(impatient);
+  const auto used = UsedPartitions(context, &log);
   if (used.ok() && used->size() > used->count(0))
     context.Note("this concerns only partition 0, and others are in use: choose with --partition");
 }
@@ -307,7 +311,7 @@ absl::Status ReadPartitions(const Context& context, const ReadRequest& request,
   const bool one = context.line.Has("partition") || request.has_from_offset();
   const absl::StatusOr<uint32_t> count = one ? 1u : log->PartitionCount(request.collection());
   if (!count.ok()) return count.status();
-  if (one) NoteOtherPartitions(context, log);
+  if (one) NoteOtherPartitions(context);
   std::vector<absl::Status> results(*count);
   const auto read = [&](uint32_t i) {
     ReadRequest own = request;
@@ -447,6 +451,7 @@ int LogTrim(const Context& context) {
   if (!flags.status().ok()) return context.FailUsage(flags.status());
   const auto response = Log(context.options).Trim(request);
   if (!response.ok()) return context.Fail(response.status(), true);
+  NoteOtherPartitions(context);
   context.Write({{"partition", request.partition()}, {"oldest_offset", response->oldest_offset()}},
                 absl::StrCat("partition ", request.partition(), " begins at offset ",
                              response->oldest_offset(), "\n"));
@@ -506,15 +511,20 @@ int LogSetPosition(const Context& context) {
   request.set_next_offset(flags.Take(context.line.OperandNumber(1, "OFFSET")));
   if (!flags.status().ok()) return context.FailUsage(flags.status());
   Log log(context.options);
-  auto used = UsedPartitions(context, &log);
-  if (!used.ok()) return context.Fail(used.status(), false);
-  // The group would fail until the partition is that long, and would then have skipped records.
-  if (const uint64_t end = (*used)[request.partition()].end_offset(); request.next_offset() > end) {
-    context.Note(absl::StrCat("nothing was changed, because partition ", request.partition(),
-                              " ends at offset ", end, ": check OFFSET and --partition"));
-    return kNo;
+  if (request.next_offset() != 0) {
+    auto used = UsedPartitions(context, &log);
+    if (!used.ok()) return context.Fail(used.status(), false);
+    // The group would fail until the partition is that long, and would then have skipped records.
+    const uint64_t end = (*used)[request.partition()].end_offset();
+    if (request.next_offset() > end) {
+      context.Note(
+          absl::StrCat("nothing was changed, because partition ", request.partition(),
+                       end == 0 ? " has no records" : absl::StrCat(" ends at offset ", end),
+                       ": check OFFSET and --partition"));
+      return kNo;
+    }
   }
-  NoteOtherPartitions(context, &log);
+  NoteOtherPartitions(context);
   const auto response = log.SetPosition(request);
   if (!response.ok()) return context.Fail(response.status(), true);
   context.Write({{"success", response->success()}, {"position", response->next_offset()}},

@@ -78,7 +78,7 @@ absl::StatusOr<uint64_t> VersionFlag(const CommandLine& line, const std::string&
       "flag --", flag,
       " must be a version of 18 digits, a time with its zone like "
       "2026-03-01T12:00:00Z or '2026-03-01 13:00 +01:00', or a time ago like -5m, not '",
-      text, "'; leave it out for the present"));
+      text, flag == "from-time" ? "'" : "'; leave it out for the present"));
 }
 
 absl::StatusOr<uint64_t> MillisecondsFlag(const CommandLine& line, const std::string& flag,

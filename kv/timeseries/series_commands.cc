@@ -167,8 +167,10 @@ class SeriesEditor {
 
   // A head has no history, because no read of the past depends on it.
   void SaveHead() {
-    if (std::exchange(has_deleted_, false) && !HasCells()) head_ = SeriesHead();
-    if (head_.oldest_ms == saved_head_.oldest_ms) return;
+    // A series may also begin and end within one command.
+    const bool ends = std::exchange(has_deleted_, false) && exists_ && !HasCells();
+    if (ends) head_ = SeriesHead();
+    if (!ends && head_.oldest_ms == saved_head_.oldest_ms) return;
     std::string key = DataKey(scope_.collection_id, series_);
     const std::string payload = head_.Encode();
     if (!payload.empty()) {

@@ -197,6 +197,10 @@ class TimeseriesTest(collections.ClusterCase):
         for time_ms, series_left in ((start, 1), (start + 1000, 0)):
             self.record(dict(metric="rtt", time_ms=time_ms), replace=True)
             self.assertEqual(self.call("TimeseriesService/ListMetrics")[0].series, series_left)
+        for name in map(str, range(SERIES_MAX)):
+            self.record(cell(1, metric=name, time_ms=start), dict(metric=name, time_ms=start),
+                        replace=True)
+        self.assertFalse(self.record(cell(1)).refusals)
 
     def test_a_query_can_wait_for_an_early_record(self):
         self.create("--durability", "async")

@@ -321,7 +321,8 @@ void Cluster::OnProcessFailed(int number, const absl::Status& status, bool made)
   const bool damaged = made && absl::IsDataLoss(status) && node(number).Damaged();
   if (damaged && data_loss_listener_ != nullptr) return data_loss_listener_(number);
   // This is the one case in which a damaged value costs a store (range/repair/README.md).
-  if (absl::IsDataLoss(status) && absl::StrContains(status.message(), "must replay a split")) {
+  if (node(number).has_flipped_bits() &&
+      absl::StrContains(status.message(), "must replay a split")) {
     ++replays_given_up_;
     return node(number).Retire();
   }

@@ -105,6 +105,10 @@ void Node::Start() {
   }
   failed_at_start_ = false;
   store_ = std::move(*opened);
+  if (const uint64_t known = std::exchange(early_writes_at_end_, 0); known > 0) {
+    const range::EarlyCounters saved = store_->counters().early;
+    early_writes_unsaved_ += known - std::min(known, saved.lost + saved.unknown);
+  }
   if (options_.front_end) OpenFrontDesk();
   RequestTurn();
   RequestLeaseTurn();
@@ -261,7 +265,7 @@ void Node::End(CrashKind crash) {
   changes_.clear();
   if (store_ != nullptr && std::exchange(disk_was_full_, disk_full_)) {
     const range::EarlyCounters early = store_->counters().early;
-    early_writes_unsaved_ += early.in_doubt + early.lost + early.unknown;
+    early_writes_at_end_ = early.in_doubt + early.lost + early.unknown;
   }
   store_.reset();
   write_.reset();

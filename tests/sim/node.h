@@ -224,7 +224,12 @@ class Node : private range::Transport, private range::Observer, private range::C
   }
   const BulkDisk& bulk_disk() const { return bulk_disk_; }
   // Returns false if no row names a value in a bulk file.
-  bool FlipBulkBit(Random* random) { return bulk_disk_.FlipBit(random); }
+  bool FlipBulkBit(Random* random) {
+    const bool flipped = bulk_disk_.FlipBit(random);
+    has_flipped_bits_ |= flipped;
+    return flipped;
+  }
+  bool has_flipped_bits() const { return has_flipped_bits_; }
   kv::MemoryEngine* mutable_engine() { return &engine_; }
   consensus::log::MemoryDirectory* directory() { return &directory_; }
 
@@ -364,6 +369,8 @@ class Node : private range::Transport, private range::Observer, private range::C
   Counters counters_;
   std::map<std::pair<range::RangeId, consensus::Term>, range::EarlyLoss> early_losses_;
   uint64_t early_writes_unsaved_ = 0;
+  uint64_t early_writes_at_end_ = 0;  // The last process knew of so many, on a full disk.
+  bool has_flipped_bits_ = false;
   bool disk_was_full_ = false;  // This holds for the life of the running process.
 };
 
