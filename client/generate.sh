@@ -1,0 +1,28 @@
+#!/bin/bash
+# Writes the descriptor file from which the libraries for Python, Ruby and Node make their messages.
+#
+#   client/generate.sh [--check]
+#
+# Generated code would tie a library to few versions of protobuf. Run this after a change of the
+# protos. It also runs the generate.sh of each library that has one. With --check it changes
+# nothing, and fails if a descriptor file is out of date.
+set -euo pipefail
+cd "$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
+
+copies=(python/src/rasputin/api.binpb ruby/lib/rasputin/api.binpb node/api.binpb)
+fresh="$(mktemp)"
+trap 'rm -f "$fresh"' EXIT
+(cd ../api && protoc --include_imports -o "$fresh" google/rpc/status.proto \
+  rasputin/{kv,txn,change,lease,log,object,timeseries,admin}/v1/*.proto)
+
+for copy in "${copies[@]}"; do
+  if [[ "${1:-}" != --check ]]; then
+    install -D -m 0644 "$fresh" "$copy"
+  elif ! cmp -s "$fresh" "$copy"; then
+    echo "client/$copy is out of date; run client/generate.sh" >&2
+    exit 1
+  fi
+done
+[[ "${1:-}" != --check ]] || exit 0
+shopt -s nullglob
+for script in */generate.sh; do "./$script"; done
