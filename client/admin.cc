@@ -13,6 +13,7 @@
 
 #include "client/internal/attempts.h"
 #include "client/internal/endpoints.h"
+#include "client/internal/fork_guard.h"
 #include "client/status.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 
@@ -61,8 +62,15 @@ class Admin::Impl {
  public:
   explicit Impl(const ClientOptions& options)
       : options_(options),
-        endpoints_(options.endpoints, options.certs_dir, options.token_file),
+        endpoints_(new Endpoints(options), ForkGuard()),
         seed_(std::random_device()()) {}
+  Impl(Impl& other, const CallOptions& options)
+      : options_(other.options_),
+        cancellation_(options.cancellation != nullptr ? options.cancellation : other.cancellation_),
+        endpoints_(other.endpoints_),
+        seed_(other.seed_.fetch_add(1)) {
+    options_.deadline = options.deadline.value_or(options_.deadline);
+  }
 
   template <typename Service, typename Request, typename Response>
   absl::StatusOr<Response> Call(bool mutation,
@@ -88,6 +96,7 @@ class Admin::Impl {
     options.connect_time_max = options_.connect_time_max;
     options.mutation = mutation;
     options.seed = seed_.fetch_add(1);
+    options.cancellation = cancellation_;
     Response response;
     // Version 0.1.0 has no TLS.
     const bool checks_age = HasHistoryOptions(request) && options_.certs_dir.empty();
@@ -100,7 +109,7 @@ class Admin::Impl {
       response.Clear();
       return (Service::NewStub(channel).get()->*method)(context, request, &response);
     };
-    const absl::Status status = RunAttempts(options, &endpoints_, hooks);
+    const absl::Status status = RunAttempts(options, endpoints_.get(), hooks);
     if (too_old && absl::IsUnimplemented(status)) {
       return UnmetConditionError(
           "the server is too old for history and real-time order: upgrade all nodes, and run "
@@ -110,16 +119,23 @@ class Admin::Impl {
     return response;
   }
 
-  Endpoints& endpoints() { return endpoints_; }
+  Endpoints& endpoints() { return *endpoints_; }
 
  private:
-  const ClientOptions options_;
-  Endpoints endpoints_;
+  ClientOptions options_;
+  const Cancellation* const cancellation_ = nullptr;
+  const std::shared_ptr<Endpoints> endpoints_;
   std::atomic<uint64_t> seed_;
 };
 
 Admin::Admin(const ClientOptions& options) : impl_(std::make_unique<Impl>(options)) {}
+Admin::Admin(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+Admin::Admin(Admin&& other) noexcept = default;
 Admin::~Admin() = default;
+
+Admin Admin::With(const CallOptions& options) const {
+  return Admin(std::make_unique<Impl>(*impl_, options));
+}
 
 absl::StatusOr<admin::v1::InitResponse> Admin::Init() {
   return impl_->Call<ClusterService>(true, &ClusterService::Stub::Init, admin::v1::InitRequest());

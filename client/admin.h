@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "client/call_options.h"
 #include "client/client.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
@@ -26,6 +27,11 @@ class Admin {
   ~Admin();
   Admin(const Admin&) = delete;
   Admin& operator=(const Admin&) = delete;
+  Admin(Admin&& other) noexcept;
+
+  // Returns an object that shares the connections of this one, and applies `options` to all its
+  // calls. It is cheap, and may outlive this one.
+  Admin With(const CallOptions& options) const;
 
   absl::StatusOr<admin::v1::InitResponse> Init();
   absl::StatusOr<admin::v1::GetStatusResponse> GetStatus();
@@ -76,6 +82,8 @@ class Admin {
 
  private:
   class Impl;
+  explicit Admin(std::unique_ptr<Impl> impl);
+
   std::unique_ptr<Impl> impl_;
 };
 

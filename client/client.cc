@@ -3,20 +3,18 @@
 #include "client/client.h"
 
 #include <grpcpp/client_context.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
 #include <tuple>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "client/internal/attempts.h"
 #include "client/internal/caller.h"
 #include "client/internal/change_calls.h"
 #include "client/internal/repeat_status.h"
 #include "client/internal/request_stamp.h"
+#include "client/internal/scan_pages.h"
 #include "client/internal/session.h"
 #include "client/status.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
@@ -30,55 +28,6 @@ using Clock = std::chrono::steady_clock;
 using Stub = kv::v1::KvService::Stub;
 using TxnStub = txn::v1::TxnService::Stub;
 using LeaseStub = lease::v1::LeaseService::Stub;
-
-// With less time left no round of a scan is begun.
-constexpr auto kRoundTimeMin = std::chrono::milliseconds(50);
-
-// A scan over as many attempts as it takes.
-struct ScanRun {
-  kv::v1::ScanRequest request;  // What is still to be read.
-  const std::function<bool(const kv::v1::KeyValue&)>& row;
-  uint64_t rows_left = 0;  // 0: no limit.
-  uint64_t* read_version = nullptr;
-  uint64_t pages = 0;
-};
-
-// True: the scan has all that is wanted.
-bool TakePage(const kv::v1::ScanResponse& page, ScanRun* scan) {
-  if (scan->pages == 0 || page.read_version() < *scan->read_version) {
-    *scan->read_version = page.read_version();
-  }
-  if (scan->request.snapshot()) {
-    // Another attempt must go on with this snapshot instead of taking a new one.
-    scan->request.set_snapshot(false);
-    scan->request.set_at(page.read_version());
-  }
-  for (const kv::v1::KeyValue& pair : page.rows()) {
-    const bool stopped = !scan->row(pair);
-    // What was delivered is not delivered again after a broken connection.
-    scan->request.set_start(pair.key() + '\0');
-    if (stopped || (scan->rows_left != 0 && --scan->rows_left == 0)) return true;
-  }
-  if (page.more() && page.resume_key() > scan->request.start()) {
-    scan->request.set_start(page.resume_key());
-  }
-  ++scan->pages;
-  return false;
-}
-
-grpc::Status ReadPages(Stub* stub, grpc::ClientContext* context, ScanRun* scan) {
-  scan->request.set_limit(scan->rows_left);
-  const std::unique_ptr<grpc::ClientReader<kv::v1::ScanResponse>> reader =
-      stub->Scan(context, scan->request);
-  kv::v1::ScanResponse page;
-  while (reader->Read(&page)) {
-    if (!TakePage(page, scan)) continue;
-    context->TryCancel();
-    reader->Finish();
-    return grpc::Status::OK;
-  }
-  return reader->Finish();
-}
 
 // Any key of the batch will do: mostly all are in one range.
 const std::string& FirstKey(const kv::v1::BatchRequest& request) {
@@ -116,11 +65,6 @@ void KeepRefusedWritesUnknown(const kv::v1::BatchRequest& request,
   }
 }
 
-template <typename Request>
-bool ReadsThePast(const Request& request) {
-  return request.at() != 0 || request.staleness_max_ms() != 0;
-}
-
 const std::string& KeyOf(const txn::v1::Operation& operation) {
   if (operation.has_get()) return operation.get().key();
   return operation.has_set() ? operation.set().key() : operation.delete_().key();
@@ -135,11 +79,11 @@ CallPlan PlanOfRecentMethod(bool mutation) {
 
 // Aims at the leader of the home [T-11]. A collection whose id is unknown comes first, so that it
 // is looked up for the next time.
-CallPlan PlanOfCommit(const txn::v1::CommitRequest& request, Caller* caller) {
+CallPlan PlanOfCommit(const txn::v1::CommitRequest& request, const Caller& caller) {
   CallPlan plan = PlanOfRecentMethod(/*mutation=*/false);
   std::tuple<bool, uint64_t, absl::string_view> lowest;
   const auto consider = [&](const std::string& collection, const std::string& key, bool writes) {
-    const decltype(lowest) rank{!writes, caller->CollectionId(collection), key};
+    const decltype(lowest) rank{!writes, caller.CollectionId(collection), key};
     if (plan.key != nullptr && rank >= lowest) return;
     lowest = rank;
     plan.collection = &collection;
@@ -161,7 +105,10 @@ class Client::Impl {
   template <typename AnyStub, typename Request, typename Response>
   using Method = grpc::Status (AnyStub::*)(grpc::ClientContext*, const Request&, Response*);
 
-  explicit Impl(const ClientOptions& options) : caller_(options), session_(RandomId) {}
+  explicit Impl(const ClientOptions& options)
+      : caller_(options), session_(std::make_shared<Session>(RandomId)) {}
+  Impl(const Impl& other, const CallOptions& options)
+      : caller_(other.caller_.With(options)), session_(other.session_) {}
 
   template <typename AnyStub, typename Request, typename Response>
   absl::StatusOr<Response> Call(const CallPlan& plan, Method<AnyStub, Request, Response> method,
@@ -179,48 +126,11 @@ class Client::Impl {
   template <typename Request, typename Response>
   absl::StatusOr<Response> Write(Method<Stub, Request, Response> method, Request* request) {
     if (const absl::Status within = Check(*request); !within.ok()) return within;
-    *request->mutable_request_id() = session_.Begin(1, NowMs());
+    *request->mutable_request_id() = session_->Begin(1, NowMs());
     absl::StatusOr<Response> response =
         Call({&request->collection(), &request->key(), /*mutation=*/true}, method, *request);
-    session_.Done(request->request_id());
+    session_->Done(request->request_id());
     return response;
-  }
-
-  // In rounds of calls, each of which has the whole deadline and begins where the last one ended.
-  // One in which nothing arrived is the last.
-  absl::Status Scan(ScanRun scan) {
-    const bool bounded = options().deadline != ClientOptions().deadline;
-    const Clock::time_point end =
-        bounded ? std::min(options().ends_at, Clock::now() + options().deadline)
-                : options().ends_at;
-    // A field that is still empty would move when the scan sets it.
-    CallPlan plan{&scan.request.collection(), scan.request.mutable_start()};
-    plan.follower = ReadsThePast(scan.request) || scan.request.snapshot();
-    plan.attempt_time_max = Clock::duration::zero();
-    plan.wait.until = end;
-    bool elsewhere = options().endpoints.size() > 1;
-    while (true) {
-      const uint64_t pages = scan.pages;
-      const absl::Status status =
-          caller_.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
-            Stub stub(channel);
-            return ReadPages(&stub, context, &scan);
-          });
-      if (status.ok()) return status;
-      const bool mute =
-          absl::IsDeadlineExceeded(status) && ReasonOf(status) == v1::ERROR_REASON_UNSPECIFIED;
-      if (Clock::now() + kRoundTimeMin >= end) {
-        return mute ? absl::DeadlineExceededError("the scan had not come to its end") : status;
-      }
-      if (scan.pages > pages) continue;
-      if (!mute) return status;
-      if (pages == 0 || !elsewhere) {
-        return absl::DeadlineExceededError(
-            absl::StrCat("nothing arrived for ", TimeText(options().deadline)));
-      }
-      // The node went silent in the middle; the next one is asked once.
-      elsewhere = false;
-    }
   }
 
   template <typename Request>
@@ -229,24 +139,31 @@ class Client::Impl {
   }
 
   const ClientOptions& options() const { return caller_.options(); }
-  Caller* caller() { return &caller_; }
-  Session& session() { return session_; }
+  const Caller& caller() const { return caller_; }
+  Session& session() { return *session_; }
 
  private:
-  Caller caller_;
-  Session session_;
+  const Caller caller_;
+  const std::shared_ptr<Session> session_;
 };
 
 Client::Client(const ClientOptions& options) : impl_(std::make_unique<Impl>(options)) {}
+Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+Client::Client(Client&& other) noexcept = default;
 Client::~Client() = default;
 
+Client Client::With(const CallOptions& options) const {
+  return Client(std::make_unique<Impl>(*impl_, options));
+}
+
 const ClientOptions& Client::options() const { return impl_->options(); }
+const Cancellation* Client::cancellation() const { return impl_->caller().cancellation(); }
 
 absl::StatusOr<kv::v1::GetResponse> Client::Get(const kv::v1::GetRequest& request) {
   const absl::Status within = impl_->Check(request);
   if (!within.ok()) return within;
   CallPlan plan{&request.collection(), &request.key()};
-  plan.follower = ReadsThePast(request);
+  plan.follower = request.at() != 0 || request.staleness_max_ms() != 0;
   return impl_->Call(plan, &Stub::Get, request);
 }
 
@@ -280,10 +197,10 @@ absl::StatusOr<kv::v1::BatchResponse> Client::Batch(kv::v1::BatchRequest request
   *request.mutable_request_id() = *id;
   // Whichever node gets it divides it over the ranges.
   absl::Status status =
-      impl_->caller()->Call({&request.collection(), &FirstKey(request), /*mutation=*/true},
-                            [&](const Caller::Channel& channel, grpc::ClientContext* context) {
-                              return Stub(channel).Batch(context, request, &response);
-                            });
+      impl_->caller().Call({&request.collection(), &FirstKey(request), /*mutation=*/true},
+                           [&](const Caller::Channel& channel, grpc::ClientContext* context) {
+                             return Stub(channel).Batch(context, request, &response);
+                           });
   if (repeats) {
     status = StatusOfRepeat(status);
     KeepRefusedWritesUnknown(request, &response);
@@ -304,6 +221,10 @@ absl::Status StatusOf(const kv::v1::OperationError& error) {
   return ToAbslStatus(call);
 }
 
+std::unique_ptr<Reader<kv::v1::ScanResponse>> Client::OpenScan(kv::v1::ScanRequest request) {
+  return OpenScanPages(impl_->caller(), std::move(request), Clock::time_point::max());
+}
+
 absl::Status Client::Scan(kv::v1::ScanRequest request,
                           const std::function<bool(const kv::v1::KeyValue&)>& row) {
   uint64_t read_version = 0;
@@ -314,10 +235,13 @@ absl::Status Client::Scan(kv::v1::ScanRequest request,
                           const std::function<bool(const kv::v1::KeyValue&)>& row,
                           uint64_t* read_version) {
   *read_version = 0;
-  const absl::Status within = impl_->Check(request);
-  if (!within.ok()) return within;
-  const uint64_t limit = request.limit();
-  return impl_->Scan({std::move(request), row, limit, read_version});
+  const bool bounded = options().deadline != ClientOptions().deadline;
+  const auto until = bounded ? Clock::now() + options().deadline : Clock::time_point::max();
+  return OpenScanPages(impl_->caller(), std::move(request), until)
+      ->ForEach([&](const kv::v1::ScanResponse& page) {
+        *read_version = page.read_version();
+        return std::all_of(page.rows().begin(), page.rows().end(), std::cref(row));
+      });
 }
 
 absl::StatusOr<txn::v1::CommitResponse> Client::Commit(txn::v1::CommitRequest request) {
@@ -347,16 +271,19 @@ absl::StatusOr<txn::v1::CommitResponse> Client::Commit(txn::v1::CommitRequest re
 
 absl::StatusOr<txn::v1::SnapshotResponse> Client::Snapshot(
     const txn::v1::SnapshotRequest& request) {
-  CallPlan plan = PlanOfRecentMethod(/*mutation=*/false);
-  plan.attempt_time_max = options().deadline / 2;  // It may have to close many ranges.
-  return impl_->Call(plan, &TxnStub::Snapshot, request);
+  return impl_->Call(PlanOfSnapshot(options()), &TxnStub::Snapshot, request);
 }
 
 absl::Status Client::Subscribe(
     change::v1::SubscribeRequest request,
     const std::function<bool(const change::v1::SubscribeResponse&)>& take,
     const WaitOptions& wait) {
-  return RunSubscribe(impl_->caller(), std::move(request), take, wait);
+  return OpenSubscription(std::move(request), wait)->ForEach(take);
+}
+
+std::unique_ptr<Reader<change::v1::SubscribeResponse>> Client::OpenSubscription(
+    change::v1::SubscribeRequest request, const WaitOptions& wait) {
+  return OpenChanges(impl_->caller(), std::move(request), wait);
 }
 
 absl::StatusOr<change::v1::WatchResponse> Client::Watch(change::v1::WatchRequest request,

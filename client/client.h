@@ -18,9 +18,11 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "client/call_options.h"
 #include "client/cancellation.h"
 #include "client/client_options.h"
 #include "client/limits.h"
+#include "client/reader.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/lease/v1/lease.pb.h"
@@ -38,8 +40,15 @@ class Client {
   ~Client();
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
+  Client(Client&& other) noexcept;
+
+  // Returns an object that shares the connections and request ids of this one, and applies
+  // `options` to all its calls. It is cheap, and may outlive this one.
+  Client With(const CallOptions& options) const;
 
   const ClientOptions& options() const;
+  // Returns the one that `With` was given, or null.
+  const Cancellation* cancellation() const;
 
   // Gets and scans with `at`, `staleness_max_ms` or `snapshot` ask a follower first.
   absl::StatusOr<kv::v1::GetResponse> Get(const kv::v1::GetRequest& request);
@@ -53,8 +62,12 @@ class Client {
   // with it, and each is executed once. Otherwise it is empty again.
   absl::StatusOr<kv::v1::BatchResponse> Batch(kv::v1::BatchRequest request,
                                               type::v1::RequestId* id);
+  // Gives the rows in pages of at most `page_rows_max` [L-8]. There is at least one page, and a
+  // page may be empty. The deadline applies to each page. A page has only `rows`, `more` and
+  // `read_version`, up to which all rows so far include every change.
+  std::unique_ptr<Reader<kv::v1::ScanResponse>> OpenScan(kv::v1::ScanRequest request);
   // Calls `row`, which may take its time, for each key in order until it returns false. Goes on
-  // behind the last key after a broken connection.
+  // behind the last key after a broken connection. ClientOptions::deadline says how long it lasts.
   absl::Status Scan(kv::v1::ScanRequest request,
                     const std::function<bool(const kv::v1::KeyValue&)>& row);
   // Also reports the version up to which the rows include every change, before `row` is called.
@@ -80,6 +93,9 @@ class Client {
   absl::Status Subscribe(change::v1::SubscribeRequest request,
                          const std::function<bool(const change::v1::SubscribeResponse&)>& take,
                          const WaitOptions& wait = {});
+  // Gives the same responses and errors as Subscribe, and ends when `wait.until` has come.
+  std::unique_ptr<Reader<change::v1::SubscribeResponse>> OpenSubscription(
+      change::v1::SubscribeRequest request, const WaitOptions& wait = {});
   // Waits until something may have changed. `changed` is false if `wait.until` came first.
   // The deadline limits only the time in which no node serves the call.
   absl::StatusOr<change::v1::WatchResponse> Watch(change::v1::WatchRequest request,
@@ -96,6 +112,8 @@ class Client {
 
  private:
   class Impl;
+  explicit Client(std::unique_ptr<Impl> impl);
+
   std::unique_ptr<Impl> impl_;
 };
 

@@ -14,10 +14,11 @@
 namespace rasputin::client {
 
 struct ClientOptions {
-  // host:port of client ports; any subset of the nodes, at least one.
+  // host:port of client ports; any subset of the nodes, at least one. A host alone has port 8880.
+  // What ParseEndpoint (endpoint_text.h) refuses is passed to gRPC as it is.
   std::vector<std::string> endpoints;
-  // For a call with all its repetitions. A scan goes on as long as rows arrive while this is the
-  // default, and ends after so long without any; any other value holds for the whole scan.
+  // For a call with all its repetitions. Client::Scan goes on as long as rows arrive while this is
+  // the default, and ends after so long without any; any other value holds for the whole scan.
   std::chrono::milliseconds deadline = std::chrono::seconds(10);
   // For one attempt of a call on single keys: a node that hangs is given up after it. 0: no limit.
   std::chrono::milliseconds attempt_time_max = std::chrono::seconds(3);
@@ -39,6 +40,9 @@ struct ClientOptions {
   // Subscribe and Watch move to another node when theirs has said nothing for this long. It must
   // exceed the few seconds between the marks of an idle subscription.
   std::chrono::milliseconds silence_max = std::chrono::seconds(10);
+  // Calls that any node can answer begin with a random endpoint instead of the first [L-1]. That
+  // spreads the load of many programs with the same list. A Pipeline always does so.
+  bool random_first_endpoint = false;
 };
 
 }  // namespace rasputin::client

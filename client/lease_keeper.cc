@@ -32,18 +32,21 @@ nanoseconds RenewalInterval(nanoseconds ttl) { return ttl / 3; }
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<LeaseKeeper>> LeaseKeeper::Grant(Client* client,
-                                                                std::chrono::milliseconds ttl) {
+                                                                std::chrono::milliseconds ttl,
+                                                                const CallOptions& call) {
   const Uptime sent = UptimeNow();
-  const absl::StatusOr<uint64_t> id = client->GrantLease(ttl);
+  const absl::StatusOr<uint64_t> id = client->With(call).GrantLease(ttl);
   if (!id.ok()) return id.status();
-  if (UptimeNow() - sent > RenewalInterval(ttl)) return Keep(client, *id);
+  if (UptimeNow() - sent > RenewalInterval(ttl)) return Keep(client, *id, call);
   return std::unique_ptr<LeaseKeeper>(new LeaseKeeper(client, *id, ttl, sent));
 }
 
-absl::StatusOr<std::unique_ptr<LeaseKeeper>> LeaseKeeper::Keep(Client* client, uint64_t lease_id) {
+absl::StatusOr<std::unique_ptr<LeaseKeeper>> LeaseKeeper::Keep(Client* client, uint64_t lease_id,
+                                                               const CallOptions& call) {
   for (int renewals = 1;; ++renewals) {
     const Uptime sent = UptimeNow();
-    const absl::StatusOr<std::chrono::milliseconds> ttl = client->KeepLeaseAlive(lease_id);
+    const absl::StatusOr<std::chrono::milliseconds> ttl =
+        client->With(call).KeepLeaseAlive(lease_id);
     if (!ttl.ok()) return ttl.status();
     // A slow answer proves little, as when the call first had to find a node.
     if (UptimeNow() - sent > RenewalInterval(*ttl) && renewals < kFirstRenewalsMax) continue;
@@ -56,6 +59,8 @@ LeaseKeeper::LeaseKeeper(Client* client, uint64_t id, std::chrono::milliseconds 
       id_(id),
       ttl_(ttl),
       renewed_(sent),
+      client_cancelled_(client->cancellation(),
+                        [this] { GiveUp(absl::CancelledError("the client was cancelled")); }),
       renewer_([this] { Renew(); }),
       alarm_([this] { WatchTime(); }) {
   pthread_setname_np(renewer_.native_handle(), "lease-renewer");
@@ -95,9 +100,9 @@ void LeaseKeeper::GiveUp(const absl::Status& reason) {
   lost_.Cancel();
 }
 
-absl::Status LeaseKeeper::Revoke() {
+absl::Status LeaseKeeper::Revoke(const CallOptions& call) {
   GiveUp(absl::CancelledError("the owner has revoked the client lease"));
-  return client_->RevokeLease(id_);
+  return client_->With(call).RevokeLease(id_);
 }
 
 void LeaseKeeper::Renew() {

@@ -15,6 +15,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "client/call_options.h"
 #include "client/cancellation.h"
 #include "client/client.h"
 
@@ -23,11 +24,14 @@ namespace rasputin::client {
 class LeaseKeeper {
  public:
   // Grants a lease and keeps it. The client must outlive the keeper. Below about 6 s, a lease may
-  // be given up while the cluster replaces a dead leader.
+  // be given up while the cluster replaces a dead leader. `call` applies only to the grant. The
+  // client's own cancellation gives the lease up.
   static absl::StatusOr<std::unique_ptr<LeaseKeeper>> Grant(Client* client,
-                                                            std::chrono::milliseconds ttl);
+                                                            std::chrono::milliseconds ttl,
+                                                            const CallOptions& call = {});
   // Keeps a lease that exists. NOT_FOUND means that it has ended.
-  static absl::StatusOr<std::unique_ptr<LeaseKeeper>> Keep(Client* client, uint64_t lease_id);
+  static absl::StatusOr<std::unique_ptr<LeaseKeeper>> Keep(Client* client, uint64_t lease_id,
+                                                           const CallOptions& call = {});
   // Stops renewing. Without Revoke, the lease and its keys last for the rest of their time.
   ~LeaseKeeper();
   LeaseKeeper(const LeaseKeeper&) = delete;
@@ -42,7 +46,7 @@ class LeaseKeeper {
   // Stops renewing and reports the lease as lost. `reason` must be an error.
   void GiveUp(const absl::Status& reason);
   // Gives the lease up, ends it, and waits until its keys are deleted.
-  absl::Status Revoke();
+  absl::Status Revoke(const CallOptions& call = {});
 
  private:
   // It counts from the start of the machine, and includes the time of a suspension.
@@ -63,6 +67,7 @@ class LeaseKeeper {
   Uptime renewed_;           // The last answered renewal was sent then.
   absl::Status last_error_;  // It is that of the last renewal.
   absl::Status given_up_;
+  const Cancellation::Hook client_cancelled_;
   std::thread renewer_;
   std::thread alarm_;
 };

@@ -8,18 +8,16 @@
 #include <zlib.h>
 
 #include <algorithm>
-#include <chrono>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "client/internal/attempts.h"
 #include "client/internal/caller.h"
-#include "client/internal/grpc_error.h"
+#include "client/internal/error_payloads.h"
+#include "client/internal/lasting_stream.h"
 #include "client/internal/request_stamp.h"
-#include "client/internal/response_stream.h"
 #include "client/internal/session.h"
 #include "client/status.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -29,9 +27,6 @@ namespace {
 
 using log::v1::ReadRequest;
 using log::v1::ReadResponse;
-
-// The readers of a failed node spread their return over this time.
-constexpr uint64_t kReturnPauseMaxMs = 100;
 
 std::string LogPath(const char* method) {
   return absl::StrCat("/rasputin.log.v1.LogService/", method);
@@ -45,86 +40,73 @@ std::string HeadKeyOf(const std::string& stream, uint32_t partition) {
 }
 
 // One read, over as many streams as it takes.
-class Reading {
+class Reading : public Reader<ReadResponse> {
  public:
-  Reading(Caller* caller, ReadRequest request, const WaitOptions& wait)
-      : caller_(caller), request_(std::move(request)), wait_(wait) {}
-
-  absl::Status Run(const Log::Take& take) {
-    absl::Status status = Open();
-    if (!status.ok()) return status;
-    const uint64_t first = response_.next_offset();
-    const uint64_t all = (request_.follow() ? ~uint64_t{0} : response_.end_offset()) - first;
-    const uint64_t until = first + (request_.limit() == 0 ? all : std::min(all, request_.limit()));
-    while (status.ok()) {
-      CutAt(until);
-      const uint64_t next = response_.next_offset();
-      if (!take(response_) || next == until) break;
-      // "From the end" must not begin again at another node, which would skip records.
-      request_.set_from_offset(next);
-      request_.set_limit(until - next);
-      const grpc::Status read = stream_->Read(
-          std::min<Clock::duration>(caller_->options().silence_max, wait_.until - Clock::now()),
-          &response_);
-      if (wait_.IsCancelled()) return CancelledByCaller();
-      if (wait_.IsOver()) break;
-      if (read.ok()) {
-        failing_since_.reset();
-      } else {
-        status = Resume(ToAbslStatus(ErrorOf(read)));
-      }
-    }
-    return status;
-  }
+  Reading(const Caller& caller, ReadRequest request, const WaitOptions& wait)
+      : stream_(caller, "/rasputin.log.v1.LogService/Read", wait),
+        request_(std::move(request)),
+        must_finish_(!request_.follow() && caller.options().ends_at < wait.until) {}
 
  private:
-  using Clock = std::chrono::steady_clock;
+  using Event = LastingStream<ReadResponse>::Event;
 
-  // Finds a node that gives a first response. The first choice is the leader of the head.
-  absl::Status Open() {
-    const std::string key = HeadKeyOf(request_.stream(), request_.partition());
-    CallPlan plan;
-    if (!stream_.has_value()) plan = {&request_.collection(), &key};
-    plan.follower = plan.key != nullptr && (request_.staleness_max_ms() != 0 || request_.at() != 0);
-    plan.recent_method = true;
-    plan.attempt_time_max =
-        std::min(caller_->options().silence_max, caller_->options().deadline / 2);
-    plan.wait = wait_;
-    return caller_->Call(plan, [this](const Caller::Channel& channel,
-                                      grpc::ClientContext* attempt) {
-      stream_.emplace(channel, "/rasputin.log.v1.LogService/Read", request_, wait_.cancellation);
-      return stream_->Read(attempt->deadline() - std::chrono::system_clock::now(), &response_);
-    });
+  absl::StatusOr<bool> Read(ReadResponse* response) override {
+    if (until_.has_value() && request_.from_offset() == *until_) return false;
+    absl::StatusOr<bool> found = until_.has_value() ? GoOn(response) : Begin(response);
+    if (!found.value_or(false)) return found;
+    CutAt(*until_, response);
+    // "From the end" must not begin again at another node, which would skip records.
+    request_.set_from_offset(response->next_offset());
+    request_.set_limit(*until_ - response->next_offset());
+    return true;
   }
 
-  absl::Status Resume(const absl::Status& error) {
-    if (absl::IsOutOfRange(error) || absl::IsNotFound(error) || absl::IsInvalidArgument(error))
-      return error;
-    if (!failing_since_.has_value()) failing_since_ = Clock::now();
-    if (Clock::now() - *failing_since_ > caller_->options().deadline) return error;
-    caller_->MoveOnFrom(stream_->channel());
-    wait_.Pause(std::chrono::milliseconds(RandomId() % kReturnPauseMaxMs));
-    return Open();
+  // The first choice is the leader of the head.
+  absl::StatusOr<bool> Begin(ReadResponse* response) {
+    const std::string key = HeadKeyOf(request_.stream(), request_.partition());
+    CallPlan plan = stream_.Plan();
+    plan.collection = &request_.collection();
+    plan.key = &key;
+    plan.follower = request_.staleness_max_ms() != 0 || request_.at() != 0;
+    if (absl::Status opened = stream_.Open(plan, request_, response); !opened.ok()) return opened;
+    const uint64_t first = response->next_offset();
+    const uint64_t all = (request_.follow() ? ~uint64_t{0} : response->end_offset()) - first;
+    until_ = first + (request_.limit() == 0 ? all : std::min(all, request_.limit()));
+    return true;
+  }
+
+  absl::StatusOr<bool> GoOn(ReadResponse* response) {
+    const absl::StatusOr<Event> event = stream_.Read(response);
+    if (!event.ok()) return event.status();
+    if (*event == Event::kEndOfWait) {
+      // `ends_at` must not make a part of the records look like all of them.
+      if (must_finish_) return absl::DeadlineExceededError("the read had not come to its end");
+      return false;
+    }
+    if (*event == Event::kResponse) {
+      stream_.OnProgress();
+      return true;
+    }
+    const absl::Status opened = stream_.Open(stream_.Plan(), request_, response);
+    if (!opened.ok()) return opened;
+    return true;
   }
 
   // A resumed stream goes too far if it has begun behind trimmed records.
-  void CutAt(uint64_t until) {
-    if (response_.next_offset() <= until) return;
-    response_.set_next_offset(until);
-    auto& batches = *response_.mutable_batches();
+  static void CutAt(uint64_t until, ReadResponse* response) {
+    if (response->next_offset() <= until) return;
+    response->set_next_offset(until);
+    auto& batches = *response->mutable_batches();
     while (!batches.empty() && batches.rbegin()->first_offset() >= until) batches.RemoveLast();
     if (batches.empty()) return;
     log::v1::Batch& last = *batches.rbegin();
     while (last.first_offset() + last.records_size() > until) last.mutable_records()->RemoveLast();
   }
 
-  Caller* const caller_;
+  LastingStream<ReadResponse> stream_;
   ReadRequest request_;
-  const WaitOptions wait_;
-  ReadResponse response_;
-  std::optional<ResponseStream<ReadResponse>> stream_;
-  // Since then, no stream has got beyond its first response.
-  std::optional<Clock::time_point> failing_since_;
+  const bool must_finish_;
+  std::optional<uint64_t> until_;  // The first response tells at which offset the read ends.
 };
 
 }  // namespace
@@ -132,7 +114,11 @@ class Reading {
 class Log::Impl {
  public:
   explicit Impl(const ClientOptions& options)
-      : caller_(options), reading_caller_(options), session_(RandomId) {}
+      : caller_(options), reading_caller_(options), session_(std::make_shared<Session>(RandomId)) {}
+  Impl(const Impl& other, const CallOptions& options)
+      : caller_(other.caller_.With(options)),
+        reading_caller_(other.reading_caller_.With(options)),
+        session_(other.session_) {}
 
   template <typename Response>
   absl::StatusOr<Response> Call(const std::string& path, CallPlan plan,
@@ -153,37 +139,41 @@ class Log::Impl {
   template <typename Response, typename Request>
   absl::StatusOr<Response> Write(const char* method, uint32_t partition, Request* request) {
     const std::string key = HeadKeyOf(request->stream(), partition);
-    *request->mutable_request_id() = session_.Begin(1, NowMs());
+    *request->mutable_request_id() = session_->Begin(1, NowMs());
     auto response = Call<Response>(LogPath(method),
                                    {&request->collection(), &key, /*mutation=*/true}, *request);
-    session_.Done(request->request_id());
+    session_->Done(request->request_id());
     return response;
   }
 
-  Caller* reading_caller() { return &reading_caller_; }
+  const Caller& reading_caller() const { return reading_caller_; }
 
  private:
-  Caller caller_;
+  const Caller caller_;
   // Followers of 1,024 partitions take all streams of a connection, so reads have their own.
-  Caller reading_caller_;
-  Session session_;
+  const Caller reading_caller_;
+  const std::shared_ptr<Session> session_;
 };
 
 Log::Log(const ClientOptions& options) : impl_(std::make_unique<Impl>(options)) {}
+Log::Log(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+Log::Log(Log&& other) noexcept = default;
 Log::~Log() = default;
+
+Log Log::With(const CallOptions& options) const {
+  return Log(std::make_unique<Impl>(*impl_, options));
+}
 
 absl::StatusOr<log::v1::AppendResponse> Log::Append(log::v1::AppendRequest request) {
   return impl_->Write<log::v1::AppendResponse>("Append", request.partition(), &request);
 }
 
 absl::Status Log::Read(ReadRequest request, const Take& take, const WaitOptions& wait) {
-  // `ends_at` must not make a part of the records look like all of them.
-  const auto ends_at = impl_->reading_caller()->options().ends_at;
-  const bool must_finish = !request.follow() && ends_at < wait.until;
-  const WaitOptions bounded{wait.cancellation, std::min(wait.until, ends_at)};
-  absl::Status status = Reading(impl_->reading_caller(), std::move(request), bounded).Run(take);
-  if (!status.ok() || !must_finish || std::chrono::steady_clock::now() < ends_at) return status;
-  return absl::DeadlineExceededError("the read had not come to its end");
+  return OpenRead(std::move(request), wait)->ForEach(take);
+}
+
+std::unique_ptr<Reader<ReadResponse>> Log::OpenRead(ReadRequest request, const WaitOptions& wait) {
+  return std::make_unique<Reading>(impl_->reading_caller(), std::move(request), wait);
 }
 
 absl::StatusOr<log::v1::TrimResponse> Log::Trim(const log::v1::TrimRequest& request) {
@@ -234,6 +224,12 @@ absl::StatusOr<log::v1::ClaimResponse> Log::Claim(log::v1::ClaimRequest request)
 absl::Status Log::Release(log::v1::ReleaseRequest request) {
   return impl_->Write<log::v1::ReleaseResponse>("Release", request.partition(), &request).status();
 }
+
+uint64_t OldestOffsetOf(const absl::Status& status) {
+  return NumberPayload(kOldestOffsetUrl, status);
+}
+
+uint64_t EndOffsetOf(const absl::Status& status) { return NumberPayload(kEndOffsetUrl, status); }
 
 uint32_t PartitionOfKey(absl::string_view key, uint32_t partition_count) {
   return static_cast<uint32_t>(crc32_z(0, reinterpret_cast<const Bytef*>(key.data()), key.size()) %

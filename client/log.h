@@ -15,8 +15,10 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "client/call_options.h"
 #include "client/cancellation.h"
 #include "client/client_options.h"
+#include "client/reader.h"
 #include "rasputin/log/v1/log.pb.h"
 
 namespace rasputin::client {
@@ -29,6 +31,11 @@ class Log {
   ~Log();
   Log(const Log&) = delete;
   Log& operator=(const Log&) = delete;
+  Log(Log&& other) noexcept;
+
+  // Returns an object that shares the connections and request ids of this one, and applies
+  // `options` to all its calls. It is cheap, and may outlive this one.
+  Log With(const CallOptions& options) const;
 
   // A failed condition is an answer, so check `success`.
   absl::StatusOr<log::v1::AppendResponse> Append(log::v1::AppendRequest request);
@@ -39,6 +46,9 @@ class Log {
   // node serves the read. OUT_OF_RANGE means that the next offset is trimmed or lies beyond the
   // end.
   absl::Status Read(log::v1::ReadRequest request, const Take& take, const WaitOptions& wait = {});
+  // Gives the same responses and errors as Read.
+  std::unique_ptr<Reader<log::v1::ReadResponse>> OpenRead(log::v1::ReadRequest request,
+                                                          const WaitOptions& wait = {});
   absl::StatusOr<log::v1::TrimResponse> Trim(const log::v1::TrimRequest& request);
   // Returns all pages as one.
   absl::StatusOr<log::v1::DescribeResponse> Describe(log::v1::DescribeRequest request);
@@ -55,8 +65,15 @@ class Log {
 
  private:
   class Impl;
+  explicit Log(std::unique_ptr<Impl> impl);
+
   std::unique_ptr<Impl> impl_;
 };
+
+// After OFFSET_OUT_OF_RANGE, these return where the partition begins and ends. Otherwise they are
+// 0.
+uint64_t OldestOffsetOf(const absl::Status& status);
+uint64_t EndOffsetOf(const absl::Status& status);
 
 // Returns the CRC-32 of the key modulo `partition_count`, which must not be 0.
 uint32_t PartitionOfKey(absl::string_view key, uint32_t partition_count);

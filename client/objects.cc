@@ -25,8 +25,6 @@ using object::v1::PutResponse;
 
 constexpr size_t kSmallBytesMax = 1 << 20;
 constexpr size_t kFirstReadBytes = 64 << 10;
-// An upload that cannot be aborted in this time is left to end by itself.
-constexpr std::chrono::seconds kAbortTime(1);
 
 // The bytes of an object: some in memory, and then those of a source.
 class Input {
@@ -97,33 +95,27 @@ absl::Status CheckAnnounced(const PutRequest& announced, const PublishRequest& s
   return absl::OkStatus();
 }
 
-void Abort(const ObjectTransfer& transfer, uint64_t upload_id) {
-  auto request = transfer.NewRequest<object::v1::AbortUploadRequest>();
-  request.set_upload_id(upload_id);
-  CallPlan plan = transfer.Plan(/*mutation=*/false);
-  plan.wait.until = Caller::Clock::now() + kAbortTime;
-  object::v1::AbortUploadResponse response;
-  transfer.Call(plan, "AbortUpload", request, &response).IgnoreError();
-}
-
 }  // namespace
 
 class Objects::Impl {
  public:
-  explicit Impl(const ClientOptions& options) : caller_(options), session_(RandomId) {}
+  explicit Impl(const ClientOptions& options)
+      : caller_(options), session_(std::make_shared<Session>(RandomId)) {}
+  Impl(const Impl& other, const CallOptions& options)
+      : caller_(other.caller_.With(options)), session_(other.session_) {}
 
   ObjectTransfer To(const std::string& collection, const std::string& name) {
-    return {&caller_, collection, name};
+    return {caller_, collection, name};
   }
 
   // Changes an object under a new request id.
   template <typename Response, typename Request>
   absl::StatusOr<Response> Write(const ObjectTransfer& transfer, const CallPlan& plan,
                                  absl::string_view method, Request* request) {
-    *request->mutable_request_id() = session_.Begin(1, NowMs());
+    *request->mutable_request_id() = session_->Begin(1, NowMs());
     Response response;
     const absl::Status status = transfer.Call(plan, method, *request, &response);
-    session_.Done(request->request_id());
+    session_->Done(request->request_id());
     if (!status.ok()) return status;
     return response;
   }
@@ -149,13 +141,19 @@ class Objects::Impl {
   }
 
  private:
-  Caller caller_;
-  Session session_;
+  const Caller caller_;
+  const std::shared_ptr<Session> session_;
 };
 
 Objects::Objects(const ClientOptions& options) : impl_(std::make_unique<Impl>(options)) {}
 
+Objects::Objects(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+Objects::Objects(Objects&& other) noexcept = default;
 Objects::~Objects() = default;
+
+Objects Objects::With(const CallOptions& options) const {
+  return Objects(std::make_unique<Impl>(*impl_, options));
+}
 
 absl::StatusOr<PutResponse> Objects::Put(PutRequest request, const Source& source) {
   const ObjectTransfer transfer = impl_->To(request.collection(), request.name());
@@ -176,14 +174,28 @@ absl::StatusOr<PutResponse> Objects::Put(PutRequest request, const Source& sourc
       transfer.Call(transfer.Plan(/*mutation=*/false), "BeginUpload", begin, &upload);
   if (!begun.ok()) return AsNotExecuted(begun);
   absl::StatusOr<PutResponse> response = impl_->Upload(transfer, request, upload, &input);
-  if (!response.ok() || !response->success()) Abort(transfer, upload.upload_id());
+  if (!response.ok() || !response->success()) transfer.Abort(upload.upload_id());
   return response;
 }
 
 absl::StatusOr<std::optional<object::v1::ObjectInfo>> Objects::Get(object::v1::GetRequest request,
                                                                    const Sink& sink) {
+  std::optional<object::v1::ObjectInfo> info;
+  absl::Status taken;
+  absl::Status status =
+      OpenGet(std::move(request))->ForEach([&](const object::v1::GetResponse& part) {
+        if (!info.has_value()) info = part.info();
+        taken = sink(*info, part.data());
+        return taken.ok();
+      });
+  status.Update(taken);
+  if (!status.ok()) return status;
+  return info;
+}
+
+std::unique_ptr<Reader<object::v1::GetResponse>> Objects::OpenGet(object::v1::GetRequest request) {
   const ObjectTransfer transfer = impl_->To(request.collection(), request.name());
-  return transfer.Download(std::move(request), sink);
+  return transfer.Download(std::move(request));
 }
 
 absl::StatusOr<object::v1::StatResponse> Objects::Stat(const object::v1::StatRequest& request) {

@@ -15,7 +15,9 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "client/call_options.h"
 #include "client/client_options.h"
+#include "client/reader.h"
 #include "rasputin/object/v1/object.pb.h"
 
 namespace rasputin::client {
@@ -32,6 +34,11 @@ class Objects {
   ~Objects();
   Objects(const Objects&) = delete;
   Objects& operator=(const Objects&) = delete;
+  Objects(Objects&& other) noexcept;
+
+  // Returns an object that shares the connections and request ids of this one, and applies
+  // `options` to all its calls. It is cheap, and may outlive this one.
+  Objects With(const CallOptions& options) const;
 
   // Writes `request.data`, which may have any size, followed by the bytes of `source` if there is
   // one. The client sets the request id and the checksums. A failed condition is an answer, so
@@ -42,6 +49,9 @@ class Objects {
   // no such object. Otherwise `sink` is called at least once. A wrong checksum gives DATA_LOSS.
   absl::StatusOr<std::optional<object::v1::ObjectInfo>> Get(object::v1::GetRequest request,
                                                             const Sink& sink);
+  // Gives the same bytes as Get, in checked parts that may be empty. The first part has `info`.
+  // There is no part if there is no such object.
+  std::unique_ptr<Reader<object::v1::GetResponse>> OpenGet(object::v1::GetRequest request);
   absl::StatusOr<object::v1::StatResponse> Stat(const object::v1::StatRequest& request);
   absl::StatusOr<object::v1::DeleteResponse> Delete(object::v1::DeleteRequest request);
   // Passes the objects of all pages to `take`, until it returns false. `limit` applies to a page.
@@ -50,6 +60,8 @@ class Objects {
 
  private:
   class Impl;
+  explicit Objects(std::unique_ptr<Impl> impl);
+
   std::unique_ptr<Impl> impl_;
 };
 

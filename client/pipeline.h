@@ -15,6 +15,7 @@
 #include <memory>
 
 #include "absl/status/statusor.h"
+#include "client/cancellation.h"
 #include "client/client.h"
 #include "rasputin/kv/v1/kv.pb.h"
 
@@ -25,6 +26,8 @@ namespace rasputin::client {
 struct PipelineOptions {
   size_t operations_max = 4096;
   size_t bytes_max = 16 << 20;  // Counts the encoded requests.
+  // It ends all open and later operations with CANCELLED. It must outlive the pipeline.
+  const Cancellation* cancellation = nullptr;
 };
 
 class Pipeline {

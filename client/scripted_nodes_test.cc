@@ -164,6 +164,7 @@ class Node : public Script,
   SCRIPTED(lease, KeepAlive, Single)
   SCRIPTED(lease, Revoke, Single)
   SCRIPTED(txn, Commit, Single)
+  SCRIPTED(txn, Snapshot, Single)
 
   int port_ = 0;
   std::unique_ptr<grpc::Server> server_;
@@ -280,6 +281,7 @@ TEST_F(Scripted, AnOldServerIsNamedAsTheCause) {
 }
 
 TEST_F(Scripted, ABrokenSnapshotScanGoesOnAtItsVersion) {
+  node_.On("Snapshot", {Say("version: 9")});
   node_.On("Scan", {{{"rows {key: 'a'} more: true resume_key: 'b' read_version: 9"}, Broken()},
                     Say("rows {key: 'b'} read_version: 9")});
   std::string keys;
@@ -288,7 +290,9 @@ TEST_F(Scripted, ABrokenSnapshotScanGoesOnAtItsVersion) {
   ASSERT_TRUE(client_.Scan(Parse<kv::v1::ScanRequest>("snapshot: true"), add, &version).ok());
   EXPECT_EQ(keys, "ab");
   EXPECT_EQ(version, 9u);
-  EXPECT_THAT(node_.Requests("Scan"), ElementsAre("snapshot: true", "start: \"b\" at: 9"));
+  EXPECT_THAT(node_.Requests("Snapshot"), ElementsAre("intervals { } hold_ms: 600000"));
+  EXPECT_THAT(node_.Requests("Scan"),
+              ElementsAre("limit: 1000 at: 9", "start: \"b\" limit: 999 at: 9"));
 }
 
 // Jepsen found that etcd takes revision 0 for "now". A stream that resumed with 0 would have a gap.
@@ -405,6 +409,7 @@ TEST_F(Scripted, AContenderWatchesFromItsReadAndRecognisesItsOwnUnansweredClaim)
 }
 
 TEST_F(Scripted, ACacheLoadsAnewWhenTheHistoryIsGoneAndHidesWhatHasExpired) {
+  node_.On("Snapshot", {Say("version: 5"), Say("version: 8")});
   node_.On("Scan", {Say("rows {key: 'old'} read_version: 5"),
                     Say("rows {key: 'new'} rows {key: 'short' expires: 99} read_version: 8")});
   node_.On("Subscribe", {Fail(Refusal(grpc::OUT_OF_RANGE, "HISTORY_GONE")),
@@ -417,6 +422,7 @@ TEST_F(Scripted, ACacheLoadsAnewWhenTheHistoryIsGoneAndHidesWhatHasExpired) {
 }
 
 TEST_F(Scripted, ACacheFreesWhatHasExpiredAndStopsAtItsLimit) {
+  node_.On("Snapshot", {Say("version: 5")});
   node_.On("Scan", {Say("rows {key: 'a' expires: 6} read_version: 5")});
   node_.On("Subscribe",
            {{{Change("b", 6) + "complete_to: 6", Change("c", 7) + "complete_to: 7"}, Silence()}});

@@ -11,13 +11,13 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "client/internal/error_payloads.h"
 #include "google/rpc/status.pb.h"
 
 namespace rasputin::client {
 namespace {
 
 constexpr char kReasonUrl[] = "rasputin.v1.ErrorReason";
-constexpr char kOldestVersionUrl[] = "rasputin.v1.ErrorDetail.oldest_version";
 // A node ends its refusal of an unknown field with these words.
 constexpr char kUnknownField[] = "is the client newer?";
 
@@ -99,10 +99,11 @@ absl::Status ToAbslStatus(const CallError& error) {
   const bool broken = !error.detail.has_value() && error.code == absl::StatusCode::kUnavailable;
   absl::Status out(broken ? absl::StatusCode::kUnknown : error.code,
                    broken ? absl::StrCat("the connection broke: ", error.message) : error.message);
-  if (error.detail.has_value() && error.detail->oldest_version() != 0) {
-    out.SetPayload(kOldestVersionUrl, absl::Cord(absl::StrCat(error.detail->oldest_version())));
-  }
-  return error.detail.has_value() ? WithReason(std::move(out), error.detail->reason()) : out;
+  if (!error.detail.has_value()) return out;
+  SetNumberPayload(kOldestVersionUrl, error.detail->oldest_version(), &out);
+  SetNumberPayload(kOldestOffsetUrl, error.detail->oldest_offset(), &out);
+  SetNumberPayload(kEndOffsetUrl, error.detail->end_offset(), &out);
+  return WithReason(std::move(out), error.detail->reason());
 }
 
 bool SaysNoLeader(const v1::ErrorDetail& detail) {
@@ -160,9 +161,7 @@ bool HistoryIsGone(const absl::Status& status) {
 }
 
 uint64_t OldestVersionOf(const absl::Status& status) {
-  const absl::optional<absl::Cord> payload = status.GetPayload(kOldestVersionUrl);
-  uint64_t version = 0;
-  return payload.has_value() && absl::SimpleAtoi(std::string(*payload), &version) ? version : 0;
+  return NumberPayload(kOldestVersionUrl, status);
 }
 
 v1::ErrorReason ReasonOf(const absl::Status& status) {

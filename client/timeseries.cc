@@ -25,7 +25,10 @@ using Stub = timeseries::v1::TimeseriesService::Stub;
 
 class Timeseries::Impl {
  public:
-  explicit Impl(const ClientOptions& options) : caller(options), session(RandomId) {}
+  explicit Impl(const ClientOptions& options)
+      : caller(options), session(std::make_shared<Session>(RandomId)) {}
+  Impl(const Impl& other, const CallOptions& options)
+      : caller(other.caller.With(options)), session(other.session) {}
 
   // A read of many pages may need all of its time in one attempt.
   static CallPlan PlanOfLongRead() {
@@ -50,18 +53,24 @@ class Timeseries::Impl {
     return response;
   }
 
-  Caller caller;
-  Session session;
+  const Caller caller;
+  const std::shared_ptr<Session> session;
 };
 
 Timeseries::Timeseries(const ClientOptions& options) : impl_(std::make_unique<Impl>(options)) {}
+Timeseries::Timeseries(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+Timeseries::Timeseries(Timeseries&& other) noexcept = default;
 Timeseries::~Timeseries() = default;
+
+Timeseries Timeseries::With(const CallOptions& options) const {
+  return Timeseries(std::make_unique<Impl>(*impl_, options));
+}
 
 absl::StatusOr<timeseries::v1::RecordResponse> Timeseries::Record(
     timeseries::v1::RecordRequest request) {
   type::v1::RequestId id;
   absl::StatusOr<timeseries::v1::RecordResponse> response = Record(std::move(request), &id);
-  impl_->session.Done(id);
+  impl_->session->Done(id);
   return response;
 }
 
@@ -79,14 +88,14 @@ absl::StatusOr<timeseries::v1::RecordResponse> Timeseries::Record(
     plan.key = &key;
   }
   const bool repeats = id->client_id() != 0;
-  if (!repeats) *id = impl_->session.Begin(1, NowMs());
+  if (!repeats) *id = impl_->session->Begin(1, NowMs());
   *request.mutable_request_id() = *id;
   absl::StatusOr<timeseries::v1::RecordResponse> response =
       impl_->Call(plan, &Stub::Record, request);
   if (repeats && !response.ok()) response = StatusOfRepeat(response.status());
   if (!OutcomeIsUnknown(response.status()) ||
       ReasonOf(response.status()) == v1::ERROR_REASON_SESSION_EXPIRED) {
-    impl_->session.Done(*id);
+    impl_->session->Done(*id);
     id->Clear();
   }
   return response;

@@ -9,6 +9,7 @@
 #include <memory>
 
 #include "absl/status/statusor.h"
+#include "client/call_options.h"
 #include "client/client_options.h"
 #include "rasputin/timeseries/v1/timeseries.pb.h"
 #include "rasputin/type/v1/request.pb.h"
@@ -21,6 +22,11 @@ class Timeseries {
   ~Timeseries();
   Timeseries(const Timeseries&) = delete;
   Timeseries& operator=(const Timeseries&) = delete;
+  Timeseries(Timeseries&& other) noexcept;
+
+  // Returns an object that shares the connections and request ids of this one, and applies
+  // `options` to all its calls. It is cheap, and may outlive this one.
+  Timeseries With(const CallOptions& options) const;
 
   // Sets the request id, and repeats the call until the deadline. Check the answer's `refusals`.
   absl::StatusOr<timeseries::v1::RecordResponse> Record(timeseries::v1::RecordRequest request);
@@ -37,6 +43,8 @@ class Timeseries {
 
  private:
   class Impl;
+  explicit Timeseries(std::unique_ptr<Impl> impl);
+
   std::unique_ptr<Impl> impl_;
 };
 

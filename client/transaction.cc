@@ -6,12 +6,11 @@
 
 #include <algorithm>
 #include <chrono>
-#include <thread>
 
 #include "absl/strings/str_cat.h"
+#include "client/internal/attempts.h"
 #include "client/internal/request_stamp.h"
-#include "client/limits.h"
-#include "client/prefix.h"
+#include "client/internal/scan_pages.h"
 #include "client/route/retry_policy.h"
 #include "client/status.h"
 
@@ -30,10 +29,6 @@ constexpr char kEnded[] = "a transaction cannot be used after Commit; make a new
 
 std::string NameOf(const std::string& collection) {
   return collection.empty() ? "default" : collection;
-}
-
-std::string KeyAfter(const std::string& key) {
-  return key.size() < ClientLimits().key_bytes_max ? key + '\0' : EndOfPrefix(key);
 }
 
 }  // namespace
@@ -222,7 +217,9 @@ absl::StatusOr<uint64_t> RunTransaction(Client* client,
     result.time_left = end - Clock::now();
     const RetryDecision next = backoff.Next(result);
     if (!next.retry) return status;
-    std::this_thread::sleep_for(next.wait);
+    if (!WaitOptions{client->cancellation()}.Pause(next.wait)) {
+      return AsNotExecuted(CancelledByCaller());
+    }
   }
 }
 

@@ -159,6 +159,8 @@ std::string TimeText(std::chrono::nanoseconds time) {
 
 absl::Status RunAttempts(const AttemptOptions& options, Endpoints* endpoints,
                          const AttemptHooks& hooks) {
+  if (absl::Status usable = endpoints->fork_guard().Check(); !usable.ok()) return usable;
+  if (WaitOptions{options.cancellation}.IsCancelled()) return CancelledByCaller();
   if (options.deadline <= Clock::now()) return NoTimeLeftError();
   return Attempts(options, endpoints, hooks).Run();
 }

@@ -3,9 +3,14 @@
 #include "client/internal/caller.h"
 
 #include <algorithm>
+#include <atomic>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "client/internal/attempts.h"
+#include "client/internal/either_cancellation.h"
+#include "client/internal/endpoints.h"
+#include "client/internal/fork_guard.h"
 #include "client/internal/request_stamp.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 #include "rasputin/v1/error.pb.h"
@@ -28,45 +33,83 @@ bool MayBeCutOff(const std::optional<v1::ErrorDetail>& detail) {
 
 }  // namespace
 
-Caller::Caller(const ClientOptions& options)
-    : options_(options),
-      endpoints_(options.endpoints, options.certs_dir, options.token_file),
-      seed_(RandomId()) {}
+CallPlan PlanOfSnapshot(const ClientOptions& options) {
+  CallPlan plan;
+  plan.recent_method = true;
+  plan.attempt_time_max = options.deadline / 2;  // It may have to close many ranges.
+  return plan;
+}
 
-absl::Status Caller::Call(const CallPlan& plan, const Attempt& attempt) {
+struct Caller::Shared {
+  explicit Shared(const ClientOptions& options) : endpoints(options) {}
+
+  Endpoints endpoints;
+  std::atomic<uint64_t> seed{RandomId()};
+  LeaderCache leaders;
+};
+
+Caller::Caller(const ClientOptions& options)
+    : options_(std::make_shared<ClientOptions>(options)),
+      shared_(new Shared(options), ForkGuard()) {}
+
+Caller Caller::With(const CallOptions& options) const {
+  Caller copy = *this;
+  if (options.cancellation != nullptr) copy.cancellation_ = options.cancellation;
+  if (options.deadline.has_value() && options.deadline != options_->deadline) {
+    auto changed = std::make_shared<ClientOptions>(*options_);
+    changed->deadline = *options.deadline;
+    copy.options_ = std::move(changed);
+  }
+  return copy;
+}
+
+Caller Caller::WithoutCancellation() const {
+  Caller copy = *this;
+  copy.cancellation_ = nullptr;
+  return copy;
+}
+
+absl::Status Caller::Call(const CallPlan& plan, const Attempt& attempt) const {
+  const EitherCancellation cancellation(cancellation_, plan.wait.cancellation);
   AttemptOptions options;
   options.deadline = std::min(
-      {Clock::now() + options_.deadline + plan.time_added, options_.ends_at, plan.wait.until});
-  options.attempt_time_max = plan.attempt_time_max.value_or(options_.attempt_time_max);
+      {Clock::now() + options_->deadline + plan.time_added, options_->ends_at, plan.wait.until});
+  options.attempt_time_max = plan.attempt_time_max.value_or(options_->attempt_time_max);
   if (options.attempt_time_max.count() != 0) options.attempt_time_max += plan.time_added;
-  options.connect_time_max = options_.connect_time_max;
+  options.connect_time_max = options_->connect_time_max;
   options.mutation = plan.mutation;
-  options.seed = seed_.fetch_add(1);
-  options.cancellation = plan.wait.cancellation;
+  options.seed = shared_->seed.fetch_add(1);
+  options.cancellation = cancellation.get();
   AttemptHooks hooks;
   LeaderCache::Route route;
   bool follower = plan.follower;
+  const Channel* first_choice = plan.first_choice;
   hooks.address = [&] {
-    if (plan.key != nullptr) route = RouteFor(plan, follower, options.deadline);
+    if (first_choice != nullptr) {
+      return shared_->endpoints.AddressOf(std::exchange(first_choice, nullptr)->get());
+    }
+    if (plan.key != nullptr) {
+      route = RouteFor(plan, follower, {options.cancellation, options.deadline});
+    }
     return std::string(route.address);
   };
   hooks.learn = [&](const std::optional<v1::ErrorDetail>& detail, const std::string& address) {
     if ((follower || plan.key == nullptr) && MayBeCutOff(detail)) {
-      endpoints_.MoveOnFrom(address);
-      if (follower) leaders_.LearnFromError(std::nullopt, address, Clock::now());
+      shared_->endpoints.MoveOnFrom(address);
+      if (follower) shared_->leaders.LearnFromError(std::nullopt, address, Clock::now());
     }
     follower = false;
-    return leaders_.LearnFromError(detail, address, Clock::now());
+    return shared_->leaders.LearnFromError(detail, address, Clock::now());
   };
   hooks.call = [&](const Channel& channel, grpc::ClientContext* context) {
     grpc::Status status = attempt(channel, context);
     const bool answered = status.ok() || !status.error_details().empty();
-    if (answered && route.wants_check && options_.look_up_leaders) {
-      leaders_.Check(channel, *plan.collection, *plan.key);
+    if (answered && route.wants_check && options_->look_up_leaders) {
+      shared_->leaders.Check(channel, *plan.collection, *plan.key);
     }
     return status;
   };
-  absl::Status status = RunAttempts(options, &endpoints_, hooks);
+  absl::Status status = RunAttempts(options, &shared_->endpoints, hooks);
   if (!plan.recent_method || !absl::IsUnimplemented(status)) return status;
   return absl::UnimplementedError(
       absl::StrCat("the server is too old for this call: upgrade all nodes, and run `rasputin "
@@ -74,43 +117,49 @@ absl::Status Caller::Call(const CallPlan& plan, const Attempt& attempt) {
                    status.message()));
 }
 
-void Caller::MoveOnFrom(const Channel& channel) {
-  endpoints_.MoveOnFrom(endpoints_.AddressOf(channel.get()));
+void Caller::MoveOnFrom(const Channel& channel) const {
+  shared_->endpoints.MoveOnFrom(shared_->endpoints.AddressOf(channel.get()));
+}
+
+uint64_t Caller::CollectionId(const std::string& name) const {
+  return shared_->endpoints.fork_guard().Check().ok() ? shared_->leaders.CollectionId(name) : 0;
 }
 
 LeaderCache::Route Caller::RouteFor(const CallPlan& plan, bool follower,
-                                    Clock::time_point deadline) {
+                                    const WaitOptions& wait) const {
   const Clock::time_point now = Clock::now();
-  leaders_.CollectChecks(now);
-  const LeaderCache::Route route = leaders_.Find(*plan.collection, *plan.key, now, follower);
-  if (route.range_id != 0 || !options_.look_up_leaders) return route;
-  LookUp(*plan.collection, *plan.key, deadline);
-  return leaders_.Find(*plan.collection, *plan.key, now, follower);
+  shared_->leaders.CollectChecks(now);
+  const LeaderCache::Route route =
+      shared_->leaders.Find(*plan.collection, *plan.key, now, follower);
+  if (route.range_id != 0 || !options_->look_up_leaders) return route;
+  LookUp(*plan.collection, *plan.key, wait);
+  return shared_->leaders.Find(*plan.collection, *plan.key, now, follower);
 }
 
 void Caller::LookUp(const std::string& collection, const std::string& key,
-                    Clock::time_point deadline) {
+                    const WaitOptions& wait) const {
   const Clock::time_point begun = Clock::now();
-  Clock::time_point until = std::min(deadline, begun + kLookupPatience);
-  if (options_.connect_time_max.count() != 0) {
-    until = std::min(until, begun + options_.connect_time_max);
+  Clock::time_point until = std::min(wait.until, begun + kLookupPatience);
+  if (options_->connect_time_max.count() != 0) {
+    until = std::min(until, begun + options_->connect_time_max);
   }
-  const auto channel = endpoints_.Connect("", until);
+  const auto channel = shared_->endpoints.Reach("", until, wait.cancellation).channel;
   if (channel == nullptr) return;
   const Clock::time_point connected = Clock::now();
   grpc::ClientContext context;
   const auto patience =
-      std::min<Clock::duration>(kLookupPatience + (connected - begun), deadline - connected);
+      std::min<Clock::duration>(kLookupPatience + (connected - begun), wait.until - connected);
   context.set_deadline(std::chrono::system_clock::now() + patience);
+  const Cancellation::Hook hook(wait.cancellation, [&context] { context.TryCancel(); });
   admin::v1::LookupRangeRequest request;
   request.set_collection(collection);
   request.set_key(key);
   admin::v1::LookupRangeResponse response;
   const grpc::Status status =
       admin::v1::DirectoryService::NewStub(channel)->LookupRange(&context, request, &response);
-  if (status.ok()) leaders_.Learn(collection, response, Clock::now());
+  if (status.ok()) shared_->leaders.Learn(collection, response, Clock::now());
   // The node may hang: the call itself goes to another one.
-  if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) endpoints_.Advance();
+  if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) shared_->endpoints.Advance();
 }
 
 }  // namespace rasputin::client

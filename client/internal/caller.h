@@ -1,7 +1,7 @@
 // Brings one call of a Client to the node that suits it best, with all its attempts.
 //
-// It owns the client's connections and routes. Every call must be safe to repeat: a read by its
-// nature, and a mutation by its request id. Thread-safe.
+// Copies share the client's connections and routes. Every call must be safe to repeat: a read by
+// its nature, and a mutation by its request id. Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_INTERNAL_CALLER_H_
 #define RASPUTIN_CLIENT_INTERNAL_CALLER_H_
@@ -9,7 +9,6 @@
 #include <grpcpp/channel.h>
 #include <grpcpp/client_context.h>
 
-#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -18,9 +17,9 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "client/call_options.h"
 #include "client/cancellation.h"
 #include "client/client_options.h"
-#include "client/internal/endpoints.h"
 #include "client/internal/leader_cache.h"
 
 namespace rasputin::client {
@@ -40,7 +39,11 @@ struct CallPlan {
   std::chrono::nanoseconds time_added{0};
   // It may end the call before its deadline.
   WaitOptions wait{};
+  // The first attempt prefers this channel, and the call does not look its key up before that.
+  const std::shared_ptr<grpc::Channel>* first_choice = nullptr;
 };
+
+CallPlan PlanOfSnapshot(const ClientOptions& options);
 
 class Caller {
  public:
@@ -50,23 +53,29 @@ class Caller {
 
   explicit Caller(const ClientOptions& options);
 
+  Caller With(const CallOptions& options) const;
+  // Returns a copy that can clean up after a cancelled call.
+  Caller WithoutCancellation() const;
+
   // Repeats `attempt` until it succeeds or fails for good, or the deadline passes.
-  absl::Status Call(const CallPlan& plan, const Attempt& attempt);
+  absl::Status Call(const CallPlan& plan, const Attempt& attempt) const;
   // Makes the calls for any node prefer another one than this.
-  void MoveOnFrom(const Channel& channel);
+  void MoveOnFrom(const Channel& channel) const;
   // Returns the id of a collection, or 0 if it is not known yet.
-  uint64_t CollectionId(const std::string& name) { return leaders_.CollectionId(name); }
-  const ClientOptions& options() const { return options_; }
+  uint64_t CollectionId(const std::string& name) const;
+  const ClientOptions& options() const { return *options_; }
+  const Cancellation* cancellation() const { return cancellation_; }
 
  private:
-  // Waits for the directory only if the key's range is unknown.
-  LeaderCache::Route RouteFor(const CallPlan& plan, bool follower, Clock::time_point deadline);
-  void LookUp(const std::string& collection, const std::string& key, Clock::time_point deadline);
+  struct Shared;
 
-  const ClientOptions options_;
-  Endpoints endpoints_;
-  std::atomic<uint64_t> seed_;
-  LeaderCache leaders_;
+  // Waits for the directory only if the key's range is unknown.
+  LeaderCache::Route RouteFor(const CallPlan& plan, bool follower, const WaitOptions& wait) const;
+  void LookUp(const std::string& collection, const std::string& key, const WaitOptions& wait) const;
+
+  std::shared_ptr<const ClientOptions> options_;
+  const Cancellation* cancellation_ = nullptr;
+  std::shared_ptr<Shared> shared_;
 };
 
 }  // namespace rasputin::client

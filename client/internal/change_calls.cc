@@ -8,15 +8,10 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <utility>
 
-#include "client/internal/attempts.h"
 #include "client/internal/change_cursor.h"
-#include "client/internal/grpc_error.h"
-#include "client/internal/request_stamp.h"
-#include "client/internal/response_stream.h"
-#include "client/status.h"
+#include "client/internal/lasting_stream.h"
 #include "rasputin/change/v1/change.grpc.pb.h"
 
 namespace rasputin::client {
@@ -26,98 +21,62 @@ using change::v1::ChangeService;
 using change::v1::SubscribeRequest;
 using change::v1::SubscribeResponse;
 using Clock = std::chrono::steady_clock;
-using Take = std::function<bool(const SubscribeResponse&)>;
 
 constexpr char kSubscribePath[] = "/rasputin.change.v1.ChangeService/Subscribe";
 // With less time left, a watch does not ask again.
 constexpr auto kWatchTimeMin = std::chrono::milliseconds(50);
-// The subscribers of a failed node spread their return over this time.
-constexpr uint64_t kResumePauseMaxMs = 100;
 
-// An attempt takes half of the deadline at most, so that a second node gets its turn.
-CallPlan PlanOfWaiting(const ClientOptions& options, const WaitOptions& wait) {
-  CallPlan plan;
-  plan.recent_method = true;
-  plan.attempt_time_max = std::min(options.silence_max, options.deadline / 2);
-  plan.wait = wait;
-  return plan;
-}
-
-class Subscription {
+class Subscription : public Reader<SubscribeResponse> {
  public:
-  Subscription(Caller* caller, SubscribeRequest request, const WaitOptions& wait)
-      : caller_(caller), request_(std::move(request)), wait_(wait), cursor_(request_.after()) {}
-
-  absl::Status Run(const Take& take) {
-    absl::Status status = Open();
-    while (status.ok()) {
-      const absl::StatusOr<bool> ready = cursor_.Take(&response_);
-      if (!ready.ok()) return ready.status();
-      if (*ready && !take(response_)) break;
-      const grpc::Status read = stream_->Read(
-          std::min<Clock::duration>(caller_->options().silence_max, wait_.until - Clock::now()),
-          &response_);
-      if (wait_.IsCancelled()) return CancelledByCaller();
-      if (wait_.IsOver()) break;
-      if (!read.ok()) {
-        status = Resume(ToAbslStatus(ErrorOf(read)));
-      } else if (!response_.partial()) {
-        failing_since_.reset();
-      }
-    }
-    return status;
-  }
+  Subscription(Caller caller, SubscribeRequest request, const WaitOptions& wait)
+      : stream_(std::move(caller), kSubscribePath, wait),
+        request_(std::move(request)),
+        cursor_(request_.after()) {}
 
  private:
-  // Finds a node that gives a first response.
-  absl::Status Open() {
+  using Event = LastingStream<SubscribeResponse>::Event;
+
+  absl::StatusOr<bool> Read(SubscribeResponse* response) override {
+    while (true) {
+      const absl::StatusOr<Event> event =
+          std::exchange(opened_, true) ? stream_.Read(response) : Event::kBreak;
+      if (!event.ok()) return event.status();
+      if (*event == Event::kEndOfWait) return false;
+      if (*event == Event::kBreak) {
+        if (absl::Status opened = Open(response); !opened.ok()) return opened;
+      } else if (!response->partial()) {
+        stream_.OnProgress();
+      }
+      absl::StatusOr<bool> ready = cursor_.Take(response);
+      if (ready.value_or(true)) return ready;
+    }
+  }
+
+  absl::Status Open(SubscribeResponse* first) {
     const absl::StatusOr<uint64_t> after = cursor_.BeginStream();
     if (!after.ok()) return after.status();
     request_.set_after(*after);
-    return caller_->Call(PlanOfWaiting(caller_->options(), wait_),
-                         [this](const Caller::Channel& channel, grpc::ClientContext* attempt) {
-                           // The stream has a context of its own, because it outlives the attempt's
-                           // deadline.
-                           stream_.emplace(channel, kSubscribePath, request_, wait_.cancellation);
-                           return stream_->Read(
-                               attempt->deadline() - std::chrono::system_clock::now(), &response_);
-                         });
+    return stream_.Open(stream_.Plan(), request_, first);
   }
 
-  // Even a refusal may concern only the old stream, whose credentials have since been renewed.
-  absl::Status Resume(const absl::Status& error) {
-    if (HistoryIsGone(error) || absl::IsNotFound(error) || absl::IsInvalidArgument(error)) {
-      return error;
-    }
-    if (!failing_since_.has_value()) failing_since_ = Clock::now();
-    if (Clock::now() - *failing_since_ > caller_->options().deadline) return error;
-    caller_->MoveOnFrom(stream_->channel());
-    wait_.Pause(std::chrono::milliseconds(RandomId() % kResumePauseMaxMs));
-    return Open();
-  }
-
-  Caller* const caller_;
+  LastingStream<SubscribeResponse> stream_;
   SubscribeRequest request_;
-  const WaitOptions wait_;
   ChangeCursor cursor_;
-  SubscribeResponse response_;
-  std::optional<ResponseStream<SubscribeResponse>> stream_;
-  // Since then, no stream has got beyond its first response.
-  std::optional<Clock::time_point> failing_since_;
+  bool opened_ = false;
 };
 
 }  // namespace
 
-absl::Status RunSubscribe(Caller* caller, SubscribeRequest request, const Take& take,
-                          WaitOptions wait) {
-  wait.until = std::min(wait.until, caller->options().ends_at);
-  return Subscription(caller, std::move(request), wait).Run(take);
+std::unique_ptr<Reader<SubscribeResponse>> OpenChanges(Caller caller, SubscribeRequest request,
+                                                       const WaitOptions& wait) {
+  return std::make_unique<Subscription>(std::move(caller), std::move(request), wait);
 }
 
-absl::StatusOr<change::v1::WatchResponse> RunWatch(Caller* caller, change::v1::WatchRequest request,
+absl::StatusOr<change::v1::WatchResponse> RunWatch(const Caller& caller,
+                                                   change::v1::WatchRequest request,
                                                    WaitOptions wait) {
-  wait.until = std::min(wait.until, caller->options().ends_at);
-  CallPlan plan = PlanOfWaiting(caller->options(), wait);
+  wait.until = std::min(wait.until, caller.options().ends_at);
+  const CallPlan plan = PlanOfWaiting(caller.options(), wait);
   change::v1::WatchResponse response;
   const auto attempt = [&](const Caller::Channel& channel, grpc::ClientContext* context) {
     change::v1::WatchResponse answer;
@@ -130,7 +89,7 @@ absl::StatusOr<change::v1::WatchResponse> RunWatch(Caller* caller, change::v1::W
   };
   for (bool answered = false;; answered = true) {
     const bool last = wait.until - Clock::now() <= *plan.attempt_time_max;
-    const absl::Status status = caller->Call(plan, attempt);
+    const absl::Status status = caller.Call(plan, attempt);
     const bool ran_out = answered && last && absl::IsDeadlineExceeded(status);
     if (!status.ok() && !ran_out) return status;
     if (response.changed()) return response;

@@ -5,21 +5,21 @@
 #ifndef RASPUTIN_CLIENT_INTERNAL_CHANGE_CALLS_H_
 #define RASPUTIN_CLIENT_INTERNAL_CHANGE_CALLS_H_
 
-#include <functional>
+#include <memory>
 
-#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/cancellation.h"
 #include "client/internal/caller.h"
+#include "client/reader.h"
 #include "rasputin/change/v1/change.pb.h"
 
 namespace rasputin::client {
 
-absl::Status RunSubscribe(Caller* caller, change::v1::SubscribeRequest request,
-                          const std::function<bool(const change::v1::SubscribeResponse&)>& take,
-                          WaitOptions wait);
+std::unique_ptr<Reader<change::v1::SubscribeResponse>> OpenChanges(
+    Caller caller, change::v1::SubscribeRequest request, const WaitOptions& wait);
 
-absl::StatusOr<change::v1::WatchResponse> RunWatch(Caller* caller, change::v1::WatchRequest request,
+absl::StatusOr<change::v1::WatchResponse> RunWatch(const Caller& caller,
+                                                   change::v1::WatchRequest request,
                                                    WaitOptions wait);
 
 }  // namespace rasputin::client

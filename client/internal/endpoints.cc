@@ -17,6 +17,8 @@
 #include <utility>
 
 #include "absl/strings/str_join.h"
+#include "client/endpoint_text.h"
+#include "client/internal/request_stamp.h"
 #include "client/route/host_port.h"
 #include "client/tls/grpc_channel.h"
 
@@ -52,6 +54,11 @@ bool IsFailing(const std::shared_ptr<grpc::Channel>& channel) {
 
 }  // namespace
 
+std::vector<std::string> FullAddresses(std::vector<std::string> endpoints) {
+  for (std::string& endpoint : endpoints) endpoint = ParseEndpoint(endpoint).value_or(endpoint);
+  return endpoints;
+}
+
 std::shared_ptr<grpc::Channel> NewChannel(const std::string& address) {
   return NewChannelWith(Credentials(), address);
 }
@@ -78,10 +85,15 @@ std::shared_ptr<grpc::Channel> NewChannelWith(const Credentials& credentials,
 
 Endpoints::Endpoints(std::vector<std::string> addresses, std::string certs_dir,
                      std::string token_file)
-    : addresses_(std::move(addresses)),
+    : addresses_(FullAddresses(std::move(addresses))),
       source_(std::move(certs_dir), std::move(token_file)),
       diagnosis_(addresses_) {
   CHECK(!addresses_.empty()) << "a client needs at least one endpoint";
+}
+
+Endpoints::Endpoints(const ClientOptions& options)
+    : Endpoints(options.endpoints, options.certs_dir, options.token_file) {
+  if (options.random_first_endpoint) next_ = RandomId() % addresses_.size();
 }
 
 Endpoints::Node* Endpoints::NodeAt(const std::string& address) {

@@ -18,6 +18,8 @@
 
 #include "absl/status/statusor.h"
 #include "client/cancellation.h"
+#include "client/client_options.h"
+#include "client/internal/fork_guard.h"
 #include "client/tls/credential_source.h"
 #include "client/tls/credentials.h"
 #include "client/tls/diagnosis.h"
@@ -35,6 +37,7 @@ class Endpoints {
   // There must be at least one address (CHECK). The paths are those of ClientOptions.
   explicit Endpoints(std::vector<std::string> addresses, std::string certs_dir = "",
                      std::string token_file = "");
+  explicit Endpoints(const ClientOptions& options);
 
   // Waits for a connected channel. It chooses `preferred` if that is not empty and connects soon,
   // and otherwise the first configured address that connects. A node that comes back during the
@@ -60,6 +63,8 @@ class Endpoints {
   const std::vector<std::string>& addresses() const { return addresses_; }
   // When this source gives other credentials, all channels are made anew. Calls keep their own.
   CredentialSource& credentials() { return source_; }
+  // Says whether this process may use the channels.
+  const ForkGuard& fork_guard() const { return fork_guard_; }
 
  private:
   struct Node {
@@ -79,6 +84,7 @@ class Endpoints {
   std::optional<Connection> Await(const Candidates& candidates, const WaitOptions& wait);
   void SetLate(const grpc::Channel* channel, bool late);
 
+  const ForkGuard fork_guard_;
   const std::vector<std::string> addresses_;
   CredentialSource source_;
   Diagnosis diagnosis_;
@@ -87,6 +93,9 @@ class Endpoints {
   size_t next_ = 0;
   std::map<std::string, Node> nodes_;
 };
+
+// Adds the default port where it is missing [L-1], and leaves alone what it does not understand.
+std::vector<std::string> FullAddresses(std::vector<std::string> endpoints);
 
 // Creates a channel with the settings of all our clients. It accepts responses of any size, waits
 // at most 1 s between attempts to reconnect, and allows 5 s for a connection to be made.

@@ -16,10 +16,12 @@
 #include <limits>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <thread>
 #include <utility>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "api/checksum/crc32c.h"
 
@@ -29,13 +31,14 @@ namespace {
 using grpc::internal::RpcMethod;
 using object::v1::GetRequest;
 using object::v1::GetResponse;
-using object::v1::ObjectInfo;
 using object::v1::PutPieceRequest;
 
 constexpr int kPiecesUnderWay = 8;
 // A download asks for this much at a time. No stream is open while the sink works, so a slow sink
 // meets no deadline and holds nothing at the node.
 constexpr uint64_t kStepBytes = 8 << 20;
+// An upload that cannot be aborted in this time is left to end by itself.
+constexpr std::chrono::seconds kAbortTime(1);
 
 // These keys are those of kv/object/README.md. They only serve to find leaders.
 std::string RowKey(absl::string_view name, char kind) {
@@ -153,10 +156,75 @@ absl::Status Damaged(uint64_t offset) {
                    ": read it again through another node, and check the network and the memory"));
 }
 
+class ObjectDownload : public Reader<GetResponse> {
+ public:
+  ObjectDownload(ObjectTransfer transfer, GetRequest request)
+      : transfer_(std::move(transfer)),
+        request_(std::move(request)),
+        first_(request_.offset()),
+        left_(request_.length() == 0 ? std::numeric_limits<uint64_t>::max() : request_.length()) {}
+
+ private:
+  absl::StatusOr<bool> Read(GetResponse* part) override {
+    if (taken_ == parts_.size()) {
+      if (left_ == 0) return End();
+      if (absl::Status fetched = FetchStep(); !fetched.ok()) return fetched;
+      if (!info_.has_value() && !Begin(parts_[0])) return false;
+    }
+    *part = std::move(parts_[taken_++]);
+    const std::string& data = part->data();
+    const bool fits = data.empty() || (part->offset() == request_.offset() && data.size() <= left_);
+    if (!fits || api::Crc32c(data) != part->crc32c()) return Damaged(request_.offset());
+    crc_ = api::JoinCrc32c(crc_, part->crc32c(), data.size());
+    left_ -= data.size();
+    request_.set_offset(request_.offset() + data.size());
+    return true;
+  }
+
+  absl::Status FetchStep() {
+    if (step_offset_ == request_.offset()) return Damaged(request_.offset());
+    step_offset_ = request_.offset();
+    request_.set_length(std::min(left_, kStepBytes - request_.offset() % kStepBytes));
+    taken_ = 0;
+    const absl::Status status =
+        transfer_.caller().Call(transfer_.PatientPlan(/*mutation=*/false),
+                                [&](const Caller::Channel& channel, grpc::ClientContext* context) {
+                                  return ReadStep(channel, context, request_, &parts_);
+                                });
+    return status.ok() && parts_.empty() ? Damaged(request_.offset()) : status;
+  }
+
+  // Stays with the version that the first part names. Returns false if there is no object.
+  bool Begin(const GetResponse& first) {
+    if (!first.has_info()) return false;
+    info_ = first.info();
+    left_ = std::min(left_, info_->size() - std::min(first_, info_->size()));
+    request_.clear_at();
+    request_.set_version(info_->version());
+    return true;
+  }
+
+  absl::StatusOr<bool> End() const {
+    const bool whole = first_ == 0 && request_.offset() == info_->size();
+    if (whole && crc_ != info_->crc32c()) return Damaged(0);
+    return false;
+  }
+
+  const ObjectTransfer transfer_;
+  GetRequest request_;  // It begins behind the last byte that was given.
+  const uint64_t first_;
+  uint64_t left_;
+  uint32_t crc_ = 0;
+  std::optional<object::v1::ObjectInfo> info_;
+  std::optional<uint64_t> step_offset_;  // The last step began there.
+  std::vector<GetResponse> parts_;
+  size_t taken_ = 0;
+};
+
 }  // namespace
 
-ObjectTransfer::ObjectTransfer(Caller* caller, std::string collection, std::string name)
-    : caller_(caller),
+ObjectTransfer::ObjectTransfer(Caller caller, std::string collection, std::string name)
+    : caller_(std::move(caller)),
       collection_(std::move(collection)),
       name_(std::move(name)),
       head_key_(RowKey(name_, '\0')) {}
@@ -169,7 +237,7 @@ CallPlan ObjectTransfer::Plan(bool mutation) const {
 
 CallPlan ObjectTransfer::PatientPlan(bool mutation) const {
   CallPlan plan = Plan(mutation);
-  const ClientOptions& options = caller_->options();
+  const ClientOptions& options = caller_.options();
   if (options.attempt_time_max.count() != 0) {
     plan.attempt_time_max = std::max(options.attempt_time_max, options.deadline / 2);
   }
@@ -181,7 +249,7 @@ absl::Status ObjectTransfer::Call(const CallPlan& plan, absl::string_view method
                                   google::protobuf::MessageLite* response) const {
   const std::string path = absl::StrCat("/rasputin.object.v1.ObjectService/", method);
   const RpcMethod rpc(path.c_str(), RpcMethod::NORMAL_RPC);
-  return caller_->Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
+  return caller_.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
     return grpc::internal::BlockingUnaryCall(channel.get(), rpc, context, request, response);
   });
 }
@@ -208,44 +276,19 @@ absl::Status ObjectTransfer::SendPieces(const object::v1::BeginUploadResponse& u
   return status;
 }
 
-absl::StatusOr<std::optional<ObjectInfo>> ObjectTransfer::Download(GetRequest request,
-                                                                   const Sink& sink) const {
-  const uint64_t first = request.offset();
-  uint64_t left = request.length() == 0 ? std::numeric_limits<uint64_t>::max() : request.length();
-  uint32_t crc = 0;
-  std::optional<ObjectInfo> info;
-  std::vector<GetResponse> responses;
-  while (left > 0) {
-    const uint64_t step_offset = request.offset();
-    request.set_length(std::min(left, kStepBytes - step_offset % kStepBytes));
-    absl::Status status =
-        caller_->Call(PatientPlan(/*mutation=*/false),
-                      [&](const Caller::Channel& channel, grpc::ClientContext* context) {
-                        return ReadStep(channel, context, request, &responses);
-                      });
-    if (!status.ok()) return status;
-    if (responses.empty()) return Damaged(step_offset);
-    if (!info.has_value()) {
-      if (!responses[0].has_info()) return info;
-      info = responses[0].info();
-      left = std::min(left, info->size() - std::min(first, info->size()));
-      request.clear_at();
-      request.set_version(info->version());
-    }
-    for (const GetResponse& response : responses) {
-      const std::string& data = response.data();
-      const bool fits =
-          data.empty() || (response.offset() == request.offset() && data.size() <= left);
-      if (!fits || api::Crc32c(data) != response.crc32c()) return Damaged(request.offset());
-      crc = api::JoinCrc32c(crc, response.crc32c(), data.size());
-      left -= data.size();
-      request.set_offset(request.offset() + data.size());
-      if (status = sink(*info, data); !status.ok()) return status;
-    }
-    if (left > 0 && request.offset() == step_offset) return Damaged(step_offset);
-  }
-  if (first == 0 && request.offset() == info->size() && crc != info->crc32c()) return Damaged(0);
-  return info;
+std::unique_ptr<Reader<GetResponse>> ObjectTransfer::Download(GetRequest request) const {
+  return std::make_unique<ObjectDownload>(*this, std::move(request));
+}
+
+void ObjectTransfer::Abort(uint64_t upload_id) const {
+  auto request = NewRequest<object::v1::AbortUploadRequest>();
+  request.set_upload_id(upload_id);
+  CallPlan plan = Plan(/*mutation=*/false);
+  plan.wait.until = Caller::Clock::now() + kAbortTime;
+  object::v1::AbortUploadResponse response;
+  ObjectTransfer(caller_.WithoutCancellation(), collection_, name_)
+      .Call(plan, "AbortUpload", request, &response)
+      .IgnoreError();
 }
 
 }  // namespace rasputin::client

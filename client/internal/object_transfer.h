@@ -6,14 +6,15 @@
 #define RASPUTIN_CLIENT_INTERNAL_OBJECT_TRANSFER_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
-#include <optional>
+#include <memory>
 #include <string>
 
 #include "absl/status/status.h"
-#include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "client/internal/caller.h"
+#include "client/reader.h"
 #include "google/protobuf/message_lite.h"
 #include "rasputin/object/v1/object.pb.h"
 
@@ -24,10 +25,8 @@ class ObjectTransfer {
  public:
   // Replaces `piece` by the next `size` bytes. It gives fewer only at the end.
   using ReadPiece = std::function<absl::Status(size_t size, std::string* piece)>;
-  using Sink = std::function<absl::Status(const object::v1::ObjectInfo&, absl::string_view)>;
 
-  // `caller` must outlive the object.
-  ObjectTransfer(Caller* caller, std::string collection, std::string name);
+  ObjectTransfer(Caller caller, std::string collection, std::string name);
 
   // Returns a request that names the object.
   template <typename Request>
@@ -49,11 +48,14 @@ class ObjectTransfer {
   // Sends all pieces of an upload, and adds each to the size and the checksum of `publish`.
   absl::Status SendPieces(const object::v1::BeginUploadResponse& upload, const ReadPiece& read,
                           object::v1::PublishRequest* publish) const;
-  absl::StatusOr<std::optional<object::v1::ObjectInfo>> Download(object::v1::GetRequest request,
-                                                                 const Sink& sink) const;
+  std::unique_ptr<Reader<object::v1::GetResponse>> Download(object::v1::GetRequest request) const;
+  // Tries for a short time to abort an upload, also after a cancellation.
+  void Abort(uint64_t upload_id) const;
+
+  const Caller& caller() const { return caller_; }
 
  private:
-  Caller* const caller_;
+  const Caller caller_;
   const std::string collection_;
   const std::string name_;
   const std::string head_key_;

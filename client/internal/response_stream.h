@@ -1,6 +1,7 @@
-// One stream of responses from one node, whose end counts as a failure.
+// One stream of responses from one node.
 //
-// It uses a completion queue, because a blocking read has no time limit. Not thread-safe.
+// It uses a completion queue, because a blocking read has no time limit. The request leaves when
+// the object is made. Not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_INTERNAL_RESPONSE_STREAM_H_
 #define RASPUTIN_CLIENT_INTERNAL_RESPONSE_STREAM_H_
@@ -23,23 +24,28 @@ namespace rasputin::client {
 template <typename Response>
 class ResponseStream {
  public:
+  using Deadline = std::chrono::system_clock::time_point;
+
   ResponseStream(const Caller::Channel& channel, const char* path,
-                 const google::protobuf::MessageLite& request, const Cancellation* cancellation)
-      : channel_(channel),
-        reader_(grpc::internal::ClientAsyncReaderFactory<Response>::Create(
-            channel.get(), &queue_, {path, grpc::internal::RpcMethod::SERVER_STREAMING}, &context_,
-            request, /*start=*/true, this)),
-        hook_(cancellation, [this] { context_.TryCancel(); }) {}
+                 const google::protobuf::MessageLite& request, const Cancellation* cancellation,
+                 Deadline deadline = Deadline::max())
+      : channel_(channel), hook_(cancellation, [this] { context_.TryCancel(); }) {
+    context_.set_deadline(deadline);
+    reader_.reset(grpc::internal::ClientAsyncReaderFactory<Response>::Create(
+        channel.get(), &queue_, {path, grpc::internal::RpcMethod::SERVER_STREAMING}, &context_,
+        request, /*start=*/true, this));
+  }
 
   ~ResponseStream() {
     context_.TryCancel();
+    if (!started_) Await(gpr_inf_future(GPR_CLOCK_MONOTONIC));
     if (!finished_) Finish();
     queue_.Shutdown();
     while (Await(gpr_inf_future(GPR_CLOCK_MONOTONIC))) {
     }
   }
 
-  // It must be called at least once, and not again after an error.
+  // The end of the stream counts as a failure. It must not be called again after one.
   grpc::Status Read(std::chrono::nanoseconds patience, Response* response) {
     const gpr_timespec until = gpr_time_add(gpr_now(GPR_CLOCK_MONOTONIC),
                                             gpr_time_from_nanos(patience.count(), GPR_TIMESPAN));
@@ -52,10 +58,14 @@ class ResponseStream {
       return {grpc::StatusCode::DEADLINE_EXCEEDED,
               "the node sent nothing: it may hang, or a range may have no leader"};
     }
-    if (status.ok()) return {grpc::StatusCode::UNAVAILABLE, "the node has ended the stream"};
+    complete_ = status.ok();
+    if (complete_) return {grpc::StatusCode::UNAVAILABLE, "the node has ended the stream"};
     return status;
   }
 
+  // Returns whether Read has failed only because the node has sent all.
+  bool complete() const { return complete_; }
+  Deadline deadline() const { return context_.deadline(); }
   const Caller::Channel& channel() const { return channel_; }
 
  private:
@@ -81,11 +91,12 @@ class ResponseStream {
   const Caller::Channel channel_;
   grpc::CompletionQueue queue_;
   grpc::ClientContext context_;
-  const std::unique_ptr<grpc::ClientAsyncReader<Response>> reader_;
+  std::unique_ptr<grpc::ClientAsyncReader<Response>> reader_;
   const Cancellation::Hook hook_;
   bool started_ = false;
   bool silent_ = false;
   bool finished_ = false;
+  bool complete_ = false;
 };
 
 }  // namespace rasputin::client

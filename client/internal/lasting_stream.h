@@ -1,0 +1,102 @@
+// A stream that outlasts connections and nodes, as subscriptions and reads of logs need it.
+//
+// Its owner keeps the place, and gives the request for each new stream. Not thread-safe.
+
+#ifndef RASPUTIN_CLIENT_INTERNAL_LASTING_STREAM_H_
+#define RASPUTIN_CLIENT_INTERNAL_LASTING_STREAM_H_
+
+#include <grpcpp/client_context.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "client/cancellation.h"
+#include "client/internal/attempts.h"
+#include "client/internal/caller.h"
+#include "client/internal/either_cancellation.h"
+#include "client/internal/fork_guard.h"
+#include "client/internal/grpc_error.h"
+#include "client/internal/request_stamp.h"
+#include "client/internal/response_stream.h"
+#include "client/status.h"
+
+namespace rasputin::client {
+
+// An attempt takes half of the deadline at most, so that a second node gets its turn.
+inline CallPlan PlanOfWaiting(const ClientOptions& options, const WaitOptions& wait) {
+  CallPlan plan;
+  plan.recent_method = true;
+  plan.attempt_time_max = std::min(options.silence_max, options.deadline / 2);
+  plan.wait = wait;
+  return plan;
+}
+
+template <typename Response>
+class LastingStream {
+ public:
+  enum class Event : uint8_t { kResponse, kBreak, kEndOfWait };
+
+  LastingStream(Caller caller, const char* path, const WaitOptions& wait)
+      : caller_(std::move(caller)),
+        path_(path),
+        cancellation_(caller_.cancellation(), wait.cancellation),
+        wait_{cancellation_.get(), std::min(wait.until, caller_.options().ends_at)} {}
+
+  CallPlan Plan() const { return PlanOfWaiting(caller_.options(), wait_); }
+
+  // Finds a node that gives a first response.
+  absl::Status Open(const CallPlan& plan, const google::protobuf::MessageLite& request,
+                    Response* first) {
+    return caller_.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* attempt) {
+      // The stream has a context of its own, because it outlives the attempt's deadline.
+      stream_.reset(new ResponseStream<Response>(channel, path_, request, wait_.cancellation));
+      return stream_->Read(attempt->deadline() - std::chrono::system_clock::now(), first);
+    });
+  }
+
+  // Open must have succeeded, and must be called again after a break.
+  absl::StatusOr<Event> Read(Response* response) {
+    if (absl::Status usable = stream_.get_deleter().Check(); !usable.ok()) return usable;
+    const grpc::Status read = stream_->Read(
+        std::min<Clock::duration>(caller_.options().silence_max, wait_.until - Clock::now()),
+        response);
+    if (wait_.IsCancelled()) return CancelledByCaller();
+    if (wait_.IsOver()) return Event::kEndOfWait;
+    if (read.ok()) return Event::kResponse;
+    // Even a refusal may concern only the old stream, whose credentials have since been renewed.
+    const absl::Status error = ToAbslStatus(ErrorOf(read));
+    if (absl::IsOutOfRange(error) || absl::IsNotFound(error) || absl::IsInvalidArgument(error)) {
+      return error;
+    }
+    if (!failing_since_.has_value()) failing_since_ = Clock::now();
+    if (Clock::now() - *failing_since_ > caller_.options().deadline) return error;
+    caller_.MoveOnFrom(stream_->channel());
+    wait_.Pause(std::chrono::milliseconds(RandomId() % kReturnPauseMaxMs));
+    return Event::kBreak;
+  }
+
+  // Notes that a stream has got beyond its first response.
+  void OnProgress() { failing_since_.reset(); }
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  // The readers of a failed node spread their return over this time.
+  static constexpr uint64_t kReturnPauseMaxMs = 100;
+
+  const Caller caller_;
+  const char* const path_;
+  const EitherCancellation cancellation_;
+  const WaitOptions wait_;
+  ForkGuarded<ResponseStream<Response>> stream_;
+  std::optional<Clock::time_point> failing_since_;  // There has been no progress since then.
+};
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_INTERNAL_LASTING_STREAM_H_

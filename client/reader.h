@@ -1,0 +1,52 @@
+// Gives the results of a long call one after the other, whenever its owner asks for the next.
+//
+// A reader starts no thread, sends nothing before the first Next, and goes on at another node when
+// its own fails. It may outlive the object that has opened it. Destroying it ends the call. It is
+// not thread-safe, but another thread can end it through a Cancellation.
+
+#ifndef RASPUTIN_CLIENT_READER_H_
+#define RASPUTIN_CLIENT_READER_H_
+
+#include <optional>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+
+namespace rasputin::client {
+
+template <typename Item>
+class Reader {
+ public:
+  Reader() = default;
+  virtual ~Reader() = default;
+  Reader(const Reader&) = delete;
+  Reader& operator=(const Reader&) = delete;
+
+  // Waits for the next item and replaces `item` by it. Returns false at the end. After the end or
+  // an error, it returns the same again.
+  absl::StatusOr<bool> Next(Item* item) {
+    if (end_.has_value()) return *end_;
+    absl::StatusOr<bool> found = Read(item);
+    if (!found.value_or(false)) end_ = found;
+    return found;
+  }
+
+  // Passes the remaining items to `take`, until that returns false.
+  template <typename Take>
+  absl::Status ForEach(const Take& take) {
+    for (Item item;;) {
+      const absl::StatusOr<bool> found = Next(&item);
+      if (!found.value_or(false) || !take(item)) return found.status();
+    }
+  }
+
+ private:
+  // It is not called again after the end or an error.
+  virtual absl::StatusOr<bool> Read(Item* item) = 0;
+
+  std::optional<absl::StatusOr<bool>> end_;
+};
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_READER_H_
