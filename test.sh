@@ -1,6 +1,6 @@
 #!/bin/bash
 # Installs what is missing, builds everything and runs every test. Without a TARGET it also runs
-# the linters of tests/lint.
+# the linters of tests/lint and the suite of the client libraries, tests/clients.
 #
 #   ./test.sh [--asan | --tsan | --clang] [--long [--ledger FILE]] [TARGET...]
 #
@@ -19,7 +19,7 @@ self="$(realpath "${BASH_SOURCE[0]}")"
 here="$PWD"
 cd "$(dirname "$self")"
 
-groups=(test deploy lint stubs go)
+groups=(test deploy lint stubs go clients)
 options=()
 long=false
 long_options=()
@@ -79,6 +79,8 @@ run() {  # NAME BAZEL_ARGUMENT...
 
 run suite -- "${targets[@]}"
 if $lint; then
+  RASPUTIN_BIN=bazel-bin client/test.sh --events "$events/clients.steps" ||
+    [[ -s "$events/clients.steps" ]] || echo "failed the clients' suite" >"$events/clients.steps"
   tests/lint/lint.py --events "$events/lint.steps" ||
     [[ -s "$events/lint.steps" ]] || echo "failed the linters did not run" >"$events/lint.steps"
 fi

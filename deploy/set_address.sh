@@ -3,7 +3,7 @@
 #
 #   deploy/set_address.sh HOST/PATH        for example: git.example.org/shop/rasputin.git
 #
-# The address stands in ADDRESS, in go_package of the protos, in their baseline and in documents.
+# The address stands in ADDRESS, the protos and their baseline, the client libraries and documents.
 # Packages read it from ADDRESS when they are built. Go programs that import stubs by the old
 # address must change their imports. Review the result with `git diff` and commit it.
 set -euo pipefail
@@ -21,4 +21,5 @@ export RASPUTIN_BUF
 old="$(cat ADDRESS)"
 git grep -IlzF "$old" -- . ':!tests/released' | xargs -0 -r sed -i "s|${old//./\\.}|$1|g"
 api/buf_test.sh --update-baseline FILE_SAME_GO_PACKAGE
+client/generate.sh
 echo "The address is now $1; it was $old."

@@ -21,6 +21,8 @@ _FIRST_RELEASE = "fef9d64"
 _FROZEN = re.compile(r"tests/released/[0-9a-f]{7}/")
 # These folders below tests/ hold tools, which count as source code.
 _TOOLS = ("tests/lint/", "tests/mutants/", "tests/tidy/")
+# These libraries check their types with their own dependencies, in a step of tests/clients.
+_LIBRARIES = ("client/go/", "client/python/", "tests/clients/")
 
 Check = Callable[[str, list[str]], str]
 
@@ -30,6 +32,7 @@ class Linter(NamedTuple):
     suffixes: tuple[str, ...]
     check: Check  # It takes the root and the files, and returns the findings.
     checks_tests: bool = True
+    exempt: tuple[str, ...] = ()
 
 
 def _command(*words: str) -> Check:
@@ -55,9 +58,9 @@ LINTERS = (
     Linter("mypy", (".py",),
            _command(sys.executable, "-m", "mypy", "--strict", "--no-error-summary",
                     "--follow-imports=silent", "--ignore-missing-imports", "--allow-untyped-calls",
-                    "--cache-dir=/dev/null"), checks_tests=False),
+                    "--cache-dir=/dev/null"), checks_tests=False, exempt=_LIBRARIES),
     Linter("gofmt", (".go",), _command("gofmt", "-d")),
-    Linter("go vet", (".mod",), _go_vet),
+    Linter("go vet", (".mod",), _go_vet, exempt=_LIBRARIES),
     Linter("clang-tidy", (".h", ".cc"), clang_tidy.check),
 )
 
@@ -78,7 +81,8 @@ def lint(root: str, paths: list[str]) -> list[str]:
     results = []
     for linter in LINTERS:
         own = [path for path in paths if _suffix(root, path) in linter.suffixes
-               and (linter.checks_tests or not _is_test(path))]
+               and (linter.checks_tests or not _is_test(path))
+               and not path.startswith(linter.exempt)]
         if not own:
             continue
         try:

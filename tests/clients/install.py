@@ -1,0 +1,99 @@
+"""Installs each package into an empty project, and runs the samples of its README there."""
+
+import contextlib
+import pathlib
+import re
+import shutil
+import tempfile
+
+import clusters
+
+from tests.clients import servers
+from tests.clients.languages import ROOT, run
+
+SAMPLES = {
+    "First key": ["hello", "swapped"],
+    "Transactions and changes": ["account/a 70", "account/b 30"],
+    "Pipeline and scan": ["1000 items"],
+    "Logs, objects and time series": ["signed up", "quarterly figures", "slowest 31"],
+}
+_FILES = {"python": "sample.py", "go": "main.go", "java": "Main.java", "js": "sample.mjs",
+          "ruby": "sample.rb", "c": "sample.c", "cpp": "sample.cc"}
+
+
+def _samples(language, heading):
+    """Yields the file name and the text of each program under the heading."""
+    readme = (language.library / "README.md").read_text()
+    section = re.search(rf"^## {heading}\n(.*?)(?=^## |\Z)", readme, re.M | re.S)
+    assert section, f"the README of {language.name} lacks the heading '{heading}'"
+    blocks = [block for block in re.findall(r"^```(\w+)\n(.*?)^```", section[1], re.M | re.S)
+              if block[0] in _FILES]
+    assert blocks, f"the README of {language.name} has no program under '{heading}'"
+    for tag, text in blocks:
+        named = tag == "java" and re.search(r"^(?:public )?(?:final )?class (\w+)", text, re.M)
+        yield f"{named[1]}.java" if named else _FILES[tag], text
+
+
+class Site:
+    """A folder with a released copy of the working tree. Threads may share it."""
+
+    def __enter__(self):
+        with contextlib.ExitStack() as stack:
+            self._folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+            self._git = self._release()
+            self._stack = stack.pop_all()
+        return self
+
+    def __exit__(self, *_):
+        self._stack.close()
+
+    def _release(self):
+        """Returns the variables that lead git from the public address to the copy."""
+        copy = self._folder / "rasputin.git"
+        for path in run("git", "-c", "safe.directory=*", "ls-files", "-z", "--cached", "--others",
+                        "--exclude-standard", cwd=ROOT).split("\0"):
+            if (ROOT / path).is_file():
+                (copy / path).parent.mkdir(parents=True, exist_ok=True)
+                shutil.copy(ROOT / path, copy / path)
+        address = (ROOT / "ADDRESS").read_text().strip()
+        settings = [("user.name", "test"), ("user.email", "test@rasputin.example"),
+                    ("protocol.file.allow", "always"),
+                    (f"url.file://{copy}.insteadOf", f"https://{address}"),
+                    (f"url.file://{copy}.insteadOf", f"https://{address.removesuffix('.git')}")]
+        variables = {"GIT_CONFIG_COUNT": str(len(settings))}
+        for number, (key, value) in enumerate(settings):
+            variables |= {f"GIT_CONFIG_KEY_{number}": key, f"GIT_CONFIG_VALUE_{number}": value}
+        run("bash", "-ec", "git init -q -b main; git add .; git commit -qm Release; client/tag.sh",
+            cwd=copy, environment=variables)
+        return variables
+
+    def _new_folder(self, language, name):
+        folder = self._folder / language.name / name
+        folder.mkdir(parents=True)
+        return folder
+
+    def from_file(self, language):
+        packages, project = (self._new_folder(language, name) for name in ("packages", "file"))
+        run(language.library / "package.sh", packages, environment=language.environment)
+        version = (ROOT / "VERSION").read_text().strip()
+        names = [str(path.relative_to(packages)) for path in packages.rglob("*")]
+        assert any(version in name or name.endswith(".deb") for name in names), \
+            f"no package has the version {version}: {names}"
+        language.run("install", "file", project, packages)
+        self._run_samples(language, project, SAMPLES)
+
+    def from_git(self, language):
+        project = self._new_folder(language, "git")
+        language.run("install", "git", project, environment=self._git)
+        self._run_samples(language, project, ["First key"])
+
+    def _run_samples(self, language, project, headings):
+        with clusters.Rasputin(servers.programs(), self._folder, nodes=1) as node:
+            for heading in headings:
+                for name, text in _samples(language, heading):
+                    assert "127.0.0.1:8880" in text, f"'{heading}' does not call 127.0.0.1:8880"
+                    file = pathlib.Path(tempfile.mkdtemp(dir=self._folder), name)
+                    file.write_text(text.replace("127.0.0.1:8880", node.endpoints[0]))
+                    printed = language.run("sample", project, file, environment=self._git,
+                                           seconds=600).splitlines()
+                    assert printed == SAMPLES[heading], f"'{heading}' ({name}) printed {printed}"

@@ -1,0 +1,55 @@
+"""The languages of the suite, each reached through its run.sh."""
+
+import functools
+import os
+import pathlib
+import subprocess
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+NAMES = ("python", "go", "java", "node", "ruby", "c", "cpp")
+
+# The suite's own import path must not reach the libraries.
+os.environ.pop("PYTHONPATH", None)
+
+
+class StepFailed(Exception):
+    """A script did not do its job. The message holds the end of its output."""
+
+
+def run(*command, environment=None, seconds=1800, **options):
+    """Returns the standard output of a command that must succeed."""
+    words = [str(word) for word in command]
+    try:
+        done = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                              errors="replace", env={**os.environ, **(environment or {})},
+                              timeout=seconds, check=False, **options)
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise StepFailed(str(error)) from error
+    if done.returncode != 0:
+        raise StepFailed(f"{' '.join(words)} ended with {done.returncode}:\n"
+                         f"{done.stdout[-4000:]}{done.stderr[-4000:]}")
+    return done.stdout
+
+
+class Language:
+    def __init__(self, name):
+        self.name = name
+        self.script = ROOT / "tests/clients" / name / "run.sh"
+        self.library = ROOT / "client" / name
+        base = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
+        cache = base / "rasputin-tools/clients" / name
+        cache.mkdir(parents=True, exist_ok=True)
+        self.environment = {"RASPUTIN_CLIENT_CACHE": str(cache)}
+
+    def run(self, *words, environment=None, **options):
+        return run(self.script, *words, environment={**self.environment, **(environment or {})},
+                   **options)
+
+    @functools.cached_property
+    def drivers(self):
+        """Prepares the language, and returns the names of its drivers."""
+        names = [line.split()[1] for line in self.run("prepare").splitlines()
+                 if line.startswith("driver ")]
+        if not names:
+            raise StepFailed(f"{self.script} prepare names no driver")
+        return names

@@ -1,0 +1,86 @@
+"""Plays scenarios with drivers. Each driver has a process of the suite to itself."""
+
+import concurrent.futures
+import importlib
+import multiprocessing
+import pathlib
+import re
+import time
+import traceback
+
+from tests.clients import proxy
+from tests.clients.driver import Driver
+from tests.clients.languages import Language
+from tests.clients.scene import SCENARIOS, NotApplicable, Scene
+from tests.security.callers import Caller
+
+for _file in sorted(pathlib.Path(__file__).with_name("scenarios").glob("*.py")):
+    importlib.import_module(f"tests.clients.scenarios.{_file.stem}")
+
+NOT_APPLICABLE = "-"
+# Scenarios mostly wait, so more drivers than cores can play at a time.
+_DRIVERS_AT_ONCE = 5
+
+
+def names(pattern=""):
+    return [name for name in SCENARIOS if re.search(pattern, name)]
+
+
+def _describe(error, driver):
+    lines = [f"  {pathlib.Path(frame.filename).name}:{frame.lineno}: {frame.line}"
+             for frame in traceback.extract_tb(error.__traceback__)
+             if "/scenarios/" in frame.filename]
+    return "\n".join([f"{type(error).__name__}: {error}", *lines, driver.complaints()]).rstrip()
+
+
+def _play(language_name, driver_name, chosen, servers):
+    """Returns the runtime, and for each scenario its seconds and None, NOT_APPLICABLE or why."""
+    language = Language(language_name)
+    upstream, direct = proxy.connect(servers.plain), Caller(servers.plain)
+    driver = Driver(language, driver_name)
+    outcomes = {}
+    try:
+        runtime = driver.call("hello").runtime
+        for name in chosen:
+            began, outcome = time.monotonic(), None
+            try:
+                if language_name in SCENARIOS[name].without:
+                    raise NotApplicable
+                with Scene(language_name, driver, servers, upstream, direct) as scene:
+                    scene.connect()
+                    SCENARIOS[name].play(scene)
+                    driver.call("stop")
+                    driver.call("close")
+            except NotApplicable:
+                outcome = NOT_APPLICABLE
+            except Exception as error:
+                outcome = _describe(error, driver)
+                driver.kill()
+                driver = Driver(language, driver_name)
+            outcomes[name] = (time.monotonic() - began, outcome)
+    except AssertionError as error:
+        return "?", {name: (0, _describe(error, driver)) for name in chosen}
+    finally:
+        driver.kill()
+    return runtime, outcomes
+
+
+def play(jobs, servers):
+    """Takes (language, driver, scenarios), and yields (driver, runtime, outcomes) in that order."""
+    context = multiprocessing.get_context("spawn")
+    with concurrent.futures.ProcessPoolExecutor(_DRIVERS_AT_ONCE, context) as pool:
+        futures = [(job[1], pool.submit(_play, *job, servers)) for job in jobs]
+        for driver, future in futures:
+            yield (driver, *future.result())
+
+
+def table(columns):
+    """Formats the outcomes of several drivers, given as {driver: outcomes}."""
+    rows = list(next(iter(columns.values())))
+    width = max(map(len, rows))
+    lines = [" ".join(["scenario".ljust(width), *columns])]
+    for row in rows:
+        cells = [{None: "ok", NOT_APPLICABLE: "-"}.get(outcomes[row][1], "FAIL").ljust(len(driver))
+                 for driver, outcomes in columns.items()]
+        lines.append(" ".join([row.ljust(width), *cells]).rstrip())
+    return "\n".join(lines)

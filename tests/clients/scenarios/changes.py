@@ -1,0 +1,205 @@
+"""Subscriptions, watches and client leases [L-11]."""
+
+import time
+
+from tests.clients import faults
+from tests.clients.driver import result_of
+from tests.clients.faults import after, answer, broken, hang
+from tests.clients.scene import same, scenario, until
+
+SUBSCRIBE, WATCH, RENEW = "Change/Subscribe", "Change/Watch", "Lease/KeepAlive"
+
+
+def changes(s, count):
+    """Reads batches until they hold so many changes, and checks their marks."""
+    found, mark = [], 0
+    for _ in range(count + 8):
+        (batch,) = s.take(1)
+        assert batch.complete_to >= mark, "the mark fell"
+        mark = batch.complete_to
+        found += batch.changes or []
+        if len(found) >= count:
+            return found
+    raise AssertionError(f"only these changes came: {found}")
+
+
+def begin(s, **fields):
+    s.call("subscribe", prefix=s.prefix, **fields)
+    (first,) = s.take(1)
+    assert first.complete_to and not first.changes, first
+    return first.complete_to
+
+
+@scenario
+def a_subscription_delivers_writes_and_deletions(s):
+    begin(s)
+    s.put(b"outside" + s.key)
+    version = s.put(s.key, b"v")
+    s.call("delete", key=s.key)
+    written, deleted = changes(s, 2)
+    same(written.pick("key", "value", "version"), (s.key, b"v", version))
+    assert deleted.deleted and not written.deleted
+    s.call("stop")
+    assert s.calls(SUBSCRIBE)[0].ended.wait(8), "the call is still open"
+
+
+@scenario
+def a_subscription_continues_a_snapshot(s):
+    version = s.call("snapshot", prefix=s.prefix).version
+    s.put(s.key)
+    same(begin(s, after=version, keys_only=True, by_key=True), version)
+    same([change.key for change in changes(s, 1)], [s.key])
+    assert s.requests(SUBSCRIBE)[0].keys_only and s.requests(SUBSCRIBE)[0].by_key
+
+
+@scenario
+def a_broken_subscription_misses_and_repeats_nothing(s):
+    keys = [s.prefix + name for name in (b"a", b"b", b"c")]
+    s.on(SUBSCRIBE, after(1, faults.preceded(lambda: s.put(keys[0]), broken)))
+    begin(s)
+    found = changes(s, 1)
+    for key in keys[1:]:
+        s.calls(SUBSCRIBE)[-1].node.relay.cut()
+        s.put(key)
+        found += changes(s, 1)
+    same([change.key for change in found], keys)
+
+
+@scenario
+def a_subscription_delivers_whole_transactions(s):
+    one, two, three = (dict(key=s.prefix + b"%d" % n, version=20 if n < 3 else 30)
+                       for n in (1, 2, 3))
+    s.on(SUBSCRIBE,
+         answer(dict(complete_to=10), dict(changes=[one], complete_to=10, partial=True),
+                then=broken),
+         answer(dict(complete_to=10), dict(changes=[one], complete_to=10, partial=True),
+                dict(changes=[two, three], complete_to=20, partial=True), then=broken),
+         answer(dict(complete_to=20), dict(changes=[three], complete_to=30), then=hang))
+    begin(s, after=10)
+    same([change.key for change in changes(s, 1)], [one["key"], two["key"]])
+    same([change.key for change in changes(s, 1)], [three["key"]])
+    same([request.after for request in s.requests(SUBSCRIBE)], [10, 10, 20])
+
+
+@scenario
+def a_subscription_leaves_a_silent_node(s):
+    s.connect(silence_timeout_ms=1000)
+    s.on(SUBSCRIBE, after(1, hang))
+    begin(s)
+    s.put(s.key)
+    same([change.key for change in changes(s, 1)], [s.key])
+    assert s.calls(SUBSCRIBE)[0].node is not s.calls(SUBSCRIBE)[1].node
+
+
+@scenario
+def a_subscription_outlasts_the_timeouts(s):
+    s.connect(timeout_ms=1500, attempt_timeout_ms=1000)
+    s.node_in_use()
+    begin(s)
+    opened = len(s.calls(SUBSCRIBE))
+    time.sleep(1.7)
+    s.put(s.key)
+    same((len(changes(s, 1)), len(s.calls(SUBSCRIBE))), (1, opened))
+
+
+@scenario
+def a_subscription_reports_lost_history(s):
+    s.on(SUBSCRIBE, after(1, broken), faults.refuse("HISTORY_GONE", oldest_version=2 ** 60 + 1))
+    error = s.check_refused("HISTORY_GONE", s.drain_to_error("subscribe", prefix=s.prefix)[1])
+    same(error.oldest_version, 2 ** 60 + 1)
+
+
+@scenario
+def a_subscription_that_nobody_serves_fails(s):
+    s.connect(timeout_ms=1500)
+    s.always(SUBSCRIBE, after(1, broken))
+    assert not s.drain_to_error("subscribe", prefix=s.prefix)[1].error.outcome_unknown
+    assert len(s.calls(SUBSCRIBE)) < 200, "it does not wait between its attempts"
+
+
+@scenario
+def cancelling_ends_a_subscription(s):
+    s.on(SUBSCRIBE, after(1, hang))
+    begin(s)
+    same(s.driver.ask("next", count=1, cancel_after_ms=300), {"cancelled": True})
+    s.call("stop")
+    assert s.calls(SUBSCRIBE)[0].ended.wait(8), "the call is still open"
+
+
+@scenario
+def a_watch_gives_each_new_state(s):
+    s.call("watch", key=s.key)
+    same(s.take(1), [None])
+    s.on(WATCH, faults.cut)
+    s.put(s.key, b"a")
+    same(s.take(1)[0].value, b"a")
+    s.on(WATCH, lambda call: [call.response_type(changed=True, version=call.request.after)])
+    s.driver.send("next", count=1)
+    until(lambda: s.calls(WATCH) and not s.calls(WATCH)[-1].ended.is_set(), "a watch")
+    s.direct.ok("KvService/Delete", key=s.key)
+    same(result_of(s.driver.receive())["items"], [None])
+
+
+@scenario
+def waiting_for_a_change_ends_with_one_or_with_its_time(s):
+    version = s.call("snapshot", prefix=s.prefix).version
+    s.node_in_use()
+    quiet = s.call("wait_for_change", prefix=s.prefix, after=version, wait_ms=1000)
+    assert not quiet.changed and quiet.version >= version, quiet
+    s.on(WATCH, answer(dict(changed=False, version=quiet.version)),
+         faults.preceded(lambda: s.put(s.key)))
+    assert s.call("wait_for_change", key=s.key, after=quiet.version, wait_ms=30000).changed
+
+
+@scenario
+def waiting_from_now_misses_no_change_during_a_failure(s):
+    s.on(WATCH, faults.preceded(lambda: s.put(s.key), broken))
+    assert s.call("wait_for_change", key=s.key, wait_ms=8000).changed
+
+
+@scenario
+def a_lease_is_kept_alive_until_it_is_revoked(s):
+    s.node_in_use()
+    s.on(RENEW, faults.cut)
+    lease = s.call("lease_grant", ttl_ms=3000).lease
+    s.call("set", key=s.key, value=b"v", lease=lease)
+    same(s.call("lease_lost", wait_ms=3500), False)
+    same(s.call("get", key=s.key).lease, lease)
+    same(s.call("lease_describe", lease=lease).pick("ttl_ms", "keys"), (3000, [s.key]))
+    s.call("lease_revoke")
+    same((s.stored(s.key), s.call("lease_lost", wait_ms=1)), (None, True))
+    s.refused("NOT_FOUND", "set", key=s.key, value=b"v", lease=lease)
+
+
+@scenario
+def a_lease_leaves_a_hanging_node_in_time(s):
+    s.node_in_use()
+    s.on(RENEW, hang)
+    s.call("lease_grant", ttl_ms=4000)
+    same(s.call("lease_lost", wait_ms=4000), False)
+    s.call("lease_revoke")
+
+
+@scenario
+def a_lease_counts_as_lost_before_its_keys_go(s):
+    s.node_in_use()
+    s.always(RENEW, hang)
+    s.call("set", key=s.key, value=b"v", lease=s.call("lease_grant", ttl_ms=2000).lease)
+    until(lambda: s.stored(s.key) is None, "the end of the lease")
+    same(s.call("lease_lost", wait_ms=0), True)
+
+
+@scenario
+def a_lease_that_others_revoke_is_lost(s):
+    s.direct.ok("LeaseService/Revoke", lease_id=s.call("lease_grant", ttl_ms=3000).lease)
+    same(s.call("lease_lost", wait_ms=20000), True)
+    assert len(s.calls(RENEW)) <= 2
+
+
+@scenario
+def an_abandoned_lease_ends(s):
+    s.node_in_use()
+    s.call("set", key=s.key, value=b"v", lease=s.call("lease_grant", ttl_ms=1500).lease)
+    s.call("lease_abandon")
+    until(lambda: s.stored(s.key) is None, "the end of the lease")
+    same(s.calls("Lease/Revoke"), [])

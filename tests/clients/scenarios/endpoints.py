@@ -1,0 +1,198 @@
+"""Choosing and leaving nodes [L-1], and deadlines and cancellation [L-2]."""
+
+import time
+
+from tests.clients.driver import error_of, result_of
+from tests.clients.faults import at, executed, hang, refuse
+from tests.clients.scene import same, scenario, until
+
+
+@scenario
+def begins_at_a_random_node(s):
+    first = s.node_in_use()
+    for _ in range(25):
+        s.connect()
+        if s.node_in_use() is not first:
+            return
+    raise AssertionError("26 clients began at the same node")
+
+
+@scenario
+def stays_with_its_node(s):
+    node = s.node_in_use()
+    for _ in range(10):
+        s.call("set", key=s.key, value=b"v")
+    same({call.node for call in s.calls("Kv/Set")}, {node})
+
+
+@scenario
+def resolves_a_host_name(s):
+    s.connect(endpoints=[f"localhost:{s.nodes[0].relay.port}"])
+    same(s.node_in_use(), s.nodes[0])
+
+
+@scenario
+def refuses_bad_endpoints(s):
+    for endpoints in ([], ["localhost:http"], ["http://localhost:8880"]):
+        answer = s.driver.ask("connect", endpoints=endpoints)
+        same(error_of(answer if answer.error else s.driver.ask("get", key=s.key)).code,
+             "INVALID_ARGUMENT")
+    s.connect()
+
+
+@scenario
+def passes_over_dead_nodes(s):
+    for node in s.nodes[:2]:
+        node.relay.close()
+    for _ in range(4):
+        s.connect()
+        s.call("set", key=s.key, value=b"v")
+
+
+@scenario
+def passes_over_nodes_that_never_greet(s):
+    for node in s.nodes[:2]:
+        node.relay.stalled = True
+    s.connect(timeout_ms=14000)
+    s.call("set", key=s.key, value=b"v")
+
+
+@scenario
+def no_node_means_not_executed(s):
+    s.nodes[0].relay.stalled = True
+    for node in s.nodes[1:]:
+        node.relay.close()
+    error = s.refused("STORE_UNREACHABLE", "set", key=s.key, value=b"v", timeout_ms=1500)
+    same(error.code, "UNAVAILABLE")
+    assert all(node.address in error.message for node in s.nodes), error.message
+
+
+@scenario
+def leaves_a_node_that_dies(s):
+    node = s.node_in_use()
+    node.relay.close()
+    s.call("set", key=s.key, value=b"v")
+    node.relay.open()
+    for _ in range(5):
+        s.call("set", key=s.key, value=b"v")
+    assert node not in {call.node for call in s.calls("Kv/Set")}
+
+
+@scenario
+def leaves_a_node_that_hangs(s):
+    s.connect(attempt_timeout_ms=700)
+    node = s.node_in_use()
+    s.always("Kv/Set", at([node], hang))
+    s.call("set", key=s.key, value=b"v")
+    s.call("set", key=s.key, value=b"v")
+    same([call.node for call in s.calls("Kv/Set")].count(node), 1)
+
+
+@scenario
+def leaves_a_connection_that_loses_all_bytes(s):
+    s.connect(attempt_timeout_ms=700)
+    s.node_in_use().relay.stalled = True
+    s.call("set", key=s.key, value=bytes(1 << 20))
+
+
+@scenario
+def leaves_a_node_that_is_cut_off(s):
+    for reason in ("STORE_UNREACHABLE", "NOT_LEADER", "DEADLINE_EXCEEDED", "OUTCOME_UNKNOWN"):
+        s.connect()
+        node = s.node_in_use()
+        s.always("Kv/Set", at([node], refuse(reason)))
+        s.call("set", key=s.key, value=b"v")
+        s.call("set", key=s.key, value=b"v")
+        same((reason, [call.node for call in s.calls("Kv/Set")].count(node)), (reason, 1))
+
+
+@scenario
+def calls_that_fail_together_move_on_once(s):
+    node = s.node_in_use()
+
+    def when_all_have_come(call):
+        until(lambda: len(s.calls("Kv/Set")) >= 6, "six calls")
+        return refuse(None, "UNAVAILABLE")(call)
+    s.always("Kv/Set", at([node], when_all_have_come))
+    for answer in s.call("parallel", commands=[dict(op="set", key=s.key, value=b"v")] * 6):
+        result_of(answer)
+    same(len({call.node for call in s.calls("Kv/Set")}), 2)
+
+
+@scenario
+def asks_each_node_without_a_cluster_once(s):
+    s.always("Kv/Set", at(s.nodes[1:], refuse("NOT_INITIALIZED")))
+    s.call("set", key=s.key, value=b"v")
+    s.connect()
+    s.always("Kv/Delete", refuse("NOT_INITIALIZED"))
+    s.refused("NOT_INITIALIZED", "delete", key=s.key)
+    same(sorted(call.node.address for call in s.calls("Kv/Delete")),
+         sorted(node.address for node in s.nodes))
+
+
+@scenario
+def another_service_executes_nothing(s):
+    s.always("Kv/Set", refuse(None, "UNIMPLEMENTED"))
+    s.refused("UNIMPLEMENTED", "set", key=s.key, value=b"v")
+
+
+@scenario
+def waits_for_its_only_node_to_come_back(s):
+    s.connect(s.nodes[:1])
+    s.node_in_use().relay.close()
+    s.driver.send("set", key=s.key, value=b"v")
+    time.sleep(1)
+    s.nodes[0].relay.open()
+    result_of(s.driver.receive())
+
+
+@scenario
+def an_attempt_has_three_seconds(s):
+    s.call("connect", endpoints=[s.nodes[0].address])
+    s.node_in_use()
+    s.call("set", key=s.key, value=b"v")
+    assert 1 < s.calls("Kv/Set")[0].seconds_left <= 3.1, s.calls("Kv/Set")[0].seconds_left
+
+
+@scenario
+def a_write_that_times_out_is_unknown(s):
+    s.node_in_use()
+    s.always("Kv/Set", executed(hang))
+    s.unknown("set", key=s.key, value=b"v", timeout_ms=1200)
+    assert s.calls("Kv/Set")[0].seconds_left <= 1.3
+
+
+@scenario
+def a_read_that_times_out_is_not_unknown(s):
+    s.node_in_use()
+    s.always("Kv/Get", hang)
+    s.refused("DEADLINE_EXCEEDED", "get", key=s.key, timeout_ms=1200)
+
+
+@scenario
+def cancelling_ends_the_call_at_the_node(s):
+    s.node_in_use()
+    s.on("Kv/Set", hang)
+    same(s.driver.ask("set", key=s.key, value=b"v", cancel_after_ms=1000), {"cancelled": True})
+    assert s.calls("Kv/Set")[0].ended.wait(8), "the call is still open"
+    s.call("set", key=s.key, value=b"v")
+    _, later = s.requests("Kv/Set")
+    same(later.request_id.acked_below, later.request_id.sequence)
+
+
+@scenario
+def cancelling_ends_a_wait_between_attempts(s):
+    s.node_in_use()
+    s.on("Kv/Get", refuse("OVERLOADED", retry_after_ms=12000))
+    began = time.monotonic()
+    same(s.driver.ask("get", key=s.key, cancel_after_ms=500), {"cancelled": True})
+    assert time.monotonic() - began < 10
+
+
+@scenario(without=("c", "cpp"))
+def a_closed_client_fails_at_once(s):
+    s.node_in_use()
+    s.call("close")
+    began = time.monotonic()
+    assert not error_of(s.driver.ask("set", key=s.key, value=b"v")).outcome_unknown
+    assert time.monotonic() - began < 10 and not s.calls("Kv/Set")

@@ -1,0 +1,52 @@
+"""Time series [L-11]."""
+
+import time
+
+from tests.clients import faults
+from tests.clients.scene import same, scenario
+
+
+def metric(s):
+    return dict(collection="timeseries", metric=s.prefix[:-1].decode())
+
+
+def record(s, *cells):
+    return s.call("timeseries_record", collection="timeseries",
+                  cells=[dict(metric=metric(s)["metric"], **cell) for cell in cells])
+
+
+@scenario
+def values_with_a_lost_answer_count_once(s):
+    s.on("Timeseries/Record", faults.lose_answer)
+    assert not record(s, dict(labels={"host": "ä"}, values=[1.5, -2, 30])).refusals
+    (point,) = s.call("timeseries_query", quantiles=[1], **metric(s)).points
+    same(point.pick("count", "sum", "min", "max", "last"), (3, 29.5, -2, 30, 30))
+    assert abs(point.quantiles[0] - 30) < 1
+
+
+@scenario
+def a_query_filters_groups_and_steps(s):
+    minute = (int(time.time()) // 60 - 10) * 60000
+    record(s, *(dict(labels={"host": host, "zone": "z"}, time_ms=minute + step * 60000, values=[1])
+                for host in "abc" for step in range(3)))
+    points = s.call("timeseries_query", from_ms=minute, to_ms=minute + 120000, step_ms=60000,
+                    conditions=[dict(label="host", values=["b"], negated=True)], group_by=["host"],
+                    **metric(s)).points
+    same([point.pick("labels", "time_ms") for point in points],
+         [({"host": host}, minute + step * 60000) for host in "ac" for step in range(2)])
+    names = dict(collection="timeseries", metric_prefix=metric(s)["metric"])
+    same([one.series for one in s.call("timeseries_metrics", **names).metrics], [3])
+    same([cell["count"] for cell in s.drain("timeseries_scan", **names)], [1] * 9)
+
+
+@scenario
+def refused_cells_are_a_result(s):
+    done = record(s, dict(values=[1]), dict(time_ms=int(time.time() + 3600) * 1000, values=[2]))
+    same([refusal.pick("reason", "cells") for refusal in done.refusals], [("IN_FUTURE", [1])])
+
+
+@scenario
+def a_broken_query_counts_nothing_twice(s):
+    record(s, dict(values=[1]))
+    s.on("Timeseries/Query", faults.after(1, faults.broken))
+    same(len(s.call("timeseries_query", **metric(s)).points), 1)

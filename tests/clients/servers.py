@@ -1,0 +1,53 @@
+"""The real servers behind the scenarios: one node in plaintext, and one with TLS and users."""
+
+import contextlib
+import os
+import pathlib
+import tempfile
+from typing import NamedTuple
+
+import clusters
+
+UPLOAD_SECONDS = 4
+PARTITIONS = 4
+
+
+def programs():
+    return pathlib.Path(os.environ["RASPUTIN_BIN"])
+
+
+class Servers(NamedTuple):
+    """`certs` has folders for root, public and web, who may use the keys below web/."""
+
+    plain: str
+    secure: str
+    certs: pathlib.Path
+    foreign_certs: pathlib.Path
+
+    def as_root(self, *words):
+        """Runs the command line against the node with TLS."""
+        return clusters.run(clusters.find_program(programs(), "rasputin"), "--endpoints",
+                            self.secure, "--certs-dir", self.certs / "root", *words)
+
+
+@contextlib.contextmanager
+def start():
+    rasputin = clusters.find_program(programs(), "rasputin")
+    with contextlib.ExitStack() as stack:
+        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        certs, foreign = folder / "certs", folder / "foreign"
+        for one in (certs, foreign):
+            clusters.run(rasputin, "certs", "create", "--nodes=localhost+127.0.0.1", "--dir", one)
+        clusters.run(rasputin, "certs", "user", "web", "--dir", certs)
+        plain = stack.enter_context(clusters.Rasputin(programs(), folder, nodes=1, flags=[
+            f"--object-upload-seconds={UPLOAD_SECONDS}", "--autopilot=false"]))
+        secure = stack.enter_context(clusters.Rasputin(
+            programs(), folder, nodes=1, flags=[f"--certs-dir={certs / 'localhost'}"]))
+        plain.cli("collection", "create", "other")
+        plain.cli("collection", "create", "log", "--type=log", "--partitions", PARTITIONS)
+        plain.cli("collection", "create", "object", "--type=object")
+        plain.cli("collection", "create", "timeseries", "--type=timeseries")
+        servers = Servers(plain.endpoints[0], secure.endpoints[0], certs, foreign)
+        servers.as_root("role", "create", "web", "--allow", "read,write:default/web/")
+        servers.as_root("user", "create", "web", "--role", "web", "--wait")
+        yield servers

@@ -1,0 +1,152 @@
+"""Tests the client libraries against their specification. tests/clients/README.md explains it."""
+
+import argparse
+import concurrent.futures
+import os
+import pathlib
+import re
+import sys
+import time
+
+from tests.clients import bench, install, kills, matrix, servers
+from tests.clients.languages import NAMES, ROOT, Language, StepFailed, run
+
+_JOBS = int(os.environ.get("RASPUTIN_JOBS") or len(os.sched_getaffinity(0)))
+
+
+class Report:
+    """Collects the lines that tests/summary counts."""
+
+    def __init__(self):
+        self.lines = []
+
+    def add(self, name, failure=None):
+        self.lines.append(f"{'failed' if failure else 'passed'} clients: {name}")
+        if failure:
+            print(f"FAILED {name}: {failure}", flush=True)
+
+    def attempt(self, name, action, *arguments):
+        """Returns whether the action succeeded."""
+        began = time.monotonic()
+        try:
+            action(*arguments)
+        except (StepFailed, AssertionError) as error:
+            self.add(name, str(error) or repr(error))
+            return False
+        self.add(name)
+        print(f"passed {name} ({time.monotonic() - began:.0f} s)", flush=True)
+        return True
+
+    def for_each(self, languages, step, action):
+        """Returns the languages for which the action succeeded."""
+        with concurrent.futures.ThreadPoolExecutor(_JOBS) as pool:
+            passed = pool.map(lambda one: self.attempt(f"{one.name} {step}", action, one),
+                              languages)
+            return [language for language, good in zip(languages, passed) if good]
+
+
+def _drivers(languages, options):
+    return [(language, driver) for language in languages for driver in language.drivers
+            if re.search(options.driver, driver)]
+
+
+def _lint(languages, _, report):
+    report.attempt("descriptor files", run, ROOT / "client/generate.sh", "--check")
+    report.for_each(languages, "lint", lambda language: language.run("lint"))
+
+
+def _unit(languages, _, report):
+    report.for_each(languages, "unit", lambda language: language.run("unit"))
+
+
+def _scenarios(languages, options, report):
+    jobs = [(language.name, driver, matrix.names(options.only))
+            for language, driver in _drivers(languages, options)]
+    columns = {}
+    with servers.start() as running:
+        for driver, runtime, outcomes in matrix.play(jobs, running):
+            columns[driver] = outcomes
+            played = {name: one for name, one in outcomes.items()
+                      if one[1] != matrix.NOT_APPLICABLE}
+            for name, (_, failure) in played.items():
+                report.add(f"{driver} {name}", failure)
+            print(f"{driver} ({runtime}): {sum(not one[1] for one in played.values())} of "
+                  f"{len(played)} scenarios in {sum(one[0] for one in played.values()):.0f} s",
+                  flush=True)
+    if options.matrix and columns:
+        print(matrix.table(columns))
+
+
+def _variants(languages, _, report):
+    for python in (language for language in languages if language.name == "python"):
+        jobs = [("python", f"variant-{name}", [scenario])
+                for name, scenario in map(str.split, python.run("variants").splitlines())]
+        with servers.start() as running:
+            for variant, runtime, outcomes in matrix.play(jobs, running):
+                ((scenario, (_, failure)),) = outcomes.items()
+                # A driver that does not even start or answer has not been found out.
+                caught = runtime != "?" and failure and failure.startswith("AssertionError") \
+                    and "the driver " not in failure.splitlines()[0]
+                report.add(variant, None if caught else f"{scenario} did not catch it: {failure}")
+                if caught:
+                    print(f"{variant} fails {scenario}: {failure.splitlines()[0][:110]}")
+
+
+def _install(languages, _, report):
+    packaged = [language for language in languages if (language.library / "package.sh").exists()]
+    with install.Site() as site:
+        report.for_each(packaged, "from a file, with all samples", site.from_file)
+        report.for_each(packaged, "from git, with the first sample", site.from_git)
+
+
+def _kills(languages, options, report):
+    # Both runtimes of a language run the same code, so the newest one stands for them.
+    chosen = [one for one in _drivers(languages, options) if not one[1].endswith("-oldest")]
+    for driver, failure in kills.run(chosen, options.kills):
+        report.add(f"{driver} under {options.kills} kills and splits", failure)
+
+
+def _bench(languages, options, report):
+    ready = report.for_each(languages, "bench prepare", lambda one: one.run("bench", "prepare"))
+    report.attempt("bench", bench.run, ready, options.rounds, options.seconds)
+
+
+_STEPS = {"lint": _lint, "unit": _unit, "scenarios": _scenarios, "variants": _variants,
+          "install": _install, "kills": _kills, "bench": _bench}
+
+
+def _parse():
+    parser = argparse.ArgumentParser(prog="client/test.sh", description=__doc__)
+    parser.add_argument("languages", nargs="*", metavar="LANGUAGE", help=", ".join(NAMES))
+    parser.add_argument("--steps", default=",".join(list(_STEPS)[:-1]), help=",".join(_STEPS))
+    parser.add_argument("--only", default="", metavar="REGEX", help="chooses scenarios")
+    parser.add_argument("--driver", default="", metavar="REGEX", help="chooses drivers")
+    parser.add_argument("--matrix", action="store_true", help="prints each scenario's outcomes")
+    parser.add_argument("--kills", type=int, default=4, help="and as many splits (default: 4)")
+    parser.add_argument("--rounds", type=int, default=3, help="of the benchmark (default: 3)")
+    parser.add_argument("--seconds", type=int, default=3, help="of each measurement (default: 3)")
+    parser.add_argument("--events", type=pathlib.Path, help="also writes the results to this file")
+    options = parser.parse_args()
+    for chosen, known in ((options.languages, NAMES), (options.steps.split(","), _STEPS)):
+        if unknown := set(chosen) - set(known):
+            parser.error(f"'{min(unknown)}' is unknown; choose from {', '.join(known)}")
+    if not matrix.names(options.only):
+        parser.error("--only matches no scenario; see tests/clients/scenarios")
+    return options
+
+
+def main():
+    options, report = _parse(), Report()
+    languages = report.for_each([Language(name) for name in options.languages or NAMES],
+                                "prepare", lambda language: language.drivers)
+    for step in options.steps.split(",") if languages else ():
+        _STEPS[step](languages, options, report)
+    if options.events:
+        options.events.write_text("".join(line + "\n" for line in report.lines))
+    failed = sum(line.startswith("failed") for line in report.lines)
+    print(f"clients: {len(report.lines) - failed} passed, {failed} failed")
+    return int(failed > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
