@@ -1,0 +1,173 @@
+// Makes calls: it gives each its time, scope and request id, and repeats its attempts [L-2], [L-5].
+'use strict';
+
+const { parseAddress } = require('./address');
+const check = require('./arguments');
+const { Cluster } = require('./cluster');
+const { CredentialFiles } = require('./credentials');
+const { invalid } = require('./errors');
+const { Failure } = require('./failure');
+const { Repeats } = require('./repeats');
+const { RequestIds } = require('./request-ids');
+const { Scope, checkSignal } = require('./scope');
+
+/** @import * as api from '../types' */
+/** @import { OpenRoute } from './cluster' */
+/** @import { Message, Method } from './wire' */
+
+/**
+ * @typedef {object} Plan
+ * @property {Scope} scope
+ * @property {AbortSignal | undefined} signal
+ * @property {number} timeoutMs
+ * @property {number} attemptMs
+ * @property {number} attemptShare An attempt gets at most this part of the time that is left.
+ * @property {boolean} write The call can have an unknown outcome.
+ * @property {boolean} lasting The call may stay open for long.
+ */
+
+/**
+ * One attempt, which has `ms` milliseconds. It fails by throwing a Failure.
+ * @template T
+ * @typedef {(route: OpenRoute, ms: number, scope: Scope, repeats: Repeats) => Promise<T>} Attempt
+ */
+
+/**
+ * @param {Method} method
+ * @param {Message} request
+ */
+function encode(method, request) {
+  const bytes = method.encode(request);
+  check.checkSize('the request', bytes.length, check.REQUEST_BYTES_MAX);
+  return bytes;
+}
+
+class Caller {
+  /** It ends when the client is closed. */
+  scope = new Scope();
+  ids = new RequestIds();
+
+  /** @param {api.ClientOptions} options */
+  constructor(options) {
+    const endpoints = options?.endpoints ?? [];
+    const typed = typeof endpoints === 'string' ? [endpoints] : check.list(endpoints, 'endpoints');
+    if (typed.length === 0) throw invalid('endpoints must name at least one host:port');
+    this.timeoutMs = check.positiveDuration(options.timeoutMs, 'timeoutMs') ?? 10_000;
+    this.attemptMs = check.positiveDuration(options.attemptTimeoutMs, 'attemptTimeoutMs') ?? 3000;
+    this.silenceMs = check.positiveDuration(options.silenceTimeoutMs, 'silenceTimeoutMs') ?? 10_000;
+    const files = new CredentialFiles(
+      check.text(options.certsDir, 'certsDir'),
+      check.text(options.tokenFile, 'tokenFile'),
+    );
+    this.cluster = new Cluster(typed.map(parseAddress), files, this.scope);
+  }
+
+  /**
+   * Returns the plan of an ordinary read.
+   * @param {api.CallOptions} options
+   * @returns {Plan}
+   */
+  plan(options) {
+    return {
+      scope: this.scope,
+      signal: checkSignal(options.signal),
+      timeoutMs: check.positiveDuration(options.timeoutMs, 'timeoutMs') ?? this.timeoutMs,
+      attemptMs: this.attemptMs,
+      attemptShare: 1,
+      write: false,
+      lasting: false,
+    };
+  }
+
+  /**
+   * Returns the plan of a call that waits at a node. A second node must get its turn in time.
+   * @param {Plan} plan
+   * @returns {Plan}
+   */
+  waiting(plan) {
+    return { ...plan, attemptMs: Math.min(this.silenceMs, plan.timeoutMs / 2), lasting: true };
+  }
+
+  /**
+   * Makes a call without a request id.
+   * @param {Method} method
+   * @param {Message} request
+   * @param {Plan} plan
+   */
+  call(method, request, plan) {
+    const bytes = encode(method, request);
+    return this.run(plan, ({ link, credentials }, ms, scope) =>
+      link.unary(method, bytes, credentials, ms, scope),
+    );
+  }
+
+  /**
+   * Makes a call with a request id, which it adds to `request` [L-3].
+   * @param {Method} method
+   * @param {Message} request
+   * @param {Plan} plan
+   */
+  async write(method, request, plan) {
+    request.requestId = this.ids.begin();
+    try {
+      return await this.call(method, request, { ...plan, write: true });
+    } finally {
+      request.requestId.end();
+    }
+  }
+
+  /**
+   * Makes attempts until one succeeds or the call ends.
+   * @template T
+   * @param {Plan} plan
+   * @param {Attempt<T>} attempt
+   * @returns {Promise<T>}
+   */
+  async run(plan, attempt) {
+    const scope = plan.signal ? plan.scope.child(plan.signal) : plan.scope;
+    const repeats = new Repeats(plan.timeoutMs, plan.write);
+    let underWay = false;
+    try {
+      for (;;) {
+        scope.check();
+        const route = this.cluster.route(plan.lasting, repeats.refusedBy);
+        const now = performance.now();
+        if (!repeats.begin(route.credentials, now)) throw repeats.error();
+        const ms = Math.min(plan.attemptMs, (repeats.deadline - now) * plan.attemptShare);
+        try {
+          underWay = route.link !== undefined;
+          if (!underWay) await this.cluster.connect(route, ms, scope);
+          else return await attempt(/** @type {OpenRoute} */ (route), ms, scope, repeats);
+        } catch (failure) {
+          if (!(failure instanceof Failure)) throw failure;
+          underWay = false;
+          const wait = this.cluster.afterFailure(repeats, route, failure);
+          if (wait === undefined) throw repeats.error();
+          await scope.sleep(wait);
+        }
+      }
+    } catch (error) {
+      throw scope.ended && error === scope.reason ? repeats.errorAfterEnd(error, underWay) : error;
+    } finally {
+      if (plan.signal) scope.end();
+    }
+  }
+}
+
+/**
+ * Runs work of several calls in a scope of its own, which ends with it.
+ * @template T
+ * @param {Plan} plan
+ * @param {(plan: Plan) => Promise<T>} work
+ */
+async function inScope(plan, work) {
+  const scope = plan.scope.child(plan.signal);
+  try {
+    scope.check();
+    return await work({ ...plan, scope, signal: undefined });
+  } finally {
+    scope.end(invalid('the call that this belongs to has already ended'));
+  }
+}
+
+module.exports = { Caller, encode, inScope };

@@ -1,0 +1,154 @@
+// Subscriptions, watches, and waiting for a change [L-11].
+'use strict';
+
+const check = require('./arguments');
+const { inScope } = require('./caller');
+const { Cursor } = require('./cursor');
+const { invalid } = require('./errors');
+const { spanOf } = require('./intervals');
+const { GET, keyRequest, kv } = require('./operations');
+const { follow } = require('./streams');
+const { service, toBigInt, toBuffer, toLong, toOptional } = require('./wire');
+
+/** @import * as api from '../types' */
+/** @import { Caller, Plan } from './caller' */
+/** @import { Message } from './wire' */
+
+const changes = service('change', 'ChangeService');
+
+// A node needs about so long to answer a watch without a change.
+const WATCH_MIN_MS = 100;
+
+/**
+ * @param {Message} change
+ * @param {boolean} keysOnly
+ * @returns {api.Change}
+ */
+function changeOf(change, keysOnly) {
+  return {
+    key: toBuffer(change.key),
+    version: toBigInt(change.version),
+    deleted: change.deleted,
+    value: change.deleted || keysOnly ? undefined : toBuffer(change.value),
+    expires: toOptional(change.expires),
+    lease: toOptional(change.leaseId),
+    position: toBuffer(change.position),
+  };
+}
+
+/**
+ * @param {Caller} caller
+ * @param {api.SubscribeOptions} options
+ * @returns {Cursor<api.ChangeBatch>}
+ */
+function subscribe(caller, options) {
+  const keysOnly = Boolean(options.keysOnly);
+  const request = { ...spanOf(options), byKey: Boolean(options.byKey), keysOnly };
+  let mark = toBigInt(check.uint64(options.after, 'after') ?? toLong(0n));
+  /** @type {api.Change[]} */
+  let held = [];
+  const resumeRequest = () => {
+    held = [];
+    return { ...request, after: toLong(mark) };
+  };
+  return new Cursor(caller.plan(options), async function* (plan) {
+    for await (const response of follow(caller, changes.Subscribe, resumeRequest, plan)) {
+      for (const change of response.changes) held.push(changeOf(change, keysOnly));
+      const completeTo = toBigInt(response.completeTo);
+      if (response.partial && completeTo <= mark) continue;
+      if (completeTo > mark) mark = completeTo;
+      const whole = response.partial ? held.filter((change) => change.version <= mark) : held;
+      held = response.partial ? held.filter((change) => change.version > mark) : [];
+      yield [{ changes: whole, completeTo: mark }];
+    }
+  });
+}
+
+/**
+ * Asks nodes until one reports a change, or `waitMs` is over.
+ * @param {Caller} caller
+ * @param {Message} place holds the fields of a WatchRequest that name the keys.
+ * @param {bigint} from is 0 for "from now on".
+ * @param {number} waitMs
+ * @param {Plan} plan has no signal of its own.
+ * @returns {Promise<api.WaitResult>}
+ */
+async function awaitChange(caller, place, from, waitMs, plan) {
+  const until = performance.now() + waitMs;
+  let after = from;
+  let leastMs = WATCH_MIN_MS;
+  /** @type {import('./caller').Attempt<boolean>} */
+  const attempt = async ({ link, credentials }, most, scope) => {
+    const request = changes.Watch.encode({ ...place, after: toLong(after) });
+    const ms = Math.min(most, Math.max(until - performance.now(), leastMs));
+    // "From now on" must not begin again after a failure, which could hide a change.
+    after ||= 1n;
+    leastMs *= 2;
+    link.lasting++;
+    try {
+      const response = await link.unary(changes.Watch, request, credentials, ms, scope);
+      if (toBigInt(response.version) > after) after = toBigInt(response.version);
+      leastMs = WATCH_MIN_MS;
+      return response.changed;
+    } finally {
+      link.lasting--;
+    }
+  };
+  do {
+    const timeoutMs = Math.min(
+      plan.timeoutMs,
+      Math.max(until - performance.now(), 0) + plan.attemptMs,
+    );
+    if (await caller.run({ ...caller.waiting(plan), timeoutMs }, attempt)) {
+      return { changed: true, version: after };
+    }
+  } while (until - performance.now() >= WATCH_MIN_MS);
+  await plan.scope.sleep(until - performance.now());
+  return { changed: false, version: after };
+}
+
+/**
+ * @param {Caller} caller
+ * @param {api.WaitOptions} options
+ */
+function waitForChange(caller, options) {
+  const { collection, start, end } = spanOf(options);
+  if (options.key !== undefined && check.countGiven(options.prefix, options.start, options.end)) {
+    throw invalid('give either a key or an interval');
+  }
+  const place =
+    options.key === undefined
+      ? { collection, key: start, end, toEnd: end.length === 0 }
+      : keyRequest(options.key, options);
+  const after = toBigInt(check.uint64(options.after, 'after') ?? toLong(0n));
+  const waitMs = check.duration(options.waitMs, 'waitMs') ?? Infinity;
+  return inScope(caller.plan(options), (plan) => awaitChange(caller, place, after, waitMs, plan));
+}
+
+/**
+ * @param {Caller} caller
+ * @param {api.Bytes} key
+ * @param {api.WatchOptions} options
+ * @returns {Cursor<api.Entry | null>}
+ */
+function watch(caller, key, options) {
+  const place = keyRequest(key, options);
+  return new Cursor(caller.plan(options), async function* (plan) {
+    /** @type {bigint | undefined} */
+    let shown;
+    for (let seenTo = 1n; ; ) {
+      const response = await caller.call(kv.Get, place, plan);
+      const version = toBigInt(response.version);
+      for (const each of [version, toBigInt(response.readVersion)])
+        if (each > seenTo) seenTo = each;
+      if (version !== shown) yield [GET.resultOf(response, Buffer.from(place.key))];
+      shown = version;
+      // An expiry is no change. The upper 48 bits of a version are milliseconds.
+      const expires = toOptional(response.expires);
+      const waitMs = expires ? Math.max(Number((expires - seenTo) >> 16n), WATCH_MIN_MS) : Infinity;
+      seenTo = (await awaitChange(caller, place, seenTo, waitMs, plan)).version;
+    }
+  });
+}
+
+module.exports = { subscribe, waitForChange, watch };

@@ -1,0 +1,160 @@
+// The client, from which all calls begin. types/client.d.ts documents it.
+'use strict';
+
+const check = require('./arguments');
+const { Batch } = require('./batch');
+const { Caller } = require('./caller');
+const { subscribe, waitForChange, watch } = require('./changes');
+const { Collections, PartitionCounts, collectionName } = require('./collections');
+const { commit } = require('./commit');
+const { closed } = require('./errors');
+const { Leases } = require('./leases');
+const { Logs } = require('./logs');
+const { Objects } = require('./objects');
+const {
+  CAS,
+  DELETE,
+  GET,
+  SET,
+  casRequest,
+  getRequest,
+  keyRequest,
+  kv,
+  setRequest,
+} = require('./operations');
+const { Pipeline } = require('./pipeline');
+const { Scan } = require('./scan');
+const { holdSnapshot } = require('./snapshots');
+const { Timeseries } = require('./timeseries');
+const { runTransaction } = require('./transaction');
+
+/** @import * as api from '../types' */
+
+/** @implements {api.Client} */
+class Client {
+  #caller;
+  #partitions;
+
+  /** @param {api.ClientOptions} options */
+  constructor(options) {
+    this.#caller = new Caller(options);
+    this.#partitions = new PartitionCounts(this.#caller);
+    this.collections = new Collections(this.#caller, this.#partitions);
+    this.leases = new Leases(this.#caller);
+  }
+
+  /** @type {api.Client['get']} */
+  async get(key, options = {}) {
+    const request = getRequest(key, options);
+    const response = await this.#caller.call(kv.Get, request, this.#caller.plan(options));
+    return GET.resultOf(response, request.key);
+  }
+
+  /** @type {api.Client['set']} */
+  async set(key, value, options = {}) {
+    const request = setRequest(key, value, options);
+    const response = await this.#caller.write(kv.Set, request, this.#caller.plan(options));
+    return SET.resultOf(response, request.key);
+  }
+
+  /** @type {api.Client['compareAndSet']} */
+  async compareAndSet(key, value, options) {
+    const request = casRequest(key, value, options ?? {});
+    const response = await this.#caller.write(kv.Cas, request, this.#caller.plan(options));
+    return CAS.resultOf(response, request.key);
+  }
+
+  /** @type {api.Client['delete']} */
+  async delete(key, options = {}) {
+    const request = keyRequest(key, options);
+    const response = await this.#caller.write(kv.Delete, request, this.#caller.plan(options));
+    return DELETE.resultOf(response, request.key);
+  }
+
+  /** @param {api.ScanOptions} options */
+  scan(options = {}) {
+    return new Scan(this.#caller, options, this.#caller.plan(options));
+  }
+
+  /**
+   * @param {readonly api.BatchOperation[]} operations
+   * @param {api.BatchOptions} options
+   * @returns {Promise<any>}
+   */
+  async batch(operations, options = {}) {
+    return new Batch(operations).run(this.#caller, options);
+  }
+
+  /** @type {api.Client['pipeline']} */
+  pipeline(options = {}) {
+    return new Pipeline(this.#caller, this.#caller.plan(options));
+  }
+
+  /** @type {api.Client['commit']} */
+  async commit(given, options = {}) {
+    return commit(this.#caller, given, this.#caller.plan(options));
+  }
+
+  /** @type {api.Client['transaction']} */
+  async transaction(body, options = {}) {
+    return runTransaction(this.#caller, body, options);
+  }
+
+  /** @type {api.Client['snapshot']} */
+  async snapshot(intervals = {}, options = {}) {
+    const plan = this.#caller.plan(options);
+    return holdSnapshot(this.#caller, intervals, undefined, options.holdMs, plan);
+  }
+
+  /** @type {api.Client['prolongSnapshot']} */
+  async prolongSnapshot(version, intervals = {}, options = {}) {
+    check.required(version, 'the version');
+    await holdSnapshot(
+      this.#caller,
+      intervals,
+      version,
+      options.holdMs,
+      this.#caller.plan(options),
+    );
+  }
+
+  /** @type {api.Client['subscribe']} */
+  subscribe(options = {}) {
+    return subscribe(this.#caller, options);
+  }
+
+  /** @type {api.Client['watch']} */
+  watch(key, options = {}) {
+    return watch(this.#caller, key, options);
+  }
+
+  /** @type {api.Client['waitForChange']} */
+  async waitForChange(options) {
+    return waitForChange(this.#caller, options);
+  }
+
+  /** @type {api.Client['logs']} */
+  logs(collection) {
+    return new Logs(this.#caller, collectionName(collection), this.#partitions);
+  }
+
+  /** @type {api.Client['objects']} */
+  objects(collection) {
+    return new Objects(this.#caller, collectionName(collection));
+  }
+
+  /** @type {api.Client['timeseries']} */
+  timeseries(collection) {
+    return new Timeseries(this.#caller, collectionName(collection));
+  }
+
+  async close() {
+    this.#caller.scope.end(closed('client'));
+  }
+
+  [Symbol.asyncDispose]() {
+    return this.close();
+  }
+}
+
+module.exports = { Client };

@@ -1,0 +1,132 @@
+// The endpoints of a client: which one is asked, and when the client moves on [L-1].
+'use strict';
+
+const { DIAL_PATIENCE_MS, Endpoint } = require('./endpoint');
+const { Failure } = require('./failure');
+const { startTimer } = require('./scope');
+
+/** @import { Address } from './address' */
+/** @import { CredentialFiles, Credentials } from './credentials' */
+/** @import { Link } from './link' */
+/** @import { Repeats } from './repeats' */
+/** @import { Scope } from './scope' */
+
+/**
+ * Says where an attempt goes and as whom. It has no link while there is no connection.
+ * @typedef {{endpoint: Endpoint, credentials: Credentials, link: Link | undefined}} Route
+ */
+
+/** @typedef {Route & {link: Link}} OpenRoute */
+
+const AVOID_MS = 10_000;
+// A link that lets an attempt time out and was silent for so long may be dead without notice.
+const SUSPECT_AFTER_MS = 1000;
+
+class Cluster {
+  #endpoints;
+  #current;
+  #files;
+  /** @type {WeakSet<Failure>} */
+  #noted = new WeakSet();
+
+  /**
+   * @param {Address[]} addresses
+   * @param {CredentialFiles} files
+   * @param {Scope} scope is that of the client.
+   */
+  constructor(addresses, files, scope) {
+    this.#endpoints = addresses.map((address) => new Endpoint(address, scope));
+    this.#current = this.#endpoints[Math.floor(Math.random() * addresses.length)];
+    this.#files = files;
+  }
+
+  /**
+   * Chooses the route of the next attempt.
+   * @param {boolean} lasting The call may stay open for ever.
+   * @param {Set<Endpoint>} [refusedBy] are not asked again.
+   * @returns {Route}
+   */
+  route(lasting, refusedBy) {
+    let endpoint = this.#current;
+    if (refusedBy?.has(endpoint)) {
+      endpoint = this.#others().find((other) => !refusedBy.has(other)) ?? endpoint;
+    }
+    const credentials = this.#files.current();
+    return { endpoint, credentials, link: endpoint.link(credentials.tls, lasting) };
+  }
+
+  /**
+   * Says whether a stream that was opened on this route should take further work.
+   * @param {OpenRoute} route
+   */
+  isCurrent({ endpoint, credentials, link }) {
+    return endpoint === this.#current && credentials === this.#files.current() && link.usable;
+  }
+
+  /**
+   * Waits until the route's endpoint has a link. It rejects with a Failure if that takes too long.
+   * @param {Route} route
+   * @param {number} ms
+   * @param {Scope} scope
+   */
+  async connect({ endpoint, credentials }, ms, scope) {
+    const wait = scope.child();
+    const giveUp = () => wait.end(new Error('it does not answer'));
+    const stop = startTimer(Math.min(ms, DIAL_PATIENCE_MS), giveUp);
+    try {
+      await wait.race(endpoint.dial(credentials.tls));
+    } catch (cause) {
+      scope.check();
+      const all = this.#endpoints.map((each) => each.address.text).join(', ');
+      const why = `${endpoint.address.text}: ${/** @type {Error} */ (cause).message}`;
+      const refused = endpoint.refusesHandshake && !wait.ended;
+      throw Failure.ofConnection(`no node of ${all} can be reached; ${why}`, cause, refused);
+    } finally {
+      stop();
+      wait.end();
+    }
+  }
+
+  /**
+   * Draws the consequences of a failure for later attempts of all calls.
+   * @param {Route} route
+   * @param {Failure} failure
+   */
+  note({ endpoint, link }, failure) {
+    if (this.#noted.has(failure)) return;
+    this.#noted.add(failure);
+    const now = performance.now();
+    const { code, reason } = failure.details;
+    if (code === 'UNAUTHENTICATED' || (failure.unsent && endpoint.refusesHandshake)) {
+      this.#files.reread();
+    }
+    if (link && reason) link.heardAt = now;
+    if (link && code === 'DEADLINE_EXCEEDED' && now - link.heardAt >= SUSPECT_AFTER_MS)
+      link.retire();
+    if (!failure.verdict.moveOn) return;
+    endpoint.avoidedUntil = now + AVOID_MS;
+    if (endpoint !== this.#current) return;
+    const others = this.#others();
+    this.#current = others.find((other) => other.avoidedUntil <= now) ?? others[0] ?? endpoint;
+  }
+
+  /**
+   * Notes a failed attempt. Returns the wait before the next one, or `undefined` if there is none.
+   * @param {Repeats} repeats
+   * @param {Route} route
+   * @param {Failure} failure
+   */
+  afterFailure(repeats, route, failure) {
+    this.note(route, failure);
+    const renewed = route.credentials !== this.#files.current();
+    return repeats.after(failure, route.endpoint, this.#endpoints.length, renewed);
+  }
+
+  /** Returns the endpoints in their order, from behind the current one. */
+  #others() {
+    const index = this.#endpoints.indexOf(this.#current);
+    return [...this.#endpoints.slice(index + 1), ...this.#endpoints.slice(0, index)];
+  }
+}
+
+module.exports = { Cluster };

@@ -1,0 +1,100 @@
+// Creates and drops collections, and knows the number of partitions of logs.
+'use strict';
+
+const check = require('./arguments');
+const { invalid } = require('./errors');
+const { namesOf, service } = require('./wire');
+
+/** @import * as api from '../types' */
+/** @import { Caller, Plan } from './caller' */
+
+const admin = service('admin', 'CollectionService');
+const TYPES = new Map(
+  [...namesOf('rasputin.type.v1.CollectionType', 'COLLECTION_TYPE_')].map(([number, name]) => [
+    name.toLowerCase(),
+    number,
+  ]),
+);
+// Others may drop a collection, and create one of its name with other partitions.
+const REMEMBER_MS = 10_000;
+
+/** @param {unknown} name */
+function collectionName(name) {
+  return check.required(check.text(name, 'the collection'), 'the collection');
+}
+
+class PartitionCounts {
+  /** @type {Map<string, {count: number, askedAt: number}>} */
+  #known = new Map();
+  #caller;
+
+  /** @param {Caller} caller */
+  constructor(caller) {
+    this.#caller = caller;
+  }
+
+  /**
+   * @param {string} name
+   * @param {Plan} plan
+   * @returns {Promise<number>}
+   */
+  async get(name, plan) {
+    const known = this.#known.get(name);
+    const askedAt = performance.now();
+    if (known && askedAt - known.askedAt < REMEMBER_MS) return known.count;
+    const { collection } = await this.#caller.call(admin.GetCollection, { name }, plan);
+    const count = collection?.options?.partitions;
+    if (!count) throw invalid(`the collection ${name} is not of the type log`);
+    this.#known.set(name, { count, askedAt });
+    return count;
+  }
+
+  /** @param {string} name */
+  forget(name) {
+    this.#known.delete(name);
+  }
+}
+
+/** @implements {api.Collections} */
+class Collections {
+  #caller;
+  #partitions;
+
+  /**
+   * @param {Caller} caller
+   * @param {PartitionCounts} partitions
+   */
+  constructor(caller, partitions) {
+    this.#caller = caller;
+    this.#partitions = partitions;
+  }
+
+  /** @type {api.Collections['create']} */
+  async create(name, options = {}) {
+    const type = TYPES.get(options.type ?? 'kv');
+    if (!type) throw invalid('type must be kv, log, object or timeseries');
+    const partitions = check.integer(options.partitions, 'partitions', 1, 2 ** 32 - 1);
+    await this.#change(admin.CreateCollection, { name, type, options: { partitions } }, options);
+  }
+
+  /** @type {api.Collections['drop']} */
+  async drop(name, options = {}) {
+    await this.#change(admin.DropCollection, { name }, options);
+  }
+
+  /**
+   * @param {import('./wire').Method} method
+   * @param {import('./wire').Message} request
+   * @param {api.CallOptions} options
+   */
+  async #change(method, request, options) {
+    const name = collectionName(request.name);
+    try {
+      await this.#caller.call(method, request, { ...this.#caller.plan(options), write: true });
+    } finally {
+      this.#partitions.forget(name);
+    }
+  }
+}
+
+module.exports = { Collections, PartitionCounts, collectionName };

@@ -1,0 +1,117 @@
+// One node as the user has named it: its links, and the making of new ones [L-1].
+'use strict';
+
+const { Link } = require('./link');
+const { HandshakeError, probe } = require('./probe');
+const { startTimer } = require('./scope');
+
+/** @import { Address } from './address' */
+/** @import { TlsFiles } from './credentials' */
+/** @import { Scope } from './scope' */
+
+// After so long a further connection is begun beside the first, whose packets may have been lost.
+const DIAL_PATIENCE_MS = 1000;
+const DIAL_MAX_MS = 10_000;
+const REDIAL_FIRST_MS = 25;
+const REDIAL_MAX_MS = 400;
+// A node takes 1,024 calls on a connection. Those that last must leave room for the others.
+const LASTING_CALLS_MAX = 500;
+// A host that hangs up in so many handshakes in a row refuses them.
+const HANG_UPS_MAX = 3;
+
+class Endpoint {
+  avoidedUntil = 0;
+  /** The last connection has failed in a way that another try will not change. */
+  refusesHandshake = false;
+  /** @type {Link[]} */
+  #links = [];
+  /** @type {{files: TlsFiles | undefined, done: Promise<void>, renewAt: number} | undefined} */
+  #dial;
+  #failures = 0;
+  #hangUps = 0;
+  #scope;
+
+  /**
+   * @param {Address} address
+   * @param {Scope} scope is that of the client.
+   */
+  constructor(address, scope) {
+    this.address = address;
+    this.#scope = scope;
+    scope.onEnd(() => {
+      for (const link of this.#links.splice(0)) link.retire();
+    });
+  }
+
+  /**
+   * Returns a link that can take a call now.
+   * @param {TlsFiles | undefined} files
+   * @param {boolean} lasting
+   * @returns {Link | undefined}
+   */
+  link(files, lasting) {
+    for (const link of this.#links) {
+      if (link.files !== files || !link.usable) {
+        link.retire();
+        this.#links = this.#links.filter((other) => other !== link);
+      } else if (!lasting || link.lasting < LASTING_CALLS_MAX) {
+        return link;
+      }
+    }
+    return undefined;
+  }
+
+  /**
+   * Makes a link. Calls share one try, and also its error for a short while.
+   * @param {TlsFiles | undefined} files
+   */
+  dial(files) {
+    const now = performance.now();
+    if (this.#dial && this.#dial.files === files && now < this.#dial.renewAt)
+      return this.#dial.done;
+    const done = this.#connect(files).then(
+      () => {
+        this.#failures = this.#hangUps = 0;
+        this.refusesHandshake = false;
+        this.#dial = undefined;
+      },
+      (error) => {
+        const inHandshake = error instanceof HandshakeError;
+        this.#hangUps = inHandshake ? this.#hangUps + 1 : 0;
+        this.refusesHandshake = inHandshake && (!error.hungUp || this.#hangUps >= HANG_UPS_MAX);
+        const pause = Math.min(REDIAL_FIRST_MS * 2 ** this.#failures++, REDIAL_MAX_MS);
+        dial.renewAt = performance.now() + pause;
+        throw error;
+      },
+    );
+    const dial = { files, done, renewAt: now + DIAL_PATIENCE_MS };
+    this.#dial = dial;
+    return done;
+  }
+
+  /** @param {TlsFiles | undefined} files */
+  async #connect(files) {
+    const scope = this.#scope.child();
+    const stop = startTimer(DIAL_MAX_MS, () => scope.end(new Error('it does not answer')), false);
+    /** @type {Link | undefined} */
+    let link;
+    try {
+      link = new Link(await probe(scope, this.address, files), this.address, files);
+      await link.connect(scope);
+      scope.check();
+      // A try that began later may have been faster.
+      const hasRoom = (/** @type {Link} */ other) =>
+        other.files === files && other.usable && other.lasting < LASTING_CALLS_MAX;
+      if (this.#links.some(hasRoom)) link.retire();
+      else this.#links.push(link);
+    } catch (error) {
+      link?.retire();
+      throw error;
+    } finally {
+      stop();
+      scope.end();
+    }
+  }
+}
+
+module.exports = { DIAL_PATIENCE_MS, Endpoint };

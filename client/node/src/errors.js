@@ -1,0 +1,132 @@
+// The classes of errors, and the choice among them [L-6].
+'use strict';
+
+/** @import * as api from '../types' */
+
+/** @implements {api.RasputinError} */
+class RasputinError extends Error {
+  /**
+   * @param {string} message
+   * @param {api.ErrorDetails} details
+   */
+  constructor(message, details) {
+    super(message, details.cause === undefined ? undefined : { cause: details.cause });
+    Object.defineProperty(this, 'name', {
+      value: new.target.name,
+      configurable: true,
+      writable: true,
+    });
+    this.code = details.code;
+    this.reason = details.reason;
+    /** @type {boolean} */
+    this.outcomeUnknown = this instanceof OutcomeUnknownError;
+    this.oldestVersion = details.oldestVersion;
+    this.oldestOffset = details.oldestOffset;
+    this.endOffset = details.endOffset;
+  }
+}
+
+class AlreadyExistsError extends RasputinError {}
+class ClosedError extends RasputinError {}
+class ConflictError extends RasputinError {}
+class DeadlineExceededError extends RasputinError {}
+class FailedPreconditionError extends RasputinError {}
+class HistoryGoneError extends RasputinError {}
+class InvalidArgumentError extends RasputinError {}
+class NotFoundError extends RasputinError {}
+class OffsetOutOfRangeError extends RasputinError {}
+class OutcomeUnknownError extends RasputinError {}
+class PermissionDeniedError extends RasputinError {}
+class ResourceExhaustedError extends RasputinError {}
+class UnauthenticatedError extends RasputinError {}
+class UnavailableError extends RasputinError {}
+
+/** @type {Partial<Record<api.ErrorReason, typeof RasputinError>>} */
+const CLASS_OF_REASON = {
+  CONFLICT: ConflictError,
+  HISTORY_GONE: HistoryGoneError,
+  OFFSET_OUT_OF_RANGE: OffsetOutOfRangeError,
+};
+
+/** @type {Partial<Record<api.ErrorCode, typeof RasputinError>>} */
+const CLASS_OF_CODE = {
+  ALREADY_EXISTS: AlreadyExistsError,
+  DEADLINE_EXCEEDED: DeadlineExceededError,
+  FAILED_PRECONDITION: FailedPreconditionError,
+  INVALID_ARGUMENT: InvalidArgumentError,
+  NOT_FOUND: NotFoundError,
+  PERMISSION_DENIED: PermissionDeniedError,
+  RESOURCE_EXHAUSTED: ResourceExhaustedError,
+  UNAUTHENTICATED: UnauthenticatedError,
+  UNAVAILABLE: UnavailableError,
+};
+
+/**
+ * Makes the error of a call that has written nothing.
+ * @param {string} message
+ * @param {api.ErrorDetails} details
+ */
+function refusal(message, details) {
+  const byReason = details.reason && CLASS_OF_REASON[details.reason];
+  return new (byReason ?? CLASS_OF_CODE[details.code] ?? RasputinError)(message, details);
+}
+
+/**
+ * Makes the error of a write that may have been executed.
+ * @param {RasputinError} cause is the error of its last attempt.
+ */
+function unknownOutcome(cause) {
+  return new OutcomeUnknownError(
+    `the write may or may not have taken effect, so read before you write again: ${cause.message}`,
+    {
+      code: 'UNKNOWN',
+      reason: cause.reason === 'SESSION_EXPIRED' ? cause.reason : 'OUTCOME_UNKNOWN',
+      cause,
+    },
+  );
+}
+
+/**
+ * @param {string} message
+ * @param {unknown} [cause]
+ */
+function invalid(message, cause) {
+  return refusal(message, { code: 'INVALID_ARGUMENT', reason: 'INVALID_ARGUMENT', cause });
+}
+
+/** @param {string} message */
+function unmet(message) {
+  return refusal(message, { code: 'FAILED_PRECONDITION', reason: 'FAILED_PRECONDITION' });
+}
+
+/** @param {string} what */
+function closed(what) {
+  return new ClosedError(`the ${what} is closed`, { code: 'CANCELLED' });
+}
+
+/** Marks a promise as handled, where its error is reported in another way or does not matter. */
+function ignore() {}
+
+module.exports = {
+  AlreadyExistsError,
+  ClosedError,
+  ConflictError,
+  DeadlineExceededError,
+  FailedPreconditionError,
+  HistoryGoneError,
+  InvalidArgumentError,
+  NotFoundError,
+  OffsetOutOfRangeError,
+  OutcomeUnknownError,
+  PermissionDeniedError,
+  RasputinError,
+  ResourceExhaustedError,
+  UnauthenticatedError,
+  UnavailableError,
+  closed,
+  ignore,
+  invalid,
+  refusal,
+  unknownOutcome,
+  unmet,
+};

@@ -1,0 +1,180 @@
+// One established gRPC connection, and single attempts on it. A link that has lost its connection
+// is replaced, so gRPC's own waits for reconnecting and for resolving names never apply [L-1].
+'use strict';
+
+const { isIP } = require('node:net');
+const grpc = require('@grpc/grpc-js');
+const { joinAddress } = require('./address');
+const { checkNode } = require('./credentials');
+const { ignore } = require('./errors');
+const { Failure } = require('./failure');
+const { TIMER_MAX_MS } = require('./scope');
+
+/** @import { Address } from './address' */
+/** @import { Credentials, TlsFiles } from './credentials' */
+/** @import { Scope } from './scope' */
+/** @import { Message, Method } from './wire' */
+
+const { CONNECTING, IDLE, READY } = grpc.connectivityState;
+
+/** @type {grpc.ChannelOptions} */
+const CHANNEL_OPTIONS = {
+  'grpc.enable_channelz': 0,
+  'grpc.enable_http_proxy': 0,
+  'grpc.enable_retries': 0,
+  'grpc.max_receive_message_length': -1,
+  'grpc.use_local_subchannel_pool': 1,
+  'grpc-node.flow_control_window': 1 << 20,
+};
+
+/** @param {Buffer} bytes */
+const alreadyEncoded = (bytes) => bytes;
+
+/** @param {Credentials} credentials */
+function headersOf({ token }) {
+  const headers = new grpc.Metadata();
+  if (token !== undefined) headers.set('authorization', `Bearer ${token}`);
+  return headers;
+}
+
+/** @param {number} ms */
+function deadlineIn(ms) {
+  return ms === Infinity ? {} : { deadline: Date.now() + Math.min(Math.ceil(ms), TIMER_MAX_MS) };
+}
+
+class Link {
+  /** The node has last answered at this time. */
+  heardAt = performance.now();
+  /** So many calls are open that may last for ever. */
+  lasting = 0;
+  #open = 0;
+  #retired = false;
+  #client;
+  #channel;
+
+  /**
+   * @param {string} ip
+   * @param {Address} address
+   * @param {TlsFiles | undefined} files
+   */
+  constructor(ip, { host, port, text }, files) {
+    /** @type {grpc.ChannelOptions} */
+    const options = { ...CHANNEL_OPTIONS, 'grpc.default_authority': text };
+    let security = grpc.credentials.createInsecure();
+    if (files) {
+      // gRPC always sends a server name, which TLS forbids to be an IP address.
+      options['grpc.ssl_target_name_override'] = isIP(host) ? 'rasputin.invalid' : host;
+      security = grpc.credentials.createSsl(files.ca, files.key, files.cert, {
+        checkServerIdentity: (_name, peer) => checkNode(host, peer),
+        rejectUnauthorized: true,
+      });
+    }
+    this.files = files;
+    this.#client = new grpc.Client(`dns:${joinAddress(ip, port)}`, security, options);
+    this.#channel = this.#client.getChannel();
+  }
+
+  /** @param {Scope} scope */
+  async connect(scope) {
+    let state = this.#channel.getConnectivityState(true);
+    while (state === IDLE || state === CONNECTING) {
+      await scope.race(
+        new Promise((resolve) => this.#channel.watchConnectivityState(state, Infinity, resolve)),
+      );
+      state = this.#channel.getConnectivityState(true);
+    }
+    if (state !== READY) throw new Error('the connection broke while it was made');
+  }
+
+  get usable() {
+    return !this.#retired && this.#channel.getConnectivityState(false) === READY;
+  }
+
+  /** Takes no further calls, and closes the connection when the open ones have ended. */
+  retire() {
+    if (this.#retired) return;
+    this.#retired = true;
+    if (this.#open === 0) this.#client.close();
+  }
+
+  #callEnded() {
+    if (--this.#open === 0 && this.#retired) this.#client.close();
+  }
+
+  /**
+   * Sends one message and waits for one. It rejects with a Failure, or with the scope's reason.
+   * @param {Method} method
+   * @param {Buffer} request
+   * @param {Credentials} credentials
+   * @param {number} ms
+   * @param {Scope} scope
+   * @returns {Promise<Message>}
+   */
+  unary(method, request, credentials, ms, scope) {
+    return new Promise((resolve, reject) => {
+      const forget = scope.onEnd(() => {
+        reject(scope.reason);
+        call.cancel();
+      });
+      const call = this.#client.makeUnaryRequest(
+        method.path,
+        alreadyEncoded,
+        method.decode,
+        request,
+        headersOf(credentials),
+        deadlineIn(ms),
+        (error, response) => {
+          forget();
+          this.#callEnded();
+          if (error) return reject(Failure.ofStatus(error));
+          this.heardAt = performance.now();
+          resolve(/** @type {Message} */ (response));
+        },
+      );
+      this.#open++;
+    });
+  }
+
+  /**
+   * Sends one message, and returns the stream of answers.
+   * @param {Method} method
+   * @param {Buffer} request
+   * @param {Credentials} credentials
+   * @param {number} ms is `Infinity` for a stream without a deadline.
+   */
+  serverStream(method, request, credentials, ms) {
+    const call = this.#client.makeServerStreamRequest(
+      method.path,
+      alreadyEncoded,
+      method.decode,
+      request,
+      headersOf(credentials),
+      deadlineIn(ms),
+    );
+    return this.#track(call);
+  }
+
+  /**
+   * @param {Method} method
+   * @param {Credentials} credentials
+   */
+  duplexStream(method, credentials) {
+    const { path, encode, decode } = method;
+    return this.#track(
+      this.#client.makeBidiStreamRequest(path, encode, decode, headersOf(credentials)),
+    );
+  }
+
+  /**
+   * @template {import('node:events').EventEmitter} T
+   * @param {T} call
+   */
+  #track(call) {
+    this.#open++;
+    // The event `status` tells of every end, also of an error.
+    call.on('error', ignore).once('status', () => this.#callEnded());
+    return call;
+  }
+}
+
+module.exports = { Link };

@@ -1,0 +1,255 @@
+// The calls for one collection of the type `log`.
+'use strict';
+
+const check = require('./arguments');
+const { partitionOf } = require('./checksums');
+const { Cursor } = require('./cursor');
+const { invalid } = require('./errors');
+const { log, readLog } = require('./log-reader');
+const { EMPTY, toBigInt, toNumber, toOptional } = require('./wire');
+
+/** @import * as api from '../types' */
+/** @import { Caller, Plan } from './caller' */
+/** @import { PartitionCounts } from './collections' */
+/** @import { Message } from './wire' */
+
+/** @param {{partition?: number | undefined}} options */
+function partitionIn(options) {
+  return check.integer(options.partition, 'partition', 0, 2 ** 32 - 1);
+}
+
+/** @param {api.GroupPartition} options */
+function groupFields(options) {
+  return {
+    partition: partitionIn(options),
+    group: check.required(check.text(options.group, 'group'), 'group'),
+  };
+}
+
+/** @param {{lease: bigint}} options */
+function leaseIn(options) {
+  return check.required(check.id(options.lease, 'lease'), 'lease');
+}
+
+/** @param {api.NewPosition} position */
+function positionFields(position) {
+  return {
+    ...groupFields(position),
+    nextOffset: check.required(check.uint64(position.nextOffset, 'nextOffset'), 'nextOffset'),
+    claim: check.uint64(position.claim, 'claim'),
+    expectedOffset: check.uint64(position.expectedOffset, 'expectedOffset'),
+  };
+}
+
+/** @param {api.NewRecord} record */
+function recordOf(record) {
+  if (record?.key === undefined && record?.value === undefined && !record?.headers) {
+    throw invalid('a record must be an object with a key, a value or headers');
+  }
+  return {
+    key: check.bytes(record.key ?? EMPTY, 'the key of a record'),
+    value: check.bytes(record.value ?? EMPTY, 'the value of a record'),
+    headers: check.list(record.headers ?? [], 'headers').map((pair) => {
+      const [name, value] = check.list(pair, 'a header');
+      return {
+        name: check.bytes(name, 'the name of a header'),
+        value: check.bytes(value, 'the value of a header'),
+      };
+    }),
+  };
+}
+
+/**
+ * @param {Message[]} pages
+ * @returns {api.StreamDescription}
+ */
+function descriptionOf(pages) {
+  /** @type {(field: string) => Message[]} */
+  const all = (field) => pages.flatMap((page) => page[field]);
+  return {
+    partitionCount: pages[0].partitionCount,
+    partitions: all('partitions').map(({ partition, oldestOffset, endOffset, sizeBytes }) => ({
+      partition,
+      oldestOffset: toBigInt(oldestOffset),
+      endOffset: toBigInt(endOffset),
+      sizeBytes: toNumber(sizeBytes),
+    })),
+    positions: all('positions').map(({ partition, group, nextOffset }) => ({
+      partition,
+      group,
+      nextOffset: toBigInt(nextOffset),
+    })),
+    claims: all('claims').map(({ partition, group, number, leaseId }) => ({
+      partition,
+      group,
+      claim: toBigInt(number),
+      lease: toBigInt(leaseId),
+    })),
+    members: all('members').map(({ group, leaseId }) => ({ group, lease: toBigInt(leaseId) })),
+  };
+}
+
+/** @implements {api.Logs} */
+class Logs {
+  #caller;
+  #collection;
+  #partitions;
+
+  /**
+   * @param {Caller} caller
+   * @param {string} collection
+   * @param {PartitionCounts} partitions
+   */
+  constructor(caller, collection, partitions) {
+    this.#caller = caller;
+    this.#collection = collection;
+    this.#partitions = partitions;
+  }
+
+  /** @type {api.Logs['append']} */
+  async append(stream, records, options = {}) {
+    const plan = this.#caller.plan(options);
+    const request = this.#request(stream, {
+      records: check.list(records, 'the records').map(recordOf),
+      expectedOffset: check.uint64(options.expectedOffset, 'expectedOffset'),
+      durability: check.durability(options),
+      timeMs: check.time(options.time, 'time'),
+    });
+    request.partition = partitionIn(options) ?? (await this.#partitionOf(request.records, plan));
+    const { success, firstOffset, version, early } = await this.#caller.write(
+      log.Append,
+      request,
+      plan,
+    );
+    return {
+      success,
+      partition: request.partition,
+      firstOffset: early ? undefined : toBigInt(firstOffset),
+      version: toBigInt(version),
+      early,
+    };
+  }
+
+  /**
+   * @param {Message[]} records
+   * @param {Plan} plan
+   */
+  async #partitionOf(records, plan) {
+    const keys = records.map((record) => record.key).filter((key) => key.length > 0);
+    if (keys.length === 0) return 0;
+    const count = await this.#partitions.get(this.#collection, plan);
+    const [first, ...others] = keys.map((key) => partitionOf(key, count));
+    if (others.every((other) => other === first)) return first;
+    throw invalid('the keys belong to different partitions, but an append is atomic; divide it');
+  }
+
+  /** @type {api.Logs['read']} */
+  read(stream, options = {}) {
+    return readLog(
+      this.#caller,
+      this.#request(stream, { partition: partitionIn(options) }),
+      options,
+    );
+  }
+
+  /** @type {api.Logs['trim']} */
+  async trim(stream, options) {
+    const request = this.#request(stream, {
+      partition: partitionIn(options),
+      before: check.required(check.uint64(options.before, 'before'), 'before'),
+      beyondEnd: Boolean(options.beyondEnd),
+    });
+    const plan = { ...this.#caller.plan(options), write: true };
+    const { oldestOffset } = await this.#caller.call(log.Trim, request, plan);
+    return { oldestOffset: toBigInt(oldestOffset) };
+  }
+
+  /** @type {api.Logs['describe']} */
+  async describe(stream, options = {}) {
+    const plan = this.#caller.plan(options);
+    const request = this.#request(stream, {
+      group: check.text(options.group, 'group'),
+      at: check.id(options.at, 'at'),
+    });
+    const pages = [];
+    do {
+      pages.push(await this.#caller.call(log.Describe, request, plan));
+      request.pageToken = pages[pages.length - 1].nextPageToken;
+    } while (request.pageToken.length > 0);
+    return descriptionOf(pages);
+  }
+
+  /** @type {api.Logs['list']} */
+  list(options = {}) {
+    const caller = this.#caller;
+    /** @type {Message} */
+    const request = {
+      collection: this.#collection,
+      prefix: check.bytes(options.prefix ?? EMPTY, 'prefix'),
+    };
+    return new Cursor(caller.plan(options), async function* (plan) {
+      for (let more = true; more; ) {
+        const page = await caller.call(log.List, request, plan);
+        if (page.streams.length > 0) request.after = Buffer.from(page.streams.at(-1));
+        more = page.more;
+        yield page.streams;
+      }
+    });
+  }
+
+  /** @type {api.Logs['setPosition']} */
+  async setPosition(stream, options) {
+    const response = await this.#write(log.SetPosition, stream, positionFields(options), options);
+    return {
+      success: response.success,
+      nextOffset: toBigInt(response.nextOffset),
+      claim: toOptional(response.claim),
+      version: toBigInt(response.version),
+    };
+  }
+
+  /** @type {api.Logs['join']} */
+  async join(stream, options) {
+    const fields = { ...groupFields(options), leaseId: leaseIn(options) };
+    await this.#write(log.Join, stream, fields, options);
+  }
+
+  /** @type {api.Logs['claim']} */
+  async claim(stream, options) {
+    const fields = { ...groupFields(options), leaseId: leaseIn(options) };
+    const response = await this.#write(log.Claim, stream, fields, options);
+    return {
+      success: response.success,
+      nextOffset: toBigInt(response.nextOffset),
+      claim: toBigInt(response.claim),
+      lease: toBigInt(response.leaseId),
+    };
+  }
+
+  /** @type {api.Logs['release']} */
+  async release(stream, options) {
+    const claim = check.required(check.id(options.claim, 'claim'), 'claim');
+    await this.#write(log.Release, stream, { ...groupFields(options), claim }, options);
+  }
+
+  /**
+   * @param {api.Bytes} stream
+   * @param {Message} fields
+   * @returns {Message}
+   */
+  #request(stream, fields) {
+    return { collection: this.#collection, stream: check.bytes(stream, 'the stream'), ...fields };
+  }
+
+  /**
+   * @param {import('./wire').Method} method
+   * @param {api.Bytes} stream
+   * @param {Message} fields
+   * @param {api.CallOptions} options
+   */
+  #write(method, stream, fields, options) {
+    return this.#caller.write(method, this.#request(stream, fields), this.#caller.plan(options));
+  }
+}
+
+module.exports = { Logs, positionFields };

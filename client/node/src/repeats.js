@@ -1,0 +1,135 @@
+// The state of one call or one operation of a pipeline across its attempts: whether and when it
+// is repeated [L-2], [L-5], and which error it ends with [L-6].
+'use strict';
+
+const { ClosedError, unknownOutcome } = require('./errors');
+const { Failure } = require('./failure');
+
+/** @import { Credentials } from './credentials' */
+/** @import { Endpoint } from './endpoint' */
+
+const FIRST_WAIT_MS = 4;
+const WAIT_MAX_MS = 400;
+const ATTEMPT_MIN_MS = 50;
+const OVERLOADS_MAX = 5;
+
+/**
+ * Returns the wait before the next repeat, or `undefined` if the call ends.
+ * @param {number} waits is the number of earlier waits.
+ * @param {number} adviceMs
+ * @param {number} leftMs
+ */
+function nextWait(waits, adviceMs, leftMs, mostMs = WAIT_MAX_MS) {
+  if (adviceMs >= leftMs) return undefined;
+  const backoff = Math.min(FIRST_WAIT_MS * 2 ** waits, mostMs) * (1 - Math.random() / 2);
+  const advised = adviceMs * (1 + Math.random() / 2);
+  return Math.max(adviceMs, Math.min(Math.max(backoff, advised), leftMs / 2));
+}
+
+class Repeats {
+  /** Some attempt of a write may have been executed. */
+  unknown = false;
+  /** @type {Failure | undefined} */
+  last;
+  /**
+   * These endpoints have refused the call for a reason of their own.
+   * @type {Set<Endpoint> | undefined}
+   */
+  refusedBy;
+  /** @type {Set<Endpoint> | undefined} */
+  #tried;
+  /** @type {Failure | undefined} */
+  #refusal;
+  /** @type {string | undefined} */
+  #user;
+  #waits = 0;
+  #overloads = 0;
+  #attemptMinMs;
+  #write;
+
+  /**
+   * @param {number} timeoutMs
+   * @param {boolean} write
+   */
+  constructor(timeoutMs, write, now = performance.now()) {
+    this.deadline = now + timeoutMs;
+    this.#attemptMinMs = Math.min(ATTEMPT_MIN_MS, timeoutMs / 8);
+    this.#write = write;
+  }
+
+  /**
+   * Says whether an attempt may begin now. Request ids count for each user, so a write that may
+   * have been executed stays with its user [L-10].
+   * @param {Credentials} credentials
+   */
+  begin(credentials, now = performance.now()) {
+    if (this.unknown && credentials.user !== this.#user) return false;
+    this.#user = credentials.user;
+    return this.deadline - now >= this.#attemptMinMs;
+  }
+
+  /**
+   * Notes a failed attempt. Returns the wait before the next one, or `undefined` if there is none.
+   * @param {Failure} failure
+   * @param {Endpoint} endpoint
+   * @param {number} endpoints is the number of all endpoints.
+   * @param {boolean} renewed The credentials have changed since the attempt began.
+   */
+  after(failure, endpoint, endpoints, renewed) {
+    const { repeat, unknown } = failure.verdict;
+    this.last = failure;
+    this.unknown ||= this.#write && unknown;
+    if (repeat === 'no') return undefined;
+    if (repeat === 'overload' && ++this.#overloads === OVERLOADS_MAX) return undefined;
+    if (renewed) {
+      this.#tried = this.#refusal = this.refusedBy = undefined;
+    } else if (repeat === 'each_endpoint' || failure.unsent) {
+      if (this.#hasAskedAll(failure, endpoint, endpoints)) return undefined;
+    }
+    const leftMs = this.deadline - performance.now();
+    const wait = nextWait(this.#waits++, failure.retryAfterMs, leftMs);
+    return wait !== undefined && leftMs - wait >= this.#attemptMinMs ? wait : undefined;
+  }
+
+  /**
+   * A node's refusal stands if the others are down. A failed handshake stands only if all fail so.
+   * @param {Failure} failure
+   * @param {Endpoint} endpoint
+   * @param {number} endpoints
+   */
+  #hasAskedAll(failure, endpoint, endpoints) {
+    this.#tried = (this.#tried ?? new Set()).add(endpoint);
+    if (failure.verdict.repeat === 'each_endpoint') {
+      this.refusedBy = (this.refusedBy ?? new Set()).add(endpoint);
+      if (!failure.unsent) this.#refusal = failure;
+    }
+    if (this.#refusal && this.#tried.size === endpoints) {
+      this.last = this.#refusal;
+      return true;
+    }
+    return this.refusedBy?.size === endpoints;
+  }
+
+  /** Returns the error of a call that gets no further attempt. */
+  error() {
+    const failure =
+      this.last ??
+      new Failure('the time ran out before the request could be sent', {
+        code: 'DEADLINE_EXCEEDED',
+        reason: 'DEADLINE_EXCEEDED',
+      });
+    return failure.toError(this.unknown);
+  }
+
+  /**
+   * Returns the error of a call whose scope has ended. The reason of a signal stays as it is.
+   * @param {unknown} reason
+   * @param {boolean} underWay An attempt was sent and has no answer.
+   */
+  errorAfterEnd(reason, underWay) {
+    const unknown = this.unknown || (this.#write && underWay);
+    return unknown && reason instanceof ClosedError ? unknownOutcome(reason) : reason;
+  }
+}
+
+module.exports = { Repeats, nextWait };

@@ -1,0 +1,77 @@
+// The request ids of one client or pipeline, which make a repeated write take effect once [L-3].
+'use strict';
+
+const { randomBytes } = require('node:crypto');
+const { toLong } = require('./wire');
+
+// The cluster remembers so many requests of each client id.
+const WINDOW = 1024;
+
+/** The numbers of one client id. */
+class Session {
+  clientId = toLong(randomBytes(8).readBigUInt64BE() || 1n);
+  next = 1;
+  /** This is the lowest number of a write that has not ended. */
+  lowest = 1;
+  /**
+   * Writes above `lowest` that have ended are kept here, with the count of their numbers.
+   * @type {Map<number, number>}
+   */
+  #ended = new Map();
+
+  /**
+   * @param {number} sequence
+   * @param {number} count
+   */
+  end(sequence, count) {
+    if (sequence !== this.lowest) {
+      this.#ended.set(sequence, count);
+      return;
+    }
+    for (let step = count; step > 0; step = this.#ended.get(this.lowest) ?? 0) {
+      this.#ended.delete(this.lowest);
+      this.lowest += step;
+    }
+  }
+}
+
+/** The fields of a RequestId, for one write. */
+class RequestId {
+  #session;
+  #count;
+
+  /**
+   * @param {Session} session
+   * @param {number} count
+   */
+  constructor(session, count) {
+    this.clientId = session.clientId;
+    this.sequence = session.next;
+    this.ackedBelow = session.lowest;
+    this.issuedAtMs = Date.now();
+    this.#session = session;
+    this.#count = count;
+    session.next += count;
+  }
+
+  /** Promises that the write is not sent again. It must be called once. */
+  end() {
+    this.#session.end(this.sequence, this.#count);
+  }
+}
+
+class RequestIds {
+  #session = new Session();
+
+  /** Says whether a write of so many numbers can keep the client id. */
+  hasRoom(count = 1) {
+    return this.#session.next + count - this.#session.lowest <= WINDOW;
+  }
+
+  begin(count = 1) {
+    if (!this.hasRoom(count)) this.#session = new Session();
+    return new RequestId(this.#session, count);
+  }
+}
+
+module.exports = { RequestId, RequestIds };

@@ -1,0 +1,29 @@
+// Takes and prolongs snapshots.
+'use strict';
+
+const check = require('./arguments');
+const { spanOf } = require('./intervals');
+const { service, toBigInt } = require('./wire');
+
+/** @import * as api from '../types' */
+/** @import { Caller, Plan } from './caller' */
+
+const txn = service('txn', 'TxnService');
+
+/**
+ * @param {Caller} caller
+ * @param {api.Interval | readonly api.Interval[]} intervals
+ * @param {bigint | undefined} version is that of the snapshot to prolong.
+ * @param {number | undefined} holdMs
+ * @param {Plan} plan
+ */
+async function holdSnapshot(caller, intervals, version, holdMs, plan) {
+  const request = {
+    intervals: [intervals].flat().map(spanOf),
+    at: check.id(version, 'the version'),
+    holdMs: check.positiveDuration(holdMs, 'holdMs'),
+  };
+  return toBigInt((await caller.call(txn.Snapshot, request, plan)).version);
+}
+
+module.exports = { holdSnapshot, txn };

@@ -1,0 +1,268 @@
+// Transactions: a run remembers its reads and writes, and commits if nothing that it has read has
+// changed. After a conflict the user's function runs again [L-11].
+'use strict';
+
+const check = require('./arguments');
+const { inScope } = require('./caller');
+const { comparisonOf, operationOf, positionOf, sendCommit } = require('./commit');
+const { ConflictError, RasputinError, invalid, refusal, unmet } = require('./errors');
+const { isBelow, keyAfter, spanOf } = require('./intervals');
+const { DELETE, SET, keyRequest, kv, setRequest } = require('./operations');
+const { nextWait } = require('./repeats');
+const { Scan } = require('./scan');
+const { toBuffer, toLong } = require('./wire');
+
+/** @import * as api from '../types' */
+/** @import { Caller, Plan } from './caller' */
+/** @import { Span } from './intervals' */
+/** @import { Message } from './wire' */
+
+// These limits are those of a commit.
+const INTERVAL_ROWS_MAX = 1000;
+const KEY_BYTES_MAX = 1 << 20;
+// A longer wait would leave a busy key to those who have just won it.
+const WAIT_MAX_MS = 64;
+
+/** What one run has read and wants to write, as parts of a CommitRequest. */
+class Footprint {
+  ended = false;
+  /** @type {Message[]} */
+  required = [];
+  /** @type {Message[]} */
+  reads = [];
+  /** @type {Message[]} */
+  positions = [];
+  /** @type {Map<string, Message>} */
+  writes = new Map();
+
+  /**
+   * Notes that a span holds exactly these entries.
+   * @param {Span} span
+   * @param {api.Entry[]} entries
+   */
+  protect({ collection, start, end }, entries) {
+    for (let first = 0; first === 0 || first < entries.length; first += INTERVAL_ROWS_MAX) {
+      const rows = entries
+        .slice(first, first + INTERVAL_ROWS_MAX)
+        .map(({ key, version }) => ({ key, version: toLong(version) }));
+      this.reads.push({
+        collection,
+        key: first === 0 ? start : entries[first].key,
+        interval: { end: entries[first + INTERVAL_ROWS_MAX]?.key ?? end, rows },
+      });
+    }
+  }
+}
+
+/** @param {Message} request */
+function placeOf({ collection, key }) {
+  return `${collection}\0${key.toString('latin1')}`;
+}
+
+/** @implements {api.Transaction} */
+class Transaction {
+  /** @type {Map<string, Promise<Buffer | null>>} */
+  #values = new Map();
+  #caller;
+  #plan;
+  #collection;
+  #footprint;
+
+  /**
+   * @param {Caller} caller
+   * @param {Plan} plan
+   * @param {string | undefined} collection
+   * @param {Footprint} footprint
+   */
+  constructor(caller, plan, collection, footprint) {
+    this.#caller = caller;
+    this.#plan = plan;
+    this.#collection = collection;
+    this.#footprint = footprint;
+  }
+
+  /** @type {api.Transaction['get']} */
+  async get(key, options = {}) {
+    const request = this.#inCollection(keyRequest(key, options));
+    const place = placeOf(request);
+    const own = this.#footprint.writes.get(place);
+    if (!own && !this.#values.has(place)) this.#values.set(place, this.#read(request));
+    const value = own ? own.set?.value : await this.#values.get(place);
+    return value ? Buffer.from(value) : null;
+  }
+
+  /** @param {Message} request */
+  async #read(request) {
+    const { found, version, value } = await this.#caller
+      .call(kv.Get, request, this.#plan)
+      .catch((error) => {
+        this.#values.delete(placeOf(request));
+        throw error;
+      });
+    this.#footprint.reads.push({ ...request, ...(found ? { version } : { absent: true }) });
+    return found ? toBuffer(value) : null;
+  }
+
+  /** @type {api.Transaction['scan']} */
+  async scan(options = {}) {
+    const span = this.#inCollection(spanOf(options));
+    const limit = check.integer(options.limit, 'limit', 1);
+    if (!isBelow(span.start, span.end)) return [];
+    const own = [...this.#footprint.writes.values()]
+      .map((write) => write.set ?? write.delete)
+      .filter(
+        ({ collection, key }) =>
+          collection === span.collection && key.compare(span.start) >= 0 && isBelow(key, span.end),
+      );
+    const sets = own.filter((write) => write.value !== undefined);
+    const stored = await this.#scanStored(span, limit && limit + own.length - sets.length);
+    const hidden = new Set(own.map(placeOf));
+    const rows = stored
+      .filter(({ key }) => !hidden.has(placeOf({ collection: span.collection, key })))
+      .concat(sets)
+      .sort((one, other) => one.key.compare(other.key))
+      .slice(0, limit);
+    // What lies behind the last row of a full result has no effect on it, and may change.
+    const end = rows.length === limit ? keyAfter(rows[limit - 1].key) : span.end;
+    this.#footprint.protect(
+      { ...span, end },
+      stored.filter(({ key }) => isBelow(key, end)),
+    );
+    return rows.map(({ key, value }) => ({ key: Buffer.from(key), value: Buffer.from(value) }));
+  }
+
+  /**
+   * @param {Span} span
+   * @param {number | undefined} limit
+   * @returns {Promise<api.Entry[]>}
+   */
+  async #scanStored(span, limit) {
+    const entries = [];
+    let keyBytes = 0;
+    for await (const entry of new Scan(this.#caller, { ...span, limit }, this.#plan)) {
+      entries.push(entry);
+      keyBytes += entry.key.length;
+      if (keyBytes > KEY_BYTES_MAX) {
+        throw invalid(
+          `the scan has more than ${KEY_BYTES_MAX} bytes of keys, which a commit cannot compare; ` +
+            'give it a limit, or read a snapshot',
+        );
+      }
+    }
+    return entries;
+  }
+
+  /** @type {api.Transaction['set']} */
+  set(key, value, options = {}) {
+    const request = this.#inCollection(setRequest(key, value, options));
+    this.#footprint.writes.set(placeOf(request), operationOf({ kind: SET, request }));
+  }
+
+  /** @type {api.Transaction['delete']} */
+  delete(key, options = {}) {
+    const request = this.#inCollection(keyRequest(key, options));
+    this.#footprint.writes.set(placeOf(request), operationOf({ kind: DELETE, request }));
+  }
+
+  /** @type {api.Transaction['require']} */
+  require(condition) {
+    this.#footprint.required.push(this.#inCollection(comparisonOf(condition)));
+  }
+
+  /** @type {api.Transaction['setPosition']} */
+  setPosition(position) {
+    this.#footprint.positions.push(this.#inCollection(positionOf(position)));
+  }
+
+  /**
+   * Gives a request the one name of its collection, and refuses it if the run is over.
+   * @template {Message} T
+   * @param {T} request
+   */
+  #inCollection(request) {
+    if (this.#footprint.ended) {
+      throw unmet('the function of this transaction has returned; await all its work within it');
+    }
+    return { ...request, collection: (request.collection ?? this.#collection) || 'default' };
+  }
+}
+
+function conflict() {
+  const message = 'others have changed what the transaction read, until its time was over';
+  return refusal(message, { code: 'ABORTED', reason: 'CONFLICT' });
+}
+
+/**
+ * Returns false if the reads are out of date.
+ * @param {Caller} caller
+ * @param {Footprint} footprint
+ * @param {Plan} plan
+ */
+async function commitRun(caller, { required, reads, writes, positions }, plan) {
+  const comparisons = [...required, ...reads];
+  if (comparisons.length + writes.size + positions.length === 0) return true;
+  const request = { comparisons, operations: [...writes.values()], positions };
+  const { success, failedComparison } = await sendCommit(caller, request, plan);
+  if (success) return true;
+  if (failedComparison < required.length) {
+    throw unmet(`required condition ${failedComparison + 1} does not hold, so nothing was written`);
+  }
+  if (positions.length > 0 && failedComparison >= comparisons.length) {
+    throw unmet('the claim or the position of a partition has changed, so nothing was written');
+  }
+  return false;
+}
+
+/**
+ * Says whether the error of a function may come from reads that never were one state.
+ * @param {Caller} caller
+ * @param {Footprint} footprint
+ * @param {Plan} plan
+ * @param {unknown} error
+ */
+async function isOutOfDate(caller, { reads }, plan, error) {
+  if (reads.length === 0 || (error instanceof RasputinError && error.outcomeUnknown)) return false;
+  try {
+    return !(await sendCommit(caller, { comparisons: [...reads] }, plan)).success;
+  } catch (unchecked) {
+    if (error instanceof RasputinError) return false;
+    throw unchecked;
+  }
+}
+
+/**
+ * @template T
+ * @param {Caller} caller
+ * @param {(transaction: api.Transaction) => T | PromiseLike<T>} body
+ * @param {api.TransactionOptions} options
+ * @returns {Promise<T>}
+ */
+function runTransaction(caller, body, options) {
+  if (typeof body !== 'function') throw invalid('a transaction needs a function');
+  const collection = check.collection(options);
+  return inScope(caller.plan(options), async (plan) => {
+    const deadline = performance.now() + plan.timeoutMs;
+    for (let waits = 0; ; waits++) {
+      const footprint = new Footprint();
+      try {
+        const result = await plan.scope.race(
+          body(new Transaction(caller, plan, collection, footprint)),
+        );
+        footprint.ended = true;
+        if (await commitRun(caller, footprint, plan)) return result;
+      } catch (error) {
+        const inBody = !footprint.ended;
+        footprint.ended = true;
+        const again =
+          error instanceof ConflictError ||
+          (inBody && (await isOutOfDate(caller, footprint, plan, error)));
+        if (!again) throw error;
+      }
+      const wait = nextWait(waits, 0, deadline - performance.now(), WAIT_MAX_MS);
+      if (wait === undefined) throw conflict();
+      await plan.scope.sleep(wait);
+    }
+  });
+}
+
+module.exports = { runTransaction };

@@ -1,0 +1,151 @@
+// The client, from which all calls begin, and the calls for collections.
+
+import type { Bytes, CallOptions, Cursor, Interval } from './basics';
+import type {
+  ChangeBatch,
+  SubscribeOptions,
+  WaitOptions,
+  WaitResult,
+  WatchOptions,
+} from './changes';
+import type {
+  BatchOperation,
+  BatchOptions,
+  BatchResults,
+  CompareAndSetOptions,
+  CompareAndSetResult,
+  DeleteOptions,
+  DeleteResult,
+  Entry,
+  KeyCalls,
+  PartialEntry,
+  Pipeline,
+  ReadOptions,
+  Scan,
+  ScanOptions,
+  SetOptions,
+  SetResult,
+} from './keys';
+import type { Leases } from './leases';
+import type { Logs } from './logs';
+import type { Objects } from './objects';
+import type { Timeseries } from './timeseries';
+import type {
+  Commit,
+  CommitResult,
+  SnapshotOptions,
+  Transaction,
+  TransactionOptions,
+} from './transactions';
+
+/** The options of a client. */
+export interface ClientOptions {
+  /** Each is `host:port`. A host alone has the port 8880. An IPv6 address stands in brackets. */
+  endpoints: string | readonly string[];
+  /** A call has this time for all its attempts. The default is 10 seconds. */
+  timeoutMs?: number | undefined;
+  /** One attempt has this time. The default is 3 seconds. */
+  attemptTimeoutMs?: number | undefined;
+  /** A subscription or a reader of a log leaves a node that is silent for so long (10 seconds). */
+  silenceTimeoutMs?: number | undefined;
+  /** This folder switches TLS on. It holds `ca.crt`, and `tls.crt` with `tls.key` if no token is used. */
+  certsDir?: string | undefined;
+  /** This file holds a token. It needs `certsDir`. */
+  tokenFile?: string | undefined;
+}
+
+/** The options of a new collection. */
+export interface CollectionOptions extends CallOptions {
+  /** The default is `kv`, which holds keys with values. */
+  type?: 'kv' | 'log' | 'object' | 'timeseries' | undefined;
+  /** Each stream of a log has so many partitions. The default is 1. */
+  partitions?: number | undefined;
+}
+
+/** The calls for collections. */
+export interface Collections {
+  /** Creates a collection. One that exists with the same type is not an error. */
+  create(name: string, options?: CollectionOptions): Promise<void>;
+  /** Drops a collection with all its data. */
+  drop(name: string, options?: CallOptions): Promise<void>;
+}
+
+/**
+ * A client of one cluster. A program needs only one, which any number of calls may use at once.
+ * It repeats failed attempts at other nodes, and a repeated write takes effect once.
+ */
+export class Client implements KeyCalls, AsyncDisposable {
+  /** Checks the options and reads the credentials. The first call makes the connection. */
+  constructor(options: ClientOptions);
+
+  /** These calls create and drop collections. */
+  readonly collections: Collections;
+  /** These calls grant and end client leases. */
+  readonly leases: Leases;
+
+  /** Reads a key, and resolves to `null` if it does not exist. */
+  get(key: Bytes, options?: ReadOptions): Promise<Entry | null>;
+  /** Writes a key, whatever it held. */
+  set(key: Bytes, value: Bytes, options?: SetOptions): Promise<SetResult>;
+  /** Writes a key if it is as expected. A failed comparison is not an error. */
+  compareAndSet(
+    key: Bytes,
+    value: Bytes,
+    options: CompareAndSetOptions,
+  ): Promise<CompareAndSetResult>;
+  /** Removes a key. A missing key is not an error. */
+  delete(key: Bytes, options?: DeleteOptions): Promise<DeleteResult>;
+  /** Reads the entries of an interval in order, a page at a time. */
+  scan<const T extends ScanOptions = { keysOnly: false }>(
+    options?: T & ScanOptions,
+  ): Scan<true extends T['keysOnly'] ? PartialEntry : Entry>;
+  /** Executes up to 1,024 operations in any order and without atomicity. Each may fail alone. */
+  batch<const T extends readonly BatchOperation[]>(
+    operations: T,
+    options?: BatchOptions,
+  ): Promise<BatchResults<T>>;
+  /** Makes a pipeline. The timeout applies to each of its operations, and the signal to all. */
+  pipeline(options?: CallOptions): Pipeline;
+
+  /** Executes comparisons and operations as one. A failed comparison is not an error. */
+  commit(commit: Commit, options?: CallOptions): Promise<CommitResult>;
+  /**
+   * Runs `body`, commits its writes if nothing that it has read has changed, and resolves to its
+   * result. After a conflict `body` runs again, so it should have no other effects. If it throws,
+   * nothing is written.
+   */
+  transaction<T>(
+    body: (transaction: Transaction) => T | PromiseLike<T>,
+    options?: TransactionOptions,
+  ): Promise<T>;
+  /** Chooses one version for the intervals, and keeps it readable. Pass it as `at` or `after`. */
+  snapshot(intervals?: Interval | readonly Interval[], options?: SnapshotOptions): Promise<bigint>;
+  /** Keeps the version of a snapshot readable for longer. */
+  prolongSnapshot(
+    version: bigint,
+    intervals?: Interval | readonly Interval[],
+    options?: SnapshotOptions,
+  ): Promise<void>;
+
+  /**
+   * Delivers every change of an interval in order, and resumes when a node fails. The first batch
+   * is empty and says where the subscription starts. Later ones may be empty too.
+   */
+  subscribe(options?: SubscribeOptions): Cursor<ChangeBatch>;
+  /** Delivers the present state of a key and then newer ones. It may skip states in between. */
+  watch(key: Bytes, options?: WatchOptions): Cursor<Entry | null>;
+  /** Waits until a key or an interval changes. It misses no change, but may report one too many. */
+  waitForChange(options: WaitOptions): Promise<WaitResult>;
+
+  /** Returns the calls for a collection of the type `log`. */
+  logs(collection: string): Logs;
+  /** Returns the calls for a collection of the type `object`. */
+  objects(collection: string): Objects;
+  /** Returns the calls for a collection of the type `timeseries`. */
+  timeseries(collection: string): Timeseries;
+
+  /** Ends all calls, iterators and connections, and stops renewing leases. Later calls fail. */
+  close(): Promise<void>;
+  /** Closes the client at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void>;
+}

@@ -1,0 +1,183 @@
+// The types for single keys, scans, batches and pipelines.
+
+import type { Bytes, CallOptions, Cursor, InCollection, Interval } from './basics';
+import type { RasputinError } from './errors';
+
+/** The state of a key that exists. */
+export interface Entry {
+  key: Buffer;
+  value: Buffer;
+  /** This is the version of the last write. */
+  version: bigint;
+  /** The key is absent from this version on, if it expires. */
+  expires: bigint | undefined;
+  /** The key is deleted when this lease ends, if it has one. */
+  lease: bigint | undefined;
+}
+
+/** The state of a key whose value may have been left out. */
+export interface PartialEntry extends Omit<Entry, 'value'> {
+  /** The value is `undefined` if it is not available. */
+  value: Buffer | undefined;
+}
+
+/** Reads are linearizable unless these options ask for another state. */
+export interface ReadOptions extends CallOptions, InCollection {
+  /** The read sees the state at this version, which a snapshot holds. */
+  at?: bigint | undefined;
+  /** Any replica may answer from a state that is at most this old. */
+  stalenessMs?: number | undefined;
+  /** The leader asks a quorum first, so that the read relies on no clock. */
+  readIndex?: boolean | undefined;
+  /** The read waits for this version, such as that of an early answer. */
+  atLeastVersion?: bigint | undefined;
+}
+
+/** Gives a value a time to live. */
+export interface Expiry {
+  /** The value expires after this time, which must be above 0. */
+  expiresAfterMs?: number | undefined;
+}
+
+/** Ties a key to a lease. */
+export interface Leased {
+  /** The key is deleted when the lease with this id ends. */
+  lease?: bigint | undefined;
+}
+
+/** Says when a write may be answered. */
+export interface Durability {
+  /** The answer waits for a quorum, even if the collection allows early answers. */
+  quorum?: boolean | undefined;
+}
+
+/** The options of a set. */
+export interface SetOptions extends CallOptions, InCollection, Expiry, Leased, Durability {}
+
+/** The result of a set. */
+export interface SetResult {
+  version: bigint;
+  /** The write is durable at the leader only, as its collection allows. */
+  early: boolean;
+}
+
+/** A compare-and-set expects a value, a version, or that the key is absent. */
+export type Expectation =
+  | { expectedValue: Bytes; expectedVersion?: never; expectedAbsent?: never }
+  | { expectedVersion: bigint; expectedValue?: never; expectedAbsent?: never }
+  | { expectedAbsent: true; expectedValue?: never; expectedVersion?: never };
+
+/** The options of a compare-and-set hold exactly one expectation. */
+export type CompareAndSetOptions = Expectation & CallOptions & InCollection & Expiry;
+
+/** Says whether the value was written, and what the key holds now. */
+export interface CompareAndSetResult {
+  success: boolean;
+  /** The key exists. */
+  found: boolean;
+  /** This is the version of the key, if it exists. */
+  version: bigint | undefined;
+  /** This is the value of the key, if it exists and the value is available. */
+  value: Buffer | undefined;
+  /** The value is not available, because it was too large for the answer to a repeat or batch. */
+  valueOmitted: boolean;
+}
+
+/** The options of a delete. */
+export interface DeleteOptions extends CallOptions, InCollection {}
+
+/** Says what a delete has removed. */
+export interface DeleteResult {
+  /** The key existed. Otherwise the versions and the value are `undefined`. */
+  found: boolean;
+  /** This is the version of the removal. */
+  version: bigint | undefined;
+  previousVersion: bigint | undefined;
+  previousValue: Buffer | undefined;
+  /** The value is not available, because it was too large for the answer to a repeat or batch. */
+  valueOmitted: boolean;
+}
+
+/** The options of a scan. */
+export interface ScanOptions extends Interval, ReadOptions {
+  /** The scan has at most so many entries. The limit must be above 0. */
+  limit?: number | undefined;
+  /** The entries come without values. */
+  keysOnly?: boolean | undefined;
+  /** All pages show one state. Otherwise each page is linearizable by itself. */
+  snapshot?: boolean | undefined;
+  /** One call fetches at most so many entries. The default and the most is 1,000. */
+  pageSize?: number | undefined;
+}
+
+/** The entries of an interval, in the order of their keys. */
+export interface Scan<T = Entry> extends Cursor<T> {
+  /** This is the version that is read with `at`, or with `snapshot` once the scan has begun. */
+  readonly version: bigint | undefined;
+}
+
+/** One operation of a batch. */
+export type BatchOperation =
+  | { type: 'get'; key: Bytes }
+  | ({ type: 'set'; key: Bytes; value: Bytes } & Expiry)
+  | ({ type: 'compareAndSet'; key: Bytes; value: Bytes } & Expectation & Expiry)
+  | { type: 'delete'; key: Bytes };
+
+/** Maps each type of operation to its result. */
+export interface ResultsByType {
+  get: Entry | null;
+  set: SetResult;
+  compareAndSet: CompareAndSetResult;
+  delete: DeleteResult;
+}
+
+/** The result or the error of one operation, in the form of `Promise.allSettled`. */
+export type Settled<T> =
+  { status: 'fulfilled'; value: T } | { status: 'rejected'; reason: RasputinError };
+
+/** A batch has one outcome for each operation, in their order. */
+export type BatchResults<T extends readonly BatchOperation[]> = {
+  -readonly [I in keyof T]: Settled<ResultsByType[T[I]['type']]>;
+};
+
+/** The options of a batch. */
+export interface BatchOptions
+  extends CallOptions,
+    InCollection,
+    Durability,
+    Pick<ReadOptions, 'readIndex'> {}
+
+/** The calls for single keys, which a client and a pipeline both have. */
+export interface KeyCalls {
+  /** Reads a key, and resolves to `null` if it does not exist. */
+  get(key: Bytes, options?: ReadOptions): Promise<Entry | null>;
+  /** Writes a key, whatever it held. */
+  set(key: Bytes, value: Bytes, options?: SetOptions): Promise<SetResult>;
+  /** Writes a key if it is as expected. A failed comparison is not an error. */
+  compareAndSet(
+    key: Bytes,
+    value: Bytes,
+    options: CompareAndSetOptions,
+  ): Promise<CompareAndSetResult>;
+  /** Removes a key. A missing key is not an error. */
+  delete(key: Bytes, options?: DeleteOptions): Promise<DeleteResult>;
+}
+
+/**
+ * Carries many operations on one stream, far faster than single calls. Operations that are under
+ * way together are executed in any order.
+ *
+ * You need not keep their promises. If one fails that nobody has awaited, the next `flush` or
+ * `close` rejects with its error.
+ */
+export interface Pipeline extends KeyCalls, AsyncDisposable {
+  /**
+   * Resolves when there is room for a further operation. Beyond 4,096 operations or 16 MiB
+   * without a result, new ones wait in memory, and their timeouts have not yet begun.
+   */
+  ready(): Promise<void>;
+  /** Waits for all operations that were started before. */
+  flush(): Promise<void>;
+  /** Refuses new operations, waits for all others, and ends the stream. */
+  close(): Promise<void>;
+}

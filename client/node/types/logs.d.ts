@@ -1,0 +1,153 @@
+// The types for collections of the type `log`, which hold streams of records.
+
+import type { Bytes, CallOptions, Cursor, Offset, Time } from './basics';
+import type { Durability, ReadOptions } from './keys';
+
+/** A record to append. */
+export interface NewRecord {
+  /** The key chooses the partition, unless the append names one. */
+  key?: Bytes | undefined;
+  value?: Bytes | undefined;
+  /** Headers are pairs of a name and a value. They keep their order, and a name may repeat. */
+  headers?: Iterable<readonly [Bytes, Bytes]> | undefined;
+}
+
+/** A record that was read. */
+export interface LogRecord {
+  offset: bigint;
+  key: Buffer;
+  value: Buffer;
+  headers: [Buffer, Buffer][];
+  /** This is the version of the append. */
+  version: bigint;
+  /** This is the time of the append, in milliseconds since 1970. */
+  timeMs: number;
+}
+
+/** The options of an append. */
+export interface AppendOptions extends CallOptions, Durability {
+  /** The default is the partition of the records' keys, or 0 if they have none. */
+  partition?: number | undefined;
+  /** The records are appended only if the first gets this offset. */
+  expectedOffset?: Offset | undefined;
+  /** Copied records can keep their original time. */
+  time?: Time | undefined;
+}
+
+/** Says what an append did. */
+export interface AppendResult {
+  /** It is false if `expectedOffset` was not the next offset. */
+  success: boolean;
+  partition: number;
+  /** Without `success` this is the partition's next offset. An early answer does not know it. */
+  firstOffset: bigint | undefined;
+  version: bigint;
+  /** The records are durable at the leader only, as the collection allows. */
+  early: boolean;
+}
+
+/** A read begins at the oldest record, unless one of the `from` options is given. */
+export interface LogReadOptions extends Omit<ReadOptions, 'collection' | 'readIndex'> {
+  /** The default is 0. */
+  partition?: number | undefined;
+  fromOffset?: Offset | undefined;
+  /** The read begins at the first record whose time is at least this. */
+  fromTime?: Time | undefined;
+  /** The read begins behind the newest record. Await `ready()` to know that this is fixed. */
+  fromEnd?: boolean | undefined;
+  /** The read begins at the position of this group. */
+  fromGroup?: string | undefined;
+  /** The read waits for new records, instead of stopping at the end that it saw first. */
+  follow?: boolean | undefined;
+  /** The read stops after so many offsets. The limit must be above 0. */
+  limit?: number | undefined;
+  /** The read goes on at the oldest record if the next one is trimmed, instead of failing. */
+  skipTrimmed?: boolean | undefined;
+}
+
+/** Describes a stream and its groups of readers. */
+export interface StreamDescription {
+  partitionCount: number;
+  /** Partitions that never had a record are left out. */
+  partitions: { partition: number; oldestOffset: bigint; endOffset: bigint; sizeBytes: number }[];
+  positions: { partition: number; group: string; nextOffset: bigint }[];
+  claims: { partition: number; group: string; claim: bigint; lease: bigint }[];
+  members: { group: string; lease: bigint }[];
+}
+
+/** Names one partition for one group of readers. */
+export interface GroupPartition {
+  group: string;
+  /** The default is 0. */
+  partition?: number | undefined;
+}
+
+/** The new position of a group. */
+export interface NewPosition extends GroupPartition {
+  /** The group reads on at this offset. With 0 the position is removed. */
+  nextOffset: Offset;
+  /** The partition's claim must have this number. Without one, the partition must be free. */
+  claim?: bigint | undefined;
+  /** The position must be this one. With 0 there must be none. */
+  expectedOffset?: Offset | undefined;
+}
+
+/** Says whether a position was set, and what is there now. */
+export interface PositionResult {
+  success: boolean;
+  nextOffset: bigint;
+  /** This is the partition's claim, unless it is free. */
+  claim: bigint | undefined;
+  version: bigint;
+}
+
+/** Says who has a partition. */
+export interface ClaimResult {
+  /** The lease of the call has the partition. */
+  success: boolean;
+  /** This is the position of the group, or 0 if it has none. */
+  nextOffset: bigint;
+  /** Each claim of a partition has a higher number than the one before. */
+  claim: bigint;
+  /** This lease has the partition. */
+  lease: bigint;
+}
+
+/** The streams of one collection. A stream needs no creation, and an unused one is empty. */
+export interface Logs {
+  /** Adds 1 to 1,024 records to the end of one partition, all or none. */
+  append(
+    stream: Bytes,
+    records: Iterable<NewRecord>,
+    options?: AppendOptions,
+  ): Promise<AppendResult>;
+  /** Reads the records of one partition in order, and resumes when a node fails. */
+  read(stream: Bytes, options?: LogReadOptions): Cursor<LogRecord>;
+  /** Removes the records below `before`, which may lie beyond the end only with `beyondEnd`. */
+  trim(
+    stream: Bytes,
+    options: CallOptions & {
+      before: Offset;
+      partition?: number | undefined;
+      beyondEnd?: boolean | undefined;
+    },
+  ): Promise<{ oldestOffset: bigint }>;
+  /** Describes the partitions of a stream, and one or all of its groups. */
+  describe(
+    stream: Bytes,
+    options?: CallOptions & { group?: string | undefined; at?: bigint | undefined },
+  ): Promise<StreamDescription>;
+  /** Lists the names of the streams that are in use, in order. */
+  list(options?: CallOptions & { prefix?: Bytes | undefined }): Cursor<Buffer>;
+  /** Notes how far a group has read. A failed condition is not an error. */
+  setPosition(stream: Bytes, options: CallOptions & NewPosition): Promise<PositionResult>;
+  /** Makes a lease a member of a group until it ends. */
+  join(stream: Bytes, options: CallOptions & { group: string; lease: bigint }): Promise<void>;
+  /** Takes a free partition for a member, until it is released or the lease ends. */
+  claim(
+    stream: Bytes,
+    options: CallOptions & GroupPartition & { lease: bigint },
+  ): Promise<ClaimResult>;
+  /** Gives a claim up. One that has already ended is not an error. */
+  release(stream: Bytes, options: CallOptions & GroupPartition & { claim: bigint }): Promise<void>;
+}

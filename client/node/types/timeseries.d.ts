@@ -1,0 +1,129 @@
+// The types for collections of the type `timeseries`, which hold histograms over time.
+
+import type { CallOptions, Cursor, Texts, Time } from './basics';
+import type { Durability, ReadOptions } from './keys';
+
+/** Sums up a set of values. */
+export interface Summary {
+  count: number;
+  sum: number;
+  min: number;
+  max: number;
+  /** This is the value with the latest time. */
+  last: number;
+}
+
+/** A summary with the distribution of its values. The manual of time series defines the buckets. */
+export interface Histogram extends Summary {
+  /** These buckets have values, in ascending order. */
+  buckets: number[];
+  /** Each of `buckets` has so many values. */
+  counts: number[];
+  /** So many of the finest buckets count as one. A histogram to record has 1, the default. */
+  bucketsJoined?: number | undefined;
+}
+
+/** Values to record for one series at one time. */
+export interface NewCell {
+  metric: string;
+  labels?: Texts | undefined;
+  /** The default is now. */
+  time?: Time | undefined;
+  values?: Iterable<number> | undefined;
+  /** These values are already counted. */
+  histogram?: Histogram | undefined;
+}
+
+/** The cells that were not recorded for one reason. */
+export interface Refusal {
+  reason: 'TOO_OLD' | 'IN_FUTURE' | 'TOO_MANY_SERIES' | 'UNSPECIFIED';
+  /** These are their indexes in the call. */
+  cells: number[];
+  message: string;
+}
+
+/** Says which cells were left out. All others count. */
+export interface RecordResult {
+  version: bigint;
+  refusals: Refusal[];
+  /** The answer came before a quorum had all cells, as the collection allows. */
+  early: boolean;
+}
+
+/** The options of a query. */
+export interface QueryOptions extends CallOptions, Pick<ReadOptions, 'at' | 'atLeastVersion'> {
+  /** A series counts if each label has one of the values, or none of them with `negated`. */
+  conditions?:
+    | readonly { label: string; values: readonly string[]; negated?: boolean | undefined }[]
+    | undefined;
+  /** Cells count if they begin at this time or later. */
+  from?: Time | undefined;
+  /** Cells count if they begin before this time. */
+  to?: Time | undefined;
+  /** Each point covers so much time. The default is one point for all of it. */
+  stepMs?: number | undefined;
+  /** These quantiles are computed, each from 0 to 1. */
+  quantiles?: readonly number[] | undefined;
+  /** Series that agree in these labels form a group. */
+  groupBy?: readonly string[] | undefined;
+  /** The points include their buckets, which are empty otherwise. */
+  withBuckets?: boolean | undefined;
+}
+
+/** The values of one group in one step. */
+export interface Point extends Histogram {
+  labels: Record<string, string>;
+  /** The step begins at this time, in milliseconds since 1970. */
+  timeMs: number;
+  /** These are the quantiles of the query, in its order. */
+  quantiles: number[];
+  /** A quantile with the true value v is off by at most `error * (1 + |v|)`. */
+  error: number;
+}
+
+/** The answer to a query. */
+export interface QueryResult {
+  /** The points are ordered by group and then by time. */
+  points: Point[];
+  /** This is the query's beginning after rounding. */
+  fromMs: number;
+  /** This is the query's step after rounding. */
+  stepMs: number;
+  /** So many series meet the conditions. */
+  series: number;
+  /** So many cells were added up. */
+  cells: number;
+}
+
+/** A cell as it is stored. */
+export interface Cell extends Histogram {
+  metric: string;
+  labels: Record<string, string>;
+  /** The cell begins at this time, in milliseconds since 1970. */
+  timeMs: number;
+  /** This is its resolution, from 0 for the finest. */
+  level: number;
+}
+
+/** Counts the series of metrics, and the values of their labels. */
+export interface MetricList {
+  /** The metrics with most series come first. */
+  metrics: { metric: string; series: number; labels: { label: string; values: number }[] }[];
+  series: number;
+  /** There were too many to list. A longer prefix shows the others. */
+  incomplete: boolean;
+}
+
+/** The metrics of one collection. */
+export interface Timeseries {
+  /** Adds values to 1 to 1,024 cells. Refused cells are a result, not an error. */
+  record(cells: Iterable<NewCell>, options?: CallOptions & Durability): Promise<RecordResult>;
+  /** Adds up the cells of one metric by group and step. */
+  query(metric: string, options?: QueryOptions): Promise<QueryResult>;
+  /** Reads the stored cells of the metrics whose names begin with `prefix`. */
+  scan(
+    options?: CallOptions & { prefix?: string | undefined; at?: bigint | undefined },
+  ): Cursor<Cell>;
+  /** Lists the metrics whose names begin with `prefix`. */
+  listMetrics(options?: CallOptions & { prefix?: string | undefined }): Promise<MetricList>;
+}

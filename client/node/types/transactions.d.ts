@@ -1,0 +1,77 @@
+// The types for commits, transactions and snapshots.
+
+import type { Bytes, CallOptions, InCollection, Interval } from './basics';
+import type { DeleteResult, Expiry, Leased, PartialEntry, SetResult } from './keys';
+import type { NewPosition } from './logs';
+
+/** A key has this value or this version, or it is absent or present. */
+export type Comparison = InCollection & { key: Bytes } & (
+    | { value: Bytes }
+    | { version: bigint }
+    | { absent: true }
+    | { present: true }
+  );
+
+/** One step of a commit. Gets see the state before the commit's writes. */
+export type CommitOperation = InCollection &
+  (
+    | { type: 'get'; key: Bytes }
+    | ({ type: 'set'; key: Bytes; value: Bytes } & Expiry & Leased)
+    | { type: 'delete'; key: Bytes }
+  );
+
+/** The new position of a group of readers, which is set together with the writes of a commit. */
+export interface LogPosition extends NewPosition {
+  collection: string;
+  stream: Bytes;
+}
+
+/** Comparisons and operations that are executed as one, in any collections. */
+export interface Commit {
+  comparisons?: readonly Comparison[] | undefined;
+  /** These run if all comparisons hold. */
+  operations?: readonly CommitOperation[] | undefined;
+  /** These run if a comparison fails. */
+  otherwise?: readonly CommitOperation[] | undefined;
+  /** These are set with `operations`. Their conditions count as further comparisons. */
+  positions?: readonly LogPosition[] | undefined;
+}
+
+/** Says what a commit did. */
+export interface CommitResult {
+  /** All comparisons held. */
+  success: boolean;
+  /** All writes have this version. */
+  version: bigint;
+  /** Without `success`, this is the index of a comparison that failed. */
+  failedComparison: number | undefined;
+  /** There is one result for each operation of the branch that ran. */
+  results: (PartialEntry | null | SetResult | DeleteResult)[];
+}
+
+/** The options of a transaction. Its `collection` is the default of its reads and writes. */
+export interface TransactionOptions extends CallOptions, InCollection {}
+
+/** One run of a transaction. It sees its own writes, which wait in memory for the commit. */
+export interface Transaction {
+  /** Reads the value of a key, and resolves to `null` if it does not exist. */
+  get(key: Bytes, options?: InCollection): Promise<Buffer | null>;
+  /** Reads an interval in order, and protects it against new, changed and deleted keys. */
+  scan(
+    options?: Interval & { limit?: number | undefined },
+  ): Promise<{ key: Buffer; value: Buffer }[]>;
+  /** Writes a key at the commit. */
+  set(key: Bytes, value: Bytes, options?: InCollection & Expiry & Leased): void;
+  /** Removes a key at the commit. */
+  delete(key: Bytes, options?: InCollection): void;
+  /** Adds a condition. If it fails, the transaction ends with a `FailedPreconditionError`. */
+  require(condition: Comparison): void;
+  /** Sets the position of a group at the commit. Its conditions count as required ones. */
+  setPosition(position: LogPosition): void;
+}
+
+/** The options of a snapshot. */
+export interface SnapshotOptions extends CallOptions {
+  /** The version stays readable for this long. The default is a minute, and the most is ten. */
+  holdMs?: number | undefined;
+}

@@ -1,0 +1,228 @@
+// The commands of the driver. Each takes the session and the command, which has a `signal`.
+
+const { createReadStream, createWriteStream } = require('node:fs');
+const { pipeline: pipe } = require('node:stream/promises');
+const { Client, RasputinError } = require('rasputin-client');
+const { errorOf } = require('./json');
+
+/** The driver raises this where a command asks it to fail. */
+class OwnError extends Error {}
+
+class Session {
+  client;
+  lease;
+  #cursor;
+  #controller;
+  #convert;
+
+  /** The cursor gets a signal of its own, which a later `next` may abort. */
+  async open(command, cursorOf, convert = (item) => item) {
+    await this.stop();
+    this.#controller = new AbortController();
+    this.#cursor = cursorOf({ ...command, signal: this.#controller.signal });
+    this.#convert = convert;
+  }
+
+  async next({ count, signal }) {
+    const controller = this.#controller;
+    const cancel = () => controller.abort(signal.reason);
+    signal?.addEventListener('abort', cancel);
+    const items = [];
+    try {
+      while (items.length < count) {
+        const { done, value } = await this.#cursor.next();
+        if (done) return { items, ended: true };
+        items.push(this.#convert(value));
+      }
+      return { items, ended: false };
+    } catch (error) {
+      if (!(error instanceof RasputinError)) throw error;
+      return { items, ended: true, error: errorOf(error) };
+    } finally {
+      signal?.removeEventListener('abort', cancel);
+    }
+  }
+
+  async stop() {
+    await this.#cursor?.close();
+  }
+}
+
+const KEY_CALLS = {
+  get: (target, c) => target.get(c.key, c),
+  set: (target, c) => target.set(c.key, c.value, c),
+  cas: (target, c) => target.compareAndSet(c.key, c.value, c),
+  delete: (target, c) => target.delete(c.key, c),
+};
+
+const operationOf = (c) => ({ ...c, type: c.op === 'cas' ? 'compareAndSet' : c.op });
+
+function answerOf({ status, value, reason }) {
+  if (status === 'fulfilled') return { ok: value };
+  if (reason instanceof RasputinError) return { error: errorOf(reason) };
+  throw reason;
+}
+
+async function runPipeline({ client }, c) {
+  const pipeline = client.pipeline(c);
+  const started = c.operations.map((each) =>
+    KEY_CALLS[each.op](pipeline, { collection: c.collection, ...each }),
+  );
+  const outcomes = await Promise.allSettled(started);
+  await pipeline.close();
+  return outcomes.map(answerOf);
+}
+
+async function commit({ client }, c) {
+  const operations = c.operations?.map(operationOf);
+  const otherwise = c.otherwise?.map(operationOf);
+  const done = await client.commit({ comparisons: c.comparisons, operations, otherwise }, c);
+  return { ...done, results: done.results.map((ok) => ({ ok })) };
+}
+
+/** A step returns `undefined` unless it is a read. */
+const STEPS = {
+  get: (tx, step) => tx.get(step.key, step),
+  scan: (tx, step) => tx.scan(step),
+  set: (tx, step) => tx.set(step.key, step.value, step),
+  delete: (tx, step) => tx.delete(step.key, step),
+  require: (tx, step) => tx.require(step),
+  log_set_position: (tx, step) => tx.setPosition(step),
+  async add(tx, step) {
+    const before = Number(String((await tx.get(step.key, step)) ?? 0));
+    tx.set(step.key, String(before + step.amount), step);
+  },
+  fail() {
+    throw new OwnError();
+  },
+};
+
+function failedIfOwn(error) {
+  if (error instanceof OwnError) return { failed: true };
+  throw error;
+}
+
+async function transaction({ client }, c) {
+  const state = { runs: 0, reads: [] };
+  const body = async (tx) => {
+    state.runs++;
+    state.reads = [];
+    for (const step of c.steps) {
+      const read = await STEPS[step.op](tx, step);
+      if (read !== undefined) state.reads.push(read);
+    }
+    return { failed: false };
+  };
+  const ending = await client.transaction(body, c).catch(failedIfOwn);
+  return { ...state, ...ending };
+}
+
+async function snapshot({ client }, c) {
+  if (c.at === undefined) return { version: await client.snapshot(c, c) };
+  await client.prolongSnapshot(c.at, c, c);
+  return { version: c.at };
+}
+
+async function leaseLost({ lease }, c) {
+  await lease.waitUntilLost({ signal: AbortSignal.timeout(c.waitMs) }).catch(() => {});
+  return lease.lost;
+}
+
+async function* failingSource(path, size) {
+  if (size > 0) yield* createReadStream(path, { end: size - 1 });
+  throw new OwnError();
+}
+
+function putObject({ client }, c) {
+  const source = () =>
+    c.failAfter === undefined ? createReadStream(c.path) : failingSource(c.path, c.failAfter);
+  return client
+    .objects(c.collection)
+    .put(c.name, c.data ?? source(), c)
+    .catch(failedIfOwn);
+}
+
+async function getObject({ client }, c) {
+  const found = await client.objects(c.collection).getStream(c.name, c);
+  if (!found) return null;
+  const { body, ...info } = found;
+  await pipe(body, createWriteStream(c.path));
+  return info;
+}
+
+const versionOf = (name) => `${name} ${require(`${name}/package.json`).version}`;
+const logs = ({ client }, c) => client.logs(c.collection);
+const objects = ({ client }, c) => client.objects(c.collection);
+const timeseries = ({ client }, c) => client.timeseries(c.collection);
+
+const COMMANDS = {
+  hello: () => ({
+    runtime: ['@grpc/grpc-js', 'protobufjs'].map(versionOf).join(', '),
+    fork: 'none',
+  }),
+  async connect(s, c) {
+    await s.client?.close();
+    s.client = new Client(c);
+  },
+  close: (s) => s.client.close(),
+  get: (s, c) => KEY_CALLS.get(s.client, c),
+  set: (s, c) => KEY_CALLS.set(s.client, c),
+  cas: (s, c) => KEY_CALLS.cas(s.client, c),
+  delete: (s, c) => KEY_CALLS.delete(s.client, c),
+  batch: async (s, c) => (await s.client.batch(c.operations.map(operationOf), c)).map(answerOf),
+  pipeline: runPipeline,
+  scan: (s, c) => s.open(c, (options) => s.client.scan(options)),
+  next: (s, c) => s.next(c),
+  stop: (s) => s.stop(),
+  commit,
+  transaction,
+  snapshot,
+  subscribe: (s, c) => s.open(c, (options) => s.client.subscribe(options)),
+  watch: (s, c) => s.open(c, (options) => s.client.watch(c.key, options)),
+  wait_for_change: (s, c) => s.client.waitForChange(c),
+  async lease_grant(s, c) {
+    s.lease = await s.client.leases.grant(c.ttlMs, c);
+    return { lease: s.lease.id };
+  },
+  lease_lost: leaseLost,
+  lease_revoke: (s, c) => s.lease.revoke(c),
+  lease_abandon: (s) => s.lease.abandon(),
+  async lease_describe(s, c) {
+    const { ttlMs, remainingMs, keys } = await s.client.leases.describe(c.lease, c);
+    return { ttlMs, remainingMs, keys: keys.map(({ key }) => key) };
+  },
+  create_collection: (s, c) => s.client.collections.create(c.collection, c),
+  drop_collection: (s, c) => s.client.collections.drop(c.collection, c),
+  log_append: (s, c) => logs(s, c).append(c.stream, c.records, c),
+  log_read: (s, c) =>
+    s.open(c, (options) => logs(s, c).read(c.stream, { ...options, fromTime: c.fromTimeMs })),
+  log_trim: (s, c) => logs(s, c).trim(c.stream, c),
+  log_describe: (s, c) => logs(s, c).describe(c.stream, c),
+  log_list: (s, c) =>
+    s.open(
+      c,
+      (options) => logs(s, c).list(options),
+      (stream) => ({ stream }),
+    ),
+  log_set_position: (s, c) => logs(s, c).setPosition(c.stream, c),
+  log_join: (s, c) => logs(s, c).join(c.stream, c),
+  log_claim: (s, c) => logs(s, c).claim(c.stream, c),
+  log_release: (s, c) => logs(s, c).release(c.stream, c),
+  object_put: putObject,
+  object_get: getObject,
+  object_stat: (s, c) => objects(s, c).stat(c.name, c),
+  object_delete: (s, c) => objects(s, c).delete(c.name, c),
+  object_list: (s, c) => s.open(c, (options) => objects(s, c).list(options)),
+  timeseries_record: (s, c) =>
+    timeseries(s, c).record(
+      c.cells.map((cell) => ({ ...cell, time: cell.timeMs })),
+      c,
+    ),
+  timeseries_query: (s, c) =>
+    timeseries(s, c).query(c.metric, { ...c, from: c.fromMs, to: c.toMs }),
+  timeseries_scan: (s, c) =>
+    s.open(c, (options) => timeseries(s, c).scan({ ...options, prefix: c.metricPrefix })),
+  timeseries_metrics: (s, c) => timeseries(s, c).listMetrics({ ...c, prefix: c.metricPrefix }),
+};
+
+module.exports = { COMMANDS, Session };

@@ -1,0 +1,32 @@
+// The driver of the Node library: one JSON command a line, as tests/clients/README.md defines.
+
+const { createInterface } = require('node:readline');
+const { RasputinError } = require('rasputin-client');
+const { COMMANDS, Session } = require('./commands');
+const { errorOf, parseCommand, printAnswer } = require('./json');
+
+/** Answers one command. An error that is not the library's own ends the driver. */
+async function answer(session, command) {
+  if (command.op === 'parallel') {
+    return { ok: await Promise.all(command.commands.map((each) => answer(session, each))) };
+  }
+  const signal =
+    command.cancelAfterMs === undefined ? undefined : AbortSignal.timeout(command.cancelAfterMs);
+  try {
+    return { ok: (await COMMANDS[command.op](session, { ...command, signal })) ?? null };
+  } catch (error) {
+    if (signal?.aborted && error === signal.reason) return { cancelled: true };
+    if (error instanceof RasputinError) return { error: errorOf(error) };
+    throw error;
+  }
+}
+
+async function main() {
+  const session = new Session();
+  for await (const line of createInterface({ input: process.stdin })) {
+    process.stdout.write(`${printAnswer(await answer(session, parseCommand(line)))}\n`);
+  }
+  await session.client?.close();
+}
+
+main();
