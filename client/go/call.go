@@ -1,0 +1,180 @@
+// This file runs the attempts of one call, for all calls but those of a pipeline [L-2] [L-5].
+
+package rasputin
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
+
+	typev1 "rasputin.example/rasputin.git/client/go/gen/rasputin/type/v1"
+)
+
+// A plan says how a call is made.
+type plan struct {
+	timeout        time.Duration
+	attemptTimeout time.Duration
+	// With a share of n, an attempt gets at most the n-th part of the time that is left.
+	share int
+	write bool
+	lane  lane
+}
+
+// patient returns the plan for attempts that may take half of the timeout.
+func (p plan) patient() plan {
+	p.attemptTimeout = max(p.attemptTimeout, p.timeout/2)
+	return p
+}
+
+func (p plan) writing() plan {
+	p.write = true
+	return p
+}
+
+func (p plan) attemptTime(left time.Duration) time.Duration {
+	return min(p.attemptTimeout, left/time.Duration(max(p.share, 1)))
+}
+
+// An attemptFunc makes one attempt, which lasts until ctx ends. It returns nil for a success.
+type attemptFunc func(ctx context.Context, l link) *failure
+
+// run makes attempts until one succeeds, or the rules end the call.
+func (c *Client) run(ctx context.Context, p plan, attempt attemptFunc) error {
+	now := time.Now()
+	a := beginAttempts(ctx, now, p.timeout)
+	for ; ; now = time.Now() {
+		if err := c.interruption(ctx); err != nil {
+			return a.end(err)
+		}
+		if a.deadline.Sub(now) < a.least {
+			return a.outOfTime()
+		}
+		credentials, err := a.credentials(c.credentials.get(now))
+		if err != nil {
+			return err
+		}
+		f := c.attemptOnce(ctx, p, &a, credentials, attempt)
+		if f == nil {
+			return nil
+		}
+		if f.unknown && p.write {
+			a.sentAs = credentials
+		}
+		if err := c.interruption(ctx); err != nil {
+			return a.end(err)
+		}
+		if f.progress && f.repeat == repeatAlways {
+			return nil
+		}
+		wait, err := a.next(c.afterRenewal(f, &a, credentials), len(c.endpoints.all))
+		if err != nil {
+			return err
+		}
+		c.sleep(ctx, wait)
+	}
+}
+
+func (c *Client) attemptOnce(ctx context.Context, p plan, a *attempts, credentials *credentialSet,
+	attempt attemptFunc) *failure {
+	l, f := c.endpoints.connect(ctx, p.lane, credentials, p.attemptTime(time.Until(a.deadline)))
+	if f != nil {
+		return f
+	}
+	defer l.release()
+	left := time.Until(a.deadline)
+	if left < a.least {
+		return &failure{verdict: heldUp, err: timeoutError()}
+	}
+	attemptCtx, cancel := context.WithTimeout(ctx, p.attemptTime(left))
+	defer cancel()
+	f = attempt(attemptCtx, l)
+	if f != nil && f.moveOn && ctx.Err() != context.Canceled {
+		c.endpoints.moveOn(l.turn)
+	}
+	return f
+}
+
+// credentials returns those for the next attempt. A write that may have been executed stays with
+// its user, because request ids count for each user [L-10].
+func (a *attempts) credentials(current *credentialSet) (*credentialSet, *Error) {
+	switch {
+	case a.sentAs == nil || a.sentAs.sameUser(current):
+		return current, nil
+	case a.sentAs.tls == current.tls:
+		return a.sentAs, nil
+	}
+	return nil, a.end(userChanged())
+}
+
+func userChanged() *Error {
+	return newError(codes.Unauthenticated, ReasonUnauthenticated,
+		"the credentials have changed since the write was sent")
+}
+
+// afterRenewal turns a rejection of the credentials into a failure that allows a repeat, if the
+// files have others by now [L-10].
+func (c *Client) afterRenewal(f *failure, a *attempts, used *credentialSet) *failure {
+	if f.err.Code != codes.Unauthenticated && !f.hopeless {
+		return f
+	}
+	if next, _ := a.credentials(c.credentials.reread()); next == nil || next == used {
+		return f
+	}
+	return &failure{verdict: heldUp, err: f.err}
+}
+
+// interruption returns an error if the client is closed or the caller has cancelled. A deadline is
+// none, because the call then reports its last attempt.
+func (c *Client) interruption(ctx context.Context) *Error {
+	if c.closed.Load() {
+		return closedError("client")
+	}
+	if ctx.Err() == context.Canceled {
+		return contextError(ctx)
+	}
+	return nil
+}
+
+// ended returns an error if the client is closed, or the context has ended in any way.
+func (c *Client) ended(ctx context.Context) error {
+	if c.closed.Load() {
+		return closedError("client")
+	}
+	if ctx.Err() != nil {
+		return contextError(ctx)
+	}
+	return nil
+}
+
+// sleep returns early if the client is closed or the context ends.
+func (c *Client) sleep(ctx context.Context, duration time.Duration) {
+	timer := time.NewTimer(duration)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	case <-c.lifetime.Done():
+	}
+}
+
+// call makes a call with one request and one response.
+func (c *Client) call(ctx context.Context, p plan, method string,
+	request, response proto.Message) error {
+	encoded, err := encode(request)
+	if err != nil {
+		return err
+	}
+	return c.run(ctx, p, func(ctx context.Context, l link) *failure {
+		return l.invoke(ctx, method, encoded, response)
+	})
+}
+
+// write makes such a call under a new request id, which it stores in the field id of the request.
+func (c *Client) write(ctx context.Context, p plan, method string, id **typev1.RequestId,
+	request, response proto.Message) error {
+	*id = c.ids.begin(1, time.Now())
+	defer c.ids.end(*id)
+	return c.call(ctx, p.writing(), method, request, response)
+}

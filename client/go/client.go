@@ -1,0 +1,100 @@
+// This file makes and closes a client.
+
+package rasputin
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// LibraryVersion is the version of this library.
+const LibraryVersion = "0.2.0"
+
+// Config says where the cluster is, and how to call it. Only Endpoints is required.
+type Config struct {
+	// Endpoints are the client addresses of some nodes, each as host:port. A host without a port
+	// has 8880. An IPv6 address stands in brackets.
+	Endpoints []string
+	// Collection is used by calls on keys that name no other. The default is "default".
+	Collection string
+	// Timeout is the time of a call with all its attempts. The default is 10 s.
+	Timeout time.Duration
+	// AttemptTimeout is the time of one attempt. The default is 3 s.
+	AttemptTimeout time.Duration
+	// SilenceTimeout is the time after which a subscription or a reader of a log leaves a node that
+	// says nothing. The default is 10 s.
+	SilenceTimeout time.Duration
+	// CertsDir switches TLS on. The folder holds ca.crt, and tls.crt with tls.key unless TokenFile
+	// is set. The client notices when the files are renewed.
+	CertsDir string
+	// TokenFile is the path of a file that holds a token. It needs CertsDir.
+	TokenFile string
+}
+
+// Client calls a Rasputin cluster. It is safe for concurrent use, and a program needs only one.
+type Client struct {
+	config      Config
+	endpoints   *endpoints
+	credentials *credentialFiles
+	ids         requestIDs
+	partitions  sync.Map // It maps the names of log collections to their partitionCount.
+
+	lifetime   context.Context // It ends when the client is closed.
+	endLife    context.CancelFunc
+	closed     atomic.Bool
+	spawning   sync.Mutex
+	goroutines sync.WaitGroup
+}
+
+// New makes a client. It reads the files of the credentials, but does not wait for the network, so
+// it succeeds while the cluster is down.
+func New(config Config) (*Client, error) {
+	if min(config.Timeout, config.AttemptTimeout, config.SilenceTimeout) < 0 {
+		return nil, invalid("a timeout of the client is negative")
+	}
+	config.Timeout = cmp.Or(config.Timeout, 10*time.Second)
+	config.AttemptTimeout = cmp.Or(config.AttemptTimeout, 3*time.Second)
+	config.SilenceTimeout = cmp.Or(config.SilenceTimeout, 10*time.Second)
+	c := &Client{config: config}
+	var err error
+	if c.endpoints, err = newEndpoints(config.Endpoints); err != nil {
+		return nil, err
+	}
+	if c.credentials, err = openCredentials(config.CertsDir, config.TokenFile); err != nil {
+		return nil, err
+	}
+	c.config.Endpoints = nil
+	c.lifetime, c.endLife = context.WithCancel(context.Background())
+	return c, nil
+}
+
+// Close ends all calls, iterators and pipelines of the client, stops renewing its leases, and waits
+// for its goroutines. Writes that are under way get an unknown outcome, and later calls fail with
+// [ErrClosed]. Close may be called more than once, and always returns nil.
+func (c *Client) Close() error {
+	c.spawning.Lock()
+	c.closed.Store(true)
+	c.spawning.Unlock()
+	c.endLife()
+	c.endpoints.close()
+	c.goroutines.Wait()
+	return nil
+}
+
+// spawn starts a goroutine that Close waits for. It starts none if the client is closed.
+func (c *Client) spawn(work func()) error {
+	c.spawning.Lock()
+	defer c.spawning.Unlock()
+	if c.closed.Load() {
+		return closedError("client")
+	}
+	c.goroutines.Add(1)
+	go func() {
+		defer c.goroutines.Done()
+		work()
+	}()
+	return nil
+}

@@ -1,0 +1,188 @@
+// This file has commits and snapshots.
+
+package rasputin
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	txnv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/txn/v1"
+)
+
+// Comparison is a condition on a key, for a commit or a transaction.
+type Comparison struct {
+	// Collection may be empty, which means the collection of the call.
+	Collection string
+	// Key is the key, or for [IfEntries] the start of the interval.
+	Key string
+	// Condition must hold for the key.
+	Condition Condition
+}
+
+// Commit describes one atomic step on keys of any collections.
+type Commit struct {
+	// If has the comparisons. There may be none.
+	If []Comparison
+	// Then runs if all comparisons hold. Its gets see the state before its writes.
+	Then []Op
+	// Else runs if a comparison fails.
+	Else []Op
+	// Positions are set together with Then. Their conditions count as further comparisons.
+	Positions []LogPosition
+}
+
+// CommitResult says what a commit has done.
+type CommitResult struct {
+	// Success says that all comparisons held, so that Then ran. Otherwise Else ran.
+	Success bool
+	// Version is that of all writes.
+	Version Version
+	// Results has one result for each operation that ran.
+	Results []OpResult
+	// FailedComparison is the index of a comparison that failed, unless Success is true. Positions
+	// are counted behind the comparisons.
+	FailedComparison int
+}
+
+// Commit compares, reads and writes several keys as one. A failed comparison is not an error. It
+// takes [InCollection]. To compute writes from reads, use [Client.Transact].
+func (c *Client) Commit(ctx context.Context, commit Commit, options ...Option) (
+	CommitResult, error) {
+	s, err := c.settings(options, "Commit", collectionOption)
+	if err != nil {
+		return CommitResult{}, err
+	}
+	return c.commit(ctx, &s, commit)
+}
+
+func (c *Client) commit(ctx context.Context, s *settings, commit Commit) (CommitResult, error) {
+	request, err := commit.request(s.collection)
+	if err != nil {
+		return CommitResult{}, err
+	}
+	const method = txnv1.TxnService_Commit_FullMethodName
+	var response txnv1.CommitResponse
+	writes := len(commit.Positions) > 0 || slices.ContainsFunc(commit.Then, Op.writes) ||
+		slices.ContainsFunc(commit.Else, Op.writes)
+	if writes {
+		err = c.write(ctx, s.plan, method, &request.RequestId, request, &response)
+	} else {
+		err = c.call(ctx, s.plan, method, request, &response)
+	}
+	if err != nil {
+		return CommitResult{}, err
+	}
+	result, f := commit.result(&response)
+	if f != nil && writes {
+		return CommitResult{}, f.err.afterUnknown()
+	} else if f != nil {
+		return CommitResult{}, f.err
+	}
+	return result, nil
+}
+
+func (c Commit) request(collection string) (*txnv1.CommitRequest, error) {
+	inCommit := func(op Op) (*txnv1.Operation, error) { return op.inCommit(collection) }
+	var request txnv1.CommitRequest
+	var errs [4]error
+	request.Comparisons, errs[0] = convertAll(c.If, func(c Comparison) (*txnv1.Comparison, error) {
+		return c.encode(collection)
+	})
+	request.Operations, errs[1] = convertAll(c.Then, inCommit)
+	request.Otherwise, errs[2] = convertAll(c.Else, inCommit)
+	request.Positions, errs[3] = convertAll(c.Positions, LogPosition.inCommit)
+	return &request, cmp.Or(errs[:]...)
+}
+
+func convertAll[From, To any](all []From, convert func(From) (To, error)) ([]To, error) {
+	converted := make([]To, len(all))
+	for i, one := range all {
+		var err error
+		if converted[i], err = convert(one); err != nil {
+			return nil, err
+		}
+	}
+	return converted, nil
+}
+
+func (c Commit) result(response *txnv1.CommitResponse) (CommitResult, *failure) {
+	ran := c.Else
+	if response.Success {
+		ran = c.Then
+	}
+	if len(response.Results) != len(ran) {
+		return CommitResult{}, wrongResult()
+	}
+	result := CommitResult{Success: response.Success, Version: Version(response.Version),
+		Results: make([]OpResult, len(ran)), FailedComparison: int(response.FailedComparison)}
+	for i, op := range ran {
+		var f *failure
+		if result.Results[i], f = op.result(response.Results[i]); f != nil {
+			return CommitResult{}, f
+		}
+	}
+	return result, nil
+}
+
+func (c Comparison) encode(collection string) (*txnv1.Comparison, error) {
+	encoded := &txnv1.Comparison{Collection: cmp.Or(c.Collection, collection), Key: []byte(c.Key)}
+	switch condition := c.Condition; condition.kind {
+	case ifValue:
+		encoded.Expected = &txnv1.Comparison_Value{Value: condition.value}
+	case ifVersion:
+		encoded.Expected = &txnv1.Comparison_Version{Version: uint64(condition.version)}
+	case ifAbsent:
+		encoded.Expected = &txnv1.Comparison_Absent{Absent: true}
+	case ifPresent:
+		encoded.Expected = &txnv1.Comparison_Present{Present: true}
+	case ifEntries:
+		content := &txnv1.IntervalContent{End: []byte(condition.end)}
+		for _, row := range condition.rows {
+			content.Rows = append(content.Rows,
+				&txnv1.KeyVersion{Key: []byte(row.key), Version: uint64(row.version)})
+		}
+		encoded.Expected = &txnv1.Comparison_Interval{Interval: content}
+		return encoded, Interval{Start: c.Key, End: condition.end}.check()
+	}
+	return encoded, cmp.Or(checkKey(c.Key), c.Condition.check())
+}
+
+// Snapshot chooses one version for the intervals, and keeps it readable for a while. Pass it to
+// [At] and [After]. It takes [InCollection] and [WithHold].
+func (c *Client) Snapshot(ctx context.Context, intervals []Interval, options ...Option) (
+	Version, error) {
+	s, err := c.settings(options, "Snapshot", collectionOption|holdOption)
+	if err != nil {
+		return 0, err
+	}
+	return c.snapshot(ctx, &s, intervals)
+}
+
+// ProlongSnapshot keeps the snapshot of a version readable for longer. It takes the options of
+// [Client.Snapshot].
+func (c *Client) ProlongSnapshot(ctx context.Context, version Version, intervals []Interval,
+	options ...Option) error {
+	s, err := c.settings(options, "ProlongSnapshot", collectionOption|holdOption)
+	if err := cmp.Or(err, checkNotZero("the version of the snapshot", version)); err != nil {
+		return err
+	}
+	s.at = uint64(version)
+	_, err = c.snapshot(ctx, &s, intervals)
+	return err
+}
+
+func (c *Client) snapshot(ctx context.Context, s *settings, intervals []Interval) (Version, error) {
+	encoded, err := convertAll(intervals, func(i Interval) (*txnv1.Interval, error) {
+		return &txnv1.Interval{Collection: cmp.Or(i.Collection, s.collection),
+			Start: []byte(i.Start), End: []byte(i.End)}, i.check()
+	})
+	if err != nil {
+		return 0, err
+	}
+	var response txnv1.SnapshotResponse
+	// The node may have to ask many ranges.
+	err = c.call(ctx, s.plan.patient(), txnv1.TxnService_Snapshot_FullMethodName,
+		&txnv1.SnapshotRequest{Intervals: encoded, At: s.at, HoldMs: s.holdMs}, &response)
+	return Version(response.Version), err
+}

@@ -1,0 +1,255 @@
+// This file has the options of calls.
+
+package rasputin
+
+import (
+	"cmp"
+	"maps"
+	"time"
+
+	typev1 "rasputin.example/rasputin.git/client/go/gen/rasputin/type/v1"
+)
+
+// An Option changes one call. Each method lists the options that it takes, and refuses others with
+// [ErrInvalidArgument]. All methods that take a context also take [WithTimeout].
+type Option struct {
+	name  string
+	kind  optionKinds
+	err   error
+	apply func(*settings)
+}
+
+type optionKinds uint32
+
+const (
+	timeoutOption optionKinds = 1 << iota
+	collectionOption
+	atOption
+	stalenessOption
+	readIndexOption
+	atLeastOption
+	expiryOption
+	leaseOption
+	quorumOption
+	limitOption
+	keysOnlyOption
+	pageSizeOption
+	snapshotOption
+	holdOption
+	afterOption
+	byKeyOption
+	maxWaitOption
+	partitionsOption
+	partitionOption
+	expectedOffsetOption
+	logReadOption
+	conditionOption
+	attributesOption
+	byteRangeOption
+
+	readOptions = collectionOption | atOption | stalenessOption | readIndexOption | atLeastOption
+)
+
+// settings is what the options of a call add up to.
+type settings struct {
+	given optionKinds
+	plan  plan
+
+	collection                         string
+	at, atLeast, after, lease, limit   uint64
+	stalenessMs, expiryMs, holdMs      uint64
+	consistency                        typev1.Consistency
+	durability                         typev1.Durability
+	maxWait                            time.Duration
+	pageSize, partition, partitions    int
+	snapshotVersion                    *Version
+	expectedOffset, offset, byteLength uint64
+	log                                *logSettings
+	object                             *objectSettings
+}
+
+func (s *settings) has(kind optionKinds) bool { return s.given&kind != 0 }
+
+// with returns the settings after the options, of which only the allowed kinds may occur.
+func (s settings) with(options []Option, call string, allowed optionKinds) (settings, error) {
+	if len(options) == 0 {
+		return s, nil
+	}
+	changed := s // Only this copy escapes to the heap.
+	for _, option := range options {
+		if option.kind&^allowed != 0 {
+			return s, invalid("%s does not take the option %s", call, option.name)
+		}
+		if option.err != nil {
+			return s, option.err
+		}
+		changed.given |= option.kind
+		if option.apply != nil {
+			option.apply(&changed)
+		}
+	}
+	return changed, nil
+}
+
+func (c *Client) settings(options []Option, call string, allowed optionKinds) (settings, error) {
+	defaults := settings{collection: c.config.Collection,
+		plan: plan{timeout: c.config.Timeout, attemptTimeout: c.config.AttemptTimeout}}
+	return defaults.with(options, call, allowed|timeoutOption)
+}
+
+// checkNotZero keeps a condition from being dropped, since the API takes 0 for none [L-9].
+func checkNotZero[N ~uint64](what string, number N) error {
+	if number == 0 {
+		return invalid("%s must not be 0", what)
+	}
+	return nil
+}
+
+// WithTimeout replaces [Config.Timeout] for this call. An earlier deadline of the context still
+// applies.
+func WithTimeout(timeout time.Duration) Option {
+	var err error
+	if timeout <= 0 {
+		err = invalid("the timeout must be positive, but is %v", timeout)
+	}
+	return Option{"WithTimeout", timeoutOption, err, func(s *settings) { s.plan.timeout = timeout }}
+}
+
+// InCollection replaces [Config.Collection] for this call or operation.
+func InCollection(name string) Option {
+	return Option{"InCollection", collectionOption, nil, func(s *settings) { s.collection = name }}
+}
+
+// At reads the state at a version, which a snapshot or the collection's history must hold.
+func At(version Version) Option {
+	return Option{"At", atOption, checkNotZero("the version of At", version),
+		func(s *settings) { s.at = uint64(version) }}
+}
+
+// AtLeast waits until the data has passed a version, such as that of an early answer.
+func AtLeast(version Version) Option {
+	return Option{"AtLeast", atLeastOption, nil, func(s *settings) { s.atLeast = uint64(version) }}
+}
+
+// WithStaleness lets any replica answer from a state that is at most this old.
+func WithStaleness(age time.Duration) Option {
+	return Option{"WithStaleness", stalenessOption, checkNotNegative("the staleness", age),
+		func(s *settings) { s.stalenessMs = milliseconds(age) }}
+}
+
+// WithReadIndex makes the leader ask a quorum, so that the read relies on no clock.
+func WithReadIndex() Option {
+	return Option{"WithReadIndex", readIndexOption, nil,
+		func(s *settings) { s.consistency = typev1.Consistency_CONSISTENCY_READ_INDEX }}
+}
+
+// WithTTL lets a value or an object expire after this time. With 0 it never expires.
+func WithTTL(ttl time.Duration) Option {
+	return Option{"WithTTL", expiryOption, checkNotNegative("the time to live", ttl),
+		func(s *settings) { s.expiryMs = milliseconds(ttl) }}
+}
+
+// WithLease deletes the key when this client lease ends.
+func WithLease(id LeaseID) Option {
+	return Option{"WithLease", leaseOption, checkNotZero("the lease", id),
+		func(s *settings) { s.lease = uint64(id) }}
+}
+
+// WithQuorum waits for a quorum even in a collection that allows early answers.
+func WithQuorum() Option {
+	return Option{"WithQuorum", quorumOption, nil,
+		func(s *settings) { s.durability = typev1.Durability_DURABILITY_QUORUM }}
+}
+
+// WithLimit ends a scan after so many keys, or a read of a log after so many offsets. With 0 there
+// is no limit.
+func WithLimit(count int) Option {
+	return Option{"WithLimit", limitOption, checkNotNegative("the limit", count),
+		func(s *settings) { s.limit = uint64(count) }}
+}
+
+// WithKeysOnly leaves the values out of a scan or a subscription.
+func WithKeysOnly() Option { return Option{name: "WithKeysOnly", kind: keysOnlyOption} }
+
+// WithPageSize makes a scan fetch at most so many keys at a time. The default and the most is
+// 1,000.
+func WithPageSize(count int) Option {
+	return Option{"WithPageSize", pageSizeOption, checkNotNegative("the size of a page", count),
+		func(s *settings) { s.pageSize = count }}
+}
+
+// WithSnapshot makes a scan read all keys at one new version. Unless version is nil, the scan
+// stores that version there before its first entry, also if it finds none.
+func WithSnapshot(version *Version) Option {
+	return Option{"WithSnapshot", snapshotOption, nil,
+		func(s *settings) { s.snapshotVersion = version }}
+}
+
+// WithHold keeps a snapshot readable for this time. The default is a minute, and the most is ten.
+func WithHold(hold time.Duration) Option {
+	return Option{"WithHold", holdOption, checkNotNegative("the hold", hold),
+		func(s *settings) { s.holdMs = milliseconds(hold) }}
+}
+
+// After asks for the changes above a version. The default, and the meaning of 0, is "from now on".
+func After(version Version) Option {
+	return Option{"After", afterOption, nil, func(s *settings) { s.after = uint64(version) }}
+}
+
+// WithOrderByKey orders only the changes of each key, so that no range waits for another. Changes
+// above [ChangeBatch.CompleteTo] may then come, and may come again after a break.
+func WithOrderByKey() Option { return Option{name: "WithOrderByKey", kind: byKeyOption} }
+
+// WithMaxWait ends a wait for a change after this time, without an error.
+func WithMaxWait(wait time.Duration) Option {
+	return Option{"WithMaxWait", maxWaitOption, checkNotNegative("the wait", wait),
+		func(s *settings) { s.maxWait = wait }}
+}
+
+// WithPartitions gives each stream of a new log collection so many partitions. The default is one.
+func WithPartitions(count int) Option {
+	return Option{"WithPartitions", partitionsOption,
+		cmp.Or(checkNotNegative("the number of partitions", count), checkPartition(count)),
+		func(s *settings) { s.partitions = count }}
+}
+
+type objectSettings struct {
+	condition   *Condition
+	contentType string
+	metadata    map[string]string
+}
+
+func objectOption(name string, kind optionKinds, err error, apply func(*objectSettings)) Option {
+	return Option{name, kind, err, func(s *settings) {
+		s.object = cmp.Or(s.object, &objectSettings{})
+		apply(s.object)
+	}}
+}
+
+// WithCondition writes or deletes an object only if the condition holds. Both take [IfVersion], and
+// a write also takes [IfAbsent].
+func WithCondition(condition Condition) Option {
+	return objectOption("WithCondition", conditionOption, condition.check(),
+		func(s *objectSettings) { s.condition = &condition })
+}
+
+// WithContentType says what kind of content an object has, such as "image/png".
+func WithContentType(contentType string) Option {
+	return objectOption("WithContentType", attributesOption, nil,
+		func(s *objectSettings) { s.contentType = contentType })
+}
+
+// WithMetadata stores further texts with an object.
+func WithMetadata(metadata map[string]string) Option {
+	metadata = maps.Clone(metadata)
+	return objectOption("WithMetadata", attributesOption, nil,
+		func(s *objectSettings) { s.metadata = metadata })
+}
+
+// WithByteRange reads at most length bytes of an object, from an offset on. A length of 0 means all
+// bytes up to the end.
+func WithByteRange(offset, length int64) Option {
+	return Option{"WithByteRange", byteRangeOption,
+		cmp.Or(checkNotNegative("the offset", offset), checkNotNegative("the length", length)),
+		func(s *settings) { s.offset, s.byteLength = uint64(offset), uint64(length) }}
+}

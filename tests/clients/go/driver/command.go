@@ -1,0 +1,207 @@
+// This file has the fields of commands, and turns them into arguments of the library.
+
+package main
+
+import (
+	"encoding/base64"
+	"time"
+
+	rasputin "rasputin.example/rasputin.git/client/go"
+)
+
+// binary is a string that JSON holds in base64.
+type binary string
+
+func (b *binary) UnmarshalText(text []byte) error {
+	decoded, err := base64.StdEncoding.AppendDecode(nil, text)
+	*b = binary(decoded)
+	return err
+}
+
+type milliseconds float64
+
+func (m *milliseconds) duration() time.Duration {
+	if m == nil {
+		return 0
+	}
+	return time.Duration(float64(*m) * float64(time.Millisecond))
+}
+
+// A command has the fields of all operations. A pointer is nil if its field is missing.
+type command struct {
+	Op, Collection, Group, Path, Metric string
+	Key, Start, End, Stream, Name       binary
+	Prefix                              *binary
+	Value, Data                         []byte
+	Endpoints                           []string
+	Type                                rasputin.CollectionType
+	Count                               int
+	Amount                              int64
+	Before                              uint64
+	Limit, Partition, Partitions        *int
+	Offset, Length                      int64
+	Quorum, Snapshot, Follow            bool
+	Absent, Present                     bool
+	Metadata                            map[string]string
+	Quantiles                           []float64
+	Conditions                          []rasputin.LabelCondition
+	Records                             []record
+	Cells                               []cell
+
+	Operations, Otherwise, Comparisons, Steps, Commands []command
+
+	At              *rasputin.Version `json:"at,string"`
+	After           *rasputin.Version `json:"after,string"`
+	Version         *rasputin.Version `json:"version,string"`
+	AtLeastVersion  *rasputin.Version `json:"at_least_version,string"`
+	ExpectedVersion *rasputin.Version `json:"expected_version,string"`
+	Lease           *rasputin.LeaseID `json:"lease,string"`
+	Claim           uint64            `json:"claim,string"`
+
+	TimeoutMs        *milliseconds `json:"timeout_ms"`
+	AttemptTimeoutMs *milliseconds `json:"attempt_timeout_ms"`
+	SilenceTimeoutMs *milliseconds `json:"silence_timeout_ms"`
+	CancelAfterMs    *milliseconds `json:"cancel_after_ms"`
+	StalenessMs      *milliseconds `json:"staleness_ms"`
+	ExpiresAfterMs   *milliseconds `json:"expires_after_ms"`
+	HoldMs           *milliseconds `json:"hold_ms"`
+	WaitMs           *milliseconds `json:"wait_ms"`
+	TTLMs            *milliseconds `json:"ttl_ms"`
+	StepMs           *milliseconds `json:"step_ms"`
+
+	CertsDir       string   `json:"certs_dir"`
+	TokenFile      string   `json:"token_file"`
+	ReadIndex      bool     `json:"read_index"`
+	ExpectedValue  []byte   `json:"expected_value"`
+	ExpectedAbsent bool     `json:"expected_absent"`
+	KeysOnly       bool     `json:"keys_only"`
+	PageSize       *int     `json:"page_size"`
+	ByKey          bool     `json:"by_key"`
+	ExpectedOffset *uint64  `json:"expected_offset"`
+	NextOffset     uint64   `json:"next_offset"`
+	SkipTrimmed    bool     `json:"skip_trimmed"`
+	FromOffset     *uint64  `json:"from_offset"`
+	FromTimeMs     *int64   `json:"from_time_ms"`
+	FromEnd        bool     `json:"from_end"`
+	FromGroup      *string  `json:"from_group"`
+	ContentType    *string  `json:"content_type"`
+	FailAfter      *int64   `json:"fail_after"`
+	FromMs         int64    `json:"from_ms"`
+	ToMs           int64    `json:"to_ms"`
+	GroupBy        []string `json:"group_by"`
+	MetricPrefix   string   `json:"metric_prefix"`
+}
+
+type record struct {
+	Key     binary
+	Value   []byte
+	Headers [][2][]byte
+}
+
+type cell struct {
+	Metric string
+	Labels map[string]string
+	TimeMs int64 `json:"time_ms"`
+	Values []float64
+}
+
+type options = []rasputin.Option
+
+func optional[T any](all options, field *T, option func(T) rasputin.Option) options {
+	if field == nil {
+		return all
+	}
+	return append(all, option(*field))
+}
+
+func timed(all options, field *milliseconds, option func(time.Duration) rasputin.Option) options {
+	if field == nil {
+		return all
+	}
+	return append(all, option(field.duration()))
+}
+
+func flagged(all options, field bool, option func() rasputin.Option) options {
+	if !field {
+		return all
+	}
+	return append(all, option())
+}
+
+func (c *command) timeout() options { return timed(nil, c.TimeoutMs, rasputin.WithTimeout) }
+
+// keyOptions returns all options of a command on keys.
+func (c *command) keyOptions() options {
+	all := c.timeout()
+	if c.Collection != "" {
+		all = append(all, rasputin.InCollection(c.Collection))
+	}
+	all = optional(all, c.At, rasputin.At)
+	all = optional(all, c.AtLeastVersion, rasputin.AtLeast)
+	all = optional(all, c.After, rasputin.After)
+	all = optional(all, c.Lease, rasputin.WithLease)
+	all = optional(all, c.Limit, rasputin.WithLimit)
+	all = optional(all, c.PageSize, rasputin.WithPageSize)
+	all = timed(all, c.StalenessMs, rasputin.WithStaleness)
+	all = timed(all, c.ExpiresAfterMs, rasputin.WithTTL)
+	all = timed(all, c.HoldMs, rasputin.WithHold)
+	all = timed(all, c.WaitMs, rasputin.WithMaxWait)
+	all = flagged(all, c.ReadIndex, rasputin.WithReadIndex)
+	all = flagged(all, c.Quorum, rasputin.WithQuorum)
+	all = flagged(all, c.KeysOnly, rasputin.WithKeysOnly)
+	all = flagged(all, c.ByKey, rasputin.WithOrderByKey)
+	return flagged(all, c.Snapshot, func() rasputin.Option { return rasputin.WithSnapshot(nil) })
+}
+
+func (c *command) prefix() string { return string(valueOf(c.Prefix)) }
+
+func (c *command) interval() rasputin.Interval {
+	if c.Prefix != nil {
+		return rasputin.Prefix(c.prefix())
+	}
+	return rasputin.Interval{Start: string(c.Start), End: string(c.End)}
+}
+
+func (c *command) expectation() rasputin.Condition {
+	return conditionOf(c.ExpectedValue, c.ExpectedVersion, c.ExpectedAbsent)
+}
+
+func (c command) comparison() rasputin.Comparison {
+	condition := conditionOf(c.Value, c.Version, c.Absent)
+	if c.Present {
+		condition = rasputin.IfPresent()
+	}
+	return rasputin.Comparison{Collection: c.Collection, Key: string(c.Key), Condition: condition}
+}
+
+func conditionOf(value []byte, version *rasputin.Version, absent bool) rasputin.Condition {
+	switch {
+	case value != nil:
+		return rasputin.IfValue(value)
+	case version != nil:
+		return rasputin.IfVersion(*version)
+	case absent:
+		return rasputin.IfAbsent()
+	}
+	return rasputin.Condition{}
+}
+
+func (c *command) position() rasputin.LogPosition {
+	return rasputin.LogPosition{Collection: c.Collection, Stream: string(c.Stream),
+		Partition: valueOf(c.Partition), Group: c.Group, NextOffset: c.NextOffset, Claim: c.Claim,
+		ExpectedOffset: c.ExpectedOffset}
+}
+
+func valueOf[T any](field *T) (value T) {
+	if field != nil {
+		return *field
+	}
+	return value
+}
+
+func timeOf(unixMilliseconds int64) time.Time {
+	if unixMilliseconds == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(unixMilliseconds)
+}

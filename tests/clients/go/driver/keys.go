@@ -1,0 +1,248 @@
+// This file runs the commands on keys, transactions, changes and leases.
+
+package main
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"strconv"
+	"time"
+
+	rasputin "rasputin.example/rasputin.git/client/go"
+)
+
+// available returns what JSON shows as a value, or as null.
+func available(value []byte, is bool) any {
+	if !is {
+		return nil
+	}
+	return append([]byte{}, value...)
+}
+
+func entryOf(e rasputin.Entry) any {
+	if !e.Found {
+		return nil
+	}
+	return object{"key": []byte(e.Key), "value": available(e.Value, !e.ValueOmitted),
+		"version": e.Version, "expires": e.Expires, "lease": e.Lease}
+}
+
+func setOf(r rasputin.SetResult) any { return object{"version": r.Version, "early": r.Early} }
+
+func casOf(r rasputin.CompareAndSetResult) any {
+	return object{"success": r.Success, "found": r.Found, "version": r.Version,
+		"value": available(r.Value, r.Found && !r.ValueOmitted), "value_omitted": r.ValueOmitted}
+}
+
+func deleteOf(r rasputin.DeleteResult) any {
+	return object{"found": r.Found, "version": r.Version, "previous_version": r.PreviousVersion,
+		"previous_value": available(r.PreviousValue, r.Found && !r.ValueOmitted),
+		"value_omitted":  r.ValueOmitted}
+}
+
+func (d *driver) keys(ctx context.Context, c *command) (any, error) {
+	switch key := string(c.Key); c.Op {
+	case "get":
+		entry, err := d.client.Get(ctx, key, c.keyOptions()...)
+		return entryOf(entry), err
+	case "set":
+		result, err := d.client.Set(ctx, key, c.Value, c.keyOptions()...)
+		return setOf(result), err
+	case "cas":
+		result, err := d.client.CompareAndSet(ctx, key, c.Value, c.expectation(), c.keyOptions()...)
+		return casOf(result), err
+	case "delete":
+		result, err := d.client.Delete(ctx, key, c.keyOptions()...)
+		return deleteOf(result), err
+	case "batch":
+		results, err := d.client.Batch(ctx, each(c.Operations, opOf), c.keyOptions()...)
+		return answersOf(c.Operations, results), err
+	case "pipeline":
+		return d.pipeline(ctx, c)
+	case "scan":
+		return open(d, func(ctx context.Context) iter.Seq2[rasputin.Entry, error] {
+			return d.client.Scan(ctx, c.interval(), c.keyOptions()...)
+		}, entryOf)
+	}
+	return nil, errUnknownCommand
+}
+
+func opOf(c command) rasputin.Op {
+	switch key := string(c.Key); c.Op {
+	case "get":
+		return rasputin.GetOp(key, c.keyOptions()...)
+	case "set":
+		return rasputin.SetOp(key, c.Value, c.keyOptions()...)
+	case "cas":
+		return rasputin.CompareAndSetOp(key, c.Value, c.expectation(), c.keyOptions()...)
+	}
+	return rasputin.DeleteOp(string(c.Key), c.keyOptions()...)
+}
+
+func answersOf(operations []command, results []rasputin.OpResult) []object {
+	answers := make([]object, len(results))
+	for i, r := range results {
+		answers[i] = answerOf(object{"get": entryOf(r.Get), "set": setOf(r.Set),
+			"cas": casOf(r.CompareAndSet), "delete": deleteOf(r.Delete)}[operations[i].Op], r.Err)
+	}
+	return answers
+}
+
+func later[T any](future *rasputin.Future[T], convert func(T) any) func() object {
+	return func() object {
+		result, err := future.Result()
+		return answerOf(convert(result), err)
+	}
+}
+
+func (d *driver) pipeline(ctx context.Context, whole *command) (any, error) {
+	p := d.client.Pipeline()
+	defer p.Close()
+	futures := each(whole.Operations, func(c command) func() object {
+		key, all := string(c.Key), append(whole.keyOptions(), c.keyOptions()...)
+		switch c.Op {
+		case "get":
+			return later(p.Get(ctx, key, all...), entryOf)
+		case "set":
+			return later(p.Set(ctx, key, c.Value, all...), setOf)
+		case "cas":
+			return later(p.CompareAndSet(ctx, key, c.Value, c.expectation(), all...), casOf)
+		}
+		return later(p.Delete(ctx, key, all...), deleteOf)
+	})
+	return each(futures, func(wait func() object) object { return wait() }), ctx.Err()
+}
+
+var errPlanned = errors.New("the command has asked for this failure")
+
+func (d *driver) transactions(ctx context.Context, c *command) (any, error) {
+	switch c.Op {
+	case "commit":
+		r, err := d.client.Commit(ctx, rasputin.Commit{If: each(c.Comparisons, command.comparison),
+			Then: each(c.Operations, opOf), Else: each(c.Otherwise, opOf)}, c.keyOptions()...)
+		ran := c.Otherwise
+		if r.Success {
+			ran = c.Operations
+		}
+		return object{"success": r.Success, "version": r.Version,
+			"failed_comparison": r.FailedComparison, "results": answersOf(ran, r.Results)}, err
+	case "transaction":
+		return d.transaction(ctx, c)
+	case "snapshot":
+		intervals, at := []rasputin.Interval{c.interval()}, c.At
+		if c.At = nil; at != nil {
+			return object{"version": at}, d.client.ProlongSnapshot(ctx, *at, intervals, c.keyOptions()...)
+		}
+		version, err := d.client.Snapshot(ctx, intervals, c.keyOptions()...)
+		return object{"version": version}, err
+	}
+	return nil, errUnknownCommand
+}
+
+func (d *driver) transaction(ctx context.Context, c *command) (any, error) {
+	var reads []any
+	runs := 0
+	_, err := d.client.Transact(ctx, func(tx *rasputin.Tx) error {
+		reads = []any{}
+		runs++
+		for _, s := range c.Steps {
+			if err := step(ctx, tx, &s, &reads); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, c.keyOptions()...)
+	result := object{"runs": runs, "failed": err == errPlanned, "reads": reads}
+	if err == errPlanned {
+		return result, nil
+	}
+	return result, err
+}
+
+func step(ctx context.Context, tx *rasputin.Tx, c *command, reads *[]any) error {
+	switch key := string(c.Key); c.Op {
+	case "get":
+		entry, err := tx.Get(ctx, key, c.keyOptions()...)
+		*reads = append(*reads, available(entry.Value, entry.Found))
+		return err
+	case "scan":
+		entries, err := tx.Scan(ctx, c.interval(), c.keyOptions()...)
+		*reads = append(*reads, each(entries, entryOf))
+		return err
+	case "add":
+		entry, err := tx.Get(ctx, key, c.keyOptions()...)
+		number, _ := strconv.ParseInt(string(entry.Value), 10, 64)
+		tx.Set(key, strconv.AppendInt(nil, number+c.Amount, 10), c.keyOptions()...)
+		return err
+	case "set":
+		tx.Set(key, c.Value, c.keyOptions()...)
+	case "delete":
+		tx.Delete(key, c.keyOptions()...)
+	case "require":
+		tx.Require(c.comparison())
+	case "log_set_position":
+		tx.SetPosition(c.position())
+	case "fail":
+		return errPlanned
+	}
+	return nil
+}
+
+func (d *driver) changes(ctx context.Context, c *command) (any, error) {
+	switch c.Op {
+	case "subscribe":
+		return open(d, func(ctx context.Context) iter.Seq2[rasputin.ChangeBatch, error] {
+			return d.client.Subscribe(ctx, c.interval(), c.keyOptions()...)
+		}, func(batch rasputin.ChangeBatch) object {
+			return object{"complete_to": batch.CompleteTo, "changes": each(batch.Changes, changeOf)}
+		})
+	case "watch":
+		return open(d, func(ctx context.Context) iter.Seq2[rasputin.Entry, error] {
+			return d.client.Watch(ctx, string(c.Key), c.keyOptions()...)
+		}, entryOf)
+	case "wait_for_change":
+		var r rasputin.WaitResult
+		var err error
+		if c.Prefix != nil {
+			r, err = d.client.WaitForChangeIn(ctx, c.interval(), c.keyOptions()...)
+		} else {
+			r, err = d.client.WaitForChange(ctx, string(c.Key), c.keyOptions()...)
+		}
+		return object{"changed": r.Changed, "version": r.Version}, err
+	}
+	return nil, errUnknownCommand
+}
+
+func changeOf(c rasputin.Change) object {
+	return object{"key": []byte(c.Key), "value": available(c.Value, !c.Deleted && !c.ValueOmitted),
+		"version": c.Version, "deleted": c.Deleted}
+}
+
+func (d *driver) leases(ctx context.Context, c *command) (any, error) {
+	switch c.Op {
+	case "lease_grant":
+		lease, err := d.client.GrantLease(ctx, c.TTLMs.duration(), c.timeout()...)
+		if err != nil {
+			return nil, err
+		}
+		d.lease = lease
+		return object{"lease": lease.ID()}, nil
+	case "lease_lost":
+		select {
+		case <-d.lease.Done():
+			return true, nil
+		case <-time.After(c.WaitMs.duration()):
+			return d.lease.Err() != nil, nil
+		}
+	case "lease_revoke":
+		return nil, d.lease.Revoke(ctx, c.timeout()...)
+	case "lease_abandon":
+		return nil, d.lease.Close()
+	case "lease_describe":
+		info, err := d.client.DescribeLease(ctx, valueOf(c.Lease), c.timeout()...)
+		return object{"ttl_ms": info.TTL.Milliseconds(), "remaining_ms": info.Remaining.Milliseconds(),
+			"keys": each(info.Keys, func(k rasputin.LeasedKey) []byte { return []byte(k.Key) })}, err
+	}
+	return nil, errUnknownCommand
+}
