@@ -8,7 +8,6 @@ const { joinAddress } = require('./address');
 const { checkNode } = require('./credentials');
 const { ignore } = require('./errors');
 const { Failure } = require('./failure');
-const { TIMER_MAX_MS } = require('./scope');
 
 /** @import { Address } from './address' */
 /** @import { Credentials, TlsFiles } from './credentials' */
@@ -16,6 +15,8 @@ const { TIMER_MAX_MS } = require('./scope');
 /** @import { Message, Method } from './wire' */
 
 const { CONNECTING, IDLE, READY } = grpc.connectivityState;
+// grpc-js rounds a deadline up, and it must then still fit into a timer.
+const DEADLINE_MAX_MS = 2 ** 30;
 
 /** @type {grpc.ChannelOptions} */
 const CHANNEL_OPTIONS = {
@@ -39,7 +40,7 @@ function headersOf({ token }) {
 
 /** @param {number} ms */
 function deadlineIn(ms) {
-  return ms === Infinity ? {} : { deadline: Date.now() + Math.min(Math.ceil(ms), TIMER_MAX_MS) };
+  return ms === Infinity ? {} : { deadline: Date.now() + Math.min(Math.ceil(ms), DEADLINE_MAX_MS) };
 }
 
 class Link {

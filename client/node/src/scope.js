@@ -145,4 +145,4 @@ class Scope {
   }
 }
 
-module.exports = { Scope, TIMER_MAX_MS, checkSignal, onAbort, startTimer };
+module.exports = { Scope, checkSignal, onAbort, startTimer };

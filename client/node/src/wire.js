@@ -166,6 +166,7 @@ module.exports = {
   EMPTY,
   decode,
   namesOf,
+  root,
   service,
   toBigInt,
   toBuffer,

@@ -96,9 +96,9 @@ export class Client implements KeyCalls, AsyncDisposable {
   /** Removes a key. A missing key is not an error. */
   delete(key: Bytes, options?: DeleteOptions): Promise<DeleteResult>;
   /** Reads the entries of an interval in order, a page at a time. */
-  scan<const T extends ScanOptions = { keysOnly: false }>(
-    options?: T & ScanOptions,
-  ): Scan<true extends T['keysOnly'] ? PartialEntry : Entry>;
+  scan(options?: ScanOptions & { keysOnly?: false | undefined }): Scan<Entry>;
+  /** Reads the entries of an interval in order. With `keysOnly` they have no values. */
+  scan(options: ScanOptions): Scan<PartialEntry>;
   /** Executes up to 1,024 operations in any order and without atomicity. Each may fail alone. */
   batch<const T extends readonly BatchOperation[]>(
     operations: T,

@@ -117,6 +117,10 @@ async function transaction({ client }, c) {
   return { ...state, ...ending };
 }
 
+function batchOf({ completeTo, changes }) {
+  return { completeTo, changes: changes.map(({ position: _, ...change }) => change) };
+}
+
 async function snapshot({ client }, c) {
   if (c.at === undefined) return { version: await client.snapshot(c, c) };
   await client.prolongSnapshot(c.at, c, c);
@@ -177,7 +181,7 @@ const COMMANDS = {
   commit,
   transaction,
   snapshot,
-  subscribe: (s, c) => s.open(c, (options) => s.client.subscribe(options)),
+  subscribe: (s, c) => s.open(c, (options) => s.client.subscribe(options), batchOf),
   watch: (s, c) => s.open(c, (options) => s.client.watch(c.key, options)),
   wait_for_change: (s, c) => s.client.waitForChange(c),
   async lease_grant(s, c) {

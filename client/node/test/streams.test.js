@@ -1,0 +1,167 @@
+// Tests that iterators and transfers hold a bounded amount, and release what they use.
+'use strict';
+
+const assert = require('node:assert/strict');
+const { once } = require('node:events');
+const { PassThrough } = require('node:stream');
+const { test } = require('node:test');
+const { setTimeout: sleep } = require('node:timers/promises');
+const { PermissionDeniedError } = require('..');
+const { crc32c } = require('../src/checksums');
+const { toNumber } = require('../src/wire');
+const { answer, connect, hang, plateau, refuse, until } = require('./fake-node');
+
+const MIB = Buffer.alloc(1 << 20);
+const nextRow = answer(({ start }) => ({ rows: [{ key: Buffer.from(`${start}k`) }] }));
+const beginUpload = answer(() => ({ uploadId: 1, pieceBytes: MIB.length, prolongEveryMs: 60_000 }));
+
+test('a failed prefetch waits for its reader, and keeps failing', async (t) => {
+  let pages = 0;
+  const client = await connect(t, {
+    'kv/Scan': (...call) => (pages++ === 0 ? nextRow : refuse(7))(...call),
+  });
+  const scan = client.scan({ pageSize: 1 });
+  await scan.next();
+  await until(() => pages === 2);
+  await sleep(50);
+  await assert.rejects(scan.next(), PermissionDeniedError);
+  await assert.rejects(scan.next(), PermissionDeniedError);
+});
+
+test('overlapping reads of an iterator get the items in order', async (t) => {
+  const scan = (await connect(t, { 'kv/Scan': nextRow })).scan({ pageSize: 1, limit: 3 });
+  const steps = await Promise.all([scan.next(), scan.next(), scan.next(), scan.next()]);
+  assert.deepEqual(
+    steps.map(({ value }) => value?.key.length),
+    [1, 3, 5, undefined],
+  );
+});
+
+test('a long scan prolongs its snapshot', async (t) => {
+  const asked = [];
+  const client = await connect(t, {
+    'kv/Scan': nextRow,
+    'txn/Snapshot': answer(({ at }) => {
+      asked.push(toNumber(at));
+      return { version: 9 };
+    }),
+  });
+  const scan = client.scan({ pageSize: 1, limit: 4, snapshot: true });
+  await scan.ready();
+  assert.equal(scan.version, 9n);
+  const now = performance.now.bind(performance);
+  t.mock.method(performance, 'now', () => now() + 61_000);
+  await scan.toArray();
+  assert.deepEqual(asked, [0, 9]);
+});
+
+test('closing an iterator ends a loop that waits for it', async (t) => {
+  let call;
+  const client = await connect(t, {
+    'change/Subscribe': (_request, opened) => {
+      call = opened;
+      call.write({ completeTo: 1 });
+    },
+  });
+  const subscription = client.subscribe();
+  await subscription.ready();
+  const [all, cancelled] = [subscription.toArray(), once(call, 'cancelled')];
+  await sleep(10);
+  await subscription.close();
+  assert.equal((await all).length, 1);
+  await cancelled;
+});
+
+test('a subscription reads a bounded amount ahead', async (t) => {
+  let sent = 0;
+  const flood = (_request, call) => {
+    const more = () => {
+      const changes = [{ key: Buffer.from('k'), version: ++sent, value: MIB }];
+      if (sent < 200) call.write({ changes, completeTo: sent }, more);
+    };
+    more();
+  };
+  await (await connect(t, { 'change/Subscribe': flood })).subscribe().next();
+  assert.ok((await plateau(() => sent)) < 64, `${sent} MiB were sent`);
+});
+
+test('more subscriptions than one connection takes leave room for other calls', async (t) => {
+  const peers = new Set();
+  const client = await connect(
+    t,
+    {
+      'change/Subscribe': (_request, call) => {
+        peers.add(call.getPeer());
+        call.write({ completeTo: 1 });
+      },
+    },
+    { timeoutMs: 60_000 },
+  );
+  await Promise.all(Array.from({ length: 600 }, () => client.subscribe().ready()));
+  assert.equal(peers.size, 2);
+});
+
+test('an upload reads a bounded amount ahead, and is aborted with its signal', async (t) => {
+  let [pulled, aborts, released] = [0, 0, false];
+  const client = await connect(t, {
+    'object/BeginUpload': beginUpload,
+    'object/PutPiece': hang,
+    'object/AbortUpload': answer(() => ({ aborts: aborts++ })),
+  });
+  function* endless() {
+    try {
+      for (; ; pulled++) yield MIB;
+    } finally {
+      released = true;
+    }
+  }
+  const controller = new AbortController();
+  const put = client.objects('o').put('n', endless(), { signal: controller.signal });
+  assert.ok((await plateau(() => pulled)) <= 10);
+  controller.abort();
+  await assert.rejects(put, { name: 'AbortError' });
+  await until(() => released);
+  assert.equal(aborts, 1);
+});
+
+test('a failed piece ends an upload whose source hangs', async (t) => {
+  const client = await connect(t, {
+    'object/BeginUpload': beginUpload,
+    'object/PutPiece': refuse(7),
+  });
+  const source = new PassThrough();
+  source.write(Buffer.alloc(MIB.length + 1));
+  await assert.rejects(client.objects('o').put('n', source), PermissionDeniedError);
+  assert.ok(source.destroyed);
+});
+
+test('an upload takes a large buffer, and a source that uses its buffer again', async (t) => {
+  const client = await connect(t, {
+    'object/BeginUpload': beginUpload,
+    'object/PutPiece': answer(),
+    'object/Publish': answer((request) => ({ result: { ...request, success: true } })),
+  });
+  const chunks = [1, 2, 3, 4].map((fill) => Buffer.alloc(700_000, fill));
+  function* reusing() {
+    const buffer = Buffer.alloc(700_000);
+    for (const chunk of chunks) yield buffer.fill(chunk);
+  }
+  const whole = Buffer.concat(chunks);
+  for (const data of [whole, reusing()]) {
+    assert.equal((await client.objects('o').put('n', data)).crc32c, crc32c(whole));
+  }
+});
+
+test('a download asks for nothing while its stream is not read', async (t) => {
+  let steps = 0;
+  const client = await connect(t, {
+    'object/Get': answer(({ offset }) => {
+      steps++;
+      return { info: { size: 2 ** 40, version: 1 }, offset, data: MIB, crc32c: crc32c(MIB) };
+    }),
+  });
+  const { size, body } = await client.objects('o').getStream('n');
+  await once(body, 'readable');
+  assert.ok(size === 2 ** 40 && (await plateau(() => steps)) <= 2);
+  await once(body.destroy(), 'close');
+});

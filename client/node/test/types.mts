@@ -1,0 +1,33 @@
+// Tests the declarations as a program in TypeScript sees them. It is compiled, but not run.
+
+import { Client, type Entry, OutcomeUnknownError, type Settled } from 'rasputin-client';
+
+await using client = new Client({ endpoints: ['node1', 'node2'] });
+
+(await client.get('k', { signal: AbortSignal.timeout(1) })) satisfies Entry | null;
+for await (const entry of client.scan()) entry.value satisfies Buffer;
+for await (const entry of client.scan({ prefix: 'a' })) entry.value satisfies Buffer;
+for await (const entry of client.scan({ keysOnly: true })) {
+  // @ts-expect-error The value is not available.
+  entry.value satisfies Buffer;
+}
+// @ts-expect-error An option is misspelled.
+client.scan({ limit: 1, prefx: 'a' });
+
+const [got, written] = await client.batch([
+  { type: 'get', key: 'a' },
+  { type: 'set', key: 'b', value: new Uint8Array() },
+]);
+got satisfies Settled<Entry | null>;
+if (written.status === 'fulfilled') written.value.version satisfies bigint;
+
+(await client.transaction(async (tx) => (await tx.get('k'))?.length ?? 0)) satisfies number;
+
+// @ts-expect-error A compare-and-set takes one expectation.
+await client.compareAndSet('k', 'v', { expectedAbsent: true, expectedVersion: 1n });
+// @ts-expect-error A version is a bigint.
+await client.compareAndSet('k', 'v', { expectedVersion: 1 });
+
+await client
+  .delete('k')
+  .catch((error: unknown) => error instanceof OutcomeUnknownError && error.reason);
