@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/internal/attempts.h"
 #include "client/internal/endpoints.h"
+#include "client/internal/fork_guard.h"
 #include "client/internal/request_stamp.h"
 #include "rasputin/auth/v1/auth.grpc.pb.h"
 
@@ -25,7 +26,7 @@ using Method = grpc::Status (Stub::*)(grpc::ClientContext*, const Request&, Resp
 class Auth::Impl {
  public:
   explicit Impl(const ClientOptions& options)
-      : options_(options), endpoints_(options.endpoints, options.certs_dir, options.token_file) {}
+      : options_(options), endpoints_(new Endpoints(options)) {}
 
   template <typename Request, typename Response>
   absl::StatusOr<Response> Call(bool mutation, Method<Request, Response> method,
@@ -64,14 +65,15 @@ class Auth::Impl {
     options.connect_time_max = options_.connect_time_max;
     options.mutation = mutation;
     options.seed = RandomId();
-    absl::Status status = RunAttempts(options, &endpoints_, {[] { return ""; }, nullptr, call});
+    absl::Status status =
+        RunAttempts(options, endpoints_.get(), {[] { return ""; }, nullptr, call});
     if (!absl::IsUnimplemented(status)) return status;
     return absl::UnimplementedError(
         absl::StrCat(status.message(), ", or its version knows no users and needs an upgrade"));
   }
 
   const ClientOptions options_;
-  Endpoints endpoints_;
+  const ForkGuarded<Endpoints> endpoints_;
 };
 
 Auth::Auth(const ClientOptions& options) : impl_(std::make_unique<Impl>(options)) {}

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/string_view.h"
+#include "client/internal/batch_results.h"
 #include "client/internal/caller.h"
 #include "client/internal/change_calls.h"
 #include "client/internal/repeat_status.h"
@@ -45,24 +46,12 @@ bool MayStillBeExecuted(const absl::Status& status) {
 }
 
 // Any operation of a batch.
-bool MayStillBeExecuted(const absl::Status& status, const kv::v1::BatchResponse& response) {
-  if (!status.ok()) return MayStillBeExecuted(status);
-  return std::any_of(response.results().begin(), response.results().end(), [](const auto& result) {
+bool MayStillBeExecuted(const absl::StatusOr<kv::v1::BatchResponse>& response) {
+  if (!response.ok()) return MayStillBeExecuted(response.status());
+  const auto& results = response->results();
+  return std::any_of(results.begin(), results.end(), [](const auto& result) {
     return result.has_error() && MayStillBeExecuted(StatusOf(result.error()));
   });
-}
-
-// Applies StatusOfRepeat to each write of a repeated batch.
-void KeepRefusedWritesUnknown(const kv::v1::BatchRequest& request,
-                              kv::v1::BatchResponse* response) {
-  for (int i = 0; i < std::min(request.operations_size(), response->results_size()); ++i) {
-    if (request.operations(i).has_get() || !response->results(i).has_error()) continue;
-    kv::v1::OperationError* error = response->mutable_results(i)->mutable_error();
-    const absl::Status status = StatusOfRepeat(StatusOf(*error));
-    error->set_code(static_cast<int32_t>(status.code()));
-    error->set_message(std::string(status.message()));
-    error->mutable_detail()->set_reason(ReasonOf(status));
-  }
 }
 
 const std::string& KeyOf(const txn::v1::Operation& operation) {
@@ -190,39 +179,33 @@ absl::StatusOr<kv::v1::BatchResponse> Client::Batch(kv::v1::BatchRequest request
                                                     type::v1::RequestId* id) {
   const absl::Status within = impl_->Check(request);
   if (!within.ok()) return within;
-  kv::v1::BatchResponse response;
   const auto operations = static_cast<uint64_t>(std::max(request.operations_size(), 1));
   const bool repeats = id->client_id() != 0;
   if (!repeats) *id = impl_->session().Begin(operations, NowMs());
   *request.mutable_request_id() = *id;
+  BatchResults results(&request, repeats);
   // Whichever node gets it divides it over the ranges.
-  absl::Status status =
-      impl_->caller().Call({&request.collection(), &FirstKey(request), /*mutation=*/true},
-                           [&](const Caller::Channel& channel, grpc::ClientContext* context) {
-                             return Stub(channel).Batch(context, request, &response);
-                           });
-  if (repeats) {
-    status = StatusOfRepeat(status);
-    KeepRefusedWritesUnknown(request, &response);
-  }
-  if (!MayStillBeExecuted(status, response)) {
+  const absl::Status status = impl_->caller().Call(
+      {&request.collection(), &FirstKey(request), results.writes()},
+      [&](const Caller::Channel& channel, grpc::ClientContext* context) {
+        kv::v1::BatchResponse answer;
+        const grpc::Status sent = Stub(channel).Batch(context, request, &answer);
+        return results.OnAttempt(sent, std::move(answer));
+      });
+  absl::StatusOr<kv::v1::BatchResponse> response = std::move(results).Conclude(status);
+  if (!MayStillBeExecuted(response)) {
     impl_->session().Done(*id);
     id->Clear();
   }
-  if (!status.ok()) return status;
   return response;
 }
 
 absl::Status StatusOf(const kv::v1::OperationError& error) {
-  CallError call;
-  call.code = static_cast<absl::StatusCode>(error.code());
-  call.message = error.message();
-  if (error.has_detail()) call.detail = error.detail();
-  return ToAbslStatus(call);
+  return ToAbslStatus(ErrorOfOperation(error));
 }
 
 std::unique_ptr<Reader<kv::v1::ScanResponse>> Client::OpenScan(kv::v1::ScanRequest request) {
-  return OpenScanPages(impl_->caller(), std::move(request), Clock::time_point::max());
+  return OpenScanPages(impl_->caller(), std::move(request), {});
 }
 
 absl::Status Client::Scan(kv::v1::ScanRequest request,
@@ -235,9 +218,11 @@ absl::Status Client::Scan(kv::v1::ScanRequest request,
                           const std::function<bool(const kv::v1::KeyValue&)>& row,
                           uint64_t* read_version) {
   *read_version = 0;
-  const bool bounded = options().deadline != ClientOptions().deadline;
-  const auto until = bounded ? Clock::now() + options().deadline : Clock::time_point::max();
-  return OpenScanPages(impl_->caller(), std::move(request), until)
+  ScanPlan plan;
+  plan.pages_grow = true;
+  if (options().deadline != ClientOptions().deadline)
+    plan.until = Clock::now() + options().deadline;
+  return OpenScanPages(impl_->caller(), std::move(request), plan)
       ->ForEach([&](const kv::v1::ScanResponse& page) {
         *read_version = page.read_version();
         return std::all_of(page.rows().begin(), page.rows().end(), std::cref(row));

@@ -56,6 +56,8 @@ class Client {
   absl::StatusOr<kv::v1::SetResponse> Set(kv::v1::SetRequest request);
   absl::StatusOr<kv::v1::CasResponse> Cas(kv::v1::CasRequest request);
   absl::StatusOr<kv::v1::DeleteResponse> Delete(kv::v1::DeleteRequest request);
+  // Sends the batch again while an operation has an error that allows a repeat [L-5]. An operation
+  // keeps its first success.
   absl::StatusOr<kv::v1::BatchResponse> Batch(kv::v1::BatchRequest request);
   // For callers that do not give up at the deadline. `id` is empty at first. While the outcome of
   // any operation is unknown it names the request afterwards: the same operations may be sent again

@@ -412,5 +412,100 @@ TEST(Client, StopsAScanWhenNobodyWantsMore) {
   EXPECT_EQ(rows, 2);
 }
 
+kv::v1::BatchRequest SetsOf(const std::vector<std::string>& keys) {
+  kv::v1::BatchRequest request;
+  for (const std::string& key : keys) request.add_operations()->mutable_set()->set_key(key);
+  return request;
+}
+
+FakeFailure Refusal(int code, v1::ErrorReason reason) {
+  FakeFailure failure;
+  failure.code = code;
+  failure.reason = reason;
+  return failure;
+}
+
+TEST(Client, AnOperationThatIsRefusedAfterALostBatchMayHaveBeenExecuted) {
+  FakeServer server;
+  server.Fail("Batch", LostAnswer(/*executed=*/false));
+  server.Fail("Batch:b", Refusal(8, v1::ERROR_REASON_QUOTA_EXCEEDED));
+  const auto response = Client(Options({server.address()})).Batch(SetsOf({"a", "b"})).value();
+  EXPECT_TRUE(response.results(0).has_set());
+  EXPECT_TRUE(OutcomeIsUnknown(StatusOf(response.results(1).error())));
+}
+
+TEST(Client, RepeatsABatchForOneOperationAndKeepsTheOtherResults) {
+  FakeServer server;
+  server.Fail("Batch:b", NotLeader(), 2);
+  server.Fail("Batch:c", Refusal(8, v1::ERROR_REASON_OVERLOADED), kAlways);
+  const auto response = Client(Options({server.address()})).Batch(SetsOf({"a", "b", "c"})).value();
+  EXPECT_EQ(response.results(0).set().version() + 1, response.results(1).set().version());
+  EXPECT_EQ(ReasonOf(StatusOf(response.results(2).error())), v1::ERROR_REASON_OVERLOADED);
+  EXPECT_EQ(server.Calls("Batch"), 7);
+}
+
+TEST(Client, ABatchOfGetsReportsItsLastError) {
+  FakeServer server;
+  server.Fail("Batch", LostAnswer(/*executed=*/false));
+  server.Fail("Batch", Refusal(5, v1::ERROR_REASON_NOT_FOUND));
+  kv::v1::BatchRequest request;
+  request.add_operations()->mutable_get()->set_key("k");
+  EXPECT_TRUE(absl::IsNotFound(Client(Options({server.address()})).Batch(request).status()));
+}
+
+TEST(Client, LeavesANodeThatIsCutOff) {
+  FakeServer cut_off;
+  FakeServer healthy;
+  cut_off.Fail("Set", NotLeader(), kAlways);
+  ClientOptions options = Options({cut_off.address(), healthy.address()});
+  options.look_up_leaders = false;
+  Client client(options);
+  for (int i = 0; i < 3; ++i) ASSERT_TRUE(client.Set(SetOf("k", "v")).ok());
+  EXPECT_LE(cut_off.Calls("Set"), 1);
+}
+
+TEST(Client, BeginsWithARandomEndpointIfToldTo) {
+  FakeServer first;
+  FakeServer second;
+  ClientOptions options = Options({first.address(), " " + second.address()});
+  options.look_up_leaders = false;
+  options.random_first_endpoint = true;
+  for (int i = 0; i < 100 && (first.Calls("Get") == 0 || second.Calls("Get") == 0); ++i) {
+    ASSERT_TRUE(Client(options).Get(GetOf("k")).ok());
+  }
+  EXPECT_GT(first.Calls("Get") * second.Calls("Get"), 0);
+}
+
+TEST(Client, AScanGoesOnBehindAKeyOfTheGreatestLength) {
+  FakeServer server;
+  const std::string longest(ClientLimits().key_bytes_max, 'a');
+  const std::string last(ClientLimits().key_bytes_max, '\xff');
+  for (const std::string& key : {longest, std::string("b"), last}) server.Put(key, "v");
+  kv::v1::ScanRequest request;
+  request.set_page_rows_max(1);
+  // The reader outlives its client.
+  const auto pages = Client(Options({server.address()})).OpenScan(request);
+  for (const std::string& key : {longest, std::string("b"), last}) {
+    kv::v1::ScanResponse page;
+    ASSERT_TRUE(pages->Next(&page).value());
+    ASSERT_EQ(page.rows_size(), 1);
+    EXPECT_EQ(page.rows(0).key(), key);
+  }
+  kv::v1::ScanResponse none;
+  for (int i = 0; i < 2; ++i) EXPECT_FALSE(pages->Next(&none).value());
+}
+
+TEST(Client, AScanCutsAPageOffAtFourMiB) {
+  FakeServer server;
+  for (const char* key : {"a", "b", "c"}) server.Put(key, std::string(2 << 20, 'v'));
+  std::vector<int> rows;
+  const auto count = [&](const kv::v1::ScanResponse& page) {
+    rows.push_back(page.rows_size());
+    return true;
+  };
+  EXPECT_TRUE(Client(Options({server.address()})).OpenScan({})->ForEach(count).ok());
+  EXPECT_EQ(rows, std::vector<int>({2, 1}));
+}
+
 }  // namespace
 }  // namespace rasputin::client

@@ -6,14 +6,20 @@
 #include <time.h>
 
 #include <algorithm>
+#include <mutex>
+#include <thread>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/internal/fork_guard.h"
 
 namespace rasputin::client {
 namespace {
 
 using Clock = std::chrono::steady_clock;
 using std::chrono::nanoseconds;
+// It counts from the start of the machine, and includes the time of a suspension.
+using Uptime = nanoseconds;
 
 // Waits do not count a suspension of the machine, so none is longer than this.
 constexpr nanoseconds kSleepMax = std::chrono::seconds(1);
@@ -31,6 +37,40 @@ nanoseconds RenewalInterval(nanoseconds ttl) { return ttl / 3; }
 
 }  // namespace
 
+class LeaseKeeper::Impl {
+ public:
+  Impl(Client* client, uint64_t id, std::chrono::milliseconds ttl, Uptime sent);
+  ~Impl();
+
+  // The callers of `status` and `GiveUp` must ask this first.
+  absl::Status Usable() const { return fork_guard_.Check(); }
+  Client* client() const { return client_; }
+  uint64_t id() const { return id_; }
+  absl::Status status() const;
+  const Cancellation& lost() const { return lost_; }
+  void GiveUp(const absl::Status& reason);
+
+ private:
+  // Returns the time that is left, which is 0 once the lease is given up.
+  nanoseconds TimeLeft() const;
+  nanoseconds TimeLeftLocked() const;
+  void Renew();
+  void WatchTime();
+
+  const ForkGuard fork_guard_;
+  Client* const client_;
+  const uint64_t id_;
+  const nanoseconds ttl_;
+  Cancellation lost_;
+  mutable std::mutex mutex_;
+  Uptime renewed_;           // The last answered renewal was sent then.
+  absl::Status last_error_;  // It is that of the last renewal.
+  absl::Status given_up_;
+  const Cancellation::Hook client_cancelled_;
+  std::thread renewer_;
+  std::thread alarm_;
+};
+
 absl::StatusOr<std::unique_ptr<LeaseKeeper>> LeaseKeeper::Grant(Client* client,
                                                                 std::chrono::milliseconds ttl,
                                                                 const CallOptions& call) {
@@ -38,7 +78,8 @@ absl::StatusOr<std::unique_ptr<LeaseKeeper>> LeaseKeeper::Grant(Client* client,
   const absl::StatusOr<uint64_t> id = client->With(call).GrantLease(ttl);
   if (!id.ok()) return id.status();
   if (UptimeNow() - sent > RenewalInterval(ttl)) return Keep(client, *id, call);
-  return std::unique_ptr<LeaseKeeper>(new LeaseKeeper(client, *id, ttl, sent));
+  return std::unique_ptr<LeaseKeeper>(
+      new LeaseKeeper({new Impl(client, *id, ttl, sent), ForkGuard()}));
 }
 
 absl::StatusOr<std::unique_ptr<LeaseKeeper>> LeaseKeeper::Keep(Client* client, uint64_t lease_id,
@@ -50,11 +91,38 @@ absl::StatusOr<std::unique_ptr<LeaseKeeper>> LeaseKeeper::Keep(Client* client, u
     if (!ttl.ok()) return ttl.status();
     // A slow answer proves little, as when the call first had to find a node.
     if (UptimeNow() - sent > RenewalInterval(*ttl) && renewals < kFirstRenewalsMax) continue;
-    return std::unique_ptr<LeaseKeeper>(new LeaseKeeper(client, lease_id, *ttl, sent));
+    return std::unique_ptr<LeaseKeeper>(
+        new LeaseKeeper({new Impl(client, lease_id, *ttl, sent), ForkGuard()}));
   }
 }
 
-LeaseKeeper::LeaseKeeper(Client* client, uint64_t id, std::chrono::milliseconds ttl, Uptime sent)
+LeaseKeeper::LeaseKeeper(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
+LeaseKeeper::~LeaseKeeper() = default;
+
+uint64_t LeaseKeeper::id() const { return impl_->id(); }
+
+absl::Status LeaseKeeper::status() const {
+  const absl::Status usable = impl_->Usable();
+  return usable.ok() ? impl_->status() : usable;
+}
+
+const Cancellation& LeaseKeeper::lost() const {
+  if (impl_->Usable().ok()) return impl_->lost();
+  static auto* const inherited = new Cancellation();
+  inherited->Cancel();
+  return *inherited;
+}
+
+void LeaseKeeper::GiveUp(const absl::Status& reason) {
+  if (impl_->Usable().ok()) impl_->GiveUp(reason);
+}
+
+absl::Status LeaseKeeper::Revoke(const CallOptions& call) {
+  GiveUp(absl::CancelledError("the owner has revoked the client lease"));
+  return impl_->client()->With(call).RevokeLease(id());
+}
+
+LeaseKeeper::Impl::Impl(Client* client, uint64_t id, std::chrono::milliseconds ttl, Uptime sent)
     : client_(client),
       id_(id),
       ttl_(ttl),
@@ -67,23 +135,23 @@ LeaseKeeper::LeaseKeeper(Client* client, uint64_t id, std::chrono::milliseconds 
   pthread_setname_np(alarm_.native_handle(), "lease-alarm");
 }
 
-LeaseKeeper::~LeaseKeeper() {
+LeaseKeeper::Impl::~Impl() {
   GiveUp(absl::CancelledError("the client lease is no longer kept alive"));
   renewer_.join();
   alarm_.join();
 }
 
-nanoseconds LeaseKeeper::TimeLeft() const {
+nanoseconds LeaseKeeper::Impl::TimeLeft() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   return TimeLeftLocked();
 }
 
-nanoseconds LeaseKeeper::TimeLeftLocked() const {
+nanoseconds LeaseKeeper::Impl::TimeLeftLocked() const {
   if (!given_up_.ok()) return {};
   return std::max(renewed_ + TrustedPart(ttl_) - UptimeNow(), nanoseconds());
 }
 
-absl::Status LeaseKeeper::status() const {
+absl::Status LeaseKeeper::Impl::status() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   if (!given_up_.ok() || TimeLeftLocked().count() > 0) return given_up_;
   return absl::DeadlineExceededError(absl::StrCat(
@@ -92,7 +160,7 @@ absl::Status LeaseKeeper::status() const {
       last_error_.ok() ? "" : "; the last error: ", last_error_.message()));
 }
 
-void LeaseKeeper::GiveUp(const absl::Status& reason) {
+void LeaseKeeper::Impl::GiveUp(const absl::Status& reason) {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     given_up_.Update(reason);
@@ -100,12 +168,7 @@ void LeaseKeeper::GiveUp(const absl::Status& reason) {
   lost_.Cancel();
 }
 
-absl::Status LeaseKeeper::Revoke(const CallOptions& call) {
-  GiveUp(absl::CancelledError("the owner has revoked the client lease"));
-  return client_->With(call).RevokeLease(id_);
-}
-
-void LeaseKeeper::Renew() {
+void LeaseKeeper::Impl::Renew() {
   const WaitOptions until_lost{&lost_};
   for (nanoseconds left = TimeLeft(); left.count() > 0; left = TimeLeft()) {
     const nanoseconds due_in = RenewalInterval(ttl_) - (TrustedPart(ttl_) - left);
@@ -128,7 +191,7 @@ void LeaseKeeper::Renew() {
   }
 }
 
-void LeaseKeeper::WatchTime() {
+void LeaseKeeper::Impl::WatchTime() {
   for (nanoseconds left = TimeLeft(); left.count() > 0; left = TimeLeft()) {
     lost_.Await(Clock::now() + std::min(left, kSleepMax));
   }

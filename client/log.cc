@@ -205,6 +205,22 @@ absl::StatusOr<uint32_t> Log::PartitionCount(const std::string& collection) {
                    " is not of type log: name one that was created with --type log"));
 }
 
+absl::StatusOr<uint32_t> Log::PartitionFor(const log::v1::AppendRequest& request) {
+  const auto has_key = [](const log::v1::Record& record) { return !record.key().empty(); };
+  const auto first = std::find_if(request.records().begin(), request.records().end(), has_key);
+  if (first == request.records().end()) return 0;
+  const absl::StatusOr<uint32_t> count = PartitionCount(request.collection());
+  if (!count.ok()) return AsNotExecuted(count.status());
+  const uint32_t partition = PartitionOfKey(first->key(), *count);
+  for (const log::v1::Record& record : request.records()) {
+    if (has_key(record) && PartitionOfKey(record.key(), *count) != partition) {
+      return InvalidRequestError(
+          "the keys of the records belong to different partitions; append them separately");
+    }
+  }
+  return partition;
+}
+
 absl::StatusOr<log::v1::ListResponse> Log::List(const log::v1::ListRequest& request) {
   return impl_->Call<log::v1::ListResponse>(LogPath("List"), {}, request);
 }

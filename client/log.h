@@ -54,6 +54,9 @@ class Log {
   absl::StatusOr<log::v1::DescribeResponse> Describe(log::v1::DescribeRequest request);
   // Returns how many partitions each stream of the collection has. That never changes.
   absl::StatusOr<uint32_t> PartitionCount(const std::string& collection);
+  // Returns the partition that the keys of the records belong to, or 0 if none has a key. Keys of
+  // different partitions are refused, because an append is atomic. It calls PartitionCount.
+  absl::StatusOr<uint32_t> PartitionFor(const log::v1::AppendRequest& request);
   // Returns one page.
   absl::StatusOr<log::v1::ListResponse> List(const log::v1::ListRequest& request);
 

@@ -7,13 +7,17 @@
 #include <grpcpp/completion_queue.h>
 #include <pthread.h>
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <mutex>
 #include <optional>
 #include <thread>
 #include <utility>
 #include <vector>
 
+#include "client/internal/endpoints.h"
+#include "client/internal/fork_guard.h"
 #include "client/limits.h"
 #include "client/streams/dispatcher.h"
 #include "client/streams/pending_operation.h"
@@ -23,24 +27,28 @@ namespace rasputin::client {
 
 using kv::v1::PipelineOperation;
 
-class Pipeline::Impl {
+namespace {
+
+class PipelineThread {
  public:
-  Impl(const ClientOptions& options, const PipelineOptions& window)
+  template <typename Response>
+  using Callback = Pipeline::Callback<Response>;
+
+  PipelineThread(const ClientOptions& options, const PipelineOptions& window)
       : limits_(options.limits),
         window_(window.operations_max, window.bytes_max, [this] { Wake(); }),
-        dispatcher_(options, &queue_, &window_),
+        dispatcher_(options, &queue_, &window_, window.cancellation),
         thread_([this] { Run(); }) {
     pthread_setname_np(thread_.native_handle(), "pipeline");
   }
 
-  ~Impl() {
+  ~PipelineThread() {
     window_.Close();
     thread_.join();
   }
 
   template <typename Request, typename Response>
   void Start(Request* (PipelineOperation::*field)(), Request* request, Callback<Response> done) {
-    CHECK(done != nullptr) << "an operation needs a callback, which is told whether it failed";
     auto operation = std::make_unique<PendingOperation>();
     const RequestSizes sizes = SizesOf(*request);
     operation->size_bytes = sizes.request_bytes;
@@ -99,6 +107,45 @@ class Pipeline::Impl {
   Window window_;
   Dispatcher dispatcher_;
   std::thread thread_;
+};
+
+}  // namespace
+
+// Nothing of gRPC starts before the first operation, so an unused pipeline survives a fork.
+class Pipeline::Impl {
+ public:
+  Impl(ClientOptions options, const PipelineOptions& window)
+      : options_(std::move(options)), window_(window) {
+    CHECK(!options_.endpoints.empty()) << "a pipeline needs at least one endpoint";
+    CHECK(window.operations_max > 0 && window.bytes_max > 0)
+        << "the bounds in PipelineOptions must be positive";
+    options_.endpoints = FullAddresses(options_.endpoints);
+  }
+
+  template <typename Request, typename Response>
+  void Start(Request* (PipelineOperation::*field)(), Request* request, Callback<Response> done) {
+    CHECK(done != nullptr) << "an operation needs a callback, which is told whether it failed";
+    if (absl::Status usable = thread_.get_deleter().Check(); !usable.ok()) return done(usable);
+    if (!started_) StartThread();
+    thread_->Start(field, request, std::move(done));
+  }
+
+  void Flush() {
+    if (started_ && thread_.get_deleter().Check().ok()) thread_->Flush();
+  }
+
+ private:
+  void StartThread() {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    if (thread_ == nullptr) thread_.reset(new PipelineThread(options_, window_));
+    started_ = true;
+  }
+
+  ClientOptions options_;
+  const PipelineOptions window_;
+  std::mutex mutex_;
+  std::atomic<bool> started_{false};
+  ForkGuarded<PipelineThread> thread_;
 };
 
 Pipeline::Pipeline(const ClientOptions& options, const PipelineOptions& window)

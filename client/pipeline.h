@@ -5,7 +5,8 @@
 // Operations that are under way together are executed in any order, even on the same key. To order
 // two, start the second in the callback of the first, or call Flush between them.
 //
-// Thread-safe. A pipeline owns a thread, so a child process must make its own after a fork.
+// Thread-safe. The first operation starts a thread. In a process that was forked after that, each
+// operation fails at once with FAILED_PRECONDITION, and calls back on the caller's thread [L-4].
 
 #ifndef RASPUTIN_CLIENT_PIPELINE_H_
 #define RASPUTIN_CLIENT_PIPELINE_H_

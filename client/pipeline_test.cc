@@ -242,6 +242,31 @@ TEST(PipelineDeathTest, AFlushInACallbackIsReportedInsteadOfHanging) {
   EXPECT_DEATH(flush_in_callback(), "would wait for itself");
 }
 
+TEST(Pipeline, CancellingEndsOpenAndLaterWritesWithAnUnknownOutcome) {
+  FakeServer server;
+  FakeFailure hang;
+  hang.hangs = true;
+  server.Fail("Set", hang);
+  ClientOptions options;
+  options.endpoints = {server.address()};
+  options.deadline = options.attempt_time_max = std::chrono::hours(1);
+  Cancellation stop;
+  PipelineOptions window;
+  window.cancellation = &stop;
+  Pipeline pipeline(options, window);
+  int cancelled = 0;
+  const auto count = [&](const auto& response) {
+    cancelled += absl::IsCancelled(response.status()) && OutcomeIsUnknown(response.status());
+  };
+  pipeline.Set({}, count);
+  while (server.Calls("Set") == 0) WaitOptions().Pause(std::chrono::milliseconds(1));
+  stop.Cancel();
+  pipeline.Flush();
+  pipeline.Set({}, count);
+  pipeline.Flush();
+  EXPECT_EQ(cancelled, 2);
+}
+
 }  // namespace
 
 }  // namespace rasputin::client

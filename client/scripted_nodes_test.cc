@@ -5,6 +5,7 @@
 #include <grpcpp/server_builder.h>
 #include <gtest/gtest.h>
 
+#include <array>
 #include <chrono>
 #include <deque>
 #include <functional>
@@ -12,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -430,6 +432,57 @@ TEST_F(Scripted, ACacheFreesWhatHasExpiredAndStopsAtItsLimit) {
   const auto cache = Cache::Open(&client_, {"", "", 200}).value();
   EXPECT_TRUE(Eventually([&] { return absl::IsResourceExhausted(cache->status()); }));
   EXPECT_EQ(cache->version(), 7u);
+}
+
+TEST_F(Scripted, AViewHasItsOwnDeadlineAndCancellationButSharesTheRequestIds) {
+  const auto commit = Parse<txn::v1::CommitRequest>("operations {set {key: 'k'}}");
+  node_.On("Commit", {Fail(Silence()), Say("success: true")});
+  Cancellation stop;
+  Client view = client_.With({std::nullopt, &stop});
+  auto cancelled = std::async(std::launch::async, [&] { return view.Commit(commit).status(); });
+  ASSERT_TRUE(Eventually([&] { return !node_.Requests("Commit").empty(); }));
+  stop.Cancel();
+  const absl::Status status = cancelled.get();
+  EXPECT_TRUE(absl::IsCancelled(status) && OutcomeIsUnknown(status)) << status;
+  EXPECT_TRUE(client_.Commit(commit).ok());
+  EXPECT_THAT(node_.Requests("Commit").at(1), HasSubstr("sequence: 2 acked_below: 2"));
+  EXPECT_TRUE(absl::IsCancelled(view.With({kLong}).Get({}).status()));
+  node_.On("Get", {Fail(Silence())});
+  const auto began = std::chrono::steady_clock::now();
+  EXPECT_FALSE(client_.With({milliseconds(100)}).Get({}).ok());
+  EXPECT_LT(std::chrono::steady_clock::now() - began, kLong / 2);
+}
+
+TEST_F(Scripted, EitherOfTwoCancellationsEndsASubscription) {
+  node_.On("Subscribe", {{{"complete_to: 5"}, Silence()}});
+  for (const size_t which : {0, 1}) {
+    std::array<Cancellation, 2> stops;
+    const auto changes = client_.With({kLong, &stops[0]}).OpenSubscription({}, {&stops[1]});
+    SubscribeResponse response;
+    ASSERT_TRUE(changes->Next(&response).ok());
+    stops[which].Cancel();
+    EXPECT_TRUE(absl::IsCancelled(changes->Next(&response).status()));
+  }
+}
+
+TEST_F(Scripted, AScanAsksForNoKeyThatIsTooLong) {
+  const std::string longest(ClientLimits().key_bytes_max, 'a');
+  node_.On("Scan", {{{"rows {key: '" + longest + "'}"}, Broken()}, Say("")});
+  ASSERT_TRUE(client_.Scan({}, [](const kv::v1::KeyValue&) { return true; }).ok());
+  EXPECT_EQ(Parse<kv::v1::ScanRequest>(node_.Requests("Scan").at(1)).start(),
+            longest.substr(1) + "b");
+}
+
+TEST_F(Scripted, ALeaseIsLostWhenItsClientIsCancelledButNotWithItsGrant) {
+  node_.On("Grant", {Say("lease_id: 1")});
+  Cancellation all;
+  Cancellation grant;
+  Client client = client_.With({std::nullopt, &all});
+  const auto keeper = LeaseKeeper::Grant(&client, kLong, {std::nullopt, &grant}).value();
+  grant.Cancel();
+  EXPECT_TRUE(keeper->status().ok());
+  all.Cancel();
+  EXPECT_TRUE(keeper->lost().cancelled());
 }
 
 }  // namespace

@@ -35,6 +35,22 @@ bool RefusedForItsSize(const CallError& error) {
          absl::StartsWith(error.message, kTooLarge);
 }
 
+// A reason of a later version is judged by its code [L-5].
+v1::ErrorReason KnownReasonOf(const CallError& error) {
+  if (v1::ErrorReason_IsValid(error.detail->reason())) return error.detail->reason();
+  switch (error.code) {
+    case absl::StatusCode::kUnavailable:
+      return v1::ERROR_REASON_NOT_LEADER;
+    case absl::StatusCode::kCancelled:
+    case absl::StatusCode::kDeadlineExceeded:
+    case absl::StatusCode::kUnknown:
+    case absl::StatusCode::kInternal:
+      return v1::ERROR_REASON_OUTCOME_UNKNOWN;
+    default:
+      return error.detail->reason();
+  }
+}
+
 }  // namespace
 
 CallError MakeCallError(absl::StatusCode code, const std::string& message,
@@ -59,7 +75,7 @@ Failure FailureOf(const CallError& error) {
         error.code == absl::StatusCode::kUnavailable || error.code == absl::StatusCode::kCancelled;
     return broken ? Failure::kBroken : Failure::kFinal;
   }
-  switch (error.detail->reason()) {
+  switch (KnownReasonOf(error)) {
     case v1::ERROR_REASON_NOT_LEADER:
       return Failure::kNotLeader;
     case v1::ERROR_REASON_RANGE_MISMATCH:
@@ -103,7 +119,7 @@ absl::Status ToAbslStatus(const CallError& error) {
   SetNumberPayload(kOldestVersionUrl, error.detail->oldest_version(), &out);
   SetNumberPayload(kOldestOffsetUrl, error.detail->oldest_offset(), &out);
   SetNumberPayload(kEndOffsetUrl, error.detail->end_offset(), &out);
-  return WithReason(std::move(out), error.detail->reason());
+  return WithReason(std::move(out), KnownReasonOf(error));
 }
 
 bool SaysNoLeader(const v1::ErrorDetail& detail) {

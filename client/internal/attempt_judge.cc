@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
+#include "client/internal/error_table.h"
 #include "rasputin/v1/error.pb.h"
 
 namespace rasputin::client {
@@ -13,14 +14,6 @@ namespace {
 
 bool HasReason(const CallError& error, v1::ErrorReason reason) {
   return error.detail.has_value() && error.detail->reason() == reason;
-}
-
-Failure FailureOfAttempt(const CallError& error) {
-  // Only this attempt has timed out. The call may still have time.
-  if (error.code == absl::StatusCode::kDeadlineExceeded) {
-    return error.detail.has_value() ? Failure::kNoRoute : Failure::kBroken;
-  }
-  return FailureOf(error);
 }
 
 }  // namespace

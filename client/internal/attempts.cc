@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/internal/attempt_judge.h"
+#include "client/internal/error_table.h"
 #include "client/internal/grpc_error.h"
 #include "client/internal/refusals.h"
 #include "client/route/retry_policy.h"
@@ -70,9 +71,7 @@ class Attempts {
         continue;
       }
       const AttemptJudge::Next next = Failed(error, channel.get());
-      if (next.elsewhere || IsCutOff(error)) {
-        endpoints_->MoveOnFrom(endpoints_->AddressOf(channel.get()));
-      }
+      if (MovesOn(error)) endpoints_->MoveOnFrom(endpoints_->AddressOf(channel.get()));
       if (!next.decision.retry) return judge_.Conclude(next.status);
       wait.Pause(next.decision.wait);
     }

@@ -94,9 +94,8 @@ absl::Status Caller::Call(const CallPlan& plan, const Attempt& attempt) const {
     return std::string(route.address);
   };
   hooks.learn = [&](const std::optional<v1::ErrorDetail>& detail, const std::string& address) {
-    if ((follower || plan.key == nullptr) && MayBeCutOff(detail)) {
-      shared_->endpoints.MoveOnFrom(address);
-      if (follower) shared_->leaders.LearnFromError(std::nullopt, address, Clock::now());
+    if (follower && MayBeCutOff(detail)) {
+      shared_->leaders.LearnFromError(std::nullopt, address, Clock::now());
     }
     follower = false;
     return shared_->leaders.LearnFromError(detail, address, Clock::now());
@@ -159,7 +158,7 @@ void Caller::LookUp(const std::string& collection, const std::string& key,
       admin::v1::DirectoryService::NewStub(channel)->LookupRange(&context, request, &response);
   if (status.ok()) shared_->leaders.Learn(collection, response, Clock::now());
   // The node may hang: the call itself goes to another one.
-  if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) shared_->endpoints.Advance();
+  if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) MoveOnFrom(channel);
 }
 
 }  // namespace rasputin::client

@@ -87,13 +87,14 @@ Endpoints::Endpoints(std::vector<std::string> addresses, std::string certs_dir,
                      std::string token_file)
     : addresses_(FullAddresses(std::move(addresses))),
       source_(std::move(certs_dir), std::move(token_file)),
-      diagnosis_(addresses_) {
+      diagnosis_(addresses_),
+      order_(addresses_.size(), 0) {
   CHECK(!addresses_.empty()) << "a client needs at least one endpoint";
 }
 
 Endpoints::Endpoints(const ClientOptions& options)
     : Endpoints(options.endpoints, options.certs_dir, options.token_file) {
-  if (options.random_first_endpoint) next_ = RandomId() % addresses_.size();
+  any_order_ = options.random_first_endpoint;
 }
 
 Endpoints::Node* Endpoints::NodeAt(const std::string& address) {
@@ -107,18 +108,20 @@ absl::StatusOr<Endpoints::Candidates> Endpoints::CandidatesFor(const std::string
   absl::StatusOr<CredentialsPtr> current = source_.Current(Clock::now());
   if (!current.ok()) return current.status();
   if (*current != credentials_) {
+    // The first call chooses, so that the children of a fork choose differently.
+    if (any_order_ && credentials_ == nullptr) order_ = {addresses_.size(), RandomId()};
     credentials_ = *current;
     nodes_.clear();
   }
   std::vector<std::shared_ptr<grpc::Channel>> channels;
   if (!preferred.empty()) channels.push_back(NodeAt(preferred)->channel);
-  for (size_t i = 0; i < addresses_.size(); ++i) {
-    Node* const node = NodeAt(addresses_[(next_ + i) % addresses_.size()]);
+  for (const size_t endpoint : order_.order()) {
+    Node* const node = NodeAt(addresses_[endpoint]);
     if (channels.empty() || node->channel != channels.front()) channels.push_back(node->channel);
   }
   const bool late =
-      NodeAt(preferred.empty() ? addresses_[next_ % addresses_.size()] : preferred)->late;
-  return Candidates{std::move(channels), late, *std::move(current)};
+      NodeAt(preferred.empty() ? addresses_[order_.order().front()] : preferred)->late;
+  return Candidates{std::move(channels), late, *std::move(current), preferred.empty()};
 }
 
 std::shared_ptr<grpc::Channel> Endpoints::Connect(const std::string& preferred,
@@ -139,7 +142,7 @@ Endpoints::Connection Endpoints::Reach(const std::string& preferred, Clock::time
 
 std::optional<Endpoints::Connection> Endpoints::Await(const Candidates& candidates,
                                                       const WaitOptions& wait) {
-  const auto& [channels, late, credentials] = candidates;
+  const auto& [channels, late, credentials, any_node] = candidates;
   Diagnosis::Finding finding;
   size_t begun = 0;  // The number of channels that have started to connect.
   Clock::time_point next_begins = Clock::now();
@@ -150,6 +153,7 @@ std::optional<Endpoints::Connection> Endpoints::Await(const Candidates& candidat
     if (ready != end) {
       const bool passed_over = ready != channels.begin();
       if (passed_over != late) SetLate(channels.front().get(), passed_over);
+      if (passed_over && any_node && any_order_) PassOverTo(ready->get());
       return Connection{*ready, credentials, {}};
     }
     if (begun < channels.size() &&
@@ -192,6 +196,13 @@ void Endpoints::SetLate(const grpc::Channel* channel, bool late) {
   }
 }
 
+void Endpoints::PassOverTo(const grpc::Channel* channel) {
+  const auto chosen = std::find(addresses_.begin(), addresses_.end(), AddressOf(channel));
+  if (chosen == addresses_.end()) return;
+  const std::lock_guard<std::mutex> lock(mutex_);
+  order_.PassOverTo(static_cast<size_t>(chosen - addresses_.begin()), Clock::now());
+}
+
 std::string Endpoints::AddressOf(const grpc::Channel* channel) {
   const std::lock_guard<std::mutex> lock(mutex_);
   for (const auto& [address, node] : nodes_) {
@@ -202,14 +213,14 @@ std::string Endpoints::AddressOf(const grpc::Channel* channel) {
 
 void Endpoints::Advance() {
   const std::lock_guard<std::mutex> lock(mutex_);
-  ++next_;
+  order_.MoveOnFrom(order_.order().front(), Clock::now());
 }
 
 void Endpoints::MoveOnFrom(const std::string& address) {
-  const auto failed = std::find(addresses_.begin(), addresses_.end(), address);
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (failed != addresses_.end()) next_ = static_cast<size_t>(failed - addresses_.begin());
-  ++next_;
+  for (size_t i = 0; i < addresses_.size(); ++i) {
+    if (addresses_[i] == address) order_.MoveOnFrom(i, Clock::now());
+  }
 }
 
 std::string Endpoints::ToString() const { return absl::StrJoin(addresses_, ","); }

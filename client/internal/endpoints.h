@@ -19,6 +19,7 @@
 #include "absl/status/statusor.h"
 #include "client/cancellation.h"
 #include "client/client_options.h"
+#include "client/internal/endpoint_order.h"
 #include "client/internal/fork_guard.h"
 #include "client/tls/credential_source.h"
 #include "client/tls/credentials.h"
@@ -55,7 +56,7 @@ class Endpoints {
   std::string AddressOf(const grpc::Channel* channel);
   // Makes calls without a preferred node start with the next address.
   void Advance();
-  // Makes them start behind `address`, however many calls report that it has failed.
+  // Makes them avoid `address`, however many calls report that it has failed [L-1].
   void MoveOnFrom(const std::string& address);
   // Returns the configured addresses, separated by commas.
   std::string ToString() const;
@@ -76,6 +77,7 @@ class Endpoints {
     std::vector<std::shared_ptr<grpc::Channel>> channels;  // They are tried in this order.
     bool late = false;                                     // This concerns the first one.
     CredentialsPtr credentials;
+    bool any_node = false;  // The call prefers none.
   };
 
   Node* NodeAt(const std::string& address);  // The caller holds `mutex_`.
@@ -83,14 +85,18 @@ class Endpoints {
   // Returns no value if there are other credentials to try.
   std::optional<Connection> Await(const Candidates& candidates, const WaitOptions& wait);
   void SetLate(const grpc::Channel* channel, bool late);
+  // Makes later calls stay with the node that was chosen after others gave no connection.
+  void PassOverTo(const grpc::Channel* channel);
 
   const ForkGuard fork_guard_;
   const std::vector<std::string> addresses_;
+  // Without this, a client returns to an earlier endpoint as soon as that gives a connection.
+  bool any_order_ = false;
   CredentialSource source_;
   Diagnosis diagnosis_;
   std::mutex mutex_;
   CredentialsPtr credentials_;  // All channels of `nodes_` were made with these.
-  size_t next_ = 0;
+  EndpointOrder order_;
   std::map<std::string, Node> nodes_;
 };
 

@@ -28,6 +28,7 @@ using kv::v1::ScanResponse;
 
 constexpr char kScanPath[] = "/rasputin.kv.v1.KvService/Scan";
 constexpr uint64_t kPageRowsMax = 1000;
+constexpr uint64_t kGrownPageRowsMax = 32000;
 constexpr size_t kPageBytesMax = 4 << 20;
 constexpr std::chrono::milliseconds kSnapshotHold = std::chrono::minutes(10);
 constexpr auto kSnapshotRenewal = std::chrono::minutes(1);
@@ -38,15 +39,20 @@ class ScanPages : public Reader<ScanResponse> {
  public:
   using Clock = std::chrono::steady_clock;
 
-  ScanPages(Caller caller, ScanRequest request, Clock::time_point until)
+  ScanPages(Caller caller, ScanRequest request, const ScanPlan& plan)
       : caller_(std::move(caller)),
-        until_(std::min(until, caller_.options().ends_at)),
+        until_(std::min(plan.until, caller_.options().ends_at)),
         request_(std::move(request)),
         rows_left_(request_.limit() == 0 ? ~uint64_t{0} : request_.limit()),
-        attempt_time_(caller_.options().attempt_time_max.count() == 0
-                          ? caller_.options().deadline
-                          : caller_.options().attempt_time_max),
+        attempt_time_(
+            caller_.options().attempt_time_max.count() == 0
+                ? caller_.options().deadline
+                : std::min(caller_.options().attempt_time_max, caller_.options().deadline)),
         error_(CheckLimits(SizesOf(request_), caller_.options().limits)) {
+    if (request_.page_rows_max() != 0) {
+      page_rows_ = std::min<uint64_t>(request_.page_rows_max(), kPageRowsMax);
+    }
+    page_rows_max_ = plan.pages_grow ? kGrownPageRowsMax : page_rows_;
     // The node refuses a request that mixes `snapshot` with these.
     holds_snapshot_ = request_.snapshot() && request_.at() == 0 &&
                       request_.staleness_max_ms() == 0 && request_.at_least_version() == 0 &&
@@ -58,8 +64,8 @@ class ScanPages : public Reader<ScanResponse> {
   using WallClock = std::chrono::system_clock;
 
   absl::StatusOr<bool> Read(ScanResponse* page) override {
-    if (ended_) return false;
     if (!error_.ok()) return error_;
+    if (ended_) return false;
     if (absl::Status held = HoldSnapshot(); !held.ok()) return held;
     page->Clear();
     page_bytes_ = 0;
@@ -128,10 +134,7 @@ class ScanPages : public Reader<ScanResponse> {
 
   // Asks for the rest of a page that has so many rows.
   void Send(const Caller::Channel& channel, WallClock::time_point deadline, int rows) {
-    const uint64_t page_rows = request_.page_rows_max() == 0
-                                   ? kPageRowsMax
-                                   : std::min<uint64_t>(request_.page_rows_max(), kPageRowsMax);
-    rows_asked_ = std::min(rows_left_, page_rows - static_cast<uint64_t>(rows));
+    rows_asked_ = std::min(rows_left_, page_rows_ - static_cast<uint64_t>(rows));
     request_.set_limit(rows_asked_);
     stream_.reset(new Stream(channel, kScanPath, request_, caller_.cancellation(),
                              std::min(deadline, WallClock::now() + attempt_time_)));
@@ -149,7 +152,11 @@ class ScanPages : public Reader<ScanResponse> {
     if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
       attempt_time_ = std::min(2 * attempt_time_, caller_.options().deadline);
     }
-    if (status.ok() && !ended_) Send(channel, WallClock::now() + caller_.options().deadline, 0);
+    if (!status.ok() || ended_) return status;
+    // What the node has sent beyond a page that is cut off is wasted, so the next asks for less.
+    if (page_bytes_ >= kPageBytesMax) page_rows_ = static_cast<uint64_t>(page->rows_size());
+    if (page_bytes_ < kPageBytesMax / 2) page_rows_ = std::min(2 * page_rows_, page_rows_max_);
+    Send(channel, WallClock::now() + caller_.options().deadline, 0);
     return status;
   }
 
@@ -189,6 +196,8 @@ class ScanPages : public Reader<ScanResponse> {
 
   const Caller caller_;
   const Clock::time_point until_;
+  uint64_t page_rows_max_ = 0;
+  uint64_t page_rows_ = kPageRowsMax;
   ScanRequest request_;  // It begins behind the last key.
   uint64_t rows_left_;
   std::chrono::milliseconds attempt_time_;
@@ -205,8 +214,8 @@ class ScanPages : public Reader<ScanResponse> {
 }  // namespace
 
 std::unique_ptr<Reader<ScanResponse>> OpenScanPages(Caller caller, ScanRequest request,
-                                                    std::chrono::steady_clock::time_point until) {
-  return std::make_unique<ScanPages>(std::move(caller), std::move(request), until);
+                                                    const ScanPlan& plan) {
+  return std::make_unique<ScanPages>(std::move(caller), std::move(request), plan);
 }
 
 std::string KeyAfter(const std::string& key) {

@@ -1,15 +1,15 @@
 // Issues the request ids of one client, with which a repeated mutation is executed once [H-17].
 //
 // Servers remember only a window of sequence numbers for each client id. If a new request would
-// push an unanswered one out of that window, the session switches to a new client id. Thread-safe.
+// push an unanswered one out of that window, the session switches to a new client id. So does
+// the child of a fork [L-4]. Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_INTERNAL_SESSION_H_
 #define RASPUTIN_CLIENT_INTERNAL_SESSION_H_
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
-#include <mutex>
-#include <set>
 
 #include "rasputin/type/v1/request.pb.h"
 
@@ -20,6 +20,9 @@ class Session {
   // Returns a random number other than 0 that no client has used before.
   using NewClientId = std::function<uint64_t()>;
   explicit Session(NewClientId new_client_id);
+  ~Session();
+  Session(const Session&) = delete;
+  Session& operator=(const Session&) = delete;
 
   // Returns the id for a new request. Each of its `operations` (at most 1,024) takes one sequence
   // number. The id is valid until it is passed to Done.
@@ -28,11 +31,12 @@ class Session {
   void Done(const type::v1::RequestId& id);
 
  private:
+  struct State;
+
+  State& StateOfThisProcess();
+
   const NewClientId new_client_id_;
-  std::mutex mutex_;
-  uint64_t client_id_;
-  uint64_t next_sequence_ = 1;
-  std::set<uint64_t> open_;  // The first sequence of each open request of `client_id_`.
+  std::atomic<State*> state_;  // The session owns it.
 };
 
 }  // namespace rasputin::client

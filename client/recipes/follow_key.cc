@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <optional>
+#include <utility>
 
 #include "client/internal/repeat_status.h"
 #include "client/internal/request_stamp.h"
@@ -32,7 +34,43 @@ absl::Status AwaitChange(Client* client, const kv::v1::GetRequest& get,
   return client->Watch(watch, wait).status();
 }
 
+class KeyStates : public Reader<kv::v1::GetResponse> {
+ public:
+  KeyStates(const Client& client, const std::string& collection, const std::string& key)
+      : client_(client.With({})) {
+    get_.set_collection(collection);
+    get_.set_key(key);
+  }
+
+ private:
+  absl::StatusOr<bool> Read(kv::v1::GetResponse* state) override {
+    while (true) {
+      if (seen_.has_value()) {
+        if (absl::Status woken = AwaitChange(&client_, get_, *seen_, {}); !woken.ok()) return woken;
+      }
+      absl::StatusOr<kv::v1::GetResponse> now = client_.Get(get_);
+      if (!now.ok()) return now.status();
+      const bool is_new = !seen_.has_value() || seen_->found() != now->found() ||
+                          (now->found() && seen_->version() != now->version());
+      seen_ = *std::move(now);
+      if (!is_new) continue;
+      *state = *seen_;
+      return true;
+    }
+  }
+
+  Client client_;
+  kv::v1::GetRequest get_;
+  std::optional<kv::v1::GetResponse> seen_;
+};
+
 }  // namespace
+
+std::unique_ptr<Reader<kv::v1::GetResponse>> OpenKeyStates(const Client& client,
+                                                           const std::string& collection,
+                                                           const std::string& key) {
+  return std::make_unique<KeyStates>(client, collection, key);
+}
 
 absl::Status FollowKey(Client* client, const std::string& collection, const std::string& key,
                        const std::function<absl::StatusOr<bool>(const kv::v1::GetResponse&)>& take,

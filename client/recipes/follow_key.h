@@ -7,12 +7,14 @@
 #define RASPUTIN_CLIENT_RECIPES_FOLLOW_KEY_H_
 
 #include <functional>
+#include <memory>
 #include <string>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/cancellation.h"
 #include "client/client.h"
+#include "client/reader.h"
 #include "rasputin/kv/v1/kv.pb.h"
 
 namespace rasputin::client {
@@ -23,6 +25,12 @@ namespace rasputin::client {
 absl::Status FollowKey(Client* client, const std::string& collection, const std::string& key,
                        const std::function<absl::StatusOr<bool>(const kv::v1::GetResponse&)>& take,
                        const WaitOptions& wait = {});
+
+// Gives the present state of a key, and then each newer one that it finds, but none twice. Unlike
+// FollowKey, it fails in an outage that lasts longer than the client's deadline.
+std::unique_ptr<Reader<kv::v1::GetResponse>> OpenKeyStates(const Client& client,
+                                                           const std::string& collection,
+                                                           const std::string& key);
 
 }  // namespace rasputin::client
 

@@ -12,6 +12,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/internal/attempt_judge.h"
+#include "client/internal/attempts.h"
+#include "client/internal/error_table.h"
 #include "client/internal/refusals.h"
 #include "client/internal/request_stamp.h"
 
@@ -27,22 +29,24 @@ constexpr auto kHeadStart = std::chrono::milliseconds(250);
 
 }  // namespace
 
-Dispatcher::Dispatcher(const ClientOptions& options, grpc::CompletionQueue* queue, Window* window)
+Dispatcher::Dispatcher(const ClientOptions& options, grpc::CompletionQueue* queue, Window* window,
+                       const Cancellation* cancellation)
     : options_(options),
       queue_(queue),
       window_(window),
+      cancellation_(cancellation),
       seed_(RandomId()),
       source_(options.certs_dir, options.token_file),
-      diagnosis_(options.endpoints) {
-  CHECK(!options.endpoints.empty()) << "a pipeline needs at least one endpoint";
-  first_endpoint_ = seed_ % options.endpoints.size();
-}
+      diagnosis_(options.endpoints),
+      order_(options.endpoints.size(), seed_) {}
 
 std::optional<std::chrono::nanoseconds> Dispatcher::Step(std::vector<OperationPtr>* added) {
   now_ = Clock::now();
   ++seed_;
   leaders_.CollectChecks(now_);
   FollowCredentials();
+  cancelled_ = WaitOptions{cancellation_}.IsCancelled();
+  if (cancelled_) CancelAll();
   const bool sweeps = now_ >= next_sweep_;
   if (sweeps) {
     next_sweep_ = now_ + kSweepInterval;
@@ -75,6 +79,13 @@ bool Dispatcher::Close() {
   for (auto& [address, link] : links_) closed &= link.Close();
   for (auto& [address, link] : retired_) closed &= link.Close();
   return closed;
+}
+
+void Dispatcher::CancelAll() {
+  for (auto& [address, link] : links_) link.Cancel();
+  for (auto& [address, link] : retired_) link.Cancel();
+  for (OperationPtr& operation : std::exchange(unconnected_, {})) Route(std::move(operation));
+  for (auto& [due, operation] : std::exchange(waiting_, {})) Route(std::move(operation));
 }
 
 void Dispatcher::FollowCredentials() {
@@ -111,6 +122,7 @@ void Dispatcher::Start(OperationPtr operation) {
 }
 
 void Dispatcher::Route(OperationPtr operation) {
+  if (cancelled_) return Finish(std::move(operation), CancelledByCaller());
   if (now_ >= operation->send_by) {
     const absl::Status last = operation->error.ok() ? NoTimeLeftError() : operation->error;
     return Fail(std::move(operation), last);
@@ -164,9 +176,12 @@ NodeLink* Dispatcher::LinkTo(absl::string_view address) {
 NodeLink* Dispatcher::AnyLink() {
   if (!search_began_.has_value()) search_began_ = now_;
   Clock::time_point next_begins = *search_began_;
-  for (size_t i = 0; i < options_.endpoints.size(); ++i) {
-    NodeLink* link = LinkTo(options_.endpoints[(first_endpoint_ + i) % options_.endpoints.size()]);
-    if (link->IsReady(now_)) return link;
+  for (const size_t endpoint : order_.order()) {
+    NodeLink* link = LinkTo(options_.endpoints[endpoint]);
+    if (link->IsReady(now_)) {
+      order_.PassOverTo(endpoint, now_);
+      return link;
+    }
     if (link->IsFailing()) continue;
     next_begins += kHeadStart;
     if (now_ < next_begins) break;
@@ -178,7 +193,7 @@ NodeLink* Dispatcher::AnyLink() {
 void Dispatcher::MoveOnFrom(const NodeLink& link) {
   for (size_t i = 0; i < options_.endpoints.size(); ++i) {
     if (options_.endpoints[i] != link.address()) continue;
-    first_endpoint_ = (i + 1) % options_.endpoints.size();
+    order_.MoveOnFrom(i, now_);
     search_began_.reset();
   }
 }
@@ -196,6 +211,7 @@ void Dispatcher::OnResponse(const NodeLink& link, OperationPtr operation,
 }
 
 void Dispatcher::OnError(const NodeLink& link, OperationPtr operation, const CallError& error) {
+  if (cancelled_) return OnNotSent(std::move(operation));
   if (error.code == absl::StatusCode::kUnauthenticated &&
       source_.OnRefused(link.credentials(), now_)) {
     operation->error = ToAbslStatus(error);
@@ -217,7 +233,7 @@ void Dispatcher::OnError(const NodeLink& link, OperationPtr operation, const Cal
       leaders_.LearnFromError(serves ? error.detail : std::nullopt, link.address(), now_);
   const AttemptJudge::Next next =
       operation->judge->OnError(error, link.address(), better_route, operation->deadline - now_);
-  if (next.elsewhere || IsCutOff(error)) MoveOnFrom(link);
+  if (MovesOn(error)) MoveOnFrom(link);
   if (!next.decision.retry) return Fail(std::move(operation), next.status);
   operation->error = next.status;
   waiting_.emplace(now_ + next.decision.wait, std::move(operation));

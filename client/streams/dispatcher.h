@@ -21,7 +21,9 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "client/cancellation.h"
 #include "client/client.h"
+#include "client/internal/endpoint_order.h"
 #include "client/internal/leader_cache.h"
 #include "client/status.h"
 #include "client/streams/node_link.h"
@@ -38,7 +40,9 @@ namespace rasputin::client {
 class Dispatcher : private NodeLink::Listener {
  public:
   // `queue` gets the events of all calls, and `window` the operations that have ended.
-  Dispatcher(const ClientOptions& options, grpc::CompletionQueue* queue, Window* window);
+  // `cancellation` may be null.
+  Dispatcher(const ClientOptions& options, grpc::CompletionQueue* queue, Window* window,
+             const Cancellation* cancellation);
 
   // Takes all operations out of `added`, and does what is due. Returns how long the next step can
   // wait unless an event comes. There is no limit if no operation is open.
@@ -56,6 +60,8 @@ class Dispatcher : private NodeLink::Listener {
   void OnError(const NodeLink& link, OperationPtr operation, const CallError& error) override;
   void OnNotSent(OperationPtr operation) override;
 
+  // Ends all operations but single calls, which come back with their events.
+  void CancelAll();
   // Retires all links if the credentials have changed, and removes the retired ones that are done.
   void FollowCredentials();
   // Finds out whether the credentials are the reason why no endpoint is connected.
@@ -74,6 +80,8 @@ class Dispatcher : private NodeLink::Listener {
   const ClientOptions options_;
   grpc::CompletionQueue* const queue_;
   Window* const window_;
+  const Cancellation* const cancellation_;
+  bool cancelled_ = false;
   uint64_t seed_;
   SessionPool sessions_;
   LeaderCache leaders_;
@@ -84,8 +92,8 @@ class Dispatcher : private NodeLink::Listener {
   std::map<std::string, NodeLink, std::less<>> links_;
   // These links have former credentials. They finish their operations and get no new ones.
   std::multimap<std::string, NodeLink, std::less<>> retired_;
-  size_t first_endpoint_ = 0;                      // AnyLink prefers this one.
-  std::optional<Clock::time_point> search_began_;  // AnyLink has preferred it since then.
+  EndpointOrder order_;                            // AnyLink follows it.
+  std::optional<Clock::time_point> search_began_;  // AnyLink has preferred the first since then.
 
   Clock::time_point now_;  // The time at which the current step or event began.
   Clock::time_point next_sweep_;

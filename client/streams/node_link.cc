@@ -79,7 +79,7 @@ NodeLink::NodeLink(const std::string& address, CredentialsPtr credentials, const
       channel_(NewChannelWith(*credentials_, address)),
       stub_(channel_) {}
 
-NodeLink::~NodeLink() { CHECK(stream_ == nullptr && single_calls_ == 0); }
+NodeLink::~NodeLink() { CHECK(stream_ == nullptr && single_calls_.empty()); }
 
 bool NodeLink::IsReady(Clock::time_point now) {
   if (stream_ != nullptr) return !stream_->closing;
@@ -110,7 +110,7 @@ void NodeLink::Send(Clock::time_point now) {
     if (now >= queued_.front()->send_by || !IsReady(now)) {
       shared_.listener->OnNotSent(Dequeue());
     } else if (now < single_calls_until_ || queued_.front()->travels_alone) {
-      if (single_calls_ == kSingleCallsMax) return;
+      if (single_calls_.size() == kSingleCallsMax) return;
       Call(Dequeue(), now);
     } else {
       if (stream_ != nullptr && stream_->writing_since.has_value()) return;
@@ -197,8 +197,8 @@ void NodeLink::Call(OperationPtr operation, Clock::time_point now) {
     operation->session = shared_.sessions->WithRoomFor(1);
     shared_.sessions->Begin(*operation->session, NowMs(), operation->MutableRequestId());
   }
-  ++single_calls_;
   auto* const call = new SingleCall(this);
+  single_calls_.insert(call);
   Tag* const tag = call;
   call->context.set_deadline(std::chrono::system_clock::now() +
                              (AttemptEnd(*operation, now) - now));
@@ -304,7 +304,7 @@ void NodeLink::OnStreamEnded(Clock::time_point now) {
 }
 
 void NodeLink::OnCallEnded(std::unique_ptr<SingleCall> call) {
-  --single_calls_;
+  single_calls_.erase(call.get());
   if (call->status.ok()) return Deliver(std::move(call->operation), &call->result);
   const CallError error = ErrorOf(call->status);
   shared_.listener->OnError(*this, std::move(call->operation), error);
@@ -348,6 +348,15 @@ void NodeLink::Expire(Clock::time_point now) {
   for (Attempt& attempt : overdue) {
     shared_.listener->OnError(*this, std::move(attempt.operation), late);
   }
+}
+
+void NodeLink::Cancel() {
+  Close();
+  for (SingleCall* call : single_calls_) call->context.TryCancel();
+  for (Attempt& attempt : TakeAttempts(Clock::time_point::max())) {
+    shared_.listener->OnNotSent(std::move(attempt.operation));
+  }
+  ReturnQueue();
 }
 
 bool NodeLink::Close() {

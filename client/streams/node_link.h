@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -41,6 +42,7 @@ class NodeLink {
     // `error` is what a single call would have got.
     virtual void OnError(const NodeLink& link, OperationPtr operation, const CallError& error) = 0;
     // This attempt was not made, because its time was over or the link could not carry it.
+    // After Cancel, it may have been made.
     virtual void OnNotSent(OperationPtr operation) = 0;
   };
 
@@ -61,7 +63,7 @@ class NodeLink {
   // Returns whether the last attempt to connect has failed.
   bool IsFailing() const;
   // Returns whether the link holds no operation.
-  bool IsIdle() const { return queued_.empty() && attempts_.empty() && single_calls_ == 0; }
+  bool IsIdle() const { return queued_.empty() && attempts_.empty() && single_calls_.empty(); }
 
   void Enqueue(OperationPtr operation);
   // Sends as much of the queue as the node can take now.
@@ -70,6 +72,8 @@ class NodeLink {
   void Expire(Clock::time_point now);
   // Passes an event of the completion queue to the link that waits for it.
   static void OnEvent(void* tag, bool ok, Clock::time_point now);
+  // Cancels all calls, and passes the operations of the queue and the stream to OnNotSent.
+  void Cancel();
   // Cancels the stream of a link without operations. Returns true once no event is outstanding.
   bool Close();
 
@@ -116,7 +120,7 @@ class NodeLink {
   Clock::time_point first_end_ = Clock::time_point::max();  // No attempt ends earlier.
   uint64_t next_id_ = 1;
   Clock::time_point single_calls_until_;
-  size_t single_calls_ = 0;
+  std::set<SingleCall*> single_calls_;
 };
 
 }  // namespace rasputin::client

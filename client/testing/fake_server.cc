@@ -225,7 +225,8 @@ class FakeKv : public kv::v1::KvService::Service {
 
   grpc::Status Batch(grpc::ServerContext* context, const kv::v1::BatchRequest* request,
                      kv::v1::BatchResponse* response) override {
-    return state_->Mutate(context, "Batch", *request, response, [&] {
+    return state_->Call(context, "Batch", [&] {
+      std::pair id(request->request_id().client_id(), request->request_id().sequence());
       for (const kv::v1::BatchOperation& one : request->operations()) {
         kv::v1::BatchResult* result = response->add_results();
         const std::string& key = one.has_set() ? one.set().key() : one.delete_().key();
@@ -235,12 +236,17 @@ class FakeKv : public kv::v1::KvService::Service {
           result->mutable_error()->set_message(failures.front().message);
           result->mutable_error()->mutable_detail()->set_reason(failures.front().reason);
           failures.pop_front();
+        } else if (state_->outcomes.count(id) != 0) {
+          CHECK(result->ParseFromString(state_->outcomes[id]));
         } else if (one.has_set()) {
           state_->rows[key] = {one.set().value(), ++state_->version};
           result->mutable_set()->set_version(state_->version);
         } else {
           result->mutable_delete_()->set_found(state_->rows.erase(key) != 0);
         }
+        if (id.first != 0 && !result->has_error())
+          state_->outcomes[id] = result->SerializeAsString();
+        ++id.second;
       }
     });
   }
@@ -628,7 +634,7 @@ void FakeServer::BreakScanAfter(int rows) {
   impl_->With([&](State* state) { state->break_scan_after = rows; });
 }
 
-void FakeServer::FailAfterBreak(const FakeFailure& failure) { Fail("after break", failure, 2); }
+void FakeServer::FailAfterBreak(const FakeFailure& failure) { Fail("after break", failure); }
 
 void FakeServer::SlowDownScans(std::chrono::milliseconds pause) {
   impl_->With([&](State* state) { state->scan_pause = pause; });

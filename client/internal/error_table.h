@@ -1,0 +1,21 @@
+// Says what follows from the error of one attempt, by the table of [L-5].
+//
+// AttemptJudge adds what depends on earlier attempts and on the time. The functions are pure.
+
+#ifndef RASPUTIN_CLIENT_INTERNAL_ERROR_TABLE_H_
+#define RASPUTIN_CLIENT_INTERNAL_ERROR_TABLE_H_
+
+#include "client/route/retry_policy.h"
+#include "client/status.h"
+
+namespace rasputin::client {
+
+// Unlike FailureOf, it speaks of one attempt, after whose timeout the call may still have time.
+Failure FailureOfAttempt(const CallError& error);
+
+// Returns whether calls that any node can answer should go to another node from now on.
+bool MovesOn(const CallError& error);
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_INTERNAL_ERROR_TABLE_H_
