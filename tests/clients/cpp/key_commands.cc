@@ -1,0 +1,237 @@
+// The driver's commands for keys, batches, pipelines, scans and transactions.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/pipeline.h"
+#include "client/prefix.h"
+#include "client/transaction.h"
+#include "tests/clients/cpp/commands.h"
+#include "tests/clients/cpp/messages.h"
+
+namespace rasputin::tests {
+namespace {
+
+using Result = absl::StatusOr<Json>;
+
+constexpr char kOwnError[] = "the driver's own error";
+
+kv::v1::GetRequest GetOf(const Json& command) {
+  auto request = MessageOf<kv::v1::GetRequest>(command);
+  if (Has(command, "read_index")) request.set_consistency(type::v1::CONSISTENCY_READ_INDEX);
+  return request;
+}
+
+kv::v1::SetRequest SetOf(const Json& command) {
+  auto request = MessageOf<kv::v1::SetRequest>(command);
+  if (Has(command, "quorum")) request.set_durability(type::v1::DURABILITY_QUORUM);
+  return request;
+}
+
+Json Shown(const Json& command, const kv::v1::GetResponse& response) {
+  return EntryJson(command["key"], response);
+}
+
+Json Shown(const Json& /*command*/, const kv::v1::SetResponse& response) {
+  return Pick(response, {"version", "early"});
+}
+
+Json Shown(const Json& /*command*/, const kv::v1::CasResponse& response) {
+  Json result = Pick(response, {"success", "found", "version", "value", "value_omitted"});
+  if (response.value_omitted() || !response.found()) result["value"] = nullptr;
+  return result;
+}
+
+Json Shown(const Json& /*command*/, const kv::v1::DeleteResponse& response) {
+  Json result =
+      Pick(response, {"found", "version", "previous_version", "previous_value", "value_omitted"});
+  if (response.value_omitted() || !response.found()) result["previous_value"] = nullptr;
+  return result;
+}
+
+template <typename Response>
+Result ResultOf(const Json& command, const absl::StatusOr<Response>& response) {
+  if (!response.ok()) return response.status();
+  return Shown(command, *response);
+}
+
+Result ResultOf(const Json& command, const kv::v1::BatchResult& result) {
+  if (result.has_error()) return client::StatusOf(result.error());
+  if (result.has_get()) return Shown(command, result.get());
+  if (result.has_set()) return Shown(command, result.set());
+  return result.has_cas() ? Shown(command, result.cas()) : Shown(command, result.delete_());
+}
+
+Json AnswersOf(const Json& commands,
+               const google::protobuf::RepeatedPtrField<kv::v1::BatchResult>& results) {
+  Json answers = Json::array();
+  for (const kv::v1::BatchResult& result : results) {
+    const Json& command = commands.at(answers.size());
+    answers.push_back(AnswerOf(ResultOf(command, result), command["op"] != "get"));
+  }
+  return answers;
+}
+
+// An operation of a batch or a commit has a field with the name of its command.
+void FillOperation(const Json& command, google::protobuf::Message* operation) {
+  const auto* const kind = operation->GetDescriptor()->FindFieldByName(command["op"]);
+  Fill(command, operation->GetReflection()->MutableMessage(operation, kind));
+}
+
+Result Get(const Invocation& call) {
+  return ResultOf(call.command, call.clients->keys.Get(GetOf(call.command)));
+}
+
+Result Set(const Invocation& call) {
+  return ResultOf(call.command, call.clients->keys.Set(SetOf(call.command)));
+}
+
+Result Cas(const Invocation& call) {
+  return ResultOf(call.command, call.clients->keys.Cas(call.As<kv::v1::CasRequest>()));
+}
+
+Result Delete(const Invocation& call) {
+  return ResultOf(call.command, call.clients->keys.Delete(call.As<kv::v1::DeleteRequest>()));
+}
+
+Result Batch(const Invocation& call) {
+  kv::v1::BatchRequest request;
+  request.set_collection(call.command.value("collection", ""));
+  const Json& operations = ListIn(call.command, "operations");
+  for (const Json& operation : operations) FillOperation(operation, request.add_operations());
+  const auto response = call.clients->keys.Batch(std::move(request));
+  if (!response.ok()) return response.status();
+  return AnswersOf(operations, response->results());
+}
+
+Result Pipeline(const Invocation& call) {
+  const Json& operations = ListIn(call.command, "operations");
+  std::vector<Json> answers(operations.size());
+  client::PipelineOptions options;
+  options.cancellation = call.cancellation.get();
+  client::Pipeline pipeline(call.clients->keys.options(), options);
+  for (size_t i = 0; i < operations.size(); ++i) {
+    Json command = operations[i];
+    command.emplace("collection", call.command.value("collection", ""));
+    const auto done = [&, i](const auto& response) {
+      answers[i] = AnswerOf(ResultOf(operations[i], response), operations[i]["op"] != "get");
+    };
+    if (command["op"] == "get") pipeline.Get(GetOf(command), done);
+    if (command["op"] == "set") pipeline.Set(SetOf(command), done);
+    if (command["op"] == "cas") pipeline.Cas(MessageOf<kv::v1::CasRequest>(command), done);
+    if (command["op"] == "delete") pipeline.Delete(MessageOf<kv::v1::DeleteRequest>(command), done);
+  }
+  pipeline.Flush();
+  return Json(answers);
+}
+
+Result Scan(const Invocation& call) {
+  kv::v1::ScanRequest request;
+  FillInterval(call.command, &request);
+  return call.Open(call.clients->keys.OpenScan(request), [](const auto& page, auto* items) {
+    for (const kv::v1::KeyValue& row : page.rows()) {
+      items->push_back(Pick(row, {"key", "value", "version", "expires", "lease_id"}));
+    }
+  });
+}
+
+Result Snapshot(const Invocation& call) {
+  auto request = call.As<txn::v1::SnapshotRequest>();
+  FillInterval(call.command, request.add_intervals());
+  return Pick(call.clients->keys.Snapshot(request), {"version"});
+}
+
+Result Commit(const Invocation& call) {
+  txn::v1::CommitRequest request;
+  for (const Json& one : ListIn(call.command, "comparisons")) Fill(one, request.add_comparisons());
+  for (const auto& [name, branch] : {std::pair("operations", request.mutable_operations()),
+                                     std::pair("otherwise", request.mutable_otherwise())}) {
+    for (const Json& command : ListIn(call.command, name)) {
+      txn::v1::Operation* const operation = branch->Add();
+      operation->set_collection(command.value("collection", ""));
+      FillOperation(command, operation);
+    }
+  }
+  const auto response = call.clients->keys.Commit(request);
+  if (!response.ok()) return response.status();
+  Json result = Pick(*response, {"success", "version", "failed_comparison"});
+  const char* const branch = response->success() ? "operations" : "otherwise";
+  result["results"] = AnswersOf(ListIn(call.command, branch), response->results());
+  return result;
+}
+
+absl::Status ScanStep(const Json& step, client::Transaction* transaction, Json* reads) {
+  const std::string prefix = BytesIn(step, "prefix");
+  const auto rows = transaction->Scan(prefix, client::EndOfPrefix(prefix), NumberIn(step, "limit"),
+                                      step.value("collection", ""));
+  if (!rows.ok()) return rows.status();
+  Json list = Json::array();
+  for (const auto& [key, value] : *rows) {
+    list.push_back({{"key", Encoded(key)}, {"value", Encoded(value)}});
+  }
+  reads->push_back(list);
+  return absl::OkStatus();
+}
+
+absl::Status Step(const Json& step, client::Transaction* transaction, Json* reads) {
+  const std::string name = step["op"];
+  const std::string key = BytesIn(step, "key");
+  const std::string collection = step.value("collection", "");
+  if (name == "fail") return absl::AbortedError(kOwnError);
+  if (name == "scan") return ScanStep(step, transaction, reads);
+  if (name == "set") transaction->Set(MessageOf<kv::v1::SetOperation>(step), collection);
+  if (name == "delete") transaction->Delete(key, collection);
+  if (name == "require") transaction->Require(MessageOf<txn::v1::Comparison>(step));
+  if (name == "log_set_position") transaction->SetPosition(MessageOf<txn::v1::LogPosition>(step));
+  if (name != "get" && name != "add") return absl::OkStatus();
+  const absl::StatusOr<std::optional<std::string>> value = transaction->Get(key, collection);
+  if (!value.ok()) return value.status();
+  if (name == "get") {
+    reads->push_back(value->has_value() ? Encoded(**value) : Json());
+  } else {
+    const int64_t sum = std::stoll(value->value_or("0")) + step["amount"].get<int64_t>();
+    transaction->Set(key, std::to_string(sum), collection);
+  }
+  return absl::OkStatus();
+}
+
+Result Transact(const Invocation& call) {
+  int runs = 0;
+  Json reads;
+  const auto version = RunTransaction(&call.clients->keys, [&](client::Transaction* transaction) {
+    ++runs;
+    reads = Json::array();
+    for (const Json& step : ListIn(call.command, "steps")) {
+      if (absl::Status done = Step(step, transaction, &reads); !done.ok()) return done;
+    }
+    return absl::OkStatus();
+  });
+  const bool failed = version.status().message() == kOwnError;
+  if (!version.ok() && !failed) return version.status();
+  return Json{{"runs", runs}, {"failed", failed}, {"reads", reads}};
+}
+
+}  // namespace
+
+Json EntryJson(const Json& key, const kv::v1::GetResponse& response) {
+  if (!response.found()) return nullptr;
+  Json entry = Pick(response, {"value", "version", "expires", "lease_id"});
+  entry["key"] = key;
+  if (response.value_omitted()) entry["value"] = nullptr;
+  return entry;
+}
+
+DriverCommands KeyCommands() {
+  constexpr auto kReads = DriverCommand::kReads;
+  constexpr auto kWrites = DriverCommand::kWrites;
+  return {{"get", {kReads, Get}},        {"set", {kWrites, Set}},
+          {"cas", {kWrites, Cas}},       {"delete", {kWrites, Delete}},
+          {"batch", {kWrites, Batch}},   {"pipeline", {kWrites, Pipeline}},
+          {"scan", {kReads, Scan}},      {"snapshot", {kReads, Snapshot}},
+          {"commit", {kWrites, Commit}}, {"transaction", {kWrites, Transact}}};
+}
+
+}  // namespace rasputin::tests

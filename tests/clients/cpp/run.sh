@@ -1,0 +1,30 @@
+#!/bin/bash
+# Builds and runs the driver and the benchmark of the C++ client. See ../README.md for the verbs.
+#
+# The client is used through Bazel and has no package, so there are no verbs to install it.
+set -euo pipefail
+cd "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../.."
+cache="${RASPUTIN_CLIENT_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/rasputin-tools/clients/cpp}"
+
+# A copy stays usable while Bazel builds something else.
+build() {
+  third_party/bazel.sh build "//tests/clients/cpp:$1" >&2
+  mkdir -p "$cache"
+  install "bazel-bin/tests/clients/cpp/$1" "$cache/$1"
+}
+
+case "${1:-} ${2:-}" in
+  "prepare ")
+    build driver
+    echo "driver c++"
+    ;;
+  "driver c++") exec "$cache/driver" ;;
+  "lint ") echo "tests/lint checks the C++ client." ;;
+  "unit ") echo "Bazel runs the tests of the C++ client: //client/..." ;;
+  "bench prepare") build benchmark ;;
+  "bench rasputin" | "bench etcd") exec "$cache/benchmark" "${@:2}" ;;
+  *)
+    echo "usage: $0 prepare | driver c++ | lint | unit | bench prepare | bench SYSTEM ..." >&2
+    exit 2
+    ;;
+esac
