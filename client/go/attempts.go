@@ -70,7 +70,8 @@ func (a *attempts) outOfTime() *Error {
 	return a.end(a.last.because(context.DeadlineExceeded))
 }
 
-// waitBeforeRepeat returns the wait that follows so many earlier ones, or false if there is no time.
+// waitBeforeRepeat returns the wait that follows so many earlier ones, or false if there is no
+// time.
 func waitBeforeRepeat(waits int, most, advice, left time.Duration) (time.Duration, bool) {
 	if advice >= left {
 		return 0, false

@@ -66,7 +66,8 @@ func openChannel(address string, config *tls.Config) (*channel, error) {
 		// Fixed windows bound what a stream reads ahead, and spare the pings that measure them.
 		grpc.WithInitialWindowSize(4<<20),
 		grpc.WithInitialConnWindowSize(16<<20),
-		grpc.WithDefaultCallOptions(grpc.ForceCodec(codec{}), grpc.MaxCallRecvMsgSize(math.MaxInt32)),
+		grpc.WithDefaultCallOptions(grpc.ForceCodec(codec{}),
+			grpc.MaxCallRecvMsgSize(math.MaxInt32)),
 	)
 	return ch, err
 }
@@ -86,11 +87,12 @@ func (ch *channel) await(ctx context.Context, limit time.Duration) *trouble {
 	if state != connectivity.Ready {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		for ; state == connectivity.Idle || state == connectivity.Connecting; state = ch.conn.GetState() {
+		for state == connectivity.Idle || state == connectivity.Connecting {
 			ch.conn.Connect() // A channel that has lost its connection or was unused is idle.
 			if !ch.conn.WaitForStateChange(ctx, state) {
 				return &trouble{err: errors.New("no connection was made in time")}
 			}
+			state = ch.conn.GetState()
 		}
 	}
 	known := ch.trouble.Load()

@@ -111,7 +111,8 @@ func (s *credentialSet) readToken(path string) error {
 		return err
 	}
 	s.token = strings.Trim(string(content), " \t\r\n\v\f\ufeff")
-	if s.token == "" || strings.ContainsFunc(s.token, func(r rune) bool { return r < '!' || r > '~' }) {
+	unprintable := func(r rune) bool { return r < '!' || r > '~' }
+	if s.token == "" || strings.ContainsFunc(s.token, unprintable) {
 		return invalid("%s does not hold one token", path)
 	}
 	s.headers = metadata.Pairs("authorization", "Bearer "+s.token)

@@ -10,9 +10,10 @@
 //
 // # Errors
 //
-// A missing key and a failed comparison are results, not errors. Each error of the library is an
-// [*Error], which [errors.Is] matches with sentinels such as [ErrNotFound]. After a write, check
-// [ErrOutcomeUnknown] first. With any other error, the write has not happened and will not happen.
+// A missing key and a failed comparison are results, not errors. The errors of the library are of
+// the type [*Error], which [errors.Is] matches with sentinels such as [ErrNotFound]. After a write,
+// check [ErrOutcomeUnknown] first. With any other error, a write of a key has not happened and will
+// not happen.
 //
 // # Timeouts and cancellation
 //

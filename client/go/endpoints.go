@@ -65,7 +65,7 @@ func newEndpoints(typed []string) (*endpoints, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !slices.ContainsFunc(e.all, func(known endpoint) bool { return known.address == address }) {
+		if !slices.ContainsFunc(e.all, func(n endpoint) bool { return n.address == address }) {
 			e.all = append(e.all, endpoint{address: address})
 		}
 	}

@@ -66,8 +66,9 @@ type failure struct {
 // failureOf judges an error of gRPC.
 func failureOf(err error) *failure {
 	s := status.Convert(err)
-	for _, detail := range s.Details() {
-		if detail, ok := detail.(*rasputinv1.ErrorDetail); ok {
+	// Details would ask the global registry, where the program's own stubs may have the name.
+	for _, packed := range s.Proto().GetDetails() {
+		if detail := new(rasputinv1.ErrorDetail); packed.UnmarshalTo(detail) == nil {
 			return judge(s.Code(), s.Message(), detail)
 		}
 	}

@@ -53,7 +53,7 @@ func (f *follower[R]) next(ctx context.Context) (response *R, first bool, err er
 		}
 	}()
 	if f.stream != nil {
-		response, broke := f.receive(f.client.config.SilenceTimeout)
+		response, broke := f.within(f.client.config.SilenceTimeout, f.read)
 		if broke == nil {
 			return response, false, nil
 		}
@@ -86,8 +86,6 @@ func (f *follower[R]) open(ctx context.Context, l link, limit time.Duration) (*R
 		return f.read()
 	})
 }
-
-func (f *follower[R]) receive(limit time.Duration) (*R, *failure) { return f.within(limit, f.read) }
 
 func (f *follower[R]) read() (*R, *failure) {
 	response := new(R)

@@ -81,9 +81,10 @@ func (c *Client) GrantLease(ctx context.Context, ttl time.Duration, options ...O
 	return c.startLease(LeaseID(response.LeaseId), ttl, sent)
 }
 
-// KeepLeaseAlive renews a lease that exists, such as one of an earlier process, and goes on doing so
-// in the background. The error is [ErrNotFound] if the lease has ended.
-func (c *Client) KeepLeaseAlive(ctx context.Context, id LeaseID, options ...Option) (*Lease, error) {
+// KeepLeaseAlive renews a lease that exists, such as one of an earlier process, and goes on doing
+// so in the background. The error is [ErrNotFound] if the lease has ended.
+func (c *Client) KeepLeaseAlive(ctx context.Context, id LeaseID, options ...Option) (
+	*Lease, error) {
 	s, err := c.settings(options, "KeepLeaseAlive", 0)
 	if err := cmp.Or(err, checkNotZero("the lease", id)); err != nil {
 		return nil, err

@@ -83,7 +83,8 @@ func PartitionOf(key string, count int) int {
 // [WithExpectedOffset] and [WithQuorum].
 func (l *Log) Append(ctx context.Context, stream string, records []Record, options ...Option) (
 	AppendResult, error) {
-	s, err := l.client.settings(options, "Append", partitionOption|expectedOffsetOption|quorumOption)
+	s, err := l.client.settings(options, "Append",
+		partitionOption|expectedOffsetOption|quorumOption)
 	if err == nil && !s.has(partitionOption) {
 		s.partition, err = l.choosePartition(ctx, s.plan, records)
 	}

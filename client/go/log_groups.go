@@ -212,7 +212,8 @@ func (info *StreamInfo) add(page *logv1.DescribeResponse) {
 			PartitionInfo{int(p.Partition), p.OldestOffset, p.EndOffset, int64(p.SizeBytes)})
 	}
 	for _, p := range page.Positions {
-		info.Positions = append(info.Positions, PositionInfo{int(p.Partition), p.Group, p.NextOffset})
+		info.Positions = append(info.Positions,
+			PositionInfo{int(p.Partition), p.Group, p.NextOffset})
 	}
 	for _, c := range page.Claims {
 		info.Claims = append(info.Claims,

@@ -74,7 +74,8 @@ func WithFollow() Option {
 
 // WithSkipTrimmed makes a read of a log go on at the oldest record if the next one is trimmed.
 func WithSkipTrimmed() Option {
-	return readLogOption("WithSkipTrimmed", nil, func(r *logv1.ReadRequest) { r.SkipTrimmed = true })
+	return readLogOption("WithSkipTrimmed", nil,
+		func(r *logv1.ReadRequest) { r.SkipTrimmed = true })
 }
 
 // OnStart makes a read of a log call a function once, before its first record. The function learns
@@ -98,7 +99,8 @@ func (l *Log) Read(ctx context.Context, stream string, partition int,
 	s, err := l.client.settings(options, "Log.Read",
 		logReadOption|limitOption|atOption|atLeastOption|stalenessOption)
 	s.log = cmp.Or(s.log, &logSettings{})
-	return iterate(cmp.Or(err, checkPartition(partition)), func(yield func(StoredRecord) bool) error {
+	err = cmp.Or(err, checkPartition(partition))
+	return iterate(err, func(yield func(StoredRecord) bool) error {
 		request := &logv1.ReadRequest{Collection: l.collection, Stream: []byte(stream),
 			Partition: uint32(partition), Limit: s.limit, At: s.at, AtLeastVersion: s.atLeast,
 			StalenessMaxMs: s.stalenessMs}
@@ -111,8 +113,8 @@ func (l *Log) Read(ctx context.Context, stream string, partition int,
 
 func (l *Log) read(ctx context.Context, s *settings, request *logv1.ReadRequest,
 	yield func(StoredRecord) bool) error {
-	stream := newFollower[logv1.ReadResponse](l.client, s.plan, logv1.LogService_Read_FullMethodName,
-		func() proto.Message { return request })
+	stream := newFollower[logv1.ReadResponse](l.client, s.plan,
+		logv1.LogService_Read_FullMethodName, func() proto.Message { return request })
 	defer stream.close()
 	response, first, err := stream.next(ctx)
 	if err != nil {
@@ -164,7 +166,8 @@ func recordsOf(response *logv1.ReadResponse, until uint64) iter.Seq[StoredRecord
 					Offset: batch.FirstOffset + uint64(i), Version: Version(batch.Version),
 					Time: timeOf(batch.TimeMs)}
 				for _, header := range r.Headers {
-					record.Headers = append(record.Headers, Header{string(header.Name), header.Value})
+					record.Headers = append(record.Headers,
+						Header{string(header.Name), header.Value})
 				}
 				if record.Offset >= until || !yield(record) {
 					return

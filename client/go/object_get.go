@@ -1,5 +1,5 @@
-// This file reads objects step by step. No call is open while the user works, so a slow reader meets
-// no deadline and holds nothing at a node.
+// This file reads objects step by step. No call is open while the user works, so a slow reader
+// meets no deadline and holds nothing at a node.
 
 package rasputin
 
@@ -18,9 +18,9 @@ import (
 
 const downloadStepBytes = 8 << 20
 
-// ObjectReader is an [io.ReadCloser] for one version of an object. It checks all bytes against their
-// checksums, and fails with [ErrDataLoss] if they differ, or with [ErrObjectGone] if that version is
-// removed meanwhile. Only Close may be called concurrently with its other methods.
+// ObjectReader is an [io.ReadCloser] for one version of an object. It checks all bytes against
+// their checksums, and fails with [ErrDataLoss] if they differ, or with [ErrObjectGone] if that
+// version is removed meanwhile. Only Close may be called concurrently with its other methods.
 type ObjectReader struct {
 	client *Client
 	ctx    context.Context

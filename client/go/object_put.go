@@ -112,7 +112,8 @@ type upload struct {
 func (u *upload) run(ctx context.Context, how *objectv1.PutOptions, source io.Reader) (
 	result PutResult, err error) {
 	err = u.client.call(ctx, u.plan, objectv1.ObjectService_BeginUpload_FullMethodName,
-		&objectv1.BeginUploadRequest{Collection: u.collection, Name: u.name, Options: how}, &u.begun)
+		&objectv1.BeginUploadRequest{Collection: u.collection, Name: u.name, Options: how},
+		&u.begun)
 	if err != nil {
 		return PutResult{}, err
 	}
@@ -221,7 +222,8 @@ func (u *upload) prolong(ctx context.Context) {
 func (u *upload) abort(ctx context.Context) {
 	p := u.plan
 	p.timeout = min(p.timeout, abortTime)
-	_ = u.client.call(context.WithoutCancel(ctx), p, objectv1.ObjectService_AbortUpload_FullMethodName,
+	_ = u.client.call(context.WithoutCancel(ctx), p,
+		objectv1.ObjectService_AbortUpload_FullMethodName,
 		&objectv1.AbortUploadRequest{Collection: u.collection, Name: u.name,
 			UploadId: u.begun.UploadId}, &objectv1.AbortUploadResponse{})
 }

@@ -110,7 +110,8 @@ func (o *Objects) List(ctx context.Context, prefix string,
 			Consistency: s.consistency}
 		for {
 			var page objectv1.ListResponse
-			err := o.client.call(ctx, s.plan, objectv1.ObjectService_List_FullMethodName, request, &page)
+			err := o.client.call(ctx, s.plan, objectv1.ObjectService_List_FullMethodName,
+				request, &page)
 			if err != nil {
 				return err
 			}

@@ -150,7 +150,8 @@ func (p *Pipeline) Delete(ctx context.Context, key string,
 	options ...Option) *Future[DeleteResult] {
 	s, err := p.client.settings(options, "Delete", collectionOption)
 	f, request := newFuture[DeleteResult](key, 0), s.deleteRequest(key)
-	f.op.request = &kvv1.PipelineOperation{Operation: &kvv1.PipelineOperation_Delete{Delete: request}}
+	f.op.request = &kvv1.PipelineOperation{
+		Operation: &kvv1.PipelineOperation_Delete{Delete: request}}
 	f.op.requestID = &request.RequestId
 	p.start(ctx, &f.op, &s, cmp.Or(err, checkKey(key)))
 	return f
@@ -213,8 +214,9 @@ func notify(wake chan<- struct{}) {
 }
 
 // Flush waits until all operations that were started before it have their results. It returns the
-// first error of any operation since the last Flush, so a caller need not keep the futures. If the
-// context ends first, the operations go on, and Flush returns the error of the context as it is.
+// first error of any operation since the last Flush. Only the futures tell what became of the
+// others. If the context ends first, the operations go on, and Flush returns the error of the
+// context as it is.
 func (p *Pipeline) Flush(ctx context.Context) error {
 	p.mu.Lock()
 	open := make([]chan struct{}, 0, len(p.queue.byID))

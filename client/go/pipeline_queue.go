@@ -236,6 +236,9 @@ func (p *Pipeline) sweep() bool {
 		case op.ctx.Err() == context.Canceled:
 			p.interrupt(op, contextError(op.ctx))
 		case now.After(op.attempts.deadline):
+			if op.stream != nil {
+				p.leave(op.stream)
+			}
 			p.interrupt(op, p.lateness(op).because(context.DeadlineExceeded))
 		case !op.restUntil.IsZero() && now.After(op.restUntil):
 			op.restUntil = time.Time{}

@@ -162,9 +162,8 @@ func (p *Pipeline) deliver(s *pipelineStream, results []*kvv1.PipelineResult) {
 		if result.GetError() != nil {
 			f = failureOfOperation(result.GetError())
 		}
-		if f.moveOn && !s.retired {
-			s.retired = true
-			p.client.endpoints.moveOn(s.link.turn)
+		if f.moveOn {
+			p.leave(s)
 		}
 		p.fail(op, f, s.link.credentials)
 	}
@@ -174,6 +173,12 @@ func (p *Pipeline) deliver(s *pipelineStream, results []*kvv1.PipelineResult) {
 	if len(p.queue.unnumbered) > 0 {
 		notify(p.sendable)
 	}
+}
+
+// leave makes later operations go to the next node, and lets the stream deliver what it owes.
+func (p *Pipeline) leave(s *pipelineStream) {
+	s.retired = true
+	p.client.endpoints.moveOn(s.link.turn)
 }
 
 // settle takes the operation from its stream, and reports whether it still needs a result.
@@ -198,12 +203,13 @@ func (p *Pipeline) streamBroke(s *pipelineStream, f *failure) {
 	}
 	// The API promises only of these ends that the operations without a result were not executed.
 	denied := f.err.Code == codes.PermissionDenied
-	rejected := f.err.Code == codes.Unauthenticated || f.repeat == repeatAtEachEndpoint && !s.answered
+	rejected := f.err.Code == codes.Unauthenticated ||
+		f.repeat == repeatAtEachEndpoint && !s.answered
 	if !denied && !rejected {
 		f.unknown, f.moveOn = true, true
 	}
 	if f.moveOn {
-		p.client.endpoints.moveOn(s.link.turn)
+		p.leave(s)
 	}
 	for _, op := range p.queue.byID {
 		if op.stream != s || !p.settle(op) {

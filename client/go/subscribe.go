@@ -36,8 +36,8 @@ type Change struct {
 type ChangeBatch struct {
 	// Changes are ordered by version and key, and hold whole transactions.
 	Changes []Change
-	// CompleteTo is the mark: each change up to this version has been delivered. To go on in a later
-	// subscription, pass it to [After].
+	// CompleteTo is the mark: each change up to this version has been delivered. To go on in a
+	// later subscription, pass it to [After].
 	CompleteTo Version
 }
 
@@ -57,7 +57,8 @@ func (c *Client) Subscribe(ctx context.Context, interval Interval,
 				return &changev1.SubscribeRequest{
 					Collection: cmp.Or(interval.Collection, s.collection),
 					Start:      []byte(interval.Start), End: []byte(interval.End),
-					After: uint64(cursor.mark), ByKey: s.has(byKeyOption), KeysOnly: cursor.keysOnly}
+					After: uint64(cursor.mark), ByKey: s.has(byKeyOption),
+					KeysOnly: cursor.keysOnly}
 			})
 		defer stream.close()
 		for {
@@ -87,9 +88,9 @@ type changeCursor struct {
 func (c *changeCursor) take(response *changev1.SubscribeResponse) (ChangeBatch, bool) {
 	for _, change := range response.Changes {
 		c.held = append(c.held, Change{Key: string(change.Key), Version: Version(change.Version),
-			Deleted: change.Deleted, Value: change.Value, ValueOmitted: c.keysOnly && !change.Deleted,
+			Deleted: change.Deleted, Value: change.Value,
 			Expires: Version(change.Expires), Lease: LeaseID(change.LeaseId),
-			Position: change.Position})
+			Position: change.Position, ValueOmitted: c.keysOnly && !change.Deleted})
 	}
 	if response.Partial && Version(response.CompleteTo) <= c.mark {
 		return ChangeBatch{}, false

@@ -130,7 +130,8 @@ func (c Cell) encode() (*tsv1.Cell, error) {
 	encoded := &tsv1.Cell{Metric: c.Metric, Labels: c.Labels, TimeMs: ms, Values: c.Values}
 	if h := c.Histogram; h.Count != 0 || len(h.Buckets) != 0 {
 		encoded.Histogram = &tsv1.Histogram{Count: h.Count, Sum: h.Sum, Min: h.Min, Max: h.Max,
-			Last: h.Last, Buckets: h.Buckets, Counts: h.Counts, BucketsJoined: uint32(h.BucketsJoined)}
+			Last: h.Last, Buckets: h.Buckets, Counts: h.Counts,
+			BucketsJoined: uint32(h.BucketsJoined)}
 	}
 	return encoded, err
 }
@@ -144,7 +145,8 @@ func (t *TimeSeries) Scan(ctx context.Context, prefix string,
 		request := &tsv1.ScanRequest{Collection: t.collection, Prefix: prefix, At: s.at}
 		for {
 			var page tsv1.ScanResponse
-			err := t.client.call(ctx, s.plan, tsv1.TimeseriesService_Scan_FullMethodName, request, &page)
+			err := t.client.call(ctx, s.plan, tsv1.TimeseriesService_Scan_FullMethodName,
+				request, &page)
 			if err != nil {
 				return err
 			}

@@ -16,7 +16,8 @@ type Query struct {
 	Metric string
 	// Where has conditions that a series must all meet.
 	Where []LabelCondition
-	// From and To bound the beginnings of the cells, and To is exclusive. The zero time is no bound.
+	// From and To bound the beginnings of the cells, and To is exclusive. The zero time is no
+	// bound.
 	From, To time.Time
 	// Step is the length of a point. With 0 there is one step.
 	Step time.Duration

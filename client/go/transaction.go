@@ -64,7 +64,8 @@ func (c *Client) Transact(ctx context.Context, function func(tx *Tx) error, opti
 		wait, ok := waitBeforeRepeat(waits, conflictWaitMax, 0, left)
 		if !ok || left-wait < runs.least {
 			return 0, newError(codes.Aborted, ReasonConflict, "others have changed what the "+
-				"transaction read, in each of its %d runs", waits+1).because(context.DeadlineExceeded)
+				"transaction read, in each of its %d runs", waits+1).
+				because(context.DeadlineExceeded)
 		}
 		c.sleep(ctx, wait)
 		if err := c.ended(ctx); err != nil {
@@ -96,7 +97,8 @@ func (tx *Tx) finish(ctx context.Context, failed error) (_ Version, outdated boo
 		return result.Version, false, err
 	case result.FailedComparison < len(tx.required):
 		return 0, false, newError(codes.FailedPrecondition, ReasonFailedPrecondition,
-			"required condition %d does not hold, so nothing was written", result.FailedComparison+1)
+			"required condition %d does not hold, so nothing was written",
+			result.FailedComparison+1)
 	case result.FailedComparison >= len(commit.If):
 		return 0, false, newError(codes.FailedPrecondition, ReasonFailedPrecondition,
 			"the claim or the position of a partition has changed, so nothing was written")

@@ -25,9 +25,9 @@ type WaitResult struct {
 	Version Version
 }
 
-// WaitForChange returns when a key has changed. It misses no change and needs no history, but it may
-// report one too many. Without [WithMaxWait] it waits until the context ends, and the timeout only
-// limits how long it goes on while no node answers. It also takes [InCollection] and [After].
+// WaitForChange returns when a key has changed. It misses no change and needs no history, but it
+// may report one too many. Without [WithMaxWait] it waits until the context ends, and the timeout
+// only limits how long it goes on while no node answers. It also takes [InCollection] and [After].
 func (c *Client) WaitForChange(ctx context.Context, key string, options ...Option) (
 	WaitResult, error) {
 	s, err := c.settings(options, "WaitForChange", waitOptions)

@@ -86,18 +86,24 @@ func (l link) openStream(ctx context.Context, method string, request proto.Messa
 }
 
 // readStream hands the responses of such a call to take, until they end or take returns false.
+// There must be at least one.
 func readStream[R any](ctx context.Context, l link, method string, request proto.Message,
 	take func(*R) bool) *failure {
 	stream, f := l.openStream(ctx, method, request)
-	for f == nil {
+	if f != nil {
+		return f
+	}
+	for first := true; ; first = false {
 		response := new(R)
-		err := stream.RecvMsg(response)
-		if err != nil && !errors.Is(err, io.EOF) {
+		switch err := stream.RecvMsg(response); {
+		case errors.Is(err, io.EOF) && first:
+			return streamEnded()
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
 			return failureOf(err)
-		}
-		if err != nil || !take(response) {
-			break
+		case !take(response):
+			return nil
 		}
 	}
-	return f
 }

@@ -1,7 +1,9 @@
 #!/bin/bash
 # Builds, checks and runs the Go library for the suite. ../README.md defines the verbs.
 #
-# oldest.mod has the runtime that the library declares, and go.mod the newest one.
+# oldest.mod has the runtime that the library declares, and go.mod the newest one. With
+# RASPUTIN_GO_RACE=true the unit tests run under the race detector, for which Go compiles everything
+# once more.
 set -euo pipefail
 here="$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
 root="$(realpath "$here/../../..")"
@@ -17,6 +19,7 @@ export GOFLAGS="-trimpath -modcacherw -buildvcs=false"
 
 need_go() {
   local found needed
+  export GOGC=400 # The compiler and the linter then spend much less time collecting garbage.
   needed="$(sed -n 's/^go //p' "$here/go.mod")"
   found="$(go env GOVERSION 2>/dev/null || true)"
   if [[ -z "$found" ]] || ! printf 'go%s\n%s\n' "$needed" "$found" | sort -CV; then
@@ -74,7 +77,7 @@ case "${1:-}" in
   driver) exec "$cache/bin/$2" ;;
   prepare) need_go && prepare ;;
   lint) need_go && lint ;;
-  unit) need_go && cd "$library" && go test -race . ;;
+  unit) need_go && cd "$library" && go test -race="${RASPUTIN_GO_RACE:-false}" . ;;
   install) need_go && install_library "$2" "$3" "$(realpath "${4:-.}")" ;;
   sample)
     cp "$3" "$2/main.go"

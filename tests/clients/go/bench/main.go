@@ -85,7 +85,9 @@ func loadRasputin(load string, endpoints []string) string {
 		go keepOpen(func() *rasputin.Future[rasputin.Entry] { return p.Get(ctx, randomKey()) })
 	case "pipeline-set":
 		p := c.Pipeline()
-		go keepOpen(func() *rasputin.Future[rasputin.SetResult] { return p.Set(ctx, randomKey(), data) })
+		go keepOpen(func() *rasputin.Future[rasputin.SetResult] {
+			return p.Set(ctx, randomKey(), data)
+		})
 	default:
 		log.Fatal("unknown load ", load)
 	}

@@ -19,7 +19,8 @@ func (d *driver) logs(ctx context.Context, c *command) (any, error) {
 		all := optional(c.timeout(), c.Partition, rasputin.InPartition)
 		all = optional(all, c.ExpectedOffset, rasputin.WithExpectedOffset)
 		r, err := log.Append(ctx, stream, each(c.Records, record.forLibrary), all...)
-		return object{"success": r.Success, "partition": r.Partition, "first_offset": r.FirstOffset}, err
+		return object{"success": r.Success, "partition": r.Partition,
+			"first_offset": r.FirstOffset}, err
 	case "log_read":
 		return open(d, func(ctx context.Context) iter.Seq2[rasputin.StoredRecord, error] {
 			return log.Read(ctx, stream, partition, c.logReadOptions()...)

@@ -132,7 +132,8 @@ func (d *driver) transactions(ctx context.Context, c *command) (any, error) {
 	case "snapshot":
 		intervals, at := []rasputin.Interval{c.interval()}, c.At
 		if c.At = nil; at != nil {
-			return object{"version": at}, d.client.ProlongSnapshot(ctx, *at, intervals, c.keyOptions()...)
+			return object{"version": at},
+				d.client.ProlongSnapshot(ctx, *at, intervals, c.keyOptions()...)
 		}
 		version, err := d.client.Snapshot(ctx, intervals, c.keyOptions()...)
 		return object{"version": version}, err
@@ -241,8 +242,10 @@ func (d *driver) leases(ctx context.Context, c *command) (any, error) {
 		return nil, d.lease.Close()
 	case "lease_describe":
 		info, err := d.client.DescribeLease(ctx, valueOf(c.Lease), c.timeout()...)
-		return object{"ttl_ms": info.TTL.Milliseconds(), "remaining_ms": info.Remaining.Milliseconds(),
-			"keys": each(info.Keys, func(k rasputin.LeasedKey) []byte { return []byte(k.Key) })}, err
+		keys := each(info.Keys, func(k rasputin.LeasedKey) []byte { return []byte(k.Key) })
+		return object{"ttl_ms": info.TTL.Milliseconds(),
+			"remaining_ms": info.Remaining.Milliseconds(),
+			"keys":         keys}, err
 	}
 	return nil, errUnknownCommand
 }

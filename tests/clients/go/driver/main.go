@@ -73,7 +73,8 @@ func errorOf(err error) object {
 	}
 	return object{"code": code.Code(e.Code).String(), "reason": reason, "message": e.Message,
 		"outcome_unknown": errors.Is(err, rasputin.ErrOutcomeUnknown),
-		"oldest_version":  e.OldestVersion, "oldest_offset": e.OldestOffset, "end_offset": e.EndOffset}
+		"oldest_version":  e.OldestVersion, "oldest_offset": e.OldestOffset,
+		"end_offset": e.EndOffset}
 }
 
 var errUnknownCommand = errors.New("unknown command")
@@ -98,7 +99,8 @@ func (d *driver) session(ctx context.Context, c *command) (any, error) {
 		d.disconnect()
 		client, err := rasputin.New(rasputin.Config{Endpoints: c.Endpoints,
 			Timeout: c.TimeoutMs.duration(), AttemptTimeout: c.AttemptTimeoutMs.duration(),
-			SilenceTimeout: c.SilenceTimeoutMs.duration(), CertsDir: c.CertsDir, TokenFile: c.TokenFile})
+			SilenceTimeout: c.SilenceTimeoutMs.duration(), CertsDir: c.CertsDir,
+			TokenFile: c.TokenFile})
 		d.client = client
 		return nil, err
 	case "close":
