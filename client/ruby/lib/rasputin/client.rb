@@ -1,0 +1,77 @@
+# frozen_string_literal: true
+
+# This file makes and closes clients. Their calls are in the folder client.
+
+module Rasputin
+  # A client of one cluster. It is thread-safe, so a process needs only one.
+  #
+  # Each call takes +timeout+, the seconds for all its attempts, and raises an {Error} if it fails.
+  # Calls on keys take +collection+, whose default is +"default"+. Durations are seconds. Keys and
+  # values go in as Strings, and come back as frozen binary Strings. +Timeout.timeout+,
+  # +Thread#raise+, +Thread#kill+ and signals cancel a call. A cancelled write has an unknown
+  # outcome.
+  #
+  # @example
+  #   client = Rasputin::Client.new(%w[node1:8880 node2:8880 node3:8880])
+  #   client.set("greeting", "hello")
+  #   client.get("greeting").text # => "hello"
+  class Client
+    include Keys
+    include Transactions
+    include Changes
+    include Leases
+    include Collections
+
+    # Makes a client as {#initialize} does, yields it, and closes it.
+    # @yieldparam client [Client]
+    # @return [Object] the value of the block, or the open client if there is no block
+    def self.open(endpoints, **options)
+      client = new(endpoints, **options)
+      return client unless block_given?
+
+      begin
+        yield client
+      ensure
+        client.close
+      end
+    end
+
+    # Makes a client without using the network or gRPC, so it may be made before a fork [L-4].
+    # @param endpoints [String, Array<String>] one or more +host:port+; the default port is 8880
+    # @param timeout [Numeric] the seconds of a call with all its attempts
+    # @param attempt_timeout [Numeric] the seconds of one attempt
+    # @param silence_timeout [Numeric] after so many silent seconds, a stream leaves its node
+    # @param certs_dir [String, Pathname, nil] a folder with +ca.crt+, and with +tls.crt+ and
+    #   +tls.key+ unless a token is used; it switches TLS on
+    # @param token_file [String, Pathname, nil] a file with a token; it needs +certs_dir+
+    # @raise [InvalidArgumentError] if an endpoint or a file cannot be used
+    def initialize(endpoints, timeout: 10, attempt_timeout: 3, silence_timeout: 10, certs_dir: nil,
+                   token_file: nil)
+      addresses = Array(endpoints).map { |typed| Internal::Endpoints.parse(typed) }.uniq.freeze
+      Internal::Arguments.refuse("name at least one endpoint") if addresses.empty?
+      times = { timeout:, attempt_timeout:, silence_timeout: }.to_h do |name, given|
+        [name, Internal::Arguments.timeout(Internal::Arguments.required(given, name), name)]
+      end
+      credentials = Internal::Credentials.new(certs_dir, token_file)
+      @transport = Internal::Transport.new(addresses, credentials, **times)
+      @partitioner = Internal::Partitioner.new(@transport)
+    end
+
+    # @return [Array<String>] the endpoints, each with its port
+    def endpoints = @transport.addresses
+
+    # Ends all calls, cursors, pipelines, renewals of leases and connections. Later calls raise
+    # {ClosedError}. Like anything that takes a lock, it cannot be called in a handler of +trap+.
+    # @return [nil]
+    def close
+      @transport.close
+      nil
+    end
+
+    # @return [Boolean] whether {#close} was called
+    def closed? = @transport.closed?
+
+    # @return [String] the name of the class and the endpoints
+    def inspect = "#<#{self.class.name} #{endpoints.join(", ")}>"
+  end
+end

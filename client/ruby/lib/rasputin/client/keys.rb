@@ -1,0 +1,119 @@
+# frozen_string_literal: true
+
+# This file defines the calls of a client on keys.
+
+module Rasputin
+  class Client
+    # Single keys, scans, batches and pipelines.
+    module Keys
+      # Reads a key. The read is linearizable unless +at+ or +max_staleness+ is given.
+      # @param at [Integer, nil] reads the state at this version, which a snapshot holds
+      # @param max_staleness [Numeric, nil] lets any replica answer from a state of this age
+      # @param read_index [Boolean] asks a quorum, and so relies on no clock
+      # @param at_least_version [Integer, nil] waits for this version, as of an early answer
+      # @return [Entry, nil] nil if the key is absent
+      def get(key, collection: nil, at: nil, max_staleness: nil, read_index: false,
+              at_least_version: nil, timeout: nil)
+        fields = Internal::Operations.reading(at, max_staleness, read_index, at_least_version)
+        fields[:key] = Internal::Arguments.key(key)
+        fields[:collection] = Internal::Arguments.collection(collection)
+        Internal::KeyMessages.get(@transport.call(Internal::Api::KV[:get], fields, timeout), fields)
+      end
+
+      # Writes a key, whatever was there.
+      # @param expires_in [Numeric, nil] the seconds after which the value expires
+      # @param lease [ClientLease, Integer, nil] the lease, or its id, with which the key ends
+      # @param quorum [Boolean] rules out an early answer
+      # @return [SetResult]
+      def set(key, value, collection: nil, expires_in: nil, lease: nil, quorum: false, timeout: nil)
+        fields = Internal::Operations.set(key, value, expires_in, lease)
+        fields[:durability] = Internal::Arguments.durability(quorum)
+        write_key(:set, fields, collection, timeout)
+      end
+
+      # Writes a key on exactly one of three conditions. A failed condition is not an error.
+      # @param expected_value [String, nil] the key must hold this value
+      # @param expected_version [Integer, nil] the key must have this version
+      # @param expected_absent [Boolean] the key must not exist
+      # @return [CompareAndSetResult]
+      def compare_and_set(key, value, collection: nil, expected_value: nil, expected_version: nil,
+                          expected_absent: false, expires_in: nil, timeout: nil)
+        fields = Internal::Operations.cas(key, value, expires_in, expected_value:,
+                                                                  expected_version:,
+                                                                  expected_absent:)
+        write_key(:cas, fields, collection, timeout)
+      end
+
+      # Removes a key. A missing key is not an error.
+      # @return [DeleteResult]
+      def delete(key, collection: nil, timeout: nil)
+        write_key(:delete, Internal::Operations.key(key), collection, timeout)
+      end
+
+      # Reads keys in the order of their bytes. The timeout applies to each page [L-8].
+      # @example
+      #   client.scan(prefix: "user/").lazy.map(&:text).first(10)
+      # @param prefix [String, nil] the keys begin with this
+      # @param start [String, nil] the keys are not below this one
+      # @param stop [String, nil] the keys are below this one
+      # @param limit [Integer, nil] the most keys to read
+      # @param keys_only [Boolean] leaves the values out
+      # @param snapshot [Boolean] reads all pages at one version, which {Cursor#version} tells
+      # @param page_size [Integer, nil] the most keys in one page, up to the default of 1,000
+      # @param at [Integer, nil] see {#get}, also for the three arguments that follow it
+      # @yieldparam entry [Entry]
+      # @return [Cursor<Entry>, nil] a cursor, unless a block is given
+      def scan(prefix: nil, start: nil, stop: nil, collection: nil, limit: nil, keys_only: false,
+               snapshot: false, page_size: nil, at: nil, max_staleness: nil, read_index: false,
+               at_least_version: nil, timeout: nil, &block)
+        start, stop = Internal::Interval.of(prefix:, start:, stop:)
+        fields = { collection: Internal::Arguments.collection(collection), start:, end: stop,
+                   keys_only: Internal::Arguments.flag(keys_only),
+                   **Internal::Operations.reading(at, max_staleness, read_index, at_least_version) }
+        options = Internal::Scan.options(fields, limit, page_size, snapshot)
+        timeout = @transport.timeout(timeout)
+        Internal::Pass.cursor(@transport, block) do |scope|
+          Internal::Scan.new(@transport, scope, fields, timeout, **options)
+        end
+      end
+
+      # Sends up to 1,024 independent operations in one call. A batch is not atomic.
+      # @example
+      #   a, b = client.batch { |batch| batch.get("a").get("b") }
+      # @param read_index [Boolean] see {#get}; it applies to a batch that only reads
+      # @param quorum [Boolean] rules out early answers
+      # @yieldparam batch [Batch]
+      # @return [Array] for each operation its result or its {Error}, which is not raised
+      # @raise [Error] if no node has answered the batch
+      def batch(collection: nil, read_index: false, quorum: false, timeout: nil)
+        batch = Batch.new
+        yield batch
+        fields = { collection: Internal::Arguments.collection(collection),
+                   consistency: Internal::Arguments.consistency(read_index),
+                   durability: Internal::Arguments.durability(quorum),
+                   operations: Internal::Limits.batch(batch.operations) }
+        Internal::BatchCall.new(@transport, fields, @transport.timeout(timeout)).run
+      end
+
+      # Opens a pipeline. With a block, it closes the pipeline afterwards, which waits for all
+      # results. If the block raises, it cancels the pipeline instead.
+      # @example
+      #   futures = client.pipeline { |pipeline| keys.map { |key| pipeline.get(key) } }
+      #   entries = futures.map(&:value)
+      # @yieldparam pipeline [Pipeline]
+      # @return [Object] the value of the block, or else the {Pipeline}, which you must close
+      def pipeline(&)
+        pipeline = Pipeline.new(@transport)
+        block_given? ? pipeline.use(&) : pipeline
+      end
+
+      private
+
+      def write_key(kind, fields, collection, timeout)
+        fields[:collection] = Internal::Arguments.collection(collection)
+        response = @transport.write(Internal::Api::KV[kind], fields, timeout)
+        Internal::KeyMessages.result(kind, response, fields)
+      end
+    end
+  end
+end

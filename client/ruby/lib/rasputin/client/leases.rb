@@ -1,0 +1,96 @@
+# frozen_string_literal: true
+
+# This file defines the calls of a client on client leases.
+
+module Rasputin
+  class Client
+    # Leases, whose keys end with their owner.
+    module Leases
+      # Creates a lease, and renews it in the background. With a block, it revokes the lease
+      # afterwards. If that fails, the lease is left to end after its time.
+      # @example
+      #   client.grant_lease(10) do |lease|
+      #     client.set("workers/1", "alive", lease:)
+      #     work until lease.lost?
+      #   end
+      # @param ttl [Numeric] the lease ends when it was not renewed for so many seconds, at least 1
+      # @yieldparam lease [ClientLease]
+      # @return [Object] the value of the block, or else the {ClientLease}
+      def grant_lease(ttl, timeout: nil)
+        lease = new_lease(Internal::Arguments.milliseconds(ttl, "ttl"), timeout)
+        return lease unless block_given?
+
+        begin
+          yield lease
+        ensure
+          revoke_briefly(lease)
+        end
+      end
+
+      # Renews a lease that was granted elsewhere, and goes on renewing it in the background.
+      # @param id [Integer] the id of the lease
+      # @return [ClientLease]
+      # @raise [NotFoundError] if the lease has ended
+      def keep_lease(id, timeout: nil)
+        fields = lease_fields(id)
+        renewed, sent = timed_lease_call(:keep_alive, fields, timeout)
+        ClientLease.new(@transport, fields[:lease_id], renewed.ttl_ms / 1000.0, sent)
+      end
+
+      # Ends a lease, and returns when its keys are deleted. One that has ended is not an error.
+      # @param lease [ClientLease, Integer] the lease or its id
+      # @return [nil]
+      def revoke_lease(lease, timeout: nil)
+        lease.abandon if lease.is_a?(ClientLease)
+        @transport.call(Internal::Api::LEASE[:revoke], lease_fields(lease), timeout, write: true)
+        nil
+      end
+
+      # Describes a lease without renewing it.
+      # @param lease [ClientLease, Integer] the lease or its id
+      # @return [LeaseInfo]
+      # @raise [NotFoundError] if the lease has ended
+      def describe_lease(lease, timeout: nil)
+        found = @transport.call(Internal::Api::LEASE[:get], lease_fields(lease), timeout)
+        keys = found.keys.map { |one| LeasedKey.new(collection: one.collection, key: one.key) }
+        LeaseInfo.new(ttl: found.ttl_ms / 1000.0, remaining: found.remaining_ms / 1000.0, keys:,
+                      more_keys: found.more_keys, user: (found.user unless found.user.empty?))
+      end
+
+      private
+
+      def lease_fields(lease)
+        { lease_id: Internal::Arguments.lease(Internal::Arguments.required(lease, "lease")) }
+      end
+
+      # After a slow answer, too little of the lease's time is sure to be left.
+      def new_lease(ttl_ms, timeout)
+        granted, sent = timed_lease_call(:grant, { ttl_ms: }, timeout)
+        ttl = ttl_ms / 1000.0
+        return keep_lease(granted.lease_id, timeout:) if Internal::Clock.uptime - sent > ttl / 3
+
+        ClientLease.new(@transport, granted.lease_id, ttl, sent)
+      end
+
+      # Returns the response, and when its request was sent.
+      def timed_lease_call(method, fields, timeout)
+        rpc = Internal::Api::LEASE[method]
+        request = rpc.encode(fields)
+        attempts = @transport.attempts(@transport.timeout(timeout), write: method == :grant)
+        sent = nil
+        response = @transport.run(attempts) do |attempt|
+          sent = Internal::Clock.uptime
+          attempt.unary(rpc, request)
+        end
+        [response, sent]
+      end
+
+      # An error here would hide the result of the block, and a long wait would delay an interrupt.
+      def revoke_briefly(lease)
+        lease.revoke(timeout: @transport.attempt_timeout)
+      rescue Error
+        nil
+      end
+    end
+  end
+end

@@ -1,0 +1,69 @@
+# frozen_string_literal: true
+
+# This file defines the calls of a client that see or change several keys as one.
+
+module Rasputin
+  class Client
+    # Transactions, commits and snapshots.
+    module Transactions
+      # Runs the block, and commits its writes if nothing that it has read has changed. After a
+      # conflict the block runs again, so it should have no other effects.
+      #
+      # Nothing is written if the block raises, or is left with +break+, +return+ or +throw+. An
+      # error of the block comes out unless its reads were out of date, in which case it runs again.
+      # @example
+      #   client.transaction { |txn| txn.set("visits", (txn.get("visits").to_i + 1).to_s) }
+      # @param timeout [Numeric, nil] the seconds for each call, after which no new run begins
+      # @yieldparam transaction [Transaction]
+      # @return [Object] the value of the block in the run that has committed
+      # @raise [ConflictError] if each run until the timeout had a conflict
+      # @raise [FailedPreconditionError] if a required condition or a position does not hold
+      def transaction(timeout: nil, &block)
+        Internal::TransactionRuns.new(@transport, @transport.timeout(timeout)).run(&block)
+      end
+
+      # Runs one of two lists of operations atomically. A failed comparison is not an error.
+      # @example
+      #   client.commit do |commit|
+      #     commit.compare("lock", absent: true).set("lock", "mine", lease:)
+      #     commit.otherwise.get("lock")
+      #   end
+      # @yieldparam commit [Commit]
+      # @return [CommitResult]
+      def commit(timeout: nil)
+        commit = Commit.new
+        yield commit
+        fields = { comparisons: commit.comparisons, operations: commit.operations,
+                   otherwise: commit.otherwise.operations, positions: commit.positions }
+        response = Internal::Ledger.commit(@transport, fields, timeout)
+        Internal::KeyMessages.committed(response, fields)
+      end
+
+      # Chooses a version that has whole transactions only, and keeps it readable for a while. Pass
+      # it to reads as +at+, and to {#subscribe} as +after+.
+      # @param prefix [String, nil] see {#scan}, also for +start+ and +stop+
+      # @param intervals [Array<Hash>, nil] several intervals instead, each with those three
+      #   keywords and +:collection+
+      # @param hold [Numeric, nil] the seconds for which it stays, from a minute by default to 600
+      # @param at [Integer, nil] prolongs the snapshot of this version instead of taking one
+      # @return [Integer] the version
+      def snapshot(prefix: nil, start: nil, stop: nil, collection: nil, intervals: nil, hold: nil,
+                   at: nil, timeout: nil)
+        own = { prefix:, start:, stop: }.compact
+        Internal::Arguments.one_of({ intervals:, "prefix, start and stop": own.first },
+                                   optional: true)
+        intervals = (intervals || [own]).map { |one| snapshot_interval(collection:, **one) }
+        fields = { intervals:, at: Internal::Arguments.version(at, "at"),
+                   hold_ms: Internal::Arguments.milliseconds(hold, "hold") }
+        @transport.call(Internal::Api::TXN[:snapshot], fields, timeout).version
+      end
+
+      private
+
+      def snapshot_interval(collection:, **bounds)
+        start, stop = Internal::Interval.of(**bounds)
+        { collection: Internal::Arguments.collection(collection), start:, end: stop }
+      end
+    end
+  end
+end

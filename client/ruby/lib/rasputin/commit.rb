@@ -1,0 +1,80 @@
+# frozen_string_literal: true
+
+# This file collects the comparisons and operations of a commit.
+
+module Rasputin
+  # Operations that run together. Gets see the state before the writes, and a key may be written
+  # once. Each method returns the branch.
+  class Branch
+    # @api private
+    attr_reader :operations
+
+    # @api private
+    def initialize
+      @operations = []
+    end
+
+    # Adds a read, whose result is an {Entry} or nil.
+    def get(key, collection: nil) = add(collection, :get, Internal::Operations.key(key))
+
+    # Adds a write as {Client#set} describes it, whose result is a {SetResult}.
+    def set(key, value, collection: nil, expires_in: nil, lease: nil)
+      add(collection, :set, Internal::Operations.set(key, value, expires_in, lease))
+    end
+
+    # Adds a removal, whose result is a {DeleteResult}.
+    def delete(key, collection: nil) = add(collection, :delete, Internal::Operations.key(key))
+
+    private
+
+    def add(collection, kind, fields)
+      @operations << { collection: Internal::Arguments.collection(collection), kind => fields }
+      self
+    end
+  end
+
+  # What {Client#commit} sends. Its own operations run if all comparisons hold.
+  class Commit < Branch
+    # @return [Branch] the operations that run if a comparison fails
+    attr_reader :otherwise
+    # @api private
+    attr_reader :comparisons, :positions
+
+    # @api private
+    def initialize
+      super
+      @otherwise = Branch.new
+      @comparisons = []
+      @positions = []
+    end
+
+    # Adds a condition on a key. Pass exactly one of +value+, +version+, +absent+ and +present+.
+    # @return [self]
+    def compare(key, collection: nil, value: nil, version: nil, absent: false, present: false)
+      @comparisons << Internal::Operations.comparison(key, collection, value:, version:, absent:,
+                                                                       present:)
+      self
+    end
+
+    # Adds the condition that an interval holds exactly these keys with these versions.
+    # @param entries [Enumerable<Entry>] what a scan of the interval has returned, at most 1,000
+    # @return [self]
+    def compare_interval(entries, collection: nil, prefix: nil, start: nil, stop: nil)
+      start, stop = Internal::Interval.of(prefix:, start:, stop:)
+      @comparisons << Internal::Operations.interval(Internal::Arguments.collection(collection),
+                                                    start, stop, entries)
+      self
+    end
+
+    # Sets the position of a group together with the operations, as {LogCollection#set_position}
+    # describes it. Its conditions count as one more comparison.
+    # @return [self]
+    def set_position(stream, next_offset, collection:, group:, partition: 0, claim: nil,
+                     expected_offset: nil)
+      @positions << Internal::Operations.position(stream, next_offset, collection:, group:,
+                                                                       partition:, claim:,
+                                                                       expected_offset:)
+      self
+    end
+  end
+end

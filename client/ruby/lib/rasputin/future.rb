@@ -1,0 +1,49 @@
+# frozen_string_literal: true
+
+# This file defines the result to come of an operation of a pipeline.
+
+module Rasputin
+  # The result of an operation that is under way. It is thread-safe. Interrupting a wait for it
+  # does not withdraw the operation; {Pipeline#cancel} does.
+  class Future
+    # @api private
+    def initialize(intake)
+      @intake = intake
+      @outcome = nil
+      @done = false
+    end
+
+    # @return [Boolean] whether the result or the error is there
+    def done? = @done
+
+    # Waits for the operation, which ends at the latest with its own timeout.
+    # @param timeout [Numeric, nil] the most seconds to wait here
+    # @return [Boolean] whether it is done
+    def wait(timeout = nil)
+      @done || @intake.await(Internal::Arguments.seconds(timeout, "timeout")) { @done }
+    end
+
+    # Waits, and returns what the single call would have returned.
+    # @raise [Error] what the single call would have raised
+    def value
+      wait
+      @outcome.is_a?(Error) ? raise(@outcome) : @outcome
+    end
+
+    # Waits for the operation.
+    # @return [Error, nil] its error, or nil if it has succeeded
+    def error
+      wait
+      @outcome if @outcome.is_a?(Error)
+    end
+
+    # @return [String] the name of the class and the state
+    def inspect = "#<#{self.class.name} #{done? ? "done" : "pending"}>"
+
+    # @api private
+    def settle(outcome)
+      @outcome = outcome
+      @done = true
+    end
+  end
+end

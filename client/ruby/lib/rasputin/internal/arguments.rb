@@ -1,0 +1,117 @@
+# frozen_string_literal: true
+
+# This file turns the arguments of users into the values of fields.
+
+module Rasputin
+  module Internal
+    # A wrong class raises TypeError, and a wrong value InvalidArgumentError. Unless a method says
+    # otherwise, nil stays nil. Strings are copied, so that a later change cannot reach a request.
+    module Arguments
+      TAKEN_AS_BYTES = [Encoding::UTF_8, Encoding::BINARY, Encoding::US_ASCII].freeze
+      UINT32_MAX = (1 << 32) - 1
+      UINT64_MAX = (1 << 64) - 1
+
+      module_function
+
+      def refuse(message)
+        raise InvalidArgumentError.new(message, code: :invalid_argument, reason: :invalid_argument)
+      end
+
+      def wrong_type(name, wanted, given)
+        raise TypeError, "#{name} must be #{wanted}, not #{given.class}"
+      end
+
+      # Text is sent as UTF-8 [L-9]. It refuses nil.
+      def bytes(given, name)
+        string = String.try_convert(given) || wrong_type(name, "a String", given)
+        (TAKEN_AS_BYTES.include?(string.encoding) ? string : string.encode(Encoding::UTF_8)).b
+      rescue EncodingError
+        # The cause would show a part of the key.
+        raise InvalidArgumentError.new("#{name} cannot be converted to UTF-8; pass String#b",
+                                       code: :invalid_argument, reason: :invalid_argument),
+              cause: nil
+      end
+
+      # Converts a name, which may be a Symbol. It refuses nil.
+      def text(given, name)
+        string = bytes(given.is_a?(Symbol) ? given.name : given, name)
+        string.force_encoding(Encoding::UTF_8)
+        string.valid_encoding? ? string : refuse("#{name} must be valid UTF-8")
+      end
+
+      def texts(pairs, name) = pairs.to_h { |key, value| [text(key, name), text(value, name)] }
+
+      def collection(given) = given.nil? ? nil : text(given, "collection")
+
+      def key(given) = Limits.key(bytes(given, "key"))
+
+      def value(given, name = "value") = Limits.value(bytes(given, name))
+
+      def number(given, name, least = 0, most = UINT64_MAX)
+        return if given.nil?
+
+        wrong_type(name, "an Integer", given) unless given.is_a?(Integer)
+        return given if given.between?(least, most)
+
+        refuse("#{name} is #{given}, but must be from #{least} to #{most}")
+      end
+
+      def required(given, name) = given.nil? ? wrong_type(name, "given", given) : given
+
+      def partition(given) = number(required(given, "partition"), "partition", 0, UINT32_MAX)
+
+      # The API would take 0 as "no condition" [L-9].
+      def version(given, name) = number(given, name, 1)
+
+      def lease(given) = number(given.is_a?(ClientLease) ? given.id : given, "lease", 1)
+
+      def flag(given) = given ? true : nil
+
+      def consistency(read_index) = read_index ? :CONSISTENCY_READ_INDEX : nil
+
+      def durability(quorum) = quorum ? :DURABILITY_QUORUM : nil
+
+      def seconds(given, name)
+        return if given.nil?
+
+        wrong_type(name, "a number of seconds", given) unless given.is_a?(Numeric)
+        seconds = given.to_f
+        return seconds if seconds.finite? && seconds >= 0
+
+        refuse("#{name} is #{seconds}, but must be finite and not negative")
+      end
+
+      def timeout(given, name = "timeout")
+        seconds = seconds(given, name)
+        seconds&.zero? ? refuse("#{name} must be more than 0") : seconds
+      end
+
+      # Rounds up [L-7]. The Float 0.1 is slightly more than a tenth, and yet means 100 ms.
+      def milliseconds(given, name)
+        seconds = seconds(given, name)
+        seconds && number((seconds.rationalize * 1000).ceil, "#{name} in milliseconds")
+      end
+
+      # The API would take 0 as "never".
+      def expiry(given)
+        expiry = milliseconds(given, "expires_in")
+        expiry&.zero? ? refuse("expires_in must be more than 0; pass nil for never") : expiry
+      end
+
+      def time(given, name)
+        return if given.nil?
+
+        wrong_type(name, "a Time", given) unless given.is_a?(Time)
+        number((given.to_r * 1000).floor, "#{name} in milliseconds since 1970")
+      end
+
+      # Returns the one pair of the choices that is not nil, as a Hash.
+      def one_of(choices, optional: false)
+        chosen = choices.compact
+        return chosen if chosen.size == 1 || (optional && chosen.empty?)
+
+        refuse("pass #{optional ? "at most" : "exactly"} one of #{choices.keys.join(", ")}")
+      end
+    end
+  end
+end

@@ -1,0 +1,108 @@
+# frozen_string_literal: true
+
+# This file holds the channel to one node, and waits for it to be established [L-1].
+
+module Rasputin
+  module Internal
+    # A channel with one set of TLS files. It is thread-safe, but Connections counts its users.
+    class Connection
+      include GRPC::Core::ConnectivityStates
+
+      OPTIONS = {
+        "grpc.enable_retries" => 0, "grpc.enable_http_proxy" => 0,
+        "grpc.service_config_disable_resolution" => 1,
+        "grpc.max_receive_message_length" => -1,
+        # A shared connection would outlive the client, and keep the backoff of another one.
+        "grpc.use_local_subchannel_pool" => 1,
+        "grpc.initial_reconnect_backoff_ms" => 100, "grpc.max_reconnect_backoff_ms" => 800,
+        "grpc.dns_min_time_between_resolutions_ms" => 1000,
+        # Pings end a connection whose node has vanished without closing it.
+        "grpc.keepalive_time_ms" => 30_000, "grpc.keepalive_timeout_ms" => 10_000,
+        "grpc.primary_user_agent" => "rasputin-ruby/#{VERSION}"
+      }.freeze
+      PROBE = "/grpc.health.v1.Health/Check"
+      HANDSHAKE = /(ssl|tls) handshake failed|peer certificate|verif(y|ication)|SSL_ERROR/i
+      POLL_MAX = 0.02
+
+      # Why a connection cannot be used.
+      Cause = Struct.new(:text, :handshake)
+
+      attr_reader :address, :tls
+      attr_accessor :users
+
+      def initialize(address, tls, workers)
+        @address = address
+        @tls = tls
+        @workers = workers
+        @users = 0
+        @trusted = tls.nil?
+        @channel = Forks.guard do
+          secret = tls ? GRPC::Core::ChannelCredentials.new(*tls) : :this_channel_is_insecure
+          GRPC::Core::Channel.new("dns:///#{address}", OPTIONS.dup, secret)
+        end
+      end
+
+      def call(path, seconds, scope) = Call.new(@channel, path, seconds, @workers, scope)
+
+      # Returns nil once the connection is established, or else a Cause.
+      def establish(seconds, scope)
+        state = @channel.connectivity_state(true)
+        return if state == READY && @trusted
+
+        @trusted = tls.nil?
+        deadline = Clock.now + seconds
+        case poll(state, deadline, scope)
+        when READY then check_node(deadline - Clock.now, scope) unless tls.nil?
+        when TRANSIENT_FAILURE then ask_for_cause(scope)
+        else Cause.new("no connection was made in time")
+        end
+      end
+
+      # After an interrupt in the middle, the garbage collector would destroy the channel again.
+      def close = Thread.handle_interrupt(Workers::DEFERRED) { @channel.close }
+
+      def inspect = "#<#{self.class.name} #{address}>"
+
+      private
+
+      # Any signal would destroy a channel that is waited for with watch_connectivity_state.
+      def poll(state, deadline, scope)
+        pause = 0.0005
+        while [IDLE, CONNECTING].include?(state)
+          pause = [pause * 1.5, POLL_MAX, deadline - Clock.now].min
+          break unless pause.positive? && scope.pause(pause)
+
+          state = @channel.connectivity_state(true)
+        end
+        # The gem shuts all channels down when the process ends.
+        scope.cancel if state == FATAL_FAILURE
+        state
+      end
+
+      # Only a call tells why a channel has failed.
+      def ask_for_cause(scope)
+        text, = probe(0.1, scope)
+        Cause.new(text, !tls.nil? && HANDSHAKE.match?(text))
+      end
+
+      # The gem has no hook in the handshake, but shows the certificate after a call [L-10].
+      def check_node(seconds, scope)
+        text, certificate = probe(seconds, scope)
+        return Cause.new(text) unless certificate
+
+        @trusted = Certificates.node?(certificate)
+        Cause.new("its certificate lacks the URI spiffe://CLUSTER/node", true) unless @trusted
+      end
+
+      # Makes a call that carries no token and does no harm. It returns what went wrong, and the
+      # certificate of the peer.
+      def probe(seconds, scope)
+        call = call(PROBE, seconds, scope)
+        answer = call.exchange("", {})
+        [answer.is_a?(Failure) ? answer.message : "the connection has failed", call.certificate]
+      ensure
+        call&.cancel
+      end
+    end
+  end
+end

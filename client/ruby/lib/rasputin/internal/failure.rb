@@ -1,0 +1,167 @@
+# frozen_string_literal: true
+
+# This file describes how one attempt failed, and judges that by the table of [L-5].
+
+module Rasputin
+  module Internal
+    # Attempts return a Failure instead of raising, because most failures lead to a repeat.
+    class Failure
+      CODES = %i[ok cancelled unknown invalid_argument deadline_exceeded not_found already_exists
+                 permission_denied resource_exhausted failed_precondition aborted out_of_range
+                 unimplemented internal unavailable data_loss unauthenticated].freeze
+      UNCERTAIN_CODES = %i[cancelled deadline_exceeded unknown internal].freeze
+
+      # A row of the table. The repeat is :yes, :no, :overload or :each_endpoint.
+      Verdict = Struct.new(:repeat, :unknown, :move_on)
+      ELSEWHERE = Verdict.new(:yes, false, true).freeze
+      HERE = Verdict.new(:yes, false, false).freeze
+      LOST = Verdict.new(:yes, true, true).freeze
+      EACH_ENDPOINT = Verdict.new(:each_endpoint, false, true).freeze
+      REFUSED = Verdict.new(:no, false, false).freeze
+      ABANDONED = Verdict.new(:no, true, false).freeze
+      FOREIGN = Verdict.new(:no, true, true).freeze
+
+      BY_REASON = {
+        not_leader: ELSEWHERE, store_unreachable: ELSEWHERE, deadline_exceeded: ELSEWHERE,
+        range_mismatch: HERE, clocks_differ: HERE, conflict: HERE,
+        overloaded: Verdict.new(:overload, false, false).freeze,
+        outcome_unknown: LOST, session_expired: ABANDONED,
+        not_initialized: EACH_ENDPOINT, unauthenticated: EACH_ENDPOINT
+      }.freeze
+      WITHOUT_DETAIL = {
+        unauthenticated: EACH_ENDPOINT, unimplemented: EACH_ENDPOINT, permission_denied: REFUSED,
+        unavailable: LOST, **UNCERTAIN_CODES.to_h { |code| [code, LOST] }
+      }.freeze
+
+      CLASS_BY_REASON = {
+        conflict: ConflictError, overloaded: OverloadedError, quota_exceeded: QuotaExceededError,
+        history_gone: HistoryGoneError, offset_out_of_range: OffsetOutOfRangeError,
+        object_gone: ObjectGoneError
+      }.freeze
+      CLASS_BY_CODE = {
+        invalid_argument: InvalidArgumentError, not_found: NotFoundError,
+        already_exists: AlreadyExistsError, failed_precondition: FailedPreconditionError,
+        unavailable: UnavailableError, deadline_exceeded: DeadlineExceededError,
+        unauthenticated: UnauthenticatedError, permission_denied: PermissionDeniedError,
+        data_loss: DataLossError
+      }.freeze
+
+      class << self
+        # Takes the status with which gRPC has ended a call.
+        def of_status(status)
+          of(status.code, status.details, detail_of(status.metadata["grpc-status-details-bin"]))
+        end
+
+        # Takes the error of one operation of a batch or a pipeline.
+        def of_operation(error) = of(error.code, error.message, error.detail)
+
+        def of(number, message, detail)
+          code = (CODES[number] if number.positive?) || :unknown
+          text = message.to_s.dup.force_encoding(Encoding::UTF_8).scrub
+          new(code, reason_of(detail), text.empty? ? "the call ended with #{code}" : text, detail:)
+        end
+
+        def closed(sent:)
+          new(:cancelled, nil, "the client or its pipeline is closed",
+              verdict: sent ? ABANDONED : REFUSED, closed: true)
+        end
+
+        def silent = new(:deadline_exceeded, nil, "the node has not answered in time")
+
+        def broken = new(:unavailable, nil, "the node has ended the call too early")
+
+        def unsent
+          new(:deadline_exceeded, :deadline_exceeded, "the time ran out before a node was asked")
+        end
+
+        private
+
+        def detail_of(trailer)
+          return unless trailer
+
+          details = Api::STATUS.decode(Array(trailer).first).details
+          found = details.find { |any| any.type_url.end_with?("/rasputin.v1.ErrorDetail") }
+          found && Api::ERROR_DETAIL.decode(found.value)
+        rescue Google::Protobuf::ParseError
+          nil
+        end
+
+        # Protobuf gives a number instead of a Symbol for a reason that it does not know.
+        def reason_of(detail)
+          reason = detail&.reason
+          return if !reason.is_a?(Symbol) || reason == :ERROR_REASON_UNSPECIFIED
+
+          reason.name.delete_prefix("ERROR_REASON_").downcase.to_sym
+        end
+      end
+
+      attr_reader :code, :reason, :message
+      # It is the endpoint at which the TLS handshake has failed, or nil.
+      attr_reader :handshake_at
+
+      def initialize(code, reason, message, detail: nil, verdict: nil, closed: false,
+                     handshake_at: nil)
+        @code = code
+        @reason = reason
+        @message = message
+        @detail = detail
+        @verdict = verdict || judge
+        @closed = closed
+        @handshake_at = handshake_at
+      end
+
+      def repeat = @verdict.repeat
+      def unknown? = @verdict.unknown
+      def move_on? = @verdict.move_on
+      def closed? = @closed
+      def bare? = @detail.nil?
+
+      def retry_after
+        advice = @detail&.retry_after
+        advice ? advice.seconds + (advice.nanos / 1e9) : 0
+      end
+
+      def with_verdict(repeat, unknown:)
+        Failure.new(code, reason, message, detail: @detail,
+                                           verdict: Verdict.new(repeat, unknown, move_on?))
+      end
+
+      # Returns the error for the user. It is told whether any attempt may have written [L-6].
+      def to_error(maybe_written: false)
+        return unknown_outcome if maybe_written && reason != :invalid_argument
+
+        type = closed? ? ClosedError : CLASS_BY_REASON[reason] || CLASS_BY_CODE[code] || Error
+        type.new(message, code:, reason:, **bounds)
+      end
+
+      private
+
+      def judge
+        return BY_REASON.fetch(reason, REFUSED) if reason
+        return WITHOUT_DETAIL.fetch(code, FOREIGN) if bare?
+        return ELSEWHERE if code == :unavailable
+
+        UNCERTAIN_CODES.include?(code) ? LOST : REFUSED
+      end
+
+      def unknown_outcome
+        OutcomeUnknownError.new(
+          "the write may or may not have been executed, so read before you write again; " \
+          "the last attempt ended with #{(reason || code).upcase}: #{message}",
+          code: :unknown, reason: reason == :session_expired ? reason : :outcome_unknown
+        )
+      end
+
+      def bounds
+        return {} if bare?
+
+        case reason
+        when :history_gone then { oldest_version: @detail.oldest_version }
+        when :offset_out_of_range
+          { oldest_offset: @detail.oldest_offset, end_offset: @detail.end_offset }
+        else {}
+        end
+      end
+    end
+  end
+end

@@ -1,0 +1,38 @@
+# frozen_string_literal: true
+
+# This file tells whether gRPC can be used in this process [L-4].
+
+module Rasputin
+  module Internal
+    # The gem binds itself to the process that makes the first channel or credentials.
+    module Forks
+      ADVICE = "gRPC was used before this process was forked, and does not work in the child; " \
+               "make the first call after the fork, or use GRPC.prefork and GRPC.postfork_child " \
+               "with GRPC_ENABLE_FORK_SUPPORT=1 if your grpc gem has them"
+      @first_user = nil
+      @inherited = []
+
+      class << self
+        # Runs a block that makes objects of gRPC. The gem's own check also notices a use by other
+        # libraries, but it takes locks first that a thread of the parent may have held.
+        def guard
+          refuse unless (@first_user ||= Process.pid) == Process.pid || supported?
+          yield
+        rescue RuntimeError => e
+          e.message.include?("fork") ? refuse : raise
+        end
+
+        # Keeps the garbage collector from shutting down connections that the parent still uses.
+        def keep(state) = @inherited << state
+
+        def refuse
+          raise ForkError.new(ADVICE, code: :failed_precondition, reason: :failed_precondition)
+        end
+
+        private
+
+        def supported? = GRPC.respond_to?(:postfork_child) && ENV["GRPC_ENABLE_FORK_SUPPORT"] == "1"
+      end
+    end
+  end
+end

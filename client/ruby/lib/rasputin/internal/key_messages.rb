@@ -1,0 +1,81 @@
+# frozen_string_literal: true
+
+# This file turns the responses about keys into results.
+
+module Rasputin
+  module Internal
+    # A number that is not set becomes nil, and so does a value that is left out [L-9].
+    module KeyMessages
+      KINDS = %i[get set cas delete].freeze
+
+      module_function
+
+      # Takes the response to one of KINDS, and the fields of its request.
+      def result(kind, response, fields)
+        case kind
+        when :get then get(response, fields)
+        when :set then SetResult.new(version: response.version, early: response.early)
+        when :cas then cas(response)
+        else delete(response)
+        end
+      end
+
+      # Takes a result of a batch, a commit or a pipeline. It returns a Failure for an error.
+      def outcome(kind, result, fields)
+        response = result[kind.name]
+        return result(kind, response, fields) if response
+
+        result.error ? Failure.of_operation(result.error) : Failure.broken
+      end
+
+      def kind_of(operation) = KINDS.find { |kind| operation.key?(kind) }
+
+      def get(response, fields)
+        return unless response.found
+
+        entry(response, fields[:key], (response.value unless response.value_omitted))
+      end
+
+      def entry(row, key, value)
+        Entry.new(key:, value:, version: row.version, expires: row.expires.nonzero?,
+                  lease: row.lease_id.nonzero?)
+      end
+
+      def cas(response)
+        found = response.found
+        value_omitted = response.value_omitted
+        CompareAndSetResult.new(success: response.success, found:, value_omitted:,
+                                version: response.version.nonzero?,
+                                value: (response.value if found && !value_omitted))
+      end
+
+      def delete(response)
+        found = response.found
+        value_omitted = response.value_omitted
+        DeleteResult.new(found:, value_omitted:, version: response.version.nonzero?,
+                         previous_version: response.previous_version.nonzero?,
+                         previous_value: (response.previous_value if found && !value_omitted))
+      end
+
+      def committed(response, fields)
+        success = response.success
+        results = fields[success ? :operations : :otherwise].zip(response.results.to_a)
+        results.map! do |operation, result|
+          kind = kind_of(operation)
+          outcome = result ? outcome(kind, result, operation[kind]) : Failure.broken
+          outcome.is_a?(Failure) ? outcome.to_error : outcome
+        end
+        CommitResult.new(success:, version: response.version, results:,
+                         failed_comparison: (response.failed_comparison unless success))
+      end
+
+      def change(change, keys_only)
+        deleted = change.deleted
+        position = change.position
+        KeyChange.new(key: change.key, value: (change.value unless deleted || keys_only), deleted:,
+                      version: change.version, expires: change.expires.nonzero?,
+                      lease: change.lease_id.nonzero?, position: (position unless position.empty?))
+      end
+    end
+  end
+end

@@ -1,0 +1,44 @@
+# frozen_string_literal: true
+
+# This file follows the states of one key with Watch and Get.
+
+module Rasputin
+  module Internal
+    # A source for a Pass.
+    class KeyWatch
+      EXPIRY_WAIT_MIN = 0.25
+
+      def initialize(transport, scope, fields, timeout)
+        @transport = transport
+        @scope = scope
+        @fields = fields
+        @timeout = timeout
+        @wait = ChangeWait.new(transport, scope, fields, timeout)
+        @after = @entry = nil
+      end
+
+      def fetch
+        seen = @after && await_change
+        response = @transport.call(Api::KV[:get], @fields, @timeout, scope: @scope)
+        entry = KeyMessages.get(response, @fields)
+        news = seen.nil? || entry&.version != @entry&.version
+        @after = [response.read_version, response.version, seen || 1].max
+        @entry = entry
+        news ? [entry] : []
+      end
+
+      private
+
+      # Returns the version up to which it has watched. An expiry is no change that Watch would
+      # report, so the wait ends then. If that cuts a call short, the get that follows decides.
+      def await_change
+        expires_at = @entry&.expires_at
+        @wait.run(@after, expires_at && [expires_at - Time.now, EXPIRY_WAIT_MIN].max).version
+      rescue DeadlineExceededError, UnavailableError
+        raise unless expires_at && expires_at - Time.now < EXPIRY_WAIT_MIN
+
+        @after
+      end
+    end
+  end
+end

@@ -1,0 +1,74 @@
+# frozen_string_literal: true
+
+# This file converts between the arguments and results of logs and their messages.
+
+module Rasputin
+  module Internal
+    # LogCollection and LogReading share it.
+    module LogMessages
+      module_function
+
+      def records(given)
+        (given.is_a?(Array) ? given : [given]).map do |one|
+          case one
+          when Hash then record(**one)
+          when LogRecord then record(**one.to_h.slice(:key, :value, :headers))
+          else record(value: one)
+          end
+        end
+      end
+
+      def record(value:, key: nil, headers: nil)
+        headers = headers&.map do |name, text|
+          { name: Arguments.bytes(name.is_a?(Symbol) ? name.name : name, "the name of a header"),
+            value: Arguments.bytes(text, "the value of a header") }
+        end
+        key &&= Arguments.bytes(key, "key")
+        { key:, value: Arguments.bytes(value, "value"), headers: }
+      end
+
+      def start(offset, time, from_end, group)
+        start = Arguments.one_of({ from_offset: Arguments.number(offset, "from_offset"),
+                                   from_time: Arguments.time(time, "from_time"),
+                                   from_end: Arguments.flag(from_end),
+                                   from_group: group && Arguments.text(group, "from_group") },
+                                 optional: true)
+        start.transform_keys(from_time: :from_time_ms)
+      end
+
+      def appended(response, partition)
+        AppendResult.new(success: response.success, partition:, early: response.early,
+                         first_offset: (response.first_offset unless response.early),
+                         version: response.version.nonzero?)
+      end
+
+      def records_of(batch)
+        time = Clock.time_at(batch.time_ms)
+        version = batch.version
+        batch.records.map.with_index(batch.first_offset) do |record, offset|
+          key = record.key
+          headers = record.headers.map { |header| [header.name.freeze, header.value.freeze].freeze }
+          LogRecord.new(offset:, key: (key unless key.empty?), value: record.value, headers:, time:,
+                        version:)
+        end
+      end
+
+      def description(pages)
+        StreamInfo.new(
+          partition_count: pages.first.partition_count,
+          partitions: items(pages, "partitions", StreamInfo::Partition),
+          positions: items(pages, "positions", StreamInfo::Position),
+          claims: items(pages, "claims", StreamInfo::Claim, claim: "number", lease: "lease_id"),
+          members: items(pages, "members", StreamInfo::Member, lease: "lease_id")
+        )
+      end
+
+      # Copies the fields of the type from the messages, where some have other names.
+      def items(pages, list, type, **names)
+        pages.flat_map { |page| page[list].to_a }.map do |item|
+          type.new(**type.members.to_h { |field| [field, item[names.fetch(field, field.name)]] })
+        end
+      end
+    end
+  end
+end

@@ -1,0 +1,61 @@
+# frozen_string_literal: true
+
+# This file builds the fields of operations on keys, which all kinds of calls share.
+
+module Rasputin
+  module Internal
+    # Each method checks its arguments, and returns a new Hash of fields. It leaves out what is not
+    # set, because each field costs time in a pipeline.
+    module Operations
+      module_function
+
+      def key(key) = { key: Arguments.key(key) }
+
+      def reading(at, max_staleness, read_index, at_least_version)
+        return {} unless at || max_staleness || read_index || at_least_version
+
+        { at: Arguments.version(at, "at"), consistency: Arguments.consistency(read_index),
+          staleness_max_ms: Arguments.milliseconds(max_staleness, "max_staleness"),
+          at_least_version: Arguments.number(at_least_version, "at_least_version") }.compact
+      end
+
+      def set(key, value, expires_in, lease)
+        fields = { key: Arguments.key(key), value: Arguments.value(value) }
+        fields[:expires_after_ms] = Arguments.expiry(expires_in) unless expires_in.nil?
+        fields[:lease_id] = Arguments.lease(lease) unless lease.nil?
+        fields
+      end
+
+      def cas(key, value, expires_in, expected_value:, expected_version:, expected_absent:)
+        conditions = {
+          expected_value: expected_value && Arguments.value(expected_value, "expected_value"),
+          expected_version: Arguments.version(expected_version, "expected_version"),
+          expected_absent: Arguments.flag(expected_absent)
+        }
+        set(key, value, expires_in, nil).update(Arguments.one_of(conditions))
+      end
+
+      def comparison(key, collection, value:, version:, absent:, present:)
+        conditions = { value: value && Arguments.value(value),
+                       version: Arguments.version(version, "version"),
+                       absent: Arguments.flag(absent), present: Arguments.flag(present) }
+        { collection: Arguments.collection(collection), key: Arguments.key(key),
+          **Arguments.one_of(conditions) }
+      end
+
+      def interval(collection, start, stop, entries)
+        rows = entries.map { |entry| { key: entry.key, version: entry.version } }.to_a
+        { collection:, key: start, interval: { end: stop, rows: } }
+      end
+
+      def position(stream, next_offset, collection:, group:, partition:, claim:, expected_offset:)
+        { collection: Arguments.text(collection, "collection"),
+          stream: Arguments.bytes(stream, "stream"), partition: Arguments.partition(partition),
+          group: Arguments.text(group, "group"), claim: Arguments.number(claim, "claim"),
+          next_offset: Arguments.number(Arguments.required(next_offset, "next_offset"),
+                                        "next_offset"),
+          expected_offset: Arguments.number(expected_offset, "expected_offset") }
+      end
+    end
+  end
+end

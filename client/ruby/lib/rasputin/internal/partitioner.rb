@@ -1,0 +1,48 @@
+# frozen_string_literal: true
+
+# This file chooses the partition of an append from the keys of its records.
+
+module Rasputin
+  module Internal
+    # It remembers how many partitions collections have. It is thread-safe.
+    class Partitioner
+      # Others may drop a collection and create it with another number.
+      REMEMBER_SECONDS = 10
+
+      def self.of(key, count) = Zlib.crc32(key) % count
+
+      def initialize(transport)
+        @transport = transport
+        @lock = Mutex.new
+        @counts = {}
+      end
+
+      def choose(collection, records, timeout)
+        keys = records.filter_map { |record| record[:key] }.reject(&:empty?)
+        return 0 if keys.empty?
+
+        count = count_of(collection, timeout)
+        partitions = keys.map { |key| Partitioner.of(key, count) }.uniq
+        return partitions.first if partitions.size == 1
+
+        Arguments.refuse("the keys belong to #{partitions.size} partitions, but an append is " \
+                         "atomic; append the records of each key by themselves")
+      end
+
+      def forget(collection) = @lock.synchronize { @counts.delete(collection) }
+
+      private
+
+      def count_of(collection, timeout)
+        count, asked_at = @lock.synchronize { @counts[collection] }
+        return count if count && Clock.now - asked_at < REMEMBER_SECONDS
+
+        found = @transport.call(Api::COLLECTION[:get_collection], { name: collection }, timeout)
+        count = found.collection&.options&.partitions&.nonzero?
+        Arguments.refuse("the collection #{collection} is not of the type log") unless count
+        @lock.synchronize { @counts[collection] = [count, Clock.now] }
+        count
+      end
+    end
+  end
+end

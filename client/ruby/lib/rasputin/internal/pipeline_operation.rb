@@ -1,0 +1,43 @@
+# frozen_string_literal: true
+
+# This file holds one operation of a pipeline.
+
+module Rasputin
+  module Internal
+    # The intake gives it its id and deadline. From then on only the engine's thread uses it.
+    class PipelineOperation
+      # This covers the request id, the other numbers and the framing.
+      OVERHEAD_BYTES = 64
+
+      attr_reader :kind, :fields, :timeout, :future, :bytes, :id, :deadline
+      # The attempts are nil until one has failed. While the operation is sent, its result is due at
+      # that time. After a failure, its repeat is.
+      attr_accessor :attempts, :due
+
+      def initialize(kind, fields, timeout, future)
+        @kind = kind
+        @fields = fields
+        @timeout = timeout
+        @future = future
+        @bytes = OVERHEAD_BYTES + fields[:key].bytesize
+        @bytes += fields[:value].bytesize if fields.key?(:value)
+        @bytes += fields[:expected_value].bytesize if fields.key?(:expected_value)
+        @id = @deadline = @attempts = @due = nil
+      end
+
+      def admit(id)
+        @id = id
+        @deadline = Clock.now + @timeout
+      end
+
+      def write? = @kind != :get
+
+      def done? = @future.done?
+
+      def sequence = @fields[:request_id]&.fetch(:sequence)
+
+      # Tells whether enough time is left for an attempt [L-2].
+      def time_for_another?(now) = @deadline - now >= Attempts.time_min(@timeout)
+    end
+  end
+end

@@ -1,0 +1,83 @@
+# frozen_string_literal: true
+
+# This file holds one stream of a pipeline, and the operations for which it owes a result.
+
+module Rasputin
+  module Internal
+    # After it was opened, only the engine's thread uses it. None of its methods waits.
+    class PipelineStream
+      # A node says with these that it has executed none of the operations without a result.
+      UNEXECUTED = %i[unauthenticated permission_denied unimplemented not_initialized].freeze
+
+      # Returns what the end of a stream means for each operation without a result.
+      def self.failure_for_operations(failure)
+        unknown = !UNEXECUTED.include?(failure.reason || failure.code)
+        repeat = failure.bare? && unknown ? :yes : failure.repeat
+        failure.with_verdict(repeat, unknown:)
+      end
+
+      attr_reader :address, :identity
+
+      def initialize(attempt, intake, patience)
+        @address = attempt.address
+        @identity = attempt.identity
+        @intake = intake
+        @patience = patience
+        @owed = {}
+        @writing = @leaving = @served = false
+        @call = attempt.stream(Api::KV[:pipeline])
+      end
+
+      # Returns the stream or a Failure.
+      def greet(seconds)
+        failure = @call.greet(@identity.metadata, seconds)
+        failure ? failure.with_verdict(failure.repeat, unknown: false) : self
+      end
+
+      # The engine's thread will yield the next response or a Failure.
+      def read_later
+        @call.read_later do |answer|
+          @intake.post { yield answer.is_a?(String) ? Api::KV[:pipeline].decode(answer) : answer }
+        end
+      end
+
+      def writable? = !@writing && !@leaving
+
+      def write(operations, now)
+        seconds = [operations.map(&:deadline).max - now, @patience].min
+        items = operations.map { |one| { id: one.id, one.kind => one.fields } }
+        timeout_ms = [(seconds * 1000).ceil, Arguments::UINT32_MAX].min
+        request = Api::KV[:pipeline].encode(operations: items, timeout_ms:)
+        operations.each do |operation|
+          operation.due = now + @patience
+          @owed[operation.id] = operation
+        end
+        @writing = true
+        @call.write_later(request) { @intake.post { @writing = false } }
+      end
+
+      # Returns the operation that a result answers, or nil.
+      def answered(id)
+        @served = true
+        @owed.delete(id)
+      end
+
+      # A node ends a stream whose user has lost any right. A new one may serve what is left.
+      def lost_rights?(failure) = @served && failure.code == :permission_denied
+
+      def owes?(operation) = @owed.key?(operation.id)
+
+      def owed = @owed.values
+
+      # Returns the time at which the oldest missing result is overdue, or nil.
+      def overdue_at = @owed.first&.last&.due
+
+      # Sends no more. Waiting for the results spares their writes an unknown outcome.
+      def leave = @leaving = true
+
+      def left? = @leaving && @owed.empty?
+
+      def cancel = @call.cancel
+    end
+  end
+end

@@ -1,0 +1,94 @@
+# frozen_string_literal: true
+
+# This file converts between the arguments and results of time series and their messages.
+
+module Rasputin
+  module Internal
+    # TimeSeriesCollection uses it.
+    module SeriesMessages
+      module_function
+
+      def cell(metric:, values:, labels: {}, time: nil)
+        counted = values.is_a?(Histogram)
+        { metric: Arguments.text(metric, "metric"), labels: Arguments.texts(labels, "labels"),
+          time_ms: Arguments.time(time, "time"), histogram: (histogram_fields(values) if counted),
+          values: (floats(values, "values") unless counted) }
+      end
+
+      def floats(given, name)
+        Array(given).map do |number|
+          number.is_a?(Numeric) ? number.to_f : Arguments.wrong_type(name, "numbers", number)
+        end
+      end
+
+      def histogram_fields(histogram)
+        buckets = histogram.buckets.sort
+        { **histogram.to_h.slice(:count, :sum, :min, :max, :last, :buckets_joined),
+          buckets: buckets.map(&:first), counts: buckets.map(&:last) }
+      end
+
+      def selection(metric, where, where_not, group_by)
+        { metric: Arguments.text(metric, "metric"), group_by: texts(group_by, "group_by"),
+          conditions: conditions(where, false) + conditions(where_not, true) }
+      end
+
+      def conditions(pairs, negated)
+        pairs.map do |label, values|
+          { label: Arguments.text(label, "a label"), values: texts(values, "a value"), negated: }
+        end
+      end
+
+      def texts(given, name) = Array(given).map { |one| Arguments.text(one, name) }
+
+      def steps(from, to, step, quantiles)
+        { from_ms: Arguments.time(from, "from"), to_ms: Arguments.time(to, "to"),
+          step_ms: Arguments.milliseconds(step, "step"), quantiles: floats(quantiles, "quantiles") }
+      end
+
+      def recorded(response)
+        refusals = response.refusals.map do |refusal|
+          reason = refusal.reason.to_s[/\AREFUSAL_REASON_(\w+)/, 1]&.downcase&.to_sym
+          RecordResult::Refusal.new(reason: reason || :unknown, cells: refusal.cells.to_a,
+                                    message: refusal.message)
+        end
+        RecordResult.new(version: response.version, refusals:, early: response.early)
+      end
+
+      def answer(pages)
+        step_ms = pages.first.step_ms
+        QueryResult.new(points: pages.flat_map { |page| page.points.map { |one| point(one) } },
+                        from: Clock.time_at(pages.first.from_ms),
+                        step: (step_ms / 1000.0 unless step_ms.zero?),
+                        series: pages.map(&:series).max, cells: pages.map(&:cells).max)
+      end
+
+      def point(point)
+        Point.new(labels: labels(point), time: Clock.time_at(point.time_ms), error: point.error,
+                  histogram: histogram(point.histogram), quantiles: point.quantiles.to_a)
+      end
+
+      def stored(cell)
+        Cell.new(metric: cell.metric, labels: labels(cell), time: Clock.time_at(cell.time_ms),
+                 level: cell.level, histogram: histogram(cell.histogram))
+      end
+
+      def labels(message) = message.labels.to_h.transform_values(&:freeze)
+
+      def histogram(message)
+        message ||= Api.message("rasputin.timeseries.v1.Histogram").new
+        Histogram.new(count: message.count, sum: message.sum, min: message.min, max: message.max,
+                      last: message.last, buckets_joined: [message.buckets_joined, 1].max,
+                      last_time: message.last_time_ms.nonzero?&.then { |ms| Clock.time_at(ms) },
+                      buckets: message.buckets.to_a.zip(message.counts.to_a).to_h)
+      end
+
+      def list(response)
+        metrics = response.metrics.map do |one|
+          labels = one.labels.to_a.to_h { |label| [label.label, label.values] }
+          MetricList::Metric.new(metric: one.metric, series: one.series, labels:)
+        end
+        MetricList.new(metrics:, series: response.series, incomplete: response.incomplete)
+      end
+    end
+  end
+end

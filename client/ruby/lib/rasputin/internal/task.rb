@@ -1,0 +1,33 @@
+# frozen_string_literal: true
+
+# This file runs work in the background.
+
+module Rasputin
+  module Internal
+    # A named thread whose error is kept for its owner, whatever Thread.abort_on_exception says.
+    # The work ends when its scope is cancelled.
+    class Task
+      def initialize(name)
+        @result = @error = nil
+        @thread = Thread.new do
+          Thread.current.name = "rasputin-#{name}"
+          # An inherited mask would keep the end of the process from killing the thread.
+          Thread.handle_interrupt(Workers::IMMEDIATE) { @result = yield }
+        rescue StandardError => e
+          @error = e
+        end
+      end
+
+      def done? = !@thread.alive?
+
+      def join
+        @thread.join unless @thread == Thread.current
+      end
+
+      def value
+        join
+        @error ? raise(@error) : @result
+      end
+    end
+  end
+end

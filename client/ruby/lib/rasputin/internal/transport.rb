@@ -1,0 +1,142 @@
+# frozen_string_literal: true
+
+# This file runs a call as a series of attempts [L-1] [L-2] [L-5].
+
+module Rasputin
+  module Internal
+    # All calls of a client go through here. It is thread-safe.
+    class Transport
+      CONNECT_SECONDS = 1
+
+      # What belongs to one process, and is made anew in the child of a fork [L-4].
+      State = Struct.new(:pid, :ids, :endpoints, :scope, :workers, :connections)
+
+      attr_reader :addresses, :attempt_timeout, :silence_timeout, :credentials
+
+      def initialize(addresses, credentials, timeout:, attempt_timeout:, silence_timeout:)
+        @addresses = addresses
+        @credentials = credentials
+        @timeout = timeout
+        @attempt_timeout = attempt_timeout
+        @silence_timeout = silence_timeout
+        @lock = Mutex.new
+        @closed = false
+        @state = new_state
+      end
+
+      # Checks the timeout that a user has given to a call, and takes the client's for nil.
+      def timeout(given) = given.nil? ? @timeout : Arguments.timeout(given)
+
+      # An attempt that waits for news takes half of the timeout, so that a second node gets a turn.
+      def waiting_attempt(timeout) = [@silence_timeout, timeout / 2].min
+
+      # An attempt that carries the bytes of an object gets at least half of the timeout.
+      def carrying_attempt(timeout) = [@attempt_timeout, timeout / 2].max
+
+      def scope = state.scope
+
+      def move_on(from) = state.endpoints.move_on(from)
+
+      def attempts(timeout, write: false) = Attempts.new(timeout, @addresses.size, write:)
+
+      def with_id(count = 1, &) = state.ids.with(count, &)
+
+      # Makes a call with one response. Pass write for a write that needs no request id.
+      def call(rpc, fields, timeout, write: false, scope: nil, attempt_timeout: @attempt_timeout)
+        request = rpc.encode(fields)
+        run(attempts(timeout(timeout), write:), scope, attempt_timeout) do |attempt|
+          attempt.unary(rpc, request)
+        end
+      end
+
+      # Makes a call with one response and a request id.
+      def write(rpc, fields, timeout, attempt_timeout: @attempt_timeout)
+        with_id do |id|
+          fields[:request_id] = id
+          call(rpc, fields, timeout, write: true, attempt_timeout:)
+        end
+      end
+
+      # Yields an Attempt until the block returns something else than a Failure, and returns that.
+      def run(attempts, scope = nil, attempt_timeout = @attempt_timeout, &block)
+        state = self.state
+        scope ||= state.scope
+        while true # rubocop:disable Style/InfiniteLoop -- Kernel#loop would hide a StopIteration.
+          identity = @credentials.current
+          raise attempts.error unless attempts.allows?(identity.principal)
+
+          address = state.endpoints.current
+          outcome = attempt(address, identity, attempts, scope, attempt_timeout, &block)
+          return outcome unless outcome.is_a?(Failure)
+
+          attempts.note(outcome, identity.principal)
+          next if renewed?(outcome, identity) && attempts.time_for_another?
+
+          state.endpoints.move_on(address) if outcome.move_on?
+          scope.pause(attempts.next_wait || raise(attempts.error))
+        end
+      end
+
+      # Tells whether the failure may be due to files that have changed since [L-10].
+      def renewed?(failure, identity)
+        return false unless failure.code == :unauthenticated || failure.handshake_at
+
+        !@credentials.reload.equal?(identity)
+      end
+
+      def closed? = @closed
+
+      def close
+        state = self.state
+        @closed = true
+        state.scope.cancel
+        state.connections.close
+        state.workers.close
+      end
+
+      private
+
+      def attempt(address, identity, attempts, scope, attempt_timeout)
+        return Failure.closed(sent: false) if scope.cancelled?
+
+        outcome = state.connections.borrow(address, identity.tls) do |connection|
+          patience = [CONNECT_SECONDS, attempt_timeout, attempts.left].min
+          cause = connection.establish(patience, scope)
+          next if scope.cancelled?
+          next unreachable(address, cause) if cause
+          raise attempts.error unless attempts.time_for_another?
+
+          yield Attempt.new(connection, identity, [attempt_timeout, attempts.left].min, scope)
+        end
+        outcome || Failure.closed(sent: false)
+      end
+
+      def unreachable(address, cause)
+        trouble = cause.handshake ? "the TLS handshake with #{address} failed" : address
+        Failure.new(:unavailable, :store_unreachable,
+                    "no node of #{@addresses.join(", ")} could be reached; " \
+                    "the last cause: #{trouble}: #{cause.text}",
+                    handshake_at: (address if cause.handshake))
+      end
+
+      def state
+        return @state if @state.pid == Process.pid
+
+        @lock.synchronize do
+          next if @state.pid == Process.pid
+
+          Forks.keep(@state)
+          @state = new_state
+          @state.scope.cancel if @closed
+        end
+        @state
+      end
+
+      def new_state
+        workers = Workers.new
+        State.new(Process.pid, RequestIds.new, Endpoints.new(@addresses), Scope.new, workers,
+                  Connections.new(workers))
+      end
+    end
+  end
+end

@@ -1,0 +1,139 @@
+# frozen_string_literal: true
+
+# This file defines the results of calls on keys, changes and leases.
+
+module Rasputin
+  # A key with its value. Keys and values are frozen binary Strings.
+  # @!attribute [r] key
+  #   @return [String] the key
+  # @!attribute [r] value
+  #   @return [String, nil] the value, or nil if it was not asked for or is not available [L-9]
+  # @!attribute [r] version
+  #   @return [Integer] the version of the last write
+  # @!attribute [r] expires
+  #   @return [Integer, nil] the version from which on the key is absent
+  # @!attribute [r] lease
+  #   @return [Integer, nil] the id of the lease with which the key ends
+  class Entry < Value
+    include TextValue
+    fields :key, :value, :version, :expires, :lease
+
+    # @return [Time, nil] when the key expires, by the clock of the cluster
+    def expires_at = expires && Internal::Clock.time_at(expires >> 16)
+  end
+
+  # The result of a set.
+  # @!attribute [r] version
+  #   @return [Integer] the version of the write
+  # @!method early?
+  #   @return [Boolean] whether only the leader has the write so far, as some collections allow
+  class SetResult < Value
+    fields :version, :early?
+  end
+
+  # The result of a compare-and-set.
+  # @!method success?
+  #   @return [Boolean] whether the condition held, and the value was written
+  # @!method found?
+  #   @return [Boolean] whether the key exists now
+  # @!attribute [r] version
+  #   @return [Integer, nil] the version that the key has now
+  # @!attribute [r] value
+  #   @return [String, nil] the value that the key has now, if it is available
+  # @!method value_omitted?
+  #   @return [Boolean] whether the node has left a large value out of its answer [L-9]
+  class CompareAndSetResult < Value
+    include TextValue
+    fields :success?, :found?, :version, :value, :value_omitted?
+  end
+
+  # The result of a delete.
+  # @!method found?
+  #   @return [Boolean] whether the key existed
+  # @!attribute [r] version
+  #   @return [Integer, nil] the version of the removal
+  # @!attribute [r] previous_version
+  #   @return [Integer, nil] the version of the value that was removed
+  # @!attribute [r] previous_value
+  #   @return [String, nil] the value that was removed, if it is available
+  # @!method value_omitted?
+  #   @return [Boolean] whether the node has left a large value out of its answer [L-9]
+  class DeleteResult < Value
+    fields :found?, :version, :previous_version, :previous_value, :value_omitted?
+  end
+
+  # The result of a commit.
+  # @!method success?
+  #   @return [Boolean] whether all comparisons held; if not, the other branch ran
+  # @!attribute [r] version
+  #   @return [Integer] the version of all writes
+  # @!attribute [r] results
+  #   @return [Array<Entry, SetResult, DeleteResult, Error, nil>] one for each operation that ran
+  # @!attribute [r] failed_comparison
+  #   @return [Integer, nil] the index of a comparison that failed; positions count behind them
+  class CommitResult < Value
+    fields :success?, :version, :results, :failed_comparison
+  end
+
+  # One write or deletion that a subscription delivers.
+  # @!attribute [r] key
+  #   @return [String] the key, or the name of the stream, object or metric
+  # @!attribute [r] value
+  #   @return [String, nil] the new value, or nil for a deletion and with +keys_only+
+  # @!attribute [r] version
+  #   @return [Integer] the version of the change
+  # @!method deleted?
+  #   @return [Boolean] whether the key was deleted
+  # @!attribute [r] expires
+  #   @return [Integer, nil] the version from which on the key is absent
+  # @!attribute [r] lease
+  #   @return [Integer, nil] the id of the lease with which the key ends
+  # @!attribute [r] position
+  #   @return [String, nil] which part of a stream, object or metric has changed
+  class KeyChange < Value
+    include TextValue
+    fields :key, :value, :version, :deleted?, :expires, :lease, :position
+  end
+
+  # Some changes, or only a new mark.
+  # @!attribute [r] changes
+  #   @return [Array<KeyChange>] the changes, which are whole transactions unless +by_key+ is set
+  # @!attribute [r] complete_to
+  #   @return [Integer] the version up to which all changes are delivered; resume after it
+  class ChangeBatch < Value
+    fields :changes, :complete_to
+  end
+
+  # The end of a wait for a change.
+  # @!method changed?
+  #   @return [Boolean] whether something may have changed; if not, the time is over
+  # @!attribute [r] version
+  #   @return [Integer] the version to pass as +after+ in order to wait on
+  class WaitResult < Value
+    fields :changed?, :version
+  end
+
+  # A key that was set with a lease.
+  # @!attribute [r] collection
+  #   @return [String] the name of its collection
+  # @!attribute [r] key
+  #   @return [String] the key
+  class LeasedKey < Value
+    fields :collection, :key
+  end
+
+  # The description of a lease.
+  # @!attribute [r] ttl
+  #   @return [Float] the seconds that were granted
+  # @!attribute [r] remaining
+  #   @return [Float] the seconds after which it ends unless it is renewed
+  # @!attribute [r] keys
+  #   @return [Array<LeasedKey>] up to 1,000 of its keys
+  # @!method more_keys?
+  #   @return [Boolean] whether it has more keys than are listed
+  # @!attribute [r] user
+  #   @return [String, nil] who granted it, or nil without TLS
+  class LeaseInfo < Value
+    fields :ttl, :remaining, :keys, :more_keys?, :user
+  end
+end

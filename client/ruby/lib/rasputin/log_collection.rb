@@ -1,0 +1,160 @@
+# frozen_string_literal: true
+
+# This file defines the calls on the streams of a collection of the type log.
+
+module Rasputin
+  # The streams of one collection. It is made by {Client#log}, and is thread-safe. A stream needs no
+  # creation. Each method takes +timeout+, the seconds for a call with all its attempts.
+  class LogCollection
+    # @return [String] the name of the collection
+    attr_reader :name
+
+    # @api private
+    def initialize(transport, partitioner, name)
+      @transport = transport
+      @partitioner = partitioner
+      @name = Internal::Arguments.text(name, "collection").freeze
+    end
+
+    # Adds records to the end of one partition, all or none.
+    # @example
+    #   events.append("users", [{ key: "ada", value: "signed up", headers: { "via" => "web" } }])
+    # @param records [String, Hash, LogRecord, Array] one record or up to 1,024; a String is a
+    #   value, and a Hash has +:value+, and perhaps +:key+ and +:headers+ as a Hash or as pairs
+    # @param partition [Integer, nil] without it the keys of the records choose, and must agree
+    # @param expected_offset [Integer, nil] appends only if the first record gets this offset
+    # @param time [Time, nil] gives copied records their original time
+    # @param quorum [Boolean] rules out an early answer
+    # @return [AppendResult]
+    def append(stream, records, partition: nil, expected_offset: nil, time: nil, quorum: false,
+               timeout: nil)
+      fields = { records: Internal::LogMessages.records(records),
+                 expected_offset: Internal::Arguments.number(expected_offset, "expected_offset"),
+                 time_ms: Internal::Arguments.time(time, "time"),
+                 durability: Internal::Arguments.durability(quorum), **place(stream) }
+      partition ||= @partitioner.choose(name, fields[:records], timeout)
+      fields[:partition] = Internal::Arguments.partition(partition)
+      Internal::LogMessages.appended(write(:append, fields, timeout), partition)
+    end
+
+    # Reads one partition in order, and goes on at another node after a failure. It begins at the
+    # oldest record, unless one of the four +from_+ arguments is given.
+    # @param from_time [Time, nil] begins at the first record that is not older
+    # @param from_end [Boolean] begins behind the record that is the newest when the read begins
+    # @param from_group [String, nil] begins at the position of this group
+    # @param follow [Boolean] waits for new records instead of ending
+    # @param limit [Integer, nil] ends after so many offsets
+    # @param skip_trimmed [Boolean] passes over trimmed records instead of failing
+    # @param at [Integer, nil] see {Client#get}, also for +max_staleness+ and +at_least_version+
+    # @yieldparam record [LogRecord]
+    # @return [Cursor<LogRecord>, nil] a cursor, unless a block is given
+    # @raise [OffsetOutOfRangeError] if the next offset is trimmed or lies beyond the end
+    def read(stream, partition: 0, from_offset: nil, from_time: nil, from_end: false,
+             from_group: nil, follow: false, limit: nil, skip_trimmed: false, at: nil,
+             max_staleness: nil, at_least_version: nil, timeout: nil, &block)
+      start = Internal::LogMessages.start(from_offset, from_time, from_end, from_group)
+      fields = { follow: Internal::Arguments.flag(follow),
+                 limit: Internal::Arguments.number(limit, "limit"),
+                 skip_trimmed: Internal::Arguments.flag(skip_trimmed), **place(stream, partition),
+                 **Internal::Operations.reading(at, max_staleness, false, at_least_version) }
+      timeout = @transport.timeout(timeout)
+      Internal::Pass.cursor(@transport, block) do |scope|
+        Internal::LogReading.new(@transport, scope, fields, start, timeout)
+      end
+    end
+
+    # Removes the records below an offset.
+    # @param beyond_end [Boolean] lets +before+ lie beyond the end, where the next record then goes
+    # @return [Integer] the offset at which the partition now begins
+    def trim(stream, before:, partition: 0, beyond_end: false, timeout: nil)
+      fields = { before: Internal::Arguments.number(before, "before"),
+                 beyond_end: Internal::Arguments.flag(beyond_end), **place(stream, partition) }
+      @transport.call(Internal::Api::LOG[:trim], fields, timeout, write: true).oldest_offset
+    end
+
+    # Describes the partitions of a stream and its groups of readers.
+    # @param group [String, nil] shows only this group
+    # @param at [Integer, nil] shows the state at the version of a snapshot
+    # @return [StreamInfo]
+    def describe(stream, group: nil, at: nil, timeout: nil)
+      fields = { group: group && Internal::Arguments.text(group, "group"),
+                 at: Internal::Arguments.version(at, "at"), **place(stream) }
+      pages = []
+      until pages.last&.next_page_token&.empty?
+        fields[:page_token] = pages.last&.next_page_token
+        pages << @transport.call(Internal::Api::LOG[:describe], fields, timeout)
+      end
+      Internal::LogMessages.description(pages)
+    end
+
+    # Lists the binary names of the streams that are in use, in ascending order.
+    # @yieldparam stream [String]
+    # @return [Cursor<String>, nil] a cursor, unless a block is given
+    def list(prefix: "", timeout: nil, &block)
+      fields = { collection: name, prefix: Internal::Arguments.bytes(prefix, "prefix") }
+      Internal::Pages.cursor(@transport, block) do |after, scope|
+        page = @transport.call(Internal::Api::LOG[:list], { after:, **fields }, timeout, scope:)
+        streams = page.streams.to_a.each(&:freeze)
+        [streams, (streams.last if page.more)]
+      end
+    end
+
+    # Notes the offset at which a group reads on. The offset 0 removes the position.
+    # @param claim [Integer, nil] the number of the partition's claim; without it, it must be free
+    # @param expected_offset [Integer, nil] the position that the group must have, or 0 for none
+    # @return [PositionResult]
+    def set_position(stream, next_offset, group:, partition: 0, claim: nil, expected_offset: nil,
+                     timeout: nil)
+      fields = Internal::Operations.position(stream, next_offset, collection: name, group:,
+                                                                  partition:, claim:,
+                                                                  expected_offset:)
+      done = write(:set_position, fields, timeout)
+      PositionResult.new(success: done.success, next_offset: done.next_offset,
+                         claim: done.claim.nonzero?, version: done.version.nonzero?)
+    end
+
+    # Makes a lease a member of a group, until the lease ends.
+    # @param lease [ClientLease, Integer] a lease or its id
+    # @return [nil]
+    def join(stream, group:, lease:, timeout: nil)
+      write(:join, { **place(stream), **member(group, lease) }, timeout)
+      nil
+    end
+
+    # Takes a free partition for a member of a group, until {#release} or the end of its lease.
+    # @return [ClaimResult]
+    def claim(stream, group:, lease:, partition: 0, timeout: nil)
+      done = write(:claim, { **place(stream, partition), **member(group, lease) }, timeout)
+      ClaimResult.new(success: done.success, claim: done.claim, next_offset: done.next_offset,
+                      lease: done.lease_id)
+    end
+
+    # Gives the claim of this number up. A claim that has ended is not an error.
+    # @return [nil]
+    def release(stream, group:, claim:, partition: 0, timeout: nil)
+      claim = Internal::Arguments.version(Internal::Arguments.required(claim, "claim"), "claim")
+      group = Internal::Arguments.text(group, "group")
+      write(:release, { group:, claim:, **place(stream, partition) }, timeout)
+      nil
+    end
+
+    # @return [String] the names of the class and of the collection
+    def inspect = "#<#{self.class.name} #{name}>"
+
+    private
+
+    def place(stream, partition = nil)
+      { collection: name, stream: Internal::Arguments.bytes(stream, "stream"),
+        partition: partition && Internal::Arguments.partition(partition) }.compact
+    end
+
+    def member(group, lease)
+      { group: Internal::Arguments.text(group, "group"),
+        lease_id: Internal::Arguments.lease(Internal::Arguments.required(lease, "lease")) }
+    end
+
+    def write(method, fields, timeout)
+      @transport.write(Internal::Api::LOG[method], fields, timeout)
+    end
+  end
+end

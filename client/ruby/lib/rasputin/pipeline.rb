@@ -1,0 +1,112 @@
+# frozen_string_literal: true
+
+# This file defines the pipeline as users see it [L-11].
+
+module Rasputin
+  # Carries many operations on one stream, which is far faster than single calls. It is made by
+  # {Client#pipeline}, and is thread-safe.
+  #
+  # Each operation takes what the method of {Client} takes, and returns a {Future}. A wrong argument
+  # raises at once. Starting an operation waits while 4,096 operations or 16 MiB have no result.
+  # Operations that are under way together run in any order; to order two, wait for the first.
+  class Pipeline
+    # @api private
+    def initialize(transport)
+      @transport = transport
+      @intake = Internal::PipelineIntake.new
+      @scope = transport.scope.child
+      engine = Internal::PipelineEngine.new(transport, @intake, @scope)
+      @task = Internal::Task.new("pipeline") { engine.run }
+    end
+
+    # Starts a {Client#get}.
+    # @return [Future]
+    def get(key, collection: nil, at: nil, max_staleness: nil, read_index: false,
+            at_least_version: nil, timeout: nil)
+      fields = Internal::Operations.reading(at, max_staleness, read_index, at_least_version)
+      fields[:key] = Internal::Arguments.key(key)
+      start(:get, fields, collection, timeout)
+    end
+
+    # Starts a {Client#set}.
+    # @return [Future]
+    def set(key, value, collection: nil, expires_in: nil, lease: nil, quorum: false, timeout: nil)
+      fields = Internal::Operations.set(key, value, expires_in, lease)
+      fields[:durability] = Internal::Arguments.durability(quorum) if quorum
+      start(:set, fields, collection, timeout)
+    end
+
+    # Starts a {Client#compare_and_set}.
+    # @return [Future]
+    def compare_and_set(key, value, collection: nil, expected_value: nil, expected_version: nil,
+                        expected_absent: false, expires_in: nil, timeout: nil)
+      fields = Internal::Operations.cas(key, value, expires_in, expected_value:, expected_version:,
+                                                                expected_absent:)
+      start(:cas, fields, collection, timeout)
+    end
+
+    # Starts a {Client#delete}.
+    # @return [Future]
+    def delete(key, collection: nil, timeout: nil)
+      start(:delete, Internal::Operations.key(key), collection, timeout)
+    end
+
+    # Waits until all operations that were started before are done. Their errors are in their
+    # futures, and are not raised here.
+    # @return [self]
+    def flush
+      @intake.flush
+      self
+    end
+
+    # Takes no more operations, waits for all results, and ends the stream. If the wait is
+    # interrupted, it does what {#cancel} does.
+    # @return [nil]
+    def close
+      return if @intake.inherited?
+
+      @intake.shut
+      @intake.flush
+      nil
+    ensure
+      cancel
+    end
+
+    # Ends the stream at once. Writes that were sent get {OutcomeUnknownError}, and the other open
+    # operations {ClosedError}.
+    # @return [nil]
+    def cancel
+      return if @intake.inherited?
+
+      @intake.shut
+      @scope.cancel
+      @task.join
+      nil
+    end
+
+    # @return [String] the name of the class
+    def inspect = "#<#{self.class.name}>"
+
+    # @api private
+    # Timeout may leave a block with +throw+, which looks like a +break+ but must not wait.
+    def use
+      failed = false
+      yield self
+    rescue Exception # rubocop:disable Lint/RescueException
+      failed = true
+      raise
+    ensure
+      failed || @intake.interrupted? ? cancel : close
+    end
+
+    private
+
+    def start(kind, fields, collection, timeout)
+      fields[:collection] = Internal::Arguments.collection(collection) if collection
+      future = Future.new(@intake)
+      timeout = @transport.timeout(timeout)
+      @intake.add(Internal::PipelineOperation.new(kind, fields, timeout, future))
+      future
+    end
+  end
+end

@@ -1,0 +1,67 @@
+# frozen_string_literal: true
+
+# This file defines what the block of Client#transaction reads and writes through.
+
+module Rasputin
+  # One run of a transaction. It remembers what it has read, sees its own writes, and sends those
+  # only at its end. It is not thread-safe, and cannot be used after its block.
+  class Transaction
+    # @api private
+    def initialize(ledger)
+      @ledger = ledger
+    end
+
+    # Reads a key. The transaction commits only if the key is then unchanged.
+    # @return [String, nil] the binary value, or nil if the key is absent
+    def get(key, collection: nil) = @ledger.get(name_of(collection), Internal::Arguments.key(key))
+
+    # Reads an interval as {Client#scan} names it. The transaction commits only if no key of the
+    # part that was read has come, gone or changed.
+    # @return [Hash{String => String}] the binary keys with their values, in ascending order
+    def scan(prefix: nil, start: nil, stop: nil, limit: nil, collection: nil)
+      @ledger.scan(name_of(collection), *Internal::Interval.of(prefix:, start:, stop:),
+                   Internal::Arguments.number(limit, "limit"))
+    end
+
+    # Writes a key at the end of the transaction, as {Client#set} describes it.
+    # @return [nil]
+    def set(key, value, collection: nil, expires_in: nil, lease: nil)
+      @ledger.write(name_of(collection), :set,
+                    Internal::Operations.set(key, value, expires_in, lease))
+    end
+
+    # Removes a key at the end of the transaction.
+    # @return [nil]
+    def delete(key, collection: nil)
+      @ledger.write(name_of(collection), :delete, Internal::Operations.key(key))
+    end
+
+    # Requires a condition, as {Commit#compare} takes it. If it does not hold, the transaction
+    # raises {FailedPreconditionError} and does not run again.
+    # @return [nil]
+    def require_key(key, collection: nil, value: nil, version: nil, absent: false, present: false)
+      @ledger.demand(Internal::Operations.comparison(key, collection, value:, version:, absent:,
+                                                                      present:))
+    end
+
+    # Sets the position of a group together with the writes, as {LogCollection#set_position}
+    # describes it. If its conditions do not hold, the transaction raises {FailedPreconditionError}.
+    # @return [nil]
+    def set_position(stream, next_offset, collection:, group:, partition: 0, claim: nil,
+                     expected_offset: nil)
+      @ledger.position(Internal::Operations.position(stream, next_offset, collection:, group:,
+                                                                          partition:, claim:,
+                                                                          expected_offset:))
+    end
+
+    # @return [String] the name of the class, without keys or values
+    def inspect = "#<#{self.class.name}>"
+
+    private
+
+    def name_of(collection)
+      name = Internal::Arguments.collection(collection)
+      name.nil? || name.empty? ? "default" : name
+    end
+  end
+end

@@ -1,0 +1,81 @@
+# frozen_string_literal: true
+
+# Checks forks [L-4], signals, the end of a process, and life beside generated stubs.
+
+require "tmpdir"
+require_relative "node_case"
+
+module Rasputin
+  # Each test runs a program of its own.
+  class ProcessTest < NodeCase
+    API = File.expand_path("../../../api", __dir__)
+    IN_CHILD = <<~RUBY
+      def in_child
+        Process.wait(fork { begin; yield; puts "ok"; rescue Rasputin::Error; puts $!.class; end })
+        abort unless $?.success?
+      end
+    RUBY
+
+    def test_a_client_of_the_master_works_in_its_workers
+      assert_equal "ok\nok\n", run_program("#{IN_CHILD}2.times { in_child { client.get('k') } }")
+    end
+
+    def test_a_child_of_a_user_of_grpc_fails_clearly_and_leaves_its_parent_working
+      printed = run_program(<<~RUBY)
+        #{IN_CHILD}
+        cursor = client.subscribe(prefix: "hang").tap(&:next)
+        pipeline = client.pipeline.tap { _1.get("k").wait }
+        in_child { client.get("k") }
+        in_child { Rasputin::Client.new(client.endpoints).pipeline { _1.get("k").value } }
+        in_child { pipeline.get("k") }
+        in_child { cursor.next }
+        in_child { [cursor, pipeline, client].each(&:close) }
+        client.set("k", "v")
+        pipeline.set("k", "v").value
+      RUBY
+      assert_equal "#{"Rasputin::ForkError\n" * 4}ok\n", printed
+    end
+
+    def test_a_use_of_grpc_by_others_is_noticed_too
+      assert_equal "Rasputin::ForkError\n", run_program(<<~RUBY)
+        #{IN_CHILD}
+        GRPC::Core::Channel.new(client.endpoints.first, {}, :this_channel_is_insecure)
+        in_child { client.get("k") }
+      RUBY
+    end
+
+    def test_signals_end_a_call_only_if_they_raise
+      assert_equal "trapped\ninterrupted\nworks\n", run_program(<<~RUBY)
+        trap(:USR1) { puts "trapped" }
+        Thread.new { %i[USR1 INT].each { |name| sleep 0.2; Process.kill(name, Process.pid) } }
+        begin; client.get("hang"); rescue Interrupt; puts "interrupted"; end
+        GC.start
+        puts "works" if client.set("k", "v")
+      RUBY
+    end
+
+    def test_a_process_ends_with_everything_left_open
+      assert_equal "", run_program(<<~RUBY)
+        at_exit { client.set("k", "v") }
+        client.pipeline.set("hang", "v")
+        client.subscribe(prefix: "hang").next
+        Thread.new { client.grant_lease(60) { client.subscribe(prefix: "hang").to_a } }
+        Thread.new { client.objects("o").put("hang", "x" * (2 << 20)) }
+        sleep 0.01 until client.get("count/hung").value.to_i >= #{count("hung") + 4}
+      RUBY
+    end
+
+    def test_generated_stubs_load_before_and_after_the_library
+      Dir.mktmpdir do |stubs|
+        protos = Dir["rasputin/**/*.proto", base: API]
+        system("protoc", "-I", API, "--ruby_out", stubs, *protos, exception: true)
+        names = protos.map { |proto| proto.sub(".proto", "_pb") }
+        use = "client.set('k', 'v'); client.transaction {}; p Rasputin::Object::V1::PutRequest"
+        assert_equal ["Rasputin::Object::V1::PutRequest\n"] * 2,
+                     [run_program(use, "-I", stubs, *names.map { |name| "-r#{name}" }),
+                      run_program("#{names}.each { require _1 }; #{use}", "-I", stubs)]
+        assert_empty Rasputin.constants & protos.map { _1.split("/")[1].capitalize.to_sym }
+      end
+    end
+  end
+end

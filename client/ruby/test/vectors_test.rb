@@ -1,0 +1,81 @@
+# frozen_string_literal: true
+
+# Holds the decisions that need no network to the vectors of the specification.
+
+require "json"
+require "minitest/autorun"
+require "rasputin"
+
+module Rasputin
+  # There is one test for each file.
+  class VectorsTest < Minitest::Test
+    def test_errors
+      cases("errors").each do |one|
+        detail = one[:reason] && Internal::Api::ERROR_DETAIL.new(reason: one[:reason])
+        failure = Internal::Failure.of(one[:code], "", detail)
+        assert_equal one.values_at(:repeat, :unknown, :move_on),
+                     [failure.repeat.name, failure.unknown?, failure.move_on?], one[:name]
+      end
+    end
+
+    def test_waits
+      cases("waits").each do |one|
+        times = one.values_at(:retry_after_ms, :left_ms).map { |ms| ms / 1000.0 }
+        waits = [0.0, 1.0].filter_map { Internal::Attempts.wait(one[:waits], *times, chance: _1) }
+        assert_equal one[:wait_ms].to_a, waits.map { |wait| (wait * 1000).round(6) }.sort, one
+      end
+    end
+
+    def test_request_ids
+      cases("request_ids").each do |one|
+        ids = Internal::RequestIds.new
+        one[:steps].each_with_object([]) do |step, taken|
+          next taken << ids.release(taken[step[:end]]).then { nil } if step[:end]
+
+          taken << ids.take(step[:begin], {})
+          drawn = taken.compact.uniq { |id| id[:client_id] }.size
+          assert_equal step.values_at(:sequence, :acked_below, :ids_before),
+                       [*taken.last.values_at(:sequence, :acked_below), drawn - 1], one[:name]
+        end
+      end
+    end
+
+    # A closed client fails only after it has checked the request.
+    def test_limits
+      client = Client.new("127.0.0.1:1").tap(&:close)
+      cases("limits").each do |one|
+        pair = one.values_at(:key_bytes, :value_bytes).map { |size| "x" * size }
+        error = assert_raises(one[:names] ? InvalidArgumentError : ClosedError) do
+          next client.set(*pair) if one[:operations].zero?
+
+          client.batch { |batch| one[:operations].times { batch.set(*pair) } }
+        end
+        one[:names]&.each { |number| assert_includes error.message, number.to_s }
+      end
+    end
+
+    def test_keys
+      cases("keys").each do |one|
+        bytes = [one[:bytes]].pack("H*")
+        assert_equal one.values_at(:prefix_end, :crc32c, :partition),
+                     [Internal::Interval.end_of_prefix(bytes).unpack1("H*"),
+                      Internal::Crc32c.of(bytes), Internal::Partitioner.of(bytes, 7)]
+      end
+    end
+
+    def test_endpoints
+      cases("endpoints").each do |one|
+        next assert_equal [one[:address]], Client.new(one[:typed]).endpoints if one[:address]
+
+        assert_raises(InvalidArgumentError, one[:typed]) { Client.new(one[:typed]) }
+      end
+    end
+
+    private
+
+    def cases(name)
+      path = File.expand_path("../../spec/vectors/#{name}.json", __dir__)
+      JSON.parse(File.read(path), symbolize_names: true).tap { |all| refute_empty all }
+    end
+  end
+end

@@ -1,0 +1,119 @@
+# frozen_string_literal: true
+
+# This file holds the driver's commands on collections, logs, objects and time series.
+
+# It is a part of Driver.
+module CollectionCommands
+  # A file that fails after so many bytes.
+  FailingSource = Struct.new(:file, :left) do
+    def read(size)
+      raise Driver::Failed if left.zero?
+
+      file.read([size, left].min)&.tap { |bytes| self.left -= bytes.bytesize }
+    end
+  end
+
+  def create_collection(command)
+    @client.create_collection(command[:collection], type: command[:type].to_sym,
+                                                    **command.within(:partitions))
+  end
+
+  def drop_collection(command) = @client.drop_collection(command[:collection], **command.within)
+
+  def log_append(command)
+    records = command.list(:records).map do |record|
+      headers = record[:headers]&.map { |pair| pair.map { |part| part.unpack1("m0") } }
+      { value: "", headers:, **record.pick(:key, :value) }
+    end
+    log(command).append(command[:stream], records, **command.within(:partition, :expected_offset))
+  end
+
+  def log_read(command)
+    options = command.within(:partition, :follow, :limit, :skip_trimmed, :from_offset, :from_end,
+                             :from_group, from_time: :from_time_ms)
+    iterate(log(command).read(command[:stream], **options))
+  end
+
+  def log_trim(command)
+    { oldest_offset: log(command).trim(command[:stream], **command.within(:partition, :before)) }
+  end
+
+  def log_describe(command) = log(command).describe(command[:stream], **command.within)
+
+  def log_list(command) = iterate(log(command).list(**command.within(:prefix))) { { stream: _1 } }
+
+  def log_set_position(command) = set_position(command, log(command), command.within)
+
+  def log_join(command) = log(command).join(command[:stream], **command.within(:group, :lease))
+
+  def log_claim(command)
+    log(command).claim(command[:stream], **command.within(:partition, :group, :lease))
+  end
+
+  def log_release(command)
+    log(command).release(command[:stream], **command.within(:partition, :group, :claim))
+  end
+
+  def object_put(command)
+    return put(command, command[:data]) unless command[:path]
+
+    File.open(command[:path], "rb") do |file|
+      put(command, command[:fail_after] ? FailingSource.new(file, command[:fail_after]) : file)
+    end
+  rescue Driver::Failed
+    { failed: true }
+  end
+
+  def object_get(command)
+    File.open(command[:path], "wb") do |file|
+      objects(command).download(command[:name], file, **command.within(:offset, :length))
+    end
+  end
+
+  def object_stat(command) = objects(command).stat(command[:name], **command.within)
+
+  def object_delete(command)
+    objects(command).delete(command[:name], **command.within(:expected_version))
+  end
+
+  def object_list(command) = iterate(objects(command).list(**command.within(:prefix)))
+
+  def timeseries_record(command)
+    cells = command.list(:cells).map { |cell| cell.pick(:metric, :labels, :values, time: :time_ms) }
+    series(command).record_all(cells, **command.within)
+  end
+
+  def timeseries_query(command)
+    where_not, where = command.list(:conditions).partition { |one| one[:negated] }
+                              .map { |list| list.to_h { |one| [one[:label], one[:values]] } }
+    options = command.within(:quantiles, :group_by, from: :from_ms, to: :to_ms, step: :step_ms)
+    series(command).query(command[:metric], where:, where_not:, **options)
+  end
+
+  def timeseries_scan(command)
+    iterate(series(command).scan(**command.within(prefix: :metric_prefix)))
+  end
+
+  def timeseries_metrics(command)
+    series(command).metrics(**command.within(prefix: :metric_prefix))
+  end
+
+  private
+
+  def log(command) = @client.log(command[:collection])
+
+  def objects(command) = @client.objects(command[:collection])
+
+  def series(command) = @client.time_series(command[:collection])
+
+  def set_position(command, target, options)
+    target.set_position(command[:stream], command[:next_offset],
+                        **command.pick(:partition, :group, :claim, :expected_offset), **options)
+  end
+
+  def put(command, source)
+    options = command.within(:content_type, :metadata, :expected_version, :expected_absent,
+                             expires_in: :expires_after_ms)
+    objects(command).put(command[:name], source, **options)
+  end
+end

@@ -1,0 +1,86 @@
+# frozen_string_literal: true
+
+# The driver of the Ruby library. It reads one JSON command a line; see tests/clients/README.md.
+
+require "json"
+require "rasputin"
+require_relative "collection_commands"
+require_relative "command"
+require_relative "key_commands"
+require_relative "wire"
+
+# Each operation is a method of that name, which takes the Command.
+class Driver
+  include KeyCommands
+  include CollectionCommands
+
+  # The error that a transaction or a source raises when the command says so.
+  class Failed < StandardError; end
+
+  def answer(command)
+    Timeout.timeout(command.seconds(:cancel_after_ms)) do
+      { ok: Wire.of(public_send(command[:op], command)) }
+    end
+  rescue Timeout::Error
+    { cancelled: true }
+  rescue Rasputin::Error => e
+    Wire.outcome(e)
+  end
+
+  def hello(_)
+    protobuf = Gem.loaded_specs["google-protobuf"].version
+    { runtime: "grpc #{GRPC::VERSION}, protobuf #{protobuf}", fork: "unused" }
+  end
+
+  def connect(command)
+    @client&.close
+    options = command.options(:certs_dir, :token_file, attempt_timeout: :attempt_timeout_ms,
+                                                       silence_timeout: :silence_timeout_ms)
+    @client = Rasputin::Client.new(command[:endpoints], **options.except(:collection))
+    nil
+  end
+
+  def close(_) = @client.close
+
+  def next(command)
+    items = []
+    items << @cursor.next while items.size < command[:count]
+    { items: items.map(&@item), ended: false }
+  rescue StopIteration
+    { items: items.map(&@item), ended: true }
+  rescue Rasputin::Error => e
+    { items: items.map(&@item), ended: true, **Wire.outcome(e) }
+  end
+
+  def stop(_) = @cursor&.close
+
+  def parallel(command)
+    command.list(:commands).map { |one| Thread.new { answer(one) } }.map(&:value)
+  end
+
+  def fork(command)
+    IO.pipe do |reader, writer|
+      child = Process.fork do
+        writer.write(JSON.generate(command.list(:commands).map { |one| answer(one) }))
+      end
+      writer.close
+      JSON.parse(reader.read).tap { Process.wait(child) }
+    end
+  end
+
+  private
+
+  # The block may turn each item into what the protocol shows.
+  def iterate(cursor, &item)
+    @cursor&.close
+    @cursor = cursor
+    @item = item || :itself
+    nil
+  end
+end
+
+driver = Driver.new
+$stdout.sync = true
+$stdin.each_line do |line|
+  puts JSON.generate(driver.answer(Command.new(JSON.parse(line, symbolize_names: true))))
+end

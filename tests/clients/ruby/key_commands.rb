@@ -1,0 +1,123 @@
+# frozen_string_literal: true
+
+# This file holds the driver's commands on keys, transactions, changes and leases.
+
+# It is a part of Driver.
+module KeyCommands
+  READING = { at: :at, read_index: :read_index, at_least_version: :at_least_version,
+              max_staleness: :staleness_ms }.freeze
+  CONDITIONS = %i[collection value version absent present].freeze
+
+  # The four operations take a batch, a branch, a transaction or a pipeline instead of the client.
+  def get(command, target = @client) = target.get(command[:key], **command.options(**READING))
+
+  def set(command, target = @client)
+    target.set(command[:key], command[:value],
+               **command.options(:lease, :quorum, expires_in: :expires_after_ms))
+  end
+
+  def cas(command, target = @client)
+    options = command.options(:expected_value, :expected_version, :expected_absent,
+                              expires_in: :expires_after_ms)
+    target.compare_and_set(command[:key], command[:value], **options)
+  end
+
+  def delete(command, target = @client) = target.delete(command[:key], **command.options)
+
+  def batch(command)
+    results = @client.batch(**command.options) { |batch| add_all(command, :operations, batch) }
+    results.map { |result| Wire.outcome(result) }
+  end
+
+  def pipeline(command)
+    started = @client.pipeline do |pipeline|
+      command.list(:operations).map do |operation|
+        public_send(operation[:op], operation.with(command, :collection, :timeout_ms), pipeline)
+      rescue Rasputin::Error => e
+        e
+      end
+    end
+    started.map { |one| Wire.outcome(one.is_a?(Rasputin::Future) ? one.error || one.value : one) }
+  end
+
+  def scan(command)
+    iterate(@client.scan(**command.options(:start, :prefix, :limit, :keys_only, :snapshot,
+                                           :page_size, stop: :end, **READING)))
+  end
+
+  def commit(command)
+    done = @client.commit(**command.within) do |commit|
+      command.list(:comparisons).each { |one| commit.compare(one[:key], **one.pick(*CONDITIONS)) }
+      add_all(command, :operations, commit)
+      add_all(command, :otherwise, commit.otherwise)
+    end
+    done.to_h.merge(results: done.results.map { |result| Wire.outcome(result) })
+  end
+
+  def transaction(command)
+    runs = 0
+    reads = nil
+    @client.transaction(**command.within) do |transaction|
+      runs += 1
+      reads = []
+      command.list(:steps).each { |step| take_step(step, transaction, reads) }
+    end
+    { runs:, reads:, failed: false }
+  rescue Driver::Failed
+    { runs:, reads:, failed: true }
+  end
+
+  def snapshot(command)
+    { version: @client.snapshot(**command.options(:prefix, :at, hold: :hold_ms)) }
+  end
+
+  def subscribe(command)
+    iterate(@client.subscribe(**command.options(:prefix, :after, :by_key, :keys_only)))
+  end
+
+  def watch(command) = iterate(@client.watch(command[:key], **command.options))
+
+  def wait_for_change(command)
+    @client.wait_for_change(command[:key], **command.options(:prefix, :after, wait: :wait_ms))
+  end
+
+  def lease_grant(command)
+    @lease = @client.grant_lease(command[:ttl_ms], **command.within)
+    { lease: @lease.id }
+  end
+
+  def lease_lost(command) = @lease.wait_until_lost(command[:wait_ms])
+
+  def lease_revoke(command) = @lease.revoke(**command.within)
+
+  def lease_abandon(_) = @lease.abandon
+
+  def lease_describe(command)
+    info = @client.describe_lease(command[:lease], **command.within)
+    { ttl_ms: (info.ttl * 1000).round, remaining_ms: (info.remaining * 1000).round,
+      keys: info.keys.map(&:key) }
+  end
+
+  private
+
+  def add_all(command, name, target) = command.list(name).each { public_send(_1[:op], _1, target) }
+
+  def take_step(step, transaction, reads)
+    case step[:op]
+    when "get" then reads << get(step, transaction)
+    when "scan"
+      rows = transaction.scan(**step.pick(:collection, :prefix, :limit))
+      reads << rows.map { |key, value| { key:, value: } }
+    when "add" then add(step, transaction)
+    when "require" then transaction.require_key(step[:key], **step.pick(*CONDITIONS))
+    when "log_set_position" then set_position(step, transaction, step.pick(:collection))
+    when "fail" then raise Driver::Failed
+    else public_send(step[:op], step, transaction)
+    end
+  end
+
+  def add(step, transaction)
+    sum = get(step, transaction).to_i + step[:amount]
+    transaction.set(step[:key], sum.to_s, **step.pick(:collection))
+  end
+end
