@@ -1,4 +1,4 @@
-// The entry point of rasputin-client, for `require` and for `import`. The folder types/ documents it.
+// The entry point of rasputin-client, for `require` and `import`. The folder types/ documents it.
 'use strict';
 
 const { Client } = require('./client');

@@ -20,6 +20,9 @@ const protobuf = require('protobufjs');
 
 /** @typedef {{low: number, high: number}} Long */
 
+// Without it, protobufjs would round versions to the 53 bits of a number.
+if (!protobuf.util.Long) throw new Error('rasputin-client needs protobufjs with the package long');
+
 // The index is the number in FieldDescriptorProto.Type.
 const FIELD_TYPES = (
   '- double float int64 uint64 int32 fixed64 fixed32 bool string - - bytes uint32 - ' +

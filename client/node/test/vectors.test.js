@@ -19,7 +19,8 @@ const casesOf = (name) => require(join(FOLDER, `${name}.json`));
 
 test('errors are judged by the table', () => {
   for (const { name, code, reason, repeat, unknown, move_on: moveOn } of casesOf('errors')) {
-    const detail = reason === null ? null : root.lookupType('ErrorDetail').create({ reason });
+    const detail =
+      reason === null ? null : root.lookupType('rasputin.v1.ErrorDetail').create({ reason });
     assert.deepEqual(
       Failure.ofOperation({ code, detail }).verdict,
       { repeat, unknown, moveOn },

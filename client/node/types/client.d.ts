@@ -48,7 +48,10 @@ export interface ClientOptions {
   attemptTimeoutMs?: number | undefined;
   /** A subscription or a reader of a log leaves a node that is silent for so long (10 seconds). */
   silenceTimeoutMs?: number | undefined;
-  /** This folder switches TLS on. It holds `ca.crt`, and `tls.crt` with `tls.key` if no token is used. */
+  /**
+   * This folder switches TLS on. It holds `ca.crt`.
+   * Without a token it also holds `tls.crt` and `tls.key`.
+   */
   certsDir?: string | undefined;
   /** This file holds a token. It needs `certsDir`. */
   tokenFile?: string | undefined;
