@@ -1,0 +1,47 @@
+// The options of an append.
+
+package rasputin.client;
+
+import java.time.Instant;
+import rasputin.client.internal.LogProto;
+import rasputin.client.internal.RequestProto;
+
+/** Immutable options of an append. Each method returns a changed copy. */
+public final class AppendOptions {
+  final LogProto.AppendRequest request;
+  final boolean hasPartition;
+
+  private AppendOptions(LogProto.AppendRequest.Builder request, boolean hasPartition) {
+    this.request = request.build();
+    this.hasPartition = hasPartition;
+  }
+
+  /** Returns the options that choose the partition by the records' keys, without a condition. */
+  public static AppendOptions defaults() {
+    return new AppendOptions(LogProto.AppendRequest.newBuilder(), false);
+  }
+
+  /** Appends to this partition, whatever the keys are. */
+  public AppendOptions partition(int partition) {
+    return new AppendOptions(request.toBuilder().setPartition(Limits.partition(partition)), true);
+  }
+
+  /** Appends only if the first record gets this offset. */
+  public AppendOptions expectedOffset(long offset) {
+    return with(request.toBuilder().setExpectedOffset(Limits.notNegative("the offset", offset)));
+  }
+
+  /** Waits for a quorum even in a collection that allows early answers. */
+  public AppendOptions quorum() {
+    return with(request.toBuilder().setDurability(RequestProto.Durability.DURABILITY_QUORUM));
+  }
+
+  /** Gives copied records their original time. The times of a partition never fall. */
+  public AppendOptions time(Instant time) {
+    return with(request.toBuilder().setTimeMs(Limits.epochMillis(time)));
+  }
+
+  private AppendOptions with(LogProto.AppendRequest.Builder changed) {
+    return new AppendOptions(changed, hasPartition);
+  }
+}

@@ -1,0 +1,157 @@
+// A call with all its attempts [L-2] [L-5].
+
+package rasputin.client;
+
+import com.google.protobuf.MessageLite;
+import io.grpc.SynchronizationContext;
+import java.util.concurrent.Future;
+import rasputin.client.internal.RequestProto.RequestId;
+
+/**
+ * Sends one request until an attempt succeeds or no further one is allowed. Subclasses say what
+ * the responses mean. All state belongs to the serial context, so no lock is held around gRPC.
+ */
+abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
+  final Caller caller;
+  final Repeats repeats;
+  final SynchronizationContext serial = new SynchronizationContext((thread, e) -> crash(e));
+  /** This is what the next attempt sends. */
+  MessageLite request;
+  /** This is the attempt that is under way, or null between attempts. */
+  Exchange<R> exchange;
+
+  private final Method<R> method;
+  private RequestId id;
+  private Future<?> timer;
+  private boolean released;
+
+  Call(Caller caller, Method<R> method, boolean write, MessageLite request) {
+    this.caller = caller;
+    this.method = method;
+    this.request = Limits.request(request);
+    repeats = new Repeats(caller.cluster(), write, caller.timeout());
+  }
+
+  /** Makes the call give this id back to the session when it ends. */
+  final Call<R, T> holding(RequestId held) {
+    id = held;
+    return this;
+  }
+
+  final Work<T> start() {
+    caller.cluster().enter(this);
+    serial.execute(() -> attempt(true));
+    return this;
+  }
+
+  @Override
+  public final void abort(Failure why) {
+    serial.execute(() -> {
+      if (!released) {
+        boolean sent = exchange != null && exchange.isConnected();
+        repeats.note(why, sent ? exchange.route : null, sent);
+        release();
+        aborted(repeats.error());
+      }
+    });
+  }
+
+  @Override
+  public void connected() {
+    exchange.request(Integer.MAX_VALUE);
+    sendRequest();
+  }
+
+  /** Begins an attempt that may take so long. */
+  void begin(Method<R> described, long nanos) {
+    exchange.start(described, nanos, true);
+  }
+
+  /** Reports that no attempt has succeeded. */
+  void giveUp() {
+    completeExceptionally(repeats.error());
+  }
+
+  void aborted(RasputinException error) {
+    completeExceptionally(error);
+  }
+
+  final void sendRequest() {
+    exchange.send(request);
+    exchange.halfClose();
+  }
+
+  final void succeed(T value) {
+    release();
+    complete(value);
+  }
+
+  /** Ends the present attempt, and begins another later if the failure allows it. */
+  final void retry(Failure failure) {
+    long wait = repeats.after(failure, exchange.route, exchange.isConnected());
+    exchange = null;
+    if (wait == Repeats.END) {
+      release();
+      giveUp();
+    } else {
+      setTimer(wait, () -> attempt(false));
+    }
+  }
+
+  /** Replaces the call's one timer. A task that was replaced does not run. */
+  final void setTimer(long nanos, Runnable task) {
+    stopTimer();
+    Future<?>[] own = new Future<?>[1];
+    own[0] = caller.cluster().threads.schedule(nanos, () -> serial.execute(() -> {
+      if (timer == own[0]) {
+        task.run();
+      }
+    }));
+    timer = own[0];
+  }
+
+  final void stopTimer() {
+    if (timer != null) {
+      timer.cancel(false);
+      timer = null;
+    }
+  }
+
+  /** Frees all that the call holds. This comes before the result, which may start the next call. */
+  final void release() {
+    if (released) {
+      return;
+    }
+    released = true;
+    stopTimer();
+    if (exchange != null) {
+      exchange.cancel();
+    }
+    if (id != null) {
+      caller.cluster().session.end(id);
+    }
+    caller.cluster().leave(this);
+  }
+
+  private void attempt(boolean first) {
+    if (released) {
+      return;
+    }
+    Route route = caller.cluster().route();
+    long now = System.nanoTime();
+    if (first || repeats.mayBegin(route, now)) {
+      exchange = new Exchange<>(caller.cluster(), route, serial, this);
+      begin(method, Math.max(1, Math.min(caller.attemptTimeout(), repeats.left(now))));
+    } else {
+      release();
+      giveUp();
+    }
+  }
+
+  private void crash(Throwable error) {
+    abort(Failure.fault(error));
+    if (released) {
+      completeExceptionally(error);
+    }
+  }
+}

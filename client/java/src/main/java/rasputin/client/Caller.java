@@ -1,0 +1,107 @@
+// Starts the calls of one view of a client.
+
+package rasputin.client;
+
+import com.google.protobuf.MessageLite;
+import java.time.Duration;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import rasputin.client.internal.RequestProto.RequestId;
+
+/** A client with a collection and timeouts. Times are nanoseconds. */
+record Caller(Cluster cluster, String collection, long timeout, long attemptTimeout) {
+  /** Returns the one spelling of a collection's name. That of {@code default} is empty. */
+  static String canonical(String name) {
+    return name.equals("default") ? "" : name;
+  }
+
+  Caller in(String name) {
+    return new Caller(cluster, canonical(name), timeout, attemptTimeout);
+  }
+
+  Caller withTimeout(Duration time) {
+    return new Caller(cluster, collection, Limits.timeout(time), attemptTimeout);
+  }
+
+  Caller withAttemptTimeout(long nanos) {
+    return new Caller(cluster, collection, timeout, nanos);
+  }
+
+  /** Returns the caller for attempts that carry much data. */
+  Caller patient() {
+    return withAttemptTimeout(Math.max(attemptTimeout, timeout / 2));
+  }
+
+  /** Returns the caller for calls that wait at the node. A second node must still get its turn. */
+  Caller waiting() {
+    return withAttemptTimeout(Math.max(1, Math.min(cluster.silenceNanos, timeout / 2)));
+  }
+
+  /** Starts a call that changes nothing that the user could miss. */
+  <R, T> Work<T> read(Method<R> method, MessageLite request, Function<R, T> convert) {
+    return new UnaryCall<>(this, method, false, request, convert).start();
+  }
+
+  /** Starts a write that is safe to repeat without an id. */
+  <R, T> Work<T> change(Method<R> method, MessageLite request, Function<R, T> convert) {
+    return new UnaryCall<>(this, method, true, request, convert).start();
+  }
+
+  /** Starts a write under the next request id. */
+  <R, T> Work<T> write(
+      Method<R> method, Function<RequestId, MessageLite> request, Function<R, T> convert) {
+    return numbered(1, id -> new UnaryCall<>(this, method, true, request.apply(id), convert));
+  }
+
+  /** Starts a call that holds so many numbers until it ends. */
+  <T> Work<T> numbered(int numbers, Function<RequestId, Call<?, T>> make) {
+    RequestId id = cluster.session.begin(numbers, System.currentTimeMillis());
+    Call<?, T> call;
+    try {
+      call = make.apply(id);
+    } catch (RuntimeException | Error e) {
+      cluster.session.end(id);
+      throw e;
+    }
+    return call.holding(id).start();
+  }
+
+  /** Does some work and waits for it. An interrupted thread does not begin it. */
+  <T> T await(Supplier<Work<T>> start) {
+    if (Thread.currentThread().isInterrupted()) {
+      throw Failure.INTERRUPTED.toException();
+    }
+    return start.get().await();
+  }
+
+  /** Starts some work, and returns the user's future for it. All errors go into that future. */
+  <T> CompletableFuture<T> async(Supplier<Work<T>> start) {
+    Work<T> work;
+    try {
+      work = start.get();
+    } catch (RasputinException e) {
+      return CompletableFuture.failedFuture(e);
+    }
+    UserFuture<T> future = new UserFuture<>(() -> work.abort(Failure.CANCELLED));
+    work.whenComplete((value, error) -> future.deliver(cluster.threads, value, error));
+    return future;
+  }
+
+  /** Runs blocking code on a thread of the client. Cancelling the future interrupts it. */
+  <T> CompletableFuture<T> onThread(Callable<T> code) {
+    AtomicReference<Future<?>> running = new AtomicReference<>();
+    UserFuture<T> future = new UserFuture<>(() -> running.get().cancel(true));
+    running.set(cluster.threads.submit(() -> {
+      try {
+        future.deliver(cluster.threads, code.call(), null);
+      } catch (Exception | Error e) {
+        future.deliver(cluster.threads, null, e);
+      }
+    }));
+    return future;
+  }
+}

@@ -1,0 +1,18 @@
+// One item of a subscription.
+
+package rasputin.client;
+
+import java.util.List;
+
+/**
+ * Some changes, or only a new mark.
+ *
+ * @param changes The changes, ordered by version and key. A transaction is never divided.
+ * @param completeTo The mark. Every change at or below this version has been delivered.
+ */
+public record ChangeBatch(List<Change> changes, long completeTo) {
+  /** Makes a batch with an unmodifiable copy of the changes. */
+  public ChangeBatch {
+    changes = List.copyOf(changes);
+  }
+}

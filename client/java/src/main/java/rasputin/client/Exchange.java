@@ -1,0 +1,170 @@
+// One gRPC call to one node.
+
+package rasputin.client;
+
+import com.google.protobuf.MessageLite;
+import io.grpc.CallOptions;
+import io.grpc.ClientCall;
+import io.grpc.Context;
+import io.grpc.Metadata;
+import io.grpc.Status;
+import io.grpc.SynchronizationContext;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Sends nothing before there is a connection, so that a failure to connect is known not to have
+ * executed anything [L-1]. All methods and all events run in the owner's serial context.
+ */
+final class Exchange<R> {
+  private static final long CONNECT_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+  /** Hears of the exchange until it has ended or is cancelled. */
+  interface Observer<R> {
+    void connected();
+
+    void received(R response);
+
+    /** Takes null if the node has ended the call without an error. */
+    void ended(Failure failure);
+  }
+
+  final Route route;
+  private final Cluster cluster;
+  private final SynchronizationContext serial;
+  private final Observer<R> observer;
+  private ClientCall<MessageLite, R> call;
+  private Future<?> connectTimer;
+  private boolean connected;
+  private boolean over;
+
+  Exchange(Cluster cluster, Route route, SynchronizationContext serial, Observer<R> observer) {
+    this.cluster = cluster;
+    this.route = route;
+    this.serial = serial;
+    this.observer = observer;
+  }
+
+  /** Begins the call. With 0 nanoseconds it has no deadline. */
+  void start(Method<R> method, long nanos, boolean oneRequest) {
+    Node.Connection connection = route.node().connection(route.credentials(), method.lasting());
+    if (connection == null) {
+      fail(Failure.CLOSED);
+      return;
+    }
+    // A user's gRPC server may have made a context current, whose end must not cancel this call.
+    Context users = Context.ROOT.attach();
+    try {
+      boolean established = connection.prepare();
+      CallOptions options = nanos == 0
+          ? CallOptions.DEFAULT
+          : CallOptions.DEFAULT.withDeadlineAfter(nanos, TimeUnit.NANOSECONDS);
+      var described = established && oneRequest ? method.single() : method.streaming();
+      call = connection.channel.newCall(described, options);
+      call.start(new Events(), route.credentials().headers());
+      if (established) {
+        connect();
+      } else {
+        connectTimer =
+            cluster.threads.schedule(CONNECT_NANOS, () -> serial.execute(this::passOver));
+      }
+    } finally {
+      Context.ROOT.detach(users);
+    }
+  }
+
+  /** Tells whether requests may have reached the node. */
+  boolean isConnected() {
+    return connected;
+  }
+
+  void send(MessageLite request) {
+    if (!over) {
+      call.sendMessage(request);
+    }
+  }
+
+  void halfClose() {
+    if (!over) {
+      call.halfClose();
+    }
+  }
+
+  /** Allows so many further responses. Until then, flow control holds them back at the node. */
+  void request(int responses) {
+    if (!over) {
+      call.request(responses);
+    }
+  }
+
+  /** Ends the call without a further event. */
+  void cancel() {
+    if (!over) {
+      over = true;
+      stopTimer();
+      if (call != null) {
+        call.cancel("the client has ended the call", null);
+      }
+    }
+  }
+
+  /** Ends the call as if the node had failed so. */
+  void fail(Failure failure) {
+    if (!over) {
+      cancel();
+      report(failure);
+    }
+  }
+
+  private void connect() {
+    if (!over && !connected) {
+      connected = true;
+      stopTimer();
+      observer.connected();
+    }
+  }
+
+  private void passOver() {
+    if (!connected) {
+      fail(Failure.SILENT);
+    }
+  }
+
+  private void report(Failure failure) {
+    boolean reached = connected || failure == null;
+    observer.ended(reached ? failure : cluster.unreachable(route.node(), failure));
+  }
+
+  private void stopTimer() {
+    if (connectTimer != null) {
+      connectTimer.cancel(false);
+    }
+  }
+
+  private final class Events extends ClientCall.Listener<R> {
+    @Override
+    public void onReady() {
+      serial.execute(Exchange.this::connect);
+    }
+
+    @Override
+    public void onMessage(R response) {
+      serial.execute(() -> {
+        if (!over) {
+          observer.received(response);
+        }
+      });
+    }
+
+    @Override
+    public void onClose(Status status, Metadata trailers) {
+      serial.execute(() -> {
+        if (!over) {
+          over = true;
+          stopTimer();
+          report(status.isOk() ? null : Failure.of(status, trailers));
+        }
+      });
+    }
+  }
+}

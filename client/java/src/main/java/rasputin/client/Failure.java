@@ -1,0 +1,119 @@
+// How one attempt failed.
+
+package rasputin.client;
+
+import com.google.protobuf.Any;
+import com.google.protobuf.InvalidProtocolBufferException;
+import io.grpc.Metadata;
+import io.grpc.Status;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import javax.net.ssl.SSLException;
+import rasputin.client.internal.ErrorProto.ErrorDetail;
+import rasputin.client.internal.KvProto;
+import rasputin.client.internal.StatusProto;
+
+/** The error of an attempt, before it is repeated or reported. Detail and cause may be null. */
+record Failure(Code code, String message, ErrorDetail detail, Throwable cause) {
+  static final Failure INTERRUPTED = bare(Code.CANCELLED, "the thread was interrupted");
+  static final Failure CANCELLED = bare(Code.CANCELLED, "the call was cancelled");
+  static final Failure CLOSED = bare(Code.CANCELLED, "the client is closed");
+  static final Failure SILENT = bare(Code.DEADLINE_EXCEEDED, "the node did not answer in time");
+  static final Failure CUT_SHORT = bare(Code.UNAVAILABLE, "the node ended the call too early");
+
+  private static final Metadata.Key<byte[]> DETAILS =
+      Metadata.Key.of("grpc-status-details-bin", Metadata.BINARY_BYTE_MARSHALLER);
+
+  static Failure bare(Code code, String message) {
+    return new Failure(code, message, null, null);
+  }
+
+  static Failure fault(Throwable error) {
+    return new Failure(Code.INTERNAL, "the client has a fault: " + error, null, error);
+  }
+
+  static Failure of(Code code, Reason reason, String message) {
+    return of(code, reason, message, null);
+  }
+
+  static Failure of(Code code, Reason reason, String message, Throwable cause) {
+    var detail = ErrorDetail.newBuilder().setReasonValue(reason.ordinal() + 1).build();
+    return new Failure(code, message, detail, cause);
+  }
+
+  static Failure of(KvProto.OperationError error) {
+    ErrorDetail detail = error.hasDetail() ? error.getDetail() : null;
+    return new Failure(Code.of(error.getCode()), error.getMessage(), detail, null);
+  }
+
+  static Failure of(Status status, Metadata trailers) {
+    String message = Objects.requireNonNullElse(status.getDescription(), status.getCode().name());
+    Code code = Code.of(status.getCode().value());
+    return new Failure(code, message, detailIn(trailers), status.getCause());
+  }
+
+  /** Returns null if there is no reason, or if this library does not know it. */
+  Reason reason() {
+    return Reason.of(detailOrEmpty().getReasonValue());
+  }
+
+  ErrorDetail detailOrEmpty() {
+    return detail == null ? ErrorDetail.getDefaultInstance() : detail;
+  }
+
+  long retryAfterNanos() {
+    var advice = detailOrEmpty().getRetryAfter();
+    long seconds = Math.min(advice.getSeconds(), Limits.FOREVER.getSeconds());
+    return seconds < 0 ? 0 : Math.max(0, TimeUnit.SECONDS.toNanos(seconds) + advice.getNanos());
+  }
+
+  /** Tells whether TLS was refused. A handshake that merely took too long does not count. */
+  boolean isHandshake() {
+    for (Throwable link = cause; link != null; link = link.getCause()) {
+      if (link instanceof SSLException) {
+        return !link.getClass().getSimpleName().contains("Timeout");
+      }
+    }
+    return false;
+  }
+
+  /** Returns the message together with that of its deepest cause. */
+  String explanation() {
+    Throwable root = cause;
+    while (root != null && root.getCause() != null) {
+      root = root.getCause();
+    }
+    return root == null || root.getMessage() == null ? message : message + ": " + root.getMessage();
+  }
+
+  RasputinException toException() {
+    return RasputinException.of(this);
+  }
+
+  /** Returns what the user sees if this failure ends a call [L-6]. */
+  RasputinException toException(boolean mayBeWritten) {
+    if (!mayBeWritten || reason() == Reason.INVALID_ARGUMENT) {
+      return toException();
+    }
+    Reason why = reason() == Reason.SESSION_EXPIRED ? reason() : Reason.OUTCOME_UNKNOWN;
+    String text = "the write may have been executed, so read before you write again: " + message;
+    return new RasputinException.OutcomeUnknown(of(Code.UNKNOWN, why, text, cause));
+  }
+
+  private static ErrorDetail detailIn(Metadata trailers) {
+    byte[] encoded = trailers == null ? null : trailers.get(DETAILS);
+    if (encoded == null) {
+      return null;
+    }
+    try {
+      for (Any any : StatusProto.Status.parseFrom(encoded).getDetailsList()) {
+        if (any.getTypeUrl().endsWith("/rasputin.v1.ErrorDetail")) {
+          return ErrorDetail.parseFrom(any.getValue());
+        }
+      }
+      return null;
+    } catch (InvalidProtocolBufferException e) {
+      return null;
+    }
+  }
+}

@@ -1,0 +1,100 @@
+// Reads one key.
+
+package rasputin.client;
+
+import java.time.Duration;
+import java.util.Optional;
+import rasputin.client.internal.KvProto;
+import rasputin.client.internal.RequestProto;
+import rasputin.client.internal.RequestProto.RequestId;
+
+/** Reads a key. Batches and commits refuse a get with options, except for its collection. */
+public final class GetOperation extends Operation<Optional<Entry>> {
+  static final Method<KvProto.GetResponse> GET =
+      Method.of("kv.v1.KvService/Get", KvProto.GetResponse.parser());
+
+  private final KvProto.GetRequest request;
+
+  GetOperation(String collection, KvProto.GetRequest request) {
+    super(collection);
+    this.request = request;
+  }
+
+  /** Reads the state at a version, such as that of a snapshot. */
+  public GetOperation at(long version) {
+    return with(request.toBuilder().setAt(Limits.positive("the version", version)));
+  }
+
+  /** Lets any replica answer from a state that is at most so old. */
+  public GetOperation staleness(Duration age) {
+    return with(request.toBuilder().setStalenessMaxMs(Limits.millis("the staleness", age)));
+  }
+
+  /** Makes the leader ask a quorum first, so that the read relies on no clock. */
+  public GetOperation readIndex() {
+    return with(
+        request.toBuilder().setConsistency(RequestProto.Consistency.CONSISTENCY_READ_INDEX));
+  }
+
+  /** Waits until the key's range has passed a version, such as that of an early answer. */
+  public GetOperation atLeastVersion(long version) {
+    return with(request.toBuilder().setAtLeastVersion(Limits.notNegative("the version", version)));
+  }
+
+  @Override
+  public GetOperation in(String name) {
+    return new GetOperation(Caller.canonical(name), request);
+  }
+
+  @Override
+  boolean writes() {
+    return false;
+  }
+
+  @Override
+  int check() {
+    return Limits.key(request.getKey()).size();
+  }
+
+  @Override
+  Work<Optional<Entry>> start(Caller caller) {
+    return caller.read(GET, request(caller.collection()), this::resultOf);
+  }
+
+  @Override
+  void addTo(KvProto.PipelineOperation.Builder slot, String fallback, RequestId id) {
+    slot.setGet(request(fallback));
+  }
+
+  @Override
+  KvProto.BatchOperation inBatch() {
+    if (request.toBuilder().clearKey().build().getSerializedSize() != 0) {
+      throw Limits.invalid("a get in a batch or a commit cannot have options");
+    }
+    var get = KvProto.GetOperation.newBuilder().setKey(request.getKey());
+    return KvProto.BatchOperation.newBuilder().setGet(get).build();
+  }
+
+  @Override
+  Optional<Entry> resultOf(KvProto.BatchResult result) {
+    return resultOf(result.getGet());
+  }
+
+  @Override
+  Optional<Entry> resultOf(KvProto.PipelineResult result) {
+    return resultOf(result.getGet());
+  }
+
+  private Optional<Entry> resultOf(KvProto.GetResponse response) {
+    return Entry.of(request.getKey(), response);
+  }
+
+  private KvProto.GetRequest request(String fallback) {
+    String name = collectionOr(fallback);
+    return name.isEmpty() ? request : request.toBuilder().setCollection(name).build();
+  }
+
+  private GetOperation with(KvProto.GetRequest.Builder changed) {
+    return new GetOperation(collection, changed.build());
+  }
+}

@@ -1,0 +1,43 @@
+// The new position of a group of readers.
+
+package rasputin.client;
+
+import rasputin.client.internal.LogProto;
+import rasputin.client.internal.TxnProto;
+
+/**
+ * An immutable position to set, by itself or in a commit or a transaction. Get one from {@link
+ * LogStream#position}. Without a claim, it is set only while the partition is free.
+ */
+public final class GroupPosition {
+  final LogProto.SetPositionRequest request;
+
+  GroupPosition(LogProto.SetPositionRequest.Builder request) {
+    this.request = request.build();
+  }
+
+  /** Sets the position only while the partition's claim has this number. */
+  public GroupPosition claim(long number) {
+    return new GroupPosition(request.toBuilder().setClaim(Limits.positive("the claim", number)));
+  }
+
+  /** Sets the position only if it is this one now. With 0, there must be none. */
+  public GroupPosition expectedOffset(long offset) {
+    return new GroupPosition(
+        request.toBuilder().setExpectedOffset(Limits.notNegative("the offset", offset)));
+  }
+
+  TxnProto.LogPosition inCommit() {
+    var position = TxnProto.LogPosition.newBuilder()
+        .setCollection(request.getCollection())
+        .setStream(request.getStream())
+        .setPartition(request.getPartition())
+        .setGroup(request.getGroup())
+        .setNextOffset(request.getNextOffset())
+        .setClaim(request.getClaim());
+    if (request.hasExpectedOffset()) {
+      position.setExpectedOffset(request.getExpectedOffset());
+    }
+    return position.build();
+  }
+}

@@ -1,0 +1,155 @@
+// The calls on the keys of one collection.
+
+package rasputin.client;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * The keys of one collection. This is a cheap view of its client, and needs no closing. Its calls
+ * block until they have a result, or until the thread is interrupted.
+ */
+public sealed class KeyCollection implements Operations permits RasputinClient {
+  final Caller caller;
+
+  KeyCollection(Caller caller) {
+    this.caller = caller;
+  }
+
+  /** Returns a view whose calls have another timeout, which covers all their attempts. */
+  public KeyCollection withTimeout(Duration timeout) {
+    return new KeyCollection(caller.withTimeout(timeout));
+  }
+
+  /** Returns the same calls with futures. */
+  public Async async() {
+    return new Async();
+  }
+
+  @Override
+  public <R> R execute(Operation<R> operation) {
+    return caller.await(() -> start(operation));
+  }
+
+  /**
+   * Executes up to 1,024 independent operations in one call, in any order and not atomically. It
+   * throws only if the whole batch has failed, so look at each result.
+   */
+  public Results batch(List<? extends Operation<?>> operations) {
+    return caller.await(() -> BatchCall.start(caller, operations));
+  }
+
+  /** Opens a pipeline, which carries many operations far faster than single calls. Close it. */
+  public Pipeline pipeline() {
+    return new Pipeline(caller);
+  }
+
+  /** Reads the entries of an interval in the order of their keys. */
+  public Scan scan(KeyRange range) {
+    return scan(range, ScanOptions.defaults());
+  }
+
+  /** Reads the entries of an interval in the order of their keys. */
+  public Scan scan(KeyRange range, ScanOptions options) {
+    return Scan.open(caller, range, options);
+  }
+
+  /** Executes a commit atomically. A failed condition is a result, not an error. */
+  public CommitResult commit(Commit commit) {
+    return caller.await(() -> commit.start(caller));
+  }
+
+  /**
+   * Runs a function as a serializable transaction, and returns its result. After a conflict the
+   * function runs again. If it throws, nothing is written, and its exception comes out unchanged.
+   *
+   * @throws RasputinException.Conflict The conflicts went on until the timeout.
+   */
+  public <T, E extends Exception> T inTransaction(Transaction.Body<T, E> body) throws E {
+    return TransactionRun.untilCommitted(caller, body);
+  }
+
+  /** Does the same as {@link #inTransaction} for a function without a result. */
+  public <E extends Exception> void useTransaction(Transaction.Action<E> action) throws E {
+    inTransaction(transaction -> {
+      action.run(transaction);
+      return null;
+    });
+  }
+
+  /** Takes a snapshot of an interval for one minute, and returns its version. */
+  public long snapshot(KeyRange range) {
+    return snapshot(Snapshot.of(range));
+  }
+
+  /** Takes or prolongs a snapshot, and returns its version. */
+  public long snapshot(Snapshot snapshot) {
+    return caller.await(() -> snapshot.start(caller));
+  }
+
+  /**
+   * Subscribes to the changes of an interval, and returns once a node serves them. The first batch
+   * is empty and says where they begin, and later ones may be empty too. The cursor goes on at
+   * another node by itself. It fails if none serves it for the timeout, or if the history is gone.
+   */
+  public Cursor<ChangeBatch> subscribe(KeyRange range, SubscribeOptions options) {
+    return new Subscription(caller, range, options);
+  }
+
+  /** Gives the present state of a key, and then each newer one that it finds. It may skip some. */
+  public Cursor<Optional<Entry>> watch(Bytes key) {
+    return new Watch(caller, key);
+  }
+
+  /** Gives the present state of a key, and then each newer one that it finds. It may skip some. */
+  public Cursor<Optional<Entry>> watch(String key) {
+    return watch(Bytes.of(key));
+  }
+
+  /** Waits for a change. It misses none, but may report one where there was none. */
+  public WaitResult waitForChange(ChangeWait wait) {
+    return caller.await(() -> Waiting.start(caller, wait));
+  }
+
+  private <R> Work<R> start(Operation<R> operation) {
+    operation.check();
+    return operation.start(caller);
+  }
+
+  /** The calls of a {@link KeyCollection} with futures. Cancelling a future ends its call. */
+  public final class Async implements AsyncOperations {
+    private Async() {}
+
+    @Override
+    public <R> CompletableFuture<R> execute(Operation<R> operation) {
+      return caller.async(() -> start(operation));
+    }
+
+    /** Starts {@link KeyCollection#batch}. */
+    public CompletableFuture<Results> batch(List<? extends Operation<?>> operations) {
+      return caller.async(() -> BatchCall.start(caller, operations));
+    }
+
+    /** Starts {@link KeyCollection#commit}. */
+    public CompletableFuture<CommitResult> commit(Commit commit) {
+      return caller.async(() -> commit.start(caller));
+    }
+
+    /** Starts {@link KeyCollection#inTransaction} on a thread of the client. */
+    public <T> CompletableFuture<T> inTransaction(Transaction.Body<T, ?> body) {
+      return caller.onThread(() -> KeyCollection.this.inTransaction(body));
+    }
+
+    /** Starts {@link KeyCollection#snapshot(Snapshot)}. */
+    public CompletableFuture<Long> snapshot(Snapshot snapshot) {
+      return caller.async(() -> snapshot.start(caller));
+    }
+
+    /** Starts {@link KeyCollection#waitForChange}, which then needs no thread. */
+    public CompletableFuture<WaitResult> waitForChange(ChangeWait wait) {
+      return caller.async(() -> Waiting.start(caller, wait));
+    }
+  }
+}

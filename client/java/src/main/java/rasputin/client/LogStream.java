@@ -1,0 +1,135 @@
+// The calls on one stream of a log.
+
+package rasputin.client;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import rasputin.client.internal.LogProto;
+
+/** One stream of records, with its partitions and groups. This is a cheap view of its client. */
+public final class LogStream {
+  private final LogCalls calls;
+  private final Caller caller;
+
+  LogStream(LogCalls calls) {
+    this.calls = calls;
+    caller = calls.caller();
+  }
+
+  /** Returns a view whose calls have another timeout, which covers all their attempts. */
+  public LogStream withTimeout(Duration timeout) {
+    return new LogStream(new LogCalls(caller.withTimeout(timeout), calls.stream()));
+  }
+
+  /** Returns the same calls with futures. */
+  public Async async() {
+    return new Async();
+  }
+
+  /** Appends records, all or none. Their keys choose the partition, and must agree in it. */
+  public AppendResult append(LogRecord... records) {
+    return append(List.of(records), AppendOptions.defaults());
+  }
+
+  /** Appends up to 1,024 records with 1 MiB together to one partition, all or none. */
+  public AppendResult append(List<LogRecord> records, AppendOptions options) {
+    return caller.await(() -> calls.append(records, options));
+  }
+
+  /**
+   * Reads the records of a partition in order, and returns once a node serves them. The cursor goes
+   * on at another node by itself.
+   *
+   * @throws RasputinException.OutOfRange The offset is trimmed, or lies beyond the end.
+   */
+  public Cursor<LogEntry> read(ReadOptions options) {
+    return new LogReader(caller,
+        options.request.toBuilder().setCollection(caller.collection()).setStream(calls.stream()));
+  }
+
+  /** Removes the records below an offset, and returns where the partition begins now. */
+  public long trim(int partition, long before) {
+    return caller.await(() -> calls.trim(partition, before));
+  }
+
+  /** Describes the partitions and the groups of readers. */
+  public StreamInfo describe() {
+    return caller.await(calls::describe);
+  }
+
+  /** Returns a position at which a group reads on, without setting it. 0 removes the position. */
+  public GroupPosition position(String group, int partition, long nextOffset) {
+    return new GroupPosition(LogProto.SetPositionRequest.newBuilder()
+        .setCollection(caller.collection())
+        .setStream(calls.stream())
+        .setGroup(group)
+        .setPartition(Limits.partition(partition))
+        .setNextOffset(Limits.notNegative("the offset", nextOffset)));
+  }
+
+  /** Notes how far a group has read. A failed condition is a result, not an error. */
+  public PositionResult setPosition(GroupPosition position) {
+    return caller.await(() -> calls.setPosition(position));
+  }
+
+  /** Makes a lease a member of a group until it ends. */
+  public void join(String group, long lease) {
+    caller.await(() -> calls.join(group, lease));
+  }
+
+  /** Takes a free partition for a member of a group, until its release or the lease's end. */
+  public ClaimResult claim(String group, int partition, long lease) {
+    return caller.await(() -> calls.claim(group, partition, lease));
+  }
+
+  /** Gives a claim up. A claim that has ended is not an error. */
+  public void release(String group, int partition, long claim) {
+    caller.await(() -> calls.release(group, partition, claim));
+  }
+
+  /** The calls of a {@link LogStream} with futures. Cancelling a future ends its call. */
+  public final class Async {
+    private Async() {}
+
+    /** Starts {@link LogStream#append(LogRecord...)}. Appends under way together have no order. */
+    public CompletableFuture<AppendResult> append(LogRecord... records) {
+      return append(List.of(records), AppendOptions.defaults());
+    }
+
+    /** Starts {@link LogStream#append(List, AppendOptions)}. */
+    public CompletableFuture<AppendResult> append(List<LogRecord> records, AppendOptions options) {
+      return caller.async(() -> calls.append(records, options));
+    }
+
+    /** Starts {@link LogStream#trim}. */
+    public CompletableFuture<Long> trim(int partition, long before) {
+      return caller.async(() -> calls.trim(partition, before));
+    }
+
+    /** Starts {@link LogStream#describe}. */
+    public CompletableFuture<StreamInfo> describe() {
+      return caller.async(calls::describe);
+    }
+
+    /** Starts {@link LogStream#setPosition}. */
+    public CompletableFuture<PositionResult> setPosition(GroupPosition position) {
+      return caller.async(() -> calls.setPosition(position));
+    }
+
+    /** Starts {@link LogStream#join}. */
+    public CompletableFuture<Void> join(String group, long lease) {
+      return caller.async(() -> calls.join(group, lease));
+    }
+
+    /** Starts {@link LogStream#claim}. */
+    public CompletableFuture<ClaimResult> claim(String group, int partition, long lease) {
+      return caller.async(() -> calls.claim(group, partition, lease));
+    }
+
+    /** Starts {@link LogStream#release}. */
+    public CompletableFuture<Void> release(String group, int partition, long claim) {
+      return caller.async(() -> calls.release(group, partition, claim));
+    }
+  }
+}

@@ -1,0 +1,213 @@
+// The calls on one collection of objects.
+
+package rasputin.client;
+
+import com.google.protobuf.ByteString;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.UncheckedIOException;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import rasputin.client.internal.ObjectProto;
+
+/**
+ * A collection of the type object. This is a cheap view of its client. The timeout applies to each
+ * step of a transfer, so an object may take as long as it needs.
+ */
+public final class ObjectCollection {
+  private static final String SERVICE = "object.v1.ObjectService/";
+  private static final Method<ObjectProto.StatResponse> STAT =
+      Method.of(SERVICE + "Stat", ObjectProto.StatResponse.parser());
+  private static final Method<ObjectProto.DeleteResponse> DELETE =
+      Method.of(SERVICE + "Delete", ObjectProto.DeleteResponse.parser());
+  private static final Method<ObjectProto.ListResponse> LIST =
+      Method.of(SERVICE + "List", ObjectProto.ListResponse.parser());
+
+  private final Caller caller;
+
+  ObjectCollection(Caller caller) {
+    this.caller = caller;
+  }
+
+  /** Returns a view whose steps have another timeout, which covers all their attempts. */
+  public ObjectCollection withTimeout(Duration timeout) {
+    return new ObjectCollection(caller.withTimeout(timeout));
+  }
+
+  /** Returns the same calls with futures. */
+  public Async async() {
+    return new Async();
+  }
+
+  /** Writes an object from memory, and replaces any former one. */
+  public PutResult put(String name, byte[] data) {
+    return put(Bytes.of(name), Bytes.of(data), PutOptions.defaults());
+  }
+
+  /** Writes an object from memory. A failed condition is a result, not an error. */
+  public PutResult put(Bytes name, Bytes data, PutOptions options) {
+    if (data.size() <= Upload.SMALL_BYTES_MAX) {
+      return caller.await(() -> new Upload(caller, name, options).putSmall(data.raw));
+    }
+    try {
+      return put(name, data.raw.newInput(), options);
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+  }
+
+  /** Writes an object from a stream; see {@link #put(Bytes, InputStream, PutOptions)}. */
+  public PutResult put(String name, InputStream source) throws IOException {
+    return put(Bytes.of(name), source, PutOptions.defaults());
+  }
+
+  /**
+   * Writes an object of any size from a stream, which it does not close. The object appears when
+   * the stream has ended. Memory does not grow with the object.
+   *
+   * @throws IOException The source has thrown this, and nothing was written.
+   */
+  public PutResult put(Bytes name, InputStream source, PutOptions options) throws IOException {
+    return new Upload(caller, name, options).put(source);
+  }
+
+  /** Reads an object into memory. The result is empty if it does not exist. */
+  public Optional<StoredObject> get(Bytes name) {
+    return caller.await(() -> startGet(name));
+  }
+
+  /** Reads an object into memory. The result is empty if it does not exist. */
+  public Optional<StoredObject> get(String name) {
+    return get(Bytes.of(name));
+  }
+
+  /** Opens an object of any size for reading. The result is empty if it does not exist. */
+  public Optional<ObjectStream> open(Bytes name) {
+    return open(name, 0, Long.MAX_VALUE);
+  }
+
+  /** Opens an object of any size for reading. The result is empty if it does not exist. */
+  public Optional<ObjectStream> open(String name) {
+    return open(Bytes.of(name));
+  }
+
+  /** Opens at most {@code length} bytes of an object, from an offset on. */
+  public Optional<ObjectStream> open(Bytes name, long offset, long length) {
+    return ObjectStream.open(caller, new Download(caller, name, offset, length));
+  }
+
+  /** Describes an object without reading it. The result is empty if it does not exist. */
+  public Optional<ObjectInfo> stat(Bytes name) {
+    return caller.await(() -> startStat(name));
+  }
+
+  /** Describes an object without reading it. The result is empty if it does not exist. */
+  public Optional<ObjectInfo> stat(String name) {
+    return stat(Bytes.of(name));
+  }
+
+  /** Removes an object, and tells whether there was one. */
+  public boolean delete(Bytes name) {
+    return caller.await(() -> startDelete(name, 0));
+  }
+
+  /** Removes an object, and tells whether there was one. */
+  public boolean delete(String name) {
+    return delete(Bytes.of(name));
+  }
+
+  /** Removes an object if it has this version, and tells whether it had. */
+  public boolean delete(Bytes name, long version) {
+    return caller.await(() -> startDelete(name, Limits.positive("the version", version)));
+  }
+
+  /** Describes the objects whose names begin with a prefix, in the order of their names. */
+  public Cursor<ObjectInfo> list(Bytes prefix) {
+    var request = ObjectProto.ListRequest.newBuilder()
+        .setCollection(caller.collection())
+        .setPrefix(prefix.raw);
+    Function<ByteString, Work<ObjectProto.ListResponse>> from =
+        start -> caller.read(LIST, request.setStart(start).build(), Function.identity());
+    return new PagedCursor<>(caller, from.apply(ByteString.EMPTY),
+        page -> page.getObjectsList().stream().map(ObjectInfo::of).toList(),
+        page -> page.getNextStart().isEmpty() ? null : from.apply(page.getNextStart()));
+  }
+
+  /** Describes the objects whose names begin with a prefix, in the order of their names. */
+  public Cursor<ObjectInfo> list(String prefix) {
+    return list(Bytes.of(prefix));
+  }
+
+  private Work<Optional<StoredObject>> startGet(Bytes name) {
+    return collect(new Download(caller, name, 0, Long.MAX_VALUE), ByteString.EMPTY);
+  }
+
+  private static Work<Optional<StoredObject>> collect(Download download, ByteString earlier) {
+    return download.startStep().then(step -> {
+      ByteString data = earlier.concat(download.take(step));
+      Optional<ObjectInfo> found = Optional.ofNullable(download.info());
+      if (found.isPresent() && found.get().size() > Integer.MAX_VALUE) {
+        throw Limits.invalid("the object has " + found.get().size() + " bytes, but the limit is "
+            + Integer.MAX_VALUE + "; open it as a stream");
+      }
+      return download.isComplete()
+          ? Work.done(found.map(info -> new StoredObject(info, new Bytes(data))))
+          : collect(download, data);
+    });
+  }
+
+  private Work<Optional<ObjectInfo>> startStat(Bytes name) {
+    var request =
+        ObjectProto.StatRequest.newBuilder().setCollection(caller.collection()).setName(name.raw);
+    return caller.read(STAT, request.build(),
+        found -> found.hasInfo() ? Optional.of(ObjectInfo.of(found.getInfo())) : Optional.empty());
+  }
+
+  private Work<Boolean> startDelete(Bytes name, long version) {
+    var request = ObjectProto.DeleteRequest.newBuilder()
+        .setCollection(caller.collection())
+        .setName(name.raw)
+        .setExpectedVersion(version);
+    return caller.write(
+        DELETE, id -> request.setRequestId(id).build(), ObjectProto.DeleteResponse::getSuccess);
+  }
+
+  /** The calls of an {@link ObjectCollection} with futures. Cancelling a future ends its call. */
+  public final class Async {
+    private Async() {}
+
+    /** Starts {@link ObjectCollection#put(Bytes, Bytes, PutOptions)}. */
+    public CompletableFuture<PutResult> put(Bytes name, Bytes data, PutOptions options) {
+      return data.size() <= Upload.SMALL_BYTES_MAX
+          ? caller.async(() -> new Upload(caller, name, options).putSmall(data.raw))
+          : put(name, data.raw.newInput(), options);
+    }
+
+    /** Starts {@link ObjectCollection#put(Bytes, InputStream, PutOptions)} on another thread. */
+    public CompletableFuture<PutResult> put(Bytes name, InputStream source, PutOptions options) {
+      return caller.onThread(() -> ObjectCollection.this.put(name, source, options));
+    }
+
+    /** Starts {@link ObjectCollection#get(Bytes)}. */
+    public CompletableFuture<Optional<StoredObject>> get(Bytes name) {
+      return caller.async(() -> startGet(name));
+    }
+
+    /** Starts {@link ObjectCollection#stat(Bytes)}. */
+    public CompletableFuture<Optional<ObjectInfo>> stat(Bytes name) {
+      return caller.async(() -> startStat(name));
+    }
+
+    /** Starts {@link ObjectCollection#delete(Bytes)}. */
+    public CompletableFuture<Boolean> delete(Bytes name) {
+      return caller.async(() -> startDelete(name, 0));
+    }
+
+    /** Starts {@link ObjectCollection#delete(Bytes, long)}. */
+    public CompletableFuture<Boolean> delete(Bytes name, long version) {
+      return caller.async(() -> startDelete(name, Limits.positive("the version", version)));
+    }
+  }
+}

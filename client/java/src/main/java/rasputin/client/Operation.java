@@ -1,0 +1,94 @@
+// What can be done to one key.
+
+package rasputin.client;
+
+import rasputin.client.internal.KvProto;
+import rasputin.client.internal.RequestProto.RequestId;
+
+/**
+ * One immutable operation on a key, with its options. The same operation can be executed by itself,
+ * in a batch, in a pipeline or in a commit:
+ *
+ * <pre>{@code
+ * client.execute(Operation.set("session", "open").expiresAfter(Duration.ofMinutes(5)));
+ * }</pre>
+ *
+ * @param <R> The type of the result.
+ */
+public abstract sealed class Operation<R>
+    permits GetOperation, SetOperation, CompareAndSetOperation, DeleteOperation {
+  /** This is null unless the operation names a collection of its own. */
+  final String collection;
+
+  Operation(String collection) {
+    this.collection = collection;
+  }
+
+  /** Returns an operation that reads a key. */
+  public static GetOperation get(Bytes key) {
+    return new GetOperation(null, KvProto.GetRequest.newBuilder().setKey(key.raw).build());
+  }
+
+  /** Returns an operation that reads a key. */
+  public static GetOperation get(String key) {
+    return get(Bytes.of(key));
+  }
+
+  /** Returns an operation that writes a key, whatever it holds. */
+  public static SetOperation set(Bytes key, Bytes value) {
+    var request = KvProto.SetRequest.newBuilder().setKey(key.raw).setValue(value.raw);
+    return new SetOperation(null, request.build());
+  }
+
+  /** Returns an operation that writes a key, whatever it holds. */
+  public static SetOperation set(String key, String value) {
+    return set(Bytes.of(key), Bytes.of(value));
+  }
+
+  /** Returns an operation that writes a key if it is as expected. */
+  public static CompareAndSetOperation compareAndSet(Bytes key, Expected expected, Bytes value) {
+    var request = KvProto.CasRequest.newBuilder().setKey(key.raw).setValue(value.raw);
+    return new CompareAndSetOperation(null, expected.addTo(request).build());
+  }
+
+  /** Returns an operation that writes a key if it is as expected. */
+  public static CompareAndSetOperation compareAndSet(String key, Expected expected, String value) {
+    return compareAndSet(Bytes.of(key), expected, Bytes.of(value));
+  }
+
+  /** Returns an operation that removes a key. */
+  public static DeleteOperation delete(Bytes key) {
+    return new DeleteOperation(null, KvProto.DeleteRequest.newBuilder().setKey(key.raw).build());
+  }
+
+  /** Returns an operation that removes a key. */
+  public static DeleteOperation delete(String key) {
+    return delete(Bytes.of(key));
+  }
+
+  /** Returns this operation for another collection than the one that executes it. */
+  public abstract Operation<R> in(String name);
+
+  final String collectionOr(String fallback) {
+    return collection == null ? fallback : collection;
+  }
+
+  boolean writes() {
+    return true;
+  }
+
+  /** Checks the limits [L-7], and returns the bytes of key and values. */
+  abstract int check();
+
+  abstract Work<R> start(Caller caller);
+
+  /** The id is null for a read. */
+  abstract void addTo(KvProto.PipelineOperation.Builder slot, String fallback, RequestId id);
+
+  /** Returns the form for batches and commits, which have fewer options. */
+  abstract KvProto.BatchOperation inBatch();
+
+  abstract R resultOf(KvProto.BatchResult result);
+
+  abstract R resultOf(KvProto.PipelineResult result);
+}

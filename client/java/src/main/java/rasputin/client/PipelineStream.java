@@ -1,0 +1,60 @@
+// One gRPC stream of a pipeline.
+
+package rasputin.client;
+
+import io.grpc.SynchronizationContext;
+import rasputin.client.internal.KvProto;
+
+/** Passes the events of a stream to the queue, whose lock guards the fields that change. */
+final class PipelineStream implements Exchange.Observer<KvProto.PipelineResponse> {
+  private static final Method<KvProto.PipelineResponse> PIPELINE =
+      Method.of("kv.v1.KvService/Pipeline", KvProto.PipelineResponse.parser());
+
+  final Route route;
+  /** So many operations wait for their results from this stream. */
+  int owed;
+  boolean connected;
+  boolean used;
+  /** The stream gets no further operations, but may still deliver what it owes. */
+  boolean retired;
+  boolean broken;
+
+  private final PipelineQueue queue;
+  private final SynchronizationContext serial;
+  private final Exchange<KvProto.PipelineResponse> exchange;
+
+  PipelineStream(Cluster cluster, Route route, PipelineQueue queue) {
+    this.route = route;
+    this.queue = queue;
+    serial = new SynchronizationContext((thread, error) -> queue.abort(Failure.fault(error)));
+    exchange = new Exchange<>(cluster, route, serial, this);
+  }
+
+  void start() {
+    serial.execute(() -> exchange.start(PIPELINE, 0, false));
+  }
+
+  void send(KvProto.PipelineRequest request) {
+    serial.execute(() -> exchange.send(request));
+  }
+
+  void cancel() {
+    serial.execute(exchange::cancel);
+  }
+
+  @Override
+  public void connected() {
+    exchange.request(Integer.MAX_VALUE);
+    queue.update(() -> connected = true);
+  }
+
+  @Override
+  public void received(KvProto.PipelineResponse response) {
+    queue.update(() -> response.getResultsList().forEach(result -> queue.received(this, result)));
+  }
+
+  @Override
+  public void ended(Failure failure) {
+    queue.update(() -> queue.broken(this, failure == null ? Failure.CUT_SHORT : failure));
+  }
+}

@@ -1,0 +1,39 @@
+// One operation in a pipeline.
+
+package rasputin.client;
+
+import rasputin.client.internal.KvProto;
+import rasputin.client.internal.RequestProto.RequestId;
+
+/** An operation from its start to its result. The lock of its queue guards it. */
+final class PipelineTask<R> {
+  final long id;
+  final Operation<R> operation;
+  final int bytes;
+  final Repeats repeats;
+  final UserFuture<R> future;
+
+  /** A write gets this when it is first sent, and keeps it. */
+  RequestId requestId;
+  /** This stream owes the result. It is null while the operation waits to be sent. */
+  PipelineStream stream;
+  /** If this is set, the operation waits for its repeat outside of the queues. */
+  boolean paused;
+  /** At this time a pause ends, or the stream has been silent for too long. */
+  long due;
+  boolean attempted;
+  boolean deniedBefore;
+  boolean done;
+
+  PipelineTask(long id, Operation<R> operation, int bytes, Repeats repeats, PipelineQueue queue) {
+    this.id = id;
+    this.operation = operation;
+    this.bytes = bytes;
+    this.repeats = repeats;
+    future = new UserFuture<>(() -> queue.cancel(this));
+  }
+
+  void succeed(Threads threads, KvProto.PipelineResult result) {
+    future.deliver(threads, operation.resultOf(result), null);
+  }
+}

@@ -1,0 +1,162 @@
+// The entry point of the library.
+
+package rasputin.client;
+
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * A client of one cluster. Make one for the whole program, and share it between threads. Its own
+ * calls on keys go to the collection {@code default}.
+ *
+ * <pre>{@code
+ * try (RasputinClient client = RasputinClient.connect("node1", "node2", "node3")) {
+ *   client.set("greeting", "hello");
+ * }
+ * }</pre>
+ *
+ * <p>The client chooses a node, leaves it when it fails, and repeats calls so that a write takes
+ * effect once.
+ */
+public final class RasputinClient extends KeyCollection implements AutoCloseable {
+  private RasputinClient(Caller caller) {
+    super(caller);
+  }
+
+  /** Makes a client with the default options. See {@link Builder#endpoints(List)}. */
+  public static RasputinClient connect(String... endpoints) {
+    return builder().endpoints(endpoints).build();
+  }
+
+  /** Returns a builder with the default options and no endpoints. */
+  public static Builder builder() {
+    return new Builder();
+  }
+
+  /** Returns a view of a collection of keys. */
+  public KeyCollection collection(String name) {
+    return new KeyCollection(caller.in(name));
+  }
+
+  /** Returns a view of a collection of logs. */
+  public LogCollection logs(String name) {
+    return new LogCollection(caller.in(name));
+  }
+
+  /** Returns a view of a collection of objects. */
+  public ObjectCollection objects(String name) {
+    return new ObjectCollection(caller.in(name));
+  }
+
+  /** Returns a view of a collection of time series. */
+  public TimeseriesCollection timeseries(String name) {
+    return new TimeseriesCollection(caller.in(name));
+  }
+
+  /** Returns the calls for client leases. */
+  public Leases leases() {
+    return new Leases(caller);
+  }
+
+  /** Returns the calls that create and drop collections. */
+  public Catalog catalog() {
+    return new Catalog(caller);
+  }
+
+  /**
+   * Ends all calls, cursors, pipelines and threads without waiting for results. Later calls fail at
+   * once. Leases are no longer renewed, but not revoked. Closing again does nothing.
+   */
+  @Override
+  public void close() {
+    caller.cluster().close();
+  }
+
+  /** Collects the options of a client. It is not thread-safe. */
+  public static final class Builder {
+    private List<Endpoint> endpoints = List.of();
+    private long timeout = TimeUnit.SECONDS.toNanos(10);
+    private long attemptTimeout = TimeUnit.SECONDS.toNanos(3);
+    private long silenceTimeout = TimeUnit.SECONDS.toNanos(10);
+    private Path certsDir;
+    private Path tokenFile;
+    private Executor executor;
+
+    private Builder() {}
+
+    /** Names the nodes; see {@link #endpoints(List)}. */
+    public Builder endpoints(String... addresses) {
+      return endpoints(List.of(addresses));
+    }
+
+    /**
+     * Names one or more nodes as {@code host:port}. A host without a port has 8880, and an IPv6
+     * address stands in brackets.
+     */
+    public Builder endpoints(List<String> addresses) {
+      endpoints = addresses.stream().map(Endpoint::parse).toList();
+      return this;
+    }
+
+    /** Sets the time of a call with all its attempts. The default is 10 seconds. */
+    public Builder timeout(Duration time) {
+      timeout = Limits.timeout(time);
+      return this;
+    }
+
+    /** Sets the time of one attempt. The default is 3 seconds. */
+    public Builder attemptTimeout(Duration time) {
+      attemptTimeout = Limits.timeout(time);
+      return this;
+    }
+
+    /** Sets when subscriptions and readers of logs leave a silent node. The default is 10 s. */
+    public Builder silenceTimeout(Duration time) {
+      silenceTimeout = Limits.timeout(time);
+      return this;
+    }
+
+    /**
+     * Switches TLS on. The folder holds {@code ca.crt}, and {@code tls.crt} with {@code tls.key}
+     * unless a token is used. The client notices when the files are renewed.
+     */
+    public Builder certsDir(Path folder) {
+      certsDir = Objects.requireNonNull(folder);
+      return this;
+    }
+
+    /** Sends the token in this file with each call. It needs {@link #certsDir}. */
+    public Builder tokenFile(Path file) {
+      tokenFile = Objects.requireNonNull(file);
+      return this;
+    }
+
+    /**
+     * Completes futures on this executor, which the client never shuts down. By default the client
+     * uses threads of its own, and starts another whenever a continuation blocks. With a bounded
+     * executor, its tasks must not wait for the client's futures, nor flush or close a pipeline.
+     */
+    public Builder executor(Executor forFutures) {
+      executor = Objects.requireNonNull(forFutures);
+      return this;
+    }
+
+    /**
+     * Makes the client, without waiting for the network.
+     *
+     * @throws RasputinException.InvalidArgument There is no endpoint, or a file cannot be used.
+     */
+    public RasputinClient build() {
+      if (endpoints.isEmpty()) {
+        throw Limits.invalid("a client needs at least one endpoint");
+      }
+      var credentials = new CredentialFiles(certsDir, tokenFile);
+      var cluster = new Cluster(endpoints, credentials, silenceTimeout, executor);
+      return new RasputinClient(new Caller(cluster, "", timeout, attemptTimeout));
+    }
+  }
+}

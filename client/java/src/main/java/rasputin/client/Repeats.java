@@ -1,0 +1,115 @@
+// Decides for one call whether and when it is repeated [L-2] [L-5] [L-6].
+
+package rasputin.client;
+
+import java.util.HashSet;
+import java.util.Set;
+import java.util.concurrent.ThreadLocalRandom;
+
+/** The history of one call's attempts. It is not thread-safe. All times are nanoseconds. */
+final class Repeats {
+  /** This stands for a wait if the call ends. */
+  static final long END = -1;
+
+  private static final long WAIT_FIRST = 4_000_000;
+  private static final long WAIT_MAX = 400_000_000;
+  private static final long ATTEMPT_MIN = 50_000_000;
+  private static final int OVERLOADS_MAX = 5;
+  private static final Failure TOO_LATE =
+      Failure.bare(Code.DEADLINE_EXCEEDED, "the call could not begin in time");
+
+  private final Cluster cluster;
+  private final boolean write;
+  private final long deadline;
+  private final long attemptMin;
+  private int waits;
+  private int overloads;
+  private int refusals;
+  private Set<Node> failedHandshakes;
+  private Failure last = TOO_LATE;
+  /** These are the credentials of an attempt that may have written, or null if there was none. */
+  private Credentials writer;
+
+  Repeats(Cluster cluster, boolean write, long timeout) {
+    this.cluster = cluster;
+    this.write = write;
+    deadline = System.nanoTime() + timeout;
+    attemptMin = Math.min(ATTEMPT_MIN, timeout / 8);
+  }
+
+  /** Returns the wait after so many earlier waits, or {@link #END}. */
+  static long pause(int waits, long advice, long left) {
+    if (advice >= left) {
+      return END;
+    }
+    long advised = advice + ThreadLocalRandom.current().nextLong(advice / 2 + 1);
+    return Math.max(advice, Math.min(Math.max(backoff(waits, WAIT_MAX), advised), left / 2));
+  }
+
+  static long backoff(int waits, long max) {
+    long full = Math.min(max, WAIT_FIRST << Math.min(waits, 20));
+    return full - ThreadLocalRandom.current().nextLong(full / 2 + 1);
+  }
+
+  long deadline() {
+    return deadline;
+  }
+
+  long left(long now) {
+    return deadline - now;
+  }
+
+  /** Tells whether an attempt may begin. Request ids count for each user separately [L-10]. */
+  boolean mayBegin(Route route, long now) {
+    return left(now) >= attemptMin && (writer == null || writer.sameUser(route.credentials()));
+  }
+
+  /** Notes the failure of an attempt, moves on if it says so, and returns the wait or END. */
+  long after(Failure failure, Route route, boolean sent) {
+    Verdict verdict = Verdict.of(failure);
+    note(failure, route, sent && verdict.unknown());
+    boolean renewed = failure.code() == Code.UNAUTHENTICATED && cluster.renewCredentials(route);
+    if (verdict.moveOn() && !renewed) {
+      cluster.moveOn(route);
+    }
+    boolean again = renewed || switch (verdict.repeat()) {
+      case YES -> !failedEveryHandshake(failure, route);
+      case NO -> false;
+      case OVERLOAD -> ++overloads < OVERLOADS_MAX;
+      case EACH_ENDPOINT -> ++refusals < cluster.size();
+    };
+    if (!again) {
+      return END;
+    }
+    long left = left(System.nanoTime());
+    long wait = pause(waits++, failure.retryAfterNanos(), left);
+    return wait == END || left - wait < attemptMin ? END : wait;
+  }
+
+  /** Notes how an attempt ended, without a decision. */
+  void note(Failure failure, Route route, boolean mayBeExecuted) {
+    last = failure;
+    if (write && mayBeExecuted) {
+      writer = route.credentials();
+    }
+  }
+
+  Failure last() {
+    return last;
+  }
+
+  RasputinException error() {
+    return last.toException(writer != null);
+  }
+
+  private boolean failedEveryHandshake(Failure failure, Route route) {
+    if (failure.reason() != Reason.STORE_UNREACHABLE || !failure.isHandshake()) {
+      return false;
+    }
+    if (failedHandshakes == null) {
+      failedHandshakes = new HashSet<>();
+    }
+    failedHandshakes.add(route.node());
+    return failedHandshakes.size() == cluster.size();
+  }
+}

@@ -1,0 +1,123 @@
+// Reads an interval a page at a time [L-8].
+
+package rasputin.client;
+
+import com.google.protobuf.ByteString;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.OptionalLong;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+import rasputin.client.internal.KvProto;
+
+/**
+ * The entries of an interval, in the order of their keys. Each page is a call with a timeout of its
+ * own, so the reader may take as long as it likes.
+ */
+public final class Scan extends Cursor<Entry> {
+  private static final Method<KvProto.ScanResponse> SCAN =
+      Method.of("kv.v1.KvService/Scan", KvProto.ScanResponse.parser());
+  private static final int PAGE_BYTES = 4 << 20;
+  private static final Duration HOLD = Duration.ofMinutes(10);
+  private static final long PROLONG_NANOS = TimeUnit.MINUTES.toNanos(1);
+
+  private final KvProto.ScanRequest.Builder request;
+  /** This is null unless the scan keeps a snapshot readable. */
+  private final Snapshot held;
+  private final long at;
+  private long heldSince = System.nanoTime();
+  private long remaining;
+  private Work<PageCall.Page<KvProto.ScanResponse>> page;
+  private Failure refusal;
+
+  private Scan(Caller caller, KvProto.ScanRequest.Builder request, Snapshot held) {
+    super(caller);
+    this.request = request;
+    this.held = held;
+    at = request.getAt();
+    remaining = request.getLimit();
+  }
+
+  static Scan open(Caller caller, KeyRange range, ScanOptions options) {
+    var request = options.request.toBuilder()
+        .setCollection(caller.collection())
+        .setStart(range.start().raw)
+        .setEnd(range.end().raw);
+    Snapshot held = null;
+    if (request.getSnapshot() && !range.isEmpty()) {
+      if (request.getAt() != 0) {
+        throw Limits.invalid("a scan cannot both take a snapshot and read at a version");
+      }
+      Snapshot wanted = Snapshot.of(range).hold(HOLD);
+      request.setSnapshot(false).setAt(caller.await(() -> wanted.start(caller)));
+      held = wanted.prolong(request.getAt());
+    }
+    Scan scan = new Scan(caller, request, held);
+    if (!range.isEmpty()) {
+      scan.askForPage();
+    }
+    return scan;
+  }
+
+  /** Returns the version of the state that the scan shows, if it has a snapshot or a version. */
+  public OptionalLong version() {
+    return Entry.ifSet(at);
+  }
+
+  @Override
+  List<Entry> fetch() {
+    if (refusal != null) {
+      throw refusal.toException();
+    }
+    if (page == null) {
+      return null;
+    }
+    PageCall.Page<KvProto.ScanResponse> got = page.await();
+    page = null;
+    List<Entry> entries = new ArrayList<>();
+    for (KvProto.ScanResponse response : got.responses()) {
+      for (KvProto.KeyValue row : response.getRowsList()) {
+        ByteString value = request.getKeysOnly() ? null : row.getValue();
+        entries.add(
+            new Entry(row.getKey(), value, row.getVersion(), row.getExpires(), row.getLeaseId()));
+      }
+    }
+    remaining -= entries.size();
+    if (remaining > 0 && (!got.complete() || entries.size() >= request.getLimit())) {
+      refusal = got.refusal();
+      goOnBehind(entries.get(entries.size() - 1).key());
+    }
+    return entries;
+  }
+
+  private void goOnBehind(Bytes key) {
+    Bytes start = new Bytes(KeyRange.after(key.raw));
+    boolean more = !start.isEmpty() && !new KeyRange(start, new Bytes(request.getEnd())).isEmpty();
+    if (more && refusal == null) {
+      request.setStart(start.raw);
+      askForPage();
+    }
+  }
+
+  private void askForPage() {
+    var next = request.setLimit(Math.min(remaining, request.getPageRowsMax())).build();
+    Supplier<Work<PageCall.Page<KvProto.ScanResponse>>> call =
+        () -> new PageCall<>(caller, SCAN, next, Scan::weight, PAGE_BYTES).start();
+    long now = System.nanoTime();
+    if (held != null && now - heldSince >= PROLONG_NANOS) {
+      heldSince = now;
+      page = track(held.start(caller).then(version -> call.get()));
+    } else {
+      page = track(call.get());
+    }
+  }
+
+  private static int weight(KvProto.ScanResponse response) {
+    int bytes = 0;
+    for (KvProto.KeyValue row : response.getRowsList()) {
+      bytes += row.getKey().size() + row.getValue().size();
+    }
+    return bytes;
+  }
+}

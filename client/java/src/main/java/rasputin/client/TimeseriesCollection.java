@@ -1,0 +1,118 @@
+// The calls on one collection of time series.
+
+package rasputin.client;
+
+import com.google.protobuf.ByteString;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import rasputin.client.internal.SeriesProto;
+
+/** A collection of the type timeseries. This is a cheap view of its client. */
+public final class TimeseriesCollection {
+  private static final String SERVICE = "timeseries.v1.TimeseriesService/";
+  private static final Method<SeriesProto.RecordResponse> RECORD =
+      Method.of(SERVICE + "Record", SeriesProto.RecordResponse.parser());
+  private static final Method<SeriesProto.QueryResponse> QUERY =
+      Method.of(SERVICE + "Query", SeriesProto.QueryResponse.parser());
+  private static final Method<SeriesProto.ScanResponse> SCAN =
+      Method.of(SERVICE + "Scan", SeriesProto.ScanResponse.parser());
+  private static final Method<SeriesProto.ListMetricsResponse> LIST =
+      Method.of(SERVICE + "ListMetrics", SeriesProto.ListMetricsResponse.parser());
+
+  private final Caller caller;
+
+  TimeseriesCollection(Caller caller) {
+    this.caller = caller;
+  }
+
+  /** Returns a view whose calls have another timeout, which covers all their attempts. */
+  public TimeseriesCollection withTimeout(Duration timeout) {
+    return new TimeseriesCollection(caller.withTimeout(timeout));
+  }
+
+  /** Returns the same calls with futures. */
+  public Async async() {
+    return new Async();
+  }
+
+  /** Records measurements; see {@link #record(List)}. */
+  public RecordResult record(Measurement... measurements) {
+    return record(List.of(measurements));
+  }
+
+  /** Records up to 1,024 measurements, each once. Those that are refused are in the result. */
+  public RecordResult record(List<Measurement> measurements) {
+    return caller.await(() -> startRecord(measurements));
+  }
+
+  /** Returns the points that have values, ordered by group and then by time. */
+  public List<Point> query(Query query) {
+    return caller.await(() -> startQuery(query));
+  }
+
+  /** Reads the stored cells of the metrics whose names begin with a prefix. */
+  public Cursor<Cell> scan(String metricPrefix) {
+    var request = SeriesProto.ScanRequest.newBuilder()
+        .setCollection(caller.collection())
+        .setPrefix(metricPrefix);
+    Function<ByteString, Work<SeriesProto.ScanResponse>> from =
+        token -> caller.read(SCAN, request.setPageToken(token).build(), Function.identity());
+    return new PagedCursor<>(caller, from.apply(ByteString.EMPTY),
+        page -> page.getCellsList().stream().map(Cell::of).toList(),
+        page -> page.getNextPageToken().isEmpty() ? null : from.apply(page.getNextPageToken()));
+  }
+
+  /** Counts the series of the metrics whose names begin with a prefix. */
+  public MetricList listMetrics(String prefix) {
+    return caller.await(() -> startList(prefix));
+  }
+
+  private Work<RecordResult> startRecord(List<Measurement> measurements) {
+    var request = SeriesProto.RecordRequest.newBuilder().setCollection(caller.collection());
+    measurements.forEach(measurement -> request.addCells(measurement.cell));
+    return caller.write(RECORD, id -> request.setRequestId(id).build(), RecordResult::of);
+  }
+
+  private Work<List<Point>> startQuery(Query query) {
+    var request = query.request.toBuilder().setCollection(caller.collection()).build();
+    return new PageCall<>(longRead(), QUERY, request, response -> 0, 1).start().map(
+        all -> all.responses().stream()
+            .flatMap(response -> response.getPointsList().stream())
+            .map(Point::of)
+            .toList());
+  }
+
+  private Work<MetricList> startList(String prefix) {
+    var request = SeriesProto.ListMetricsRequest.newBuilder()
+        .setCollection(caller.collection())
+        .setPrefix(prefix);
+    return longRead().read(LIST, request.build(), MetricList::of);
+  }
+
+  /** A read that must begin again after a break may need all of its time in one attempt. */
+  private Caller longRead() {
+    return caller.withAttemptTimeout(caller.timeout());
+  }
+
+  /** The calls of a {@link TimeseriesCollection} with futures. Cancelling one ends its call. */
+  public final class Async {
+    private Async() {}
+
+    /** Starts {@link TimeseriesCollection#record(List)}. */
+    public CompletableFuture<RecordResult> record(List<Measurement> measurements) {
+      return caller.async(() -> startRecord(measurements));
+    }
+
+    /** Starts {@link TimeseriesCollection#query}. */
+    public CompletableFuture<List<Point>> query(Query query) {
+      return caller.async(() -> startQuery(query));
+    }
+
+    /** Starts {@link TimeseriesCollection#listMetrics}. */
+    public CompletableFuture<MetricList> listMetrics(String prefix) {
+      return caller.async(() -> startList(prefix));
+    }
+  }
+}

@@ -1,0 +1,189 @@
+// What the function of a transaction works with.
+
+package rasputin.client;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.NavigableMap;
+import java.util.Optional;
+import java.util.TreeMap;
+
+/**
+ * One run of a transaction. It remembers what it has read, and sees its own writes, which stay in
+ * the client until the function returns. It belongs to one thread, and ends with its function.
+ */
+public final class Transaction {
+  private static final int INTERVAL_ROWS_MAX = 1000;
+  private static final int KEY_BYTES_MAX = 1 << 20;
+
+  /**
+   * A function that may run several times, so it should change nothing outside the transaction.
+   *
+   * @param <T> The type of its result.
+   * @param <E> The checked exception that it may throw.
+   */
+  @FunctionalInterface
+  public interface Body<T, E extends Exception> {
+    /** Reads and writes through the transaction, and returns the transaction's result. */
+    T run(Transaction transaction) throws E;
+  }
+
+  /**
+   * A {@link Body} without a result.
+   *
+   * @param <E> The checked exception that it may throw.
+   */
+  @FunctionalInterface
+  public interface Action<E extends Exception> {
+    /** Reads and writes through the transaction. */
+    void run(Transaction transaction) throws E;
+  }
+
+  private final TransactionRun run;
+  private final Caller caller;
+
+  Transaction(TransactionRun run, Caller caller) {
+    this.run = run;
+    this.caller = caller;
+  }
+
+  /** Returns a view of the same transaction whose keys lie in another collection. */
+  public Transaction in(String collection) {
+    return new Transaction(run, caller.in(collection));
+  }
+
+  /** Returns the value of a key, and protects it against changes by others. */
+  public Optional<Bytes> get(Bytes key) {
+    String collection = caller.collection();
+    Operation<?> written = run.writes(collection).get(key);
+    if (written != null) {
+      return valueOf(written);
+    }
+    return run.values(collection).computeIfAbsent(key, unread -> {
+      Optional<Entry> entry = new KeyCollection(caller).execute(Operation.get(key));
+      protect(entry.isEmpty()
+          ? Condition.absent(key)
+          : Condition.hasVersion(key, entry.get().version()));
+      return entry.map(Entry::value);
+    });
+  }
+
+  /** Returns the value of a key, and protects it against changes by others. */
+  public Optional<Bytes> get(String key) {
+    return get(Bytes.of(key));
+  }
+
+  /** Returns the keys and values of an interval, and protects it against all changes by others. */
+  public NavigableMap<Bytes, Bytes> scan(KeyRange range) {
+    return scan(range, Integer.MAX_VALUE);
+  }
+
+  /** Returns at most so many keys with their values, and protects the interval up to the last. */
+  public NavigableMap<Bytes, Bytes> scan(KeyRange range, int limit) {
+    Limits.positive("the limit", limit);
+    NavigableMap<Bytes, Operation<?>> writes = run.writes(caller.collection());
+    NavigableMap<Bytes, Bytes> rows = new TreeMap<>();
+    if (range.isEmpty()) {
+      return rows;
+    }
+    var own = range.end().isEmpty()
+        ? writes.tailMap(range.start())
+        : writes.subMap(range.start(), range.end());
+    own.forEach((key, write) -> valueOf(write).ifPresent(value -> rows.put(key, value)));
+    long deletions = own.size() - rows.size();
+    List<Entry> seen = read(range, limit + deletions);
+    seen.stream()
+        .filter(entry -> !own.containsKey(entry.key()))
+        .forEach(entry -> rows.put(entry.key(), entry.value()));
+    Bytes end = range.end();
+    if (rows.size() >= limit) {
+      // What lies behind the last row has no effect on the result, and may change.
+      while (rows.size() > limit) {
+        rows.pollLastEntry();
+      }
+      seen.removeIf(entry -> entry.key().compareTo(rows.lastKey()) > 0);
+      end = new Bytes(KeyRange.after(rows.lastKey().raw));
+    }
+    protect(range.start(), end, seen);
+    return rows;
+  }
+
+  /** Writes a key when the transaction commits. */
+  public void set(Bytes key, Bytes value) {
+    set(Operation.set(key, value));
+  }
+
+  /** Writes a key when the transaction commits. */
+  public void set(String key, String value) {
+    set(Operation.set(key, value));
+  }
+
+  /** Writes a key with an expiry or a lease when the transaction commits. */
+  public void set(SetOperation set) {
+    set.check();
+    String collection = set.collectionOr(caller.collection());
+    run.writes(collection).put(new Bytes(set.request.getKey()), set.in(collection));
+  }
+
+  /** Removes a key when the transaction commits. */
+  public void delete(Bytes key) {
+    Limits.key(key.raw);
+    run.writes(caller.collection()).put(key, Operation.delete(key).in(caller.collection()));
+  }
+
+  /** Removes a key when the transaction commits. */
+  public void delete(String key) {
+    delete(Bytes.of(key));
+  }
+
+  /**
+   * Lets the transaction commit only if a condition holds. If it does not, the function does not
+   * run again, and the error is {@link RasputinException.FailedPrecondition}.
+   */
+  public void require(Condition condition) {
+    run.require(condition.inOr(caller.collection()));
+  }
+
+  /** Sets the position of a group with the writes. Its conditions count as required ones. */
+  public void setPosition(GroupPosition position) {
+    run.setPosition(position);
+  }
+
+  private List<Entry> read(KeyRange range, long limit) {
+    List<Entry> seen = new ArrayList<>();
+    int keyBytes = 0;
+    try (Scan scan = Scan.open(caller, range, ScanOptions.defaults().limit(limit))) {
+      for (Entry entry : scan) {
+        keyBytes += entry.key().size();
+        if (keyBytes > KEY_BYTES_MAX) {
+          throw Limits.invalid("the scan has more than " + KEY_BYTES_MAX
+              + " bytes of keys, which a commit cannot compare; give it a limit");
+        }
+        seen.add(entry);
+      }
+    }
+    return seen;
+  }
+
+  private void protect(Bytes start, Bytes end, List<Entry> seen) {
+    Bytes from = start;
+    List<Entry> rest = seen;
+    while (rest.size() > INTERVAL_ROWS_MAX) {
+      Bytes to = rest.get(INTERVAL_ROWS_MAX).key();
+      protect(Condition.unchanged(new KeyRange(from, to), rest.subList(0, INTERVAL_ROWS_MAX)));
+      rest = rest.subList(INTERVAL_ROWS_MAX, rest.size());
+      from = to;
+    }
+    protect(Condition.unchanged(new KeyRange(from, end), rest));
+  }
+
+  private void protect(Condition read) {
+    run.protect(read.in(caller.collection()));
+  }
+
+  private static Optional<Bytes> valueOf(Operation<?> write) {
+    return write instanceof SetOperation set
+        ? Optional.of(new Bytes(set.request.getValue()))
+        : Optional.empty();
+  }
+}

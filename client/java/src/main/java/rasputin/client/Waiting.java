@@ -1,0 +1,76 @@
+// Asks for a change until there is one, or the time has passed [L-11].
+
+package rasputin.client;
+
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import rasputin.client.internal.ChangeProto;
+
+/** One wait for a change, which takes as many calls as it needs. */
+final class Waiting extends Work.Chain<WaitResult> {
+  private static final Method<ChangeProto.WatchResponse> WATCH =
+      Method.of("change.v1.ChangeService/Watch", ChangeProto.WatchResponse.parser()).asLasting();
+  /** Even the shortest wait must give a node the time to answer. */
+  private static final long ATTEMPT_NANOS_MIN = TimeUnit.MILLISECONDS.toNanos(250);
+
+  private final Caller caller;
+  private final ChangeProto.WatchRequest request;
+  private final long until;
+  private volatile long version;
+
+  private Waiting(Caller caller, ChangeWait wait) {
+    this.caller = caller.waiting();
+    request = wait.request.toBuilder().setCollection(caller.collection()).build();
+    until = System.nanoTime() + wait.nanos;
+    version = request.getAfter();
+  }
+
+  static Work<WaitResult> start(Caller caller, ChangeWait wait) {
+    Waiting waiting = new Waiting(caller, wait);
+    long attempt =
+        Math.min(Math.max(wait.nanos, ATTEMPT_NANOS_MIN), waiting.caller.attemptTimeout());
+    waiting.ask(waiting.caller.withAttemptTimeout(attempt), true);
+    return waiting;
+  }
+
+  private void ask(Caller asking, boolean first) {
+    follow(new WatchCall(asking, request.toBuilder().setAfter(version).build()).start(), answer -> {
+      version = Math.max(version, answer.getVersion());
+      if (answer.getChanged() || until - System.nanoTime() <= 0) {
+        complete(new WaitResult(answer.getChanged(), version));
+        return;
+      }
+      if (first) {
+        endInTime();
+      }
+      ask(caller, false);
+    });
+  }
+
+  /** Once a node has answered, the version is known, and the wait can end without another. */
+  private void endInTime() {
+    Future<?> timer = caller.cluster().threads.schedule(until - System.nanoTime(), () -> {
+      complete(new WaitResult(false, version));
+      abort(Failure.CANCELLED);
+    });
+    whenComplete((result, error) -> timer.cancel(false));
+  }
+
+  private static final class WatchCall
+      extends UnaryCall<ChangeProto.WatchResponse, ChangeProto.WatchResponse> {
+    private final ChangeProto.WatchRequest asked;
+
+    WatchCall(Caller caller, ChangeProto.WatchRequest asked) {
+      super(caller, WATCH, false, asked, Function.identity());
+      this.asked = asked;
+    }
+
+    /** "From now on" must not begin again after a failure, which could hide a change. */
+    @Override
+    void failed(Failure failure) {
+      request = asked.toBuilder().setAfter(Math.max(1, asked.getAfter())).build();
+      retry(failure);
+    }
+  }
+}

@@ -1,0 +1,220 @@
+// The commands on keys, transactions and changes.
+
+package driver;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import rasputin.client.Bytes;
+import rasputin.client.ChangeBatch;
+import rasputin.client.ChangeWait;
+import rasputin.client.Commit;
+import rasputin.client.CommitResult;
+import rasputin.client.CompareAndSetOperation;
+import rasputin.client.Condition;
+import rasputin.client.Cursor;
+import rasputin.client.Expected;
+import rasputin.client.GetOperation;
+import rasputin.client.KeyCollection;
+import rasputin.client.Operation;
+import rasputin.client.Pipeline;
+import rasputin.client.RasputinException;
+import rasputin.client.Results;
+import rasputin.client.ScanOptions;
+import rasputin.client.SetOperation;
+import rasputin.client.Snapshot;
+import rasputin.client.SubscribeOptions;
+import rasputin.client.Transaction;
+import rasputin.client.WaitResult;
+
+/** Runs one command on a collection of keys. */
+final class KeyCommands {
+  private final Driver driver;
+  private final Command command;
+  private final KeyCollection keys;
+  private final List<Object> reads = new ArrayList<>();
+  private int runs;
+
+  /** The error that a transaction's step {@code fail} raises. */
+  private static final class Failed extends RuntimeException {
+    private static final long serialVersionUID = 1;
+  }
+
+  KeyCommands(Driver driver, Command command) {
+    this.driver = driver;
+    this.command = command;
+    keys = command.timed(
+        driver.client.collection(command.text("collection")), KeyCollection::withTimeout);
+  }
+
+  Object run() {
+    return switch (command.op()) {
+      case "batch" -> batch(operations("operations"));
+      case "pipeline" -> pipeline();
+      case "scan" -> driver.open(() -> keys.scan(command.range(), scanOptions(command)));
+      case "commit" -> commit();
+      case "transaction" -> transaction();
+      case "snapshot" -> snapshot(command);
+      case "subscribe" -> driver.open(() -> subscribe(command));
+      case "watch" -> driver.open(() -> keys.watch(command.bytes("key")));
+      case "wait_for_change" -> waitForChange(command);
+      default -> execute(operation(command));
+    };
+  }
+
+  private <R> R execute(Operation<R> operation) {
+    return driver.call(() -> keys.execute(operation), () -> keys.async().execute(operation));
+  }
+
+  private Results batch(List<Operation<?>> operations) {
+    return driver.call(() -> keys.batch(operations), () -> keys.async().batch(operations));
+  }
+
+  private Object pipeline() {
+    List<CompletableFuture<?>> futures = new ArrayList<>();
+    try (Pipeline pipeline = keys.pipeline()) {
+      for (Command one : command.parts("operations")) {
+        try {
+          futures.add(one.has("timeout_ms")
+              ? pipeline.execute(operation(one), one.duration("timeout_ms"))
+              : pipeline.execute(operation(one)));
+        } catch (RasputinException e) {
+          futures.add(CompletableFuture.failedFuture(e));
+        }
+      }
+    }
+    if (!futures.stream().allMatch(CompletableFuture::isDone)) {
+      throw new IllegalStateException("closing the pipeline did not wait for all results");
+    }
+    return futures.stream().map(future -> Answers.attempt(() -> Driver.await(future))).toList();
+  }
+
+  private Object commit() {
+    Commit commit = Commit.when(command.parts("comparisons").stream().map(this::condition).toList())
+        .then(operations("operations"))
+        .otherwise(operations("otherwise"));
+    CommitResult result = driver.call(() -> keys.commit(commit), () -> keys.async().commit(commit));
+    return Answers.fields("success", result.success(), "version", result.version(),
+        "failed_comparison", result.failedCondition().orElse(0), "results", result.results());
+  }
+
+  private Object transaction() {
+    Transaction.Body<Void, RuntimeException> body = transaction -> {
+      runs++;
+      reads.clear();
+      for (Command step : command.parts("steps")) {
+        step(step.with(transaction, "collection", (t, f) -> t.in(step.text(f))), step);
+      }
+      return null;
+    };
+    boolean failed = false;
+    try {
+      driver.call(() -> keys.inTransaction(body), () -> keys.async().inTransaction(body));
+    } catch (Failed e) {
+      failed = true;
+    }
+    return Answers.fields("runs", runs, "failed", failed, "reads", reads);
+  }
+
+  private void step(Transaction transaction, Command c) {
+    Bytes key = c.bytes("key");
+    switch (c.op()) {
+      case "get" -> reads.add(transaction.get(key));
+      case "set" -> transaction.set(set(c));
+      case "delete" -> transaction.delete(key);
+      case "scan" -> {
+        var rows = c.has("limit")
+            ? transaction.scan(c.range(), c.integer("limit"))
+            : transaction.scan(c.range());
+        reads.add(rows.entrySet().stream()
+            .map(row -> Answers.fields("key", row.getKey(), "value", row.getValue()))
+            .toList());
+      }
+      case "add" -> {
+        long value = transaction.get(key).map(found -> Long.parseLong(found.utf8())).orElse(0L);
+        transaction.set(key, Bytes.of(Long.toString(value + c.number("amount"))));
+      }
+      case "require" -> transaction.require(condition(c));
+      case "log_set_position" -> transaction.setPosition(new LogCommands(driver, c).position());
+      default -> throw new Failed();
+    }
+  }
+
+  private Object snapshot(Command c) {
+    Snapshot held = c.with(Snapshot.of(c.range()), "hold_ms", (s, f) -> s.hold(c.duration(f)));
+    Snapshot wanted = c.with(held, "at", (s, f) -> s.prolong(c.number(f)));
+    return Answers.fields(
+        "version", driver.call(() -> keys.snapshot(wanted), () -> keys.async().snapshot(wanted)));
+  }
+
+  private Cursor<ChangeBatch> subscribe(Command c) {
+    var options =
+        c.has("after") ? SubscribeOptions.after(c.number("after")) : SubscribeOptions.fromNow();
+    options = c.with(options, "by_key", (o, f) -> o.byKey());
+    return keys.subscribe(c.range(), c.with(options, "keys_only", (o, f) -> o.keysOnly()));
+  }
+
+  private Object waitForChange(Command c) {
+    ChangeWait target = c.has("key") ? ChangeWait.of(c.bytes("key")) : ChangeWait.of(c.range());
+    target = c.with(target, "after", (w, f) -> w.after(c.number(f)));
+    ChangeWait wait = c.with(target, "wait_ms", (w, f) -> w.atMost(c.duration(f)));
+    WaitResult result =
+        driver.call(() -> keys.waitForChange(wait), () -> keys.async().waitForChange(wait));
+    return Answers.fields("changed", result.changed(), "version", result.version());
+  }
+
+  private List<Operation<?>> operations(String field) {
+    return command.parts(field).stream().<Operation<?>>map(KeyCommands::operation).toList();
+  }
+
+  private Condition condition(Command c) {
+    Bytes key = c.bytes("key");
+    Condition condition = c.flag("absent") ? Condition.absent(key) : Condition.present(key);
+    condition = c.with(condition, "value", (o, f) -> Condition.hasValue(key, c.bytes(f)));
+    condition = c.with(condition, "version", (o, f) -> Condition.hasVersion(key, c.number(f)));
+    return c.with(condition, "collection", (o, f) -> o.in(c.text(f)));
+  }
+
+  private static Operation<?> operation(Command c) {
+    Operation<?> operation = switch (c.op()) {
+      case "get" -> get(c);
+      case "set" -> set(c);
+      case "cas" -> compareAndSet(c);
+      case "delete" -> Operation.delete(c.bytes("key"));
+      default -> throw new IllegalArgumentException("unknown command " + c.op());
+    };
+    return c.has("collection") ? operation.in(c.text("collection")) : operation;
+  }
+
+  private static GetOperation get(Command c) {
+    GetOperation get = Operation.get(c.bytes("key"));
+    get = c.with(get, "at", (o, f) -> o.at(c.number(f)));
+    get = c.with(get, "staleness_ms", (o, f) -> o.staleness(c.duration(f)));
+    get = c.with(get, "read_index", (o, f) -> o.readIndex());
+    return c.with(get, "at_least_version", (o, f) -> o.atLeastVersion(c.number(f)));
+  }
+
+  private static SetOperation set(Command c) {
+    SetOperation set = Operation.set(c.bytes("key"), c.bytes("value"));
+    set = c.with(set, "expires_after_ms", (o, f) -> o.expiresAfter(c.duration(f)));
+    set = c.with(set, "lease", (o, f) -> o.lease(c.number(f)));
+    return c.with(set, "quorum", (o, f) -> o.quorum());
+  }
+
+  private static CompareAndSetOperation compareAndSet(Command c) {
+    Expected expected = Expected.absent();
+    expected = c.with(expected, "expected_value", (e, f) -> Expected.value(c.bytes(f)));
+    expected = c.with(expected, "expected_version", (e, f) -> Expected.version(c.number(f)));
+    var cas = Operation.compareAndSet(c.bytes("key"), expected, c.bytes("value"));
+    return c.with(cas, "expires_after_ms", (o, f) -> o.expiresAfter(c.duration(f)));
+  }
+
+  private static ScanOptions scanOptions(Command c) {
+    ScanOptions options = ScanOptions.defaults();
+    options = c.with(options, "limit", (o, f) -> o.limit(c.number(f)));
+    options = c.with(options, "keys_only", (o, f) -> o.keysOnly());
+    options = c.with(options, "snapshot", (o, f) -> o.snapshot());
+    options = c.with(options, "at", (o, f) -> o.at(c.number(f)));
+    return c.with(options, "page_size", (o, f) -> o.pageSize(c.integer(f)));
+  }
+}

@@ -1,0 +1,132 @@
+// The commands on objects.
+
+package driver;
+
+import java.io.FileInputStream;
+import java.io.FilterInputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.OutputStream;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Optional;
+import rasputin.client.Bytes;
+import rasputin.client.ObjectCollection;
+import rasputin.client.ObjectStream;
+import rasputin.client.PutOptions;
+import rasputin.client.PutResult;
+import rasputin.client.RasputinException;
+import rasputin.client.StoredObject;
+
+/** Runs one command on a collection of objects. */
+final class ObjectCommands {
+  private static final IOException SOURCE_FAILED = new IOException("the source has failed");
+
+  private final Driver driver;
+  private final Command c;
+  private final ObjectCollection objects;
+  private final Bytes name;
+
+  ObjectCommands(Driver driver, Command command) {
+    this.driver = driver;
+    c = command;
+    objects = c.timed(driver.client.objects(c.text("collection")), ObjectCollection::withTimeout);
+    name = c.bytes("name");
+  }
+
+  Object run() {
+    try {
+      return switch (c.op()) {
+        case "object_put" -> put(options());
+        case "object_get" -> get();
+        case "object_stat" ->
+            driver.call(() -> objects.stat(name), () -> objects.async().stat(name));
+        case "object_delete" -> Answers.fields("success", delete(c.number("expected_version")));
+        default -> driver.open(() -> objects.list(c.bytes("prefix")));
+      };
+    } catch (IOException | UncheckedIOException e) {
+      if (e.getCause() == SOURCE_FAILED) {
+        return Answers.fields("failed", true);
+      }
+      throw e.getCause() instanceof RasputinException error ? error : new IllegalStateException(e);
+    }
+  }
+
+  private Object put(PutOptions options) throws IOException {
+    PutResult result;
+    if (c.has("path")) {
+      try (InputStream source = source()) {
+        result = driver.call(
+            () -> put(source, options), () -> objects.async().put(name, source, options));
+      }
+    } else {
+      Bytes data = c.bytes("data");
+      result = driver.call(
+          () -> objects.put(name, data, options), () -> objects.async().put(name, data, options));
+    }
+    return Answers.fields(
+        "success", result.success(), "version", result.version(), "size", result.size());
+  }
+
+  private PutResult put(InputStream source, PutOptions options) {
+    try {
+      return objects.put(name, source, options);
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+  }
+
+  private InputStream source() throws IOException {
+    return new FilterInputStream(new FileInputStream(c.text("path"))) {
+      private long left = c.has("fail_after") ? c.number("fail_after") : Long.MAX_VALUE;
+
+      @Override
+      public int read(byte[] buffer, int offset, int length) throws IOException {
+        if (left == 0) {
+          throw SOURCE_FAILED;
+        }
+        int count = super.read(buffer, offset, (int) Math.min(length, left));
+        left -= Math.max(count, 0);
+        return count;
+      }
+    };
+  }
+
+  /** Only whole objects can be read with a future. */
+  private Object get() throws IOException {
+    try (OutputStream sink = c.has("path")
+        ? Files.newOutputStream(Path.of(c.text("path")))
+        : OutputStream.nullOutputStream()) {
+      if (driver.async && !c.has("offset") && !c.has("length")) {
+        Optional<StoredObject> found = Driver.await(objects.async().get(name));
+        sink.write(found.map(StoredObject::data).orElse(Bytes.EMPTY).toByteArray());
+        return found.map(StoredObject::info);
+      }
+      long length = c.has("length") ? c.number("length") : Long.MAX_VALUE;
+      Optional<ObjectStream> found = objects.open(name, c.number("offset"), length);
+      if (found.isPresent()) {
+        try (ObjectStream bytes = found.get()) {
+          bytes.transferTo(sink);
+        }
+      }
+      return found.map(ObjectStream::info);
+    }
+  }
+
+  private boolean delete(long version) {
+    ObjectCollection.Async async = objects.async();
+    return c.has("expected_version")
+        ? driver.call(() -> objects.delete(name, version), () -> async.delete(name, version))
+        : driver.call(() -> objects.delete(name), () -> async.delete(name));
+  }
+
+  private PutOptions options() {
+    PutOptions options = PutOptions.defaults();
+    options = c.with(options, "content_type", (o, f) -> o.contentType(c.text(f)));
+    options = c.with(options, "metadata", (o, f) -> o.metadata(c.map(f)));
+    options = c.with(options, "expected_version", (o, f) -> o.ifVersion(c.number(f)));
+    options = c.with(options, "expected_absent", (o, f) -> o.ifAbsent());
+    return c.with(options, "expires_after_ms", (o, f) -> o.expiresAfter(c.duration(f)));
+  }
+}
