@@ -1,0 +1,328 @@
+// Defines Client, from which all calls of the C++ interface begin.
+//
+// Calls block, and repeat what may be repeated [L-5]. A client is thread-safe, and one serves all
+// threads of a process.
+
+#ifndef RASPUTIN_CLIENT_C_INCLUDE_RASPUTIN_CLIENT_HPP_
+#define RASPUTIN_CLIENT_C_INCLUDE_RASPUTIN_CLIENT_HPP_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "keys.hpp"
+#include "leases.hpp"
+#include "logs.hpp"
+#include "objects.hpp"
+#include "pipeline.hpp"
+#include "timeseries.hpp"
+#include "transactions.hpp"
+
+namespace rasputin {
+
+// The options of a client. See rasputin_client_options.
+struct ClientOptions {
+  Duration timeout{};
+  Duration attempt_timeout{};
+  Duration silence_timeout{};
+  std::string certs_dir{};
+  std::string token_file{};
+  // The client looks for leaders, and calls them directly.
+  bool routing = true;
+};
+
+// What a collection holds.
+enum class CollectionType {
+  kKv = RASPUTIN_COLLECTION_KV,
+  kLog = RASPUTIN_COLLECTION_LOG,
+  kObject = RASPUTIN_COLLECTION_OBJECT,
+  kTimeseries = RASPUTIN_COLLECTION_TIMESERIES
+};
+
+// The options of a new collection. See rasputin_collection_options.
+struct CollectionOptions {
+  CallOptions call{};
+  std::uint32_t partitions = 0;
+};
+
+// The connections to one cluster. Its copies are the same client, which closes when the last of
+// them and of all that they have made is gone.
+class Client {
+ public:
+  // Makes a client without waiting for the network. `endpoints` has one or more `host:port`,
+  // separated by commas.
+  static Result<Client> Connect(const std::string& endpoints, const ClientOptions& options = {}) {
+    const rasputin_client_options plain = {options.timeout.ms(),
+                                           options.attempt_timeout.ms(),
+                                           options.silence_timeout.ms(),
+                                           detail::Text(options.certs_dir),
+                                           detail::Text(options.token_file),
+                                           !options.routing,
+                                           {}};
+    rasputin_client* handle = nullptr;
+    const Status status =
+        detail::Check(rasputin_client_new(detail::Text(endpoints), &plain, &handle));
+    if (!status) return status.error();
+    return Client(handle);
+  }
+
+  // Ends all calls, ranges, pipelines and renewals of the client. Later calls fail at once.
+  void Close() const { rasputin_client_close(native_handle()); }
+  // Lends the handle of the C interface.
+  rasputin_client* native_handle() const { return handle_.get(); }
+
+  // Reads a key, or returns nothing if it is absent.
+  Result<std::optional<Entry>> Get(std::string_view key, const GetOptions& options = {}) const {
+    const rasputin_get_options plain = detail::ToC(options);
+    rasputin_result* out = nullptr;
+    const Status status =
+        detail::Check(rasputin_get(native_handle(), detail::Bytes(key), &plain, &out));
+    if (!status) return status.error();
+    return detail::EntryOf(key, *detail::Owned<rasputin_result>(out, rasputin_result_free));
+  }
+
+  // Writes a key.
+  Result<Outcome> Set(std::string_view key, std::string_view value,
+                      const WriteOptions& options = {}) const {
+    const rasputin_write_options plain = detail::ToC(options);
+    rasputin_result* out = nullptr;
+    return OutcomeOf(
+        rasputin_set(native_handle(), detail::Bytes(key), detail::Bytes(value), &plain, &out),
+        &out);
+  }
+
+  // Writes a key if it has a value or a version, or if it is absent. Check `success`.
+  Result<Outcome> CompareAndSet(std::string_view key, std::string_view value,
+                                const Condition& condition,
+                                const WriteOptions& options = {}) const {
+    const rasputin_write_options plain = detail::ToC(options);
+    rasputin_result* out = nullptr;
+    return OutcomeOf(
+        rasputin_compare_and_set(native_handle(), detail::Bytes(key), detail::Bytes(value),
+                                 detail::ToC(condition), &plain, &out),
+        &out);
+  }
+
+  // Removes a key.
+  Result<Outcome> Delete(std::string_view key, const WriteOptions& options = {}) const {
+    const rasputin_write_options plain = detail::ToC(options);
+    rasputin_result* out = nullptr;
+    return OutcomeOf(rasputin_delete(native_handle(), detail::Bytes(key), &plain, &out), &out);
+  }
+
+  // Carries out independent operations, in any order and not atomically. Check each result.
+  Result<std::vector<Result<Outcome>>> Batch(const std::vector<Operation>& operations,
+                                             const BatchOptions& options = {}) const {
+    const auto all = detail::AllToC<rasputin_operation>(operations, detail::ToC);
+    const rasputin_batch_options plain = detail::ToC(options);
+    rasputin_batch_result* out = nullptr;
+    return detail::Take<std::vector<Result<Outcome>>>(
+        rasputin_batch(native_handle(), all.data(), all.size(), &plain, &out), &out,
+        rasputin_batch_result_free, detail::From);
+  }
+
+  // Reads keys in ascending order, and fetches a page ahead [L-8].
+  ScanRange Scan(const Interval& keys = {}, const ScanOptions& options = {}) const {
+    const rasputin_scan_options plain = detail::ToC(options);
+    rasputin_scan* scan = nullptr;
+    rasputin_error* const error =
+        rasputin_scan_open(native_handle(), detail::ToC(keys), &plain, &scan);
+    const auto shared = detail::Share(handle_, scan, rasputin_scan_free);
+    return {detail::RangeOf<Entry>(error, shared, rasputin_scan_next, detail::From), shared};
+  }
+
+  // Makes a pipeline.
+  Result<Pipeline> OpenPipeline(const PipelineOptions& options = {}) const {
+    const rasputin_pipeline_options plain = {
+        detail::ToC(options.call), options.operations_max, options.bytes_max, {}};
+    rasputin_pipeline* pipeline = nullptr;
+    const Status status = detail::Check(rasputin_pipeline_new(native_handle(), &plain, &pipeline));
+    if (!status) return status.error();
+    return Pipeline(detail::Share(handle_, pipeline, rasputin_pipeline_free));
+  }
+
+  // Runs a transaction atomically and at most once. Check `success`.
+  Result<CommitResult> Commit(const CommitRequest& request, const CallOptions& call = {}) const {
+    const auto comparisons = detail::AllToC<rasputin_comparison>(request.comparisons, detail::ToC);
+    const auto operations = detail::AllToC<rasputin_operation>(request.operations, detail::ToC);
+    const auto otherwise = detail::AllToC<rasputin_operation>(request.otherwise, detail::ToC);
+    const auto positions = detail::AllToC<rasputin_log_position>(request.positions, detail::ToC);
+    const rasputin_commit_request whole = {
+        comparisons.data(), comparisons.size(), operations.data(),
+        operations.size(),  otherwise.data(),   otherwise.size(),
+        positions.data(),   positions.size(),   {}};
+    const rasputin_call_options plain = detail::ToC(call);
+    rasputin_commit_result* out = nullptr;
+    return detail::Take<CommitResult>(rasputin_commit(native_handle(), &whole, &plain, &out), &out,
+                                      rasputin_commit_result_free, detail::From);
+  }
+
+  // Runs `function` and commits, and does both again if what it read has changed. Returns the
+  // version of the commit. An error or an exception of the function writes nothing, and comes out
+  // unless its reads were out of date.
+  Result<std::uint64_t> Transact(const std::function<Status(Transaction&)>& function,
+                                 const CallOptions& call = {}) const {
+    Attempt attempt{function};
+    const rasputin_call_options plain = detail::ToC(call);
+    std::uint64_t version = 0;
+    const Status status =
+        attempt.relay.Finish(rasputin_transact(native_handle(), Run, &attempt, &plain, &version));
+    if (!status) return status.error();
+    return version;
+  }
+
+  // Returns one version for several spans. Pass it to reads as `at`, or to Subscribe as `after`.
+  Result<std::uint64_t> Snapshot(const std::vector<Span>& spans,
+                                 const SnapshotOptions& options = {}) const {
+    const auto all = detail::AllToC<rasputin_span>(spans, detail::ToC);
+    const rasputin_snapshot_options plain = {
+        detail::ToC(options.call), options.hold.ms(), options.at, {}};
+    std::uint64_t version = 0;
+    return detail::Take(
+        rasputin_snapshot(native_handle(), all.data(), all.size(), &plain, &version), &version);
+  }
+  // Does the same for an interval of the collection `default`.
+  Result<std::uint64_t> Snapshot(const Interval& keys, const SnapshotOptions& options = {}) const {
+    return Snapshot(std::vector<Span>{Span{keys}}, options);
+  }
+
+  // Delivers every change of an interval once. The first batch is empty, and others may be.
+  Range<ChangeBatch> Subscribe(const Interval& keys,
+                               const SubscriptionOptions& options = {}) const {
+    const rasputin_subscription_options plain = detail::ToC(options);
+    rasputin_subscription* handle = nullptr;
+    rasputin_error* const error =
+        rasputin_subscription_open(native_handle(), detail::ToC(keys), &plain, &handle);
+    return detail::RangeOf<ChangeBatch>(error,
+                                        detail::Share(handle_, handle, rasputin_subscription_free),
+                                        rasputin_subscription_next, detail::From);
+  }
+
+  // Delivers the present state of a key, and then each newer one that it finds.
+  Range<std::optional<Entry>> Watch(std::string_view key, const WatchOptions& options = {}) const {
+    using State = Result<std::optional<Entry>>;
+    const rasputin_call_options plain = detail::ToC(options.call);
+    rasputin_watch* watch = nullptr;
+    const Status opened = detail::Check(rasputin_watch_open(
+        native_handle(), detail::Text(options.collection), detail::Bytes(key), &plain, &watch));
+    const auto shared = detail::Share(handle_, watch, rasputin_watch_free);
+    return Range<std::optional<Entry>>([opened, shared, name = std::string(key)] {
+      const rasputin_result* state = nullptr;
+      const Status status =
+          opened ? detail::Check(rasputin_watch_next(shared.get(), &state)) : opened;
+      return std::optional(status ? State(detail::EntryOf(name, *state)) : State(status.error()));
+    });
+  }
+
+  // Waits until a key may have changed. It misses no change, but may report one too many.
+  Result<WaitResult> WaitForChange(std::string_view key, Duration wait = kForever,
+                                   const WaitOptions& options = {}) const {
+    return Wait(rasputin_wait_for_change, detail::Bytes(key), wait, options);
+  }
+  // Does the same for any key of an interval.
+  Result<WaitResult> WaitForChangeIn(const Interval& keys, Duration wait = kForever,
+                                     const WaitOptions& options = {}) const {
+    return Wait(rasputin_wait_for_change_in, detail::ToC(keys), wait, options);
+  }
+
+  // Grants a lease of 1 s to 365 days, and keeps it alive.
+  Result<Lease> GrantLease(Duration ttl, const CallOptions& call = {}) const {
+    return Hold(rasputin_lease_grant, ttl.ms(), call);
+  }
+  // Keeps a lease alive that exists. kNotFound means that it has ended.
+  Result<Lease> KeepLease(std::uint64_t id, const CallOptions& call = {}) const {
+    return Hold(rasputin_lease_keep, id, call);
+  }
+  // Ends any lease, and waits until its keys are deleted.
+  Status RevokeLease(std::uint64_t id, const CallOptions& call = {}) const {
+    const rasputin_call_options plain = detail::ToC(call);
+    return detail::Check(rasputin_lease_revoke_id(native_handle(), id, &plain));
+  }
+  // Describes a lease without renewing it. kNotFound means that it has ended.
+  Result<LeaseInfo> DescribeLease(std::uint64_t id, const CallOptions& call = {}) const {
+    const rasputin_call_options plain = detail::ToC(call);
+    rasputin_lease_info* out = nullptr;
+    return detail::Take<LeaseInfo>(rasputin_lease_describe(native_handle(), id, &plain, &out), &out,
+                                   rasputin_lease_info_free, detail::From);
+  }
+
+  // Creates a collection. It succeeds too if one of this name and type exists.
+  Status CreateCollection(const std::string& name, CollectionType type,
+                          const CollectionOptions& options = {}) const {
+    const rasputin_collection_options plain = {detail::ToC(options.call), options.partitions, {}};
+    return detail::Check(rasputin_collection_create(
+        native_handle(), detail::Text(name), static_cast<rasputin_collection_type>(type), &plain));
+  }
+  // Drops a collection with all its data.
+  Status DropCollection(const std::string& name, const CallOptions& call = {}) const {
+    const rasputin_call_options plain = detail::ToC(call);
+    return detail::Check(rasputin_collection_drop(native_handle(), detail::Text(name), &plain));
+  }
+
+  // Lists the streams of a log whose names begin with `prefix`.
+  Range<std::string> ListStreams(const std::string& collection, std::string_view prefix = "",
+                                 const CallOptions& call = {}) const {
+    const rasputin_call_options plain = detail::ToC(call);
+    rasputin_stream_list* list = nullptr;
+    rasputin_error* const error = rasputin_stream_list_open(
+        native_handle(), detail::Text(collection), detail::Bytes(prefix), &plain, &list);
+    return detail::RangeOf<std::string>(error,
+                                        detail::Share(handle_, list, rasputin_stream_list_free),
+                                        rasputin_stream_list_next, detail::From);
+  }
+
+  // These three give the calls for the other types of collections. They do not use the network.
+  Stream stream(std::string_view collection, std::string_view name) const {
+    return {handle_, collection, name};
+  }
+  Objects objects(std::string_view collection) const { return {handle_, collection}; }
+  Timeseries timeseries(std::string_view collection) const { return {handle_, collection}; }
+
+ private:
+  struct Attempt {
+    const std::function<Status(Transaction&)>& function;
+    detail::Relay relay{};
+  };
+
+  explicit Client(rasputin_client* handle) : handle_(handle, rasputin_client_free) {}
+
+  static Result<Outcome> OutcomeOf(rasputin_error* error, rasputin_result* const* out) {
+    return detail::Take<Outcome>(error, out, rasputin_result_free, detail::From);
+  }
+
+  static rasputin_error* Run(void* context, rasputin_transaction* handle) noexcept {
+    auto* const attempt = static_cast<Attempt*>(context);
+    Transaction transaction(handle);
+    return attempt->relay.Run([&] { return attempt->function(transaction); });
+  }
+
+  template <typename Function, typename Keys>
+  Result<WaitResult> Wait(Function function, Keys keys, Duration wait,
+                          const WaitOptions& options) const {
+    const rasputin_wait_options plain = detail::ToC(options);
+    rasputin_wait_result out{};
+    const Status status = detail::Check(function(native_handle(), keys, wait.ms(), &plain, &out));
+    if (!status) return status.error();
+    return WaitResult{out.changed, out.version};
+  }
+
+  template <typename Function, typename Number>
+  Result<Lease> Hold(Function function, Number number, const CallOptions& call) const {
+    const rasputin_call_options plain = detail::ToC(call);
+    rasputin_lease* lease = nullptr;
+    const Status status = detail::Check(function(native_handle(), number, &plain, &lease));
+    if (!status) return status.error();
+    return Lease(detail::Share(handle_, lease, rasputin_lease_free));
+  }
+
+  detail::ClientHandle handle_;
+};
+
+}  // namespace rasputin
+
+#endif  // RASPUTIN_CLIENT_C_INCLUDE_RASPUTIN_CLIENT_HPP_

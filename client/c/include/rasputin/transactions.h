@@ -1,0 +1,133 @@
+// Declares commits, interactive transactions and snapshots.
+//
+// They may span ranges and collections. The calls are thread-safe, but only one thread at a time
+// may use a transaction.
+
+#ifndef RASPUTIN_CLIENT_C_INCLUDE_RASPUTIN_TRANSACTIONS_H_
+#define RASPUTIN_CLIENT_C_INCLUDE_RASPUTIN_TRANSACTIONS_H_
+
+#include "keys.h"
+#include "logs.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+// A condition of any kind on one key.
+typedef struct rasputin_comparison {
+  const char* collection;
+  rasputin_bytes key;
+  rasputin_condition condition;
+  uint64_t reserved[4];
+} rasputin_comparison;
+
+// A whole transaction. Its operations are gets, sets and deletes, and gets see the state before it.
+typedef struct rasputin_commit_request {
+  const rasputin_comparison* comparisons;
+  size_t comparison_count;
+  // These run if all comparisons hold.
+  const rasputin_operation* operations;
+  size_t operation_count;
+  // These run if a comparison fails.
+  const rasputin_operation* otherwise;
+  size_t otherwise_count;
+  // These are set together with `operations`. Each counts as a comparison behind the others.
+  const rasputin_log_position* positions;
+  size_t position_count;
+  uint64_t reserved[4];
+} rasputin_commit_request;
+
+// What a commit did.
+typedef struct rasputin_commit_result {
+  // All comparisons held.
+  bool success;
+  // Without `success`, this is the index of a comparison that failed.
+  uint32_t failed_comparison;
+  // All writes have this version.
+  uint64_t version;
+  // There is a result for each operation that ran.
+  const rasputin_result* results;
+  size_t count;
+} rasputin_commit_result;
+
+// Runs a transaction atomically and at most once. Check `success`.
+RASPUTIN_NODISCARD rasputin_error* rasputin_commit(
+    rasputin_client* client, const rasputin_commit_request* request,
+    const rasputin_call_options* call, rasputin_commit_result** result) RASPUTIN_NOEXCEPT;
+// Frees the result of a commit.
+void rasputin_commit_result_free(rasputin_commit_result* result) RASPUTIN_NOEXCEPT;
+
+// Remembers reads, collects writes, and sees its own writes. It exists while its function runs.
+typedef struct rasputin_transaction rasputin_transaction;
+
+// Reads and writes through `transaction`. It returns null to commit, or gives up an error to write
+// nothing. It may run several times, so it should have no other effects.
+typedef rasputin_error* (*rasputin_transaction_function)(void* context,
+                                                         rasputin_transaction* transaction);
+
+// Runs `function`, and commits if nothing that it read has changed. Otherwise it runs it again,
+// until the timeout ends the call with CONFLICT. An error of the function comes back unless its
+// reads were out of date. `version` gets the version of the commit, and may be null.
+RASPUTIN_NODISCARD rasputin_error* rasputin_transact(rasputin_client* client,
+                                                     rasputin_transaction_function function,
+                                                     void* context,
+                                                     const rasputin_call_options* call,
+                                                     uint64_t* version) RASPUTIN_NOEXCEPT;
+
+// Reads a key. The value is lent until the function returns, and its `data` is null if the key is
+// absent.
+RASPUTIN_NODISCARD rasputin_error* rasputin_transaction_get(
+    rasputin_transaction* transaction, const char* collection, rasputin_bytes key,
+    rasputin_bytes* value) RASPUTIN_NOEXCEPT;
+// Reads the first `limit` keys of an interval, or all with 0, and protects it against new keys too.
+// The rows have a key as their name, and are lent until the function returns.
+RASPUTIN_NODISCARD rasputin_error* rasputin_transaction_scan(rasputin_transaction* transaction,
+                                                             const char* collection,
+                                                             rasputin_interval keys, size_t limit,
+                                                             const rasputin_pair** rows,
+                                                             size_t* count) RASPUTIN_NOEXCEPT;
+
+// The next four only take notes. If an argument is wrong, rasputin_transact fails with that error
+// and writes nothing. This one writes a key. The field `call` of its options must be zero.
+void rasputin_transaction_set(rasputin_transaction* transaction, rasputin_bytes key,
+                              rasputin_bytes value,
+                              const rasputin_write_options* options) RASPUTIN_NOEXCEPT;
+// Removes a key.
+void rasputin_transaction_delete(rasputin_transaction* transaction, const char* collection,
+                                 rasputin_bytes key) RASPUTIN_NOEXCEPT;
+// Adds a condition that running again cannot mend. If it fails, the error is FAILED_PRECONDITION.
+void rasputin_transaction_require(rasputin_transaction* transaction, const char* collection,
+                                  rasputin_bytes key,
+                                  rasputin_condition condition) RASPUTIN_NOEXCEPT;
+// Sets the position of a group of readers together with the writes. Its conditions are required.
+void rasputin_transaction_set_position(rasputin_transaction* transaction,
+                                       const rasputin_log_position* position) RASPUTIN_NOEXCEPT;
+
+// A part of the keys of a collection.
+typedef struct rasputin_span {
+  const char* collection;
+  rasputin_interval keys;
+} rasputin_span;
+
+// The options of a snapshot.
+typedef struct rasputin_snapshot_options {
+  rasputin_call_options call;
+  // The version stays readable this long. The default is a minute, and the most is ten.
+  int64_t hold_ms;
+  // Prolongs the snapshot of this version instead of taking a new one.
+  uint64_t at;
+  uint64_t reserved[4];
+} rasputin_snapshot_options;
+
+// Chooses one version for 1 to 1,024 spans. Pass it to reads as `at`, or to a subscription as
+// `after`.
+RASPUTIN_NODISCARD rasputin_error* rasputin_snapshot(rasputin_client* client,
+                                                     const rasputin_span* spans, size_t count,
+                                                     const rasputin_snapshot_options* options,
+                                                     uint64_t* version) RASPUTIN_NOEXCEPT;
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif  // RASPUTIN_CLIENT_C_INCLUDE_RASPUTIN_TRANSACTIONS_H_

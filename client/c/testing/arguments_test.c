@@ -1,0 +1,159 @@
+// Tests that wrong arguments give errors, and neither end the program nor reach the network.
+
+#include "checks.h"
+
+static const rasputin_bytes key = {"k", 1};
+static const rasputin_stream stream = {"events", {"s", 1}};
+static const rasputin_interval all;
+static rasputin_client* client;
+
+static void never_called(void* context, const rasputin_result* result) {
+  (void)context;
+  CHECK(result == NULL);
+}
+
+static void null_handles_and_places_are_refused(void) {
+  rasputin_result stale;
+  rasputin_result* result = &stale;
+  CHECK_REFUSED(rasputin_get(NULL, key, NULL, &result));
+  CHECK(result == NULL);
+  CHECK_REFUSED(rasputin_client_new(NULL, NULL, &(rasputin_client*){NULL}));
+  CHECK_REFUSED(rasputin_client_new("node1", NULL, NULL));
+  CHECK_REFUSED(rasputin_get(client, key, NULL, NULL));
+  CHECK_REFUSED(rasputin_compare_and_set(client, key, key, rasputin_if_absent(), NULL, NULL));
+  CHECK_REFUSED(rasputin_scan_open(NULL, all, NULL, &(rasputin_scan*){NULL}));
+  CHECK_REFUSED(rasputin_scan_next(NULL, &(const rasputin_entry*){NULL}));
+  CHECK_REFUSED(rasputin_commit(client, NULL, NULL, &(rasputin_commit_result*){NULL}));
+  CHECK_REFUSED(rasputin_transact(client, NULL, NULL, NULL, NULL));
+  CHECK_REFUSED(rasputin_pipeline_get(NULL, key, NULL, never_called, NULL));
+  CHECK_REFUSED(rasputin_pipeline_flush(NULL));
+  CHECK_REFUSED(rasputin_lease_revoke(NULL, NULL));
+  CHECK_REFUSED(rasputin_lease_wait_for_loss(NULL, 0));
+  CHECK_REFUSED(rasputin_log_set_position(client, NULL, NULL, &(rasputin_group_result){0}));
+  CHECK_REFUSED(rasputin_object_put_from(client, "files", key, NULL, NULL, NULL, NULL));
+  CHECK_REFUSED(rasputin_object_get(client, "files", key, NULL, NULL));
+}
+
+static void freeing_null_does_nothing(void) {
+  rasputin_error_free(NULL);
+  rasputin_cancel(NULL);
+  rasputin_cancellation_free(NULL);
+  rasputin_client_free(NULL);
+  rasputin_result_free(NULL);
+  rasputin_batch_result_free(NULL);
+  rasputin_scan_free(NULL);
+  rasputin_pipeline_free(NULL);
+  rasputin_lease_free(NULL);
+  rasputin_object_info_free(NULL);
+}
+
+static void impossible_sizes_are_refused_before_copying(void) {
+  CHECK_REFUSED(rasputin_set(client, key, rasputin_data(NULL, 5), NULL, NULL));
+  CHECK_REFUSED(rasputin_set(client, key, rasputin_data("v", SIZE_MAX), NULL, NULL));
+  CHECK_REFUSED(rasputin_set(client, rasputin_data(NULL, 0), key, NULL, NULL));
+  CHECK_REFUSED(rasputin_batch(client, NULL, 1, NULL, &(rasputin_batch_result*){NULL}));
+  const rasputin_record record = {.value = key};
+  CHECK_REFUSED(rasputin_log_append(client, stream, &record, SIZE_MAX, NULL, NULL));
+  CHECK_REFUSED(rasputin_object_put(client, "files", key, rasputin_data(NULL, 5), NULL, NULL));
+}
+
+static void conditions_are_never_dropped(void) {
+  rasputin_write_options options = {.lease = rasputin_some(0)};
+  CHECK_REFUSED(rasputin_set(client, key, key, &options, NULL));
+  options.lease = rasputin_some(7);
+  rasputin_result* result;
+  CHECK_REFUSED(
+      rasputin_compare_and_set(client, key, key, rasputin_if_absent(), &options, &result));
+  CHECK_REFUSED(rasputin_compare_and_set(client, key, key, rasputin_if_version(0), NULL, &result));
+  CHECK_REFUSED(rasputin_compare_and_set(client, key, key, rasputin_if_present(), NULL, &result));
+  const rasputin_operation set = {
+      .kind = RASPUTIN_SET, .key = key, .condition = rasputin_if_absent()};
+  CHECK_REFUSED(rasputin_batch(client, &set, 1, NULL, &(rasputin_batch_result*){NULL}));
+  rasputin_object_result done;
+  CHECK_REFUSED(rasputin_object_delete(client, "files", key, rasputin_some(0), NULL, &done));
+  const rasputin_put_options put = {.condition = rasputin_if_value(key)};
+  CHECK_REFUSED(rasputin_object_put(client, "files", key, key, &put, &done));
+}
+
+static void fields_of_a_later_version_are_refused(void) {
+  CHECK_REFUSED(rasputin_delete(client, key, &(rasputin_write_options){.reserved[3] = 1}, NULL));
+  CHECK_REFUSED(rasputin_lease_revoke_id(client, 7, &(rasputin_call_options){.reserved[0] = 1}));
+}
+
+static void negative_times_are_refused(void) {
+  CHECK_REFUSED(
+      rasputin_delete(client, key, &(rasputin_write_options){.call.timeout_ms = -1}, NULL));
+  CHECK_REFUSED(
+      rasputin_set(client, key, key, &(rasputin_write_options){.expires_after_ms = -1}, NULL));
+  CHECK_REFUSED(rasputin_lease_grant(client, INT64_MIN, NULL, &(rasputin_lease*){NULL}));
+  CHECK_REFUSED(rasputin_wait_for_change(client, key, -1, NULL, &(rasputin_wait_result){0}));
+}
+
+static void text_must_be_utf8(void) {
+  CHECK_REFUSED(rasputin_collection_drop(client, "\xff", NULL));
+  CHECK_REFUSED(rasputin_log_join(client, stream, rasputin_text("\xc3"), 7, NULL));
+  const rasputin_pair label = {key, {"\xff", 1}};
+  const rasputin_cell cell = {.metric = key, .labels = &label, .label_count = 1};
+  CHECK_REFUSED(rasputin_timeseries_record(client, "metrics", &cell, 1, NULL, NULL));
+}
+
+static void a_read_begins_in_one_way(void) {
+  const rasputin_read_options options = {.from_offset = rasputin_some(0), .from_end = true};
+  CHECK_REFUSED(rasputin_log_reader_open(client, stream, &options, &(rasputin_log_reader*){NULL}));
+}
+
+static void a_pipeline_refuses_without_calling_back(void) {
+  rasputin_pipeline* pipeline;
+  CHECK_OK(rasputin_pipeline_new(client, NULL, &pipeline));
+  CHECK_REFUSED(rasputin_pipeline_get(pipeline, key, NULL, NULL, NULL));
+  const rasputin_get_options options = {.call.timeout_ms = 5};
+  CHECK_REFUSED(rasputin_pipeline_get(pipeline, key, &options, never_called, NULL));
+  rasputin_pipeline_free(pipeline);
+}
+
+static rasputin_error* write_badly(void* failure, rasputin_transaction* transaction) {
+  rasputin_transaction_set(transaction, key, key, NULL);
+  rasputin_transaction_delete(transaction, NULL, rasputin_text(""));
+  return failure;
+}
+
+static void a_transaction_fails_with_its_own_error_or_its_bad_write(void) {
+  CHECK_REFUSED(rasputin_transact(client, write_badly, NULL, NULL, NULL));
+  rasputin_error* own = rasputin_error_new(RASPUTIN_CODE_NOT_FOUND, "no such account");
+  CHECK(rasputin_transact(client, write_badly, own, NULL, NULL) == own && own->from_program);
+  rasputin_error_free(own);
+}
+
+static rasputin_error* overflow(void* unused, char* buffer, size_t capacity, size_t* size) {
+  *buffer = 0;
+  *size = capacity + 1;
+  return unused;
+}
+
+static void a_source_cannot_claim_more_than_its_room(void) {
+  CHECK_REFUSED(rasputin_object_put_from(client, "files", key, overflow, NULL, NULL, NULL));
+}
+
+static void codes_and_reasons_have_names(void) {
+  CHECK(strcmp(rasputin_code_name(RASPUTIN_CODE_UNAUTHENTICATED), "UNAUTHENTICATED") == 0);
+  CHECK(strcmp(rasputin_code_name((rasputin_code)-1), "UNKNOWN") == 0);
+  CHECK(strcmp(rasputin_reason_name(RASPUTIN_REASON_HISTORY_GONE), "HISTORY_GONE") == 0);
+  CHECK(strcmp(rasputin_reason_name((rasputin_reason)31), "") == 0);
+}
+
+int main(void) {
+  client = new_client(0);
+  null_handles_and_places_are_refused();
+  freeing_null_does_nothing();
+  impossible_sizes_are_refused_before_copying();
+  conditions_are_never_dropped();
+  fields_of_a_later_version_are_refused();
+  negative_times_are_refused();
+  text_must_be_utf8();
+  a_read_begins_in_one_way();
+  a_pipeline_refuses_without_calling_back();
+  a_transaction_fails_with_its_own_error_or_its_bad_write();
+  a_source_cannot_claim_more_than_its_room();
+  codes_and_reasons_have_names();
+  rasputin_client_free(client);
+}

@@ -1,0 +1,77 @@
+// Tests what the C++ header adds to the C interface.
+
+#include <chrono>
+#include <fstream>
+#include <optional>
+#include <rasputin.hpp>
+#include <string>
+#include <vector>
+
+#include "checks.h"
+
+namespace rasputin {
+namespace {
+
+using std::chrono::milliseconds;
+
+static_assert(static_cast<int>(Code::kUnauthenticated) == RASPUTIN_CODE_UNAUTHENTICATED);
+static_assert(static_cast<int>(Reason::kQuotaExceeded) == RASPUTIN_REASON_QUOTA_EXCEEDED);
+static_assert(static_cast<int>(RefusalReason::kTooManySeries) == RASPUTIN_REFUSED_TOO_MANY_SERIES);
+
+Client NewClient() { return Client::Connect(dead_endpoint(), {milliseconds(50)}).value(); }
+
+void DurationsAreRoundedUpAndDoNotOverflow() {
+  CHECK(Duration(std::chrono::nanoseconds(1)).ms() == 1);
+  CHECK(Duration(std::chrono::duration<double>(0.1)).ms() == 100);
+  CHECK(Duration(std::chrono::nanoseconds(-1)).ms() < 0);
+  CHECK(Duration(std::chrono::hours::max()).ms() == RASPUTIN_FOREVER);
+}
+
+void ARangeOutlivesItsClientAndEndsWithItsError() {
+  std::vector<Reason> reasons;
+  for (const Result<Entry>& entry : NewClient().Scan()) reasons.push_back(entry.error().reason);
+  CHECK(reasons == std::vector{Reason::kStoreUnreachable});
+  Range<std::optional<Entry>> states = NewClient().Watch("");
+  CHECK(states.Next()->error().code == Code::kInvalidArgument && !states.Next());
+}
+
+void EachOperationOfAPipelineGetsItsResult() {
+  int results = 0;
+  {
+    Pipeline pipeline = NewClient().OpenPipeline().value();
+    CHECK(pipeline.Set("", "v").get().error().code == Code::kInvalidArgument);
+    pipeline.Get("k", {}, [&](const Result<std::optional<Entry>>&) {
+      pipeline.Delete("k", {}, [&](const Result<Outcome>&) { ++results; });
+    });
+  }
+  CHECK(results == 1);
+}
+
+void AFunctionsErrorComesOutAsItIs() {
+  const auto done = NewClient().Transact([](Transaction& transaction) -> Status {
+    transaction.Set("k", "v");
+    return Error{Code::kNotFound, "no such account"};
+  });
+  CHECK(done.error().code == Code::kNotFound && done.error().message == "no such account");
+}
+
+void AFileThatIsNotOpenIsNoEmptyObject() {
+  std::ifstream missing("no such file");
+  CHECK(NewClient().objects("files").PutFrom("name", missing).error().code == Code::kAborted);
+}
+
+void ANameDoesNotEndAtAZeroByte() {
+  CHECK(!Client::Connect(dead_endpoint() + std::string("\0x", 2)));
+}
+
+}  // namespace
+}  // namespace rasputin
+
+int main() {
+  rasputin::DurationsAreRoundedUpAndDoNotOverflow();
+  rasputin::ARangeOutlivesItsClientAndEndsWithItsError();
+  rasputin::EachOperationOfAPipelineGetsItsResult();
+  rasputin::AFunctionsErrorComesOutAsItIs();
+  rasputin::AFileThatIsNotOpenIsNoEmptyObject();
+  rasputin::ANameDoesNotEndAtAZeroByte();
+}

@@ -1,0 +1,233 @@
+// Carries out the driver's commands for logs, objects and time series.
+
+#include <algorithm>
+#include <fstream>
+#include <string>
+#include <vector>
+
+#include "tests/clients/c/session.h"
+
+namespace rasputin::tests {
+namespace {
+
+Json RunAppend(const Fields& in, const Stream& stream) {
+  std::vector<Record> records;
+  for (const Fields& record : in.List("records")) {
+    records.push_back({record.key(), record.Bytes("value")});
+    for (const Json& header : record.Get("headers")) {
+      records.back().headers.emplace_back(Decode(header[0]), Decode(header[1]));
+    }
+  }
+  AppendOptions options{in.call(), std::nullopt, in.IfGiven("expected_offset")};
+  if (in.Has("partition")) options.partition = in.partition();
+  return Answer(stream.Append(records, options), [](const AppendResult& done) -> Json {
+    return {{"success", done.success},
+            {"partition", done.partition},
+            {"first_offset", done.first_offset}};
+  });
+}
+
+ReadOptions ReadOptionsOf(const Fields& in) {
+  ReadOptions options{in.call(), in.partition(), in.IfGiven("from_offset")};
+  if (in.Has("from_time_ms")) options.from_time = in.Instant("from_time_ms");
+  options.from_group = in.Text("from_group");
+  options.from_end = in.Flag("from_end");
+  options.follow = in.Flag("follow");
+  options.skip_trimmed = in.Flag("skip_trimmed");
+  options.limit = in.Number("limit");
+  return options;
+}
+
+Json ShowRecord(const Record& record) {
+  const Json headers = ListOf(record.headers, [](const auto& header) {
+    return Json::array({Encode(header.first), Encode(header.second)});
+  });
+  return {{"offset", record.offset},
+          {"key", Encode(record.key)},
+          {"value", Encode(record.value)},
+          {"headers", headers},
+          {"time_ms", MsOf(record.time)}};
+}
+
+Json ShowPartition(const PartitionInfo& info) {
+  return {{"partition", info.partition},
+          {"oldest_offset", info.oldest_offset},
+          {"end_offset", info.end_offset}};
+}
+
+Json ShowGroup(const GroupInfo& info) {
+  return {{"partition", info.partition},
+          {"group", info.group},
+          {"next_offset", info.next_offset},
+          {"lease", info.lease}};
+}
+
+Json ShowStream(const StreamInfo& info) {
+  return {{"partition_count", info.partition_count},
+          {"partitions", ListOf(info.partitions, ShowPartition)},
+          {"positions", ListOf(info.positions, ShowGroup)},
+          {"members", ListOf(info.members, ShowGroup)}};
+}
+
+Json ShowGroupResult(const GroupResult& done) {
+  return {{"success", done.success}, {"next_offset", done.next_offset}, {"claim", done.claim}};
+}
+
+Json ShowObject(const std::optional<ObjectInfo>& info) {
+  if (!info) return nullptr;
+  return {{"name", Encode(info->name)},
+          {"version", info->version},
+          {"size", info->size},
+          {"crc32c", info->crc32c},
+          {"content_type", info->content_type},
+          {"metadata", info->metadata}};
+}
+
+Json ShowObjectResult(const ObjectResult& done) {
+  return {{"success", done.success}, {"version", done.version}, {"size", done.size}};
+}
+
+template <typename T>
+T FieldAs(const Fields& in, const char* name) {
+  return in.Has(name) ? in.Get(name).get<T>() : T();
+}
+
+Json RunPut(const Fields& in, const Objects& objects) {
+  const std::string name = in.Bytes("name");
+  const PutOptions options{in.call(), in.Text("content_type"), FieldAs<Labels>(in, "metadata"),
+                           in.expected(), in.Milliseconds("expires_after_ms")};
+  if (!in.Has("path"))
+    return Answer(objects.Put(name, in.Bytes("data"), options), ShowObjectResult);
+  std::ifstream file(in.Text("path"), std::ios::binary);
+  if (!in.Has("fail_after")) return Answer(objects.PutFrom(name, file, options), ShowObjectResult);
+  const std::string failure = "the driver's source fails";
+  size_t left = in.Number("fail_after");
+  const auto source = [&](char* buffer, size_t capacity) -> Result<size_t> {
+    if (left == 0) return Error{Code::kAborted, failure};
+    file.read(buffer, static_cast<std::streamsize>(std::min(capacity, left)));
+    left -= static_cast<size_t>(file.gcount());
+    return static_cast<size_t>(file.gcount());
+  };
+  const Result<ObjectResult> done = objects.PutFrom(name, source, options);
+  if (!done && done.error().message == failure) return Ok({{"failed", true}});
+  return Answer(done, ShowObjectResult);
+}
+
+Json ShowRefusal(const Refusal& refusal) {
+  const char* const names[] = {"OTHER", "TOO_OLD", "IN_FUTURE", "TOO_MANY_SERIES"};
+  return {{"reason", names[static_cast<int>(refusal.reason)]}, {"cells", refusal.cells}};
+}
+
+Json RunRecord(const Fields& in, const Timeseries& timeseries) {
+  std::vector<Cell> cells;
+  for (const Fields& cell : in.List("cells")) {
+    cells.push_back({cell.Text("metric"), FieldAs<Labels>(cell, "labels"),
+                     FieldAs<std::vector<double>>(cell, "values"), cell.Instant("time_ms")});
+  }
+  return Answer(timeseries.Record(cells, {in.call()}), [](const RecordResult& done) -> Json {
+    return {{"refusals", ListOf(done.refusals, ShowRefusal)}};
+  });
+}
+
+Json ShowPoint(const Point& point) {
+  const Histogram& values = point.histogram;
+  return {{"labels", point.labels}, {"time_ms", MsOf(point.time)}, {"count", values.count},
+          {"sum", values.sum},      {"min", values.min},           {"max", values.max},
+          {"last", values.last},    {"quantiles", point.quantiles}};
+}
+
+Json RunQuery(const Fields& in, const Timeseries& timeseries) {
+  QueryOptions options{in.call(),
+                       {},
+                       in.Instant("from_ms"),
+                       in.Instant("to_ms"),
+                       in.Milliseconds("step_ms"),
+                       FieldAs<std::vector<double>>(in, "quantiles"),
+                       FieldAs<std::vector<std::string>>(in, "group_by")};
+  for (const Fields& one : in.List("conditions")) {
+    options.conditions.push_back(
+        {one.Text("label"), FieldAs<std::vector<std::string>>(one, "values"), one.Flag("negated")});
+  }
+  return Answer(timeseries.Query(in.Text("metric"), options), [](const QueryResult& found) -> Json {
+    return {{"points", ListOf(found.points, ShowPoint)}};
+  });
+}
+
+Json ShowCell(const Cell& cell) {
+  return {{"metric", cell.metric},
+          {"labels", cell.labels},
+          {"time_ms", MsOf(cell.time)},
+          {"count", cell.histogram.count}};
+}
+
+Json ShowMetric(const MetricInfo& info) {
+  return {{"metric", info.metric}, {"series", info.series}};
+}
+
+}  // namespace
+
+Json RunLogCommand(const Fields& in, Session* session) {
+  const Stream stream = session->client->stream(in.collection(), in.Bytes("stream"));
+  const std::string op = in.op();
+  const std::string group = in.Text("group");
+  if (op == "log_append") return RunAppend(in, stream);
+  if (op == "log_read") return session->Open(in, stream.Read(ReadOptionsOf(in)), ShowRecord);
+  if (op == "log_trim") {
+    return Answer(stream.Trim(in.partition(), in.Number("before"), in.call()),
+                  [](std::uint64_t oldest) -> Json {
+                    return {{"oldest_offset", oldest}};
+                  });
+  }
+  if (op == "log_describe") return Answer(stream.Describe(in.call()), ShowStream);
+  if (op == "log_list") {
+    return session->Open(
+        in, session->client->ListStreams(in.collection(), in.Bytes("prefix"), in.call()),
+        [](const std::string& name) -> Json {
+          return {{"stream", Encode(name)}};
+        });
+  }
+  if (op == "log_set_position") {
+    return Answer(stream.SetPosition(in.position(), in.call()), ShowGroupResult);
+  }
+  if (op == "log_join") return Answer(stream.Join(group, in.Number("lease"), in.call()));
+  if (op == "log_claim") {
+    return Answer(stream.Claim(in.partition(), group, in.Number("lease"), in.call()),
+                  ShowGroupResult);
+  }
+  if (op != "log_release") return nullptr;
+  return Answer(stream.Release(in.partition(), group, in.Number("claim"), in.call()));
+}
+
+Json RunObjectCommand(const Fields& in, Session* session) {
+  const Objects objects = session->client->objects(in.collection());
+  const ObjectOptions options{in.call(), in.Number("offset"), in.Number("length")};
+  const std::string name = in.Bytes("name");
+  if (in.op() == "object_put") return RunPut(in, objects);
+  if (in.op() == "object_get") {
+    std::ofstream file(in.Text("path"), std::ios::binary);
+    return Answer(objects.GetTo(name, file, options), ShowObject);
+  }
+  if (in.op() == "object_stat") return Answer(objects.Stat(name, options), ShowObject);
+  if (in.op() == "object_delete") {
+    return Answer(objects.Delete(name, in.IfGiven("expected_version"), in.call()),
+                  ShowObjectResult);
+  }
+  if (in.op() != "object_list") return nullptr;
+  return session->Open(in, objects.List(in.Bytes("prefix"), options), ShowObject);
+}
+
+Json RunTimeseriesCommand(const Fields& in, Session* session) {
+  const Timeseries timeseries = session->client->timeseries(in.collection());
+  const std::string prefix = in.Text("metric_prefix");
+  if (in.op() == "timeseries_record") return RunRecord(in, timeseries);
+  if (in.op() == "timeseries_query") return RunQuery(in, timeseries);
+  if (in.op() == "timeseries_scan") {
+    return session->Open(in, timeseries.Scan(prefix, {in.call()}), ShowCell);
+  }
+  if (in.op() != "timeseries_metrics") return nullptr;
+  return Answer(timeseries.Metrics(prefix, in.call()), [](const MetricList& list) -> Json {
+    return {{"metrics", ListOf(list.metrics, ShowMetric)}};
+  });
+}
+
+}  // namespace rasputin::tests

@@ -1,0 +1,142 @@
+// The driver of librasputin. It uses the C++ header, and through it the C interface.
+
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <chrono>
+#include <cstdio>
+#include <future>
+#include <iostream>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "tests/clients/c/session.h"
+
+namespace rasputin::tests {
+namespace {
+
+Json Run(const Json& command, Session* session);
+
+Json Connect(const Fields& in, Session* session) {
+  if (session->client) session->client->Close();
+  *session = {};
+  std::string endpoints;
+  for (const Json& one : in.Get("endpoints")) {
+    endpoints += (endpoints.empty() ? "" : ",") + one.get<std::string>();
+  }
+  const Result<Client> client = Client::Connect(
+      endpoints, {in.Milliseconds("timeout_ms"), in.Milliseconds("attempt_timeout_ms"),
+                  in.Milliseconds("silence_timeout_ms"), in.Text("certs_dir"),
+                  in.Text("token_file"), in.Flag("routing")});
+  if (!client) return Failure(client.error());
+  session->client = *client;
+  return Ok(nullptr);
+}
+
+Json TakeItems(const Fields& in, Session* session) {
+  Json result = {{"items", Json::array()}, {"ended", false}};
+  while (result["items"].size() < in.Number("count") && result["ended"] == false) {
+    const Json item = session->next_item();
+    if (item.contains("ok")) {
+      result["items"].push_back(item["ok"]);
+      continue;
+    }
+    result["ended"] = true;
+    if (item.is_null()) break;
+    if (item["error"]["cancelled"] == true && in.Has("cancel_after_ms")) return item;
+    result["error"] = item["error"];
+  }
+  return Ok(std::move(result));
+}
+
+Json RunInParallel(const Fields& in, Session* session) {
+  std::vector<std::future<Json>> running;
+  for (const Json& command : in.Get("commands")) {
+    running.push_back(std::async(std::launch::async, Run, std::cref(command), session));
+  }
+  Json answers = Json::array();
+  for (std::future<Json>& one : running) answers.push_back(one.get());
+  return Ok(std::move(answers));
+}
+
+Json RunInChild(const Fields& in, Session* session) {
+  std::FILE* const file = std::tmpfile();
+  const pid_t child = fork();
+  if (child == 0) {
+    const Json answers =
+        ListOf(in.Get("commands"), [&](const Json& command) { return Run(command, session); });
+    *session = {};  // Freeing the handles must not disturb the parent.
+    std::fputs(answers.dump().c_str(), file);
+    _exit(std::fclose(file));
+  }
+  waitpid(child, nullptr, 0);
+  std::rewind(file);
+  Json answers = Json::parse(file);
+  std::fclose(file);
+  return Ok(std::move(answers));
+}
+
+Json RunCollectionCommand(const Fields& in, Session* session) {
+  if (in.op() == "drop_collection") {
+    return Answer(session->client->DropCollection(in.collection(), in.call()));
+  }
+  if (in.op() != "create_collection") return nullptr;
+  const std::map<std::string, CollectionType> types = {{"kv", CollectionType::kKv},
+                                                       {"log", CollectionType::kLog},
+                                                       {"object", CollectionType::kObject},
+                                                       {"timeseries", CollectionType::kTimeseries}};
+  return Answer(session->client->CreateCollection(
+      in.collection(), types.at(in.Text("type")),
+      {in.call(), static_cast<std::uint32_t>(in.Number("partitions"))}));
+}
+
+Json Dispatch(const Fields& in, Session* session) {
+  const std::string op = in.op();
+  if (op == "hello") return Ok({{"runtime", rasputin_runtime()}, {"fork", "unused"}});
+  if (op == "connect") return Connect(in, session);
+  if (op == "next") return TakeItems(in, session);
+  if (op == "parallel") return RunInParallel(in, session);
+  if (op == "fork") return RunInChild(in, session);
+  if (op == "stop") {
+    session->next_item = nullptr;
+    return Ok(nullptr);
+  }
+  if (!session->client) return Failure({Code::kInternal, "the driver has no client"});
+  if (op == "close") {
+    session->client->Close();
+    return Ok(nullptr);
+  }
+  for (const auto group :
+       {RunKeyCommand, RunTransactionCommand, RunChangeCommand, RunLeaseCommand,
+        RunCollectionCommand, RunLogCommand, RunObjectCommand, RunTimeseriesCommand}) {
+    if (Json answer = group(in, session); !answer.is_null()) return answer;
+  }
+  return Failure({Code::kInternal, "the driver has no command " + op});
+}
+
+Json Run(const Json& command, Session* session) {
+  const Cancellation cancellation =
+      command["op"] == "next" ? session->items_cancellation : Cancellation();
+  const Fields in(command, {{}, cancellation});
+  if (!in.Has("cancel_after_ms")) return Dispatch(in, session);
+  std::future<Json> running = std::async(std::launch::async, Dispatch, std::cref(in), session);
+  const std::chrono::milliseconds patience(in.Number("cancel_after_ms"));
+  if (running.wait_for(patience) == std::future_status::timeout) cancellation.Cancel();
+  Json answer = running.get();
+  if (!answer.contains("error") || answer["error"]["cancelled"] == false) return answer;
+  return {{"cancelled", true}};
+}
+
+}  // namespace
+}  // namespace rasputin::tests
+
+int main() {
+  using rasputin::tests::Json;
+  std::ios::sync_with_stdio(false);
+  rasputin::tests::Session session;
+  for (std::string line; std::getline(std::cin, line);) {
+    const Json answer = rasputin::tests::Run(Json::parse(line), &session);
+    std::cout << answer.dump(-1, ' ', false, Json::error_handler_t::replace) << std::endl;
+  }
+}

@@ -1,0 +1,270 @@
+// Carries out the driver's commands for keys, transactions, changes and leases.
+
+#include <future>
+#include <string>
+#include <vector>
+
+#include "tests/clients/c/session.h"
+
+namespace rasputin::tests {
+namespace {
+
+Json ShowState(const std::optional<Entry>& entry) {
+  if (!entry) return nullptr;
+  return {{"key", Encode(entry->key)},
+          {"value", Encode(entry->value)},
+          {"version", entry->version},
+          {"expires", entry->expires},
+          {"lease", entry->lease}};
+}
+
+Json ShowOutcome(const Fields& operation, const Outcome& outcome) {
+  if (operation.op() == "get" && !outcome.found) return nullptr;
+  return {{"key", Encode(operation.key())},
+          {"success", outcome.success},
+          {"found", outcome.found},
+          {"early", outcome.early},
+          {"value_omitted", outcome.value_omitted},
+          {operation.op() == "delete" ? "previous_value" : "value", Encode(outcome.value)},
+          {"version", outcome.version},
+          {"previous_version", outcome.previous_version},
+          {"expires", outcome.expires},
+          {"lease", outcome.lease}};
+}
+
+Json AnswerTo(const Fields& operation, const Result<Outcome>& result) {
+  return result ? Ok(ShowOutcome(operation, *result)) : Failure(result.error());
+}
+
+GetOptions GetOptionsOf(const Fields& in) {
+  return {in.call(),
+          in.collection(),
+          in.Number("at"),
+          in.Milliseconds("staleness_ms"),
+          in.Number("at_least_version"),
+          in.Flag("read_index")};
+}
+
+WriteOptions WriteOptionsOf(const Fields& in) {
+  return {in.call(), in.collection(), in.Milliseconds("expires_after_ms"), in.IfGiven("lease"),
+          in.Flag("quorum")};
+}
+
+// `Target` is a client or a pipeline.
+template <typename Target>
+auto Write(const Fields& in, const WriteOptions& options, Target* target) {
+  if (in.op() == "set") return target->Set(in.key(), in.Bytes("value"), options);
+  if (in.op() == "delete") return target->Delete(in.key(), options);
+  return target->CompareAndSet(in.key(), in.Bytes("value"), in.expected(), options);
+}
+
+std::vector<Operation> OperationsOf(const std::vector<Fields>& list) {
+  std::vector<Operation> operations;
+  for (const Fields& in : list) {
+    Operation one = Operation::Get(in.key());
+    if (in.op() == "set") one = Operation::Set(in.key(), in.Bytes("value"));
+    if (in.op() == "delete") one = Operation::Delete(in.key());
+    if (in.op() == "cas")
+      one = Operation::CompareAndSet(in.key(), in.Bytes("value"), in.expected());
+    one.expires_after = in.Milliseconds("expires_after_ms");
+    one.lease = in.IfGiven("lease");
+    one.collection = in.collection();
+    operations.push_back(std::move(one));
+  }
+  return operations;
+}
+
+template <typename Results>
+Json AnswersTo(const std::vector<Fields>& operations, const Results& results) {
+  Json answers = Json::array();
+  for (size_t i = 0; i < results.size(); ++i)
+    answers.push_back(AnswerTo(operations[i], results[i]));
+  return answers;
+}
+
+Json RunPipeline(const Fields& command, const Client& client) {
+  Result<Pipeline> pipeline = client.OpenPipeline({command.call()});
+  if (!pipeline) return Failure(pipeline.error());
+  const std::vector<Fields> operations = command.List("operations");
+  std::vector<std::future<Result<std::optional<Entry>>>> gets(operations.size());
+  std::vector<std::future<Result<Outcome>>> writes(operations.size());
+  for (size_t i = 0; i < operations.size(); ++i) {
+    const Fields& in = operations[i];
+    const std::string collection = (in.Has("collection") ? in : command).collection();
+    if (in.op() == "get") {
+      GetOptions options = GetOptionsOf(in);
+      options.collection = collection;
+      gets[i] = pipeline->Get(in.key(), options);
+    } else {
+      WriteOptions options = WriteOptionsOf(in);
+      options.collection = collection;
+      writes[i] = Write(in, options, &*pipeline);
+    }
+  }
+  Json answers = Json::array();
+  for (size_t i = 0; i < operations.size(); ++i) {
+    answers.push_back(gets[i].valid() ? Answer(gets[i].get(), ShowState)
+                                      : AnswerTo(operations[i], writes[i].get()));
+  }
+  return Ok(std::move(answers));
+}
+
+Condition ComparedBy(const Fields& in) {
+  if (in.Has("value")) return IfValue(in.Bytes("value"));
+  if (in.Has("version")) return IfVersion(in.Number("version"));
+  if (in.Flag("absent")) return IfAbsent();
+  return in.Flag("present") ? IfPresent() : Condition();
+}
+
+Json RunCommit(const Fields& command, const Client& client) {
+  CommitRequest request;
+  for (const Fields& in : command.List("comparisons")) {
+    request.comparisons.push_back({in.key(), ComparedBy(in), in.collection()});
+  }
+  request.operations = OperationsOf(command.List("operations"));
+  request.otherwise = OperationsOf(command.List("otherwise"));
+  return Answer(client.Commit(request, command.call()), [&](const CommitResult& done) -> Json {
+    const std::vector<Fields> branch = command.List(done.success ? "operations" : "otherwise");
+    return {{"success", done.success},
+            {"version", done.version},
+            {"failed_comparison", done.failed_comparison},
+            {"results", AnswersTo(branch, done.results)}};
+  });
+}
+
+constexpr char kFunctionFails[] = "the driver's function fails";
+
+Status RunStep(const Fields& step, Transaction& transaction, Json* reads) {
+  const std::string op = step.op();
+  if (op == "fail") return Error{Code::kAborted, kFunctionFails};
+  if (op == "set") transaction.Set(step.key(), step.Bytes("value"), WriteOptionsOf(step));
+  if (op == "delete") transaction.Delete(step.key(), step.collection());
+  if (op == "require") transaction.Require(step.key(), ComparedBy(step), step.collection());
+  if (op == "log_set_position") {
+    transaction.SetPosition({step.collection(), step.Bytes("stream"), step.position()});
+  }
+  if (op == "scan") {
+    const auto rows = transaction.Scan(step.interval(), step.Number("limit"), step.collection());
+    if (!rows) return rows.error();
+    reads->push_back(ListOf(*rows, [](const auto& row) -> Json {
+      return {{"key", Encode(row.first)}, {"value", Encode(row.second)}};
+    }));
+  }
+  if (op != "get" && op != "add") return {};
+  const auto value = transaction.Get(step.key(), step.collection());
+  if (!value) return value.error();
+  if (op == "get") {
+    reads->push_back(Encode(*value));
+  } else {
+    const auto sum = std::stoll(value->value_or("0")) + step.Get("amount").get<long long>();
+    transaction.Set(step.key(), std::to_string(sum), WriteOptionsOf(step));
+  }
+  return {};
+}
+
+Json RunTransaction(const Fields& command, const Client& client) {
+  int runs = 0;
+  Json reads;
+  const auto function = [&](Transaction& transaction) -> Status {
+    ++runs;
+    reads = Json::array();
+    for (const Fields& step : command.List("steps")) {
+      if (Status status = RunStep(step, transaction, &reads); !status) return status;
+    }
+    return {};
+  };
+  const Result<std::uint64_t> done = client.Transact(function, command.call());
+  if (!done && done.error().message != kFunctionFails) return Failure(done.error());
+  return Ok({{"runs", runs}, {"failed", !done}, {"reads", reads}});
+}
+
+Json ShowChanges(const ChangeBatch& batch) {
+  const Json changes = ListOf(batch.changes, [](const Change& change) -> Json {
+    return {{"key", Encode(change.key)},
+            {"value", Encode(change.value)},
+            {"version", change.version},
+            {"deleted", change.deleted}};
+  });
+  return {{"complete_to", batch.complete_to}, {"changes", changes}};
+}
+
+Json ShowLease(const LeaseInfo& info) {
+  return {{"ttl_ms", info.ttl.count()},
+          {"remaining_ms", info.remaining.count()},
+          {"keys", ListOf(info.keys, [](const LeasedKey& one) { return Encode(one.key); })}};
+}
+
+}  // namespace
+
+Json RunKeyCommand(const Fields& in, Session* session) {
+  const Client& client = *session->client;
+  const std::string op = in.op();
+  if (op == "get") return Answer(client.Get(in.key(), GetOptionsOf(in)), ShowState);
+  if (op == "set" || op == "cas" || op == "delete") {
+    return AnswerTo(in, Write(in, WriteOptionsOf(in), &client));
+  }
+  if (op == "batch") {
+    const std::vector<Fields> operations = in.List("operations");
+    return Answer(client.Batch(OperationsOf(operations), {in.call(), in.collection()}),
+                  [&](const auto& results) { return AnswersTo(operations, results); });
+  }
+  if (op == "pipeline") return RunPipeline(in, client);
+  if (op != "scan") return nullptr;
+  ScanOptions options{in.call(), in.collection(), in.Number("limit")};
+  options.page_size = static_cast<std::uint32_t>(in.Number("page_size"));
+  options.keys_only = in.Flag("keys_only");
+  options.snapshot = in.Flag("snapshot");
+  options.at = in.Number("at");
+  return session->Open<Entry>(in, client.Scan(in.interval(), options), ShowState);
+}
+
+Json RunTransactionCommand(const Fields& in, Session* session) {
+  if (in.op() == "commit") return RunCommit(in, *session->client);
+  if (in.op() == "transaction") return RunTransaction(in, *session->client);
+  if (in.op() != "snapshot") return nullptr;
+  const std::vector<Span> spans(1, Span{in.interval(), in.collection()});
+  return Answer(
+      session->client->Snapshot(spans, {in.call(), in.Milliseconds("hold_ms"), in.Number("at")}),
+      [](std::uint64_t version) -> Json {
+        return {{"version", version}};
+      });
+}
+
+Json RunChangeCommand(const Fields& in, Session* session) {
+  const Client& client = *session->client;
+  if (in.op() == "subscribe") {
+    const SubscriptionOptions options{in.call(), in.collection(), in.Number("after"),
+                                      in.Flag("by_key"), in.Flag("keys_only")};
+    return session->Open(in, client.Subscribe(in.interval(), options), ShowChanges);
+  }
+  if (in.op() == "watch") {
+    return session->Open(in, client.Watch(in.key(), {in.call(), in.collection()}), ShowState);
+  }
+  if (in.op() != "wait_for_change") return nullptr;
+  const WaitOptions options{in.call(), in.collection(), in.Number("after")};
+  const Duration wait = in.Has("wait_ms") ? in.Milliseconds("wait_ms") : kForever;
+  return Answer(in.Has("key") ? client.WaitForChange(in.key(), wait, options)
+                              : client.WaitForChangeIn(in.interval(), wait, options),
+                [](const WaitResult& done) -> Json {
+                  return {{"changed", done.changed}, {"version", done.version}};
+                });
+}
+
+Json RunLeaseCommand(const Fields& in, Session* session) {
+  const std::string op = in.op();
+  if (op == "lease_grant") {
+    Result<Lease> lease = session->client->GrantLease(in.Milliseconds("ttl_ms"), in.call());
+    if (!lease) return Failure(lease.error());
+    return Ok({{"lease", session->lease.emplace(std::move(*lease)).id()}});
+  }
+  if (op == "lease_describe") {
+    return Answer(session->client->DescribeLease(in.Number("lease"), in.call()), ShowLease);
+  }
+  if (op == "lease_lost") return Ok(!session->lease->WaitForLoss(in.Milliseconds("wait_ms")));
+  if (op == "lease_revoke") return Answer(session->lease->Revoke(in.call()));
+  if (op != "lease_abandon") return nullptr;
+  session->lease->Abandon();
+  return Ok(nullptr);
+}
+
+}  // namespace rasputin::tests

@@ -1,0 +1,117 @@
+#!/bin/bash
+# Builds, checks and installs librasputin, and runs its driver. See ../README.md for the verbs.
+#
+# The further verb `baseline` rewrites client/c/librasputin.abi, after the interface has grown.
+set -euo pipefail
+here="$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
+root="$(realpath "$here/../../..")"
+library="$root/client/c"
+caches="${XDG_CACHE_HOME:-$HOME/.cache}/rasputin-tools/clients"
+cache="${RASPUTIN_CLIENT_CACHE:-$caches/c}"
+warnings=(-Wall -Wextra -Wpedantic -Werror)
+
+prepare() {
+  local build
+  build="$("$library/build.sh")"
+  # The programs find an installation through its CMake package, as a user's would.
+  cmake --install "$build" --prefix "$cache/installed"
+  grep -qsxF "CMAKE_HOME_DIRECTORY:INTERNAL=$here" "$cache/programs/CMakeCache.txt" ||
+    rm -rf "$cache/programs"
+  cmake -S "$here" -B "$cache/programs" "-DCMAKE_PREFIX_PATH=$cache/installed"
+  cmake --build "$cache/programs"
+} >&2
+
+describe_interface() {
+  abidw --headers-dir "$library/include" --drop-private-types --exported-interfaces-only \
+    --drop-undefined-syms --no-architecture --no-comp-dir-path --no-corpus-path --no-elf-needed \
+    --no-show-locs --short-locs --type-id-style hash "$cache/library/librasputin.so"
+}
+
+lint() {
+  local strict=("${warnings[@]}" -Wconversion -Wshadow -Wcast-qual -fsyntax-only)
+  gcc -std=c99 "${strict[@]}" -Wstrict-prototypes -xc "$library/include/rasputin.h"
+  g++ -std=c++17 "${strict[@]}" -Wold-style-cast -fno-exceptions -fno-rtti \
+    -xc++ "$library/include/rasputin.hpp"
+  g++ -std=c++20 "${strict[@]}" -xc++ "$library/include/rasputin.hpp"
+  # tests/tidy looks only at .h and .cc.
+  find "$library" "$here" \( -name '*.c' -o -name '*.hpp' \) \
+    -exec clang-format --dry-run --Werror {} +
+  # The library exports what the headers declare, and nothing else.
+  diff <(nm -D --defined-only "$cache/library/librasputin.so" |
+    sed '/ A /d; s/.* //; s/@.*//' | sort) \
+    <(grep -hv -e '^ *//' -e '^static' -e '^  return' "$library"/include/rasputin/*.h |
+      grep -oP '\brasputin_\w+(?=\()' | sort)
+  describe_interface >"$cache/librasputin.abi"
+  if ! abidiff "$library/librasputin.abi" "$cache/librasputin.abi"; then
+    echo "The interface has changed. If older programs keep working, run: $0 baseline" >&2
+    exit 1
+  fi
+}
+
+install_file() {  # PROJECT PACKAGES
+  local name
+  lintian --fail-on error "$2"/librasputin*.deb
+  for name in librasputin0 librasputin-dev; do dpkg-deb --extract "$2/$name.deb" "$1/root"; done
+}
+
+# Without a build type nothing is optimized, which takes half the time.
+install_git() {  # PROJECT
+  cat >"$1/CMakeLists.txt" <<EOF
+cmake_minimum_required(VERSION 3.21)
+project(sample C CXX)
+$(sed -n '/^include(FetchContent)/,/^FetchContent_MakeAvailable/p' "$library/README.md")
+add_executable(sample \${SAMPLE})
+set_target_properties(sample PROPERTIES CXX_STANDARD 17)
+target_link_libraries(sample PRIVATE Rasputin::rasputin)
+EOF
+  echo 'int main(void) { return 0; }' >"$1/empty.c"
+  build_with_cmake "$1" "$1/empty.c"
+}
+
+build_with_cmake() {  # PROJECT FILE
+  cmake -S "$1" -B "$1/build" "-DSAMPLE=$2" -DFETCHCONTENT_UPDATES_DISCONNECTED=ON
+  cmake --build "$1/build" --parallel "${RASPUTIN_JOBS:-$(nproc)}"
+} >&2
+
+sample() {  # PROJECT FILE
+  if [[ -f "$1/CMakeLists.txt" ]]; then
+    build_with_cmake "$1" "$2"
+    exec "$1/build/sample"
+  fi
+  local compiler=(g++ -std=c++17) folder flags
+  [[ "$2" != *.c ]] || compiler=(gcc -std=c99)
+  folder="$1/root/usr/lib/$(gcc -print-multiarch)"
+  read -ra flags < <(PKG_CONFIG_LIBDIR="$folder/pkgconfig" pkg-config --cflags --libs rasputin)
+  "${compiler[@]}" "${warnings[@]}" "$2" "${flags[@]}" -o "$1/sample"
+  LD_LIBRARY_PATH="$folder" exec "$1/sample"
+}
+
+# C has no client of etcd, so the stubs of the C++ benchmark stand in.
+run_cpp() { RASPUTIN_CLIENT_CACHE="$(dirname "$cache")/cpp" "$here/../cpp/run.sh" "$@"; }
+
+case "${1:-} ${2:-}" in
+  "prepare ")
+    prepare
+    echo "driver c"
+    ;;
+  "driver c") exec "$cache/programs/driver" ;;
+  "lint ") lint ;;
+  "baseline ")
+    prepare
+    describe_interface >"$library/librasputin.abi"
+    ;;
+  "unit ") ctest --test-dir "$cache/library" --output-on-failure --no-tests=error ;;
+  "install file") install_file "${@:3}" ;;
+  "install git") install_git "${@:3}" ;;
+  "sample "*) sample "${@:2}" ;;
+  "bench prepare")
+    prepare
+    run_cpp bench prepare
+    ;;
+  "bench rasputin") exec "$cache/programs/benchmark" "${@:3}" ;;
+  "bench etcd") run_cpp "$@" ;;
+  *)
+    echo "usage: $0 VERB ...; tests/clients/README.md lists the verbs" >&2
+    exit 2
+    ;;
+esac

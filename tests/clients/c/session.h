@@ -1,0 +1,47 @@
+// Holds what the driver keeps between its commands, and declares the groups of commands.
+//
+// Commands that run in parallel use only the client.
+
+#ifndef RASPUTIN_TESTS_CLIENTS_C_SESSION_H_
+#define RASPUTIN_TESTS_CLIENTS_C_SESSION_H_
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <rasputin.hpp>
+#include <utility>
+
+#include "tests/clients/c/fields.h"
+
+namespace rasputin::tests {
+
+struct Session {
+  template <typename T, typename Show>
+  Json Open(const Fields& command, Range<T> range, Show show) {
+    items_cancellation = *command.call().cancellation;
+    next_item = [items = std::make_shared<Range<T>>(std::move(range)), show]() -> Json {
+      const std::optional<Result<T>> item = items->Next();
+      return item ? Answer(*item, show) : Json();
+    };
+    return Ok(nullptr);
+  }
+
+  std::optional<Client> client;
+  std::optional<Lease> lease;
+  // It gives the next item of the open iterator as an answer, or null at the end.
+  std::function<Json()> next_item;
+  Cancellation items_cancellation;
+};
+
+// Each of these returns the answer, or null if the command belongs to another group.
+Json RunKeyCommand(const Fields& command, Session* session);
+Json RunTransactionCommand(const Fields& command, Session* session);
+Json RunChangeCommand(const Fields& command, Session* session);
+Json RunLeaseCommand(const Fields& command, Session* session);
+Json RunLogCommand(const Fields& command, Session* session);
+Json RunObjectCommand(const Fields& command, Session* session);
+Json RunTimeseriesCommand(const Fields& command, Session* session);
+
+}  // namespace rasputin::tests
+
+#endif  // RASPUTIN_TESTS_CLIENTS_C_SESSION_H_
