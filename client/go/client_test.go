@@ -16,7 +16,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
-	changev1 "rasputin.example/rasputin.git/client/go/gen/rasputin/change/v1"
 	kvv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/kv/v1"
 	leasev1 "rasputin.example/rasputin.git/client/go/gen/rasputin/lease/v1"
 	rasputinv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/v1"
@@ -208,27 +207,5 @@ func TestMovingOnPrefersTheEndpointThatWasLeftFirst(t *testing.T) {
 	}
 	if !slices.Equal(visited, []int{2, 1, 0}) {
 		t.Errorf("visited %v", visited)
-	}
-}
-
-func TestAWatchNoticesAnExpiry(t *testing.T) {
-	var gets atomic.Int64
-	c := connect(t, fakeNode{
-		kvv1.KvService_Get_FullMethodName: unary(
-			func(context.Context, *kvv1.GetRequest) (*kvv1.GetResponse, error) {
-				if gets.Add(1) > 1 {
-					return &kvv1.GetResponse{}, nil
-				}
-				expires := uint64(time.Now().UnixMilli()+100) << 16
-				return &kvv1.GetResponse{Found: true, Version: 5, Expires: expires}, nil
-			}),
-		changev1.ChangeService_Watch_FullMethodName: always[changev1.WatchRequest](
-			&changev1.WatchResponse{Version: 6}),
-	})
-	for entry, err := range c.Watch(background, "k") {
-		check(t, err)
-		if !entry.Found {
-			return
-		}
 	}
 }

@@ -103,23 +103,19 @@ func (c *Client) poll(ctx context.Context, p plan, request *changev1.WatchReques
 func (c *Client) Watch(ctx context.Context, key string, options ...Option) iter.Seq2[Entry, error] {
 	s, err := c.settings(options, "Watch", collectionOption)
 	return iterate(cmp.Or(err, checkKey(key)), func(yield func(Entry) bool) error {
-		var shown Entry
+		var shown Version
 		var waited WaitResult
 		for first := true; ; first = false {
 			entry, err := c.get(ctx, &s, key)
 			if err != nil {
 				return err
 			}
-			if (first || entry.Version != shown.Version) && !yield(entry) {
+			if (first || entry.Version != shown) && !yield(entry) {
 				return nil
 			}
-			shown, shown.Value = entry, nil
+			shown = entry.Version
 			next := s
 			next.after = uint64(max(entry.ReadVersion, entry.Version, waited.Version, 1))
-			if entry.Expires != 0 { // An expiry is no change, so nothing else would end the wait.
-				next.given |= maxWaitOption
-				next.maxWait = time.Until(entry.Expires.Time())
-			}
 			waited, err = c.wait(ctx, &next,
 				&changev1.WatchRequest{Collection: s.collection, Key: []byte(key)})
 			if err != nil {

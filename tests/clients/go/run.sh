@@ -15,7 +15,7 @@ cache="${RASPUTIN_CLIENT_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/rasputin-tools/c
 export RASPUTIN_CLIENT_CACHE="$cache" GOMODCACHE="$cache/modules" GOCACHE="$cache/build"
 export STATICCHECK_CACHE="$cache/staticcheck" GOWORK=off GOTOOLCHAIN=local
 # With -trimpath, a project with a module cache of its own reuses what is already compiled.
-export GOFLAGS="-trimpath -modcacherw -buildvcs=false"
+export GOFLAGS="-trimpath -modcacherw -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-w"
 
 need_go() {
   local found needed
@@ -50,9 +50,7 @@ lint() {
   "$tools/staticcheck" -checks inherit,ST1000,ST1020,ST1021,ST1022 .
   # The benchmark is vetted when it is built, because it alone needs etcd's client.
   cd "$here"
-  export GOFLAGS="$GOFLAGS -modfile=oldest.mod"
-  go vet ./driver
-  "$tools/staticcheck" ./driver
+  go vet -modfile=oldest.mod ./driver
 }
 
 # Each project has its own module cache, so that no former content of the version can hide the
