@@ -190,9 +190,9 @@
             <artifactId>maven-javadoc-plugin</artifactId>
             <version>3.11.3</version>
             <configuration>
-              <sourcepath>${project.build.sourceDirectory}</sourcepath>
+              <excludePackageNames>rasputin.client.internal</excludePackageNames>
               <doclint>all,-missing</doclint>
-              <legacyMode>true</legacyMode>
+              <bottom>${project.name} ${project.version}</bottom>
               <detectOfflineLinks>false</detectOfflineLinks>
               <additionalJOption>-J-XX:TieredStopAtLevel=1</additionalJOption>
             </configuration>

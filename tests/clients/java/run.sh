@@ -17,7 +17,10 @@ mkdir -p "$build"
 
 maven() { mvn -q -B "$@" >&2; }
 
-compile() { javac "${quick[@]/#/-J}" -proc:none -encoding UTF-8 -Xlint:all,-classfile -Werror "$@"; }
+# gRPC's classes carry annotations whose own classes are optional, hence -classfile.
+compile() {
+  javac "${quick[@]/#/-J}" -proc:none -encoding UTF-8 -Xlint:all,-classfile -Werror "$@"
+}
 
 # Prints a property of the library's pom, outside of its profiles.
 property() { sed -n "s|.*<$1>\([0-9.]*\)<.*|\1|p" "$library/pom.xml"; }
