@@ -19,12 +19,23 @@ module Rasputin
     end
 
     def test_timeouts_at_any_moment_leave_the_client_working
-      400.times do |round|
-        Timeout.timeout(0.00001 * (round + 1)) { loop { @client.set("k", "v") } }
-      rescue Timeout::Error
-        GC.start if (round % 100).zero?
+      storm = lambda do
+        (1..200).each do |round|
+          Timeout.timeout(0.00002 * round) { loop { @client.set("k", "v") } }
+        rescue Timeout::Error
+          GC.start if (round % 100).zero?
+        end
       end
+      Thread.new { storm.call }.tap { storm.call }.join
       assert_equal "v", @client.get("k").value
+    end
+
+    def test_an_interrupt_that_the_user_defers_lets_the_call_go_on
+      thread = hanging { Thread.handle_interrupt(IOError => :never) { @client.get("hang") } }
+      assert_grows("hung") { thread.raise(IOError) }
+      assert_predicate thread, :alive?
+      @client.close
+      assert_raises(IOError) { thread.join }
     end
 
     def test_an_interrupted_transaction_does_not_run_again

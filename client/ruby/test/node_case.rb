@@ -52,8 +52,8 @@ module Rasputin
     # Returns the output of a program that has a client, and that must end well.
     def run_program(text, *options)
       program = "require 'rasputin'; client = Rasputin::Client.new('#{endpoint}')\n#{text}"
-      Open3.popen2e(*RUBY, *options, "-e", program) do |_, output, child|
-        Process.kill(:KILL, child.pid) unless child.join(PATIENCE)
+      Open3.popen2e(*RUBY, *options, "-e", program, pgroup: true) do |_, output, child|
+        Process.kill(:KILL, -child.pid) unless child.join(PATIENCE)
         output.read.tap { |printed| assert_predicate child.value, :success?, printed }
       end
     end

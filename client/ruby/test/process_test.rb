@@ -10,14 +10,21 @@ module Rasputin
   class ProcessTest < NodeCase
     API = File.expand_path("../../../api", __dir__)
     IN_CHILD = <<~RUBY
-      def in_child
-        Process.wait(fork { begin; yield; puts "ok"; rescue Rasputin::Error; puts $!.class; end })
+      $stdout.sync = true
+      def in_child(ending = :exit!)
+        Process.wait(fork do
+          begin; yield; puts "ok"; rescue Rasputin::Error; puts $!.class; end
+          send(ending, 0)
+        end)
         abort unless $?.success?
       end
     RUBY
 
     def test_a_client_of_the_master_works_in_its_workers
-      assert_equal "ok\nok\n", run_program("#{IN_CHILD}2.times { in_child { client.get('k') } }")
+      assert_equal "ok\nok\n", run_program(<<~RUBY)
+        #{IN_CHILD}
+        2.times { in_child(:exit) { client.get("k") } }
+      RUBY
     end
 
     def test_a_child_of_a_user_of_grpc_fails_clearly_and_leaves_its_parent_working
@@ -46,6 +53,7 @@ module Rasputin
 
     def test_signals_end_a_call_only_if_they_raise
       assert_equal "trapped\ninterrupted\nworks\n", run_program(<<~RUBY)
+        trap(:INT, "DEFAULT") # A shell lets its background jobs ignore it.
         trap(:USR1) { puts "trapped" }
         Thread.new { %i[USR1 INT].each { |name| sleep 0.2; Process.kill(name, Process.pid) } }
         begin; client.get("hang"); rescue Interrupt; puts "interrupted"; end
@@ -60,8 +68,9 @@ module Rasputin
         client.pipeline.set("hang", "v")
         client.subscribe(prefix: "hang").next
         Thread.new { client.grant_lease(60) { client.subscribe(prefix: "hang").to_a } }
+        Thread.new { client.get("hang") }
         Thread.new { client.objects("o").put("hang", "x" * (2 << 20)) }
-        sleep 0.01 until client.get("count/hung").value.to_i >= #{count("hung") + 4}
+        sleep 0.01 until client.get("count/hung").value.to_i >= #{count("hung") + 5}
       RUBY
     end
 

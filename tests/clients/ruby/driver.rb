@@ -62,6 +62,7 @@ class Driver
     IO.pipe do |reader, writer|
       child = Process.fork do
         writer.write(JSON.generate(command.list(:commands).map { |one| answer(one) }))
+        exit!(0) # The README says why.
       end
       writer.close
       JSON.parse(reader.read).tap { Process.wait(child) }

@@ -24,7 +24,7 @@ module Rasputin
 
       # Sends the only request, and returns the bytes of the only response or a Failure.
       def exchange(request, metadata)
-        result = wait(nil) do
+        result = wait_for_end do
           batch(SEND_INITIAL_METADATA => metadata, SEND_MESSAGE => request,
                 SEND_CLOSE_FROM_CLIENT => nil, RECV_INITIAL_METADATA => nil, RECV_MESSAGE => nil,
                 RECV_STATUS_ON_CLIENT => nil)
@@ -77,6 +77,16 @@ module Rasputin
       private
 
       def start(&) = @workers.run(&)
+
+      # If a deferred interrupt has cancelled the call but does not come, the attempt is repeated.
+      def wait_for_end(&)
+        return wait(nil, &) unless Lookout.applies?
+
+        result = @workers.lookout.watch(self, &)
+        return result unless @cancelled
+
+        @scope.cancelled? ? Failure.closed(sent: true) : Failure.interrupted
+      end
 
       # Runs the block in a worker. Whatever ends the wait early ends the call too.
       def wait(seconds)

@@ -66,6 +66,10 @@ module Rasputin
               verdict: sent ? ABANDONED : REFUSED, closed: true)
         end
 
+        def interrupted
+          new(:cancelled, nil, "the call was interrupted", verdict: Verdict.new(:yes, true, false))
+        end
+
         def silent = new(:deadline_exceeded, nil, "the node has not answered in time")
 
         def broken = new(:unavailable, nil, "the node has ended the call too early")

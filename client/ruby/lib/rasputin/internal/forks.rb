@@ -7,8 +7,8 @@ module Rasputin
     # The gem binds itself to the process that makes the first channel or credentials.
     module Forks
       ADVICE = "gRPC was used before this process was forked, and does not work in the child; " \
-               "make the first call after the fork, or use GRPC.prefork and GRPC.postfork_child " \
-               "with GRPC_ENABLE_FORK_SUPPORT=1 if your grpc gem has them"
+               "end this child with exit!, and make the first call after the fork, or use " \
+               "GRPC.prefork with GRPC_ENABLE_FORK_SUPPORT=1 if your grpc gem has it"
       @first_user = nil
       @inherited = []
 

@@ -6,8 +6,8 @@ module Rasputin
   module Internal
     # An interrupt that reaches a thread in Call#run_batch of the gem abandons an operation that
     # gRPC still owns. The call goes on, and freeing it can crash the process. A mask would not
-    # help the main thread, where handlers of signals raise all the same. So only these threads
-    # enter run_batch, with all interrupts deferred, and every other thread waits in Ruby.
+    # help the main thread, where handlers of signals raise all the same. So these threads
+    # enter run_batch, with all interrupts deferred, and others wait in Ruby or under the Lookout.
     #
     # At its end a process kills all threads. Those that wait cancel their calls, which lets the
     # workers return and die. It is thread-safe.
@@ -16,7 +16,10 @@ module Rasputin
       DEFERRED = { ::Object => :never }.freeze
       IMMEDIATE = { ::Object => :immediate }.freeze
 
+      attr_reader :lookout
+
       def initialize
+        @lookout = Lookout.new
         @lock = Mutex.new
         @wake = ConditionVariable.new
         @jobs = []
