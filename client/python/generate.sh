@@ -1,0 +1,8 @@
+#!/bin/bash
+# Writes src/rasputin/blocking from src/rasputin/aio. With --check, it only compares.
+#
+# It takes ruff from the tools that the suite pins, because another version may format differently.
+set -euo pipefail
+here="$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
+tools="$("$here/../../tests/clients/python/run.sh" tools)"
+exec /usr/bin/python3 -B "$here/make_blocking.py" "$tools/ruff" "$@"

@@ -1,0 +1,155 @@
+"""Checks the user's arguments, and converts them to what the API takes [L-7] [L-9]."""
+
+import datetime
+import math
+from typing import Protocol
+
+from rasputin.errors import InvalidArgumentError
+
+KEY_BYTES_MAX = 8 << 10
+VALUE_BYTES_MAX = 4 << 20
+REQUEST_BYTES_MAX = 16 << 20
+BATCH_OPERATIONS_MAX = 1024
+
+_EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
+_MILLISECOND = datetime.timedelta(milliseconds=1)
+# Longer timeouts overflow the clocks of gRPC and of locks.
+_TIMEOUT_MAX = 365 * 86400.0
+
+
+class _HasId(Protocol):
+    @property
+    def id(self) -> int: ...
+
+
+Data = str | bytes | bytearray | memoryview
+"""Bytes, or text that is taken as UTF-8."""
+Duration = float | datetime.timedelta
+"""Seconds, or a timedelta."""
+Time = float | datetime.datetime
+"""Seconds since 1970, or a datetime. One without a time zone is local time."""
+LeaseOrId = int | _HasId
+"""A lease, or its id."""
+
+
+def as_bytes(data: Data) -> bytes:
+    """Returns bytes that the user cannot change any more."""
+    if isinstance(data, bytes):
+        return data
+    if isinstance(data, str):
+        try:
+            return data.encode()
+        except UnicodeEncodeError:
+            raise InvalidArgumentError("the text is not valid Unicode; pass bytes") from None
+    if isinstance(data, bytearray | memoryview):
+        return bytes(data)
+    raise TypeError(f"expected str or bytes, not {type(data).__name__}")
+
+
+def too_large(what: str, size: int, limit: int) -> InvalidArgumentError:
+    """Returns the error that names a size and its limit."""
+    return InvalidArgumentError(f"the {what} has {size} bytes, but the limit is {limit} bytes")
+
+
+def key(data: Data) -> bytes:
+    """Returns a key."""
+    data = as_bytes(data)
+    if not data:
+        raise InvalidArgumentError(f"the key has 0 bytes, but needs 1 to {KEY_BYTES_MAX} bytes")
+    if len(data) > KEY_BYTES_MAX:
+        raise too_large("key", len(data), KEY_BYTES_MAX)
+    return data
+
+
+def value(data: Data) -> bytes:
+    """Returns a value."""
+    data = as_bytes(data)
+    if len(data) > VALUE_BYTES_MAX:
+        raise too_large("value", len(data), VALUE_BYTES_MAX)
+    return data
+
+
+def prefix_end(prefix: bytes) -> bytes:
+    """Returns the first key behind all keys with this prefix. It is empty if there is none."""
+    stem = prefix.rstrip(b"\xff")
+    return stem[:-1] + bytes([stem[-1] + 1]) if stem else b""
+
+
+def key_after(present: bytes) -> bytes:
+    """Returns the next possible key. It is empty if there is none."""
+    return present + b"\0" if len(present) < KEY_BYTES_MAX else prefix_end(present)
+
+
+def interval(prefix: Data | None, start: Data | None, end: Data | None) -> tuple[bytes, bytes]:
+    """Returns the bounds of the keys that have the prefix and lie from start to before end."""
+    stem, first, last = (b"" if part is None else as_bytes(part) for part in (prefix, start, end))
+    for part in (stem, first, last):
+        if len(part) > KEY_BYTES_MAX:
+            raise too_large("key", len(part), KEY_BYTES_MAX)
+    return max(stem, first), min(filter(None, (prefix_end(stem), last)), default=b"")
+
+
+def number(name: str, given: int | None, *, least: int = 0, bits: int = 64) -> int:
+    """Returns a number of the API, in which 0 stands for None."""
+    if given is None:
+        return 0
+    if not least <= given < 1 << bits:
+        raise InvalidArgumentError(f"{name} is {given}, but must be {least} to {(1 << bits) - 1}")
+    return given
+
+
+def version(name: str, given: int | None) -> int:
+    """Returns a version. The API would take 0 for no condition, so that is refused [L-9]."""
+    return 0 if given is None else number(name, given, least=1)
+
+
+def partition(given: int) -> int:
+    """Returns the number of a partition."""
+    return number("partition", given, bits=32)
+
+
+def lease_id(lease: LeaseOrId | None) -> int:
+    """Returns the id of a lease."""
+    return version("lease", lease if lease is None or isinstance(lease, int) else lease.id)
+
+
+def seconds(name: str, duration: Duration) -> float:
+    """Returns a time to wait."""
+    return min(_seconds(name, duration), _TIMEOUT_MAX)
+
+
+def timeout(name: str, duration: Duration) -> float:
+    """Returns a timeout in seconds."""
+    result = seconds(name, duration)
+    if not result:
+        raise InvalidArgumentError(f"{name} must be more than 0")
+    return result
+
+
+def _seconds(name: str, duration: Duration) -> float:
+    result = duration.total_seconds() if isinstance(duration, datetime.timedelta) else duration
+    if not result >= 0:
+        raise InvalidArgumentError(f"{name} must not be negative")
+    return result
+
+
+def milliseconds(name: str, duration: Duration | None) -> int:
+    """Rounds a duration up. Only None gives 0, which the API takes for "never" or a default."""
+    if duration is None:
+        return 0
+    # The inner rounding removes the error of binary fractions: 0.07 * 1000 is more than 70.
+    return max(1, math.ceil(round(min(_seconds(name, duration) * 1000, 2.0**63), 6)))
+
+
+def time_ms(name: str, time: Time | None) -> int:
+    """Returns the milliseconds since 1970. Only None gives 0."""
+    if time is None:
+        return 0
+    if isinstance(time, datetime.datetime):
+        return max(1, number(name, (time.astimezone(datetime.UTC) - _EPOCH) // _MILLISECOND))
+    return max(1, math.floor(round(min(_seconds(name, time) * 1000, 2.0**63), 2)))
+
+
+def datetime_of(since_1970_ms: int) -> datetime.datetime:
+    """Returns a time of the API in UTC."""
+    return _EPOCH + since_1970_ms * _MILLISECOND

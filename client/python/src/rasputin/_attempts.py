@@ -1,0 +1,98 @@
+"""Decides whether a call is repeated, after which wait, and how it ends [L-2] [L-5] [L-6].
+
+This module sends nothing and does not wait. An Attempts belongs to one call.
+"""
+
+import random
+import time
+from collections.abc import Sequence
+
+from rasputin._failure import Failure, NoConnection, Repeat
+from rasputin.errors import Code, RasputinError
+
+_FIRST_WAIT = 0.004
+_WAIT_MAX = 0.4
+_ATTEMPT_MIN = 0.05
+_OVERLOADS_MAX = 5
+
+# The generator of the module `random` belongs to the program, and its state survives a fork.
+_random = random.SystemRandom()
+
+
+def next_wait(waits: int, advice: float, left: float, most: float = _WAIT_MAX) -> float | None:
+    """Returns the seconds before a repeat that follows so many waits, or None if the call ends."""
+    if advice >= left:
+        return None
+    backoff: float = min(_FIRST_WAIT * 2 ** min(waits, 16), most) * _random.uniform(0.5, 1)
+    advised = advice * _random.uniform(1, 1.5)
+    return max(advice, min(max(backoff, advised), left / 2))
+
+
+class Attempts:
+    """The deadline of a call, and what its attempts have met so far."""
+
+    # Most calls never fail, so these begin as attributes of the class.
+    last: Failure | None = None
+    unknown = False
+    # Request ids count for each user, so the write must not be repeated as another one [L-10].
+    bound_to: bytes | None = None
+    _waits = 0
+    _overloads = 0
+    _refusals = 0
+    _failed_handshakes: frozenset[str] = frozenset()
+
+    def __init__(self, endpoints: Sequence[str], timeout: float, write: bool) -> None:
+        self._endpoints = endpoints
+        self.write = write
+        self.deadline = time.monotonic() + timeout
+        self.attempt_min = min(_ATTEMPT_MIN, timeout / 8)
+
+    def note(self, failure: Failure, identity: bytes = b"") -> None:
+        """Remembers the failure of an attempt that was made with this identity."""
+        # The traceback leads back here, and that cycle would keep the user's cursor alive.
+        self.last = failure.with_traceback(None)
+        if self.write and failure.verdict.unknown:
+            self.unknown = True
+            self.bound_to = identity
+
+    def wait_after(self, failure: Failure, endpoint: str, *, renewed: bool) -> float | None:
+        """Returns the seconds before the next attempt, or None if the call ends.
+
+        `renewed` says that the attempt was refused for credentials that have since been replaced.
+        """
+        if not renewed and not self._allows(failure, endpoint):
+            return None
+        wait = next_wait(self._waits, failure.retry_after, self.deadline - time.monotonic())
+        self._waits += 1
+        return wait
+
+    def _allows(self, failure: Failure, endpoint: str) -> bool:
+        if isinstance(failure, NoConnection) and failure.handshake:
+            self._failed_handshakes |= {endpoint}
+            return len(self._failed_handshakes) < len(self._endpoints)
+        repeat = failure.verdict.repeat
+        if repeat is Repeat.OVERLOAD:
+            self._overloads += 1
+            return self._overloads < _OVERLOADS_MAX
+        if repeat is Repeat.EACH_ENDPOINT:
+            self._refusals += 1
+            return self._refusals < len(self._endpoints)
+        return repeat is Repeat.YES
+
+    def may_use(self, identity: bytes) -> bool:
+        """Tells whether the next attempt may be made with this identity."""
+        return self.bound_to is None or self.bound_to == identity
+
+    def error(self) -> RasputinError:
+        """Returns the error with which the call ends."""
+        failure = self.last
+        if failure is None:
+            failure = Failure(Code.DEADLINE_EXCEEDED, "the time ran out before the call was sent")
+        elif isinstance(failure, NoConnection):
+            problem = "the TLS handshake failed" if failure.handshake else "no node answered"
+            advice = "check certs_dir and the nodes' names" if failure.handshake else "check them"
+            failure = NoConnection(
+                f"{problem} at {', '.join(self._endpoints)}, so {advice}; "
+                f"the last cause: {failure.message}"
+            )
+        return failure.error(unknown=self.unknown)

@@ -1,0 +1,214 @@
+"""The operations of a pipeline that have no result: their queues, numbers, repeats and timeouts.
+
+This module sends nothing and does not wait, and a Backlog is not thread-safe. An open operation is
+in exactly one place: in a queue, on the stream, or waiting for the time of its repeat.
+"""
+
+import collections
+import math
+import time
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from rasputin import _failure, _kv_messages
+from rasputin import _protocol as protocol
+from rasputin._attempts import Attempts
+from rasputin._failure import Closed, Failure, NoConnection
+from rasputin._protocol import Message
+from rasputin._request_ids import Numbering, now_ms
+
+_MESSAGE_OPERATIONS_MAX = 256
+_MESSAGE_BYTES_MAX = 256 << 10
+_OPEN_OPERATIONS_MAX = 4096
+_OPEN_BYTES_MAX = 16 << 20
+# The id of an operation, its request id and their tags take at most so many bytes.
+_ENVELOPE_BYTES = 64
+# A look at all timers takes long, so it happens at most this often.
+_CHECK_EVERY_SECONDS = 0.004
+
+
+class Operation(Attempts):
+    """A call in a pipeline."""
+
+    id = 0
+    sequence = 0
+    done = False
+    sent_at = 0.0
+    repeat_at = math.inf
+
+    def __init__(
+        self, endpoints: Sequence[str], timeout: float, kind: str, request: Message, future: Any
+    ) -> None:
+        Attempts.__init__(self, endpoints, timeout, kind != "get")
+        self.kind = kind
+        self.request = request
+        self.size: int = request.ByteSize() + _ENVELOPE_BYTES
+        self.future = future
+
+
+# It tells the client of a failure, and returns whether there are newer credentials.
+Blame = Callable[[Failure], bool]
+
+
+class Backlog:
+    """The state of a pipeline."""
+
+    def __init__(self, attempt_timeout: float) -> None:
+        self._attempt_timeout = attempt_timeout
+        self._numbering = Numbering()
+        self._count = 0
+        self._bytes = 0
+        self._unnumbered: collections.deque[Operation] = collections.deque()
+        self._ready: collections.deque[Operation] = collections.deque()
+        # The stream owes these results, oldest first. It may owe one whose timeout has passed.
+        self.sent: dict[int, Operation] = {}
+        # An operation stays here, in the order of the ids, until its future is settled.
+        self.open: dict[int, Operation] = {}
+        # These have ended, and their futures must be settled outside of any lock.
+        self.outcomes: list[tuple[Operation, object]] = []
+        self.last_id = 0
+        self.next_check = math.inf
+        self.endpoint = ""
+        self.identity = b""
+        self.connecting = False
+
+    def has_room(self) -> bool:
+        """Tells whether a further operation may start."""
+        return self._count < _OPEN_OPERATIONS_MAX and self._bytes < _OPEN_BYTES_MAX
+
+    def has_work(self) -> bool:
+        """Tells whether there is something to send."""
+        return bool(self._ready or (self._unnumbered and self._numbering.has_room(1)))
+
+    def add(self, operation: Operation) -> None:
+        """Starts an operation."""
+        operation.id = self.last_id = self.last_id + 1
+        self.open[operation.id] = operation
+        self._count += 1
+        self._bytes += operation.size
+        (self._unnumbered if operation.write else self._ready).append(operation)
+        if operation.deadline < self.next_check:
+            self.next_check = operation.deadline
+
+    def take_message(self) -> Message:
+        """Returns a PipelineRequest with what is ready. It may have no operations."""
+        now, issued_at_ms = time.monotonic(), now_ms()
+        message = protocol.PIPELINE.request()
+        add = message.operations.add
+        count = size = 0
+        deadline = now
+        while count < _MESSAGE_OPERATIONS_MAX and self.has_work():
+            queue = self._ready or self._unnumbered
+            if count and size + queue[0].size > _MESSAGE_BYTES_MAX:
+                break
+            operation = queue.popleft()
+            if not self._may_send(operation, now):
+                continue
+            if queue is self._unnumbered:
+                request_id = operation.request.request_id
+                operation.sequence = self._numbering.begin(request_id, 1, issued_at_ms)
+            getattr(add(id=operation.id), operation.kind).CopyFrom(operation.request)
+            operation.sent_at = now
+            self.sent[operation.id] = operation
+            count += 1
+            size += operation.size
+            if operation.deadline > deadline:
+                deadline = operation.deadline
+        message.timeout_ms = min(math.ceil(min(deadline - now, self._attempt_timeout) * 1e3), 2**31)
+        self.next_check = min(self.next_check, now + self._attempt_timeout)
+        return message
+
+    def _may_send(self, operation: Operation, now: float) -> bool:
+        if operation.done:
+            return False
+        if (
+            operation.deadline - now < operation.attempt_min
+            or not operation.may_use(self.identity)
+            or operation.future.cancelled()
+        ):
+            self._end(operation, operation.error())
+            return False
+        return True
+
+    def take_response(self, response: Message, blame: Blame) -> None:
+        """Ends or repeats the operations that a PipelineResponse answers."""
+        for result in response.results:
+            operation = self.sent.pop(result.id, None)
+            if operation is None or operation.done:
+                continue
+            kind = operation.kind
+            if result.HasField(kind):
+                self._end(operation, _kv_messages.operation_result(kind, operation.request, result))
+                continue
+            failure = _failure.of_operation(result.error)
+            wait = self._wait_after(operation, failure, blame(failure))
+            if wait is not None:
+                self._repeat_after(operation, wait)
+
+    def take_failure(self, failure: Failure, *, renewed: bool, connected: bool) -> None:
+        """Notes that the stream broke, or that none could be opened."""
+        if connected:
+            affected = list(self.sent.values())
+            self.sent.clear()
+        else:
+            affected = [*self._ready, *self._unnumbered]
+        again = [
+            operation
+            for operation in affected
+            if not operation.done and self._wait_after(operation, failure, renewed) is not None
+        ]
+        if connected:
+            self._ready.extendleft(reversed(again))
+
+    def _wait_after(self, operation: Operation, failure: Failure, renewed: bool) -> float | None:
+        operation.note(failure, self.identity)
+        wait = operation.wait_after(failure, self.endpoint, renewed=renewed)
+        if wait is None:
+            self._end(operation, operation.error())
+        return wait
+
+    def _repeat_after(self, operation: Operation, wait: float) -> None:
+        operation.repeat_at = time.monotonic() + wait
+        self.next_check = min(self.next_check, operation.repeat_at)
+
+    def check_timers(self) -> bool:
+        """Ends and repeats what is due. Returns whether the stream owes a result for too long."""
+        now = time.monotonic()
+        oldest = next(iter(self.sent.values()), None)
+        owed_until = math.inf if oldest is None else oldest.sent_at + self._attempt_timeout
+        due = owed_until
+        for operation in self.open.values():
+            if operation.done:
+                continue
+            if operation.deadline <= now:
+                if operation.id in self.sent:
+                    operation.note(_failure.silence(now - operation.sent_at), self.identity)
+                elif self.connecting and operation.last is None:
+                    operation.note(NoConnection(f"{self.endpoint} did not answer in time"))
+                self._end(operation, operation.error())
+                continue
+            if operation.repeat_at <= now:
+                operation.repeat_at = math.inf
+                self._ready.append(operation)
+            due = min(due, operation.deadline, operation.repeat_at)
+        self._ready = collections.deque(one for one in self._ready if not one.done)
+        self._unnumbered = collections.deque(one for one in self._unnumbered if not one.done)
+        self.next_check = max(due, now + _CHECK_EVERY_SECONDS)
+        return owed_until <= now
+
+    def end_all(self, error: Exception | None = None) -> None:
+        """Ends all operations, with an error that is not their own or because of a close."""
+        for operation in self.open.values():
+            if not operation.done:
+                unknown = operation.unknown or (operation.write and operation.id in self.sent)
+                closed = Closed().error(unknown=unknown)
+                self._end(operation, closed if unknown or error is None else error)
+
+    def _end(self, operation: Operation, outcome: object) -> None:
+        operation.done = True
+        operation.request = None
+        self._count -= 1
+        self._bytes -= operation.size
+        if operation.sequence:
+            self._numbering.end(operation.sequence, 1)
+        self.outcomes.append((operation, outcome))

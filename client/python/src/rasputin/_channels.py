@@ -1,0 +1,30 @@
+"""Opens gRPC channels in the same way for the blocking client and for that of asyncio."""
+
+from typing import Any
+
+import grpc
+
+from rasputin._credentials import Credentials
+
+_OPTIONS = (
+    ("grpc.enable_retries", 0),
+    ("grpc.enable_http_proxy", 0),
+    ("grpc.max_receive_message_length", -1),
+    ("grpc.service_config_disable_resolution", 1),
+    # A new channel must not inherit the connection or the backoff of a failed one.
+    ("grpc.use_local_subchannel_pool", 1),
+    ("grpc.initial_reconnect_backoff_ms", 100),
+    ("grpc.max_reconnect_backoff_ms", 500),
+)
+
+
+def open_channel(module: Any, endpoint: str, credentials: Credentials) -> Any:
+    """Returns a channel of `grpc` or `grpc.aio`, which connects at its first call."""
+    # Without a scheme, gRPC would take a host named "unix" for one.
+    target = f"dns:///{endpoint}"
+    if not credentials.authority:
+        return module.insecure_channel(target, _OPTIONS)
+    tls = grpc.ssl_channel_credentials(
+        credentials.authority, credentials.key or None, credentials.certificate or None
+    )
+    return module.secure_channel(target, tls, _OPTIONS)

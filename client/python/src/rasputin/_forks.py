@@ -1,0 +1,80 @@
+"""Carries clients across os.fork [L-4].
+
+A child cannot use the threads and sockets of gRPC that it inherits, and gRPC's own support for
+forks hangs while other threads make calls. But gRPC shuts down with its last channel. So all
+blocking connections are closed before a fork, and both processes open new ones. The parent repeats
+the calls that this interrupts, with their request ids.
+
+grpc.aio keeps gRPC running even after its last channel, so a child of its user must not call.
+"""
+
+import os
+import threading
+import time
+import weakref
+from typing import Protocol
+
+from rasputin.errors import FailedPreconditionError
+
+# Calls get this long to end by themselves, and then this long to leave their closed channel.
+_GRACE_SECONDS = 0.05
+_LEAVE_SECONDS = 2.0
+# gRPC may finish its shutdown in a thread of its own, and offers no way to wait for that.
+_SHUTDOWN_SECONDS = 0.02
+
+
+class _Connection(Protocol):
+    def has_calls(self) -> bool: ...
+    def close(self) -> None: ...
+
+
+class _Client(Protocol):
+    def start_afresh(self) -> None: ...
+
+
+# Whoever opens or closes a blocking channel holds this lock, and so does the thread that forks.
+lock = threading.RLock()
+connections: weakref.WeakSet[_Connection] = weakref.WeakSet()
+clients: weakref.WeakSet[_Client] = weakref.WeakSet()
+# A child keeps these for ever, because their finalizers would call into its parent's gRPC.
+heirlooms: list[object] = []
+asyncio_was_used = False
+_spoiled = False
+closed_at = 0.0
+
+
+def check_usable() -> None:
+    """Fails if this process has inherited a gRPC that it cannot use."""
+    if _spoiled:
+        raise FailedPreconditionError(
+            "this process was forked after a call of rasputin.aio, which gRPC does not survive; "
+            "fork before the first such call, or use the start method 'spawn'"
+        )
+
+
+def _await_calls(open_ones: list[_Connection], seconds: float) -> None:
+    end = time.monotonic() + seconds
+    while any(connection.has_calls() for connection in open_ones) and time.monotonic() < end:
+        time.sleep(0.001)
+
+
+def _before() -> None:
+    lock.acquire()
+    open_ones = list(connections)
+    _await_calls(open_ones, _GRACE_SECONDS)
+    for connection in open_ones:
+        connection.close()
+    _await_calls(open_ones, _LEAVE_SECONDS)
+    time.sleep(max(0.0, closed_at + _SHUTDOWN_SECONDS - time.monotonic()))
+
+
+def _in_child() -> None:
+    global _spoiled
+    lock.release()
+    _spoiled = asyncio_was_used
+    for client in list(clients):
+        client.start_afresh()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(before=_before, after_in_parent=lock.release, after_in_child=_in_child)

@@ -1,0 +1,193 @@
+"""Makes calls: it finds a node, repeats attempts, and numbers writes [L-2] [L-3] [L-5].
+
+All parts of a client share its Caller. It knows nothing about the meaning of a call.
+"""
+
+import time
+from collections.abc import Awaitable, Callable, Sequence
+from typing import TypeVar
+
+from rasputin import _arguments as arguments
+from rasputin import _forks
+from rasputin._arguments import Duration
+from rasputin._attempts import Attempts
+from rasputin._credentials import CredentialFiles
+from rasputin._failure import Closed, Failure
+from rasputin._protocol import Message, Method
+from rasputin._request_ids import RequestIds
+from rasputin.aio._nodes import CONNECT_SECONDS, Link, Nodes
+from rasputin.aio._scope import Scope
+
+T = TypeVar("T")
+
+
+def encode(request: Message) -> bytes:
+    """Returns the bytes of a request that is not too large [L-7]."""
+    encoded: bytes = request.SerializeToString()
+    if len(encoded) > arguments.REQUEST_BYTES_MAX:
+        raise arguments.too_large("request", len(encoded), arguments.REQUEST_BYTES_MAX)
+    return encoded
+
+
+class Caller:
+    """The settings of a client, and its state in this process."""
+
+    def __init__(
+        self,
+        endpoints: Sequence[str],
+        files: CredentialFiles,
+        timeout: float,
+        attempt_timeout: float,
+        silence_timeout: float,
+    ) -> None:
+        self.endpoints = endpoints
+        self.timeout = timeout
+        self.attempt_timeout = attempt_timeout
+        self.silence_timeout = silence_timeout
+        self._files = files
+        self.scope = Scope()
+        self.nodes = Nodes(endpoints, files)
+        self.ids = RequestIds()
+        with _forks.lock:
+            _forks.clients.add(self)
+
+    def start_afresh(self) -> None:
+        """Replaces all that the child of a fork must not share with its parent [L-4]."""
+        closed = self.scope.ended
+        self.scope.disown()
+        _forks.heirlooms.append(self.nodes)
+        self.scope = Scope()
+        self.nodes = Nodes(self.endpoints, self._files)
+        self.ids = RequestIds()
+        if closed:
+            self.scope.end()
+
+    async def close(self) -> None:
+        """Ends all calls, workers and connections."""
+        self.scope.end()
+        await self.nodes.close()
+        await self.scope.close()
+
+    def seconds(self, timeout: Duration | None) -> float:
+        """Returns the timeout of a call."""
+        return self.timeout if timeout is None else arguments.timeout("timeout", timeout)
+
+    def patience(self, timeout: Duration | None) -> float:
+        """Returns the time of an attempt that carries the data of an object."""
+        return max(self.attempt_timeout, self.seconds(timeout) / 2)
+
+    def attempts(self, timeout: Duration | None, *, write: bool = False) -> Attempts:
+        """Begins the time of a call."""
+        return Attempts(self.endpoints, self.seconds(timeout), write)
+
+    async def run(
+        self,
+        attempts: Attempts,
+        attempt: Callable[[Link, float], Awaitable[T]],
+        scope: Scope | None = None,
+        attempt_timeout: float | None = None,
+    ) -> T:
+        """Calls `attempt` with a link and its time, until it raises no Failure or the call ends."""
+        scope = scope or self.scope
+        while not scope.ended:
+            left = attempts.deadline - time.monotonic()
+            if left < attempts.attempt_min:
+                raise attempts.error()
+            endpoint, turn = self.nodes.rotation.present
+            link = None
+            try:
+                link = await self.nodes.link(endpoint)
+                if not attempts.may_use(link.credentials.identity):
+                    raise attempts.error()
+                if not link.established:
+                    await link.establish(scope, min(left, CONNECT_SECONDS, attempt_timeout or left))
+                    left = attempts.deadline - time.monotonic()
+                    if left < attempts.attempt_min:
+                        raise attempts.error()
+                return await attempt(link, min(left, attempt_timeout or self.attempt_timeout))
+            except Failure as failure:
+                attempts.note(failure, link.credentials.identity if link else b"")
+                if scope.ended:
+                    break
+                renewed = self.nodes.blame(link, turn, failure)
+                wait = attempts.wait_after(failure, endpoint, renewed=renewed)
+                if wait is None:
+                    raise attempts.error() from None
+            await scope.pause(wait)
+        raise Closed().error(unknown=attempts.unknown)
+
+    async def call(
+        self,
+        method: Method,
+        request: Message,
+        timeout: Duration | None,
+        *,
+        write: bool = False,
+        scope: Scope | None = None,
+        attempt_timeout: float | None = None,
+    ) -> Message:
+        """Makes a single call that is safe to repeat as it is."""
+        path, encoded = method.path, encode(request)
+
+        def attempt(link: Link, seconds: float) -> Awaitable[bytes]:
+            if scope is None:
+                return link.connection.call(path, encoded, seconds)
+            return link.call(scope, path, encoded, seconds)
+
+        attempts = Attempts(self.endpoints, self.seconds(timeout), write)
+        return method.response.FromString(await self.run(attempts, attempt, scope, attempt_timeout))
+
+    async def write(
+        self,
+        method: Method,
+        request: Message,
+        timeout: Duration | None,
+        attempt_timeout: float | None = None,
+    ) -> Message:
+        """Gives a write its request id, and makes the call."""
+        ids = self.ids
+        ticket = ids.begin(request.request_id, 1)
+        try:
+            return await self.call(
+                method, request, timeout, write=True, attempt_timeout=attempt_timeout
+            )
+        finally:
+            ids.end(ticket)
+
+    async def collect(
+        self,
+        method: Method,
+        request: Message,
+        timeout: Duration | None,
+        scope: Scope,
+        *,
+        has_data: Callable[[Message], bool],
+        bytes_max: int,
+        attempt_timeout: float | None = None,
+    ) -> tuple[list[Message], bool]:
+        """Reads a part of a stream that a further call can continue.
+
+        Returns the responses, and whether the stream has ended. It is cut off at `bytes_max`. If it
+        breaks after a response with data, that counts as a success, unless it advises a wait.
+        """
+        encoded = encode(request)
+
+        async def attempt(link: Link, seconds: float) -> tuple[list[Message], bool]:
+            turn = self.nodes.rotation.present[1]
+            responses: list[Message] = []
+            size = 0
+            try:
+                with link.stream(scope, method.path, encoded, seconds) as stream:
+                    while (response := await stream.read()) is not None:
+                        responses.append(method.response.FromString(response))
+                        size += len(response)
+                        if size >= bytes_max:
+                            return responses, False
+            except Failure as failure:
+                if scope.ended or failure.retry_after or not any(map(has_data, responses)):
+                    raise
+                self.nodes.blame(link, turn, failure)
+                return responses, False
+            return responses, True
+
+        return await self.run(self.attempts(timeout), attempt, scope, attempt_timeout)

@@ -1,0 +1,142 @@
+"""The connections of a client, and the choice of the node for an attempt [L-1] [L-10].
+
+This module repeats nothing. A connection that has failed is replaced, because gRPC would wait
+longer and longer before it connects again, and would keep a dead connection for minutes.
+"""
+
+import contextlib
+from collections.abc import Iterator, Sequence
+
+from rasputin import _failure, _forks, _protocol
+from rasputin._credentials import CredentialFiles, Credentials
+from rasputin._endpoints import Rotation
+from rasputin._failure import Failure, Interrupted, NoConnection
+from rasputin.aio import _runtime as runtime
+from rasputin.aio._scope import Scope
+from rasputin.errors import Code
+
+CONNECT_SECONDS = 1.0
+
+
+class Link:
+    """A connection to a node with certain credentials."""
+
+    def __init__(self, endpoint: str, credentials: Credentials) -> None:
+        self.endpoint = endpoint
+        self.credentials = credentials
+        self.connection = runtime.Connection(endpoint, credentials)
+        # The node has answered, and no call has failed on the way since.
+        self.established = False
+        self.was_established = False
+        self.broken = False
+
+    @contextlib.contextmanager
+    def stream(
+        self, scope: Scope, path: str, request: bytes, timeout: float
+    ) -> Iterator[runtime.Stream]:
+        """Opens a call that ends with the block or with the scope."""
+        stream = self.connection.open(path, request, timeout)
+        try:
+            scope.at_end(stream.cancel)
+            yield stream
+        finally:
+            scope.forget(stream.cancel)
+            stream.cancel()
+
+    async def call(self, scope: Scope, path: str, request: bytes, timeout: float) -> bytes:
+        """Makes a single call that ends with the scope."""
+        with self.stream(scope, path, request, timeout) as stream:
+            response = await stream.read()
+            if response is None:
+                raise _failure.early_end()
+            await stream.read()
+            return response
+
+    async def establish(self, scope: Scope, timeout: float) -> None:
+        """Raises NoConnection unless the node answers a health check, even with a refusal."""
+        try:
+            await self.call(scope, _protocol.HEALTH_CHECK_PATH, b"", timeout)
+        except Interrupted:
+            raise Interrupted(sent=False) from None
+        except Failure as failure:
+            if failure.detail is None and failure.code is Code.DEADLINE_EXCEEDED:
+                # A first connection goes on being made.
+                self.broken = self.was_established
+                raise NoConnection(f"{self.endpoint} did not answer in {timeout:.2g} s") from None
+            if failure.detail is None and failure.code in (Code.UNAVAILABLE, Code.CANCELLED):
+                self.broken = True
+                raise NoConnection(failure.message) from None
+        self.established = self.was_established = True
+
+
+class Nodes:
+    """The links of a client in one process."""
+
+    def __init__(self, endpoints: Sequence[str], files: CredentialFiles) -> None:
+        self.rotation = Rotation(endpoints)
+        self._files = files
+        self._lock = runtime.Lock()
+        self._links: dict[str, Link] = {}
+        # These were replaced, and are closed once their calls have ended.
+        self._retired: list[Link] = []
+        self._closed = False
+
+    async def link(self, endpoint: str) -> Link:
+        """Returns the link to a node with the newest credentials. It may not be established."""
+        credentials = self._files.present()
+        link = self._links.get(endpoint)
+        if link is None or not self._serves(link, credentials):
+            link = self._replace(endpoint, credentials)
+        if self._retired:
+            await self._close_retired()
+        return link
+
+    @staticmethod
+    def _serves(link: Link, credentials: Credentials) -> bool:
+        return link.credentials is credentials and not link.broken and not link.connection.closed
+
+    def _replace(self, endpoint: str, credentials: Credentials) -> Link:
+        _forks.check_usable()
+        with self._lock:
+            if self._closed:
+                raise _failure.Closed
+            link = self._links.get(endpoint)
+            if link is not None:
+                if self._serves(link, credentials):
+                    return link
+                self._retired.append(link)
+            link = self._links[endpoint] = Link(endpoint, credentials)
+            return link
+
+    async def _close_retired(self) -> None:
+        with self._lock:
+            idle = [link for link in self._retired if link.connection.is_idle()]
+            self._retired = [link for link in self._retired if link not in idle]
+        for link in idle:
+            await link.connection.close()
+
+    def blame(self, link: Link | None, turn: int, failure: Failure) -> bool:
+        """Draws the consequences of a failure. Returns whether there are newer credentials."""
+        if link is None:
+            return False
+        if failure.code is Code.UNAUTHENTICATED and (
+            self._files.present(read_now=True) is not link.credentials
+        ):
+            return True
+        if failure.verdict.move_on:
+            if failure.detail is None:
+                link.established = False
+            self.rotation.move_on(turn)
+        return False
+
+    def is_outdated(self, link: Link) -> bool:
+        """Tells whether there are newer credentials than those of the link."""
+        return self._files.present() is not link.credentials
+
+    async def close(self) -> None:
+        """Ends all calls and connections."""
+        with self._lock:
+            self._closed = True
+            links = [*self._links.values(), *self._retired]
+        for link in links:
+            await link.connection.close()

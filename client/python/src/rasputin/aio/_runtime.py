@@ -1,0 +1,261 @@
+"""What the code of this folder needs from asyncio and from grpc.aio.
+
+`rasputin/blocking/_runtime.py` offers the same with threads. Both are written by hand.
+"""
+
+import asyncio
+import contextlib
+import inspect
+from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable, Coroutine, Iterable
+from typing import Any, Protocol, TypeVar
+
+import grpc
+
+from rasputin import _channels, _failure, _forks
+from rasputin._credentials import Credentials
+from rasputin._failure import Failure, Interrupted
+from rasputin.errors import FailedPreconditionError
+
+T = TypeVar("T")
+Future = asyncio.Future
+Worker = asyncio.Task[None]
+
+
+class _Readable(Protocol):
+    def read(self, size: int, /) -> bytes | Awaitable[bytes]: ...
+
+
+class Sink(Protocol):
+    """Takes the bytes of an object, as a binary file does. `write` may be a coroutine."""
+
+    def write(self, data: bytes, /) -> object:
+        """Takes the next bytes."""
+
+
+Source = _Readable | Iterable[bytes] | AsyncIterable[bytes]
+
+
+class Lock:
+    """Marks what must not be interleaved. Tasks only switch where they wait, so it does nothing."""
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, *_: object) -> None:
+        pass
+
+
+class Condition(Lock):
+    """Lets tasks wait for a state, as threading.Condition lets threads."""
+
+    def __init__(self, lock: Lock | None = None) -> None:
+        self._waiters: list[asyncio.Future[None]] = []
+
+    def notify_all(self) -> None:
+        """Lets all waiting tasks look again."""
+        for waiter in self._waiters:
+            if not waiter.get_loop().is_closed():
+                _wake(waiter)
+
+    async def wait_for(self, predicate: Callable[[], bool], timeout: float | None = None) -> bool:
+        """Waits until the predicate holds or the time has passed, and returns whether it holds."""
+        loop = asyncio.get_running_loop()
+        end = None if timeout is None else loop.time() + timeout
+        while not predicate():
+            if end is not None and loop.time() >= end:
+                return False
+            waiter = loop.create_future()
+            timer = None if end is None else loop.call_at(end, _wake, waiter)
+            self._waiters.append(waiter)
+            try:
+                await waiter
+            finally:
+                self._waiters.remove(waiter)
+                if timer is not None:
+                    timer.cancel()
+        return True
+
+
+def _wake(waiter: asyncio.Future[None]) -> None:
+    if not waiter.done():
+        waiter.set_result(None)
+
+
+def start(function: Callable[[], Coroutine[Any, Any, None]], name: str) -> Worker:
+    """Runs a function in the background."""
+    return asyncio.create_task(function(), name=name)
+
+
+async def join(worker: Worker) -> None:
+    """Waits for the end of a worker."""
+    if worker is not asyncio.current_task() and not worker.done():
+        await asyncio.wait([worker])
+
+
+def is_running(worker: Worker) -> bool:
+    """Tells whether a worker has not ended yet."""
+    return not worker.done()
+
+
+def new_future() -> asyncio.Future[Any]:
+    """Returns a future without a result."""
+    return asyncio.get_running_loop().create_future()
+
+
+def settle(future: asyncio.Future[Any], outcome: object) -> None:
+    """Gives a future its result or its error, unless it was cancelled."""
+    if future.done():
+        return
+    if isinstance(outcome, Exception):
+        future.set_exception(outcome)
+    else:
+        future.set_result(outcome)
+
+
+async def _use_file(method: Callable[[Any], Any], argument: object) -> Any:
+    """Calls `read` or `write`. An ordinary file may block, so a thread serves it."""
+    if inspect.iscoroutinefunction(method):
+        return await method(argument)
+    result = await asyncio.to_thread(method, argument)
+    return await result if inspect.isawaitable(result) else result
+
+
+async def chunks_of(source: Any, size: int) -> AsyncIterator[bytes]:
+    """Yields the bytes of a Source. It reads a file in parts of this size."""
+    if hasattr(source, "read"):
+        while (chunk := await _use_file(source.read, size)) not in (b"", ""):
+            yield chunk
+    elif isinstance(source, AsyncIterable):
+        async for chunk in source:
+            yield chunk
+    else:
+        for chunk in source:
+            yield chunk
+
+
+async def write(sink: Sink, data: bytes) -> object:
+    """Writes to a sink, and returns what that answers."""
+    if isinstance(sink, asyncio.StreamWriter):
+        sink.write(data)
+        await sink.drain()
+        return None
+    return await _use_file(sink.write, data)
+
+
+def _task_is_cancelled() -> bool:
+    """grpc.aio raises CancelledError also if only the call was cancelled, and not its task."""
+    task = asyncio.current_task()
+    return task is not None and task.cancelling() > 0
+
+
+class Stream:
+    """A call whose responses are read one by one. Whoever opens it must cancel it in the end."""
+
+    def __init__(self, call: Any, calls: set[Any], requests: AsyncIterator[bytes] | None) -> None:
+        self._call = call
+        self._calls = calls
+        self._cause: Failure | None = None
+        self._loop = asyncio.get_running_loop()
+        self._writer = None if requests is None else asyncio.create_task(self._write(requests))
+        calls.add(self)
+
+    async def _write(self, requests: AsyncIterator[bytes]) -> None:
+        # The reader learns why the call has ended.
+        with contextlib.suppress(grpc.RpcError, asyncio.InvalidStateError):
+            async for request in requests:
+                await self._call.write(request)
+            await self._call.done_writing()
+
+    async def read(self, timeout: float | None = None) -> bytes | None:
+        """Returns the next response, or None at the end. Silence for the timeout is a Failure."""
+        timer = None
+        if timeout is not None:
+            timer = self._loop.call_later(timeout, lambda: self.cancel(_failure.silence(timeout)))
+        try:
+            response = await self._call.read()
+        except grpc.RpcError as error:
+            raise self._cause or _failure.of_rpc(error) from None
+        except asyncio.CancelledError:
+            if self._cause is None or _task_is_cancelled():
+                raise
+            raise self._cause from None
+        finally:
+            if timer is not None:
+                timer.cancel()
+        return response if isinstance(response, bytes) else None
+
+    def cancel(self, cause: Failure | None = None) -> None:
+        """Ends the call. A read then fails with this cause."""
+        self._cause = self._cause or cause or Interrupted(sent=True)
+        self._calls.discard(self)
+        if not self._loop.is_closed():
+            self._call.cancel()
+            if self._writer is not None:
+                self._writer.cancel()
+
+
+class Connection:
+    """A channel to one node. Its calls take and give encoded messages, and raise Failure."""
+
+    def __init__(self, endpoint: str, credentials: Credentials) -> None:
+        self.closed = False
+        self._loop = asyncio.get_running_loop()
+        self._channel = _channels.open_channel(grpc.aio, endpoint, credentials)
+        self._metadata = credentials.metadata
+        self._methods: dict[str, Any] = {}
+        self._calls: set[Any] = set()
+        _forks.asyncio_was_used = True
+
+    def is_idle(self) -> bool:
+        """Tells whether no call and no stream is under way."""
+        return not self._calls
+
+    def _check(self) -> None:
+        if self.closed:
+            raise Interrupted(sent=False)
+        if asyncio.get_running_loop() is not self._loop:
+            raise FailedPreconditionError(
+                "the client belongs to the event loop of its first call; make one for each loop"
+            )
+
+    async def call(self, path: str, request: bytes, timeout: float) -> bytes:
+        """Makes a call with one request and one response."""
+        self._check()
+        method = self._methods.get(path)
+        if method is None:
+            method = self._methods[path] = self._channel.unary_unary(path)
+        call = method(request, timeout=timeout, metadata=self._metadata)
+        self._calls.add(call)
+        try:
+            response: bytes = await call
+        except grpc.RpcError as error:
+            raise _failure.of_rpc(error) from None
+        except asyncio.CancelledError:
+            if not self.closed or _task_is_cancelled():
+                raise
+            raise Interrupted(sent=True) from None
+        finally:
+            self._calls.discard(call)
+        return response
+
+    def open(self, path: str, request: bytes, timeout: float | None) -> Stream:
+        """Begins a call with one request."""
+        self._check()
+        call = self._channel.unary_stream(path)(request, timeout=timeout, metadata=self._metadata)
+        return Stream(call, self._calls, None)
+
+    def open_duplex(self, path: str, requests: AsyncIterator[bytes]) -> Stream:
+        """Begins a call that takes the next request whenever it can send one."""
+        self._check()
+        call = self._channel.stream_stream(path)(metadata=self._metadata)
+        return Stream(call, self._calls, requests)
+
+    async def close(self) -> None:
+        """Ends all calls, and the connection."""
+        if self.closed:
+            return
+        self.closed = True
+        if not self._loop.is_closed():
+            for call in list(self._calls):
+                call.cancel()
+        await self._channel.close()

@@ -1,0 +1,85 @@
+"""The lifetime of a client, pipeline, iterator, lease or upload, with all that runs for it [L-2].
+
+Ending a scope ends its streams, its pauses and the scopes within it. Its workers then end by
+themselves. Anybody may end a scope at any time.
+"""
+
+from collections.abc import Callable, Coroutine
+from typing import Any
+
+from rasputin import _forks
+from rasputin.aio import _runtime as runtime
+
+
+class Scope:
+    """Something that can be ended from outside."""
+
+    def __init__(self, parent: "Scope | None" = None) -> None:
+        self.ended = False
+        # The scope was made before a fork, and this is the child.
+        self.inherited = False
+        self._parent = parent
+        self._changed = runtime.Condition()
+        self._children: set[Scope] = set()
+        self._at_end: set[Callable[[], None]] = set()
+        self._workers: set[runtime.Worker] = set()
+        if parent is not None:
+            parent._children.add(self)
+            if parent.ended:
+                self.end()
+
+    def at_end(self, action: Callable[[], None]) -> None:
+        """Runs the action when the scope ends, or now if it has ended. It may run twice."""
+        self._at_end.add(action)
+        if self.ended:
+            action()
+
+    def forget(self, action: Callable[[], None]) -> None:
+        """Takes back an action of `at_end`."""
+        self._at_end.discard(action)
+
+    def start(self, function: Callable[[], Coroutine[Any, Any, None]], name: str) -> runtime.Worker:
+        """Starts a worker, for which this scope and those around it wait when they are closed."""
+        worker = runtime.start(function, f"rasputin-{name}")
+        scope: Scope | None = self
+        while scope is not None:
+            ended = [other for other in list(scope._workers) if not runtime.is_running(other)]
+            scope._workers.difference_update(ended)
+            scope._workers.add(worker)
+            scope = scope._parent
+        return worker
+
+    async def pause(self, seconds: float) -> None:
+        """Waits for so long, or until the scope ends."""
+        if not self.ended:
+            with self._changed:
+                await self._changed.wait_for(lambda: self.ended, seconds)
+
+    def end(self) -> None:
+        """Ends the scope without waiting."""
+        if self.inherited:
+            return
+        with self._changed:
+            self.ended = True
+            self._changed.notify_all()
+        for child in list(self._children):
+            child.end()
+        for action in list(self._at_end):
+            action()
+        self._at_end.clear()
+        if self._parent is not None:
+            self._parent._children.discard(self)
+
+    async def close(self) -> None:
+        """Ends the scope, and waits for its workers."""
+        self.end()
+        if not self.inherited:
+            for worker in list(self._workers):
+                await runtime.join(worker)
+
+    def disown(self) -> None:
+        """Ends the scope in the child of a fork, without touching a lock or a stream [L-4]."""
+        self.ended = self.inherited = True
+        _forks.heirlooms.append(self)
+        for child in self._children:
+            child.disown()

@@ -1,0 +1,88 @@
+"""The iterator over results that come in pages or in a stream."""
+
+import collections
+from collections.abc import Awaitable, Callable, Iterable
+from typing import Generic, Self, TypeVar
+
+from rasputin._failure import Closed
+from rasputin.aio._caller import Caller
+from rasputin.aio._scope import Scope
+
+T = TypeVar("T")
+
+
+class Cursor(Generic[T]):
+    """An iterator that holds calls to the cluster. It serves one reader at a time.
+
+    It begins with the first item that is asked for, or when it is entered as a context manager.
+    Leaving the block, closing the cursor or dropping it ends its calls. A wait for an item can be
+    cancelled, and the cursor goes on from there when it is asked again. An error ends it.
+    """
+
+    def __init__(self, scope: Scope, fetch: Callable[[], Awaitable[Iterable[T] | None]]) -> None:
+        # `fetch` returns the next items, or None at the end. It must not refer to the cursor.
+        self._scope = scope
+        self._fetch = fetch
+        self._items: collections.deque[T] = collections.deque()
+        self._started = False
+        self._finished = False
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> T:
+        while not self._items or self._scope.ended:
+            if self._finished:
+                raise StopAsyncIteration
+            await self._fill()
+        return self._items.popleft()
+
+    async def _fill(self) -> None:
+        try:
+            if self._scope.ended:
+                raise Closed().error()
+            items = await self._fetch()
+        except Exception:
+            closed_by_user = self._finished
+            await self.close()
+            if closed_by_user:
+                return
+            raise
+        self._started = True
+        if items is None:
+            await self.close()
+        else:
+            self._items.extend(items)
+
+    async def close(self) -> None:
+        """Ends the iteration and its calls, also while somebody waits for an item."""
+        self._finished = True
+        await self._scope.close()
+
+    async def __aenter__(self) -> Self:
+        if not self._started:
+            await self._fill()
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    def __del__(self) -> None:
+        self._scope.end()
+
+
+def paged(
+    caller: Caller, fetch_page: Callable[[Scope], Awaitable[tuple[Iterable[T], bool]]]
+) -> Cursor[T]:
+    """Returns a cursor over pages. `fetch_page` also says whether more may follow."""
+    scope = Scope(caller.scope)
+    more = True
+
+    async def fetch() -> Iterable[T] | None:
+        nonlocal more
+        if not more:
+            return None
+        items, more = await fetch_page(scope)
+        return items
+
+    return Cursor(scope, fetch)

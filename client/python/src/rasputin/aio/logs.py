@@ -1,0 +1,299 @@
+"""The calls on a collection of logs."""
+
+import time as clock
+from collections.abc import Iterable
+from typing import Any
+
+from rasputin import _arguments as arguments
+from rasputin import _kv_messages as messages
+from rasputin import _protocol as protocol
+from rasputin._arguments import Data, Duration, LeaseOrId, Time
+from rasputin._protocol import Message, Method
+from rasputin.aio._caller import Caller
+from rasputin.aio._feed import Feed
+from rasputin.aio._log_reader import LogReader
+from rasputin.aio._scope import Scope
+from rasputin.aio.cursor import Cursor, paged
+from rasputin.errors import InvalidArgumentError, NotFoundError
+from rasputin.logs import (
+    AppendResult,
+    ClaimInfo,
+    ClaimResult,
+    MemberInfo,
+    NewRecord,
+    PartitionInfo,
+    PositionInfo,
+    PositionResult,
+    Record,
+    StreamInfo,
+    partition_of,
+)
+from rasputin.operations import SetPosition
+
+# Another client may create the collection again with another number of partitions.
+_TRUST_COUNT_SECONDS = 10.0
+
+# For each collection, this has the number of partitions and when it was learnt.
+PartitionCounts = dict[str, tuple[int, float]]
+
+
+def _record_fields(record: NewRecord | Data) -> messages.Fields:
+    as_bytes = arguments.as_bytes
+    if not isinstance(record, NewRecord):
+        return {"value": as_bytes(record)}
+    headers = [{"name": as_bytes(name), "value": as_bytes(value)} for name, value in record.headers]
+    return {"key": as_bytes(record.key), "value": as_bytes(record.value), "headers": headers}
+
+
+class Logs:
+    """The streams of records in one collection. A stream needs no creation."""
+
+    def __init__(self, caller: Caller, collection: str, counts: PartitionCounts) -> None:
+        self._caller = caller
+        self._collection = collection
+        self._counts = counts
+
+    async def append(
+        self,
+        stream: Data,
+        records: Iterable[NewRecord | Data],
+        *,
+        partition: int | None = None,
+        expected_offset: int | None = None,
+        time: Time | None = None,
+        quorum: bool = False,
+        timeout: Duration | None = None,
+    ) -> AppendResult:
+        """Adds records to the end of a partition, all or none.
+
+        Args:
+            stream: The name of the stream.
+            records: Up to 1,024 records with 1 MiB in all. A plain value is a record without a key.
+            partition: Without it, the keys choose the partition, and must all choose the same.
+            expected_offset: Appends only if the first record gets this offset.
+            time: Gives copied records their original time.
+            quorum: Rules out an early answer.
+            timeout: Replaces the client's timeout.
+        """
+        if isinstance(records, str | bytes):
+            raise TypeError("records must be a list, also if there is only one")
+        request = self._request(
+            protocol.LOG_APPEND,
+            stream,
+            records=[_record_fields(record) for record in records],
+            time_ms=arguments.time_ms("time", time),
+            durability=protocol.DURABILITY_QUORUM if quorum else 0,
+        )
+        if expected_offset is not None:
+            request.expected_offset = arguments.number("expected_offset", expected_offset)
+        if partition is None:
+            partition = await self._partition_of(request.records, timeout)
+        request.partition = arguments.partition(partition)
+        try:
+            response = await self._caller.write(protocol.LOG_APPEND, request, timeout)
+        except (NotFoundError, InvalidArgumentError):
+            self._counts.pop(self._collection, None)
+            raise
+        offset = None if response.early else response.first_offset
+        return AppendResult(response.success, partition, offset, response.version, response.early)
+
+    def read(
+        self,
+        stream: Data,
+        *,
+        partition: int = 0,
+        from_offset: int | None = None,
+        from_time: Time | None = None,
+        from_end: bool = False,
+        from_group: str | None = None,
+        follow: bool = False,
+        limit: int | None = None,
+        skip_trimmed: bool = False,
+        at: int | None = None,
+        staleness: Duration | None = None,
+        at_least_version: int | None = None,
+        timeout: Duration | None = None,
+    ) -> Cursor[Record]:
+        """Returns the records of a partition in order, by default from the oldest one.
+
+        At most one of the `from_` arguments says where to begin. The read ends at the end that it
+        saw first, unless it is to `follow` new records. `limit` counts offsets. With `skip_trimmed`
+        it goes on at the oldest record instead of raising `OffsetOutOfRangeError`. The other
+        options are those of `Client.get`. The read fails when no node serves it for the timeout.
+        """
+        if (from_offset, from_time, from_end or None, from_group).count(None) < 3:
+            raise InvalidArgumentError("give at most one of the arguments that say where to begin")
+        request = self._request(
+            protocol.LOG_READ, stream, partition, follow=follow, skip_trimmed=skip_trimmed
+        )
+        request.limit = arguments.number("limit", limit)
+        if from_offset is not None:
+            request.from_offset = arguments.number("from_offset", from_offset)
+        elif from_time is not None:
+            request.from_time_ms = arguments.time_ms("from_time", from_time)
+        elif from_group is not None:
+            request.from_group = from_group
+        elif from_end:
+            request.from_end = True
+        messages.set_read_options(request, at, staleness, False, at_least_version)
+        feed = Feed(self._caller, protocol.LOG_READ, request, self._caller.seconds(timeout))
+        return Cursor(feed.scope, LogReader(feed, limit).next)
+
+    async def trim(
+        self,
+        stream: Data,
+        before: int,
+        *,
+        partition: int = 0,
+        beyond_end: bool = False,
+        timeout: Duration | None = None,
+    ) -> int:
+        """Removes the records below an offset, and returns the offset of the oldest one.
+
+        With `beyond_end` the offset may lie beyond the end, and the next record then gets it.
+        """
+        request = self._request(protocol.LOG_TRIM, stream, partition, beyond_end=beyond_end)
+        request.before = arguments.number("before", before)
+        response = await self._caller.call(protocol.LOG_TRIM, request, timeout, write=True)
+        return int(response.oldest_offset)
+
+    async def describe(
+        self,
+        stream: Data,
+        *,
+        group: str = "",
+        at: int | None = None,
+        timeout: Duration | None = None,
+    ) -> StreamInfo:
+        """Describes the partitions of a stream, and all its groups of readers or one."""
+        method = protocol.LOG_DESCRIBE
+        request = self._request(method, stream, group=group, at=arguments.version("at", at))
+        whole = page = await self._caller.call(method, request, timeout)
+        while page.next_page_token:
+            request.page_token = page.next_page_token
+            page = await self._caller.call(method, request, timeout)
+            whole.MergeFrom(page)
+        return StreamInfo(
+            whole.partition_count,
+            tuple(
+                PartitionInfo(one.partition, one.oldest_offset, one.end_offset, one.size_bytes)
+                for one in whole.partitions
+            ),
+            tuple(
+                PositionInfo(one.partition, one.group, one.next_offset) for one in whole.positions
+            ),
+            tuple(
+                ClaimInfo(one.partition, one.group, one.number, one.lease_id)
+                for one in whole.claims
+            ),
+            tuple(MemberInfo(one.group, one.lease_id) for one in whole.members),
+        )
+
+    def list(self, *, prefix: Data = b"", timeout: Duration | None = None) -> Cursor[bytes]:
+        """Returns the names of the streams that are in use, in order."""
+        caller, method = self._caller, protocol.LOG_LIST
+        request = method.request(collection=self._collection, prefix=arguments.as_bytes(prefix))
+
+        async def fetch(scope: Scope) -> tuple[Iterable[bytes], bool]:
+            response = await caller.call(method, request, timeout, scope=scope)
+            if response.streams:
+                request.after = response.streams[-1]
+            return response.streams, response.more
+
+        return paged(caller, fetch)
+
+    async def set_position(
+        self,
+        stream: Data,
+        group: str,
+        next_offset: int,
+        *,
+        partition: int = 0,
+        claim: int | None = None,
+        expected_offset: int | None = None,
+        timeout: Duration | None = None,
+    ) -> PositionResult:
+        """Notes how far a group has read. `rasputin.SetPosition` explains the arguments."""
+        position = SetPosition(
+            self._collection,
+            stream,
+            group,
+            next_offset,
+            partition=partition,
+            claim=claim,
+            expected_offset=expected_offset,
+        )
+        request = protocol.LOG_SET_POSITION.request(**messages.position_fields(position))
+        response = await self._caller.write(protocol.LOG_SET_POSITION, request, timeout)
+        return PositionResult(
+            response.success, response.next_offset, response.claim or None, response.version
+        )
+
+    async def join(
+        self, stream: Data, group: str, lease: LeaseOrId, *, timeout: Duration | None = None
+    ) -> None:
+        """Makes a lease a member of a group until it ends."""
+        request = self._request(protocol.LOG_JOIN, stream, group=group)
+        request.lease_id = arguments.lease_id(lease)
+        await self._caller.write(protocol.LOG_JOIN, request, timeout)
+
+    async def claim(
+        self,
+        stream: Data,
+        group: str,
+        lease: LeaseOrId,
+        *,
+        partition: int = 0,
+        timeout: Duration | None = None,
+    ) -> ClaimResult:
+        """Takes a free partition for a member of a group, until `release` or its lease's end."""
+        request = self._request(protocol.LOG_CLAIM, stream, partition, group=group)
+        request.lease_id = arguments.lease_id(lease)
+        response = await self._caller.write(protocol.LOG_CLAIM, request, timeout)
+        return ClaimResult(
+            response.success, response.claim, response.lease_id, response.next_offset
+        )
+
+    async def release(
+        self,
+        stream: Data,
+        group: str,
+        claim: int,
+        *,
+        partition: int = 0,
+        timeout: Duration | None = None,
+    ) -> None:
+        """Gives a claim up. A claim that has ended is not an error."""
+        request = self._request(protocol.LOG_RELEASE, stream, partition, group=group)
+        request.claim = arguments.version("claim", claim)
+        await self._caller.write(protocol.LOG_RELEASE, request, timeout)
+
+    def _request(self, method: Method, stream: Data, partition: int = 0, **fields: Any) -> Message:
+        if partition:
+            fields["partition"] = arguments.partition(partition)
+        name = arguments.as_bytes(stream)
+        return method.request(collection=self._collection, stream=name, **fields)
+
+    async def _partition_of(self, records: Iterable[Message], timeout: Duration | None) -> int:
+        keys = {record.key for record in records if record.key}
+        if not keys:
+            return 0
+        count = await self._partition_count(timeout)
+        partitions = {partition_of(key, count) for key in keys}
+        if len(partitions) > 1:
+            raise InvalidArgumentError(
+                f"the keys of the records belong to {len(partitions)} partitions, but an append "
+                "is atomic in one; append them separately"
+            )
+        return partitions.pop()
+
+    async def _partition_count(self, timeout: Duration | None) -> int:
+        count, learnt = self._counts.get(self._collection, (0, 0.0))
+        if not count or clock.monotonic() - learnt > _TRUST_COUNT_SECONDS:
+            request = protocol.COLLECTION_GET.request(name=self._collection)
+            response = await self._caller.call(protocol.COLLECTION_GET, request, timeout)
+            count = response.collection.options.partitions
+            if not count:
+                raise InvalidArgumentError(f"collection {self._collection} is not of the type log")
+            self._counts[self._collection] = count, clock.monotonic()
+        return count

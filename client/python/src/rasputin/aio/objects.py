@@ -1,0 +1,175 @@
+"""The calls on a collection of objects."""
+
+import io
+from collections.abc import Iterable, Mapping
+
+from rasputin import _arguments as arguments
+from rasputin import _kv_messages as messages
+from rasputin import _protocol as protocol
+from rasputin._arguments import Data, Duration
+from rasputin._protocol import Message, Method
+from rasputin.aio import _runtime as runtime
+from rasputin.aio import _upload
+from rasputin.aio._caller import Caller
+from rasputin.aio._download import Download, object_info
+from rasputin.aio._runtime import Sink, Source
+from rasputin.aio._scope import Scope
+from rasputin.aio.cursor import Cursor, paged
+from rasputin.errors import InvalidArgumentError
+from rasputin.objects import ObjectDeleteResult, ObjectInfo, PutResult, StoredObject
+
+
+class Objects:
+    """The objects in one collection. The timeout of a transfer applies to each of its steps.
+
+    The options `at` and `read_index` are those of `Client.get`.
+    """
+
+    def __init__(self, caller: Caller, collection: str) -> None:
+        self._caller = caller
+        self._collection = collection
+
+    async def put(
+        self,
+        name: Data,
+        data: Data | Source,
+        *,
+        content_type: str = "",
+        metadata: Mapping[str, str] | None = None,
+        expected_version: int | None = None,
+        expected_absent: bool = False,
+        expires_after: Duration | None = None,
+        timeout: Duration | None = None,
+    ) -> PutResult:
+        """Writes an object, which appears as a whole or not at all.
+
+        Args:
+            name: The name, of up to 1 KiB.
+            data: The bytes, a binary file, or an iterable of bytes. An error of the file or the
+                iterable comes out unchanged, and nothing is written.
+            content_type: The kind of content, such as "image/png".
+            metadata: Any further texts.
+            expected_version: Writes only if the object has this version.
+            expected_absent: Writes only if there is no such object.
+            expires_after: The object expires after this time.
+            timeout: Replaces the client's timeout.
+        """
+        if expected_version is not None and expected_absent:
+            raise InvalidArgumentError("give only one of expected_version and expected_absent")
+        request = self._request(protocol.OBJECT_PUT, name)
+        options = request.options
+        options.attributes.content_type = content_type
+        options.attributes.metadata.update(metadata or {})
+        options.expires_after_ms = arguments.milliseconds("expires_after", expires_after)
+        if expected_version is not None:
+            options.expected_version = arguments.version("expected_version", expected_version)
+        elif expected_absent:
+            options.expected_absent = True
+        response = await _upload.put(self._caller, request, data, self._caller.seconds(timeout))
+        return PutResult(response.success, response.version or None, response.size, response.crc32c)
+
+    async def get(
+        self,
+        name: Data,
+        *,
+        offset: int = 0,
+        length: int | None = None,
+        at: int | None = None,
+        read_index: bool = False,
+        timeout: Duration | None = None,
+    ) -> StoredObject | None:
+        """Returns an object or a part of it in memory, or None if there is no such object."""
+        download = self._download(name, offset, length, at, read_index, timeout)
+        data = io.BytesIO()
+        while (chunks := await download.next()) is not None:
+            data.writelines(chunks)
+        return None if download.info is None else StoredObject(download.info, data.getvalue())
+
+    async def download(
+        self,
+        name: Data,
+        into: Sink,
+        *,
+        offset: int = 0,
+        length: int | None = None,
+        at: int | None = None,
+        read_index: bool = False,
+        timeout: Duration | None = None,
+    ) -> ObjectInfo | None:
+        """Writes an object or a part of it into a binary file. Returns None if there is none.
+
+        All bytes are of one version. After an error, the file may hold some of them.
+        """
+        download = self._download(name, offset, length, at, read_index, timeout)
+        while (chunks := await download.next()) is not None:
+            for chunk in chunks:
+                while chunk:
+                    taken = await runtime.write(into, chunk)
+                    # A file without a buffer may take only a part.
+                    chunk = chunk[taken:] if type(taken) is int and taken > 0 else b""
+        return download.info
+
+    async def stat(
+        self,
+        name: Data,
+        *,
+        at: int | None = None,
+        read_index: bool = False,
+        timeout: Duration | None = None,
+    ) -> ObjectInfo | None:
+        """Describes an object, or returns None if there is no such object."""
+        request = self._request(protocol.OBJECT_STAT, name)
+        messages.set_read_options(request, at, None, read_index, None)
+        response = await self._caller.call(protocol.OBJECT_STAT, request, timeout)
+        return object_info(response.info) if response.HasField("info") else None
+
+    async def delete(
+        self, name: Data, *, expected_version: int | None = None, timeout: Duration | None = None
+    ) -> ObjectDeleteResult:
+        """Removes an object, with `expected_version` only if it has that version."""
+        request = self._request(protocol.OBJECT_DELETE, name)
+        request.expected_version = arguments.version("expected_version", expected_version)
+        response = await self._caller.write(protocol.OBJECT_DELETE, request, timeout)
+        return ObjectDeleteResult(
+            response.success, response.previous_version or None, response.version or None
+        )
+
+    def list(
+        self,
+        *,
+        prefix: Data = b"",
+        start: Data = b"",
+        at: int | None = None,
+        read_index: bool = False,
+        timeout: Duration | None = None,
+    ) -> Cursor[ObjectInfo]:
+        """Describes the objects whose names have the prefix, in order and from `start` on."""
+        caller, method = self._caller, protocol.OBJECT_LIST
+        request = method.request(collection=self._collection, prefix=arguments.as_bytes(prefix))
+        request.start = arguments.as_bytes(start)
+        messages.set_read_options(request, at, None, read_index, None)
+
+        async def fetch(scope: Scope) -> tuple[Iterable[ObjectInfo], bool]:
+            response = await caller.call(method, request, timeout, scope=scope)
+            request.start = response.next_start
+            return map(object_info, response.objects), bool(response.next_start)
+
+        return paged(caller, fetch)
+
+    def _request(self, method: Method, name: Data) -> Message:
+        return method.request(collection=self._collection, name=arguments.as_bytes(name))
+
+    def _download(
+        self,
+        name: Data,
+        offset: int,
+        length: int | None,
+        at: int | None,
+        read_index: bool,
+        timeout: Duration | None,
+    ) -> Download:
+        request = self._request(protocol.OBJECT_GET, name)
+        request.offset = arguments.number("offset", offset)
+        arguments.number("length", length)
+        messages.set_read_options(request, at, None, read_index, None)
+        return Download(self._caller, request, length, self._caller.seconds(timeout))

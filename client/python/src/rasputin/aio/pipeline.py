@@ -1,0 +1,98 @@
+"""Many operations on one stream, each with a future."""
+
+from typing import Self
+
+from rasputin import _arguments as arguments
+from rasputin import _kv_messages as messages
+from rasputin import _protocol as protocol
+from rasputin._arguments import Data, Duration, LeaseOrId
+from rasputin.aio._pump import Pump
+from rasputin.aio._runtime import Future
+from rasputin.results import CompareAndSetResult, DeleteResult, Entry, SetResult
+
+
+class Pipeline:
+    """Carries gets, sets, compare-and-sets and deletes at a fraction of the cost of single calls.
+
+    Each method takes the arguments of the client's method, starts the operation, and returns a
+    future with its result or its error. It waits only while 4,096 operations or 16 MiB have no
+    result. Operations that are under way together run in any order. A callback of a future must
+    not wait, because it holds up all results.
+
+    As a context manager, the pipeline waits for all results at the end of the block, unless the
+    block was cancelled or interrupted.
+    """
+
+    def __init__(self, pump: Pump) -> None:
+        self._pump = pump
+
+    async def get(
+        self,
+        key: Data,
+        *,
+        collection: str = "",
+        at: int | None = None,
+        staleness: Duration | None = None,
+        read_index: bool = False,
+        at_least_version: int | None = None,
+        timeout: Duration | None = None,
+    ) -> Future[Entry | None]:
+        """Starts to read a key."""
+        request = protocol.GET.request(collection=collection, key=arguments.key(key))
+        messages.set_read_options(request, at, staleness, read_index, at_least_version)
+        return await self._pump.submit("get", request, timeout)
+
+    async def set(
+        self,
+        key: Data,
+        value: Data,
+        *,
+        collection: str = "",
+        expires_after: Duration | None = None,
+        lease: LeaseOrId | None = None,
+        quorum: bool = False,
+        timeout: Duration | None = None,
+    ) -> Future[SetResult]:
+        """Starts to write a key."""
+        fields = messages.set_fields(key, value, expires_after, lease)
+        request = messages.set_request(fields, collection, quorum)
+        return await self._pump.submit("set", request, timeout)
+
+    async def compare_and_set(
+        self,
+        key: Data,
+        value: Data,
+        *,
+        expected_value: Data | None = None,
+        expected_version: int | None = None,
+        expected_absent: bool = False,
+        collection: str = "",
+        expires_after: Duration | None = None,
+        timeout: Duration | None = None,
+    ) -> Future[CompareAndSetResult]:
+        """Starts to write a key on a condition."""
+        fields = messages.set_fields(key, value, expires_after, None)
+        messages.cas_fields(fields, expected_value, expected_version, expected_absent)
+        request = protocol.CAS.request(collection=collection, **fields)
+        return await self._pump.submit("cas", request, timeout)
+
+    async def delete(
+        self, key: Data, *, collection: str = "", timeout: Duration | None = None
+    ) -> Future[DeleteResult]:
+        """Starts to remove a key."""
+        request = protocol.DELETE.request(collection=collection, key=arguments.key(key))
+        return await self._pump.submit("delete", request, timeout)
+
+    async def flush(self) -> None:
+        """Waits until each operation that has started has its result or its error."""
+        await self._pump.flush()
+
+    async def close(self) -> None:
+        """Waits for all results, and ends the pipeline."""
+        await self._pump.close(wait=True)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        await self._pump.close(wait=kind is None or issubclass(kind, Exception))

@@ -1,0 +1,126 @@
+"""The calls on a collection of time series."""
+
+from collections.abc import Iterable
+
+from rasputin import _arguments as arguments
+from rasputin import _failure
+from rasputin import _protocol as protocol
+from rasputin import _timeseries_messages as messages
+from rasputin._arguments import Duration, Time
+from rasputin._kv_messages import set_read_options
+from rasputin._protocol import Message
+from rasputin.aio._caller import Caller, encode
+from rasputin.aio._nodes import Link
+from rasputin.aio._scope import Scope
+from rasputin.aio.cursor import Cursor, paged
+from rasputin.metrics import (
+    Cell,
+    LabelCondition,
+    Measurement,
+    MetricList,
+    QueryResult,
+    RecordResult,
+)
+
+
+class TimeSeries:
+    """The metrics in one collection."""
+
+    def __init__(self, caller: Caller, collection: str) -> None:
+        self._caller = caller
+        self._collection = collection
+
+    async def record(
+        self,
+        measurements: Iterable[Measurement],
+        *,
+        quorum: bool = False,
+        timeout: Duration | None = None,
+    ) -> RecordResult:
+        """Records up to 1,024 measurements. The result names those that were refused.
+
+        The call is not atomic. `quorum` rules out an early answer.
+        """
+        request = protocol.TIMESERIES_RECORD.request(
+            collection=self._collection,
+            cells=[messages.cell_fields(measurement) for measurement in measurements],
+            durability=protocol.DURABILITY_QUORUM if quorum else 0,
+        )
+        response = await self._caller.write(protocol.TIMESERIES_RECORD, request, timeout)
+        return messages.record_result(response)
+
+    async def query(
+        self,
+        metric: str,
+        *,
+        where: Iterable[LabelCondition] = (),
+        start: Time | None = None,
+        end: Time | None = None,
+        step: Duration | None = None,
+        quantiles: Iterable[float] = (),
+        group_by: str | Iterable[str] = (),
+        with_buckets: bool = False,
+        at: int | None = None,
+        at_least_version: int | None = None,
+        timeout: Duration | None = None,
+    ) -> QueryResult:
+        """Adds up the values of a metric by group and step.
+
+        A series counts if it meets all conditions of `where`, and a cell if it begins from `start`
+        to before `end`. Without a `step` there is one. Series that agree in the labels of
+        `group_by` form a group. Each of the `quantiles` lies from 0 to 1.
+        """
+        request = protocol.TIMESERIES_QUERY.request(
+            collection=self._collection,
+            metric=metric,
+            conditions=[messages.condition_fields(condition) for condition in where],
+            from_ms=arguments.time_ms("start", start),
+            to_ms=arguments.time_ms("end", end),
+            step_ms=arguments.milliseconds("step", step or None),
+            quantiles=list(quantiles),
+            group_by=messages.texts(group_by),
+            with_buckets=with_buckets,
+        )
+        set_read_options(request, at, None, False, at_least_version)
+        return messages.query_result(await self._query(encode(request), timeout))
+
+    def scan(
+        self, *, prefix: str = "", at: int | None = None, timeout: Duration | None = None
+    ) -> Cursor[Cell]:
+        """Returns the stored cells of the metrics with this prefix, by series and time.
+
+        Without `at`, the scan can miss values that move to a coarser level meanwhile.
+        """
+        caller, method = self._caller, protocol.TIMESERIES_SCAN
+        request = method.request(collection=self._collection, prefix=prefix)
+        request.at = arguments.version("at", at)
+
+        async def fetch(scope: Scope) -> tuple[Iterable[Cell], bool]:
+            response = await caller.call(method, request, timeout, scope=scope)
+            request.page_token = response.next_page_token
+            return map(messages.cell, response.cells), bool(response.next_page_token)
+
+        return paged(caller, fetch)
+
+    async def list_metrics(
+        self, *, prefix: str = "", timeout: Duration | None = None
+    ) -> MetricList:
+        """Counts the series of the metrics with this prefix."""
+        method = protocol.TIMESERIES_METRICS
+        request = method.request(collection=self._collection, prefix=prefix)
+        return messages.metric_list(await self._caller.call(method, request, timeout))
+
+    async def _query(self, request: bytes, timeout: Duration | None) -> list[Message]:
+        """A query cannot be continued, so one attempt may take the whole timeout."""
+        caller, method = self._caller, protocol.TIMESERIES_QUERY
+
+        async def attempt(link: Link, seconds: float) -> list[Message]:
+            responses = []
+            with link.stream(caller.scope, method.path, request, seconds) as stream:
+                while (response := await stream.read()) is not None:
+                    responses.append(method.response.FromString(response))
+            if not responses:
+                raise _failure.early_end()
+            return responses
+
+        return await caller.run(caller.attempts(timeout), attempt, None, caller.seconds(timeout))

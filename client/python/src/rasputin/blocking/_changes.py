@@ -1,0 +1,135 @@
+# Generated from aio/_changes.py by client/python/generate.sh. Do not edit.
+"""Subscriptions, watches, and the wait for a change."""
+
+import math
+import time
+
+from rasputin import _kv_messages
+from rasputin import _protocol as protocol
+from rasputin._failure import Failure
+from rasputin._protocol import Message
+from rasputin.blocking._caller import Caller, encode
+from rasputin.blocking._feed import Feed
+from rasputin.blocking._nodes import Link
+from rasputin.blocking._scope import Scope
+from rasputin.errors import Code
+from rasputin.results import Change, ChangeBatch, Entry, WaitResult
+
+_ASK_SECONDS_MIN = 0.05
+# A version has so many bits below its milliseconds.
+_COUNTER_BITS = 16
+
+
+class Subscription:
+    """Turns responses into batches that contain whole transactions."""
+
+    def __init__(self, feed: Feed) -> None:
+        self._feed = feed
+        # These changes of partial responses lie above the mark.
+        self._held: list[Change] = []
+
+    def next(self) -> list[ChangeBatch]:
+        """Returns the batch that the next response completes, if it does."""
+        response, is_first = self._feed.read()
+        request = self._feed.request
+        if is_first:
+            self._held = []
+        self._held.extend(_change(change, request.keys_only) for change in response.changes)
+        if response.partial and response.complete_to <= request.after:
+            return []
+        if not is_first:
+            self._feed.note_progress()
+        mark = request.after = max(request.after, response.complete_to)
+        ready, self._held = self._held, []
+        if response.partial:
+            self._held = [change for change in ready if change.version > mark]
+            ready = [change for change in ready if change.version <= mark]
+        return [ChangeBatch(tuple(ready), mark)]
+
+
+def _change(change: Message, keys_only: bool) -> Change:
+    return Change(
+        change.key,
+        None if change.deleted or keys_only else change.value,
+        change.version,
+        change.deleted,
+        change.expires or None,
+        change.lease_id or None,
+        change.position,
+    )
+
+
+class Wait:
+    """One wait for a change, over as many calls as it takes."""
+
+    def __init__(self, caller: Caller, scope: Scope, request: Message, seconds: float) -> None:
+        self._caller = caller
+        self._scope = scope
+        self._request = request
+        self._until = time.monotonic() + seconds
+        self._ask_min = _ASK_SECONDS_MIN
+        self._answer: WaitResult | None = None
+
+    def run(self, timeout: float) -> WaitResult:
+        """Asks until something has changed or the time has passed."""
+        while True:
+            attempts = self._caller.attempts(timeout)
+            answer = self._answer = self._caller.run(attempts, self._ask, self._scope)
+            left = self._until - time.monotonic()
+            if answer.changed:
+                return answer
+            if left < _ASK_SECONDS_MIN:
+                self._scope.pause(left)
+                return answer
+
+    def _ask(self, link: Link, seconds: float) -> WaitResult:
+        request = self._request
+        seconds = min(seconds, max(self._until - time.monotonic(), self._ask_min))
+        try:
+            encoded = link.call(self._scope, protocol.WATCH.path, encode(request), seconds)
+        except Failure as failure:
+            is_over = self._until - time.monotonic() < _ASK_SECONDS_MIN
+            if self._answer is not None and is_over and failure.code is Code.DEADLINE_EXCEEDED:
+                return self._answer
+            # "From now on" must not begin again, which could hide a change.
+            request.after = max(request.after, 1)
+            self._ask_min *= 2
+            raise
+        response = protocol.WATCH.response.FromString(encoded)
+        request.after = max(request.after, response.version, 1)
+        return WaitResult(response.changed, response.version)
+
+
+class Watch:
+    """Finds the states of one key."""
+
+    def __init__(self, caller: Caller, collection: str, key: bytes, timeout: float) -> None:
+        self.scope = Scope(caller.scope)
+        self._caller = caller
+        self._key = key
+        self._get = protocol.GET.request(collection=collection, key=key)
+        self._watch = protocol.WATCH.request(collection=collection, key=key)
+        self._timeout = timeout
+        self._state: Entry | None = None
+        self._is_read = False
+        self._is_current = False
+
+    def next(self) -> list[Entry | None]:
+        """Returns the key's state if that is the first one or a new one."""
+        if self._is_current:
+            # A cancelled wait may have seen a change, so the next try reads first.
+            self._is_current = False
+            wait = Wait(self._caller, self.scope, self._watch, self._seconds_to_expiry())
+            wait.run(self._timeout)
+        response = self._caller.call(protocol.GET, self._get, self._timeout, scope=self.scope)
+        self._watch.after = response.read_version or max(self._watch.after, response.version, 1)
+        state = _kv_messages.entry(self._key, response)
+        is_new = not self._is_read or state != self._state
+        self._state, self._is_read, self._is_current = state, True, True
+        return [state] if is_new else []
+
+    def _seconds_to_expiry(self) -> float:
+        """A key expires without a change, so the watch must look by itself."""
+        if self._state is None or self._state.expires is None:
+            return math.inf
+        return max((self._state.expires >> _COUNTER_BITS) / 1000 - time.time(), 0.2)

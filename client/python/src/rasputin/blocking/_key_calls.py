@@ -1,0 +1,202 @@
+# Generated from aio/_key_calls.py by client/python/generate.sh. Do not edit.
+"""The client's calls on keys: single ones, scans, batches and pipelines."""
+
+from collections.abc import Iterable
+
+from rasputin import _arguments as arguments
+from rasputin import _kv_messages as messages
+from rasputin import _protocol as protocol
+from rasputin._arguments import Data, Duration, LeaseOrId
+from rasputin._batch import BatchOutcomes
+from rasputin._failure import Failure
+from rasputin._protocol import Message
+from rasputin.blocking._caller import Caller, encode
+from rasputin.blocking._nodes import Link
+from rasputin.blocking._pump import Pump
+from rasputin.blocking.pipeline import Pipeline
+from rasputin.blocking.scan import PAGE_ROWS_MAX, Pages, Scan
+from rasputin.errors import InvalidArgumentError, RasputinError
+from rasputin.operations import CompareAndSet, Delete, Get, Set
+from rasputin.results import CompareAndSetResult, DeleteResult, Entry, OperationResult, SetResult
+
+
+class KeyCalls:
+    """The part of `Client` that reads and writes keys."""
+
+    _caller: Caller
+
+    def get(
+        self,
+        key: Data,
+        *,
+        collection: str = "",
+        at: int | None = None,
+        staleness: Duration | None = None,
+        read_index: bool = False,
+        at_least_version: int | None = None,
+        timeout: Duration | None = None,
+    ) -> Entry | None:
+        """Returns the entry of a key, or None if it is absent. The read is linearizable.
+
+        Args:
+            key: The key, of 1 byte to 8 KiB.
+            collection: The name of the collection. Without it, that is "default".
+            at: Reads the state at this version, such as that of a snapshot.
+            staleness: Lets any replica answer from a state that is at most this old.
+            read_index: Asks a quorum instead of relying on the leader's clock.
+            at_least_version: Waits until this version has passed, such as that of an early answer.
+            timeout: Replaces the client's timeout.
+        """
+        key = arguments.key(key)
+        request = protocol.GET.request(collection=collection, key=key)
+        messages.set_read_options(request, at, staleness, read_index, at_least_version)
+        return messages.entry(key, self._caller.call(protocol.GET, request, timeout))
+
+    def set(
+        self,
+        key: Data,
+        value: Data,
+        *,
+        collection: str = "",
+        expires_after: Duration | None = None,
+        lease: LeaseOrId | None = None,
+        quorum: bool = False,
+        timeout: Duration | None = None,
+    ) -> SetResult:
+        """Writes a key, whatever was there.
+
+        Args:
+            key: The key, of 1 byte to 8 KiB.
+            value: The value, of up to 4 MiB.
+            collection: The name of the collection. Without it, that is "default".
+            expires_after: The key expires after this time.
+            lease: The key is deleted when this lease ends.
+            quorum: Waits for a quorum also in a collection that allows early answers.
+            timeout: Replaces the client's timeout.
+        """
+        fields = messages.set_fields(key, value, expires_after, lease)
+        request = messages.set_request(fields, collection, quorum)
+        return messages.set_result(self._caller.write(protocol.SET, request, timeout))
+
+    def compare_and_set(
+        self,
+        key: Data,
+        value: Data,
+        *,
+        expected_value: Data | None = None,
+        expected_version: int | None = None,
+        expected_absent: bool = False,
+        collection: str = "",
+        expires_after: Duration | None = None,
+        timeout: Duration | None = None,
+    ) -> CompareAndSetResult:
+        """Writes a key on exactly one of the `expected_` conditions. The result is true if so."""
+        fields = messages.set_fields(key, value, expires_after, None)
+        messages.cas_fields(fields, expected_value, expected_version, expected_absent)
+        request = protocol.CAS.request(collection=collection, **fields)
+        return messages.cas_result(self._caller.write(protocol.CAS, request, timeout))
+
+    def delete(
+        self, key: Data, *, collection: str = "", timeout: Duration | None = None
+    ) -> DeleteResult:
+        """Removes a key. The result is true if it existed."""
+        request = protocol.DELETE.request(collection=collection, key=arguments.key(key))
+        return messages.delete_result(self._caller.write(protocol.DELETE, request, timeout))
+
+    def scan(
+        self,
+        *,
+        prefix: Data | None = None,
+        start: Data | None = None,
+        end: Data | None = None,
+        limit: int | None = None,
+        keys_only: bool = False,
+        snapshot: bool = False,
+        page_size: int = PAGE_ROWS_MAX,
+        collection: str = "",
+        at: int | None = None,
+        staleness: Duration | None = None,
+        read_index: bool = False,
+        at_least_version: int | None = None,
+        timeout: Duration | None = None,
+    ) -> Scan:
+        """Returns the entries whose keys have the prefix, and lie from `start` to before `end`.
+
+        They come in the order of their keys, and at most `limit` of them. With `snapshot` or `at`
+        they are one state, and otherwise each page is read at its own instant. The timeout applies
+        to each page. The other options are those of `get`.
+        """
+        if snapshot and (at is not None or staleness or at_least_version):
+            raise InvalidArgumentError("snapshot excludes at, staleness and at_least_version")
+        first, last = arguments.interval(prefix, start, end)
+        request = protocol.SCAN.request(
+            collection=collection, start=first, end=last, keys_only=keys_only
+        )
+        messages.set_read_options(request, at, staleness, read_index, at_least_version)
+        arguments.number("limit", limit)
+        rows = min(arguments.number("page_size", page_size, least=1), PAGE_ROWS_MAX)
+        seconds = self._caller.seconds(timeout)
+        return Scan(
+            Pages(self._caller, request, seconds, limit=limit, page_size=rows, snapshot=snapshot)
+        )
+
+    def batch(
+        self,
+        operations: Iterable[Get | Set | CompareAndSet | Delete],
+        *,
+        collection: str = "",
+        read_index: bool = False,
+        quorum: bool = False,
+        timeout: Duration | None = None,
+    ) -> list[OperationResult | RasputinError]:
+        """Carries out up to 1,024 operations of one collection, in any order and not atomically.
+
+        Returns the result or the error of each operation. It raises an error only if the batch got
+        no answer at all.
+        """
+        operations = list(operations)
+        if not operations:
+            return []
+        request = messages.batch_request(operations, collection)
+        messages.set_read_options(request, None, None, read_index, None)
+        if quorum:
+            request.durability = protocol.DURABILITY_QUORUM
+        outcomes = BatchOutcomes(request)
+        ids = self._caller.ids
+        ticket = ids.begin(request.request_id, len(operations)) if outcomes.writes else None
+        try:
+            self._send_batch(request, outcomes, timeout)
+        except RasputinError:
+            if not outcomes.answered:
+                raise
+        finally:
+            if ticket is not None:
+                ids.end(ticket)
+        return outcomes.results()
+
+    def pipeline(self, *, timeout: Duration | None = None) -> Pipeline:
+        """Returns a new pipeline, whose operations have this timeout. Close it after use."""
+        return Pipeline(Pump(self._caller, self._caller.seconds(timeout)))
+
+    def _send_batch(
+        self, request: Message, outcomes: BatchOutcomes, timeout: Duration | None
+    ) -> None:
+        encoded = encode(request)
+        attempts = self._caller.attempts(timeout, write=outcomes.writes)
+
+        def attempt(link: Link, seconds: float) -> None:
+            try:
+                response = link.connection.call(protocol.BATCH.path, encoded, seconds)
+                reason_to_repeat = outcomes.take_response(
+                    protocol.BATCH.response.FromString(response)
+                )
+            except Failure as failure:
+                outcomes.take_failure(failure)
+                raise
+            if reason_to_repeat is not None:
+                # Another user's repeat would execute the successful writes again [L-10].
+                if outcomes.writes:
+                    attempts.bound_to = link.credentials.identity
+                raise reason_to_repeat
+
+        self._caller.run(attempts, attempt)

@@ -1,0 +1,239 @@
+# Generated from aio/_pump.py by client/python/generate.sh. Do not edit.
+"""Moves the operations of a pipeline over one stream after another [L-11].
+
+One worker opens streams and reads them, one minds the timers, and gRPC asks for the next message
+whenever it can send one. One lock guards the backlog. Futures are settled without it.
+"""
+
+import dataclasses
+import math
+import time
+from collections.abc import Iterator
+from typing import Any
+
+from rasputin import _failure
+from rasputin import _protocol as protocol
+from rasputin._arguments import Duration
+from rasputin._attempts import next_wait
+from rasputin._backlog import Backlog, Operation
+from rasputin._failure import Closed, Failure
+from rasputin._protocol import Message
+from rasputin.blocking import _runtime as runtime
+from rasputin.blocking._caller import Caller
+from rasputin.blocking._nodes import CONNECT_SECONDS, Link
+from rasputin.blocking._scope import Scope
+
+
+@dataclasses.dataclass
+class _Leg:
+    """One stream. When it is leaving, it takes no more operations but still gives its results."""
+
+    link: Link
+    turn: int
+    stream: runtime.Stream | None = None
+    leaving: bool = False
+
+
+class Pump:
+    """The workers of a pipeline."""
+
+    def __init__(self, caller: Caller, timeout: float) -> None:
+        self.scope = Scope(caller.scope)
+        self._caller = caller
+        self._timeout = timeout
+        self._backlog = Backlog(caller.attempt_timeout)
+        self._lock = runtime.Lock()
+        self._work = runtime.Condition(self._lock)
+        self._timers = runtime.Condition(self._lock)
+        self._progress = runtime.Condition(self._lock)
+        self._leg: _Leg | None = None
+        self._clock_wakes = math.inf
+        self._breaks = 0
+        self._started = False
+        self._closing = False
+
+    def submit(self, kind: str, request: Message, timeout: Duration | None) -> runtime.Future[Any]:
+        """Starts an operation once there is room, and returns its future."""
+        backlog = self._backlog
+        seconds = self._timeout if timeout is None else self._caller.seconds(timeout)
+        future = runtime.new_future()
+        operation = Operation(self._caller.endpoints, seconds, kind, request, future)
+        if self.scope.ended:
+            raise Closed().error()
+        with self._lock:
+            if not backlog.has_room():
+                self._progress.wait_for(lambda: backlog.has_room() or self.scope.ended)
+                operation.deadline = time.monotonic() + seconds
+            if self._closing or self.scope.ended:
+                raise Closed().error()
+            if not self._started:
+                self._start()
+            had_work = backlog.has_work()
+            backlog.add(operation)
+            if not had_work:
+                self._work.notify_all()
+            if backlog.next_check < self._clock_wakes:
+                self._timers.notify_all()
+        return future
+
+    def flush(self) -> None:
+        """Waits for the operations that have started so far."""
+        if self.scope.inherited:
+            return
+        backlog = self._backlog
+        with self._lock:
+            last = backlog.last_id
+            self._progress.wait_for(lambda: next(iter(backlog.open), math.inf) > last)
+
+    def close(self, *, wait: bool) -> None:
+        """Ends the pipeline, after its results or without them."""
+        self._closing = True
+        try:
+            if wait:
+                self.flush()
+        finally:
+            self.scope.close()
+
+    def _start(self) -> None:
+        self._started = True
+        self.scope.start(self._run_streams, "pipeline")
+        self.scope.start(self._run_clock, "pipeline-clock")
+        self.scope.at_end(self._wake_all)
+
+    def _wake_all(self) -> None:
+        with self._lock:
+            for condition in (self._work, self._timers, self._progress):
+                condition.notify_all()
+
+    def _publish(self) -> None:
+        """Settles the futures of what has ended, and wakes whoever can go on."""
+        backlog = self._backlog
+        with self._lock:
+            outcomes, backlog.outcomes = backlog.outcomes, []
+            if backlog.has_work():
+                self._work.notify_all()
+            if backlog.next_check < self._clock_wakes:
+                self._timers.notify_all()
+        if not outcomes:
+            return
+        for operation, outcome in outcomes:
+            runtime.settle(operation.future, outcome)
+        with self._lock:
+            for operation, _ in outcomes:
+                del backlog.open[operation.id]
+            self._progress.notify_all()
+
+    def _run_clock(self) -> None:
+        backlog = self._backlog
+        try:
+            while not self.scope.ended:
+                with self._lock:
+                    wakes = self._clock_wakes = backlog.next_check
+                    self._timers.wait_for(
+                        self._clock_must_look,
+                        None if wakes == math.inf else wakes - time.monotonic(),
+                    )
+                    overdue = backlog.next_check <= time.monotonic() and backlog.check_timers()
+                    stream = self._leg.stream if self._leg else None
+                if overdue and stream is not None:
+                    stream.cancel(_failure.silence(self._caller.attempt_timeout))
+                self._publish()
+        finally:
+            self.scope.end()
+            with self._lock:
+                backlog.end_all()
+            self._publish()
+
+    def _clock_must_look(self) -> bool:
+        backlog = self._backlog
+        return self.scope.ended or bool(backlog.outcomes) or backlog.next_check < self._clock_wakes
+
+    def _run_streams(self) -> None:
+        while True:
+            with self._lock:
+                self._work.wait_for(lambda: self._backlog.has_work() or self.scope.ended)
+            if self.scope.ended:
+                return
+            try:
+                advice = self._run_stream()
+            except Exception as error:
+                advice = 0.0
+                with self._lock:
+                    self._backlog.end_all(error)
+                    self._backlog.sent.clear()
+            self._publish()
+            if advice is not None:
+                self._breaks += 1
+                self.scope.pause(next_wait(self._breaks - 1, advice, math.inf) or 0.0)
+
+    def _run_stream(self) -> float | None:
+        """Returns the node's advice for a wait if the stream failed, and otherwise None."""
+        nodes, backlog = self._caller.nodes, self._backlog
+        endpoint, turn = nodes.rotation.present
+        link = leg = None
+        try:
+            link = nodes.link(endpoint)
+            backlog.endpoint, backlog.identity = endpoint, link.credentials.identity
+            if not link.established:
+                backlog.connecting = True
+                link.establish(self.scope, CONNECT_SECONDS)
+            backlog.connecting = False
+            leg = self._leg = _Leg(link, turn)
+            self._exchange(leg)
+        except Failure as failure:
+            if self.scope.ended:
+                return None
+            renewed = nodes.blame(link, turn, failure)
+            with self._lock:
+                backlog.take_failure(failure, renewed=renewed, connected=leg is not None)
+            return failure.retry_after
+        return None
+
+    def _exchange(self, leg: _Leg) -> None:
+        backlog = self._backlog
+        stream = leg.link.connection.open_duplex(protocol.PIPELINE.path, self._messages(leg))
+        leg.stream = stream
+        try:
+            self.scope.at_end(stream.cancel)
+            while (encoded := stream.read()) is not None:
+                response = protocol.PIPELINE.response.FromString(encoded)
+                self._breaks = 0
+                with self._lock:
+                    backlog.take_response(response, lambda failure: self._blame(leg, failure))
+                    is_over = leg.leaving and not backlog.sent
+                self._publish()
+                if is_over:
+                    return
+            with self._lock:
+                if backlog.sent or not leg.leaving:
+                    raise _failure.early_end()
+        finally:
+            with self._lock:
+                self._leg, leg.leaving = None, True
+                self._work.notify_all()
+            self.scope.forget(stream.cancel)
+            stream.cancel()
+
+    def _blame(self, leg: _Leg, failure: Failure) -> bool:
+        nodes = self._caller.nodes
+        renewed = nodes.blame(leg.link, leg.turn, failure)
+        if renewed or (failure.verdict.move_on and nodes.rotation.present[0] != leg.link.endpoint):
+            leg.leaving = True
+            self._work.notify_all()
+        return renewed
+
+    def _messages(self, leg: _Leg) -> Iterator[bytes]:
+        backlog = self._backlog
+        while True:
+            with self._lock:
+                self._work.wait_for(lambda: leg.leaving or backlog.has_work())
+                if leg.leaving or self.scope.ended or self._caller.nodes.is_outdated(leg.link):
+                    leg.leaving = True
+                    if not backlog.sent and leg.stream is not None:
+                        leg.stream.cancel()
+                    return
+                message = backlog.take_message()
+                if self._clock_must_look():
+                    self._timers.notify_all()
+            if message.operations:
+                yield message.SerializeToString()

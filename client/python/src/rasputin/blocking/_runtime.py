@@ -1,0 +1,227 @@
+"""What the code of this folder needs from threads and from grpc.
+
+`rasputin/aio/_runtime.py` offers the same with asyncio. Both are written by hand.
+"""
+
+import concurrent.futures
+import math
+import threading
+import time
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any, Protocol
+
+import grpc
+
+from rasputin import _channels, _failure, _forks
+from rasputin._credentials import Credentials
+from rasputin._failure import Failure, Interrupted
+
+Future = concurrent.futures.Future
+Lock = threading.RLock
+Condition = threading.Condition
+
+
+class _Readable(Protocol):
+    def read(self, size: int, /) -> bytes: ...
+
+
+class Sink(Protocol):
+    """Takes the bytes of an object, as a binary file does."""
+
+    def write(self, data: bytes, /) -> object:
+        """Takes the next bytes."""
+
+
+Source = _Readable | Iterable[bytes]
+
+
+class Worker(threading.Thread):
+    """A thread that does not keep a program from ending."""
+
+    def __init__(self, function: Callable[[], None], name: str) -> None:
+        super().__init__(target=function, name=name, daemon=True)
+        # Before Python 3.13, an interrupted Thread.join marks a running thread as ended.
+        self.ended = threading.Event()
+
+    def run(self) -> None:
+        try:
+            super().run()
+        finally:
+            self.ended.set()
+
+
+def start(function: Callable[[], None], name: str) -> Worker:
+    """Runs a function in the background."""
+    worker = Worker(function, name)
+    worker.start()
+    return worker
+
+
+def join(worker: Worker) -> None:
+    """Waits for the end of a worker."""
+    if worker is not threading.current_thread():
+        worker.ended.wait()
+        worker.join()
+
+
+def is_running(worker: Worker) -> bool:
+    """Tells whether a worker has not ended yet."""
+    return worker.is_alive()
+
+
+def new_future() -> concurrent.futures.Future[Any]:
+    """Returns a future without a result."""
+    return Future()
+
+
+def settle(future: concurrent.futures.Future[Any], outcome: object) -> None:
+    """Gives a future its result or its error, unless it was cancelled."""
+    if not future.set_running_or_notify_cancel():
+        return
+    if isinstance(outcome, Exception):
+        future.set_exception(outcome)
+    else:
+        future.set_result(outcome)
+
+
+def chunks_of(source: Any, size: int) -> Iterator[bytes]:
+    """Yields the bytes of a Source. It reads a file in parts of this size."""
+    if hasattr(source, "read"):
+        while (chunk := source.read(size)) not in (b"", ""):
+            yield chunk
+    else:
+        yield from source
+
+
+def write(sink: Sink, data: bytes) -> object:
+    """Writes to a sink, and returns what that answers."""
+    return sink.write(data)
+
+
+class Stream:
+    """A call whose responses are read one by one. Whoever opens it must cancel it in the end."""
+
+    def __init__(self, call: Any, streams: set["Stream"]) -> None:
+        self._call = call
+        self._streams = streams
+        self._cause: Failure | None = None
+        # A read of gRPC has no timeout, so a thread cancels the call when one takes too long.
+        self._alarm: Worker | None = None
+        self._changed = Condition()
+        self._timeout = 0.0
+        self._read_ends = math.inf
+        self._alarm_wakes = math.inf
+        streams.add(self)
+
+    def read(self, timeout: float | None = None) -> bytes | None:
+        """Returns the next response, or None at the end. Silence for the timeout is a Failure."""
+        if timeout is not None:
+            self._set_alarm(timeout)
+        try:
+            response: bytes | None = next(self._call, None)
+        except grpc.RpcError as error:
+            # The call raises itself. That cycle would keep the user's cursor alive.
+            error.__traceback__ = None
+            raise self._cause or _failure.of_rpc(error) from None
+        except ValueError:
+            raise self._cause or Interrupted(sent=True) from None
+        finally:
+            self._read_ends = math.inf
+        return response
+
+    def _set_alarm(self, timeout: float) -> None:
+        with self._changed:
+            self._timeout = timeout
+            self._read_ends = time.monotonic() + timeout
+            if self._alarm is None:
+                self._alarm = start(self._watch_reads, "rasputin-silence")
+            elif self._read_ends < self._alarm_wakes:
+                self._changed.notify()
+
+    def _watch_reads(self) -> None:
+        with self._changed:
+            while self._cause is None:
+                self._alarm_wakes = self._read_ends
+                left = self._alarm_wakes - time.monotonic()
+                if left <= 0:
+                    break
+                self._changed.wait(None if left == math.inf else left)
+        self.cancel(_failure.silence(self._timeout))
+
+    def cancel(self, cause: Failure | None = None) -> None:
+        """Ends the call. A read then fails with this cause."""
+        with self._changed:
+            self._cause = self._cause or cause or Interrupted(sent=True)
+            self._changed.notify()
+        self._call.cancel()
+        self._streams.discard(self)
+
+
+class Connection:
+    """A channel to one node. Its calls take and give encoded messages, and raise Failure."""
+
+    def __init__(self, endpoint: str, credentials: Credentials) -> None:
+        self.closed = False
+        self._metadata = credentials.metadata
+        self._methods: dict[str, Any] = {}
+        # This has one item for each thread in a call. Appending and popping need no lock.
+        self._callers: list[None] = []
+        self._streams: set[Stream] = set()
+        with _forks.lock:
+            self._channel = _channels.open_channel(grpc, endpoint, credentials)
+            _forks.connections.add(self)
+
+    def has_calls(self) -> bool:
+        """Tells whether a thread is inside a single call."""
+        return bool(self._callers)
+
+    def is_idle(self) -> bool:
+        """Tells whether no call and no stream is under way."""
+        return not self._callers and not self._streams
+
+    def call(self, path: str, request: bytes, timeout: float) -> bytes:
+        """Makes a call with one request and one response."""
+        self._callers.append(None)
+        try:
+            if self.closed:
+                raise Interrupted(sent=False)
+            method = self._methods.get(path)
+            if method is None:
+                method = self._methods[path] = self._channel.unary_unary(path)
+            response: bytes = method(request, timeout=timeout, metadata=self._metadata)
+        except grpc.RpcError as error:
+            raise Interrupted(sent=True) if self.closed else _failure.of_rpc(error) from None
+        except ValueError:
+            if not self.closed:
+                raise
+            raise Interrupted(sent=False) from None
+        finally:
+            self._callers.pop()
+        return response
+
+    def open(self, path: str, request: bytes, timeout: float | None) -> Stream:
+        """Begins a call with one request."""
+        return self._open(lambda: self._channel.unary_stream(path), request, timeout)
+
+    def open_duplex(self, path: str, requests: Iterator[bytes]) -> Stream:
+        """Begins a call that takes the next request whenever it can send one."""
+        return self._open(lambda: self._channel.stream_stream(path), requests, None)
+
+    def _open(self, method: Callable[[], Any], request: object, timeout: float | None) -> Stream:
+        with _forks.lock:
+            if self.closed:
+                raise Interrupted(sent=False)
+            call = method()(request, timeout=timeout, metadata=self._metadata)
+            return Stream(call, self._streams)
+
+    def close(self) -> None:
+        """Ends all calls, and the connection."""
+        with _forks.lock:
+            if self.closed:
+                return
+            self.closed = True
+            _forks.connections.discard(self)
+            for stream in list(self._streams):
+                stream.cancel()
+            self._channel.close()
+            _forks.closed_at = time.monotonic()

@@ -1,0 +1,165 @@
+# Generated from aio/_transaction_calls.py by client/python/generate.sh. Do not edit.
+"""The client's calls for transactions, snapshots and changes."""
+
+import math
+from collections.abc import Callable, Iterable
+from typing import TypeVar
+
+from rasputin import _arguments as arguments
+from rasputin import _kv_messages as messages
+from rasputin import _protocol as protocol
+from rasputin._arguments import Data, Duration
+from rasputin.blocking._caller import Caller
+from rasputin.blocking._changes import Subscription, Wait, Watch
+from rasputin.blocking._feed import Feed
+from rasputin.blocking.cursor import Cursor
+from rasputin.blocking.transaction import Transaction, run, send_commit
+from rasputin.errors import InvalidArgumentError
+from rasputin.operations import Compare, CompareInterval, Delete, Get, Interval, Set, SetPosition
+from rasputin.results import ChangeBatch, CommitResult, Entry, WaitResult
+
+T = TypeVar("T")
+
+
+class TransactionCalls:
+    """The part of `Client` that concerns several keys or several versions."""
+
+    _caller: Caller
+
+    def transaction(
+        self, function: Callable[[Transaction], T], *, timeout: Duration | None = None
+    ) -> T:
+        """Runs a function as one transaction, and returns what the function returns.
+
+        If others change what it has read, the function runs again, so it must have no other
+        effects. No run begins after the timeout; `ConflictError` is raised instead. Each read and
+        the commit may take the timeout by themselves. If the function raises an error, nothing is
+        written and the error comes out.
+        """
+        return run(self._caller, function, self._caller.seconds(timeout))
+
+    def commit(
+        self,
+        operations: Iterable[Get | Set | Delete] = (),
+        *,
+        when: Iterable[Compare | CompareInterval] = (),
+        otherwise: Iterable[Get | Set | Delete] = (),
+        positions: Iterable[SetPosition] = (),
+        timeout: Duration | None = None,
+    ) -> CommitResult:
+        """Carries out the operations as one if all comparisons hold, and else those of `otherwise`.
+
+        Gets see the state before the writes. The positions are set together with the operations,
+        and their conditions count as further comparisons.
+        """
+        request = protocol.COMMIT.request(
+            comparisons=[messages.comparison_fields(comparison) for comparison in when],
+            operations=messages.branch_fields(operations),
+            otherwise=messages.branch_fields(otherwise),
+            positions=[messages.position_fields(position) for position in positions],
+        )
+        response = send_commit(self._caller, request, timeout)
+        branch = request.operations if response.success else request.otherwise
+        results = []
+        for operation, result in zip(branch, response.results, strict=True):
+            kind = operation.WhichOneof("operation")
+            results.append(messages.operation_result(kind, getattr(operation, kind), result))
+        failed = None if response.success else response.failed_comparison
+        return CommitResult(response.success, response.version, tuple(results), failed)
+
+    def snapshot(
+        self,
+        *intervals: Interval,
+        hold: Duration | None = None,
+        at: int | None = None,
+        timeout: Duration | None = None,
+    ) -> int:
+        """Returns a version at which the intervals stay readable for a while.
+
+        Pass it to reads as `at`, and to `subscribe` as `after`.
+
+        Args:
+            intervals: The keys to hold. Without any, that is the whole collection "default".
+            hold: How long to hold them. The default is a minute, and the most is ten.
+            at: Prolongs the snapshot of this version instead of taking a new one.
+            timeout: Replaces the client's timeout.
+        """
+        request = protocol.SNAPSHOT.request(
+            intervals=[messages.interval_fields(one) for one in intervals or [Interval()]],
+            at=arguments.version("at", at),
+            hold_ms=arguments.milliseconds("hold", hold),
+        )
+        return int((self._caller.call(protocol.SNAPSHOT, request, timeout)).version)
+
+    def subscribe(
+        self,
+        *,
+        prefix: Data | None = None,
+        start: Data | None = None,
+        end: Data | None = None,
+        after: int | None = None,
+        by_key: bool = False,
+        keys_only: bool = False,
+        collection: str = "",
+        timeout: Duration | None = None,
+    ) -> Cursor[ChangeBatch]:
+        """Returns every change of some keys once, in batches of whole transactions.
+
+        The changes begin above the version `after`, or else when the cursor begins. The first
+        batch is empty, and later ones may be. With `by_key` only the changes of each key are in
+        order, and those above `complete_to` may come again. The subscription fails when no node
+        has served it for the timeout, or with `HistoryGoneError`.
+        """
+        first, last = arguments.interval(prefix, start, end)
+        request = protocol.SUBSCRIBE.request(
+            collection=collection,
+            start=first,
+            end=last,
+            after=arguments.version("after", after),
+            by_key=by_key,
+            keys_only=keys_only,
+        )
+        feed = Feed(self._caller, protocol.SUBSCRIBE, request, self._caller.seconds(timeout))
+        return Cursor(feed.scope, Subscription(feed).next)
+
+    def watch(
+        self, key: Data, *, collection: str = "", timeout: Duration | None = None
+    ) -> Cursor[Entry | None]:
+        """Returns the present state of a key, and then each newer one that it finds.
+
+        None says that the key is absent. States that follow each other quickly may be skipped.
+        """
+        watch = Watch(self._caller, collection, arguments.key(key), self._caller.seconds(timeout))
+        return Cursor(watch.scope, watch.next)
+
+    def wait_for_change(
+        self,
+        key: Data | Interval,
+        *,
+        after: int | None = None,
+        wait: Duration | None = None,
+        collection: str = "",
+        timeout: Duration | None = None,
+    ) -> WaitResult:
+        """Waits until a key or an interval has changed. It may report a change too many.
+
+        Args:
+            key: The key, or an interval.
+            after: Waits for a change above this version. Without it, the wait is from now on.
+            wait: Returns a false result after this time. Without it, the wait has no end.
+            collection: The name of the collection, unless the interval has one.
+            timeout: The wait fails when no node has answered for this long.
+        """
+        request = protocol.WATCH.request(collection=collection)
+        request.after = arguments.version("after", after)
+        if isinstance(key, Interval):
+            request.key, request.end = arguments.interval(key.prefix, key.start, key.end)
+            request.to_end = not request.end
+            request.collection = key.collection or collection
+            if b"" < request.end <= request.key:
+                raise InvalidArgumentError("the interval is empty, so it would never change")
+        else:
+            request.key = arguments.key(key)
+        seconds = math.inf if wait is None else arguments.seconds("wait", wait)
+        caller = self._caller
+        return Wait(caller, caller.scope, request, seconds).run(caller.seconds(timeout))

@@ -1,0 +1,170 @@
+# Generated from aio/_upload.py by client/python/generate.sh. Do not edit.
+"""Writes an object: a small one with one call, and a large one in pieces.
+
+The caller reads the source, and a few workers send the pieces. So memory does not grow with the
+object.
+"""
+
+import contextlib
+from collections.abc import Iterator
+
+import google_crc32c
+
+from rasputin import _arguments as arguments
+from rasputin import _protocol as protocol
+from rasputin._failure import Closed
+from rasputin._protocol import Message, Method
+from rasputin.blocking import _runtime as runtime
+from rasputin.blocking._caller import Caller
+from rasputin.blocking._scope import Scope
+from rasputin.errors import RasputinError
+
+_SMALL_BYTES_MAX = 1 << 20
+_PIECES_UNDER_WAY = 4
+# An upload that cannot be aborted ends by itself.
+_ABORT_SECONDS = 1.0
+
+
+class _Reader:
+    """Cuts the chunks of a source into parts of given sizes."""
+
+    def __init__(self, chunks: Iterator[bytes]) -> None:
+        self._chunks = chunks
+        self._rest = memoryview(b"")
+
+    def read(self, size: int) -> bytes:
+        """Returns so many bytes, or fewer at the end."""
+        data = bytearray()
+        while len(data) < size:
+            if not self._rest:
+                chunk = next(self._chunks, self)
+                if isinstance(chunk, _Reader):
+                    break
+                self._rest = memoryview(arguments.as_bytes(chunk))
+            wanted = size - len(data)
+            data += self._rest[:wanted]
+            self._rest = self._rest[wanted:]
+        return bytes(data)
+
+
+def put(caller: Caller, request: Message, source: object, timeout: float) -> Message:
+    """Writes the object of a PutRequest without data, and returns the PutResponse."""
+    if isinstance(source, str | bytes | bytearray | memoryview):
+        source = [source]
+    reader = _Reader(runtime.chunks_of(source, _SMALL_BYTES_MAX))
+    head = reader.read(_SMALL_BYTES_MAX + 1)
+    if len(head) > _SMALL_BYTES_MAX:
+        return _Upload(caller, request, timeout).run(head, reader)
+    request.data, request.size, request.crc32c = head, len(head), google_crc32c.value(head)
+    # A stream of one request is the same on the wire as a single call.
+    return caller.write(protocol.OBJECT_PUT, request, timeout, caller.patience(timeout))
+
+
+class _Upload:
+    """One upload in pieces."""
+
+    def __init__(self, caller: Caller, put_request: Message, timeout: float) -> None:
+        self._caller = caller
+        self._options = put_request.options
+        self._names = {"collection": put_request.collection, "name": put_request.name}
+        self._timeout = timeout
+        self._scope = Scope(caller.scope)
+        self._changed = runtime.Condition()
+        self._offered: Message = None
+        self._unanswered = 0
+        self._error: Exception | None = None
+        self._prolong_every = 0.0
+
+    def run(self, head: bytes, reader: _Reader) -> Message:
+        """Uploads the head and the rest of the source."""
+        result = None
+        try:
+            begin = protocol.UPLOAD_BEGIN.request(**self._names, options=self._options)
+            upload = self._caller.call(protocol.UPLOAD_BEGIN, begin, self._timeout)
+            self._names["upload_id"] = upload.upload_id
+            self._prolong_every = upload.prolong_every_ms / 1000
+            publish = self._send_pieces(head, reader, upload.piece_bytes)
+            self._scope.end()
+            response = self._caller.write(protocol.UPLOAD_PUBLISH, publish, self._timeout)
+            result = response.result
+            return result
+        finally:
+            self._scope.close()
+            if "upload_id" in self._names and (result is None or not result.success):
+                self._tell(protocol.UPLOAD_ABORT, min(self._timeout, _ABORT_SECONDS), None)
+
+    def _send_pieces(self, head: bytes, reader: _Reader, piece_bytes: int) -> Message:
+        self._scope.at_end(self._wake)
+        self._scope.start(self._prolong, "upload-prolong")
+        for _ in range(_PIECES_UNDER_WAY):
+            self._scope.start(self._send, "upload")
+        size = crc = 0
+        while True:
+            data, head = head[:piece_bytes], head[piece_bytes:]
+            data += reader.read(piece_bytes - len(data))
+            if not data:
+                break
+            piece = protocol.UPLOAD_PIECE.request(
+                **self._names, offset=size, data=data, crc32c=google_crc32c.value(data)
+            )
+            size, crc = size + len(data), google_crc32c.extend(crc, data)
+            self._offer(piece)
+        self._offer(None)
+        return protocol.UPLOAD_PUBLISH.request(
+            **self._names, options=self._options, size=size, crc32c=crc
+        )
+
+    def _offer(self, piece: Message) -> None:
+        """Hands a piece to a worker. With None, it waits for the answers to all pieces."""
+
+        def may_go_on() -> bool:
+            return self._offered is None if piece is not None else not self._unanswered
+
+        with self._changed:
+            self._changed.wait_for(lambda: self._scope.ended or may_go_on())
+            if self._scope.ended:
+                raise self._error or Closed().error()
+            if piece is not None:
+                self._offered = piece
+                self._unanswered += 1
+                self._changed.notify_all()
+
+    def _wake(self) -> None:
+        with self._changed:
+            self._changed.notify_all()
+
+    def _send(self) -> None:
+        while True:
+            with self._changed:
+                self._changed.wait_for(lambda: self._scope.ended or self._offered is not None)
+                if self._scope.ended:
+                    return
+                piece, self._offered = self._offered, None
+                self._changed.notify_all()
+            try:
+                self._caller.call(
+                    protocol.UPLOAD_PIECE,
+                    piece,
+                    self._timeout,
+                    scope=self._scope,
+                    attempt_timeout=self._caller.patience(self._timeout),
+                )
+            except Exception as error:
+                self._error = self._error or error
+                self._scope.end()
+                return
+            with self._changed:
+                self._unanswered -= 1
+                self._changed.notify_all()
+
+    def _prolong(self) -> None:
+        while True:
+            self._scope.pause(self._prolong_every)
+            if self._scope.ended:
+                return
+            self._tell(protocol.UPLOAD_PROLONG, self._timeout, self._scope)
+
+    def _tell(self, method: Method, timeout: float, scope: Scope | None) -> None:
+        """Makes a call whose failure the next step will show, if it matters."""
+        with contextlib.suppress(RasputinError):
+            self._caller.call(method, method.request(**self._names), timeout, scope=scope)

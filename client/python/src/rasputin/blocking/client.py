@@ -1,0 +1,147 @@
+# Generated from aio/client.py by client/python/generate.sh. Do not edit.
+"""The client, with its calls for leases and collections."""
+
+import datetime
+from collections.abc import Iterable
+from typing import Literal, Self
+
+from rasputin import _arguments as arguments
+from rasputin import _endpoints
+from rasputin import _protocol as protocol
+from rasputin._arguments import Duration, LeaseOrId
+from rasputin._credentials import CredentialFiles, Path
+from rasputin.blocking._caller import Caller
+from rasputin.blocking._key_calls import KeyCalls
+from rasputin.blocking._transaction_calls import TransactionCalls
+from rasputin.blocking.lease import Lease, is_due, timed_call
+from rasputin.blocking.logs import Logs, PartitionCounts
+from rasputin.blocking.objects import Objects
+from rasputin.blocking.timeseries import TimeSeries
+from rasputin.errors import InvalidArgumentError
+from rasputin.results import LeasedKey, LeaseInfo
+
+
+class Client(KeyCalls, TransactionCalls):
+    """A client of one cluster. Make one, and share it among threads.
+
+    It connects at its first call, and repeats calls so that a write takes effect once. Text is
+    taken as UTF-8, and a duration is a number of seconds or a timedelta. A call that fails raises a
+    `RasputinError`.
+
+    Args:
+        endpoints: One "host:port", or a list of them. A host without a port has 8880.
+        timeout: The time of a call with all its attempts.
+        attempt_timeout: The time of one attempt.
+        silence_timeout: A subscription or a read of a log leaves a node that is silent so long.
+        certs_dir: Switches TLS on. The folder holds ca.crt, and tls.crt with tls.key unless a
+            token is used. Renewed files are noticed.
+        token_file: The file holds a token. It needs `certs_dir`.
+    """
+
+    def __init__(
+        self,
+        endpoints: str | Iterable[str],
+        *,
+        timeout: Duration = 10.0,
+        attempt_timeout: Duration = 3.0,
+        silence_timeout: Duration = 10.0,
+        certs_dir: Path | None = None,
+        token_file: Path | None = None,
+    ) -> None:
+        self._caller = Caller(
+            _endpoints.parse(endpoints),
+            CredentialFiles(certs_dir, token_file),
+            arguments.timeout("timeout", timeout),
+            arguments.timeout("attempt_timeout", attempt_timeout),
+            arguments.timeout("silence_timeout", silence_timeout),
+        )
+        self._partition_counts: PartitionCounts = {}
+
+    def close(self) -> None:
+        """Ends all calls, iterators and pipelines, and stops renewing leases."""
+        self._caller.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {', '.join(self._caller.endpoints)}>"
+
+    def grant_lease(self, ttl: Duration, *, timeout: Duration | None = None) -> Lease:
+        """Creates a lease that lives for at least a second, and keeps it alive."""
+        ttl_ms = arguments.milliseconds("ttl", ttl)
+        request = protocol.LEASE_GRANT.request(ttl_ms=ttl_ms)
+        response, sent = timed_call(self._caller, protocol.LEASE_GRANT, request, timeout)
+        if is_due(sent, ttl_ms):
+            # A slow answer proves little about the time that is left.
+            return self.keep_lease(response.lease_id, timeout=timeout)
+        return Lease(self._caller, response.lease_id, ttl_ms, sent)
+
+    def keep_lease(self, lease_id: int, *, timeout: Duration | None = None) -> Lease:
+        """Keeps an existing lease alive. Raises `NotFoundError` if it has ended."""
+        request = protocol.LEASE_KEEP_ALIVE.request(lease_id=arguments.lease_id(lease_id))
+        response, sent = timed_call(self._caller, protocol.LEASE_KEEP_ALIVE, request, timeout)
+        return Lease(self._caller, lease_id, response.ttl_ms, sent)
+
+    def revoke_lease(self, lease: LeaseOrId, *, timeout: Duration | None = None) -> None:
+        """Ends a lease, and returns when its keys are deleted. It may have ended before."""
+        if isinstance(lease, Lease):
+            lease.abandon()
+        request = protocol.LEASE_REVOKE.request(lease_id=arguments.lease_id(lease))
+        self._caller.call(protocol.LEASE_REVOKE, request, timeout, write=True)
+
+    def describe_lease(self, lease: LeaseOrId, *, timeout: Duration | None = None) -> LeaseInfo:
+        """Describes a lease without renewing it. Raises `NotFoundError` if it has ended."""
+        request = protocol.LEASE_GET.request(lease_id=arguments.lease_id(lease))
+        response = self._caller.call(protocol.LEASE_GET, request, timeout)
+        return LeaseInfo(
+            datetime.timedelta(milliseconds=response.ttl_ms),
+            datetime.timedelta(milliseconds=response.remaining_ms),
+            tuple(LeasedKey(one.collection, one.key) for one in response.keys),
+            response.more_keys,
+            response.user,
+        )
+
+    def create_collection(
+        self,
+        name: str,
+        type: Literal["kv", "log", "object", "timeseries"] = "kv",
+        *,
+        partitions: int | None = None,
+        timeout: Duration | None = None,
+    ) -> None:
+        """Creates a collection, unless there is one of this name and type.
+
+        Each stream of a log has so many `partitions`, by default one.
+        """
+        if type not in protocol.COLLECTION_TYPES:
+            known = ", ".join(protocol.COLLECTION_TYPES)
+            raise InvalidArgumentError(f"the type of a collection is one of {known}, not {type!r}")
+        request = protocol.COLLECTION_CREATE.request(
+            name=name, type=protocol.COLLECTION_TYPES[type]
+        )
+        if partitions is not None:
+            request.options.partitions = arguments.number("partitions", partitions, bits=32)
+        self._partition_counts.pop(name, None)
+        self._caller.call(protocol.COLLECTION_CREATE, request, timeout, write=True)
+
+    def drop_collection(self, name: str, *, timeout: Duration | None = None) -> None:
+        """Drops a collection with all its data. Raises `NotFoundError` if there is none."""
+        self._partition_counts.pop(name, None)
+        request = protocol.COLLECTION_DROP.request(name=name)
+        self._caller.call(protocol.COLLECTION_DROP, request, timeout, write=True)
+
+    def logs(self, collection: str) -> Logs:
+        """Returns the calls on a collection of the type "log"."""
+        return Logs(self._caller, collection, self._partition_counts)
+
+    def objects(self, collection: str) -> Objects:
+        """Returns the calls on a collection of the type "object"."""
+        return Objects(self._caller, collection)
+
+    def timeseries(self, collection: str) -> TimeSeries:
+        """Returns the calls on a collection of the type "timeseries"."""
+        return TimeSeries(self._caller, collection)

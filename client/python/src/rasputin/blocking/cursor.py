@@ -1,0 +1,87 @@
+# Generated from aio/cursor.py by client/python/generate.sh. Do not edit.
+"""The iterator over results that come in pages or in a stream."""
+
+import collections
+from collections.abc import Callable, Iterable
+from typing import Generic, Self, TypeVar
+
+from rasputin._failure import Closed
+from rasputin.blocking._caller import Caller
+from rasputin.blocking._scope import Scope
+
+T = TypeVar("T")
+
+
+class Cursor(Generic[T]):
+    """An iterator that holds calls to the cluster. It serves one reader at a time.
+
+    It begins with the first item that is asked for, or when it is entered as a context manager.
+    Leaving the block, closing the cursor or dropping it ends its calls. A wait for an item can be
+    cancelled, and the cursor goes on from there when it is asked again. An error ends it.
+    """
+
+    def __init__(self, scope: Scope, fetch: Callable[[], Iterable[T] | None]) -> None:
+        # `fetch` returns the next items, or None at the end. It must not refer to the cursor.
+        self._scope = scope
+        self._fetch = fetch
+        self._items: collections.deque[T] = collections.deque()
+        self._started = False
+        self._finished = False
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __next__(self) -> T:
+        while not self._items or self._scope.ended:
+            if self._finished:
+                raise StopIteration
+            self._fill()
+        return self._items.popleft()
+
+    def _fill(self) -> None:
+        try:
+            if self._scope.ended:
+                raise Closed().error()
+            items = self._fetch()
+        except Exception:
+            closed_by_user = self._finished
+            self.close()
+            if closed_by_user:
+                return
+            raise
+        self._started = True
+        if items is None:
+            self.close()
+        else:
+            self._items.extend(items)
+
+    def close(self) -> None:
+        """Ends the iteration and its calls, also while somebody waits for an item."""
+        self._finished = True
+        self._scope.close()
+
+    def __enter__(self) -> Self:
+        if not self._started:
+            self._fill()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __del__(self) -> None:
+        self._scope.end()
+
+
+def paged(caller: Caller, fetch_page: Callable[[Scope], tuple[Iterable[T], bool]]) -> Cursor[T]:
+    """Returns a cursor over pages. `fetch_page` also says whether more may follow."""
+    scope = Scope(caller.scope)
+    more = True
+
+    def fetch() -> Iterable[T] | None:
+        nonlocal more
+        if not more:
+            return None
+        items, more = fetch_page(scope)
+        return items
+
+    return Cursor(scope, fetch)

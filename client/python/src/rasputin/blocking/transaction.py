@@ -1,0 +1,228 @@
+# Generated from aio/transaction.py by client/python/generate.sh. Do not edit.
+"""Transactions: a function reads and writes, and commits if nothing that it read has changed."""
+
+import time
+from collections.abc import Callable, Iterable
+from typing import TypeVar
+
+from rasputin import _arguments as arguments
+from rasputin import _kv_messages as messages
+from rasputin import _protocol as protocol
+from rasputin._arguments import Data, Duration, LeaseOrId
+from rasputin._attempts import next_wait
+from rasputin._kv_messages import Fields
+from rasputin._protocol import Message
+from rasputin.blocking._caller import Caller
+from rasputin.blocking.scan import Pages, Scan
+from rasputin.errors import (
+    ConflictError,
+    FailedPreconditionError,
+    InvalidArgumentError,
+    OutcomeUnknownError,
+    RasputinError,
+)
+from rasputin.operations import Compare, CompareInterval, SetPosition
+from rasputin.results import Entry
+
+T = TypeVar("T")
+
+# These limits are those of rasputin/txn/v1/txn.proto.
+_INTERVAL_ROWS_MAX = 1000
+_KEY_BYTES_MAX = 1 << 20
+# A longer wait would leave a busy key to those who have just won it.
+_WAIT_MAX = 0.064
+
+
+def send_commit(caller: Caller, request: Message, timeout: Duration | None) -> Message:
+    """Sends a commit. One that cannot write is a read, and has no unknown outcome."""
+    operations = (*request.operations, *request.otherwise)
+    if request.positions or not all(operation.HasField("get") for operation in operations):
+        return caller.write(protocol.COMMIT, request, timeout)
+    return caller.call(protocol.COMMIT, request, timeout)
+
+
+class Transaction:
+    """One run of the function that was given to `Client.transaction`.
+
+    It sees its own writes. Nothing is written before the function has returned.
+    """
+
+    def __init__(self, caller: Caller, timeout: float) -> None:
+        self._caller = caller
+        self._timeout = timeout
+        self._ended = False
+        self._required: list[Fields] = []
+        self._reads: list[Fields] = []
+        self._positions: list[Fields] = []
+        # Both have the name of the collection and the key. A write of None is a deletion.
+        self._values: dict[tuple[str, bytes], bytes | None] = {}
+        self._writes: dict[tuple[str, bytes], Fields | None] = {}
+
+    def get(self, key: Data, *, collection: str = "") -> bytes | None:
+        """Returns the value of a key, or None if it is absent."""
+        place = name, key = self._name(collection), arguments.key(key)
+        if place not in self._writes and place not in self._values:
+            request = protocol.GET.request(collection=name, key=key)
+            response = self._caller.call(protocol.GET, request, self._timeout)
+            seen = {"version": response.version} if response.found else {"absent": True}
+            self._reads.append({"collection": name, "key": key, **seen})
+            self._values[place] = response.value if response.found else None
+        if place in self._writes:
+            write = self._writes[place]
+            return None if write is None else bytes(write["value"])
+        return self._values[place]
+
+    def scan(
+        self,
+        *,
+        prefix: Data | None = None,
+        start: Data | None = None,
+        end: Data | None = None,
+        limit: int | None = None,
+        collection: str = "",
+    ) -> dict[bytes, bytes]:
+        """Returns keys with their values in order. A new key among them is a conflict too."""
+        name = self._name(collection)
+        first, last = arguments.interval(prefix, start, end)
+        if (limit is not None and not arguments.number("limit", limit)) or b"" < last <= first:
+            return {}
+        own = {
+            key: write
+            for (other, key), write in self._writes.items()
+            if other == name and first <= key and (not last or key < last)
+        }
+        deletions = list(own.values()).count(None)
+        seen = self._read_interval(name, first, last, limit and limit + deletions)
+        rows = {entry.key: entry.value for entry in seen if entry.key not in own}
+        rows.update((key, write["value"]) for key, write in own.items() if write is not None)
+        keys = sorted(rows)[:limit]
+        if len(keys) == limit:
+            # What lies behind the last row has no effect on the result, and may change.
+            last = arguments.key_after(keys[-1])
+            seen = [entry for entry in seen if entry.key <= keys[-1]]
+        self._protect(name, first, last, seen)
+        return {key: rows[key] for key in keys}
+
+    def set(
+        self,
+        key: Data,
+        value: Data,
+        *,
+        collection: str = "",
+        expires_after: Duration | None = None,
+        lease: LeaseOrId | None = None,
+    ) -> None:
+        """Writes a key when the transaction commits. The options are those of `Client.set`."""
+        fields = messages.set_fields(key, value, expires_after, lease)
+        self._writes[self._name(collection), fields["key"]] = fields
+
+    def delete(self, key: Data, *, collection: str = "") -> None:
+        """Removes a key when the transaction commits."""
+        self._writes[self._name(collection), arguments.key(key)] = None
+
+    def require(self, condition: Compare | CompareInterval) -> None:
+        """Adds a condition. If it fails, `FailedPreconditionError` ends the transaction."""
+        self._check_open()
+        self._required.append(messages.comparison_fields(condition))
+
+    def set_position(self, position: SetPosition) -> None:
+        """Sets the position of a group of readers. Its conditions count as required ones."""
+        self._check_open()
+        self._positions.append(messages.position_fields(position))
+
+    def _check_open(self) -> None:
+        if self._ended:
+            raise FailedPreconditionError("a transaction can only be used within its function")
+
+    def _name(self, collection: str) -> str:
+        self._check_open()
+        return collection or "default"
+
+    def _read_interval(self, name: str, start: bytes, end: bytes, limit: int | None) -> list[Entry]:
+        request = protocol.SCAN.request(collection=name, start=start, end=end)
+        seen = []
+        key_bytes = 0
+        with Scan(Pages(self._caller, request, self._timeout, limit=limit)) as scan:
+            for entry in scan:
+                seen.append(entry)
+                key_bytes += len(entry.key)
+                if key_bytes > _KEY_BYTES_MAX:
+                    raise InvalidArgumentError(
+                        f"the scan has more than {_KEY_BYTES_MAX} bytes of keys, which a commit "
+                        "cannot compare; give it a limit, or read a snapshot"
+                    )
+        return seen
+
+    def _protect(self, name: str, start: bytes, end: bytes, seen: Iterable[Entry]) -> None:
+        rows: list[Fields] = []
+        for entry in seen:
+            if len(rows) == _INTERVAL_ROWS_MAX:
+                content = {"end": entry.key, "rows": rows}
+                self._reads.append({"collection": name, "key": start, "interval": content})
+                start, rows = entry.key, []
+            rows.append({"key": entry.key, "version": entry.version})
+        content = {"end": end, "rows": rows}
+        self._reads.append({"collection": name, "key": start, "interval": content})
+
+    def _commit(self) -> bool:
+        """Returns False after a conflict."""
+        comparisons = [*self._required, *self._reads]
+        operations = [
+            {"collection": name, **({"set": write} if write else {"delete": {"key": key}})}
+            for (name, key), write in self._writes.items()
+        ]
+        if not (comparisons or operations or self._positions):
+            return True
+        request = protocol.COMMIT.request(
+            comparisons=comparisons, operations=operations, positions=self._positions
+        )
+        response = send_commit(self._caller, request, self._timeout)
+        if response.success:
+            return True
+        if response.failed_comparison < len(self._required):
+            raise FailedPreconditionError(
+                f"required condition {response.failed_comparison + 1} does not hold, so nothing "
+                "was written; if it guards a lock, acquire that again"
+            )
+        if self._positions and response.failed_comparison >= len(comparisons):
+            raise FailedPreconditionError(
+                "the claim or the position of a partition has changed, so nothing was written; "
+                "join the group anew"
+            )
+        return False
+
+    def _is_out_of_date(self) -> bool:
+        if not self._reads:
+            return False
+        request = protocol.COMMIT.request(comparisons=self._reads)
+        try:
+            return not (send_commit(self._caller, request, self._timeout)).success
+        except RasputinError:
+            return False
+
+
+def run(caller: Caller, function: Callable[[Transaction], T], timeout: float) -> T:
+    """Runs the function until it commits."""
+    deadline = time.monotonic() + timeout
+    waits = 0
+    while True:
+        transaction = Transaction(caller, timeout)
+        try:
+            result = function(transaction)
+        except Exception as error:
+            # Reads that are out of date may have shown the function a state that never was.
+            if isinstance(error, OutcomeUnknownError) or not transaction._is_out_of_date():
+                raise
+        else:
+            if transaction._commit():
+                return result
+        finally:
+            transaction._ended = True
+        wait = next_wait(waits, 0, deadline - time.monotonic(), _WAIT_MAX)
+        if wait is None:
+            raise ConflictError(
+                f"others changed what the transaction read in each of its {waits + 1} runs, so "
+                "nothing was written; try again"
+            )
+        waits += 1
+        caller.scope.pause(wait)

@@ -1,0 +1,124 @@
+"""A node for the unit tests. It runs as a process of its own, so that tests can fork.
+
+It stores nothing, and its scans and subscriptions have no end. It never answers for the key "hang".
+The version of a set is its client id, and that of a get is the counter that the key names.
+"""
+
+import collections
+import concurrent.futures
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import google_crc32c
+import grpc
+
+from rasputin import _protocol as protocol
+
+_MIB = 1 << 20
+_OBJECT_BYTES = 96 * _MIB
+_counters: collections.Counter[bytes] = collections.Counter()
+
+
+def _hang(context: Any) -> None:
+    ended = threading.Event()
+    _counters[b"hanging"] += 1
+    if context.add_callback(ended.set):
+        ended.wait()
+    _counters[b"hanging"] -= 1
+
+
+def _get(request: Any, context: Any) -> Iterator[dict[str, Any]]:
+    if request.key == b"hang":
+        _hang(context)
+    yield {"found": True, "version": _counters[request.key]}
+
+
+def _set(request: Any, context: Any) -> Iterator[dict[str, Any]]:
+    if request.key == b"hang":
+        _hang(context)
+    yield {"version": request.request_id.client_id}
+
+
+def _scan(request: Any, context: Any) -> Iterator[dict[str, Any]]:
+    _counters[b"pages"] += 1
+    first = int(request.start.rstrip(b"\0") or 0) + 1
+    yield {"rows": [{"key": b"%09d" % row} for row in range(first, first + request.limit)]}
+
+
+def _subscribe(request: Any, context: Any) -> Iterator[dict[str, Any]]:
+    mark = request.after or 1
+    yield {"complete_to": mark}
+    while request.start == b"flood":
+        mark = _counters[b"flooded"] = mark + 1
+        yield {"complete_to": mark, "changes": [{"version": mark, "value": bytes(_MIB)}]}
+    _hang(context)
+
+
+def _renew(request: Any, context: Any) -> Iterator[dict[str, Any]]:
+    _counters[b"renewals"] += 1
+    yield {"ttl_ms": 1000}
+
+
+def _download(request: Any, context: Any) -> Iterator[dict[str, Any]]:
+    data = bytes(_MIB)
+    info = {"version": 1, "size": _OBJECT_BYTES + 1}
+    for offset in range(request.offset, request.offset + request.length, _MIB):
+        yield {"info": info, "offset": offset, "data": data, "crc32c": google_crc32c.value(data)}
+
+
+def _pipeline(requests: Iterator[Any], context: Any) -> Iterator[Any]:
+    for request in requests:
+        results = [
+            {"id": one.id, "set": {"version": one.set.request_id.client_id}}
+            for one in request.operations
+            if one.set.key != b"hang"
+        ]
+        yield protocol.PIPELINE.response(results=results)
+
+
+def _always(**fields: Any) -> Callable[[Any, Any], list[dict[str, Any]]]:
+    return lambda request, context: [fields]
+
+
+_ANSWERS: dict[protocol.Method, Any] = {
+    protocol.GET: _get,
+    protocol.SET: _set,
+    protocol.SCAN: _scan,
+    protocol.SUBSCRIBE: _subscribe,
+    protocol.LEASE_GRANT: _always(lease_id=7),
+    protocol.LEASE_KEEP_ALIVE: _renew,
+    protocol.LEASE_REVOKE: _always(),
+    protocol.OBJECT_GET: _download,
+    protocol.UPLOAD_BEGIN: _always(upload_id=1, piece_bytes=_MIB, prolong_every_ms=1000),
+    protocol.UPLOAD_PIECE: _always(),
+    protocol.UPLOAD_PUBLISH: _always(result={"success": True}),
+}
+
+
+def _handler(method: protocol.Method) -> Any:
+    def answer(request: Any, context: Any) -> Iterator[Any]:
+        return (method.response(**fields) for fields in _ANSWERS[method](request, context))
+
+    codecs = method.request.FromString, method.response.SerializeToString
+    if method is protocol.PIPELINE:
+        return grpc.stream_stream_rpc_method_handler(_pipeline, *codecs)
+    return grpc.unary_stream_rpc_method_handler(answer, *codecs)
+
+
+def main() -> None:
+    """Prints the port, and serves until the input ends."""
+    server = grpc.server(concurrent.futures.ThreadPoolExecutor(32))
+    for method in (*_ANSWERS, protocol.PIPELINE):
+        _, service, name = method.path.split("/")
+        handlers = grpc.method_handlers_generic_handler(service, {name: _handler(method)})
+        server.add_generic_rpc_handlers([handlers])
+    print(server.add_insecure_port("127.0.0.1:0"), flush=True)
+    server.start()
+    sys.stdin.read()
+    server.stop(None)
+
+
+if __name__ == "__main__":
+    main()

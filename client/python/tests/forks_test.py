@@ -1,0 +1,66 @@
+"""Tests [L-4] in programs of their own. The fake node answers a set with its client id."""
+
+
+def test_children_work_while_the_parent_is_busy(run_program):
+    run_program("""
+        import concurrent.futures, os, signal, rasputin
+        client = rasputin.Client(ENDPOINT, timeout=60)
+        parent_id = client.set("key", "").version
+        pipeline, subscription, stop = client.pipeline(), client.subscribe(), False
+
+        def keep_calling():
+            while not stop:
+                assert client.set("key", "").version == parent_id
+                pipeline.set("key", "").result()
+
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            busy = [pool.submit(keep_calling) for _ in range(3)] + [pool.submit(list, subscription)]
+            statuses = []
+            for _ in range(6):
+                if (child := os.fork()) == 0:
+                    signal.alarm(30)
+                    with client.pipeline() as own:
+                        ids = {client.set("key", "").version, own.set("key", "").result().version}
+                    os._exit(parent_id in ids)
+                statuses.append(os.waitpid(child, 0)[1])
+            stop = True
+            subscription.close()
+        assert not any(statuses), statuses
+        for future in busy:
+            future.result()
+    """)
+
+
+def test_a_child_leaves_leases_pipelines_and_cursors_to_its_parent(run_program):
+    run_program("""
+        import os, sys, threading, pytest, rasputin
+        with rasputin.Client(ENDPOINT) as client, client.grant_lease(60) as lease:
+            with client.pipeline() as pipeline, client.scan() as scan:
+                pipeline.set("key", "").result()
+                if (child := os.fork()) == 0:
+                    assert lease.lost and threading.active_count() == 1
+                    pytest.raises(rasputin.ClosedError, pipeline.set, "key", "")
+                    pytest.raises(rasputin.ClosedError, next, scan)
+                    sys.exit()
+                assert os.waitpid(child, 0)[1] == 0
+                assert not lease.lost and next(scan) and pipeline.set("key", "").result()
+    """)
+
+
+def test_a_child_of_a_user_of_asyncio_fails_at_once(run_program):
+    run_program("""
+        import asyncio, os, signal, pytest, rasputin
+
+        async def main():
+            async with rasputin.aio.Client(ENDPOINT) as client:
+                await client.set("key", "")
+
+        asyncio.run(main())
+        if (child := os.fork()) == 0:
+            signal.alarm(30)
+            pytest.raises(rasputin.FailedPreconditionError, asyncio.run, main())
+            pytest.raises(rasputin.FailedPreconditionError, rasputin.Client(ENDPOINT).get, "key")
+            os._exit(0)
+        assert os.waitpid(child, 0)[1] == 0
+        asyncio.run(main())
+    """)

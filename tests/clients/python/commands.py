@@ -1,0 +1,250 @@
+"""The driver's commands. Each is a method that takes the command's fields as arguments."""
+
+import contextlib
+
+import google.protobuf
+import grpc
+
+import rasputin
+import wire
+from rasputin.aio import Client
+
+
+class OwnError(Exception):
+    """The error of a transaction's function or of an object's source."""
+
+
+class FailingFile:
+    def __init__(self, file, size):
+        self._file, self._left = file, size
+
+    def read(self, size):
+        if not self._left:
+            raise OwnError
+        data = self._file.read(min(size, self._left))
+        self._left -= len(data)
+        return data
+
+
+class Commands:
+    def __init__(self, runner):
+        self._runner = runner
+        self._client = self._cursor = self._lease = None
+
+    async def answer(self, command):
+        if command["op"] == "parallel":
+            return {"ok": await self._runner.in_parallel(command["commands"])}
+        fields = wire.arguments(command)
+        try:
+            return {"ok": wire.result(await getattr(self, fields.pop("op"))(**fields))}
+        except rasputin.RasputinError as error:
+            return wire.outcome(error)
+
+    async def hello(self):
+        runtime = f"grpcio {grpc.__version__}, protobuf {google.protobuf.__version__}"
+        return {"runtime": runtime, "fork": self._runner.fork_support}
+
+    async def connect(self, routing=False, **options):
+        await self.close()
+        self._client = Client(**options)
+
+    async def close(self):
+        if self._client:
+            await self._client.close()
+
+    async def get(self, **fields):
+        return await self._client.get(**fields)
+
+    async def set(self, **fields):
+        return await self._client.set(**fields)
+
+    async def cas(self, **fields):
+        return await self._client.compare_and_set(**fields)
+
+    async def delete(self, **fields):
+        return await self._client.delete(**fields)
+
+    async def batch(self, operations, **options):
+        results = await self._client.batch([wire.operation(**one) for one in operations], **options)
+        return list(map(wire.outcome, results))
+
+    async def pipeline(self, operations, timeout=None, **shared):
+        started = []
+        async with self._client.pipeline(timeout=timeout) as pipeline:
+            for fields in operations:
+                start = getattr(pipeline, fields.pop("op").replace("cas", "compare_and_set"))
+                try:
+                    started.append(await start(**shared | fields))
+                except rasputin.RasputinError as error:
+                    started.append(error)
+        return [
+            wire.outcome(one if isinstance(one, Exception) else one.exception() or one.result())
+            for one in started
+        ]
+
+    async def _open(self, cursor, convert=lambda item: item):
+        await self.stop()
+        self._cursor, self._convert = cursor, convert
+
+    async def next(self, count):
+        items = []
+        try:
+            while len(items) < count:
+                items.append(self._convert(await anext(self._cursor)))
+        except StopAsyncIteration:
+            return {"items": items, "ended": True}
+        except rasputin.RasputinError as error:
+            return {"items": items, "ended": True, "error": wire.error(error)}
+        return {"items": items, "ended": False}
+
+    async def stop(self):
+        if self._cursor:
+            await self._cursor.close()
+
+    async def scan(self, **options):
+        await self._open(self._client.scan(**options))
+
+    async def subscribe(self, **options):
+        await self._open(self._client.subscribe(**options))
+
+    async def watch(self, **options):
+        await self._open(self._client.watch(**options))
+
+    async def wait_for_change(self, key=None, prefix=None, **options):
+        return await self._client.wait_for_change(
+            key or rasputin.Interval(prefix=prefix), **options
+        )
+
+    async def snapshot(self, prefix=None, collection="", **options):
+        interval = rasputin.Interval(prefix=prefix, collection=collection)
+        return {"version": await self._client.snapshot(interval, **options)}
+
+    async def commit(self, comparisons=(), operations=(), otherwise=(), timeout=None, **shared):
+        result = await self._client.commit(
+            [wire.operation(**shared | one) for one in operations],
+            when=[wire.comparison(**shared | one) for one in comparisons],
+            otherwise=[wire.operation(**shared | one) for one in otherwise],
+            timeout=timeout,
+        )
+        return wire.result(result) | {"results": list(map(wire.outcome, result.results))}
+
+    async def transaction(self, steps, timeout=None, **shared):
+        report = {"runs": 0, "failed": False}
+
+        async def function(transaction):
+            report["runs"] += 1
+            report["reads"] = []
+            for step in steps:
+                await self._step(transaction, report["reads"], **shared | step)
+
+        try:
+            await self._client.transaction(function, timeout=timeout)
+        except OwnError:
+            report["failed"] = True
+        return report
+
+    async def _step(self, transaction, reads, op, amount=0, **fields):
+        if op == "get":
+            reads.append(await transaction.get(**fields))
+        elif op == "scan":
+            rows = await transaction.scan(**fields)
+            reads.append([{"key": key, "value": value} for key, value in rows.items()])
+        elif op == "add":
+            transaction.set(value=str(int(await transaction.get(**fields) or 0) + amount), **fields)
+        elif op == "require":
+            transaction.require(wire.comparison(**fields))
+        elif op == "log_set_position":
+            transaction.set_position(rasputin.SetPosition(**fields))
+        elif op == "fail":
+            raise OwnError
+        else:
+            getattr(transaction, op)(**fields)
+
+    async def lease_grant(self, **fields):
+        self._lease = await self._client.grant_lease(**fields)
+        return {"lease": self._lease.id}
+
+    async def lease_lost(self, wait=0):
+        return await self._lease.wait_lost(wait)
+
+    async def lease_revoke(self, **options):
+        await self._lease.revoke(**options)
+
+    async def lease_abandon(self):
+        await self._lease.abandon()
+
+    async def lease_describe(self, **fields):
+        return await self._client.describe_lease(**fields)
+
+    async def create_collection(self, collection, **options):
+        await self._client.create_collection(collection, **options)
+
+    async def drop_collection(self, collection, **options):
+        await self._client.drop_collection(collection, **options)
+
+    async def log_append(self, collection, records, **fields):
+        records = [rasputin.NewRecord(**{"value": b""} | record) for record in records]
+        return await self._client.logs(collection).append(records=records, **fields)
+
+    async def log_read(self, collection, **fields):
+        await self._open(self._client.logs(collection).read(**fields))
+
+    async def log_trim(self, collection, **fields):
+        return {"oldest_offset": await self._client.logs(collection).trim(**fields)}
+
+    async def log_describe(self, collection, **fields):
+        return await self._client.logs(collection).describe(**fields)
+
+    async def log_list(self, collection, **fields):
+        await self._open(
+            self._client.logs(collection).list(**fields), lambda name: {"stream": name}
+        )
+
+    async def log_set_position(self, collection, **fields):
+        return await self._client.logs(collection).set_position(**fields)
+
+    async def log_join(self, collection, partition=None, **fields):
+        await self._client.logs(collection).join(**fields)
+
+    async def log_claim(self, collection, **fields):
+        return await self._client.logs(collection).claim(**fields)
+
+    async def log_release(self, collection, lease=None, **fields):
+        await self._client.logs(collection).release(**fields)
+
+    async def object_put(self, collection, data=b"", path=None, fail_after=None, **fields):
+        with open(path, "rb") if path else contextlib.nullcontext(data) as source:
+            if fail_after is not None:
+                source = FailingFile(source, fail_after)
+            try:
+                return await self._client.objects(collection).put(data=source, **fields)
+            except OwnError:
+                return {"failed": True}
+
+    async def object_get(self, collection, path, **fields):
+        with open(path, "wb") as file:
+            return await self._client.objects(collection).download(into=file, **fields)
+
+    async def object_stat(self, collection, **fields):
+        return await self._client.objects(collection).stat(**fields)
+
+    async def object_delete(self, collection, **fields):
+        return await self._client.objects(collection).delete(**fields)
+
+    async def object_list(self, collection, **fields):
+        await self._open(self._client.objects(collection).list(**fields))
+
+    async def timeseries_record(self, collection, cells, **options):
+        measurements = [rasputin.Measurement(**cell) for cell in cells]
+        return await self._client.timeseries(collection).record(measurements, **options)
+
+    async def timeseries_query(self, collection, conditions=(), **fields):
+        where = [rasputin.LabelCondition(**condition) for condition in conditions]
+        return await self._client.timeseries(collection).query(where=where, **fields)
+
+    async def timeseries_scan(self, collection, metric_prefix="", **options):
+        await self._open(self._client.timeseries(collection).scan(prefix=metric_prefix, **options))
+
+    async def timeseries_metrics(self, collection, metric_prefix="", **options):
+        series = self._client.timeseries(collection)
+        return await series.list_metrics(prefix=metric_prefix, **options)

@@ -1,0 +1,123 @@
+"""The driver of the Python library. tests/clients/README.md defines its protocol.
+
+    driver.py aio|blocking [VARIANT]
+
+commands.py is written for asyncio. For the blocking client, it loses its awaits like the library.
+This file has what differs: how commands are cancelled, and how they run at the same time.
+"""
+
+import asyncio
+import concurrent.futures
+import json
+import os
+import pathlib
+import signal
+import sys
+import traceback
+
+import commands
+
+HERE = pathlib.Path(__file__).resolve().parent
+
+
+class AsyncioRunner:
+    fork_support = "unused"
+
+    def __init__(self):
+        self.commands = commands.Commands(self)
+        self.start_afresh()
+
+    def start_afresh(self):
+        self._inherited = getattr(self, "_loop", None)
+        self._loop = asyncio.new_event_loop()
+
+    def read_line(self):
+        """The loop runs meanwhile, so that leases are renewed."""
+        return self._loop.run_until_complete(asyncio.to_thread(sys.stdin.readline))
+
+    def answer(self, command):
+        return self._loop.run_until_complete(self._answer(command))
+
+    async def _answer(self, command):
+        task = asyncio.create_task(self.commands.answer(command))
+        if "cancel_after_ms" in command:
+            self._loop.call_later(command["cancel_after_ms"] / 1000, task.cancel)
+        try:
+            return await task
+        except asyncio.CancelledError:
+            return {"cancelled": True}
+
+    async def in_parallel(self, several):
+        return await asyncio.gather(*map(self._answer, several))
+
+
+class BlockingRunner:
+    fork_support = "full"
+
+    def __init__(self):
+        sys.path.append(str(HERE.parents[2] / "client/python"))
+        from make_blocking import blocking_text
+
+        twin = {}
+        text = blocking_text((HERE / "commands.py").read_text())
+        exec(compile(text, commands.__file__, "exec"), twin)
+        self.commands = twin["Commands"](self)
+        signal.signal(signal.SIGALRM, signal.default_int_handler)
+
+    def start_afresh(self):
+        pass
+
+    def read_line(self):
+        return sys.stdin.readline()
+
+    def answer(self, command):
+        try:
+            try:
+                if "cancel_after_ms" in command:
+                    signal.setitimer(signal.ITIMER_REAL, max(command["cancel_after_ms"], 1) / 1000)
+                return self.commands.answer(command)
+            finally:
+                signal.setitimer(signal.ITIMER_REAL, 0)
+        except KeyboardInterrupt:
+            return {"cancelled": True}
+
+    def in_parallel(self, several):
+        with concurrent.futures.ThreadPoolExecutor(len(several)) as pool:
+            return list(pool.map(self.commands.answer, several))
+
+
+def in_child(runner, several):
+    reading, writing = os.pipe()
+    child = os.fork()
+    if child == 0:
+        try:
+            runner.start_afresh()
+            with open(writing, "w") as pipe:
+                json.dump([runner.answer(command) for command in several], pipe)
+        except BaseException:
+            traceback.print_exc()
+        finally:
+            os._exit(0)
+    os.close(writing)
+    with open(reading) as pipe:
+        answers = json.load(pipe)
+    os.waitpid(child, 0)
+    return {"ok": answers}
+
+
+def main(kind, variant=None):
+    if variant:
+        import variants
+
+        variants.VARIANTS[variant].apply()
+    runner = AsyncioRunner() if kind == "aio" else BlockingRunner()
+    while line := runner.read_line():
+        command = json.loads(line)
+        forks = command["op"] == "fork"
+        answer = in_child(runner, command["commands"]) if forks else runner.answer(command)
+        print(json.dumps(answer), flush=True)
+    runner.answer({"op": "close"})
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

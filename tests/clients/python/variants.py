@@ -1,0 +1,169 @@
+"""Wrong variants of the blocking library, which show that the suite can fail.
+
+Each function patches one plausible mistake into the library. As a program, this lists each variant
+with a scenario that must catch it.
+"""
+
+import dataclasses
+from collections.abc import Callable
+from typing import NamedTuple
+
+import rasputin
+from rasputin import _arguments, _attempts, _backlog, _endpoints, _kv_messages
+from rasputin.blocking import _caller, _changes, _download, _feed, lease, transaction
+
+
+class Variant(NamedTuple):
+    apply: Callable
+    scenario: str
+
+
+VARIANTS = {}
+
+
+def caught_by(scenario):
+    def register(apply):
+        VARIANTS[apply.__name__.replace("_", "-")] = Variant(apply, scenario)
+
+    return register
+
+
+def replace(owner, name):
+    """Replaces a function with one that gets the original as its first argument."""
+
+    def patch(wrong):
+        right = getattr(owner, name)
+        setattr(owner, name, lambda *args, **options: wrong(right, *args, **options))
+
+    return patch
+
+
+@caught_by("a_lost_answer_takes_effect_once")
+def new_id_for_each_attempt():
+    @replace(_caller.Caller, "write")
+    def _(right, caller, method, request, timeout, attempt_timeout=None):
+        def attempt(link, seconds):
+            caller.ids.end(caller.ids.begin(request.request_id, 1))
+            return link.connection.call(method.path, request.SerializeToString(), seconds)
+
+        return method.response.FromString(caller.run(caller.attempts(timeout, write=True), attempt))
+
+
+@caught_by("a_used_client_loses_no_write_after_a_fork")
+def keeps_its_id_after_a_fork():
+    @replace(_caller.Caller, "start_afresh")
+    def _(right, caller):
+        ids = caller.ids
+        right(caller)
+        caller.ids = ids
+
+
+@caught_by("a_broken_scan_goes_on_behind_its_last_key")
+def scan_repeats_its_last_key():
+    seen = set()
+
+    @replace(_arguments, "key_after")
+    def _(right, key):
+        start = right(key) if key in seen else key
+        seen.add(key)
+        return start
+
+
+@caught_by("a_later_refusal_leaves_the_outcome_unknown")
+def forgets_an_unknown_outcome():
+    @replace(_attempts.Attempts, "note")
+    def _(right, attempts, *args):
+        attempts.unknown = False
+        right(attempts, *args)
+
+
+@caught_by("a_broken_subscription_misses_and_repeats_nothing")
+def subscription_resumes_from_now():
+    @replace(_feed.Feed, "_judge")
+    def _(right, feed, *args):
+        feed.request.after = 0
+        right(feed, *args)
+
+
+@caught_by("a_subscription_delivers_whole_transactions")
+def subscription_delivers_partial_responses():
+    @replace(_feed.Feed, "read")
+    def _(right, feed):
+        response, is_first = right(feed)
+        response.partial = False
+        return response, is_first
+
+
+@caught_by("a_broken_pipeline_takes_effect_once")
+def pipeline_resends_with_new_ids():
+    @replace(_backlog.Backlog, "take_failure")
+    def _(right, backlog, *args, **options):
+        right(backlog, *args, **options)
+        backlog._numbering = type(backlog._numbering)()
+        backlog._unnumbered.extendleft(reversed(backlog._ready))
+        backlog._ready.clear()
+
+
+@caught_by("a_broken_download_stays_with_its_version")
+def download_does_not_pin_its_version():
+    replace(_download.Download, "_pin")(lambda *_: None)
+
+
+@caught_by("an_omitted_value_is_not_empty")
+def omitted_value_shows_as_empty():
+    @replace(_kv_messages, "cas_result")
+    def _(right, response):
+        return dataclasses.replace(right(response), value=response.value)
+
+    @replace(_kv_messages, "delete_result")
+    def _(right, response):
+        return dataclasses.replace(right(response), previous_value=response.previous_value)
+
+
+@caught_by("a_transaction_of_unknown_outcome_does_not_run_again")
+def transaction_runs_again_after_an_unknown_outcome():
+    @replace(transaction.Transaction, "_commit")
+    def _(right, run):
+        try:
+            return right(run)
+        except rasputin.OutcomeUnknownError:
+            return False
+
+
+@caught_by("a_new_key_in_a_scanned_interval_is_a_conflict")
+def transaction_does_not_protect_its_scans():
+    replace(transaction.Transaction, "_protect")(lambda *_: None)
+
+
+@caught_by("a_condition_of_version_zero_is_refused")
+def takes_version_zero_for_none():
+    replace(_arguments, "version")(lambda right, name, given: right(name, given or None))
+
+
+@caught_by("calls_that_fail_together_move_on_once")
+def each_failed_call_moves_on():
+    replace(_endpoints.Rotation, "move_on")(lambda right, self, _: right(self, self.present[1]))
+
+
+@caught_by("obeys_advice")
+def ignores_advice():
+    replace(_attempts, "next_wait")(lambda right, waits, _, left: right(waits, 0, left))
+
+
+@caught_by("waiting_from_now_misses_no_change_during_a_failure")
+def wait_begins_again_from_now():
+    @replace(_changes.Wait, "_ask")
+    def _(right, wait, *args):
+        if wait._request.after == 1:
+            wait._request.after = 0
+        return right(wait, *args)
+
+
+@caught_by("a_lease_counts_as_lost_before_its_keys_go")
+def trusts_a_lease_for_too_long():
+    lease._TRUSTED_PART = 3
+
+
+if __name__ == "__main__":
+    for name, variant in VARIANTS.items():
+        print(name, variant.scenario)

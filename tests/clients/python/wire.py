@@ -1,0 +1,105 @@
+"""Converts between the JSON of the driver's protocol and the library's arguments and results."""
+
+import base64
+import dataclasses
+import datetime
+from collections.abc import Mapping
+
+import rasputin
+
+_EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
+_MILLISECOND = datetime.timedelta(milliseconds=1)
+_BYTES = {
+    "key",
+    "value",
+    "expected_value",
+    "start",
+    "end",
+    "prefix",
+    "stream",
+    "name",
+    "data",
+    "headers",
+}
+_LONG = {"version", "expected_version", "at", "after", "at_least_version", "lease", "claim"}
+_TIMES = {"time_ms": "time", "from_time_ms": "from_time", "from_ms": "start", "to_ms": "end"}
+_MAPS = {"labels", "metadata"}
+_OPERATIONS = {
+    "get": rasputin.Get,
+    "set": rasputin.Set,
+    "cas": rasputin.CompareAndSet,
+    "delete": rasputin.Delete,
+}
+_RENAMED = {"value_or_none": "value", "indexes": "cells"}
+_LEFT_OUT = {"position", "user"}
+
+
+def arguments(command):
+    """Returns the fields of a command under the names and with the types of the library."""
+    result = {}
+    for name, value in command.items():
+        if value is None or name == "cancel_after_ms":
+            continue
+        if name in _TIMES:
+            result[_TIMES[name]] = _EPOCH + value * _MILLISECOND
+        elif name.endswith("_ms"):
+            result[name.removesuffix("_ms")] = value / 1000
+        else:
+            result[name] = _argument(name, value)
+    return result
+
+
+def _argument(name, value):
+    if isinstance(value, list):
+        return [_argument(name, one) for one in value]
+    if isinstance(value, dict):
+        return value if name in _MAPS else arguments(value)
+    if name in _BYTES:
+        return base64.b64decode(value)
+    return int(value) if name in _LONG else value
+
+
+def operation(op, **fields):
+    return _OPERATIONS[op](**fields)
+
+
+def comparison(absent=False, present=False, **fields):
+    return rasputin.Compare(exists=present if absent or present else None, **fields)
+
+
+def result(value):
+    """Returns the JSON of whatever the library has returned."""
+    if value is None or isinstance(value, int | float | str):
+        return value
+    if isinstance(value, bytes):
+        return base64.b64encode(value).decode()
+    if isinstance(value, Mapping):
+        return {name: result(one) for name, one in value.items()}
+    if isinstance(value, list | tuple):
+        return [result(one) for one in value]
+    if isinstance(value, rasputin.LeasedKey):
+        return result(value.key)
+    fields = {}
+    for field in dataclasses.fields(value):
+        name, one = field.name, getattr(value, field.name)
+        if isinstance(one, datetime.datetime):
+            one -= _EPOCH
+        if isinstance(one, datetime.timedelta):
+            fields[name + "_ms"] = one // _MILLISECOND
+        elif isinstance(one, rasputin.Histogram):
+            fields |= result(dataclasses.replace(one, buckets={}))
+        elif name not in _LEFT_OUT:
+            fields[_RENAMED.get(name, name)] = result(one)
+    return fields
+
+
+def error(raised):
+    names = ("message", "outcome_unknown", "oldest_version", "oldest_offset", "end_offset")
+    fields = {name: getattr(raised, name) for name in names}
+    return {"code": raised.code.name, "reason": raised.reason and raised.reason.name, **fields}
+
+
+def outcome(value):
+    if isinstance(value, rasputin.RasputinError):
+        return {"error": error(value)}
+    return {"ok": value}
