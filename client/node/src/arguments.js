@@ -155,6 +155,28 @@ function time(given, what) {
   return duration(types.isDate(given) ? given.getTime() : given, what);
 }
 
+/**
+ * A further key, a duration or a callback in the place of the options would have no effect.
+ * @param {unknown} given
+ */
+function options(given) {
+  if (typeof given !== 'object' || given === null || ArrayBuffer.isView(given)) {
+    throw invalid('the options must be an object, such as { timeoutMs }');
+  }
+}
+
+/**
+ * Refuses options of other calls, where ignoring them would change what is read or written.
+ * @param {Record<string, any>} given
+ * @param {string[]} names
+ * @param {string} advice
+ */
+function without(given, names, advice) {
+  for (const name of names) {
+    if (given[name] !== undefined) throw invalid(`this call does not take ${name}; ${advice}`);
+  }
+}
+
 /** @param {{collection?: string | undefined}} options */
 function collection(options) {
   return text(options.collection, 'collection');
@@ -195,6 +217,7 @@ module.exports = {
   integer,
   key,
   list,
+  options,
   positiveDuration,
   required,
   text,
@@ -202,4 +225,5 @@ module.exports = {
   time,
   uint64,
   value,
+  without,
 };

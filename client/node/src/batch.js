@@ -104,8 +104,8 @@ class Batch {
     try {
       await caller.run(plan, this.#attemptOf(encode(kv.Batch, request)));
     } catch (error) {
-      const failed = error instanceof RasputinError && error !== plan.signal?.reason;
-      if (!this.#answered || !failed) throw error;
+      // One error for the whole batch would deny the operations that have succeeded.
+      if (!this.#answered || !(error instanceof RasputinError)) throw error;
     } finally {
       request.requestId?.end();
     }

@@ -26,6 +26,8 @@ class ByteSource {
       this.#rest = check.bytes(data, 'the data');
       return;
     }
+    // A second put with the same stream would replace the object with an empty one.
+    if (data?.readableEnded) throw invalid('the stream has already been read to its end');
     this.#data = data;
     this.#chunks = (data?.[Symbol.asyncIterator] ?? data?.[Symbol.iterator])?.call(data);
     if (!this.#chunks) throw invalid('the data must be bytes, a stream or an iterable of bytes');

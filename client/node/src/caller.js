@@ -68,6 +68,7 @@ class Caller {
    * @returns {Plan}
    */
   plan(options) {
+    check.options(options);
     return {
       scope: this.scope,
       signal: checkSignal(options.signal),

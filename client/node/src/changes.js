@@ -44,7 +44,7 @@ function changeOf(change, keysOnly) {
 function subscribe(caller, options) {
   const keysOnly = Boolean(options.keysOnly);
   const request = { ...spanOf(options), byKey: Boolean(options.byKey), keysOnly };
-  let mark = toBigInt(check.uint64(options.after, 'after') ?? toLong(0n));
+  let mark = toBigInt(check.id(options.after, 'after') ?? toLong(0n));
   /** @type {api.Change[]} */
   let held = [];
   const resumeRequest = () => {
@@ -120,7 +120,7 @@ function waitForChange(caller, options) {
     options.key === undefined
       ? { collection, key: start, end, toEnd: end.length === 0 }
       : keyRequest(options.key, options);
-  const after = toBigInt(check.uint64(options.after, 'after') ?? toLong(0n));
+  const after = toBigInt(check.id(options.after, 'after') ?? toLong(0n));
   const waitMs = check.duration(options.waitMs, 'waitMs') ?? Infinity;
   return inScope(caller.plan(options), (plan) => awaitChange(caller, place, after, waitMs, plan));
 }

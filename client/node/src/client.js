@@ -87,11 +87,13 @@ class Client {
 
   /** @type {api.Client['pipeline']} */
   pipeline(options = {}) {
+    check.without(options, ['collection'], 'name it in each operation');
     return new Pipeline(this.#caller, this.#caller.plan(options));
   }
 
   /** @type {api.Client['commit']} */
   async commit(given, options = {}) {
+    check.without(options, ['collection'], 'name it in each comparison and operation');
     return commit(this.#caller, given, this.#caller.plan(options));
   }
 
@@ -102,6 +104,7 @@ class Client {
 
   /** @type {api.Client['snapshot']} */
   async snapshot(intervals = {}, options = {}) {
+    check.without(options, ['collection'], 'name it in each interval');
     const plan = this.#caller.plan(options);
     return holdSnapshot(this.#caller, intervals, undefined, options.holdMs, plan);
   }
@@ -109,6 +112,7 @@ class Client {
   /** @type {api.Client['prolongSnapshot']} */
   async prolongSnapshot(version, intervals = {}, options = {}) {
     check.required(version, 'the version');
+    check.without(options, ['collection'], 'name it in each interval');
     await holdSnapshot(
       this.#caller,
       intervals,

@@ -12,6 +12,8 @@ const { toBigInt } = require('./wire');
 /** @import { Caller, Plan } from './caller' */
 /** @import { Message } from './wire' */
 
+const PARTS = ['comparisons', 'operations', 'otherwise', 'positions'];
+
 /**
  * @param {api.Comparison} comparison
  * @returns {Message}
@@ -65,6 +67,10 @@ function sendCommit(caller, request, plan) {
  * @returns {Promise<api.CommitResult>}
  */
 async function commit(caller, given, plan) {
+  // Under a misspelt name, comparisons would be dropped and the operations would always run.
+  if (!given || Object.keys(given).some((name) => !PARTS.includes(name))) {
+    throw invalid(`a commit must be an object with no other fields than ${PARTS.join(', ')}`);
+  }
   const operations = check.list(given.operations ?? [], 'operations').map(parseOperation);
   const otherwise = check.list(given.otherwise ?? [], 'otherwise').map(parseOperation);
   const request = {

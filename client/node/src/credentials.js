@@ -111,6 +111,10 @@ class CredentialFiles {
    * @param {string | undefined} tokenFile
    */
   constructor(certsDir, tokenFile) {
+    // An empty variable of the environment must not switch TLS off, or change the user.
+    if (certsDir === '' || tokenFile === '') {
+      throw invalid('certsDir and tokenFile must not be empty; leave them out instead');
+    }
     if (tokenFile && !certsDir) {
       throw invalid('tokenFile needs certsDir, because a token is never sent without TLS');
     }

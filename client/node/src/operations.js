@@ -10,6 +10,7 @@ const { service, toBigInt, toBuffer, toOptional } = require('./wire');
 /** @import { Message } from './wire' */
 
 const kv = service('kv', 'KvService');
+const EXPECTATIONS = ['expectedValue', 'expectedVersion', 'expectedAbsent'];
 
 /**
  * Returns the fields that gets and scans share.
@@ -43,6 +44,7 @@ function getRequest(key, options) {
  * @returns {Message}
  */
 function setRequest(key, value, options) {
+  check.without(options, EXPECTATIONS, 'use compareAndSet, or a comparison of a commit');
   return {
     collection: check.collection(options),
     key: check.key(key),
@@ -66,9 +68,7 @@ function casRequest(key, value, options) {
   if (check.countGiven(expectedValue, expectedVersion, expectedAbsent) !== 1) {
     throw invalid('give exactly one of expectedValue, expectedVersion and expectedAbsent');
   }
-  if ('lease' in options && options.lease !== undefined) {
-    throw invalid('a compare-and-set takes no lease; use a commit');
-  }
+  check.without(options, ['lease'], 'use a commit');
   return {
     collection: check.collection(options),
     key: check.key(key),
@@ -88,6 +88,7 @@ function casRequest(key, value, options) {
  * @returns {Message}
  */
 function keyRequest(key, options) {
+  check.without(options, EXPECTATIONS, 'use a comparison of a commit');
   return { collection: check.collection(options), key: check.key(key), requestId: undefined };
 }
 

@@ -2,7 +2,7 @@
 'use strict';
 
 const check = require('./arguments');
-const { closed } = require('./errors');
+const { RasputinError, closed } = require('./errors');
 const {
   CAS,
   DELETE,
@@ -27,6 +27,26 @@ const { checkSignal, onAbort } = require('./scope');
 const WINDOW_OPERATIONS = 4096;
 const WINDOW_BYTES = 16 << 20;
 
+/** The failures that nobody had asked for when they happened. A flush reports one of them. */
+class Unobserved {
+  /** @type {Outcome<unknown>[]} */
+  #outcomes = [];
+
+  /** @param {Outcome<unknown>} outcome */
+  add(outcome) {
+    const outcomes = this.#outcomes;
+    while (outcomes.at(-1)?.observed) outcomes.pop();
+    // A pipeline that is never flushed must not keep every error of a long outage.
+    if (outcomes.length === WINDOW_OPERATIONS) outcomes.splice(1, WINDOW_OPERATIONS / 2);
+    if (!outcome.observed) outcomes.push(outcome);
+  }
+
+  /** Returns the first that still nobody has asked for, and forgets all. */
+  take() {
+    return this.#outcomes.splice(0).find((outcome) => !outcome.observed);
+  }
+}
+
 /** @implements {api.Pipeline} */
 class Pipeline {
   /**
@@ -43,11 +63,8 @@ class Pipeline {
   #flushes = new Set();
   /** @type {(() => void)[]} */
   #awaitingRoom = [];
-  /**
-   * Nobody had asked for these outcomes when they failed.
-   * @type {Outcome<unknown>[]}
-   */
-  #unobserved = [];
+  #refused = new Unobserved();
+  #unknown = new Unobserved();
   #timeoutMs;
   #scope;
   #sender;
@@ -87,7 +104,7 @@ class Pipeline {
 
   /** @type {api.Pipeline['compareAndSet']} */
   compareAndSet(key, value, options) {
-    return this.#start(CAS, options, () => casRequest(key, value, options ?? {}));
+    return this.#start(CAS, options ?? {}, () => casRequest(key, value, options ?? {}));
   }
 
   /** @type {api.Pipeline['delete']} */
@@ -112,7 +129,9 @@ class Pipeline {
     }
     // An `await` of an outcome asks for it only in a later microtask.
     await undefined;
-    await this.#unobserved.splice(0).find((outcome) => !outcome.observed);
+    // A refusal must not hide a write that may have taken effect [L-6].
+    const [unknown, refused] = [this.#unknown.take(), this.#refused.take()];
+    await (unknown ?? refused);
   }
 
   async close() {
@@ -143,6 +162,7 @@ class Pipeline {
   #start(kind, options, requestOf) {
     try {
       this.#checkOpen();
+      check.options(options);
       const request = requestOf();
       const timeoutMs = check.positiveDuration(options.timeoutMs, 'timeoutMs') ?? this.#timeoutMs;
       const signal = checkSignal(options.signal);
@@ -154,7 +174,7 @@ class Pipeline {
       else this.#queue.push(operation);
       return operation.outcome;
     } catch (error) {
-      return this.#watch(new Outcome((_resolve, reject) => reject(error)));
+      return this.#watch(new Outcome((_resolve, reject) => reject(error)), false);
     }
   }
 
@@ -185,7 +205,9 @@ class Pipeline {
    */
   #reject(operation, error) {
     if (operation.ended) return;
-    this.#watch(operation.outcome);
+    // Any other error is the reason of a signal.
+    const unknown = error instanceof RasputinError ? error.outcomeUnknown : operation.write;
+    this.#watch(operation.outcome, unknown);
     operation.reject(error);
     this.#ended(operation);
   }
@@ -194,11 +216,11 @@ class Pipeline {
    * Keeps a failing outcome for the next flush, unless somebody asks for it before.
    * @template T
    * @param {Outcome<T>} outcome
+   * @param {boolean} unknown
    */
-  #watch(outcome) {
+  #watch(outcome, unknown) {
     outcome.silence();
-    while (this.#unobserved.at(-1)?.observed) this.#unobserved.pop();
-    if (!outcome.observed) this.#unobserved.push(outcome);
+    (unknown ? this.#unknown : this.#refused).add(outcome);
     return outcome;
   }
 

@@ -2,7 +2,7 @@
 // is repeated [L-2], [L-5], and which error it ends with [L-6].
 'use strict';
 
-const { ClosedError, unknownOutcome } = require('./errors');
+const { RasputinError, unknownOutcome } = require('./errors');
 const { Failure } = require('./failure');
 
 /** @import { Credentials } from './credentials' */
@@ -122,13 +122,14 @@ class Repeats {
   }
 
   /**
-   * Returns the error of a call whose scope has ended. The reason of a signal stays as it is.
+   * Returns the error of a call whose scope has ended. The reason of a signal stays as it is,
+   * unless it is one of our errors, such as that of a lease, and would deny a possible write.
    * @param {unknown} reason
    * @param {boolean} underWay An attempt was sent and has no answer.
    */
   errorAfterEnd(reason, underWay) {
     const unknown = this.unknown || (this.#write && underWay);
-    return unknown && reason instanceof ClosedError ? unknownOutcome(reason) : reason;
+    return unknown && reason instanceof RasputinError ? unknownOutcome(reason) : reason;
   }
 }
 

@@ -5,6 +5,7 @@
 const { encode } = require('./caller');
 const { Failure } = require('./failure');
 const { ResponseStream } = require('./response-stream');
+const { toBigInt } = require('./wire');
 
 /** @import { Caller, Plan } from './caller' */
 /** @import { Message, Method } from './wire' */
@@ -89,7 +90,7 @@ async function* follow(caller, method, resumeRequest, plan) {
         yield response;
         if (giveUpAt !== undefined) giveUpAt += performance.now() - handedOverAt;
         response = await stream.readMore(caller.silenceMs);
-        if (!response.partial) giveUpAt = undefined;
+        if (getsOn(first, response)) giveUpAt = undefined;
       }
     } catch (failure) {
       if (!(failure instanceof Failure)) throw failure;
@@ -105,6 +106,15 @@ async function* follow(caller, method, resumeRequest, plan) {
       stream.close();
     }
   }
+}
+
+/**
+ * A partial answer counts only if it moves the mark, because a break drops the rest of it.
+ * @param {Message} first
+ * @param {Message} later
+ */
+function getsOn(first, later) {
+  return !later.partial || toBigInt(later.completeTo) > toBigInt(first.completeTo);
 }
 
 /** @param {Failure} failure */

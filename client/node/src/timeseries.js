@@ -62,6 +62,8 @@ function cellRequest(cell) {
 
 /** @param {api.QueryOptions} options */
 function queryFields(options) {
+  const toMs = check.time(options.to, 'to');
+  if (toMs === 0) throw invalid('to must be above 0; leave it out for a query without an end');
   return {
     conditions: check.list(options.conditions ?? [], 'conditions').map((condition) => ({
       label: check.text(condition.label, 'label'),
@@ -69,7 +71,7 @@ function queryFields(options) {
       negated: Boolean(condition.negated),
     })),
     fromMs: check.time(options.from, 'from'),
-    toMs: check.time(options.to, 'to'),
+    toMs,
     stepMs: check.duration(options.stepMs, 'stepMs'),
     quantiles: numbers(options.quantiles, 'quantiles'),
     groupBy: strings(options.groupBy, 'groupBy'),

@@ -2,6 +2,7 @@
 // changed. After a conflict the user's function runs again [L-11].
 'use strict';
 
+const { setImmediate: nextTurn } = require('node:timers/promises');
 const check = require('./arguments');
 const { inScope } = require('./caller');
 const { comparisonOf, operationOf, positionOf, sendCommit } = require('./commit');
@@ -26,6 +27,13 @@ const WAIT_MAX_MS = 64;
 /** What one run has read and wants to write, as parts of a CommitRequest. */
 class Footprint {
   ended = false;
+  /**
+   * This is set if the transaction was used after its function had returned.
+   * @type {RasputinError | undefined}
+   */
+  lateUse;
+  /** @type {Set<Promise<unknown>>} */
+  #readsUnderWay = new Set();
   /** @type {Message[]} */
   required = [];
   /** @type {Message[]} */
@@ -34,6 +42,25 @@ class Footprint {
   positions = [];
   /** @type {Map<string, Message>} */
   writes = new Map();
+
+  /**
+   * @template T
+   * @param {Promise<T>} read
+   */
+  track(read) {
+    this.#readsUnderWay.add(read);
+    return read.finally(() => this.#readsUnderWay.delete(read));
+  }
+
+  /**
+   * Ends the run. Work that the function has not awaited, as in `forEach(async ...)`, shows once
+   * its reads are answered. A commit before that would write only a part of the transaction.
+   */
+  async end() {
+    this.ended = true;
+    if (this.#readsUnderWay.size > 0) await Promise.all(this.#readsUnderWay).then(nextTurn);
+    if (this.lateUse) throw this.lateUse;
+  }
 
   /**
    * Notes that a span holds exactly these entries.
@@ -86,7 +113,9 @@ class Transaction {
     const request = this.#inCollection(keyRequest(key, options));
     const place = placeOf(request);
     const own = this.#footprint.writes.get(place);
-    if (!own && !this.#values.has(place)) this.#values.set(place, this.#read(request));
+    if (!own && !this.#values.has(place)) {
+      this.#values.set(place, this.#footprint.track(this.#read(request)));
+    }
     const value = own ? own.set?.value : await this.#values.get(place);
     return value ? Buffer.from(value) : null;
   }
@@ -115,7 +144,9 @@ class Transaction {
           collection === span.collection && key.compare(span.start) >= 0 && isBelow(key, span.end),
       );
     const sets = own.filter((write) => write.value !== undefined);
-    const stored = await this.#scanStored(span, limit && limit + own.length - sets.length);
+    const stored = await this.#footprint.track(
+      this.#scanStored(span, limit && limit + own.length - sets.length),
+    );
     const hidden = new Set(own.map(placeOf));
     const rows = stored
       .filter(({ key }) => !hidden.has(placeOf({ collection: span.collection, key })))
@@ -181,7 +212,9 @@ class Transaction {
    */
   #inCollection(request) {
     if (this.#footprint.ended) {
-      throw unmet('the function of this transaction has returned; await all its work within it');
+      const message = 'the function of this transaction has returned; await all its work within it';
+      this.#footprint.lateUse = unmet(message);
+      throw this.#footprint.lateUse;
     }
     return { ...request, collection: (request.collection ?? this.#collection) || 'default' };
   }
@@ -248,7 +281,7 @@ function runTransaction(caller, body, options) {
         const result = await plan.scope.race(
           body(new Transaction(caller, plan, collection, footprint)),
         );
-        footprint.ended = true;
+        await footprint.end();
         if (await commitRun(caller, footprint, plan)) return result;
       } catch (error) {
         const inBody = !footprint.ended;

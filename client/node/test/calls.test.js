@@ -100,6 +100,20 @@ test('arguments that could mean something else are refused', async (t) => {
     () => client.logs('l').append('s', ['text']),
     async () => client.scan('prefix'),
     async () => client.scan({ limit: 0 }),
+    () => client.set('k', 'v', { expectedAbsent: true }),
+    () => client.set('k', 'v', 5000),
+    () => client.delete('k', { expectedVersion: 1n }),
+    () => client.delete('k', 'another key'),
+    () => client.pipeline().delete('k', 'another key'),
+    () => client.batch([{ type: 'delete', key: 'k', expectedValue: 'v' }]),
+    () => client.commit({ comparison: [{ key: 'k', absent: true }] }),
+    () => client.commit({}, { collection: 'c' }),
+    () => client.snapshot({}, { collection: 'c' }),
+    async () => client.pipeline({ collection: 'c' }),
+    async () => client.subscribe({ after: 0n }),
+    () => client.waitForChange({ key: 'k', after: 0n }),
+    () => client.timeseries('t').query('m', { to: new Date(0) }),
+    async () => new rasputin.Client({ endpoints: 'localhost', certsDir: '' }),
   ];
   for (const call of calls) await assert.rejects(call, InvalidArgumentError, String(call));
 });
@@ -172,4 +186,64 @@ test('a lease aborts its signal when it cannot be renewed', async (t) => {
   });
   await lease.waitUntilLost();
   assert.ok(lease.lost && lease.signal.reason instanceof rasputin.DeadlineExceededError);
+});
+
+test('a write that the loss of a lease cancels has an unknown outcome', async (t) => {
+  let arrived = 0;
+  const client = await connect(t, {
+    'lease/Grant': answer(() => ({ leaseId: 7 })),
+    'kv/Set': () => arrived++,
+    'kv/Pipeline': () => arrived++,
+    'txn/Commit': () => arrived++,
+  });
+  const lease = await client.leases.grant(60_000);
+  const { signal } = lease;
+  const ends = [
+    client.set('k', 'v', { signal }),
+    client.pipeline().set('k', 'v', { signal }),
+    client.transaction((tx) => tx.set('k', 'v'), { signal }),
+  ].map((write) => assert.rejects(write, OutcomeUnknownError));
+  await until(() => arrived === 3);
+  lease.abandon();
+  await Promise.all(ends);
+  await assert.rejects(client.set('k', 'v', { signal }), { outcomeUnknown: false });
+});
+
+test('a batch that the loss of a lease cancels keeps its successes', async (t) => {
+  let attempts = 0;
+  const results = [{ set: {} }, { error: { code: 14, detail: {} } }];
+  const client = await connect(t, {
+    'lease/Grant': answer(() => ({ leaseId: 7 })),
+    'kv/Batch': (...call) => (attempts++ === 0 ? answer(() => ({ results })) : hang)(...call),
+  });
+  const lease = await client.leases.grant(60_000);
+  const operations = [
+    { type: 'set', key: 'a', value: 'v' },
+    { type: 'get', key: 'b' },
+  ];
+  const batch = client.batch(operations, { signal: lease.signal });
+  await until(() => attempts === 2);
+  lease.abandon();
+  const [set, get] = await batch;
+  assert.deepEqual([set.status, get.status], ['fulfilled', 'rejected']);
+});
+
+test('a transaction that has not awaited its work writes nothing', async (t) => {
+  let commits = 0;
+  const client = await connect(t, {
+    'kv/Get': answer(),
+    'kv/Scan': answer(),
+    'txn/Commit': answer(() => ({ success: ++commits > 0 })),
+  });
+  for (const read of ['get', 'scan']) {
+    const body = (tx) => {
+      tx.set('debit', '30');
+      tx[read](read === 'get' ? 'credit' : {})
+        .then(() => tx.set('credit', '30'))
+        .catch(() => {});
+    };
+    await assert.rejects(client.transaction(body), rasputin.FailedPreconditionError);
+  }
+  assert.equal(commits, 0);
+  await client.transaction((tx) => void tx.get('not needed after all'));
 });

@@ -4,6 +4,9 @@
 const assert = require('node:assert/strict');
 const { getEventListeners } = require('node:events');
 const { test } = require('node:test');
+const { setImmediate: nextTurn } = require('node:timers/promises');
+const { setFlagsFromString } = require('node:v8');
+const { runInNewContext } = require('node:vm');
 const { ClosedError, InvalidArgumentError, PermissionDeniedError } = require('..');
 const { answerEach, connect, hang, plateau } = require('./fake-node');
 
@@ -19,6 +22,23 @@ test('a failure that nobody awaits comes out of the next flush, once', async (t)
   pipeline.set('', 'v');
   await assert.rejects(pipeline.close(), InvalidArgumentError);
   await assert.rejects(pipeline.set('good', 'v'), ClosedError);
+});
+
+test('a refusal does not hide an unknown outcome from a flush', async (t) => {
+  const pipeline = (await connect(t, { 'kv/Pipeline': hang })).pipeline({ timeoutMs: 1000 });
+  pipeline.set('', 'v');
+  pipeline.set('k', 'v');
+  await assert.rejects(pipeline.flush(), { outcomeUnknown: true });
+});
+
+test('a pipeline that is never flushed keeps a bounded number of errors', async (t) => {
+  setFlagsFromString('--expose-gc');
+  const pipeline = (await connect(t, {})).pipeline();
+  const failed = Array.from({ length: 10_000 }, () => new WeakRef(pipeline.set('', 'v')));
+  await nextTurn();
+  runInNewContext('gc')();
+  assert.ok(failed.filter((outcome) => outcome.deref()).length < 5000);
+  await assert.rejects(pipeline.close(), InvalidArgumentError);
 });
 
 test('a failure that was handled does not come out again', async (t) => {

@@ -6,7 +6,7 @@ const { once } = require('node:events');
 const { PassThrough } = require('node:stream');
 const { test } = require('node:test');
 const { setTimeout: sleep } = require('node:timers/promises');
-const { PermissionDeniedError } = require('..');
+const { InvalidArgumentError, PermissionDeniedError } = require('..');
 const { crc32c } = require('../src/checksums');
 const { toNumber } = require('../src/wire');
 const { answer, connect, hang, plateau, refuse, until } = require('./fake-node');
@@ -85,6 +85,17 @@ test('a subscription reads a bounded amount ahead', async (t) => {
   assert.ok((await plateau(() => sent)) < 64, `${sent} MiB were sent`);
 });
 
+test('a subscription whose partial answers move the mark outlasts breaks', async (t) => {
+  const serve = async ({ after }, call) => {
+    call.write({ completeTo: after });
+    call.write({ completeTo: toNumber(after) + 1, partial: true });
+    await sleep(700);
+    call.end();
+  };
+  const client = await connect(t, { 'change/Subscribe': serve }, { timeoutMs: 1200 });
+  for await (const { completeTo } of client.subscribe({ after: 1n })) if (completeTo === 5n) break;
+});
+
 test('more subscriptions than one connection takes leave room for other calls', async (t) => {
   const peers = new Set();
   const client = await connect(
@@ -150,6 +161,13 @@ test('an upload takes a large buffer, and a source that uses its buffer again', 
   for (const data of [whole, reusing()]) {
     assert.equal((await client.objects('o').put('n', data)).crc32c, crc32c(whole));
   }
+});
+
+test('a stream that was already read does not become an empty object', async (t) => {
+  const objects = (await connect(t, { 'object/Put': answer() })).objects('o');
+  const source = new PassThrough().end('data');
+  await objects.put('n', source);
+  await assert.rejects(objects.put('n', source), InvalidArgumentError);
 });
 
 test('a download asks for nothing while its stream is not read', async (t) => {

@@ -18,7 +18,8 @@ export interface CallOptions {
   timeoutMs?: number | undefined;
   /**
    * This signal cancels the call, which then rejects with the signal's reason.
-   * A cancelled write may or may not take effect.
+   * A cancelled write may or may not take effect. If the reason is a `RasputinError`, as that of
+   * a lease is, such a write rejects with an `OutcomeUnknownError` instead.
    */
   signal?: AbortSignal | undefined;
 }
@@ -35,7 +36,7 @@ export interface Interval extends InCollection {
   prefix?: Bytes | undefined;
   /** This is the first key. */
   start?: Bytes | undefined;
-  /** The keys lie below this one. */
+  /** The keys lie below this one. An empty end stands for the end of the collection. */
   end?: Bytes | undefined;
 }
 

@@ -4,7 +4,7 @@ import type { Bytes, CallOptions, InCollection, Interval } from './basics';
 
 /** The options of a subscription. */
 export interface SubscribeOptions extends Interval, CallOptions {
-  /** The changes above this version are delivered. The default is from now on. */
+  /** The changes above this version are delivered. It is not 0. The default is from now on. */
   after?: bigint | undefined;
   /** Only the changes of each key are ordered. Those above the mark may come twice. */
   byKey?: boolean | undefined;
@@ -41,7 +41,7 @@ export interface WatchOptions extends CallOptions, InCollection {}
 /** Says what to wait for: one key, or else an interval. */
 export interface WaitOptions extends Interval, CallOptions {
   key?: Bytes | undefined;
-  /** The wait is for a change above this version. The default is from now on. */
+  /** The wait is for a change above this version, which is not 0. The default is from now on. */
   after?: bigint | undefined;
   /** The wait ends after this time. The default is never. */
   waitMs?: number | undefined;

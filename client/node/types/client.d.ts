@@ -115,7 +115,7 @@ export class Client implements KeyCalls, AsyncDisposable {
   /**
    * Runs `body`, commits its writes if nothing that it has read has changed, and resolves to its
    * result. After a conflict `body` runs again, so it should have no other effects. If it throws,
-   * nothing is written.
+   * nothing is written. The timeout applies to each read and commit, and no run begins after it.
    */
   transaction<T>(
     body: (transaction: Transaction) => T | PromiseLike<T>,

@@ -168,7 +168,7 @@ export interface KeyCalls {
  * way together are executed in any order.
  *
  * You need not keep their promises. If one fails that nobody has awaited, the next `flush` or
- * `close` rejects with its error.
+ * `close` rejects with its error. Among several errors, an unknown outcome comes first.
  */
 export interface Pipeline extends KeyCalls, AsyncDisposable {
   /**

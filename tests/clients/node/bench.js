@@ -10,6 +10,9 @@ const SINGLE_CALLS = 64;
 const PIPELINED = 1024;
 const TRANSACTIONS = 10;
 const TRANSACTION_SIZE = 100;
+// V8 optimizes gRPC's code only after thousands of calls, so both systems must meet both bounds.
+const WARM_UP_MS = 3000;
+const WARM_UP_OPERATIONS = 20_000;
 
 const randomKey = () => KEYS[Math.floor(Math.random() * KEYS.length)];
 const nameOf = (name) => `${name} ${require(`${name}/package.json`).version}`;
@@ -59,7 +62,8 @@ async function main(system, kind, endpoints, seconds) {
       done += load.size;
     }
   });
-  await sleep(1000);
+  await sleep(WARM_UP_MS);
+  while (done < WARM_UP_OPERATIONS) await sleep(100);
   const [doneBefore, began] = [done, performance.now()];
   await sleep(Number(seconds) * 1000);
   const rate = ((done - doneBefore) * 1000) / (performance.now() - began);

@@ -55,6 +55,7 @@ const KEY_CALLS = {
   delete: (target, c) => target.delete(c.key, c),
 };
 
+const callOptions = ({ timeoutMs, holdMs, signal }) => ({ timeoutMs, holdMs, signal });
 const operationOf = (c) => ({ ...c, type: c.op === 'cas' ? 'compareAndSet' : c.op });
 
 function answerOf({ status, value, reason }) {
@@ -64,7 +65,7 @@ function answerOf({ status, value, reason }) {
 }
 
 async function runPipeline({ client }, c) {
-  const pipeline = client.pipeline(c);
+  const pipeline = client.pipeline(callOptions(c));
   const started = c.operations.map((each) =>
     KEY_CALLS[each.op](pipeline, { collection: c.collection, ...each }),
   );
@@ -76,7 +77,8 @@ async function runPipeline({ client }, c) {
 async function commit({ client }, c) {
   const operations = c.operations?.map(operationOf);
   const otherwise = c.otherwise?.map(operationOf);
-  const done = await client.commit({ comparisons: c.comparisons, operations, otherwise }, c);
+  const given = { comparisons: c.comparisons, operations, otherwise };
+  const done = await client.commit(given, callOptions(c));
   return { ...done, results: done.results.map((ok) => ({ ok })) };
 }
 
@@ -122,8 +124,8 @@ function batchOf({ completeTo, changes }) {
 }
 
 async function snapshot({ client }, c) {
-  if (c.at === undefined) return { version: await client.snapshot(c, c) };
-  await client.prolongSnapshot(c.at, c, c);
+  if (c.at === undefined) return { version: await client.snapshot(c, callOptions(c)) };
+  await client.prolongSnapshot(c.at, c, callOptions(c));
   return { version: c.at };
 }
 
