@@ -15,6 +15,11 @@
 #include "client/endpoint_text.h"
 #include "google/protobuf/stubs/common.h"
 
+// The build defines it, but a linter does not.
+#ifndef RASPUTIN_VERSION_TEXT
+#define RASPUTIN_VERSION_TEXT "unknown"
+#endif
+
 namespace rasputin::client::c {
 namespace {
 

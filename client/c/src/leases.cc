@@ -27,8 +27,9 @@ using HeldLeaseInfo = Held<rasputin_lease_info, lease::v1::GetResponse>;
 rasputin_error* HandOverLease(const Call& call, const rasputin_client& client,
                               absl::StatusOr<std::unique_ptr<LeaseKeeper>> keeper,
                               rasputin_lease** lease) {
-  if (keeper.ok()) *lease = new rasputin_lease{client, *std::move(keeper)};
-  return call.End(keeper.status());
+  if (!keeper.ok()) return call.End(keeper.status());
+  *lease = new rasputin_lease{client, *std::move(keeper)};
+  return nullptr;
 }
 
 }  // namespace

@@ -142,8 +142,9 @@ static void the_child_of_a_fork_fails_at_once_and_can_free(void) {
 }
 
 static void handles_and_errors_leave_no_memory(void) {
-  const size_t before = mallinfo2().uordblks;
-  for (int i = 0; i < 5000; ++i) {
+  size_t before = 0;
+  for (int i = 0; i < 600; ++i) {
+    if (i == 100) before = mallinfo2().uordblks;
     rasputin_client* client = new_client(0);
     rasputin_cancellation* cancellation = rasputin_cancellation_new();
     const rasputin_scan_options options = {.call.cancellation = cancellation};
@@ -154,7 +155,7 @@ static void handles_and_errors_leave_no_memory(void) {
     check_cancelled(rasputin_scan_next(scan, &(const rasputin_entry*){NULL}));
     rasputin_scan_free(scan);
   }
-  CHECK(mallinfo2().uordblks < before + 100000);
+  CHECK(mallinfo2().uordblks < before + 8000);
 }
 
 int main(void) {

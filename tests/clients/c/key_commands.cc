@@ -19,17 +19,25 @@ Json ShowState(const std::optional<Entry>& entry) {
 }
 
 Json ShowOutcome(const Fields& operation, const Outcome& outcome) {
-  if (operation.op() == "get" && !outcome.found) return nullptr;
-  return {{"key", Encode(operation.key())},
-          {"success", outcome.success},
-          {"found", outcome.found},
-          {"early", outcome.early},
-          {"value_omitted", outcome.value_omitted},
-          {operation.op() == "delete" ? "previous_value" : "value", Encode(outcome.value)},
-          {"version", outcome.version},
-          {"previous_version", outcome.previous_version},
-          {"expires", outcome.expires},
-          {"lease", outcome.lease}};
+  const Json value = Encode(outcome.value);
+  if (operation.op() == "set") return {{"version", outcome.version}, {"early", outcome.early}};
+  if (operation.op() == "get") {
+    if (!outcome.found) return nullptr;
+    return {{"key", Encode(operation.key())},
+            {"value", value},
+            {"version", outcome.version},
+            {"expires", outcome.expires},
+            {"lease", outcome.lease}};
+  }
+  Json shown = {{"found", outcome.found},
+                {"version", outcome.version},
+                {"value_omitted", outcome.value_omitted}};
+  if (operation.op() == "cas") {
+    shown.update({{"success", outcome.success}, {"value", value}});
+  } else {
+    shown.update({{"previous_version", outcome.previous_version}, {"previous_value", value}});
+  }
+  return shown;
 }
 
 Json AnswerTo(const Fields& operation, const Result<Outcome>& result) {
