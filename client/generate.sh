@@ -1,11 +1,11 @@
 #!/bin/bash
 # Writes the descriptor file from which the libraries for Python, Ruby and Node make their messages.
 #
-#   client/generate.sh [--check]
+#   client/generate.sh [--check | --descriptors]
 #
 # Generated code would tie a library to few versions of protobuf. Run this after a change of the
-# protos. It also runs the generate.sh of each library that has one. With --check it changes
-# nothing, and fails if a descriptor file is out of date.
+# protos. Without an option it also runs the generate.sh of each library that has one. With --check
+# it changes nothing, and fails if a descriptor file is out of date.
 set -euo pipefail
 cd "$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
 
@@ -23,6 +23,6 @@ for copy in "${copies[@]}"; do
     exit 1
   fi
 done
-[[ "${1:-}" != --check ]] || exit 0
+[[ $# -eq 0 ]] || exit 0
 shopt -s nullglob
 for script in */generate.sh; do "./$script"; done

@@ -21,5 +21,5 @@ export RASPUTIN_BUF
 old="$(cat ADDRESS)"
 git grep -IlzF "$old" -- . ':!tests/released' | xargs -0 -r sed -i "s|${old//./\\.}|$1|g"
 api/buf_test.sh --update-baseline FILE_SAME_GO_PACKAGE
-client/generate.sh
+client/generate.sh --descriptors
 echo "The address is now $1; it was $old."

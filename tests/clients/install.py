@@ -21,9 +21,9 @@ _FILES = {"python": "sample.py", "go": "main.go", "java": "Main.java", "js": "sa
           "ruby": "sample.rb", "c": "sample.c", "cpp": "sample.cc"}
 
 
-def _samples(language, heading):
-    """Yields the file name and the text of each program under the heading."""
-    readme = (language.library / "README.md").read_text()
+def _samples(language, folder, heading):
+    """Yields the file name and the text of each program under a heading of the folder's README."""
+    readme = (folder / "README.md").read_text()
     section = re.search(rf"^## {heading}\n(.*?)(?=^## |\Z)", readme, re.M | re.S)
     assert section, f"the README of {language.name} lacks the heading '{heading}'"
     blocks = [block for block in re.findall(r"^```(\w+)\n(.*?)^```", section[1], re.M | re.S)
@@ -80,20 +80,22 @@ class Site:
         assert any(version in name or name.endswith(".deb") for name in names), \
             f"no package has the version {version}: {names}"
         language.run("install", "file", project, packages)
-        self._run_samples(language, project, SAMPLES)
+        self._run_samples(language, project, language.library, SAMPLES)
+        if language.name == "python":
+            self._run_samples(language, project, ROOT, {"First calls": ["hello"]})
 
     def from_git(self, language):
         project = self._new_folder(language, "git")
         language.run("install", "git", project, environment=self._git)
-        self._run_samples(language, project, ["First key"])
+        self._run_samples(language, project, language.library, {"First key": SAMPLES["First key"]})
 
-    def _run_samples(self, language, project, headings):
+    def _run_samples(self, language, project, folder, samples):
         with clusters.Rasputin(servers.programs(), self._folder, nodes=1) as node:
-            for heading in headings:
-                for name, text in _samples(language, heading):
+            for heading, expected in samples.items():
+                for name, text in _samples(language, folder, heading):
                     assert "127.0.0.1:8880" in text, f"'{heading}' does not call 127.0.0.1:8880"
                     file = pathlib.Path(tempfile.mkdtemp(dir=self._folder), name)
                     file.write_text(text.replace("127.0.0.1:8880", node.endpoints[0]))
                     printed = language.run("sample", project, file, environment=self._git,
                                            seconds=600).splitlines()
-                    assert printed == SAMPLES[heading], f"'{heading}' ({name}) printed {printed}"
+                    assert printed == expected, f"'{heading}' ({name}) printed {printed}"

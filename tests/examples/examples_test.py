@@ -62,12 +62,6 @@ class ReadmeTest(unittest.TestCase):
                          [source[source.index("#include"):]],
                          "copy client/examples/first_calls.cc into client/README.md")
 
-    def test_the_front_page_quotes_the_first_example(self):
-        readme = pathlib.Path("README.md").read_text(encoding="utf-8")
-        source = pathlib.Path("client/examples/first_calls.cc").read_text(encoding="utf-8")
-        (sample,) = re.findall(r"```cpp\n(.*?)```", readme, re.DOTALL)
-        self.assertIn(" ".join(sample.split()), " ".join(source.split()))
-
 
 class ExamplesTest(unittest.TestCase):
     """Each example does what its first comment says."""

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the code blocks of api/README.md, and the Python block of README.md, against a real node.
+"""Runs the code blocks of api/README.md against a real node.
 
 Each language gets an empty project folder, as a user would have. The blocks are found by their
 headings. Only the path of api/ and the addresses of the nodes are replaced in them.
@@ -267,11 +267,6 @@ class StubsTest(unittest.TestCase):
                            f"{self.dead_address} {self.node.address}")
         self.assertEqual(self.shell(command), "account/a 70\naccount/b 130\n")
         self.assertEqual(self.shell(command), "account/a 40\naccount/b 160\n")
-
-    def test_python_block_of_the_root_readme_prints_hello(self):
-        self.generate("Python")
-        self.save("hello.py", code_block(pathlib.Path("README.md").read_text("utf-8"), "python"))
-        self.assertEqual(self.shell("python3 hello.py"), "hello\n")
 
     def test_python_finds_a_detail_only_in_errors_of_a_node(self):
         self.generate("Python")

@@ -13,7 +13,7 @@ SUBSCRIBE, WATCH, RENEW = "Change/Subscribe", "Change/Watch", "Lease/KeepAlive"
 def changes(s, count):
     """Reads batches until they hold so many changes, and checks their marks."""
     found, mark = [], 0
-    for _ in range(count + 8):
+    for _ in range(2 * count + 8):
         (batch,) = s.take(1)
         assert batch.complete_to >= mark, "the mark fell"
         mark = batch.complete_to
@@ -82,6 +82,22 @@ def a_subscription_delivers_whole_transactions(s):
 
 
 @scenario
+def a_rising_mark_is_progress_even_in_partial_responses(s):
+    def advancing(call):
+        mark = call.request.after
+        yield call.response_type(complete_to=mark)
+        time.sleep(0.6)
+        yield call.response_type(complete_to=mark + 1, partial=True,
+                                 changes=[dict(key=s.key, version=mark + 1)])
+        broken(call)
+    s.connect(timeout_ms=2000)
+    s.node_in_use()
+    s.always(SUBSCRIBE, advancing)
+    begin(s, after=10)
+    same([change.version for change in changes(s, 6)], list(range(11, 17)))
+
+
+@scenario
 def a_subscription_leaves_a_silent_node(s):
     s.connect(silence_timeout_ms=1000)
     s.on(SUBSCRIBE, after(1, hang))
@@ -142,13 +158,15 @@ def a_watch_gives_each_new_state(s):
 
 @scenario
 def waiting_for_a_change_ends_with_one_or_with_its_time(s):
-    version = s.call("snapshot", prefix=s.prefix).version
-    s.node_in_use()
-    quiet = s.call("wait_for_change", prefix=s.prefix, after=version, wait_ms=1000)
+    # A deletion by another scenario in the same range could end the wait [T-23].
+    own = dict(collection=s.prefix[:-1].decode())
+    s.call("create_collection", type="kv", **own)
+    version = s.call("snapshot", prefix=s.prefix, **own).version
+    quiet = s.call("wait_for_change", prefix=s.prefix, after=version, wait_ms=1500, **own)
     assert not quiet.changed and quiet.version >= version, quiet
     s.on(WATCH, answer(dict(changed=False, version=quiet.version)),
-         faults.preceded(lambda: s.put(s.key)))
-    assert s.call("wait_for_change", key=s.key, after=quiet.version, wait_ms=30000).changed
+         faults.preceded(lambda: s.direct.ok("KvService/Set", key=s.key, **own)))
+    assert s.call("wait_for_change", key=s.key, after=quiet.version, wait_ms=30000, **own).changed
 
 
 @scenario

@@ -20,6 +20,7 @@ def new_token(s):
 
 def with_token(s, text):
     (s.folder / "token").write_bytes(text.encode())
+    (s.folder / "token").chmod(0o600)
     return dict(certs_dir=s.servers.certs / "public", token_file=s.folder / "token")
 
 
