@@ -122,6 +122,8 @@ module Rasputin
 
     def object_putpiece(request, call) = hang_if_told(request.name, call).then { yield({}) }
 
+    def object_prolongupload(*) = yield({})
+
     def object_abortupload(*) = yield({}).then { @counts["aborted"] += 1 }
 
     def object_publish(request, _call)

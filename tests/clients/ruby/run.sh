@@ -30,7 +30,9 @@ in_project() {
 
 sample() {
   cd "$1"
-  if [[ -f Gemfile ]]; then in_project "$1" bundle exec ruby "$2"; else in_project "$1" ruby "$2"; fi
+  local ruby=(ruby)
+  [[ ! -f Gemfile ]] || ruby=(bundle exec ruby)
+  in_project "$1" "${ruby[@]}" "$2"
 }
 
 case "${1:-} ${2:-}" in
