@@ -137,7 +137,7 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
 
     /**
      * Completes futures on this executor, which the client never shuts down. By default the client
-     * uses threads of its own, and starts another whenever a continuation blocks. With a bounded
+     * uses threads of its own, and starts more while continuations block them. With a bounded
      * executor, its tasks must not wait for the client's futures, nor flush or close a pipeline.
      */
     public Builder executor(Executor forFutures) {

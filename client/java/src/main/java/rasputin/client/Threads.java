@@ -2,8 +2,6 @@
 
 package rasputin.client;
 
-import java.util.Queue;
-import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
@@ -11,7 +9,6 @@ import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * A timer for the library's own short tasks, and a pool for whatever may block. All threads are
@@ -26,9 +23,7 @@ final class Threads {
   private final ThreadPoolExecutor pool = new ThreadPoolExecutor(
       0, Integer.MAX_VALUE, IDLE_SECONDS, TimeUnit.SECONDS, new SynchronousQueue<>(),
       task -> daemon("worker", task), (task, closed) -> daemon("worker", task).start());
-  private final Queue<Runnable> deliveries = new ConcurrentLinkedQueue<>();
-  /** A worker is on its way to the deliveries, and has not taken one yet. */
-  private final AtomicBoolean summoned = new AtomicBoolean();
+  private final Deliveries deliveries = new Deliveries(pool, timer);
   private final Executor usersExecutor;
 
   /** Takes the executor that completes the user's futures, or null for the client's own pool. */
@@ -55,17 +50,14 @@ final class Threads {
     return pool.submit(task);
   }
 
-  /**
-   * Runs a task that completes a user's future, and so runs the user's code. One worker takes many
-   * tasks in a row. It summons another before it begins one, so a task that blocks holds up none.
-   */
+  /** Runs a task that completes a user's future, and so runs the user's code. */
   void deliver(Runnable task) {
     deliveries.add(usersExecutor == null ? task : () -> handOver(task));
-    summon();
   }
 
   void close() {
     timer.shutdownNow();
+    deliveries.timerHasEnded();
     pool.shutdown();
   }
 
@@ -74,24 +66,6 @@ final class Threads {
       usersExecutor.execute(task);
     } catch (RejectedExecutionException e) {
       task.run();
-    }
-  }
-
-  private void summon() {
-    if (!summoned.get() && summoned.compareAndSet(false, true)) {
-      pool.execute(this::drain);
-    }
-  }
-
-  private void drain() {
-    summoned.set(false);
-    for (Runnable task = deliveries.poll(); task != null; task = deliveries.poll()) {
-      if (!deliveries.isEmpty()) {
-        summon();
-      }
-      task.run();
-      // An interrupt that one continuation leaves behind must not cancel the calls of the next.
-      Thread.interrupted();
     }
   }
 }
