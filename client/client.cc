@@ -9,7 +9,9 @@
 #include <tuple>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "client/internal/attempts.h"
 #include "client/internal/batch_results.h"
 #include "client/internal/caller.h"
 #include "client/internal/change_calls.h"
@@ -29,6 +31,57 @@ using Clock = std::chrono::steady_clock;
 using Stub = kv::v1::KvService::Stub;
 using TxnStub = txn::v1::TxnService::Stub;
 using LeaseStub = lease::v1::LeaseService::Stub;
+
+// No round of a scan begins with less time left.
+constexpr auto kRoundTimeMin = std::chrono::milliseconds(50);
+
+// A scan with a callback, over as many attempts as it takes. Unlike OpenScan it reads one stream,
+// because the node renews the hold in all ranges ahead for each new call that reads the past.
+struct ScanRun {
+  kv::v1::ScanRequest request;  // It says what is still to be read.
+  const std::function<bool(const kv::v1::KeyValue&)>& row;
+  uint64_t rows_left = 0;  // 0 means no limit.
+  uint64_t* read_version = nullptr;
+  uint64_t pages = 0;
+};
+
+// Returns true if the scan has all that is wanted.
+bool TakePage(const kv::v1::ScanResponse& page, ScanRun* scan) {
+  if (scan->pages == 0 || page.read_version() < *scan->read_version) {
+    *scan->read_version = page.read_version();
+  }
+  if (scan->request.snapshot()) {
+    // Another attempt must go on with this snapshot instead of taking a new one.
+    scan->request.set_snapshot(false);
+    scan->request.set_at(page.read_version());
+  }
+  for (const kv::v1::KeyValue& pair : page.rows()) {
+    const bool stopped = !scan->row(pair);
+    // What was delivered is not delivered again after a broken connection.
+    scan->request.set_start(KeyAfter(pair.key()));
+    if (stopped || scan->request.start().empty()) return true;
+    if (scan->rows_left != 0 && --scan->rows_left == 0) return true;
+  }
+  if (page.more() && page.resume_key() > scan->request.start()) {
+    scan->request.set_start(page.resume_key());
+  }
+  ++scan->pages;
+  return false;
+}
+
+grpc::Status ReadPages(Stub* stub, grpc::ClientContext* context, ScanRun* scan) {
+  scan->request.set_limit(scan->rows_left);
+  const std::unique_ptr<grpc::ClientReader<kv::v1::ScanResponse>> reader =
+      stub->Scan(context, scan->request);
+  kv::v1::ScanResponse page;
+  while (reader->Read(&page)) {
+    if (!TakePage(page, scan)) continue;
+    context->TryCancel();
+    reader->Finish();
+    return grpc::Status::OK;
+  }
+  return reader->Finish();
+}
 
 // Any key of the batch will do: mostly all are in one range.
 const std::string& FirstKey(const kv::v1::BatchRequest& request) {
@@ -52,6 +105,11 @@ bool MayStillBeExecuted(const absl::StatusOr<kv::v1::BatchResponse>& response) {
   return std::any_of(results.begin(), results.end(), [](const auto& result) {
     return result.has_error() && MayStillBeExecuted(StatusOf(result.error()));
   });
+}
+
+template <typename Request>
+bool ReadsThePast(const Request& request) {
+  return request.at() != 0 || request.staleness_max_ms() != 0;
 }
 
 const std::string& KeyOf(const txn::v1::Operation& operation) {
@@ -122,6 +180,43 @@ class Client::Impl {
     return response;
   }
 
+  // Scans in rounds. Each has the whole deadline, and begins where the one before it has ended.
+  // A round in which nothing has arrived is the last.
+  absl::Status Scan(ScanRun scan) {
+    const bool bounded = options().deadline != ClientOptions().deadline;
+    const Clock::time_point end =
+        bounded ? std::min(options().ends_at, Clock::now() + options().deadline)
+                : options().ends_at;
+    // A field that is still empty would move when the scan sets it.
+    CallPlan plan{&scan.request.collection(), scan.request.mutable_start()};
+    plan.follower = ReadsThePast(scan.request) || scan.request.snapshot();
+    plan.attempt_time_max = Clock::duration::zero();
+    plan.wait.until = end;
+    bool elsewhere = options().endpoints.size() > 1;
+    while (true) {
+      const uint64_t pages = scan.pages;
+      const absl::Status status =
+          caller_.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
+            Stub stub(channel);
+            return ReadPages(&stub, context, &scan);
+          });
+      if (status.ok()) return status;
+      const bool mute =
+          absl::IsDeadlineExceeded(status) && ReasonOf(status) == v1::ERROR_REASON_UNSPECIFIED;
+      if (Clock::now() + kRoundTimeMin >= end) {
+        return mute ? absl::DeadlineExceededError("the scan had not come to its end") : status;
+      }
+      if (scan.pages > pages) continue;
+      if (!mute) return status;
+      if (pages == 0 || !elsewhere) {
+        return absl::DeadlineExceededError(
+            absl::StrCat("nothing arrived for ", TimeText(options().deadline)));
+      }
+      // The node went silent in the middle; the next one is asked once.
+      elsewhere = false;
+    }
+  }
+
   template <typename Request>
   absl::Status Check(const Request& request) const {
     return CheckLimits(SizesOf(request), options().limits);
@@ -152,7 +247,7 @@ absl::StatusOr<kv::v1::GetResponse> Client::Get(const kv::v1::GetRequest& reques
   const absl::Status within = impl_->Check(request);
   if (!within.ok()) return within;
   CallPlan plan{&request.collection(), &request.key()};
-  plan.follower = request.at() != 0 || request.staleness_max_ms() != 0;
+  plan.follower = ReadsThePast(request);
   return impl_->Call(plan, &Stub::Get, request);
 }
 
@@ -205,7 +300,7 @@ absl::Status StatusOf(const kv::v1::OperationError& error) {
 }
 
 std::unique_ptr<Reader<kv::v1::ScanResponse>> Client::OpenScan(kv::v1::ScanRequest request) {
-  return OpenScanPages(impl_->caller(), std::move(request), {});
+  return OpenScanPages(impl_->caller(), std::move(request));
 }
 
 absl::Status Client::Scan(kv::v1::ScanRequest request,
@@ -218,15 +313,10 @@ absl::Status Client::Scan(kv::v1::ScanRequest request,
                           const std::function<bool(const kv::v1::KeyValue&)>& row,
                           uint64_t* read_version) {
   *read_version = 0;
-  ScanPlan plan;
-  plan.pages_grow = true;
-  if (options().deadline != ClientOptions().deadline)
-    plan.until = Clock::now() + options().deadline;
-  return OpenScanPages(impl_->caller(), std::move(request), plan)
-      ->ForEach([&](const kv::v1::ScanResponse& page) {
-        *read_version = page.read_version();
-        return std::all_of(page.rows().begin(), page.rows().end(), std::cref(row));
-      });
+  const absl::Status within = impl_->Check(request);
+  if (!within.ok()) return within;
+  const uint64_t limit = request.limit();
+  return impl_->Scan({std::move(request), row, limit, read_version});
 }
 
 absl::StatusOr<txn::v1::CommitResponse> Client::Commit(txn::v1::CommitRequest request) {

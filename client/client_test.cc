@@ -444,6 +444,18 @@ TEST(Client, RepeatsABatchForOneOperationAndKeepsTheOtherResults) {
   EXPECT_EQ(server.Calls("Batch"), 7);
 }
 
+TEST(Client, DoesNotRepeatABatchForAGetThatDoesNotFit) {
+  FakeServer server;
+  FakeFailure full = Refusal(8, v1::ERROR_REASON_OVERLOADED);
+  full.message = "the answers of the batch would have over 16777216 bytes: get this key by itself";
+  server.Fail("Batch:", full, kAlways);
+  kv::v1::BatchRequest request;
+  request.add_operations()->mutable_get()->set_key("k");
+  const auto response = Client(Options({server.address()})).Batch(request).value();
+  EXPECT_TRUE(absl::IsResourceExhausted(StatusOf(response.results(0).error())));
+  EXPECT_EQ(server.Calls("Batch"), 1);
+}
+
 TEST(Client, ABatchOfGetsReportsItsLastError) {
   FakeServer server;
   server.Fail("Batch", LostAnswer(/*executed=*/false));

@@ -54,6 +54,8 @@ class LeaseKeeper::Impl {
   // Returns the time that is left, which is 0 once the lease is given up.
   nanoseconds TimeLeft() const;
   nanoseconds TimeLeftLocked() const;
+  // Leaves it to the alarm to cancel `lost_`, whose hooks may cancel the client in turn.
+  void End(const absl::Status& reason);
   void Renew();
   void WatchTime();
 
@@ -62,6 +64,7 @@ class LeaseKeeper::Impl {
   const uint64_t id_;
   const nanoseconds ttl_;
   Cancellation lost_;
+  Cancellation ended_;  // It wakes the alarm.
   mutable std::mutex mutex_;
   Uptime renewed_;           // The last answered renewal was sent then.
   absl::Status last_error_;  // It is that of the last renewal.
@@ -128,7 +131,7 @@ LeaseKeeper::Impl::Impl(Client* client, uint64_t id, std::chrono::milliseconds t
       ttl_(ttl),
       renewed_(sent),
       client_cancelled_(client->cancellation(),
-                        [this] { GiveUp(absl::CancelledError("the client was cancelled")); }),
+                        [this] { End(absl::CancelledError("the client was cancelled")); }),
       renewer_([this] { Renew(); }),
       alarm_([this] { WatchTime(); }) {
   pthread_setname_np(renewer_.native_handle(), "lease-renewer");
@@ -161,11 +164,16 @@ absl::Status LeaseKeeper::Impl::status() const {
 }
 
 void LeaseKeeper::Impl::GiveUp(const absl::Status& reason) {
+  End(reason);
+  lost_.Cancel();
+}
+
+void LeaseKeeper::Impl::End(const absl::Status& reason) {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     given_up_.Update(reason);
   }
-  lost_.Cancel();
+  ended_.Cancel();
 }
 
 void LeaseKeeper::Impl::Renew() {
@@ -193,7 +201,7 @@ void LeaseKeeper::Impl::Renew() {
 
 void LeaseKeeper::Impl::WatchTime() {
   for (nanoseconds left = TimeLeft(); left.count() > 0; left = TimeLeft()) {
-    lost_.Await(Clock::now() + std::min(left, kSleepMax));
+    ended_.Await(Clock::now() + std::min(left, kSleepMax));
   }
   GiveUp(status());
 }

@@ -11,6 +11,7 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <thread>  // Released programs may rely on it.
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"

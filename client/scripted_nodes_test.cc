@@ -25,6 +25,7 @@
 #include "client/lease_keeper.h"
 #include "client/pipeline.h"
 #include "client/recipes/cache.h"
+#include "client/recipes/follow_key.h"
 #include "client/recipes/lock.h"
 #include "client/route/full_key.h"
 #include "client/status.h"
@@ -283,7 +284,6 @@ TEST_F(Scripted, AnOldServerIsNamedAsTheCause) {
 }
 
 TEST_F(Scripted, ABrokenSnapshotScanGoesOnAtItsVersion) {
-  node_.On("Snapshot", {Say("version: 9")});
   node_.On("Scan", {{{"rows {key: 'a'} more: true resume_key: 'b' read_version: 9"}, Broken()},
                     Say("rows {key: 'b'} read_version: 9")});
   std::string keys;
@@ -292,6 +292,17 @@ TEST_F(Scripted, ABrokenSnapshotScanGoesOnAtItsVersion) {
   ASSERT_TRUE(client_.Scan(Parse<kv::v1::ScanRequest>("snapshot: true"), add, &version).ok());
   EXPECT_EQ(keys, "ab");
   EXPECT_EQ(version, 9u);
+  EXPECT_THAT(node_.Requests("Scan"), ElementsAre("snapshot: true", "start: \"b\" at: 9"));
+}
+
+TEST_F(Scripted, AReaderOfAScanTakesItsSnapshotFirst) {
+  node_.On("Snapshot", {Say("version: 9")});
+  node_.On("Scan", {{{"rows {key: 'a'} more: true resume_key: 'b' read_version: 9"}, Broken()},
+                    Say("rows {key: 'b'} read_version: 9")});
+  kv::v1::ScanResponse page;
+  ASSERT_TRUE(client_.OpenScan(Parse<kv::v1::ScanRequest>("snapshot: true"))->Next(&page).value());
+  EXPECT_EQ(page.rows_size(), 2);
+  EXPECT_EQ(page.read_version(), 9u);
   EXPECT_THAT(node_.Requests("Snapshot"), ElementsAre("intervals { } hold_ms: 600000"));
   EXPECT_THAT(node_.Requests("Scan"),
               ElementsAre("limit: 1000 at: 9", "start: \"b\" limit: 999 at: 9"));
@@ -411,7 +422,6 @@ TEST_F(Scripted, AContenderWatchesFromItsReadAndRecognisesItsOwnUnansweredClaim)
 }
 
 TEST_F(Scripted, ACacheLoadsAnewWhenTheHistoryIsGoneAndHidesWhatHasExpired) {
-  node_.On("Snapshot", {Say("version: 5"), Say("version: 8")});
   node_.On("Scan", {Say("rows {key: 'old'} read_version: 5"),
                     Say("rows {key: 'new'} rows {key: 'short' expires: 99} read_version: 8")});
   node_.On("Subscribe", {Fail(Refusal(grpc::OUT_OF_RANGE, "HISTORY_GONE")),
@@ -424,7 +434,6 @@ TEST_F(Scripted, ACacheLoadsAnewWhenTheHistoryIsGoneAndHidesWhatHasExpired) {
 }
 
 TEST_F(Scripted, ACacheFreesWhatHasExpiredAndStopsAtItsLimit) {
-  node_.On("Snapshot", {Say("version: 5")});
   node_.On("Scan", {Say("rows {key: 'a' expires: 6} read_version: 5")});
   node_.On("Subscribe",
            {{{Change("b", 6) + "complete_to: 6", Change("c", 7) + "complete_to: 7"}, Silence()}});
@@ -473,6 +482,38 @@ TEST_F(Scripted, AScanAsksForNoKeyThatIsTooLong) {
             longest.substr(1) + "b");
 }
 
+// A node sends nothing while it steps over deleted rows.
+TEST_F(Scripted, AScanGivesASilentNodeItsWholeDeadlineAndPassesRowsOnAtOnce) {
+  node_.On("Scan", {{{"rows {key: 'a'} more: true"}, Silence(), milliseconds(200)}});
+  options_.attempt_time_max = milliseconds(50);
+  ASSERT_TRUE(Client(options_).Scan({}, [](const kv::v1::KeyValue&) { return false; }).ok());
+  EXPECT_THAT(node_.Requests("Scan"), ElementsAre(""));
+}
+
+TEST_F(Scripted, TheStatesOfAKeyOutlastAWatchThatItsExpiryCutsOff) {
+  node_.On("Get", {Say("found: true version: 5 expires: 65536"), Say("found: false")});
+  node_.On("Watch", {Fail(Silence())});
+  const auto states = OpenKeyStates(client_, "", "k");
+  for (const bool found : {true, false}) {
+    kv::v1::GetResponse state;
+    ASSERT_EQ(states->Next(&state).status(), absl::OkStatus());
+    EXPECT_EQ(state.found(), found);
+  }
+}
+
+TEST_F(Scripted, TheLossOfALeaseMayCancelItsClient) {
+  node_.On("Grant", {Say("lease_id: 1")});
+  for (const bool lease_first : {true, false}) {
+    Cancellation all;
+    Client client = client_.With({std::nullopt, &all});
+    const auto keeper = LeaseKeeper::Grant(&client, kLong).value();
+    const Cancellation::Hook hook(&keeper->lost(), [&all] { all.Cancel(); });
+    lease_first ? keeper->GiveUp(absl::AbortedError("lost")) : all.Cancel();
+    EXPECT_TRUE(keeper->lost().Await());
+    EXPECT_TRUE(all.cancelled());
+  }
+}
+
 TEST_F(Scripted, ALeaseIsLostWhenItsClientIsCancelledButNotWithItsGrant) {
   node_.On("Grant", {Say("lease_id: 1")});
   Cancellation all;
@@ -482,7 +523,8 @@ TEST_F(Scripted, ALeaseIsLostWhenItsClientIsCancelledButNotWithItsGrant) {
   grant.Cancel();
   EXPECT_TRUE(keeper->status().ok());
   all.Cancel();
-  EXPECT_TRUE(keeper->lost().cancelled());
+  EXPECT_TRUE(absl::IsCancelled(keeper->status()));
+  EXPECT_TRUE(keeper->lost().Await());
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include <tuple>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "client/internal/attempt_judge.h"
 #include "client/internal/error_table.h"
 #include "client/internal/grpc_error.h"
@@ -20,8 +21,12 @@ namespace {
 using kv::v1::BatchResponse;
 using kv::v1::OperationError;
 
+// A node ends its refusal of a get that does not fit into the answer with these words. The reason
+// is OVERLOADED, but each repeat would bring the same 16 MiB and the same refusal.
+constexpr char kDoesNotFit[] = "get this key by itself";
+
 bool AllowsRepeat(const CallError& error) {
-  return error.code != absl::StatusCode::kOk &&
+  return error.code != absl::StatusCode::kOk && !absl::EndsWith(error.message, kDoesNotFit) &&
          (AttemptJudge::ExecutesNothing(error) || FailureOfAttempt(error) != Failure::kFinal);
 }
 

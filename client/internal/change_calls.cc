@@ -44,10 +44,10 @@ class Subscription : public Reader<SubscribeResponse> {
       if (*event == Event::kEndOfWait) return false;
       if (*event == Event::kBreak) {
         if (absl::Status opened = Open(response); !opened.ok()) return opened;
-      } else if (!response->partial()) {
-        stream_.OnProgress();
       }
       absl::StatusOr<bool> ready = cursor_.Take(response);
+      // A partial response is ready only if its mark has risen.
+      if (*event == Event::kResponse && ready.value_or(false)) stream_.OnProgress();
       if (ready.value_or(true)) return ready;
     }
   }

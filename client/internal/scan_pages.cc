@@ -5,6 +5,7 @@
 #include <grpcpp/client_context.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -28,7 +29,6 @@ using kv::v1::ScanResponse;
 
 constexpr char kScanPath[] = "/rasputin.kv.v1.KvService/Scan";
 constexpr uint64_t kPageRowsMax = 1000;
-constexpr uint64_t kGrownPageRowsMax = 32000;
 constexpr size_t kPageBytesMax = 4 << 20;
 constexpr std::chrono::milliseconds kSnapshotHold = std::chrono::minutes(10);
 constexpr auto kSnapshotRenewal = std::chrono::minutes(1);
@@ -39,9 +39,8 @@ class ScanPages : public Reader<ScanResponse> {
  public:
   using Clock = std::chrono::steady_clock;
 
-  ScanPages(Caller caller, ScanRequest request, const ScanPlan& plan)
+  ScanPages(Caller caller, ScanRequest request)
       : caller_(std::move(caller)),
-        until_(std::min(plan.until, caller_.options().ends_at)),
         request_(std::move(request)),
         rows_left_(request_.limit() == 0 ? ~uint64_t{0} : request_.limit()),
         attempt_time_(
@@ -52,7 +51,7 @@ class ScanPages : public Reader<ScanResponse> {
     if (request_.page_rows_max() != 0) {
       page_rows_ = std::min<uint64_t>(request_.page_rows_max(), kPageRowsMax);
     }
-    page_rows_max_ = plan.pages_grow ? kGrownPageRowsMax : page_rows_;
+    page_rows_max_ = page_rows_;
     // The node refuses a request that mixes `snapshot` with these.
     holds_snapshot_ = request_.snapshot() && request_.at() == 0 &&
                       request_.staleness_max_ms() == 0 && request_.at_least_version() == 0 &&
@@ -86,7 +85,7 @@ class ScanPages : public Reader<ScanResponse> {
     return error_;
   }
 
-  bool IsLate() const { return Clock::now() + kPageTimeMin >= until_; }
+  bool IsLate() const { return Clock::now() + kPageTimeMin >= caller_.options().ends_at; }
 
   absl::Status Explain(const absl::Status& error) const {
     const bool mute =
@@ -102,7 +101,6 @@ class ScanPages : public Reader<ScanResponse> {
     CallPlan plan{&request_.collection(), request_.mutable_start()};
     plan.follower = request_.at() != 0 || request_.staleness_max_ms() != 0;
     plan.attempt_time_max = Clock::duration::zero();
-    plan.wait.until = until_;
     if (stream_ != nullptr) plan.first_choice = &stream_->channel();
     return plan;
   }
@@ -117,8 +115,7 @@ class ScanPages : public Reader<ScanResponse> {
     interval->set_end(request_.end());
     request.set_at(request_.at());
     request.set_hold_ms(static_cast<uint64_t>(kSnapshotHold.count()));
-    CallPlan plan = PlanOfSnapshot(caller_.options());
-    plan.wait.until = until_;
+    const CallPlan plan = PlanOfSnapshot(caller_.options());
     txn::v1::SnapshotResponse response;
     absl::Status status =
         caller_.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
@@ -195,7 +192,6 @@ class ScanPages : public Reader<ScanResponse> {
   }
 
   const Caller caller_;
-  const Clock::time_point until_;
   uint64_t page_rows_max_ = 0;
   uint64_t page_rows_ = kPageRowsMax;
   ScanRequest request_;  // It begins behind the last key.
@@ -213,9 +209,8 @@ class ScanPages : public Reader<ScanResponse> {
 
 }  // namespace
 
-std::unique_ptr<Reader<ScanResponse>> OpenScanPages(Caller caller, ScanRequest request,
-                                                    const ScanPlan& plan) {
-  return std::make_unique<ScanPages>(std::move(caller), std::move(request), plan);
+std::unique_ptr<Reader<ScanResponse>> OpenScanPages(Caller caller, ScanRequest request) {
+  return std::make_unique<ScanPages>(std::move(caller), std::move(request));
 }
 
 std::string KeyAfter(const std::string& key) {

@@ -6,7 +6,6 @@
 #ifndef RASPUTIN_CLIENT_INTERNAL_SCAN_PAGES_H_
 #define RASPUTIN_CLIENT_INTERNAL_SCAN_PAGES_H_
 
-#include <chrono>
 #include <memory>
 #include <string>
 
@@ -16,16 +15,8 @@
 
 namespace rasputin::client {
 
-struct ScanPlan {
-  // The scan fails if it has not come to its end by then.
-  std::chrono::steady_clock::time_point until = std::chrono::steady_clock::time_point::max();
-  // Pages of small rows grow beyond 1,000 rows. That saves round trips of exports and backups.
-  bool pages_grow = false;
-};
-
 std::unique_ptr<Reader<kv::v1::ScanResponse>> OpenScanPages(Caller caller,
-                                                            kv::v1::ScanRequest request,
-                                                            const ScanPlan& plan);
+                                                            kv::v1::ScanRequest request);
 
 // Returns the lowest key above `key` that is not too long, or "" if there is none.
 std::string KeyAfter(const std::string& key);

@@ -34,6 +34,11 @@ absl::Status AwaitChange(Client* client, const kv::v1::GetRequest& get,
   return client->Watch(watch, wait).status();
 }
 
+// Returns whether AwaitChange may have failed only because the expiry left it too little time.
+bool IsAboutToExpire(const kv::v1::GetResponse& seen) {
+  return seen.expires() != 0 && MsOfVersion(seen.expires()) <= NowMs() + kPause.count();
+}
+
 class KeyStates : public Reader<kv::v1::GetResponse> {
  public:
   KeyStates(const Client& client, const std::string& collection, const std::string& key)
@@ -46,7 +51,8 @@ class KeyStates : public Reader<kv::v1::GetResponse> {
   absl::StatusOr<bool> Read(kv::v1::GetResponse* state) override {
     while (true) {
       if (seen_.has_value()) {
-        if (absl::Status woken = AwaitChange(&client_, get_, *seen_, {}); !woken.ok()) return woken;
+        const absl::Status woken = AwaitChange(&client_, get_, *seen_, {});
+        if (!woken.ok() && !(MayPass(woken) && IsAboutToExpire(*seen_))) return woken;
       }
       absl::StatusOr<kv::v1::GetResponse> now = client_.Get(get_);
       if (!now.ok()) return now.status();

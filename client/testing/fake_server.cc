@@ -244,8 +244,9 @@ class FakeKv : public kv::v1::KvService::Service {
         } else {
           result->mutable_delete_()->set_found(state_->rows.erase(key) != 0);
         }
-        if (id.first != 0 && !result->has_error())
+        if (id.first != 0 && !result->has_error()) {
           state_->outcomes[id] = result->SerializeAsString();
+        }
         ++id.second;
       }
     });
@@ -634,7 +635,7 @@ void FakeServer::BreakScanAfter(int rows) {
   impl_->With([&](State* state) { state->break_scan_after = rows; });
 }
 
-void FakeServer::FailAfterBreak(const FakeFailure& failure) { Fail("after break", failure); }
+void FakeServer::FailAfterBreak(const FakeFailure& failure) { Fail("after break", failure, 2); }
 
 void FakeServer::SlowDownScans(std::chrono::milliseconds pause) {
   impl_->With([&](State* state) { state->scan_pause = pause; });

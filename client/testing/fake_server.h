@@ -43,7 +43,7 @@ class FakeServer {
   int Calls(const std::string& method) const;
   // Makes one scan break off after this many rows.
   void BreakScanAfter(int rows);
-  // Makes the next scan after that break fail with `failure`.
+  // Makes the next two scans after that break fail with `failure`.
   void FailAfterBreak(const FakeFailure& failure);
   // Makes scans pause before each row.
   void SlowDownScans(std::chrono::milliseconds pause);
