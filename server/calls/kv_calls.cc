@@ -206,6 +206,10 @@ void KvCalls::BeginScan(const ClockReading& now, CallId id, const absl::Cord& re
 
 void KvCalls::HoldScan(const ClockReading& now, CallId id) {
   Scan& scan = *scans_.at(id);
+  // Client libraries ask for one page at a time, and hold their snapshot themselves. A hold for
+  // each page would write to all ranges that the scan has yet to read.
+  constexpr uint64_t kUnheldRowsMax = 1000;
+  if (!scan.request.snapshot() && scan.rows_left != 0 && scan.rows_left <= kUnheldRowsMax) return;
   scan.hold = holds_->Take(
       now, {{scan.collection, scan.request.start(), scan.request.end()}}, scan.request.at(),
       snapshot_hold_, std::min(scan.deadline, now.boot + page_wait_),

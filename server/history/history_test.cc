@@ -319,6 +319,16 @@ TEST_F(HistoryTest, AScanLastsWhileItIsUsedUntilTheGreatestAge) {
   ExpectError(scan_, StatusCode::kOutOfRange, "7200 s (--history-age-max-seconds)");
 }
 
+TEST_F(HistoryTest, TheLimitedScansOfALibraryWriteNothingToTheRangesAhead) {
+  kv::v1::ScanRequest request;
+  request.set_at(Snapshot());
+  request.set_limit(3);
+  windows_[right_].commands.clear();
+  EXPECT_EQ(cluster_.Call(2, Method::kScan, request).pages.size(), 3u);
+  Pass(seconds(1));
+  EXPECT_TRUE(windows_[right_].commands.empty());
+}
+
 TEST_F(HistoryTest, AStalledScanLosesItsHoldAndIsToldWhy) {
   StartScan(0);
   Pass(minutes(12));
