@@ -189,7 +189,7 @@ def cancelling_ends_a_wait_between_attempts(s):
     assert time.monotonic() - began < 10
 
 
-@scenario(without=("c", "cpp"))
+@scenario(without=("cpp",))
 def a_closed_client_fails_at_once(s):
     s.node_in_use()
     s.call("close")

@@ -70,7 +70,7 @@ def objects_have_conditions(s):
     assert s.call("object_delete", expected_version=version, **place(s)).success
 
 
-@scenario(without=("cpp", "c"))
+@scenario(without=("cpp",))
 def deleting_an_object_of_version_zero_is_refused(s):
     s.call("object_put", data=b"x", **place(s))
     s.refused("INVALID_ARGUMENT", "object_delete", expected_version=0, **place(s))
