@@ -20,9 +20,10 @@
     <!-- Programs get these versions unless they choose others. -->
     <grpc.version>1.85.1</grpc.version>
     <protobuf.version>4.36.2</protobuf.version>
-    <!-- The jar runs on these and on all later ones. -->
-    <grpc.oldest>1.37.1</grpc.oldest>
-    <protobuf.oldest>3.21.12</protobuf.oldest>
+    <!-- The jar runs on these and on all later ones. Older gRPC cannot be given a trust manager.
+         An older protoc generates code with CVE-2022-3171, or does not exist for Macs with Arm. -->
+    <grpc.oldest>1.37.0</grpc.oldest>
+    <protobuf.oldest>3.19.6</protobuf.oldest>
 
     <build.folder>${project.basedir}/target</build.folder>
     <maven.compiler.release>17</maven.compiler.release>

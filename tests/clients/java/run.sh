@@ -47,7 +47,11 @@ fetch() {
 
 fetch_runtimes() { fetch oldest newest gson junit checkstyle; }
 
-build_library() { maven -f "$library" package -Dmaven.test.skip -Dbuild.folder="$build"; }
+# Maven would not notice a new protoc, or new rules for copying the protos.
+build_library() {
+  rm -rf "$build"/{protos,generated-sources,classes}
+  maven -f "$library" package -Dmaven.test.skip -Dbuild.folder="$build"
+}
 
 build_driver() {
   rm -rf "$build/driver"
