@@ -56,11 +56,6 @@ def _subscribe(request: Any, context: Any) -> Iterator[dict[str, Any]]:
     _hang(context)
 
 
-def _renew(request: Any, context: Any) -> Iterator[dict[str, Any]]:
-    _counters[b"renewals"] += 1
-    yield {"ttl_ms": 1000}
-
-
 def _download(request: Any, context: Any) -> Iterator[dict[str, Any]]:
     data = bytes(_MIB)
     info = {"version": 1, "size": _OBJECT_BYTES + 1}
@@ -88,7 +83,7 @@ _ANSWERS: dict[protocol.Method, Any] = {
     protocol.SCAN: _scan,
     protocol.SUBSCRIBE: _subscribe,
     protocol.LEASE_GRANT: _always(lease_id=7),
-    protocol.LEASE_KEEP_ALIVE: _renew,
+    protocol.LEASE_KEEP_ALIVE: _always(ttl_ms=60000),
     protocol.LEASE_REVOKE: _always(),
     protocol.OBJECT_GET: _download,
     protocol.UPLOAD_BEGIN: _always(upload_id=1, piece_bytes=_MIB, prolong_every_ms=1000),

@@ -11,6 +11,7 @@ library="$root/client/python"
 cache="${RASPUTIN_CLIENT_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/rasputin-tools/clients/python}"
 export PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_ACTION=ignore
 export PYTHONPYCACHEPREFIX="$cache/bytecode"
+unset PYTHONDONTWRITEBYTECODE
 
 # Runs pip for an environment that has none. Debian's python3-venv brings it as a wheel.
 pip_in() {

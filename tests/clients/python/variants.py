@@ -135,7 +135,7 @@ def transaction_does_not_protect_its_scans():
     replace(transaction.Transaction, "_protect")(lambda *_: None)
 
 
-@caught_by("a_condition_of_version_zero_is_refused")
+@caught_by("deleting_an_object_of_version_zero_is_refused")
 def takes_version_zero_for_none():
     replace(_arguments, "version")(lambda right, name, given: right(name, given or None))
 

@@ -8,19 +8,28 @@ the calls that this interrupts, with their request ids.
 grpc.aio keeps gRPC running even after its last channel, so a child of its user must not call.
 """
 
+import contextlib
 import os
 import threading
 import time
 import weakref
+from collections.abc import Iterator, Sequence
 from typing import Protocol
+
+import grpc
 
 from rasputin.errors import FailedPreconditionError
 
-# Calls get this long to end by themselves, and then this long to leave their closed channel.
+# Single calls get this long to end by themselves.
 _GRACE_SECONDS = 0.05
-_LEAVE_SECONDS = 2.0
 # gRPC may finish its shutdown in a thread of its own, and offers no way to wait for that.
 _SHUTDOWN_SECONDS = 0.02
+# gRPC's core reads these settings when it starts. If its shutdown is late, only the core can start
+# its threads again in the child; the newest versions do that by default.
+_SETTINGS = {"GRPC_ENABLE_FORK_SUPPORT": "1"}
+if tuple(map(int, vars(grpc)["__version__"].split(".")[:2])) < (1, 58):
+    # Old versions keep their epoll set, so both processes would get each other's events.
+    _SETTINGS["GRPC_POLL_STRATEGY"] = "poll"
 
 
 class _Connection(Protocol):
@@ -40,6 +49,7 @@ clients: weakref.WeakSet[_Client] = weakref.WeakSet()
 heirlooms: list[object] = []
 asyncio_was_used = False
 _spoiled = False
+_started = False
 closed_at = 0.0
 
 
@@ -52,7 +62,30 @@ def check_usable() -> None:
         )
 
 
-def _await_calls(open_ones: list[_Connection], seconds: float) -> None:
+@contextlib.contextmanager
+def opening() -> Iterator[None]:
+    """Surrounds the opening of a blocking channel. The first one prepares gRPC for forks."""
+    global _started
+    with lock:
+        if _started or not hasattr(os, "register_at_fork"):
+            yield
+            return
+        names = _SETTINGS.keys() - os.environ.keys()
+        os.environ.update({name: _SETTINGS[name] for name in names})
+        try:
+            yield
+        finally:
+            for name in names:
+                del os.environ[name]
+        # The hook that is registered last runs first, and this one must precede those of gRPC.
+        os.register_at_fork(
+            before=_before, after_in_parent=lock.release, after_in_child=lock.release
+        )
+        _started = True
+
+
+def await_calls(open_ones: Sequence[_Connection], seconds: float) -> None:
+    """Waits at most so long until no thread is inside a single call."""
     end = time.monotonic() + seconds
     while any(connection.has_calls() for connection in open_ones) and time.monotonic() < end:
         time.sleep(0.001)
@@ -61,10 +94,9 @@ def _await_calls(open_ones: list[_Connection], seconds: float) -> None:
 def _before() -> None:
     lock.acquire()
     open_ones = list(connections)
-    _await_calls(open_ones, _GRACE_SECONDS)
+    await_calls(open_ones, _GRACE_SECONDS)
     for connection in open_ones:
         connection.close()
-    _await_calls(open_ones, _LEAVE_SECONDS)
     time.sleep(max(0.0, closed_at + _SHUTDOWN_SECONDS - time.monotonic()))
 
 
@@ -77,4 +109,4 @@ def _in_child() -> None:
 
 
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(before=_before, after_in_parent=lock.release, after_in_child=_in_child)
+    os.register_at_fork(before=lock.acquire, after_in_parent=lock.release, after_in_child=_in_child)

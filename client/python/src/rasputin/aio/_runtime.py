@@ -6,6 +6,7 @@
 import asyncio
 import contextlib
 import inspect
+import sys
 from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable, Coroutine, Iterable
 from typing import Any, Protocol, TypeVar
 
@@ -142,10 +143,19 @@ async def write(sink: Sink, data: bytes) -> object:
     return await _use_file(sink.write, data)
 
 
-def _task_is_cancelled() -> bool:
-    """grpc.aio raises CancelledError also if only the call was cancelled, and not its task."""
+def _cancellations() -> int:
+    """Counts the requests to cancel this task.
+
+    What grpc.aio raises does not tell: it raises CancelledError if only the call was cancelled, and
+    it can swallow the task's cancellation if the call ends at the same time.
+    """
     task = asyncio.current_task()
-    return task is not None and task.cancelling() > 0
+    return 0 if task is None else task.cancelling()
+
+
+def _keep_cancellation(before: int) -> None:
+    if _cancellations() > before and not isinstance(sys.exception(), asyncio.CancelledError):
+        raise asyncio.CancelledError
 
 
 class Stream:
@@ -171,17 +181,19 @@ class Stream:
         timer = None
         if timeout is not None:
             timer = self._loop.call_later(timeout, lambda: self.cancel(_failure.silence(timeout)))
+        cancellations = _cancellations()
         try:
             response = await self._call.read()
         except grpc.RpcError as error:
             raise self._cause or _failure.of_rpc(error) from None
         except asyncio.CancelledError:
-            if self._cause is None or _task_is_cancelled():
+            if self._cause is None or _cancellations() > cancellations:
                 raise
             raise self._cause from None
         finally:
             if timer is not None:
                 timer.cancel()
+            _keep_cancellation(cancellations)
         return response if isinstance(response, bytes) else None
 
     def cancel(self, cause: Failure | None = None) -> None:
@@ -226,16 +238,18 @@ class Connection:
             method = self._methods[path] = self._channel.unary_unary(path)
         call = method(request, timeout=timeout, metadata=self._metadata)
         self._calls.add(call)
+        cancellations = _cancellations()
         try:
             response: bytes = await call
         except grpc.RpcError as error:
             raise _failure.of_rpc(error) from None
         except asyncio.CancelledError:
-            if not self.closed or _task_is_cancelled():
+            if not self.closed or _cancellations() > cancellations:
                 raise
             raise Interrupted(sent=True) from None
         finally:
             self._calls.discard(call)
+            _keep_cancellation(cancellations)
         return response
 
     def open(self, path: str, request: bytes, timeout: float | None) -> Stream:

@@ -20,6 +20,8 @@ Future = concurrent.futures.Future
 Lock = threading.RLock
 Condition = threading.Condition
 
+_LEAVE_SECONDS = 2.0
+
 
 class _Readable(Protocol):
     def read(self, size: int, /) -> bytes: ...
@@ -162,12 +164,13 @@ class Connection:
 
     def __init__(self, endpoint: str, credentials: Credentials) -> None:
         self.closed = False
+        self._endpoint = endpoint
         self._metadata = credentials.metadata
         self._methods: dict[str, Any] = {}
         # This has one item for each thread in a call. Appending and popping need no lock.
         self._callers: list[None] = []
         self._streams: set[Stream] = set()
-        with _forks.lock:
+        with _forks.opening():
             self._channel = _channels.open_channel(grpc, endpoint, credentials)
             _forks.connections.add(self)
 
@@ -221,7 +224,11 @@ class Connection:
                 return
             self.closed = True
             _forks.connections.discard(self)
-            for stream in list(self._streams):
-                stream.cancel()
-            self._channel.close()
+            # gRPC shuts down with its last channel, and stalls if calls are still inside it then.
+            # So a spare one, which never connects, is closed last.
+            with _channels.open_channel(grpc, self._endpoint, Credentials()):
+                for stream in list(self._streams):
+                    stream.cancel()
+                self._channel.close()
+                _forks.await_calls([self], _LEAVE_SECONDS)
             _forks.closed_at = time.monotonic()
