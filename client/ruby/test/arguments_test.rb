@@ -12,14 +12,44 @@ module Rasputin
     def setup = @client = Client.new("127.0.0.1:1").tap(&:close)
 
     def test_text_is_utf8_and_bytes_stay_bytes
-      %w[UTF-8 ISO-8859-1 UTF-16LE].each do |encoding|
-        assert_equal "\xc3\xa9".b, Internal::Arguments.key("é".encode(encoding))
-      end
+      assert_equal "e", Internal::Arguments.key("e".encode("ISO-8859-1"))
       %w[UTF-8 BINARY US-ASCII].each do |encoding|
         assert_equal "\xff".b, Internal::Arguments.key("\xff".b.force_encoding(encoding))
       end
-      error = assert_raises(InvalidArgumentError) { @client.get("\x81".b.force_encoding("CP1252")) }
-      assert_nil error.cause
+    end
+
+    # The first two would both become U+2252.
+    def test_other_encodings_are_refused
+      { "\x87\x90" => "Windows-31J", "\x81\xe0" => "Windows-31J", "\xe9" => "ISO-8859-1",
+        "e\u0301" => "UTF8-MAC", "e\0" => "UTF-16LE" }.each do |bytes, encoding|
+        assert_raises(InvalidArgumentError) { @client.get(bytes.b.force_encoding(encoding)) }
+      end
+    end
+
+    def test_empty_and_absent_arguments_do_not_widen_a_call
+      assert_raises(InvalidArgumentError) { @client.scan(start: "a", stop: "") }
+      assert_raises(InvalidArgumentError) { @client.time_series("t").query("m", to: Time.at(0)) }
+      assert_raises(InvalidArgumentError) { @client.log("l").append("s", "v", time: Time.at(0)) }
+      assert_raises(TypeError) { @client.log("l").trim("s", before: 1, partition: nil) }
+      assert_raises(TypeError) { @client.log("l").trim("s", before: nil) }
+      error = assert_raises(InvalidArgumentError) { Client.new("a", certs_dir: "") }
+      assert_includes error.message, "empty"
+    end
+
+    def test_a_source_at_its_end_is_refused_unless_it_is_empty
+      files = @client.objects("o")
+      assert_raises(InvalidArgumentError) { files.put("a", StringIO.new.tap { _1 << "written" }) }
+      ["", StringIO.new, IO.pipe.tap { _1.last.close }.first].each do |empty|
+        assert_raises(ClosedError) { files.put("a", empty) }
+      end
+    end
+
+    def test_results_need_no_defaults_in_the_hash_of_a_response
+      { get: { found: true }, set: {}, cas: { found: true },
+        delete: { found: true } }.each do |kind, sparse|
+        full = Internal::Api.message("rasputin.kv.v1.#{kind.capitalize}Response").new(sparse).to_h
+        assert_equal(*[full, sparse].map { Internal::KeyMessages.result(kind, _1, { key: "k" }) })
+      end
     end
 
     def test_durations_are_rounded_up
@@ -44,6 +74,7 @@ module Rasputin
       assert_raises(TypeError) { @client.set("k", 1) }
       assert_raises(TypeError) { @client.get(nil) }
       assert_raises(TypeError) { @client.objects("o").put("name", Pathname(__FILE__)) }
+      assert_raises(TypeError) { @client.objects("o").download("name", Pathname(File::NULL)) }
     end
 
     def test_a_prefix_and_bounds_narrow_each_other

@@ -9,7 +9,7 @@ module Rasputin
   class CallsTest < NodeCase
     def test_values_come_back_binary_and_frozen
       @client.set("größe", "✓")
-      entry = @client.get("größe".encode("ISO-8859-1"))
+      entry = @client.get("größe".b)
       assert_equal ["größe".b, "✓".b, "✓"], [entry.key, entry.value, entry.text]
       assert [entry, entry.key, entry.value].all?(&:frozen?)
     end
@@ -35,6 +35,13 @@ module Rasputin
       assert_equal "a0000", cursor.rewind.next.key
       cursor.close
       assert_raises(StopIteration) { cursor.next }
+    end
+
+    def test_a_cursor_has_one_place_and_works_in_the_fibers_of_enumerators
+      cursor = @client.scan(prefix: "a", limit: 3)
+      assert_equal %w[a0000 a0001 a0002], [cursor.next, *cursor.next_values, cursor.next].map(&:key)
+      keys = @client.scan(prefix: "a", page_size: 1).lazy.map(&:key)
+      assert_equal ["a0000", "a0000\x000000"], [keys.next, keys.next]
     end
 
     def test_a_snapshot_is_prolonged_after_a_minute

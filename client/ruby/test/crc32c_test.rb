@@ -19,6 +19,17 @@ module Rasputin
       end
     end
 
+    def test_lengths_around_each_change_of_the_folds_agree_with_single_bytes
+      steps = (1..8).flat_map { |n| [n * FOLD, FOLD + (n * CRC::STEP)] }
+      sizes = [*0..64, *steps.flat_map { |size| [*size - 2..size + 2] }].sort.uniq
+      bytes = Random.new(1).bytes(sizes.last)
+      crc = CRC::MASK
+      [0, *sizes].each_cons(2) do |from, size|
+        bytes[from...size].each_byte { |byte| crc = CRC::TABLE[(crc ^ byte) & 0xff] ^ (crc >> 8) }
+        assert_equal crc ^ CRC::MASK, CRC.of(bytes[0, size]), size
+      end
+    end
+
     def test_joining_gives_the_checksum_of_the_whole
       assert_equal 0xe3069283, CRC.join(CRC.of("1234"), CRC.of("56789"), 5)
       assert_equal 0xe3069283, CRC.join(CRC.of("123456789"), CRC.of(""), 0)

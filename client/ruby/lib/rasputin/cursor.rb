@@ -30,6 +30,12 @@ module Rasputin
     # @raise [StopIteration] at the end, and after {#close}
     def peek = held.first
 
+    # Does what {#next} does, and returns the item in an Array.
+    def next_values = [held.shift]
+
+    # Does what {#peek} does, and returns the item in an Array.
+    def peek_values = [held.first]
+
     # Ends the call of {#next}, which will then begin anew.
     # @return [self]
     def rewind

@@ -55,7 +55,7 @@ module Rasputin
       start = Internal::LogMessages.start(from_offset, from_time, from_end, from_group)
       fields = { follow: Internal::Arguments.flag(follow),
                  limit: Internal::Arguments.number(limit, "limit"),
-                 skip_trimmed: Internal::Arguments.flag(skip_trimmed), **place(stream, partition),
+                 skip_trimmed: Internal::Arguments.flag(skip_trimmed), **part(stream, partition),
                  **Internal::Operations.reading(at, max_staleness, false, at_least_version) }
       timeout = @transport.timeout(timeout)
       Internal::Pass.cursor(@transport, block) do |scope|
@@ -67,8 +67,9 @@ module Rasputin
     # @param beyond_end [Boolean] lets +before+ lie beyond the end, where the next record then goes
     # @return [Integer] the offset at which the partition now begins
     def trim(stream, before:, partition: 0, beyond_end: false, timeout: nil)
+      Internal::Arguments.required(before, "before")
       fields = { before: Internal::Arguments.number(before, "before"),
-                 beyond_end: Internal::Arguments.flag(beyond_end), **place(stream, partition) }
+                 beyond_end: Internal::Arguments.flag(beyond_end), **part(stream, partition) }
       @transport.call(Internal::Api::LOG[:trim], fields, timeout, write: true).oldest_offset
     end
 
@@ -124,7 +125,7 @@ module Rasputin
     # Takes a free partition for a member of a group, until {#release} or the end of its lease.
     # @return [ClaimResult]
     def claim(stream, group:, lease:, partition: 0, timeout: nil)
-      done = write(:claim, { **place(stream, partition), **member(group, lease) }, timeout)
+      done = write(:claim, { **part(stream, partition), **member(group, lease) }, timeout)
       ClaimResult.new(success: done.success, claim: done.claim, next_offset: done.next_offset,
                       lease: done.lease_id)
     end
@@ -134,7 +135,7 @@ module Rasputin
     def release(stream, group:, claim:, partition: 0, timeout: nil)
       claim = Internal::Arguments.version(Internal::Arguments.required(claim, "claim"), "claim")
       group = Internal::Arguments.text(group, "group")
-      write(:release, { group:, claim:, **place(stream, partition) }, timeout)
+      write(:release, { group:, claim:, **part(stream, partition) }, timeout)
       nil
     end
 
@@ -143,9 +144,10 @@ module Rasputin
 
     private
 
-    def place(stream, partition = nil)
-      { collection: name, stream: Internal::Arguments.bytes(stream, "stream"),
-        partition: partition && Internal::Arguments.partition(partition) }.compact
+    def place(stream) = { collection: name, stream: Internal::Arguments.bytes(stream, "stream") }
+
+    def part(stream, partition)
+      { partition: Internal::Arguments.partition(partition), **place(stream) }
     end
 
     def member(group, lease)

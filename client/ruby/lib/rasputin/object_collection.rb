@@ -19,7 +19,8 @@ module Rasputin
     # unchanged, and leaves no object.
     # @example
     #   File.open("report.pdf", "rb") { |file| files.put("report", file) }
-    # @param source [String, #read] the bytes, or an IO that is read to its end and left open
+    # @param source [String, #read] the bytes, or an IO that is read to its end and left open;
+    #   one that was already read to its end is refused
     # @param metadata [Hash{String, Symbol => String}] any further texts
     # @param expected_version [Integer, nil] writes only if the object has this version
     # @param expected_absent [Boolean] writes only if there is no such object
@@ -56,6 +57,9 @@ module Rasputin
     def download(name, sink = nil, offset: 0, length: nil, at: nil, read_index: false, timeout: nil,
                  &block)
       Internal::Arguments.one_of({ sink:, "a block": block })
+      unless block || Internal::ObjectSource.io?(sink, :write)
+        Internal::Arguments.wrong_type("sink", "an open IO", sink)
+      end
       offset = Internal::Arguments.number(offset, "offset") || 0
       length = Internal::Arguments.number(length, "length")
       return stat(name, at:, read_index:, timeout:) if length&.zero?

@@ -76,10 +76,9 @@ module Rasputin
     # operations {ClosedError}.
     # @return [nil]
     def cancel
-      return if @intake.inherited?
-
-      @intake.shut
-      @scope.cancel
+      Thread.handle_interrupt(Internal::Workers::DEFERRED) do
+        @scope.cancel unless @intake.inherited?
+      end
       @task.join
       nil
     end
@@ -88,15 +87,16 @@ module Rasputin
     def inspect = "#<#{self.class.name}>"
 
     # @api private
-    # Timeout may leave a block with +throw+, which looks like a +break+ but must not wait.
+    # Timeout may leave a block with +throw+, which looks like a +break+ but must not wait. The
+    # caller cancels the pipeline afterwards.
     def use
-      failed = false
-      yield self
+      ended = failed = false
+      yield(self).tap { ended = true }
     rescue Exception # rubocop:disable Lint/RescueException
       failed = true
       raise
     ensure
-      failed || @intake.interrupted? ? cancel : close
+      close if ended || !(failed || @intake.interrupted? || Thread.current.status == "aborting")
     end
 
     private

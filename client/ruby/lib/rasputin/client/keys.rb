@@ -17,7 +17,8 @@ module Rasputin
         fields = Internal::Operations.reading(at, max_staleness, read_index, at_least_version)
         fields[:key] = Internal::Arguments.key(key)
         fields[:collection] = Internal::Arguments.collection(collection)
-        Internal::KeyMessages.get(@transport.call(Internal::Api::KV[:get], fields, timeout), fields)
+        response = @transport.call(Internal::Api::KV[:get], fields, timeout)
+        Internal::KeyMessages.get(response.to_h, fields)
       end
 
       # Writes a key, whatever was there.
@@ -103,8 +104,13 @@ module Rasputin
       # @yieldparam pipeline [Pipeline]
       # @return [Object] the value of the block, or else the {Pipeline}, which you must close
       def pipeline(&)
-        pipeline = Pipeline.new(@transport)
-        block_given? ? pipeline.use(&) : pipeline
+        return Pipeline.new(@transport) unless block_given?
+
+        pipeline = nil
+        Thread.handle_interrupt(Internal::Workers::DEFERRED) { pipeline = Pipeline.new(@transport) }
+        pipeline.use(&)
+      ensure
+        pipeline&.cancel
       end
 
       private
@@ -112,7 +118,7 @@ module Rasputin
       def write_key(kind, fields, collection, timeout)
         fields[:collection] = Internal::Arguments.collection(collection)
         response = @transport.write(Internal::Api::KV[kind], fields, timeout)
-        Internal::KeyMessages.result(kind, response, fields)
+        Internal::KeyMessages.result(kind, response.to_h, fields)
       end
     end
   end

@@ -17,13 +17,18 @@ module Rasputin
       # @yieldparam lease [ClientLease]
       # @return [Object] the value of the block, or else the {ClientLease}
       def grant_lease(ttl, timeout: nil)
-        lease = new_lease(Internal::Arguments.milliseconds(ttl, "ttl"), timeout)
-        return lease unless block_given?
+        granted = grant(Internal::Arguments.milliseconds(ttl, "ttl"), timeout)
+        return ClientLease.new(@transport, *granted) unless block_given?
 
+        lease = nil
         begin
+          # A lease that an interrupt takes from its owner would be renewed for ever.
+          Thread.handle_interrupt(Internal::Workers::DEFERRED) do
+            lease = ClientLease.new(@transport, *granted)
+          end
           yield lease
         ensure
-          revoke_briefly(lease)
+          revoke_briefly(lease) if lease
         end
       end
 
@@ -31,11 +36,7 @@ module Rasputin
       # @param id [Integer] the id of the lease
       # @return [ClientLease]
       # @raise [NotFoundError] if the lease has ended
-      def keep_lease(id, timeout: nil)
-        fields = lease_fields(id)
-        renewed, sent = timed_lease_call(:keep_alive, fields, timeout)
-        ClientLease.new(@transport, fields[:lease_id], renewed.ttl_ms / 1000.0, sent)
-      end
+      def keep_lease(id, timeout: nil) = ClientLease.new(@transport, *renew_once(id, timeout))
 
       # Ends a lease, and returns when its keys are deleted. One that has ended is not an error.
       # @param lease [ClientLease, Integer] the lease or its id
@@ -63,13 +64,20 @@ module Rasputin
         { lease_id: Internal::Arguments.lease(Internal::Arguments.required(lease, "lease")) }
       end
 
-      # After a slow answer, too little of the lease's time is sure to be left.
-      def new_lease(ttl_ms, timeout)
+      # Returns the id, the ttl, and when that began. After a slow answer, too little of it is sure
+      # to be left.
+      def grant(ttl_ms, timeout)
         granted, sent = timed_lease_call(:grant, { ttl_ms: }, timeout)
         ttl = ttl_ms / 1000.0
-        return keep_lease(granted.lease_id, timeout:) if Internal::Clock.uptime - sent > ttl / 3
+        return renew_once(granted.lease_id, timeout) if Internal::Clock.uptime - sent > ttl / 3
 
-        ClientLease.new(@transport, granted.lease_id, ttl, sent)
+        [granted.lease_id, ttl, sent]
+      end
+
+      def renew_once(id, timeout)
+        fields = lease_fields(id)
+        renewed, sent = timed_lease_call(:keep_alive, fields, timeout)
+        [fields[:lease_id], renewed.ttl_ms / 1000.0, sent]
       end
 
       # Returns the response, and when its request was sent.

@@ -47,6 +47,7 @@ module Rasputin
 
       STATUS = message("google.rpc.Status")
       ERROR_DETAIL = message("rasputin.v1.ErrorDetail")
+      OPERATION_ERROR = message("rasputin.kv.v1.OperationError")
 
       KV = service("kv", "Kv", %i[get set cas delete scan batch pipeline])
       TXN = service("txn", "Txn", %i[commit snapshot])

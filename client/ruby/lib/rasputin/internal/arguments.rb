@@ -21,15 +21,14 @@ module Rasputin
         raise TypeError, "#{name} must be #{wanted}, not #{given.class}"
       end
 
-      # Text is sent as UTF-8 [L-9]. It refuses nil.
+      # Text is taken as UTF-8 [L-9]. Converting other encodings would give different Strings one
+      # key, and would damage a binary file that was read under such a locale. It refuses nil.
       def bytes(given, name)
         string = String.try_convert(given) || wrong_type(name, "a String", given)
-        (TAKEN_AS_BYTES.include?(string.encoding) ? string : string.encode(Encoding::UTF_8)).b
-      rescue EncodingError
-        # The cause would show a part of the key.
-        raise InvalidArgumentError.new("#{name} cannot be converted to UTF-8; pass String#b",
-                                       code: :invalid_argument, reason: :invalid_argument),
-              cause: nil
+        return string.b if TAKEN_AS_BYTES.include?(string.encoding) || string.ascii_only?
+
+        refuse("#{name} has the encoding #{string.encoding}; pass string.encode(\"UTF-8\") for " \
+               "its text, or string.b for its bytes")
       end
 
       # Converts a name, which may be a Symbol. It refuses nil.
@@ -98,11 +97,12 @@ module Rasputin
         expiry&.zero? ? refuse("expires_in must be more than 0; pass nil for never") : expiry
       end
 
-      def time(given, name)
+      # In most fields, the API would take the time 0 as "now" or as "no end".
+      def time(given, name, least = 1)
         return if given.nil?
 
         wrong_type(name, "a Time", given) unless given.is_a?(Time)
-        number((given.to_r * 1000).floor, "#{name} in milliseconds since 1970")
+        number((given.to_r * 1000).floor, "#{name} in milliseconds since 1970", least)
       end
 
       # Returns the one pair of the choices that is not nil, as a Hash.

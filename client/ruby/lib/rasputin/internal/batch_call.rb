@@ -46,7 +46,7 @@ module Rasputin
         return take(Failure.broken) unless response.results.size == @slots.size
 
         @answered = true
-        @slots.zip(response.results.to_a) do |slot, result|
+        @slots.zip(KeyMessages.results_of(response)) do |slot, result|
           note(slot, KeyMessages.outcome(slot.kind, result, slot.fields))
         end
         most_urgent || true

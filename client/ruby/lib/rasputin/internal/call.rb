@@ -19,7 +19,6 @@ module Rasputin
         @wake = ConditionVariable.new
         @running = 0
         @cancelled = @greeted = false
-        scope.add(self)
       end
 
       # Sends the only request, and returns the bytes of the only response or a Failure.
@@ -61,27 +60,41 @@ module Rasputin
 
       def certificate = @lock.synchronize { @core.peer_cert unless @cancelled }
 
+      # Half of this would leave a worker in gRPC for ever, and the process could not end.
       def cancel
-        return if @workers.inherited?
+        Thread.handle_interrupt(Workers::DEFERRED) do
+          next if @workers.inherited?
 
-        @lock.synchronize do
-          next if @cancelled
+          @lock.synchronize do
+            next if @cancelled
 
-          @cancelled = true
-          @running.zero? ? @core.close : @core.cancel
-          @wake.broadcast
+            @cancelled = true
+            @running.zero? ? @core.close : @core.cancel
+            @wake.broadcast
+          end
+          @scope.remove(self)
         end
-        @scope.remove(self)
       end
 
       private
 
-      def start(&) = @workers.run(&)
+      # The scope holds the call only from its first use on. Before that, an interrupt may lose the
+      # call on the way to its owner, and then the garbage collector must be able to free it.
+      def enlist
+        @scope.add(self)
+        @scope.remove(self) if @cancelled
+      end
+
+      def start(&)
+        enlist
+        @workers.run(&)
+      end
 
       # If a deferred interrupt has cancelled the call but does not come, the attempt is repeated.
       def wait_for_end(&)
         return wait(nil, &) unless Lookout.applies?
 
+        enlist
         result = @workers.lookout.watch(self, &)
         return result unless @cancelled
 

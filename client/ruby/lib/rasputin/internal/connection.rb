@@ -58,8 +58,7 @@ module Rasputin
         end
       end
 
-      # After an interrupt in the middle, the garbage collector would destroy the channel again.
-      def close = Thread.handle_interrupt(Workers::DEFERRED) { @channel.close }
+      def close = @channel.close
 
       def inspect = "#<#{self.class.name} #{address}>"
 

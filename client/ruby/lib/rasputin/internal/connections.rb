@@ -17,20 +17,24 @@ module Rasputin
       # Yields the connection with these TLS files. It returns nil if the client is closed.
       def borrow(address, tls)
         connection = nil
-        @lock.synchronize { (connection = find(address, tls)).users += 1 unless @closed }
+        locked { (connection = find(address, tls)).users += 1 unless @closed }
         yield connection if connection
       ensure
         give_back(connection) if connection
       end
 
       def close
-        @lock.synchronize do
+        locked do
           @closed = true
           @by_address.each_value { |connection| connection.close if connection.users.zero? }.clear
         end
       end
 
       private
+
+      # After an interrupt in the middle, the count of users would be wrong for good, or the garbage
+      # collector would destroy a channel again.
+      def locked(&block) = Thread.handle_interrupt(Workers::DEFERRED) { @lock.synchronize(&block) }
 
       # Streams that are under way outlive the channel that they began on.
       def find(address, tls)
@@ -43,7 +47,7 @@ module Rasputin
       end
 
       def give_back(connection)
-        @lock.synchronize do
+        locked do
           unused = (connection.users -= 1).zero?
           connection.close if unused && !@by_address[connection.address].equal?(connection)
         end

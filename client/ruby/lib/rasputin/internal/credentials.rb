@@ -19,6 +19,7 @@ module Rasputin
         if token_file && !certs_dir
           Arguments.refuse("token_file needs certs_dir, because a token is only sent over TLS")
         end
+        Arguments.refuse("certs_dir must not be empty; pass nil for no TLS") if certs_dir == ""
         require "openssl" if certs_dir
         @certs_dir = certs_dir && File.expand_path(certs_dir)
         @token_file = token_file && File.expand_path(token_file)

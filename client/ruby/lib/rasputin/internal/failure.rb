@@ -52,8 +52,11 @@ module Rasputin
           of(status.code, status.details, detail_of(status.metadata["grpc-status-details-bin"]))
         end
 
-        # Takes the error of one operation of a batch or a pipeline.
-        def of_operation(error) = of(error.code, error.message, error.detail)
+        # Takes the error of one operation of a batch or a pipeline, as a Hash.
+        def of_operation(fields)
+          error = Api::OPERATION_ERROR.new(fields)
+          of(error.code, error.message, error.detail)
+        end
 
         def of(number, message, detail)
           code = (CODES[number] if number.positive?) || :unknown

@@ -10,6 +10,7 @@ module Rasputin
 
       # A prefix and bounds together mean the keys that meet all of them.
       def of(prefix: nil, start: nil, stop: nil)
+        Arguments.refuse("stop must not be empty; pass nil for no end") if stop == ""
         prefix, start, stop = { prefix:, start:, stop: }.map do |name, given|
           Limits.bound(Arguments.bytes(given.nil? ? "" : given, name))
         end

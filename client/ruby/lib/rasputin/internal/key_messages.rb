@@ -5,8 +5,12 @@
 module Rasputin
   module Internal
     # A number that is not set becomes nil, and so does a value that is left out [L-9].
+    #
+    # Results are made from the Hash of a response, because protobuf's object for each inner message
+    # costs three times as much. Its newer versions leave 0, false and "" out of that Hash.
     module KeyMessages
       KINDS = %i[get set cas delete].freeze
+      EMPTY = "".b.freeze
 
       module_function
 
@@ -14,7 +18,7 @@ module Rasputin
       def result(kind, response, fields)
         case kind
         when :get then get(response, fields)
-        when :set then SetResult.new(version: response.version, early: response.early)
+        when :set then set(response)
         when :cas then cas(response)
         else delete(response)
         end
@@ -22,44 +26,48 @@ module Rasputin
 
       # Takes a result of a batch, a commit or a pipeline. It returns a Failure for an error.
       def outcome(kind, result, fields)
-        response = result[kind.name]
+        response = result[kind]
         return result(kind, response, fields) if response
 
-        result.error ? Failure.of_operation(result.error) : Failure.broken
+        result[:error] ? Failure.of_operation(result[:error]) : Failure.broken
       end
 
       def kind_of(operation) = KINDS.find { |kind| operation.key?(kind) }
 
       def get(response, fields)
-        return unless response.found
-
-        entry(response, fields[:key], (response.value unless response.value_omitted))
+        entry(response, fields[:key], response[:value_omitted]) if response[:found]
       end
 
-      def entry(row, key, value)
-        Entry.new(key:, value:, version: row.version, expires: row.expires.nonzero?,
-                  lease: row.lease_id.nonzero?)
+      def entry(row, key, omitted)
+        Entry.new(key:, value: (row[:value] || EMPTY unless omitted), version: row[:version] || 0,
+                  expires: row[:expires]&.nonzero?, lease: row[:lease_id]&.nonzero?)
+      end
+
+      def set(response)
+        SetResult.new(version: response[:version] || 0, early: response[:early] || false)
       end
 
       def cas(response)
-        found = response.found
-        value_omitted = response.value_omitted
-        CompareAndSetResult.new(success: response.success, found:, value_omitted:,
-                                version: response.version.nonzero?,
-                                value: (response.value if found && !value_omitted))
+        found = response[:found] || false
+        value_omitted = response[:value_omitted] || false
+        CompareAndSetResult.new(success: response[:success] || false, found:, value_omitted:,
+                                version: response[:version]&.nonzero?,
+                                value: (response[:value] || EMPTY if found && !value_omitted))
       end
 
       def delete(response)
-        found = response.found
-        value_omitted = response.value_omitted
-        DeleteResult.new(found:, value_omitted:, version: response.version.nonzero?,
-                         previous_version: response.previous_version.nonzero?,
-                         previous_value: (response.previous_value if found && !value_omitted))
+        found = response[:found] || false
+        value_omitted = response[:value_omitted] || false
+        previous_value = (response[:previous_value] || EMPTY if found && !value_omitted)
+        DeleteResult.new(found:, value_omitted:, version: response[:version]&.nonzero?,
+                         previous_version: response[:previous_version]&.nonzero?, previous_value:)
       end
+
+      def results_of(response) = response.to_h[:results] || []
 
       def committed(response, fields)
         success = response.success
-        results = fields[success ? :operations : :otherwise].zip(response.results.to_a)
+        results = fields[success ? :operations : :otherwise].zip(results_of(response))
         results.map! do |operation, result|
           kind = kind_of(operation)
           outcome = result ? outcome(kind, result, operation[kind]) : Failure.broken

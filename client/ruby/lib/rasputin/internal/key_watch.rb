@@ -20,7 +20,7 @@ module Rasputin
       def fetch
         seen = @after && await_change
         response = @transport.call(Api::KV[:get], @fields, @timeout, scope: @scope)
-        entry = KeyMessages.get(response, @fields)
+        entry = KeyMessages.get(response.to_h, @fields)
         news = seen.nil? || entry&.version != @entry&.version
         @after = [response.read_version, response.version, seen || 1].max
         @entry = entry

@@ -29,7 +29,7 @@ module Rasputin
 
       def start(offset, time, from_end, group)
         start = Arguments.one_of({ from_offset: Arguments.number(offset, "from_offset"),
-                                   from_time: Arguments.time(time, "from_time"),
+                                   from_time: Arguments.time(time, "from_time", 0),
                                    from_end: Arguments.flag(from_end),
                                    from_group: group && Arguments.text(group, "from_group") },
                                  optional: true)

@@ -6,14 +6,21 @@ module Rasputin
   module Internal
     # A String or an IO, whose read may give less than was asked for.
     class ObjectSource
+      # Tells whether it has the method as an IO has. That of a Pathname begins anew each time.
+      def self.io?(given, method)
+        given.respond_to?(method) && !(defined?(::Pathname) && given.is_a?(::Pathname))
+      end
+
       def initialize(source)
         @io = source.respond_to?(:to_str) ? StringIO.new(Arguments.bytes(source, "source")) : source
-        # Pathname#read begins at the first byte each time, so the object would never end.
-        if !@io.respond_to?(:read) || (defined?(::Pathname) && @io.is_a?(::Pathname))
+        unless ObjectSource.io?(@io, :read)
           Arguments.wrong_type("source", "a String or an open IO", source)
         end
         @buffer = "".b
         @ended = false
+        return unless fill(1).zero? && position.positive?
+
+        Arguments.refuse("the source was already read or written to its end; rewind it")
       end
 
       def more_than?(size) = fill(size + 1) > size
@@ -27,6 +34,13 @@ module Rasputin
       end
 
       private
+
+      # Pipes and sockets have none.
+      def position
+        @io.respond_to?(:pos) ? @io.pos : 0
+      rescue SystemCallError, IOError
+        0
+      end
 
       def fill(size)
         until @ended || @buffer.bytesize >= size

@@ -111,12 +111,12 @@ module Rasputin
           next break_stream(response || Failure.broken) if response.nil? || response.is_a?(Failure)
 
           read_on(stream)
-          response.results.each { |result| take_result(result) }
+          KeyMessages.results_of(response).each { |result| take_result(result) }
         end
       end
 
       def take_result(result)
-        operation = @stream.answered(result.id)
+        operation = @stream.answered(result[:id])
         return if operation.nil? || operation.done?
 
         outcome = KeyMessages.outcome(operation.kind, result, operation.fields)

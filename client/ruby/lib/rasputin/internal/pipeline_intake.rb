@@ -16,15 +16,16 @@ module Rasputin
         @open = {}
         @mail = []
         @last_id = @bytes = 0
-        @shut = @interrupted = false
+        @shut = false
+        @interrupted = nil
         @pid = Process.pid
       end
 
       # The child of a fork has the pipeline's objects, but not its thread [L-4].
       def inherited? = @pid != Process.pid
 
-      # Tells whether the latest wait of a user was left by an interrupt.
-      def interrupted? = @interrupted
+      # Tells whether the latest wait of this fiber was left by an interrupt.
+      def interrupted? = @interrupted == Fiber.current
 
       def add(operation)
         Forks.refuse if inherited?
@@ -32,7 +33,7 @@ module Rasputin
           wait(nil) { @shut || room? } unless room?
           raise Failure.closed(sent: false).to_error if @shut
 
-          @interrupted = false
+          @interrupted = nil
           operation.admit(@last_id += 1)
           # An interrupt between these steps would leave an operation that never ends.
           Thread.handle_interrupt(Workers::DEFERRED) { enter(operation) }
@@ -99,7 +100,7 @@ module Rasputin
       def wait(seconds, &)
         answer = Clock.await(@to_users, @lock, seconds, &)
       ensure
-        @interrupted = answer.nil?
+        @interrupted = (Fiber.current if answer.nil?)
       end
     end
   end

@@ -26,7 +26,7 @@ module Rasputin
 
       # Fills a Hash that the caller already holds, so that an interrupt cannot lose the number.
       def take(count, id)
-        @lock.synchronize do
+        locked do
           renew if @next + count - oldest > WINDOW
           id.update(client_id: @client_id, sequence: @next, acked_below: oldest,
                     issued_at_ms: Clock.wall_ms)
@@ -37,10 +37,12 @@ module Rasputin
       end
 
       def release(id)
-        @lock.synchronize { @open.delete(id[:sequence]) if id[:client_id] == @client_id }
+        locked { @open.delete(id[:sequence]) if id[:client_id] == @client_id }
       end
 
       private
+
+      def locked(&block) = Thread.handle_interrupt(Workers::DEFERRED) { @lock.synchronize(&block) }
 
       def oldest = @open.first || @next
 

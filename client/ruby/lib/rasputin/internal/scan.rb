@@ -100,8 +100,8 @@ module Rasputin
 
       def add(page, response)
         keys_only = @fields[:keys_only]
-        response.rows.each do |row|
-          entry = KeyMessages.entry(row, row.key, (row.value unless keys_only))
+        response.to_h[:rows]&.each do |row|
+          entry = KeyMessages.entry(row, row[:key], keys_only)
           page.rows << entry
           page.bytes += entry.key.bytesize + (entry.value&.bytesize || 0)
         end

@@ -33,12 +33,14 @@ module Rasputin
       def remove(member) = @lock.synchronize { @members.delete(member) }
 
       def cancel
-        members = @lock.synchronize do
-          @cancelled = true
-          @wake.broadcast
-          @members.keys.concat(@children&.values || [])
+        Thread.handle_interrupt(Workers::DEFERRED) do
+          members = @lock.synchronize do
+            @cancelled = true
+            @wake.broadcast
+            @members.keys.concat(@children&.values || [])
+          end
+          members.each(&:cancel)
         end
-        members.each(&:cancel)
       end
 
       # Sleeps, and returns false as soon as the scope is cancelled.

@@ -41,7 +41,7 @@ module Rasputin
       def texts(given, name) = Array(given).map { |one| Arguments.text(one, name) }
 
       def steps(from, to, step, quantiles)
-        { from_ms: Arguments.time(from, "from"), to_ms: Arguments.time(to, "to"),
+        { from_ms: Arguments.time(from, "from", 0), to_ms: Arguments.time(to, "to"),
           step_ms: Arguments.milliseconds(step, "step"), quantiles: floats(quantiles, "quantiles") }
       end
 
