@@ -31,6 +31,13 @@ void Arguments::NoCall(const rasputin_call_options& call) {
           "give a timeout or a cancellation to the pipeline or the transaction, not to its parts");
 }
 
+rasputin_condition_kind Arguments::KindOf(const rasputin_condition& condition) {
+  Require((condition.version == 0 || condition.kind == RASPUTIN_IF_VERSION) &&
+              (condition.value.size == 0 || condition.kind == RASPUTIN_IF_VALUE),
+          "a condition has a version or a value, but not the kind that compares it");
+  return condition.kind;
+}
+
 bool Arguments::Fits(const void* data, size_t size, size_t size_max, const char* name,
                      const char* unit) {
   if (size > size_max) {
@@ -38,17 +45,18 @@ bool Arguments::Fits(const void* data, size_t size, size_t size_max, const char*
   } else if (size != 0 && data == nullptr) {
     Refuse(absl::StrCat(name, " is null, but should have ", size, " ", unit));
   }
+  // The client judges the encoded request, in which an item has at least one byte. This only stops
+  // copying what is far too large.
+  copied_bytes_ += status_.ok() ? size : 0;
+  if (copied_bytes_ > 2 * kLimits.request_bytes_max) {
+    Refuse(absl::StrCat("the request has at least ", copied_bytes_, " bytes, and the limit is ",
+                        kLimits.request_bytes_max));
+  }
   return status_.ok() && size != 0;
 }
 
 std::string Arguments::Copy(rasputin_bytes bytes, size_t size_max, const char* name) {
   if (!Fits(bytes.data, bytes.size, size_max, name, "bytes")) return "";
-  // The client judges the encoded request. This only stops copying what is far too large.
-  copied_bytes_ += bytes.size;
-  if (copied_bytes_ > 2 * kLimits.request_bytes_max) {
-    Refuse(absl::StrCat("the request has at least ", copied_bytes_, " bytes, and the limit is ",
-                        kLimits.request_bytes_max));
-  }
   return {bytes.data, bytes.size};
 }
 

@@ -64,6 +64,8 @@ class Arguments {
   }
   // Refuses the options of a call where those of a pipeline or a transaction apply.
   void NoCall(const rasputin_call_options& call);
+  // Returns the kind of a condition, and refuses one whose other fields that kind would ignore.
+  rasputin_condition_kind KindOf(const rasputin_condition& condition);
 
   template <typename T>
   absl::Span<const T> Items(const T* items, size_t count, const char* name,

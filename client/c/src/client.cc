@@ -34,6 +34,10 @@ absl::StatusOr<ClientOptions> ClientOptionsOf(const char* endpoints,
       arguments.Timeout(given.attempt_timeout_ms, "the attempt timeout", out.attempt_time_max);
   out.silence_max =
       arguments.Timeout(given.silence_timeout_ms, "the silence timeout", out.silence_max);
+  arguments.Require(given.certs_dir == nullptr || *given.certs_dir != 0,
+                    "certs_dir is empty; name a folder, or leave it out to do without TLS");
+  arguments.Require(given.token_file == nullptr || *given.token_file != 0,
+                    "token_file is empty; name a file, or leave it out");
   if (!arguments.status().ok()) return arguments.status();
   if (given.certs_dir != nullptr) out.certs_dir = given.certs_dir;
   if (given.token_file != nullptr) out.token_file = given.token_file;

@@ -26,7 +26,7 @@ void FillCas(rasputin_bytes key, rasputin_bytes value, const rasputin_condition&
   cas->set_value(arguments->Value(value));
   cas->set_expires_after_ms(arguments->NotNegative(options.expires_after_ms, "the expiry"));
   arguments->Require(!IsPresent(options.lease), "a compare-and-set takes no lease; use a commit");
-  if (condition.kind == RASPUTIN_IF_VALUE) {
+  if (arguments->KindOf(condition) == RASPUTIN_IF_VALUE) {
     cas->set_expected_value(arguments->Value(condition.value));
   } else if (condition.kind == RASPUTIN_IF_VERSION) {
     cas->set_expected_version(arguments->NotZero(condition.version, "the expected version"));
@@ -99,9 +99,12 @@ kv::v1::DeleteRequest DeleteRequestOf(rasputin_bytes key, const rasputin_write_o
 
 kv::v1::BatchOperation BatchOperationOf(const rasputin_operation& operation, Arguments* arguments) {
   arguments->Options(&operation);
-  arguments->Require(
-      operation.kind == RASPUTIN_COMPARE_AND_SET || operation.condition.kind == RASPUTIN_ALWAYS,
-      "only a compare-and-set takes a condition");
+  arguments->Require(operation.kind == RASPUTIN_COMPARE_AND_SET ||
+                         arguments->KindOf(operation.condition) == RASPUTIN_ALWAYS,
+                     "only a compare-and-set takes a condition");
+  arguments->Require(operation.value.size == 0 || operation.kind == RASPUTIN_SET ||
+                         operation.kind == RASPUTIN_COMPARE_AND_SET,
+                     "only a set and a compare-and-set take a value");
   kv::v1::BatchOperation out;
   if (operation.kind == RASPUTIN_GET) {
     out.mutable_get()->set_key(BareKey(operation.key, operation, arguments));

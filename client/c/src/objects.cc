@@ -44,6 +44,14 @@ void SetReadOptions(const rasputin_object_options& options, Request* request) {
   request->set_consistency(ConsistencyOf(options.read_index));
 }
 
+const rasputin_object_options& OptionsWithoutPart(const rasputin_object_options* options,
+                                                  Arguments* arguments) {
+  const rasputin_object_options& given = arguments->Options(options);
+  arguments->Require(given.offset == 0 && given.length == 0,
+                     "only a get takes an offset and a length");
+  return given;
+}
+
 object::v1::PutOptions PutOptionsOf(const rasputin_put_options& given, Arguments* arguments) {
   object::v1::PutOptions options;
   object::v1::Attributes* const attributes = options.mutable_attributes();
@@ -51,7 +59,7 @@ object::v1::PutOptions PutOptionsOf(const rasputin_put_options& given, Arguments
   arguments->CopyPairs(given.metadata, given.metadata_count, "the list of metadata",
                        attributes->mutable_metadata());
   options.set_expires_after_ms(arguments->NotNegative(given.expires_after_ms, "the expiry"));
-  if (given.condition.kind == RASPUTIN_IF_VERSION) {
+  if (arguments->KindOf(given.condition) == RASPUTIN_IF_VERSION) {
     options.set_expected_version(
         arguments->NotZero(given.condition.version, "the expected version"));
   } else if (given.condition.kind == RASPUTIN_IF_ABSENT) {
@@ -201,7 +209,7 @@ rasputin_error* rasputin_object_stat(rasputin_client* client, const char* collec
   Call call(client, options);
   call.Out(info, "the place for the description");
   auto request = RequestOfObject<object::v1::StatRequest>(collection, name, &call);
-  SetReadOptions(call.Options(options), &request);
+  SetReadOptions(OptionsWithoutPart(options, &call), &request);
   if (rasputin_error* error = call.Begin()) return error;
   const absl::StatusOr<object::v1::StatResponse> found = call.objects().Stat(request);
   if (found.ok() && found->has_info()) *info = NewObjectInfo(found->info());
@@ -236,7 +244,7 @@ rasputin_error* rasputin_object_list_open(rasputin_client* client, const char* c
   std::optional<object::v1::ListRequest> request(std::in_place);
   request->set_collection(call.Collection(collection));
   request->set_prefix(call.Bytes(prefix, "the prefix"));
-  SetReadOptions(call.Options(options), &*request);
+  SetReadOptions(OptionsWithoutPart(options, &call), &*request);
   if (rasputin_error* error = call.Begin()) return error;
   cursor->Start(
       [&call, request](object::v1::ListResponse* page) mutable {

@@ -43,7 +43,7 @@ txn::v1::Comparison ComparisonOf(const char* collection, rasputin_bytes key,
   txn::v1::Comparison comparison;
   comparison.set_collection(arguments->Collection(collection));
   comparison.set_key(arguments->Key(key));
-  if (condition.kind == RASPUTIN_IF_VALUE) {
+  if (arguments->KindOf(condition) == RASPUTIN_IF_VALUE) {
     comparison.set_value(arguments->Value(condition.value));
   } else if (condition.kind == RASPUTIN_IF_VERSION) {
     comparison.set_version(arguments->NotZero(condition.version, "the expected version"));
@@ -225,8 +225,8 @@ rasputin_error* rasputin_snapshot(rasputin_client* client, const rasputin_span* 
                                   const rasputin_snapshot_options* options,
                                   uint64_t* version) noexcept {
   Call call(client, options);
+  const rasputin_snapshot_options given = call.Options(options);  // `version` may point to `at`.
   call.Out(version, "the place for the version");
-  const rasputin_snapshot_options& given = call.Options(options);
   txn::v1::SnapshotRequest request;
   request.set_at(given.at);
   request.set_hold_ms(call.NotNegative(given.hold_ms, "the hold"));

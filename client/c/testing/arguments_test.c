@@ -20,6 +20,7 @@ static void null_handles_and_places_are_refused(void) {
   CHECK_REFUSED(rasputin_client_new(NULL, NULL, &(rasputin_client*){NULL}));
   CHECK_REFUSED(rasputin_client_new("node1", NULL, NULL));
   CHECK_REFUSED(rasputin_get(client, key, NULL, NULL));
+  CHECK_REFUSED(rasputin_set(client, key, rasputin_text(NULL), NULL, NULL));
   CHECK_REFUSED(rasputin_compare_and_set(client, key, key, rasputin_if_absent(), NULL, NULL));
   CHECK_REFUSED(rasputin_scan_open(NULL, all, NULL, &(rasputin_scan*){NULL}));
   CHECK_REFUSED(rasputin_scan_next(NULL, &(const rasputin_entry*){NULL}));
@@ -55,6 +56,42 @@ static void impossible_sizes_are_refused_before_copying(void) {
   const rasputin_record record = {.value = key};
   CHECK_REFUSED(rasputin_log_append(client, stream, &record, SIZE_MAX, NULL, NULL));
   CHECK_REFUSED(rasputin_object_put(client, "files", key, rasputin_data(NULL, 5), NULL, NULL));
+}
+
+static void lists_count_towards_the_size_of_a_request(void) {
+  static const int32_t buckets[1 << 20];
+  static const uint64_t counts[1 << 20];
+  rasputin_cell cells[17];
+  for (int i = 0; i < 17; ++i) {
+    cells[i] = (rasputin_cell){
+        .metric = key,
+        .histogram = {.buckets = buckets, .counts = counts, .bucket_count = 1 << 20}};
+  }
+  rasputin_error* error = rasputin_timeseries_record(client, "metrics", cells, 17, NULL, NULL);
+  CHECK(error != NULL && strstr(error->message, "the request has at least") != NULL);
+  rasputin_error_free(error);
+}
+
+static void an_empty_path_does_not_switch_security_off(void) {
+  rasputin_client* none;
+  const rasputin_client_options folder = {.certs_dir = ""};
+  CHECK_REFUSED(rasputin_client_new(dead_endpoint(), &folder, &none));
+  const rasputin_client_options token = {.certs_dir = "certs", .token_file = ""};
+  CHECK_REFUSED(rasputin_client_new(dead_endpoint(), &token, &none));
+}
+
+static void fields_that_a_call_would_ignore_are_refused(void) {
+  rasputin_batch_result* results;
+  const rasputin_operation set = {.kind = RASPUTIN_SET, .key = key, .condition.version = 7};
+  CHECK_REFUSED(rasputin_batch(client, &set, 1, NULL, &results));
+  const rasputin_operation removal = {.kind = RASPUTIN_DELETE, .key = key, .value = key};
+  CHECK_REFUSED(rasputin_batch(client, &removal, 1, NULL, &results));
+  const rasputin_put_options put = {.condition.version = 7};
+  CHECK_REFUSED(rasputin_object_put(client, "files", key, key, &put, &(rasputin_object_result){0}));
+  const rasputin_object_options part = {.length = 10};
+  CHECK_REFUSED(rasputin_object_stat(client, "files", key, &part, &(rasputin_object_info*){NULL}));
+  CHECK_REFUSED(
+      rasputin_object_list_open(client, "files", key, &part, &(rasputin_object_list*){NULL}));
 }
 
 static void conditions_are_never_dropped(void) {
@@ -146,6 +183,9 @@ int main(void) {
   null_handles_and_places_are_refused();
   freeing_null_does_nothing();
   impossible_sizes_are_refused_before_copying();
+  lists_count_towards_the_size_of_a_request();
+  an_empty_path_does_not_switch_security_off();
+  fields_that_a_call_would_ignore_are_refused();
   conditions_are_never_dropped();
   fields_of_a_later_version_are_refused();
   negative_times_are_refused();

@@ -4,7 +4,10 @@
 #include <fstream>
 #include <optional>
 #include <rasputin.hpp>
+#include <sstream>
 #include <string>
+#include <type_traits>
+#include <utility>
 #include <vector>
 
 #include "checks.h"
@@ -17,6 +20,8 @@ using std::chrono::milliseconds;
 static_assert(static_cast<int>(Code::kUnauthenticated) == RASPUTIN_CODE_UNAUTHENTICATED);
 static_assert(static_cast<int>(Reason::kQuotaExceeded) == RASPUTIN_REASON_QUOTA_EXCEEDED);
 static_assert(static_cast<int>(RefusalReason::kTooManySeries) == RASPUTIN_REFUSED_TOO_MANY_SERIES);
+static_assert(!std::is_reference_v<decltype(std::declval<Status>().error())>);
+static_assert(!std::is_reference_v<decltype(std::declval<Result<int>>().error())>);
 
 Client NewClient() { return Client::Connect(dead_endpoint(), {milliseconds(50)}).value(); }
 
@@ -60,6 +65,30 @@ void AFileThatIsNotOpenIsNoEmptyObject() {
   CHECK(NewClient().objects("files").PutFrom("name", missing).error().code == Code::kAborted);
 }
 
+void AStreamThatWasReadIsNoEmptyObject() {
+  const Objects files = NewClient().objects("files");
+  std::istringstream input("bytes");
+  input.exceptions(std::ios::failbit | std::ios::badbit);
+  CHECK(files.PutFrom("name", input).error().code == Code::kUnavailable);
+  CHECK(files.PutFrom("name", input).error().code == Code::kInvalidArgument);
+}
+
+void CallbacksStayWithAPipelineThatIsReplaced() {
+  int results = 0;
+  Pipeline pipeline = NewClient().OpenPipeline().value();
+  pipeline.Get("k", {}, [&](const Result<std::optional<Entry>>&) {
+    pipeline.Delete("k", {}, [&](const Result<Outcome>&) { ++results; });
+  });
+  pipeline = NewClient().OpenPipeline().value();
+  CHECK(results == 1);
+}
+
+void AnEmptyPathDoesNotSwitchSecurityOff() {
+  ClientOptions options;
+  options.certs_dir = "";
+  CHECK(!Client::Connect(dead_endpoint(), options));
+}
+
 void ANameDoesNotEndAtAZeroByte() {
   CHECK(!Client::Connect(dead_endpoint() + std::string("\0x", 2)));
 }
@@ -73,5 +102,8 @@ int main() {
   rasputin::EachOperationOfAPipelineGetsItsResult();
   rasputin::AFunctionsErrorComesOutAsItIs();
   rasputin::AFileThatIsNotOpenIsNoEmptyObject();
+  rasputin::AStreamThatWasReadIsNoEmptyObject();
+  rasputin::CallbacksStayWithAPipelineThatIsReplaced();
+  rasputin::AnEmptyPathDoesNotSwitchSecurityOff();
   rasputin::ANameDoesNotEndAtAZeroByte();
 }

@@ -25,10 +25,13 @@ Json Connect(const Fields& in, Session* session) {
   for (const Json& one : in.Get("endpoints")) {
     endpoints += (endpoints.empty() ? "" : ",") + one.get<std::string>();
   }
+  const auto path = [&in](const char* name) {
+    return in.Has(name) ? std::optional(in.Text(name)) : std::nullopt;
+  };
   const Result<Client> client = Client::Connect(
       endpoints, {in.Milliseconds("timeout_ms"), in.Milliseconds("attempt_timeout_ms"),
-                  in.Milliseconds("silence_timeout_ms"), in.Text("certs_dir"),
-                  in.Text("token_file"), in.Flag("routing")});
+                  in.Milliseconds("silence_timeout_ms"), path("certs_dir"), path("token_file"),
+                  in.Flag("routing")});
   if (!client) return Failure(client.error());
   session->client = *client;
   return Ok(nullptr);

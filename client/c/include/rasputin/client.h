@@ -30,7 +30,7 @@ void rasputin_cancellation_free(rasputin_cancellation* cancellation) RASPUTIN_NO
 // What every call takes, mostly as the field `call` of its options.
 typedef struct rasputin_call_options {
   // The time of the call with all its attempts, or of each step of an iterator or a transfer. The
-  // default is the client's.
+  // default is the client's. More than 30 days count as 30 days.
   int64_t timeout_ms;
   const rasputin_cancellation* cancellation;
   uint64_t reserved[2];
@@ -49,7 +49,7 @@ typedef struct rasputin_client_options {
   int64_t silence_timeout_ms;
   // This folder switches TLS on. It holds ca.crt, and tls.crt with tls.key unless a token is used.
   const char* certs_dir;
-  // This file holds a token. It needs `certs_dir` [L-10].
+  // This file holds a token. It needs `certs_dir` [L-10]. Both may be null, but not empty.
   const char* token_file;
   // The client calls only its endpoints, which pass calls on, and does not look for leaders.
   bool no_routing;

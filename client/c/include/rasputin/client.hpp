@@ -30,8 +30,8 @@ struct ClientOptions {
   Duration timeout{};
   Duration attempt_timeout{};
   Duration silence_timeout{};
-  std::string certs_dir{};
-  std::string token_file{};
+  std::optional<std::string> certs_dir{};
+  std::optional<std::string> token_file{};
   // The client looks for leaders, and calls them directly.
   bool routing = true;
 };
@@ -57,11 +57,14 @@ class Client {
   // Makes a client without waiting for the network. `endpoints` has one or more `host:port`,
   // separated by commas.
   static Result<Client> Connect(const std::string& endpoints, const ClientOptions& options = {}) {
+    const auto path = [](const std::optional<std::string>& given) {
+      return given ? detail::Text(*given) : nullptr;
+    };
     const rasputin_client_options plain = {options.timeout.ms(),
                                            options.attempt_timeout.ms(),
                                            options.silence_timeout.ms(),
-                                           detail::Text(options.certs_dir),
-                                           detail::Text(options.token_file),
+                                           path(options.certs_dir),
+                                           path(options.token_file),
                                            !options.routing,
                                            {}};
     rasputin_client* handle = nullptr;
@@ -164,7 +167,7 @@ class Client {
 
   // Runs `function` and commits, and does both again if what it read has changed. Returns the
   // version of the commit. An error or an exception of the function writes nothing, and comes out
-  // unless its reads were out of date.
+  // unless its reads were out of date or cannot be checked.
   Result<std::uint64_t> Transact(const std::function<Status(Transaction&)>& function,
                                  const CallOptions& call = {}) const {
     Attempt attempt{function};

@@ -111,8 +111,9 @@ class [[nodiscard]] Result<void> {
     std::fprintf(stderr, "rasputin: %s: %s\n", Name(error_->code), error_->message.c_str());
     std::abort();
   }
-  // Returns the error. There must be one.
-  const Error& error() const { return error_.value(); }
+  // Both return the error. There must be one. No reference to that of a temporary can dangle.
+  const Error& error() const& { return error_.value(); }
+  Error error() && { return std::move(error_).value(); }
 
  private:
   std::optional<Error> error_;
@@ -132,8 +133,9 @@ class [[nodiscard]] Result {
   // Both return whether the call has succeeded.
   bool has_value() const { return value_.has_value(); }
   explicit operator bool() const { return has_value(); }
-  // Returns the error. There must be one.
-  const Error& error() const { return status_.error(); }
+  // Both return the error. There must be one.
+  const Error& error() const& { return status_.error(); }
+  Error error() && { return std::move(status_).error(); }
 
   // All of these give the value, or print the error and abort the program. A temporary result gives
   // its value up, so that no reference to it can dangle.

@@ -76,7 +76,8 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_object_put_from(
 // The options of the calls that read objects.
 typedef struct rasputin_object_options {
   rasputin_call_options call;
-  // A get reads from this byte on, and at most `length` bytes unless that is 0.
+  // A get reads from this byte on, and at most `length` bytes unless that is 0. Other calls
+  // refuse both.
   uint64_t offset;
   uint64_t length;
   // These work as for the get of a key.

@@ -135,14 +135,23 @@ class Objects {
     return detail::Take(transfer.relay.Finish(error), &out);
   }
 
-  // Does the same with the rest of a stream. One that cannot be read writes nothing.
+  // Does the same with the rest of a stream. One that cannot be read, or that an earlier read has
+  // run to its end, writes nothing.
   Result<ObjectResult> PutFrom(std::string_view name, std::istream& input,
                                const PutOptions& options = {}) const {
+    if (input.eof()) {
+      return Error{Code::kInvalidArgument,
+                   "the stream has been read to its end; clear and rewind it",
+                   Reason::kInvalidArgument};
+    }
     const auto read = [&input](char* buffer, std::size_t capacity) -> Result<std::size_t> {
+      // A short read sets `failbit`, for which the stream may have been told to throw.
+      const std::ios::iostate throws = input.exceptions();
+      input.exceptions(std::ios::goodbit);
       input.read(buffer, static_cast<std::streamsize>(capacity));
-      if (input.bad() || (input.fail() && !input.eof())) {
-        return Error{Code::kAborted, "the stream cannot be read"};
-      }
+      if (input.eof()) input.clear(input.rdstate() & ~std::ios::failbit);
+      input.exceptions(throws);
+      if (input.fail()) return Error{Code::kAborted, "the stream cannot be read"};
       return static_cast<std::size_t>(input.gcount());
     };
     return PutFrom(name, read, options);

@@ -31,14 +31,19 @@ struct PipelineOptions {
 class Pipeline {
  public:
   // A callback is called once. That happens on the pipeline's thread, or at once if the operation
-  // is refused. It may start operations, but must not block, throw or destroy the pipeline.
+  // is refused. It may start operations, but must not block, throw or destroy the pipeline. So it
+  // must not hold the last std::shared_ptr to it either.
   template <typename T>
   using Callback = std::function<void(Result<T>)>;
 
   Pipeline(Pipeline&&) = default;
-  Pipeline& operator=(Pipeline&&) = default;
-  // Callbacks may still use the pipeline while it waits.
-  ~Pipeline() { static_cast<void>(handle_ != nullptr && Flush()); }
+  // These two wait for all results. Callbacks may still use the pipeline meanwhile.
+  Pipeline& operator=(Pipeline&& other) noexcept {
+    AwaitResults();
+    handle_ = std::move(other.handle_);
+    return *this;
+  }
+  ~Pipeline() { AwaitResults(); }
 
   // These four start an operation, and pass its result to `done`.
   void Get(std::string_view key, const GetOptions& options, Callback<std::optional<Entry>> done) {
@@ -121,6 +126,10 @@ class Pipeline {
   };
 
   explicit Pipeline(std::shared_ptr<rasputin_pipeline> handle) : handle_(std::move(handle)) {}
+
+  void AwaitResults() noexcept {
+    if (handle_ != nullptr) rasputin_error_free(rasputin_pipeline_flush(handle_.get()));
+  }
 
   template <typename Pending>
   static void Deliver(void* context, const rasputin_result* result) noexcept {

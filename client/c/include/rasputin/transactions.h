@@ -67,7 +67,7 @@ typedef rasputin_error* (*rasputin_transaction_function)(void* context,
 
 // Runs `function`, and commits if nothing that it read has changed. Otherwise it runs it again,
 // until the timeout ends the call with CONFLICT. An error of the function comes back unless its
-// reads were out of date. `version` gets the version of the commit, and may be null.
+// reads were out of date or cannot be checked. `version` gets that of the commit, and may be null.
 RASPUTIN_NODISCARD rasputin_error* rasputin_transact(rasputin_client* client,
                                                      rasputin_transaction_function function,
                                                      void* context,

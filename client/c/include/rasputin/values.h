@@ -46,9 +46,9 @@ static inline rasputin_bytes rasputin_data(const void* data, size_t size) {
   return bytes;
 }
 
-// Refers to a string without its zero byte. The string must not be null.
+// Refers to a string without its zero byte. Null gives bytes that all calls refuse.
 static inline rasputin_bytes rasputin_text(const char* text) {
-  return rasputin_data(text, strlen(text));
+  return rasputin_data(text, text ? strlen(text) : 1);
 }
 
 // A header, a label or a piece of metadata.
