@@ -48,6 +48,7 @@ func openChannel(address string, config *tls.Config) (*channel, error) {
 	// address for 30 s, and wait for TXT records.
 	target := url.URL{Scheme: "passthrough", Path: "/" + address}
 	var err error
+	//lint:ignore SA1019 NewClient would not compile with a gRPC before 1.63.
 	ch.conn, err = grpc.Dial(target.String(),
 		grpc.WithTransportCredentials(security),
 		grpc.WithContextDialer(ch.dial),

@@ -3,39 +3,44 @@
 #
 #   client/go/generate.sh [--check]
 #
-# Run it after a change of the protos or of the address. With --check it changes nothing, and fails
-# if gen/ is out of date. It needs protoc and Go, and builds the two generators into the cache.
+# Run it after a change of the protos. With --check it changes nothing, and fails if gen/ is out of
+# date. It needs protoc and Go, and builds the two generators into the cache.
+#
+# The repository's address appears only in plain import paths, so replacing it there is enough.
 set -euo pipefail
 cd "$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
+# shellcheck source=client/go/toolchain.sh
+source toolchain.sh
+use_go
+(cd ../../tests/clients/go && go build -modfile=oldest.mod -o "$cache/bin/" tool)
 
-# Generated code works with the runtime of its generator and with later ones. So the first version
-# is that of go.mod, and the second one asks for no more than the gRPC of go.mod.
-generators=(
-  google.golang.org/protobuf/cmd/protoc-gen-go@v1.30.0
-  google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.3.0
-)
-cache="${RASPUTIN_CLIENT_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/rasputin-tools/clients/go}"
-plugins=()
-for generator in "${generators[@]}"; do
-  folder="$cache/tools/${generator##*/}"
-  program="$folder/$(basename "${generator%@*}")"
-  [[ -x "$program" ]] || GOBIN="$folder" go install "$generator"
-  plugins+=("--plugin=$program")
+work="$(mktemp -d)"
+trap 'rm -rf "$work"' EXIT
+mkdir "$work/gen"
+# The descriptors would hold go_package as encoded bytes, so M options take its place. They name a
+# stand-in that sorts behind all other imports.
+stand_in=zzz.invalid
+options=paths=source_relative
+folders=(../../api/rasputin/{v1,{type,kv,txn,change,lease,log,object,timeseries,admin}/v1})
+protos=()
+for source in $(find "${folders[@]}" -name '*.proto' | sort); do
+  proto="${source#../../api/}"
+  protos+=("$proto")
+  options+=",M$proto=$stand_in/$(grep -oP '/client/go/gen/\K[^"]+;\w+(?=";)' "$source")"
+  sed -z 's/option go_package =[^"]*"[^"]*";//' "$source" | install -D /dev/stdin "$work/api/$proto"
 done
-
-fresh="$(mktemp -d)"
-trap 'rm -rf "$fresh"' EXIT
-(cd ../../api && protoc "${plugins[@]}" \
-  --go_out="paths=source_relative:$fresh" --go-grpc_out="paths=source_relative:$fresh" \
-  rasputin/{v1,{type,kv,txn,change,lease,log,object,timeseries,admin}/v1}/*.proto)
-# The version of protoc has no effect on the code, and differs between machines.
-find "$fresh" -name '*.go' -exec sed -i -E '/^\/\/ (\t|- )protoc +v/d' {} +
+protoc -I "$work/api" --plugin="$cache/bin/protoc-gen-go" --plugin="$cache/bin/protoc-gen-go-grpc" \
+  --go_out="$options:$work/gen" --go-grpc_out="$options:$work/gen" "${protos[@]}"
+# The version of protoc has no effect on the code, and differs between machines. The library's own
+# imports become a group, so that their order among the others does not depend on the address.
+find "$work/gen" -name '*.go' -exec sed -i -E -e '/^\/\/ (\t|- )protoc +v/d' \
+  -e "0,/\"$stand_in\//s/^.*\"$stand_in\//\n&/" \
+  -e "s|\"$stand_in/|\"$(<../../ADDRESS)/client/go/gen/|" {} +
 
 if [[ "${1:-}" != --check ]]; then
   rm -rf gen
-  mkdir gen
-  cp -r "$fresh/rasputin" gen
-elif ! diff -rq "$fresh" gen >&2; then
+  cp -r "$work/gen" gen
+elif ! diff -rq "$work/gen" gen >&2; then
   echo "client/go/gen is out of date; run client/go/generate.sh" >&2
   exit 1
 fi

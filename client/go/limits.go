@@ -76,4 +76,12 @@ func unixMilliseconds(what string, t time.Time) (uint64, error) {
 	return uint64(t.UnixMilli()), nil
 }
 
+// nonZeroMilliseconds is for fields in which the API would take the start of 1970 for "not set".
+func nonZeroMilliseconds(what string, t time.Time) (uint64, error) {
+	if t.UnixMilli() == 0 {
+		return 0, invalid("%s is the Unix time 0; use the zero time.Time to set none", what)
+	}
+	return unixMilliseconds(what, t)
+}
+
 func timeOf(unixMilliseconds uint64) time.Time { return time.UnixMilli(int64(unixMilliseconds)) }

@@ -115,9 +115,13 @@ func WithTimeout(timeout time.Duration) Option {
 	return Option{"WithTimeout", timeoutOption, err, func(s *settings) { s.plan.timeout = timeout }}
 }
 
-// InCollection replaces [Config.Collection] for this call or operation.
+// InCollection replaces [Config.Collection] for this call or operation. The name must not be empty.
 func InCollection(name string) Option {
-	return Option{"InCollection", collectionOption, nil, func(s *settings) { s.collection = name }}
+	var err error
+	if name == "" {
+		err = invalid("the name of InCollection is empty")
+	}
+	return Option{"InCollection", collectionOption, err, func(s *settings) { s.collection = name }}
 }
 
 // At reads the state at a version, which a snapshot or the collection's history must hold.
@@ -191,9 +195,11 @@ func WithHold(hold time.Duration) Option {
 		func(s *settings) { s.holdMs = milliseconds(hold) }}
 }
 
-// After asks for the changes above a version. The default, and the meaning of 0, is "from now on".
+// After asks for the changes above a version. Leave it out to begin "from now on". A call refuses
+// the version 0, which would skip all earlier changes.
 func After(version Version) Option {
-	return Option{"After", afterOption, nil, func(s *settings) { s.after = uint64(version) }}
+	return Option{"After", afterOption, checkNotZero("the version of After", version),
+		func(s *settings) { s.after = uint64(version) }}
 }
 
 // WithOrderByKey orders only the changes of each key, so that no range waits for another. Changes

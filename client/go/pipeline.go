@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -38,7 +39,7 @@ type Pipeline struct {
 	room       chan struct{} // If somebody waits for room, it is closed when there may be some.
 	connecting bool
 	closed     *Error
-	firstError error
+	failed     error // The next Flush returns it.
 }
 
 // Future is the result of an operation of a [Pipeline]. It is safe for concurrent use.
@@ -168,7 +169,7 @@ func (p *Pipeline) start(ctx context.Context, op *pipelineOp, s *settings, refus
 		refusal = p.awaitRoom(ctx, op.bytes)
 	}
 	if refusal != nil {
-		p.firstError = cmp.Or(p.firstError, refusal)
+		p.noteError(refusal)
 		op.request, op.err = nil, refusal
 		close(op.done)
 		return
@@ -213,28 +214,42 @@ func notify(wake chan<- struct{}) {
 	}
 }
 
-// Flush waits until all operations that were started before it have their results. It returns the
-// first error of any operation since the last Flush. Only the futures tell what became of the
-// others. If the context ends first, the operations go on, and Flush returns the error of the
-// context as it is.
+// noteError keeps the first error, but lets no refusal hide an unknown outcome.
+func (p *Pipeline) noteError(err error) {
+	if p.failed == nil ||
+		errors.Is(err, ErrOutcomeUnknown) && !errors.Is(p.failed, ErrOutcomeUnknown) {
+		p.failed = err
+	}
+}
+
+// Flush waits until all operations that were started before it have their results. Of the errors
+// since the last Flush, it returns the first unknown outcome, or else the first one. Only the
+// futures tell what became of the other operations. If the context ends first, the operations go
+// on, so the error also matches [ErrOutcomeUnknown] if there was a write to wait for.
 func (p *Pipeline) Flush(ctx context.Context) error {
 	p.mu.Lock()
-	open := make([]chan struct{}, 0, len(p.queue.byID))
+	open, writes := make([]chan struct{}, 0, p.queue.open), false
 	for _, op := range p.queue.byID {
-		open = append(open, op.done)
+		if !op.ended() {
+			open, writes = append(open, op.done), writes || op.requestID != nil
+		}
 	}
+	writes = writes || errors.Is(p.failed, ErrOutcomeUnknown)
 	p.mu.Unlock()
 	for _, done := range open {
 		select {
 		case <-done:
 		case <-ctx.Done():
-			return ctx.Err()
+			if writes {
+				return contextError(ctx).afterUnknown()
+			}
+			return contextError(ctx)
 		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	err := p.firstError
-	p.firstError = nil
+	err := p.failed
+	p.failed = nil
 	return err
 }
 

@@ -149,7 +149,7 @@ func (op *pipelineOp) obstacle(now time.Time, credentials *credentialSet) *Error
 func (p *Pipeline) finish(op *pipelineOp, err *Error) {
 	if err != nil {
 		op.err = err
-		p.firstError = cmp.Or(p.firstError, op.err)
+		p.noteError(err)
 	}
 	if op.requestID != nil && *op.requestID != nil {
 		p.queue.ids.end(*op.requestID)

@@ -207,6 +207,9 @@ func (p *Pipeline) streamBroke(s *pipelineStream, f *failure) {
 		f.repeat == repeatAtEachEndpoint && !s.answered
 	if !denied && !rejected {
 		f.unknown, f.moveOn = true, true
+		if f.err.Reason == ReasonInvalidArgument { // It speaks of one message, not of those before.
+			f.err.Reason = ""
+		}
 	}
 	if f.moveOn {
 		p.leave(s)

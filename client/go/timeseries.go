@@ -126,7 +126,7 @@ func (t *TimeSeries) Record(ctx context.Context, cells []Cell, options ...Option
 }
 
 func (c Cell) encode() (*tsv1.Cell, error) {
-	ms, err := unixMilliseconds("the time of a cell", c.Time)
+	ms, err := nonZeroMilliseconds("the time of a cell", c.Time)
 	encoded := &tsv1.Cell{Metric: c.Metric, Labels: c.Labels, TimeMs: ms, Values: c.Values}
 	if h := c.Histogram; h.Count != 0 || len(h.Buckets) != 0 {
 		encoded.Histogram = &tsv1.Histogram{Count: h.Count, Sum: h.Sum, Min: h.Min, Max: h.Max,

@@ -88,7 +88,7 @@ func (t *TimeSeries) Query(ctx context.Context, query Query, options ...Option) 
 
 func (q Query) request() (*tsv1.QueryRequest, error) {
 	from, fromErr := unixMilliseconds("the beginning of the query", q.From)
-	to, toErr := unixMilliseconds("the end of the query", q.To)
+	to, toErr := nonZeroMilliseconds("the end of the query", q.To)
 	request := &tsv1.QueryRequest{Metric: q.Metric, FromMs: from, ToMs: to, GroupBy: q.GroupBy,
 		StepMs: milliseconds(q.Step), Quantiles: q.Quantiles, WithBuckets: q.WithBuckets}
 	for _, c := range q.Where {

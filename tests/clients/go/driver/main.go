@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -142,7 +143,7 @@ func runtimeVersions() string {
 	versions := map[string]string{}
 	info, _ := debug.ReadBuildInfo()
 	for _, module := range info.Deps {
-		versions[module.Path] = module.Version
+		versions[module.Path] = cmp.Or(module.Replace, module).Version
 	}
 	return "grpc-go " + versions["google.golang.org/grpc"] +
 		", protobuf " + versions["google.golang.org/protobuf"]
