@@ -77,6 +77,9 @@ function detailIn(trailers) {
   }
 }
 
+/** A pipeline that ends with one of these has executed no operation without a result. */
+const UNEXECUTED = ['UNAUTHENTICATED', 'PERMISSION_DENIED', 'UNIMPLEMENTED', 'NOT_INITIALIZED'];
+
 /** Attempts throw this. It is no Error, because most failures never reach the user. */
 class Failure {
   retryAfterMs = 0;
@@ -97,6 +100,21 @@ class Failure {
   /** @param {import('@grpc/grpc-js').StatusObject} ending */
   static ofStatus({ code, details, metadata }) {
     return Failure.ofOperation({ code, message: details, detail: detailIn(metadata) });
+  }
+
+  /**
+   * Returns what the end of a pipeline's stream means for each operation without a result.
+   * @param {import('@grpc/grpc-js').StatusObject} ending
+   */
+  static ofPipeline(ending) {
+    if (ending.code === 0) return Failure.ofEarlyEnd();
+    const failure = Failure.ofStatus(ending);
+    const { reason, code } = failure.details;
+    if (UNEXECUTED.includes(reason ?? code)) return failure;
+    // Any other refusal may concern a later message, so the stream counts as broken [L-11].
+    const broken = new Failure(failure.message, { code: 'UNAVAILABLE' });
+    broken.retryAfterMs = failure.retryAfterMs;
+    return broken;
   }
 
   /** @param {Message} error is an OperationError. */

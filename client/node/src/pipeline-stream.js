@@ -35,7 +35,7 @@ class PipelineStream {
     this.#call.on('data', (response) => this.#receive(response.results));
     this.#call.once('status', (status) => {
       route.link.lasting--;
-      this.break(status.code === 0 ? Failure.ofEarlyEnd() : Failure.ofStatus(status));
+      this.break(Failure.ofPipeline(status));
     });
   }
 

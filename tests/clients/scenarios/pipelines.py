@@ -118,6 +118,16 @@ def a_refusal_after_a_broken_pipeline_is_unknown(s):
 
 
 @scenario
+def the_refusal_of_a_stream_says_nothing_about_its_writes(s):
+    for reason, operation in zip(("INVALID_ARGUMENT", "OVERLOADED", "STORE_UNREACHABLE"),
+                                 creations(s, 3)):
+        s.on("Kv/Pipeline", faults.executed(faults.refuse(reason)))
+        s.always("Kv/Pipeline", refuse_all("QUOTA_EXCEEDED"))
+        (answer,) = s.call("pipeline", operations=[operation])
+        assert answer.ok.success if answer.ok else s.check_unknown(answer)
+
+
+@scenario
 def a_pipeline_without_a_node_executes_nothing(s):
     for node in s.nodes:
         node.relay.close()

@@ -11,6 +11,9 @@ module Rasputin
 
       # Returns what the end of a stream means for each operation without a result.
       def self.failure_for_operations(failure)
+        # The refusal of one message says nothing about the operations of the others.
+        return Failure.new(:unknown, nil, failure.message) if failure.reason == :invalid_argument
+
         unknown = !UNEXECUTED.include?(failure.reason || failure.code)
         repeat = failure.bare? && unknown ? :yes : failure.repeat
         failure.with_verdict(repeat, unknown:)
