@@ -38,6 +38,6 @@ use_go() {
     echo "The tests and generate.sh of the Go library need Go $go_needed, but PATH has" \
       "${found:-no Go}. Install a later one from https://go.dev/dl/, or install micromamba," \
       "with which they take it from conda-forge." >&2
-    exit 1
+    exit 77 # The suite reports the language as skipped.
   fi
 }

@@ -16,6 +16,10 @@ class StepFailed(Exception):
     """A script did not do its job. The message holds the end of its output."""
 
 
+class ToolMissing(StepFailed):
+    """A script has ended with 77, because this machine lacks a tool that it cannot install."""
+
+
 def run(*command, environment=None, seconds=1800, **options):
     """Returns the standard output of a command that must succeed."""
     words = [str(word) for word in command]
@@ -25,6 +29,8 @@ def run(*command, environment=None, seconds=1800, **options):
                               timeout=seconds, check=False, **options)
     except (OSError, subprocess.TimeoutExpired) as error:
         raise StepFailed(str(error)) from error
+    if done.returncode == 77:
+        raise ToolMissing(" ".join(done.stderr.split()))
     if done.returncode != 0:
         raise StepFailed(f"{' '.join(words)} ended with {done.returncode}:\n"
                          f"{done.stdout[-4000:]}{done.stderr[-4000:]}")

@@ -8,8 +8,10 @@ import re
 import sys
 import time
 
+import clusters
+
 from tests.clients import bench, install, kills, matrix, servers
-from tests.clients.languages import NAMES, ROOT, Language, StepFailed, run
+from tests.clients.languages import NAMES, ROOT, Language, StepFailed, ToolMissing, run
 
 _JOBS = int(os.environ.get("RASPUTIN_JOBS") or len(os.sched_getaffinity(0)))
 
@@ -30,7 +32,11 @@ class Report:
         began = time.monotonic()
         try:
             action(*arguments)
-        except (StepFailed, AssertionError) as error:
+        except ToolMissing as error:
+            self.lines.append(f"skipped clients: {name}: {error}")
+            print(self.lines[-1], flush=True)
+            return False
+        except (StepFailed, AssertionError, clusters.Failure) as error:
             self.add(name, str(error) or repr(error))
             return False
         self.add(name)
@@ -143,8 +149,9 @@ def main():
         _STEPS[step](languages, options, report)
     if options.events:
         options.events.write_text("".join(line + "\n" for line in report.lines))
-    failed = sum(line.startswith("failed") for line in report.lines)
-    print(f"clients: {len(report.lines) - failed} passed, {failed} failed")
+    passed, failed = (sum(line.startswith(word) for line in report.lines)
+                      for word in ("passed", "failed"))
+    print(f"clients: {passed} passed, {failed} failed")
     return int(failed > 0)
 
 
