@@ -72,6 +72,9 @@ final class BatchCall extends UnaryCall<KvProto.BatchResponse, Results> {
         decisive = judge(i, decisive);
       } else if (successes[i] == null) {
         successes[i] = result;
+        if (operations.get(i).writes()) {
+          repeats.noteWrite(exchange.route);
+        }
       }
     }
     if (decisive == null) {

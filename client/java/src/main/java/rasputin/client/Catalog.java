@@ -4,6 +4,7 @@ package rasputin.client;
 
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import rasputin.client.internal.AdminProto;
 import rasputin.client.internal.CollectionProto;
 
@@ -16,6 +17,11 @@ public final class Catalog {
       Method.of(SERVICE + "GetCollection", AdminProto.GetCollectionResponse.parser());
   private static final Method<AdminProto.DropCollectionResponse> DROP =
       Method.of(SERVICE + "DropCollection", AdminProto.DropCollectionResponse.parser());
+
+  /** Others may drop a collection and create it with more partitions, which no error would show. */
+  private static final long COUNT_NANOS_MAX = TimeUnit.SECONDS.toNanos(10);
+
+  record PartitionCount(int count, Stopwatch age) {}
 
   private final Caller caller;
 
@@ -48,12 +54,12 @@ public final class Catalog {
     caller.await(() -> startDrop(name));
   }
 
-  /** Returns the number of partitions of the caller's collection, and remembers it. */
+  /** Returns the number of partitions of the caller's collection, and remembers it for a while. */
   static Work<Integer> partitionCount(Caller caller) {
     String name = caller.collection();
-    Integer known = caller.cluster().partitionCounts.get(name);
-    if (known != null) {
-      return Work.done(known);
+    PartitionCount known = caller.cluster().partitionCounts.get(name);
+    if (known != null && known.age.elapsedNanos() < COUNT_NANOS_MAX) {
+      return Work.done(known.count);
     }
     var request = AdminProto.GetCollectionRequest.newBuilder().setName(name).build();
     return caller.read(GET, request, AdminProto.GetCollectionResponse::getCollection).map(found -> {
@@ -61,7 +67,8 @@ public final class Catalog {
       if (count == 0) {
         throw Limits.invalid("the collection " + found.getName() + " is not of the type log");
       }
-      caller.cluster().partitionCounts.put(name, count);
+      Cluster cluster = caller.cluster();
+      cluster.partitionCounts.put(name, new PartitionCount(count, cluster.startStopwatch()));
       return count;
     });
   }

@@ -2,6 +2,7 @@
 
 package rasputin.client;
 
+import java.time.InstantSource;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -15,8 +16,9 @@ final class Cluster {
   final Threads threads;
   final long silenceNanos;
   /** This holds the numbers of partitions of the logs that were appended to by key. */
-  final Map<String, Integer> partitionCounts = new ConcurrentHashMap<>();
+  final Map<String, Catalog.PartitionCount> partitionCounts = new ConcurrentHashMap<>();
 
+  private final InstantSource wallClock;
   private final List<Node> nodes;
   private final CredentialFiles credentials;
   private final Set<Abortable> running = ConcurrentHashMap.newKeySet();
@@ -31,7 +33,9 @@ final class Cluster {
 
   private record Choice(int index, long turn) {}
 
-  Cluster(List<Endpoint> endpoints, CredentialFiles credentials, long silence, Executor executor) {
+  Cluster(List<Endpoint> endpoints, CredentialFiles credentials, long silence, Executor executor,
+      InstantSource wallClock) {
+    this.wallClock = wallClock;
     this.credentials = credentials;
     silenceNanos = silence;
     nodes = endpoints.stream().distinct().map(Node::new).toList();
@@ -48,6 +52,10 @@ final class Cluster {
 
   int size() {
     return nodes.size();
+  }
+
+  Stopwatch startStopwatch() {
+    return Stopwatch.start(wallClock);
   }
 
   Route route() {

@@ -21,13 +21,15 @@ final class Download {
   private ObjectInfo info;
   private Failure refusal;
 
-  Download(Caller caller, Bytes name, long offset, long length) {
+  Download(Caller caller, Bytes name, long offset, long length, ObjectReadOptions options) {
     this.caller = caller.patient();
     first = Limits.notNegative("the offset", offset);
     left = Limits.positive("the length", length);
     request = ObjectProto.GetRequest.newBuilder()
         .setCollection(caller.collection())
         .setName(name.raw)
+        .setAt(options.at)
+        .setConsistency(options.consistency)
         .setOffset(offset);
   }
 
@@ -63,7 +65,7 @@ final class Download {
       }
       info = ObjectInfo.of(step.responses().get(0).getInfo());
       left = Math.min(left, Math.max(0, info.size() - first));
-      request.setVersion(info.version());
+      request.clearAt().setVersion(info.version());
     }
     ByteString bytes = ByteString.EMPTY;
     for (ObjectProto.GetResponse response : step.responses()) {

@@ -41,6 +41,11 @@ public final class GetOperation extends Operation<Optional<Entry>> {
     return with(request.toBuilder().setAtLeastVersion(Limits.notNegative("the version", version)));
   }
 
+  /** Also tells up to which version the answer is complete, even if the key does not exist. */
+  public Operation<GetResult> withReadVersion() {
+    return new VersionedGet(this);
+  }
+
   @Override
   public GetOperation in(String name) {
     return new GetOperation(Caller.canonical(name), request);
@@ -85,11 +90,11 @@ public final class GetOperation extends Operation<Optional<Entry>> {
     return resultOf(result.getGet());
   }
 
-  private Optional<Entry> resultOf(KvProto.GetResponse response) {
+  Optional<Entry> resultOf(KvProto.GetResponse response) {
     return Entry.of(request.getKey(), response);
   }
 
-  private KvProto.GetRequest request(String fallback) {
+  KvProto.GetRequest request(String fallback) {
     String name = collectionOr(fallback);
     return name.isEmpty() ? request : request.toBuilder().setCollection(name).build();
   }

@@ -15,6 +15,8 @@ import java.util.concurrent.TimeUnit;
  */
 public final class Lease implements AutoCloseable {
   private static final long PAUSE_NANOS_MAX = TimeUnit.SECONDS.toNanos(1);
+  /** Timers may stand still in a suspension, so the lease looks at the clocks this often. */
+  private static final long LOOK_NANOS_MAX = TimeUnit.SECONDS.toNanos(1);
   /** An attempt gets a third of the time that is left, so that other nodes get their turns. */
   private static final int RENEWAL_SHARES = 3;
 
@@ -24,23 +26,28 @@ public final class Lease implements AutoCloseable {
   private final Cluster.Abortable onClose = why -> abandon();
   private final CountDownLatch loss = new CountDownLatch(1);
   private final CompletableFuture<Void> usersLoss = new CompletableFuture<>();
-  private long renewedNanos;
+  /** This runs since the last answered renewal was sent. */
+  private Stopwatch age;
+  /** The next renewal is due at this age. While one is under way, it is the whole time to live. */
+  private long dueNanos;
   private boolean lost;
+  private boolean abandoned;
   private Future<?> timer;
   private volatile Work<?> renewal;
   private volatile RasputinException lastError;
 
-  private Lease(Caller caller, long id, long ttlMillis, long sentNanos) {
+  private Lease(Caller caller, long id, long ttlMillis, Stopwatch sinceSent) {
     this.caller = caller;
     this.id = id;
     ttlNanos = TimeUnit.MILLISECONDS.toNanos(ttlMillis);
-    renewedNanos = sentNanos;
+    age = sinceSent;
+    dueNanos = ttlNanos / 3;
   }
 
-  static Lease keep(Caller caller, long id, long ttlMillis, long sentNanos) {
-    Lease lease = new Lease(caller, id, ttlMillis, sentNanos);
+  static Lease keep(Caller caller, long id, long ttlMillis, Stopwatch sinceSent) {
+    Lease lease = new Lease(caller, id, ttlMillis, sinceSent);
     caller.cluster().enter(lease.onClose);
-    lease.schedule(sentNanos + lease.ttlNanos / 3 - System.nanoTime(), lease::renew);
+    lease.setTimer();
     return lease;
   }
 
@@ -78,6 +85,7 @@ public final class Lease implements AutoCloseable {
   public void abandon() {
     synchronized (this) {
       lost = true;
+      abandoned = true;
       if (timer != null) {
         timer.cancel(false);
       }
@@ -108,26 +116,43 @@ public final class Lease implements AutoCloseable {
 
   /** The last tenth covers the difference between clock rates, and lets the owner stop working. */
   private synchronized long leftNanos() {
-    long trusted = ttlNanos - ttlNanos / 10;
-    return lost ? 0 : Math.max(0, renewedNanos + trusted - System.nanoTime());
+    long left = ttlNanos - ttlNanos / 10 - age.elapsedNanos();
+    // The loss must last even if the wall clock is set back.
+    lost |= left <= 0;
+    return lost ? 0 : left;
   }
 
-  private synchronized void schedule(long nanos, Runnable task) {
+  private synchronized void setTimer() {
     if (timer != null) {
       timer.cancel(false);
     }
-    if (!lost) {
-      timer = caller.cluster().threads.schedule(Math.min(nanos, leftNanos()), task);
+    if (!abandoned) {
+      long wait = Math.min(dueNanos - age.elapsedNanos(), leftNanos());
+      timer = caller.cluster().threads.schedule(Math.min(wait, LOOK_NANOS_MAX), this::look);
     }
   }
 
-  private void renew() {
+  private void look() {
     long left = leftNanos();
     if (left == 0) {
       abandon();
       return;
     }
-    schedule(left, this::abandonIfLate);
+    if (takeDueRenewal()) {
+      renew(left);
+    }
+    setTimer();
+  }
+
+  private synchronized boolean takeDueRenewal() {
+    boolean due = age.elapsedNanos() >= dueNanos;
+    if (due) {
+      dueNanos = ttlNanos;
+    }
+    return due;
+  }
+
+  private void renew(long left) {
     var call = Leases.renew(caller.withTimeout(Duration.ofNanos(left)), id, RENEWAL_SHARES);
     renewal = call;
     call.whenComplete((answer, error) -> {
@@ -137,24 +162,24 @@ public final class Lease implements AutoCloseable {
       if (error instanceof RasputinException.NotFound) {
         abandon();
       } else if (error != null) {
-        schedule(Math.min(ttlNanos / 20, PAUSE_NANOS_MAX), this::renew);
+        renewAfterPause();
       } else {
-        renewed(answer.sentNanos());
+        renewed(answer.sinceSent());
       }
     });
   }
 
-  private void abandonIfLate() {
-    if (isLost()) {
-      abandon();
-    }
+  private synchronized void renewAfterPause() {
+    dueNanos = age.elapsedNanos() + Math.min(ttlNanos / 20, PAUSE_NANOS_MAX);
+    setTimer();
   }
 
   /** A late answer must not bring back a lease that its owner may have seen as lost. */
-  private synchronized void renewed(long sentNanos) {
+  private synchronized void renewed(Stopwatch sinceSent) {
     if (leftNanos() > 0) {
-      renewedNanos = sentNanos;
+      age = sinceSent;
+      dueNanos = ttlNanos / 3;
     }
-    schedule(sentNanos + ttlNanos / 3 - System.nanoTime(), this::renew);
+    setTimer();
   }
 }

@@ -21,7 +21,7 @@ public final class Leases {
       Method.of(SERVICE + "Get", LeaseProto.GetResponse.parser());
 
   /** An answer with the time at which its attempt was sent. A lease counts from then. */
-  record Dated<R>(R response, long sentNanos) {}
+  record Dated<R>(R response, Stopwatch sinceSent) {}
 
   private final Caller caller;
 
@@ -72,12 +72,12 @@ public final class Leases {
     long millis = Limits.millis("the time to live", timeToLive);
     var request = LeaseProto.GrantRequest.newBuilder().setTtlMs(millis).build();
     return new DatedCall<>(caller, GRANT, request, 1).start().map(
-        granted -> Lease.keep(caller, granted.response.getLeaseId(), millis, granted.sentNanos));
+        granted -> Lease.keep(caller, granted.response.getLeaseId(), millis, granted.sinceSent));
   }
 
   private Work<Lease> startKeepAlive(long id) {
     return renew(caller, id, 1)
-        .map(renewed -> Lease.keep(caller, id, renewed.response.getTtlMs(), renewed.sentNanos));
+        .map(renewed -> Lease.keep(caller, id, renewed.response.getTtlMs(), renewed.sinceSent));
   }
 
   private Work<Void> startRevoke(long id) {
@@ -132,7 +132,7 @@ public final class Leases {
 
   private static final class DatedCall<R> extends UnaryCall<R, Dated<R>> {
     private final int shares;
-    private long sentNanos;
+    private Stopwatch sinceSent;
 
     /** An attempt gets one of so many shares of the time that is left. */
     DatedCall(Caller caller, Method<R> method, MessageLite request, int shares) {
@@ -147,13 +147,13 @@ public final class Leases {
 
     @Override
     public void connected() {
-      sentNanos = System.nanoTime();
+      sinceSent = caller.cluster().startStopwatch();
       super.connected();
     }
 
     @Override
     void answered(R response) {
-      succeed(new Dated<>(response, sentNanos));
+      succeed(new Dated<>(response, sinceSent));
     }
   }
 }

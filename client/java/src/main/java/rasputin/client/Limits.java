@@ -6,6 +6,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 
 /** Each check returns its argument, or throws {@link RasputinException.InvalidArgument}. */
 final class Limits {
@@ -94,7 +95,12 @@ final class Limits {
     return positive("the expiry", millis("the expiry", time));
   }
 
+  /** Rounds down like the nodes' clocks, so that "from now on" misses nothing. */
   static long epochMillis(Instant time) {
+    return epochMillisRoundedUp(time.truncatedTo(ChronoUnit.MILLIS));
+  }
+
+  static long epochMillisRoundedUp(Instant time) {
     return millis("the time since 1970", Duration.ofSeconds(time.getEpochSecond(), time.getNano()));
   }
 

@@ -22,6 +22,12 @@ public final class Measurement {
     return new Measurement(cell);
   }
 
+  /** Returns values that are already counted, at the time when they are recorded. */
+  public static Measurement of(String metric, Summary histogram) {
+    return new Measurement(
+        SeriesProto.Cell.newBuilder().setMetric(metric).setHistogram(histogram.encode()));
+  }
+
   /** Adds a label. */
   public Measurement label(String name, String value) {
     return new Measurement(cell.toBuilder().putLabels(name, value));

@@ -65,7 +65,8 @@ public final class ObjectCollection {
 
   /**
    * Writes an object of any size from a stream, which it does not close. The object appears when
-   * the stream has ended. Memory does not grow with the object.
+   * the stream has ended. Memory does not grow with the object. A stream that is at its end gives
+   * an empty object, so open the source anew before you try again.
    *
    * @throws IOException The source has thrown this, and nothing was written.
    */
@@ -75,7 +76,12 @@ public final class ObjectCollection {
 
   /** Reads an object into memory. The result is empty if it does not exist. */
   public Optional<StoredObject> get(Bytes name) {
-    return caller.await(() -> startGet(name));
+    return get(name, ObjectReadOptions.defaults());
+  }
+
+  /** Reads an object into memory. The result is empty if it does not exist. */
+  public Optional<StoredObject> get(Bytes name, ObjectReadOptions options) {
+    return caller.await(() -> startGet(name, options));
   }
 
   /** Reads an object into memory. The result is empty if it does not exist. */
@@ -85,7 +91,12 @@ public final class ObjectCollection {
 
   /** Opens an object of any size for reading. The result is empty if it does not exist. */
   public Optional<ObjectStream> open(Bytes name) {
-    return open(name, 0, Long.MAX_VALUE);
+    return open(name, ObjectReadOptions.defaults());
+  }
+
+  /** Opens an object of any size for reading. The result is empty if it does not exist. */
+  public Optional<ObjectStream> open(Bytes name, ObjectReadOptions options) {
+    return open(name, 0, Long.MAX_VALUE, options);
   }
 
   /** Opens an object of any size for reading. The result is empty if it does not exist. */
@@ -95,12 +106,23 @@ public final class ObjectCollection {
 
   /** Opens at most {@code length} bytes of an object, from an offset on. */
   public Optional<ObjectStream> open(Bytes name, long offset, long length) {
-    return ObjectStream.open(caller, new Download(caller, name, offset, length));
+    return open(name, offset, length, ObjectReadOptions.defaults());
+  }
+
+  /** Opens at most {@code length} bytes of an object, from an offset on. */
+  public Optional<ObjectStream> open(
+      Bytes name, long offset, long length, ObjectReadOptions options) {
+    return ObjectStream.open(caller, new Download(caller, name, offset, length, options));
   }
 
   /** Describes an object without reading it. The result is empty if it does not exist. */
   public Optional<ObjectInfo> stat(Bytes name) {
-    return caller.await(() -> startStat(name));
+    return stat(name, ObjectReadOptions.defaults());
+  }
+
+  /** Describes an object without reading it. The result is empty if it does not exist. */
+  public Optional<ObjectInfo> stat(Bytes name, ObjectReadOptions options) {
+    return caller.await(() -> startStat(name, options));
   }
 
   /** Describes an object without reading it. The result is empty if it does not exist. */
@@ -125,8 +147,15 @@ public final class ObjectCollection {
 
   /** Describes the objects whose names begin with a prefix, in the order of their names. */
   public Cursor<ObjectInfo> list(Bytes prefix) {
+    return list(prefix, ObjectReadOptions.defaults());
+  }
+
+  /** Describes the objects whose names begin with a prefix, in the order of their names. */
+  public Cursor<ObjectInfo> list(Bytes prefix, ObjectReadOptions options) {
     var request = ObjectProto.ListRequest.newBuilder()
         .setCollection(caller.collection())
+        .setAt(options.at)
+        .setConsistency(options.consistency)
         .setPrefix(prefix.raw);
     Function<ByteString, Work<ObjectProto.ListResponse>> from =
         start -> caller.read(LIST, request.setStart(start).build(), Function.identity());
@@ -140,8 +169,8 @@ public final class ObjectCollection {
     return list(Bytes.of(prefix));
   }
 
-  private Work<Optional<StoredObject>> startGet(Bytes name) {
-    return collect(new Download(caller, name, 0, Long.MAX_VALUE), ByteString.EMPTY);
+  private Work<Optional<StoredObject>> startGet(Bytes name, ObjectReadOptions options) {
+    return collect(new Download(caller, name, 0, Long.MAX_VALUE, options), ByteString.EMPTY);
   }
 
   private static Work<Optional<StoredObject>> collect(Download download, ByteString earlier) {
@@ -158,9 +187,12 @@ public final class ObjectCollection {
     });
   }
 
-  private Work<Optional<ObjectInfo>> startStat(Bytes name) {
-    var request =
-        ObjectProto.StatRequest.newBuilder().setCollection(caller.collection()).setName(name.raw);
+  private Work<Optional<ObjectInfo>> startStat(Bytes name, ObjectReadOptions options) {
+    var request = ObjectProto.StatRequest.newBuilder()
+        .setCollection(caller.collection())
+        .setName(name.raw)
+        .setAt(options.at)
+        .setConsistency(options.consistency);
     return caller.read(STAT, request.build(),
         found -> found.hasInfo() ? Optional.of(ObjectInfo.of(found.getInfo())) : Optional.empty());
   }
@@ -192,12 +224,22 @@ public final class ObjectCollection {
 
     /** Starts {@link ObjectCollection#get(Bytes)}. */
     public CompletableFuture<Optional<StoredObject>> get(Bytes name) {
-      return caller.async(() -> startGet(name));
+      return get(name, ObjectReadOptions.defaults());
+    }
+
+    /** Starts {@link ObjectCollection#get(Bytes, ObjectReadOptions)}. */
+    public CompletableFuture<Optional<StoredObject>> get(Bytes name, ObjectReadOptions options) {
+      return caller.async(() -> startGet(name, options));
     }
 
     /** Starts {@link ObjectCollection#stat(Bytes)}. */
     public CompletableFuture<Optional<ObjectInfo>> stat(Bytes name) {
-      return caller.async(() -> startStat(name));
+      return stat(name, ObjectReadOptions.defaults());
+    }
+
+    /** Starts {@link ObjectCollection#stat(Bytes, ObjectReadOptions)}. */
+    public CompletableFuture<Optional<ObjectInfo>> stat(Bytes name, ObjectReadOptions options) {
+      return caller.async(() -> startStat(name, options));
     }
 
     /** Starts {@link ObjectCollection#delete(Bytes)}. */

@@ -16,7 +16,7 @@ import rasputin.client.internal.RequestProto.RequestId;
  * @param <R> The type of the result.
  */
 public abstract sealed class Operation<R>
-    permits GetOperation, SetOperation, CompareAndSetOperation, DeleteOperation {
+    permits GetOperation, VersionedGet, SetOperation, CompareAndSetOperation, DeleteOperation {
   /** This is null unless the operation names a collection of its own. */
   final String collection;
 

@@ -196,6 +196,7 @@ final class PipelineQueue implements Cluster.Abortable {
   }
 
   void received(PipelineStream stream, KvProto.PipelineResult result) {
+    stream.answered = true;
     PipelineTask<?> task = open.get(result.getId());
     if (task == null || task.stream != stream) {
       return;
@@ -229,6 +230,10 @@ final class PipelineQueue implements Cluster.Abortable {
     long longest = 0;
     for (PipelineTask<?> task : List.copyOf(open.values())) {
       boolean sent = task.stream == stream;
+      if (sent && !stream.isRefusedBy(failure)) {
+        task.repeats.noteWrite(stream.route);
+        cluster.moveOn(stream.route);
+      }
       if (sent || waitedFor && task.stream == null && !task.paused) {
         // The node ends the stream when the user loses any right, which may not concern this key.
         boolean denied = failure.code() == Code.PERMISSION_DENIED && !task.deniedBefore;

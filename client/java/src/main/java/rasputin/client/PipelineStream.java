@@ -15,6 +15,7 @@ final class PipelineStream implements Exchange.Observer<KvProto.PipelineResponse
   int owed;
   boolean connected;
   boolean used;
+  boolean answered;
   /** The stream gets no further operations, but may still deliver what it owes. */
   boolean retired;
   boolean broken;
@@ -42,6 +43,12 @@ final class PipelineStream implements Exchange.Observer<KvProto.PipelineResponse
     serial.execute(exchange::cancel);
   }
 
+  /** Tells whether the API promises that this end has left the owed operations unexecuted. */
+  boolean isRefusedBy(Failure end) {
+    return end.code() == Code.PERMISSION_DENIED || end.code() == Code.UNAUTHENTICATED
+        || !answered && Verdict.of(end).repeat() == Verdict.Repeat.EACH_ENDPOINT;
+  }
+
   @Override
   public void connected() {
     exchange.request(Integer.MAX_VALUE);
@@ -55,6 +62,9 @@ final class PipelineStream implements Exchange.Observer<KvProto.PipelineResponse
 
   @Override
   public void ended(Failure failure) {
-    queue.update(() -> queue.broken(this, failure == null ? Failure.CUT_SHORT : failure));
+    Failure end = failure == null ? Failure.CUT_SHORT : failure;
+    // The refusal of one message says nothing about the operations of those before it.
+    boolean invalid = end.reason() == Reason.INVALID_ARGUMENT;
+    queue.update(() -> queue.broken(this, invalid ? Failure.bare(end.code(), end.message()) : end));
   }
 }

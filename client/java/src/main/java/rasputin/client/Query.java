@@ -38,7 +38,7 @@ public final class Query {
 
   /** Counts only cells that begin before this time. */
   public Query to(Instant time) {
-    long millis = Limits.positive("the time since 1970", Limits.epochMillis(time));
+    long millis = Limits.positive("the time since 1970", Limits.epochMillisRoundedUp(time));
     return new Query(request.toBuilder().setToMs(millis));
   }
 
@@ -57,6 +57,11 @@ public final class Query {
   /** Gives separate points to the series that differ in these labels. */
   public Query groupBy(String... labels) {
     return new Query(request.toBuilder().addAllGroupBy(List.of(labels)));
+  }
+
+  /** Includes the {@link Summary#buckets} of each point. */
+  public Query withBuckets() {
+    return new Query(request.toBuilder().setWithBuckets(true));
   }
 
   /** Reads the state at a version, which a snapshot must hold. */

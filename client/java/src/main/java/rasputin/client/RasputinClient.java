@@ -4,6 +4,7 @@ package rasputin.client;
 
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.InstantSource;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.Executor;
@@ -151,11 +152,16 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
      * @throws RasputinException.InvalidArgument There is no endpoint, or a file cannot be used.
      */
     public RasputinClient build() {
+      return build(InstantSource.system());
+    }
+
+    /** Tests pass a wall clock that they can move. */
+    RasputinClient build(InstantSource wallClock) {
       if (endpoints.isEmpty()) {
         throw Limits.invalid("a client needs at least one endpoint");
       }
       var credentials = new CredentialFiles(certsDir, tokenFile);
-      var cluster = new Cluster(endpoints, credentials, silenceTimeout, executor);
+      var cluster = new Cluster(endpoints, credentials, silenceTimeout, executor, wallClock);
       return new RasputinClient(new Caller(cluster, "", timeout, attemptTimeout));
     }
   }

@@ -89,7 +89,14 @@ final class Repeats {
   /** Notes how an attempt ended, without a decision. */
   void note(Failure failure, Route route, boolean mayBeExecuted) {
     last = failure;
-    if (write && mayBeExecuted) {
+    if (mayBeExecuted) {
+      noteWrite(route);
+    }
+  }
+
+  /** Notes that an attempt may have been executed, so that no other user repeats it [L-10]. */
+  void noteWrite(Route route) {
+    if (write) {
       writer = route.credentials();
     }
   }

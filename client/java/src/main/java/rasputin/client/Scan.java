@@ -26,7 +26,7 @@ public final class Scan extends Cursor<Entry> {
   /** This is null unless the scan keeps a snapshot readable. */
   private final Snapshot held;
   private final long at;
-  private long heldSince = System.nanoTime();
+  private Stopwatch sinceHeld;
   private long remaining;
   private Work<PageCall.Page<KvProto.ScanResponse>> page;
   private Failure refusal;
@@ -35,6 +35,7 @@ public final class Scan extends Cursor<Entry> {
     super(caller);
     this.request = request;
     this.held = held;
+    sinceHeld = caller.cluster().startStopwatch();
     at = request.getAt();
     remaining = request.getLimit();
   }
@@ -104,9 +105,8 @@ public final class Scan extends Cursor<Entry> {
     var next = request.setLimit(Math.min(remaining, request.getPageRowsMax())).build();
     Supplier<Work<PageCall.Page<KvProto.ScanResponse>>> call =
         () -> new PageCall<>(caller, SCAN, next, Scan::weight, PAGE_BYTES).start();
-    long now = System.nanoTime();
-    if (held != null && now - heldSince >= PROLONG_NANOS) {
-      heldSince = now;
+    if (held != null && sinceHeld.elapsedNanos() >= PROLONG_NANOS) {
+      sinceHeld = caller.cluster().startStopwatch();
       page = track(held.start(caller).then(version -> call.get()));
     } else {
       page = track(call.get());

@@ -44,7 +44,12 @@ public final class TimeseriesCollection {
 
   /** Records up to 1,024 measurements, each once. Those that are refused are in the result. */
   public RecordResult record(List<Measurement> measurements) {
-    return caller.await(() -> startRecord(measurements));
+    return record(measurements, RecordOptions.defaults());
+  }
+
+  /** Records up to 1,024 measurements, each once. Those that are refused are in the result. */
+  public RecordResult record(List<Measurement> measurements, RecordOptions options) {
+    return caller.await(() -> startRecord(measurements, options));
   }
 
   /** Returns the points that have values, ordered by group and then by time. */
@@ -54,8 +59,23 @@ public final class TimeseriesCollection {
 
   /** Reads the stored cells of the metrics whose names begin with a prefix. */
   public Cursor<Cell> scan(String metricPrefix) {
+    return startScan(metricPrefix, 0);
+  }
+
+  /** Reads those cells as they were at a version, so that no roll-up can move any past the scan. */
+  public Cursor<Cell> scan(String metricPrefix, long at) {
+    return startScan(metricPrefix, Limits.positive("the version", at));
+  }
+
+  /** Counts the series of the metrics whose names begin with a prefix. */
+  public MetricList listMetrics(String prefix) {
+    return caller.await(() -> startList(prefix));
+  }
+
+  private Cursor<Cell> startScan(String metricPrefix, long at) {
     var request = SeriesProto.ScanRequest.newBuilder()
         .setCollection(caller.collection())
+        .setAt(at)
         .setPrefix(metricPrefix);
     Function<ByteString, Work<SeriesProto.ScanResponse>> from =
         token -> caller.read(SCAN, request.setPageToken(token).build(), Function.identity());
@@ -64,13 +84,8 @@ public final class TimeseriesCollection {
         page -> page.getNextPageToken().isEmpty() ? null : from.apply(page.getNextPageToken()));
   }
 
-  /** Counts the series of the metrics whose names begin with a prefix. */
-  public MetricList listMetrics(String prefix) {
-    return caller.await(() -> startList(prefix));
-  }
-
-  private Work<RecordResult> startRecord(List<Measurement> measurements) {
-    var request = SeriesProto.RecordRequest.newBuilder().setCollection(caller.collection());
+  private Work<RecordResult> startRecord(List<Measurement> measurements, RecordOptions options) {
+    var request = options.request.toBuilder().setCollection(caller.collection());
     measurements.forEach(measurement -> request.addCells(measurement.cell));
     return caller.write(RECORD, id -> request.setRequestId(id).build(), RecordResult::of);
   }
@@ -102,7 +117,13 @@ public final class TimeseriesCollection {
 
     /** Starts {@link TimeseriesCollection#record(List)}. */
     public CompletableFuture<RecordResult> record(List<Measurement> measurements) {
-      return caller.async(() -> startRecord(measurements));
+      return record(measurements, RecordOptions.defaults());
+    }
+
+    /** Starts {@link TimeseriesCollection#record(List, RecordOptions)}. */
+    public CompletableFuture<RecordResult> record(
+        List<Measurement> measurements, RecordOptions options) {
+      return caller.async(() -> startRecord(measurements, options));
     }
 
     /** Starts {@link TimeseriesCollection#query}. */

@@ -7,6 +7,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
@@ -16,6 +17,7 @@ import java.util.stream.Stream;
 final class TransactionRun {
   /** A longer pause would leave a busy key to those who have just won it. */
   private static final long PAUSE_NANOS_MAX = TimeUnit.MILLISECONDS.toNanos(64);
+  private static final int CAUSES_MAX = 100;
 
   private final Caller caller;
   private final Map<String, NavigableMap<Bytes, Operation<?>>> writes = new TreeMap<>();
@@ -41,7 +43,7 @@ final class TransactionRun {
         result = body.run(new Transaction(run, caller));
         returned = true;
       } catch (Exception e) {
-        if (e instanceof RasputinException.OutcomeUnknown || !run.readsAreOutOfDate()) {
+        if (forbidsAnotherRun(e) || !run.readsAreOutOfDate()) {
           throw e;
         }
       } finally {
@@ -86,6 +88,14 @@ final class TransactionRun {
     if (ended) {
       throw new IllegalStateException("a transaction cannot be used after its function has ended");
     }
+  }
+
+  /** An unknown outcome or an interrupt counts even if a future or the user has wrapped it. */
+  private static boolean forbidsAnotherRun(Throwable error) {
+    // The limit guards against causes that form a circle.
+    return Stream.iterate(error, Objects::nonNull, Throwable::getCause).limit(CAUSES_MAX).anyMatch(
+        link -> link instanceof RasputinException.OutcomeUnknown
+            || link instanceof InterruptedException);
   }
 
   /** If the cluster cannot tell, the function's own error is the more useful one. */

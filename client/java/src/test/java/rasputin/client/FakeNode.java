@@ -29,6 +29,7 @@ import java.util.function.BiConsumer;
 import java.util.function.Function;
 import java.util.logging.Level;
 import java.util.logging.Logger;
+import rasputin.client.internal.StatusProto;
 
 /** Calls without a handler get no answer. */
 final class FakeNode implements AutoCloseable {
@@ -84,6 +85,15 @@ final class FakeNode implements AutoCloseable {
       call.sendMessage(answer.apply(request));
       call.close(Status.OK, new Metadata());
     });
+  }
+
+  /** Ends a call as a node does, with a reason in its trailers. */
+  static void refuse(ServerCall<?, ?> call, Code code, Reason reason) {
+    var detail = Any.pack(Failure.of(code, reason, "").detail());
+    Metadata trailers = new Metadata();
+    trailers.put(Metadata.Key.of("grpc-status-details-bin", Metadata.BINARY_BYTE_MARSHALLER),
+        StatusProto.Status.newBuilder().addDetails(detail).build().toByteArray());
+    call.close(Status.fromCodeValue(code.ordinal()), trailers);
   }
 
   @Override

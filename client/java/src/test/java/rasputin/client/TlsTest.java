@@ -3,6 +3,7 @@
 package rasputin.client;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -18,6 +19,7 @@ import java.security.PublicKey;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -70,26 +72,56 @@ class TlsTest {
         InvalidKeyException.class, () -> Pem.privateKey(read("tls.key"), other.getPublic()));
   }
 
+  @Test
+  void aBatchThatHasWrittenIsNotRepeatedWithAnotherToken() throws IOException {
+    Failure refusal = Failure.of(Code.UNAUTHENTICATED, Reason.UNAUTHENTICATED, "");
+    var answer = KvProto.BatchResponse.newBuilder();
+    answer.addResultsBuilder().getSetBuilder().setVersion(1);
+    answer.addResultsBuilder().getErrorBuilder()
+        .setCode(refusal.code().ordinal()).setDetail(refusal.detail());
+    Path next = Files.writeString(folder.resolve("next"), "another");
+    try (FakeNode node = serverNamed("IP:127.0.0.1," + NODE);
+        RasputinClient client = connect(node)) {
+      node.unary("KvService/Batch", KvProto.BatchRequest.parser(), request -> {
+        next.toFile().renameTo(folder.resolve("token").toFile());
+        // The client reads its files at most once in a millisecond.
+        LockSupport.parkNanos(Duration.ofMillis(5).toNanos());
+        return answer.build();
+      });
+      Results results = client.batch(List.of(Operation.set("a", "1"), Operation.set("b", "2")));
+      assertEquals(1, node.requests.availablePermits());
+      assertEquals(new SetResult(1, false), results.get(0));
+      assertInstanceOf(RasputinException.AccessDenied.class, results.error(1).orElseThrow());
+    }
+  }
+
   private void checkDistrusted(String names) {
     openssl("version");
     var error = assertThrows(RasputinException.Unavailable.class, () -> getFromServerNamed(names));
     assertTrue(error.getMessage().contains("TLS handshake"), error.getMessage());
   }
 
-  /** The server's certificate is its own authority. */
   private Optional<Entry> getFromServerNamed(String names) throws IOException {
-    openssl("req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=server"
-        + " -keyout server.key -out ca.crt -addext subjectAltName=" + names);
-    Path token = Files.writeString(folder.resolve("token"), "secret\n");
-    var credentials = TlsServerCredentials.create(
-        folder.resolve("ca.crt").toFile(), folder.resolve("server.key").toFile());
-    try (FakeNode node = new FakeNode(credentials);
-        RasputinClient client = RasputinClient.builder().endpoints(node.address())
-            .timeout(Duration.ofMinutes(5)).certsDir(folder).tokenFile(token).build()) {
+    try (FakeNode node = serverNamed(names); RasputinClient client = connect(node)) {
       node.unary("KvService/Get", KvProto.GetRequest.parser(),
           request -> KvProto.GetResponse.getDefaultInstance());
       return client.get("k");
     }
+  }
+
+  /** The server's certificate is its own authority. */
+  private FakeNode serverNamed(String names) throws IOException {
+    openssl("req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=server"
+        + " -keyout server.key -out ca.crt -addext subjectAltName=" + names);
+    return new FakeNode(TlsServerCredentials.create(
+        folder.resolve("ca.crt").toFile(), folder.resolve("server.key").toFile()));
+  }
+
+  private RasputinClient connect(FakeNode node) throws IOException {
+    Path token = Files.writeString(folder.resolve("token"), "secret\n");
+    Duration patience = Duration.ofMinutes(5);
+    return RasputinClient.builder().endpoints(node.address())
+        .timeout(patience).attemptTimeout(patience).certsDir(folder).tokenFile(token).build();
   }
 
   private Bytes read(String name) throws IOException {
