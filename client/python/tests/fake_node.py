@@ -86,6 +86,7 @@ _ANSWERS: dict[protocol.Method, Any] = {
     protocol.LEASE_KEEP_ALIVE: _always(ttl_ms=60000),
     protocol.LEASE_REVOKE: _always(),
     protocol.OBJECT_GET: _download,
+    protocol.OBJECT_PUT: _always(success=True),
     protocol.UPLOAD_BEGIN: _always(upload_id=1, piece_bytes=_MIB, prolong_every_ms=1000),
     protocol.UPLOAD_PIECE: _always(),
     protocol.UPLOAD_PUBLISH: _always(result={"success": True}),

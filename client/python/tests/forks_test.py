@@ -64,3 +64,28 @@ def test_a_child_of_a_user_of_asyncio_fails_at_once(run_program):
         assert os.waitpid(child, 0)[1] == 0
         asyncio.run(main())
     """)
+
+
+def test_a_fork_may_meet_the_opening_of_the_first_channel(run_program):
+    run_program("""
+        import os, signal, threading, time, rasputin
+        from rasputin import _channels, _forks
+        open_channel, opening = _channels.open_channel, threading.Event()
+
+        def open_slowly(*arguments):
+            _channels.open_channel = open_channel
+            opening.set()
+            time.sleep(0.3)
+            return open_channel(*arguments)
+
+        _channels.open_channel = open_slowly
+        client = rasputin.Client(ENDPOINT)
+        first_call = threading.Thread(target=client.get, args=["key"])
+        first_call.start()
+        opening.wait()
+        if (child := os.fork()) == 0:
+            signal.alarm(30)
+            os._exit(bool(_forks.connections) or not client.get("key"))
+        assert os.waitpid(child, 0)[1] == 0
+        first_call.join()
+    """)

@@ -2,9 +2,13 @@
 
 import datetime
 import math
-from typing import Protocol
+import operator
+from collections.abc import Iterable
+from typing import Protocol, TypeVar
 
 from rasputin.errors import InvalidArgumentError
+
+T = TypeVar("T")
 
 KEY_BYTES_MAX = 8 << 10
 VALUE_BYTES_MAX = 4 << 20
@@ -46,6 +50,13 @@ def as_bytes(data: Data) -> bytes:
     raise TypeError(f"expected str or bytes, not {type(data).__name__}")
 
 
+def listed(name: str, items: Iterable[T]) -> list[T]:
+    """Returns a list. Text and bytes are refused, because Python would take them apart."""
+    if isinstance(items, str | bytes | bytearray | memoryview):
+        raise TypeError(f"{name} must be a list, also if there is only one")
+    return list(items)
+
+
 def too_large(what: str, size: int, limit: int) -> InvalidArgumentError:
     """Returns the error that names a size and its limit."""
     return InvalidArgumentError(f"the {what} has {size} bytes, but the limit is {limit} bytes")
@@ -83,16 +94,20 @@ def key_after(present: bytes) -> bytes:
 def interval(prefix: Data | None, start: Data | None, end: Data | None) -> tuple[bytes, bytes]:
     """Returns the bounds of the keys that have the prefix and lie from start to before end."""
     stem, first, last = (b"" if part is None else as_bytes(part) for part in (prefix, start, end))
+    if end is not None and not last:
+        raise InvalidArgumentError("end is empty, and no key lies before that; None means no end")
     for part in (stem, first, last):
         if len(part) > KEY_BYTES_MAX:
             raise too_large("key", len(part), KEY_BYTES_MAX)
     return max(stem, first), min(filter(None, (prefix_end(stem), last)), default=b"")
 
 
-def number(name: str, given: int | None, *, least: int = 0, bits: int = 64) -> int:
-    """Returns a number of the API, in which 0 stands for None."""
-    if given is None:
-        return 0
+def number(name: str, given: int, *, least: int = 0, bits: int = 64) -> int:
+    """Returns a number of the API. None is refused, because protobuf would send 0 for it."""
+    try:
+        given = operator.index(given)
+    except TypeError:
+        raise TypeError(f"{name} must be an integer, not {type(given).__name__}") from None
     if not least <= given < 1 << bits:
         raise InvalidArgumentError(f"{name} is {given}, but must be {least} to {(1 << bits) - 1}")
     return given

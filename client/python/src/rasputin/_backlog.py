@@ -147,15 +147,18 @@ class Backlog:
 
     def take_failure(self, failure: Failure, *, renewed: bool, connected: bool) -> None:
         """Notes that the stream broke, or that none could be opened."""
+        of_writes = failure
         if connected:
+            of_writes = _failure.of_pipeline(failure)
             affected = list(self.sent.values())
             self.sent.clear()
         else:
             affected = [*self._ready, *self._unnumbered]
         again = [
-            operation
-            for operation in affected
-            if not operation.done and self._wait_after(operation, failure, renewed) is not None
+            one
+            for one in affected
+            if not one.done
+            and self._wait_after(one, of_writes if one.write else failure, renewed) is not None
         ]
         if connected:
             self._ready.extendleft(reversed(again))

@@ -65,6 +65,8 @@ class CredentialFiles:
     """The newest credentials that can be used."""
 
     def __init__(self, certs_dir: Path | None, token_file: Path | None) -> None:
+        if certs_dir == "":
+            raise InvalidArgumentError("certs_dir is empty; name a folder, or pass None for no TLS")
         if token_file is not None and certs_dir is None:
             raise InvalidArgumentError("token_file needs certs_dir, as a token is only sent by TLS")
         self._folder = None if certs_dir is None else pathlib.Path(certs_dir).absolute()

@@ -184,6 +184,17 @@ def of_operation(error: _protocol.Message) -> Failure:
     return Failure(error.code, error.message, error.detail if error.HasField("detail") else None)
 
 
+def of_pipeline(failure: Failure) -> Failure:
+    """Returns what the end of a pipeline's stream means for its open writes [L-11]."""
+    turned_away = failure.verdict == _STRANGER or failure.code is Code.PERMISSION_DENIED
+    if failure.verdict.unknown or turned_away or isinstance(failure, NoConnection | Interrupted):
+        return failure
+    # The reason concerns the stream, and the node may have executed earlier messages.
+    lost = Failure(Code.UNKNOWN, failure.message)
+    lost.verdict, lost.retry_after = failure.verdict._replace(unknown=True), failure.retry_after
+    return lost
+
+
 def of_rpc(error: Any) -> Failure:
     """Returns the failure that a grpc.RpcError stands for."""
     code = error.code().value[0]

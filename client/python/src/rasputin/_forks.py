@@ -50,6 +50,7 @@ heirlooms: list[object] = []
 asyncio_was_used = False
 _spoiled = False
 _started = False
+_forking = False
 closed_at = 0.0
 
 
@@ -78,9 +79,8 @@ def opening() -> Iterator[None]:
             for name in names:
                 del os.environ[name]
         # The hook that is registered last runs first, and this one must precede those of gRPC.
-        os.register_at_fork(
-            before=_before, after_in_parent=lock.release, after_in_child=lock.release
-        )
+        # A fork that already waits for the lock misses it, so it is also registered at import.
+        os.register_at_fork(before=_before)
         _started = True
 
 
@@ -92,7 +92,13 @@ def await_calls(open_ones: Sequence[_Connection], seconds: float) -> None:
 
 
 def _before() -> None:
+    """Takes the lock once for each fork, although it may run twice."""
+    global _forking
     lock.acquire()
+    if _forking:
+        lock.release()
+        return
+    _forking = True
     open_ones = list(connections)
     await_calls(open_ones, _GRACE_SECONDS)
     for connection in open_ones:
@@ -100,13 +106,19 @@ def _before() -> None:
     time.sleep(max(0.0, closed_at + _SHUTDOWN_SECONDS - time.monotonic()))
 
 
+def _after() -> None:
+    global _forking
+    _forking = False
+    lock.release()
+
+
 def _in_child() -> None:
     global _spoiled
-    lock.release()
+    _after()
     _spoiled = asyncio_was_used
     for client in list(clients):
         client.start_afresh()
 
 
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(before=lock.acquire, after_in_parent=lock.release, after_in_child=_in_child)
+    os.register_at_fork(before=_before, after_in_parent=_after, after_in_child=_in_child)

@@ -150,7 +150,7 @@ def position_fields(position: SetPosition) -> Fields:
         "partition": arguments.partition(position.partition),
         "group": position.group,
         "next_offset": arguments.number("next_offset", position.next_offset),
-        "claim": arguments.number("claim", position.claim),
+        "claim": arguments.number("claim", position.claim or 0),
     }
     if position.expected_offset is not None:
         fields["expected_offset"] = arguments.number("expected_offset", position.expected_offset)

@@ -32,7 +32,7 @@ def cell_fields(measurement: Measurement) -> Fields:
         "metric": measurement.metric,
         "labels": dict(measurement.labels),
         "time_ms": arguments.time_ms("time", measurement.time),
-        "values": measurement.values,
+        "values": arguments.listed("values", measurement.values),
     }
     if (given := measurement.histogram) is not None:
         buckets = sorted(given.buckets)

@@ -132,7 +132,7 @@ class KeyCalls:
             collection=collection, start=first, end=last, keys_only=keys_only
         )
         messages.set_read_options(request, at, staleness, read_index, at_least_version)
-        arguments.number("limit", limit)
+        arguments.number("limit", limit or 0)
         rows = min(arguments.number("page_size", page_size, least=1), PAGE_ROWS_MAX)
         seconds = self._caller.seconds(timeout)
         return Scan(

@@ -97,9 +97,14 @@ class Pump:
 
     def _start(self) -> None:
         self._started = True
-        self.scope.start(self._run_streams, "pipeline")
-        self.scope.start(self._run_clock, "pipeline-clock")
-        self.scope.at_end(self._wake_all)
+        try:
+            self.scope.at_end(self._wake_all)
+            self.scope.start(self._run_streams, "pipeline")
+            self.scope.start(self._run_clock, "pipeline-clock")
+        except BaseException:
+            # Without both workers, operations would wait for ever.
+            self.scope.end()
+            raise
 
     def _wake_all(self) -> None:
         with self._lock:

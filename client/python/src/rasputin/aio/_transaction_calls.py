@@ -33,7 +33,8 @@ class TransactionCalls:
         If others change what it has read, the function runs again, so it must have no other
         effects. No run begins after the timeout; `ConflictError` is raised instead. Each read and
         the commit may take the timeout by themselves. If the function raises an error, nothing is
-        written and the error comes out.
+        written and the error comes out. If its reads cannot be checked then, the error of that
+        check comes out instead.
         """
         return await run(self._caller, function, self._caller.seconds(timeout))
 

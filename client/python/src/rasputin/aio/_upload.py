@@ -5,6 +5,7 @@ object.
 """
 
 import contextlib
+import io
 from collections.abc import AsyncIterator
 
 import google_crc32c
@@ -16,7 +17,7 @@ from rasputin._protocol import Message, Method
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._caller import Caller
 from rasputin.aio._scope import Scope
-from rasputin.errors import RasputinError
+from rasputin.errors import InvalidArgumentError, RasputinError
 
 _SMALL_BYTES_MAX = 1 << 20
 _PIECES_UNDER_WAY = 4
@@ -27,7 +28,7 @@ _ABORT_SECONDS = 1.0
 class _Reader:
     """Cuts the chunks of a source into parts of given sizes."""
 
-    def __init__(self, chunks: AsyncIterator[bytes]) -> None:
+    def __init__(self, chunks: AsyncIterator[bytes | None]) -> None:
         self._chunks = chunks
         self._rest = memoryview(b"")
 
@@ -39,6 +40,8 @@ class _Reader:
                 chunk = await anext(self._chunks, self)
                 if isinstance(chunk, _Reader):
                     break
+                if chunk is None:
+                    raise BlockingIOError("the source has no bytes now; pass one that blocks")
                 self._rest = memoryview(arguments.as_bytes(chunk))
             wanted = size - len(data)
             data += self._rest[:wanted]
@@ -46,12 +49,25 @@ class _Reader:
         return bytes(data)
 
 
+def _was_used(source: object) -> bool:
+    """Tells whether a file has left its beginning, or a generator has ended."""
+    if isinstance(source, io.IOBase):
+        with contextlib.suppress(OSError):
+            return source.tell() > 0
+    return any(getattr(source, frame, True) is None for frame in ("gi_frame", "ag_frame"))
+
+
 async def put(caller: Caller, request: Message, source: object, timeout: float) -> Message:
     """Writes the object of a PutRequest without data, and returns the PutResponse."""
     if isinstance(source, str | bytes | bytearray | memoryview):
         source = [source]
+    was_used = _was_used(source)
     reader = _Reader(runtime.chunks_of(source, _SMALL_BYTES_MAX))
     head = await reader.read(_SMALL_BYTES_MAX + 1)
+    if was_used and not head:
+        raise InvalidArgumentError(
+            'the source is already at its end; seek to its start, or pass b"" for an empty object'
+        )
     if len(head) > _SMALL_BYTES_MAX:
         return await _Upload(caller, request, timeout).run(head, reader)
     request.data, request.size, request.crc32c = head, len(head), google_crc32c.value(head)

@@ -15,8 +15,9 @@ class Cursor(Generic[T]):
     """An iterator that holds calls to the cluster. It serves one reader at a time.
 
     It begins with the first item that is asked for, or when it is entered as a context manager.
-    Leaving the block, closing the cursor or dropping it ends its calls. A wait for an item can be
-    cancelled, and the cursor goes on from there when it is asked again. An error ends it.
+    Leaving the block, closing the cursor or dropping it ends its calls. If a task is cancelled
+    while it waits for an item, the cursor goes on from there when it is asked again. An error ends
+    it. After a `KeyboardInterrupt` during a wait, it raises `ClosedError`.
     """
 
     def __init__(self, scope: Scope, fetch: Callable[[], Awaitable[Iterable[T] | None]]) -> None:
@@ -34,7 +35,12 @@ class Cursor(Generic[T]):
         while not self._items or self._scope.ended:
             if self._finished:
                 raise StopAsyncIteration
-            await self._fill()
+            try:
+                await self._fill()
+            except (KeyboardInterrupt, SystemExit):
+                # These arrive between any two steps, so items may have been lost on their way.
+                self._scope.end()
+                raise
         return self._items.popleft()
 
     async def _fill(self) -> None:

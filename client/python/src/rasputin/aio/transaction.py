@@ -18,7 +18,6 @@ from rasputin.errors import (
     FailedPreconditionError,
     InvalidArgumentError,
     OutcomeUnknownError,
-    RasputinError,
 )
 from rasputin.operations import Compare, CompareInterval, SetPosition
 from rasputin.results import Entry
@@ -196,10 +195,7 @@ class Transaction:
         if not self._reads:
             return False
         request = protocol.COMMIT.request(comparisons=self._reads)
-        try:
-            return not (await send_commit(self._caller, request, self._timeout)).success
-        except RasputinError:
-            return False
+        return not (await send_commit(self._caller, request, self._timeout)).success
 
 
 async def run(caller: Caller, function: Callable[[Transaction], Awaitable[T]], timeout: float) -> T:

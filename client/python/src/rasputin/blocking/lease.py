@@ -66,7 +66,12 @@ class Lease:
         self._ttl = ttl_ms / 1000
         self._renewed = sent
         self._scope = Scope(caller.scope)
-        self._scope.start(self._keep_alive, "lease")
+        try:
+            self._scope.start(self._keep_alive, "lease")
+        except BaseException:
+            # The user never gets this lease, and so could never stop its renewals.
+            self._scope.end()
+            raise
 
     @property
     def id(self) -> int:

@@ -42,7 +42,13 @@ def _record_fields(record: NewRecord | Data) -> messages.Fields:
     as_bytes = arguments.as_bytes
     if not isinstance(record, NewRecord):
         return {"value": as_bytes(record)}
-    headers = [{"name": as_bytes(name), "value": as_bytes(value)} for name, value in record.headers]
+    headers = []
+    for header in record.headers:
+        # Python would also take a name of two letters for a pair.
+        if not isinstance(header, tuple | list):
+            raise TypeError("headers must be pairs of a name and a value, such as a dict's items()")
+        name, value = header
+        headers.append({"name": as_bytes(name), "value": as_bytes(value)})
     return {"key": as_bytes(record.key), "value": as_bytes(record.value), "headers": headers}
 
 
@@ -76,12 +82,10 @@ class Logs:
             quorum: Rules out an early answer.
             timeout: Replaces the client's timeout.
         """
-        if isinstance(records, str | bytes):
-            raise TypeError("records must be a list, also if there is only one")
         request = self._request(
             protocol.LOG_APPEND,
             stream,
-            records=[_record_fields(record) for record in records],
+            records=[_record_fields(record) for record in arguments.listed("records", records)],
             time_ms=arguments.time_ms("time", time),
             durability=protocol.DURABILITY_QUORUM if quorum else 0,
         )
@@ -127,7 +131,7 @@ class Logs:
         request = self._request(
             protocol.LOG_READ, stream, partition, follow=follow, skip_trimmed=skip_trimmed
         )
-        request.limit = arguments.number("limit", limit)
+        request.limit = arguments.number("limit", limit or 0)
         if from_offset is not None:
             request.from_offset = arguments.number("from_offset", from_offset)
         elif from_time is not None:
@@ -270,7 +274,7 @@ class Logs:
         self._caller.write(protocol.LOG_RELEASE, request, timeout)
 
     def _request(self, method: Method, stream: Data, partition: int = 0, **fields: Any) -> Message:
-        if partition:
+        if partition != 0:
             fields["partition"] = arguments.partition(partition)
         name = arguments.as_bytes(stream)
         return method.request(collection=self._collection, stream=name, **fields)

@@ -47,7 +47,8 @@ class Objects:
         Args:
             name: The name, of up to 1 KiB.
             data: The bytes, a binary file, or an iterable of bytes. An error of the file or the
-                iterable comes out unchanged, and nothing is written.
+                iterable comes out unchanged, and nothing is written. A file or generator that was
+                already read to its end is refused.
             content_type: The kind of content, such as "image/png".
             metadata: Any further texts.
             expected_version: Writes only if the object has this version.
@@ -106,7 +107,9 @@ class Objects:
             for chunk in chunks:
                 while chunk:
                     taken = runtime.write(into, chunk)
-                    # A file without a buffer may take only a part.
+                    # A file without a buffer may take only a part, or nothing.
+                    if not taken and isinstance(into, io.RawIOBase):
+                        raise BlockingIOError("the file takes no bytes now; pass one that blocks")
                     chunk = chunk[taken:] if type(taken) is int and taken > 0 else b""
         return download.info
 
@@ -171,6 +174,6 @@ class Objects:
     ) -> Download:
         request = self._request(protocol.OBJECT_GET, name)
         request.offset = arguments.number("offset", offset)
-        arguments.number("length", length)
+        arguments.number("length", length or 0)
         messages.set_read_options(request, at, None, read_index, None)
         return Download(self._caller, request, length, self._caller.seconds(timeout))

@@ -19,7 +19,6 @@ from rasputin.errors import (
     FailedPreconditionError,
     InvalidArgumentError,
     OutcomeUnknownError,
-    RasputinError,
 )
 from rasputin.operations import Compare, CompareInterval, SetPosition
 from rasputin.results import Entry
@@ -195,10 +194,7 @@ class Transaction:
         if not self._reads:
             return False
         request = protocol.COMMIT.request(comparisons=self._reads)
-        try:
-            return not (send_commit(self._caller, request, self._timeout)).success
-        except RasputinError:
-            return False
+        return not (send_commit(self._caller, request, self._timeout)).success
 
 
 def run(caller: Caller, function: Callable[[Transaction], T], timeout: float) -> T:

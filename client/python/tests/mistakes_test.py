@@ -1,0 +1,133 @@
+"""Tests that usual mistakes and interruptions lose nothing silently."""
+
+import io
+import os
+import threading
+
+import pytest
+
+import rasputin
+from rasputin.blocking import _runtime
+
+
+@pytest.fixture
+def client(endpoint):
+    with rasputin.Client(endpoint) as client:
+        yield client
+
+
+def interrupt_after_start(monkeypatch, name):
+    """Lets Ctrl-C arrive while the library starts this worker. Returns the started workers."""
+    start, workers = _runtime.start, []
+
+    def interrupted(function, given):
+        workers.append(start(function, given))
+        if given == name:
+            raise KeyboardInterrupt
+        return workers[-1]
+
+    monkeypatch.setattr(_runtime, "start", interrupted)
+    return workers
+
+
+@pytest.mark.parametrize(
+    "call",
+    [
+        lambda logs: logs.read("stream", partition=None),
+        lambda logs: logs.trim("stream", 5, partition=None),
+        lambda logs: logs.trim("stream", None),
+        lambda logs: logs.claim("stream", "group", 7, partition=None),
+        lambda logs: logs.set_position("stream", "group", 5, partition=None),
+        lambda logs: logs.set_position("stream", "group", None),
+    ],
+)
+def test_none_is_not_zero(client, call):
+    with pytest.raises(TypeError, match="must be an integer"):
+        call(client.logs("events"))
+
+
+def test_an_empty_end_does_not_widen_an_interval(client):
+    with pytest.raises(ValueError, match="end is empty"):
+        client.scan(start="a", end="")
+
+
+def test_an_empty_certs_dir_is_not_the_working_directory():
+    with pytest.raises(ValueError, match="certs_dir is empty"):
+        rasputin.Client("127.0.0.1", certs_dir="")
+
+
+@pytest.mark.parametrize("headers", [{"id": "7"}, ("id", "42")])
+def test_a_name_is_not_taken_for_a_header(client, headers):
+    with pytest.raises(TypeError, match="pairs"):
+        client.logs("events").append("stream", [rasputin.NewRecord("value", headers=headers)])
+
+
+@pytest.mark.parametrize("data", ["12", b"12", bytearray(b"12"), memoryview(b"12")])
+def test_bytes_are_not_taken_for_a_list(client, data):
+    with pytest.raises(TypeError, match="must be a list"):
+        client.logs("events").append("stream", data)
+    with pytest.raises(TypeError, match="must be a list"):
+        client.timeseries("metrics").record([rasputin.Measurement("latency", data)])
+
+
+def test_a_consumed_source_stores_no_empty_object(client):
+    file, chunks = io.BytesIO(), (chunk for chunk in [b"data"])
+    file.writelines(chunks)
+    for source in (file, chunks):
+        with pytest.raises(ValueError, match="already at its end"):
+            client.objects("files").put("name", source)
+
+
+def test_an_empty_source_stores_an_empty_object(client):
+    for source in (b"", io.BytesIO(), (chunk for chunk in ())):
+        assert client.objects("files").put("name", source)
+
+
+def test_a_file_that_would_block_truncates_nothing(client):
+    ends = os.pipe()
+    for end in ends:
+        os.set_blocking(end, False)
+    with open(ends[0], "rb", buffering=0) as source, open(ends[1], "wb", buffering=0) as sink:
+        with pytest.raises(BlockingIOError):
+            client.objects("files").download("name", sink, length=1 << 20)
+        with pytest.raises(BlockingIOError):
+            client.objects("files").put("name", source)
+
+
+def test_reads_that_cannot_be_checked_hide_the_error_of_the_function(client):
+    def function(transaction):
+        transaction.get("key")
+        raise LookupError
+
+    # The fake node knows no commits.
+    with pytest.raises(rasputin.RasputinError) as caught:
+        client.transaction(function)
+    assert caught.value.code is rasputin.Code.UNIMPLEMENTED
+
+
+def test_an_interrupted_scan_skips_no_page(client, monkeypatch):
+    scan = client.scan(page_size=10)
+    interrupt_after_start(monkeypatch, "rasputin-scan")
+    with pytest.raises(KeyboardInterrupt):
+        next(scan)
+    monkeypatch.undo()
+    with pytest.raises(rasputin.ClosedError):
+        next(scan)
+
+
+def test_an_interrupted_grant_is_not_renewed(client, monkeypatch):
+    workers = interrupt_after_start(monkeypatch, "rasputin-lease")
+    with pytest.raises(KeyboardInterrupt):
+        client.grant_lease(60)
+    assert workers[-1].ended.wait(5)
+
+
+def test_a_pipeline_that_is_interrupted_at_its_start_can_be_closed(endpoint, monkeypatch):
+    interrupt_after_start(monkeypatch, "rasputin-pipeline-clock")
+    pipeline = rasputin.Client(endpoint).pipeline()
+    with pytest.raises(KeyboardInterrupt):
+        pipeline.set("key", "")
+    closing = threading.Thread(target=pipeline.close, daemon=True)
+    closing.start()
+    closing.join(5)
+    assert not closing.is_alive()
