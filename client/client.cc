@@ -280,9 +280,10 @@ absl::StatusOr<kv::v1::BatchResponse> Client::Batch(kv::v1::BatchRequest request
   *request.mutable_request_id() = *id;
   BatchResults results(&request, repeats);
   // Whichever node gets it divides it over the ranges.
-  const absl::Status status = impl_->caller().Call(
-      {&request.collection(), &FirstKey(request), results.writes()},
-      [&](const Caller::Channel& channel, grpc::ClientContext* context) {
+  CallPlan plan{&request.collection(), &FirstKey(request), results.writes()};
+  plan.divisible = true;
+  const absl::Status status =
+      impl_->caller().Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
         kv::v1::BatchResponse answer;
         const grpc::Status sent = Stub(channel).Batch(context, request, &answer);
         return results.OnAttempt(sent, std::move(answer));

@@ -34,6 +34,9 @@ absl::Status AttemptJudge::UseToken(const std::string& token) {
         "an attempt got no answer, and is not repeated because the token has changed since; check "
         "whether it was executed");
   }
+  if (options_.mutation && options_.divisible && reached_ && token != token_) {
+    return UnmetConditionError("the token has changed between two attempts; send the batch again");
+  }
   token_ = token;
   return absl::OkStatus();
 }

@@ -28,6 +28,8 @@ struct JudgeOptions {
   RetryDuration time_min{};
   // Seeds the jitter of the waits between attempts.
   uint64_t seed = 0;
+  // A refused attempt may have executed a part of the call, as with a batch.
+  bool divisible = false;
 };
 
 class AttemptJudge {

@@ -82,6 +82,7 @@ class Attempts {
                                      std::chrono::nanoseconds time_min) {
     JudgeOptions judge;
     judge.mutation = options.mutation;
+    judge.divisible = options.divisible;
     judge.repeatable = options.repeatable;
     judge.nodes = nodes;
     judge.time_min = time_min;

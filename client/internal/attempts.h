@@ -39,6 +39,8 @@ struct AttemptOptions {
   uint64_t seed = 0;
   // It ends the call with CANCELLED, and may be null.
   const Cancellation* cancellation = nullptr;
+  // A refused attempt may have executed a part of the call, as with a batch.
+  bool divisible = false;
 };
 
 struct AttemptHooks {

@@ -78,6 +78,7 @@ absl::Status Caller::Call(const CallPlan& plan, const Attempt& attempt) const {
   if (options.attempt_time_max.count() != 0) options.attempt_time_max += plan.time_added;
   options.connect_time_max = options_->connect_time_max;
   options.mutation = plan.mutation;
+  options.divisible = plan.divisible;
   options.seed = shared_->seed.fetch_add(1);
   options.cancellation = cancellation.get();
   AttemptHooks hooks;

@@ -41,6 +41,8 @@ struct CallPlan {
   WaitOptions wait{};
   // The first attempt prefers this channel, and the call does not look its key up before that.
   const std::shared_ptr<grpc::Channel>* first_choice = nullptr;
+  // A refused attempt may have executed a part of the call, as with a batch.
+  bool divisible = false;
 };
 
 CallPlan PlanOfSnapshot(const ClientOptions& options);

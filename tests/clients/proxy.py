@@ -39,8 +39,8 @@ class Call:
         self.request = requests[0]
         self.arrived = time.monotonic()
         self.seconds_left = context.time_remaining()
+        self.token = dict(context.invocation_metadata()).get("authorization")
         self.ended = ended  # This event is set when the call has ended, also by its client.
-        self.answered = threading.Event()  # The first response has left.
         self._path, self._context = path, context
         self.response_type = PROTOS.message(self._method.output_type[1:])
 
@@ -78,12 +78,18 @@ class Script:
 
 
 class Node(grpc.GenericRpcHandler):
-    def __init__(self, upstream, script):
+    def __init__(self, upstream, script, certs_dir=None):
+        """With a node's `certs_dir` it speaks TLS, and takes any token."""
         self.upstream = upstream
         self._script = script
         self._server = grpc.server(concurrent.futures.ThreadPoolExecutor(64), [self],
                                    options=_OPTIONS)
-        self.relay = Relay(self._server.add_insecure_port("127.0.0.1:0"))
+        if certs_dir is None:
+            port = self._server.add_insecure_port("127.0.0.1:0")
+        else:
+            pair = [(certs_dir / name).read_bytes() for name in ("tls.key", "tls.crt")]
+            port = self._server.add_secure_port("127.0.0.1:0", grpc.ssl_server_credentials([pair]))
+        self.relay = Relay(port)
         self.address = self.relay.address
         self._server.start()
         self.relay.open()
@@ -109,9 +115,7 @@ class Node(grpc.GenericRpcHandler):
         try:
             for part in filter(None, parts):
                 call = Call(self, path, part, context, ended)
-                for response in self._script.take(call)(call):
-                    yield response
-                    call.answered.set()
+                yield from self._script.take(call)(call)
         except Refusal as refusal:
             if refusal.details:
                 context.set_trailing_metadata([("grpc-status-details-bin", refusal.details)])

@@ -69,6 +69,11 @@ class Scene:
         endpoints = [node.address for node in nodes or self.nodes]
         self.call("connect", **{"endpoints": endpoints, **_PATIENT, **options})
 
+    def add_secure_node(self):
+        self.nodes.append(proxy.Node(self.nodes[0].upstream, self._script,
+                                     self.servers.certs / "localhost"))
+        return self.nodes[-1]
+
     def node_in_use(self):
         """Makes a call, which also pays for the connection and for a slow start of the runtime."""
         self.call("get", key=self.prefix + b"probe", timeout_ms=_PATIENT["timeout_ms"])

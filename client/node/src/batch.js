@@ -45,8 +45,9 @@ class Slot {
     this.fail(result?.error ? Failure.ofOperation(result.error) : Failure.ofEarlyEnd());
   }
 
-  get unknown() {
-    return this.#unknown && this.response === undefined;
+  /** A write that has or may have succeeded keeps the batch with its user [L-10]. */
+  get maybeWritten() {
+    return this.response ? this.kind !== GET : this.#unknown;
   }
 
   /** @returns {api.Settled<unknown>} */
@@ -130,7 +131,7 @@ class Batch {
       for (const [index, slot] of this.#slots.entries()) {
         if (!slot.response) slot.take(results[index]);
       }
-      repeats.unknown = this.#slots.some((slot) => slot.unknown);
+      repeats.unknown = this.#slots.some((slot) => slot.maybeWritten);
       const failure = decisiveFailure(this.#slots);
       if (failure) throw failure;
     };

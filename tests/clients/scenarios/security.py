@@ -1,8 +1,9 @@
-"""TLS, certificates and tokens [L-10]. These scenarios call a real node without a proxy."""
+"""TLS, certificates and tokens [L-10]. Most of these scenarios call a real node directly."""
 
 import shutil
 import time
 
+from tests.clients import faults
 from tests.clients.driver import error_of, result_of
 from tests.clients.scene import same, scenario, until
 
@@ -62,6 +63,43 @@ def a_revoked_token_is_refused_and_not_shown(s):
     revoke(s, token)
     error = s.check_refused("UNAUTHENTICATED", connect(s, **with_token(s, token)))
     assert token[-20:] not in error.message + s.driver.complaints()
+
+
+def check_one_token(s, name, fault, op, **fields):
+    """Replaces the token during the first attempt. The new one could be another user's."""
+    def replace_token(token=new_token(s)):
+        with_token(s, token)
+        time.sleep(1.1)
+    files = {option: str(path) for option, path in with_token(s, new_token(s)).items()}
+    s.connect([s.add_secure_node()], **files)
+    s.on(name, faults.preceded(replace_token, fault))
+    answer = s.driver.ask(op, **fields)
+    assert len({call.token for call in s.calls(name)}) == 1, "it was repeated with the new token"
+    return answer
+
+
+@scenario
+def a_lost_write_is_not_repeated_with_another_token(s):
+    answer = check_one_token(s, "Kv/Set", faults.executed(faults.broken), "set", key=s.key,
+                             value=b"v")
+    assert "ok" in answer or s.check_unknown(answer)
+
+
+@scenario
+def a_lost_pipeline_is_not_repeated_with_another_token(s):
+    (answer,) = check_one_token(s, "Kv/Pipeline", faults.executed(faults.broken), "pipeline",
+                                operations=[dict(op="set", key=s.key, value=b"v")]).ok
+    assert "ok" in answer or s.check_unknown(answer)
+
+
+@scenario
+def a_half_done_batch_is_not_repeated_with_another_token(s):
+    fault = faults.answer(dict(results=[dict(set=dict(version=1)),
+                                        dict(error=faults.operation_error("NOT_LEADER"))]))
+    done, refused = check_one_token(s, "Kv/Batch", fault, "batch", operations=[
+        dict(op="set", key=s.prefix + name, value=b"v") for name in (b"a", b"b")]).ok
+    same(result_of(done).version, 1)
+    assert "ok" in refused or not refused.error.outcome_unknown, refused
 
 
 @scenario

@@ -62,6 +62,8 @@ module Rasputin
         else
           slot.succeeded = true
           slot.result = outcome
+          # Another user's repeat would execute this write again [L-10].
+          @attempts.maybe_written! unless slot.kind == :get
         end
       end
 
