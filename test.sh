@@ -1,6 +1,6 @@
 #!/bin/bash
 # Installs what is missing, builds everything and runs every test. Without a TARGET it also runs
-# the linters of tests/lint and the suite of the client libraries, tests/clients.
+# the linters of tests/lint and, with the plain compiler, the suite of the client libraries.
 #
 #   ./test.sh [--asan | --tsan | --clang] [--long [--ledger FILE]] [TARGET...]
 #
@@ -78,9 +78,11 @@ run() {  # NAME BAZEL_ARGUMENT...
 }
 
 run suite -- "${targets[@]}"
-if $lint; then
+if $lint && [[ ${#options[@]} -eq 0 ]]; then
   RASPUTIN_BIN=bazel-bin client/test.sh --events "$events/clients.steps" ||
     [[ -s "$events/clients.steps" ]] || echo "failed the clients' suite" >"$events/clients.steps"
+fi
+if $lint; then
   tests/lint/lint.py --events "$events/lint.steps" ||
     [[ -s "$events/lint.steps" ]] || echo "failed the linters did not run" >"$events/lint.steps"
 fi

@@ -31,7 +31,8 @@ use_go() {
   found="$(go env GOVERSION 2>/dev/null || true)"
   if [[ -n "$found" ]] && printf 'go%s\n%s\n' "$go_needed" "$found" | sort -CV; then
     return
-  elif command -v micromamba >/dev/null && programs="$(from_conda "$go_package")"; then
+  elif command -v micromamba >/dev/null; then
+    programs="$(from_conda "$go_package")" || exit 1
     unset GOROOT
     PATH="$programs:$PATH"
   else

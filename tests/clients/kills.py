@@ -144,19 +144,32 @@ def _follow(subject, driver, stop):
                 return
 
 
-def _disturb(cluster, subjects, kills):
+def _split(cluster, subjects, number):
+    """Cuts a range of each library that is in use, just behind one of its keys."""
+    for subject in subjects:
+        keys = [subject.prefix + b"count/transaction", *subject.keys]
+        cut = keys[number % len(keys)].decode() + "+%d" % (1000 - number)
+        for attempts_left in (2, 1, 0):
+            try:
+                clusters.run(cluster.client, "--endpoints", ",".join(cluster.endpoints), "range",
+                             "split", "--timeout=60s", cut)
+                break
+            except clusters.Failure:
+                if not attempts_left:
+                    raise
+
+
+def _disturb(cluster, subjects, kills, pool):
     for number in range(kills):
-        for subject in subjects:
-            # Each split cuts a range that is in use, just behind one of the keys.
-            keys = [subject.prefix + b"count/transaction", *subject.keys]
-            cut = keys[number % len(keys)].decode() + "+%d" % (1000 - number)
-            cluster.cli("range", "split", "--timeout=60s", cut)
+        splits = pool.submit(_split, cluster, subjects, number)
+        time.sleep(random.uniform(0, 0.3))
         # Every node leads some ranges and serves some clients, and each is killed in turn.
         node = number % len(cluster.nodes)
         cluster.kill(node)
         time.sleep(random.uniform(0.2, 2.5))
         cluster.start(node)
         until(lambda: clusters.read_page(cluster.http_ports[node], "/readyz"), "the node")
+        splits.result()
         time.sleep(1.5)
 
 
@@ -188,6 +201,7 @@ def run(drivers, kills):
             servers.programs(), folder, flags=["--autopilot=false"]))
         cluster.cli("collection", "create", "log", "--type=log")
         pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(64))
+        stack.callback(stop_work.set)
         work, following, first = {}, {}, {}
         for subject in subjects:
             started = [stack.enter_context(Driver(subject.language, subject.name))
@@ -201,7 +215,7 @@ def run(drivers, kills):
             following[subject] = pool.submit(_follow, subject, started[0], stop_following)
             work[subject] = [pool.submit(_work, subject, number, driver, stop_work)
                              for number, driver in enumerate(started[1:])]
-        _disturb(cluster, subjects, kills)
+        _disturb(cluster, subjects, kills, pool)
         stop_work.set()
         concurrent.futures.wait(sum(work.values(), []))
         stop_following.set()

@@ -19,7 +19,7 @@ for _file in sorted(pathlib.Path(__file__).with_name("scenarios").glob("*.py")):
 
 NOT_APPLICABLE = "-"
 # Scenarios mostly wait, so more drivers than cores can play at a time.
-_DRIVERS_AT_ONCE = 5
+_DRIVERS_AT_ONCE = 4
 
 
 def names(pattern=""):

@@ -8,7 +8,6 @@ from typing import NamedTuple
 
 import clusters
 
-UPLOAD_SECONDS = 4
 PARTITIONS = 4
 
 
@@ -40,7 +39,7 @@ def start():
             clusters.run(rasputin, "certs", "create", "--nodes=localhost+127.0.0.1", "--dir", one)
         clusters.run(rasputin, "certs", "user", "web", "--dir", certs)
         plain = stack.enter_context(clusters.Rasputin(programs(), folder, nodes=1, flags=[
-            f"--object-upload-seconds={UPLOAD_SECONDS}", "--autopilot=false"]))
+            "--object-upload-seconds=12", "--autopilot=false"]))
         secure = stack.enter_context(clusters.Rasputin(
             programs(), folder, nodes=1, flags=[f"--certs-dir={certs / 'localhost'}"]))
         plain.cli("collection", "create", "other")

@@ -14,6 +14,8 @@ from tests.clients import bench, install, kills, matrix, servers
 from tests.clients.languages import NAMES, ROOT, Language, StepFailed, ToolMissing, run
 
 _JOBS = int(os.environ.get("RASPUTIN_JOBS") or len(os.sched_getaffinity(0)))
+# Only a kill between a write and its answer exposes this variant, so a short run may miss it.
+_CONTROL = "variant-new-id-for-each-attempt"
 
 
 class Report:
@@ -52,17 +54,25 @@ class Report:
 
 
 def _drivers(languages, options):
-    return [(language, driver) for language in languages for driver in language.drivers
-            if re.search(options.driver, driver)]
+    chosen = [(language, driver) for language in languages for driver in language.drivers
+              if re.search(options.driver, driver)]
+    if not chosen:
+        sys.exit("--driver matches no driver; `run.sh prepare` of each language lists them")
+    return chosen
+
+
+def _packaged(languages):
+    """Leaves out the client that is built with Bazel, which also tests and lints it."""
+    return [language for language in languages if (language.library / "package.sh").exists()]
 
 
 def _lint(languages, _, report):
     report.attempt("descriptor files", run, ROOT / "client/generate.sh", "--check")
-    report.for_each(languages, "lint", lambda language: language.run("lint"))
+    report.for_each(_packaged(languages), "lint", lambda language: language.run("lint"))
 
 
 def _unit(languages, _, report):
-    report.for_each(languages, "unit", lambda language: language.run("unit"))
+    report.for_each(_packaged(languages), "unit", lambda language: language.run("unit"))
 
 
 def _scenarios(languages, options, report):
@@ -79,7 +89,7 @@ def _scenarios(languages, options, report):
             print(f"{driver} ({runtime}): {sum(not one[1] for one in played.values())} of "
                   f"{len(played)} scenarios in {sum(one[0] for one in played.values()):.0f} s",
                   flush=True)
-    if options.matrix and columns:
+    if options.matrix:
         print(matrix.table(columns))
 
 
@@ -87,6 +97,7 @@ def _variants(languages, _, report):
     for python in (language for language in languages if language.name == "python"):
         jobs = [("python", f"variant-{name}", [scenario])
                 for name, scenario in map(str.split, python.run("variants").splitlines())]
+        assert jobs, "run.sh names no variant"
         with servers.start() as running:
             for variant, runtime, outcomes in matrix.play(jobs, running):
                 ((scenario, (_, failure)),) = outcomes.items()
@@ -99,17 +110,22 @@ def _variants(languages, _, report):
 
 
 def _install(languages, _, report):
-    packaged = [language for language in languages if (language.library / "package.sh").exists()]
+    packaged = _packaged(languages)
     with install.Site() as site:
         report.for_each(packaged, "from a file, with all samples", site.from_file)
         report.for_each(packaged, "from git, with the first sample", site.from_git)
 
 
 def _kills(languages, options, report):
-    # Both runtimes of a language run the same code, so the newest one stands for them.
-    chosen = [one for one in _drivers(languages, options) if not one[1].endswith("-oldest")]
+    # The newest runtime stands for both. Java's oldest driver is the one that blocks.
+    chosen = [(language, driver) for language, driver in _drivers(languages, options)
+              if not driver.endswith("-oldest") or language.name == "java"]
+    chosen += [(language, _CONTROL) for language in languages if language.name == "python"]
     for driver, failure in kills.run(chosen, options.kills):
-        report.add(f"{driver} under {options.kills} kills and splits", failure)
+        if driver == _CONTROL:
+            print(f"control {driver}: " + (f"caught, {failure[:110]}" if failure else "not caught"))
+        else:
+            report.add(f"{driver} under {options.kills} kills and splits", failure)
 
 
 def _bench(languages, options, report):

@@ -19,12 +19,10 @@ case "${1:-} ${2:-}" in
     echo "driver c++"
     ;;
   "driver c++") exec "$cache/driver" ;;
-  "lint ") echo "tests/lint checks the C++ client." ;;
-  "unit ") echo "Bazel runs the tests of the C++ client: //client/..." ;;
   "bench prepare") build benchmark ;;
   "bench rasputin" | "bench etcd") exec "$cache/benchmark" "${@:2}" ;;
   *)
-    echo "usage: $0 prepare | driver c++ | lint | unit | bench prepare | bench SYSTEM ..." >&2
+    echo "usage: $0 prepare | driver c++ | bench prepare | bench SYSTEM ..." >&2
     exit 2
     ;;
 esac

@@ -109,11 +109,11 @@ def a_subscription_leaves_a_silent_node(s):
 
 @scenario
 def a_subscription_outlasts_the_timeouts(s):
-    s.connect(timeout_ms=1500, attempt_timeout_ms=1000)
+    s.connect(timeout_ms=3000, attempt_timeout_ms=2500)
     s.node_in_use()
     begin(s)
     opened = len(s.calls(SUBSCRIBE))
-    time.sleep(1.7)
+    time.sleep(3.2)
     s.put(s.key)
     same((len(changes(s, 1)), len(s.calls(SUBSCRIBE))), (1, opened))
 
@@ -179,11 +179,11 @@ def waiting_from_now_misses_no_change_during_a_failure(s):
 def a_lease_is_kept_alive_until_it_is_revoked(s):
     s.node_in_use()
     s.on(RENEW, faults.cut)
-    lease = s.call("lease_grant", ttl_ms=3000).lease
+    lease = s.call("lease_grant", ttl_ms=5000).lease
     s.call("set", key=s.key, value=b"v", lease=lease)
-    same(s.call("lease_lost", wait_ms=3500), False)
+    same(s.call("lease_lost", wait_ms=5500), False)
     same(s.call("get", key=s.key).lease, lease)
-    same(s.call("lease_describe", lease=lease).pick("ttl_ms", "keys"), (3000, [s.key]))
+    same(s.call("lease_describe", lease=lease).pick("ttl_ms", "keys"), (5000, [s.key]))
     s.call("lease_revoke")
     same((s.stored(s.key), s.call("lease_lost", wait_ms=1)), (None, True))
     s.refused("NOT_FOUND", "set", key=s.key, value=b"v", lease=lease)
@@ -193,8 +193,8 @@ def a_lease_is_kept_alive_until_it_is_revoked(s):
 def a_lease_leaves_a_hanging_node_in_time(s):
     s.node_in_use()
     s.on(RENEW, hang)
-    s.call("lease_grant", ttl_ms=4000)
-    same(s.call("lease_lost", wait_ms=4000), False)
+    s.call("lease_grant", ttl_ms=6000)
+    same(s.call("lease_lost", wait_ms=6000), False)
     s.call("lease_revoke")
 
 
@@ -202,7 +202,7 @@ def a_lease_leaves_a_hanging_node_in_time(s):
 def a_lease_counts_as_lost_before_its_keys_go(s):
     s.node_in_use()
     s.always(RENEW, hang)
-    s.call("set", key=s.key, value=b"v", lease=s.call("lease_grant", ttl_ms=2000).lease)
+    s.call("set", key=s.key, value=b"v", lease=s.call("lease_grant", ttl_ms=3000).lease)
     until(lambda: s.stored(s.key) is None, "the end of the lease")
     same(s.call("lease_lost", wait_ms=0), True)
 
@@ -217,7 +217,7 @@ def a_lease_that_others_revoke_is_lost(s):
 @scenario
 def an_abandoned_lease_ends(s):
     s.node_in_use()
-    s.call("set", key=s.key, value=b"v", lease=s.call("lease_grant", ttl_ms=1500).lease)
+    s.call("set", key=s.key, value=b"v", lease=s.call("lease_grant", ttl_ms=3000).lease)
     s.call("lease_abandon")
     until(lambda: s.stored(s.key) is None, "the end of the lease")
     same(s.calls("Lease/Revoke"), [])

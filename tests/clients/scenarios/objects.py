@@ -2,13 +2,11 @@
 
 import os
 import random
-import time
 
 from tests.clients import faults
 from tests.clients.driver import result_of
 from tests.clients.faults import after, broken, forward, lose_answer
-from tests.clients.scene import same, scenario
-from tests.clients.servers import UPLOAD_SECONDS
+from tests.clients.scene import same, scenario, until
 from tests.security.callers import request_of
 
 MIB = 1 << 20
@@ -99,15 +97,14 @@ def objects_at_the_size_of_a_piece_are_whole(s):
 
 
 @scenario
-def an_upload_outlasts_a_slow_source(s):
+def an_upload_is_prolonged_while_its_source_is_slow(s):
     data, path = random.randbytes(3 * MIB), s.folder / "pipe"
     os.mkfifo(path)
     s.driver.send("object_put", path=str(path), **place(s))
     with open(path, "wb") as pipe:
         pipe.write(data[:-1000])
         pipe.flush()
-        time.sleep(UPLOAD_SECONDS / 2)
-        assert s.calls("Object/ProlongUpload"), "the upload is not prolonged"
+        until(lambda: len(s.calls("Object/ProlongUpload")) >= 2, "the upload to be prolonged")
         pipe.write(data[-1000:])
     assert result_of(s.driver.receive()).success
     check_download(s, data)

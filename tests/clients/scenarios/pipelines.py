@@ -46,7 +46,8 @@ def a_pipeline_sends_batches_within_its_window(s):
     check_created(s, 5000)
     messages = [request.operations for request in s.requests("Kv/Pipeline")]
     assert max(map(len, messages)) <= 256, max(map(len, messages))
-    assert len({one.cas.request_id.client_id for message in messages for one in message}) <= 8
+    ids = {one.cas.request_id.client_id for message in messages for one in message}
+    assert len(ids) <= (8 if s.language in ("c", "cpp") else 1), ids
 
 
 @scenario

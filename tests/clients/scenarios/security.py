@@ -25,6 +25,10 @@ def with_token(s, text):
     return dict(certs_dir=s.servers.certs / "public", token_file=s.folder / "token")
 
 
+def check_names_tls(error):
+    assert any(word in error.message.lower() for word in ("tls", "certificate", "handshake")), error
+
+
 def revoke(s, token):
     s.servers.as_root("token", "revoke", token.split("_")[1], "--wait")
 
@@ -120,7 +124,7 @@ def a_new_authority_takes_effect(s):
     files["certs_dir"] = shutil.copytree(files["certs_dir"], s.folder / "public")
     result_of(connect(s, **files))
     shutil.copy(s.servers.foreign_certs / "public/ca.crt", files["certs_dir"])
-    until(lambda: s.driver.ask("get", key=b"web/k", timeout_ms=2000).error, "distrust")
+    check_names_tls(until(lambda: s.driver.ask("get", key=b"web/k").error, "distrust"))
 
 
 @scenario
@@ -128,7 +132,7 @@ def a_foreign_node_is_not_trusted(s):
     began = time.monotonic()
     error = error_of(connect(s, certs_dir=s.servers.foreign_certs / "root"))
     assert time.monotonic() - began < 20 and not error.outcome_unknown, error
-    assert any(word in error.message.lower() for word in ("tls", "certificate", "handshake")), error
+    check_names_tls(error)
 
 
 @scenario
