@@ -59,6 +59,7 @@ stub_tools="$(tests/stubs/fetch.sh)" || stub_tools=""
 
 events="$(mktemp -d)"
 cleanup() {
+  jobs -p | xargs -r kill 2>/dev/null || true
   rm -rf "$events"
   # The build server is of no use to anyone else; RASPUTIN_KEEP_BAZEL=1 keeps it for the next run.
   [[ -n "${RASPUTIN_KEEP_BAZEL:-}" ]] || third_party/bazel.sh shutdown >/dev/null 2>&1 || true
@@ -78,13 +79,17 @@ run() {  # NAME BAZEL_ARGUMENT...
 }
 
 run suite -- "${targets[@]}"
-if $lint && [[ ${#options[@]} -eq 0 ]]; then
-  RASPUTIN_BIN=bazel-bin client/test.sh --events "$events/clients.steps" ||
-    [[ -s "$events/clients.steps" ]] || echo "failed the clients' suite" >"$events/clients.steps"
-fi
 if $lint; then
-  tests/lint/lint.py --events "$events/lint.steps" ||
+  # The linters use the time in which the scenarios of the clients wait.
+  nice -n 19 tests/lint/lint.py --events "$events/lint.steps" >"$events/lint.output" 2>&1 &
+  linters=$!
+  if [[ ${#options[@]} -eq 0 ]]; then
+    RASPUTIN_BIN=bazel-bin client/test.sh --events "$events/clients.steps" ||
+      [[ -s "$events/clients.steps" ]] || echo "failed tests/clients" >"$events/clients.steps"
+  fi
+  wait "$linters" ||
     [[ -s "$events/lint.steps" ]] || echo "failed the linters did not run" >"$events/lint.steps"
+  cat "$events/lint.output"
 fi
 if $long; then
   # A step that does not begin or end is a failure as much as one with violations.

@@ -108,12 +108,13 @@ def leaves_a_node_that_is_cut_off(s):
 
 @scenario
 def calls_that_fail_together_move_on_once(s):
-    node = s.node_in_use()
+    s.node_in_use()
 
-    def when_all_have_come(call):
-        until(lambda: len(s.calls("Kv/Set")) >= 6, "six calls")
+    def one_after_the_other(call):
+        earlier = s.calls("Kv/Set").index(call)
+        until(lambda: len(s.calls("Kv/Set")) >= 6 + earlier, "the repeats of the earlier calls")
         return refuse(None, "UNAVAILABLE")(call)
-    s.always("Kv/Set", at([node], when_all_have_come))
+    s.on("Kv/Set", *[one_after_the_other] * 6)
     for answer in s.call("parallel", commands=[dict(op="set", key=s.key, value=b"v")] * 6):
         result_of(answer)
     same(len({call.node for call in s.calls("Kv/Set")}), 2)
