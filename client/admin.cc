@@ -146,6 +146,27 @@ absl::StatusOr<admin::v1::FinishUpgradeResponse> Admin::FinishUpgrade() {
                                      admin::v1::FinishUpgradeRequest());
 }
 
+absl::StatusOr<admin::v1::HoldUpgradeResponse> Admin::HoldUpgrade(bool release) {
+  admin::v1::HoldUpgradeRequest request;
+  request.set_release(release);
+  return impl_->Call<ClusterService>(true, &ClusterService::Stub::HoldUpgrade, request);
+}
+
+absl::StatusOr<admin::v1::ListProblemsResponse> Admin::ListProblems() {
+  return impl_->Call<ClusterService>(false, &ClusterService::Stub::ListProblems,
+                                     admin::v1::ListProblemsRequest());
+}
+
+absl::StatusOr<admin::v1::GetOverviewResponse> Admin::GetOverview() {
+  return impl_->Call<ClusterService>(false, &ClusterService::Stub::GetOverview,
+                                     admin::v1::GetOverviewRequest());
+}
+
+absl::StatusOr<admin::v1::GetHeatMapResponse> Admin::GetHeatMap(
+    const admin::v1::GetHeatMapRequest& request) {
+  return impl_->Call<ClusterService>(false, &ClusterService::Stub::GetHeatMap, request);
+}
+
 absl::StatusOr<admin::v1::GetStatusResponse> Admin::GetStatus() {
   absl::StatusOr<admin::v1::GetStatusResponse> response;
   for (size_t i = 0; i < impl_->endpoints().size(); ++i) {

@@ -38,6 +38,14 @@ class Admin {
   absl::StatusOr<admin::v1::ListStoresResponse> ListStores();
   // Raises the cluster version, after which older programs cannot run in the cluster.
   absl::StatusOr<admin::v1::FinishUpgradeResponse> FinishUpgrade();
+  // Keeps the cluster version from rising by itself. With `release` it allows that again.
+  absl::StatusOr<admin::v1::HoldUpgradeResponse> HoldUpgrade(bool release = false);
+
+  // These three need no quorum.
+  absl::StatusOr<admin::v1::ListProblemsResponse> ListProblems();
+  absl::StatusOr<admin::v1::GetOverviewResponse> GetOverview();
+  absl::StatusOr<admin::v1::GetHeatMapResponse> GetHeatMap(
+      const admin::v1::GetHeatMapRequest& request);
 
   // Collections: the first 1,000.
   absl::StatusOr<admin::v1::ListCollectionsResponse> ListCollections();

@@ -38,7 +38,7 @@
     <!-- The services behind CollectionService are for operators, and would double the jar. -->
     <proto path="rasputin/admin/v1/admin" class="AdminProto">
       <replaceregex pattern="(?s)\nservice DirectoryService .*" replace=""/>
-      <replaceregex pattern="import .*/(duration|load|range)\.proto.;" replace="" flags="g"/>
+      <replaceregex pattern="import .*/(duration|inspection|load|range)\.proto.;" replace="" flags="g"/>
     </proto>
   </target>
 </project>

@@ -136,6 +136,8 @@ const Fields kJudged = {
     {"DrainStoreRequest", "store_id state"},
     {"SetPlacementRequest", "paused"},
     {"ListLoadsRequest", "limit"},
+    {"HoldUpgradeRequest", "release"},
+    {"GetHeatMapRequest", "span_seconds columns rows measure collection_id"},
     {"PutRoleRequest", "role expected_revision wait"},
     {"Role", "name grants revision"},
     {"Grant", "action collection start end"},

@@ -72,6 +72,7 @@ enum class Method : uint8_t {
   kFinishUpgrade = 42,
   kMergeRanges = 43,
   kListLoads = 44,
+  kHoldUpgrade = 45,
   kJoin = 64,
   kPutRole = 80,
   kDeleteRole = 81,
@@ -284,6 +285,7 @@ struct RecordedVersions {
   uint32_t prepared = 0;
   uint32_t in_force = 0;
   std::string write_error;
+  uint32_t held_at = 0;
 };
 
 // Writes cluster versions into the manifest.
@@ -292,6 +294,9 @@ class VersionPort {
   virtual ~VersionPort() = default;
   // Begins to raise both numbers. The attempt may fail or be dropped, so the caller repeats it.
   virtual void Record(uint32_t prepared, uint32_t in_force) = 0;
+  // Begins to save that an operator holds the cluster at `version`. With 0 it ends the hold. The
+  // attempt may fail too.
+  virtual void Hold(uint32_t /*version*/) {}
   // Returns what is durable.
   virtual RecordedVersions recorded() const = 0;
 };

@@ -188,6 +188,7 @@ struct FrontOptions {
   Duration client_lease_ttl_min = std::chrono::seconds(1);
   // This node's addresses and labels. They are written to the meta range if it lists others.
   type::v1::StoreDescriptor own_store;
+  std::string program;  // See admin.v1.StoreStatus.
   AutopilotOptions autopilot;
   UpgradeOptions upgrade;
   TransactionOptions transactions;

@@ -276,9 +276,11 @@ def _cluster_cases():
     yield Case("DirectoryService/ListRanges", has("inspect"), dict(from_key=b"\0", limit=1))
     yield Case("DirectoryService/ListRanges", has("inspect"), dict(collection="orders"))
     for name, fields in dict(GetStatus={}, ListStores={}, DescribeRange=dict(range_id=1),
-                             ListAudit={}, GetPlan={}, ListLoads=dict(limit=1)).items():
+                             ListAudit={}, GetPlan={}, ListLoads=dict(limit=1), ListProblems={},
+                             GetOverview={}, GetHeatMap=dict(span_seconds=60)).items():
         yield Case("ClusterService/" + name, has("inspect"), fields)
-    for name, fields in dict(Init={}, FinishUpgrade={}, SetPlacement=dict(paused=True)).items():
+    for name, fields in dict(Init={}, FinishUpgrade={}, HoldUpgrade=dict(release=True),
+                             SetPlacement=dict(paused=True)).items():
         yield Case("ClusterService/" + name, has("operate"), fields)
     for name, fields in dict(
             SplitRange=dict(collection="orders", split_key=b"k3"),

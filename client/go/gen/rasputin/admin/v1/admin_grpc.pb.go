@@ -500,6 +500,10 @@ const (
 	ClusterService_SetPlacement_FullMethodName      = "/rasputin.admin.v1.ClusterService/SetPlacement"
 	ClusterService_ListLoads_FullMethodName         = "/rasputin.admin.v1.ClusterService/ListLoads"
 	ClusterService_FinishUpgrade_FullMethodName     = "/rasputin.admin.v1.ClusterService/FinishUpgrade"
+	ClusterService_HoldUpgrade_FullMethodName       = "/rasputin.admin.v1.ClusterService/HoldUpgrade"
+	ClusterService_ListProblems_FullMethodName      = "/rasputin.admin.v1.ClusterService/ListProblems"
+	ClusterService_GetOverview_FullMethodName       = "/rasputin.admin.v1.ClusterService/GetOverview"
+	ClusterService_GetHeatMap_FullMethodName        = "/rasputin.admin.v1.ClusterService/GetHeatMap"
 )
 
 // ClusterServiceClient is the client API for ClusterService service.
@@ -563,6 +567,15 @@ type ClusterServiceClient interface {
 	// cluster afterwards. Idempotent. FAILED_PRECONDITION: a store is silent, runs an older program
 	// or cannot write its manifest; the message names it. GetStatus shows the state of an upgrade.
 	FinishUpgrade(ctx context.Context, in *FinishUpgradeRequest, opts ...grpc.CallOption) (*FinishUpgradeResponse, error)
+	// Keeps the cluster version from rising by itself, or allows that again. The hold outlasts
+	// restarts, and ends when the version is raised. It needs no quorum. Idempotent.
+	HoldUpgrade(ctx context.Context, in *HoldUpgradeRequest, opts ...grpc.CallOption) (*HoldUpgradeResponse, error)
+	// Everything that needs an operator, as the node asked sees it.
+	ListProblems(ctx context.Context, in *ListProblemsRequest, opts ...grpc.CallOption) (*ListProblemsResponse, error)
+	// What the stores do now: their loads, who is connected, and what calls wait for.
+	GetOverview(ctx context.Context, in *GetOverviewRequest, opts ...grpc.CallOption) (*GetOverviewResponse, error)
+	// The load of the key space over time, with splits, merges and changes of leaders.
+	GetHeatMap(ctx context.Context, in *GetHeatMapRequest, opts ...grpc.CallOption) (*GetHeatMapResponse, error)
 }
 
 type clusterServiceClient struct {
@@ -717,6 +730,42 @@ func (c *clusterServiceClient) FinishUpgrade(ctx context.Context, in *FinishUpgr
 	return out, nil
 }
 
+func (c *clusterServiceClient) HoldUpgrade(ctx context.Context, in *HoldUpgradeRequest, opts ...grpc.CallOption) (*HoldUpgradeResponse, error) {
+	out := new(HoldUpgradeResponse)
+	err := c.cc.Invoke(ctx, ClusterService_HoldUpgrade_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *clusterServiceClient) ListProblems(ctx context.Context, in *ListProblemsRequest, opts ...grpc.CallOption) (*ListProblemsResponse, error) {
+	out := new(ListProblemsResponse)
+	err := c.cc.Invoke(ctx, ClusterService_ListProblems_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *clusterServiceClient) GetOverview(ctx context.Context, in *GetOverviewRequest, opts ...grpc.CallOption) (*GetOverviewResponse, error) {
+	out := new(GetOverviewResponse)
+	err := c.cc.Invoke(ctx, ClusterService_GetOverview_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *clusterServiceClient) GetHeatMap(ctx context.Context, in *GetHeatMapRequest, opts ...grpc.CallOption) (*GetHeatMapResponse, error) {
+	out := new(GetHeatMapResponse)
+	err := c.cc.Invoke(ctx, ClusterService_GetHeatMap_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ClusterServiceServer is the server API for ClusterService service.
 // All implementations must embed UnimplementedClusterServiceServer
 // for forward compatibility
@@ -778,6 +827,15 @@ type ClusterServiceServer interface {
 	// cluster afterwards. Idempotent. FAILED_PRECONDITION: a store is silent, runs an older program
 	// or cannot write its manifest; the message names it. GetStatus shows the state of an upgrade.
 	FinishUpgrade(context.Context, *FinishUpgradeRequest) (*FinishUpgradeResponse, error)
+	// Keeps the cluster version from rising by itself, or allows that again. The hold outlasts
+	// restarts, and ends when the version is raised. It needs no quorum. Idempotent.
+	HoldUpgrade(context.Context, *HoldUpgradeRequest) (*HoldUpgradeResponse, error)
+	// Everything that needs an operator, as the node asked sees it.
+	ListProblems(context.Context, *ListProblemsRequest) (*ListProblemsResponse, error)
+	// What the stores do now: their loads, who is connected, and what calls wait for.
+	GetOverview(context.Context, *GetOverviewRequest) (*GetOverviewResponse, error)
+	// The load of the key space over time, with splits, merges and changes of leaders.
+	GetHeatMap(context.Context, *GetHeatMapRequest) (*GetHeatMapResponse, error)
 	mustEmbedUnimplementedClusterServiceServer()
 }
 
@@ -832,6 +890,18 @@ func (UnimplementedClusterServiceServer) ListLoads(context.Context, *ListLoadsRe
 }
 func (UnimplementedClusterServiceServer) FinishUpgrade(context.Context, *FinishUpgradeRequest) (*FinishUpgradeResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method FinishUpgrade not implemented")
+}
+func (UnimplementedClusterServiceServer) HoldUpgrade(context.Context, *HoldUpgradeRequest) (*HoldUpgradeResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method HoldUpgrade not implemented")
+}
+func (UnimplementedClusterServiceServer) ListProblems(context.Context, *ListProblemsRequest) (*ListProblemsResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method ListProblems not implemented")
+}
+func (UnimplementedClusterServiceServer) GetOverview(context.Context, *GetOverviewRequest) (*GetOverviewResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method GetOverview not implemented")
+}
+func (UnimplementedClusterServiceServer) GetHeatMap(context.Context, *GetHeatMapRequest) (*GetHeatMapResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method GetHeatMap not implemented")
 }
 func (UnimplementedClusterServiceServer) mustEmbedUnimplementedClusterServiceServer() {}
 
@@ -1134,6 +1204,78 @@ func _ClusterService_FinishUpgrade_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ClusterService_HoldUpgrade_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(HoldUpgradeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).HoldUpgrade(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ClusterService_HoldUpgrade_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).HoldUpgrade(ctx, req.(*HoldUpgradeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ClusterService_ListProblems_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListProblemsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).ListProblems(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ClusterService_ListProblems_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).ListProblems(ctx, req.(*ListProblemsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ClusterService_GetOverview_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetOverviewRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).GetOverview(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ClusterService_GetOverview_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).GetOverview(ctx, req.(*GetOverviewRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ClusterService_GetHeatMap_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetHeatMapRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).GetHeatMap(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ClusterService_GetHeatMap_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).GetHeatMap(ctx, req.(*GetHeatMapRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // ClusterService_ServiceDesc is the grpc.ServiceDesc for ClusterService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1204,6 +1346,22 @@ var ClusterService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "FinishUpgrade",
 			Handler:    _ClusterService_FinishUpgrade_Handler,
+		},
+		{
+			MethodName: "HoldUpgrade",
+			Handler:    _ClusterService_HoldUpgrade_Handler,
+		},
+		{
+			MethodName: "ListProblems",
+			Handler:    _ClusterService_ListProblems_Handler,
+		},
+		{
+			MethodName: "GetOverview",
+			Handler:    _ClusterService_GetOverview_Handler,
+		},
+		{
+			MethodName: "GetHeatMap",
+			Handler:    _ClusterService_GetHeatMap_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
