@@ -244,6 +244,18 @@ std::vector<Flag> SecurityFlags() {
   };
 }
 
+std::vector<Flag> MessageFlags() {
+  return {
+      Path("logfile", "FILE", &Flags::logfile,
+           "Where messages go (default: standard error); opened again on SIGHUP."),
+      Choice("log-format", &Flags::log_as_json, {{"text", false}, {"json", true}},
+             "With text, a message is a line for people (default). With json, it is a line of "
+             "JSON with time, level, event and message."),
+      Switch("verbose", &Flags::verbose,
+             "Also logs the steps of the protocol for each range, with terms and indexes."),
+  };
+}
+
 std::vector<Flag> SizeFlags() {
   return {
       Number("log-segment-bytes", "BYTES", &Flags::log_segment_bytes, 1 << 20, 1 << 30,
@@ -409,8 +421,7 @@ std::vector<Flag> AllFlags() {
   std::vector<Flag> flags = AddressFlags();
   flags.push_back(Path("storage-dir", "DIR", &Flags::storage_dir,
                        "Where log and state are kept; made if it is missing."));
-  flags.push_back(Path("logfile", "FILE", &Flags::logfile,
-                       "Where messages go (default: standard error); opened again on SIGHUP."));
+  for (Flag& flag : MessageFlags()) flags.push_back(std::move(flag));
   flags.push_back({"config", "FILE",
                    "Reads flags from a file of lines 'name = value'; # begins a comment, and "
                    "the command line wins.",

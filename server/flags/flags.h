@@ -41,6 +41,10 @@ struct Flags {
   std::string storage_dir = "rasputin-data";
   std::string logfile;  // Empty: standard error.
 
+  // The log of messages.
+  bool log_as_json = false;
+  bool verbose = false;
+
   // Security.
   std::string certs_dir;
   TlsMode tls = TlsMode::kUnset;  // After parsing, `certs_dir` makes kRequired the default.
