@@ -1,6 +1,7 @@
 // The commands of `rasputin`, with their flags, as the user sees them.
 //
-// Data only; how they are carried out is in kv_commands.h and admin_commands.h.
+// It holds data only. command_topics.h says where the rows are, and program.cc names the function
+// that carries out each command.
 
 #ifndef RASPUTIN_CLIENT_CLI_COMMAND_TABLE_H_
 #define RASPUTIN_CLIENT_CLI_COMMAND_TABLE_H_

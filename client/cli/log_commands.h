@@ -1,6 +1,6 @@
 // The commands `log append`, `read`, `trim`, `describe`, `ls` and `set-position`.
 //
-// Each returns its exit code. command_table.cc describes them.
+// Each returns its exit code. command_table_key.cc describes them.
 
 #ifndef RASPUTIN_CLIENT_CLI_LOG_COMMANDS_H_
 #define RASPUTIN_CLIENT_CLI_LOG_COMMANDS_H_

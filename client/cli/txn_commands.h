@@ -1,6 +1,6 @@
 // The commands `txn` and `snapshot`.
 //
-// Each returns its exit code. command_table.cc describes them.
+// Each returns its exit code. command_table_key.cc describes them.
 
 #ifndef RASPUTIN_CLIENT_CLI_TXN_COMMANDS_H_
 #define RASPUTIN_CLIENT_CLI_TXN_COMMANDS_H_
