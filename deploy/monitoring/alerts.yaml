@@ -1,0 +1,404 @@
+# Alerts for Prometheus. README.md explains them, and tests/monitoring tests each one.
+#
+# A job is one cluster, and its name must contain "rasputin".
+groups:
+  # All nodes report the same problems, so each rule gives one alert for the cluster. Where a node
+  # also has a gauge of its own, the rule reads both, because older programs have only that gauge.
+  - name: rasputin-problems
+    rules:
+      - alert: RasputinRangeWithoutLeader
+        expr: max by (job) (rasputin_problem{id="range-without-leader"}) > 0
+        for: 1m
+        labels: {id: range-without-leader, severity: critical}
+        annotations:
+          summary: A range of {{ $labels.job }} has no leader, so its calls fail.
+          description: >-
+            Run `rasputin doctor` to see the ranges, and start the nodes that hold their replicas.
+          runbook: deploy/PROBLEMS.md#range-without-leader
+
+      - alert: RasputinDiskFull
+        expr: max by (job) (rasputin_problem{id="disk-full"} or rasputin_disk_full) > 0
+        for: 1m
+        labels: {id: disk-full, severity: critical}
+        annotations:
+          summary: A disk of {{ $labels.job }} is full, so writes are refused.
+          description: >-
+            Run `rasputin doctor` to see the store. Move its leaderships away with `rasputin store
+            drain STORE`, then free space or enlarge the disk. Never delete files in the storage
+            directory.
+          runbook: deploy/PROBLEMS.md#disk-full
+
+      - alert: RasputinDiskStalled
+        expr: max by (job) (rasputin_problem{id="disk-stalled"} or rasputin_disk_stalled) > 0
+        for: 1m
+        labels: {id: disk-stalled, severity: critical}
+        annotations:
+          summary: A disk of {{ $labels.job }} does not complete writes.
+          description: >-
+            Run `rasputin doctor` to see the store, and check its disk. If stalls recur, remove the
+            node.
+          runbook: deploy/PROBLEMS.md#disk-stalled
+
+      - alert: RasputinShardHung
+        expr: max by (job) (rasputin_problem{id="shard-hung"} or rasputin_shard_hung) > 0
+        for: 1m
+        labels: {id: shard-hung, severity: critical}
+        annotations:
+          summary: The main loop of a node of {{ $labels.job }} is stuck.
+          description: >-
+            Run `rasputin doctor` to see the store, and check its disk. If the disk works, restart
+            the node.
+          runbook: deploy/PROBLEMS.md#shard-hung
+
+      - alert: RasputinReplicaDamaged
+        expr: max by (job) (rasputin_problem{id="replica-damaged"} or rasputin_store_damaged) > 0
+        for: 1m
+        labels: {id: replica-damaged, severity: critical}
+        annotations:
+          summary: A store of {{ $labels.job }} has damaged data that is not repaired yet.
+          description: >-
+            Run `rasputin doctor` to see the store. Start the nodes that are down, so that it can
+            copy their data, and check its disk.
+          runbook: deploy/PROBLEMS.md#replica-damaged
+
+      # The wait covers the reboot of a machine.
+      - alert: RasputinStoreSilent
+        expr: max by (job) (rasputin_problem{id="store-silent"}) > 0
+        for: 10m
+        labels: {id: store-silent, severity: critical}
+        annotations:
+          summary: A store of {{ $labels.job }} does not answer.
+          description: >-
+            Run `rasputin doctor` to see the store. Start its node or mend its network. If it is
+            lost for good, run `rasputin store decommission STORE`.
+          runbook: deploy/PROBLEMS.md#store-silent
+
+      # The cluster begins to repair after five minutes, and needs time to copy.
+      - alert: RasputinRangeShortOfReplicas
+        expr: max by (job) (rasputin_problem{id="range-short-of-replicas"}) > 0
+        for: 30m
+        labels: {id: range-short-of-replicas, severity: warning}
+        annotations:
+          summary: A range of {{ $labels.job }} has too few working replicas.
+          description: >-
+            Run `rasputin doctor` to see the ranges, and `rasputin plan` to see why they are not
+            repaired. Start the nodes that are down, or add one.
+          runbook: deploy/PROBLEMS.md#range-short-of-replicas
+
+      - alert: RasputinDiskNearlyFull
+        expr: max by (job) (rasputin_problem{id="disk-nearly-full"} or rasputin_bulk_refusing) > 0
+        for: 15m
+        labels: {id: disk-nearly-full, severity: warning}
+        annotations:
+          summary: A disk of {{ $labels.job }} is nearly full.
+          description: >-
+            Run `rasputin doctor` to see the store. Enlarge its disk, add a node, or delete data.
+          runbook: deploy/PROBLEMS.md#disk-nearly-full
+
+      # Flags differ while a rolling restart changes them.
+      - alert: RasputinFlagsDiffer
+        expr: max by (job) (rasputin_problem{id="flags-differ"}) > 0
+        for: 1h
+        labels: {id: flags-differ, severity: warning}
+        annotations:
+          summary: The nodes of {{ $labels.job }} differ in flags that must agree.
+          description: Run `rasputin doctor` to see the flags, and give all nodes the same values.
+          runbook: deploy/PROBLEMS.md#flags-differ
+
+      - alert: RasputinClockDiffers
+        expr: max by (job) (rasputin_problem{id="clock-differs"}) > 0
+        for: 10m
+        labels: {id: clock-differs, severity: warning}
+        annotations:
+          summary: The clocks of {{ $labels.job }} differ.
+          description: Run `rasputin doctor` to see the store, and check NTP on its machine.
+          runbook: deploy/PROBLEMS.md#clock-differs
+
+      - alert: RasputinOpenToNetwork
+        expr: max by (job) (rasputin_problem{id="open-to-network"}) > 0
+        for: 15m
+        labels: {id: open-to-network, severity: warning}
+        annotations:
+          summary: A node of {{ $labels.job }} serves the network without TLS.
+          description: >-
+            Run `rasputin doctor` to see the store. Switch TLS on with --certs-dir, as SECURITY.md
+            describes, or limit --listen-host.
+          runbook: deploy/PROBLEMS.md#open-to-network
+
+      - alert: RasputinTooFewFiles
+        expr: max by (job) (rasputin_problem{id="too-few-files"}) > 0
+        for: 15m
+        labels: {id: too-few-files, severity: warning}
+        annotations:
+          summary: A node of {{ $labels.job }} may open too few files.
+          description: >-
+            Run `rasputin doctor` to see the store. Raise its hard limit of open files (`ulimit
+            -Hn`, or LimitNOFILE in systemd), and restart it.
+          runbook: deploy/PROBLEMS.md#too-few-files
+
+      - alert: RasputinCertificateExpires
+        expr: |
+          max by (job) (rasputin_problem{id="certificate-expires"} or rasputin_tls_expires_soon) > 0
+        for: 15m
+        labels: {id: certificate-expires, severity: warning}
+        annotations:
+          summary: A certificate of {{ $labels.job }} expires soon.
+          description: >-
+            Run `rasputin doctor` to see the file, and replace it. The node reads the new one
+            without a restart.
+          runbook: deploy/PROBLEMS.md#certificate-expires
+
+      # Operators pause placement for maintenance.
+      - alert: RasputinPlacementPaused
+        expr: max by (job) (rasputin_problem{id="placement-paused"}) > 0
+        for: 4h
+        labels: {id: placement-paused, severity: warning}
+        annotations:
+          summary: Placement in {{ $labels.job }} is paused, so nothing is repaired.
+          description: Run `rasputin plan resume` when the maintenance is over.
+          runbook: deploy/PROBLEMS.md#placement-paused
+
+      # Versions differ during a rolling upgrade, and while one node tries a release.
+      - alert: RasputinVersionsDiffer
+        expr: max by (job) (rasputin_problem{id="versions-differ"}) > 0
+        for: 12h
+        labels: {id: versions-differ, severity: warning}
+        annotations:
+          summary: The nodes of {{ $labels.job }} run different programs.
+          description: >-
+            Run `rasputin doctor` to see the versions. Upgrade the other nodes, or take the upgrade
+            back.
+          runbook: deploy/PROBLEMS.md#versions-differ
+
+      # An upgrade finishes by itself after 24 hours.
+      - alert: RasputinUpgradeNotFinished
+        expr: max by (job) (rasputin_problem{id="upgrade-not-finished"}) > 0
+        for: 26h
+        labels: {id: upgrade-not-finished, severity: warning}
+        annotations:
+          summary: The upgrade of {{ $labels.job }} is not finished.
+          description: >-
+            Run `rasputin cluster upgrade` to see why. When you no longer need the way back, run
+            `rasputin cluster upgrade --finish`.
+          runbook: deploy/PROBLEMS.md#upgrade-not-finished
+
+  - name: rasputin-nodes
+    rules:
+      # Targets may fail, vanish from service discovery, or never have been found.
+      - alert: RasputinClusterUnreachable
+        expr: |
+          (
+            group by (job) (last_over_time(up{job=~".*rasputin.*"}[1d]))
+            unless on (job) up{job=~".*rasputin.*"} == 1
+          )
+          or absent_over_time(up{job=~".*rasputin.*"}[1d])
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus reaches no node of {{ or $labels.job "Rasputin" }}.
+          description: >-
+            No other alert can fire for this cluster. Run `rasputin doctor`. If the cluster answers,
+            check the targets of Prometheus and the way to the nodes' HTTP port.
+          runbook: deploy/monitoring/README.md#scraping
+
+      - alert: RasputinNodeUnreachable
+        expr: up{job=~".*rasputin.*"} == 0 and on (job) up == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Prometheus does not reach {{ $labels.instance }} of {{ $labels.job }}.
+          description: >-
+            Run `rasputin doctor`. If it names a silent store, start that node. Otherwise check the
+            way from Prometheus to the node's HTTP port.
+          runbook: deploy/monitoring/README.md#scraping
+
+      # Each short life of such a node starts the wait of the other alerts anew.
+      - alert: RasputinNodeKeepsRestarting
+        expr: changes(process_start_time_seconds{job=~".*rasputin.*"}[30m]) >= 5
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} of {{ $labels.job }} has restarted five times in half an hour.
+          description: >-
+            Read the end of its log before each start, and check whether the kernel kills it for
+            lack of memory.
+          runbook: deploy/OPERATIONS.md#a-node-does-not-start
+
+      - alert: RasputinStoreQuarantined
+        expr: rasputin_quarantined_stores > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} of {{ $labels.job }} has replaced a damaged store.
+          description: >-
+            Check its disk. When the cluster is healthy, delete the folder `quarantined-*` in its
+            storage directory.
+          runbook: deploy/OPERATIONS.md#a-damaged-disk
+
+      - alert: RasputinTlsFolderRefused
+        expr: rasputin_tls_folder_refused > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} of {{ $labels.job }} refuses its new certificates.
+          description: >-
+            The node goes on with the old ones, but a restart would fail. Run `rasputin certs show
+            FOLDER` on its --certs-dir, and mend the files.
+          runbook: server/tls/README.md#metrics
+
+      - alert: RasputinAccessLogFailing
+        expr: rasputin_access_log_failing > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} of {{ $labels.job }} cannot write its access log.
+          description: >-
+            Free space on its disk, or mend the rights of access.log. The node keeps 2 MiB of lines
+            in memory meanwhile.
+          runbook: server/audit/README.md
+
+  # These alerts report events, and end an hour after the last one. increase() alone misses a series
+  # that is not 0 when Prometheus first sees it, so each rule has a second condition for that case.
+  - name: rasputin-losses
+    rules:
+      - alert: RasputinDataUnreadable
+        expr: |
+          group by (job) (
+            increase(rasputin_requests_total{code="15"}[1h]) > 0
+            or (
+              rasputin_requests_total{code="15"} > 0
+              unless last_over_time(rasputin_requests_total{code="15"}[1h] offset 1h)
+            )
+          )
+        labels: {severity: critical}
+        annotations:
+          summary: A call to {{ $labels.job }} has failed with DATA_LOSS.
+          description: >-
+            Run `rasputin doctor`, and read the logs of the nodes to find the damaged replica or
+            value.
+          runbook: deploy/OPERATIONS.md#a-damaged-disk
+
+      - alert: RasputinValueLost
+        expr: |
+          group by (job) (
+            increase(rasputin_protocol_events_total{type="value-lost"}[1h]) > 0
+            or (
+              rasputin_protocol_events_total{type="value-lost"} > 0
+              unless last_over_time(rasputin_protocol_events_total{type="value-lost"}[1h] offset 1h)
+            )
+          )
+        labels: {severity: critical}
+        annotations:
+          summary: All copies of a large value in {{ $labels.job }} are damaged.
+          description: >-
+            Find the range by searching the nodes' logs for `value-lost`. Set the key anew before
+            you restart any node.
+          runbook: deploy/OPERATIONS.md#a-damaged-disk
+
+      # This counter and the next survive restarts. A store counts its loss when it is back, so the
+      # rule compares with the last value before the outage.
+      - alert: RasputinEarlyWritesLost
+        expr: |
+          increase(rasputin_async_lost_total[1h]) > 0
+          or rasputin_async_lost_total >
+            last_over_time(rasputin_async_lost_total[7d] offset 1h)
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} of {{ $labels.job }} has lost writes that it had answered early.
+          description: >-
+            Search its log for `async-lost` to see the range and the versions, and write the data
+            again if you can.
+          runbook: ASYNC.md#what-is-counted
+
+      - alert: RasputinEarlyWritesUnknown
+        expr: |
+          increase(rasputin_async_unknown_total[1h]) > 0
+          or rasputin_async_unknown_total >
+            last_over_time(rasputin_async_unknown_total[7d] offset 1h)
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} of {{ $labels.job }} may have lost writes that it had answered
+            early.
+          description: >-
+            The store left their range before it learned their fate. Check the data that was written
+            shortly before it lost the leadership.
+          runbook: ASYNC.md#what-is-counted
+
+      - alert: RasputinAccessLogLostLines
+        expr: |
+          group by (job, instance) (
+            increase(rasputin_access_log_lost_lines_total[1h]) > 0
+            or (
+              rasputin_access_log_lost_lines_total > 0
+              unless last_over_time(rasputin_access_log_lost_lines_total[1h] offset 1h)
+            )
+          )
+        labels: {severity: warning}
+        annotations:
+          summary: The access log of {{ $labels.instance }} of {{ $labels.job }} has a gap.
+          description: >-
+            Free space on its disk, or mend the rights of access.log. The lost lines cannot be
+            recovered.
+          runbook: server/audit/README.md
+
+  # A burst leaves the window of five minutes before the wait of ten is over.
+  - name: rasputin-calls
+    rules:
+      # The codes are UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE and DATA_LOSS. Calls that
+      # wait for news end with such codes in normal operation, and do not count. Neither do the
+      # calls of operators and probes. The operations in a pipeline count under their own methods.
+      - alert: RasputinCallsFail
+        expr: |
+          sum by (job) (increase(rasputin_requests_total{
+            code=~"2|4|13|14|15",
+            method!~"(ClusterService|Health)/.*|.*/(Subscribe|Watch|Read|FollowRanges|Pipeline)"
+          }[5m])) > 5 > 0.05 * sum by (job) (increase(rasputin_requests_total{
+            method!~"(ClusterService|Health)/.*|.*/(Subscribe|Watch|Read|FollowRanges|Pipeline)"
+          }[5m]))
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: More than 5% of the calls to {{ $labels.job }} fail.
+          description: >-
+            Run `rasputin doctor`. The dashboard shows the codes and the nodes. If the code is 4,
+            also check whether the clients' deadlines are too short.
+          runbook: deploy/monitoring/README.md#calls
+
+      # Only calls that should be short count. Each method is judged alone, so that many fast reads
+      # do not hide slow writes.
+      - alert: RasputinCallsSlow
+        expr: |
+          group by (job) (
+            histogram_quantile(0.99, sum by (job, method, le) (rate(rasputin_request_seconds_bucket{
+              method=~"KvService/(Get|Set|Cas|Delete)|.*/(Batch|Commit|KeepAlive|Append|Stat|Record)"
+            }[5m]))) > 0.5
+            and sum by (job, method) (increase(rasputin_request_seconds_count[5m])) >= 100
+          )
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: More than 1% of some short calls to {{ $labels.job }} take half a second.
+          description: >-
+            The dashboard shows the method. Run `rasputin doctor`, and `rasputin top` to find a busy
+            range. Check the disks and the processors of the nodes.
+          runbook: deploy/monitoring/README.md#calls
+
+      - alert: RasputinOverloaded
+        expr: |
+          group by (job) (
+            rate(rasputin_refused_total[5m]) > 0.1
+            or rate(rasputin_connections_refused_total[5m]) > 0.1
+          )
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster {{ $labels.job }} keeps refusing requests or connections.
+          description: >-
+            The dashboard and the clients' errors name the limit. Run `rasputin top` to find the
+            busy range. Slow the client down, raise the limit, or add a node.
+          runbook: deploy/OPERATIONS.md#overload
