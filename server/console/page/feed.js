@@ -1,0 +1,76 @@
+// Asks the node for one JSON path again and again, and remembers the last answer.
+//
+// A feed has at most one request under way, and begins none while the tab is hidden.
+
+const PATIENCE_MS = 15000;
+// An answer is stale when the next one is so much overdue.
+const OVERDUE_MS = 8000;
+
+export class Feed {
+  data = null;
+  // A sentence if the last request failed.
+  error = '';
+  // The last request got no answer at all.
+  silent = false;
+  keysHidden = false;
+  // The node has left a part of the answer out, because it was too long.
+  shortened = false;
+  receivedMs = 0;
+
+  #path = '';
+  #pauseMs = 0;
+  #timer = 0;
+  #request = null;
+  #onChange;
+
+  constructor(onChange) {
+    this.#onChange = onChange;
+    document.addEventListener('visibilitychange', () => this.#ask());
+  }
+
+  get stale() {
+    return this.data !== null &&
+        (this.error !== '' || Date.now() - this.receivedMs > this.#pauseMs + OVERDUE_MS);
+  }
+
+  // Forgets the answer to the former path. An empty path stops the feed.
+  follow(path, pauseMs) {
+    this.#request?.abort();
+    this.#request = null;
+    this.#path = path;
+    this.#pauseMs = pauseMs;
+    Object.assign(this, {data: null, error: '', silent: false});
+    this.#ask();
+  }
+
+  async #ask() {
+    clearTimeout(this.#timer);
+    if (this.#request !== null || this.#path === '' || document.hidden) return;
+    const request = this.#request = new AbortController();
+    const deadline = setTimeout(() => request.abort(), PATIENCE_MS);
+    const outcome = await read(this.#path, request.signal);
+    clearTimeout(deadline);
+    if (this.#request !== request) return;
+    this.#request = null;
+    Object.assign(this, {error: '', silent: false}, outcome);
+    this.#timer = setTimeout(() => this.#ask(), this.#pauseMs);
+    this.#onChange();
+  }
+}
+
+async function read(path, signal) {
+  let response;
+  try {
+    response = await fetch(`console/${path}`, {signal, cache: 'no-store'});
+    const body = await response.json();
+    if (response.ok) {
+      const keysHidden = response.headers.get('Rasputin-Keys') === 'hidden';
+      const shortened = response.headers.has('Rasputin-Shortened');
+      return {data: body, keysHidden, shortened, receivedMs: Date.now()};
+    }
+    if (body.error) return {error: body.error};
+  } catch {
+    if (!response) return {error: 'The node does not answer.', silent: true};
+  }
+  return {error: `The answer cannot be read (HTTP status ${response.status}).`};
+}

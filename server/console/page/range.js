@@ -1,0 +1,124 @@
+// Describes one range in words, as `rasputin explain` does, and offers commands about it.
+
+import {command, html, quiet, rangeLink} from './dom.js';
+import {decisionList} from './tables.js';
+import {capital, count, duration, isPlainWord, keyOperands, named, number, rate, size}
+  from './text.js';
+
+const LISTINGS = {
+  COLLECTION_TYPE_LOG: 'log ls',
+  COLLECTION_TYPE_OBJECT: 'object ls',
+  COLLECTION_TYPE_TIMESERIES: 'metrics series',
+};
+
+// A full key begins with 8 bytes for its collection. One in another collection is an open bound.
+function userKey(fullKey, collectionId) {
+  const bytes = atob(fullKey ?? '');
+  const id = [...bytes.slice(0, 8)].reduce((n, byte) => 256n * n + BigInt(byte.charCodeAt(0)), 0n);
+  return String(id) === collectionId ? bytes.slice(8) : '';
+}
+
+function keys(cluster, id, start, end) {
+  if (cluster.keysHidden) return 'They are hidden.';
+  const bound = (key, open) => key ? html('code', cluster.boundText(id, key)) : open;
+  if (!start && !end) return `All ${cluster.typeOf(id).items}.`;
+  return ['From ', bound(start, 'the first'), ' up to ', bound(end, 'the last'), '.'];
+}
+
+function leader(report) {
+  if (report.serving) {
+    return `Store ${report.store_id} leads, with a lease for ` +
+        `${number(1000 * parseFloat(report.lease_left ?? 0))} ms more, in term ${report.term}.`;
+  }
+  return report.leader_store_id === '0' ?
+      'No leader is known: a majority of these stores must be up.' :
+      `Store ${report.leader_store_id} is believed to lead. Store ${report.store_id} answered, ` +
+          'which does not.';
+}
+
+function change({merge, frozen_by: frozen, dropped}) {
+  if (dropped) return 'Its collection was dropped, so it is empty.';
+  if (frozen) return ['Requests wait while ', rangeLink(frozen.left_range_id), ' absorbs it.'];
+  return merge && [merge.abandoned ? 'It gives up a merge with ' : 'It is about to absorb ',
+                   rangeLink(merge.right_range_id), '.'];
+}
+
+function thresholds(limits) {
+  return 'By itself, above ' + [
+    size(limits.size_bytes),
+    limits.requests_per_second > 0 && `${number(limits.requests_per_second)} requests/s`,
+    limits.read_bytes_per_second > 0 && `${size(limits.read_bytes_per_second)}/s read`,
+    limits.written_bytes_per_second > 0 && `${size(limits.written_bytes_per_second)}/s written`,
+    limits.cpu_millicores > 0 ? `${(limits.cpu_millicores / 1000).toFixed(2)} cores` :
+                                'or when its store is near its limit and another has room',
+  ].filter(Boolean).join(', ') + '.';
+}
+
+function facts(cluster, report, start, end) {
+  const {range, load} = report;
+  const id = range.collection_id;
+  const stores = range.replicas.map((one) => one.store_id +
+      (one.role === 'REPLICA_ROLE_LEARNER' ? ' (does not vote)' : ''));
+  return {
+    'Collection': [cluster.nameOf(id), cluster.typeOf(id).name && ` (${cluster.typeOf(id).name})`],
+    'Keys': keys(cluster, id, start, end),
+    'Replicas': `${capital(named('store', stores))}, in generation ${range.generation}.`,
+    'Leader': leader(report),
+    'Under way': change(range),
+    'Size': `About ${size(report.approximate_bytes)}.`,
+    'Load': load &&
+        `${rate(load.reads_per_second)} reads/s (${size(load.read_bytes_per_second)}/s), ` +
+        `${rate(load.writes_per_second)} writes/s (${size(load.written_bytes_per_second)}/s) and ` +
+        `${load.cpu_cores.toFixed(3)} cores. At most ${rate(load.peak_requests_per_second)} ` +
+        `requests/s in the last ${duration(1000 * load.observed_seconds)}.`,
+    'Age': load && `${duration(1000 * load.age_seconds)} since its last split.`,
+    // The upper 48 bits of a version are milliseconds.
+    'Locks': report.locks > 0 && `${number(report.locks)}, the oldest for ` +
+        `${duration(cluster.nowMs - report.oldest_lock_version / 65536)}. ` +
+        `${count(report.waiting_requests, 'request waits', 'requests wait')}.`,
+    'History': report.keeps_history && `From version ${report.oldest_version} on. It is kept for ` +
+        `${duration(report.history_retention_ms)}, and held by ` +
+        `${count(report.history_holds, 'node')}.`,
+    'Splits': report.thresholds && thresholds(report.thresholds),
+  };
+}
+
+function commands(cluster, report, start, end) {
+  const {range} = report;
+  const offer = (purpose, line) => [quiet(purpose), command(`rasputin ${line}`)];
+  const {name, type} = cluster.collection(range.collection_id) ?? {};
+  const where = name && /^[\w.-]+$/.test(name) && `--collection=${name}`;
+  const other = report.members.find(
+      (one) => one.store_id !== report.leader_store_id && one.supported && range.replicas.some(
+          (replica) => replica.store_id === one.store_id && /VOTER|UNSPEC/.test(replica.role)));
+  const address = cluster.stores.find((one) => one.store.store_id === cluster.overview.store_id)
+      ?.store.client_address;
+  return [
+    offer('Show all its figures:', `range describe ${range.range_id}`),
+    where && type === 'COLLECTION_TYPE_KV' && [
+      offer('Explain it in a terminal:', `explain ${where} ${keyOperands(start)}`),
+      offer('List its first keys:', `kv scan ${where} --keys-only --limit=20 ` +
+            (end ? keyOperands(start, end) : keyOperands(start))),
+    ],
+    where && LISTINGS[type] && offer('List what its collection holds:',
+                                     `${LISTINGS[type]} ${where}`),
+    other && offer(`Let store ${other.store_id} lead it:`,
+                   `lease transfer ${range.range_id} ${other.store_id}`),
+    address && isPlainWord(address) &&
+        quiet('To reach this node, add ', html('code', `--endpoints=${address}`), '.'),
+  ];
+}
+
+export function rangeDetails(cluster, report) {
+  const {range} = report;
+  const [start, end] = [range.start_key, range.end_key].map(
+      (key) => userKey(key, range.collection_id));
+  return [
+    html('dl', Object.entries(facts(cluster, report, start, end)).filter(([, fact]) => fact).map(
+        ([name, fact]) => html('div', {'data-key': name}, html('dt', name), html('dd', fact)))),
+    html('h3', 'Decisions'),
+    html('div', {'data-key': 'decisions'}, decisionList(report.decisions, cluster.nowMs, false)),
+    html('h3', 'Commands'),
+    html('div', {'data-key': 'commands'}, commands(cluster, report, start, end)),
+  ];
+}

@@ -1,0 +1,150 @@
+// Writes the top of the page: the headline, the notices and the problems.
+
+import {META_COLLECTION, requestsOf} from './cluster.js';
+import {byId, command, html, pill, quiet, rangeLink, show} from './dom.js';
+import {capital, clock, count, duration, named, number, sum} from './text.js';
+
+// `who` names the stores concerned, and `many` says whether there are several.
+const TITLES = {
+  'store-silent': (who, many) => `${who} ${many ? 'do' : 'does'} not answer`,
+  'range-without-leader': () => 'some keys cannot be read or written',
+  'range-short-of-replicas': () => 'some ranges have too few copies',
+  'replica-damaged': (who) => `data on ${who} is damaged`,
+  'disk-nearly-full': (who) => `disk space is running out on ${who}`,
+  'disk-full': (who) => `no disk space is left on ${who}`,
+  'disk-stalled': (who) => `writes to disk hang on ${who}`,
+  'shard-hung': (who, many) => `${who} ${many ? 'hang' : 'hangs'}`,
+  'flags-differ': () => 'the nodes run with different flags',
+  'clock-differs': () => 'the clocks of the nodes differ',
+  'open-to-network': () => 'the cluster is open to the network',
+  'too-few-files': (who) => `${who} may open too few files`,
+  'certificate-expires': () => 'a certificate must be replaced',
+  'placement-paused': () => 'the moving of ranges is paused',
+  'versions-differ': () => 'the nodes run different versions',
+  'upgrade-not-finished': () => 'an upgrade is not finished',
+};
+
+const isCritical = (problem) => problem.severity === 'SEVERITY_CRITICAL';
+
+function title(id, storeIds) {
+  const ids = [...new Set(storeIds)].filter((one) => one !== '0');
+  return TITLES[id]?.(ids.length > 0 ? named('store', ids) : 'a node', ids.length > 1) ?? id;
+}
+
+function usersRequests(overview) {
+  return sum(overview.collections.filter((one) => one.collection_id !== META_COLLECTION)
+      .map(requestsOf));
+}
+
+// Says how much of the cluster works, whatever else is wrong.
+function service(cluster) {
+  const {overview, stores} = cluster;
+  const answering = stores.filter((one) => one.reachable);
+  if (answering.some((one) => !one.program)) return '';
+  const led = sum(answering.map((one) => one.leaders));
+  const who = (answering.length < stores.length ? 'The other ' : '') +
+      count(answering.length, 'store serves', 'stores serve');
+  const what = led >= overview.ranges ? 'all' : `${number(led)} of`;
+  const requests = Math.round(usersRequests(overview));
+  return `${who} ${what} ${count(overview.ranges, 'range')}` +
+      (requests > 0 ? `, with ${count(requests, 'request')} a second.` : '.');
+}
+
+function trouble(cluster, problems) {
+  const storesOf = (id) => problems.filter((one) => one.id === id).map((one) => one.store_id);
+  const has = (id) => storesOf(id).length > 0;
+  const silent = [...cluster.silentStoreIds, ...storesOf('store-silent')];
+  const first = silent.length > 0 ? 'store-silent' : problems[0].id;
+  let headline = title(first, silent.length > 0 ? silent : storesOf(first));
+  if (first !== 'range-without-leader' && has('range-without-leader')) {
+    headline += `, and ${title('range-without-leader', [])}`;
+  }
+  const mood = silent.length > 0 || problems.some(isCritical) ? 'bad' : 'warn';
+  return [mood, capital(headline), cluster.overview && service(cluster)];
+}
+
+// Returns the mood, the headline and the line below it. Only fresh answers can say that all is
+// well.
+function verdict(cluster, {overview, problems}) {
+  if (overview.silent && (problems.silent || !problems.data)) {
+    return ['gone', 'This node does not answer',
+            'The cluster may be well: open the console of another node. This page keeps trying.'];
+  }
+  if (overview.stale || (overview.error && !problems.data?.problems.length)) {
+    return ['gone', 'The state of the cluster is not known',
+            overview.error || 'The node has not answered for a while. This page keeps trying.'];
+  }
+  if (cluster.overview?.cluster_id === '0' && !problems.data?.problems.some(isCritical)) {
+    return ['warn', 'This node has no cluster yet',
+            'It waits until a cluster is created, or until its seeds let it join theirs.'];
+  }
+  const found = problems.stale ? [] : problems.data?.problems ?? [];
+  if (found.length > 0 || cluster.silentStoreIds.length > 0) return trouble(cluster, found);
+  if (!cluster.overview) return ['wait', 'Asking the node…', ''];
+  const serve = `${count(cluster.stores.length, 'store serves', 'stores serve')} ` +
+      count(cluster.overview.ranges, 'range');
+  if (!problems.data || problems.stale) {
+    return ['wait', serve, problems.error ? `Problems cannot be listed: ${problems.error}` :
+                                            'Looking for problems…'];
+  }
+  const requests = Math.round(usersRequests(cluster.overview));
+  const use = requests > 0 ? ` with ${count(requests, 'request')} a second` :
+                             ', and nobody uses them';
+  return ['good', `All is well: ${serve}${use}`, ''];
+}
+
+export function storeState(one) {
+  if (!one.reachable) return ['bad', 'does not answer'];
+  if (one.store.state === 'STORE_STATE_DECOMMISSIONING') return ['warn', 'leaving'];
+  if (one.store.state === 'STORE_STATE_DRAINING') return ['warn', 'draining'];
+  return one.not_ready ? ['warn', 'not ready'] : ['good', 'up'];
+}
+
+function notices(cluster, feeds) {
+  const {overview} = feeds;
+  const notice = (key, ...children) => html('div.notice', {'data-key': key}, children);
+  return [
+    overview.stale && notice('stale', html('p', html('b', 'What you see below is old. '),
+        `The last answer came ${duration(Date.now() - overview.receivedMs)} ago.`)),
+    cluster.overview?.cluster_id === '0' && notice('new',
+        html('p', 'If this is a new cluster, start all its nodes and then run this once:'),
+        command('rasputin cluster init')),
+    cluster.keysHidden && notice('hidden', html('p', html('b', 'Keys and names are hidden, '),
+        'because this address cannot tell who you are. To see them, run this on your own ' +
+        'machine, and open the address that it prints:'), command('rasputin console')),
+    Object.values(feeds).some((feed) => feed.data && feed.shortened) && notice('shortened',
+        'The cluster has more to tell than fits into one answer, so some details are left out.'),
+  ];
+}
+
+function problemCard(problem) {
+  const mood = isCritical(problem) ? 'bad' : 'warn';
+  return html(`div.problem.${mood}`, {'data-key': `${problem.id} ${problem.store_id}`},
+      html('div',
+          html('p', pill(mood, isCritical(problem) ? 'critical' : 'warning'), ' ',
+               html('b', problem.text)),
+          html('p', problem.advice),
+          html('p.quiet.links', html('code', problem.id),
+               problem.range_ids.map((id) => rangeLink(id)))),
+      problem.command && command(problem.command));
+}
+
+export function showSummary(cluster, feeds) {
+  const [mood, headline, subline] = verdict(cluster, feeds);
+  const founded = cluster.overview?.cluster_id !== '0';
+  byId('summary').className = mood;
+  byId('parts').className = founded ? '' : 'unfounded';
+  document.title = `${headline} · Rasputin`;
+  show('headline', headline);
+  show('subline', subline);
+  show('lights', mood !== 'gone' && cluster.stores.map((one) => {
+    const [state, words] = storeState(one);
+    return html('li', pill(state, `Store ${one.store.store_id}: ${words}`));
+  }));
+  show('source', cluster.overview && [founded && `Seen from store ${cluster.overview.store_id} `,
+                                      `at ${clock(cluster.overview.now_ms)}`]);
+  show('notices', notices(cluster, feeds));
+  const problems = feeds.problems.data?.problems ?? [];
+  byId('problems-part').hidden = problems.length === 0;
+  show('problems', feeds.problems.stale && quiet('This list is old.'), problems.map(problemCard));
+}

@@ -1,0 +1,151 @@
+// Builds the tables below the map: stores, collections, clients, waits and decisions.
+
+import {META_COLLECTION, requestsOf} from './cluster.js';
+import {html, pill, quiet, rangeLink, table} from './dom.js';
+import {storeState} from './summary.js';
+import {ago, capital, count, duration, number, rate, size, sum} from './text.js';
+
+const ROWS_MAX = 100;
+const DECISIONS_SHOWN = 8;
+
+const WAITERS = {
+  WAITER_TRANSACTION: ['transaction'],
+  WAITER_REQUEST: ['request'],
+  WAITER_SUBSCRIPTION: ['subscription'],
+  WAITER_WATCH: ['watch', 'watches'],
+  WAITER_LOG_READER: ['reader of a log', 'readers of logs'],
+};
+const KINDS = {
+  DECISION_KIND_SPLIT: 'Split',
+  DECISION_KIND_MERGE: 'Merge',
+  DECISION_KIND_REPLICAS: 'Move of copies',
+  DECISION_KIND_LEASE: 'New leader',
+};
+const OUTCOMES = {
+  DECISION_OUTCOME_NOT_TAKEN: ['plain', 'not done'],
+  DECISION_OUTCOME_BEGUN: ['plain', 'begun'],
+  DECISION_OUTCOME_DONE: ['good', 'done'],
+  DECISION_OUTCOME_FAILED: ['warn', 'failed'],
+};
+
+const small = (text) => text && html('small', text);
+const labels = (map) => Object.entries(map ?? {}).map((pair) => pair.join('=')).sort().join(', ');
+const rest = (all, noun) =>
+  all.length > ROWS_MAX && quiet(`The table leaves out ${count(all.length - ROWS_MAX, noun)}.`);
+
+function disk(one) {
+  if (one.disk_bytes === '0') return 'not known';
+  const used = (1 - one.disk_free_bytes / one.disk_bytes).toFixed(2);
+  return [html('meter', {value: used, 'aria-label': 'Share of the disk in use'}),
+          small(`${size(one.disk_free_bytes)} free of ${size(one.disk_bytes)}`)];
+}
+
+export function storesTable(cluster) {
+  const headings = ['Store', 'State', 'Version', '#Up for', '#Replicas', '#Leads', '#Reads/s',
+                    '#Writes/s', '#Cores', 'Disk'];
+  return table('Table of stores', headings, cluster.stores.map((one) => {
+    const {store, load} = one;
+    const known = [store.store_id,
+      [`Store ${store.store_id}`, small(store.client_address), small(labels(store.locality))],
+      [pill(...storeState(one)), small(one.not_ready.trim())]];
+    if (!one.reachable) return [...known, quiet('Nothing is known while it does not answer.')];
+    if (!one.program) return [...known, quiet('Its program is too old to describe itself.')];
+    return [...known, one.program, duration(1000 * one.uptime_seconds), number(one.replicas),
+            count(one.leaders, 'range'), rate(load?.reads_per_second ?? 0),
+            rate(load?.writes_per_second ?? 0), (load?.cpu_cores ?? 0).toFixed(2), disk(one)];
+  }));
+}
+
+function settings({options, type}) {
+  if (type === 'COLLECTION_TYPE_CLIENT_LEASES') return 'made by the cluster';
+  if (!options) return '';
+  const set = (name) => Number(options[name]) > 0;
+  const required = labels(options.placement?.required_labels);
+  return [
+    set('replication_factor') && count(options.replication_factor, 'copy', 'copies'),
+    options.durability === 'DURABILITY_ASYNC' && 'answers writes early',
+    options.real_time_order && 'real-time order',
+    set('history_retention_ms') && `history for ${duration(options.history_retention_ms)}`,
+    set('quota_bytes') && `quota of ${size(options.quota_bytes)}`,
+    set('partitions') && count(options.partitions, 'partition'),
+    set('retention_ms') && `keeps records for ${duration(options.retention_ms)}`,
+    set('retention_bytes') && `keeps ${size(options.retention_bytes)} a partition`,
+    set('keep_ms') && `keeps replaced objects for ${duration(options.keep_ms)}`,
+    options.levels?.map((level) => `${duration(level.interval_ms)} steps for ` +
+        (level.keep_ms === '0' ? 'ever' : duration(level.keep_ms))).join(', '),
+    required && `only on stores with ${required}`,
+    Object.values(options.split ?? {}).some(Number) && 'own thresholds for splits',
+  ].filter(Boolean).join(' · ') || 'defaults';
+}
+
+export function collectionsTable(cluster, feed) {
+  const uses = new Map(cluster.overview.collections.map((one) => [one.collection_id, one]));
+  const ids = [...new Set([...cluster.collections.map((one) => one.id), ...uses.keys()])];
+  const weight = (id) => id === META_COLLECTION ? -1 :
+      ids.length > ROWS_MAX ? requestsOf(uses.get(id)) : 0;
+  ids.sort((a, b) => weight(b) - weight(a) || a - b);
+  const rows = ids.slice(0, ROWS_MAX).map((id) => {
+    const [one, use] = [cluster.collection(id), uses.get(id)];
+    const state = one && (one.dropping ? 'being dropped' :
+        !one.ready ? 'being created' : one.over_quota && 'over its quota');
+    const known = [id, [cluster.nameOf(id), state && [' ', pill('warn', state)]],
+      cluster.typeOf(id).name,
+      id === META_COLLECTION ? 'says where each range is' : one && settings(one)];
+    return use ? [...known, number(use.ranges), size(use.size_bytes), rate(use.reads_per_second),
+                  rate(use.writes_per_second)] : [...known, quiet('No leader has reported.')];
+  });
+  return [
+    feed.error && quiet(`Names and settings are ${feed.data ? 'old' : 'missing'}: ${feed.error}`),
+    table('Table of collections',
+          ['Name', 'Holds', 'Settings', '#Ranges', '#Size', '#Reads/s', '#Writes/s'], rows),
+    rest(ids, 'quieter collection'),
+  ];
+}
+
+// Returns the entries of one list of all stores, each with the id of its store.
+function ofAllStores(cluster, field) {
+  return cluster.stores.flatMap(
+      (one) => one[field].map((entry) => ({...entry, store: one.store.store_id})));
+}
+
+export function clientsTable(cluster) {
+  const clients = ofAllStores(cluster, 'clients').sort((a, b) => b.connections - a.connections);
+  const connections = sum(cluster.stores.map((one) => one.connections));
+  const total = quiet(connections === 0 ? 'No client is connected.' :
+                                          `Clients have ${count(connections, 'connection')}.`);
+  if (clients.length === 0) return total;
+  const headings = ['From', 'Library', 'To', '#Connections', '#Open calls', '#All calls', '#For'];
+  return [total, table('Table of clients', headings, clients.slice(0, ROWS_MAX).map((one) => [
+    '', [one.address || 'hidden', small(one.user && `as ${one.user}`)],
+    html('code', one.user_agent || 'not known'), `store ${one.store}`, number(one.connections),
+    number(one.open_calls), number(one.calls), duration(1000 * one.age_seconds),
+  ])), rest(clients, 'smaller group')];
+}
+
+export function waitsTable(cluster) {
+  const waits = ofAllStores(cluster, 'waits').sort((a, b) => a.idle - b.idle);
+  if (waits.length === 0) return quiet('Nothing waits.');
+  const headings = ['Who', 'State', 'Waits for', 'Where', '#Longest'];
+  return [table('Table of waits', headings, waits.slice(0, ROWS_MAX).map((one) => [
+    [one.store, one.waiter, one.range_id],
+    count(one.count, ...WAITERS[one.waiter] ?? ['call']),
+    one.idle ? pill('plain', 'up to date') : pill('warn', 'held up'), one.waits_for,
+    [`store ${one.store}`, one.collection_id !== '0' && `, ${cluster.nameOf(one.collection_id)}`,
+     one.range_id !== '0' && [', ', rangeLink(one.range_id)]],
+    one.longest_ms === '0' ? '' : duration(one.longest_ms),
+  ])), rest(waits, 'more line')];
+}
+
+// `linked` adds the range of each decision.
+export function decisionList(decisions, nowMs, linked) {
+  if (decisions.length === 0) return quiet('Nothing was decided lately.');
+  const items = (some) => html('ul.decisions', some.map((one) => html('li',
+      {'data-key': [one.at_ms, one.range_id]},
+      html('span.quiet', ago(one.at_ms, nowMs)),
+      html('p', html('b', KINDS[one.kind] ?? 'Decision'),
+           linked && one.range_id !== '0' && [' of ', rangeLink(one.range_id)], ' ',
+           pill(...OUTCOMES[one.outcome] ?? ['plain', 'not known']), ' ', capital(one.reason)))));
+  const older = decisions.slice(DECISIONS_SHOWN);
+  return [items(decisions.slice(0, DECISIONS_SHOWN)), older.length > 0 &&
+      html('details', html('summary', count(older.length, 'older decision')), items(older))];
+}
