@@ -1,0 +1,31 @@
+// The bits of one entry of heat.v1.ReportedColumn.parts.
+//
+// HeatRecorder writes them, and MergeHeat reads them. They travel between stores, so they must not
+// change.
+
+#ifndef RASPUTIN_SERVER_HEAT_REPORTED_PART_H_
+#define RASPUTIN_SERVER_HEAT_REPORTED_PART_H_
+
+#include <cstdint>
+
+#include "server/heat/small_count.h"
+
+namespace rasputin::server::heat_map {
+
+struct ReportedPart {
+  static constexpr uint32_t kKeysMax = 1 << 14;
+  using Count = SmallCount<6, 11>;
+
+  static ReportedPart Decode(uint32_t bits) {
+    return {bits % kKeysMax, (bits & kKeysMax) != 0, Count::Decode(bits >> 15)};
+  }
+  uint32_t Encode() const { return key | (single ? kKeysMax : 0) | Count::Encode(count) << 15; }
+
+  uint32_t key = 0;
+  bool single = false;
+  double count = 0;
+};
+
+}  // namespace rasputin::server::heat_map
+
+#endif  // RASPUTIN_SERVER_HEAT_REPORTED_PART_H_
