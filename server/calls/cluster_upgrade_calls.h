@@ -1,6 +1,6 @@
-// Serves FinishUpgrade of ClusterService.
+// Serves FinishUpgrade and HoldUpgrade of ClusterService.
 //
-// The steps are in server/directory/upgrader.h. The class is not thread-safe.
+// The steps are in server/directory/upgrader.h and upgrade_hold.h. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_CALLS_CLUSTER_UPGRADE_CALLS_H_
 #define RASPUTIN_SERVER_CALLS_CLUSTER_UPGRADE_CALLS_H_
@@ -17,6 +17,7 @@ class ClusterUpgradeCalls {
       : calls_(calls), upgrader_(upgrader), router_(router) {}
 
   void Finish(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
+  void Hold(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
 
  private:
   CallTable* const calls_;

@@ -68,6 +68,39 @@ void ClusterVersion::Record(uint32_t prepared, uint32_t in_force) {
   if (ports_.versions != nullptr) ports_.versions->Record(prepared, in_force);
 }
 
+void ClusterVersion::Save(const admin::v1::StoreVersion& wanted) {
+  if (wanted.prepared() == 0) {
+    told_of_hold_ = true;
+    return Hold(wanted.held_at());
+  }
+  // An automatic attempt may have asked this store before it was told of the hold.
+  const bool by_itself = wanted.prepared() > wanted.in_force() && wanted.held_at() == 0;
+  if (by_itself && Holds()) return Record(wanted.in_force(), wanted.in_force());
+  Record(wanted.prepared(), wanted.in_force());
+}
+
+bool ClusterVersion::MayHaveMissedHold() const {
+  const RecordedVersions recorded = Recorded();
+  return !told_of_hold_ && recorded.held_at < recorded.prepared;
+}
+
+void ClusterVersion::AdoptHold(uint32_t version) {
+  if (version >= Recorded().prepared && version != 0 && MayHaveMissedHold()) Hold(version);
+}
+
+bool ClusterVersion::Holds() const {
+  const RecordedVersions recorded = Recorded();
+  return std::max(recorded.held_at, hold_begun_at_) >= std::max(recorded.prepared, in_force_);
+}
+
+void ClusterVersion::Hold(uint32_t version) {
+  // A late request must not replace the hold of a later version by a void one.
+  if (ports_.versions == nullptr || (version != 0 && version < Recorded().prepared)) return;
+  const bool unchanged = version == hold_begun_at_ && version == Recorded().held_at;
+  hold_begun_at_ = version;
+  if (!unchanged) ports_.versions->Hold(version);
+}
+
 admin::v1::StoreVersion ClusterVersion::Describe(const ClockReading& now) const {
   const RecordedVersions recorded = Recorded();
   admin::v1::StoreVersion version;
@@ -75,6 +108,7 @@ admin::v1::StoreVersion ClusterVersion::Describe(const ClockReading& now) const 
   version.set_prepared(recorded.prepared);
   version.set_in_force(recorded.in_force);
   version.set_write_error(recorded.write_error);
+  if (recorded.held_at >= recorded.prepared) version.set_held_at(recorded.held_at);
   if (const Duration wait = options_->upgrade.finish_after; wait > Duration::zero()) {
     const Duration left =
         std::max(wait - (now.boot - started_.value_or(now.boot)), Duration::zero());

@@ -1,7 +1,8 @@
 // Knows the cluster version at this store, and has it written into the manifest.
 //
-// The version never falls, so what this class knows is a lower bound. It is not responsible for
-// raising the version (upgrader.h), and is not thread-safe.
+// The version never falls, so what this class knows is a lower bound. The class also keeps the
+// store's copy of an operator's hold, which is void once the store has prepared a higher version.
+// It is not responsible for raising the version (upgrader.h), and is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_DIRECTORY_CLUSTER_VERSION_H_
 #define RASPUTIN_SERVER_DIRECTORY_CLUSTER_VERSION_H_
@@ -37,18 +38,31 @@ class ClusterVersion {
 
   // Begins to write both versions into the manifest, unless this program does not know them.
   void Record(uint32_t prepared, uint32_t in_force);
+  // Begins to save what another store asks for. Describe shows whether that has happened.
+  // - If `wanted.prepared` is 0, it places a hold at `wanted.held_at`, or ends it if that is 0.
+  // - Otherwise it records both versions. A holding store prepares only if `wanted.held_at` is set,
+  //   which means that an operator overrides the hold.
+  void Save(const admin::v1::StoreVersion& wanted);
+  // Returns whether the store neither holds nor has been told about a hold since its start.
+  bool MayHaveMissedHold() const;
+  // In that case, this begins to save a hold that another store has.
+  void AdoptHold(uint32_t version);
   // UpgradeOptions::finish_after counts from this call.
   void Start(const ClockReading& now) { started_ = now.boot; }
   admin::v1::StoreVersion Describe(const ClockReading& now) const;
 
  private:
   RecordedVersions Recorded() const;
+  bool Holds() const;
+  void Hold(uint32_t version);
 
   const FrontOptions* const options_;
   const FrontPorts ports_;
   MetaClient* const meta_;
   uint32_t in_force_;
   std::optional<Instant> started_;
+  bool told_of_hold_ = false;
+  uint32_t hold_begun_at_ = 0;  // The version of the last hold, which may not be durable yet.
 };
 
 }  // namespace rasputin::server

@@ -1,11 +1,12 @@
 // Decides from what the stores say whether, when and how far the cluster version can be raised.
 //
-// The function is pure. GetStatus shows its result, and upgrader.h acts on it.
+// The functions are pure. GetStatus shows the plan, and upgrader.h acts on it.
 
 #ifndef RASPUTIN_SERVER_DIRECTORY_UPGRADE_PLAN_H_
 #define RASPUTIN_SERVER_DIRECTORY_UPGRADE_PLAN_H_
 
 #include <cstdint>
+#include <string>
 
 #include "rasputin/admin/v1/admin.pb.h"
 
@@ -20,6 +21,14 @@ struct UpgradePlan {
 
 // `stores` must hold every listed store, also those that have not answered.
 UpgradePlan PlanUpgrade(uint32_t cluster_version, const StoreStatuses& stores);
+
+struct HoldProgress {
+  std::string failure;      // Why the store has not saved the change; empty: it has.
+  bool may_follow = false;  // The store may still be writing.
+};
+
+// Judges the answer of a store that was told to hold the cluster at its version, or to release it.
+HoldProgress JudgeHold(uint32_t cluster_version, bool release, const admin::v1::StoreStatus& store);
 
 }  // namespace rasputin::server
 

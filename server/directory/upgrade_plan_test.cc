@@ -60,6 +60,41 @@ TEST(UpgradePlan, OneStoreHoldsItUntilFinishingHasBegun) {
   EXPECT_EQ(PlanUpgrade(1, stores).status.finishes_in_seconds(), 0u);
 }
 
+TEST(UpgradePlan, AnOperatorsHoldCountsBeforeAnUpgradeAndAfterFinishingHasBegun) {
+  StoreStatuses stores = Knowing({2, 2});
+  stores[0].mutable_version()->set_held_at(1);
+  stores[1].mutable_version()->set_prepared(2);
+  EXPECT_EQ(PlanUpgrade(1, stores).target, 2u);
+  EXPECT_FALSE(PlanUpgrade(1, stores).status.has_finishes_in_seconds());
+  EXPECT_THAT(PlanUpgrade(2, stores).status.holding_store_ids(), ElementsAre());
+  stores[0].mutable_version()->set_held_at(2);
+  EXPECT_THAT(PlanUpgrade(2, stores).status.holding_store_ids(), ElementsAre(1));
+}
+
+TEST(JudgeHold, SaysWhyAStoreHasNotSavedAndWhetherWaitingHelps) {
+  StoreStatuses stores = Knowing({1, 2, 2, 2, 2});
+  stores[1].set_reachable(false);
+  stores[2].mutable_version()->set_prepared(2);
+  stores[3].mutable_version()->set_write_error("no space");
+  stores[4].mutable_version()->set_held_at(1);
+  const struct {
+    int store;
+    bool release;
+    const char* failure;
+    bool may_follow;
+  } cases[] = {{0, false, "copies the hold", false},     {0, true, "may have saved one", false},
+               {1, false, "does not answer:", false},    {1, true, "may still hold", false},
+               {2, false, "finishing has begun", false}, {2, true, nullptr, false},
+               {3, false, "(no space)", true},           {4, false, nullptr, false},
+               {4, true, "has not written", true}};
+  for (const auto& one : cases) {
+    const HoldProgress progress = JudgeHold(1, one.release, stores[one.store]);
+    EXPECT_EQ(progress.may_follow, one.may_follow) << progress.failure;
+    EXPECT_EQ(progress.failure.empty(), one.failure == nullptr) << progress.failure;
+    EXPECT_THAT(progress.failure, HasSubstr(one.failure == nullptr ? "" : one.failure));
+  }
+}
+
 }  // namespace
 
 }  // namespace rasputin::server

@@ -9,9 +9,9 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
+#include "server/directory/store_poll.h"
 #include "server/directory/upgrade_plan.h"
 
 namespace rasputin::server {
@@ -21,21 +21,6 @@ using range::Outcome;
 namespace {
 
 constexpr Duration kAttemptDuration = std::chrono::seconds(20);
-// Stores have so long to write their manifests, and are asked about it at this interval.
-constexpr Duration kRecordDuration = std::chrono::seconds(5);
-constexpr Duration kRecordPause = std::chrono::milliseconds(100);
-
-void NoteAnswer(ForwardKind kind, const range::Response& response, admin::v1::StoreStatus* store) {
-  if (response.outcome != Outcome::kOk) return;
-  admin::v1::StoreStatus said;
-  const std::string body(response.body);
-  const bool parsed = kind == ForwardKind::kStoreStatus
-                          ? said.ParseFromString(body)
-                          : said.mutable_version()->ParseFromString(body);
-  if (!parsed) return;
-  store->set_reachable(true);
-  store->set_allocated_version(said.release_version());
-}
 
 }  // namespace
 
@@ -55,14 +40,18 @@ struct Upgrader::Attempt {
   Done done;
   admin::v1::FinishUpgradeResponse result;
   StoreStatuses stores;
-  int answers_left = 0;
   uint32_t target = 0;
   Instant record_until;
 };
 
 Upgrader::Upgrader(const FrontOptions* options, const StorePort* store, ClusterVersion* version,
                    MetaClient* meta, Dispatcher* dispatcher)
-    : options_(options), store_(store), version_(version), meta_(meta), dispatcher_(dispatcher) {}
+    : options_(options),
+      store_(store),
+      version_(version),
+      meta_(meta),
+      dispatcher_(dispatcher),
+      hold_(options, version, meta, dispatcher) {}
 
 void Upgrader::Run(const ClockReading& now) {
   if (started_) return;
@@ -83,6 +72,7 @@ void Upgrader::Look(const ClockReading& now) {
       now, now.boot + kAttemptDuration,
       [this](const ClockReading& when, const RangeAnswer& answer, uint32_t version) {
         if (answer.response.outcome != Outcome::kOk) return ScheduleLook(when);
+        hold_.Adopt(when);
         const admin::v1::StoreVersion own = version_->Describe(when);
         if (std::min(version, own.in_force()) >= own.known()) return;
         const std::optional<ReplicaSummary> meta =
@@ -118,11 +108,8 @@ void Upgrader::Survey(const ClockReading& now, const AttemptPtr& attempt) {
                                     const std::vector<type::v1::StoreDescriptor>& stores) {
                       if (answer.response.outcome != Outcome::kOk)
                         return attempt->End(when, answer);
-                      for (const auto& store : stores)
-                        *attempt->stores.Add()->mutable_store() = store;
-                      RangeCall call;
-                      call.kind = ForwardKind::kStoreStatus;
-                      AskAll(when, attempt, std::move(call), &Upgrader::Decide);
+                      attempt->stores = StatusesOf(stores);
+                      AskAll(when, attempt, &Upgrader::Decide);
                     });
 }
 
@@ -136,7 +123,7 @@ void Upgrader::Decide(const ClockReading& now, const AttemptPtr& attempt) {
   const bool due = plan.status.has_finishes_in_seconds() && plan.status.finishes_in_seconds() == 0;
   if (plan.target == 0 || (attempt->only_if_due && !due)) return attempt->End(now);
   attempt->target = plan.target;
-  attempt->record_until = now.boot + kRecordDuration;
+  attempt->record_until = now.boot + kSaveDuration;
   Record(now, attempt);
 }
 
@@ -144,10 +131,10 @@ void Upgrader::Record(const ClockReading& now, const AttemptPtr& attempt) {
   admin::v1::StoreVersion wanted;
   wanted.set_prepared(attempt->target);
   wanted.set_in_force(attempt->result.cluster_version());
-  RangeCall call;
-  call.kind = ForwardKind::kRecordVersion;
-  call.body = absl::Cord(wanted.SerializeAsString());
-  AskAll(now, attempt, std::move(call), &Upgrader::CheckRecorded);
+  if (!attempt->only_if_due) wanted.set_held_at(wanted.in_force());
+  TellStores(now, dispatcher_, AnswerDeadline(now, *attempt), wanted, attempt->target,
+             &attempt->stores,
+             [this, attempt](const ClockReading& when) { CheckRecorded(when, attempt); });
 }
 
 void Upgrader::CheckRecorded(const ClockReading& now, const AttemptPtr& attempt) {
@@ -158,11 +145,9 @@ void Upgrader::CheckRecorded(const ClockReading& now, const AttemptPtr& attempt)
         return (raised ? store.version().in_force() : store.version().prepared()) < attempt->target;
       });
   if (behind == attempt->stores.end()) return raised ? attempt->End(now) : Raise(now, attempt);
-  if (now.boot + kRecordPause < std::min(attempt->record_until, attempt->deadline)) {
-    return dispatcher_->After(now, kRecordPause, [this, attempt](const ClockReading& when) {
-      RangeCall call;
-      call.kind = ForwardKind::kStoreStatus;
-      AskAll(when, attempt, std::move(call), &Upgrader::Record);
+  if (now.boot + kSavePause < std::min(attempt->record_until, attempt->deadline)) {
+    return dispatcher_->After(now, kSavePause, [this, attempt](const ClockReading& when) {
+      AskAll(when, attempt, &Upgrader::Record);
     });
   }
   // A store that has missed the announcement reads the version at its next look.
@@ -184,30 +169,18 @@ void Upgrader::Raise(const ClockReading& now, const AttemptPtr& attempt) {
                  [this, attempt](const ClockReading& when, const RangeAnswer& answer, const auto&) {
                    if (answer.response.outcome != Outcome::kOk) return attempt->End(when, answer);
                    attempt->result.set_cluster_version(attempt->target);
-                   attempt->record_until = when.boot + kRecordDuration;
+                   attempt->record_until = when.boot + kSaveDuration;
                    Record(when, attempt);
                  });
 }
 
-void Upgrader::AskAll(const ClockReading& now, const AttemptPtr& attempt, RangeCall call,
-                      Step next) {
-  call.deadline = std::min(attempt->deadline, now.boot + options_->status_wait);
-  for (admin::v1::StoreStatus& store : attempt->stores) {
-    // An older program ends the whole stream at a kind of request that it does not know. So only
-    // stores that have just shown a new enough program are asked to record.
-    const bool may_record = store.reachable() && store.version().known() >= attempt->target;
-    if (call.kind == ForwardKind::kRecordVersion && !may_record) continue;
-    store.set_reachable(false);
-    ++attempt->answers_left;
-    call.store = StoreId(store.store().store_id());
-    dispatcher_->Send(now, call,
-                      [this, attempt, next, kind = call.kind, asked = &store](
-                          const ClockReading& when, const RangeAnswer& answer) {
-                        NoteAnswer(kind, answer.response, asked);
-                        if (--attempt->answers_left == 0) (this->*next)(when, attempt);
-                      });
-  }
-  if (attempt->answers_left == 0) (this->*next)(now, attempt);
+void Upgrader::AskAll(const ClockReading& now, const AttemptPtr& attempt, Step next) {
+  SurveyStores(now, dispatcher_, AnswerDeadline(now, *attempt), &attempt->stores,
+               [this, attempt, next](const ClockReading& when) { (this->*next)(when, attempt); });
+}
+
+Instant Upgrader::AnswerDeadline(const ClockReading& now, const Attempt& attempt) const {
+  return std::min(attempt.deadline, now.boot + options_->status_wait);
 }
 
 }  // namespace rasputin::server

@@ -14,6 +14,7 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/directory/cluster_version.h"
 #include "server/directory/meta_client.h"
+#include "server/directory/upgrade_hold.h"
 #include "server/ports/ports.h"
 #include "server/routing/dispatcher.h"
 #include "server/routing/front_options.h"
@@ -34,6 +35,7 @@ class Upgrader {
   void Finish(const ClockReading& now, Instant deadline, Done done);
   // The first call starts to watch the version, until the newest that this store knows is in force.
   void Run(const ClockReading& now);
+  UpgradeHold& hold() { return hold_; }
 
  private:
   struct Attempt;
@@ -50,14 +52,16 @@ class Upgrader {
   void Record(const ClockReading& now, const AttemptPtr& attempt);
   void CheckRecorded(const ClockReading& now, const AttemptPtr& attempt);
   void Raise(const ClockReading& now, const AttemptPtr& attempt);
-  // Sends `call` to every store, notes the answers in the attempt, and goes on with `next`.
-  void AskAll(const ClockReading& now, const AttemptPtr& attempt, RangeCall call, Step next);
+  // Notes in the attempt where each store stands, and goes on with `next`.
+  void AskAll(const ClockReading& now, const AttemptPtr& attempt, Step next);
+  Instant AnswerDeadline(const ClockReading& now, const Attempt& attempt) const;
 
   const FrontOptions* const options_;
   const StorePort* const store_;
   ClusterVersion* const version_;
   MetaClient* const meta_;
   Dispatcher* const dispatcher_;
+  UpgradeHold hold_;
   bool started_ = false;
 };
 
