@@ -15,7 +15,6 @@ import {count} from './text.js';
 const PAUSE_MS = 4000;
 const MAP_PAUSE_MS = 5000;
 const LONG_MAP_PAUSE_MS = 10000;
-const RECENT_SECONDS = 900;
 const MAP_ROWS = 24;
 const MAP_COLUMNS = 120;
 
@@ -38,8 +37,7 @@ const pending = (feed) => quiet(feed.error || 'Asking the node…');
 function showMap(cluster) {
   const feed = feeds.heat;
   const usable = feed.data?.rows.length > 0 && feed.data.columns.length > 0;
-  heat = usable ?
-      new Heat(cluster, feed.data, byId('measure').value, byId('span').value === 'recent') : null;
+  heat = usable ? new Heat(cluster, feed.data, byId('measure').value) : null;
   byId('figures').hidden = !heat;
   byId('heat').className = feed.stale ? 'stale' : '';
   if (!heat) {
@@ -104,15 +102,15 @@ function showAll() {
 }
 
 function followMap() {
-  const recent = byId('span').value === 'recent';
+  const seconds = Number(byId('span').value);
   const query = new URLSearchParams({
-    span_seconds: recent ? RECENT_SECONDS : byId('span').value,
+    span_seconds: seconds,
     columns: MAP_COLUMNS,
     rows: MAP_ROWS,
     measure: `HEAT_MEASURE_${byId('measure').value}`,
     collection_id: byId('collection').value,
   });
-  feeds.heat.follow(`heat?${query}`, recent ? MAP_PAUSE_MS : LONG_MAP_PAUSE_MS);
+  feeds.heat.follow(`heat?${query}`, seconds < 3600 ? MAP_PAUSE_MS : LONG_MAP_PAUSE_MS);
   showAll();
 }
 

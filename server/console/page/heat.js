@@ -6,7 +6,6 @@ import {ago, capital, clock, count, duration, list, named, number, percent, shor
 
 // The node cuts the keys of rows to this length.
 const KEY_BYTES_MAX = 64;
-const COLUMNS_MIN = 3;
 // Up to three rows are a hot spot if they have this share of the load.
 const HOT_SHARE = 0.7;
 // Less than so much a second is no hot spot, wherever it goes.
@@ -35,20 +34,13 @@ export const EVENTS = {
 };
 
 export class Heat {
-  // With `trim`, the map begins where the first store has a record.
-  constructor(cluster, answer, measure, trim) {
+  constructor(cluster, answer, measure) {
     this.cluster = cluster;
     this.measure = measure;
     this.bytes = measure in BYTE_UNITS;
     this.columnMs = 1000 * answer.column_seconds;
-    const isBlank = (column, index) =>
-      column.unknown_store_ids.length >= Math.max(1, cluster.stores.length) &&
-          answer.rows.every((row) => !row.per_second[index]);
-    let first = 0;
-    while (trim && first < answer.columns.length - COLUMNS_MIN &&
-           isBlank(answer.columns[first], first)) ++first;
-    this.columns = answer.columns.slice(first);
-    this.rows = answer.rows.map((row) => ({...row, cells: row.per_second.slice(first)}));
+    this.columns = answer.columns;
+    this.rows = answer.rows.map((row) => ({...row, cells: row.per_second}));
     this.startMs = Number(this.columns[0]?.start_ms ?? 0);
     this.spanMs = this.columns.length * this.columnMs;
     this.events = answer.events.filter(
@@ -56,7 +48,7 @@ export class Heat {
     this.eventsOmitted = Number(answer.events_omitted);
     this.totals = this.columns.map((_, index) => sum(this.rows.map((row) => row.cells[index])));
     this.peak = Math.max(0, ...this.rows.map((row) => Math.max(...row.cells)));
-    // The last column is empty until the stores have taken its first sample.
+    // The last column may have just begun, and be empty only for that reason.
     const last = this.columns.length - 1;
     this.latest = this.totals[last] === 0 && last > 0 ? last - 1 : last;
   }

@@ -7,6 +7,8 @@ import {ago, capital, count, duration, number, rate, size, sum} from './text.js'
 
 const ROWS_MAX = 100;
 const DECISIONS_SHOWN = 8;
+// Shorter waits are part of ordinary work.
+const HELD_UP_MS = 1000;
 
 const WAITERS = {
   WAITER_TRANSACTION: ['transaction'],
@@ -129,7 +131,9 @@ export function waitsTable(cluster) {
   return [table('Table of waits', headings, waits.slice(0, ROWS_MAX).map((one) => [
     [one.store, one.waiter, one.range_id],
     count(one.count, ...WAITERS[one.waiter] ?? ['call']),
-    one.idle ? pill('plain', 'up to date') : pill('warn', 'held up'), one.waits_for,
+    one.idle ? pill('good', 'up to date') :
+        one.longest_ms < HELD_UP_MS ? pill('plain', 'waiting') : pill('warn', 'held up'),
+    one.waits_for,
     [`store ${one.store}`, one.collection_id !== '0' && `, ${cluster.nameOf(one.collection_id)}`,
      one.range_id !== '0' && [', ', rangeLink(one.range_id)]],
     one.longest_ms === '0' ? '' : duration(one.longest_ms),
