@@ -93,6 +93,7 @@ std::optional<Arrival::View> ShardAccess::ArrivalView() {
     for (const range::ReplicaStatus& replica : shard_->store()->ListReplicas(ReadClocks())) {
       if (replica.serving || replica.descriptor.replicas_size() < 2) continue;
       view->ranges.push_back(replica.descriptor);
+      view->applied[replica.descriptor.range_id()] = replica.applied.value();
     }
   });
   return view;

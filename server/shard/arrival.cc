@@ -32,7 +32,7 @@ std::string Arrival::WaitsFor(consensus::Instant now) {
   const std::optional<View> view = ports_.view();
   if (!view.has_value()) return "the store is busy";
   std::string text = WaitsForPeers(now, view->peers);
-  return text.empty() ? WaitsForRanges(view->ranges) : text;
+  return text.empty() ? WaitsForRanges(*view) : text;
 }
 
 std::string Arrival::WaitsForPeers(consensus::Instant now, const std::vector<PeerContact>& peers) {
@@ -55,10 +55,10 @@ std::string Arrival::WaitsForPeers(consensus::Instant now, const std::vector<Pee
                       ": they look up this node's --advertise-host again every second");
 }
 
-std::string Arrival::WaitsForRanges(const std::vector<type::v1::RangeDescriptor>& ranges) {
+std::string Arrival::WaitsForRanges(const View& view) {
   size_t asked = 0;
   size_t behind = 0;
-  for (const type::v1::RangeDescriptor& range : ranges) {
+  for (const type::v1::RangeDescriptor& range : view.ranges) {
     if (caught_up_.count(range.range_id()) > 0 || HasNoMajority(range)) continue;
     if (asked == kRangesPerLook) {
       ++behind;
@@ -69,7 +69,7 @@ std::string Arrival::WaitsForRanges(const std::vector<type::v1::RangeDescriptor>
         ports_.describe(range.range_id());
     // Each of the others may take as long to say nothing.
     if (!report.has_value()) asked = kRangesPerLook;
-    if (!report.has_value() || !HasCaughtUp(range.range_id(), *report)) ++behind;
+    if (!report.has_value() || !HasCaughtUp(range.range_id(), view, *report)) ++behind;
   }
   if (behind == 0) return "";
   return absl::StrCat("catching up with the others: ", behind, " ranges are left");
@@ -84,16 +84,20 @@ bool Arrival::HasNoMajority(const type::v1::RangeDescriptor& range) const {
 }
 
 // By what its leader knows: under load the end moves on, so what counts is where it was.
-bool Arrival::HasCaughtUp(uint64_t range_id, const admin::v1::DescribeRangeResponse& report) {
+// The entries must be applied too. A split among them makes a range that the view lacks until then.
+bool Arrival::HasCaughtUp(uint64_t range_id, const View& view,
+                          const admin::v1::DescribeRangeResponse& report) {
   if (!report.serving()) return false;
   const uint64_t target = targets_.try_emplace(range_id, report.committed_index()).first->second;
   const auto& members = report.members();
   const auto own = std::find_if(members.begin(), members.end(), [this](const auto& member) {
     return member.store_id() == self_.value();
   });
+  const auto applied = view.applied.find(range_id);
+  const bool has_applied = applied != view.applied.end() && applied->second >= target;
   // It leads the range by now, or is no member any more.
-  const bool done = own == members.end() ||
-                    (own->supported() && !own->needs_snapshot() && own->match_index() >= target);
+  const bool done = own == members.end() || (own->supported() && !own->needs_snapshot() &&
+                                             own->match_index() >= target && has_applied);
   if (done) caught_up_.insert(range_id);
   return done;
 }

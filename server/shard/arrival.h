@@ -45,6 +45,8 @@ class Arrival {
     std::vector<PeerContact> peers;
     // Of the replicas that this store has and does not lead.
     std::vector<type::v1::RangeDescriptor> ranges;
+    // By range: the index that this store's replica has applied.
+    std::map<uint64_t, uint64_t> applied;
   };
   struct Ports {
     // nullopt: the store is busy.
@@ -64,10 +66,11 @@ class Arrival {
  private:
   std::string WaitsFor(consensus::Instant now);
   std::string WaitsForPeers(consensus::Instant now, const std::vector<PeerContact>& peers);
-  std::string WaitsForRanges(const std::vector<type::v1::RangeDescriptor>& ranges);
+  std::string WaitsForRanges(const View& view);
   // Whether too many of its members are down for it to have a leader.
   bool HasNoMajority(const type::v1::RangeDescriptor& range) const;
-  bool HasCaughtUp(uint64_t range_id, const admin::v1::DescribeRangeResponse& report);
+  bool HasCaughtUp(uint64_t range_id, const View& view,
+                   const admin::v1::DescribeRangeResponse& report);
 
   const consensus::StoreId self_;
   const consensus::Instant opened_;

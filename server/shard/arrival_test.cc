@@ -27,6 +27,7 @@ class ArrivalTest : public ::testing::Test {
  protected:
   ArrivalTest() {
     view_.peers = {{StoreId(1), true, true, false}, {StoreId(2), true, true, false}};
+    view_.applied[kRange] = 100;
     report_.set_serving(true);
     report_.set_committed_index(100);
     admin::v1::MemberStatus* member = report_.add_members();
@@ -92,6 +93,18 @@ TEST_F(ArrivalTest, WaitsUntilItHasWhatWasCommittedWhenItAskedFirst) {
   EXPECT_FALSE(Look(seconds(2)));
   report_.mutable_members(0)->set_match_index(100);
   EXPECT_TRUE(Look(seconds(3))) << "under load the end moves on";
+}
+
+TEST_F(ArrivalTest, WaitsUntilItHasAppliedThatAndForTheRangesThatSplitOffMeanwhile) {
+  view_.ranges = {RangeOn({1, 2, 3})};
+  view_.applied[kRange] = 99;
+  EXPECT_FALSE(Look(seconds(1)));
+  view_.applied[kRange] = 100;
+  view_.ranges.push_back(RangeOn({1, 2, 3}));
+  view_.ranges.back().set_range_id(kRange + 1);
+  EXPECT_FALSE(Look(seconds(2)));
+  view_.applied[kRange + 1] = 100;
+  EXPECT_TRUE(Look(seconds(3)));
 }
 
 TEST_F(ArrivalTest, WaitsForALeaderAndForTheLeaderToCountOnIt) {
