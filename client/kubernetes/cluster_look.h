@@ -1,0 +1,37 @@
+// Looks at the stores of a cluster from the pod of one of them.
+//
+// The pod's own node says which store it is. After that the other nodes are asked, because a node
+// whose store has left the cluster answers nothing. The class blocks, and is not thread-safe.
+
+#ifndef RASPUTIN_CLIENT_KUBERNETES_CLUSTER_LOOK_H_
+#define RASPUTIN_CLIENT_KUBERNETES_CLUSTER_LOOK_H_
+
+#include <cstdint>
+#include <optional>
+
+#include "absl/status/statusor.h"
+#include "client/admin.h"
+#include "client/client_options.h"
+#include "client/kubernetes/pod_stop.h"
+
+namespace rasputin::client::kubernetes {
+
+class ClusterLook {
+ public:
+  // The first of the endpoints must be the pod's own node.
+  explicit ClusterLook(ClientOptions own_node);
+
+  // Does what StopPorts::look describes.
+  absl::StatusOr<ClusterView> Look();
+
+ private:
+  absl::Status FindOwnStore();
+
+  ClientOptions own_node_;
+  uint64_t own_store_ = 0;
+  std::optional<Admin> others_;
+};
+
+}  // namespace rasputin::client::kubernetes
+
+#endif  // RASPUTIN_CLIENT_KUBERNETES_CLUSTER_LOOK_H_

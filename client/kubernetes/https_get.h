@@ -1,0 +1,31 @@
+// Makes one GET request over TLS, with a bearer token.
+//
+// It trusts only the given authority, follows no redirection and uses no proxy, so the token goes
+// nowhere else. The function blocks and is thread-safe. The process must ignore SIGPIPE.
+
+#ifndef RASPUTIN_CLIENT_KUBERNETES_HTTPS_GET_H_
+#define RASPUTIN_CLIENT_KUBERNETES_HTTPS_GET_H_
+
+#include <chrono>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "client/kubernetes/http_answer.h"
+
+namespace rasputin::client::kubernetes {
+
+struct HttpsRequest {
+  std::string host;  // It is a name or an address, without brackets.
+  int port = 0;
+  std::string path;
+  std::string authority_file;
+  std::string token;
+  std::chrono::milliseconds timeout{0};  // It covers everything but the lookup of a name.
+};
+
+// UNAVAILABLE says that another attempt may succeed. No error shows the token.
+absl::StatusOr<HttpAnswer> HttpsGet(const HttpsRequest& request);
+
+}  // namespace rasputin::client::kubernetes
+
+#endif  // RASPUTIN_CLIENT_KUBERNETES_HTTPS_GET_H_

@@ -1,0 +1,150 @@
+// Implements the waiting of pod_stop.h.
+
+#include "client/kubernetes/pod_stop.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <optional>
+
+#include "absl/strings/str_cat.h"
+
+namespace rasputin::client::kubernetes {
+namespace {
+
+// Pods that are scaled away together have all marked their stores after this time.
+constexpr std::chrono::seconds kSettlingTime(5);
+
+class DepartureWait {
+ public:
+  DepartureWait(const StopPorts& ports, std::chrono::milliseconds patience)
+      : ports_(ports), began_(ports.now()), patience_(patience) {}
+
+  absl::Status Run() {
+    for (;; ports_.pause()) {
+      const absl::StatusOr<ClusterView> view = ports_.look();
+      found_store_ |= view.ok();
+      // Without an answer the last one holds. A token is not renewed while its pod terminates.
+      fate_ = ports_.ask_for_fate().value_or(fate_);
+      if (fate_ == Fate::kSetStops) {
+        return End("The StatefulSet stops, so this pod no longer waits.", "pod-stop-abandoned");
+      }
+      const std::optional<absl::Status> end = view.ok() ? Judge(*view) : Judge(view.status());
+      if (end.has_value()) return *end;
+    }
+  }
+
+ private:
+  std::optional<absl::Status> Judge(const absl::Status& error) {
+    const bool overdue = ports_.now() - began_ >= patience_;
+    if (overdue && !found_store_ && absl::IsFailedPrecondition(error)) {
+      return End("This pod has no store in service, so it stops.", "pod-without-store");
+    }
+    // A cluster without a quorum may need this very pod to stay, unless its node is gone anyway.
+    if (overdue && (!found_store_ || fate_ == Fate::kWanted) && ++failures_ >= kFailuresMax) {
+      return error;
+    }
+    Report(absl::StrCat("The state of this pod's store is not known: ", error.message(), "."));
+    return std::nullopt;
+  }
+
+  std::optional<absl::Status> Judge(const ClusterView& view) {
+    failures_ = 0;
+    const auto own = std::find_if(view.stores.begin(), view.stores.end(),
+                                  [&view](const auto& one) { return one.id == view.own_store; });
+    const std::string name = absl::StrCat("Store ", view.own_store);
+    if (own == view.stores.end()) {
+      return End(name + " has left the cluster, so this pod stops.", "pod-store-removed");
+    }
+    if (fate_ == Fate::kWanted) return TakeTurn(view);
+    Report(own->decommissioning
+               ? absl::StrCat(name, " still has replicas of ", own->ranges, " ranges.",
+                              view.obstacle.empty() ? "" : " ", view.obstacle)
+               : name + " is not being decommissioned yet. The node logs why, if that lasts.");
+    return std::nullopt;
+  }
+
+  // Kubernetes cannot take a deletion back, so each pod restarts. Two at once could be the majority
+  // of a range. A store stays marked until it is back and has caught up, so the marks give an
+  // order.
+  std::optional<absl::Status> TakeTurn(const ClusterView& view) {
+    for (const StoreView& store : view.stores) {
+      if (!store.decommissioning || store.id <= view.own_store) continue;
+      Report(absl::StrCat("This pod is wanted again, and restarts after store ", store.id,
+                          " has returned or left."));
+      return std::nullopt;
+    }
+    if (ports_.now() - began_ < kSettlingTime) return std::nullopt;
+    return End("This pod is wanted again. It restarts, and its store then goes back to work.",
+               "pod-scale-down-cancelled");
+  }
+
+  void Report(const std::string& sentence) {
+    if (sentence != last_sentence_) ports_.say(sentence, "pod-stop-waits");
+    last_sentence_ = sentence;
+  }
+
+  absl::Status End(const std::string& sentence, const std::string& event) const {
+    ports_.say(sentence, event);
+    return absl::OkStatus();
+  }
+
+  static constexpr int kFailuresMax = 3;
+
+  const StopPorts& ports_;
+  const std::chrono::steady_clock::time_point began_;
+  const std::chrono::milliseconds patience_;
+  Fate fate_ = Fate::kScaledAway;
+  bool found_store_ = false;
+  int failures_ = 0;
+  std::string last_sentence_;
+};
+
+// Returns errno, or 0.
+int OpenAndSync(const std::string& path, int flags) {
+  const int file = open(path.c_str(), flags | O_CLOEXEC, 0600);
+  const int error = file >= 0 && fsync(file) == 0 ? 0 : errno;
+  if (file >= 0) close(file);
+  return error;
+}
+
+}  // namespace
+
+absl::Status AwaitStop(const StopPorts& ports, std::chrono::milliseconds patience) {
+  const auto end = ports.now() + patience;
+  absl::StatusOr<Fate> fate = ports.ask_for_fate();
+  while (absl::IsUnavailable(fate.status()) && ports.now() < end) {
+    ports.pause();
+    fate = ports.ask_for_fate();
+  }
+  if (!fate.ok()) return fate.status();
+  if (*fate == Fate::kWanted) {
+    ports.say("This pod is only restarted, so it keeps its store.", "pod-restarts");
+    return absl::OkStatus();
+  }
+  if (*fate == Fate::kSetStops) {
+    ports.say("The StatefulSet is deleted or loses a seed, so this pod keeps its store.",
+              "pod-set-stops");
+    return absl::OkStatus();
+  }
+  if (absl::Status marked = ports.mark_leaving(); !marked.ok()) return marked;
+  ports.say("This pod is scaled away. It stops when its store has left the cluster.",
+            "pod-scaled-away");
+  return DepartureWait(ports, patience).Run();
+}
+
+absl::Status MarkLeaving(const std::string& storage_dir) {
+  // A file in any other folder would make the pod wait in vain.
+  int error = access((storage_dir + "/LOCK").c_str(), F_OK) == 0 ? 0 : errno;
+  if (error == 0) error = OpenAndSync(storage_dir + "/LEAVING", O_WRONLY | O_CREAT);
+  if (error == 0) error = OpenAndSync(storage_dir, O_RDONLY | O_DIRECTORY);
+  if (error == 0) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("the store in ", storage_dir, " cannot be marked (", std::strerror(error),
+                   "); give this command the same --storage-dir as the node"));
+}
+
+}  // namespace rasputin::client::kubernetes

@@ -1,0 +1,120 @@
+// Tests in virtual time when a pod may stop.
+
+#include "client/kubernetes/pod_stop.h"
+
+#include <fstream>
+#include <map>
+
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+
+namespace rasputin::client::kubernetes {
+namespace {
+
+using std::chrono::seconds;
+using ::testing::Contains;
+using ::testing::HasSubstr;
+
+// The pod has store 4, and is scaled away together with store 5.
+class PodStopTest : public ::testing::Test {
+ protected:
+  absl::Status Stop() {
+    StopPorts ports;
+    ports.ask_for_fate = [this] { return fate_; };
+    ports.mark_leaving = [this] {
+      marked_ = true;
+      return absl::OkStatus();
+    };
+    ports.look = [this] { return view_; };
+    ports.now = [this] { return std::chrono::steady_clock::time_point(seconds(second_)); };
+    ports.pause = [this] {
+      if (const auto due = at_.find(++second_); due != at_.end()) due->second();
+      if (second_ == 3600) fate_ = Fate::kSetStops;
+    };
+    ports.say = [this](const std::string& sentence, const std::string& event) {
+      sentences_.push_back(sentence);
+      last_event_ = event;
+    };
+    return AwaitStop(ports, seconds(10));
+  }
+
+  absl::StatusOr<Fate> fate_ = Fate::kScaledAway;
+  absl::StatusOr<ClusterView> view_ = ClusterView{4, {{1}, {4, true, 7}, {5, true, 7}}, "Paused."};
+  std::map<int, std::function<void()>> at_;
+  int second_ = 0;
+  bool marked_ = false;
+  std::vector<std::string> sentences_;
+  std::string last_event_;
+};
+
+TEST_F(PodStopTest, APodThatIsNotScaledAwayStopsAtOnceWithoutAMark) {
+  for (const Fate fate : {Fate::kWanted, Fate::kSetStops}) {
+    fate_ = fate;
+    EXPECT_TRUE(Stop().ok());
+  }
+  fate_ = absl::PermissionDeniedError("403");
+  EXPECT_FALSE(Stop().ok());
+  EXPECT_EQ(second_, 0);
+  EXPECT_FALSE(marked_);
+}
+
+TEST_F(PodStopTest, GivesUpOnAnApiServerThatStaysAway) {
+  fate_ = absl::UnavailableError("down");
+  EXPECT_FALSE(Stop().ok());
+  EXPECT_EQ(second_, 10);
+  EXPECT_FALSE(marked_);
+}
+
+TEST_F(PodStopTest, WaitsThroughOutagesUntilTheStoreIsOffTheList) {
+  fate_ = absl::UnavailableError("down");
+  at_[3] = [this] { fate_ = Fate::kScaledAway; };
+  at_[20] = [this] { fate_ = absl::PermissionDeniedError("401"); };
+  at_[30] = [this] { view_ = absl::UnavailableError("no quorum"); };
+  at_[900] = [this] { view_ = ClusterView{4, {{1}}, ""}; };
+  EXPECT_TRUE(Stop().ok());
+  EXPECT_TRUE(marked_);
+  EXPECT_EQ(second_, 900);
+  EXPECT_EQ(last_event_, "pod-store-removed");
+  EXPECT_THAT(sentences_, Contains(HasSubstr("7 ranges. Paused.")));
+  EXPECT_EQ(sentences_.size(), 4u);
+}
+
+TEST_F(PodStopTest, PodsThatAreWantedAgainRestartOneAfterAnother) {
+  at_[20] = [this] { fate_ = Fate::kWanted; };
+  at_[50] = [this] { view_->stores[2].decommissioning = false; };
+  EXPECT_TRUE(Stop().ok());
+  EXPECT_EQ(second_, 50);
+  EXPECT_EQ(last_event_, "pod-scale-down-cancelled");
+}
+
+TEST_F(PodStopTest, TheHighestStoreRestartsFirstButNotBeforeAllAreMarked) {
+  view_->own_store = 5;
+  at_[1] = [this] { fate_ = Fate::kWanted; };
+  EXPECT_TRUE(Stop().ok());
+  EXPECT_EQ(second_, 5);
+}
+
+TEST_F(PodStopTest, EndsWhenTheWholeSetStops) {
+  at_[20] = [this] { fate_ = Fate::kSetStops; };
+  EXPECT_TRUE(Stop().ok());
+  EXPECT_EQ(second_, 20);
+}
+
+TEST_F(PodStopTest, DoesNotWaitLongForANodeWithoutAStoreOrAnAnswer) {
+  view_ = absl::FailedPreconditionError("retired");
+  EXPECT_TRUE(Stop().ok());
+  view_ = absl::UnavailableError("hangs");
+  EXPECT_FALSE(Stop().ok());
+  EXPECT_LT(second_, 30);
+}
+
+TEST(MarkLeaving, MarksOnlyTheDirectoryOfANode) {
+  const std::string folder = ::testing::TempDir();
+  EXPECT_THAT(std::string(MarkLeaving(folder).message()), HasSubstr("--storage-dir"));
+  ASSERT_TRUE(std::ofstream(folder + "/LOCK").good());
+  EXPECT_TRUE(MarkLeaving(folder).ok());
+  EXPECT_TRUE(std::ifstream(folder + "/LEAVING").good());
+}
+
+}  // namespace
+}  // namespace rasputin::client::kubernetes

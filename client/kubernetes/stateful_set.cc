@@ -1,0 +1,99 @@
+// Implements stateful_set.h for the API apps/v1.
+
+#include "client/kubernetes/stateful_set.h"
+
+#include <algorithm>
+#include <fstream>
+#include <nlohmann/json.hpp>
+#include <optional>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "client/kubernetes/https_get.h"
+#include "client/route/host_port.h"
+
+namespace rasputin::client::kubernetes {
+namespace {
+
+constexpr std::chrono::seconds kQuestionTimeout(5);
+
+bool IsObjectName(const std::string& name) {
+  return !name.empty() && std::all_of(name.begin(), name.end(), [](char letter) {
+    return absl::ascii_isalnum(letter) || letter == '-' || letter == '.';
+  });
+}
+
+// Returns null where a field is missing.
+const nlohmann::json& FieldOf(const nlohmann::json& object, const char* name) {
+  static const nlohmann::json* const kMissing = new nlohmann::json();
+  const auto found = object.find(name);
+  return found == object.end() ? *kMissing : *found;
+}
+
+std::optional<int64_t> CountOf(const nlohmann::json& number) {
+  if (!number.is_number_unsigned() || number.get<uint64_t>() > INT32_MAX) return std::nullopt;
+  return number.get<int64_t>();
+}
+
+absl::StatusOr<std::string> ReadAccountWord(const std::string& path) {
+  std::string word;
+  if (std::ifstream(path) >> word) return word;
+  return absl::FailedPreconditionError(absl::StrCat(
+      path, " cannot be read; mount the service account there, or name it with --account-dir"));
+}
+
+}  // namespace
+
+absl::StatusOr<Pod> PodOfName(const std::string& name) {
+  const size_t dash = name.rfind('-');
+  Pod pod;
+  pod.stateful_set = name.substr(0, dash);
+  if (dash == std::string::npos || dash == 0 || !IsObjectName(name) ||
+      !absl::SimpleAtoi(name.substr(dash + 1), &pod.ordinal)) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "POD_NAME must be the name of a StatefulSet's pod, like rasputin-4, not '", name, "'"));
+  }
+  return pod;
+}
+
+absl::StatusOr<Fate> FateOf(const Pod& pod, const HttpAnswer& answer) {
+  if (answer.code == 404) return Fate::kSetStops;
+  if (answer.code == 401 || answer.code == 403) {
+    return absl::PermissionDeniedError(absl::StrCat("it answers ", answer.code,
+                                                    "; give the pod a valid token, and a Role that "
+                                                    "allows `get` on the StatefulSet ",
+                                                    pod.stateful_set));
+  }
+  if (answer.code != 200) return absl::UnavailableError(absl::StrCat("it answers ", answer.code));
+  const auto set = nlohmann::json::parse(answer.body, nullptr, /*allow_exceptions=*/false);
+  const nlohmann::json& spec = FieldOf(set, "spec");
+  const nlohmann::json& first = FieldOf(FieldOf(spec, "ordinals"), "start");
+  const std::optional<int64_t> start = first.is_null() ? 0 : CountOf(first);
+  const std::optional<int64_t> replicas = CountOf(FieldOf(spec, "replicas"));
+  if (FieldOf(set, "kind") != "StatefulSet" || !start.has_value() || !replicas.has_value()) {
+    return absl::UnavailableError("its answer is no StatefulSet with a number of replicas");
+  }
+  const bool deleted = !FieldOf(FieldOf(set, "metadata"), "deletionTimestamp").is_null();
+  // The first ordinal is raised to move pods to another cluster, together with their volumes.
+  if (deleted || *replicas < pod.seeds || pod.ordinal < *start) return Fate::kSetStops;
+  return pod.ordinal < *start + *replicas ? Fate::kWanted : Fate::kScaledAway;
+}
+
+absl::StatusOr<Fate> AskForFate(const ApiServer& server, const Pod& pod) {
+  const absl::StatusOr<std::string> token = ReadAccountWord(server.account_dir + "/token");
+  if (!token.ok()) return token.status();
+  const absl::StatusOr<std::string> space = ReadAccountWord(server.account_dir + "/namespace");
+  if (!space.ok()) return space.status();
+  const absl::StatusOr<HttpAnswer> answer = HttpsGet(
+      {server.host, server.port,
+       absl::StrCat("/apis/apps/v1/namespaces/", *space, "/statefulsets/", pod.stateful_set),
+       server.account_dir + "/ca.crt", *token, kQuestionTimeout});
+  absl::StatusOr<Fate> fate = answer.ok() ? FateOf(pod, *answer) : answer.status();
+  if (fate.ok()) return fate;
+  return absl::Status(fate.status().code(),
+                      absl::StrCat("API server ", JoinHostPort(server.host, server.port), ": ",
+                                   fate.status().message()));
+}
+
+}  // namespace rasputin::client::kubernetes

@@ -1,0 +1,48 @@
+// Finds out from a pod's own StatefulSet whether the pod is removed for good.
+//
+// Kubernetes stops a pod in the same way for a restart and for a scale-down, so the pod has to
+// compare its ordinal with the wanted number. Only AskForFate reads files and uses the network.
+// The functions are thread-safe.
+
+#ifndef RASPUTIN_CLIENT_KUBERNETES_STATEFUL_SET_H_
+#define RASPUTIN_CLIENT_KUBERNETES_STATEFUL_SET_H_
+
+#include <cstdint>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "client/kubernetes/http_answer.h"
+
+namespace rasputin::client::kubernetes {
+
+struct Pod {
+  std::string stateful_set;
+  int64_t ordinal = 0;
+  int64_t seeds = 3;  // So many first pods are the cluster's seeds.
+};
+
+enum class Fate : uint8_t {
+  kWanted = 1,      // The pod will be started again.
+  kScaledAway = 2,  // The pod is beyond the number, and the seeds stay.
+  // The set is deleted or loses a seed. Nobody may be left to take the replicas, so they stay.
+  kSetStops = 3,
+};
+
+struct ApiServer {
+  std::string host;
+  int port = 0;
+  std::string account_dir;  // It holds the files token, ca.crt and namespace.
+};
+
+// Splits a name such as "rasputin-4".
+absl::StatusOr<Pod> PodOfName(const std::string& name);
+
+// Judges by the API server's answer for the set. UNAVAILABLE says that it is worth asking again.
+absl::StatusOr<Fate> FateOf(const Pod& pod, const HttpAnswer& answer);
+
+// Asks once, for at most 5 s. It reads the account's files each time, because they are renewed.
+absl::StatusOr<Fate> AskForFate(const ApiServer& server, const Pod& pod);
+
+}  // namespace rasputin::client::kubernetes
+
+#endif  // RASPUTIN_CLIENT_KUBERNETES_STATEFUL_SET_H_
