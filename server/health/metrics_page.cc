@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/log/shared_log.h"
+#include "kv/bulk/bulk_files.h"
 #include "kv/engine/bulk_values.h"
 #include "kv/format/key.h"
 #include "range/store.h"
@@ -19,7 +20,7 @@ namespace rasputin::server {
 
 void MetricsPage::AddStoreMetrics() {
   AddReplicaCounters();
-  async_.AddTo(registry_);
+  AddDiskSpace();
   AddBulkMetrics(runtime_->disk(), registry_);
   changes_.AddTo(registry_);
   client_leases_.AddTo(registry_);
@@ -69,6 +70,17 @@ void MetricsPage::AddStoreMetrics() {
                       [this] { return static_cast<double>(runtime_->engine()->UnflushedBytes()); });
 }
 
+void MetricsPage::AddDiskSpace() {
+  // A file system that tells no size is reported with this one, or a larger one.
+  constexpr uint64_t kNoSizeBytes = uint64_t{1} << 60;
+  const kv::BulkFiles* files = runtime_->disk()->files.get();
+  if (files->Space().total_bytes >= kNoSizeBytes) return;
+  registry_->AddGauge("rasputin_disk_free_bytes", "Space that the store's disk has left for it.",
+                      [files] { return static_cast<double>(files->Space().free_bytes); });
+  registry_->AddGauge("rasputin_disk_size_bytes", "Size of the store's disk.",
+                      [files] { return static_cast<double>(files->Space().total_bytes); });
+}
+
 void MetricsPage::AddReplicaCounters() {
   registry_->AddCounterSource("rasputin_lock_waits_total",
                               "Requests that began to wait for a lock at this store.",
@@ -83,7 +95,16 @@ void MetricsPage::AddReplicaCounters() {
 }
 
 HttpResponse MetricsPage::Render() {
+  HttpResponse page = RenderAll();
+  page.body = used_series_.Filter(page.body);
+  return page;
+}
+
+HttpResponse MetricsPage::RenderAll() {
   runtime_->access()->RunWithin(ShardAccess::kPageWaitMax, [this] { Sample(); });
+  // The counts of lost writes survive restarts. A 0 before their first sample would make an old
+  // loss look like a new one.
+  if (sampled_) std::call_once(async_added_, [this] { async_.AddTo(registry_); });
   const std::lock_guard<std::mutex> lock(activity_mutex_);
   return {200, "text/plain; version=0.0.4; charset=utf-8",
           absl::StrCat(registry_->Render(), activity_text_)};
@@ -98,6 +119,7 @@ void MetricsPage::Sample() {
   ranges_led_ = counts.serving;
   const range::StoreCounters counters = store->counters();
   async_.Update(Now(), counters.early);
+  sampled_ = true;
   lock_waits_ = counters.lock_waits;
   closes_on_demand_ = counters.closes_on_demand;
   follower_reads_ = counters.follower_reads;

@@ -18,6 +18,7 @@
 #include "server/metrics/metrics.h"
 #include "server/metrics/record_log_metrics.h"
 #include "server/metrics/timeseries_metrics.h"
+#include "server/metrics/used_series.h"
 #include "server/runtime/store_runtime.h"
 
 namespace rasputin::server {
@@ -31,9 +32,13 @@ class MetricsPage {
   // Call it once, when the store is attached. The metrics refer to the store's log and engine, so
   // the registry must not be rendered after the runtime has stopped.
   void AddStoreMetrics();
+  // Leaves out the methods and features that nobody has used; see UsedSeries.
   HttpResponse Render();
+  // Shows those too, at 0.
+  HttpResponse RenderAll();
 
  private:
+  void AddDiskSpace();
   void AddReplicaCounters();
   // Updates the fields below. It runs inside the shard.
   void Sample();
@@ -48,11 +53,14 @@ class MetricsPage {
   std::atomic<uint64_t> directory_reads_{0};
   std::mutex activity_mutex_;
   std::string activity_text_;  // It shows the load of the store and of its busiest ranges.
+  std::atomic<bool> sampled_{false};
+  std::once_flag async_added_;
   AsyncMetrics async_;
   ChangeMetrics changes_;
   ClientLeaseMetrics client_leases_;
   RecordLogMetrics logs_;
   TimeseriesMetrics timeseries_;
+  UsedSeries used_series_;
 };
 
 }  // namespace rasputin::server

@@ -34,5 +34,23 @@ TEST(MetricsPage, ShowsTheStoreOnceItIsOpenAndDoesNotWaitForABusyShard) {
   EXPECT_THAT(body, HasSubstr("rasputin_replicas 2\n"));
 }
 
+TEST(MetricsPage, ShowsLostWritesOnlyOnceTheyAreKnownAndUnusedFeaturesOnlyOnRequest) {
+  TestRuntime node;
+  MetricsPage page(&node.registry(), &node.runtime());
+  ASSERT_TRUE(node.Start().ok());
+  ASSERT_EQ(node.OpenStore(), absl::OkStatus());
+  page.AddStoreMetrics();
+  std::string body;
+  node.access().Run([&] { std::thread([&] { body = page.Render().body; }).join(); });
+  EXPECT_THAT(body, HasSubstr("\nrasputin_disk_free_bytes "));
+  EXPECT_THAT(body, Not(HasSubstr("rasputin_async_lost_total")));
+  for (int i = 0; i < 100 && !absl::StrContains(body, "rasputin_async_lost_total"); ++i) {
+    body = page.Render().body;
+  }
+  EXPECT_THAT(body, HasSubstr("\nrasputin_async_lost_total 0\n"));
+  EXPECT_THAT(body, Not(HasSubstr("rasputin_watches")));
+  EXPECT_THAT(page.RenderAll().body, HasSubstr("\nrasputin_watches 0\n"));
+}
+
 }  // namespace
 }  // namespace rasputin::server
