@@ -57,8 +57,8 @@ groups:
         annotations:
           summary: A store of {{ $labels.job }} has damaged data that is not repaired yet.
           description: >-
-            Run `rasputin doctor` to see the store. Start the nodes that are down, so that it can
-            copy their data, and check its disk.
+            Run `rasputin doctor` to see the store and the damage. Start the nodes that are down, so
+            that it can copy their data, and check its disk. Write lost values anew.
           runbook: deploy/PROBLEMS.md#replica-damaged
 
       # The wait covers the reboot of a machine.
@@ -70,7 +70,7 @@ groups:
           summary: A store of {{ $labels.job }} does not answer.
           description: >-
             Run `rasputin doctor` to see the store. Start its node or mend its network. If it is
-            lost for good, run `rasputin store decommission STORE`.
+            lost for good, follow "Replacing a dead node" in deploy/OPERATIONS.md.
           runbook: deploy/PROBLEMS.md#store-silent
 
       # The cluster begins to repair after five minutes, and needs time to copy.
@@ -86,7 +86,7 @@ groups:
           runbook: deploy/PROBLEMS.md#range-short-of-replicas
 
       - alert: RasputinDiskNearlyFull
-        expr: max by (job) (rasputin_problem{id="disk-nearly-full"} or rasputin_bulk_refusing) > 0
+        expr: max by (job) (rasputin_problem{id="disk-nearly-full"}) > 0
         for: 15m
         labels: {id: disk-nearly-full, severity: warning}
         annotations:
@@ -94,6 +94,18 @@ groups:
           description: >-
             Run `rasputin doctor` to see the store. Enlarge its disk, add a node, or delete data.
           runbook: deploy/PROBLEMS.md#disk-nearly-full
+
+      - alert: RasputinStoreQuarantined
+        expr: |
+          max by (job) (rasputin_problem{id="store-quarantined"} or rasputin_quarantined_stores) > 0
+        for: 15m
+        labels: {id: store-quarantined, severity: warning}
+        annotations:
+          summary: A node of {{ $labels.job }} has replaced a damaged store.
+          description: >-
+            Run `rasputin doctor` to see the node and its folder `quarantined-*`. Check that disk,
+            and delete the folder when the cluster is healthy.
+          runbook: deploy/PROBLEMS.md#store-quarantined
 
       # Flags differ while a rolling restart changes them.
       - alert: RasputinFlagsDiffer
@@ -122,7 +134,7 @@ groups:
           summary: A node of {{ $labels.job }} serves the network without TLS.
           description: >-
             Run `rasputin doctor` to see the store. Switch TLS on with --certs-dir, as SECURITY.md
-            describes, or limit --listen-host.
+            describes, or start the node with --tls=off if its network is trusted.
           runbook: deploy/PROBLEMS.md#open-to-network
 
       - alert: RasputinTooFewFiles
@@ -130,10 +142,10 @@ groups:
         for: 15m
         labels: {id: too-few-files, severity: warning}
         annotations:
-          summary: A node of {{ $labels.job }} may open too few files.
+          summary: A node of {{ $labels.job }} has too little room for connections.
           description: >-
             Run `rasputin doctor` to see the store. Raise its hard limit of open files (`ulimit
-            -Hn`, or LimitNOFILE in systemd), and restart it.
+            -Hn`, or LimitNOFILE in systemd) or --connections-max, and restart it.
           runbook: deploy/PROBLEMS.md#too-few-files
 
       - alert: RasputinCertificateExpires
@@ -224,18 +236,6 @@ groups:
             lack of memory.
           runbook: deploy/OPERATIONS.md#a-node-does-not-start
 
-      - alert: RasputinStoreQuarantined
-        expr: rasputin_quarantined_stores > 0
-        for: 15m
-        labels: {severity: warning}
-        annotations:
-          summary: >-
-            {{ $labels.instance }} of {{ $labels.job }} has replaced a damaged store.
-          description: >-
-            Check its disk. When the cluster is healthy, delete the folder `quarantined-*` in its
-            storage directory.
-          runbook: deploy/OPERATIONS.md#a-damaged-disk
-
       - alert: RasputinTlsFolderRefused
         expr: rasputin_tls_folder_refused > 0
         for: 15m
@@ -279,23 +279,6 @@ groups:
           description: >-
             Run `rasputin doctor`, and read the logs of the nodes to find the damaged replica or
             value.
-          runbook: deploy/OPERATIONS.md#a-damaged-disk
-
-      - alert: RasputinValueLost
-        expr: |
-          group by (job) (
-            increase(rasputin_protocol_events_total{type="value-lost"}[1h]) > 0
-            or (
-              rasputin_protocol_events_total{type="value-lost"} > 0
-              unless last_over_time(rasputin_protocol_events_total{type="value-lost"}[1h] offset 1h)
-            )
-          )
-        labels: {severity: critical}
-        annotations:
-          summary: All copies of a large value in {{ $labels.job }} are damaged.
-          description: >-
-            Find the range by searching the nodes' logs for `value-lost`. Set the key anew before
-            you restart any node.
           runbook: deploy/OPERATIONS.md#a-damaged-disk
 
       # This counter and the next survive restarts. A store counts its loss when it is back, so the
@@ -375,7 +358,7 @@ groups:
         expr: |
           group by (job) (
             histogram_quantile(0.99, sum by (job, method, le) (rate(rasputin_request_seconds_bucket{
-              method=~"KvService/(Get|Set|Cas|Delete)|.*/(Batch|Commit|KeepAlive|Append|Stat|Record)"
+              method=~"Kv.*/(Get|Set|Cas|Delete|Batch)|.*/(Commit|KeepAlive|Append|Stat|Record)"
             }[5m]))) > 0.5
             and sum by (job, method) (increase(rasputin_request_seconds_count[5m])) >= 100
           )

@@ -27,6 +27,10 @@ def read_rules():
     return [rule for group in groups for rule in group["rules"]]
 
 
+# idle_test.py compares these with the ids that a node exports.
+PROBLEM_IDS = [rule["labels"]["id"] for rule in read_rules() if "id" in rule["labels"]]
+
+
 class Prometheus:
     """Runs the sample configuration with other targets, and scrapes and evaluates each second."""
 
