@@ -6,7 +6,9 @@ import {ago, capital, clock, count, duration, list, named, number, percent, shor
 
 // The node cuts the keys of rows to this length.
 const KEY_BYTES_MAX = 64;
-// Up to three rows are a hot spot if they have this share of the load.
+// So many ranges are a hot spot if each is ten times as busy as any other, or if they stand out
+// less but have this share of the load.
+const HOT_RANGES_MAX = 3;
 const HOT_SHARE = 0.7;
 // Less than so much a second is no hot spot, wherever it goes.
 const TRICKLE_REQUESTS = 10;
@@ -40,17 +42,23 @@ export class Heat {
     this.bytes = measure in BYTE_UNITS;
     this.columnMs = 1000 * answer.column_seconds;
     this.columns = answer.columns;
-    this.rows = answer.rows.map((row) => ({...row, cells: row.per_second}));
+    // `cells` has the sum over the ranges of a row, and `means` the load of one of them. Colours
+    // show the means, so that hundreds of quiet ranges do not outshine a hot one.
+    this.rows = answer.rows.map((row) => ({
+      ...row,
+      cells: row.per_second,
+      means: row.per_second.map((value) => value / Math.max(1, row.ranges)),
+    }));
     this.startMs = Number(this.columns[0]?.start_ms ?? 0);
     this.spanMs = this.columns.length * this.columnMs;
     this.events = answer.events.filter(
         (one) => one.kind in EVENTS && one.row < this.rows.length && one.at_ms >= this.startMs);
     this.eventsOmitted = Number(answer.events_omitted);
     this.totals = this.columns.map((_, index) => sum(this.rows.map((row) => row.cells[index])));
-    this.peak = Math.max(0, ...this.rows.map((row) => Math.max(...row.cells)));
-    // The last column may have just begun, and be empty only for that reason.
-    const last = this.columns.length - 1;
-    this.latest = this.totals[last] === 0 && last > 0 ? last - 1 : last;
+    this.peak = Math.max(0, ...this.rows.map((row) => Math.max(...row.means)));
+    this.latest = this.columns.length - 1;
+    // A long column is a mean over much that is past.
+    this.now = answer.column_seconds > 10 ? 'lately' : 'now';
   }
 
   get unit() {
@@ -73,7 +81,7 @@ export class Heat {
 
   rangeText(row) {
     if (row.ranges > 1) return count(row.ranges, 'range');
-    return row.range_id === '0' ? 'no range' : `range ${row.range_id}`;
+    return row.range_id === '0' ? 'dropped' : `range ${row.range_id}`;
   }
 
   // Each key is cut to `length` characters.
@@ -85,6 +93,7 @@ export class Heat {
       const text = this.cluster.boundText(id, key) + (key.length >= KEY_BYTES_MAX ? '…' : '');
       return key && html('code', shorten(text, row.start_key && row.end_key ? length : length + 8));
     });
+    if (start && row.start_key === row.end_key) return ['within ', start];
     if (start && end) return [start, ' to ', end];
     if (start) return [start, ' and after'];
     return end ? ['before ', end] : [`all ${this.cluster.typeOf(id).items}`];
@@ -98,15 +107,16 @@ export class Heat {
     return value > 0 ? `At least ${this.amount(value)}; ${gap}` : `Not known: ${gap}`;
   }
 
-  // Returns the few rows that have most of a column's load, in key order, or none if it is spread.
+  // Returns the few rows that stand out in a column, in key order, or none if it is spread.
   #hotRows(index) {
     const rows = this.rows.filter((row) => row.cells[index] > 0)
-        .sort((a, b) => b.cells[index] - a.cells[index]);
-    for (let taken = 1; taken <= Math.min(3, rows.length); ++taken) {
+        .sort((a, b) => b.means[index] - a.means[index]);
+    for (let taken = 1; taken <= rows.length; ++taken) {
       const hot = rows.slice(0, taken);
-      const next = rows[taken]?.cells[index] ?? 0;
-      if (sum(hot.map((row) => row.cells[index])) >= HOT_SHARE * this.totals[index] &&
-          hot.at(-1).cells[index] >= 3 * next) {
+      if (sum(hot.map((row) => row.ranges)) > HOT_RANGES_MAX) break;
+      const lead = hot.at(-1).means[index] / (rows[taken]?.means[index] ?? 0);
+      const share = sum(hot.map((row) => row.cells[index])) / this.totals[index];
+      if (lead >= 10 || (lead >= 3 && share >= HOT_SHARE)) {
         return this.rows.filter((row) => hot.includes(row));
       }
     }
@@ -137,7 +147,7 @@ export class Heat {
     const hot = this.#hotRows(this.latest);
     if (hot.length === 0) {
       const busy = this.rows.filter((row) => row.cells[this.latest] > 0);
-      return [html('b', 'The load is spread. '), `${capital(this.amount(total))} go to up to ` +
+      return [html('b', 'The load is spread. '), `It is ${this.amount(total)}, on up to ` +
               `${count(sum(busy.map((row) => row.ranges)), 'range')}.`];
     }
     const load = sum(hot.map((row) => row.cells[this.latest]));
@@ -145,8 +155,8 @@ export class Heat {
     const one = hot.length === 1;
     return [
       html('b', before.length > 0 ? 'The hot spot has moved. ' :
-          one && hot[0].ranges === 1 ? 'One range is busy. ' : 'A few ranges are busy. '),
-      `Now ${percent(load / total)} of the load, ${this.amount(load)}, is on `,
+          one && hot[0].ranges <= 1 ? 'One range is busy. ' : 'A few ranges are busy. '),
+      `${capital(this.now)} ${percent(load / total)} of the load, ${this.amount(load)}, is on `,
       hot.map((row, index) => [index > 0 && ' and ', this.#place(row)]), '.',
       before.length > 0 &&
           ` Before, it was on ${list(before.slice(-3).map((row) => this.rangeText(row)))}.`,

@@ -53,7 +53,7 @@ export class HeatPicture {
   }
 
   #heightOnScale(value) {
-    return Math.log(value) / Math.log(this.#top);
+    return Math.log(Math.max(1, value)) / Math.log(this.#top);
   }
 
   // One path holds all cells of a colour. Hatching lies beneath them, so it shows on empty cells.
@@ -65,7 +65,7 @@ export class HeatPicture {
     let unknown = '';
     rows.forEach((row, index) => {
       empty += box(0, this.#tops[index], this.#width, ROW_HEIGHT - 1);
-      row.cells.forEach((value, at) => {
+      row.means.forEach((value, at) => {
         const cell = box(edges[at], this.#tops[index], edges[at + 1] - edges[at], ROW_HEIGHT - 1);
         if (value > 0) {
           levels[Math.min(LEVELS - 1, Math.floor(LEVELS * this.#heightOnScale(value)))] += cell;
@@ -146,7 +146,7 @@ export class HeatPicture {
   #latest() {
     const heat = this.#heat;
     return svg('svg.latest', {height: this.#height, 'aria-hidden': true},
-        svg('text', {x: '100%', y: 17}, 'now'), heat.rows.map((row, index) => {
+        svg('text', {x: '100%', y: 17}, heat.now), heat.rows.map((row, index) => {
           const value = row.cells[heat.latest];
           const unknown = heat.columns[heat.latest].unknown_store_ids.length > 0;
           return svg(2 * value > heat.totals[heat.latest] ? 'text.most' : 'text',
@@ -167,8 +167,9 @@ export class HeatPicture {
     const sample = (shape, text) =>
       html('span', svg('svg', {width: 16, height: 16, 'aria-hidden': true}, shape), text);
     const has = (name) => heat.events.some((one) => EVENTS[one.kind].name === name);
+    const shared = heat.rows.some((row) => row.ranges > 1 && row.cells.some(Boolean));
     return html('div.legend',
-        html('span', `${heat.unit} a second`,
+        html('span', `${heat.unit} a second${shared ? ', for each range' : ''}`,
              svg('svg.scale', {width: width + 40, height: 28, 'aria-hidden': true}, ticks,
                  Array.from({length: LEVELS}, (_, level) =>
                    svg(`path.level${level}`, {d: box(12 + 20 * level, 0, 20, 12)})))),

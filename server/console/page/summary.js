@@ -10,6 +10,7 @@ const TITLES = {
   'range-without-leader': () => 'some keys cannot be read or written',
   'range-short-of-replicas': () => 'some ranges have too few copies',
   'replica-damaged': (who) => `data on ${who} is damaged`,
+  'store-quarantined': (who) => `${who} was set aside as damaged`,
   'disk-nearly-full': (who) => `disk space is running out on ${who}`,
   'disk-full': (who) => `no disk space is left on ${who}`,
   'disk-stalled': (who) => `writes to disk hang on ${who}`,
