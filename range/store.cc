@@ -417,6 +417,7 @@ void Store::CarryLoad(const ClockReading& now, const RangeDescriptor& merged,
 std::vector<type::v1::RangeLoad> Store::ListLoads(const ClockReading& now, size_t max) {
   return impl_->reviewer.ListLoads(now, max);
 }
+std::vector<RangeTally>* Store::Tallies() { return &impl_->loads.tallies(); }
 type::v1::RangeLoad Store::TotalLoad(const ClockReading& now) {
   return impl_->reviewer.TotalLoad(now);
 }
@@ -437,6 +438,7 @@ std::vector<StoreId> Store::ListSupporting(const ClockReading& now) const {
 ReplicaCounts Store::CountReplicas(const ClockReading& now) const {
   return CountsOf(impl_->replicas, now);
 }
+Census Store::TakeCensus(const ClockReading& now) const { return CensusOf(impl_->replicas, now); }
 const StoreManifest& Store::manifest() const { return impl_->manifest; }
 void Store::SetLeasePeers(const std::vector<StoreId>& peers) {
   impl_->lease_driver.SetPeers(peers);

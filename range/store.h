@@ -27,6 +27,7 @@
 #include "range/load/review.h"
 #include "range/load/split_rules.h"
 #include "range/state/store_options.h"
+#include "range/types/census.h"
 #include "range/types/lease_output.h"
 #include "range/types/ports.h"
 #include "range/types/replica_status.h"
@@ -153,6 +154,9 @@ class Store {
   type::v1::RangeLoad TotalLoad(const ClockReading& now);
   // Returns, by operation, latencies and sizes of the answers given as a leader since Open.
   std::vector<type::v1::OperationLoad> ListOperations() const;
+  // Returns exactly what the store has served since the caller last cleared this list. Unlike the
+  // loads above, it outlasts splits and leaderships. A range may have several entries.
+  std::vector<RangeTally>* Tallies();
   // Counts gets that were served under a read permit as load.
   void OnDirectReads(const ClockReading& now, const DirectReadLoad& load);
   // Reports the processor time of the last turn, including the feeding of its inputs.
@@ -174,6 +178,7 @@ class Store {
   // Returns nullopt if this store has no replica of the range.
   std::optional<ReplicaStatus> DescribeReplica(const ClockReading& now, RangeId range) const;
   ReplicaCounts CountReplicas(const ClockReading& now) const;
+  Census TakeCensus(const ClockReading& now) const;
   const storage::v1::StoreManifest& manifest() const;
 
   // ---- Lease side.

@@ -68,6 +68,11 @@ class Router {
   std::vector<type::v1::StoreDescriptor> Stores() const;
 
   size_t RangeCount() const { return by_start_.size(); }
+  // Calls `visit` with each cached range, in key order. It must not change the cache.
+  template <typename Visit>
+  void VisitRanges(const Visit& visit) const {
+    for (const auto& [start, range] : by_start_) visit(range);
+  }
 
  private:
   using ByStart = std::map<std::string, RangeDescriptor, std::less<>>;

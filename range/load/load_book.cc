@@ -49,7 +49,20 @@ RangeMeter* LoadBook::Count(consensus::Instant now, consensus::RangeId range,
   meter->window.Add(now, counts);
   meter->last_request = std::max(meter->last_request, now);
   meter->active = true;
+  Tally(range, counts, meter);
   return meter;
+}
+
+void LoadBook::Tally(consensus::RangeId range, const LoadCounts& counts, RangeMeter* meter) {
+  if (meter->tally_index >= tallies_.size() || tallies_[meter->tally_index].range != range) {
+    meter->tally_index = tallies_.size();
+    tallies_.push_back({range});
+  }
+  RangeTally& tally = tallies_[meter->tally_index];
+  tally.reads += counts.reads;
+  tally.writes += counts.writes;
+  tally.read_bytes += counts.read_bytes;
+  tally.written_bytes += counts.written_bytes;
 }
 
 // The key is observed once however many gets it stands for, or it would look like a hot key.

@@ -20,6 +20,7 @@
 #include "range/load/load_window.h"
 #include "range/load/operation_histograms.h"
 #include "range/load/range_meter.h"
+#include "range/types/store_summary.h"
 
 namespace rasputin::range {
 
@@ -78,6 +79,8 @@ class LoadBook {
 
   // Ranges that were given a meter; the caller removes those that have none any more.
   std::set<consensus::RangeId>& metered() { return metered_; }
+  // See Store::Tallies.
+  std::vector<RangeTally>& tallies() { return tallies_; }
   LoadWindow& total() { return total_; }
   // Counts only the processor time of turns.
   LoadWindow& turns() { return turns_; }
@@ -93,6 +96,7 @@ class LoadBook {
   // Adds to the range and to the total, and returns the range's meter.
   RangeMeter* Count(consensus::Instant now, consensus::RangeId range, const LoadCounts& counts,
                     RangeLoadState* load);
+  void Tally(consensus::RangeId range, const LoadCounts& counts, RangeMeter* meter);
   void AddAnswers(kv::Operation operation, consensus::Duration latency, uint64_t bytes,
                   uint32_t count, RangeLoadState* load);
 
@@ -104,6 +108,7 @@ class LoadBook {
   consensus::Instant stride_until_ = consensus::Instant::min();
   OperationHistograms histograms_{kSlots};
   std::set<consensus::RangeId> metered_;
+  std::vector<RangeTally> tallies_;
   std::vector<consensus::RangeId> turn_;  // Had requests in the turn that is under way.
   uint64_t turn_cost_ = 0;                // Of them together.
   uint64_t followed_cost_ = 0;

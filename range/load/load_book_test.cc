@@ -46,6 +46,23 @@ struct Book {
   std::map<uint64_t, RangeLoadState> ranges;
 };
 
+TEST(LoadBook, TalliesOutliveTheirMeterAndBeginAnewWhenCleared) {
+  Book b;
+  b.Request(1, 7, Work(kv::Operation::kGet, 100));
+  b.Request(1, 8, Work(kv::Operation::kGet, 1));
+  b.Request(2, 7, Work(kv::Operation::kGet, 100));
+  b.ranges[7] = RangeLoadState();
+  ASSERT_EQ(b.book.tallies().size(), 2u);
+  EXPECT_EQ(b.book.tallies()[0].reads, 2u);
+  EXPECT_EQ(b.book.tallies()[0].read_bytes, 200u);
+  b.book.tallies().clear();
+  b.Request(3, 8, Work(kv::Operation::kGet, 5));
+  b.Request(3, 7, Work(kv::Operation::kGet, 6));
+  ASSERT_EQ(b.book.tallies().size(), 2u);
+  EXPECT_EQ(b.book.tallies()[0].read_bytes, 5u);
+  EXPECT_EQ(b.book.tallies()[1].read_bytes, 6u);
+}
+
 TEST(LoadBook, ARangeWithoutRequestsHasNoMeter) {
   Book b;
   b.Request(1, 7, Work(kv::Operation::kSplit, 100));

@@ -7,6 +7,7 @@
 #ifndef RASPUTIN_RANGE_LOAD_RANGE_METER_H_
 #define RASPUTIN_RANGE_LOAD_RANGE_METER_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -38,6 +39,7 @@ struct RangeMeter {
   bool active = true;        // Since the last review.
   uint64_t turn_cost = 0;    // In the turn that is under way; see LoadBook.
   uint64_t bytes_since = 0;  // Written since the engine was asked for the size.
+  size_t tally_index = 0;    // Its place in LoadBook::tallies(), if the range is still there.
   consensus::Instant size_asked = consensus::Instant::min();  // min(): ask at the next occasion.
   std::optional<consensus::Instant> split_proposed;  // When a verdict to split was given last.
   // When a key that divides the data was searched for last, and whether there was none.

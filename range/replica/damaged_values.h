@@ -51,6 +51,7 @@ class DamagedValues {
   bool TakeNews() { return std::exchange(has_news_, false); }
 
   std::map<std::string, Damage>& values() { return values_; }  // The key is the engine key.
+  const std::map<std::string, Damage>& values() const { return values_; }
   std::map<RangeId, Blocked>& blocked() { return blocked_; }
 
  private:

@@ -168,6 +168,7 @@ class Replica final : public ChangeSource {
                                         bool leader_only) override;
   Response RefuseUnreadable(const kv::ValueWatch& watch) override;
   VersionSummary SummarizeVersions() const;
+  uint64_t RequestsAwaitingLocks() const;
   // Works like kv::NearestSplitKey for a full key. Returns "" if the rows cannot be read.
   std::string RoundSplitKey(const std::string& key) const;
 

@@ -115,9 +115,13 @@ consensus::Instant Replica::LocksDue() const {
   return lock_queue_ == nullptr ? consensus::Instant::max() : lock_queue_->due();
 }
 
+uint64_t Replica::RequestsAwaitingLocks() const {
+  return lock_queue_ == nullptr ? 0 : lock_queue_->size();
+}
+
 VersionSummary Replica::SummarizeVersions() const {
   VersionSummary summary = data_.Summarize();
-  if (lock_queue_ != nullptr) summary.waiting_requests = lock_queue_->size();
+  summary.waiting_requests = RequestsAwaitingLocks();
   return summary;
 }
 

@@ -49,6 +49,32 @@ std::vector<LedRange> ListLedRanges(const ReplicaTable& replicas, const ClockRea
   return led;
 }
 
+Census CensusOf(const ReplicaTable& replicas, const ClockReading& now) {
+  Census census;
+  for (const auto& [range, replica] : replicas.all()) {
+    if (!replica->started() || !replica->group().core().MayServeRead(now)) {
+      census.other_range_ids.push_back(range.value());
+      continue;
+    }
+    census.led_range_ids.push_back(range.value());
+    const RangeDescriptor& descriptor = replica->descriptor();
+    Census::Collection& collection = census.collections[descriptor.collection_id()];
+    ++collection.ranges;
+    collection.size_bytes += replica->load.size_bytes;
+    for (const consensus::MemberProgress& member : replica->group().core().ListProgress(now)) {
+      const auto* lagging = member.needs_snapshot ? FindReplica(descriptor, member.id) : nullptr;
+      if (lagging != nullptr) census.lagging.push_back({range.value(), lagging->store_id()});
+    }
+    if (const uint64_t waiting = replica->RequestsAwaitingLocks(); waiting > 0) {
+      census.lock_queues.push_back({range.value(), descriptor.collection_id(), waiting});
+    }
+  }
+  for (const auto& [key, damage] : replicas.damaged().values()) {
+    ++(damage.lost ? census.lost_values : census.damaged_values);
+  }
+  return census;
+}
+
 ReplicaCounts CountsOf(const ReplicaTable& replicas, const ClockReading& now) {
   ReplicaCounts counts;
   counts.replicas = replicas.all().size();

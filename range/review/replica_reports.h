@@ -9,6 +9,7 @@
 
 #include "range/replica/replica.h"
 #include "range/state/replica_table.h"
+#include "range/types/census.h"
 #include "range/types/ports.h"
 #include "range/types/replica_status.h"
 #include "range/types/store_summary.h"
@@ -19,6 +20,7 @@ ReplicaStatus StatusOf(const Replica& replica, const ClockReading& now);
 // Returns the ranges that the store leads with a valid lease, sorted by id.
 std::vector<LedRange> ListLedRanges(const ReplicaTable& replicas, const ClockReading& now);
 ReplicaCounts CountsOf(const ReplicaTable& replicas, const ClockReading& now);
+Census CensusOf(const ReplicaTable& replicas, const ClockReading& now);
 
 }  // namespace rasputin::range
 

@@ -21,6 +21,15 @@ struct LedRange {
   std::vector<consensus::StoreId> lagging;
 };
 
+// What a store has served as the leader of a range; see Store::Tallies.
+struct RangeTally {
+  consensus::RangeId range;
+  uint64_t reads = 0;
+  uint64_t writes = 0;
+  uint64_t read_bytes = 0;
+  uint64_t written_bytes = 0;
+};
+
 struct ReplicaCounts {
   uint64_t replicas = 0;
   uint64_t serving = 0;  // Counts the replicas that lead with a valid lease.

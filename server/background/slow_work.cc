@@ -16,8 +16,12 @@ constexpr int kThreads = 3;
 
 }  // namespace
 
-SlowWork::SlowWork() {
-  for (int i = 0; i < kThreads; ++i) threads_.emplace_back([this, i] { Run(i); });
+SlowWork::SlowWork() : SlowWork("slow", kThreads) {}
+
+SlowWork::SlowWork(const char* name, int threads) {
+  for (int i = 0; i < threads; ++i) {
+    threads_.emplace_back([this, own = name + ("-" + std::to_string(i))] { Run(own); });
+  }
 }
 
 SlowWork::~SlowWork() {
@@ -47,8 +51,8 @@ void SlowWork::AddAfter(std::chrono::milliseconds wait, std::function<void()> wo
   wake_.notify_one();
 }
 
-void SlowWork::Run(int number) {
-  pthread_setname_np(pthread_self(), ("slow-" + std::to_string(number)).c_str());
+void SlowWork::Run(const std::string& name) {
+  pthread_setname_np(pthread_self(), name.c_str());
   while (true) {
     std::function<void()> work;
     {

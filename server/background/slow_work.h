@@ -14,6 +14,7 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <string>
 #include <thread>
 #include <vector>
 
@@ -26,6 +27,8 @@ class SlowWork final : public Scheduler {
   static constexpr size_t kQueuedMax = 64;
 
   SlowWork();
+  // Makes a pool for another purpose. Its threads are called `name`, with a number.
+  SlowWork(const char* name, int threads);
   // Waits for the running tasks and drops all others.
   ~SlowWork() override;
 
@@ -36,7 +39,7 @@ class SlowWork final : public Scheduler {
   void BeginShutdown() { shutting_down_ = true; }
 
  private:
-  void Run(int number);
+  void Run(const std::string& name);
 
   std::atomic<bool> shutting_down_{false};
   std::mutex mutex_;

@@ -34,6 +34,10 @@ class ChangeCalls {
 
   bool Run(const ClockReading& now) { return subscriptions_.Run(now); }
   bool HasWork() const { return subscriptions_.HasWork(); }
+  void CountWaits(const ClockReading& now, WaitTally* tally) const {
+    subscriptions_.CountWaits(now, tally);
+    watches_.CountWaits(tally);
+  }
 
  private:
   using Begin = std::function<void(const ClockReading& now, const type::v1::Collection&)>;

@@ -11,6 +11,7 @@
 #include "kv/changes/change.h"
 #include "server/changes/change_log.h"
 #include "server/changes/interval_reader.h"
+#include "server/ports/wait_tally.h"
 
 namespace rasputin::server {
 namespace {
@@ -22,6 +23,7 @@ using range::Outcome;
 // too much. So responses shrink as subscribers grow in number, and pause above this sum.
 constexpr uint64_t kUnwrittenBytesMax = 32 << 20;
 constexpr uint64_t kResponseBytesMin = 4 << 10;
+constexpr Duration kSlowClientAfter = std::chrono::seconds(1);
 
 std::string Seconds(Duration duration) {
   return absl::StrCat(std::chrono::duration_cast<std::chrono::seconds>(duration).count(), " s");
@@ -205,6 +207,33 @@ void Subscriptions::Enqueue(Subscriber* subscriber) {
 
 bool Subscriptions::HasWork() const {
   return !active_feeds_.empty() || (!queue_.empty() && unwritten_bytes_ < kUnwrittenBytesMax);
+}
+
+void Subscriptions::CountWaits(const ClockReading& now, WaitTally* tally) const {
+  size_t examined = 0;
+  std::map<const IntervalReader*, bool> behind;  // Asking a reader takes a step for each range.
+  for (const auto& [id, subscriber] : subscribers_) {
+    if (++examined > WaitTally::kExaminedMax) break;
+    const IntervalReader* reader =
+        subscriber->feed != nullptr ? subscriber->feed->reader.get() : subscriber->own_reader.get();
+    const auto [known, added] = behind.try_emplace(reader, false);
+    if (added && reader != nullptr) known->second = reader->IsBehind();
+    WaitTally::Entry wait{admin::v1::WAITER_SUBSCRIPTION, "new changes",
+                          subscriber->request.interval.collection};
+    const Duration since_sent = now.boot - subscriber->sent_at;
+    if (subscriber->position.version == 0) {
+      wait.waits_for = "its ranges to keep the history that it needs";
+    } else if (subscriber->awaits_resume && since_sent > kSlowClientAfter) {
+      wait.waits_for = "its client to read what was sent";
+      wait.waited = since_sent;
+    } else if (known->second && since_sent > context_->mark_period()) {
+      wait.waits_for = "a range to send earlier changes";
+    } else {
+      wait.idle = true;
+    }
+    tally->Add(wait);
+  }
+  tally->AddUnexamined(admin::v1::WAITER_SUBSCRIPTION, subscribers_.size());
 }
 
 bool Subscriptions::Run(const ClockReading& now) {

@@ -50,6 +50,7 @@ class Subscriptions {
   // Sends what can be sent, and reads on. Returns true if there was work.
   bool Run(const ClockReading& now);
   bool HasWork() const;
+  void CountWaits(const ClockReading& now, WaitTally* tally) const;
 
  private:
   struct Feed;

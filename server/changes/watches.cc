@@ -10,6 +10,7 @@
 #include "client/route/full_key.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "rasputin/storage/v1/changes.pb.h"
+#include "server/ports/wait_tally.h"
 
 namespace rasputin::server {
 namespace {
@@ -43,6 +44,15 @@ void Watches::Start(const ClockReading& now, CallId id, CollectionInterval inter
   watch.waits_until =
       deadline - std::min((deadline - now.boot) / 10, context_->front_options->answer_reserve_max);
   Ask(now, id, 0);
+}
+
+void Watches::CountWaits(WaitTally* tally) const {
+  size_t examined = 0;
+  for (const auto& [id, watch] : watches_) {
+    if (++examined > WaitTally::kExaminedMax) break;
+    tally->Add({admin::v1::WAITER_WATCH, "a change", watch.interval.collection, 0, {}, true});
+  }
+  tally->AddUnexamined(admin::v1::WAITER_WATCH, watches_.size());
 }
 
 void Watches::Cancel(CallId id) {

@@ -33,6 +33,7 @@ class Watches {
              Instant deadline);
   // Ignores an unknown id.
   void Cancel(CallId id);
+  void CountWaits(WaitTally* tally) const;
 
  private:
   // The part of an interval that lies in one range.

@@ -493,6 +493,30 @@ Instant FrontEnd::NextDeadline() const {
 
 const FrontCounters& FrontEnd::counters() const { return impl_->counters; }
 
+const client::Router& FrontEnd::router() const { return impl_->router; }
+
+admin::v1::StoreVersion FrontEnd::DescribeVersion(const ClockReading& now) const {
+  admin::v1::StoreVersion version = impl_->cluster_version.Describe(now);
+  version.set_in_force(std::max(version.in_force(), impl_->cluster_version.in_force()));
+  return version;
+}
+
+bool FrontEnd::IsPlacementPaused(const ClockReading& now) const {
+  const auto plan = impl_->placement.Describe(now);
+  return plan.has_value() && plan->paused();
+}
+
+std::vector<type::v1::Decision> FrontEnd::NewestDecisions(size_t max) const {
+  return impl_->decisions.Newest(max);
+}
+
+void FrontEnd::CountWaits(const ClockReading& now, WaitTally* tally) const {
+  impl_->dispatcher.CountWaits(now, tally);
+  impl_->coordinator.CountWaits(now, tally);
+  impl_->change_calls.CountWaits(now, tally);
+  impl_->log_calls.CountWaits(now, tally);
+}
+
 FrontLoad FrontEnd::load() const {
   const FairQueue& queue = impl_->admission.queue();
   return {queue.waiting(), queue.held_requests(), queue.held_bytes()};

@@ -20,7 +20,13 @@
 #include "server/ports/ports.h"
 #include "server/routing/front_options.h"
 
+namespace rasputin::client {
+class Router;
+}
+
 namespace rasputin::server {
+
+class WaitTally;
 
 // The requests of clients that this store holds at present.
 struct FrontLoad {
@@ -75,6 +81,14 @@ class FrontEnd {
 
   const FrontCounters& counters() const;
   FrontLoad load() const;
+
+  // The rest serves server/inspection.
+  const client::Router& router() const;
+  admin::v1::StoreVersion DescribeVersion(const ClockReading& now) const;
+  // Returns false unless this store leads the meta range.
+  bool IsPlacementPaused(const ClockReading& now) const;
+  std::vector<type::v1::Decision> NewestDecisions(size_t max) const;
+  void CountWaits(const ClockReading& now, WaitTally* tally) const;
 
  private:
   class Impl;

@@ -12,8 +12,8 @@ constexpr size_t kLoadsMax = 1000;
 
 }  // namespace
 
-type::v1::StoreLoad ReportLoad(const ClockReading& now, const FrontOptions& options,
-                               StorePort* store) {
+type::v1::StoreLoad ReportTotals(const ClockReading& now, const FrontOptions& options,
+                                 StorePort* store) {
   type::v1::StoreLoad load;
   load.set_store_id(store->manifest().store_id());
   if (options.disk_space != nullptr) {
@@ -21,6 +21,17 @@ type::v1::StoreLoad ReportLoad(const ClockReading& now, const FrontOptions& opti
     load.set_capacity_bytes(disk.capacity_bytes);
     load.set_available_bytes(disk.available_bytes);
   }
+  const type::v1::RangeLoad total = store->TotalLoad(now);
+  load.set_requests_per_second(total.reads_per_second() + total.writes_per_second());
+  load.set_peak_requests_per_second(total.peak_requests_per_second());
+  load.set_cpu_cores(total.cpu_cores());
+  load.set_used_bytes(total.size_bytes());
+  return load;
+}
+
+type::v1::StoreLoad ReportLoad(const ClockReading& now, const FrontOptions& options,
+                               StorePort* store) {
+  type::v1::StoreLoad load = ReportTotals(now, options, store);
   for (const LedRange& led : store->ListLed(now)) {
     load.add_led_range_ids(led.range.value());
     load.add_led_bytes(led.approximate_bytes);
@@ -36,11 +47,6 @@ type::v1::StoreLoad ReportLoad(const ClockReading& now, const FrontOptions& opti
   for (type::v1::RangeLoad& range : store->ListLoads(now, kLoadsMax)) {
     *load.add_ranges() = std::move(range);
   }
-  const type::v1::RangeLoad total = store->TotalLoad(now);
-  load.set_requests_per_second(total.reads_per_second() + total.writes_per_second());
-  load.set_peak_requests_per_second(total.peak_requests_per_second());
-  load.set_cpu_cores(total.cpu_cores());
-  load.set_used_bytes(total.size_bytes());
   load.set_replicas(store->CountReplicas(now).replicas);
   load.set_leaders(static_cast<uint64_t>(load.led_range_ids_size()));
   return load;

@@ -13,6 +13,10 @@ namespace rasputin::server {
 
 type::v1::StoreLoad ReportLoad(const ClockReading& now, const FrontOptions& options,
                                StorePort* store);
+// Returns only the figures of the disk and the sums of requests, which cost the same with any
+// number of ranges.
+type::v1::StoreLoad ReportTotals(const ClockReading& now, const FrontOptions& options,
+                                 StorePort* store);
 
 }  // namespace rasputin::server
 

@@ -97,6 +97,8 @@ Response StoreResponder::DescribeStatus(const ClockReading& now) const {
   status.set_reachable(true);
   status.set_replicas(counts.replicas);
   status.set_leaders(counts.serving);
+  status.set_program(options_->program);
+  *status.mutable_load() = ReportTotals(now, *options_, store_);
   *status.mutable_version() = version_->Describe(now);
   if (options_->security) *status.mutable_security() = options_->security();
   return Success(status);

@@ -39,6 +39,8 @@ class Readiness {
   void WatchCatchUp(consensus::StoreId self);
 
   HttpResponse Page() const;
+  // Returns what the page says, or an empty string if the node is ready.
+  std::string NotReadyText() const;
   // Returns why the node refuses calls, or an empty string if it takes them. A node that is not
   // ready may still take calls.
   std::string OutOfServiceText() const;
@@ -46,7 +48,6 @@ class Readiness {
  private:
   void Poll();
   std::string NoStoreText() const;
-  std::string NotReadyText() const;
 
   Scheduler* const scheduler_;
   const Ports ports_;

@@ -213,7 +213,8 @@ CallDispatch::CallDispatch(const Catalog* catalog, MetricsRegistry* registry, Sh
   add("unknown", Target::kFront, Method::kGet);
   for (const FrontMethod& method : kFrontMethods) add(method.path, Target::kFront, method.method);
   add("/rasputin.admin.v1.ClusterService/Init", Target::kInit, Method::kGet);
-  for (const char* method : {"WithdrawPromises", "ListAudit"}) {
+  for (const char* method :
+       {"WithdrawPromises", "ListAudit", "ListProblems", "GetOverview", "GetHeatMap"}) {
     add(absl::StrCat("/rasputin.admin.v1.ClusterService/", method), Target::kSlow, Method::kGet);
   }
   add("/rasputin.auth.v1.AuthService/WhoAmI", Target::kWhoAmI, Method::kGet);

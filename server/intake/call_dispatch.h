@@ -71,8 +71,8 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   // Sets the limits of call_bounds.h, before the first call. Calls beyond them are refused unread.
   // The limits for one range or collection are far lower (server/admission/fair_queue.h).
   void SetLimits(uint64_t calls_max, uint64_t bytes_max) { bounds_.Set(calls_max, bytes_max); }
-  // Starts WithdrawPromises or ListAudit, which wait for other nodes. The call must end with
-  // FinishSlow under the same number. Returns false if it cannot start.
+  // Starts a call that the node answers outside the shard, such as ListAudit. The call must end
+  // with FinishSlow under the same number. Returns false if it cannot start.
   using StartSlow =
       std::function<bool(uint64_t number, const std::string& path, const absl::Cord& request)>;
   // Set it before the first call.

@@ -12,6 +12,9 @@
 #include <optional>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "api/version/commit.h"
+#include "api/version/version.h"
 #include "consensus/core/types.h"
 #include "kv/engine/bulk_values.h"
 #include "kv/engine/rocks_engine.h"
@@ -86,13 +89,14 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
                  fatal_}),
       operator_service_(flags.storage_dir, flags.lease_duration_ms, &slow_work_, OperatorPorts()),
       readiness_(&slow_work_, ReadinessPorts()),
-      metrics_page_(&registry_, &runtime_) {
+      metrics_page_(&registry_, &runtime_),
+      reporter_(&flags_, absl::StrCat(api::Version(), " (", api::Commit(), ")"), info_.Descriptor(),
+                &runtime_, ReporterPorts()),
+      inspector_(&reporter_, tls_.caller(), &registry_) {
   dispatch_.SetLimits(flags.calls_max, flags.call_bytes_max);
   dispatch_.SetRights(&rights_);
   dispatch_.SetStartSlow([this](uint64_t number, const auto& path, const auto& request) {
-    return operator_service_.StartClientCall(path, request, [this, number](const auto& result) {
-      runtime_.access()->Run([&] { dispatch_.FinishSlow(number, result); });
-    });
+    return StartSlowCall(number, path, request);
   });
   dispatch_.SetWakeForHeld([this](consensus::Instant at) {
     slow_work_.AddAfter(std::chrono::ceil<std::chrono::milliseconds>(at - Now()), [this] {
@@ -182,6 +186,8 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   front.own_store = info_.Descriptor();
   front.own_store.set_store_id(manifest.store_id());
   front.book = store_list_.Load(info_.seeds, identity_check_.RecentProbes());
+  front.program = reporter_.program();
+  reporter_.OnStores({front.book.stores().begin(), front.book.stores().end()});
   PeerLinks::Initial peers =
       links_.MakeInitial(manifest, store_list_.Addresses(), listeners_.client_queues().front());
   Shard::Hooks hooks;
@@ -190,6 +196,7 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   hooks.stores = [this](const auto& stores, const auto& meta_range) {
     store_list_.Update(stores);
     membership_.OnStoreList(stores);
+    reporter_.OnStores(stores);
     store_list_.Save(stores, meta_range);
   };
   hooks.greeted = [this](StoreId id, const auto& address) { store_list_.OnAnnounced(id, address); };
@@ -322,6 +329,30 @@ Readiness::Ports Node::ReadinessPorts() {
   return ports;
 }
 
+NodeReporter::Ports Node::ReporterPorts() {
+  NodeReporter::Ports ports;
+  ports.manifest = [this] { return store_.is_open() ? store_.manifest() : std::nullopt; };
+  ports.not_ready = [this] { return readiness_.NotReadyText(); };
+  ports.damage = [this] { return rejoiner_.damage_text(); };
+  ports.refuses_connections = [this] { return !listeners_.Trouble().empty(); };
+  ports.quarantined_folders = [this] { return store_.quarantine().Kept(); };
+  ports.security = [this] { return ReportSecurity(flags_, audit_, tls_.Expiries()); };
+  ports.clients = [this](Duration wait) { return listeners_.ListClients(wait); };
+  ports.addresses = [this] { return store_list_.Addresses(); };
+  return ports;
+}
+
+bool Node::StartSlowCall(uint64_t number, const std::string& path, const absl::Cord& request) {
+  const auto finish = [this, number](const CallResult& result) {
+    runtime_.access()->Run([&] { dispatch_.FinishSlow(number, result); });
+  };
+  if (!Inspector::Serves(path)) return operator_service_.StartClientCall(path, request, finish);
+  // The inspector's threads must not wait for a shard that hangs.
+  return inspector_.StartClientCall(path, request, [this, finish](const CallResult& result) {
+    slow_work_.AddAfter({}, [finish, result] { finish(result); });
+  });
+}
+
 Listeners::Handlers Node::PortHandlers() {
   Listeners::Handlers handlers;
   handlers.catalog = &catalog_;
@@ -341,6 +372,7 @@ Listeners::Handlers Node::PortHandlers() {
   for (InboundCallMethod& method : operator_service_.PeerMethods()) {
     handlers.peer_calls.push_back(std::move(method));
   }
+  handlers.peer_calls.push_back(inspector_.PeerMethod());
   handlers.handshaker = tls_.handshaker();
   handlers.peer_claims = [this](const auto& node, const auto& path, const auto& message) {
     return links_.hosts()->Check(node, path, message);
@@ -349,7 +381,10 @@ Listeners::Handlers Node::PortHandlers() {
     return HttpResponse{200, "text/plain; charset=utf-8", "ok\n"};
   };
   handlers.pages["/readyz"] = [this] { return readiness_.Page(); };
-  handlers.pages["/metrics"] = [this] { return metrics_page_.Render(); };
+  handlers.pages["/metrics"] = [this] {
+    inspector_.RefreshProblems();
+    return metrics_page_.Render();
+  };
   handlers.pages["/"] = [this] {
     return RenderStatusPage({info_.peer_address, info_.client_address,
                              runtime_.access()->ListReplicas(), store_.manifest(),

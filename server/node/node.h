@@ -26,6 +26,8 @@
 #include "server/flags/flags.h"
 #include "server/health/metrics_page.h"
 #include "server/health/readiness.h"
+#include "server/inspection/inspector.h"
+#include "server/inspection/node_reporter.h"
 #include "server/intake/call_dispatch.h"
 #include "server/membership/identity_check.h"
 #include "server/membership/membership_watch.h"
@@ -78,7 +80,10 @@ class Node {
   Rejoiner::Ports RejoinPorts();
   OperatorService::Ports OperatorPorts();
   Readiness::Ports ReadinessPorts();
+  NodeReporter::Ports ReporterPorts();
   Listeners::Handlers PortHandlers();
+  // See CallDispatch::SetStartSlow.
+  bool StartSlowCall(uint64_t number, const std::string& path, const absl::Cord& request);
   // Returns why the store that this node once had is gone, or an empty string.
   std::string LostText();
 
@@ -112,6 +117,8 @@ class Node {
   OperatorService operator_service_;
   Readiness readiness_;
   MetricsPage metrics_page_;
+  NodeReporter reporter_;
+  Inspector inspector_;
 };
 
 }  // namespace rasputin::server

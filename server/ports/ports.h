@@ -234,6 +234,8 @@ class StorePort {
                          const type::v1::RangeLoad& before) = 0;
   virtual std::vector<type::v1::RangeLoad> ListLoads(const ClockReading& now, size_t max) = 0;
   virtual type::v1::RangeLoad TotalLoad(const ClockReading& now) = 0;
+  // See range::Store::Tallies. Null means that the store counts nothing.
+  virtual std::vector<range::RangeTally>* Tallies() { return nullptr; }
   // Lists the ranges that the store leads with a valid lease, ordered by id.
   virtual std::vector<LedRange> ListLed(const ClockReading& now) const = 0;
   // See range::Store::ListSupporting.

@@ -93,6 +93,8 @@ type::v1::RangeLoad RangeStorePort::TotalLoad(const ClockReading& now) {
   return store_->TotalLoad(now);
 }
 
+std::vector<range::RangeTally>* RangeStorePort::Tallies() { return store_->Tallies(); }
+
 std::vector<LedRange> RangeStorePort::ListLed(const ClockReading& now) const {
   return store_->ListLed(now);
 }

@@ -84,6 +84,7 @@ void Dispatcher::Send(const ClockReading& now, RangeCall call, Done done) {
   auto owned = std::make_unique<PendingCall>(id, std::move(call), std::move(done),
                                              client::Backoff(options_.retry, options_.seed ^ id));
   PendingCall* pending = pending_calls_.emplace(id, std::move(owned)).first->second.get();
+  pending->began = now.boot;
   SetTimer(pending, pending->call.deadline);
   if (pending->call.kind == ForwardKind::kRange) {
     TrySend(now, pending, nullptr);

@@ -34,6 +34,8 @@
 
 namespace rasputin::server {
 
+class WaitTally;
+
 // A request with instructions for its delivery. For kind kRange the dispatcher routes by
 // `first_key`, and sets `range` and `generation` for each attempt. For a store request (any other
 // kind) the caller sets `store` and the fields that the kind uses.
@@ -116,6 +118,9 @@ class Dispatcher {
   // Processes answers and due timers. Returns true if there were any.
   bool Run(const ClockReading& now);
   Instant NextDeadline() const;
+
+  // Counts the calls to ranges that are held up.
+  void CountWaits(const ClockReading& now, WaitTally* tally) const;
 
   StoreId self() const { return self_; }
 

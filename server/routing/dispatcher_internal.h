@@ -35,6 +35,7 @@ struct Dispatcher::PendingCall {
   uint64_t attempt_id = 0;         // Only the answer to this attempt counts.
   StoreId next_hop;                // The store to which the last attempt was sent.
   StoreId destination;             // It differs from `next_hop` if that store is a relay.
+  Instant began;
   Instant sent_at;
   range::RangeDescriptor descriptor;
   uint32_t members_tried = 0;  // Counts the stores tried while no leader was known.

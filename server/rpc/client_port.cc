@@ -49,6 +49,9 @@ class Port final : public ClientPort, public ServerPort::Service {
     return all;
   }
   void Serve() override { port_.Serve(); }
+  std::vector<ClientTally::Group> ListClients(consensus::Duration wait) override {
+    return port_.ListClients(wait);
+  }
   void BeginShutdown(consensus::Duration grace) override { port_.BeginShutdown(grace); }
   bool AwaitShutdown(consensus::Duration wait) override { return port_.AwaitShutdown(wait); }
   size_t CutOff() override { return calls_.CutOff(); }

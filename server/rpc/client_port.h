@@ -16,6 +16,7 @@
 
 #include "absl/status/statusor.h"
 #include "consensus/core/types.h"
+#include "server/rpc/client_tally.h"
 #include "server/rpc/guard_options.h"
 #include "server/rpc/port_options.h"
 #include "server/rpc/server_call.h"
@@ -49,6 +50,8 @@ class ClientPort {
 
   virtual std::vector<EventQueue*> queues() = 0;
   virtual void Serve() = 0;
+  // See ServerPort::ListClients. It must not be called by an executor.
+  virtual std::vector<ClientTally::Group> ListClients(consensus::Duration wait) = 0;
   // Stops listening and tells clients to go elsewhere, without blocking. A pipeline ends once the
   // messages that it has taken are answered. Connections are closed after `grace` at the latest.
   virtual void BeginShutdown(consensus::Duration grace) = 0;

@@ -215,6 +215,24 @@ std::vector<ServerConnection*> ServerPort::ConnectionsOf(EventQueue* queue) cons
   return connections;
 }
 
+std::vector<ClientTally::Group> ServerPort::ListClients(consensus::Duration wait) {
+  const auto tally = std::make_shared<ClientTally>(queues_.size());
+  for (EventQueue* queue : queues_) {
+    queue->Post([this, queue, tally] {
+      const consensus::Instant now = Now();
+      std::vector<ClientTally::Group> connections;
+      for (const ServerConnection* connection : ConnectionsOf(queue)) {
+        const Visitor& visitor = connection->visitor();
+        connections.push_back({connection->remote().address, visitor.user, visitor.user_agent, 1,
+                               connection->open_calls(), visitor.calls, now - visitor.since});
+      }
+      tally->Add(connections);
+    });
+    queue->Interrupt();
+  }
+  return tally->Await(wait);
+}
+
 void ServerPort::OnBufferedBytes(size_t before, size_t now) {
   if (before == 0) ++buffering_connections_;
   if (now == 0) --buffering_connections_;

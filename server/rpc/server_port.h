@@ -19,6 +19,7 @@
 #include "consensus/core/types.h"
 #include "server/accept/accept_loop.h"
 #include "server/metrics/metrics.h"
+#include "server/rpc/client_tally.h"
 #include "server/rpc/port_options.h"
 #include "server/transport/event_queue.h"
 #include "server/transport/server_connection.h"
@@ -52,6 +53,9 @@ class ServerPort {
   void Serve();
   // Serves a socket that is ready for HTTP/2. Any thread may call it after Listen.
   void Accept(Socket socket);
+  // Returns who is connected. It leaves out the queues that do not run within `wait`.
+  std::vector<ClientTally::Group> ListClients(consensus::Duration wait);
+
   // Stops listening and drains all connections. Those that remain after `grace` are closed.
   void BeginShutdown(consensus::Duration grace);
   // Waits at most `wait`, and returns whether all connections have ended.

@@ -57,7 +57,11 @@ absl::Status StreamGuard::Review() {
   if (!check_.credentials().encrypted && executor_->audit_ != nullptr) ReportPlaintext(now_seconds);
   Denials denials;
   absl::Status status = check_.Review(now_seconds, &denials);
-  if (!status.ok()) Report(status, denials);
+  if (!status.ok()) {
+    Report(status, denials);
+  } else if (check_.principal()->is_user()) {
+    stream_->SetUser(check_.principal()->caller().user);
+  }
   return status;
 }
 

@@ -60,6 +60,9 @@ class Listeners {
   // The queues exist once Listen has succeeded. The first client queue also carries replication.
   std::vector<EventQueue*> client_queues() { return client_port_->queues(); }
   EventQueue* peer_queue() { return peer_listener_->queue(); }
+  std::vector<ClientTally::Group> ListClients(consensus::Duration wait) {
+    return client_port_->ListClients(wait);
+  }
   // Returns why connections are not being accepted, or an empty string.
   std::string Trouble() const;
 

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
 #include "kv/locks/lock_rows.h"
+#include "server/ports/wait_tally.h"
 #include "server/transactions/attempt.h"
 #include "server/transactions/job.h"
 #include "server/transactions/plan.h"
@@ -94,6 +95,15 @@ range::Response Coordinator::DescribeAttempt(const absl::Cord& attempt) const {
   if (named.ParseFromString(std::string(attempt)) && numbers_.IsAtWork(kv::IdOf(named)))
     response.body = "at work";
   return response;
+}
+
+void Coordinator::CountWaits(const ClockReading& now, WaitTally* tally) const {
+  size_t examined = 0;
+  for (const auto& [ticket, running] : jobs_) {
+    if (++examined > WaitTally::kExaminedMax) break;
+    running.job->CountWait(now, tally);
+  }
+  tally->AddUnexamined(admin::v1::WAITER_TRANSACTION, jobs_.size());
 }
 
 // A job may end during its call, so the callers here hold on to it.

@@ -40,6 +40,8 @@ class Coordinator {
   // Answers ForwardKind::kAttemptStatus.
   range::Response DescribeAttempt(const absl::Cord& attempt) const;
 
+  void CountWaits(const ClockReading& now, WaitTally* tally) const;
+
   // Continues the jobs whose wait or time has ended. Returns true if there were any.
   bool Run(const ClockReading& now);
   Instant NextDeadline() const;

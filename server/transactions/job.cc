@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kv/txn/answer.h"
+#include "server/ports/wait_tally.h"
 
 namespace rasputin::server {
 namespace {
@@ -69,8 +70,18 @@ Job::Job(const JobContext* context, uint64_t ticket, CommitCall call, bool maybe
       maybe_executed_(maybe_executed) {}
 
 void Job::Start(const ClockReading& now) {
+  began_ = now.boot;
   attempts_until_ = call_.deadline - std::min((call_.deadline - now.boot) / 10, kAbortReserveMax);
   Next(now);
+}
+
+void Job::CountWait(const ClockReading& now, WaitTally* tally) const {
+  const bool queued = context_.queue->IsWaiting(ticket_);
+  if (done_ == nullptr || (!queued && conflicts_ == 0)) return;
+  tally->Add({admin::v1::WAITER_TRANSACTION,
+              queued ? "earlier transactions of this node that write the same keys"
+                     : "transactions that have locked the same keys",
+              0, 0, now.boot - began_});
 }
 
 void Job::Wake(const ClockReading& now, bool has_keys) {

@@ -48,6 +48,8 @@ class Job : public std::enable_shared_from_this<Job> {
   void GiveUp(const ClockReading& now);
 
   Instant deadline() const { return call_.deadline; }
+  // Counts the job if other transactions hold it up. The dispatcher counts its waits for ranges.
+  void CountWait(const ClockReading& now, WaitTally* tally) const;
 
  private:
   // Begins the next attempt, or what must precede it.
@@ -75,6 +77,7 @@ class Job : public std::enable_shared_from_this<Job> {
   const uint64_t ticket_;
   const CommitCall call_;
   Dispatcher::Done done_;  // This is null once the job has answered.
+  Instant began_;
   Instant attempts_until_;
 
   std::optional<storage::v1::TxnComparison> failed_;  // See Branch.

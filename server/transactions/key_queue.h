@@ -35,6 +35,7 @@ class KeyQueue {
   // Releases the ticket's keys or ends its wait. It does nothing if the ticket is not here.
   void Leave(uint64_t ticket);
 
+  bool IsWaiting(uint64_t ticket) const { return waiting_.count(ticket) != 0; }
   bool HasWoken() const { return !woken_.empty(); }
   std::vector<Woken> TakeWoken() { return std::exchange(woken_, {}); }
 

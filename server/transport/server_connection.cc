@@ -15,6 +15,15 @@
 namespace rasputin::server {
 namespace {
 
+std::string ShownUserAgent(absl::string_view header) {
+  constexpr size_t kShownBytesMax = 100;
+  std::string shown(header.substr(0, kShownBytesMax));
+  for (char& byte : shown) {
+    if (byte < ' ' || byte > '~') byte = '?';
+  }
+  return shown;
+}
+
 using consensus::Duration;
 using consensus::Instant;
 
@@ -46,6 +55,10 @@ EventQueue* ServerStream::queue() const {
 const Remote& ServerStream::remote() const { return connection_->remote(); }
 
 std::unique_ptr<ConnectionMemo>& ServerStream::connection_memo() { return connection_->memo_; }
+
+void ServerStream::SetUser(const std::string& user) {
+  if (connection_->visitor_.user != user) connection_->visitor_.user = user;
+}
 
 bool ServerStream::draining() const { return connection_->draining_; }
 
@@ -172,6 +185,7 @@ ServerConnection::ServerConnection(Socket socket, const Options& options, size_t
 
 void ServerConnection::OnAdded() {
   Connection::OnAdded();
+  visitor_.since = Now();
   ReportBufferedBytes();
   owner_->OnAdded(this);
 }
@@ -195,6 +209,7 @@ void ServerConnection::OnHeader(StreamState* stream, absl::string_view name,
                                 absl::string_view value) {
   RequestHeaders& headers = static_cast<ServerStream*>(stream)->headers_;
   headers.Add(name, value);
+  if (visitor_.calls == 0 && name == "user-agent") visitor_.user_agent = ShownUserAgent(value);
   if (headers.bytes > kMetadataBytesMax) conduct_.OnHeaderBytes(headers.bytes);
 }
 
@@ -224,6 +239,7 @@ void ServerConnection::Open(ServerStream* stream) {
   }
   if (headers.timeout.has_value()) WakeAt(stream->deadline_ + kDeadlineStep);
   conduct_.OnAdmitted(headers.bytes);
+  ++visitor_.calls;
   if (!was_stranger) return;
   set_yields(false);
   session_memory().StopCounting();

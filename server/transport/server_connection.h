@@ -63,6 +63,14 @@ class StreamHandler {
   virtual void OnGone() = 0;
 };
 
+// What operators see of the client at the other end of a connection.
+struct Visitor {
+  consensus::Instant since;
+  std::string user;        // The service sets it, if it knows who calls.
+  std::string user_agent;  // It comes from the first admitted call, as printable ASCII.
+  uint64_t calls = 0;      // Counts the admitted calls.
+};
+
 class ServerStream : private StreamState {
  public:
   ServerStream(ServerConnection* connection, size_t message_bytes_max)
@@ -75,6 +83,8 @@ class ServerStream : private StreamState {
   const Remote& remote() const;
   // All streams of a connection share this slot. It is null at first, and outlives their handlers.
   std::unique_ptr<ConnectionMemo>& connection_memo();
+  // Notes who makes the calls of the connection.
+  void SetUser(const std::string& user);
   // Returns whether the port closes, and only waits for its streams to end.
   bool draining() const;
 
@@ -155,6 +165,8 @@ class ServerConnection final : public Connection {
 
   const Owner* owner() const { return owner_; }
   const Remote& remote() const { return socket().remote(); }
+  const Visitor& visitor() const { return visitor_; }
+  size_t open_calls() const { return ready_.size() + waiting_.size(); }
   // Tells the client to begin no more calls. The connection ends with its last stream, or at
   // the earliest `closes_at` that it was given.
   void Drain(consensus::Instant closes_at);
@@ -205,6 +217,7 @@ class ServerConnection final : public Connection {
   const size_t message_bytes_max_;
   Owner* const owner_;
   std::unique_ptr<ConnectionMemo> memo_;
+  Visitor visitor_;
   // Each stream is in one of the two lists.
   std::list<ServerStream> ready_;
   std::list<ServerStream> waiting_;

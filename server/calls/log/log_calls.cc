@@ -340,6 +340,10 @@ void LogCalls::Resume(const ClockReading& now, CallId id) { impl_->readers().Res
 
 void LogCalls::Cancel(CallId id) { impl_->readers().Cancel(id); }
 
+void LogCalls::CountWaits(const ClockReading& now, WaitTally* tally) const {
+  impl_->readers().CountWaits(now, tally);
+}
+
 bool LogCalls::Run(const ClockReading& now) { return impl_->appends().Run(now); }
 
 bool LogCalls::HasWork() const { return impl_->appends().HasWork(); }

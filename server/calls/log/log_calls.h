@@ -40,6 +40,7 @@ class LogCalls {
   // Sends the appends that have gathered. Returns true if there were any.
   bool Run(const ClockReading& now);
   bool HasWork() const;
+  void CountWaits(const ClockReading& now, WaitTally* tally) const;
 
  private:
   class Impl;

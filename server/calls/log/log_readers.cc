@@ -10,6 +10,7 @@
 #include "kv/format/wire.h"
 #include "kv/log/log_keys.h"
 #include "server/calls/call_status.h"
+#include "server/ports/wait_tally.h"
 
 namespace rasputin::server {
 
@@ -32,6 +33,23 @@ void LogReaders::Start(const ClockReading& now, CallId id, LogPartition partitio
   reader.request = request;
   reader.deadline = deadline;
   AskHead(now, reader);
+}
+
+void LogReaders::CountWaits(const ClockReading& now, WaitTally* tally) const {
+  size_t examined = 0;
+  for (const auto& [id, reader] : readers_) {
+    if (++examined > WaitTally::kExaminedMax) break;
+    WaitTally::Entry wait{admin::v1::WAITER_LOG_READER, "new records", reader.partition.collection};
+    if (reader.held && now.boot - reader.sent_at > std::chrono::seconds(1)) {
+      wait.waits_for = "its client to read what was sent";
+      wait.waited = now.boot - reader.sent_at;
+    } else {
+      if (reader.next < reader.end) wait.waits_for = "the next page of records";
+      wait.idle = true;
+    }
+    tally->Add(wait);
+  }
+  tally->AddUnexamined(admin::v1::WAITER_LOG_READER, readers_.size());
 }
 
 void LogReaders::Ask(const ClockReading& now, const Reader& reader, LogRead read, Step step) {

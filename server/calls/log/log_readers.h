@@ -31,6 +31,7 @@ class LogReaders {
   // Both ignore the ids of other calls.
   void Resume(const ClockReading& now, CallId id);
   void Cancel(CallId id);
+  void CountWaits(const ClockReading& now, WaitTally* tally) const;
 
  private:
   struct Reader {

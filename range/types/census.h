@@ -1,0 +1,45 @@
+// What a store knows about the health of its replicas, gathered in one pass.
+//
+// These are plain values that were true when they were asked for. server/inspection finds the
+// problems of the cluster in them.
+
+#ifndef RASPUTIN_RANGE_TYPES_CENSUS_H_
+#define RASPUTIN_RANGE_TYPES_CENSUS_H_
+
+#include <cstdint>
+#include <map>
+#include <vector>
+
+namespace rasputin::range {
+
+struct Census {
+  struct Collection {
+    uint64_t ranges = 0;
+    uint64_t size_bytes = 0;
+  };
+  // A member that can catch up only with a snapshot.
+  struct Lagging {
+    uint64_t range_id = 0;
+    uint64_t store_id = 0;
+  };
+  struct LockQueue {
+    uint64_t range_id = 0;
+    uint64_t collection_id = 0;
+    uint64_t requests = 0;
+  };
+
+  // Both lists ascend. The store leads the first ranges with a valid lease.
+  std::vector<uint64_t> led_range_ids;
+  std::vector<uint64_t> other_range_ids;
+  // These three cover the ranges that the store leads.
+  std::map<uint64_t, Collection> collections;
+  std::vector<Lagging> lagging;
+  std::vector<LockQueue> lock_queues;
+  // These count the large values that wait for a repair, and those that no member has [C-6].
+  uint64_t damaged_values = 0;
+  uint64_t lost_values = 0;
+};
+
+}  // namespace rasputin::range
+
+#endif  // RASPUTIN_RANGE_TYPES_CENSUS_H_
