@@ -14,9 +14,11 @@ namespace {
 
 // The engine keeps up to 512 tables open and the log some 70 segments; the HTTP port has 64
 // connections, and every other store is sent to through a few. More where there is plenty, for logs
-// that were allowed to grow.
+// that were allowed to grow. A third of that surplus is for the HTTP port, which then has up to
+// 512.
 constexpr uint64_t kReserveMin = 704;
 constexpr uint64_t kReserveMax = 2048;
+constexpr uint64_t kHttpMin = 64;
 constexpr uint64_t kPeersMin = 64;
 constexpr uint64_t kPeersMax = 1024;
 
@@ -42,7 +44,8 @@ ConnectionShares ShareDescriptors(uint64_t descriptors, uint64_t connections_max
                                : std::clamp(descriptors / 8, kReserveMin, kReserveMax);
   const uint64_t left = descriptors - reserve;
   const uint64_t peers = std::min(left / 4, std::clamp(left / 8, kPeersMin, kPeersMax));
-  return {std::min(connections_max, PlacesIn(left - peers)), PlacesIn(peers)};
+  const uint64_t http = kHttpMin + (std::max(reserve, kReserveMin) - kReserveMin) / 3;
+  return {std::min(connections_max, PlacesIn(left - peers)), PlacesIn(peers), http};
 }
 
 std::string DescribeShortage(uint64_t descriptors, uint64_t connections_max) {

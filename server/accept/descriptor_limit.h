@@ -20,6 +20,7 @@ uint64_t RaiseDescriptorLimit();
 struct ConnectionShares {
   uint64_t clients = 0;
   uint64_t peers = 0;
+  uint64_t http = 0;
 };
 
 // `connections_max`: of clients, as the user wants it.

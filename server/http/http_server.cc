@@ -1,147 +1,257 @@
-// The poll loop and just enough of HTTP/1.1; see the header for the bounds.
+// Implements the poll loop of http_server.h.
 
 #include "server/http/http_server.h"
 
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>
+#include <string.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <utility>
-#include <vector>
+#include <atomic>
+#include <cstdint>
+#include <mutex>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
-#include "server/accept/listen.h"
-#include "server/clock/clock.h"
 
 namespace rasputin::server {
 namespace {
 
-constexpr size_t kConnectionsMax = 64;
+using SteadyClock = std::chrono::steady_clock;
+
 // Fewer than there is room for, so that a new connection is read from before it could make room.
 constexpr int kAcceptedPerRound = 16;
-constexpr size_t kRequestBytesMax = 8 << 10;
-constexpr consensus::Duration kConnectionLifeMax = std::chrono::seconds(5);
+constexpr std::chrono::seconds kSendTimeMax(10);
+constexpr int kPollMsMax = 250;
+
+constexpr char kFixedHeaders[] =
+    "Cache-Control: no-store\r\n"
+    "Connection: close\r\n"
+    "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; "
+    "connect-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; "
+    "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'\r\n"
+    "Cross-Origin-Resource-Policy: same-origin\r\n"
+    "Referrer-Policy: no-referrer\r\n"
+    "X-Content-Type-Options: nosniff\r\n";
 
 const char* ReasonOf(int code) {
-  switch (code) {
-    case 200:
-      return "OK";
-    case 400:
-      return "Bad Request";
-    case 404:
-      return "Not Found";
-    case 405:
-      return "Method Not Allowed";
-    default:
-      return "Service Unavailable";
+  constexpr std::pair<int, const char*> kReasons[] = {{200, "OK"},
+                                                      {302, "Found"},
+                                                      {400, "Bad Request"},
+                                                      {403, "Forbidden"},
+                                                      {404, "Not Found"},
+                                                      {405, "Method Not Allowed"},
+                                                      {414, "URI Too Long"},
+                                                      {431, "Request Header Fields Too Large"},
+                                                      {501, "Not Implemented"},
+                                                      {503, "Service Unavailable"},
+                                                      {504, "Gateway Timeout"}};
+  for (const auto& [known, reason] : kReasons) {
+    if (known == code) return reason;
   }
+  return "Error";
 }
 
-std::string Encode(const HttpResponse& response, bool with_body) {
-  return absl::StrCat("HTTP/1.1 ", response.code, " ", ReasonOf(response.code),
-                      "\r\nContent-Type: ", response.content_type,
-                      "\r\nContent-Length: ", response.body.size(),
-                      "\r\nX-Content-Type-Options: nosniff\r\nCache-Control: no-store"
-                      "\r\nConnection: close\r\n\r\n",
-                      with_body ? response.body : "");
+std::string EncodeHead(const HttpResponse& response) {
+  std::string head = absl::StrCat("HTTP/1.1 ", response.code, " ", ReasonOf(response.code),
+                                  "\r\nContent-Type: ", response.content_type,
+                                  "\r\nContent-Length: ", response.body.size(), "\r\n");
+  for (const auto& [name, value] : response.headers)
+    absl::StrAppend(&head, name, ": ", value, "\r\n");
+  absl::StrAppend(&head, kFixedHeaders, "\r\n");
+  return head;
 }
+
+SharedResponse Share(HttpResponse response) {
+  return std::make_shared<const HttpResponse>(std::move(response));
+}
+
+SharedResponse TextError(int code, const char* sentence) {
+  return Share({code, "text/plain; charset=utf-8", absl::StrCat(sentence, "\n")});
+}
+
+SharedResponse JsonError(int code, const char* sentence) {
+  return Share({code, "application/json", absl::StrCat("{\"error\":\"", sentence, "\"}")});
+}
+
+// Brings replies to the server's thread. It is thread-safe, and may outlive the server.
+class Mailbox {
+ public:
+  using Letters = std::map<uint64_t, std::function<SharedResponse()>>;  // The key is a connection.
+
+  explicit Mailbox(int event_fd) : event_fd_(event_fd) {}
+  ~Mailbox() { close(event_fd_); }
+
+  int fd() const { return event_fd_; }
+  void Wake() const { eventfd_write(event_fd_, 1); }
+
+  void Put(uint64_t connection, std::function<SharedResponse()> make) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    if (letters_.empty()) Wake();
+    letters_.emplace(connection, std::move(make));
+  }
+
+  Letters Take() {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    eventfd_t ignored = 0;
+    eventfd_read(event_fd_, &ignored);
+    return std::exchange(letters_, {});
+  }
+
+ private:
+  const int event_fd_;
+  std::mutex mutex_;
+  Letters letters_;
+};
 
 }  // namespace
 
+void ReplyWith(const HttpReply& reply, SharedResponse response) {
+  reply([response = std::move(response)] { return response; });
+}
+
+void ReplyWith(const HttpReply& reply, HttpResponse response) {
+  ReplyWith(reply, Share(std::move(response)));
+}
+
 class HttpServer::Loop {
  public:
-  Loop(std::vector<int> listen_fds, int wake_fd, std::map<std::string, Handler> pages)
-      : listen_fds_(std::move(listen_fds)), wake_fd_(wake_fd), pages_(std::move(pages)) {}
+  Loop(std::vector<int> listen_fds, int event_fd, Options options)
+      : listen_fds_(std::move(listen_fds)),
+        mailbox_(std::make_shared<Mailbox>(event_fd)),
+        options_(std::move(options)) {}
 
   ~Loop() {
-    for (const Connection& connection : connections_) close(connection.fd);
+    for (const auto& [id, connection] : connections_) close(connection.fd);
     for (const int fd : listen_fds_) close(fd);
   }
 
-  // Returns when wake_fd becomes readable.
+  // Returns after Stop, which any thread may call.
   void Run();
+  void Stop() {
+    stopped_ = true;
+    mailbox_->Wake();
+  }
 
  private:
+  enum class Phase { kReading, kWaiting, kSending, kDone };
+
   struct Connection {
     int fd = -1;
-    consensus::Instant ends;
-    std::string in;
-    std::string out;  // Not empty: the request is complete, this is left to be sent.
-    bool done = false;
+    Phase phase = Phase::kReading;
+    SteadyClock::time_point phase_ends;
+    bool late = false;  // It counts against the share of `other_pages`.
+    RequestReader reader;
+    std::string head;
+    SharedResponse response;
+    size_t sent_bytes = 0;
   };
+  using Connections = std::map<uint64_t, Connection>;
 
-  // The longest open one that has not sent a whole request; it makes room for a new one.
-  std::vector<Connection>::iterator OldestIdle();
-  bool EndOldestIdle();  // False: there is none.
+  std::vector<pollfd> PollSet();
+  void Advance(uint64_t id, Connection* connection, int16_t events);
+  void DeliverReplies();
+  // Returns the oldest connection that has not sent a whole request.
+  Connections::iterator OldestIdle();
+  bool IsFull();
+  bool EndOldestIdle();  // Returns false if there is none.
+  Connections::iterator End(Connections::iterator connection);
   void Accept(int listen_fd);
-  void Read(Connection* connection);
-  void Write(Connection* connection);
-  std::string Answer(const std::string& request) const;
+  void Read(uint64_t id, Connection* connection);
+  void Dispatch(uint64_t id, Connection* connection);
+  static void Respond(Connection* connection, SharedResponse response);
+  static void Send(Connection* connection);
 
   const std::vector<int> listen_fds_;
-  const int wake_fd_;
-  const std::map<std::string, Handler> pages_;
-  std::vector<Connection> connections_;  // Oldest first.
+  const std::shared_ptr<Mailbox> mailbox_;
+  const Options options_;
+  std::atomic<bool> stopped_{false};
+  Connections connections_;  // The oldest has the lowest id.
+  uint64_t next_id_ = 0;
+  size_t late_connections_ = 0;
 };
 
 void HttpServer::Loop::Run() {
-  while (true) {
-    std::vector<pollfd> fds = {{wake_fd_, POLLIN, 0}};
-    const bool full = connections_.size() >= kConnectionsMax && OldestIdle() == connections_.end();
-    for (const int fd : listen_fds_) fds.push_back({full ? -1 : fd, POLLIN, 0});
-    const size_t first = fds.size();
-    for (const Connection& connection : connections_) {
-      const int16_t wanted = connection.out.empty() ? POLLIN : POLLOUT;
-      fds.push_back({connection.fd, wanted, 0});
-    }
-    const int ready = poll(fds.data(), fds.size(), connections_.empty() ? -1 : 1000);
+  while (!stopped_) {
+    std::vector<pollfd> fds = PollSet();
+    const int ready = poll(fds.data(), fds.size(), connections_.empty() ? -1 : kPollMsMax);
     if (ready < 0 && errno != EINTR) return;
-    if (fds[0].revents != 0) return;
-    const consensus::Instant now = Now();
-    for (size_t i = 0; i < connections_.size(); ++i) {
-      Connection* connection = &connections_[i];
-      if ((fds[i + first].revents & POLLIN) != 0) Read(connection);
-      if (!connection->out.empty()) Write(connection);
-      if ((fds[i + first].revents & (POLLERR | POLLNVAL)) != 0 || now >= connection->ends) {
-        connection->done = true;
-      }
+    size_t next = 1 + listen_fds_.size();
+    for (auto& [id, connection] : connections_) Advance(id, &connection, fds[next++].revents);
+    DeliverReplies();
+    for (auto it = connections_.begin(); it != connections_.end();) {
+      it = it->second.phase == Phase::kDone ? End(it) : std::next(it);
     }
-    std::vector<Connection> kept;
-    for (Connection& connection : connections_) {
-      if (connection.done) {
-        close(connection.fd);
-      } else {
-        kept.push_back(std::move(connection));
-      }
-    }
-    connections_ = std::move(kept);
     for (size_t i = 0; i < listen_fds_.size(); ++i) {
       if (fds[i + 1].revents != 0) Accept(listen_fds_[i]);
     }
   }
 }
 
-std::vector<HttpServer::Loop::Connection>::iterator HttpServer::Loop::OldestIdle() {
+std::vector<pollfd> HttpServer::Loop::PollSet() {
+  std::vector<pollfd> fds = {{mailbox_->fd(), POLLIN, 0}};
+  const bool full = IsFull();
+  for (const int fd : listen_fds_) fds.push_back({full ? -1 : fd, POLLIN, 0});
+  for (const auto& [id, connection] : connections_) {
+    int16_t wanted = 0;
+    if (connection.phase == Phase::kReading) wanted = POLLIN;
+    if (connection.phase == Phase::kSending) wanted = POLLOUT;
+    fds.push_back({connection.fd, wanted, 0});
+  }
+  return fds;
+}
+
+void HttpServer::Loop::Advance(uint64_t id, Connection* connection, int16_t events) {
+  if ((events & (POLLERR | POLLHUP | POLLNVAL)) != 0) {
+    connection->phase = Phase::kDone;
+    return;
+  }
+  if ((events & POLLIN) != 0) Read(id, connection);
+  if ((events & POLLOUT) != 0) Send(connection);
+  if (SteadyClock::now() < connection->phase_ends) return;
+  if (connection->phase == Phase::kWaiting) {
+    Respond(connection, JsonError(504, "No answer came in time. Run `rasputin doctor`."));
+  } else {
+    connection->phase = Phase::kDone;
+  }
+}
+
+void HttpServer::Loop::DeliverReplies() {
+  for (const auto& [id, make] : mailbox_->Take()) {
+    const auto found = connections_.find(id);
+    if (found == connections_.end() || found->second.phase != Phase::kWaiting) continue;
+    Respond(&found->second, make());
+  }
+}
+
+HttpServer::Loop::Connections::iterator HttpServer::Loop::OldestIdle() {
   return std::find_if(connections_.begin(), connections_.end(),
-                      [](const Connection& connection) { return connection.out.empty(); });
+                      [](const auto& entry) { return entry.second.phase == Phase::kReading; });
+}
+
+bool HttpServer::Loop::IsFull() {
+  return connections_.size() >= options_.connections_max && OldestIdle() == connections_.end();
 }
 
 bool HttpServer::Loop::EndOldestIdle() {
   const auto oldest = OldestIdle();
   if (oldest == connections_.end()) return false;
-  close(oldest->fd);
-  connections_.erase(oldest);
+  End(oldest);
   return true;
 }
 
+HttpServer::Loop::Connections::iterator HttpServer::Loop::End(Connections::iterator connection) {
+  close(connection->second.fd);
+  if (connection->second.late) --late_connections_;
+  return connections_.erase(connection);
+}
+
 void HttpServer::Loop::Accept(int listen_fd) {
-  for (int accepted = 0; accepted < kAcceptedPerRound; ++accepted) {
-    if (connections_.size() >= kConnectionsMax && OldestIdle() == connections_.end()) return;
+  for (int accepted = 0; accepted < kAcceptedPerRound && !IsFull(); ++accepted) {
     const int fd = accept4(listen_fd, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0 && (errno == EMFILE || errno == ENFILE)) {
       // The listener stays readable, so do not spin on it if nobody can make room.
@@ -151,69 +261,84 @@ void HttpServer::Loop::Accept(int listen_fd) {
     }
     if (fd < 0 && errno == EAGAIN) return;
     if (fd < 0) continue;  // That one has gone already.
-    if (connections_.size() >= kConnectionsMax) EndOldestIdle();
-    Connection connection;
+    if (connections_.size() >= options_.connections_max) EndOldestIdle();
+    Connection& connection = connections_[next_id_++];
     connection.fd = fd;
-    connection.ends = Now() + kConnectionLifeMax;
-    connections_.push_back(std::move(connection));
+    connection.phase_ends = SteadyClock::now() + options_.request_time_max;
   }
 }
 
-void HttpServer::Loop::Read(Connection* connection) {
-  char buffer[2048];
+void HttpServer::Loop::Read(uint64_t id, Connection* connection) {
+  char buffer[16 << 10];
   const ssize_t n = recv(connection->fd, buffer, sizeof(buffer), 0);
   if (n < 0 && (errno == EAGAIN || errno == EINTR)) return;
   if (n <= 0) {
-    connection->done = true;
-    return;
-  }
-  connection->in.append(buffer, static_cast<size_t>(n));
-  if (connection->in.find("\r\n\r\n") != std::string::npos) {
-    connection->out = Answer(connection->in);
-  } else if (connection->in.size() > kRequestBytesMax) {
-    connection->out = Encode({400, "text/plain", "request larger than 8 KiB\n"}, true);
+    connection->phase = Phase::kDone;
+  } else if (connection->reader.Add({buffer, static_cast<size_t>(n)})) {
+    Dispatch(id, connection);
   }
 }
 
-void HttpServer::Loop::Write(Connection* connection) {
-  const ssize_t n =
-      send(connection->fd, connection->out.data(), connection->out.size(), MSG_NOSIGNAL);
+void HttpServer::Loop::Dispatch(uint64_t id, Connection* connection) {
+  const RequestReader& reader = connection->reader;
+  if (reader.refusal_code() != 0) {
+    return Respond(connection, TextError(reader.refusal_code(), reader.refusal()));
+  }
+  const auto page = options_.pages.find(reader.request().path);
+  if (page != options_.pages.end()) return Respond(connection, Share(page->second()));
+  if (!options_.other_pages) return Respond(connection, TextError(404, "There is no such page."));
+  if (late_connections_ >= options_.connections_max / 2) {
+    return Respond(connection, JsonError(503, "Too many requests are waiting. Close some pages."));
+  }
+  ++late_connections_;
+  connection->late = true;
+  connection->phase = Phase::kWaiting;
+  connection->phase_ends = SteadyClock::now() + options_.reply_time_max;
+  options_.other_pages(reader.request(),
+                       [mailbox = mailbox_, id](auto make) { mailbox->Put(id, std::move(make)); });
+}
+
+void HttpServer::Loop::Respond(Connection* connection, SharedResponse response) {
+  connection->head = EncodeHead(*response);
+  connection->response = std::move(response);
+  connection->phase = Phase::kSending;
+  connection->phase_ends = SteadyClock::now() + kSendTimeMax;
+  Send(connection);
+}
+
+void HttpServer::Loop::Send(Connection* connection) {
+  absl::string_view head = connection->head;
+  absl::string_view body = connection->response->body;
+  if (connection->reader.request().head_only) body = "";
+  const size_t sent_of_head = std::min(connection->sent_bytes, head.size());
+  head.remove_prefix(sent_of_head);
+  body.remove_prefix(connection->sent_bytes - sent_of_head);
+  iovec parts[] = {{const_cast<char*>(head.data()), head.size()},
+                   {const_cast<char*>(body.data()), body.size()}};
+  msghdr message{};
+  message.msg_iov = parts;
+  message.msg_iovlen = 2;
+  const ssize_t n = sendmsg(connection->fd, &message, MSG_NOSIGNAL);
   if (n < 0 && (errno == EAGAIN || errno == EINTR)) return;
-  if (n < 0) {
-    connection->done = true;
+  if (n >= 0 && static_cast<size_t>(n) < head.size() + body.size()) {
+    connection->sent_bytes += static_cast<size_t>(n);
     return;
   }
-  connection->out.erase(0, static_cast<size_t>(n));
-  if (connection->out.empty()) {
-    shutdown(connection->fd, SHUT_WR);
-    connection->done = true;
-  }
+  shutdown(connection->fd, SHUT_WR);
+  connection->phase = Phase::kDone;
 }
 
-std::string HttpServer::Loop::Answer(const std::string& request) const {
-  const absl::string_view line = absl::string_view(request).substr(0, request.find("\r\n"));
-  const std::vector<std::string> words = absl::StrSplit(line, ' ');
-  if (words.size() != 3 || words[2].rfind("HTTP/1.", 0) != 0) {
-    return Encode({400, "text/plain", "not an HTTP/1.1 request\n"}, true);
+absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Start(std::vector<int> listen_fds,
+                                                              Options options) {
+  const int event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+  if (event_fd < 0) {
+    const std::string cause = strerror(errno);
+    for (const int fd : listen_fds) close(fd);
+    return absl::UnavailableError(
+        absl::StrCat("cannot serve HTTP: ", cause, "; raise the limit of open files"));
   }
-  const bool head = words[0] == "HEAD";
-  if (words[0] != "GET" && !head) {
-    return Encode({405, "text/plain", "only GET and HEAD\n"}, true);
-  }
-  const auto page = pages_.find(words[1].substr(0, words[1].find('?')));
-  if (page == pages_.end()) return Encode({404, "text/plain", "no such page\n"}, !head);
-  return Encode(page->second(), !head);
-}
-
-absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Start(
-    const std::string& host, int port, std::map<std::string, Handler> pages) {
-  absl::StatusOr<std::vector<int>> listen_fds = ListenOn(host, port, "--http-port");
-  if (!listen_fds.ok()) return listen_fds.status();
   std::unique_ptr<HttpServer> server(new HttpServer);
-  server->port_ = PortOf(listen_fds->front());
-  server->wake_fd_ = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  server->loop_ =
-      std::make_unique<Loop>(*std::move(listen_fds), server->wake_fd_, std::move(pages));
+  server->loop_ = std::make_unique<Loop>(std::move(listen_fds), event_fd, std::move(options));
   server->thread_ = std::thread([loop = server->loop_.get()] {
     pthread_setname_np(pthread_self(), "http");
     loop->Run();
@@ -221,12 +346,11 @@ absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Start(
   return server;
 }
 
+HttpServer::HttpServer() = default;
+
 HttpServer::~HttpServer() {
-  const uint64_t one = 1;
-  if (write(wake_fd_, &one, sizeof(one)) < 0) return;
-  if (thread_.joinable()) thread_.join();
-  loop_.reset();
-  close(wake_fd_);
+  loop_->Stop();
+  thread_.join();
 }
 
 }  // namespace rasputin::server

@@ -1,22 +1,27 @@
-// A small HTTP/1.1 server for probes, metrics and the status page: GET and HEAD, one thread,
-// bounded.
+// A small HTTP/1.1 server for probes, metrics and the console. It takes GET and HEAD.
 //
-// One thread polls all connections; a handler runs on it and must not wait for the cluster. Each
-// connection serves one request and is closed. At most 64 connections (beyond that the oldest that
-// has not sent its request makes room, so idle ones do not shut probes out), 8 KiB of request, 5 s
-// from accept to the last byte; what is beyond is closed. Not responsible for what the pages say.
+// One thread polls all connections and runs the handlers, which must not wait for the cluster. Each
+// connection serves one request. It has 5 s to send that, and 10 s to read the answer.
+//
+// Nothing shuts a probe out. Late answers may occupy only half of the connections, and if all are
+// taken, the oldest one that has not sent its request makes room. The server is not responsible for
+// what the pages say. `rasputin console` uses it too, so it depends on no other part of the server.
 
 #ifndef RASPUTIN_SERVER_HTTP_HTTP_SERVER_H_
 #define RASPUTIN_SERVER_HTTP_HTTP_SERVER_H_
 
-#include <atomic>
+#include <chrono>
+#include <cstddef>
 #include <functional>
 #include <map>
 #include <memory>
 #include <string>
 #include <thread>
+#include <utility>
+#include <vector>
 
 #include "absl/status/statusor.h"
+#include "server/http/http_request.h"
 
 namespace rasputin::server {
 
@@ -24,26 +29,46 @@ struct HttpResponse {
   int code = 200;
   std::string content_type = "text/plain; charset=utf-8";
   std::string body;
+  // The server adds the headers that forbid caching, framing, inline code and use by other sites.
+  std::vector<std::pair<std::string, std::string>> headers = {};
 };
+
+// Many connections can send the same answer without copying it.
+using SharedResponse = std::shared_ptr<const HttpResponse>;
+
+// Answers one request. Any thread may call it, also after the connection or the server has ended.
+// It never waits. `make` runs later on the server's thread, and only if the client is still there.
+using HttpReply = std::function<void(std::function<SharedResponse()> make)>;
+
+// Replies with an answer that is ready.
+void ReplyWith(const HttpReply& reply, SharedResponse response);
+void ReplyWith(const HttpReply& reply, HttpResponse response);
 
 class HttpServer {
  public:
   using Handler = std::function<HttpResponse()>;
+  using LateHandler = std::function<void(const HttpRequest&, const HttpReply&)>;
 
-  // `pages` maps a path to what it serves. `host` and port 0: see server/accept/listen.h, whose
-  // errors are returned.
-  static absl::StatusOr<std::unique_ptr<HttpServer>> Start(const std::string& host, int port,
-                                                           std::map<std::string, Handler> pages);
+  struct Options {
+    // These paths are answered at once.
+    std::map<std::string, Handler> pages;
+    // It gets the requests for all other paths, and may be empty. If it has too many or does not
+    // reply in time, the server answers in its place with 503 or 504 and `{"error": "..."}`.
+    LateHandler other_pages;
+    size_t connections_max = 64;  // It must be at least 64.
+    std::chrono::milliseconds request_time_max{5000};
+    std::chrono::milliseconds reply_time_max{10000};
+  };
+
+  // Takes over the listening sockets, which must not block.
+  static absl::StatusOr<std::unique_ptr<HttpServer>> Start(std::vector<int> listen_fds,
+                                                           Options options);
   ~HttpServer();  // Stops the thread and closes all connections.
-
-  int port() const { return port_; }
 
  private:
   class Loop;
-  HttpServer() = default;
+  HttpServer();
 
-  int port_ = 0;
-  int wake_fd_ = -1;
   std::unique_ptr<Loop> loop_;
   std::thread thread_;
 };

@@ -12,6 +12,7 @@
 #include "absl/status/statusor.h"
 #include "consensus/core/types.h"
 #include "server/accept/descriptor_limit.h"
+#include "server/accept/listen.h"
 #include "server/clock/clock.h"
 #include "server/peer/peer_caller.h"
 #include "server/rpc/port_options.h"
@@ -82,8 +83,12 @@ absl::Status Listeners::Listen(const Flags& flags, Handlers handlers) {
   if (!listener.ok()) return listener.status();
   peer_listener_ = *std::move(listener);
 
+  absl::StatusOr<std::vector<int>> sockets =
+      ListenOn(flags.http_host, flags.http_port, "--http-port");
+  if (!sockets.ok()) return sockets.status();
   absl::StatusOr<std::unique_ptr<HttpServer>> http =
-      HttpServer::Start(flags.http_host, flags.http_port, std::move(handlers.pages));
+      HttpServer::Start(*std::move(sockets),
+                        {std::move(handlers.pages), std::move(handlers.other_pages), shares.http});
   if (!http.ok()) return http.status();
   http_server_ = *std::move(http);
   return absl::OkStatus();

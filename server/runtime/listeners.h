@@ -44,6 +44,7 @@ class Listeners {
     Handshaker* handshaker = nullptr;  // With null, the ports take only plaintext.
     ClaimCheck peer_claims;
     std::map<std::string, HttpServer::Handler> pages;
+    HttpServer::LateHandler other_pages;  // It may be empty.
   };
 
   // The registry and the shard must outlive this object.
