@@ -46,7 +46,8 @@ HttpResponse RenderStatusPage(const NodeStatus& status) {
                     "<th>generation<th>leader store<th>this replica<th>term<th>last index",
                     "<th>committed<th>applied</tr>\n", RenderRows(*status.replicas), "</table>\n");
   }
-  absl::StrAppend(&page, "<p><a href=\"/metrics\">metrics</a></p></html>\n");
+  absl::StrAppend(&page,
+                  "<p><a href=\"./\">console</a> <a href=\"metrics\">metrics</a></p></html>\n");
   return {200, "text/html; charset=utf-8", page};
 }
 

@@ -1,4 +1,4 @@
-// Renders the HTML page that a node serves at "/".
+// Renders the HTML page that a node serves at "/replicas".
 //
 // The function is pure. The caller collects what the page shows.
 
