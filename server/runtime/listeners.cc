@@ -65,7 +65,8 @@ absl::Status Listeners::Listen(const Flags& flags, Handlers handlers) {
   const uint64_t descriptors = RaiseDescriptorLimit();
   const ConnectionShares shares = ShareDescriptors(descriptors, flags.connections_max);
   const std::string shortage = DescribeShortage(descriptors, flags.connections_max);
-  if (!shortage.empty()) LOG(WARNING) << shortage;
+  LOG_IF(WARNING, !shortage.empty())
+      << "This node may open too few files: " << shortage << ". event=too-few-files";
   const size_t executors = flags.executors != 0 ? flags.executors : ExecutorsFor(UsableCores());
   absl::StatusOr<std::unique_ptr<ClientPort>> client_port = ClientPort::Listen(
       ClientPortOptions(flags, shares, &accept_loop_, handlers.handshaker),
@@ -105,15 +106,17 @@ void Listeners::Stop() {
   if (!client_port_->AwaitShutdown(kGraceForCalls)) {
     size_t cut = 0;
     shard_->Run([this, &cut] { cut = client_port_->CutOff(); });
-    LOG(WARNING) << "cut off " << cut << " calls that had no answer "
+    LOG(WARNING) << "The node cut off " << cut << " calls that had no answer "
                  << kGraceForCalls.count() / 1000000
-                 << " ms after the end was announced, and every open stream";
+                 << " ms after the end was announced, and every open stream. event=calls-cut-off";
     if (!client_port_->AwaitShutdown(kShutdownWaitMax)) {
-      LOG(WARNING) << "the client port does not close; it is left to the system";
+      LOG(WARNING)
+          << "The client port does not close; it is left to the system. event=port-left-open";
     }
   }
   if (!peer_listener_->Shutdown(kShutdownWaitMax)) {
-    LOG(WARNING) << "calls of other nodes have not ended; they are left to the system";
+    LOG(WARNING)
+        << "Calls of other nodes have not ended; they are left to the system. event=port-left-open";
   }
   http_server_.reset();
 }
