@@ -6,6 +6,7 @@
 #define RASPUTIN_CLIENT_CLIENT_OPTIONS_H_
 
 #include <chrono>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -43,6 +44,10 @@ struct ClientOptions {
   // Calls that any node can answer begin with a random endpoint instead of the first [L-1]. That
   // spreads the load of many programs with the same list. A Pipeline always does so.
   bool random_first_endpoint = false;
+  // If set, it is told what a call begins to wait for, such as "a leader of range 7", and "" when
+  // the call ends. The words are for people and may change. It runs on any thread, and must not
+  // block. Pipelines do not report.
+  std::function<void(const std::string&)> on_wait{};
 };
 
 }  // namespace rasputin::client

@@ -49,11 +49,13 @@ class Attempts {
     const WaitOptions wait{options_.cancellation};
     while (true) {
       const std::string address = hooks_.address();
+      ReportWait(nullptr);
       const auto [channel, credentials, finding] =
           endpoints_->Reach(address, ConnectUntil(), wait.cancellation);
       if (wait.IsCancelled()) return CancelledByCaller();
       if (channel == nullptr) return judge_.Conclude(NotReached(finding));
       if (absl::Status used = judge_.UseToken(credentials->token); !used.ok()) return used;
+      ReportWait(channel.get());
       grpc::ClientContext context;
       context.set_deadline(ToSystem(AttemptDeadline(Clock::now())));
       const Cancellation::Hook hook(wait.cancellation, [&context] { context.TryCancel(); });
@@ -73,6 +75,7 @@ class Attempts {
       const AttemptJudge::Next next = Failed(error, channel.get());
       if (MovesOn(error)) endpoints_->MoveOnFrom(endpoints_->AddressOf(channel.get()));
       if (!next.decision.retry) return judge_.Conclude(next.status);
+      ReportRetry(error);
       wait.Pause(next.decision.wait);
     }
   }
@@ -88,6 +91,23 @@ class Attempts {
     judge.time_min = time_min;
     judge.seed = options.seed;
     return judge;
+  }
+
+  // Without a channel the call waits for one. The reason for a repetition says more than the node.
+  void ReportWait(const grpc::Channel* channel) const {
+    if (!endpoints_->on_wait()) return;
+    if (channel == nullptr)
+      return endpoints_->on_wait()("a connection to " + endpoints_->ToString());
+    endpoints_->on_wait()(retry_reason_.empty() ? "the answer of " + endpoints_->AddressOf(channel)
+                                                : retry_reason_);
+  }
+
+  void ReportRetry(const CallError& error) {
+    if (!endpoints_->on_wait() || !error.detail.has_value()) return;
+    retry_reason_ = SaysNoLeader(*error.detail)
+                        ? absl::StrCat("a leader of range ", error.detail->range().range_id())
+                        : absl::StrCat("another attempt (", error.message, ")");
+    endpoints_->on_wait()(retry_reason_);
   }
 
   Clock::time_point AttemptDeadline(Clock::time_point now) const {
@@ -142,6 +162,7 @@ class Attempts {
   const Clock::time_point started_;
   const Clock::duration time_min_;  // No attempt begins with less time left.
   AttemptJudge judge_;
+  std::string retry_reason_;
   bool renewed_ = false;  // A node has refused credentials that have since been replaced.
 };
 
@@ -162,7 +183,9 @@ absl::Status RunAttempts(const AttemptOptions& options, Endpoints* endpoints,
   if (absl::Status usable = endpoints->fork_guard().Check(); !usable.ok()) return usable;
   if (WaitOptions{options.cancellation}.IsCancelled()) return CancelledByCaller();
   if (options.deadline <= Clock::now()) return NoTimeLeftError();
-  return Attempts(options, endpoints, hooks).Run();
+  absl::Status status = Attempts(options, endpoints, hooks).Run();
+  if (endpoints->on_wait()) endpoints->on_wait()("");
+  return status;
 }
 
 }  // namespace rasputin::client

@@ -95,6 +95,7 @@ Endpoints::Endpoints(std::vector<std::string> addresses, std::string certs_dir,
 Endpoints::Endpoints(const ClientOptions& options)
     : Endpoints(options.endpoints, options.certs_dir, options.token_file) {
   any_order_ = options.random_first_endpoint;
+  on_wait_ = options.on_wait;
 }
 
 Endpoints::Node* Endpoints::NodeAt(const std::string& address) {

@@ -9,6 +9,7 @@
 #include <grpcpp/channel.h>
 
 #include <chrono>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -66,6 +67,8 @@ class Endpoints {
   CredentialSource& credentials() { return source_; }
   // Says whether this process may use the channels.
   const ForkGuard& fork_guard() const { return fork_guard_; }
+  // Returns ClientOptions::on_wait, which may be empty.
+  const std::function<void(const std::string&)>& on_wait() const { return on_wait_; }
 
  private:
   struct Node {
@@ -92,6 +95,7 @@ class Endpoints {
   const std::vector<std::string> addresses_;
   // Without this, a client returns to an earlier endpoint as soon as that gives a connection.
   bool any_order_ = false;
+  std::function<void(const std::string&)> on_wait_;
   CredentialSource source_;
   Diagnosis diagnosis_;
   std::mutex mutex_;
