@@ -50,9 +50,16 @@ absl::Status ReadCollection(const std::string& folder, const SavedCollection& sa
   return ReadRecords(saved.ChangesPath(folder), saved.changes, at, take);
 }
 
-absl::Status CheckFiles(const std::string& folder, const SavedCollection& saved, uint64_t at) {
+// Returns how many records ReadCollection passes at most.
+uint64_t RecordsOf(const SavedCollection& saved, uint64_t at) {
+  return saved.rows.records + (at == saved.version ? 0 : saved.changes.records);
+}
+
+absl::Status CheckFiles(const std::string& folder, const SavedCollection& saved, uint64_t at,
+                        const std::function<void()>& on_record) {
   uint64_t reached = 0;
   absl::Status status = ReadCollection(folder, saved, at, [&](const Record* record) {
+    on_record();
     reached = record->version();
     return absl::OkStatus();
   });
@@ -135,6 +142,7 @@ class Restorer {
         client_(cluster),
         admin_(cluster) {
     for (auto& [name, target] : targets_) {
+      records_ += RecordsOf(*target.saved, result_->mark);
       if (const auto make = CopierOf(target.saved->collection.type()))
         target.copier = make(cluster, name);
     }
@@ -169,7 +177,8 @@ class Restorer {
   }
 
   absl::Status Check(const std::string&, Target* target) {
-    return CheckFiles(options_.folder, *target->saved, result_->mark);
+    return CheckFiles(options_.folder, *target->saved, result_->mark,
+                      [this] { options_.on_checked(++checked_, records_); });
   }
 
   // A finished collection is only accepted if the restore broke off before it finished the others.
@@ -356,7 +365,7 @@ class Restorer {
     RecordLanes lanes([copier](const NextRecord& next) { return copier->Load(next); });
     return lanes.Finish(
         ReadCollection(options_.folder, *target.saved, result_->mark, [&](Record* record) {
-          options_.on_record();
+          options_.on_loaded(++loaded_, records_);
           const bool expired = record->expires() != 0 && record->expires() <= result_->mark;
           ++(expired ? result_->expired : result_->written);
           if (expired) record->set_deleted(true);
@@ -372,6 +381,7 @@ class Restorer {
 
   absl::Status Load(const std::string& name, Target* target) {
     result_->collections.push_back(name);
+    if (target->loaded) loaded_ += RecordsOf(*target->saved, result_->mark);
     if (target->copier != nullptr) return target->loaded ? absl::OkStatus() : LoadItems(*target);
     absl::Status status = SetOptions(name, OptionsWhileLoading(*target), target);
     if (!status.ok()) return status;
@@ -384,7 +394,7 @@ class Restorer {
       return refusals.empty() ? sent : refusals[0].status;
     };
     status = ReadCollection(options_.folder, *target->saved, result_->mark, [&](Record* record) {
-      options_.on_record();
+      options_.on_loaded(++loaded_, records_);
       if (record->key() != kUnfinishedKey) return or_refusal(writer.Add(OperationOf(record), 0));
       target->saved_unfinished = record->value();
       if (record->deleted()) target->saved_unfinished.reset();
@@ -400,6 +410,10 @@ class Restorer {
   Restored* const result_;
   Client client_;
   Admin admin_;
+  // These count the records of all targets.
+  uint64_t records_ = 0;
+  uint64_t checked_ = 0;
+  uint64_t loaded_ = 0;
   bool resumes_ = false;  // Some collection holds an unfinished restore.
   // Expiry goes by the cluster's clock, since that of this machine may be wrong.
   uint64_t cluster_ms_ = 0;
@@ -415,11 +429,16 @@ std::string DroppedText(const std::string& name, uint64_t last_mark) {
                       " --at ", last_mark);
 }
 
-absl::StatusOr<Manifest> Verify(const std::string& folder) {
+absl::StatusOr<Manifest> Verify(const std::string& folder, const OnRecord& on_checked) {
   absl::StatusOr<Manifest> manifest = ReadManifest(folder);
   if (!manifest.ok()) return manifest;
+  uint64_t done = 0;
+  uint64_t total = 0;
+  for (const SavedCollection& saved : manifest->collections) total += RecordsOf(saved, UINT64_MAX);
+  const auto count = [&] { on_checked(++done, total); };
   for (const SavedCollection& saved : manifest->collections) {
-    if (absl::Status sound = CheckFiles(folder, saved, UINT64_MAX); !sound.ok()) return sound;
+    if (absl::Status sound = CheckFiles(folder, saved, UINT64_MAX, count); !sound.ok())
+      return sound;
   }
   return manifest;
 }

@@ -22,6 +22,9 @@ namespace rasputin::client::backup {
 
 inline constexpr char kUnfinishedKey[] = "!rasputin-restore-unfinished";
 
+// It is told how many records of the files have been read, and how many there are at most.
+using OnRecord = std::function<void(uint64_t done, uint64_t total)>;
+
 struct RestoreOptions {
   std::string folder;
   uint64_t at = 0;                       // 0 means the last mark.
@@ -29,7 +32,9 @@ struct RestoreOptions {
   std::string into;                      // Another name for the only collection, or empty.
   bool with_leased_keys = false;         // They become keys without a lease.
   bool with_options = true;
-  std::function<void()> on_record;  // It must be set.
+  // Both must be set. All records are checked before the first one is loaded.
+  OnRecord on_checked;
+  OnRecord on_loaded;
 };
 
 struct Restored {
@@ -49,7 +54,7 @@ struct Restored {
 std::string DroppedText(const std::string& name, uint64_t last_mark);
 
 // Reads all files of a backup, and returns its manifest if they are sound.
-absl::StatusOr<Manifest> Verify(const std::string& folder);
+absl::StatusOr<Manifest> Verify(const std::string& folder, const OnRecord& on_checked);
 
 // Changes nothing before it has checked the files that it needs and all target collections.
 absl::Status Restore(const ClientOptions& cluster, const RestoreOptions& options, Restored* result);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <memory>
 #include <utility>
 
@@ -98,6 +99,16 @@ void SetCpu(const System& system, const CpuSample& from, const CpuSample& to,
   measurement->others_share = std::clamp(others / available, 0.0, 1.0);
 }
 
+double SecondsSince(std::chrono::steady_clock::time_point begin) {
+  return std::chrono::duration<double>(std::chrono::steady_clock::now() - begin).count();
+}
+
+// Returns a text such as ", 4100/s, 45%". `share` goes from 0 to 1.
+std::string PaceText(uint64_t operations, double seconds, double share) {
+  return absl::StrFormat(", %.0f/s, %d%%", static_cast<double>(operations) / seconds,
+                         static_cast<int>(100 * std::min(share, 1.0)));
+}
+
 absl::StatusOr<Measurement> Measure(const BenchOptions& options, System* system,
                                     const BenchRow& row, const std::string& label,
                                     const Line& live) {
@@ -115,8 +126,13 @@ absl::StatusOr<Measurement> Measure(const BenchOptions& options, System* system,
   LoopEvents events;
   events.counting_begins = [&] { from = TakeSample(*system); };
   events.counting_ends = [&] { to = TakeSample(*system); };
+  const auto begin = std::chrono::steady_clock::now();
+  const std::chrono::duration<double> length = options.warmup + options.duration;
   events.progress = [&](uint64_t operations) {
-    if (live) live(absl::StrCat(label, ": ", operations, " operations"));
+    if (!live) return;
+    const double seconds = SecondsSince(begin);
+    live(absl::StrCat(label, ": ", operations, " done",
+                      PaceText(operations, seconds, seconds / length.count())));
   };
   absl::StatusOr<LoopResult> result = system->load->Run(loop, events);
   if (!result.ok()) return result.status();
@@ -136,10 +152,12 @@ absl::Status Fill(const BenchOptions& options, System* system, const Line& live)
   loop.every_key_once = true;
   loop.stop = options.stop;
   LoopEvents events;
+  const auto begin = std::chrono::steady_clock::now();
   events.progress = [&](uint64_t operations) {
-    if (live) {
-      live(absl::StrCat("loading ", system->name, ": ", operations, " of ", keys, " keys"));
-    }
+    if (!live) return;
+    const double share = static_cast<double>(operations) / static_cast<double>(keys);
+    live(absl::StrCat("loading ", system->name, ": ", operations, " of ", keys, " keys",
+                      PaceText(operations, SecondsSince(begin), share)));
   };
   const absl::StatusOr<LoopResult> result = system->load->Run(loop, events);
   if (!result.ok() || result->operations == keys || IsStopped(options)) return result.status();

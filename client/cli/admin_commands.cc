@@ -1,4 +1,4 @@
-// The commands for operators; see admin_commands.h.
+// The commands on ranges; see admin_commands.h.
 
 #include "client/cli/admin_commands.h"
 
@@ -11,7 +11,6 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
-#include "client/cli/cluster_report.h"
 #include "client/cli/exit_code.h"
 #include "client/cli/load_text.h"
 #include "client/cli/records.h"
@@ -33,25 +32,6 @@ void AddSizes(const type::v1::StoreLoad& store, std::map<uint64_t, uint64_t>* si
   for (int i = 0; i < std::min(store.led_range_ids_size(), store.led_bytes_size()); ++i) {
     if (store.led_bytes(i) != 0) (*sizes)[store.led_range_ids(i)] = store.led_bytes(i);
   }
-}
-
-int FinishUpgrade(const Context& context) {
-  const auto response = Admin(context.options).FinishUpgrade();
-  if (absl::IsUnimplemented(response.status())) {
-    return context.Fail(
-        absl::FailedPreconditionError(
-            "the node asked knows only cluster version 1: start the newer program on all nodes"),
-        false);
-  }
-  if (!response.ok()) return context.Fail(response.status(), true);
-  Json json;
-  json["cluster_version"] = response->cluster_version();
-  json["previous_version"] = response->previous_version();
-  const bool raised = response->cluster_version() > response->previous_version();
-  context.Write(json,
-                absl::StrCat("the cluster has version ", response->cluster_version(),
-                             raised ? " now; older programs cannot run in it\n" : " already\n"));
-  return kDone;
 }
 
 }  // namespace
@@ -209,101 +189,6 @@ int LeaseTransfer(const Context& context) {
   json["leader_store_id"] = response->route().leader_store_id();
   context.Write(json, absl::StrCat("range ", *range_id, " is led by store ",
                                    response->route().leader_store_id(), "\n"));
-  return kDone;
-}
-
-int ClusterInit(const Context& context) {
-  const auto response = Admin(context.options).Init();
-  if (!response.ok()) return context.Fail(response.status(), true);
-  Json json;
-  json["cluster_id"] = absl::StrCat(response->cluster_id());
-  json["already_initialized"] = response->already_initialized();
-  context.Write(
-      json, absl::StrCat("cluster ", response->cluster_id(),
-                         response->already_initialized() ? " existed already\n" : " created\n"));
-  return kDone;
-}
-
-int ClusterStatus(const Context& context) {
-  const auto response = Admin(context.options).GetStatus();
-  if (!response.ok()) return context.Fail(response.status(), false);
-  Json json;
-  json["initialized"] = response->initialized();
-  if (!response->initialized()) {
-    context.Write(json, "");
-    context.Note("the node belongs to no cluster yet; run: rasputin cluster init");
-    return kNo;
-  }
-  json["cluster_id"] = absl::StrCat(response->cluster_id());
-  json["answered_by_store_id"] = response->store_id();
-  json["meta_available"] = response->meta_available();
-  // Without the meta range nobody knows.
-  json["ranges"] = response->meta_available() ? Json(response->ranges()) : Json();
-  json["collections"] = response->meta_available() ? Json(response->collections()) : Json();
-  json["stores"] = Json::array();
-  Rows rows = {{"STORE", "CLIENTS", "PEERS", "REACHABLE", "REPLICAS", "LEADERS"}};
-  for (const admin::v1::StoreStatus& one : response->stores()) {
-    Json store = StoreJson(one.store());
-    store["reachable"] = one.reachable();
-    store["replicas"] = one.reachable() ? Json(one.replicas()) : Json();
-    store["leaders"] = one.reachable() ? Json(one.leaders()) : Json();
-    store["security"] = SecurityJson(one);
-    json["stores"].push_back(std::move(store));
-    rows.push_back({absl::StrCat(one.store().store_id()), one.store().client_address(),
-                    one.store().peer_address(), one.reachable() ? "yes" : "no",
-                    one.reachable() ? absl::StrCat(one.replicas()) : "-",
-                    one.reachable() ? absl::StrCat(one.leaders()) : "-"});
-  }
-  const std::string head =
-      response->meta_available()
-          ? absl::StrCat("cluster ", response->cluster_id(), ": ", response->ranges(), " ranges, ",
-                         response->collections(), " collections\n")
-          : absl::StrCat("cluster ", response->cluster_id(),
-                         ": the meta range does not answer; a majority of its stores must be up\n");
-  const std::vector<std::string> warnings = ClusterWarnings(*response, Context::NowMs() / 1000);
-  json["upgrade"] = UpgradeJson(*response);
-  json["warnings"] = warnings;
-  context.Write(json, absl::StrCat(head, AlignedTable(rows)));
-  // Scripts read the table to its last line, so warnings go to the error stream.
-  if (!context.json) {
-    for (const std::string& warning : warnings) context.Note("warning: " + warning);
-  }
-  return kDone;
-}
-
-int ClusterUpgrade(const Context& context) {
-  if (context.line.Has("finish")) return FinishUpgrade(context);
-  const auto response = Admin(context.options).GetStatus();
-  if (!response.ok()) return context.Fail(response.status(), false);
-  if (!response->initialized()) {
-    context.Note("the node belongs to no cluster yet; run: rasputin cluster init");
-    return kNo;
-  }
-  if (!response->meta_available()) {
-    context.Note("the meta range does not answer; see `rasputin cluster status`");
-    return kNotReached;
-  }
-  // Programs of the first version name none.
-  const uint32_t version = std::max(response->upgrade().cluster_version(), 1u);
-  const std::vector<std::string> warnings = UpgradeWarnings(*response);
-  Json json = UpgradeJson(*response);
-  json["cluster_version"] = version;
-  json["finished"] = warnings.empty();
-  json["stores"] = Json::array();
-  Rows rows = {{"STORE", "CLIENTS", "KNOWS"}};
-  for (const admin::v1::StoreStatus& one : response->stores()) {
-    const uint32_t known = one.reachable() ? std::max(one.version().known(), 1u) : 0;
-    Json store = StoreJson(one.store());
-    store["known_version"] = one.reachable() ? Json(known) : Json();
-    json["stores"].push_back(std::move(store));
-    rows.push_back(
-        {absl::StrCat(one.store().store_id()), one.store().client_address(), OrDash(known)});
-  }
-  std::string text =
-      absl::StrCat("cluster version ", version,
-                   warnings.empty() ? "; no upgrade is under way\n" : "\n", AlignedTable(rows));
-  for (const std::string& warning : warnings) absl::StrAppend(&text, warning, "\n");
-  context.Write(json, text);
   return kDone;
 }
 

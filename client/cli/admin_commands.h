@@ -1,4 +1,4 @@
-// The commands for operators. Each returns an exit code and has written its result or its error.
+// The commands on ranges. Each returns an exit code and has written its result or its error.
 
 #ifndef RASPUTIN_CLIENT_CLI_ADMIN_COMMANDS_H_
 #define RASPUTIN_CLIENT_CLI_ADMIN_COMMANDS_H_
@@ -12,9 +12,6 @@ int RangeDescribe(const Context& context);
 int RangeSplit(const Context& context);
 int RangeMerge(const Context& context);
 int LeaseTransfer(const Context& context);
-int ClusterInit(const Context& context);
-int ClusterStatus(const Context& context);
-int ClusterUpgrade(const Context& context);
 
 }  // namespace rasputin::client
 

@@ -6,7 +6,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/ascii.h"
@@ -118,27 +120,28 @@ int Backup(const Context& context) {
   uint64_t rows = 0;
   options.should_stop = [] { return Interrupt::signal().load() != 0; };
   options.on_row = [&] { progress.Show(++rows); };
-  options.on_note = [&](const std::string& sentence) {
-    progress.Clear();
-    context.Note(sentence);
-  };
+  options.on_note = [&](const std::string& sentence) { context.Note(sentence); };
   options.on_mark = [&](const Manifest& manifest) {
     if (!options.follow) return;
-    progress.Clear();
+    progress.End();
+    context.status_line->ExpectSilence();
     Json json;
     SetMark(&json, "", manifest.last_mark);
     *context.streams.out << (context.json ? json.dump() : "mark " + MarkText(manifest.last_mark))
                          << std::endl;
   };
   const absl::StatusOr<Manifest> manifest = backup::BackUp(context.options, options);
-  progress.Clear();
+  progress.End();
   if (!manifest.ok()) return Fail(context, manifest.status());
   if (!options.follow) Describe(context, *manifest);
   return kDone;
 }
 
 int VerifyBackup(const Context& context) {
-  const absl::StatusOr<Manifest> manifest = backup::Verify(context.line.Operand(0));
+  Progress progress(context, "rows and changes checked");
+  const absl::StatusOr<Manifest> manifest = backup::Verify(
+      context.line.Operand(0), [&](uint64_t done, uint64_t total) { progress.Show(done, total); });
+  progress.End();
   if (!manifest.ok()) return Fail(context, manifest.status());
   Describe(context, *manifest);
   return kDone;
@@ -159,12 +162,16 @@ int Restore(const Context& context) {
   options.at = *at;
   options.with_leased_keys = line.Has("with-leased-keys");
   options.with_options = !line.Has("without-options");
-  Progress progress(context, "rows and changes written");
-  uint64_t records = 0;
-  options.on_record = [&] { progress.Show(++records); };
+  std::optional<Progress> progress(std::in_place, context, "rows and changes checked");
+  bool loads = false;
+  options.on_checked = [&](uint64_t done, uint64_t total) { progress->Show(done, total); };
+  options.on_loaded = [&](uint64_t done, uint64_t total) {
+    if (!std::exchange(loads, true)) progress.emplace(context, "rows and changes written");
+    progress->Show(done, total);
+  };
   backup::Restored restored;
   const absl::Status status = backup::Restore(context.options, options, &restored);
-  progress.Clear();
+  progress.reset();
   if (!status.ok()) {
     const int code = Fail(context, status);
     if (!restored.begun) return code;

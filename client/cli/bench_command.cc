@@ -206,6 +206,7 @@ absl::StatusOr<std::string> CreateOwnCollection(const Context& context) {
 }
 
 void DropOwnCollection(const Context& context, const std::string& name) {
+  context.status_line->SetActivity("removing the benchmark's keys");
   ClientOptions options = context.options;
   options.deadline = std::max<std::chrono::milliseconds>(options.deadline, kDropTimeMin);
   const absl::Status dropped = Admin(options).DropCollection(name).status();
@@ -218,15 +219,12 @@ void DropOwnCollection(const Context& context, const std::string& name) {
 // Runs it and shows how far it is.
 absl::StatusOr<std::vector<BenchRow>> RunShown(const Context& context,
                                                const BenchOptions& options) {
-  std::ostream& err = *context.streams.err;
-  const char* const clear = context.streams.terminal ? "\r\x1b[K" : "";
+  StatusLine& status = *context.status_line;
   std::function<void(const std::string&)> live;
-  if (context.streams.terminal) {
-    live = [&](const std::string& line) { err << clear << line << std::flush; };
-  }
-  auto rows =
-      RunBench(options, live, [&](const std::string& line) { err << clear << line << std::endl; });
-  err << clear << std::flush;
+  if (context.streams.terminal) live = [&](const std::string& line) { status.SetActivity(line); };
+  auto rows = RunBench(options, live,
+                       [&](const std::string& line) { *context.streams.err << line << std::endl; });
+  status.SetActivity("");
   return rows;
 }
 

@@ -40,7 +40,8 @@ class Import {
         writer_(&client_, BulkOptionsOf(context)),
         progress_(context, "rows read") {}
 
-  int Run(RowInput* rows, const TextInput& text) {
+  // `file_bytes` is 0 unless the text comes from `file`, and that has a size.
+  int Run(RowInput* rows, const TextInput& text, std::streambuf* file, uint64_t file_bytes) {
     absl::Status status;
     InputRow row;
     while (status.ok() && MayGoOn()) {
@@ -52,10 +53,14 @@ class Import {
       if (!*more) break;
       status = Write(&row, rows->line());
       progress_.Show(rows_);
+      if (file_bytes != 0 && context_.streams.terminal) {
+        const std::streamoff offset = file->pubseekoff(0, std::ios::cur, std::ios::in);
+        progress_.ShowShare(static_cast<double>(offset) / static_cast<double>(file_bytes));
+      }
     }
     if (status.ok()) status = writer_.Finish();
     TakeRefusals();
-    progress_.Clear();
+    progress_.End();
     return Conclude(status, text.failed());
   }
 
@@ -90,7 +95,6 @@ class Import {
 
   void Leave(uint64_t line, const absl::Status& why) {
     ++bad_;
-    progress_.Clear();
     context_.Note(absl::StrCat("line ", line, ": ", why.message()));
   }
 
@@ -176,16 +180,18 @@ bool Agrees(const Context& context, uint64_t count) {
   return answer == "y" || answer == "yes";
 }
 
-int RemoveAll(const Context& context, const kv::v1::ScanRequest& request) {
+// `total` is 0 if the keys were not counted.
+int RemoveAll(const Context& context, const kv::v1::ScanRequest& request, uint64_t total) {
   Client client(context.options);
   BulkWriter writer(&client, BulkOptionsOf(context));
   Progress progress(context, "keys removed");
+  progress.Show(0, total);
   absl::Status removing;
   absl::Status status = client.Scan(request, [&](const kv::v1::KeyValue& row) {
     kv::v1::BatchOperation operation;
     operation.mutable_delete_()->set_key(row.key());
     removing = writer.Add(std::move(operation), 0);
-    progress.Show(writer.removed());
+    progress.Show(writer.removed(), total);
     return removing.ok();
   });
   if (status.ok()) status = removing;
@@ -193,7 +199,7 @@ int RemoveAll(const Context& context, const kv::v1::ScanRequest& request) {
   if (status.ok()) status = finished;
   const std::vector<BulkWriter::Refusal> refusals = writer.TakeRefusals();
   if (status.ok() && !refusals.empty()) status = refusals.front().status;
-  progress.Clear();
+  progress.End();
   Json json;
   json["keys_removed"] = writer.removed();
   context.Write(json, absl::StrCat(writer.removed(), " keys removed\n"));
@@ -216,7 +222,7 @@ int KvExport(const Context& context) {
     return context.FailUsage(absl::InvalidArgumentError("--format must be jsonl or csv"));
   }
   RowOutput output(options, context.streams.out);
-  Progress progress(context, "rows written");
+  Progress progress(context, "rows written", Progress::kItemsOfOutput);
   const auto write = [&](const kv::v1::KeyValue& row) {
     if (!context.streams.out_terminal) progress.Show(output.rows() + 1);
     return output.Write(row);
@@ -224,7 +230,7 @@ int KvExport(const Context& context) {
   uint64_t version = 0;
   const absl::Status status = Client(context.options).Scan(*request, write, &version);
   output.End(status.ok());
-  progress.Clear();
+  progress.End();
   NoteReadVersion(context, version);
   if (!status.ok()) {
     const int code = context.Fail(status, false);
@@ -266,7 +272,7 @@ int KvImport(const Context& context) {
   if (!text.ok()) return context.FailUsage(text.status());
   const absl::StatusOr<std::unique_ptr<RowInput>> rows = RowInput::Open(*options, text->get());
   if (!rows.ok()) return context.FailUsage(rows.status());
-  return Import(context).Run(rows->get(), **text);
+  return Import(context).Run(rows->get(), **text, file.rdbuf(), from_file ? SizeOfFile(path) : 0);
 }
 
 int KvDelPrefix(const Context& context) {
@@ -290,7 +296,7 @@ int KvDelPrefix(const Context& context) {
           "first"));
     }
   } else if (!only_count) {
-    return RemoveAll(context, *request);
+    return RemoveAll(context, *request, 0);
   }
   uint64_t count = 0;
   const absl::Status counted = Count(context, *request, &count);
@@ -305,7 +311,7 @@ int KvDelPrefix(const Context& context) {
     context.Note("nothing was removed");
     return kNo;
   }
-  return RemoveAll(context, *request);
+  return RemoveAll(context, *request, count);
 }
 
 }  // namespace rasputin::client

@@ -22,7 +22,8 @@ Json ArrayOf(const Values& values) {
   return array;
 }
 
-std::string StoresText(const google::protobuf::RepeatedField<uint64_t>& ids) {
+template <typename Ids>
+std::string StoresText(const Ids& ids) {
   return absl::StrCat(ids.size() == 1 ? "store " : "stores ", absl::StrJoin(ids, ", "));
 }
 
@@ -89,6 +90,7 @@ Json UpgradeJson(const admin::v1::GetStatusResponse& status) {
       upgrade.has_finishes_in_seconds() ? Json(upgrade.finishes_in_seconds()) : Json();
   json["obstacles"] = ArrayOf(upgrade.obstacles());
   json["holding_store_ids"] = ArrayOf(upgrade.holding_store_ids());
+  json["held_store_ids"] = ArrayOf(HeldStores(status));
   json["prepared_store_ids"] = ArrayOf(upgrade.prepared_store_ids());
   return json;
 }
@@ -118,6 +120,40 @@ Json SecurityJson(const admin::v1::StoreStatus& store) {
   return json;
 }
 
+std::vector<uint64_t> HeldStores(const admin::v1::GetStatusResponse& status) {
+  const uint32_t version = std::max(status.upgrade().cluster_version(), 1U);
+  std::vector<uint64_t> held;
+  for (const admin::v1::StoreStatus& one : status.stores()) {
+    if (one.version().held_at() >= version) held.push_back(one.store().store_id());
+  }
+  return held;
+}
+
+std::string HoldText(const std::vector<uint64_t>& stores) {
+  return absl::StrCat("an operator's hold at ", StoresText(stores),
+                      " keeps the way back open; `rasputin cluster upgrade --release` ends it");
+}
+
+std::string HoldResultText(const admin::v1::HoldUpgradeResponse& response, bool release) {
+  const admin::v1::UpgradeStatus& upgrade = response.upgrade();
+  const std::string stores = StoresText(response.saved_store_ids());
+  if (!release) {
+    return absl::StrCat("cluster version ", upgrade.cluster_version(), " is held at ", stores,
+                        "; no upgrade finishes until `rasputin cluster upgrade --release` or "
+                        "`--finish`\n");
+  }
+  std::string text = absl::StrCat("the hold has ended at ", stores);
+  if (!upgrade.holding_store_ids().empty()) {
+    absl::StrAppend(&text, "; the version is still kept by ",
+                    StoresText(upgrade.holding_store_ids()),
+                    ", and `rasputin cluster upgrade` says why");
+  } else if (upgrade.has_finishes_in_seconds()) {
+    absl::StrAppend(&text, "; the way back closes by itself in ",
+                    TimeText(upgrade.finishes_in_seconds()));
+  }
+  return text + "\n";
+}
+
 std::vector<std::string> UpgradeWarnings(const admin::v1::GetStatusResponse& status) {
   if (!status.has_upgrade()) {
     // An older node passes on what the newer ones say of themselves.
@@ -134,18 +170,30 @@ std::vector<std::string> UpgradeWarnings(const admin::v1::GetStatusResponse& sta
       upgrade.newest_version(),
       " is unfinished; `rasputin cluster upgrade --finish` ends it and closes the way back")};
   for (const std::string& obstacle : upgrade.obstacles()) warnings.push_back(Show(obstacle, false));
+  const std::vector<uint64_t> held = HeldStores(status);
+  std::vector<uint64_t> flagged;
+  for (const admin::v1::StoreStatus& one : status.stores()) {
+    const uint64_t id = one.store().store_id();
+    const auto& holding = upgrade.holding_store_ids();
+    if (std::count(holding.begin(), holding.end(), id) == 0) continue;
+    if (!one.version().has_agrees_in_seconds()) flagged.push_back(id);
+  }
   if (!upgrade.prepared_store_ids().empty()) {
     warnings.push_back(
-        absl::StrCat("finishing has begun and goes on by itself; the way back is closed at ",
-                     StoresText(upgrade.prepared_store_ids())));
-  } else if (!upgrade.holding_store_ids().empty()) {
-    warnings.push_back(absl::StrCat("--finish-upgrade-after-seconds=0 at ",
-                                    StoresText(upgrade.holding_store_ids()),
+        absl::StrCat("finishing has begun and ",
+                     held.empty() ? "goes on by itself" : "waits for --finish or --release",
+                     "; the way back is closed at ", StoresText(upgrade.prepared_store_ids())));
+    return warnings;
+  }
+  if (!held.empty()) warnings.push_back(HoldText(held));
+  if (!flagged.empty()) {
+    warnings.push_back(absl::StrCat("--finish-upgrade-after-seconds=0 at ", StoresText(flagged),
                                     " keeps the way back open"));
-  } else if (upgrade.has_finishes_in_seconds()) {
-    warnings.push_back(
-        absl::StrCat("the way back closes by itself in ", TimeText(upgrade.finishes_in_seconds()),
-                     "; to keep it open, restart a node with --finish-upgrade-after-seconds=0"));
+  }
+  if (upgrade.has_finishes_in_seconds()) {
+    warnings.push_back(absl::StrCat("the way back closes by itself in ",
+                                    TimeText(upgrade.finishes_in_seconds()),
+                                    "; `rasputin cluster upgrade --hold` keeps it open"));
   }
   return warnings;
 }

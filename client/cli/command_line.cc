@@ -76,6 +76,16 @@ const FlagRow* FindFlagOfAny(const CommandTable& table, absl::string_view name) 
   return nullptr;
 }
 
+// A name such as --hold may take a value in one command and none in another. `words` stand before
+// the flag, and `rest` behind it.
+const FlagRow* FindFlagMeant(const CommandTable& table, Words words, const Words& rest,
+                             absl::string_view name) {
+  words.insert(words.end(), rest.begin(), rest.end());
+  const CommandRow* command = FindCommand(table, words);
+  const FlagRow* own = command == nullptr ? nullptr : FindFlag(command->flags, name);
+  return own != nullptr ? own : FindFlagOfAny(table, name);
+}
+
 absl::StatusOr<Split> SplitArguments(const CommandTable& table, const Words& arguments) {
   Split split;
   for (size_t i = 0; i < arguments.size(); ++i) {
@@ -96,7 +106,8 @@ absl::StatusOr<Split> SplitArguments(const CommandTable& table, const Words& arg
     }
     const std::pair<std::string, std::string> parts = absl::StrSplit(text, absl::MaxSplits('=', 1));
     const bool has_value = text.find('=') != absl::string_view::npos;
-    const FlagRow* flag = FindFlagOfAny(table, parts.first);
+    const FlagRow* flag = FindFlagMeant(
+        table, split.words, Words(arguments.begin() + i + 1, arguments.end()), parts.first);
     const bool is_switch = parts.first == "help" || (flag != nullptr && flag->value.empty());
     if (flag == nullptr && !is_switch) {
       return absl::InvalidArgumentError(absl::StrCat(

@@ -47,6 +47,20 @@ TEST(CommandLine, TakesFlagsAnywhereAndInBothForms) {
   }
 }
 
+TEST(CommandLine, AFlagTakesAValueOnlyInTheCommandsThatSaySo) {
+  for (const std::vector<std::string>& arguments :
+       std::vector<std::vector<std::string>>{{"cluster", "upgrade", "--hold"},
+                                             {"cluster", "upgrade", "--hold", "--output", "json"},
+                                             {"--hold", "cluster", "upgrade"},
+                                             {"--hold", "5s", "snapshot"},
+                                             {"snapshot", "--hold", "5s"}}) {
+    const auto line = CommandLine::Parse(Commands(), arguments);
+    ASSERT_TRUE(line.ok()) << line.status();
+    EXPECT_TRUE(line->Has("hold"));
+    EXPECT_EQ(line->Text("hold"), line->command->name == "snapshot" ? "5s" : "");
+  }
+}
+
 TEST(CommandLine, TakesOperandsThatLookLikeFlagsBehindTwoDashes) {
   const auto line = Parse({"kv", "set", "--", "--raw", "-"});
   ASSERT_TRUE(line.ok()) << line.status();

@@ -54,13 +54,26 @@ std::vector<CommandRow> AdminCommands() {
        {}},
       {"cluster status",
        "",
-       "Shows the cluster as a node sees it, and warns of plaintext, expiring certificates and an "
-       "unfinished upgrade. Exit code 1 if it is not initialised.",
+       "Shows the state, version, load and disk of every store, as a node sees them. It warns of "
+       "plaintext, expiring certificates and an unfinished upgrade, and says how many problems "
+       "`doctor` finds. Exit code 1 if the cluster is not initialised.",
        {}},
       {"cluster upgrade",
        "",
        "Shows the cluster version, what each store knows, and when an upgrade finishes by itself.",
-       {{"finish", "", "", "Finishes the upgrade now. The older program cannot run afterwards."}}},
+       {{"hold", "", "",
+         "Keeps the way back open: no upgrade finishes by itself. Exit code 4 if no store saves "
+         "that."},
+        {"release", "", "", "Ends the hold."},
+        {"finish", "", "",
+         "Finishes the upgrade now, even if it is held. The older program cannot run "
+         "afterwards."}}},
+      {"doctor",
+       "",
+       "Lists what needs an operator, with advice and a command for each problem. Exit code 1 if "
+       "there is any. If no node answers, it says what is wrong with each of --endpoints; the exit "
+       "code is then 3, or 4 if a node is too old or refuses you.",
+       {}},
   };
 }
 
@@ -75,9 +88,16 @@ std::vector<CommandRow> LoadCommands() {
       {"top",
        "",
        "Shows the busiest ranges, the stores and the newest decisions, again each second on a "
-       "terminal, otherwise once.",
+       "terminal, otherwise once. With --heatmap it draws the load of all keys over time instead.",
        {{"once", "", "", "Shows them once, on a terminal too."},
-        {"rows", "COUNT", "20", "At most so many ranges and decisions, up to 1000."}}},
+        {"rows", "COUNT", "20",
+         "At most so many ranges and decisions, up to 1000. A heat map has at most 128."},
+        {"heatmap", "", "", "Draws a heat map. Set NO_COLOR for one without colours."},
+        {"span", "TIME", "15m", "Heat map: how far it looks back, from 10s to 7d."},
+        {"measure", "NAME", "requests",
+         "Heat map: requests, reads, writes, read-bytes or written-bytes."},
+        {"collection", "NAME", "", "Heat map: only this collection."},
+        {"hex", "", "", "Heat map: keys are shown in hexadecimal."}}},
   };
 }
 
@@ -85,9 +105,7 @@ std::vector<CommandRow> StoreCommands() {
   return {
       {"store ls",
        "",
-       "Lists the stores: whether they answer, how many ranges have a replica there, and where "
-       "they "
-       "are.",
+       "Lists the stores with the facts of `cluster status`. It needs the meta range.",
        {}},
       {"store replace",
        "STORE NEW",

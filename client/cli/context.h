@@ -7,33 +7,23 @@
 #define RASPUTIN_CLIENT_CLI_CONTEXT_H_
 
 #include <cstdint>
-#include <istream>
-#include <ostream>
 #include <string>
 
 #include "absl/status/status.h"
 #include "client/cli/command_line.h"
+#include "client/cli/status_line.h"
+#include "client/cli/streams.h"
 #include "client/client.h"
 #include "client/output/output.h"
 
 namespace rasputin::client {
-
-struct Streams {
-  std::istream* in = nullptr;
-  std::ostream* out = nullptr;
-  std::ostream* err = nullptr;
-  bool terminal = false;      // `err` is one: progress may be shown.
-  bool out_terminal = false;  // `out` is one: it may be written over.
-  bool in_terminal = false;   // `in` is one: somebody can answer.
-  // Whether the reader of `out` has gone away, as `head` does when it has enough. Optional.
-  bool (*reader_gone)() = nullptr;
-};
 
 struct Context {
   CommandLine line;
   Streams streams;
   ClientOptions options;
   bool json = false;
+  StatusLine* status_line = nullptr;  // It is set while a command runs.
 
   // Writes the result in the form that was asked for.
   void Write(const Json& json_result, const std::string& table_result) const;

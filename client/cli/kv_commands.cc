@@ -14,6 +14,7 @@
 #include "client/cli/async_flags.h"
 #include "client/cli/bulk_commands.h"
 #include "client/cli/exit_code.h"
+#include "client/cli/progress.h"
 #include "client/cli/records.h"
 #include "client/cli/row_output.h"
 #include "client/cli/scan_range.h"
@@ -277,7 +278,12 @@ int KvScan(const Context& context) {
   options.keys_only = request->keys_only();
   options.hex = context.hex();
   RowOutput output(options, context.streams.out);
-  const auto write = [&](const kv::v1::KeyValue& row) { return output.Write(row); };
+  Progress progress(context, "rows written");
+  const bool to_file = !context.streams.out_terminal && !context.streams.out_pipe;
+  const auto write = [&](const kv::v1::KeyValue& row) {
+    if (to_file) progress.Show(output.rows() + 1);
+    return output.Write(row);
+  };
   uint64_t version = 0;
   const absl::Status status = Client(context.options).Scan(*std::move(request), write, &version);
   output.End(status.ok());

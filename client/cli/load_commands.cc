@@ -9,6 +9,7 @@
 #include "absl/status/statusor.h"
 #include "client/admin.h"
 #include "client/cli/exit_code.h"
+#include "client/cli/heat_command.h"
 #include "client/cli/load_text.h"
 
 namespace rasputin::client {
@@ -16,8 +17,6 @@ namespace {
 
 constexpr std::chrono::seconds kRefresh(1);
 constexpr uint64_t kRowsMax = 1000;
-// Cursor to the upper left corner, and everything from there on removed.
-constexpr char kClearScreen[] = "\x1b[H\x1b[J";
 
 }  // namespace
 
@@ -41,16 +40,23 @@ int Explain(const Context& context) {
 }
 
 int Top(const Context& context) {
+  if (context.line.Has("heatmap")) return TopHeatMap(context);
+  for (const char* flag : {"span", "measure", "collection", "hex"}) {
+    if (!context.line.Has(flag)) continue;
+    return context.FailUsage(
+        absl::InvalidArgumentError(std::string("add --heatmap, or leave out --") + flag));
+  }
   const absl::StatusOr<uint64_t> rows = context.line.Number("rows", 1, kRowsMax);
   if (!rows.ok()) return context.FailUsage(rows.status());
   Admin admin(context.options);
-  const bool live = context.streams.out_terminal && !context.json && !context.line.Has("once");
+  const bool live = context.streams.out_escapes && !context.json && !context.line.Has("once");
   while (true) {
     const auto loads = admin.ListLoads(static_cast<uint32_t>(*rows));
     if (!loads.ok()) return context.Fail(loads.status(), false);
     const std::string text = TopText(*loads, *rows, Context::NowMs());
     context.Write(TopJson(*loads), live ? kClearScreen + text : text);
     if (!live || !context.streams.out->good()) return kDone;
+    context.status_line->ExpectSilence();
     std::this_thread::sleep_for(kRefresh);
   }
 }

@@ -53,19 +53,10 @@ double RequestsOf(const RangeLoad& load) {
   return load.reads_per_second() + load.writes_per_second();
 }
 
-std::string Grouped(uint64_t number) {
-  std::string digits = absl::StrCat(number);
-  for (size_t at = digits.size(); at > 3;) {
-    at -= 3;
-    digits.insert(at, ",");
-  }
-  return digits;
-}
-
 std::string ThresholdsText(const type::v1::SplitThresholds& thresholds) {
   std::string text = "above " + SizeText(static_cast<double>(thresholds.size_bytes()));
   if (const uint64_t requests = thresholds.requests_per_second(); requests != 0) {
-    absl::StrAppend(&text, ", ", Grouped(requests), " requests/s");
+    absl::StrAppend(&text, ", ", CountText(requests), " requests/s");
   }
   if (const uint64_t millicores = thresholds.cpu_millicores(); millicores != 0) {
     absl::StrAppendFormat(&text, ", %.2f cores", static_cast<double>(millicores) / 1000);
@@ -110,10 +101,19 @@ std::string SizeText(double bytes) {
                    : absl::StrFormat("%.1f %s", bytes, units[unit]);
 }
 
+std::string CountText(uint64_t number) {
+  std::string digits = absl::StrCat(number);
+  for (size_t at = digits.size(); at > 3;) {
+    at -= 3;
+    digits.insert(at, ",");
+  }
+  return digits;
+}
+
 std::string RateText(double per_second) {
   if (per_second < 0.05) return "0";
   if (per_second < 100) return absl::StrFormat("%.1f", per_second);
-  return Grouped(static_cast<uint64_t>(per_second + 0.5));
+  return CountText(static_cast<uint64_t>(per_second + 0.5));
 }
 
 std::string TimeText(uint64_t seconds) {

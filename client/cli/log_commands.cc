@@ -26,6 +26,7 @@
 #include "client/cli/async_flags.h"
 #include "client/cli/exit_code.h"
 #include "client/cli/interrupt.h"
+#include "client/cli/progress.h"
 #include "client/cli/text_input.h"
 #include "client/cli/time_flags.h"
 #include "client/log.h"
@@ -148,7 +149,10 @@ int AppendLines(const Context& context, const log::v1::AppendRequest& request, L
   if (absl::EqualsIgnoreCase(separator, "tab") || separator == "\\t") separator = "\t";
   context.streams.in->tie(nullptr);
   RecordLines lines(context.streams.in, context.line.Text("encoding"), &flags);
+  Progress progress(context, "lines read");
   for (std::string line; lines.Next(&line);) {
+    // A pipe may be a stream without an end.
+    if (context.streams.in_bytes != 0) progress.Show(lines.number());
     Record record = request.records(0);
     if (!separator.empty()) {
       const size_t end = line.find(separator);

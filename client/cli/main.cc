@@ -7,13 +7,18 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <iostream>
 #include <string>
 #include <vector>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/synchronization/mutex.h"
 #include "client/cli/program.h"
 
@@ -48,6 +53,58 @@ void CutLastRow(off_t size_before) {
   }
 }
 
+// A pipe has no size, and neither has the terminal of some containers. COLUMNS counts then.
+rasputin::client::WindowSize SizeOf(int descriptor) {
+  static const std::string columns_variable = Variable("COLUMNS");
+  rasputin::client::WindowSize size;
+  winsize window = {};
+  if (ioctl(descriptor, TIOCGWINSZ, &window) == 0 && window.ws_col != 0) {
+    size.columns = window.ws_col;
+    if (window.ws_row != 0) size.rows = window.ws_row;
+  } else if (size_t columns = 0; absl::SimpleAtoi(columns_variable, &columns) && columns != 0) {
+    size.columns = std::min<size_t>(columns, 1000);
+  }
+  return size;
+}
+
+bool InBackground() {
+  const pid_t foreground = tcgetpgrp(STDERR_FILENO);
+  return foreground > 0 && foreground != getpgrp();
+}
+
+bool LocaleHasUtf8() {
+  for (const char* name : {"LC_ALL", "LC_CTYPE", "LANG"}) {
+    const std::string locale = absl::AsciiStrToLower(Variable(name));
+    if (locale.empty()) continue;
+    return absl::StrContains(locale, "utf-8") || absl::StrContains(locale, "utf8");
+  }
+  return false;
+}
+
+rasputin::client::Streams StandardStreams() {
+  rasputin::client::Streams streams;
+  streams.in = &std::cin;
+  streams.out = &std::cout;
+  streams.err = &std::cerr;
+  streams.terminal = isatty(STDERR_FILENO) == 1;
+  streams.out_terminal = isatty(STDOUT_FILENO) == 1;
+  streams.in_terminal = isatty(STDIN_FILENO) == 1;
+  streams.reader_gone = ReaderGone;
+  struct stat file = {};
+  streams.out_pipe =
+      fstat(STDOUT_FILENO, &file) == 0 && (S_ISFIFO(file.st_mode) || S_ISSOCK(file.st_mode));
+  if (fstat(STDIN_FILENO, &file) == 0 && S_ISREG(file.st_mode)) {
+    streams.in_bytes = static_cast<uint64_t>(file.st_size);
+  }
+  streams.out_escapes = streams.out_terminal && Variable("TERM") != "dumb";
+  streams.out_colours = streams.out_escapes && Variable("NO_COLOR").empty();
+  streams.out_utf8 = streams.out_terminal && LocaleHasUtf8();
+  streams.out_size = [] { return SizeOf(STDOUT_FILENO); };
+  streams.err_size = [] { return SizeOf(STDERR_FILENO); };
+  streams.in_background = InBackground;
+  return streams;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -59,14 +116,7 @@ int main(int argc, char** argv) {
   setenv("GRPC_VERBOSITY", "NONE", 0);
   unsetenv("GRPC_TRACE");  // Its tracers print tokens, keys and values.
   std::ios::sync_with_stdio(false);
-  rasputin::client::Streams streams;
-  streams.in = &std::cin;
-  streams.out = &std::cout;
-  streams.err = &std::cerr;
-  streams.terminal = isatty(STDERR_FILENO) == 1;
-  streams.out_terminal = isatty(STDOUT_FILENO) == 1;
-  streams.in_terminal = isatty(STDIN_FILENO) == 1;
-  streams.reader_gone = ReaderGone;
+  const rasputin::client::Streams streams = StandardStreams();
   const off_t size_before = OutputSize();
   const int code = rasputin::client::RunProgram(
       std::vector<std::string>(argv + 1, argv + argc), Variable("RASPUTIN_ENDPOINTS"), streams,

@@ -5,7 +5,6 @@
 #include "client/cli/member_commands.h"
 
 #include <algorithm>
-#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -16,23 +15,24 @@
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
 #include "client/cli/exit_code.h"
+#include "client/cli/progress.h"
 #include "client/cli/records.h"
+#include "client/cli/store_table.h"
 
 namespace rasputin::client {
 namespace {
 
 using type::v1::RangeDescriptor;
-using type::v1::StoreDescriptor;
 
-// What a change waits for, once for each new text, where somebody can watch it.
-std::function<void(const std::string&)> StepPrinter(const Context& context, std::string before) {
-  if (!context.streams.terminal) return nullptr;
-  return [&context, before = std::move(before),
-          last = std::string()](const std::string& text) mutable {
-    if (text == last) return;
-    last = text;
-    context.Note(absl::StrCat(before, text));
-  };
+// Shows on the status line which step a change of the range has reached.
+absl::StatusOr<admin::v1::ChangeReplicasResponse> ChangeShown(
+    const Context& context, Admin* admin, const admin::v1::ChangeReplicasRequest& request) {
+  StatusLine& status = *context.status_line;
+  status.SetActivity(absl::StrCat("changing the replicas of range ", request.range_id()));
+  auto response =
+      admin->ChangeReplicas(request, [&](const std::string& step) { status.SetActivity(step); });
+  status.SetActivity("");
+  return response;
 }
 
 absl::StatusOr<uint64_t> StoreOperand(const Context& context, size_t index) {
@@ -168,7 +168,8 @@ int RangeReplicas(const Context& context) {
   if (context.line.operands().size() == 1) return ShowReplicas(context);
   const absl::StatusOr<admin::v1::ChangeReplicasRequest> request = ParseChange(context);
   if (!request.ok()) return context.FailUsage(request.status());
-  const auto response = Admin(context.options).ChangeReplicas(*request, StepPrinter(context, ""));
+  Admin admin(context.options);
+  const auto response = ChangeShown(context, &admin, *request);
   if (!response.ok()) return context.Fail(response.status(), true);
   context.Write(RangeJson(response->range()),
                 absl::StrCat("range ", response->range().range_id(), " is on the stores ",
@@ -188,43 +189,14 @@ int RangeReplicas(const Context& context) {
   return kDone;
 }
 
-namespace {
-
-std::string WantedName(type::v1::StoreState state) {
-  switch (state) {
-    case type::v1::STORE_STATE_DRAINING:
-      return "draining";
-    case type::v1::STORE_STATE_DECOMMISSIONING:
-      return "decommissioning";
-    default:
-      return "active";
-  }
-}
-
-}  // namespace
-
 int StoreLs(const Context& context) {
   const auto response = Admin(context.options).ListStores();
   if (!response.ok()) return context.Fail(response.status(), false);
   Json json = Json::array();
-  std::vector<std::vector<std::string>> rows = {
-      {"STORE", "STATE", "WANTED", "RANGES", "LEADERS", "CLIENTS", "PEERS", "LOCALITY"}};
   for (const admin::v1::StoreStatus& status : response->statuses()) {
-    const StoreDescriptor& store = status.store();
-    const std::string state = status.reachable() ? "alive" : "dead";
-    Json one = StoreJson(store);
-    one["state"] = state;
-    one["wanted"] = WantedName(store.state());
-    one["ranges"] = status.ranges();
-    one["leaders"] = status.reachable() ? Json(status.leaders()) : Json();
-    json.push_back(std::move(one));
-    rows.push_back({absl::StrCat(store.store_id()), state, WantedName(store.state()),
-                    absl::StrCat(status.ranges()),
-                    status.reachable() ? absl::StrCat(status.leaders()) : "-",
-                    store.client_address(), store.peer_address(),
-                    store.locality().empty() ? "-" : LabelsOf(store)});
+    json.push_back(StoreStatusJson(status, /*has_directory=*/true));
   }
-  context.Write(json, AlignedTable(rows));
+  context.Write(json, StoreListTable(response->statuses()));
   return kDone;
 }
 
@@ -234,6 +206,7 @@ namespace {
 absl::Status ReplaceListed(const Context& context, Admin* admin, uint64_t from, uint64_t to,
                            const std::vector<RangeDescriptor>& ranges, Replaced* replaced) {
   replaced->kept.clear();
+  Progress progress(context, "ranges done");
   for (size_t i = 0; i < ranges.size(); ++i) {
     const uint64_t range = ranges[i].range_id();
     const auto* held = ReplicaOn(ranges[i], to);
@@ -243,15 +216,13 @@ absl::Status ReplaceListed(const Context& context, Admin* admin, uint64_t from, 
       replaced->kept.insert(range);
       continue;
     }
-    if (context.streams.terminal) {
-      context.Note(absl::StrCat("range ", range, " (", i + 1, " of ", ranges.size(), ")"));
-    }
+    progress.Show(i, ranges.size());
     admin::v1::ChangeReplicasRequest request;
     request.set_range_id(range);
     // A copy without a vote is nobody's place to take.
     if (!copy) request.set_add_store_id(to);
     request.set_remove_store_id(from);
-    const auto changed = admin->ChangeReplicas(request, StepPrinter(context, "  "));
+    const auto changed = ChangeShown(context, admin, request);
     if (!changed.ok()) return changed.status();
     replaced->done.insert(range);
   }

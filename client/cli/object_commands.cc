@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdint>
 #include <cstdio>
@@ -231,15 +232,24 @@ bool NamesOutput(const std::string& path) {
   return path == "-" || path == "/dev/stdout" || path == "/dev/fd/1" || path == "/proc/self/fd/1";
 }
 
+uint64_t BytesAskedFor(const object::v1::GetRequest& request, const ObjectInfo& info) {
+  const uint64_t rest = info.size() - std::min(info.size(), request.offset());
+  return request.length() == 0 ? rest : std::min(rest, request.length());
+}
+
 int GetToOutput(const Context& context, const object::v1::GetRequest& request) {
   std::ostream& out = *context.streams.out;
   bool began = false;
-  const auto write = [&](const ObjectInfo&, absl::string_view bytes) {
+  Progress progress(context, "received", Progress::kBytesOfOutput);
+  uint64_t count = 0;
+  const auto write = [&](const ObjectInfo& info, absl::string_view bytes) {
     began = true;
+    progress.Show(count += bytes.size(), BytesAskedFor(request, info));
     out.write(bytes.data(), static_cast<std::streamsize>(bytes.size()));
     return out.good() ? absl::OkStatus() : absl::CancelledError();
   };
   const auto info = Objects(context.options).Get(request, write);
+  progress.End();
   if (!out.good()) return kRefused;  // RunProgram explains this.
   if (info.ok()) return info->has_value() ? kDone : NotFound(context, request.name());
   if (began) context.Note("what was written is not the whole object");
@@ -250,15 +260,15 @@ int GetToFile(const Context& context, const object::v1::GetRequest& request) {
   TargetFile file(context.line.Operand(1));
   absl::Status written = file.Open();
   if (!written.ok()) return context.FailUsage(written);
-  Progress progress(context, "bytes received");
+  Progress progress(context, "received", Progress::kBytes);
   uint64_t count = 0;
-  const auto write = [&](const ObjectInfo&, absl::string_view bytes) {
-    progress.Show(count += bytes.size());
+  const auto write = [&](const ObjectInfo& info, absl::string_view bytes) {
+    progress.Show(count += bytes.size(), BytesAskedFor(request, info));
     written = Interrupt::signal() == 0 ? file.Write(bytes) : absl::CancelledError("interrupted");
     return written;
   };
   const auto info = Objects(context.options).Get(request, write);
-  progress.Clear();
+  progress.End();
   if (info.ok() && !info->has_value()) return NotFound(context, request.name());
   if (info.ok()) written = file.Finish();
   if (!written.ok()) {
@@ -283,15 +293,16 @@ int ObjectPut(const Context& context) {
   if (path != "-") file.open(path, std::ios::binary);
   if (!file) return context.FailUsage(FileError("read", path));
   std::istream& in = path == "-" ? *context.streams.in : file;
-  Progress progress(context, "bytes sent");
+  Progress progress(context, "sent", Progress::kBytes);
+  const uint64_t total = request.size() != 0 || path == "-" ? request.size() : SizeOfFile(path);
   uint64_t count = 0;
   const auto read = [&](char* buffer, size_t size) -> absl::StatusOr<size_t> {
     if (in.read(buffer, static_cast<std::streamsize>(size)).bad()) return FileError("read", path);
-    progress.Show(count += static_cast<uint64_t>(in.gcount()));
+    progress.Show(count += static_cast<uint64_t>(in.gcount()), total);
     return static_cast<size_t>(in.gcount());
   };
   const auto response = Objects(context.options).Put(request, read);
-  progress.Clear();
+  progress.End();
   if (in.bad()) return context.FailUsage(response.status());
   if (!response.ok()) return context.Fail(response.status(), true);
   Json json = NameJson(request.name());

@@ -4,6 +4,7 @@
 
 #include "client/cli/placement_commands.h"
 
+#include <algorithm>
 #include <chrono>
 #include <string>
 #include <thread>
@@ -14,6 +15,7 @@
 #include "absl/strings/str_format.h"
 #include "client/admin.h"
 #include "client/cli/exit_code.h"
+#include "client/cli/progress.h"
 #include "client/cli/records.h"
 
 namespace rasputin::client {
@@ -27,25 +29,25 @@ constexpr auto kLookPeriod = std::chrono::milliseconds(500);
 constexpr auto kWaitMax = std::chrono::hours(24);
 
 // How far a store is on its way.
-struct Progress {
+struct StoreOnItsWay {
   bool listed = false;
   bool reachable = false;
   uint64_t ranges = 0;
   uint64_t leaders = 0;
 };
 
-absl::StatusOr<Progress> Look(Admin* admin, uint64_t store) {
+absl::StatusOr<StoreOnItsWay> Look(Admin* admin, uint64_t store) {
   const auto response = admin->ListStores();
   if (!response.ok()) return response.status();
-  Progress progress;
+  StoreOnItsWay now;
   for (const admin::v1::StoreStatus& status : response->statuses()) {
     if (status.store().store_id() != store) continue;
-    progress.listed = true;
-    progress.ranges = status.ranges();
-    progress.reachable = status.reachable();
-    progress.leaders = status.leaders();
+    now.listed = true;
+    now.ranges = status.ranges();
+    now.reachable = status.reachable();
+    now.leaders = status.leaders();
   }
-  return progress;
+  return now;
 }
 
 std::string WhatStandsInTheWay(Admin* admin) {
@@ -60,7 +62,7 @@ std::string WhatStandsInTheWay(Admin* admin) {
   return text;
 }
 
-// Watches until the store is as wanted; notes what changes.
+// Watches until the store is as wanted, and shows how far it is.
 absl::Status Await(const Context& context, Admin* admin, uint64_t store, StoreState state) {
   const auto end =
       std::chrono::steady_clock::now() +
@@ -68,19 +70,22 @@ absl::Status Await(const Context& context, Admin* admin, uint64_t store, StoreSt
            ? std::chrono::duration_cast<std::chrono::nanoseconds>(context.options.deadline)
            : std::chrono::duration_cast<std::chrono::nanoseconds>(kWaitMax));
   const bool drains = state == type::v1::STORE_STATE_DRAINING;
-  for (std::string last;;) {
-    const absl::StatusOr<Progress> progress = Look(admin, store);
-    if (!progress.ok()) return progress.status();
+  Progress progress(context, drains ? "leaderships handed over" : "replicas moved");
+  for (uint64_t total = 0;;) {
+    const absl::StatusOr<StoreOnItsWay> now = Look(admin, store);
+    if (!now.ok()) return now.status();
     // What a store that does not answer leads is not known: it must not be stopped for that.
-    const bool leads_nothing = progress->reachable && progress->leaders == 0;
-    if (!progress->listed || (drains && leads_nothing)) return absl::OkStatus();
+    const bool leads_nothing = now->reachable && now->leaders == 0;
+    if (!now->listed || (drains && leads_nothing)) return absl::OkStatus();
     const std::string text =
-        progress->reachable ? absl::StrCat("store ", store, " leads ", progress->leaders,
-                                           " ranges and has replicas of ", progress->ranges)
-                            : absl::StrCat("store ", store, " does not answer; it has replicas of ",
-                                           progress->ranges, " ranges");
-    if (context.streams.terminal && text != last) context.Note(text);
-    last = text;
+        now->reachable ? absl::StrCat("store ", store, " leads ", now->leaders,
+                                      " ranges and has replicas of ", now->ranges)
+                       : absl::StrCat("store ", store, " does not answer; it has replicas of ",
+                                      now->ranges, " ranges");
+    const uint64_t left = drains ? now->leaders : now->ranges;
+    total = std::max(total, left);
+    if (now->reachable || !drains) progress.Show(total - left, total);
+    context.status_line->SetActivity(now->reachable && total != 0 ? "" : text);
     if (std::chrono::steady_clock::now() + kLookPeriod > end) {
       return absl::DeadlineExceededError(absl::StrCat(text, "; ", WhatStandsInTheWay(admin)));
     }

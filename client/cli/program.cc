@@ -23,9 +23,11 @@
 #include "client/cli/certs_commands.h"
 #include "client/cli/change_commands.h"
 #include "client/cli/client_lease_commands.h"
+#include "client/cli/cluster_commands.h"
 #include "client/cli/collection_commands.h"
 #include "client/cli/command_table.h"
 #include "client/cli/credential_commands.h"
+#include "client/cli/doctor_command.h"
 #include "client/cli/exit_code.h"
 #include "client/cli/kv_commands.h"
 #include "client/cli/load_commands.h"
@@ -33,6 +35,7 @@
 #include "client/cli/member_commands.h"
 #include "client/cli/object_commands.h"
 #include "client/cli/placement_commands.h"
+#include "client/cli/status_line.h"
 #include "client/cli/timeseries_commands.h"
 #include "client/cli/txn_commands.h"
 #include "client/cli/user_commands.h"
@@ -76,6 +79,7 @@ constexpr std::pair<const char*, Command> kFunctions[] = {
     {"collection ls", CollectionLs},
     {"collection update", CollectionUpdate},
     {"completion bash", CompletionBash},
+    {"doctor", Doctor},
     {"explain", Explain},
     {"kv cas", KvCas},
     {"kv del", KvDel},
@@ -248,6 +252,42 @@ absl::Status PrepareCredentials(const CredentialDefaults& defaults, Context* con
   return absl::OkStatus();
 }
 
+// What commands do that may take long while a single call is under way.
+constexpr std::pair<const char*, const char*> kActivities[] = {
+    {"cluster init", "creating the cluster"},
+    {"collection create", "creating the collection"},
+    {"collection drop", "removing the collection"},
+    {"doctor", "checking the cluster"},
+    {"lease transfer", "handing the leadership over"},
+    {"range merge", "merging the ranges"},
+    {"range split", "splitting the range"},
+    {"store withdraw", "withdrawing the promises"},
+};
+
+bool WaitsByDesign(const CommandLine& line) {
+  const std::string& name = line.command->name;
+  return name == "watch" || name == "subscribe" || name == "console" ||
+         (name == "client-lease keep-alive" && !line.Has("once")) ||
+         (name == "log read" && line.Has("follow"));
+}
+
+int RunWithStatusLine(Context context) {
+  const std::string& name = context.line.command->name;
+  StatusLine status_line(context.streams, name);
+  context.streams = status_line.streams();
+  context.status_line = &status_line;
+  for (const auto& [command, activity] : kActivities) {
+    if (name == command) status_line.SetActivity(activity);
+  }
+  if (WaitsByDesign(context.line)) status_line.ExpectSilence();
+  if (context.streams.terminal) {
+    context.options.on_wait = [&](const std::string& wait) {
+      status_line.SetWait(HideTokens(wait));
+    };
+  }
+  return FindFunction(name)(context);
+}
+
 }  // namespace
 
 int RunProgram(const std::vector<std::string>& arguments, const std::string& endpoints,
@@ -271,7 +311,7 @@ int RunProgram(const std::vector<std::string>& arguments, const std::string& end
   prepared.Update(Prepare(endpoints, &context));
   prepared.Update(PrepareCredentials(defaults, &context));
   if (!prepared.ok()) return context.FailUsage(prepared);
-  const int code = FindFunction(context.line.command->name)(context);
+  const int code = RunWithStatusLine(context);
   if (streams.out->flush().good()) return code;
   if (streams.reader_gone == nullptr || !streams.reader_gone()) {
     context.Note(

@@ -300,7 +300,7 @@ TEST_F(ProgramTest, RefusesAScanThatEndsBeforeItBegins) {
 
 TEST_F(ProgramTest, ShowsTheClusterInTablesAndJson) {
   EXPECT_EQ(RasputinJson({"cluster", "status"})["cluster_id"], "18446744073709551615");
-  EXPECT_THAT(Rasputin({"cluster", "status"}).out, HasSubstr("REACHABLE"));
+  EXPECT_THAT(Rasputin({"cluster", "status"}).out, HasSubstr("1      up "));
   EXPECT_EQ(RasputinJson({"cluster", "init"})["already_initialized"], true);
   EXPECT_EQ(RasputinJson({"store", "ls"})[0]["client_address"], server_.address());
   EXPECT_EQ(RasputinJson({"range", "ls"})[0]["collection"], "default");
@@ -455,6 +455,73 @@ TEST_F(ProgramTest, LeavesOutOfTheStatusWhatNobodyKnows) {
   EXPECT_EQ(Rasputin({"cluster", "status"}).code, 0);
 }
 
+TEST_F(ProgramTest, DoctorListsProblemsAndTheStatusPointsToIt) {
+  const Outcome well = Rasputin({"doctor"});
+  EXPECT_EQ(well.code, 0);
+  EXPECT_THAT(well.out, testing::MatchesRegex("No problems: [^\n]* 2 stores and 3 ranges[^\n]*\n"));
+  EXPECT_EQ(RasputinJson({"doctor"})["problems"].dump(), "[]");
+  EXPECT_EQ(Rasputin({"cluster", "status"}).err, "");
+  Rasputin({"plan", "pause"});
+  const Outcome ill = Rasputin({"doctor"});
+  EXPECT_EQ(ill.code, 1);
+  EXPECT_THAT(ill.out, HasSubstr("WARNING placement-paused\n  Placement is paused.\n"));
+  EXPECT_EQ(RasputinJson({"doctor"})["problems"][0]["command"], "rasputin plan resume");
+  const Outcome status = Rasputin({"cluster", "status"});
+  EXPECT_EQ(status.code, 0);
+  EXPECT_THAT(status.err, HasSubstr("has 1 problem; `rasputin doctor`"));
+  EXPECT_EQ(RasputinJson({"cluster", "status"})["problem_count"], 1);
+}
+
+// If it waited for the first endpoint, the test would run out of time.
+TEST_F(ProgramTest, DoctorPassesOverNodesThatHangAreOldOrHaveNoStore) {
+  FakeServer stuck;
+  FakeFailure hangs;
+  hangs.hangs = true;
+  stuck.Fail("ListProblems", hangs);
+  FakeServer old;
+  old.Fail("ListProblems", Failure(12, v1::ERROR_REASON_UNSPECIFIED));
+  FakeServer empty;
+  empty.SetInitialized(false);
+  const Outcome run = RunWith(
+      stuck.address() + "," + old.address() + "," + empty.address() + "," + server_.address(),
+      {"doctor", "--timeout=1h", "--output=json"});
+  EXPECT_EQ(run.code, 0) << run.out;
+  EXPECT_EQ(Json::parse(run.out)["endpoint"], server_.address());
+}
+
+TEST_F(ProgramTest, SaysPlainlyThatANodeIsTooOld) {
+  server_.Fail("ListProblems", Failure(12, v1::ERROR_REASON_UNSPECIFIED), 2);
+  const Outcome doctor = Rasputin({"doctor"});
+  EXPECT_EQ(doctor.code, 4);
+  EXPECT_THAT(doctor.out, HasSubstr("too old to list problems, as version 0.1.0 is"));
+  EXPECT_EQ(Rasputin({"cluster", "status"}).err, "");
+  const Outcome heat = Rasputin({"top", "--heatmap"});
+  EXPECT_EQ(heat.code, 4);
+  EXPECT_THAT(heat.err, HasSubstr("version 0.2.0 or later"));
+}
+
+TEST_F(ProgramTest, AHoldSucceedsOnlyIfSomeStoreSavesIt) {
+  const Outcome held = Rasputin({"cluster", "upgrade", "--hold"});
+  EXPECT_EQ(held.code, 0);
+  EXPECT_THAT(held.out, HasSubstr("cluster version 1 is held at store 1;"));
+  EXPECT_EQ(held.err, "rasputin: warning: store 2 does not answer\n");
+  EXPECT_EQ(RasputinJson({"cluster", "upgrade", "--release"})["saved_store_ids"].dump(), "[1]");
+  EXPECT_EQ(server_.Calls("ReleaseUpgrade"), 1);
+  EXPECT_EQ(Rasputin({"cluster", "upgrade", "--hold", "--finish"}).code, 2);
+  server_.SetMetaAvailable(false);
+  const Outcome lost = Rasputin({"cluster", "upgrade", "--hold"});
+  EXPECT_EQ(lost.code, 4);
+  EXPECT_EQ(lost.out, "");
+  EXPECT_THAT(lost.err, HasSubstr("no store has saved the hold"));
+}
+
+TEST_F(ProgramTest, RefusesWrongFlagsOfTheHeatMap) {
+  for (const char* flag : {"--span=5s", "--span=8d", "--span=x", "--measure=x", "--rows=129"}) {
+    EXPECT_EQ(Rasputin({"top", "--heatmap", flag}).code, 2) << flag;
+  }
+  EXPECT_THAT(Rasputin({"top", "--span=1h"}).err, HasSubstr("add --heatmap"));
+}
+
 TEST_F(ProgramTest, ShowsItsVersion) {
   const Outcome run = Rasputin({"--version"});
   EXPECT_EQ(run.code, 0);
@@ -478,7 +545,7 @@ TEST_F(ProgramTest, ShowsTheClusterOfTheFirstEndpointThatBelongsToOne) {
   without.SetInitialized(false);
   const Outcome run = RunWith(without.address() + "," + server_.address(), {"cluster", "status"});
   EXPECT_EQ(run.code, 0) << run.err;
-  EXPECT_THAT(run.out, HasSubstr("REACHABLE"));
+  EXPECT_THAT(run.out, HasSubstr("1      up "));
 }
 
 TEST_F(ProgramTest, Exits2WithoutAskingTheClusterIfTheUsageIsWrong) {

@@ -356,6 +356,33 @@ class FakeClusterService : public ClusterService::Service {
     });
   }
 
+  grpc::Status ListProblems(grpc::ServerContext* context, const admin::v1::ListProblemsRequest*,
+                            admin::v1::ListProblemsResponse* response) override {
+    return state_->Call(context, "ListProblems", [&] {
+      if (!state_->initialized) return;
+      response->set_store_id(1);
+      response->set_stores(2);
+      response->set_ranges(3);
+      if (!state_->paused) return;
+      admin::v1::Problem* problem = response->add_problems();
+      problem->set_id("placement-paused");
+      problem->set_severity(admin::v1::SEVERITY_WARNING);
+      problem->set_text("Placement is paused.");
+      problem->set_command("rasputin plan resume");
+    });
+  }
+
+  // Store 2 never saves a hold, and store 1 does only while the meta range is available.
+  grpc::Status HoldUpgrade(grpc::ServerContext* context,
+                           const admin::v1::HoldUpgradeRequest* request,
+                           admin::v1::HoldUpgradeResponse* response) override {
+    return state_->Call(context, request->release() ? "ReleaseUpgrade" : "HoldUpgrade", [&] {
+      response->mutable_upgrade()->set_cluster_version(1);
+      if (state_->meta_available) response->add_saved_store_ids(1);
+      response->add_failures("store 2 does not answer");
+    });
+  }
+
   grpc::Status ListStores(grpc::ServerContext* context, const admin::v1::ListStoresRequest*,
                           admin::v1::ListStoresResponse* response) override {
     return state_->Call(context, "ListStores", [&] {

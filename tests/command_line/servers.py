@@ -31,7 +31,8 @@ def free_ports(count: int) -> List[int]:
 class Server:
     """One node that is a cluster by itself."""
 
-    def __init__(self, *flags: str, client_flags: Sequence[str] = ()) -> None:
+    def __init__(self, *flags: str, client_flags: Sequence[str] = (),
+                 initialize: bool = True) -> None:
         self.client_flags = client_flags
         self.folder = tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR"))
         peer, client, http = free_ports(3)
@@ -43,6 +44,8 @@ class Server:
                         "--storage-dir=" + os.path.join(self.folder.name, "data"), *flags]
         self.process: Optional[subprocess.Popen] = None
         self.start()
+        if not initialize:
+            return
         started = self.run("--timeout", "60s", "cluster", "init")
         if started.returncode != 0:
             self.stop()
