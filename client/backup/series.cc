@@ -15,7 +15,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "client/backup/restore.h"
 
 namespace rasputin::client::backup {
 namespace {
@@ -49,8 +48,8 @@ absl::StatusOr<std::string> Series::Begin() {
   return UnfinishedPath();
 }
 
-absl::StatusOr<std::string> Series::Finish(size_t keep) {
-  const absl::StatusOr<Manifest> manifest = Verify(UnfinishedPath());
+absl::StatusOr<std::string> Series::Finish(size_t keep, const OnRecord& on_checked) {
+  const absl::StatusOr<Manifest> manifest = Verify(UnfinishedPath(), on_checked);
   if (!manifest.ok()) return manifest.status();
   const std::string path = absl::StrCat(folder_.path(), "/", NameInSeries(*manifest));
   if (std::rename(UnfinishedPath().c_str(), path.c_str()) != 0) return FileError("create", path);

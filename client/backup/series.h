@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "client/backup/file.h"
 #include "client/backup/manifest.h"
+#include "client/backup/restore.h"
 
 namespace rasputin::client::backup {
 
@@ -25,7 +26,7 @@ class Series {
   // backup.
   absl::StatusOr<std::string> Begin();
   // Checks and names the backup, and returns its path. `keep` counts it too, and is at least 1.
-  absl::StatusOr<std::string> Finish(size_t keep);
+  absl::StatusOr<std::string> Finish(size_t keep, const OnRecord& on_checked);
 
  private:
   absl::Status DeleteOlder(const std::string& newest, const Manifest& manifest, size_t keep) const;

@@ -16,6 +16,7 @@
 #include "absl/strings/str_join.h"
 #include "client/backup/backup.h"
 #include "client/backup/restore.h"
+#include "client/backup/series.h"
 #include "client/cli/exit_code.h"
 #include "client/cli/interrupt.h"
 #include "client/cli/progress.h"
@@ -75,6 +76,13 @@ int Fail(const Context& context, const absl::Status& error) {
   return absl::IsDataLoss(error) ? kNo : kRefused;
 }
 
+// Returns 0 without the flag.
+absl::StatusOr<uint64_t> ReadKeep(const CommandLine& line) {
+  if (!line.Has("keep")) return 0;
+  if (!line.Has("follow")) return line.Number("keep", 1, 100'000);
+  return absl::InvalidArgumentError("a followed backup never ends; leave out --keep or --follow");
+}
+
 void SetMark(Json* json, const std::string& prefix, uint64_t mark) {
   (*json)[prefix + "mark"] = absl::StrCat(mark);
   (*json)[prefix + "time"] = backup::DateOf(mark);
@@ -114,6 +122,14 @@ int Backup(const Context& context) {
   backup::BackupOptions options;
   if (absl::Status read = ReadOptions(context.line, &options); !read.ok())
     return context.FailUsage(read);
+  const absl::StatusOr<uint64_t> keep = ReadKeep(context.line);
+  if (!keep.ok()) return context.FailUsage(keep.status());
+  backup::Series series(options.folder);
+  if (*keep > 0) {
+    const absl::StatusOr<std::string> folder = series.Begin();
+    if (!folder.ok()) return Fail(context, folder.status());
+    options.folder = *folder;
+  }
   signal(SIGXFSZ, SIG_IGN);  // A limit on file sizes is then reported like a full disk.
   Interrupt interrupt;
   Progress progress(context, "rows saved");
@@ -133,6 +149,13 @@ int Backup(const Context& context) {
   const absl::StatusOr<Manifest> manifest = backup::BackUp(context.options, options);
   progress.End();
   if (!manifest.ok()) return Fail(context, manifest.status());
+  if (*keep > 0) {
+    Progress checked(context, "rows checked");
+    const absl::StatusOr<std::string> folder =
+        series.Finish(*keep, [&](uint64_t done, uint64_t total) { checked.Show(done, total); });
+    if (!folder.ok()) return Fail(context, folder.status());
+    context.Note("the backup is in " + *folder);
+  }
   if (!options.follow) Describe(context, *manifest);
   return kDone;
 }

@@ -66,7 +66,8 @@ int HoldUpgrade(const Context& context, bool release) {
   json["failures"] = std::vector<std::string>(failures.begin(), failures.end());
   context.Write(json, saved.empty() ? "" : HoldResultText(*response, release));
   for (const std::string& failure : failures) context.Note("warning: " + Printable(failure));
-  if (!saved.empty()) return kDone;
+  // One store is enough for a hold, so one that has missed the release may keep it.
+  if (!saved.empty()) return release && !failures.empty() ? kNo : kDone;
   context.Note(absl::StrCat("no store has saved the ", release ? "release" : "hold",
                             "; see to the stores, and repeat the command"));
   return kRefused;

@@ -64,7 +64,7 @@ std::vector<CommandRow> AdminCommands() {
        {{"hold", "", "",
          "Keeps the way back open: no upgrade finishes by itself. Exit code 4 if no store saves "
          "that."},
-        {"release", "", "", "Ends the hold."},
+        {"release", "", "", "Ends the hold. Exit code 1 if some store may still keep it."},
         {"finish", "", "",
          "Finishes the upgrade now, even if it is held. The older program cannot run "
          "afterwards."}}},
@@ -138,6 +138,17 @@ std::vector<CommandRow> StoreCommands() {
        "STORE",
        "Takes a store that holds no replica any more off the list, for good. Repeating it is safe.",
        {}},
+      {"kubernetes stop",
+       "",
+       "Is the preStop hook of a pod. If the pod's StatefulSet was scaled below it, this has its "
+       "store decommissioned and waits for that. It reads POD_NAME, KUBERNETES_SERVICE_HOST and "
+       "KUBERNETES_SERVICE_PORT. --timeout limits only the first question.",
+       {{"storage-dir", "FOLDER", "/var/lib/rasputin/data", "The --storage-dir of the pod's node."},
+        {"account-dir", "FOLDER", "/var/run/secrets/kubernetes.io/serviceaccount",
+         "Holds the service account's files token, ca.crt and namespace."},
+        {"seeds", "COUNT", "3", "With fewer pods than this, no store is decommissioned."},
+        {"logfile", "FILE", "",
+         "Also appends the messages to this file; /proc/1/fd/2 is the container's log."}}},
   };
 }
 

@@ -124,6 +124,9 @@ std::vector<CommandRow> BackupCommands() {
         {"follow", "", "",
          "Goes on to save every change until Ctrl-C, and shows a line for each mark that is "
          "durable. It continues a backup that the folder holds."},
+        {"keep", "COUNT", "",
+         "Saves into a new subfolder of FOLDER, checks it, and then deletes all but so many of "
+         "the newest backups there."},
         {"mark-interval", "TIME", "1s", "How often --follow makes the changes durable."},
         {"bytes-per-second", "BYTES", "0", "Copies the rows no faster than this; 0: no limit."},
         {"hold", "TIME", "5m", "The copying survives an outage of this length; 1s to 10m."}}},

@@ -64,6 +64,12 @@ size_t SharedBytes(const std::string& a, const std::string& b) {
                              a.begin());
 }
 
+// Shades go by this mean. Otherwise a row of many quiet ranges would outshine a hot one.
+uint64_t PerRange(const HeatRow& row, uint64_t sum) {
+  const uint64_t ranges = std::max(row.ranges(), 1U);
+  return (sum + ranges - 1) / ranges;
+}
+
 class HeatDrawing {
  public:
   HeatDrawing(const GetHeatMapResponse& map, const CollectionNames& names, const HeatStyle& style)
@@ -73,7 +79,8 @@ class HeatDrawing {
     const int columns = map.columns_size() - first_;
     repeat_ = static_cast<size_t>(room / std::max(columns, 1));
     cells_ = repeat_ * static_cast<size_t>(columns);
-    for (const HeatRow& row : map.rows()) bounds_.back() = std::max(bounds_.back(), PeakOf(row));
+    for (const HeatRow& row : map.rows())
+      bounds_.back() = std::max(bounds_.back(), PerRange(row, PeakOf(row)));
     for (size_t shade = kShades - 2; shade > 0; --shade) {
       bounds_[shade] = bounds_[shade + 1] / kShadeFactor;
     }
@@ -170,7 +177,8 @@ class HeatDrawing {
       const char mark = marks[static_cast<size_t>(column)];
       if (mark != ' ') cells += Painted(std::string(1, mark), "1;7");
       const size_t count = repeat_ - (mark == ' ' ? 0 : 1);
-      const auto shade = std::lower_bound(bounds_.begin(), bounds_.end(), value) - bounds_.begin();
+      const auto shade =
+          std::lower_bound(bounds_.begin(), bounds_.end(), PerRange(row, value)) - bounds_.begin();
       cells += value == 0 && IsIncomplete(column) ? Painted(std::string(count, '?'), "2")
                                                   : Shade(static_cast<size_t>(shade), count);
     }
@@ -239,7 +247,7 @@ class HeatDrawing {
   }
 
   std::string Legend() const {
-    std::string text = "up to";
+    std::string text = "per range, up to";
     size_t used = text.size();
     for (size_t shade = 1; shade < kShades; ++shade) {
       if (bounds_[shade] == bounds_[shade - 1]) continue;

@@ -31,7 +31,7 @@ GetHeatMapResponse MovingLoad(uint32_t columns, const std::string& key = "m") {
   for (uint32_t i = 0; i < columns; ++i) {
     map.add_columns()->set_start_ms(uint64_t{10'000} * i);
     map.mutable_rows(0)->add_per_second(i < 2 ? 900 : 0);
-    map.mutable_rows(1)->add_per_second(i < 2 ? 0 : 50 * i);
+    map.mutable_rows(1)->add_per_second(i < 2 ? 0 : 150 * i);
   }
   map.mutable_columns(0)->add_unknown_store_ids(3);
   admin::v1::HeatEvent* split = map.add_events();
@@ -47,10 +47,10 @@ TEST(HeatMapText, ShowsLoadEventsAndWhatIsNotKnownInAscii) {
             " RANGE                                           PEAK/S  FIRST KEY\n"
             "       +- orders ---------------------------+\n"
             "     7 |############                        |       900  (start)\n"
-            "    8+ |??????      S+++++******************|       250  m\n"
+            "    8+ |??????      S+++++******************|       750  m\n"
             "       +??????------------+-----------------+\n"
             "       -1m              -30s               now\n"
-            "up to  . 11/s  : 33/s  + 100/s  * 300/s  # 900/s\n"
+            "per range, up to  . 11/s  : 33/s  + 100/s  * 300/s  # 900/s\n"
             "S split, M merge, L new leader; a blank is no load; 7+ is range 7 and more\n"
             "? not known: store 3 started later, or cannot be asked now\n");
 }

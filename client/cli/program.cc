@@ -29,6 +29,7 @@
 #include "client/cli/credential_commands.h"
 #include "client/cli/doctor_command.h"
 #include "client/cli/exit_code.h"
+#include "client/cli/kubernetes_commands.h"
 #include "client/cli/kv_commands.h"
 #include "client/cli/load_commands.h"
 #include "client/cli/log_commands.h"
@@ -114,6 +115,7 @@ constexpr std::pair<const char*, Command> kFunctions[] = {
     {"store decommission", StoreDecommission},
     {"plan", ShowPlan},
     {"store forget", StoreForget},
+    {"kubernetes stop", KubernetesStop},
     {"store ls", StoreLs},
     {"store replace", StoreReplace},
     {"store withdraw", StoreWithdraw},

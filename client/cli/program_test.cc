@@ -507,6 +507,7 @@ TEST_F(ProgramTest, AHoldSucceedsOnlyIfSomeStoreSavesIt) {
   EXPECT_EQ(held.err, "rasputin: warning: store 2 does not answer\n");
   EXPECT_EQ(RasputinJson({"cluster", "upgrade", "--release"})["saved_store_ids"].dump(), "[1]");
   EXPECT_EQ(server_.Calls("ReleaseUpgrade"), 1);
+  EXPECT_EQ(Rasputin({"cluster", "upgrade", "--release"}).code, 1) << "store 2 may still hold";
   EXPECT_EQ(Rasputin({"cluster", "upgrade", "--hold", "--finish"}).code, 2);
   server_.SetMetaAvailable(false);
   const Outcome lost = Rasputin({"cluster", "upgrade", "--hold"});
