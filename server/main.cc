@@ -15,6 +15,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cerrno>
 #include <cstddef>
 #include <filesystem>
@@ -31,13 +32,23 @@
 #include "consensus/wire/frame.h"
 #include "range/types/formats.h"
 #include "server/flags/flags.h"
+#include "server/flags/log_format.h"
+#include "server/flags/text.h"
+#include "server/logging/log_line.h"
+#include "server/logging/message_log.h"
 #include "server/node/node.h"
 #include "server/recovery/recover_command.h"
 
 namespace {
 
 using rasputin::server::Flags;
+using rasputin::server::FormattedLine;
+using rasputin::server::LogFormat;
+using rasputin::server::LogLevel;
+using rasputin::server::LogTimeNow;
+using rasputin::server::MessageLog;
 using rasputin::server::Node;
+using rasputin::server::Visible;
 
 // Scripts take the second word of this one line as the version. Each number is the newest format of
 // its kind that this program reads.
@@ -48,51 +59,75 @@ std::string VersionLine() {
                       ", peer frames ", rasputin::consensus::wire::kFormat, ")\n");
 }
 
-// Where errors of the start go, also if standard error has become a log file.
+LogFormat g_format = LogFormat::kText;
+MessageLog* g_log = nullptr;  // It exists once the flags are read.
+// Errors that end the process go here too, if the log goes to a file.
 int g_terminal = STDERR_FILENO;
+bool g_logs_into_file = false;
+std::atomic<bool> g_started{false};
 
-[[noreturn]] void Die(const std::string& sentence, int code) {
-  const std::string line = absl::StrCat("rasputind: ", sentence, "\n");
-  if (write(g_terminal, line.data(), line.size()) < 0) code = 1;
-  if (g_terminal != STDERR_FILENO) LOG(ERROR) << sentence;
-  google::FlushLogFiles(google::INFO);
-  // No destructors: other threads may still be running.
+// Says the last words in the form that people and scripts expect of a failed command.
+void TellTerminal(const std::string& sentence, const char* event) {
+  const FormattedLine json({LogTimeNow(), LogLevel::kError, event, sentence}, LogFormat::kJson);
+  const std::string line = g_format == LogFormat::kJson
+                               ? std::string(json.bytes())
+                               : absl::StrCat("rasputind: ", Visible(sentence), "\n");
+  // Nobody is left to tell if this fails.
+  [[maybe_unused]] const ssize_t written = write(g_terminal, line.data(), line.size());
+}
+
+[[noreturn]] void RefuseUsage(const std::string& sentence, int code) {
+  TellTerminal(sentence, "wrong-usage");
   _exit(code);
 }
 
-// Standard error becomes the log file, to which every line is appended, whoever else writes or cuts
-// it. False: it cannot be opened (errno), and nothing has changed.
-bool LogInto(const std::string& path, bool again) {
-  const bool is_new = access(path.c_str(), F_OK) != 0;
-  const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-  if (file < 0) return false;
-  // A group that may read the log, as a log shipper's does, still may after a rotation.
-  struct stat old = {};
-  if (again && is_new && fstat(STDERR_FILENO, &old) == 0) {
-    fchmod(file, 0600 | (old.st_mode & S_IRGRP));
+// Runs no destructors, because other threads may still be running.
+[[noreturn]] void Die(const std::string& sentence) {
+  const bool started = g_started;
+  if (!g_logs_into_file) g_log->Flush();
+  if (g_logs_into_file || !started)
+    TellTerminal(sentence, started ? "store-failed" : "start-failed");
+  g_log->Flush();
+  if (started) {
+    LOG(ERROR) << "The node has " << sentence << ". event=store-failed";
+  } else if (g_logs_into_file) {
+    LOG(ERROR) << "The node cannot start: " << sentence << ". event=start-failed";
   }
-  dup2(file, STDERR_FILENO);
-  close(file);
-  return true;
+  _exit(1);
 }
 
-// Errors of the start still reach the terminal.
+// A file that the node opens must not get the number of standard error, and the log with it.
+void FillStandardDescriptors() {
+  int file = 0;
+  while (file >= 0 && file <= STDERR_FILENO) file = open("/dev/null", O_RDWR);
+  if (file >= 0) close(file);
+}
+
+void StartLog(bool verbose, const char* program) {
+  g_terminal = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+  google::InitGoogleLogging(program);
+  g_log = new MessageLog(g_format, verbose);
+}
+
 void OpenLogFile(const std::string& path) {
-  g_terminal = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 3);
-  if (LogInto(path, /*again=*/false)) return;
+  g_logs_into_file = g_log->OpenFile(path, /*again=*/false);
   const int cause = errno;
-  g_terminal = STDERR_FILENO;
-  Die(absl::StrCat("--logfile ", path, " cannot be used: ", strerror(cause)), 1);
+  if (!g_logs_into_file)
+    Die(absl::StrCat("--logfile ", path, " cannot be used: ", strerror(cause)));
 }
 
 // What rotates logs moves the file away, and asks for a new one under the old name.
 void ReopenLogFile(const std::string& path) {
   if (path.empty()) {
-    LOG(INFO) << "asked to open the log again: there is no --logfile, nothing to do";
-  } else if (LogInto(path, /*again=*/true)) {
-    LOG(INFO) << "--logfile " << path << " was opened again";
+    LOG(INFO) << "The node was asked to open its log again, but there is no --logfile. "
+                 "event=logfile-absent";
+  } else if (g_log->OpenFile(path, /*again=*/true)) {
+    LOG(INFO) << "The --logfile " << path << " was opened again. event=logfile-reopened";
   } else {
-    PLOG(ERROR) << "--logfile " << path << " cannot be opened again, the old file is used on";
+    const int cause = errno;
+    LOG(ERROR) << "The --logfile " << path << " cannot be opened again (" << strerror(cause)
+               << "), so the old file stays in use. Correct that, and send SIGHUP again. "
+                  "event=logfile-not-reopened";
   }
 }
 
@@ -124,28 +159,22 @@ void AwaitEnd(Node* node, const std::string& logfile, bool ends_with_terminal) {
     int number = 0;
     sigwait(&signals, &number);
     if (number == SIGHUP && logfile.empty() && ends_with_terminal) {
-      LOG(INFO) << "the terminal was closed; with --logfile the node would go on";
+      LOG(INFO) << "The node ends because the terminal was closed. With --logfile it would go on. "
+                   "event=stop-requested";
       return;
     }
     if (number == SIGHUP || number == SIGUSR1) {
       ReopenLogFile(logfile);
       node->ReloadCertificates();
     } else if (number == SIGUSR2) {
-      LOG(INFO) << "SIGUSR2 means nothing here; SIGHUP opens the log again, SIGTERM stops the node";
+      LOG(INFO) << "SIGUSR2 means nothing here; SIGHUP opens the log again, and SIGTERM stops the "
+                   "node. event=signal-ignored";
     } else {
-      LOG(INFO) << "ends because of a signal: " << strsignal(number);
+      LOG(INFO) << "The node ends because of a signal: " << strsignal(number)
+                << ". event=stop-requested";
       return;
     }
   }
-}
-
-// A crash says where it was. Sanitizers have handlers of their own.
-void SayCrashes() {
-  struct sigaction before = {};
-  sigaction(SIGSEGV, nullptr, &before);
-  if (before.sa_handler != SIG_DFL) return;
-  google::InstallFailureSignalHandler();
-  signal(SIGTERM, SIG_DFL);
 }
 
 // A request whose text is not UTF-8 is answered with an error; a line of the parser's own for each
@@ -153,13 +182,17 @@ void SayCrashes() {
 void TakeProtobufLine(google::protobuf::LogLevel level, const char* file, int line,
                       const std::string& text) {
   if (level != google::protobuf::LOGLEVEL_FATAL) return;
-  LOG(ERROR) << file << ":" << line << ": " << text;
+  LOG(ERROR) << "Protobuf fails at " << file << ":" << line << ": " << text
+             << " event=library-output";
 }
 
 Flags ReadFlags(int argc, char** argv) {
-  absl::StatusOr<Flags> flags =
-      rasputin::server::ParseFlags(std::vector<std::string>(argv + 1, argv + argc));
-  if (!flags.ok()) Die(std::string(flags.status().message()), 2);
+  const std::vector<std::string> arguments(argv + 1, argv + argc);
+  absl::StatusOr<Flags> flags = rasputin::server::ParseFlags(arguments);
+  if (flags.ok() ? flags->log_as_json : rasputin::server::AsksForJsonLog(arguments)) {
+    g_format = LogFormat::kJson;
+  }
+  if (!flags.ok()) RefuseUsage(std::string(flags.status().message()), 2);
   if (flags->help || flags->version) {
     std::cout << (flags->help ? rasputin::server::DescribeFlags() : VersionLine());
     std::cout.flush();
@@ -168,7 +201,7 @@ Flags ReadFlags(int argc, char** argv) {
   if (flags->advertise_host.empty()) {
     char name[256] = {};
     if (gethostname(name, sizeof(name) - 1) != 0 || !rasputin::server::WrongInHost(name).empty()) {
-      Die("cannot use this machine's name: say --advertise-host", 1);
+      RefuseUsage("cannot use this machine's name: say --advertise-host", 1);
     }
     flags->advertise_host = name;
   }
@@ -187,8 +220,7 @@ std::string MakeTemporaryDirectory() {
     if (errno != ENOENT) cause = errno;
   }
   Die(absl::StrCat("cannot make a temporary directory, not in /tmp either (", strerror(cause),
-                   "): say --storage-dir"),
-      1);
+                   "): say --storage-dir"));
 }
 
 // Tells systemd that the node has started, so that `systemctl start` waits for that and reports a
@@ -205,9 +237,22 @@ void NotifyServiceManager() {
   const int sender = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (sender < 0 || sendto(sender, kReady, strlen(kReady), 0, reinterpret_cast<sockaddr*>(&address),
                            offsetof(sockaddr_un, sun_path) + length) < 0) {
-    PLOG(WARNING) << "systemd was not told of the start; correct or unset NOTIFY_SOCKET";
+    const int cause = errno;
+    LOG(WARNING) << "systemd was not told of the start (" << strerror(cause)
+                 << "). Correct or unset NOTIFY_SOCKET. event=systemd-not-told";
   }
   if (sender >= 0) close(sender);
+}
+
+// Scripts wait for this line. A container joins it with the log, so it follows the log's format.
+void AnnounceSingleNode(const Flags& flags) {
+  const std::string text =
+      absl::StrCat("rasputind ", flags.dev ? "--dev" : "--single-node", " serves clients at ",
+                   rasputin::client::JoinHostPort(flags.advertise_host, flags.cli_port),
+                   ", data in ", flags.storage_dir);
+  const FormattedLine json({LogTimeNow(), LogLevel::kInfo, "single-node-ready", text},
+                           LogFormat::kJson);
+  std::cout << (flags.log_as_json ? std::string(json.bytes()) : Visible(text) + "\n") << std::flush;
 }
 
 }  // namespace
@@ -226,41 +271,43 @@ int main(int argc, char** argv) {
 
   google::protobuf::SetLogHandler(TakeProtobufLine);
 
-  FLAGS_logtostderr = true;
+  FillStandardDescriptors();
   if (argc > 1 && std::string(argv[1]) == "recover") {
     const std::vector<std::string> arguments(argv + 2, argv + argc);
+    google::InitGoogleLogging(argv[0]);
+    const MessageLog log(LogFormat::kText, /*verbose=*/false);
     return rasputin::server::RunRecover(arguments, &std::cout, &std::cerr);
   }
   Flags flags = ReadFlags(argc, argv);
-  google::InitGoogleLogging(argv[0]);
   const bool ends_with_terminal = EndsWithTerminal();  // Asked of a closed one, it is none.
+  StartLog(flags.verbose, argv[0]);
   std::string temporary;
   if (flags.storage_dir.empty()) flags.storage_dir = temporary = MakeTemporaryDirectory();
   if (!flags.logfile.empty()) OpenLogFile(flags.logfile);
-  SayCrashes();
-  for (const std::string& remark : flags.remarks) LOG(WARNING) << remark;
+  g_log->LogCrashes();
+  for (const std::string& remark : flags.remarks) {
+    LOG(WARNING) << "The " << remark << ". event=config-remark";
+  }
 
   Node* node = new Node(flags, [](const absl::Status& status) {
-    Die(absl::StrCat("stopped, nothing is retried: ", status.message()), 1);
+    Die(absl::StrCat("stopped, nothing is retried: ", status.message()));
   });
   const absl::Status status = node->Start();
-  if (!status.ok()) Die(std::string(status.message()), 1);
-  if (flags.single_node) {
-    std::cout << "rasputind " << (flags.dev ? "--dev" : "--single-node") << " serves clients at "
-              << rasputin::client::JoinHostPort(flags.advertise_host, flags.cli_port)
-              << ", data in " << flags.storage_dir << std::endl;
-  }
+  if (!status.ok()) Die(std::string(status.message()));
+  g_started = true;
+  if (flags.single_node) AnnounceSingleNode(flags);
   NotifyServiceManager();
   AwaitEnd(node, flags.logfile, ends_with_terminal);
   // A second signal ends the process at once.
   const sigset_t ending = EndingSignals();
   pthread_sigmask(SIG_UNBLOCK, &ending, nullptr);
+  g_log->Flush();
   node->Stop();
   if (!temporary.empty()) {
     std::error_code error;
     std::filesystem::remove_all(temporary, error);
   }
-  google::FlushLogFiles(google::INFO);
+  g_log->Flush();
   // The node is left to the system: tearing it down gains nothing.
   _exit(0);
 }

@@ -517,7 +517,7 @@ TEST_F(RasputindTest, ANodeWithAStoreStartsWithoutAnyOfItsSeeds) {
     nodes_.push_back(std::move(further));
     ReplaceStore(2, store - 2, store);
   }
-  for (const int node : {2, 3}) AwaitLog(nodes_[node], "store 2 was taken off the list");
+  for (const int node : {2, 3}) AwaitLog(nodes_[node], " 2 was taken off the list");
   for (Node& node : nodes_) node.process->Kill(SIGKILL);
   std::filesystem::remove_all(nodes_[0].directory + "/data");
   nodes_[0].seeds = nodes_[0].PeerAddress();
@@ -799,7 +799,7 @@ TEST_F(RasputindTest, ADirectoryOfAnotherClusterIsOneLineAndOneThatMovedIsNot) {
   moved.directory = owner.directory;
   moved.Start();
   AwaitReady(moved);
-  AwaitLog(moved, "store 1 was at " + owner.PeerAddress());
+  AwaitLog(moved, " 1 was at " + owner.PeerAddress());
   EXPECT_EQ(moved.process->Kill(SIGTERM), 0);
 }
 

@@ -66,8 +66,9 @@ struct AcceptLoop::Door {
   Door(const Port& port, std::vector<int> sockets)
       : about(port), listeners(std::move(sockets)), places(port.places) {}
 
-  std::string Text() const {
-    return absl::StrCat("the port for ", about.name, " (", about.port_flag, "=", about.port, ")");
+  std::string Text(const char* article = "the") const {
+    return absl::StrCat(article, " port for ", about.name, " (", about.port_flag, "=", about.port,
+                        ")");
   }
   void Count() {
     open = places.open();
@@ -326,8 +327,9 @@ void AcceptLoop::EndConnection(int fd, uint64_t id) {
 void AcceptLoop::OnNoDescriptors(Door* door, int listener) {
   const std::lock_guard<std::mutex> lock(mutex_);
   no_descriptors_until_ = Now() + kPauseWithoutDescriptors;
-  LOG_EVERY_N(ERROR, 1000) << "no descriptor is left for a new connection to " << door->Text()
-                           << ": raise the limit of the process (ulimit -n)";
+  LOG_EVERY_N(ERROR, 1000)
+      << "No descriptor is left for a new connection to " << door->Text()
+      << ". Raise the limit of the process (ulimit -n). event=descriptors-exhausted";
   for (const auto& other : doors_) {
     if (other->places.ending() > 0) return;  // Room is being made.
   }
@@ -348,7 +350,7 @@ void AcceptLoop::OnNoDescriptors(Door* door, int listener) {
 }
 
 void AcceptLoop::Reopen(Door* door, const std::string& cause) {
-  LOG(ERROR) << door->Text() << " is opened again: " << cause;
+  LOG(ERROR) << door->Text("The") << " is opened again: " << cause << ". event=port-reopened";
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     if (!door->hand_over) return;
@@ -391,8 +393,9 @@ void AcceptLoop::SweepIfDue(Door* door, consensus::Instant now) {
 
 void AcceptLoop::Report(Door* door, consensus::Instant now) {
   const std::string limited = door->tally->TakeReport(now);
-  LOG_IF(WARNING, !limited.empty()) << "at " << door->Text() << ", " << limited
-                                    << "; correct those programs, or block their addresses";
+  LOG_IF(WARNING, !limited.empty())
+      << "At " << door->Text() << ", " << limited
+      << ". Correct those programs, or block their addresses. event=connections-limited";
   const uint64_t ended = door->ended->value() - door->ended_reported;
   const uint64_t refused = door->refused->value() - door->refused_reported;
   if (ended + refused == 0 || now - door->reported_at < kReportInterval) return;
@@ -401,11 +404,11 @@ void AcceptLoop::Report(Door* door, consensus::Instant now) {
     const std::lock_guard<std::mutex> lock(mutex_);
     greatest = door->places.Greatest();
   }
-  LOG(WARNING) << door->Text() << " has no room for more connections: " << ended
+  LOG(WARNING) << door->Text("The") << " has no room for more connections: " << ended
                << " without a call were ended for new ones, " << refused
                << " new ones were refused since this was last said; of " << door->about.places
                << " places, half of them for one address, " << greatest << "; "
-               << door->about.advice;
+               << door->about.advice << ". event=port-full";
   door->ended_reported += ended;
   door->refused_reported += refused;
   door->reported_at = now;

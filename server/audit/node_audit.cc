@@ -87,10 +87,12 @@ void NodeAudit::Write(const std::string& path, std::string* lines) {
   const bool failed_before = failing_.exchange(!status.ok());
   if (status.ok()) {
     lines->clear();
-    LOG_IF(INFO, failed_before) << "access.log is written again";
+    LOG_IF(INFO, failed_before)
+        << "The file access.log is written again. event=access-log-recovered";
   } else if (!failed_before) {
-    LOG(WARNING) << "cannot write " << status.message()
-                 << "; its lines wait in memory until you make room or repair the file";
+    LOG(WARNING) << "This node cannot write " << status.message()
+                 << ". Its lines wait in memory until you make room or repair the file. "
+                    "event=access-log-failing";
   }
 }
 

@@ -41,7 +41,8 @@ inline absl::StatusOr<std::unique_ptr<DiskEngine>> OpenDiskEngine(const kv::Rock
   if (!tables.ok()) return tables.status();
   disk->tables = *std::move(tables);
   bulk.on_damage = [path = rocks.path](const std::string& where) {
-    LOG(WARNING) << "in " << path << ", " << where << "; another member is asked for it";
+    LOG(WARNING) << "In " << path << ", " << where
+                 << "; another member is asked for it. event=bulk-file-damaged";
   };
   auto engine = kv::BulkEngine::Open(std::move(bulk), disk->tables.get(), disk->files);
   if (!engine.ok()) return engine.status();

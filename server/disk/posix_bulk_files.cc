@@ -304,9 +304,9 @@ void Files::CheckHoles() {
   const Descriptor probe(path, O_RDWR | O_CREAT);
   unlink(path.c_str());
   LOG_IF(WARNING, PunchHole(probe.fd, 0, kDirectAlignment) == EOPNOTSUPP)
-      << "the file system of " << parent_
+      << "The file system of " << parent_
       << " makes no holes in files: the space of large values comes back only when a whole bulk "
-         "file is dead; ext4 and XFS do better";
+         "file is dead. Use ext4 or XFS. event=file-system-lacking";
 }
 
 // Files are opened and closed without the lock, because both may wait for the disk.
@@ -380,7 +380,9 @@ absl::Status Files::Append(BulkFileId file, uint64_t offset, absl::string_view h
     if (offset == 0) {
       Remove(file);
     } else if (descriptor->fd >= 0 && ftruncate(descriptor->fd, static_cast<off_t>(offset)) != 0) {
-      PLOG(WARNING) << "the unused end of " << path << " keeps its space until the next start";
+      const int failure = errno;
+      LOG(WARNING) << "The unused end of " << path << " keeps its space until the next start ("
+                   << strerror(failure) << "). event=space-not-freed";
     }
   }
   const std::string text = absl::StrCat(path, ": ", strerror(cause));
@@ -499,16 +501,18 @@ void Files::PunchAll(BulkFileId file) {
   }
   if (cause == 0 && fsync(descriptor.fd) != 0) cause = errno;
   LOG_IF(WARNING, cause != 0 && cause != ENOENT && cause != EOPNOTSUPP)
-      << "a hole could not be made in " << PathOf(file) << " (" << strerror(cause)
-      << "): that space comes back when the whole file is dead";
+      << "A hole could not be made in " << PathOf(file) << " (" << strerror(cause)
+      << "): that space comes back when the whole file is dead. event=space-not-freed";
 }
 
 // The removal need not be durable: the next start removes the files that hold no values.
 void Files::Remove(BulkFileId file) {
   freer_.Add([this, file] {
     const std::string path = PathOf(file);
-    PLOG_IF(WARNING, unlink(path.c_str()) != 0 && errno != ENOENT)
-        << path << " keeps its space until the next start";
+    const int cause = unlink(path.c_str()) == 0 ? 0 : errno;
+    LOG_IF(WARNING, cause != 0 && cause != ENOENT)
+        << "The file " << path << " keeps its space until the next start (" << strerror(cause)
+        << "). event=space-not-freed";
     Close(file);
     const Lock lock(folder_mutex_);
     rmdir(FolderOf(file.collection_id).c_str());  // This fails unless the folder is empty.
@@ -538,9 +542,9 @@ void Files::ResizeReserve(uint64_t bytes, uint64_t margin_bytes) {
     const Descriptor file(reserve_path_, O_RDWR | O_CREAT);
     if (fallocate(file.fd, 0, 0, static_cast<off_t>(bytes + margin_bytes)) != 0) {
       if (errno == EOPNOTSUPP) {
-        LOG_FIRST_N(WARNING, 1) << "the file system of " << parent_
+        LOG_FIRST_N(WARNING, 1) << "The file system of " << parent_
                                 << " cannot reserve space, so deletions may fail on a full disk: "
-                                   "use ext4 or XFS";
+                                   "use ext4 or XFS. event=file-system-lacking";
       }
       bytes = reserve_bytes_;
     }

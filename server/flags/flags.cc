@@ -144,7 +144,9 @@ std::vector<absl::string_view> LabelsOf(absl::string_view text) {
 
 // Labels are stored by every node, and a string that is not UTF-8 would never be read again.
 Flag Locality() {
-  return {"locality", "LABEL=VALUE,...", "Failure domains of this node, for example zone=a,rack=b.",
+  return {"locality", "LABEL=VALUE,...",
+          "Failure domains of this node, for example zone=a,rack=b. A label with an empty value is "
+          "left out.",
           [](const Flags& flags) {
             return absl::StrJoin(flags.locality, ",", absl::PairFormatter("="));
           },
@@ -159,8 +161,9 @@ Flag Locality() {
                   absl::StrSplit(part, absl::MaxSplits('=', 1));
               const absl::string_view name = TrimBlanks(label.first);
               const absl::string_view value = Unquoted(TrimBlanks(label.second));
-              if (name.empty() || value.empty()) return "must be like zone=a,rack=b";
-              flags->locality.emplace(name, value);
+              if (name.empty() || !absl::StrContains(part, '='))
+                return "must be like zone=a,rack=b";
+              if (!value.empty()) flags->locality.emplace(name, value);
             }
             return "";
           }};

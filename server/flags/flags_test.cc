@@ -120,6 +120,7 @@ TEST(Flags, ErrorsNameTheFlagAndWhatItTakes) {
   EXPECT_THAT(ErrorOf({"--peer-port=8880"}), HasSubstr("must differ"));
   EXPECT_THAT(ErrorOf({"--seed-peers=a"}), HasSubstr("--seed-peers must be"));
   EXPECT_THAT(ErrorOf({"--locality=zone"}), HasSubstr("zone=a"));
+  EXPECT_THAT(ErrorOf({"--log-format=yaml"}), HasSubstr("must be text or json"));
   EXPECT_THAT(ErrorOf({"--lease-duration-ms=1"}), HasSubstr("from 100 to 60000"));
   EXPECT_THAT(ErrorOf({"--config=/nonexistent/file"}), HasSubstr("/nonexistent/file"));
 }
@@ -232,6 +233,13 @@ TEST(Flags, HelpListsEveryFlagWithItsDefault) {
   EXPECT_THAT(text, HasSubstr("Default: 8880."));
   EXPECT_THAT(text, HasSubstr("rasputind recover --help"));
   EXPECT_THAT(text, HasSubstr("--lease-duration-ms=MS"));
+}
+
+// Kubernetes before 1.35 gives a pod an empty zone.
+TEST(Flags, ALabelWithAnEmptyValueIsLeftOut) {
+  const absl::StatusOr<Flags> flags = ParseFlags({"--locality=zone=,rack=b"});
+  ASSERT_TRUE(flags.ok());
+  EXPECT_EQ(flags->locality, (std::map<std::string, std::string>{{"rack", "b"}}));
 }
 
 }  // namespace

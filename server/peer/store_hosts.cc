@@ -90,7 +90,8 @@ absl::Status StoreHosts::CheckAddress(const client::Identity& node, const std::s
                    "; a node that moves needs a certificate for both its old and its new host");
   if (Now() >= logs_at_.load()) {
     logs_at_ = Now() + kLogInterval;
-    LOG(WARNING) << "refused the node with the key " << node.key_id << ": " << text;
+    LOG(WARNING) << "This node refused the node with the key " << node.key_id << ": " << text
+                 << ". event=node-refused";
   }
   return absl::PermissionDeniedError(text);
 }

@@ -93,10 +93,14 @@ void OperatorService::AnswerInBackground(const Done& done, std::function<CallRes
 }
 
 void OperatorService::LogAudit() const {
-  for (const std::string& line : audit_.Lines()) LOG(WARNING) << kAuditFileName << ": " << line;
+  for (const std::string& line : audit_.Lines()) {
+    LOG(WARNING) << "An operator has overridden the protocol here, says " << kAuditFileName << ": "
+                 << line << " event=override-recorded";
+  }
   if (audit_.RecoveryUnfinished()) {
-    LOG(ERROR) << "a recovery of ranges that lost their majority was begun here and not finished: "
-                  "stop the node and repeat `rasputind recover lost-majority`";
+    LOG(ERROR)
+        << "A recovery of ranges that lost their majority was begun here and not finished: "
+           "stop the node and repeat `rasputind recover lost-majority`. event=recovery-unfinished";
   }
 }
 

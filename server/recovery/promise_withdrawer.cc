@@ -110,7 +110,7 @@ absl::StatusOr<peer::v1::WithdrawPromisesResponse> PromiseWithdrawer::WithdrawHe
   }
   const std::string order = absl::StrCat("WITHDRAWAL ASKED FOR, of all promises to store ", dead,
                                          ", by ", request.asked_by(), ", who calls it dead");
-  LOG(WARNING) << order;
+  LOG(WARNING) << "An operator overrides the protocol: " << order << ". event=withdrawal-asked";
   if (absl::Status status = audit_.Append(ports_.wall_us(), order); !status.ok()) return status;
   peer::v1::WithdrawPromisesResponse response;
   const int refused_polls = std::min(ports_.pauses_of_half_lease, kRefusedPollsMax);
@@ -141,7 +141,7 @@ absl::StatusOr<peer::v1::WithdrawPromisesResponse> PromiseWithdrawer::WithdrawHe
     const std::string outcome =
         absl::StrCat("withdrawal from store ", dead,
                      refused ? " REFUSED, nothing happened: " : " DONE: ", result);
-    LOG(WARNING) << outcome;
+    LOG(WARNING) << "The override has ended: " << outcome << ". event=withdrawal-ended";
     if (absl::Status status = audit_.Append(ports_.wall_us(), outcome); !status.ok()) return status;
     if (refused) return absl::FailedPreconditionError(result);
     return response;

@@ -79,9 +79,10 @@ void RightsKeeper::Load(const storage::v1::StoreManifest& manifest) {
   // Nobody waits for a replaced store to confirm a revocation, so its copy proves nothing.
   const bool whole = saved.ok() && !saved->outdated && saved->file.store_id() == store_id_;
   const bool unusable = !whole && !absl::IsNotFound(saved.status());
-  LOG_IF(WARNING, unusable) << (saved.ok() ? "the saved rights are outdated"
+  LOG_IF(WARNING, unusable) << "The rights cannot be loaded: "
+                            << (saved.ok() ? "the saved rights are outdated"
                                            : saved.status().message())
-                            << kOnlyRoot;
+                            << kOnlyRoot << ". event=rights-unusable";
   copy_ = whole ? RightsCopy(saved->file) : RightsCopy();
   State state;
   if (whole) {
@@ -146,8 +147,10 @@ void RightsKeeper::Enforce(std::vector<RightsUpdate> updates) {
   const State state = {updates.back().position, updates.back().read_at.wall_us};
   for (RightsUpdate& update : updates) copy_.Apply(std::move(update));
   LOG_IF(WARNING, before.history() != 0 && !range::Includes(state.position, before))
-      << "the meta range was recovered, and may have lost changes of the rights up to revision "
-      << before.revision() << ": check users, roles, tokens and refused keys, and revoke again";
+      << "The meta range was recovered, and may have lost changes of the rights up to revision "
+      << before.revision()
+      << ": check users, roles, tokens and refused keys, and revoke again. "
+         "event=rights-rolled-back";
   if (rights_ == nullptr || !range::IsSame(before, state.position)) {
     holder_->Set(copy_.ToBook(cluster_id_));
   }
@@ -199,15 +202,16 @@ bool RightsKeeper::Save(const State& state, const Rights& rights) {
   const absl::Status status = WriteAccessFile(folder_, file);
   const bool failed_before = std::exchange(failing_, !status.ok());
   if (status.ok()) {
-    LOG_IF(INFO, failed_before) << "the rights are saved again";
+    LOG_IF(INFO, failed_before) << "The rights are saved again. event=rights-saved";
     return true;
   }
   // The old file would bring revoked rights back at the next start. If this fails too, the store
   // has at least not confirmed the revocation.
   if (!range::IsSame(state.position, Confirmed())) MarkAccessFileOutdated(folder_).IgnoreError();
-  LOG_IF(WARNING, !failed_before)
-      << "the rights are in force but cannot be saved (" << status.message()
-      << "): this store confirms no change until you have freed or repaired its disk";
+  LOG_IF(WARNING, !failed_before) << "The rights are in force but cannot be saved ("
+                                  << status.message()
+                                  << "): this store confirms no change until you have freed or "
+                                     "repaired its disk. event=rights-not-saved";
   save_failures_->Increment();
   return false;
 }

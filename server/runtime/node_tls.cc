@@ -41,7 +41,8 @@ absl::Status NodeTls::Load() {
 }
 
 void NodeTls::Start() {
-  if (!warning_.empty()) LOG(WARNING) << warning_;
+  if (!warning_.empty())
+    LOG(WARNING) << "This node takes plaintext: " << warning_ << ". event=open-to-network";
   if (handshaker_ != nullptr) KeepReloading();
 }
 

@@ -126,7 +126,8 @@ void StoreRuntime::HandOverLeaderships(consensus::Duration timeout,
     std::this_thread::sleep_for(std::chrono::milliseconds(5));
     access_.Run([] {});
   }
-  if (shard_.leads_any()) LOG(WARNING) << "nobody took over in time; leaderships were given up";
+  LOG_IF(WARNING, shard_.leads_any()) << "No other store took over in time, so this one gives its "
+                                         "leaderships up. event=handover-incomplete";
 }
 
 void StoreRuntime::Stop() {

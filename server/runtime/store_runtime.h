@@ -23,7 +23,7 @@
 #include "range/store.h"
 #include "server/disk/disk_engine.h"
 #include "server/flags/flags.h"
-#include "server/metrics/event_recorder.h"
+#include "server/logging/event_recorder.h"
 #include "server/metrics/metrics.h"
 #include "server/routing/front_options.h"
 #include "server/runtime/peer_links.h"

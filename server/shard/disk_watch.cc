@@ -39,8 +39,9 @@ void DiskWatch::End(consensus::Instant now) {
     began_.reset();
   }
   if (took == consensus::Duration::zero()) return;
-  LOG(WARNING) << "the disk of --storage-dir " << folder_
-               << " works again: a write of the log took " << Milliseconds(took) << " ms";
+  LOG(WARNING) << "The disk of --storage-dir " << folder_
+               << " works again: a write of the log took " << Milliseconds(took)
+               << " ms. event=disk-recovered";
 }
 
 void DiskWatch::Look(consensus::Instant now) {
@@ -49,7 +50,7 @@ void DiskWatch::Look(consensus::Instant now) {
     if (stall_logged_ || !Hangs(now)) return;
     stall_logged_ = true;
   }
-  LOG(ERROR) << Trouble(now);
+  LOG(ERROR) << "This node is held up: " << Trouble(now) << ". event=disk-stalled";
 }
 
 std::string DiskWatch::Trouble(consensus::Instant now) const {

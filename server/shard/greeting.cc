@@ -53,8 +53,8 @@ absl::Status GreetingCheck::Check(const storage::v1::StoreManifest& manifest, bo
   if (now >= next_log_) {
     next_log_ = now + kLogInterval;
     ++logged_;
-    LOG(WARNING) << "refused a stream of store " << hello.store << " of cluster " << hello.cluster
-                 << ": " << wrong;
+    LOG(WARNING) << "This node refused a stream of store " << hello.store << " of cluster "
+                 << hello.cluster << ": " << wrong << ". event=store-refused";
   }
   return absl::FailedPreconditionError(wrong);
 }

@@ -209,7 +209,8 @@ absl::Status LeaseThread::Greet(uint64_t stream, const wire::Hello& hello) {
     const auto [logged, first] = refusals_logged_.try_emplace(hello.store, Now());
     if (first || Now() - logged->second >= kRefusalLogInterval) {
       logged->second = Now();
-      LOG(ERROR) << status.message();
+      LOG(ERROR) << "The settings of two nodes differ: " << status.message()
+                 << ". event=flags-differ";
     }
     return status;
   }

@@ -22,7 +22,7 @@
 
 #include "consensus/wire/frame.h"
 #include "range/store.h"
-#include "server/metrics/event_recorder.h"
+#include "server/logging/event_recorder.h"
 #include "server/peer/outbound_stream.h"
 #include "server/peer/peer_listener.h"
 #include "server/shard/greeting.h"
@@ -125,7 +125,8 @@ class LeaseThread final : public FrameSink {
   std::map<uint64_t, consensus::StoreId> inbound_;
   // When a refusal for other rules was last logged; a refused store asks again and again.
   std::map<consensus::StoreId, consensus::Instant> refusals_logged_;
-  consensus::Instant links_due_{};  // When a stream is to be opened.
+  std::set<consensus::StoreId> silent_;  // The log says that these do not answer.
+  consensus::Instant links_due_{};       // When a stream is to be opened.
   std::vector<consensus::lease::LeaseMessage> received_;
   std::thread thread_;
 };

@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "range/testing/test_cluster.h"
-#include "server/metrics/event_recorder.h"
+#include "server/logging/event_recorder.h"
 #include "server/shard/lease_rules.h"
 
 namespace rasputin::server {

@@ -69,10 +69,10 @@ void LogWriter::ReportSpace() {
   if (full_reported_ == log_->OutOfSpace()) return;
   full_reported_ = !full_reported_;
   if (full_reported_) {
-    LOG(ERROR) << "the disk of --storage-dir is full: writes to ranges that are led here are "
-                  "refused, reads go on; free space";
+    LOG(ERROR) << "The disk of --storage-dir is full: writes to ranges that are led here are "
+                  "refused, and reads go on. Free some space. event=disk-full";
   } else {
-    LOG(INFO) << "the disk of --storage-dir has space again: writes go on";
+    LOG(INFO) << "The disk of --storage-dir has space again: writes go on. event=disk-has-space";
   }
 }
 
@@ -103,7 +103,9 @@ void LogWriter::Run() {
     }
     const consensus::DualInstant started = consensus::DualInstant::At(ReadClocks());
     absl::Status status = Execute(job.get());
-    if (absl::IsResourceExhausted(status)) LOG(ERROR) << status.message();
+    if (absl::IsResourceExhausted(status))
+      LOG(ERROR) << "The replicated log cannot be written: " << status.message()
+                 << ". Free some space. event=log-write-refused";
     // Disk and reserve are full: nothing is lost, and the same job goes on when there is space.
     while (absl::IsResourceExhausted(status) && WaitForSpace()) status = Execute(job.get());
     if (absl::IsResourceExhausted(status)) return;  // Stopping; nothing of it was acknowledged.

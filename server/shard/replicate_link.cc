@@ -4,8 +4,11 @@
 
 #include <glog/logging.h>
 
+#include <chrono>
 #include <utility>
 
+#include "absl/strings/match.h"
+#include "server/clock/clock.h"
 #include "server/routing/forward_frame.h"
 
 namespace rasputin::server {
@@ -13,6 +16,9 @@ namespace rasputin::server {
 namespace wire = consensus::wire;
 
 namespace {
+
+// Nodes that start together find each other within this time.
+constexpr std::chrono::seconds kStartTogether{10};
 
 // Moves elements out of `queue` until `bytes` reaches `bytes_max`.
 template <typename T>
@@ -53,7 +59,11 @@ ReplicateLink::Sent::Sent(MetricsRegistry* registry)
 
 ReplicateLink::ReplicateLink(const wire::Hello& hello, const Dropped& dropped, const Sent& sent,
                              OnBroken on_broken)
-    : hello_(hello), dropped_(dropped), sent_(sent), on_broken_(std::move(on_broken)) {}
+    : hello_(hello),
+      dropped_(dropped),
+      sent_(sent),
+      on_broken_(std::move(on_broken)),
+      starts_until_(Now() + kStartTogether) {}
 
 void ReplicateLink::SetStream(std::unique_ptr<OutboundStream> stream) {
   stream_ = std::move(stream);
@@ -117,16 +127,22 @@ absl::Cord ReplicateLink::NextFrame(bool first) {
 }
 
 void ReplicateLink::OnUp() {
+  LOG_IF(INFO, reported_down_ || VLOG_IS_ON(1))
+      << "Store " << hello_.to_store << " is connected. event=store-reached";
+  starts_until_ = consensus::Instant::min();
   was_up_ = true;
   reported_down_ = false;
   nobody_listens_ = false;
-  LOG(INFO) << "stream to store " << hello_.to_store << " is up";
 }
 
 void ReplicateLink::OnDown(const std::string& reason) {
-  if (!reported_down_) LOG(WARNING) << "no stream to store " << hello_.to_store << ": " << reason;
-  reported_down_ = true;
   nobody_listens_ = SaysNobodyListens(reason);
+  const bool starts = Now() < starts_until_ &&
+                      (nobody_listens_ || absl::StrContains(reason, "belong to a cluster yet"));
+  if (!starts && !std::exchange(reported_down_, true)) {
+    LOG(WARNING) << "Store " << hello_.to_store << " cannot be reached: " << reason
+                 << ". This node keeps trying. event=store-unreachable";
+  }
   dropped_.messages->Add(messages_.size());
   messages_.clear();
   message_bytes_ = 0;

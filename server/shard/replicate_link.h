@@ -91,6 +91,7 @@ class ReplicateLink final : public FrameSource {
   size_t reply_bytes_ = 0;
   bool was_up_ = false;
   bool reported_down_ = false;
+  consensus::Instant starts_until_;  // The other node may still be starting until then.
   bool nobody_listens_ = false;
 };
 

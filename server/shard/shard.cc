@@ -41,6 +41,22 @@ const char* OutcomeName(type::v1::DecisionOutcome outcome) {
                                                          : "failed";
 }
 
+std::string SentenceOfDecision(const type::v1::Decision& decision) {
+  const type::v1::DecisionKind kind = decision.kind();
+  const type::v1::DecisionOutcome outcome = decision.outcome();
+  const char* change = kind == type::v1::DECISION_KIND_SPLIT      ? "A split"
+                       : kind == type::v1::DECISION_KIND_MERGE    ? "A merge"
+                       : kind == type::v1::DECISION_KIND_REPLICAS ? "A change of the replicas"
+                       : kind == type::v1::DECISION_KIND_LEASE    ? "A change of the leader"
+                                                                  : "A change";
+  const char* state = outcome == type::v1::DECISION_OUTCOME_NOT_TAKEN ? " is not made."
+                      : outcome == type::v1::DECISION_OUTCOME_BEGUN   ? " has begun."
+                      : outcome == type::v1::DECISION_OUTCOME_DONE    ? " is done."
+                                                                      : " has failed.";
+  if (decision.range_id() == 0) return absl::StrCat(change, state);
+  return absl::StrCat(change, " of range ", decision.range_id(), state);
+}
+
 }  // namespace
 
 Shard::Shard(MetricsRegistry* registry, EventRecorder* recorder, Fatal fatal)
@@ -202,6 +218,7 @@ void Shard::Turn() {
                                      [](const auto& link) { return link->stream()->Ended(); }),
                       ending_links_.end());
   if (shutting_down_) leads_any_.store(store_->LeadsAny());
+  digest_.Tick(now.boot);
   due_ns_.store(NextDeadline().time_since_epoch().count());
   store_->OnTurnCpu(now, ThreadCpuTime() - turn_cpu_began_);
   front_metrics_.Update(front_->counters(), front_->load());
@@ -213,7 +230,7 @@ consensus::Instant Shard::NextDeadline() const {
   if (front_->WaitsForNextTurn()) return consensus::Instant::min();
   consensus::Instant at = std::min(store_->NextDeadline(), front_->NextDeadline());
   for (const auto& [store, link] : links_) at = std::min(at, link->stream()->NextDeadline());
-  return std::min(at, CallsStartAt());
+  return std::min({at, CallsStartAt(), digest_.NextDeadline()});
 }
 
 void Shard::Attach(std::unique_ptr<range::Store> store, const FrontOptions& front_options,
@@ -265,6 +282,7 @@ std::vector<PeerContact> Shard::Contacts() const {
 }
 
 void Shard::Detach() {
+  digest_.Flush();
   permits_.Clear();
   front_.reset();
   store_.reset();
@@ -314,6 +332,11 @@ void Shard::Send(StoreId to, std::vector<consensus::Message> messages) {
   if (link != nullptr) link->Send(std::move(messages));
 }
 
+void Shard::OnEvent(const consensus::Event& event) {
+  recorder_->Record(event);
+  digest_.OnEvent(event);
+}
+
 void Shard::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads) {
   if (front_ == nullptr) {
     early_descriptors_.push_back(descriptor);
@@ -327,6 +350,7 @@ void Shard::OnLeader(RangeId range, StoreId leader) {
 }
 
 void Shard::OnRemoved(RangeId range) {
+  digest_.OnRemoved(range);
   if (front_ != nullptr) front_->OnRemoved(range);
 }
 
@@ -338,20 +362,33 @@ void Shard::OnDecision(const type::v1::Decision& decision) {
                    "What this store decided about ranges by itself.",
                    absl::StrCat("kind=\"", kind, "\",outcome=\"", outcome, "\""))
       ->Increment();
-  LOG(INFO) << "decision kind=" << kind << " outcome=" << outcome
-            << " range=" << decision.range_id() << " reason=\"" << decision.reason() << "\"";
+  // A store that returns gets thousands of leaderships back, so only their failures have lines.
+  if (decision.kind() == type::v1::DECISION_KIND_LEASE) {
+    if (decision.outcome() == type::v1::DECISION_OUTCOME_DONE) digest_.OnLeadershipBalanced();
+    if (decision.outcome() != type::v1::DECISION_OUTCOME_FAILED && !VLOG_IS_ON(1)) return;
+  }
+  LOG(INFO) << SentenceOfDecision(decision) << " decision kind=" << kind << " outcome=" << outcome
+            << " range=" << decision.range_id() << " reason=\"" << decision.reason()
+            << "\" event=decision";
 }
 
 void Shard::OnInstalled(RangeId range, consensus::LogPosition position) {
   snapshots_->Increment();
-  LOG(INFO) << "snapshot-installed range=" << range.value() << " term=" << position.term.value()
-            << " index=" << position.index.value();
+  digest_.OnSnapshotInstalled();
+  VLOG(1) << "This store has received a full copy of range " << range.value()
+          << ". (snapshot-installed range=" << range.value() << " term=" << position.term.value()
+          << " index=" << position.index.value() << ") event=snapshot-installed";
 }
 
 void Shard::OnEarlyLoss(const range::EarlyLoss& loss) {
-  LOG(WARNING) << (loss.certain ? "async-lost" : "async-unknown") << " range=" << loss.range.value()
-               << " term=" << loss.term.value() << " writes=" << loss.writes
-               << " after_version=" << loss.after_version << " last_version=" << loss.last_version;
+  const std::string fields = absl::StrCat(
+      " range=", loss.range.value(), VLOG_IS_ON(1) ? absl::StrCat(" term=", loss.term.value()) : "",
+      " writes=", loss.writes, " after_version=", loss.after_version,
+      " last_version=", loss.last_version);
+  LOG_IF(WARNING, loss.certain) << "Writes that were answered early are lost. async-lost" << fields
+                                << " event=async-lost";
+  LOG_IF(WARNING, !loss.certain) << "Writes that were answered early may be lost. async-unknown"
+                                 << fields << " event=async-unknown";
 }
 
 void Shard::OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) {

@@ -27,7 +27,8 @@
 #include "range/types/ports.h"
 #include "server/direct/permit_exchange.h"
 #include "server/front/front_end.h"
-#include "server/metrics/event_recorder.h"
+#include "server/logging/event_recorder.h"
+#include "server/logging/range_digest.h"
 #include "server/metrics/front_metrics.h"
 #include "server/metrics/metrics.h"
 #include "server/peer/peer_listener.h"
@@ -127,7 +128,7 @@ class Shard final : public range::Transport,
 
   // ---- Ports of the store and the front end.
   void Send(StoreId to, std::vector<consensus::Message> messages) override;
-  void OnEvent(const consensus::Event& event) override { recorder_->Record(event); }
+  void OnEvent(const consensus::Event& event) override;
   void OnDescriptor(const range::RangeDescriptor& descriptor, bool leads) override;
   void OnLeader(RangeId range, StoreId leader) override;
   void OnRemoved(RangeId range) override;
@@ -199,6 +200,7 @@ class Shard final : public range::Transport,
   std::vector<consensus::Message> messages_;
   std::vector<std::pair<ServerCall*, Method>> calls_;
   WriteGate write_gate_;
+  RangeDigest digest_;
   // What the store reported while it was opened, before there was a front end.
   std::vector<range::RangeDescriptor> early_descriptors_;
 };

@@ -9,7 +9,7 @@
 #include <thread>
 
 #include "server/clock/clock.h"
-#include "server/metrics/event_recorder.h"
+#include "server/logging/event_recorder.h"
 #include "server/metrics/metrics.h"
 
 namespace rasputin::server {

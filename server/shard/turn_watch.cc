@@ -34,10 +34,10 @@ void TurnWatch::Look(consensus::Instant now, std::optional<consensus::Instant> b
       hung_since_.reset();
     }
   }
-  if (!trouble.empty()) LOG(ERROR) << trouble;
+  if (!trouble.empty()) LOG(ERROR) << "This node is held up: " << trouble << ". event=shard-hung";
   if (took == consensus::Duration::zero()) return;
-  LOG(WARNING) << "the store in --storage-dir " << folder_ << " goes on: a turn of its shard took "
-               << Milliseconds(took) << " ms";
+  LOG(WARNING) << "The store in --storage-dir " << folder_ << " goes on: a turn of its shard took "
+               << Milliseconds(took) << " ms. event=shard-recovered";
 }
 
 std::string TurnWatch::Trouble(consensus::Instant now) const {

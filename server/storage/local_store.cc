@@ -108,9 +108,9 @@ absl::Status LocalStore::AdoptReplacement(const StoreManifest& manifest, uint64_
     log_directory_.reset();
     const absl::StatusOr<std::string> folder = quarantine_.SetAside(damaged_store);
     if (!folder.ok()) return folder.status();
-    LOG(WARNING) << "the damaged store was set aside: " << *folder << " ("
+    LOG(WARNING) << "The damaged store was set aside: " << *folder << " ("
                  << Quarantine::BytesOf(*folder) << " bytes); this node is store "
-                 << manifest.store_id() << " from now on";
+                 << manifest.store_id() << " from now on. event=store-set-aside";
   } else if (absl::Status named = quarantine_.FinishSetAside(); !named.ok()) {
     // An earlier attempt left the folder under its temporary name. Unless it is renamed, the next
     // damaged store would be moved into the same folder.

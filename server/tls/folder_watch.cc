@@ -84,12 +84,15 @@ bool FolderWatch::Reload(int64_t now_seconds) {
   if (changed) {
     reloads_->Increment();
     warns_at_seconds_.clear();
-    LOG(INFO) << "the node uses the new certificates in " << path_ << "; its own is valid until "
-              << client::DateText(in_use_.identity->expires_at_seconds);
+    LOG(INFO) << "The node uses the new certificates in " << path_ << "; its own is valid until "
+              << client::DateText(in_use_.identity->expires_at_seconds)
+              << ". event=certificates-reloaded";
   } else if (read.ok() && refused_) {
-    LOG(INFO) << path_ << " holds the certificates that are in use again";
+    LOG(INFO) << "The folder " << path_
+              << " holds the certificates that are in use again. event=certificates-restored";
   } else if (fault != logged_fault_) {
-    LOG(ERROR) << "the node keeps the old certificates: " << read.status().message();
+    LOG(ERROR) << "The node keeps the old certificates: " << read.status().message()
+               << ". event=certificates-refused";
   }
   logged_fault_ = fault;
   refused_ = !read.ok();
@@ -130,11 +133,12 @@ void FolderWatch::WarnOfExpiry(int64_t now_seconds) {
     warns_at = now_seconds + kWarningIntervalSeconds;
     if (!expired) warns_at = std::min(warns_at, expires_at);
     const bool own = file == client::kCertificateFile;
-    LOG(WARNING) << (own ? "the certificate in " : "an authority in ") << path_ << "/" << file
+    LOG(WARNING) << (own ? "The certificate in " : "An authority in ") << path_ << "/" << file
                  << (expired ? " expired on " : " expires on ") << client::DateText(expires_at)
                  << ", and new connections that need it fail from then on; "
                  << (own ? "run `rasputin certs node NAME --renew`"
-                         : "replace it as SECURITY.md describes");
+                         : "replace it as SECURITY.md describes")
+                 << ". event=certificate-expires";
   }
 }
 

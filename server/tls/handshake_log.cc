@@ -52,7 +52,8 @@ void HandshakeLog::NoteFailure(const std::string& address, const absl::Status& f
   LOG(WARNING) << lead_ << " " << address << ": " << failure.message().substr(0, kMessageBytesMax)
                << (unlogged == 0
                        ? ""
-                       : absl::StrCat(" (", unlogged, " similar failures were not logged)"));
+                       : absl::StrCat(" (", unlogged, " similar failures were not logged)"))
+               << ". event=handshake-failed";
 }
 
 }  // namespace rasputin::server

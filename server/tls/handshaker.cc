@@ -47,7 +47,7 @@ class Handshaker::Door final : public Watcher {
         rules_(std::move(rules)),
         trust_(trust),
         hand_over_(std::move(hand_over)),
-        log_(registry, name, absl::StrCat("the port for ", name, " refused a connection from")) {}
+        log_(registry, name, absl::StrCat("The port for ", name, " refused a connection from")) {}
 
   void Accept(Socket socket) {
     Session::Options options;

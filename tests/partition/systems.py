@@ -174,9 +174,9 @@ class Rasputin(System):
     """rasputind; the leader is that of the range with all keys of the load."""
 
     name = load = "rasputin"
-    _TROUBLE = re.compile(r"^[WEF]\d{4,8} |^rasputind: ")
-    _LINE = re.compile(r"[IWEF](\d{8}|\d{4}) (\d\d:\d\d:\d\d\.\d+) .*\] "
-                       r"(lease-acquired|lease-ended|abdicated|stepped-down) range=(\d+) ")
+    _TROUBLE = re.compile(r"^\S+Z (WARNING|ERROR|FATAL) |^rasputind: ")
+    _LINE = re.compile(r"(\S+Z) .* \((lease-acquired|lease-ended|abdicated|stepped-down) "
+                       r"range=(\d+) ")
 
     def __init__(self, *arguments):
         super().__init__(*arguments)
@@ -189,6 +189,8 @@ class Rasputin(System):
                 "--advertise-host=" + address(node), "--peer-port=%d" % _PEER_PORT,
                 # Who leads is up to the scenarios.
                 "--placement=false",
+                # The log tells when each leadership began and ended.
+                "--verbose",
                 "--cli-port=%d" % _CLIENT_PORT, "--http-port=%d" % _HTTP_PORT,
                 "--first-replicas=%d" % self._network.nodes,
                 "--lease-duration-ms=%d" % self._lease_ms,
@@ -232,9 +234,9 @@ class Rasputin(System):
         leads = False
         for line in lines:
             match = self._LINE.match(line)
-            if match is None or int(match.group(4)) != self._range:
+            if match is None or int(match.group(3)) != self._range:
                 continue
-            if match.group(3) != "lease-acquired":
+            if match.group(2) != "lease-acquired":
                 leads = False
                 continue
             if not leads:  # A lease that goes on in a higher term is no new leadership.
@@ -244,16 +246,13 @@ class Rasputin(System):
     def _ended(self, lines):
         for line in lines:
             match = self._LINE.match(line)
-            if match is not None and int(match.group(4)) == self._range and (
-                    match.group(3) != "lease-acquired"):
+            if match is not None and int(match.group(3)) == self._range and (
+                    match.group(2) != "lease-acquired"):
                 yield self._instant(match)
 
     @staticmethod
     def _instant(match):
-        day = match.group(1) if len(match.group(1)) == 8 else (
-            "%d%s" % (datetime.datetime.now().year, match.group(1)))
-        return datetime.datetime.strptime(day + " " + match.group(2),
-                                          "%Y%m%d %H:%M:%S.%f").timestamp()
+        return datetime.datetime.strptime(match.group(1), "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
 
     def _put(self, node, seconds):
         return [self._programs["rasputin"], "--endpoints", self.endpoint(node), "--timeout",

@@ -318,9 +318,9 @@ FlipRun::Verdict FlipRun::Watch(int victim, uint64_t log_begin) {
                                     log.find("the store is marked as damaged"));
     if (damaged != std::string::npos && !found) {
       found = true;
-      was_open = log.find(" is open\n") < damaged;
+      was_open = log.find(" is open") < damaged;
     }
-    if (found && absl::StrContains(log, "the damaged store is replaced") && AllWhole(&admin)) {
+    if (found && absl::StrContains(log, "damaged store is replaced") && AllWhole(&admin)) {
       return was_open ? Verdict::kRunning : Verdict::kAtStart;
     }
     if (!found && Now() >= begin + kUnnoticed && AllWhole(&admin)) return Verdict::kUnnoticed;

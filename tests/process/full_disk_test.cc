@@ -289,7 +289,7 @@ TEST_F(FullDiskTest, AFlushThatMeetsAFullDiskIsFinishedLaterOrDoneAgainAfterACra
     const absl::Status refused = FillUntilAFlushWaits(absl::StrCat("crash", crash, "-"));
     std::cout << "write while a flush of the engine waits for the disk -> " << refused << std::endl;
     EXPECT_EQ(refused.code(), absl::StatusCode::kResourceExhausted);
-    EXPECT_THAT(Output("log"), Not(HasSubstr("the disk of --storage-dir is full")))
+    EXPECT_THAT(Output("log"), Not(HasSubstr("disk of --storage-dir is full")))
         << "the log met the end of the disk before the engine did";
     ExpectNothingIsLost("a flush waits");
     if (crash) servers_->Kill(0);

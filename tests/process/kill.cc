@@ -86,9 +86,10 @@ class Killer {
   KillReport report_;
 };
 
+// With --verbose, the logs have a line for each snapshot.
 std::vector<std::string> ServerFlags(const KillOptions& options) {
-  if (!options.changes) return {};
-  return {"--first-replicas=3"};
+  if (!options.changes) return {"--verbose"};
+  return {"--verbose", "--first-replicas=3"};
 }
 
 std::vector<std::string> NodeFlags(int node) {
@@ -260,7 +261,7 @@ void Killer::CountSnapshots() {
   for (int node = 0; node < options_.nodes; ++node) {
     std::ifstream log(cluster_.LogFile(node));
     for (std::string line; std::getline(log, line);) {
-      if (line.find("] snapshot-installed ") != std::string::npos) ++report_.snapshots;
+      if (line.find("(snapshot-installed ") != std::string::npos) ++report_.snapshots;
     }
   }
 }

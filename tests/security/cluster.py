@@ -193,7 +193,7 @@ class Cluster(nodes.Nodes):
         """Returns the first matching line behind `since` characters, without its prefix."""
         found = await_true(lambda: re.search(f"^.*{pattern}.*$", self.said(node)[since:], re.M),
                            f"'{pattern}' in the log of node {node}")
-        return found[0].split("] ", 1)[-1].replace(f"{self.home}/", "")
+        return re.sub(r"^\S+Z [A-Z]+ +", "", found[0]).replace(f"{self.home}/", "")
 
     def reload(self, node, change, pattern="uses the new certificates", hurry=True):
         """Calls `change` on the node's files and returns what the node logs about that."""
