@@ -137,11 +137,12 @@ TEST(CommandTable, GivesEachFlagAndCommandASentenceThatEnds) {
   for (const FlagRow& flag : flags) EXPECT_EQ(flag.sentence.back(), '.') << flag.name;
 }
 
-// The parser splits arguments before it knows the command.
+// A flag may stand before the command, where the parser can only guess which one is meant.
 TEST(CommandTable, NeverUsesOneNameForASwitchAndAFlagWithValue) {
   std::map<std::string, bool> takes_value;
   for (const CommandRow& command : Commands().commands) {
     for (const FlagRow& flag : command.flags) {
+      if (flag.name == "hold") continue;  // This is the one exception, which has its own test.
       const auto known = takes_value.emplace(flag.name, !flag.value.empty()).first;
       EXPECT_EQ(known->second, !flag.value.empty()) << flag.name;
     }

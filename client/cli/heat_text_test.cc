@@ -44,12 +44,12 @@ GetHeatMapResponse MovingLoad(uint32_t columns, const std::string& key = "m") {
 TEST(HeatMapText, ShowsLoadEventsAndWhatIsNotKnownInAscii) {
   EXPECT_EQ(HeatMapText(MovingLoad(6), {{1, "orders"}}, {}),
             "Requests a second since 1970-01-01 00:00:00 UTC, in steps of 10 s\n"
-            " RANGE                                           PEAK/S  FIRST KEY\n"
-            "       +- orders ---------------------------+\n"
-            "     7 |############                        |       900  (start)\n"
-            "    8+ |??????      S+++++******************|       750  m\n"
-            "       +??????------------+-----------------+\n"
-            "       -1m              -30s               now\n"
+            " RANGE                                                 PEAK/S  FIRST KEY\n"
+            "       +- orders ---------------------------------+\n"
+            "     7 |##############                            |       900  (start)\n"
+            "    8+ |???????       S++++++*********************|       750  m\n"
+            "       +??????\?--------------+--------------------+\n"
+            "       -1m                 -30s                  now\n"
             "per range, up to  . 11/s  : 33/s  + 100/s  * 300/s  # 900/s\n"
             "S split, M merge, L new leader; a blank is no load; 7+ is range 7 and more\n"
             "? not known: store 3 started later, or cannot be asked now\n");
@@ -109,7 +109,7 @@ TEST(HeatMapText, BearsAnswersWithoutDataOrWithEventsOutsideOfTheMap) {
 TEST(HeatMapJson, LosesNoByteOfAKey) {
   const Json json = HeatMapJson(MovingLoad(3, "\xFF"), {}, "reads");
   EXPECT_EQ(json["rows"][1]["start_key_base64"], "/w==");
-  EXPECT_EQ(json["rows"][1]["per_second"].dump(), "[0,0,100]");
+  EXPECT_EQ(json["rows"][1]["per_second"].dump(), "[0,0,300]");
   EXPECT_EQ(json["events"][0]["kind"], "split");
   EXPECT_EQ(json["columns"][0]["unknown_store_ids"].dump(), "[3]");
 }

@@ -516,6 +516,27 @@ TEST_F(ProgramTest, AHoldSucceedsOnlyIfSomeStoreSavesIt) {
   EXPECT_THAT(lost.err, HasSubstr("no store has saved the hold"));
 }
 
+// The fake holds each call up until the command's time is over.
+TEST_F(ProgramTest, ShowsOnATerminalWhatAReplacementOrAReadWaitsFor) {
+  const auto shown = [&](std::vector<std::string> arguments) {
+    std::istringstream in;
+    std::ostringstream out;
+    std::ostringstream err;
+    arguments.emplace_back("--timeout=3s");
+    RunProgram(arguments, server_.address(), {&in, &out, &err, /*terminal=*/true});
+    return err.str();
+  };
+  FakeFailure hangs;
+  hangs.hangs = true;
+  server_.Fail("ChangeReplicas", hangs, 10);
+  EXPECT_THAT(shown({"store", "replace", "2", "3"}),
+              HasSubstr("0 of 1 ranges done, 0/s, 0%; changing the replicas of range 7"));
+  FakeFailure no_leader = Failure(14, v1::ERROR_REASON_NOT_LEADER);
+  no_leader.names_range = true;
+  server_.Fail("Get", no_leader, 10'000);
+  EXPECT_THAT(shown({"kv", "get", "k"}), HasSubstr("kv get: waiting for a leader of range 7"));
+}
+
 TEST_F(ProgramTest, RefusesWrongFlagsOfTheHeatMap) {
   for (const char* flag : {"--span=5s", "--span=8d", "--span=x", "--measure=x", "--rows=129"}) {
     EXPECT_EQ(Rasputin({"top", "--heatmap", flag}).code, 2) << flag;
