@@ -123,7 +123,7 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
     case Instrument::kCollections:
       return Simulated(hunt, seed);
     case Instrument::kUpgrades:
-      return sim::RunUpgrade(seed).violation;
+      return (*hunt.with == '\0' ? sim::RunUpgrade(seed) : sim::RunHeldUpgrade(seed)).violation;
     case Instrument::kCores:
       return consensus::RunCores(*consensus::CoreRunOf(hunt.with), seed).violation;
     case Instrument::kStores:

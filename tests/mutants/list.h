@@ -15,7 +15,7 @@ namespace rasputin::mutants {
 enum class Instrument : uint8_t {
   kSimulator,     // Safety mode; `with`: the profile (profiles.h), empty: what the seed draws.
   kTopologies,    // The simulator's liveness mode.
-  kUpgrades,      // An upgrade in the simulator (tests/sim/upgrade_run.h).
+  kUpgrades,      // An upgrade in the simulator (tests/sim/upgrade_run.h); `with`: "hold" or empty.
   kTransactions,  // The simulator with transactions; `with`: the focus (focuses.h).
   kCollections,   // The simulator with collections; `with`: the focus (collection_focuses.h).
   kCores,         // A cluster of cores; `with`: the run (consensus/core/testing/core_runs.h).

@@ -5,13 +5,18 @@
 #include <algorithm>
 #include <chrono>
 #include <deque>
+#include <functional>
+#include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "range/meta/meta_state.h"
 #include "range/startup/manifest.h"
 #include "range/types/formats.h"
+#include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
 #include "tests/sim/cluster.h"
 
@@ -23,6 +28,7 @@ constexpr uint32_t kNew = range::kNewestClusterVersion;
 constexpr uint32_t kOld = range::kFirstClusterVersion;
 constexpr int kFirstStores = 3;  // One more may join.
 constexpr int kRounds = 3;
+constexpr char kHoldFile[] = "HOLD";
 
 // The program that is installed on one machine, with its thread that writes the manifest.
 class Program final : public server::VersionPort {
@@ -31,25 +37,44 @@ class Program final : public server::VersionPort {
       : cluster_(cluster), node_(node), random_(random) {}
 
   void Record(uint32_t prepared, uint32_t in_force) override {
-    Node* node = &cluster_->node(node_);
-    cluster_->scheduler().After(
-        random_.Between(1, 400) * kMillisecond, "manifest", 0,
-        [node, prepared, in_force, starts = node->counters().starts] {
-          if (!node->alive() || node->counters().starts != starts) return;
-          range::RecordVersions(node->directory(), prepared, in_force).IgnoreError();
-        });
+    if (cluster_->scheduler().now() < busy_until_) return;
+    Write([prepared, in_force](Node* node) {
+      range::RecordVersions(node->directory(), prepared, in_force).IgnoreError();
+    });
+  }
+  void Hold(uint32_t version) override {
+    if (options.known_version == kOld) return;
+    Write([version](Node* node) {
+      node->directory()->ReplaceFile(kHoldFile, std::to_string(version)).IgnoreError();
+    });
   }
   server::RecordedVersions recorded() const override {
-    const auto manifest = range::LoadManifest(cluster_->node(node_).directory()).value();
-    return {manifest.format(), range::VersionOrFirst(manifest.cluster_version()), ""};
+    auto* directory = cluster_->node(node_).directory();
+    const auto manifest = range::LoadManifest(directory).value();
+    const int held_at = std::stoi(directory->ReadFile(kHoldFile).value_or("0"));
+    return {manifest.format(), range::VersionOrFirst(manifest.cluster_version()), "",
+            options.known_version == kOld ? 0u : static_cast<uint32_t>(held_at)};
   }
 
   server::UpgradeOptions options{kNew, std::chrono::seconds(1), {}};
 
  private:
+  // Writes happen one after the other, unless the process dies first.
+  void Write(std::function<void(Node*)> write) {
+    Node* node = &cluster_->node(node_);
+    const RealTime now = cluster_->scheduler().now();
+    busy_until_ = std::max(busy_until_, now) + random_.Between(1, 400) * kMillisecond;
+    cluster_->scheduler().After(busy_until_ - now, "manifest", 0,
+                                [node, write = std::move(write), starts = node->counters().starts] {
+                                  if (node->alive() && node->counters().starts == starts)
+                                    write(node);
+                                });
+  }
+
   Cluster* const cluster_;
   const int node_;
   Random random_;
+  RealTime busy_until_ = 0;
 };
 
 ClusterOptions OptionsOf(uint64_t seed) {
@@ -80,13 +105,32 @@ class UpgradeRun {
     if (CountAt(kOld) != kFirstStores) Violate("the way back closed although it was held open");
     for (int round = 0; round < kRounds; ++round) Race();
     FinishByItself();
+    return Report();
+  }
+
+  UpgradeReport GoWithHold() {
+    for (Program& program : programs_) program.options.finish_after = std::chrono::seconds(3);
+    random_.Chance(0.7) ? HoldAtTheLastMoment() : LoseTheFirstHolder();
+    for (int round = 0; round < kRounds; ++round) {
+      Fault();
+      Run(2 * kSecond);
+      Heal(/*upgrade_chance=*/1);
+      Run(5 * kSecond);
+    }
+    holders_.clear();
+    random_.Chance(0.5) ? Release() : Override();
+    FinishByItself();
+    return Report();
+  }
+
+ private:
+  UpgradeReport Report() {
     if (const auto& violation = cluster_.checkers().violation()) {
       report_.violation = absl::StrCat(violation->guarantee, ": ", violation->details);
     }
     return report_;
   }
 
- private:
   int AnyNode() { return static_cast<int>(random_.Below(cluster_.stores())); }
   void Violate(const std::string& what) { cluster_.checkers().Report("Cluster Version", what); }
 
@@ -109,6 +153,74 @@ class UpgradeRun {
     Run(7 * kSecond);
     Heal(/*upgrade_chance=*/0.5);
     Run(3 * kSecond);
+  }
+
+  // Returns nullopt if the call fails.
+  std::optional<admin::v1::HoldUpgradeResponse> Hold(bool release) {
+    admin::v1::HoldUpgradeRequest request;
+    request.set_release(release);
+    hold_ended_ = false;
+    hold_answer_.reset();
+    cluster_.node(0).Call(server::Method::kHoldUpgrade, absl::Cord(request.SerializeAsString()),
+                          7 * kSecond, [this](const FrontAnswer& answer) {
+                            hold_ended_ = true;
+                            if (!Succeeded(answer)) return;
+                            hold_answer_.emplace().ParseFromString(std::string(answer.result.body));
+                            for (const std::string& failure : hold_answer_->failures()) {
+                              report_.refusals.push_back(failure);
+                            }
+                          });
+    for (int steps = 0; steps < 160 && !hold_ended_; ++steps) Run(50 * kMillisecond);
+    return hold_answer_;
+  }
+
+  void HoldAtTheLastMoment() {
+    cluster_.Start();
+    Run(random_.Between(2500, 4500) * kMillisecond);
+    if (random_.Chance(0.2)) cluster_.node(1).FillDisk(true);
+    if (random_.Chance(0.2)) Kill(2);
+    const auto held = Hold(/*release=*/false);
+    // A hold that comes after the raise is one for the next upgrade.
+    if (!held.has_value() || held->upgrade().cluster_version() != kOld) return;
+    for (const uint64_t store : held->saved_store_ids()) {
+      holders_.push_back(static_cast<int>(store) - 1);
+    }
+  }
+
+  void LoseTheFirstHolder() {
+    for (int i = 1; i < kFirstStores; ++i) programs_[i].options.known_version = kOld;
+    cluster_.Start();
+    Run(4 * kSecond);
+    const auto held = Hold(/*release=*/false);
+    if (!held.has_value()) return Violate("a mixed cluster cannot be held");
+    holders_ = {0, 1, 2};
+    Heal(/*upgrade_chance=*/1);
+    Run(10 * kSecond);
+    Kill(0);
+    cluster_.node(0).directory()->Remove(kHoldFile).IgnoreError();
+    Restart(0, kNew);
+  }
+
+  void Release() {
+    Kill(1);
+    const auto partly = Hold(/*release=*/true);
+    if (partly.has_value() && partly->failures().empty()) Violate("a release hides a missed store");
+    Heal(/*upgrade_chance=*/1);
+    for (int tries = 0; tries < 10; ++tries) {
+      Run(3 * kSecond);
+      const auto released = Hold(/*release=*/true);
+      if (released.has_value() && released->failures().empty()) return;
+    }
+    Violate("a healthy cluster cannot be released");
+  }
+
+  void Override() {
+    for (int tries = 0; tries < 10 && CountAt(kNew) < kFirstStores; ++tries) {
+      cluster_.node(AnyNode()).Call(server::Method::kFinishUpgrade, {}, 7 * kSecond,
+                                    [this](const FrontAnswer& answer) { Succeeded(answer); });
+      Run(7 * kSecond);
+      Heal(/*upgrade_chance=*/1);
+    }
   }
 
   void Fault() {
@@ -188,6 +300,10 @@ class UpgradeRun {
         cluster_.AddStore(joined_.manifest(), /*machine=*/0);
       }
       for (int i = 0; i < kFirstStores; ++i) Check(cluster_.node(i));
+      for (const int holder : holders_) {
+        if (programs_[holder].recorded().prepared == kOld) continue;
+        Violate(absl::StrCat("store ", holder + 1, " closed the way back in spite of a hold"));
+      }
     }
   }
 
@@ -213,11 +329,16 @@ class UpgradeRun {
   std::deque<Program> programs_;
   Cluster cluster_;
   peer::v1::JoinResponse joined_;
+  bool hold_ended_ = false;
+  std::optional<admin::v1::HoldUpgradeResponse> hold_answer_;
+  std::vector<int> holders_;  // These nodes must stay open to the old program.
   UpgradeReport report_;
 };
 
 }  // namespace
 
 UpgradeReport RunUpgrade(uint64_t seed) { return UpgradeRun(seed).Go(); }
+
+UpgradeReport RunHeldUpgrade(uint64_t seed) { return UpgradeRun(seed).GoWithHold(); }
 
 }  // namespace rasputin::sim

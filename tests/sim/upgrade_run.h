@@ -16,10 +16,15 @@ namespace rasputin::sim {
 
 struct UpgradeReport {
   std::string violation;              // It is empty if there was none.
-  std::vector<std::string> refusals;  // The messages of all calls that failed.
+  std::vector<std::string> refusals;  // The messages of all that failed.
 };
 
 UpgradeReport RunUpgrade(uint64_t seed);
+
+// Places a hold while the upgrade is about to finish by itself, or while only one store runs the
+// new program. It checks that no store that has saved the hold closes its way back, that the hold
+// outlives the first of them, and that a release or FinishUpgrade ends it.
+UpgradeReport RunHeldUpgrade(uint64_t seed);
 
 }  // namespace rasputin::sim
 

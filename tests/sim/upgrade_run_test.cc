@@ -26,6 +26,19 @@ TEST(UpgradeRun, NoOlderProgramRunsInAnUpgradedCluster) {
   }
 }
 
+TEST(UpgradeRun, AHoldKeepsTheWayBackOpenUntilItIsEnded) {
+  std::set<std::string> refusals;
+  for (uint64_t seed = 1; seed <= 60; ++seed) {
+    const UpgradeReport report = RunHeldUpgrade(seed);
+    ASSERT_EQ(report.violation, "") << "seed " << seed;
+    refusals.insert(report.refusals.begin(), report.refusals.end());
+  }
+  for (const char* race :
+       {"finishing has begun", "without holds", "has not written", "may still hold"}) {
+    EXPECT_THAT(refusals, testing::Contains(testing::HasSubstr(race)));
+  }
+}
+
 }  // namespace
 
 }  // namespace rasputin::sim
