@@ -6,6 +6,7 @@
 #include <pthread.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "server/clock/clock.h"
@@ -20,6 +21,21 @@ constexpr consensus::Duration kPeriodMin = std::chrono::milliseconds(1);
 constexpr consensus::Duration kRefusalLogInterval = std::chrono::seconds(10);
 constexpr size_t kMessagesQueuedMax = 64;
 constexpr char kLeasesPath[] = "/rasputin.peer.v1.PeerService/Leases";
+
+// The protocol reports a return only if it begins a new epoch. The log must tell of the others too.
+void LogReturns(const range::Store::LeaseOutput& output, std::set<consensus::StoreId>* silent) {
+  for (const consensus::Event& event : output.events) {
+    if (event.type == consensus::EventType::kSupportLost) silent->insert(event.peer_store);
+    if (event.type == consensus::EventType::kSupportGained) silent->erase(event.peer_store);
+  }
+  for (const consensus::lease::LeaseUpdate& update : output.updates) {
+    if (silent->count(update.peer) == 0 || update.support.until.EndedForHolder(ReadClocks())) {
+      continue;
+    }
+    silent->erase(update.peer);
+    LOG(INFO) << "Store " << update.peer.value() << " answers. event=support-gained";
+  }
+}
 
 }  // namespace
 
@@ -179,6 +195,7 @@ void LeaseThread::DriveLeases() {
   }
   TickLinks();
   for (const consensus::Event& event : output.events) ports_.recorder->Record(event);
+  LogReturns(output, &silent_);
   if (!output.updates.empty()) ports_.updates(std::move(output.updates));
 }
 

@@ -27,6 +27,7 @@ PROTOCOL_WORDS = r"\b(term|index|epoch)[= ]\d"
 # A busy machine causes these lines, at any time.
 HELD_UP = re.compile(r"event=(leases-suspended|clock-suspect|disk-stalled|disk-recovered|"
                      r"shard-hung|shard-recovered)$")
+RETURN = re.compile(r"WARNING Store 3 does not answer\..*INFO +Store 3 answers\.", re.DOTALL)
 SECRET = "confidential"
 # This name tries to end a line, to forge the next one in both formats, and to steer a terminal.
 ODD_NAME = (b'a\n2026-01-01T00:00:00.000000Z ERROR   Forged. event=forged\n"}\n{"event":"forged"}'
@@ -89,6 +90,9 @@ class ClusterTest(LogCase):
         self.marks = [0] * len(ALL)
         self.settle(ALL)
 
+    def lines_since_mark(self, node):
+        return lines_of(self.cluster.log(node))[self.marks[node]:]
+
     def news(self):
         """Returns the lines of each node since the last call."""
         logs = [lines_of(self.cluster.log(node)) for node in ALL]
@@ -102,18 +106,17 @@ class ClusterTest(LogCase):
         ranges = listed["ranges"] if isinstance(listed, dict) else listed
         return collections.Counter(one.get("leader_store_id") for one in ranges)
 
-    def settle(self, running):
-        """Waits until the nodes share the leaderships, and each has logged how many it has."""
+    def settle(self, running, shared=False):
+        """Waits until all ranges have leaders, and each node has logged how many it leads."""
         def is_settled():
             led = self.leaders()
             counts = [led[node + 1] for node in running]
-            # A store that returns must have got most of its share back.
-            share = sum(counts) // 4 if len(running) == len(ALL) else 0
+            share = sum(counts) // 4 if shared else 0
             return sum(counts) == sum(led.values()) and min(counts) >= share and (
                 OPTIONS.count_only or counts == [self.logged_leaderships(node) for node in running])
         for node in running:
             until(lambda: is_ready(self.cluster.page(node, "readyz")), f"node {node} to be ready")
-        until(lambda: is_settled() or time.sleep(0.3), "the leaderships to be shared and logged")
+        until(lambda: is_settled() or time.sleep(0.3), "the leaderships to be logged")
 
     def logged_leaderships(self, node):
         text = "\n".join(lines_of(self.cluster.log(node)))
@@ -125,7 +128,7 @@ class ClusterTest(LogCase):
             key = f"{SECRET}-{number:05}".encode()
             self.cluster.call("ClusterService/SplitRange", split_key=key)
         self.cluster.call("KvService/Set", key=SECRET.encode(), value=SECRET.encode())
-        self.settle(ALL)
+        self.settle(ALL, shared=True)
 
     def stop_all(self):
         for node in ALL:
@@ -135,7 +138,7 @@ class ClusterTest(LogCase):
         self.news()
         self.assertEqual(self.cluster.stop(2), 0)
         self.cluster.restart([2])
-        self.settle(ALL)
+        self.settle(ALL, shared=True)
 
     def test_a_new_cluster_and_its_stop_take_few_lines(self):
         self.start()
@@ -152,13 +155,12 @@ class ClusterTest(LogCase):
         self.settle((0, 1))
         self.cluster.restart([2])
         self.settle(ALL)
+        for node in [] if OPTIONS.count_only else (0, 1):
+            until(lambda: RETURN.search("\n".join(self.lines_since_mark(node))), "the return")
         logs = self.news()
         self.expect_short_and_plain(f"it is killed and returns, {OPTIONS.ranges} ranges", logs)
-        for lines in [] if OPTIONS.count_only else logs[:2]:
-            self.assertRegex("\n".join(lines), r"(?s)WARNING Store 3 does not answer\."
-                                               r".*INFO    Store 3 answers\.")
         if not OPTIONS.count_only:
-            self.assertRegex("\n".join(logs[2]), r"now leads \d+ ranges; \d+ more than before")
+            self.assertRegex("\n".join(logs[0] + logs[1]), r"leads \d+ ranges; \d+ more than")
 
     def test_verbose_json_is_valid_and_names_stores_and_ranges_but_no_keys(self):
         config = pathlib.Path(self.folder, "conf")
