@@ -56,6 +56,16 @@ class LayersTest(unittest.TestCase):
             self.assertEqual(self.visible(layer.folder), (allowed | PUBLIC) - {layer.folder},
                              layer.folder)
 
+    def test_the_client_takes_nothing_of_the_server_but_the_console(self):
+        def server_packages(name):
+            return {package for package in read_lines(name)
+                    if package.split("/")[0] in ("server", "range", "kv", "consensus")}
+        self.assertIn("client/internal", read_lines("packages_of_library"))
+        self.assertEqual(server_packages("packages_of_library"), set())
+        self.assertIn("client/cli", read_lines("packages_of_command_line"))
+        self.assertLessEqual(server_packages("packages_of_command_line"),
+                             set(layers.CONSOLE_FOLDERS))
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -37,6 +37,12 @@ LAYERS = (
 TESTS = Layer("tests", tuple(layer.folder for layer in LAYERS) + ("tests",),
               ("protobuf", "grpc", "rocksdb"))
 
+# `rasputin console` serves the same page as a node, so the command line may use these folders of
+# the server. They may use only each other and `api`, so they bring no more of the server along.
+CONSOLE_FOLDERS = ("server/http", "server/console")
+_CONSOLE_USER = "client/cli"
+_TEST_OR_BUILD = re.compile(r"(_test\.cc|/BUILD\.bazel)$")
+
 # Only these files of kv know RocksDB: the engine port's implementation.
 _ROCKSDB_FILE = re.compile(r"(^|/)kv/(?:\w+/)*\w*rocks\w*\.(h|cc)$")
 
@@ -83,9 +89,18 @@ def system_library(header):
     return None
 
 
-def _refusal(own, folder):
-    """The layer of `folder` if code of layer `own` must not use it, else None."""
-    target = layer_of(folder)
+def _lies_in(path, *folders):
+    return any((path + "/").startswith(folder + "/") for folder in folders)
+
+
+def _refusal(source, folder):
+    """The layer of `folder` if the file `source` must not use it, else None."""
+    own, target = layer_of(source.path), layer_of(folder)
+    may_use_console = _lies_in(source.path, _CONSOLE_USER, *CONSOLE_FOLDERS)
+    if may_use_console and _lies_in(folder, *CONSOLE_FOLDERS):
+        return None
+    if _lies_in(source.path, *CONSOLE_FOLDERS) and not _TEST_OR_BUILD.search(source.path):
+        own = own._replace(may_include=("api",))
     if target is None or target.folder in own.may_include + ("third_party",):
         return None
     return target
@@ -106,12 +121,13 @@ def check_includes(source):
         if not match:
             continue
         header = match.group(1)
-        target = _refusal(own, "api/x" if _GENERATED.match(header) else header)
+        target = _refusal(source, "api/x" if _GENERATED.match(header) else header)
         library = system_library(header)
         allowed = own.system + (("rocksdb",) if _ROCKSDB_FILE.search(source.path) else ())
         if target is not None:
+            name = source.folder if _lies_in(source.path, *CONSOLE_FOLDERS) else own.folder
             findings.append(source.finding(number, "layer", "%s must not include %s: '%s'" %
-                                           (own.folder, target.folder, header)))
+                                           (name, target.folder, header)))
         elif library is not None and library not in allowed:
             findings.append(source.finding(number, "layer", "%s must not include %s: '%s'" %
                                            (source.path, library, header)))
@@ -139,7 +155,7 @@ def check_build_file(source):
                                                        (own.folder, label)))
                 continue
             package = label[2:].split(":")[0]
-            target = _refusal(own, package)
+            target = _refusal(source, package)
             if target is not None and not label.endswith(("__pkg__", "__subpackages__")):
                 findings.append(source.finding(number, "layer", "%s must not depend on %s: '%s'" %
                                                (own.folder, target.folder, label)))

@@ -157,6 +157,10 @@ class LayersTest(unittest.TestCase):
                              ("range/a.cc", "<rocksdb/db.h>"), ("kv/turn.cc", "<rocksdb/db.h>"),
                              ("server/a.cc", '"client/client.h"'), ("server/a.cc", '"tests/sim.h"'),
                              ("client/a.cc", '"range/store.h"'),
+                             ("client/a.cc", '"server/http/http_server.h"'),
+                             ("client/cli/a.cc", '"server/clock/clock.h"'),
+                             ("server/http/a.cc", '"server/clock/clock.h"'),
+                             ("server/console/a.cc", '"range/store.h"'),
                              ("client/route/a.cc", '"client/client.h"'),
                              ("client/route/a.cc", "<grpcpp/channel.h>"),
                              ("client/identity/a.cc", "<grpcpp/channel.h>"),
@@ -177,6 +181,9 @@ class LayersTest(unittest.TestCase):
                              ("server/a.cc", '"client/identity/token.h"'),
                              ("server/a.cc", '"google/rpc/status.pb.h"'),
                              ("client/a.cc", "<grpcpp/grpcpp.h>"),
+                             ("client/cli/a.cc", '"server/console/console.h"'),
+                             ("server/console/a.cc", '"server/http/http_server.h"'),
+                             ("server/console/a.cc", '"rasputin/admin/v1/admin.pb.h"'),
                              ("tests/sim/a.cc", '"server/flags.h"')):
             source = SourceFile(path, "// #include \"tests/x.h\"\n#include %s\n" % header)
             self.assertEqual(layers.check_includes(source), [], (path, header))
