@@ -11,6 +11,7 @@
 #include <set>
 #include <string>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "range/types/descriptor.h"
 #include "range/types/file_checksum.h"
@@ -30,6 +31,15 @@ absl::Status WriteManifest(const StoreManifest& manifest,
   return directory->ReplaceFile(kManifestFile, absl::StrCat(FileChecksum(bytes), bytes));
 }
 
+// The newer program has left the format and its own version in the file RELEASE.
+std::string ReleaseFor(uint32_t format, consensus::log::SegmentDirectory* directory) {
+  const std::string note = directory->ReadFile("RELEASE").value_or("");
+  const std::string prefix = absl::StrCat(format, " ");
+  if (note.compare(0, prefix.size(), prefix) != 0) return "a newer version";
+  return absl::StrCat("release ", absl::CHexEscape(note.substr(prefix.size(), 32)),
+                      " or a later one");
+}
+
 }  // namespace
 
 absl::StatusOr<StoreManifest> LoadManifest(consensus::log::SegmentDirectory* directory) {
@@ -47,7 +57,7 @@ absl::StatusOr<StoreManifest> LoadManifest(consensus::log::SegmentDirectory* dir
   if (manifest.format() > kStoreFormat) {
     return absl::FailedPreconditionError(
         absl::StrCat("the directory has format ", manifest.format(), "; this version reads up to ",
-                     kStoreFormat, ": start a newer version"));
+                     kStoreFormat, ": start ", ReleaseFor(manifest.format(), directory)));
   }
   return manifest;
 }

@@ -59,6 +59,7 @@
 #include "server/directory/store_watch.h"
 #include "server/directory/upgrader.h"
 #include "server/front/store_responder.h"
+#include "server/heat/heat_recorder.h"
 #include "server/history/holds.h"
 #include "server/history/merge_guard.h"
 #include "server/history/range_closer.h"
@@ -80,6 +81,7 @@ class FrontEnd::Impl {
   Impl(const FrontOptions& front_options, const FrontPorts& ports)
       : options(front_options),
         decisions(ports.store->manifest().store_id()),
+        heat(ports.store, &router),
         responder(&options, ports.store, &decisions, &cluster_version, &order, &coordinator,
                   ReportsOfAutopilot(),
                   [this](const storage::v1::AccessPosition& change) {
@@ -180,6 +182,7 @@ class FrontEnd::Impl {
   FrontCounters counters;
   client::Router router;
   DecisionLog decisions;
+  HeatRecorder heat;
   StoreResponder responder;
 
   Admission admission;
@@ -312,6 +315,8 @@ void FrontEnd::Impl::StartAdministration(const ClockReading& now, CallId id, con
       return status_calls.ListStores(now, id, call.request, deadline);
     case Method::kFinishUpgrade:
       return upgrade_calls.Finish(now, id, call.request, deadline);
+    case Method::kHoldUpgrade:
+      return upgrade_calls.Hold(now, id, call.request, deadline);
     case Method::kListLoads:
       return load_calls.List(now, id, call.request, deadline);
     case Method::kDescribeRange:
@@ -402,6 +407,7 @@ void FrontEnd::OnPeerBroken(const ClockReading& now, StoreId peer,
 }
 
 void FrontEnd::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads) {
+  impl_->heat.OnDescriptor(descriptor, leads);
   impl_->router.Learn(descriptor);
   if (leads) {
     impl_->router.LearnLeader(descriptor.range_id(), impl_->dispatcher.self().value());
@@ -419,6 +425,7 @@ void FrontEnd::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads
 
 void FrontEnd::OnLeader(RangeId range, StoreId leader) {
   impl_->router.LearnLeader(range.value(), leader.value());
+  impl_->heat.OnLeader(range, leader);
   impl_->publisher.OnLeader(range, leader);
   impl_->merger.OnLeader(range, leader);
   impl_->lease_reaper.OnLeader(range, leader);
@@ -474,6 +481,7 @@ void FrontEnd::Run(const ClockReading& now) {
     impl_->counters.calls_done += delivered;
     worked |= delivered > 0;
   }
+  impl_->heat.Run(now);
 }
 
 Instant FrontEnd::NextDeadline() const {
@@ -516,6 +524,8 @@ void FrontEnd::CountWaits(const ClockReading& now, WaitTally* tally) const {
   impl_->change_calls.CountWaits(now, tally);
   impl_->log_calls.CountWaits(now, tally);
 }
+
+const HeatRecorder& FrontEnd::heat() const { return impl_->heat; }
 
 FrontLoad FrontEnd::load() const {
   const FairQueue& queue = impl_->admission.queue();

@@ -26,6 +26,7 @@ class Router;
 
 namespace rasputin::server {
 
+class HeatRecorder;
 class WaitTally;
 
 // The requests of clients that this store holds at present.
@@ -89,6 +90,7 @@ class FrontEnd {
   bool IsPlacementPaused(const ClockReading& now) const;
   std::vector<type::v1::Decision> NewestDecisions(size_t max) const;
   void CountWaits(const ClockReading& now, WaitTally* tally) const;
+  const HeatRecorder& heat() const;
 
  private:
   class Impl;

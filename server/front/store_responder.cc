@@ -180,7 +180,7 @@ Response StoreResponder::RecordVersion(const ClockReading& now, const absl::Cord
   if (!wanted.ParseFromString(std::string(body))) {
     return Refusal(Outcome::kInvalidArgument, "the versions cannot be read");
   }
-  version_->Record(wanted.prepared(), wanted.in_force());
+  version_->Save(wanted);
   return Success(version_->Describe(now));
 }
 

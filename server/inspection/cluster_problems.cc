@@ -59,11 +59,12 @@ void CompareClocks(const Survey& survey, Problems* problems) {
     if (!store.answered()) continue;
     const int64_t offset = store.clock_offset_ms - offsets[offsets.size() / 2];
     if (std::abs(offset) <= kClockDistanceMaxMs) continue;
+    const char* others = offsets.size() > 2 ? "the others" : "the other one. Either may be wrong";
     problems->push_back(MakeProblem(
         "clock-differs", store.id(),
-        absl::StrFormat("The clock of store %d is %.1f s %s the others.", store.id(),
+        absl::StrFormat("The clock of store %d is %.1f s %s %s.", store.id(),
                         static_cast<double>(std::abs(offset)) / 1000,
-                        offset > 0 ? "ahead of" : "behind"),
+                        offset > 0 ? "ahead of" : "behind", others),
         "Transactions and snapshots need the clocks within a second. Run NTP on all machines. "
         "This command shows whether a machine does:",
         "timedatectl"));
@@ -114,8 +115,9 @@ void CheckUpgrade(const Survey& survey, Problems* problems) {
       "upgrade-not-finished", 0,
       absl::StrCat("The cluster still uses version ", in_force,
                    ", although its nodes know version ", upgrade.newest_version(), ". ", state),
-      "New features wait for the finish. After it, nodes cannot go back to the old program.",
-      "rasputin cluster upgrade --finish"));
+      "New features wait until you run `rasputin cluster upgrade --finish`. After that, nodes "
+      "cannot go back to the old program.",
+      "rasputin cluster upgrade"));
 }
 
 void CheckPlacement(const Survey& survey, Problems* problems) {

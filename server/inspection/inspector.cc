@@ -2,6 +2,8 @@
 
 #include "server/inspection/inspector.h"
 
+#include <map>
+#include <optional>
 #include <thread>
 #include <utility>
 
@@ -9,6 +11,8 @@
 #include "server/calls/call_status.h"
 #include "server/calls/strict_request.h"
 #include "server/clock/clock.h"
+#include "server/heat/heat_map.h"
+#include "server/heat/range_names.h"
 #include "server/inspection/overview.h"
 #include "server/intake/call_result.h"
 
@@ -71,8 +75,27 @@ bool Inspector::StartClientCall(const std::string& path, const absl::Cord& reque
   return (path == kListProblemsPath ? problems_ : overview_).Get(done);
 }
 
-CallResult Inspector::MapHeat(const absl::Cord&) {
-  return ToResult(absl::UnimplementedError("this program keeps no heat map"));
+CallResult Inspector::MapHeat(const absl::Cord& request) {
+  InspectRequest question;
+  admin::v1::GetHeatMapRequest& wanted = *question.mutable_heat();
+  absl::Status valid = ParseRequest(std::string(request), &wanted);
+  if (valid.ok()) valid = CheckHeatRequest(wanted);
+  if (!valid.ok()) return RefuseInvalid(valid);
+  const Survey survey = surveyor_.Ask(question);
+  std::map<uint64_t, std::optional<heat::v1::HeatReport>> reports;
+  for (const SurveyedStore& store : survey.stores) {
+    std::optional<heat::v1::HeatReport>& report = reports[store.id()];
+    if (!store.answer.has_heat()) continue;
+    if (!report.emplace().ParseFromString(store.answer.heat())) report.reset();
+  }
+  DirectorySample directory;
+  reporter_->ReadShard([&](const ClockReading&, Shard* shard) {
+    directory = SampleDirectory(shard->front()->router(), wanted);
+  });
+  admin::v1::GetHeatMapResponse map = MergeHeat(wanted, survey.now_ms, reports, directory);
+  reporter_->ReadShard(
+      [&map](const ClockReading&, Shard* shard) { NameRanges(shard->front()->router(), &map); });
+  return ToResult(map);
 }
 
 InboundCallMethod Inspector::PeerMethod() {

@@ -17,6 +17,8 @@
 #include "server/clock/clock.h"
 #include "server/flags/plaintext_warning.h"
 #include "server/flags/text.h"
+#include "server/heat/heat_map.h"
+#include "server/heat/heat_recorder.h"
 #include "server/inspection/overview.h"
 #include "server/ports/wait_tally.h"
 #include "server/runtime/flag_options.h"
@@ -53,7 +55,8 @@ std::string DescribeFileShortage(const Flags& flags) {
   const uint64_t clients = ShareDescriptors(limit.rlim_cur, flags.connections_max).clients;
   if (2 * clients >= flags.connections_max) return "";
   return absl::StrCat("it may open ", limit.rlim_cur, " files, which leaves ", clients, " of the ",
-                      flags.connections_max, " connections of --connections-max");
+                      flags.connections_max,
+                      " connections of --connections-max. Lower that flag if it needs no more");
 }
 
 // `unset` is the number of voters of a collection that names none.
@@ -183,6 +186,13 @@ inspection::v1::InspectResponse NodeReporter::Report(
   response.set_not_ready(ToUtf8(ports_.not_ready()));
   if (request.has_health()) *response.mutable_health() = DescribeHealth();
   if (request.has_activity()) *response.mutable_activity() = DescribeActivity();
+  if (request.has_heat() && CheckHeatRequest(request.heat()).ok()) {
+    std::optional<heat::v1::HeatReport> report;
+    ReadShard([&](const ClockReading& now, Shard* shard) {
+      report = shard->front()->heat().Report(now, request.heat(), request.now_ms());
+    });
+    if (report.has_value()) response.set_heat(report->SerializeAsString());
+  }
   return response;
 }
 
@@ -204,7 +214,8 @@ inspection::v1::Health NodeReporter::DescribeHealth() {
   if (!PlaintextWarning(flags_).empty()) health.set_open_address(security.open_address());
   *health.mutable_expiring_certificates() = security.expiring_certificates();
   health.set_too_few_files(ports_.refuses_connections()
-                               ? "it has just refused some; its log names the client with most"
+                               ? "it has just refused some. Its log names the client with most: "
+                                 "mend that client, or raise --connections-max"
                                : DescribeFileShortage(flags_));
   for (const auto& [flag, value] : FlagsThatMustAgree(flags_)) {
     (*health.mutable_flags())[flag] = value;

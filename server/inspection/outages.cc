@@ -86,15 +86,17 @@ struct Evidence {
 admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& store) {
   const std::string name =
       absl::StrCat("Store ", store.id(), " at ", store.descriptor.peer_address());
+  const std::string if_lost =
+      absl::StrCat("If its disk is lost for good, add a node and run `rasputin store decommission ",
+                   store.id(), "`.");
   if (store.contact == Contact::kAbsent) {
     const std::string& why = store.answer.not_ready();
     return MakeProblem(
         "store-silent", store.id(),
         absl::StrCat(name, " is not open, although a node answers there. ",
                      why.empty() ? "That node has another store." : AsSentence(why)),
-        "Wait if the node is starting. Otherwise give it its own disk back. If that disk is lost, "
-        "have the cluster copy the store's ranges elsewhere:",
-        absl::StrCat("rasputin store decommission ", store.id()));
+        absl::StrCat("Wait if the node is starting, or else give it its own disk back. ", if_lost),
+        "rasputin cluster status");
   }
   if (const uint64_t witness = WitnessOf(survey, store.id()); witness != 0) {
     return MakeProblem("store-silent", store.id(),
@@ -106,9 +108,7 @@ admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& st
   }
   return MakeProblem(
       "store-silent", store.id(), absl::StrCat(name, " does not answer: ", store.failure, "."),
-      "Start its node, or mend the network. If its disk is lost for good, add a node and take the "
-      "store out of the cluster:",
-      absl::StrCat("rasputin store decommission ", store.id()));
+      absl::StrCat("Start its node, or mend the network. ", if_lost), "rasputin cluster status");
 }
 
 void ListRangeIds(const std::set<uint64_t>& ids, admin::v1::Problem* problem) {

@@ -31,18 +31,20 @@ bool IsNearlyFull(const StoreHealth& store) {
 
 void FindDiskProblems(uint64_t id, const Health& health, Problems* problems) {
   if (!health.shard_hung().empty()) {
-    problems->push_back(MakeProblem(
-        "shard-hung", id,
-        absl::StrCat("Store ", id, " is stuck. ", AsSentence(health.shard_hung())),
-        "Other stores take over its ranges. Look for errors of its disk in the kernel's log. "
-        "Restart the node if it does not recover.",
-        "journalctl --dmesg --priority=warning"));
+    problems->push_back(
+        MakeProblem("shard-hung", id,
+                    absl::StrCat("Store ", id, " is stuck. ", AsSentence(health.shard_hung())),
+                    "Other replicas take over if there are any. Look for errors of its disk in the "
+                    "kernel's log. "
+                    "Restart the node if it does not recover.",
+                    "journalctl --dmesg --priority=warning"));
   }
   if (!health.disk_stalled().empty()) {
     problems->push_back(MakeProblem(
         "disk-stalled", id,
         absl::StrCat("The disk of store ", id, " is stalled. ", AsSentence(health.disk_stalled())),
-        "Other stores take over its ranges. Look for errors of its disk in the kernel's log. "
+        "Other replicas take over if there are any. Look for errors of its disk in the kernel's "
+        "log. "
         "Replace the node if stalls recur.",
         "journalctl --dmesg --priority=warning"));
   }
@@ -134,8 +136,8 @@ void FindPortProblems(uint64_t id, const std::string& name, const Health& health
         "too-few-files", id,
         absl::StrCat(name, " has too little room for connections. ",
                      AsSentence(health.too_few_files())),
-        "Raise the hard limit of open files (LimitNOFILE= of systemd) or --connections-max, and "
-        "restart the node. This command shows the limit of a shell:",
+        "More connections need a higher hard limit of open files (LimitNOFILE= of systemd), and a "
+        "restart. This command shows the limit of a shell:",
         "ulimit -Hn"));
   }
 }

@@ -147,7 +147,7 @@ absl::StatusOr<LocalStore::Contents> Node::OpenStorageDir() {
   scrubber_.AddMetrics(&registry_);
   replacement_.LogQuarantinedFolders();
   operator_service_.LogAudit();
-  return store_.Inspect();
+  return departure_.Inspect();
 }
 
 absl::Status Node::ObtainStore(LocalStore::Contents found) {
@@ -216,6 +216,7 @@ void Node::OnStoreOpened(const StoreManifest& manifest) {
   LOG(INFO) << "store " << manifest.store_id() << " of cluster " << manifest.cluster_id()
             << " is open";
   membership_.Start();
+  departure_.Start(manifest.store_id());
   scrubber_.Start();
   replacement_.Start(manifest.store_id());
 }
@@ -288,6 +289,18 @@ MembershipWatch::Ports Node::MembershipPorts() {
     dispatch_.SetRetired(text);
     dispatch_.SetServing(text.empty() && !slow_work_.shutting_down());
   };
+  return ports;
+}
+
+Departure::Ports Node::DeparturePorts() {
+  Departure::Ports ports;
+  ports.call_peer = tls_.caller();
+  ports.call = [this](Method method, const auto& request, consensus::Duration timeout) {
+    return runtime_.access()->Call(method, request, timeout);
+  };
+  ports.is_ready = [this] { return readiness_.Page().code == 200; };
+  ports.is_retired = [this] { return !membership_.RetiredText().empty(); };
+  ports.end_process = fatal_;
   return ports;
 }
 
@@ -385,7 +398,10 @@ Listeners::Handlers Node::PortHandlers() {
     inspector_.RefreshProblems();
     return metrics_page_.Render();
   };
-  handlers.pages["/"] = [this] {
+  handlers.other_pages = [this](const auto& request, const auto& reply) {
+    console_.Handle(request, reply);
+  };
+  handlers.pages["/replicas"] = [this] {
     return RenderStatusPage({info_.peer_address, info_.client_address,
                              runtime_.access()->ListReplicas(), store_.manifest(),
                              readiness_.OutOfServiceText()});

@@ -23,12 +23,14 @@
 #include "server/bootstrap/bootstrap_service.h"
 #include "server/bootstrap/join_loop.h"
 #include "server/bootstrap/node_info.h"
+#include "server/console/console.h"
 #include "server/flags/flags.h"
 #include "server/health/metrics_page.h"
 #include "server/health/readiness.h"
 #include "server/inspection/inspector.h"
 #include "server/inspection/node_reporter.h"
 #include "server/intake/call_dispatch.h"
+#include "server/membership/departure.h"
 #include "server/membership/identity_check.h"
 #include "server/membership/membership_watch.h"
 #include "server/membership/store_list.h"
@@ -41,6 +43,7 @@
 #include "server/rights/rights_keeper.h"
 #include "server/runtime/listeners.h"
 #include "server/runtime/node_tls.h"
+#include "server/runtime/page_calls.h"
 #include "server/runtime/peer_links.h"
 #include "server/runtime/store_runtime.h"
 #include "server/services/catalog.h"
@@ -77,6 +80,7 @@ class Node {
   JoinLoop::Ports JoinPorts();
   StoreList::Ports StoreListPorts();
   MembershipWatch::Ports MembershipPorts();
+  Departure::Ports DeparturePorts();
   Rejoiner::Ports RejoinPorts();
   OperatorService::Ports OperatorPorts();
   Readiness::Ports ReadinessPorts();
@@ -110,6 +114,7 @@ class Node {
   IdentityCheck identity_check_;
   StoreList store_list_;
   MembershipWatch membership_;
+  Departure departure_{info_, &store_, &slow_work_, DeparturePorts()};
   VersionRecorder versions_{&slow_work_};
   Rejoiner rejoiner_;
   ReplacementLoop replacement_;
@@ -119,6 +124,12 @@ class Node {
   MetricsPage metrics_page_;
   NodeReporter reporter_;
   Inspector inspector_;
+  PageCalls page_calls_{runtime_.shard(), &slow_work_,
+                        [this](const auto& path, const auto& request, const auto& finish) {
+                          return inspector_.StartClientCall(path, request, finish);
+                        }};
+  Console console_{{/*shows_keys=*/flags_.certs_dir.empty(), info_.peer_address},
+                   page_calls_.port()};
 };
 
 }  // namespace rasputin::server
