@@ -6,12 +6,12 @@
 #ifndef RASPUTIN_SERVER_HEAT_HEAT_EVENTS_H_
 #define RASPUTIN_SERVER_HEAT_HEAT_EVENTS_H_
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 
 #include "absl/strings/string_view.h"
-#include "client/route/router.h"
 #include "rasputin/heat/v1/heat.pb.h"
 #include "server/heat/key_table.h"
 
@@ -20,12 +20,11 @@ namespace rasputin::server::heat_map {
 class HeatEvents {
  public:
   // Each of the two lists keeps so many events.
-  static constexpr size_t kKeptMax = 2048;
+  static constexpr size_t kKeptMax = 1024;
 
-  // These add an event that has no time yet. `key` is the first one of the right half.
-  void AddBoundary(admin::v1::HeatEventKind kind, uint64_t left, uint64_t right,
-                   absl::string_view key);
-  void AddLeadership(uint64_t range);
+  // Adds an event that has no time yet. `key` is the full key that decides its row.
+  void Add(admin::v1::HeatEventKind kind, uint64_t range, uint64_t other_range,
+           absl::string_view key);
   // Gives this time to the events that have none.
   void Stamp(int64_t now_ms);
 
@@ -35,28 +34,21 @@ class HeatEvents {
     uint64_t collection_id = 0;  // 0 means all but the meta range.
     uint64_t store_id = 0;       // The store that answers.
   };
-  // Adds the newest kEventsShownMax events of each list. It leaves out the leaderships of ranges
-  // that the router no longer knows.
-  void Report(const Question& question, const client::Router& router,
-              heat::v1::HeatReport* report) const;
+  // Adds the newest kEventsShownMax events of each list.
+  void Report(const Question& question, heat::v1::HeatReport* report) const;
 
  private:
   static constexpr int64_t kNoTime = INT64_MAX;
 
-  struct Boundary {
+  struct Event {
     int64_t at_ms = kNoTime;
-    uint64_t left = 0;
-    uint64_t right = 0;
+    uint64_t range = 0;
+    uint64_t other_range = 0;
     admin::v1::HeatEventKind kind{};
     ShortKey key;
   };
-  struct Leadership {
-    int64_t at_ms = kNoTime;
-    uint64_t range = 0;
-  };
 
-  std::deque<Boundary> boundaries_;
-  std::deque<Leadership> leaderships_;
+  std::array<std::deque<Event>, 2> lists_;  // The second one has the leaderships.
 };
 
 }  // namespace rasputin::server::heat_map

@@ -71,7 +71,8 @@ StoredPart StoredPart::Of(KeyTable::Id key, const Span& load) {
   return part;
 }
 
-HeatHistory::HeatHistory(int64_t now_ms, int64_t offset_ms) {
+HeatHistory::HeatHistory(const client::Router* router, int64_t now_ms, int64_t offset_ms)
+    : router_(router) {
   for (size_t resolution = 0; resolution < tiers_.size(); ++resolution) {
     tiers_[resolution].known_since_ms = tiers_[resolution].due_ms = now_ms;
     Reopen(resolution, now_ms, offset_ms);
@@ -115,7 +116,7 @@ void HeatHistory::RollUp(size_t resolution) {
     }
   }
   std::stable_sort(spans.begin(), spans.end(), StartsBefore);
-  Append(resolution, tier.due_ms, Condense(spans));
+  Append(resolution, tier.due_ms, Condense(spans, *router_));
 }
 
 void HeatHistory::Append(size_t resolution, int64_t end_ms, const std::vector<Span>& parts) {

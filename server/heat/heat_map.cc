@@ -138,6 +138,7 @@ GetHeatMapResponse MergeHeat(
   GetHeatMapResponse map;
   AddColumns(answers, times, &map);
   heat_map::AddRows(rows, keys, times, &map);
+  NameRows(directory, &map);
   AddEvents(answers, keys, times.window(), rows, &map);
   return map;
 }

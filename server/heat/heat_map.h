@@ -1,8 +1,7 @@
 // Makes one heat map from the reports of all stores.
 //
-// The node that is asked calls SampleDirectory in its shard, MergeHeat outside of it, and
-// NameRanges in the shard again. README.md describes the whole. The two functions of this file are
-// pure.
+// The node that is asked calls SampleDirectory in its shard, and then MergeHeat outside of it.
+// README.md describes the whole. The two functions of this file are pure.
 
 #ifndef RASPUTIN_SERVER_HEAT_HEAT_MAP_H_
 #define RASPUTIN_SERVER_HEAT_HEAT_MAP_H_
@@ -14,7 +13,7 @@
 #include "absl/status/status.h"
 #include "rasputin/admin/v1/inspection.pb.h"
 #include "rasputin/heat/v1/heat.pb.h"
-#include "server/heat/range_names.h"
+#include "server/heat/directory_sample.h"
 
 namespace rasputin::server {
 
@@ -22,11 +21,11 @@ namespace rasputin::server {
 absl::Status CheckHeatRequest(const admin::v1::GetHeatMapRequest& request);
 
 // `by_store` has an entry for each store of the cluster, with nullopt if it has not answered. A
-// malformed report counts as no answer. Without `directory`, only collections with load have rows.
+// malformed report counts as no answer. `directory` is the result of SampleDirectory.
 admin::v1::GetHeatMapResponse MergeHeat(
     const admin::v1::GetHeatMapRequest& request, uint64_t asker_now_ms,
     const std::map<uint64_t, std::optional<heat::v1::HeatReport>>& by_store,
-    const DirectorySample& directory = {});
+    const DirectorySample& directory);
 
 }  // namespace rasputin::server
 

@@ -66,8 +66,8 @@ void HeatRecorder::State::OnRightHalf(const range::RangeDescriptor& right) {
   if (children.size() == kChildrenMax) children.pop_front();
   children.push_back(right.range_id());
   if (right.collection_id() != left_half->collection_id()) return;
-  events.AddBoundary(admin::v1::HEAT_EVENT_KIND_SPLIT, left_half->range_id(), right.range_id(),
-                     right.start_key());
+  events.Add(admin::v1::HEAT_EVENT_KIND_SPLIT, left_half->range_id(), right.range_id(),
+             right.start_key());
 }
 
 void HeatRecorder::State::OnMerge(const range::RangeDescriptor& before,
@@ -76,8 +76,8 @@ void HeatRecorder::State::OnMerge(const range::RangeDescriptor& before,
   if (right == nullptr) return;
   open.OnBoundsEnd(*right);
   if (!leads || right->collection_id() != merged.collection_id() || merged.dropped()) return;
-  events.AddBoundary(admin::v1::HEAT_EVENT_KIND_MERGE, merged.range_id(), right->range_id(),
-                     right->start_key());
+  events.Add(admin::v1::HEAT_EVENT_KIND_MERGE, merged.range_id(), right->range_id(),
+             right->start_key());
 }
 
 void HeatRecorder::State::NoteDepartures(int64_t now_ms) {
@@ -122,10 +122,13 @@ void HeatRecorder::OnLeader(RangeId range, StoreId leader) {
   const auto child = std::find(state.children.begin(), state.children.end(), range.value());
   if (child != state.children.end()) {
     state.children.erase(child);
-  } else if (leader.value() == state.self()) {
-    state.events.AddLeadership(range.value());
-    due_ = Instant::min();
+    return;
   }
+  if (leader.value() != state.self()) return;
+  const range::RangeDescriptor* descriptor = state.router->Find(range.value());
+  if (descriptor == nullptr || descriptor->dropped()) return;
+  state.events.Add(admin::v1::HEAT_EVENT_KIND_LEADER, range.value(), 0, descriptor->start_key());
+  due_ = Instant::min();
 }
 
 void HeatRecorder::RunDue(const ClockReading& now) {
@@ -138,7 +141,7 @@ void HeatRecorder::RunDue(const ClockReading& now) {
   state.open.Settle();
   state.events.Stamp(now_ms);
   if (!state.history.has_value()) {
-    state.history.emplace(now_ms, state.offset_ms);
+    state.history.emplace(state.router, now_ms, state.offset_ms);
     state.NoteDepartures(now_ms);
   } else if (now_ms >= state.history->due_ms()) {
     heat_map::SpareKeys spare;
@@ -179,8 +182,7 @@ heat::v1::HeatReport HeatRecorder::Report(const ClockReading& now,
                state.open.Parts(now, &spare));
     report.set_until_ms(for_asker(now_ms));
   }
-  state.events.Report({since_ms, offset_ms, request.collection_id(), state.self()}, *state.router,
-                      &report);
+  state.events.Report({since_ms, offset_ms, request.collection_id(), state.self()}, &report);
   for (const auto& [store_id, at_ms] : state.departures) {
     heat::v1::Departure* departure = report.add_departures();
     departure->set_store_id(store_id);

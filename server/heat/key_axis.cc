@@ -15,12 +15,6 @@ constexpr int kReportedColumnsMax = 4096;
 constexpr int kReportedPartsMax = 1024;
 constexpr uint64_t kReportedTimeMax = uint64_t{1} << 61;
 
-template <typename Value>
-void SortUnique(std::vector<Value>* values) {
-  std::sort(values->begin(), values->end());
-  values->erase(std::unique(values->begin(), values->end()), values->end());
-}
-
 bool IsWellFormed(const heat::v1::ReportedColumn& column,
                   const std::vector<absl::string_view>& keys) {
   if (column.start_ms() > kReportedTimeMax || column.duration_ms() == 0 ||
@@ -65,16 +59,17 @@ KeyAxis::KeyAxis(const std::vector<CheckedReport>& reports, const DirectorySampl
     std::vector<uint32_t>& places = places_.emplace_back();
     for (const absl::string_view key : report.keys) places.push_back(PlaceOf(key));
   }
-  EstimateRanges(reports, directory);
+  CountRanges(directory);
 }
 
 void KeyAxis::CollectKeys(const std::vector<CheckedReport>& reports,
                           const DirectorySample& directory) {
-  for (const RangeRun& run : directory) {
-    keys_.emplace_back(run.start_key);
-    in_directory_.push_back(client::CollectionOf(run.start_key));
+  for (const SampledRange& range : directory) {
+    keys_.emplace_back(range.start_key);
+    in_directory_.push_back(client::CollectionOf(range.start_key));
   }
-  SortUnique(&in_directory_);
+  const auto of_directory = static_cast<ptrdiff_t>(keys_.size());
+  in_directory_.erase(std::unique(in_directory_.begin(), in_directory_.end()), in_directory_.end());
   collections_ = in_directory_;
   for (const CheckedReport& report : reports) {
     keys_.insert(keys_.end(), report.keys.begin(), report.keys.end());
@@ -90,47 +85,29 @@ void KeyAxis::CollectKeys(const std::vector<CheckedReport>& reports,
       if (begins_load[i]) collections_.push_back(client::CollectionOf(report.keys[i]));
     }
   }
-  SortUnique(&collections_);
+  std::sort(collections_.begin(), collections_.end());
+  collections_.erase(std::unique(collections_.begin(), collections_.end()), collections_.end());
   for (const uint64_t id : collections_) {
     keys_.emplace_back(spare_.emplace_front(client::KeyPrefix(id)));
     keys_.emplace_back(spare_.emplace_front(EndOfCollection(id)));
   }
-  SortUnique(&keys_);
+  std::sort(keys_.begin() + of_directory, keys_.end());
+  std::inplace_merge(keys_.begin(), keys_.begin() + of_directory, keys_.end());
+  keys_.erase(std::unique(keys_.begin(), keys_.end()), keys_.end());
 }
 
-// A slice that some store has seen as one range counts as one. The other ranges of a run of the
-// directory are spread evenly over its other slices.
-void KeyAxis::EstimateRanges(const std::vector<CheckedReport>& reports,
-                             const DirectorySample& directory) {
-  std::vector<bool> single(slices());
-  for (size_t r = 0; r < reports.size(); ++r) {
-    for (const heat::v1::ReportedColumn& column : reports[r].message->columns()) {
-      for (int i = 0; i + 1 < column.parts_size(); ++i) {
-        const ReportedPart part = ReportedPart::Decode(column.parts(i));
-        const uint32_t begin = places_[r][part.key];
-        const uint32_t end = places_[r][ReportedPart::Decode(column.parts(i + 1)).key];
-        if (part.single && part.count > 0 && end == begin + 1) single[begin] = true;
-      }
-    }
-  }
-  std::vector<double> ranges(slices());
-  for (size_t slice = 0; slice < slices(); ++slice) {
-    ranges[slice] = std::binary_search(collections_.begin(), collections_.end(),
-                                       client::CollectionOf(keys_[slice]));
-  }
-  for (size_t i = 0; i < directory.size(); ++i) {
-    const uint32_t begin = PlaceOf(directory[i].start_key);
-    uint32_t end = PlaceOf(EndOfCollection(client::CollectionOf(directory[i].start_key)));
-    if (i + 1 < directory.size()) end = std::min(end, PlaceOf(directory[i + 1].start_key));
-    if (end <= begin || directory[i].ranges <= end - begin) continue;
-    const auto singles =
-        static_cast<double>(std::count(single.begin() + begin, single.begin() + end, true));
-    for (uint32_t slice = begin; slice < end; ++slice) {
-      if (!single[slice]) ranges[slice] = (directory[i].ranges - singles) / (end - begin - singles);
-    }
-  }
+void KeyAxis::CountRanges(const DirectorySample& directory) {
   ranges_below_.assign(1, 0);
-  for (const double count : ranges) ranges_below_.push_back(ranges_below_.back() + count);
+  auto range = directory.begin();
+  for (size_t slice = 0; slice < slices(); ++slice) {
+    double ranges = 0;
+    for (; range != directory.end() && range->start_key == keys_[slice]; ++range) ++ranges;
+    if (ranges == 0 && std::binary_search(collections_.begin(), collections_.end(),
+                                          client::CollectionOf(keys_[slice]))) {
+      ranges = 1;
+    }
+    ranges_below_.push_back(ranges_below_.back() + ranges);
+  }
 }
 
 uint32_t KeyAxis::PlaceOf(absl::string_view key) const {

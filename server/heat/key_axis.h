@@ -13,7 +13,7 @@
 
 #include "absl/strings/string_view.h"
 #include "rasputin/heat/v1/heat.pb.h"
-#include "server/heat/range_names.h"
+#include "server/heat/directory_sample.h"
 #include "server/heat/spans.h"
 
 namespace rasputin::server::heat_map {
@@ -58,7 +58,7 @@ class KeyAxis {
 
  private:
   void CollectKeys(const std::vector<CheckedReport>& reports, const DirectorySample& directory);
-  void EstimateRanges(const std::vector<CheckedReport>& reports, const DirectorySample& directory);
+  void CountRanges(const DirectorySample& directory);
   uint32_t PlaceOf(absl::string_view key) const;
 
   SpareKeys spare_;

@@ -83,7 +83,7 @@ std::vector<Span> OpenColumn::Parts(const ClockReading& now, SpareKeys* spare) c
   for (const Former& former : settled_) add(former.start.view(), former.end.view(), former.counts);
   std::stable_sort(spans.begin() + sorted, spans.end(), StartsBefore);
   std::inplace_merge(spans.begin(), spans.begin() + sorted, spans.end(), StartsBefore);
-  return Condense(spans);
+  return Condense(spans, *router_);
 }
 
 void OpenColumn::Clear() {

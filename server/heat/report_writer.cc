@@ -64,7 +64,7 @@ void ReportWriter::AddColumn(int64_t start_ms, int64_t end_ms, const std::vector
       column->set_duration_ms(static_cast<uint32_t>(end_ms - start_ms));
       column->mutable_parts()->Reserve(static_cast<int>(last - part) + 1);
     }
-    column->add_parts(ReportedPart{index_of(*part), load.ranges < 1.5, count}.Encode());
+    column->add_parts(ReportedPart{index_of(*part), count}.Encode());
   }
 }
 

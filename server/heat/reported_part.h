@@ -14,15 +14,14 @@ namespace rasputin::server::heat_map {
 
 struct ReportedPart {
   static constexpr uint32_t kKeysMax = 1 << 14;
-  using Count = SmallCount<6, 11>;
+  using Count = SmallCount<6, 12>;
 
   static ReportedPart Decode(uint32_t bits) {
-    return {bits % kKeysMax, (bits & kKeysMax) != 0, Count::Decode(bits >> 15)};
+    return {bits % kKeysMax, Count::Decode(bits / kKeysMax)};
   }
-  uint32_t Encode() const { return key | (single ? kKeysMax : 0) | Count::Encode(count) << 15; }
+  uint32_t Encode() const { return Count::Encode(count) * kKeysMax + key; }
 
   uint32_t key = 0;
-  bool single = false;
   double count = 0;
 };
 

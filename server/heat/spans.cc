@@ -16,43 +16,65 @@ namespace {
 // The borders of collections take at most so many of a column's cuts.
 constexpr size_t kBordersMax = 96;
 
+// Says how many ranges lie between two keys. It reads the directory at most once, and only if
+// asked.
+class RangeCounter {
+ public:
+  explicit RangeCounter(const client::Router* router) : router_(router) {}
+
+  // Returns at least 1.
+  double Between(absl::string_view start, absl::string_view end) {
+    if (starts_.empty()) {
+      starts_.reserve(router_->RangeCount());
+      router_->VisitRanges([this](const type::v1::RangeDescriptor& range) {
+        starts_.push_back(Shorten(range.start_key()));
+      });
+    }
+    const auto first = std::lower_bound(starts_.begin(), starts_.end(), start);
+    return std::max(1.0, static_cast<double>(std::lower_bound(first, starts_.end(), end) - first));
+  }
+
+ private:
+  const client::Router* const router_;
+  std::vector<absl::string_view> starts_;
+};
+
 // Cuts overlapping spans at each other's bounds, and appends the results.
-void AppendOverlay(const Span* begin, const Span* end, std::vector<Span>* out) {
+void AppendOverlay(const Span* begin, const Span* end, RangeCounter* counter,
+                   std::vector<Span>* out) {
   std::vector<absl::string_view> keys;
+  bool shared = false;
   for (const Span* span = begin; span != end; ++span) {
     keys.insert(keys.end(), {span->start, span->end});
+    shared |= span->ranges > 1;
   }
   std::sort(keys.begin(), keys.end());
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
   const size_t base = out->size();
+  std::vector<double> ranges_below = {0};
   for (size_t i = 0; i + 1 < keys.size(); ++i) {
-    out->push_back({keys[i], keys[i + 1], {}, std::numeric_limits<double>::max()});
+    out->push_back({keys[i], keys[i + 1]});
+    ranges_below.push_back(ranges_below[i] + (shared ? counter->Between(keys[i], keys[i + 1]) : 1));
   }
-  const auto cut_at = [&](absl::string_view key) {
-    return out->data() + base + (std::lower_bound(keys.begin(), keys.end(), key) - keys.begin());
+  const auto place_of = [&keys](absl::string_view key) {
+    return static_cast<size_t>(std::lower_bound(keys.begin(), keys.end(), key) - keys.begin());
   };
-  // The finest span over a cut knows best how many ranges that has.
   for (const Span* span = begin; span != end; ++span) {
-    Span* const first = cut_at(span->start);
-    Span* const beyond = cut_at(span->end);
-    const double each = std::max(1.0, span->ranges / static_cast<double>(beyond - first));
-    for (Span* cut = first; cut != beyond; ++cut) cut->ranges = std::min(cut->ranges, each);
-  }
-  for (const Span* span = begin; span != end; ++span) {
-    Span* const first = cut_at(span->start);
-    Span* const beyond = cut_at(span->end);
-    double ranges = 0;
-    for (const Span* cut = first; cut != beyond; ++cut) ranges += cut->ranges;
-    for (Span* cut = first; cut != beyond; ++cut) {
-      for (size_t m = 0; m < cut->counts.size(); ++m) {
-        cut->counts[m] += span->counts[m] * cut->ranges / ranges;
-      }
+    const size_t first = place_of(span->start);
+    const size_t beyond = place_of(span->end);
+    for (size_t i = first; i < beyond; ++i) {
+      const double share =
+          (ranges_below[i + 1] - ranges_below[i]) / (ranges_below[beyond] - ranges_below[first]);
+      Span& cut = (*out)[base + i];
+      for (size_t m = 0; m < cut.counts.size(); ++m) cut.counts[m] += span->counts[m] * share;
+      cut.ranges = std::max({cut.ranges, 1.0, span->ranges * share});
     }
   }
 }
 
 // Returns spans without overlaps, with a span without load in each gap.
-std::vector<Span> Flatten(const std::vector<Span>& spans) {
+std::vector<Span> Flatten(const std::vector<Span>& spans, const client::Router& router) {
+  RangeCounter counter(&router);
   std::vector<Span> flat;
   flat.reserve(2 * spans.size());
   for (size_t first = 0, beyond = 0; first < spans.size(); first = beyond) {
@@ -66,7 +88,7 @@ std::vector<Span> Flatten(const std::vector<Span>& spans) {
     if (beyond == first + 1) {
       flat.push_back(spans[first]);
     } else {
-      AppendOverlay(spans.data() + first, spans.data() + beyond, &flat);
+      AppendOverlay(spans.data() + first, spans.data() + beyond, &counter, &flat);
     }
   }
   return flat;
@@ -148,9 +170,9 @@ Span SpanOfRange(absl::string_view start, absl::string_view end, SpareKeys* spar
   return span;
 }
 
-std::vector<Span> Condense(const std::vector<Span>& spans) {
+std::vector<Span> Condense(const std::vector<Span>& spans, const client::Router& router) {
   if (spans.empty()) return {};
-  const std::vector<Span> flat = Flatten(spans);
+  const std::vector<Span> flat = Flatten(spans, router);
   std::vector<Piece> pieces = PiecesOfSpans(flat);
   MarkBorders(flat, &pieces);
   std::vector<size_t> cuts = ChooseCuts(pieces, kPartsMax - 1);

@@ -11,8 +11,8 @@
 #include "server/calls/call_status.h"
 #include "server/calls/strict_request.h"
 #include "server/clock/clock.h"
+#include "server/heat/directory_sample.h"
 #include "server/heat/heat_map.h"
-#include "server/heat/range_names.h"
 #include "server/inspection/overview.h"
 #include "server/intake/call_result.h"
 
@@ -92,10 +92,7 @@ CallResult Inspector::MapHeat(const absl::Cord& request) {
   reporter_->ReadShard([&](const ClockReading&, Shard* shard) {
     directory = SampleDirectory(shard->front()->router(), wanted);
   });
-  admin::v1::GetHeatMapResponse map = MergeHeat(wanted, survey.now_ms, reports, directory);
-  reporter_->ReadShard(
-      [&map](const ClockReading&, Shard* shard) { NameRanges(shard->front()->router(), &map); });
-  return ToResult(map);
+  return ToResult(MergeHeat(wanted, survey.now_ms, reports, directory));
 }
 
 InboundCallMethod Inspector::PeerMethod() {
