@@ -19,7 +19,7 @@ self="$(realpath "${BASH_SOURCE[0]}")"
 here="$PWD"
 cd "$(dirname "$self")"
 
-groups=(test deploy lint stubs go clients)
+groups=(test watch deploy lint stubs go clients)
 options=()
 long=false
 long_options=()
@@ -54,6 +54,7 @@ fail_early() {
 third_party/install.sh "${groups[@]}" || fail_early "the packages could not be installed"
 # Without one of these, the test that needs it fails by itself and says so; the others still run.
 buf="$(third_party/buf.sh)" || buf=""
+axe="$(third_party/axe.sh)" || axe=""
 kubernetes_types="$(third_party/kubernetes_types.sh)" || kubernetes_types=""
 stub_tools="$(tests/stubs/fetch.sh)" || stub_tools=""
 
@@ -71,7 +72,7 @@ run() {  # NAME BAZEL_ARGUMENT...
   shift
   third_party/bazel.sh test --keep_going --test_env=RASPUTIN_BUF="$buf" \
     --test_env=RASPUTIN_KUBERNETES_TYPES="$kubernetes_types" \
-    --test_env=RASPUTIN_STUB_TOOLS="$stub_tools" \
+    --test_env=RASPUTIN_STUB_TOOLS="$stub_tools" --test_env=RASPUTIN_AXE="$axe" \
     --build_event_json_file="$events/$name.json" "${options[@]}" "$@" || status=$?
   # 4: everything built, but there was no test to run.
   [[ $status -eq 4 ]] && status=0

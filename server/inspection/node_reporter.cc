@@ -69,15 +69,13 @@ std::vector<SurveyedRange> ListSurveyedRanges(const client::Router& router, uint
     if (!collection.dropping()) wanted[collection.id()] = own != 0 ? own : unset;
   }
   router.VisitRanges([&](const type::v1::RangeDescriptor& descriptor) {
-    SurveyedRange& range = ranges.emplace_back();
-    range.id = descriptor.range_id();
+    SurveyedRange& surveyed = ranges.emplace_back();
+    surveyed.id = descriptor.range_id();
     for (const type::v1::ReplicaDescriptor& replica : descriptor.replicas()) {
-      const bool votes = replica.role() == type::v1::REPLICA_ROLE_VOTER ||
-                         replica.role() == type::v1::REPLICA_ROLE_INCOMING;
-      if (votes) range.voters.push_back(replica.store_id());
+      if (range::IsVoter(replica)) surveyed.voters.push_back(replica.store_id());
     }
     const auto known = wanted.find(descriptor.collection_id());
-    range.voters_wanted = known != wanted.end() ? known->second : range.voters.size();
+    surveyed.voters_wanted = known != wanted.end() ? known->second : surveyed.voters.size();
   });
   return ranges;
 }

@@ -27,6 +27,7 @@
 #include "server/health/security_report.h"
 #include "server/health/status_page.h"
 #include "server/http/http_server.h"
+#include "server/metrics/process_metrics.h"
 #include "server/peer/peer_listener.h"
 #include "server/ports/ports.h"
 #include "server/routing/front_options.h"
@@ -42,12 +43,14 @@ using storage::v1::StoreManifest;
 void LogSeedAdvice(const NodeInfo& node, bool single_node) {
   if (std::find(node.seeds.begin(), node.seeds.end(), node.peer_address) == node.seeds.end()) {
     LOG(INFO)
-        << "this node, " << node.peer_address
+        << "This node, " << node.peer_address
         << ", is not in --seed-peers: it joins the cluster of these nodes; to be a first node, "
-           "--advertise-host:--peer-port must be written there exactly like this";
+           "--advertise-host:--peer-port must be written there exactly like this. "
+           "event=seed-advice";
   }
   if (node.given_seeds.empty() && !single_node) {
-    LOG(INFO) << "no --seed-peers: `cluster init` here makes a cluster of this node alone";
+    LOG(INFO) << "There is no --seed-peers, so `cluster init` here makes a cluster of this node "
+                 "alone. event=seed-advice";
   }
 }
 
@@ -93,6 +96,7 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
       reporter_(&flags_, absl::StrCat(api::Version(), " (", api::Commit(), ")"), info_.Descriptor(),
                 &runtime_, ReporterPorts()),
       inspector_(&reporter_, tls_.caller(), &registry_) {
+  AddProcessMetrics(api::Version(), api::Commit(), &registry_);
   dispatch_.SetLimits(flags.calls_max, flags.call_bytes_max);
   dispatch_.SetRights(&rights_);
   dispatch_.SetStartSlow([this](uint64_t number, const auto& path, const auto& request) {
@@ -134,8 +138,9 @@ absl::Status Node::Start() {
   if (!status.ok()) return status;
   if (store_.is_open()) identity_check_.WatchLateSeeds(*store_.manifest());
   tls_.Start();
-  LOG(INFO) << "node " << info_.peer_address << " serves clients at " << info_.client_address
-            << (store_.is_open() ? "" : "; it waits to be initialised or to join");
+  LOG(INFO) << "Node " << info_.peer_address << " serves clients at " << info_.client_address
+            << (store_.is_open() ? "" : "; it waits to be initialised or to join")
+            << ". event=node-started";
   return absl::OkStatus();
 }
 
@@ -213,8 +218,8 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
 
 void Node::OnStoreOpened(const StoreManifest& manifest) {
   runtime_.executor()->Wake();
-  LOG(INFO) << "store " << manifest.store_id() << " of cluster " << manifest.cluster_id()
-            << " is open";
+  LOG(INFO) << "Store " << manifest.store_id() << " of cluster " << manifest.cluster_id()
+            << " is open. event=store-opened";
   membership_.Start();
   departure_.Start(manifest.store_id());
   scrubber_.Start();
@@ -222,7 +227,7 @@ void Node::OnStoreOpened(const StoreManifest& manifest) {
 }
 
 void Node::Stop() {
-  LOG(INFO) << "stopping";
+  VLOG(1) << "The node hands its leaderships over. event=node-stopping";
   slow_work_.BeginShutdown();
   runtime_.HandOverLeaderships(std::chrono::milliseconds(flags_.shutdown_timeout_ms),
                                [this] { dispatch_.SetServing(false); });
@@ -232,7 +237,7 @@ void Node::Stop() {
   audit_.Stop();
   scrubber_.Stop();
   runtime_.CloseEngine();
-  LOG(INFO) << "stopped";
+  LOG(INFO) << "The node has stopped. event=node-stopped";
 }
 
 LocalStore::Ports Node::StorePorts() {
@@ -298,7 +303,7 @@ Departure::Ports Node::DeparturePorts() {
   ports.call = [this](Method method, const auto& request, consensus::Duration timeout) {
     return runtime_.access()->Call(method, request, timeout);
   };
-  ports.is_ready = [this] { return readiness_.Page().code == 200; };
+  ports.is_ready = [this] { return readiness_.NotReadyText().empty(); };
   ports.is_retired = [this] { return !membership_.RetiredText().empty(); };
   ports.end_process = fatal_;
   return ports;
@@ -397,6 +402,10 @@ Listeners::Handlers Node::PortHandlers() {
   handlers.pages["/metrics"] = [this] {
     inspector_.RefreshProblems();
     return metrics_page_.Render();
+  };
+  handlers.pages["/metrics/all"] = [this] {
+    inspector_.RefreshProblems();
+    return metrics_page_.RenderAll();
   };
   handlers.other_pages = [this](const auto& request, const auto& reply) {
     console_.Handle(request, reply);
