@@ -182,7 +182,7 @@ class Cluster(nodes.Nodes):
     def metric(self, node, name):
         """Returns the sum over all labels."""
         values = re.findall(rf"^rasputin_{name}(?:{{.*}})? (\S+)$",
-                            self.http(node, "metrics")[1].decode(), re.MULTILINE)
+                            self.http(node, "metrics/all")[1].decode(), re.MULTILINE)
         assert values, "there is no metric " + name
         return sum(map(float, values))
 

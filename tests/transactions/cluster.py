@@ -65,7 +65,7 @@ class Cluster(nodes.Nodes):
 
     def metric(self, node, name):
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(self.page(node, "metrics"), timeout=PATIENCE_SECONDS) as page:
+        with opener.open(self.page(node, "metrics/all"), timeout=PATIENCE_SECONDS) as page:
             lines = [line.rsplit(" ", 1) for line in page.read().decode().splitlines()]
         return float(dict(lines)[name])
 
