@@ -1,1 +1,0 @@
-// EventRecorder has moved to server/logging. This file goes away with its target.
