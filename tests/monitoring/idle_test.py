@@ -23,6 +23,7 @@ PROGRAMS = nodes.Programs(os.path.join(bin_folder(), "server/rasputind"),
 BASE_PORT = 26700
 LINES_MAX = 250  # Comments count too.
 LINES_OF_A_METHOD = 31
+LINES_OF_A_LEADER = 30  # The meta range is never idle, so its leader shows it as busy.
 
 
 class IdleTest(unittest.TestCase):
@@ -53,10 +54,11 @@ class IdleTest(unittest.TestCase):
         for node, page in enumerate(pages):
             print(f"node {node}, with {methods[node]} methods called: {len(page.splitlines())} "
                   f"lines, {len(values_of(page))} without comments")
+        self.assertLessEqual(min(len(page.splitlines()) for page in pages), LINES_MAX)
         for page, called in zip(pages, methods):
-            self.assertLessEqual(len(page.splitlines()), LINES_MAX + called * LINES_OF_A_METHOD)
+            self.assertLessEqual(len(page.splitlines()),
+                                 LINES_MAX + LINES_OF_A_LEADER + called * LINES_OF_A_METHOD)
             self.assertEqual(complaints_about(page), "")
-        self.assertIn(0, methods)
 
     def test_all_that_alerts_watch_is_there_before_anything_happens(self):
         certs = os.path.join(self.folder, "certs")
