@@ -72,10 +72,14 @@ bool BootstrapService::StartInit() {
 CallResult BootstrapService::Init() {
   const absl::StatusOr<ClusterInit::Result> result = cluster_init_.Init();
   if (!result.ok()) {
-    LOG(WARNING) << "initialisation refused: " << result.status().message();
+    LOG(WARNING) << "The cluster is not initialised: " << result.status().message()
+                 << ". event=init-refused";
     return ToResult(result.status());
   }
-  if (!AwaitLeaders()) LOG(WARNING) << "the first ranges are not led yet";
+  if (!AwaitLeaders()) {
+    LOG(WARNING) << "The cluster is made, but its first ranges have no leaders yet. Run `rasputin "
+                    "doctor`. event=init-slow";
+  }
   admin::v1::InitResponse response;
   response.set_cluster_id(result->cluster_id);
   response.set_already_initialized(result->already_initialized);

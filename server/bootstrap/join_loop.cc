@@ -65,7 +65,8 @@ void JoinLoop::Attempt() {
   } else {
     const ClusterJoin::Result result = join_.Try();
     if (store_->is_open()) {
-      LOG(INFO) << "this node belongs to cluster " << store_->manifest()->cluster_id() << " now";
+      LOG(INFO) << "This node belongs to cluster " << store_->manifest()->cluster_id()
+                << " now. event=cluster-joined";
     } else if (!store_->manifest().has_value()) {
       ReportWaiting(result.text, result.transient);
     }
@@ -79,7 +80,8 @@ void JoinLoop::ReportWaiting(const std::string& why, bool soon) {
   ports_.set_awaited(text, soon);
   // The report before the first attempt is not logged, because the start logs its own advice.
   const bool tried = !node_.given_seeds.empty() && (!soon || !why.empty());
-  if (tried && text != logged_text_) LOG(WARNING) << text;
+  if (tried && text != logged_text_)
+    LOG(WARNING) << "Clients must wait: " << text << ". event=cluster-awaited";
   if (tried) logged_text_ = text;
   const std::lock_guard<std::mutex> lock(text_mutex_);
   waiting_text_ = text;

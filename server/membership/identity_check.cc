@@ -55,7 +55,7 @@ absl::Status IdentityCheck::Check(const StoreManifest& manifest,
                                          node_.seeds,
                                          {book.stores().begin(), book.stores().end()},
                                          first_probes_});
-    if (!outdated.empty()) LOG(WARNING) << outdated;
+    if (!outdated.empty()) LOG(WARNING) << "The flag " << outdated << ". event=seeds-outdated";
   }
   if (!moved_ || old_address.empty()) return absl::OkStatus();
   return CheckRunsNowhereElse(manifest, old_address);
@@ -85,8 +85,9 @@ absl::Status IdentityCheck::CheckClaims(const StoreManifest& manifest, const Pro
   }
   if (claims > silent) return absl::FailedPreconditionError(claim);
   // One node with a wrong disk must not keep all others of its cluster from starting.
-  LOG_IF(WARNING, claims > 0) << claim << ", unless that seed has the wrong one; " << silent
-                              << " seeds have not said anything yet";
+  LOG_IF(WARNING, claims > 0) << "The directory may be the wrong one: " << claim
+                              << ", unless that seed has the wrong one; " << silent
+                              << " seeds have not said anything yet. event=identity-doubted";
   return absl::OkStatus();
 }
 
@@ -136,8 +137,8 @@ absl::Status IdentityCheck::CheckRunsNowhereElse(const StoreManifest& manifest,
         " of cluster ", manifest.cluster_id(), ", which runs at ", old_address,
         ": a directory must not be used by two nodes; stop the other, or use another one"));
   }
-  LOG(WARNING) << "store " << manifest.store_id() << " was at " << old_address << " and is at "
-               << node_.peer_address << " now; the others will be told";
+  LOG(WARNING) << "Store " << manifest.store_id() << " was at " << old_address << " and is at "
+               << node_.peer_address << " now. The others will be told. event=store-moved";
   return absl::OkStatus();
 }
 

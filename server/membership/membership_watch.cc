@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "rasputin/admin/v1/admin.pb.h"
+#include "server/membership/departure_marks.h"
 
 namespace rasputin::server {
 namespace {
@@ -57,9 +58,12 @@ std::string MembershipWatch::RetiredText() const {
 }
 
 void MembershipWatch::SetRetired(bool retired) {
+  // A pod that is scaled away stops in a moment, and its clients then connect to another one. A
+  // refusal would be final for those that have only the name of the service as their endpoint.
+  if (retired && DepartureMarks(node_.storage_dir).IsLeaving()) return;
   if (retired_.exchange(retired) == retired) return;
   const std::string text = RetiredText();
-  if (retired) LOG(ERROR) << text;
+  if (retired) LOG(ERROR) << "This node no longer serves: " << text << ". event=store-retired";
   ports_.retired_changed(text);
 }
 
@@ -118,11 +122,11 @@ void MembershipWatch::LogIsolation(const storage::v1::StoreBook& book) {
   isolation_logged_ = true;
   std::vector<std::string> addresses;
   for (const auto& store : book.stores()) addresses.push_back(store.peer_address());
-  LOG(WARNING) << "no other store of this cluster answers, neither at the addresses of the list ("
+  LOG(WARNING) << "No other store of this cluster answers, neither at the addresses of the list ("
                << absl::StrJoin(addresses, ",") << ") nor at --seed-peers ("
                << absl::StrJoin(node_.given_seeds, ",")
-               << "): start their nodes; if all have moved, give each node the new addresses as "
-                  "--seed-peers";
+               << "). Start their nodes. If all have moved, give each node the new addresses as "
+                  "--seed-peers. event=store-isolated";
 }
 
 }  // namespace rasputin::server

@@ -3,6 +3,7 @@
 #include "server/membership/membership_watch.h"
 
 #include <cstdint>
+#include <fstream>
 #include <map>
 #include <string>
 #include <vector>
@@ -30,6 +31,11 @@ class MembershipWatchTest : public ::testing::Test, protected TempStore {
     EXPECT_TRUE(store->Adopt(TestManifest()).ok());
     watch_.Start();
   }
+  NodeInfo Node() const {
+    NodeInfo node = TestNode({"seed:1"});
+    node.storage_dir = path;
+    return node;
+  }
   MembershipWatch::Ports Ports() {
     MembershipWatch::Ports ports;
     ports.call_peer = peers_.Caller();
@@ -49,12 +55,19 @@ class MembershipWatchTest : public ::testing::Test, protected TempStore {
   ManualScheduler scheduler_;
   std::map<uint64_t, std::string> found_;
   std::vector<std::string> changes_;
-  MembershipWatch watch_{TestNode({"seed:1"}), store.get(), &scheduler_, Ports()};
+  MembershipWatch watch_{Node(), store.get(), &scheduler_, Ports()};
 };
 
 TEST_F(MembershipWatchTest, ReportsEachChangeOnce) {
   for (const uint64_t id : {1, 2, 2, 1}) ReadListWithOnly(id);
   EXPECT_THAT(changes_, ElementsAre(HasSubstr("taken off the list"), ""));
+}
+
+TEST_F(MembershipWatchTest, APodThatIsAboutToStopRefusesNobody) {
+  ASSERT_TRUE(std::ofstream(path + "/LEAVING").good());
+  ReadListWithOnly(2);
+  EXPECT_EQ(watch_.RetiredText(), "");
+  EXPECT_TRUE(changes_.empty());
 }
 
 TEST_F(MembershipWatchTest, AsksOthersOnlyWhenItsListIsStale) {
@@ -81,7 +94,7 @@ TEST_F(MembershipWatchTest, IgnoresOtherClustersAndLogsItsIsolationOnce) {
   peers_.list.add_stores()->set_store_id(2);
   scheduler_.Advance(9000);
   EXPECT_EQ(watch_.RetiredText(), "");
-  EXPECT_THAT(log.lines, ElementsAre(HasSubstr("no other store")));
+  EXPECT_THAT(log.lines, ElementsAre(HasSubstr("No other store")));
 }
 
 TEST_F(MembershipWatchTest, EndsAtShutdown) {

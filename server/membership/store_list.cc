@@ -77,7 +77,7 @@ void StoreList::Update(const std::vector<type::v1::StoreDescriptor>& stores) {
       ++it;
       continue;
     }
-    LOG(INFO) << "store " << it->first << " was taken off the list of stores";
+    LOG(INFO) << "Store " << it->first << " was taken off the list of stores. event=store-removed";
     ports_.disconnect(it->first);
     it = entries_.erase(it);
   }
@@ -94,7 +94,9 @@ void StoreList::Save(const std::vector<type::v1::StoreDescriptor>& stores,
   // A failed write is not repeated until the list changes, because the cluster still has the list.
   const bool queued = scheduler_->Add([this, encoded] {
     const absl::Status status = store_->storage_dir()->WriteStores(encoded);
-    if (!status.ok()) LOG(WARNING) << "the list of stores is not saved: " << status.message();
+    if (!status.ok())
+      LOG(WARNING) << "The list of stores is not saved: " << status.message()
+                   << ". Check the disk. event=store-list-not-saved";
   });
   if (queued) saved_book_ = std::move(encoded);
 }
@@ -118,7 +120,7 @@ bool StoreList::IsForgotten(StoreId store) const {
 }
 
 void StoreList::Connect(StoreId store, const std::string& address) {
-  LOG(INFO) << "store " << store << " is at " << address;
+  LOG(INFO) << "Store " << store << " is at " << address << ". event=store-found";
   entries_[store].used = address;
   ports_.connect(store, address);
 }

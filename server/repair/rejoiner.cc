@@ -48,8 +48,8 @@ absl::Status Rejoiner::Start(const std::string& damage,
                           absl::StrCat("--storage-dir ", node_.storage_dir, " is damaged: ", damage,
                                        "; and it cannot be marked: ", marked.message()));
     }
-    LOG(ERROR) << "store " << (store_id_ == 0 ? std::string("(unknown)") : absl::StrCat(store_id_))
-               << " is damaged and is not opened again: " << damage;
+    LOG(ERROR) << "Store " << (store_id_ == 0 ? std::string("(unknown)") : absl::StrCat(store_id_))
+               << " is damaged and is not opened again: " << damage << ". event=store-damaged";
   }
   const std::string obstacle = Obstacle();
   Report(obstacle.empty() ? "asking the cluster" : obstacle);
@@ -106,8 +106,10 @@ absl::StatusOr<Replacement> Rejoiner::RecordReplacement() const {
   const Quarantine& quarantine = store_->quarantine();
   absl::StatusOr<std::optional<Replacement>> written = quarantine.ReadReplacement();
   if (!written.ok()) {
-    LOG(ERROR) << written.status().message() << ": which stores were to be replaced is not known; "
-               << "`rasputin store ls` shows those that are dead, `rasputin store replace` does it";
+    LOG(ERROR) << "Which stores were to be replaced is not known: " << written.status().message()
+               << ". "
+               << "`rasputin store ls` shows those that are dead, and `rasputin store replace` "
+                  "replaces them. event=replacement-unknown";
     written = std::optional<Replacement>();
   }
   Replacement replacement = written->value_or(Replacement());
@@ -162,7 +164,7 @@ void Rejoiner::Report(const std::string& state) {
     if (damage_text_ == text) return;
     damage_text_ = text;
   }
-  LOG(WARNING) << text;
+  LOG(WARNING) << "Clients must wait: " << text << ". event=rejoin-waits";
   // The lock is released first, because this enters the shard, where damage_text() is called.
   ports_.set_lost(text);
 }

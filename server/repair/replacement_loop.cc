@@ -31,19 +31,23 @@ void ReplacementLoop::AddMetrics(MetricsRegistry* registry) const {
 
 void ReplacementLoop::LogQuarantinedFolders() const {
   for (const std::string& folder : quarantine_->Kept()) {
-    LOG(WARNING) << folder << " holds a damaged store that was set aside, "
+    LOG(WARNING) << "The folder " << folder << " holds a damaged store that was set aside, "
                  << Quarantine::BytesOf(folder) << " bytes; nothing needs it any more once its "
-                 << "replicas are replaced: remove it with rm -r";
+                 << "replicas are replaced: remove it with rm -r. event=damaged-store-kept";
   }
 }
 
 void ReplacementLoop::Start(uint64_t own_store) {
   const absl::StatusOr<std::optional<Replacement>> replacement = quarantine_->ReadReplacement();
-  if (!replacement.ok()) LOG(ERROR) << replacement.status().message();
+  if (!replacement.ok()) {
+    LOG(ERROR) << "Which stores were to be replaced is not known: "
+               << replacement.status().message() << ". event=replacement-unknown";
+  }
   if (!replacement.ok() || !replacement->has_value()) return;
   if ((*replacement)->Has(0)) {
-    LOG(ERROR) << "the id of a damaged store could not be found out: `rasputin store ls` shows it "
-                  "as dead, `rasputin store replace` and `store forget` replace it";
+    LOG(ERROR) << "The id of a damaged store could not be found out: `rasputin store ls` shows it "
+                  "as dead, `rasputin store replace` and `store forget` replace it. "
+                  "event=replacement-unknown";
   }
   replacer_ = std::make_unique<StoreReplacer>(
       own_store, (*replacement)->stores,
@@ -58,19 +62,23 @@ void ReplacementLoop::Step() {
   const StoreReplacer::Step step = replacer_->Run();
   ranges_replaced_ = replacer_->ranges_replaced();
   if (step.progress == StoreReplacer::Progress::kRetry) {
-    if (step.text != last_step_text_) LOG(WARNING) << "replacing goes on soon: " << step.text;
+    if (step.text != last_step_text_) {
+      LOG(WARNING) << "The replacement of the damaged store goes on soon: " << step.text
+                   << ". event=replacement-waits";
+    }
   } else if (!step.text.empty()) {
-    LOG(INFO) << step.text;
+    LOG(INFO) << "The replacement goes on: " << step.text << ". event=replacement-step";
   }
   last_step_text_ = step.text;
   if (step.progress == StoreReplacer::Progress::kDone) {
     const absl::Status removed = quarantine_->RemoveReplacement();
     if (removed.ok()) {
-      LOG(INFO) << "the damaged store is replaced: " << ranges_replaced_
-                << " ranges by this process";
+      LOG(INFO) << "The damaged store is replaced: " << ranges_replaced_
+                << " ranges by this process. event=store-replaced";
       return LogQuarantinedFolders();
     }
-    LOG(WARNING) << removed.message();
+    LOG(WARNING) << "The replacement is done, but cannot be recorded: " << removed.message()
+                 << ". event=replacement-waits";
   }
   const bool wait = step.progress != StoreReplacer::Progress::kMore;
   scheduler_->AddAfter(wait ? kRetryPeriod : std::chrono::milliseconds(0), [this] { Step(); });

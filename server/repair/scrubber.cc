@@ -43,7 +43,8 @@ void Scrubber::Step() {
     const absl::StatusOr<uint64_t> read =
         at_values_ ? ports_.verify_next_values(&last_) : ports_.verify_next_table(&last_);
     if (absl::IsDataLoss(read.status())) return ports_.fatal(read.status());
-    if (!read.ok()) LOG(ERROR) << read.status().message();
+    LOG_IF(ERROR, !read.ok()) << "The search for damage cannot read a file: "
+                              << read.status().message() << ". Check the disk. event=scrub-failed";
     bytes = read.value_or(0);
     pass_done = last_.empty() && at_values_;
     if (last_.empty()) at_values_ = !at_values_;
