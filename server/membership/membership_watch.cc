@@ -80,7 +80,11 @@ void MembershipWatch::AskOtherNodes() {
   const storage::v1::StoreBook book = store_->ReadBook(manifest);
   const size_t round = rounds_++;
   const Probes members = ProbeMembers(manifest, book, round);
-  if (members.empty()) return LogIsolation(book);
+  if (members.empty()) {
+    // When a cluster is made, the first store opens a moment before the others.
+    if (round >= 2) LogIsolation(book);
+    return;
+  }
   isolation_logged_ = false;
   // If all nodes have moved, they have to connect in this way before they can update the list.
   ports_.run_in_shard([&] {

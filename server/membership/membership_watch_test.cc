@@ -92,7 +92,9 @@ TEST_F(MembershipWatchTest, IgnoresOtherClustersAndLogsItsIsolationOnce) {
   LogLines log;
   peers_.Add("n2:1", kTestCluster + 1, 2);
   peers_.list.add_stores()->set_store_id(2);
-  scheduler_.Advance(9000);
+  scheduler_.Advance(3000);
+  EXPECT_TRUE(log.lines.empty());
+  scheduler_.Advance(6000);
   EXPECT_EQ(watch_.RetiredText(), "");
   EXPECT_THAT(log.lines, ElementsAre(HasSubstr("No other store")));
 }
