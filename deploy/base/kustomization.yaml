@@ -5,5 +5,7 @@ kind: Kustomization
 resources:
   - services.yaml
   - disruption_budget.yaml
+  - service_account.yaml
   - stateful_set.yaml
   - init_job.yaml
+  - backup.yaml

@@ -1,4 +1,4 @@
-# The nodes. Their number, --seed-peers and the endpoints of the init Job belong together.
+# The nodes. The first three are the seeds, which --seed-peers and the init Job name.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -24,11 +24,13 @@ spec:
         app.kubernetes.io/name: rasputin
         app.kubernetes.io/component: server
     spec:
+      serviceAccountName: rasputin
+      # The volume "account" takes the place of the usual token.
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # SIGTERM hands leaderships over for at most --shutdown-timeout-ms (3 s), then the node stops
-      # within seconds; the rest is for a slow disk.
-      terminationGracePeriodSeconds: 30
+      # A pod that is scaled away has this long to give its replicas to others. Any other stop takes
+      # seconds: SIGTERM hands leaderships over for at most --shutdown-timeout-ms.
+      terminationGracePeriodSeconds: 3600
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -71,6 +73,7 @@ spec:
             - --cli-port=8880
             - --http-port=9090
             - --storage-dir=/var/lib/rasputin/data
+            - --locality=zone=$(ZONE)
             - --client-memory-bytes=268435456
             - --peer-memory-bytes=268435456
           env:
@@ -82,6 +85,23 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            # Kubernetes copies this label from the machine since 1.35. An empty zone is ignored.
+            - name: ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - /usr/bin/rasputin
+                  - kubernetes
+                  - stop
+                  - --storage-dir=/var/lib/rasputin/data
+                  # Kubernetes drops the output of a hook, so it also goes to the container's log.
+                  - --logfile=/proc/1/fd/2
+                  # The API server may be away for so long.
+                  - --timeout=20s
           ports:
             - name: peer
               containerPort: 7770
@@ -100,6 +120,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 150
+            terminationGracePeriodSeconds: 60
           livenessProbe:
             httpGet:
               path: /healthz
@@ -107,6 +128,8 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            # A node that hangs would otherwise be killed only after the pod's hour.
+            terminationGracePeriodSeconds: 60
           readinessProbe:
             httpGet:
               path: /readyz
@@ -130,6 +153,28 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/rasputin
+            - name: account
+              mountPath: /var/run/secrets/kubernetes.io/serviceaccount
+              readOnly: true
+      volumes:
+        - name: account
+          projected:
+            sources:
+              # The kubelet renews a token when a fifth of its time is left, but not while the pod
+              # terminates. So that fifth must outlast the grace period.
+              - serviceAccountToken:
+                  path: token
+                  expirationSeconds: 21600
+              - configMap:
+                  name: kube-root-ca.crt
+                  items:
+                    - key: ca.crt
+                      path: ca.crt
+              - downwardAPI:
+                  items:
+                    - path: namespace
+                      fieldRef:
+                        fieldPath: metadata.namespace
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -1,4 +1,4 @@
-# Has cert-manager make and renew the two Secrets. This file is no part of the component, which
+# Has cert-manager make and renew the Secrets. This file is no part of the component, which
 # cannot know the overlay's namespace. Replace the placeholder in dnsNames before you apply it.
 ---
 apiVersion: cert-manager.io/v1
@@ -70,6 +70,25 @@ spec:
     name: rasputin
   uris:
     - spiffe://rasputin/user/root
+  usages:
+    - digital signature
+    - client auth
+  duration: 8760h
+  privateKey:
+    algorithm: ECDSA
+    size: 256
+    rotationPolicy: Always
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: rasputin-backup
+spec:
+  secretName: rasputin-backup
+  issuerRef:
+    name: rasputin
+  uris:
+    - spiffe://rasputin/user/backup
   usages:
     - digital signature
     - client auth

@@ -1,5 +1,5 @@
-# Adds TLS, authentication and a network policy to deploy/base. It needs the Secrets rasputin-node
-# and rasputin-root; deploy/README.md says how to make them.
+# Adds TLS, authentication and a network policy to deploy/base. It needs the Secrets rasputin-node,
+# rasputin-root and rasputin-backup; deploy/KUBERNETES.md says how to make them.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
@@ -7,6 +7,7 @@ resources:
 patches:
   - path: stateful_set.yaml
   - path: init_job.yaml
+  - path: backup.yaml
   # A merge would replace all arguments of the base.
   - target:
       kind: StatefulSet

@@ -11,6 +11,7 @@ spec:
     matchLabels:
       app.kubernetes.io/name: rasputin
       app.kubernetes.io/component: server
+  # What leaves a pod is not limited, so that its preStop hook reaches the API server.
   policyTypes:
     - Ingress
   # The ports are numbers, because not every network plugin resolves their names.
@@ -25,7 +26,7 @@ spec:
     - ports:
         - port: 8880
       from:
-        # These are the init Job, and the command line in a node's pod.
+        # These are the Jobs, and the command line in a node's pod.
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: rasputin

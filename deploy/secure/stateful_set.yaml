@@ -9,7 +9,7 @@ spec:
       containers:
         - name: rasputind
           env:
-            # With it, `kubectl exec` can run the commands that only inspect.
+            # With it, the preStop hook and `kubectl exec` may inspect the cluster.
             - name: RASPUTIN_CERTS_DIR
               value: /etc/rasputin/certs
           volumeMounts:

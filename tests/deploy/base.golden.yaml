@@ -1,6 +1,69 @@
 # What `kubectl kustomize deploy/base` renders, sorted by kind, name and field.
 # Written by: tests/deploy/golden_test.py --update
 apiVersion: batch/v1
+kind: CronJob
+metadata:
+  labels:
+    app.kubernetes.io/component: backup
+    app.kubernetes.io/name: rasputin
+  name: rasputin-backup
+spec:
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      activeDeadlineSeconds: 21600
+      backoffLimit: 4
+      template:
+        metadata:
+          labels:
+            app.kubernetes.io/component: backup
+            app.kubernetes.io/name: rasputin
+        spec:
+          automountServiceAccountToken: false
+          containers:
+          - args:
+            - --endpoints=rasputin:8880
+            - backup
+            - /var/lib/rasputin/backups
+            - --keep=7
+            command:
+            - /usr/bin/rasputin
+            image: rasputin:0.2.0
+            imagePullPolicy: IfNotPresent
+            name: rasputin
+            resources:
+              limits:
+                memory: 512Mi
+              requests:
+                cpu: 100m
+                memory: 512Mi
+            securityContext:
+              allowPrivilegeEscalation: false
+              capabilities:
+                drop:
+                - ALL
+              readOnlyRootFilesystem: true
+            volumeMounts:
+            - mountPath: /var/lib/rasputin
+              name: backups
+          enableServiceLinks: false
+          restartPolicy: Never
+          securityContext:
+            fsGroup: 65532
+            fsGroupChangePolicy: OnRootMismatch
+            runAsGroup: 65532
+            runAsNonRoot: true
+            runAsUser: 65532
+            seccompProfile:
+              type: RuntimeDefault
+          volumes:
+          - name: backups
+            persistentVolumeClaim:
+              claimName: rasputin-backup
+  schedule: 17 3 * * *
+  startingDeadlineSeconds: 43200
+---
+apiVersion: batch/v1
 kind: Job
 metadata:
   labels:
@@ -49,6 +112,20 @@ spec:
           type: RuntimeDefault
   ttlSecondsAfterFinished: 600
 ---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  labels:
+    app.kubernetes.io/component: backup
+    app.kubernetes.io/name: rasputin
+  name: rasputin-backup
+spec:
+  accessModes:
+  - ReadWriteOnce
+  resources:
+    requests:
+      storage: 40Gi
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -62,6 +139,38 @@ spec:
     matchLabels:
       app.kubernetes.io/component: server
       app.kubernetes.io/name: rasputin
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  labels:
+    app.kubernetes.io/component: server
+    app.kubernetes.io/name: rasputin
+  name: rasputin
+rules:
+- apiGroups:
+  - apps
+  resourceNames:
+  - rasputin
+  resources:
+  - statefulsets
+  verbs:
+  - get
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: server
+    app.kubernetes.io/name: rasputin
+  name: rasputin
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: rasputin
+subjects:
+- kind: ServiceAccount
+  name: rasputin
 ---
 apiVersion: v1
 kind: Service
@@ -100,6 +209,15 @@ spec:
   selector:
     app.kubernetes.io/component: server
     app.kubernetes.io/name: rasputin
+---
+apiVersion: v1
+automountServiceAccountToken: false
+kind: ServiceAccount
+metadata:
+  labels:
+    app.kubernetes.io/component: server
+    app.kubernetes.io/name: rasputin
+  name: rasputin
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -149,6 +267,7 @@ spec:
         - --cli-port=8880
         - --http-port=9090
         - --storage-dir=/var/lib/rasputin/data
+        - --locality=zone=$(ZONE)
         - --client-memory-bytes=268435456
         - --peer-memory-bytes=268435456
         env:
@@ -160,14 +279,29 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.namespace
+        - name: ZONE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['topology.kubernetes.io/zone']
         image: rasputin:0.2.0
         imagePullPolicy: IfNotPresent
+        lifecycle:
+          preStop:
+            exec:
+              command:
+              - /usr/bin/rasputin
+              - kubernetes
+              - stop
+              - --storage-dir=/var/lib/rasputin/data
+              - --logfile=/proc/1/fd/2
+              - --timeout=20s
         livenessProbe:
           failureThreshold: 6
           httpGet:
             path: /healthz
             port: http
           periodSeconds: 10
+          terminationGracePeriodSeconds: 60
           timeoutSeconds: 5
         name: rasputind
         ports:
@@ -202,10 +336,14 @@ spec:
             path: /healthz
             port: http
           periodSeconds: 2
+          terminationGracePeriodSeconds: 60
           timeoutSeconds: 2
         volumeMounts:
         - mountPath: /var/lib/rasputin
           name: data
+        - mountPath: /var/run/secrets/kubernetes.io/serviceaccount
+          name: account
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -215,7 +353,25 @@ spec:
         runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
-      terminationGracePeriodSeconds: 30
+      serviceAccountName: rasputin
+      terminationGracePeriodSeconds: 3600
+      volumes:
+      - name: account
+        projected:
+          sources:
+          - serviceAccountToken:
+              expirationSeconds: 21600
+              path: token
+          - configMap:
+              items:
+              - key: ca.crt
+                path: ca.crt
+              name: kube-root-ca.crt
+          - downwardAPI:
+              items:
+              - fieldRef:
+                  fieldPath: metadata.namespace
+                path: namespace
   volumeClaimTemplates:
   - metadata:
       labels:

@@ -22,7 +22,8 @@ _MEMORY_BYTES_RESERVED = 512 << 20
 
 def arguments_of(container, pod_name):
     """The flags of a container as {name: value}, with references to its environment replaced."""
-    known = {"metadata.name": pod_name, "metadata.namespace": _NAMESPACE}
+    known = {"metadata.name": pod_name, "metadata.namespace": _NAMESPACE,
+             "metadata.labels['topology.kubernetes.io/zone']": "east"}
     environment = {variable["name"]: known[variable["valueFrom"]["fieldRef"]["fieldPath"]]
                    for variable in container.get("env", [])}
     flags = {}
@@ -57,11 +58,13 @@ class PolicyTest(unittest.TestCase):
         cls.job = cls.objects["Job/rasputin-init"]["spec"]
         cls.node_pod = cls.nodes["template"]["spec"]
         cls.job_pod = cls.job["template"]["spec"]
+        cls.backups = cls.objects["CronJob/rasputin-backup"]["spec"]
+        cls.backup_template = cls.backups["jobTemplate"]["spec"]["template"]
         cls.server = cls.node_pod["containers"][0]
 
     def pods(self):
         """Every pod template of the base."""
-        return [self.node_pod, self.job_pod]
+        return [self.node_pod, self.job_pod, self.backup_template["spec"]]
 
     def container_ports(self):
         """The server's ports by name."""
@@ -76,8 +79,10 @@ class PolicyTest(unittest.TestCase):
             self.assertIs(pod["securityContext"]["runAsNonRoot"], True)
             self.assertGreater(pod["securityContext"]["runAsUser"], 0)
             self.assertEqual(pod["securityContext"]["seccompProfile"], {"type": "RuntimeDefault"})
-            for field in ("hostNetwork", "hostPID", "hostIPC", "volumes", "initContainers"):
+            for field in ("hostNetwork", "hostPID", "hostIPC", "initContainers"):
                 self.assertNotIn(field, pod)
+            for volume in pod.get("volumes", []):
+                self.assertLessEqual(set(volume), {"name", "projected", "persistentVolumeClaim"})
 
     def test_containers_can_neither_gain_rights_nor_write_to_their_root(self):
         for pod in self.pods():
@@ -88,14 +93,15 @@ class PolicyTest(unittest.TestCase):
                     "capabilities": {"drop": ["ALL"]},
                 })
 
-    def test_pods_carry_no_token_and_no_links(self):
+    def test_pods_get_no_token_and_no_links_unasked(self):
         for pod in self.pods():
             self.assertIs(pod["automountServiceAccountToken"], False)
             self.assertIs(pod["enableServiceLinks"], False)
 
     def test_the_image_has_the_version_of_the_repository(self):
         with open("VERSION", encoding="utf-8") as opened:
-            self.assertEqual(self.server["image"], "rasputin:" + opened.read().strip())
+            self.assertEqual({pod["containers"][0]["image"] for pod in self.pods()},
+                             {"rasputin:" + opened.read().strip()})
 
     def test_the_user_is_that_of_the_image_and_owns_the_volume(self):
         with open("deploy/image/build.sh", encoding="utf-8") as opened:
@@ -174,7 +180,8 @@ class PolicyTest(unittest.TestCase):
             selectors.append(term["podAffinityTerm"]["labelSelector"]["matchLabels"])
         for selector in selectors:
             self.assertEqual(selector, labels)
-        self.assertNotEqual(self.job["template"]["metadata"]["labels"], labels)
+        for template in (self.job["template"], self.backup_template):
+            self.assertNotEqual(template["metadata"]["labels"], labels)
 
     def test_every_object_is_labelled(self):
         for name, thing in self.objects.items():
@@ -203,7 +210,8 @@ class PolicyTest(unittest.TestCase):
                          ["kubernetes.io/hostname"])
 
     def test_state_is_on_the_claimed_volume(self):
-        mounts = {mount["name"]: mount["mountPath"] for mount in self.server["volumeMounts"]}
+        mounts = {mount["name"]: mount["mountPath"] for mount in self.server["volumeMounts"]
+                  if not mount.get("readOnly")}
         claims = [claim["metadata"]["name"] for claim in self.nodes["volumeClaimTemplates"]]
         self.assertEqual(list(mounts), claims)
         self.assertTrue(self.flags()["storage-dir"].startswith(mounts[claims[0]] + "/"))
@@ -222,6 +230,40 @@ class PolicyTest(unittest.TestCase):
     def test_a_stop_has_time_for_handovers(self):
         grace_ms = self.node_pod["terminationGracePeriodSeconds"] * 1000
         self.assertGreaterEqual(grace_ms, 3 * default_of("shutdown_timeout_ms"))
+
+    def test_a_scale_down_has_an_hour_but_a_node_that_hangs_has_not(self):
+        self.assertEqual(self.node_pod["terminationGracePeriodSeconds"], 3600)
+        for probe in ("startupProbe", "livenessProbe"):
+            self.assertLessEqual(self.server[probe]["terminationGracePeriodSeconds"], 60)
+
+    def test_the_hook_marks_the_folder_of_its_node_without_a_shell(self):
+        command = self.server["lifecycle"]["preStop"]["exec"]["command"]
+        self.assertEqual(command[:3], ["/usr/bin/rasputin", "kubernetes", "stop"])
+        self.assertIn("--storage-dir=" + self.flags()["storage-dir"], command)
+        self.assertNotIn("$(", "".join(command), "Kubernetes expands nothing in a hook")
+
+    def test_only_the_nodes_have_a_right_and_it_is_to_read_their_own_set(self):
+        self.assertEqual(self.objects["Role/rasputin"]["rules"], [{
+            "apiGroups": ["apps"], "resources": ["statefulsets"], "resourceNames": ["rasputin"],
+            "verbs": ["get"]}])
+        self.assertEqual([pod.get("serviceAccountName") for pod in self.pods()],
+                         ["rasputin", None, None])
+
+    def test_a_token_that_is_due_for_renewal_outlasts_the_grace_period(self):
+        token = self.node_pod["volumes"][0]["projected"]["sources"][0]["serviceAccountToken"]
+        self.assertGreater(token["expirationSeconds"] / 5,
+                           self.node_pod["terminationGracePeriodSeconds"])
+
+    def test_the_zone_becomes_the_locality(self):
+        self.assertEqual(self.flags()["locality"], "zone=east")
+
+    def test_backups_neither_overlap_nor_block_the_next_one(self):
+        self.assertEqual(self.backups["concurrencyPolicy"], "Forbid")
+        self.assertLess(self.backups["startingDeadlineSeconds"]
+                        + self.backups["jobTemplate"]["spec"]["activeDeadlineSeconds"], 24 * 3600)
+        (volume,) = self.backup_template["spec"]["volumes"]
+        self.assertIn("PersistentVolumeClaim/" + volume["persistentVolumeClaim"]["claimName"],
+                      self.objects)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Checks deploy/secure, and runs its pods' arguments with the certificates of deploy/README.md."""
+"""Checks deploy/secure, and runs its pods' arguments with the certificates of its manual."""
 
 import contextlib
 import http.client
@@ -17,16 +17,21 @@ import manifests
 from harness import run
 
 PODS = [f"rasputin-{number}" for number in range(3)]
-README = pathlib.Path("deploy/README.md").read_text().replace("\\\n", "")
-CREATE = shlex.split(re.search(r"(?m)^rasputin (certs create .*svc.*)", README)[1])
-SECRETS = dict(re.findall(r"create secret generic (\S+) --from-file=(\S+)", README))
+MANUAL = pathlib.Path("deploy/KUBERNETES.md").read_text().replace("\\\n", "")
+CREATE = shlex.split(re.search(r"(?m)^rasputin (certs create .*svc.*)", MANUAL)[1])
+SECRETS = dict(re.findall(r"create secret generic (\S+) --from-file=(\S+)", MANUAL))
 
 
 def setUpModule():
-    global OBJECTS, NODE, JOB
+    global OBJECTS, NODE, JOB, BACKUP
     OBJECTS = {manifests.name_of(thing): thing for thing in manifests.render_secure()}
     NODE, JOB = (OBJECTS[name]["spec"]["template"]
                  for name in ("StatefulSet/rasputin", "Job/rasputin-init"))
+    BACKUP = OBJECTS["CronJob/rasputin-backup"]["spec"]["jobTemplate"]["spec"]["template"]
+
+
+def secret_volumes(pod):
+    return [volume for volume in pod["spec"]["volumes"] if "secret" in volume]
 
 
 def open_ports(pod_labels, other_namespace_labels=None):
@@ -50,20 +55,25 @@ class ManifestsTest(unittest.TestCase):
                          {"matchLabels": node})
         for pod, namespace, ports in (
                 (node, None, {7770, 8880}), (JOB["metadata"]["labels"], None, {8880}),
+                (BACKUP["metadata"]["labels"], None, {8880}),
                 (client, None, {8880}), (client, client, {8880}), ({}, None, set()),
                 (client, {}, set()), ({}, client, set()), (node, client, set()),
                 ({}, {"rasputin-metrics": "true"}, {9090})):
             self.assertEqual(open_ports(pod, namespace), ports, (pod, namespace))
 
+    def test_nothing_keeps_a_pod_from_the_api_server(self):
+        self.assertEqual(OBJECTS["NetworkPolicy/rasputin"]["spec"]["policyTypes"], ["Ingress"])
+
     def test_each_pod_gets_only_its_own_secret_and_sees_renewals(self):
-        for pod, name in ((NODE["spec"], "rasputin-node"), (JOB["spec"], "rasputin-root")):
-            self.assertEqual([volume["secret"] for volume in pod["volumes"]],
+        for pod, name in ((NODE, "rasputin-node"), (JOB, "rasputin-root"),
+                          (BACKUP, "rasputin-backup")):
+            self.assertEqual([volume["secret"] for volume in secret_volumes(pod)],
                              [{"secretName": name, "defaultMode": 0o440}])
-            self.assertEqual(pod["securityContext"]["fsGroup"], 65532)
+            self.assertEqual(pod["spec"]["securityContext"]["fsGroup"], 65532)
             self.assertNotIn("subPath", json.dumps(pod))
 
     def test_probes_restrictions_and_arguments_of_the_base_stay(self):
-        base = {thing["kind"]: thing["spec"] for thing in manifests.render("deploy/base")}
+        base = {thing["kind"]: thing.get("spec") for thing in manifests.render("deploy/base")}
         for kind, pod in (("Job", JOB), ("StatefulSet", NODE)):
             (old,), (new,) = (one["spec"]["containers"] for one in (base[kind]["template"], pod))
             self.assertEqual({field for field in old | new if old.get(field) != new.get(field)},
@@ -94,12 +104,13 @@ class PodsTest(harness.TestCase):
 
     def command(self, pod, name, program, arguments=None):
         """Returns a command with the pod's names, volumes, environment and default arguments."""
-        (container,), (volume,) = pod["spec"]["containers"], pod["spec"]["volumes"]
+        (container,), (volume,) = pod["spec"]["containers"], secret_volumes(pod)
         mounts = {one["mountPath"]: self.folder / name / one["name"]
                   for one in container["volumeMounts"]}
         if not (self.folder / name).exists():
             self.mount(volume["secret"], self.folder / name / volume["name"])
-        fields = {"metadata.name": name, "metadata.namespace": "shop"}
+        fields = {"metadata.name": name, "metadata.namespace": "shop",
+                  "metadata.labels['topology.kubernetes.io/zone']": "a"}
         values = {one["name"]: one.get("value") or fields[one["valueFrom"]["fieldRef"]["fieldPath"]]
                   for one in container["env"]}
 
@@ -137,7 +148,8 @@ class PodsTest(harness.TestCase):
         text = pathlib.Path("deploy/secure/cert_manager.yaml").read_text()
         asked = {thing["spec"].get("secretName"): thing["spec"]
                  for thing in yaml.safe_load_all(text.replace("NAMESPACE", "shop"))}
-        for secret in ("rasputin-node", "rasputin-root"):
+        self.rasputin("certs", "user", "backup")
+        for secret in ("rasputin-node", "rasputin-root", "rasputin-backup"):
             shown = self.rasputin("certs", "show", SECRETS[secret], "--output=json")
             made, spec = json.loads(shown)["certificates"][0], asked[secret]
             self.assertEqual(spec["uris"], [made["holder"]])

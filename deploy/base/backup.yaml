@@ -1,0 +1,82 @@
+# Takes a backup every night, and keeps the last seven on a volume of their own.
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: rasputin-backup
+  labels:
+    app.kubernetes.io/name: rasputin
+    app.kubernetes.io/component: backup
+spec:
+  accessModes:
+    - ReadWriteOnce
+  resources:
+    requests:
+      # It must hold eight backups, because the oldest goes only after a new one is complete.
+      storage: 40Gi
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: rasputin-backup
+  labels:
+    app.kubernetes.io/name: rasputin
+    app.kubernetes.io/component: backup
+spec:
+  schedule: 17 3 * * *
+  concurrencyPolicy: Forbid
+  # Without a deadline, a CronJob that has missed 100 runs may never start again.
+  startingDeadlineSeconds: 43200
+  jobTemplate:
+    spec:
+      backoffLimit: 4
+      # A Job that hangs would forbid all later ones. A backup cannot last longer than this anyway.
+      activeDeadlineSeconds: 21600
+      template:
+        metadata:
+          labels:
+            app.kubernetes.io/name: rasputin
+            app.kubernetes.io/component: backup
+        spec:
+          # A pod that has failed stays, so that its log can be read.
+          restartPolicy: Never
+          automountServiceAccountToken: false
+          enableServiceLinks: false
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 65532
+            runAsGroup: 65532
+            fsGroup: 65532
+            fsGroupChangePolicy: OnRootMismatch
+            seccompProfile:
+              type: RuntimeDefault
+          containers:
+            - name: rasputin
+              image: rasputin:0.2.0
+              imagePullPolicy: IfNotPresent
+              command:
+                - /usr/bin/rasputin
+              args:
+                - --endpoints=rasputin:8880
+                - backup
+                - /var/lib/rasputin/backups
+                - --keep=7
+              resources:
+                requests:
+                  cpu: 100m
+                  memory: 512Mi
+                limits:
+                  memory: 512Mi
+              securityContext:
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities:
+                  drop:
+                    - ALL
+              volumeMounts:
+                - name: backups
+                  mountPath: /var/lib/rasputin
+          volumes:
+            - name: backups
+              persistentVolumeClaim:
+                claimName: rasputin-backup

@@ -1,0 +1,42 @@
+# Lets a pod that stops read its own StatefulSet, and nothing else.
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: rasputin
+  labels:
+    app.kubernetes.io/name: rasputin
+    app.kubernetes.io/component: server
+automountServiceAccountToken: false
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: rasputin
+  labels:
+    app.kubernetes.io/name: rasputin
+    app.kubernetes.io/component: server
+rules:
+  - apiGroups:
+      - apps
+    resources:
+      - statefulsets
+    resourceNames:
+      - rasputin
+    verbs:
+      - get
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: rasputin
+  labels:
+    app.kubernetes.io/name: rasputin
+    app.kubernetes.io/component: server
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: rasputin
+subjects:
+  - kind: ServiceAccount
+    name: rasputin
