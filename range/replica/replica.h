@@ -159,8 +159,7 @@ class Replica final : public ChangeSource {
     return {consensus::Term(applied_.term), applied()};
   }
 
-  // Returns whether the engine has all that the started replica has applied. During a stall it has
-  // not, and then the rows must not be read.
+  // Returns whether the engine has all that was applied. If not, as in a stall, read no rows.
   bool IsWritten() const { return group_->core().applied_index() == applied(); }
   const kv::RangeScope& scope() const override { return data_.scope(); }
   void SetChangeSink(kv::ChangeSink* sink) override { data_.SetChangeSink(sink); }

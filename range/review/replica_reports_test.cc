@@ -26,6 +26,19 @@ TEST_F(ReplicaReportsTest, ALeaderCountsAsServingOnlyWhileItsLeaseLasts) {
   EXPECT_TRUE(ListLedRanges(replicas, now).empty());
 }
 
+TEST_F(ReplicaReportsTest, TheCensusListsEachReplicaAsLedOrNot) {
+  const uint64_t led = AddLoneLeader()->range().value();
+  AddFollower(Range(6, "m", "z"));
+  Census census = CensusOf(replicas, now);
+  EXPECT_EQ(census.led_range_ids, std::vector<uint64_t>{led});
+  EXPECT_EQ(census.other_range_ids, std::vector<uint64_t>{6});
+  EXPECT_EQ(census.collections.begin()->second.ranges, 1u);
+  Advance(kLease);
+  census = CensusOf(replicas, now);
+  EXPECT_EQ(census.other_range_ids, (std::vector<uint64_t>{led, 6}));
+  EXPECT_TRUE(census.collections.empty());
+}
+
 TEST_F(ReplicaReportsTest, DescribesAReplicaThatHasNotStarted) {
   const ReplicaStatus status = StatusOf(*replicas.Add(Range(5, "a", "m"), {7, 1, 0}), now);
   EXPECT_EQ(status.applied, Index(7));
