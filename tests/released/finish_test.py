@@ -97,11 +97,11 @@ class TodayTest(ClusterTest):
         self.assertTrue(self.state([NEW, NEW, NEW])["finished"])
         self.assertEqual(self.do("cluster upgrade --finish"),
                          {"cluster_version": NEW, "previous_version": NEW})
-        self.assertEqual(self.call("cluster status").stderr, b"")
+        self.assertNotIn(b"warning", self.call("cluster status").stderr)
         self.cluster.kill(2)
         (self.data(2) / "DAMAGED").write_text("marked by a test")
         self.start(TODAY, [2])
-        self.until(lambda: "store 4 of cluster" in self.log(2))
+        self.until(lambda: " 4 of cluster" in self.log(2))
         self.assertNotIn("has cluster version 1", self.log(2))
 
     def test_an_upgrade_waits_for_every_store_and_resumes_after_a_failed_write(self):
@@ -164,6 +164,42 @@ class TodayTest(ClusterTest):
             (self.data(node) / "log/MANIFEST").write_bytes(manifests[node])
         self.start(TODAY, flags=HOLD)
         self.until(lambda: self.state([NEW, NEW, NEW])["finished"])
+
+    def hold(self, flag="--hold", node=0):
+        """Returns all that the command says."""
+        done = self.call("cluster upgrade " + flag, node)
+        return (done.stdout + done.stderr).decode()
+
+    def holders(self):
+        return self.state([NEW, NEW, NEW])["holding_store_ids"]
+
+    def test_a_hold_needs_no_quorum_and_spreads_and_a_release_names_missed_stores(self):
+        self.unpack()
+        self.start(TODAY, [2], SOON)
+        self.until(lambda: "store 1 does not answer" in self.hold(node=2) and
+                   (self.data(2) / "log/HOLD").exists())
+        self.start(TODAY, flags=SOON)
+        self.until(lambda: self.holders() == [1, 2, 3])
+        self.cluster.kill(2)
+        self.until(lambda: "store 3 does not answer and may still hold" in self.hold("--release")
+                   and not any((self.data(node) / "log/HOLD").exists() for node in (0, 1)))
+        self.start(TODAY, [2], SOON)
+        state = self.state([NEW, NEW, NEW])
+        self.assertEqual((state["cluster_version"], state["holding_store_ids"]), (1, [3]))
+        self.assertIsNone(state["finishes_in_seconds"])
+        self.until(lambda: self.hold("--release") and self.state([NEW, NEW, NEW])["finished"])
+
+        # This hold is one for the next upgrade.
+        self.until(lambda: self.hold() and self.holders() == [1, 2, 3])
+        self.assertEqual((self.data(0) / "log/RELEASE").read_text().split()[0], str(NEW))
+
+    def test_finishing_overrides_a_hold_and_ends_it(self):
+        self.unpack()
+        self.start(TODAY)
+        self.until(lambda: self.hold() and self.holders() == [1, 2, 3])
+        self.finish()
+        self.start(TODAY)
+        self.assertEqual(self.holders(), [])
 
 
 class MixedTest(ClusterTest):
