@@ -97,12 +97,13 @@ class Nodes:
                 "--http-port=%d" % (self._base + 20 + node), "--seed-peers=" + seeds,
                 "--storage-dir=" + os.path.join(self.folder, "n%d" % node)] + self._flags
 
-    def start(self, node: int, programs: Programs, flags: Sequence[str] = ()) -> None:
-        """Starts the node; it ends with this process at the latest."""
+    def start(self, node: int, programs: Programs, flags: Sequence[str] = (),
+              prefix: Sequence[str] = ()) -> None:
+        """Starts the node through the command `prefix`. It ends with this process at the latest."""
         assert self._processes[node] is None
         with open(self.log(node), "ab") as output:
             self._processes[node] = subprocess.Popen(
-                [*_DIES_WITH_PARENT, programs.rasputind, *self.command(node), *flags],
+                [*_DIES_WITH_PARENT, *prefix, programs.rasputind, *self.command(node), *flags],
                 stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT)
 
     def stop(self, node: int) -> int:

@@ -7,20 +7,24 @@ A round replaces the program of each of three nodes by today's, then by the rele
 an orderly way in the first round, by a kill in the next, and so on. After each replacement, with
 both versions in the cluster, rows are scanned through every node, leaderships and replicas go from
 one version to the other, ranges split and merge, collections come and go, all by the command lines
-of both versions. After the last round the upgrade is made again, and finished. Counters are
-incremented all the while. Last line: `N replacements, M wrong`; exit code 1 if anything was.
+of both versions. Today's program would finish the upgrade after a second, but one hold, placed at
+the first replacement, must keep the way back open. After the last round the upgrade is made again,
+and finished. Counters are incremented all the while.
+
+Last line: `N replacements, M wrong`; exit code 1 if anything was.
 """
 
 import argparse
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
 import time
 import urllib.error
 import urllib.request
-from typing import Any, Dict, List
+from typing import Any, Callable, Dict, List
 
 sys.dont_write_bytecode = True
 # pylint: disable=wrong-import-position
@@ -37,6 +41,13 @@ _BATCH = 1000
 # A queue: behind so many deleted jobs are the few that wait.
 _DONE, _WAITING = 6000, 3
 _READY_SECONDS = 120
+_SOON = ["--finish-upgrade-after-seconds=1"]
+_HELD_SECONDS = 25  # The meta range's leader looks at an unfinished upgrade every ten seconds.
+
+
+def _version_of(programs: nodes.Programs) -> str:
+    said = subprocess.check_output([programs.rasputind, "--version"], text=True)
+    return re.findall(r"\d+\.\d+\.\d+", said)[0]
 
 
 class Upgrade:
@@ -47,6 +58,7 @@ class Upgrade:
         self._released = released
         self._today = today
         self._runs = [released] * cluster.count
+        self._versions = {programs: _version_of(programs) for programs in (released, today)}
         self._stores: List[str] = []
         self._commands = 0
         self.replacements = 0
@@ -82,17 +94,80 @@ class Upgrade:
         for programs in (self._today, self._released):
             for node in range(self._cluster.count):
                 self._replace(node, programs, kill)
+                if self.replacements == 1:
+                    self._hold(node)
+                self._check_versions()
                 self._use_both(node)
+            if programs is self._today:
+                self._check_held()
 
     def finish(self) -> None:
         """Goes to today's version for good."""
         for node in range(self._cluster.count):
             self._replace(node, self._today, kill=False)
+        self._check_held()
         done = self._cluster.run(self._today, ["--timeout=60s", "cluster", "upgrade", "--finish"])
         print((done.stdout + done.stderr).decode(errors="replace"), end="", flush=True)
         if b"older programs cannot run" not in done.stdout:
             self._fail("the upgrade was not finished")
         self._use_both(0)
+        self._await("the doctor still speaks of versions", lambda: not self._version_problems(0))
+
+    def _ask(self, node: int, *words: str) -> Any:
+        """Returns what today's command line prints as JSON, whatever its exit code is."""
+        done = self._cluster.run(self._today, ["--timeout=60s", "--output=json", *words],
+                                 self._cluster.endpoint(node))
+        return json.loads(done.stdout or "{}")
+
+    def _await(self, complaint: str, condition: Callable[[], bool]) -> None:
+        end = time.monotonic() + _READY_SECONDS
+        while not condition():
+            if time.monotonic() > end:
+                self._fail(complaint)
+                return
+            time.sleep(0.5)
+
+    def _holders(self, node: int) -> List[str]:
+        upgrade = self._ask(node, "cluster", "upgrade")
+        return sorted(str(store) for store in upgrade.get("holding_store_ids", []))
+
+    def _hold(self, node: int) -> None:
+        done = self._cluster.run(self._today, ["--timeout=60s", "cluster", "upgrade", "--hold"],
+                                 self._cluster.endpoint(node))
+        print((done.stdout + done.stderr).decode(errors="replace"), end="", flush=True)
+        self._await("the hold is not saved", lambda: self._holders(node) == [self._stores[node]])
+
+    def _check_held(self) -> None:
+        """All nodes run today's program, and would long have finished without the hold."""
+        time.sleep(_HELD_SECONDS)
+        self._await("not all stores hold", lambda: self._holders(0) == sorted(self._stores))
+        upgrade = self._ask(0, "cluster", "upgrade")
+        if upgrade["cluster_version"] != 1 or upgrade["prepared_store_ids"]:
+            self._fail("the way back has closed in spite of the hold: %s" % upgrade)
+        print("held at cluster version 1 by stores %s" % ", ".join(self._holders(0)), flush=True)
+
+    def _version_problems(self, node: int) -> List[str]:
+        found = {one["id"] for one in self._ask(node, "doctor")["problems"]}
+        return sorted(found & {"versions-differ", "upgrade-not-finished"})
+
+    def _check_versions(self) -> None:
+        """Asks a node with today's program what an operator sees."""
+        if self._today not in self._runs:
+            return
+        node = self._runs.index(self._today)
+        problem = "versions-differ" if self._released in self._runs else "upgrade-not-finished"
+        self._await("the doctor does not say just " + problem,
+                    lambda: self._version_problems(node) == [problem])
+        wanted = {store: self._versions[programs]
+                  for store, programs in zip(self._stores, self._runs)}
+
+        def shown() -> bool:
+            table = self._cluster.run(self._today, ["cluster", "status"],
+                                      self._cluster.endpoint(node)).stdout.decode()
+            rows = [line.split() for line in table.splitlines()]
+            return all(any(row[:1] == [store] and version in row for row in rows)
+                       for store, version in wanted.items())
+        self._await("cluster status does not show the versions %s" % wanted, shown)
 
     def _replace(self, node: int, programs: nodes.Programs, kill: bool) -> None:
         begin = time.monotonic()
@@ -101,7 +176,7 @@ class Upgrade:
         elif self._cluster.stop(node) != 0:
             self._fail("node %d did not stop in an orderly way" % node)
         self._runs[node] = programs
-        self._cluster.start(node, programs)
+        self._cluster.start(node, programs, _SOON if programs is self._today else [])
         self._await_ready(node)
         self.replacements += 1
         print("node %d runs %s after %s, ready in %.1f s" % (
