@@ -85,6 +85,11 @@ std::vector<CommandRow> LoadCommands() {
        "it "
        "would split, and what was decided about it lately and why.",
        {kCollection, kHex}},
+      {"console",
+       "",
+       "Serves the console for a browser on this machine, with the keys that a node with TLS "
+       "hides. It needs the right `inspect`, and runs until Ctrl-C.",
+       {{"port", "PORT", "0", "Listens at this port of 127.0.0.1; 0: at any free one."}}},
       {"top",
        "",
        "Shows the busiest ranges, the stores and the newest decisions, again each second on a "

@@ -77,7 +77,8 @@ class HeatDrawing {
     const int room = static_cast<int>(HeatColumnsFor(width_));
     first_ = std::max(map.columns_size() - room, 0);
     const int columns = map.columns_size() - first_;
-    repeat_ = static_cast<size_t>(room / std::max(columns, 1));
+    // The map of a young cluster has few columns. Wider ones would feign a finer time axis.
+    repeat_ = std::min(static_cast<size_t>(room / std::max(columns, 1)), kTickDistanceMin);
     cells_ = repeat_ * static_cast<size_t>(columns);
     for (const HeatRow& row : map.rows())
       bounds_.back() = std::max(bounds_.back(), PerRange(row, PeakOf(row)));

@@ -26,6 +26,7 @@
 #include "client/cli/cluster_commands.h"
 #include "client/cli/collection_commands.h"
 #include "client/cli/command_table.h"
+#include "client/cli/console_command.h"
 #include "client/cli/credential_commands.h"
 #include "client/cli/doctor_command.h"
 #include "client/cli/exit_code.h"
@@ -81,6 +82,7 @@ constexpr std::pair<const char*, Command> kFunctions[] = {
     {"collection update", CollectionUpdate},
     {"completion bash", CompletionBash},
     {"doctor", Doctor},
+    {"console", ServeConsole},
     {"explain", Explain},
     {"kv cas", KvCas},
     {"kv del", KvDel},
