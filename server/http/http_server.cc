@@ -155,10 +155,8 @@ class HttpServer::Loop {
   std::vector<pollfd> PollSet();
   void Advance(uint64_t id, Connection* connection, int16_t events);
   void DeliverReplies();
-  // Returns the oldest connection that has not sent a whole request.
-  Connections::iterator OldestIdle();
-  bool IsFull();
-  bool EndOldestIdle();  // Returns false if there is none.
+  // Ends an old connection that is not late. Returns false if there is none.
+  bool MakeRoom();
   Connections::iterator End(Connections::iterator connection);
   void Accept(int listen_fd);
   void Read(uint64_t id, Connection* connection);
@@ -194,8 +192,7 @@ void HttpServer::Loop::Run() {
 
 std::vector<pollfd> HttpServer::Loop::PollSet() {
   std::vector<pollfd> fds = {{mailbox_->fd(), POLLIN, 0}};
-  const bool full = IsFull();
-  for (const int fd : listen_fds_) fds.push_back({full ? -1 : fd, POLLIN, 0});
+  for (const int fd : listen_fds_) fds.push_back({fd, POLLIN, 0});
   for (const auto& [id, connection] : connections_) {
     int16_t wanted = 0;
     if (connection.phase == Phase::kReading) wanted = POLLIN;
@@ -228,17 +225,14 @@ void HttpServer::Loop::DeliverReplies() {
   }
 }
 
-HttpServer::Loop::Connections::iterator HttpServer::Loop::OldestIdle() {
-  return std::find_if(connections_.begin(), connections_.end(),
-                      [](const auto& entry) { return entry.second.phase == Phase::kReading; });
-}
-
-bool HttpServer::Loop::IsFull() {
-  return connections_.size() >= options_.connections_max && OldestIdle() == connections_.end();
-}
-
-bool HttpServer::Loop::EndOldestIdle() {
-  const auto oldest = OldestIdle();
+bool HttpServer::Loop::MakeRoom() {
+  const auto is_idle = [](const auto& entry) { return entry.second.phase == Phase::kReading; };
+  // A few idle connections may all be new. Then somebody who does not read his page must go.
+  const bool many_idle =
+      std::count_if(connections_.begin(), connections_.end(), is_idle) > kAcceptedPerRound;
+  const auto oldest = std::find_if(
+      connections_.begin(), connections_.end(),
+      [&](const auto& entry) { return many_idle ? is_idle(entry) : !entry.second.late; });
   if (oldest == connections_.end()) return false;
   End(oldest);
   return true;
@@ -251,17 +245,17 @@ HttpServer::Loop::Connections::iterator HttpServer::Loop::End(Connections::itera
 }
 
 void HttpServer::Loop::Accept(int listen_fd) {
-  for (int accepted = 0; accepted < kAcceptedPerRound && !IsFull(); ++accepted) {
+  for (int accepted = 0; accepted < kAcceptedPerRound; ++accepted) {
     const int fd = accept4(listen_fd, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0 && (errno == EMFILE || errno == ENFILE)) {
       // The listener stays readable, so do not spin on it if nobody can make room.
-      if (EndOldestIdle()) continue;
+      if (MakeRoom()) continue;
       usleep(10000);
       return;
     }
     if (fd < 0 && errno == EAGAIN) return;
     if (fd < 0) continue;  // That one has gone already.
-    if (connections_.size() >= options_.connections_max) EndOldestIdle();
+    if (connections_.size() >= options_.connections_max) MakeRoom();
     Connection& connection = connections_[next_id_++];
     connection.fd = fd;
     connection.phase_ends = SteadyClock::now() + options_.request_time_max;

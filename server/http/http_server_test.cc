@@ -35,6 +35,8 @@ class HttpServerTest : public ::testing::Test {
     options.pages["/readyz"] = [] { return HttpResponse{503, "text/plain", "not initialised\n"}; };
     const auto sockets = ListenOn("127.0.0.1", 0, "--http-port");
     ASSERT_TRUE(sockets.ok()) << sockets.status();
+    const int buffer_bytes = 64 << 10;  // A long answer must not fit into the kernel's buffers.
+    setsockopt(sockets->front(), SOL_SOCKET, SO_SNDBUF, &buffer_bytes, sizeof(buffer_bytes));
     port_ = PortOf(sockets->front());
     server_ = *HttpServer::Start(*sockets, std::move(options));
   }
@@ -207,6 +209,24 @@ TEST_F(HttpServerTest, WaitingRequestsLeaveRoomForProbesAndAreNotPushedOut) {
   idle.push_back(Send("GET /again HTTP/1.1\r\n\r\n"));
   EXPECT_EQ(AwaitRequest(32).first.path, "/again");
   for (const int fd : idle) close(fd);
+}
+
+TEST_F(HttpServerTest, ClientsThatDoNotReadMakeRoomForAProbe) {
+  HttpServer::Options options;
+  options.pages["/long"] = [] {
+    return HttpResponse{200, "text/plain", std::string(1 << 20, 'x')};
+  };
+  Start(options);
+  std::vector<int> stalled;
+  for (int i = 0; i < 64; ++i) {
+    stalled.push_back(Send("GET /long HTTP/1.1\r\n\r\n"));
+    char byte = 0;
+    ASSERT_EQ(recv(stalled.back(), &byte, 1, 0), 1);
+  }
+  EXPECT_THAT(Exchange("GET /healthz HTTP/1.1\r\n\r\n"), HasSubstr("200 OK"));
+  EXPECT_GT(Receive(stalled.back()).size(), 1u << 20) << "the newest was not touched";
+  EXPECT_LT(Receive(stalled.front()).size(), 1u << 20) << "the oldest made room";
+  for (size_t i = 1; i + 1 < stalled.size(); ++i) close(stalled[i]);
 }
 
 TEST_F(HttpServerTest, AnswersForAHandlerThatDoesNotAndIgnoresItsLateReplies) {
