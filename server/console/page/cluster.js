@@ -14,6 +14,13 @@ const TYPES = {
 
 export const requestsOf = (load) => load ? load.reads_per_second + load.writes_per_second : 0;
 
+// The beginning of something that has ended would only repeat its reason.
+export function withoutEndedBeginnings(decisions) {
+  return decisions.filter((one) => !/BEGUN/.test(one.outcome) || !decisions.some((end) =>
+    end.range_id === one.range_id && end.kind === one.kind && end.at_ms - one.at_ms >= 0 &&
+        /DONE|FAILED/.test(end.outcome)));
+}
+
 export class Cluster {
   #byId;
 
@@ -35,6 +42,10 @@ export class Cluster {
   // Returns undefined while the list of collections is not known.
   collection(id) {
     return this.#byId.get(id);
+  }
+
+  holdsLeases(id) {
+    return this.collection(id)?.type === 'COLLECTION_TYPE_CLIENT_LEASES';
   }
 
   nameOf(id) {

@@ -1,5 +1,6 @@
 // Reads a heat map: names its rows and events, and says in sentences what it shows.
 
+import {withoutEndedBeginnings} from './cluster.js';
 import {html, quiet, rangeLink, table} from './dom.js';
 import {ago, capital, clock, count, duration, list, named, number, percent, shorten, size, sum,
   weekday} from './text.js';
@@ -142,7 +143,10 @@ export class Heat {
       return [html('b', 'It is quiet now. '), `The load ended at about ${this.time(endMs)}.`];
     }
     if (total < (this.bytes ? TRICKLE_BYTES : TRICKLE_REQUESTS)) {
-      return [html('b', 'It is almost quiet. '), `The load is at most ${this.amount(total)}.`];
+      const own = this.rows.every(
+          (row) => !row.cells[this.latest] || this.cluster.holdsLeases(row.collection_id));
+      return own ? [html('b', 'All is quiet. '), 'Only the client leases are being looked after.'] :
+          [html('b', 'It is almost quiet. '), `The load is at most ${this.amount(total)}.`];
     }
     const hot = this.#hotRows(this.latest);
     if (hot.length === 0) {
@@ -181,7 +185,7 @@ export class Heat {
   // Tells of the newest split or merge that the cluster has decided by itself.
   #news() {
     const {nowMs, overview} = this.cluster;
-    const decision = overview?.decisions.find((one) =>
+    const decision = withoutEndedBeginnings(overview?.decisions ?? []).find((one) =>
       /SPLIT|MERGE/.test(one.kind) && !/NOT_TAKEN/.test(one.outcome));
     if (!decision || nowMs - decision.at_ms > NEWS_MS || /FAILED/.test(decision.outcome)) return '';
     const splits = /SPLIT/.test(decision.kind);

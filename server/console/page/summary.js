@@ -32,9 +32,10 @@ function title(id, storeIds) {
   return TITLES[id]?.(ids.length > 0 ? named('store', ids) : 'a node', ids.length > 1) ?? id;
 }
 
-function usersRequests(overview) {
-  return sum(overview.collections.filter((one) => one.collection_id !== META_COLLECTION)
-      .map(requestsOf));
+// The cluster itself uses the directory, and reads the client leases to find those that have ended.
+function usersRequests(cluster) {
+  return sum(cluster.overview.collections.map((one) => one.collection_id === META_COLLECTION ? 0 :
+      cluster.holdsLeases(one.collection_id) ? one.writes_per_second : requestsOf(one)));
 }
 
 // Says how much of the cluster works, whatever else is wrong.
@@ -46,7 +47,7 @@ function service(cluster) {
   const who = (answering.length < stores.length ? 'The other ' : '') +
       count(answering.length, 'store serves', 'stores serve');
   const what = led >= overview.ranges ? 'all' : `${number(led)} of`;
-  const requests = Math.round(usersRequests(overview));
+  const requests = Math.round(usersRequests(cluster));
   return `${who} ${what} ${count(overview.ranges, 'range')}` +
       (requests > 0 ? `, with ${count(requests, 'request')} a second.` : '.');
 }
@@ -88,7 +89,7 @@ function verdict(cluster, {overview, problems}) {
     return ['wait', serve, problems.error ? `Problems cannot be listed: ${problems.error}` :
                                             'Looking for problems…'];
   }
-  const requests = Math.round(usersRequests(cluster.overview));
+  const requests = Math.round(usersRequests(cluster));
   const use = requests > 0 ? ` with ${count(requests, 'request')} a second` :
                              ', and nobody uses them';
   return ['good', `All is well: ${serve}${use}`, ''];

@@ -1,6 +1,6 @@
 // Builds the tables below the map: stores, collections, clients, waits and decisions.
 
-import {META_COLLECTION, requestsOf} from './cluster.js';
+import {META_COLLECTION, requestsOf, withoutEndedBeginnings} from './cluster.js';
 import {html, pill, quiet, rangeLink, table} from './dom.js';
 import {storeState} from './summary.js';
 import {ago, capital, count, duration, number, rate, size, sum} from './text.js';
@@ -45,7 +45,7 @@ function disk(one) {
 export function storesTable(cluster) {
   const headings = ['Store', 'State', 'Version', '#Up for', '#Replicas', '#Leads', '#Reads/s',
                     '#Writes/s', '#Cores', 'Disk'];
-  return table('Table of stores', headings, cluster.stores.map((one) => {
+  const rows = cluster.stores.map((one) => {
     const {store, load} = one;
     const known = [store.store_id,
       [`Store ${store.store_id}`, small(store.client_address), small(labels(store.locality))],
@@ -55,7 +55,9 @@ export function storesTable(cluster) {
     return [...known, one.program, duration(1000 * one.uptime_seconds), number(one.replicas),
             count(one.leaders, 'range'), rate(load?.reads_per_second ?? 0),
             rate(load?.writes_per_second ?? 0), (load?.cpu_cores ?? 0).toFixed(2), disk(one)];
-  }));
+  });
+  return [table('Table of stores', headings, rows),
+          small('A replica is one copy of a range. The load includes the cluster’s own requests.')];
 }
 
 function settings({options, type}) {
@@ -141,7 +143,8 @@ export function waitsTable(cluster) {
 }
 
 // `linked` adds the range of each decision.
-export function decisionList(decisions, nowMs, linked) {
+export function decisionList(all, nowMs, linked) {
+  const decisions = withoutEndedBeginnings(all);
   if (decisions.length === 0) return quiet('Nothing was decided lately.');
   const items = (some) => html('ul.decisions', some.map((one) => html('li',
       {'data-key': [one.at_ms, one.range_id]},

@@ -81,7 +81,7 @@ export function duration(milliseconds) {
   const seconds = Math.max(0, milliseconds) / 1000;
   if (seconds > 0 && seconds < 1) return `${Math.round(milliseconds)} ms`;
   if (seconds < 120) return `${Math.floor(seconds)} s`;
-  if (seconds < 7200) return `${Math.floor(seconds / 60)} min`;
+  if (seconds < 7200 && seconds !== 3600) return `${Math.floor(seconds / 60)} min`;
   return seconds < 172800 ? `${Math.floor(seconds / 3600)} h` : `${Math.floor(seconds / 86400)} d`;
 }
 
