@@ -57,7 +57,7 @@ export function storesTable(cluster) {
             rate(load?.writes_per_second ?? 0), (load?.cpu_cores ?? 0).toFixed(2), disk(one)];
   });
   return [table('Table of stores', headings, rows),
-          small('A replica is one copy of a range. The load includes the cluster’s own requests.')];
+          small('A replica is a copy of a range. The load includes the cluster’s own requests.')];
 }
 
 function settings({options, type}) {
