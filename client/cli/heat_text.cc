@@ -173,8 +173,10 @@ class HeatDrawing {
     const HeatRow& row = map_.rows(index);
     const std::string marks = Marks(index);
     std::string cells;
+    bool has_known = false;
     for (int column = first_; column < map_.columns_size(); ++column) {
       const uint64_t value = ValueAt(row, column);
+      has_known |= !IsIncomplete(column);
       const char mark = marks[static_cast<size_t>(column)];
       if (mark != ' ') cells += Painted(std::string(1, mark), "1;7");
       const size_t count = repeat_ - (mark == ' ' ? 0 : 1);
@@ -185,7 +187,7 @@ class HeatDrawing {
     }
     const std::string range =
         row.range_id() == 0 ? "-" : absl::StrCat(row.range_id(), row.ranges() > 1 ? "+" : "");
-    const std::string peak = ValueText(PeakOf(row));
+    const std::string peak = PeakOf(row) == 0 && !has_known ? "?" : ValueText(PeakOf(row));
     const size_t used = kHeatMargins + cells_ + std::max(range.size(), kRangeWidth) - kRangeWidth +
                         std::max(peak.size(), kPeakWidth) - kPeakWidth;
     return absl::StrFormat("%*s |%s|%*s  %s\n", kRangeWidth, range, cells, kPeakWidth, peak,

@@ -102,6 +102,8 @@ TEST(HeatMapText, BearsAnswersWithoutDataOrWithEventsOutsideOfTheMap) {
   map.mutable_events(0)->set_at_ms(1'000'000);
   map.mutable_rows(0)->clear_per_second();
   EXPECT_THAT(HeatMapText(map, {}, {}), Not(HasSubstr(" S")));
+  for (auto& column : *map.mutable_columns()) column.add_unknown_store_ids(1);
+  EXPECT_THAT(HeatMapText(map, {}, {}), HasSubstr(" ?  (start)")) << "its peak is not 0";
   map.clear_rows();
   EXPECT_THAT(HeatMapText(map, {}, {}), HasSubstr("No load is known"));
 }

@@ -106,7 +106,7 @@ class Attempts {
     if (!endpoints_->on_wait() || !error.detail.has_value()) return;
     retry_reason_ = SaysNoLeader(*error.detail)
                         ? absl::StrCat("a leader of range ", error.detail->range().range_id())
-                        : absl::StrCat("another attempt (", error.message, ")");
+                        : absl::StrCat("a retry: ", error.message);
     endpoints_->on_wait()(retry_reason_);
   }
 

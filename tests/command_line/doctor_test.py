@@ -103,7 +103,7 @@ class DoctorTest(unittest.TestCase):
         servers.await_true(lambda: "placement-paused" in doctor([self.plain.endpoint]).stdout)
         done = doctor([self.plain.endpoint])
         self.assertEqual(done.returncode, 1)
-        words = next(line for line in done.stdout.splitlines() if "  rasputin plan" in line).split()
+        words = next(line for line in done.stdout.splitlines() if "plan resume" in line).split()
         self.assertEqual(words[-2:], ["--endpoints", self.plain.endpoint])
         subprocess.run([servers.RASPUTIN, *words[1:]], check=True, capture_output=True)
         servers.await_true(lambda: "placement-paused" not in doctor([self.plain.endpoint]).stdout)
