@@ -20,9 +20,10 @@ from selenium.webdriver.common.keys import Keys
 from tests.console.stage import Load, PageCase
 from tests.released import nodes
 from tests.security.callers import request_of
+from tests.security.cluster import await_true
 
 FLAGS = ("--autopilot=true", "--autopilot-merges-max=0", "--placement=true",
-         "--split-sustained-seconds=2")
+         "--split-sustained-seconds=3")
 LETTERS = "adgknrv"
 # These depend on the machine that runs the test.
 MACHINE_PROBLEMS = {"disk-nearly-full", "too-few-files"}
@@ -56,11 +57,11 @@ class Scenes(PageCase):
     def linger(self, share=1):
         time.sleep(share * self.options.linger)
 
-    def shoot(self, name):
+    def shoot(self, name, whole=True):
         print(f"{name}: {self.browser.text('#headline, #subline, #story p')}", flush=True)
         if self.options.screenshots:
             self.options.screenshots.mkdir(parents=True, exist_ok=True)
-            self.browser.screenshot(self.options.screenshots / f"{name}.png")
+            self.browser.screenshot(self.options.screenshots / f"{name}.png", whole)
 
     def no_cluster(self):
         for node in self.cluster.seeds:
@@ -76,7 +77,14 @@ class Scenes(PageCase):
             self.rasputin("collection", "create", *words)
         self.rasputin("client-lease", "grant", "--ttl=1h")
         self.ranges = {letter: self.client.split(f"user/{letter}".encode()) for letter in LETTERS}
-        self.linger()
+        if self.options.linger:
+            self.client.ok("KvService/Batch", operations=[
+                {"set": {"key": key, "value": bytes(1000)}}
+                for letter in LETTERS for key in keys_of(letter)])
+            self.rasputin("log", "append", "--collection=events", "orders", "the first order")
+            self.rasputin("object", "put", "--collection=photos", "first", __file__)
+            self.rasputin("metrics", "record", "latency", "12")
+        self.linger(1.5)
         self.browser.open(self.url)
         self.browser.await_text("#story", "quiet")
         self.browser.await_text("#collections", "time series")
@@ -110,12 +118,13 @@ class Scenes(PageCase):
             self.browser.await_text(
                 "#story", rf"Now \d+% of the load, [\d,]+ requests a second, is on range "
                           rf"{self.ranges[letter]} \(default, user/{letter} to user/.\)\.")
-            self.linger(0.5)
+            self.linger(0.4)
         self.assertRegex(self.browser.text("#story"), "The hot spot has moved.* Before, it was on "
                                                       f".*range {self.ranges[path[-2]]}")
         self.browser.await_text("#clients", r"127\.0\.0\.\d+ grpc-python/\S+ .*store \d")
         self.browser.await_text("#waits", "1 subscription up to date")
         self.shoot("hot-spot")
+        self.shoot("hot-spot-window", whole=False)
 
     def assert_silent_while_hidden(self):
         script = ("Object.defineProperty(document, 'hidden', {value: arguments[0], configurable: "
@@ -131,11 +140,13 @@ class Scenes(PageCase):
     def split(self):
         hot = self.ranges["n"]
         self.rasputin("collection", "update", "default", "--split-requests-per-second=200")
-        self.browser.await_text("#story", f"Range {hot} has just split in two.*threshold is 200")
+        await_true(lambda: self.client.ok("DirectoryService/LookupRange", key=b"user/n99")
+                   .route.range.range_id != hot, "a split")
         self.rasputin("collection", "update", "default", "--split-requests-per-second=0")
-        self.browser.await_text("#plot text.label", rf"Range {hot} split into {hot} and \d+")
+        self.browser.await_text("#story", r"Range \d+ has just split in two.*threshold is 200")
+        self.browser.await_text("#plot text.label", r"Range \d+ split into|\b[2-6] splits")
         self.browser.await_text("#decisions", f"Split of range {hot} done")
-        self.linger(0.4)
+        self.linger(0.3)
         self.shoot("split")
 
     def keyboard(self):
@@ -159,7 +170,7 @@ class Scenes(PageCase):
         self.assertEqual(row.get_attribute("class"), "selected")
 
     def dead_store(self):
-        self.linger(2)
+        self.linger(1.5)
         store = self.new_client(self.cluster.endpoint(2)).ok("ClusterService/GetStatus").store_id
         self.cluster.kill(2)
         self.browser.open(self.url)

@@ -15,7 +15,7 @@ const HOT_SHARE = 0.7;
 const TRICKLE_REQUESTS = 10;
 const TRICKLE_BYTES = 1024;
 // The story tells of events for so long.
-const NEWS_MS = 120000;
+const NEWS_MS = 60000;
 
 const UNITS = {UNSPECIFIED: 'request', READS: 'read', WRITES: 'write'};
 const BYTE_UNITS = {READ_BYTES: 'read', WRITTEN_BYTES: 'written'};
@@ -155,8 +155,8 @@ export class Heat {
               `${count(sum(busy.map((row) => row.ranges)), 'range')}.`];
     }
     const load = sum(hot.map((row) => row.cells[this.latest]));
-    const before = this.#formerHotRows(hot);
     const one = hot.length === 1;
+    const before = one ? this.#formerHotRows(hot) : [];
     return [
       html('b', before.length > 0 ? 'The hot spot has moved. ' :
           one && hot[0].ranges <= 1 ? 'One range is busy. ' : 'A few ranges are busy. '),

@@ -118,7 +118,12 @@ export class HeatPicture {
       const kind = EVENTS[event.kind];
       const text = group.length > 1 ? `${group.length} ${kind.many}` : kind.text(event);
       const width = CHARACTER_WIDTH * text.length + 12;
-      const left = [x - 10 - width, x + 10].find((at) => at >= 0 && at + width <= this.#width &&
+      const hidesMark = (at) => places.some((other) =>
+        Math.abs(other.y - y) < 14 && other.x > at - 4 && other.x < at + width + 4);
+      const sides = [x - 10 - width, x + 10];
+      const tried = sides.filter((at) => !hidesMark(at));
+      if (kind.name !== 'leader') tried.push(...sides);
+      const left = tried.find((at) => at >= 0 && at + width <= this.#width &&
           labels.every((other) => Math.abs(other.y - y) >= 20 || other.left >= at + width ||
                                   other.left + other.width <= at));
       if (left !== undefined && labels.length < LABELS_MAX) labels.push({left, y, width, text});

@@ -44,9 +44,9 @@ function service(cluster) {
   const answering = stores.filter((one) => one.reachable);
   if (answering.some((one) => !one.program)) return '';
   const led = sum(answering.map((one) => one.leaders));
-  const who = (answering.length < stores.length ? 'The other ' : '') +
-      count(answering.length, 'store serves', 'stores serve');
-  const what = led >= overview.ranges ? 'all' : `${number(led)} of`;
+  let who = count(answering.length, 'store serves', 'stores serve');
+  if (answering.length < stores.length) who = `The other ${who.replace(/^1 /, '')}`;
+  const what = led >= overview.ranges ? 'all' : `${led > 0 ? number(led) : 'none'} of the`;
   const requests = Math.round(usersRequests(cluster));
   return `${who} ${what} ${count(overview.ranges, 'range')}` +
       (requests > 0 ? `, with ${count(requests, 'request')} a second.` : '.');
@@ -119,13 +119,16 @@ function notices(cluster, feeds) {
   ];
 }
 
+// The node's sentences put commands between backticks.
+const withCode = (text) => text.split('`').map((part, at) => at % 2 ? html('code', part) : part);
+
 function problemCard(problem) {
   const mood = isCritical(problem) ? 'bad' : 'warn';
   return html(`div.problem.${mood}`, {'data-key': `${problem.id} ${problem.store_id}`},
       html('div',
           html('p', pill(mood, isCritical(problem) ? 'critical' : 'warning'), ' ',
-               html('b', problem.text)),
-          html('p', problem.advice),
+               html('b', withCode(problem.text))),
+          html('p', withCode(problem.advice)),
           html('p.quiet.links', html('code', problem.id),
                problem.range_ids.map((id) => rangeLink(id)))),
       problem.command && command(problem.command));

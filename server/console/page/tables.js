@@ -6,7 +6,8 @@ import {storeState} from './summary.js';
 import {ago, capital, count, duration, number, rate, size, sum} from './text.js';
 
 const ROWS_MAX = 100;
-const DECISIONS_SHOWN = 8;
+// Further waits and decisions are folded away.
+const LINES_SHOWN = 8;
 // Shorter waits are part of ordinary work.
 const HELD_UP_MS = 1000;
 
@@ -127,10 +128,11 @@ export function clientsTable(cluster) {
 }
 
 export function waitsTable(cluster) {
-  const waits = ofAllStores(cluster, 'waits').sort((a, b) => a.idle - b.idle);
+  const waits = ofAllStores(cluster, 'waits')
+      .sort((a, b) => a.idle - b.idle || b.longest_ms - a.longest_ms);
   if (waits.length === 0) return quiet('Nothing waits.');
   const headings = ['Who', 'State', 'Waits for', 'Where', '#Longest'];
-  return [table('Table of waits', headings, waits.slice(0, ROWS_MAX).map((one) => [
+  const rows = waits.slice(0, ROWS_MAX).map((one) => [
     [one.store, one.waiter, one.range_id],
     count(one.count, ...WAITERS[one.waiter] ?? ['call']),
     one.idle ? pill('good', 'up to date') :
@@ -139,7 +141,11 @@ export function waitsTable(cluster) {
     [`store ${one.store}`, one.collection_id !== '0' && `, ${cluster.nameOf(one.collection_id)}`,
      one.range_id !== '0' && [', ', rangeLink(one.range_id)]],
     one.longest_ms === '0' ? '' : duration(one.longest_ms),
-  ])), rest(waits, 'more line')];
+  ]);
+  const more = rows.slice(LINES_SHOWN);
+  return [table('Table of waits', headings, rows.slice(0, LINES_SHOWN)), more.length > 0 &&
+      html('details', html('summary', count(more.length, 'more line')),
+           table('Table of more waits', headings, more), rest(waits, 'more line'))];
 }
 
 // `linked` adds the range of each decision.
@@ -151,8 +157,9 @@ export function decisionList(all, nowMs, linked) {
       html('span.quiet', ago(one.at_ms, nowMs)),
       html('p', html('b', KINDS[one.kind] ?? 'Decision'),
            linked && one.range_id !== '0' && [' of ', rangeLink(one.range_id)], ' ',
-           pill(...OUTCOMES[one.outcome] ?? ['plain', 'not known']), ' ', capital(one.reason)))));
-  const older = decisions.slice(DECISIONS_SHOWN);
-  return [items(decisions.slice(0, DECISIONS_SHOWN)), older.length > 0 &&
+           pill(...OUTCOMES[one.outcome] ?? ['plain', 'not known']), ' ',
+           capital(one.reason.replace(`Range ${one.range_id}: `, ''))))));
+  const older = decisions.slice(LINES_SHOWN);
+  return [items(decisions.slice(0, LINES_SHOWN)), older.length > 0 &&
       html('details', html('summary', count(older.length, 'older decision')), items(older))];
 }
