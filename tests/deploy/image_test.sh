@@ -184,9 +184,8 @@ expect_http /readyz ok
 expect_client "" kv set greeting hello
 expect_client hello kv get greeting
 expect_client "existed already" cluster init
-# The CronJob and the hook of deploy/base have no shell to help them.
+# The CronJob of deploy/base has no shell to help it.
 expect_client "the backup is in" backup /var/lib/rasputin/backups --keep=7
-expect_client preStop kubernetes stop --help
 stop "the container"
 # The image has OpenSSL's libraries, but neither its settings nor its modules. The files belong to
 # root and are read through their group, as those of a Secret are.
