@@ -41,6 +41,8 @@ def make_ranges(client, ranges):
     for store in (3, 2):
         client.ok("ClusterService/TransferLease", target_store_id=store,
                   range_id=client.split(key_of(bounds[store - 1])))
+    first = client.ok("DirectoryService/LookupRange").route.range.range_id
+    client.ok("ClusterService/TransferLease", target_store_id=1, range_id=first)
     parts = list(zip(bounds, bounds[1:]))
     with concurrent.futures.ThreadPoolExecutor(32) as pool:
         while parts := [(first, end) for first, end in parts if end - first > 1]:

@@ -145,8 +145,8 @@ export class Heat {
     if (total < (this.bytes ? TRICKLE_BYTES : TRICKLE_REQUESTS)) {
       const own = this.rows.every(
           (row) => !row.cells[this.latest] || this.cluster.holdsLeases(row.collection_id));
-      return own ? [html('b', 'All is quiet. '), 'Only the client leases are being looked after.'] :
-          [html('b', 'It is almost quiet. '), `The load is at most ${this.amount(total)}.`];
+      if (own) return [html('b', 'All is quiet. '), 'The cluster only looks after client leases.'];
+      return [html('b', 'It is almost quiet. '), `The load is at most ${this.amount(total)}.`];
     }
     const hot = this.#hotRows(this.latest);
     if (hot.length === 0) {

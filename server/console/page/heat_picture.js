@@ -128,9 +128,15 @@ export class HeatPicture {
                                   other.left + other.width <= at));
       if (left !== undefined && labels.length < LABELS_MAX) labels.push({left, y, width, text});
     }
-    return svg('g', places.map(({name, x, y}) => [
+    // Marks that would lie on top of each other are drawn once.
+    const drawn = [];
+    for (const place of places) {
+      if (!drawn.some(({name, x, y}) => name === place.name && y === place.y &&
+                                        Math.abs(x - place.x) < 12)) drawn.push(place);
+    }
+    return svg('g', drawn.map(({name, x, y}) => [
       name === 'split' && svg('path.bound', {d: `M${x} ${y - 0.5}H${this.#width}`}),
-    ]), places.map(({name, x, y}) => mark(name, x, y)), labels.map(({left, y, width, text}) => [
+    ]), drawn.map(({name, x, y}) => mark(name, x, y)), labels.map(({left, y, width, text}) => [
       svg('rect.label', {x: left, y: y - 9.5, width, height: 19, rx: 5}),
       svg('text.label', {x: left + width / 2, y: y + 4, 'text-anchor': 'middle'}, text),
     ]));

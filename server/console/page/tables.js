@@ -61,9 +61,10 @@ export function storesTable(cluster) {
           small('A replica is a copy of a range. The load includes the cluster’s own requests.')];
 }
 
-function settings({options, type}) {
+// A shortened answer has no options, which does not mean that they are the defaults.
+function settings({options = {}, type}, shortened) {
   if (type === 'COLLECTION_TYPE_CLIENT_LEASES') return 'made by the cluster';
-  if (!options) return '';
+  if (shortened) return '';
   const set = (name) => Number(options[name]) > 0;
   const required = labels(options.placement?.required_labels);
   return [
@@ -95,7 +96,7 @@ export function collectionsTable(cluster, feed) {
         !one.ready ? 'being created' : one.over_quota && 'over its quota');
     const known = [id, [cluster.nameOf(id), state && [' ', pill('warn', state)]],
       cluster.typeOf(id).name,
-      id === META_COLLECTION ? 'says where each range is' : one && settings(one)];
+      id === META_COLLECTION ? 'says where each range is' : one && settings(one, feed.shortened)];
     return use ? [...known, number(use.ranges), size(use.size_bytes), rate(use.reads_per_second),
                   rate(use.writes_per_second)] : [...known, quiet('No leader has reported.')];
   });
@@ -158,7 +159,7 @@ export function decisionList(all, nowMs, linked) {
       html('p', html('b', KINDS[one.kind] ?? 'Decision'),
            linked && one.range_id !== '0' && [' of ', rangeLink(one.range_id)], ' ',
            pill(...OUTCOMES[one.outcome] ?? ['plain', 'not known']), ' ',
-           capital(one.reason.replace(`Range ${one.range_id}: `, ''))))));
+           capital(one.reason.replace(`range ${one.range_id}: `, ''))))));
   const older = decisions.slice(LINES_SHOWN);
   return [items(decisions.slice(0, LINES_SHOWN)), older.length > 0 &&
       html('details', html('summary', count(older.length, 'older decision')), items(older))];
