@@ -1,0 +1,70 @@
+// A library to be preloaded: sets a process's wall clock wrong, and makes its disk hang.
+//
+// The file named by RASPUTIN_TEST_FAULTS holds three native int64, which are read at every call:
+// the seconds by which the wall clock is ahead, whether syncs hang, and whether reads of files
+// hang. A hanging call goes on when its number is 0 again. The functions are thread-safe.
+
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <cstdint>
+#include <cstdlib>
+
+namespace {
+
+struct Faults {
+  std::atomic<int64_t> clock_ahead_seconds;
+  std::atomic<int64_t> syncs_hang;
+  std::atomic<int64_t> reads_hang;
+};
+
+const Faults& MapFaults() {
+  const char* path = std::getenv("RASPUTIN_TEST_FAULTS");
+  const int file = path == nullptr ? -1 : open(path, O_RDONLY | O_CLOEXEC);
+  void* memory = mmap(nullptr, sizeof(Faults), PROT_READ, MAP_SHARED, file, 0);
+  if (memory == MAP_FAILED) std::abort();
+  close(file);
+  return *static_cast<const Faults*>(memory);
+}
+
+const Faults& faults() {
+  static const Faults& mapped = MapFaults();
+  return mapped;
+}
+
+void HangWhile(const std::atomic<int64_t>& fault) {
+  while (fault.load() != 0) usleep(20'000);
+}
+
+}  // namespace
+
+// The C library's headers name the parameters with reserved words.
+// NOLINTBEGIN(readability-inconsistent-declaration-parameter-name)
+extern "C" {
+
+int clock_gettime(clockid_t clock, timespec* time) noexcept {
+  const auto result = static_cast<int>(syscall(SYS_clock_gettime, clock, time));
+  if (result == 0 && clock == CLOCK_REALTIME) time->tv_sec += faults().clock_ahead_seconds.load();
+  return result;
+}
+
+int fdatasync(int file) {
+  HangWhile(faults().syncs_hang);
+  return static_cast<int>(syscall(SYS_fdatasync, file));
+}
+
+ssize_t pread(int file, void* data, size_t size, off_t offset) {
+  HangWhile(faults().reads_hang);
+  return syscall(SYS_pread64, file, data, size, offset);
+}
+
+ssize_t pread64(int file, void* data, size_t size, off64_t offset) {
+  return pread(file, data, size, offset);
+}
+
+}  // extern "C"
+// NOLINTEND(readability-inconsistent-declaration-parameter-name)
