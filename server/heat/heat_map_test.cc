@@ -142,6 +142,19 @@ TEST(HeatMap, NamesARangeItsSplitItsNewLeaderAndItsMerge) {
                           "45s MERGE 3 5 store 1 row 2"));
 }
 
+TEST(HeatMap, AFormerLeaderKeepsItsLoadWhenTheDirectoryForgetsTheRange) {
+  HeatBench bench(2);
+  const uint64_t range = bench.Split("m");
+  bench.Serve(range, 50);
+  bench.Lead(range, 2);
+  range::RangeDescriptor merged = *bench.router().Find(2);
+  merged.set_generation(9);
+  merged.clear_end_key();
+  bench.router().Learn(merged);
+  bench.Pass(10'000);
+  EXPECT_THAT(Rows(bench.Map()), ElementsAre("2 ..m 2/1: 0", "2 m.. 2/1: 5"));
+}
+
 TEST(HeatMap, CountsEachMeasure) {
   HeatBench bench;
   bench.Serve(2, 30, 20);

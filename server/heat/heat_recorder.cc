@@ -43,8 +43,7 @@ struct HeatRecorder::State {
 
   uint64_t self() const { return store->manifest().store_id(); }
   void OnRightHalf(const range::RangeDescriptor& right);
-  void OnMerge(const range::RangeDescriptor& before, const range::RangeDescriptor& merged,
-               bool leads);
+  void OnMerge(const range::RangeDescriptor& before, const range::RangeDescriptor& merged);
   void NoteDepartures(int64_t now_ms);
 
   StorePort* const store;
@@ -71,11 +70,11 @@ void HeatRecorder::State::OnRightHalf(const range::RangeDescriptor& right) {
 }
 
 void HeatRecorder::State::OnMerge(const range::RangeDescriptor& before,
-                                  const range::RangeDescriptor& merged, bool leads) {
+                                  const range::RangeDescriptor& merged) {
   const range::RangeDescriptor* right = router->Locate(before.end_key());
-  if (right == nullptr) return;
-  open.OnBoundsEnd(*right);
-  if (!leads || right->collection_id() != merged.collection_id() || merged.dropped()) return;
+  if (right == nullptr || right->collection_id() != merged.collection_id() || merged.dropped()) {
+    return;
+  }
   events.Add(admin::v1::HEAT_EVENT_KIND_MERGE, merged.range_id(), right->range_id(),
              right->start_key());
 }
@@ -102,6 +101,11 @@ void HeatRecorder::OnDescriptor(const range::RangeDescriptor& descriptor, bool l
     due_ = Instant::min();
   }
   state.left_half.reset();
+  // The router may forget the right half of a merge before this store applies the merge.
+  if (descriptor.has_frozen_by()) {
+    state.open.OnBoundsEnd(descriptor);
+    due_ = Instant::min();
+  }
   const range::RangeDescriptor* before = state.router->Find(descriptor.range_id());
   if (before == nullptr || before->generation() >= descriptor.generation() ||
       before->end_key() == descriptor.end_key()) {
@@ -109,26 +113,30 @@ void HeatRecorder::OnDescriptor(const range::RangeDescriptor& descriptor, bool l
   }
   due_ = Instant::min();
   state.open.OnBoundsEnd(*before);
+  if (!leads) return;
   if (EndsBefore(*before, descriptor)) {
-    state.OnMerge(*before, descriptor, leads);
-  } else if (leads) {
+    state.OnMerge(*before, descriptor);
+  } else {
     state.left_half = descriptor;
   }
 }
 
 void HeatRecorder::OnLeader(RangeId range, StoreId leader) {
   State& state = *state_;
-  if (!leader.IsSet()) return;
   const auto child = std::find(state.children.begin(), state.children.end(), range.value());
   if (child != state.children.end()) {
-    state.children.erase(child);
+    if (leader.IsSet()) state.children.erase(child);
     return;
   }
-  if (leader.value() != state.self()) return;
   const range::RangeDescriptor* descriptor = state.router->Find(range.value());
-  if (descriptor == nullptr || descriptor->dropped()) return;
-  state.events.Add(admin::v1::HEAT_EVENT_KIND_LEADER, range.value(), 0, descriptor->start_key());
+  if (descriptor == nullptr) return;
   due_ = Instant::min();
+  if (leader.value() != state.self()) {
+    // A store that no longer leads may hear of later changes from the directory first.
+    state.open.OnBoundsEnd(*descriptor);
+  } else if (!descriptor->dropped()) {
+    state.events.Add(admin::v1::HEAT_EVENT_KIND_LEADER, range.value(), 0, descriptor->start_key());
+  }
 }
 
 void HeatRecorder::RunDue(const ClockReading& now) {

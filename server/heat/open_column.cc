@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "absl/container/flat_hash_map.h"
 
@@ -29,17 +30,21 @@ void OpenColumn::OnBoundsEnd(const range::RangeDescriptor& before) {
 }
 
 void OpenColumn::Settle() {
-  if (std::vector<range::RangeTally>* tallies = store_->Tallies(); tallies != nullptr) {
-    for (Former& former : unsettled_) {
-      for (range::RangeTally& tally : *tallies) {
-        if (tally.range != former.range || IsEmpty(tally)) continue;
-        former.counts = CountsOf(tally);
-        settled_.push_back(former);
-        tally = {tally.range};
-      }
-    }
+  std::vector<Former> unsettled = std::exchange(unsettled_, {});
+  std::vector<range::RangeTally>* tallies = store_->Tallies();
+  if (unsettled.empty() || tallies == nullptr) return;
+  // If a range has changed several times, its load came before the first change.
+  std::stable_sort(unsettled.begin(), unsettled.end(),
+                   [](const Former& a, const Former& b) { return a.range < b.range; });
+  for (range::RangeTally& tally : *tallies) {
+    const auto former =
+        std::partition_point(unsettled.begin(), unsettled.end(),
+                             [&tally](const Former& one) { return one.range < tally.range; });
+    if (former == unsettled.end() || former->range != tally.range || IsEmpty(tally)) continue;
+    settled_.push_back(*former);
+    settled_.back().counts = CountsOf(tally);
+    tally = {tally.range};
   }
-  unsettled_ = std::vector<Former>();
 }
 
 size_t OpenColumn::size() const {

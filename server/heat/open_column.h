@@ -21,7 +21,8 @@ class OpenColumn {
   // Both must outlive the object.
   OpenColumn(StorePort* store, const client::Router* router) : store_(store), router_(router) {}
 
-  // Notes that the range has had these bounds until now. It does not call the store.
+  // Notes that the range has had these bounds until now, and may soon have others. It does not call
+  // the store.
   void OnBoundsEnd(const range::RangeDescriptor& before);
   // Sets the counts of those ranges aside. It must follow in the same turn.
   void Settle();

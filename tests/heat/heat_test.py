@@ -1,3 +1,4 @@
+#!/usr/bin/python3
 """Loads one known range of three real nodes, changes it, and reads all that from the heat map."""
 
 import time

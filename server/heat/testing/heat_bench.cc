@@ -118,7 +118,11 @@ std::vector<uint64_t> HeatBench::MakeRanges(size_t count, const std::string& pre
 
 void HeatBench::Merge(uint64_t left) {
   range::RangeDescriptor merged = *CHECK_NOTNULL(router_.Find(left));
-  const range::RangeDescriptor& right = *CHECK_NOTNULL(router_.Locate(merged.end_key()));
+  range::RangeDescriptor right = *CHECK_NOTNULL(router_.Locate(merged.end_key()));
+  right.set_generation(right.generation() + 1);
+  right.mutable_frozen_by();
+  Tell(right, router_.Leader(right.range_id()));
+  Pass(0);
   merged.set_generation(merged.generation() + right.generation() + 1);
   merged.set_end_key(right.end_key());
   Tell(merged, router_.Leader(left));
