@@ -2,7 +2,6 @@
 """Reads the logs of real nodes: how long they are, what they tell, and whether they stay whole."""
 
 import argparse
-import collections
 import datetime
 import json
 import os
@@ -88,6 +87,7 @@ class ClusterTest(LogCase):
     def start(self, *flags):
         self.cluster = self.enterContext(Cluster(OPTIONS.bin, self.folder, flags))
         self.marks = [0] * len(ALL)
+        self.ranges = 2  # These are the meta range and that of the default collection.
         self.settle(ALL)
 
     def lines_since_mark(self, node):
@@ -99,20 +99,12 @@ class ClusterTest(LogCase):
         marks, self.marks = self.marks, [len(lines) for lines in logs]
         return [lines[mark:] for lines, mark in zip(logs, marks)]
 
-    def leaders(self):
-        """Counts the ranges that each store leads."""
-        run = self.cluster.run(self.cluster.programs, ["--output=json", "range", "ls"])
-        listed = json.loads(run.stdout) if run.returncode == 0 else [{}]
-        ranges = listed["ranges"] if isinstance(listed, dict) else listed
-        return collections.Counter(one.get("leader_store_id") for one in ranges)
-
     def settle(self, running, shared=False):
         """Waits until all ranges have leaders, and each node has logged how many it leads."""
         def is_settled():
-            led = self.leaders()
-            counts = [led[node + 1] for node in running]
-            share = sum(counts) // 4 if shared else 0
-            return sum(counts) == sum(led.values()) and min(counts) >= share and (
+            counts = [self.cluster.metric(node, "rasputin_ranges_led") for node in running]
+            share = self.ranges // 4 if shared else 0
+            return sum(counts) == self.ranges and min(counts) >= share and (
                 OPTIONS.count_only or counts == [self.logged_leaderships(node) for node in running])
         for node in running:
             until(lambda: is_ready(self.cluster.page(node, "readyz")), f"node {node} to be ready")
@@ -124,9 +116,10 @@ class ClusterTest(LogCase):
         return int(["0", *re.findall(r"now leads (\d+) range", since_start)][-1])
 
     def split(self, ranges):
-        for number in range(ranges - sum(self.leaders().values())):
+        for number in range(self.ranges, ranges):
             key = f"{SECRET}-{number:05}".encode()
             self.cluster.call("ClusterService/SplitRange", split_key=key)
+        self.ranges = ranges
         self.cluster.call("KvService/Set", key=SECRET.encode(), value=SECRET.encode())
         self.settle(ALL, shared=True)
 
