@@ -59,7 +59,8 @@ constexpr Wording kWordings[] = {
      "The clocks of this machine moved $detail ms against each other. If the time was not set on "
      "purpose, check its time service."},
     {EventType::kDiskStalled, kWarning,
-     "This store stops renewing leases, because its disk does not answer. Check the disk."},
+     "This store stops renewing leases, because no write to its disk has ended in time. Unless the "
+     "node stood still, check the disk."},
     {EventType::kDiskRecovered, kNews, "This store renews leases again, because its disk answers."},
     {EventType::kShardHung, kWarning,
      "This store stops renewing leases, because its work is stuck. Check the disk and the load of "
