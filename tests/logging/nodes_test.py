@@ -40,13 +40,14 @@ def lines_of(path):
     return data[:data.rfind(b"\n") + 1].decode("utf-8").splitlines()
 
 
-def is_ready(address):
+def page_at(address):
+    """Returns an empty text if the page is not there, or reports an error."""
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     try:
-        opener.open(address, timeout=5).close()
+        with opener.open(address, timeout=5) as page:
+            return page.read().decode()
     except OSError:
-        return False
-    return True
+        return ""
 
 
 class LogCase(unittest.TestCase):
@@ -102,13 +103,19 @@ class ClusterTest(LogCase):
     def settle(self, running, shared=False):
         """Waits until all ranges have leaders, and each node has logged how many it leads."""
         def is_settled():
-            counts = [self.cluster.metric(node, "rasputin_ranges_led") for node in running]
+            counts = [self.leaderships(node) for node in running]
             share = self.ranges // 4 if shared else 0
             return sum(counts) == self.ranges and min(counts) >= share and (
                 OPTIONS.count_only or counts == [self.logged_leaderships(node) for node in running])
         for node in running:
-            until(lambda: is_ready(self.cluster.page(node, "readyz")), f"node {node} to be ready")
+            until(lambda: page_at(self.cluster.page(node, "readyz")), f"node {node} to be ready")
         until(lambda: is_settled() or time.sleep(0.3), "the leaderships to be logged")
+
+    def leaderships(self, node):
+        # Cluster.metric asks for a page that older programs lack.
+        found = re.search(r"(?m)^rasputin_ranges_led (\d+)$",
+                          page_at(self.cluster.page(node, "metrics")))
+        return int(found[1]) if found else 0
 
     def logged_leaderships(self, node):
         text = "\n".join(lines_of(self.cluster.log(node)))
@@ -211,7 +218,7 @@ class SingleNodeTest(LogCase):
 
     def test_a_development_node_takes_few_lines(self):
         process = self.serve()
-        until(lambda: is_ready("http://127.0.0.1:26620/readyz"), "the node to be ready")
+        until(lambda: page_at("http://127.0.0.1:26620/readyz"), "the node to be ready")
         process.terminate()
         self.assertEqual(process.wait(), 0)
         self.expect_short_and_plain("--dev starts and stops", [lines_of(self.output)])
