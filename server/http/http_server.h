@@ -4,8 +4,9 @@
 // connection serves one request. It has 5 s to send that, and 10 s to read the answer.
 //
 // Nothing shuts a probe out. Late answers may occupy only half of the connections, and if all are
-// taken, the oldest one that has not sent its request makes room. The server is not responsible for
-// what the pages say. `rasputin console` uses it too, so it depends on no other part of the server.
+// taken, an old one that sends no request or reads no answer makes room. The server is not
+// responsible for what the pages say. `rasputin console` uses it too, so it depends on no other
+// part of the server.
 
 #ifndef RASPUTIN_SERVER_HTTP_HTTP_SERVER_H_
 #define RASPUTIN_SERVER_HTTP_HTTP_SERVER_H_

@@ -200,10 +200,10 @@ inspection::v1::Health NodeReporter::DescribeHealth() {
     *health.mutable_store() = DescribeStoreHealth(now, shard);
   });
   health.set_damage(ToUtf8(ports_.damage()));
-  health.set_disk_stalled(ToUtf8(runtime_->disk_watch().Trouble(Now())));
-  health.set_shard_hung(ToUtf8(runtime_->turn_watch().Trouble(Now())));
+  health.set_disk_stalled(!runtime_->disk_watch().Trouble(Now()).empty());
+  health.set_shard_hung(!runtime_->turn_watch().Trouble(Now()).empty());
   // Reading the folder would hang with the disk.
-  if (shard_runs && health.disk_stalled().empty()) {
+  if (shard_runs && !health.disk_stalled()) {
     for (const std::string& folder : ports_.quarantined_folders()) {
       health.add_quarantined_folders(ToUtf8(folder));
     }

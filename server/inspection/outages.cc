@@ -10,6 +10,7 @@
 
 #include "absl/container/flat_hash_set.h"
 #include "absl/strings/str_cat.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::server {
 namespace {
@@ -37,7 +38,7 @@ struct Evidence {
     const inspection::v1::Health& health = store.answer.health();
     const bool is_gone = store.contact == Contact::kAbsent ||
                          (store.contact == Contact::kSilent && WitnessOf(survey, store.id()) == 0);
-    if (is_gone || !health.shard_hung().empty() || !health.disk_stalled().empty()) {
+    if (is_gone || health.shard_hung() || health.disk_stalled()) {
       down.insert(store.id());
     } else if (!health.has_store()) {
       opaque.insert(store.id());
@@ -83,19 +84,26 @@ struct Evidence {
   std::set<std::pair<uint64_t, uint64_t>> lagging;  // Each pair is a range and a store.
 };
 
-admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& store) {
+const char* AdviceIfLost(const SurveyedStore& store, const Outages& outages) {
+  if (outages.unled_ranges.count(range::kMetaRangeId) > 0) return "";  // No command would work.
+  if (store.descriptor.state() == type::v1::STORE_STATE_DECOMMISSIONING) {
+    return " It is being decommissioned, so this also ends when `rasputin plan` has no work left.";
+  }
+  return " If its disk is lost for good, add a node and use `rasputin store decommission`.";
+}
+
+admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& store,
+                                   const Outages& outages) {
   const std::string name =
       absl::StrCat("Store ", store.id(), " at ", store.descriptor.peer_address());
-  const std::string if_lost =
-      absl::StrCat("If its disk is lost for good, add a node and run `rasputin store decommission ",
-                   store.id(), "`.");
+  const char* if_lost = AdviceIfLost(store, outages);
   if (store.contact == Contact::kAbsent) {
     const std::string& why = store.answer.not_ready();
     return MakeProblem(
         "store-silent", store.id(),
         absl::StrCat(name, " is not open, although a node answers there. ",
                      why.empty() ? "That node has another store." : AsSentence(why)),
-        absl::StrCat("Wait if the node is starting, or else give it its own disk back. ", if_lost),
+        absl::StrCat("Wait if the node is starting, or else give it its own disk back.", if_lost),
         "rasputin cluster status");
   }
   if (const uint64_t witness = WitnessOf(survey, store.id()); witness != 0) {
@@ -108,7 +116,7 @@ admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& st
   }
   return MakeProblem(
       "store-silent", store.id(), absl::StrCat(name, " does not answer: ", store.failure, "."),
-      absl::StrCat("Start its node, or mend the network. ", if_lost), "rasputin cluster status");
+      absl::StrCat("Start its node, or mend the network.", if_lost), "rasputin cluster status");
 }
 
 void ListRangeIds(const std::set<uint64_t>& ids, admin::v1::Problem* problem) {
@@ -138,7 +146,10 @@ admin::v1::Problem DescribeUnled(const Survey& survey, const Evidence& evidence,
       "range-without-leader", 0,
       absl::StrCat(AsSentence(absl::StrCat(NameIds("range", ids),
                                            ids.size() == 1 ? " has" : " have", " no leader")),
-                   " Reads and writes of ", ids.size() == 1 ? "its" : "their", " keys fail."),
+                   " Reads and writes of ", ids.size() == 1 ? "its" : "their", " keys fail.",
+                   ids.count(range::kMetaRangeId) == 0
+                       ? ""
+                       : " Range 1 is the meta range, so the cluster cannot repair itself either."),
       down.empty()
           ? "A range needs a majority of its stores. Check that they reach each other, and that "
             "they have the same --lease-duration-ms."
@@ -148,6 +159,15 @@ admin::v1::Problem DescribeUnled(const Survey& survey, const Evidence& evidence,
       absl::StrCat("rasputin range describe ", *ids.begin()));
   ListRangeIds(ids, &problem);
   return problem;
+}
+
+bool IsPlacementHalted(const Survey& survey) {
+  return std::any_of(survey.stores.begin(), survey.stores.end(), [](const SurveyedStore& store) {
+    const inspection::v1::Health& health = store.answer.health();
+    const auto flag = health.flags().find("placement");
+    return health.store().placement_paused() ||
+           (flag != health.flags().end() && flag->second == "false");
+  });
 }
 
 admin::v1::Problem DescribeShort(const Survey& survey, const Evidence& evidence,
@@ -163,7 +183,12 @@ admin::v1::Problem DescribeShort(const Survey& survey, const Evidence& evidence,
   if (wanted_max > survey.stores.size()) {
     advice = absl::StrCat(wanted_max, " replicas need as many stores, but the cluster has ",
                           survey.stores.size(),
-                          ". Add nodes, or lower the collection's number of replicas.");
+                          ". Add nodes, or lower the number of replicas of the collection, which "
+                          "`rasputin range ls` names.");
+  } else if (IsPlacementHalted(survey)) {
+    advice =
+        "The placement is paused or off, so the cluster copies no replicas by itself. Bring "
+        "back the stores that are down, or let the placement run.";
   } else if (!down.empty()) {
     advice = absl::StrCat("Bring ", NameIds("store", down),
                           " back. Otherwise the cluster copies the replicas to other stores after "
@@ -219,7 +244,7 @@ Outages Lasting(const Outages& before, const Outages& now) {
 void DescribeOutages(const Survey& survey, const Outages& outages, Problems* problems) {
   for (const SurveyedStore& store : survey.stores) {
     if (outages.silent_stores.count(store.id()) > 0) {
-      problems->push_back(DescribeSilence(survey, store));
+      problems->push_back(DescribeSilence(survey, store, outages));
     }
   }
   if (outages.unled_ranges.empty() && outages.short_ranges.empty()) return;

@@ -30,11 +30,12 @@ void ProblemFinder::AddMetrics(MetricsRegistry* registry) const {
 }
 
 admin::v1::ListProblemsResponse ProblemFinder::List() {
-  Outages before = ports_.now() - kSurveyAgeMax < surveyed_at_ ? outages_ : Outages();
+  const consensus::Instant began = ports_.now();
+  Outages before = began - kSurveyAgeMax < surveyed_at_ ? outages_ : Outages();
   Survey survey = ports_.survey_health();
   outages_ = FindOutages(survey);
   if (Lasting(before, outages_).size() < outages_.size()) {
-    ports_.sleep(kSecondLookAfter);
+    ports_.sleep(std::max(began + kSecondLookAfter - ports_.now(), consensus::Duration::zero()));
     survey = ports_.survey_health();
     before = std::exchange(outages_, FindOutages(survey));
   }

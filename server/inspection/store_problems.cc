@@ -30,19 +30,19 @@ bool IsNearlyFull(const StoreHealth& store) {
 }
 
 void FindDiskProblems(uint64_t id, const Health& health, Problems* problems) {
-  if (!health.shard_hung().empty()) {
+  if (health.shard_hung()) {
     problems->push_back(
         MakeProblem("shard-hung", id,
-                    absl::StrCat("Store ", id, " is stuck. ", AsSentence(health.shard_hung())),
+                    absl::StrCat("Store ", id, " is stuck in its main loop, and takes no calls."),
                     "Other replicas take over if there are any. Look for errors of its disk in the "
                     "kernel's log. "
                     "Restart the node if it does not recover.",
                     "journalctl --dmesg --priority=warning"));
   }
-  if (!health.disk_stalled().empty()) {
+  if (health.disk_stalled()) {
     problems->push_back(MakeProblem(
         "disk-stalled", id,
-        absl::StrCat("The disk of store ", id, " is stalled. ", AsSentence(health.disk_stalled())),
+        absl::StrCat("The disk of store ", id, " is stalled: a write of its log does not end."),
         "Other replicas take over if there are any. Look for errors of its disk in the kernel's "
         "log. "
         "Replace the node if stalls recur.",
@@ -69,12 +69,10 @@ void FindDiskProblems(uint64_t id, const Health& health, Problems* problems) {
 
 void FindDamage(uint64_t id, const std::string& name, const Health& health, Problems* problems) {
   if (!health.damage().empty()) {
-    problems->push_back(MakeProblem(
-        "replica-damaged", id,
-        absl::StrCat(name, " is damaged and does not serve. ", AsSentence(health.damage())),
-        "Check its disk. The node replaces its store by itself, unless the text above says what it "
-        "waits for.",
-        "rasputin cluster status"));
+    problems->push_back(
+        MakeProblem("replica-damaged", id, absl::StrCat(name, " is damaged and does not serve."),
+                    absl::StrCat("Check its disk. Its node says: ", health.damage(), "."),
+                    "rasputin cluster status"));
   }
   if (const uint64_t lost = health.store().lost_values(); lost > 0) {
     problems->push_back(MakeProblem(
@@ -118,8 +116,8 @@ void FindPortProblems(uint64_t id, const std::string& name, const Health& health
         "certificate-expires", id,
         absl::StrCat(name, " uses a certificate in ", certificate.file(), " that ",
                      ExpiryText(left), "."),
-        "Put a new one into the node's --certs-dir; it needs no restart. `rasputin certs rotate` "
-        "replaces an authority, and this command a node's certificate:",
+        "Put a new one into the node's --certs-dir; it needs no restart. `rasputin certs node HOST "
+        "--renew` makes that of a node, and `rasputin certs rotate` a new authority.",
         "rasputin certs node --help"));
   }
   if (!health.open_address().empty()) {
