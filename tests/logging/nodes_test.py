@@ -104,9 +104,13 @@ class ClusterTest(LogCase):
         """Waits until all ranges have leaders, and each node has logged how many it leads."""
         def is_settled():
             counts = [self.leaderships(node) for node in running]
-            share = self.ranges // 4 if shared else 0
-            return sum(counts) == self.ranges and min(counts) >= share and (
-                OPTIONS.count_only or counts == [self.logged_leaderships(node) for node in running])
+            # Placement leaves ranges alone that it has just moved, so even shares may take minutes.
+            if sum(counts) != self.ranges or (shared and min(counts) < self.ranges // 20):
+                return False
+            if not OPTIONS.count_only:
+                return counts == [self.logged_leaderships(node) for node in running]
+            time.sleep(2)  # Older programs do not say when the changes have come to rest.
+            return counts == [self.leaderships(node) for node in running]
         for node in running:
             until(lambda: page_at(self.cluster.page(node, "readyz")), f"node {node} to be ready")
         until(lambda: is_settled() or time.sleep(0.3), "the leaderships to be logged")
