@@ -91,6 +91,7 @@ class FrontDesk : private server::PeerPort,
   consensus::Instant NextDeadline() const {
     return front_.WaitsForNextTurn() ? consensus::Instant::min() : front_.NextDeadline();
   }
+  const server::FrontEnd& front() const { return front_; }
   const server::FrontCounters& counters() const { return front_.counters(); }
   bool WaitsForNextTurn() const { return front_.WaitsForNextTurn(); }
 
