@@ -56,14 +56,14 @@ StoreCells CellsOf(const StoreStatus& status) {
   return cells;
 }
 
-std::string TableOfStores(const StoreStatusList& stores, const std::vector<std::string>& titles,
-                          const char* answers, const char* silent) {
+std::string TableOfStores(const StoreStatusList& stores, const std::vector<std::string>& titles) {
   const std::vector<std::string> programs = ProgramTexts(stores);
   std::vector<std::vector<std::string>> rows = {titles};
   for (const StoreStatus& status : stores) {
     StoreCells cells = CellsOf(status);
     cells["VERSION"] = programs[rows.size() - 1];
-    cells["STATE"] = status.reachable() ? answers : silent;
+    cells["STATE"] = status.reachable() ? "alive" : "dead";
+    cells["REACHABLE"] = status.reachable() ? "yes" : "no";
     // The directory knows what a silent store should hold.
     if (status.reachable() || status.ranges() != 0) {
       cells["REPLICAS"] = absl::StrCat(status.reachable() ? status.replicas() : status.ranges());
@@ -111,19 +111,18 @@ Json StoreStatusJson(const StoreStatus& status, bool has_directory) {
 }
 
 std::string ClusterStatusTable(const StoreStatusList& stores) {
-  std::vector<std::string> titles = {"STORE",    "STATE",   "WANTED",     "VERSION",
-                                     "REPLICAS", "LEADERS", "REQUESTS/S", "USED",
-                                     "FREE",     "CLIENTS", "PEERS"};
+  // Scripts may count on the places of the first six, which version 0.1.0 had.
+  std::vector<std::string> titles = {"STORE",      "CLIENTS", "PEERS",  "REACHABLE",
+                                     "REPLICAS",   "LEADERS", "WANTED", "VERSION",
+                                     "REQUESTS/S", "USED",    "FREE"};
   const auto has_labels = [](const StoreStatus& one) { return !one.store().locality().empty(); };
   if (std::any_of(stores.begin(), stores.end(), has_labels)) titles.emplace_back("LOCALITY");
-  return TableOfStores(stores, titles, "up", "silent");
+  return TableOfStores(stores, titles);
 }
 
 std::string StoreListTable(const StoreStatusList& stores) {
-  return TableOfStores(stores,
-                       {"STORE", "STATE", "WANTED", "RANGES", "LEADERS", "CLIENTS", "PEERS",
-                        "LOCALITY", "VERSION", "REQUESTS/S", "USED", "FREE"},
-                       "alive", "dead");
+  return TableOfStores(stores, {"STORE", "STATE", "WANTED", "RANGES", "LEADERS", "CLIENTS", "PEERS",
+                                "LOCALITY", "VERSION", "REQUESTS/S", "USED", "FREE"});
 }
 
 }  // namespace rasputin::client

@@ -50,12 +50,12 @@ TEST(StoreTables, ShowTheSameFactsAndNoZeroForWhatIsNotKnown) {
   stores[1].set_ranges(6);
   stores[1].mutable_store()->set_state(type::v1::STORE_STATE_DRAINING);
   EXPECT_EQ(ClusterStatusTable(stores),
-            "STORE  STATE   WANTED    VERSION  REPLICAS  LEADERS  REQUESTS/S  USED     FREE     "
-            "CLIENTS  PEERS  LOCALITY\n"
-            "1      up      active    0.2.0    7         4        1,200       2.0 KiB  1.0 KiB  "
-            "c:1      p:2    zone=a\n"
-            "2      silent  draining  -        6         -        -           -        -        "
-            "c:1      p:2    -\n");
+            "STORE  CLIENTS  PEERS  REACHABLE  REPLICAS  LEADERS  WANTED    VERSION  REQUESTS/S  "
+            "USED     FREE     LOCALITY\n"
+            "1      c:1      p:2    yes        7         4        active    0.2.0    1,200       "
+            "2.0 KiB  1.0 KiB  zone=a\n"
+            "2      c:1      p:2    no         6         -        draining  -        -           "
+            "-        -        -\n");
   EXPECT_EQ(StoreListTable(stores),
             "STORE  STATE  WANTED    RANGES  LEADERS  CLIENTS  PEERS  LOCALITY  VERSION  "
             "REQUESTS/S  USED     FREE\n"

@@ -47,8 +47,8 @@ class ClusterViewTest(unittest.TestCase):
         servers.await_true(lambda: all(row["FREE"] != "-" for row in self.status()))
         for number, row in enumerate(self.status()):
             self.assertEqual(
-                [row[title] for title in ("STATE", "WANTED", "VERSION", "CLIENTS", "LOCALITY")],
-                ["up", "active", version, self.cluster.endpoint(number), f"zone=z{number}"])
+                [row[title] for title in ("REACHABLE", "WANTED", "VERSION", "CLIENTS", "LOCALITY")],
+                ["yes", "active", version, self.cluster.endpoint(number), f"zone=z{number}"])
         listed = json.loads(self.do("store", "ls", "--output=json").stdout)[0]
         self.assertTrue(listed["program"].startswith(version))
         self.assertLessEqual(listed["available_bytes"], listed["capacity_bytes"])
@@ -63,8 +63,8 @@ class ClusterViewTest(unittest.TestCase):
             self.assertEqual(drain.screen()[-1], "store 3 leads nothing any more")
 
         self.cluster.kill(2)
-        self.assertEqual([self.status()[2][title] for title in ("STATE", "VERSION", "FREE")],
-                         ["silent", "-", "-"])
+        self.assertEqual([self.status()[2][title] for title in ("REACHABLE", "VERSION", "FREE")],
+                         ["no", "-", "-"])
         servers.await_true(lambda: "`rasputin doctor` says" in self.do("cluster", "status").stderr)
 
     def draw(self, columns, **variables):

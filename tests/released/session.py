@@ -133,8 +133,9 @@ def _missing(before: Any, after: Any, where: str = "") -> List[str]:
 
 
 def _columns(text: str) -> List[str]:
-    """The titles of a table."""
-    return [word for word in text.partition("\n")[0].split() if word.isupper()]
+    """The titles of the tables in a text."""
+    return [word for line in text.splitlines() if line.isupper() and not re.search(r"\d", line)
+            for word in line.split()]
 
 
 def differences(released: Dict[str, Any], now: Dict[str, Any]) -> List[str]:
