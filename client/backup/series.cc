@@ -61,6 +61,11 @@ absl::StatusOr<std::string> Series::Finish(size_t keep, const OnRecord& on_check
 
 absl::Status Series::DeleteOlder(const std::string& newest, const Manifest& manifest,
                                  size_t keep) const {
+  if (manifest.cluster_id == 0) {
+    return absl::PermissionDeniedError(
+        "the backup is saved, but no older one was deleted: give the user the right `inspect`, "
+        "without which the backups of another cluster cannot be told from these");
+  }
   std::set<std::string> others;
   std::error_code error;
   std::filesystem::directory_iterator it(folder_.path(), error);

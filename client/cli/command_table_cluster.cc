@@ -153,7 +153,7 @@ std::vector<CommandRow> StoreCommands() {
          "Holds the service account's files token, ca.crt and namespace."},
         {"seeds", "COUNT", "3", "With fewer pods than this, no store is decommissioned."},
         {"logfile", "FILE", "",
-         "Also appends the messages to this file; /proc/1/fd/2 is the container's log."}}},
+         "Also appends the messages to this file; /proc/1/fd/1 is the container's log."}}},
   };
 }
 

@@ -99,7 +99,7 @@ spec:
                   - stop
                   - --storage-dir=/var/lib/rasputin/data
                   # Kubernetes drops the output of a hook, so it also goes to the container's log.
-                  - --logfile=/proc/1/fd/2
+                  - --logfile=/proc/1/fd/1
                   # The API server may be away for so long.
                   - --timeout=20s
           ports:

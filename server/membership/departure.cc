@@ -69,6 +69,10 @@ bool Departure::IsOffTheList(const storage::v1::StoreManifest& manifest) const {
   if (addresses.empty()) return false;
   // A store that was declared lost in a recovery may hold the only copy of some writes.
   const Probes probes = ProbeOthers(ports_.call_peer, addresses, node_.peer_address);
+  // Only the survivor of a recovery knows that, so every store that is up must have answered.
+  for (const auto& status : list.statuses()) {
+    if (status.reachable() && probes.count(status.store().peer_address()) == 0) return false;
+  }
   return std::none_of(probes.begin(), probes.end(), [&manifest](const auto& probe) {
     const auto& lost = probe.second.forgotten_store_ids();
     return std::find(lost.begin(), lost.end(), manifest.store_id()) != lost.end();

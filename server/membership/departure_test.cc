@@ -123,6 +123,15 @@ TEST_F(DepartureTest, KeepsAStoreThatWasDeclaredLost) {
   EXPECT_TRUE(StartNode());
 }
 
+TEST_F(DepartureTest, KeepsAStoreWhileANodeThatMayKnowOfItsLossIsSlow) {
+  Touch("LEAVING");
+  List(3, "slow:1");
+  admin::v1::StoreStatus* status = peers_.list.add_statuses();
+  *status->mutable_store() = peers_.list.stores(peers_.list.stores_size() - 1);
+  status->set_reachable(true);
+  EXPECT_TRUE(StartNode());
+}
+
 TEST_F(DepartureTest, AListedStoreBecomesActiveOnceItIsReadyAndLosesItsMarkLater) {
   Touch("LEAVING");
   List(1, "n1:1");

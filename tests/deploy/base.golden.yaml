@@ -293,7 +293,7 @@ spec:
               - kubernetes
               - stop
               - --storage-dir=/var/lib/rasputin/data
-              - --logfile=/proc/1/fd/2
+              - --logfile=/proc/1/fd/1
               - --timeout=20s
         livenessProbe:
           failureThreshold: 6
