@@ -66,9 +66,13 @@ int ReportEndpoints(const Context& context, const ProblemAnswers& answers) {
   }
   ListProblemsResponse list;
   for (size_t i = 0; i < answers.size(); ++i) {
-    *list.add_problems() = ProblemOfEndpoint(examined[i].get());
-    // A node without a store still knows its own problems.
-    if (answers[i].ok()) list.mutable_problems()->MergeFrom(answers[i]->problems());
+    const EndpointFacts facts = examined[i].get();
+    // A node whose store is damaged still knows its own problems.
+    if (answers[i].ok() && !answers[i]->problems().empty()) {
+      list.mutable_problems()->MergeFrom(answers[i]->problems());
+    } else {
+      *list.add_problems() = ProblemOfEndpoint(facts);
+    }
   }
   Json json = ProblemsJson(list);
   json["endpoint"] = Json();

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <chrono>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
 #include "client/status.h"
@@ -117,9 +118,16 @@ EndpointFacts ExamineEndpoint(const ClientOptions& options, const std::string& e
 admin::v1::Problem ProblemOfEndpoint(const EndpointFacts& facts) {
   const std::string& at = facts.endpoint;
   const absl::Status& error = facts.error;
+  if (absl::StrContains(error.message(), "taken off the list")) {
+    return EndpointProblem("endpoint-removed",
+                           absl::StrCat("The node at ", at, " says: ", error.message(), "."),
+                           "Name another node with --endpoints.");
+  }
   if (HasNoStore(error)) {
     return EndpointProblem(
-        "endpoint-not-initialized", absl::StrCat("The node at ", at, " belongs to no cluster yet."),
+        "endpoint-not-initialized",
+        absl::StrCat("The node at ", at, " belongs to no cluster yet. It says: ", error.message(),
+                     "."),
         "If it is to join a cluster, check its --seed-peers and read its log. If the cluster is "
         "new, start all its seeds and create it.",
         "rasputin cluster init");

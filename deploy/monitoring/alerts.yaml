@@ -160,6 +160,15 @@ groups:
             without a restart.
           runbook: deploy/PROBLEMS.md#certificate-expires
 
+      - alert: RasputinCollectionOverQuota
+        expr: max by (job) (rasputin_problem{id="collection-over-quota"}) > 0
+        for: 15m
+        labels: {id: collection-over-quota, severity: warning}
+        annotations:
+          summary: A collection of {{ $labels.job }} is over its quota, and refuses new data.
+          description: Run `rasputin collection ls` to find it. Delete data, or raise its quota.
+          runbook: deploy/PROBLEMS.md#collection-over-quota
+
       # Operators pause placement for maintenance.
       - alert: RasputinPlacementPaused
         expr: max by (job) (rasputin_problem{id="placement-paused"}) > 0

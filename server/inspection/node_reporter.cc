@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -60,13 +61,15 @@ std::string DescribeFileShortage(const Flags& flags) {
 }
 
 // `unset` is the number of voters of a collection that names none.
-std::vector<SurveyedRange> ListSurveyedRanges(const client::Router& router, uint32_t unset) {
-  std::vector<SurveyedRange> ranges;
+void SurveyRanges(const client::Router& router, uint32_t unset, Survey* survey) {
+  std::vector<SurveyedRange>& ranges = survey->ranges;
   ranges.reserve(router.RangeCount());
   std::map<uint64_t, uint32_t> wanted{{range::kMetaCollectionId, unset}};
   for (const type::v1::Collection& collection : router.Collections()) {
     const uint32_t own = collection.options().replication_factor();
-    if (!collection.dropping()) wanted[collection.id()] = own != 0 ? own : unset;
+    if (collection.dropping()) continue;
+    wanted[collection.id()] = own != 0 ? own : unset;
+    if (collection.over_quota()) survey->collections_over_quota.insert(collection.id());
   }
   router.VisitRanges([&](const type::v1::RangeDescriptor& descriptor) {
     SurveyedRange& surveyed = ranges.emplace_back();
@@ -77,7 +80,6 @@ std::vector<SurveyedRange> ListSurveyedRanges(const client::Router& router, uint
     const auto known = wanted.find(descriptor.collection_id());
     surveyed.voters_wanted = known != wanted.end() ? known->second : surveyed.voters.size();
   });
-  return ranges;
 }
 
 void SumUpCollections(const range::Census& census, const std::vector<type::v1::RangeLoad>& loads,
@@ -145,16 +147,18 @@ bool NodeReporter::ReadShard(const std::function<void(const ClockReading&, Shard
 Survey NodeReporter::BeginSurvey(bool with_ranges) {
   Survey survey;
   std::map<uint64_t, type::v1::StoreDescriptor> stores;
+  std::set<uint64_t> lost;
   if (const auto manifest = ports_.manifest(); manifest.has_value()) {
     survey.cluster_id = manifest->cluster_id();
     survey.own_store_id = manifest->store_id();
+    lost.insert(manifest->forgotten_store_ids().begin(), manifest->forgotten_store_ids().end());
     std::map<uint64_t, std::string> addresses;
     ReadShard([&](const ClockReading&, Shard* shard) {
       const client::Router& router = shard->front()->router();
       addresses = ports_.addresses();
       // A single node is meant to have one replica of each range.
-      const uint32_t unset = addresses.empty() ? 1 : flags_.first_replicas;
-      if (with_ranges) survey.ranges = ListSurveyedRanges(router, unset);
+      const bool single = addresses.empty() && lost.empty();
+      if (with_ranges) SurveyRanges(router, single ? 1 : flags_.first_replicas, &survey);
       const std::lock_guard<std::mutex> lock(mutex_);
       range_count_ = router.RangeCount();
     });
@@ -167,7 +171,10 @@ Survey NodeReporter::BeginSurvey(bool with_ranges) {
     }
   }
   stores.try_emplace(survey.own_store_id, own_).first->second.set_store_id(survey.own_store_id);
-  for (auto& [id, store] : stores) survey.stores.emplace_back().descriptor = std::move(store);
+  for (auto& [id, store] : stores) {
+    survey.stores.emplace_back().descriptor = std::move(store);
+    survey.stores.back().declared_lost = lost.count(id) > 0;
+  }
   return survey;
 }
 

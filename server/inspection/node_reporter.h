@@ -26,7 +26,7 @@ namespace rasputin::server {
 class NodeReporter {
  public:
   struct Ports {
-    // Returns nullopt unless the store is open.
+    // Returns nullopt unless the store is open and belongs to its cluster.
     std::function<std::optional<storage::v1::StoreManifest>()> manifest;
     // These two return an empty string if the node is ready, or undamaged.
     std::function<std::string()> not_ready;

@@ -96,6 +96,13 @@ admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& st
                                    const Outages& outages) {
   const std::string name =
       absl::StrCat("Store ", store.id(), " at ", store.descriptor.peer_address());
+  if (store.declared_lost) {
+    return MakeProblem("store-silent", store.id(),
+                       absl::StrCat(name, " was declared lost in a recovery, but is still listed."),
+                       "Never start it again, because it would serve another history. Take it off "
+                       "the list:",
+                       absl::StrCat("rasputin store forget ", store.id()));
+  }
   const char* if_lost = AdviceIfLost(store, outages);
   if (store.contact == Contact::kAbsent) {
     const std::string& why = store.answer.not_ready();
@@ -126,7 +133,7 @@ void ListRangeIds(const std::set<uint64_t>& ids, admin::v1::Problem* problem) {
   }
 }
 
-// Returns the stores that are down and hold a voter of one of the ranges.
+// Returns the stores that are down, may come back, and hold a voter of one of the ranges.
 std::set<uint64_t> DownUnder(const Survey& survey, const Evidence& evidence,
                              const std::set<uint64_t>& ids) {
   std::set<uint64_t> stores;
@@ -136,6 +143,9 @@ std::set<uint64_t> DownUnder(const Survey& survey, const Evidence& evidence,
       if (evidence.down.count(store) > 0) stores.insert(store);
     }
   }
+  for (const SurveyedStore& store : survey.stores) {
+    if (store.declared_lost) stores.erase(store.id());
+  }
   return stores;
 }
 
@@ -144,12 +154,14 @@ admin::v1::Problem DescribeUnled(const Survey& survey, const Evidence& evidence,
   const std::set<uint64_t> down = DownUnder(survey, evidence, ids);
   admin::v1::Problem problem = MakeProblem(
       "range-without-leader", 0,
-      absl::StrCat(AsSentence(absl::StrCat(NameIds("range", ids),
-                                           ids.size() == 1 ? " has" : " have", " no leader")),
-                   " Reads and writes of ", ids.size() == 1 ? "its" : "their", " keys fail.",
-                   ids.count(range::kMetaRangeId) == 0
-                       ? ""
-                       : " Range 1 is the meta range, so the cluster cannot repair itself either."),
+      absl::StrCat(
+          AsSentence(absl::StrCat(NameIds("range", ids), ids.size() == 1 ? " has" : " have",
+                                  " no leader")),
+          " Reads and writes of ", ids.size() == 1 ? "its" : "their", " keys fail.",
+          ids.count(range::kMetaRangeId) == 0
+              ? ""
+              : " Range 1 is the meta range, so the cluster cannot repair itself either, and "
+                "this node may not know of all ranges."),
       down.empty()
           ? "A range needs a majority of its stores. Check that they reach each other, and that "
             "they have the same --lease-duration-ms."

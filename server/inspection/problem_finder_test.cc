@@ -109,6 +109,15 @@ TEST_F(ProblemFinderTest, ReportsADamagedStoreAsDamagedAndNotAsSilent) {
   EXPECT_THAT(Ids(), ElementsAre("replica-damaged", "range-short-of-replicas"));
 }
 
+TEST_F(ProblemFinderTest, NeverAsksForAStoreThatWasDeclaredLost) {
+  LoseContact(&survey_, 3);
+  survey_.stores[2].declared_lost = true;
+  Store(1)->add_led_range_ids(3);
+  EXPECT_THAT(Ids(), ElementsAre("store-silent", "range-short-of-replicas"));
+  EXPECT_EQ(found_.problems(0).command(), "rasputin store forget 3");
+  EXPECT_THAT(found_.problems(1).advice(), ::testing::Not(HasSubstr("Bring store 3")));
+}
+
 TEST_F(ProblemFinderTest, WarnsBeforeDisksOfAnySizeAreFull) {
   constexpr uint64_t kGib = uint64_t{1} << 30;
   for (const auto& [size, limit] : {std::pair(5, 1), {20, 2}, {500, 50}, {8000, 100}}) {

@@ -31,6 +31,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"range-without-leader", true},
     {"range-short-of-replicas", false},
     {"disk-nearly-full", false},
+    {"collection-over-quota", false},
     {"store-quarantined", false},
     {"flags-differ", false},
     {"clock-differs", false},

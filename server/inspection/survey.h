@@ -7,6 +7,7 @@
 #define RASPUTIN_SERVER_INSPECTION_SURVEY_H_
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -28,6 +29,7 @@ struct SurveyedStore {
   bool answered() const { return contact == Contact::kAnswered; }
 
   type::v1::StoreDescriptor descriptor;
+  bool declared_lost = false;  // An operator has recovered ranges without it.
   Contact contact = Contact::kSilent;
   std::string failure;
   inspection::v1::InspectResponse answer;
@@ -49,7 +51,9 @@ struct Survey {
   uint64_t now_ms = 0;
   std::vector<SurveyedStore> stores;  // They ascend by id.
   uint64_t range_count = 0;
-  std::vector<SurveyedRange> ranges;  // Only a survey of health lists them.
+  // Only a survey of health has the rest.
+  std::vector<SurveyedRange> ranges;
+  std::set<uint64_t> collections_over_quota;
 };
 
 }  // namespace rasputin::server

@@ -35,7 +35,8 @@ Survey Surveyor::Ask(inspection::v1::InspectRequest request) const {
   const auto ask_others = [&] {
     pthread_setname_np(pthread_self(), "survey-call");
     for (size_t i = next++; i < survey.stores.size(); i = next++) {
-      if (survey.stores[i].id() != survey.own_store_id) AskOther(request, &survey.stores[i]);
+      SurveyedStore& store = survey.stores[i];
+      if (store.id() != survey.own_store_id && !store.declared_lost) AskOther(request, &store);
     }
   };
   std::vector<std::thread> askers;

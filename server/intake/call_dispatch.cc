@@ -457,7 +457,10 @@ CallResult CallDispatch::Overloaded(CallBounds::Breach breach, uint64_t calls) {
 
 void CallDispatch::ToSlow(ServerCall* call) {
   if (!retired_.empty()) return call->Done(NoMember(retired_));
-  if (!IsReadyFor(call)) return HoldOrRefuse(call);
+  // A node whose store is damaged can still say so.
+  const bool explains_damage = !shard_->attached() && store_expected_ && !lost_.empty() &&
+                               call->path() == "/rasputin.admin.v1.ClusterService/ListProblems";
+  if (!explains_damage && !IsReadyFor(call)) return HoldOrRefuse(call);
   slow_calls_[++last_slow_] = call;
   if (!start_slow_(last_slow_, call->path(), call->TakeRequest())) {
     FinishSlow(last_slow_, TooBusy());

@@ -349,7 +349,11 @@ Readiness::Ports Node::ReadinessPorts() {
 
 NodeReporter::Ports Node::ReporterPorts() {
   NodeReporter::Ports ports;
-  ports.manifest = [this] { return store_.is_open() ? store_.manifest() : std::nullopt; };
+  // What a removed store remembers of the cluster would soon raise false alarms.
+  ports.manifest = [this] {
+    const bool is_member = store_.is_open() && membership_.RetiredText().empty();
+    return is_member ? store_.manifest() : std::nullopt;
+  };
   ports.not_ready = [this] { return readiness_.NotReadyText(); };
   ports.damage = [this] { return rejoiner_.damage_text(); };
   ports.refuses_connections = [this] { return !listeners_.Trouble().empty(); };

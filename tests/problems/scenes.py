@@ -203,6 +203,17 @@ def _certificate_expires(stage: Stage, watch: Watch) -> None:
     watch.see_end("certificate-expires")
 
 
+@scene("collection-over-quota")
+def _over_quota(stage: Stage, watch: Watch) -> None:
+    stage.do("collection create small --quota-bytes 1000000")
+    for number in range(4):
+        stage.do(f"kv set --collection small {number} {os.urandom(20000).hex()}")
+    stage.do("collection update small --quota-bytes 1000")
+    watch.see("collection-over-quota", r"refuses writes that add data to collection \d")
+    stage.do("collection update small --quota-bytes 0")
+    watch.see_end("collection-over-quota")
+
+
 @scene("placement-paused")
 def _placement_paused(stage: Stage, watch: Watch) -> None:
     stage.do("plan pause")
@@ -319,7 +330,8 @@ PLAYS = {
                    [SHORT, "store-silent", "range-without-leader"]),
     "disks": Play(26200, _plain("--placement=false"),
                   ["disk-nearly-full", "disk-stalled", "shard-hung", "disk-full"]),
-    "flags": Play(26300, _plain(), ["flags-differ", "too-few-files", "open-to-network"]),
+    "flags": Play(26300, _plain(),
+                  ["flags-differ", "too-few-files", "open-to-network", "collection-over-quota"]),
     "tls": Play(26400, _with_tls,
                 ["certificate-expires", "placement-paused", "clock-differs", "versions-differ"]),
     # The long leases do not lapse on a busy machine. The fourth store makes replicas move.
