@@ -16,6 +16,7 @@ import unittest
 
 from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.keys import Keys
+from selenium.webdriver.support.select import Select
 
 from tests.console.stage import Load, PageCase
 from tests.released import nodes
@@ -46,6 +47,7 @@ class Scenes(PageCase):
             self.moving_hot_spot()
             self.split()
             self.keyboard()
+            self.choices()
             self.assert_clean(self.url)
             self.dead_store()
         self.no_quorum()
@@ -168,6 +170,17 @@ class Scenes(PageCase):
         browser.wait(lambda: browser.text("#source") != shown, "an update")
         self.assertEqual(browser.driver.switch_to.active_element, row)
         self.assertEqual(row.get_attribute("class"), "selected")
+
+    def choices(self):
+        def choose(name, text):
+            Select(self.browser.find(name)).select_by_visible_text(text)
+
+        choose("#collection", "events")
+        self.browser.await_text(".keys p", "^events log$")
+        choose("#measure", "bytes written")
+        self.browser.await_text(".legend", "^bytes written a second")
+        choose("#span", "week")
+        self.browser.await_text(".latest", "^lately")
 
     def dead_store(self):
         self.linger(1.5)

@@ -129,8 +129,11 @@ export function clientsTable(cluster) {
 }
 
 export function waitsTable(cluster) {
-  const waits = ofAllStores(cluster, 'waits')
+  const all = ofAllStores(cluster, 'waits')
       .sort((a, b) => a.idle - b.idle || b.longest_ms - a.longest_ms);
+  // The worst wait of each kind comes first, so that many of one kind cannot hide another.
+  const worst = all.filter((one) => one === all.find((other) => other.waiter === one.waiter));
+  const waits = [...new Set([...worst, ...all])];
   if (waits.length === 0) return quiet('Nothing waits.');
   const headings = ['Who', 'State', 'Waits for', 'Where', '#Longest'];
   const rows = waits.slice(0, ROWS_MAX).map((one) => [
