@@ -10,6 +10,7 @@ at least so long, which gives fuller pictures.
 import argparse
 import os
 import pathlib
+import re
 import sys
 import time
 import unittest
@@ -210,7 +211,8 @@ class Scenes(PageCase):
         def shows_a_transaction():
             if not calls or calls[-1].done():
                 calls.append(self.client.begin("TxnService/Commit", request))
-            return "transaction held up" in self.browser.text("#waits").replace("ions", "ion")
+            return re.search(r"transactions? (waiting|held up) .*? default, range \d+",
+                             self.browser.text("#waits"))
 
         self.browser.wait(shows_a_transaction, "a transaction that waits")
         self.browser.await_text(
