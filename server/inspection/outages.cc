@@ -20,8 +20,9 @@ using Contact = SurveyedStore::Contact;
 constexpr int kRangeIdsListed = 10;
 
 // Returns an answering store whose lease `id` supports, or 0. Then `id` lives.
-uint64_t WitnessOf(const Survey& survey, uint64_t id) {
+uint64_t WitnessOf(const Survey& survey, uint64_t id, uint64_t besides = 0) {
   for (const SurveyedStore& store : survey.stores) {
+    if (store.id() == besides) continue;
     const auto& supporting = store.answer.health().store().supporting_store_ids();
     if (std::find(supporting.begin(), supporting.end(), id) != supporting.end()) return store.id();
   }
@@ -113,13 +114,14 @@ admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& st
         absl::StrCat("Wait if the node is starting, or else give it its own disk back.", if_lost),
         "rasputin cluster status");
   }
-  if (const uint64_t witness = WitnessOf(survey, store.id()); witness != 0) {
-    return MakeProblem("store-silent", store.id(),
-                       absl::StrCat(name, " does not answer store ", survey.own_store_id,
-                                    ", but store ", witness, " still hears it."),
-                       "Check the network and the firewall between the two nodes, and whether the "
-                       "silent one is overloaded.",
-                       "rasputin cluster status");
+  if (const uint64_t witness = WitnessOf(survey, store.id(), /*besides=*/survey.own_store_id)) {
+    return MakeProblem(
+        "store-silent", store.id(),
+        absl::StrCat(name, " does not answer store ", survey.own_store_id, ", but store ", witness,
+                     " still hears it."),
+        "It may have stopped a moment ago. If this lasts, check the network and the firewall "
+        "between the two nodes, and whether the silent one is overloaded.",
+        "rasputin cluster status");
   }
   return MakeProblem(
       "store-silent", store.id(), absl::StrCat(name, " does not answer: ", store.failure, "."),

@@ -76,12 +76,16 @@ void Job::Start(const ClockReading& now) {
 }
 
 void Job::CountWait(const ClockReading& now, WaitTally* tally) const {
-  const bool queued = context_.queue->IsWaiting(ticket_);
-  if (done_ == nullptr || (!queued && conflicts_ == 0)) return;
-  tally->Add({admin::v1::WAITER_TRANSACTION,
-              queued ? "earlier transactions of this node that write the same keys"
-                     : "transactions that have locked the same keys",
-              0, 0, now.boot - began_});
+  const char* waits_for = nullptr;
+  if (context_.queue->IsWaiting(ticket_)) {
+    waits_for = "earlier transactions of this node that write the same keys";
+  } else if (conflicts_ > 0) {
+    waits_for = "transactions that have locked the same keys";
+  } else if (now.boot - began_ > context_.options->attempt_duration) {
+    waits_for = "a range that did not answer its earlier attempts";
+  }
+  if (done_ == nullptr || waits_for == nullptr) return;
+  tally->Add({admin::v1::WAITER_TRANSACTION, waits_for, 0, 0, now.boot - began_});
 }
 
 void Job::Wake(const ClockReading& now, bool has_keys) {

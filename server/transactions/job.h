@@ -48,7 +48,7 @@ class Job : public std::enable_shared_from_this<Job> {
   void GiveUp(const ClockReading& now);
 
   Instant deadline() const { return call_.deadline; }
-  // Counts the job if other transactions hold it up. The dispatcher counts its waits for ranges.
+  // Counts the job if it is held up. The dispatcher counts the waits of its present attempt.
   void CountWait(const ClockReading& now, WaitTally* tally) const;
 
  private:

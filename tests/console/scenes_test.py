@@ -211,8 +211,9 @@ class Scenes(PageCase):
         def shows_a_transaction():
             if not calls or calls[-1].done():
                 calls.append(self.client.begin("TxnService/Commit", request))
-            return re.search(r"transactions? (waiting|held up) .*? default, range \d+",
-                             self.browser.text("#waits"))
+            waits = self.browser.text("#waits")
+            return (re.search(r"transactions? held up", waits) and
+                    re.search(r"transactions? (waiting|held up) .*? default, range \d+", waits))
 
         self.browser.wait(shows_a_transaction, "a transaction that waits")
         self.browser.await_text(

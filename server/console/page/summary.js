@@ -20,6 +20,7 @@ const TITLES = {
   'open-to-network': () => 'the cluster is open to the network',
   'too-few-files': (who) => `${who} may open too few files`,
   'certificate-expires': () => 'a certificate must be replaced',
+  'collection-over-quota': () => 'a collection is over its quota',
   'placement-paused': () => 'the moving of ranges is paused',
   'versions-differ': () => 'the nodes run different versions',
   'upgrade-not-finished': () => 'an upgrade is not finished',
