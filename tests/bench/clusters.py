@@ -215,7 +215,9 @@ class Rasputin(Cluster):
         """Returns each metric as its sum over all labels and `nodes`, by default all that run."""
         sums: dict[str, float] = {}
         for node in nodes or list(self._processes):
-            page = read_page(self.http_ports[node], "/metrics")
+            port = self.http_ports[node]
+            # Older programs have only the second page.
+            page = read_page(port, "/metrics/all") or read_page(port, "/metrics")
             if page is None:
                 raise Failure(f"a node shows no metrics; see {self.folder}/output{node}")
             for line in page.splitlines():

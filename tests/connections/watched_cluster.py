@@ -49,7 +49,7 @@ class Node:
             time.sleep(0.05)
 
     def metrics(self):
-        lines = re.findall(r"^rasputin_(.+) (\S+)$", self.page("/metrics"), re.MULTILINE)
+        lines = re.findall(r"^rasputin_(.+) (\S+)$", self.page("/metrics/all"), re.MULTILINE)
         return collections.Counter({name: float(value) for name, value in lines})
 
     def proc(self, name):

@@ -122,6 +122,9 @@ class Scenes(PageCase):
                 "#story", rf"Now \d+% of the load, [\d,]+ requests a second, is on range "
                           rf"{self.ranges[letter]} \(default, user/{letter} to user/.\)\.")
             self.linger(0.4)
+            if letter != path[-1]:
+                # A column of the map lasts ten seconds. The spot must have one without the next.
+                time.sleep(3 + -(time.time() + 3) % 10)
         self.assertRegex(self.browser.text("#story"), "The hot spot has moved.* Before, it was on "
                                                       f".*range {self.ranges[path[-2]]}")
         self.browser.await_text("#clients", r"127\.0\.0\.\d+ grpc-python/\S+ .*store \d")

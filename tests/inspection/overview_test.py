@@ -1,3 +1,4 @@
+#!/usr/bin/python3
 """Makes calls of real nodes wait for different things, and finds each in GetOverview."""
 
 import concurrent.futures

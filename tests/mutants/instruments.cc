@@ -174,6 +174,8 @@ bool Knows(const Hunt& hunt) {
       return FindModel(hunt.with).has_value();
     case Instrument::kComparison:
       return FindScenario(hunt.with) != nullptr;
+    case Instrument::kUpgrades:
+      return hunt.with[0] == '\0' || std::string(hunt.with) == "hold";
     default:
       return hunt.with[0] == '\0';
   }

@@ -125,10 +125,15 @@ def _shard_hung(stage: Stage, watch: Watch) -> None:
                             for number in range(500)))
     stage.do("collection create cold")
     stage.do(f"kv import {rows} --collection cold")
-    stage.restart(2)
-    _lead(stage, "cold", 3)
-    stage.set_faults(2, reads_hang=True)
-    stage.attempt("kv scan --collection cold", node=2, timeout="2s")
+
+    def scan_hangs() -> bool:
+        # It does not if the store had not flushed the rows, or has handed the range on since.
+        stage.set_faults(2)
+        stage.restart(2)
+        _lead(stage, "cold", 3)
+        stage.set_faults(2, reads_hang=True)
+        return stage.attempt("kv scan --collection cold", node=2, timeout="4s").returncode != 0
+    until(scan_hangs, lambda: "a scan that needs the disk")
     watch.see("shard-hung", "Store 3 is stuck", store=3, also=[SHORT])
     stage.set_faults(2)
     watch.see_end("shard-hung")

@@ -9,7 +9,7 @@ from tests.security import certificates
 from tests.security.callers import DENIED, NO_CONNECTION, UNKNOWN_CALLER, read_stream, request_of
 from tests.security.cluster import Cluster, SecurityCase, await_true, grant, main
 
-HIDDEN = b"hidden-from-users"
+HIDDEN = b"veiled-from-users"
 BULK_ROWS = 96
 
 
@@ -186,7 +186,8 @@ class RightsTest(SecurityCase):
                                   for route in routes], [(b"m", b"n")])
             scan = user.ok("KvService/Scan", collection="bounds", start=b"m", end=b"n")
             self.assertNotIn(HIDDEN, scan.SerializeToString())
-            pages = b"".join(cluster.http(node, name)[1] for name in ("", "metrics", "readyz"))
+            pages = b"".join(cluster.http(node, name)[1] for name in (
+                "", "replicas", "metrics", "readyz", "console/overview", "console/heat"))
             for form in (HIDDEN[:6], HIDDEN[:6].hex().encode(), base64.b64encode(HIDDEN[:6])):
                 self.assertNotIn(form, pages + cluster.said(node).encode())
         self.show("bounds", "root sees the keys, the user [m, n), HTTP and the logs none")

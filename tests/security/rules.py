@@ -277,7 +277,9 @@ def _cluster_cases():
     yield Case("DirectoryService/ListRanges", has("inspect"), dict(collection="orders"))
     for name, fields in dict(GetStatus={}, ListStores={}, DescribeRange=dict(range_id=1),
                              ListAudit={}, GetPlan={}, ListLoads=dict(limit=1), ListProblems={},
-                             GetOverview={}, GetHeatMap=dict(span_seconds=60)).items():
+                             GetOverview={},
+                             GetHeatMap=dict(span_seconds=60, columns=2, rows=2, collection_id=2,
+                                             measure="HEAT_MEASURE_READS")).items():
         yield Case("ClusterService/" + name, has("inspect"), fields)
     for name, fields in dict(Init={}, FinishUpgrade={}, HoldUpgrade=dict(release=True),
                              SetPlacement=dict(paused=True)).items():
