@@ -15,10 +15,11 @@ class OverviewTest(collections.ClusterCase):
     def overview(self):
         return self.cluster.callers[0].ok("ClusterService/GetOverview")
 
-    def await_wait(self, waiter, words, idle):
+    def await_wait(self, waiter, words, idle, range_id=None):
         return until(lambda: next((wait for store in self.overview().stores for wait in store.waits
                                    if (wait.waiter, wait.idle) == (waiter, idle)
-                                   and words in wait.waits_for), None), words)
+                                   and words in wait.waits_for
+                                   and range_id in (None, wait.range_id)), None), words)
 
     def open_stream(self, caller, rpc, **fields):
         stream = caller.start(rpc, callers.request_of(rpc, **fields), 120)
@@ -65,7 +66,7 @@ class OverviewTest(collections.ClusterCase):
                 pool.submit(caller.call, "TxnService/Commit", 60, operations=both,
                             request_id=self.cluster.request_id())
             try:
-                self.assertEqual(self.await_wait(REQUEST, "a leader", idle=False).range_id, right)
+                self.await_wait(REQUEST, "a leader", idle=False, range_id=right)
                 self.await_wait(TRANSACTION, "a leader", idle=False)
                 self.assertEqual([store.reachable for store in self.overview().stores].count(True),
                                  1)

@@ -353,6 +353,8 @@ def _peer_cases(address):
     hello = dict(cluster_id=1, store_id=3, to_store_id=1, format=1, peer_address=address)
     for name in ("Probe", "ListAudit"):
         yield Case("PeerService/" + name, is_node, {})
+    for topic in (dict(health=True), dict(activity=True), dict(heat=dict(rows=1))):
+        yield Case("InspectionService/Inspect", is_node, dict(cluster_id=1, now_ms=1, **topic))
     for name, fields in dict(
             Replicate=dict(hello=hello), Leases=dict(hello=hello), Bootstrap={}, Initialize={},
             Join=dict(cluster_id=1, store=dict(peer_address=address)),

@@ -43,7 +43,7 @@ class Principal:
 
     def mistake(self, case, node):
         """Makes the call, and describes its outcome if that is wrong."""
-        to_peer = case.rpc.startswith("PeerService/")
+        to_peer = case.rpc.startswith(("PeerService/", "InspectionService/"))
         fields = {name: value(self) if callable(value) else value
                   for name, value in case.fields.items()}
         answer = (self._peers if to_peer else self._clients)[node].call(
