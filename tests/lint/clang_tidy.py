@@ -19,6 +19,7 @@ _PROTOS = (("api", "**/*.proto"), ("third_party", "grpc/**/*.proto"),
            ("third_party/googleapis", "**/*.proto"), ("third_party", "etcd/*.proto"),
            ("third_party", "otlp/*.proto"))
 _BATCH_FILES_MAX = 16
+_PEER_PACKAGES = ("peer", "inspection")
 _RPC_LISTER = "server/access/list_rpcs.py"
 
 
@@ -28,7 +29,8 @@ def _list_rpcs(root: pathlib.Path, folder: str) -> None:
               *root.glob("third_party/otlp/*.proto")]
     descriptors = os.path.join(folder, "descriptors")
     subprocess.run(["protoc", f"-I{root / 'api'}", f"-I{root / 'third_party'}", f"-o{descriptors}",
-                    *(proto for proto in protos if proto.name != "peer.proto")], check=True)
+                    *(proto for proto in protos if proto.parts[-3] not in _PEER_PACKAGES)],
+                   check=True)
     header = pathlib.Path(folder, _RPC_LISTER).with_name("rpc.h")
     header.parent.mkdir(parents=True)
     header.write_bytes(subprocess.check_output([sys.executable, root / _RPC_LISTER, descriptors]))
