@@ -17,7 +17,9 @@ inline constexpr uint32_t kRightsClusterVersion = 2;  // It allows users, roles 
 inline constexpr uint32_t kTransactionsClusterVersion = 3;
 // It allows logs, objects, time series, bulk files, early answers and quotas.
 inline constexpr uint32_t kCollectionsClusterVersion = 4;
-inline constexpr uint32_t kNewestClusterVersion = kCollectionsClusterVersion;
+// It allows the commands and rows with which a cluster recovers from lost ranges and wrong clocks.
+inline constexpr uint32_t kRecoveryClusterVersion = 5;
+inline constexpr uint32_t kNewestClusterVersion = kRecoveryClusterVersion;
 
 // Reads a cluster version from a field, which programs of the first version leave at 0.
 constexpr uint32_t VersionOrFirst(uint32_t field) {
