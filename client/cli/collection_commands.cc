@@ -192,6 +192,8 @@ int CollectionCreate(const Context& context) {
   request.set_type(*type);
   const absl::Status flags = ReadOptions(context.line, request.mutable_options());
   if (!flags.ok()) return context.FailUsage(flags);
+  const absl::Status fits = CheckFlagsFitType(context.line, *type);
+  if (!fits.ok()) return context.Fail(fits, false);
   const auto response = Admin(context.options).CreateCollection(request);
   if (!response.ok()) return context.Fail(response.status(), true);
   const Collection& collection = response->collection();
@@ -238,6 +240,8 @@ int CollectionUpdate(const Context& context) {
   *request.mutable_options() = now->collection().options();
   const absl::Status flags = ReadOptions(context.line, request.mutable_options());
   if (!flags.ok()) return context.FailUsage(flags);
+  const absl::Status fits = CheckFlagsFitType(context.line, now->collection().type());
+  if (!fits.ok()) return context.Fail(fits, false);
   const auto response = admin.UpdateCollection(request);
   if (!response.ok()) return context.Fail(response.status(), true);
   return Show(context, response->collection());

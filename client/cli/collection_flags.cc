@@ -37,6 +37,25 @@ constexpr NumberOption kNumbers[] = {
      &CollectionOptions::set_keep_ms},
 };
 
+// A flag that only one type has.
+struct TypeFlag {
+  const char* flag;
+  type::v1::CollectionType type;
+  const char* instead;  // Says what users of the other types are likely to mean.
+};
+
+constexpr TypeFlag kTypeFlags[] = {
+    {"retention", type::v1::COLLECTION_TYPE_LOG,
+     "--history says how long replaced and deleted values are kept"},
+    {"retention-bytes", type::v1::COLLECTION_TYPE_LOG, "--quota-bytes limits the size"},
+    {"partitions", type::v1::COLLECTION_TYPE_LOG, "ranges split by themselves"},
+    {"keep", type::v1::COLLECTION_TYPE_OBJECT,
+     "--history says how long replaced and deleted values are kept"},
+    {"levels", type::v1::COLLECTION_TYPE_TIMESERIES, nullptr},
+    {"real-time-order", type::v1::COLLECTION_TYPE_KV, nullptr},
+    {"no-real-time-order", type::v1::COLLECTION_TYPE_KV, nullptr},
+};
+
 std::string Word(const CommandLine& line, const std::string& flag) {
   return absl::AsciiStrToLower(absl::StripAsciiWhitespace(line.Text(flag)));
 }
@@ -77,6 +96,17 @@ absl::StatusOr<type::v1::CollectionType> CollectionTypeFlag(const CommandLine& l
     if (Word(line, "type") == CollectionTypeName(type)) return type;
   }
   return Refuse(line, "type", "kv, log, object or timeseries");
+}
+
+absl::Status CheckFlagsFitType(const CommandLine& line, type::v1::CollectionType type) {
+  for (const TypeFlag& one : kTypeFlags) {
+    if (one.type == type || !line.Has(one.flag)) continue;
+    return absl::InvalidArgumentError(absl::StrCat(
+        "a collection of type ", CollectionTypeName(type), " has no --", one.flag,
+        ", which belongs to the type ", CollectionTypeName(one.type), ": leave it out",
+        one.instead == nullptr ? "" : absl::StrCat("; ", one.instead)));
+  }
+  return absl::OkStatus();
 }
 
 absl::Status ReadTypeOptions(const CommandLine& line, CollectionOptions* options) {

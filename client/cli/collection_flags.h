@@ -19,6 +19,9 @@ namespace rasputin::client {
 
 std::string CollectionTypeName(type::v1::CollectionType type);
 absl::StatusOr<type::v1::CollectionType> CollectionTypeFlag(const CommandLine& line);
+// Refuses a flag that belongs to another type. The server cannot do that for a value of 0, which
+// looks to it like an option that was left out.
+absl::Status CheckFlagsFitType(const CommandLine& line, type::v1::CollectionType type);
 // Changes what the flags say, and nothing else.
 absl::Status ReadTypeOptions(const CommandLine& line, type::v1::CollectionOptions* options);
 

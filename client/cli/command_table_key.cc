@@ -170,7 +170,8 @@ std::vector<CommandRow> TxnCommands() {
          "Names the encoding of a text that is not UTF-8 and has no byte order mark."}}},
       {"snapshot",
        "[START] [END]",
-       "Takes a snapshot of the keys and shows its version. Use that with --at and --after.",
+       "Takes a snapshot of the keys and shows its version. Use that with --at and --after. It "
+       "saves nothing; `backup` does.",
        {kCollection,
         kHex,
         kPrefix,

@@ -6,8 +6,10 @@
 #include <chrono>
 #include <fstream>
 #include <string>
+#include <utility>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "client/cli/exit_code.h"
 #include "client/cli/records.h"
@@ -78,6 +80,23 @@ std::string GetLine(const Context& context, const std::string& key,
   return absl::StrCat(shown, "\t", got.version(), "\t", Show(got.value(), context.hex()), "\n");
 }
 
+// `etcdctl snapshot save FILE` is a backup. Here its words would be read as two keys, and the exit
+// code 0 would make a script believe that something was saved.
+absl::Status RefuseBackupVerb(const CommandLine& line) {
+  constexpr std::pair<const char*, const char*> kVerbs[] = {
+      {"save", "backup"}, {"restore", "restore"}, {"status", "verify-backup"}};
+  const std::string first = absl::AsciiStrToLower(line.Operand(0));
+  for (const auto& [verb, command] : kVerbs) {
+    if (first != verb) continue;
+    return absl::InvalidArgumentError(absl::StrCat(
+        "`snapshot` only keeps a version readable, and neither writes nor reads a file: use "
+        "`rasputin ",
+        command, " FOLDER`. If you mean the keys from '", line.Operand(0),
+        "' on, give them with --hex"));
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 int Txn(const Context& context) {
@@ -109,6 +128,9 @@ int Txn(const Context& context) {
 }
 
 int TakeSnapshot(const Context& context) {
+  if (const absl::Status meant = RefuseBackupVerb(context.line); !meant.ok()) {
+    return context.FailUsage(meant);
+  }
   const absl::StatusOr<kv::v1::ScanRequest> range = ScanRangeOf(context);
   if (!range.ok()) return context.FailUsage(range.status());
   const absl::StatusOr<uint64_t> hold = MillisecondsFlag(context.line, "hold");

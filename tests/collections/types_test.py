@@ -60,7 +60,10 @@ class TypesTest(cluster.ClusterCase):
                 ("create x --type queue", USAGE, "kv, log, object or timeseries"),
                 ("create x --type log --retention 7", USAGE, "with its unit"),
                 (levels + "10s:1h:1;5m:7d:2", USAGE, "INTERVAL:KEEP"),
-                ("create x --retention 7d", REFUSED, "type kv has no retention_ms"),
+                ("create x --retention 7d", REFUSED, "type kv has no --retention"),
+                ("update default --retention 0", REFUSED, "--history says how long"),
+                ("update o-object --retention-bytes 0", REFUSED, "belongs to the type log"),
+                ("update o-log --no-real-time-order", REFUSED, "belongs to the type kv"),
                 ("create x --type object --durability async", REFUSED, "has no async"),
                 ("create x --type log --partitions 1025", REFUSED, "at most 1024"),
                 (levels + "0:1h:1", REFUSED, "interval_ms is 0"),
@@ -70,7 +73,7 @@ class TypesTest(cluster.ClusterCase):
                 (levels + "10s:1h:2,20s:2h:3", REFUSED, "multiple of 2"),
                 (levels + "10s:1h:1,20s:1h:1", REFUSED, "longer than"),
                 ("create o-log --type object", REFUSED, "another type"),
-                ("update o-log --real-time-order", REFUSED, "has no real_time_order"),
+                ("update o-log --real-time-order", REFUSED, "has no --real-time-order"),
                 ("update o-timeseries --levels 5s:1h:1", REFUSED, "only the time to keep")):
             self.assertIn(complaint,
                           self.cluster.rasputin("collection", *words.split(), code=code).decode())

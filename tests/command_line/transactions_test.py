@@ -102,6 +102,13 @@ class TransactionsTest(unittest.TestCase):
             self.json("collection update ordered --history 0 --no-real-time-order")["options"],
             self.json("collection create plain")["options"])
 
+    def test_the_backup_commands_of_etcd_are_refused_and_name_ours(self):
+        for words, ours in (("save snapshot.db", b"backup"), ("SAVE", b"backup"),
+                            ("restore snapshot.db", b"restore"),
+                            ("status x.db", b"verify-backup")):
+            self.assertIn(b"`rasputin %s FOLDER`" % ours, self.cli("snapshot " + words, 2).stderr)
+        self.cli("snapshot --hex " + b"save".hex())
+
     def test_a_subscription_continues_a_snapshot(self):
         self.cli("kv set s/a 1")
         scan = self.cli("kv scan --prefix s/ --snapshot")
