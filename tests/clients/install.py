@@ -1,4 +1,4 @@
-"""Installs each package into an empty project, and runs the samples of its README there."""
+"""Installs each package into an empty project, and runs today's and released samples there."""
 
 import contextlib
 import pathlib
@@ -21,14 +21,13 @@ _FILES = {"python": "sample.py", "go": "main.go", "java": "Main.java", "js": "sa
           "ruby": "sample.rb", "c": "sample.c", "cpp": "sample.cc"}
 
 
-def _samples(language, folder, heading):
-    """Yields the file name and the text of each program under a heading of the folder's README."""
-    readme = (folder / "README.md").read_text()
-    section = re.search(rf"^## {heading}\n(.*?)(?=^## |\Z)", readme, re.M | re.S)
-    assert section, f"the README of {language.name} lacks the heading '{heading}'"
+def _samples(page, heading):
+    """Yields the file name and the text of each program under a heading of the page."""
+    section = re.search(rf"^## {heading}\n(.*?)(?=^## |\Z)", page.read_text(), re.M | re.S)
+    assert section, f"{page} lacks the heading '{heading}'"
     blocks = [block for block in re.findall(r"^```(\w+)\n(.*?)^```", section[1], re.M | re.S)
               if block[0] in _FILES]
-    assert blocks, f"the README of {language.name} has no program under '{heading}'"
+    assert blocks, f"{page} has no program under '{heading}'"
     for tag, text in blocks:
         named = tag == "java" and re.search(r"^(?:public )?(?:final )?class (\w+)", text, re.M)
         yield f"{named[1]}.java" if named else _FILES[tag], text
@@ -80,19 +79,24 @@ class Site:
         assert any(version in name or name.endswith(".deb") for name in names), \
             f"no package has the version {version}: {names}"
         language.run("install", "file", project, packages)
-        self._run_samples(language, project, language.library, SAMPLES)
+        released = sorted(ROOT.glob(f"tests/released/*/samples/{language.name}.txt"))
+        assert released, f"tests/released has no program in {language.name}"
+        self._run_samples(language, project, [language.library / "README.md", *released], SAMPLES)
         if language.name == "python":
-            self._run_samples(language, project, ROOT, {"First calls": ["hello"]})
+            self._run_samples(language, project, [ROOT / "README.md"], {"First calls": ["hello"]})
 
     def from_git(self, language):
         project = self._new_folder(language, "git")
         language.run("install", "git", project, environment=self._git)
-        self._run_samples(language, project, language.library, {"First key": SAMPLES["First key"]})
+        self._run_samples(language, project, [language.library / "README.md"],
+                          {"First key": SAMPLES["First key"]})
 
-    def _run_samples(self, language, project, folder, samples):
+    def _run_samples(self, language, project, pages, samples):
+        """A program that stands on several pages runs once."""
         with clusters.Rasputin(servers.programs(), self._folder, nodes=1) as node:
             for heading, expected in samples.items():
-                for name, text in _samples(language, folder, heading):
+                for name, text in dict.fromkeys(
+                        sample for page in pages for sample in _samples(page, heading)):
                     assert "127.0.0.1:8880" in text, f"'{heading}' does not call 127.0.0.1:8880"
                     file = pathlib.Path(tempfile.mkdtemp(dir=self._folder), name)
                     file.write_text(text.replace("127.0.0.1:8880", node.endpoints[0]))

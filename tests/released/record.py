@@ -108,9 +108,7 @@ def record_session(programs: nodes.Programs, folder: str) -> List[Dict[str, Any]
             nodes.unpack(os.path.join(folder, "node%d.tar.xz" % node), scratch)
             cluster.start(node, programs)
         run(cluster, programs, "kv", "get", "key001")
-        value = os.path.join(scratch, "value")
-        with open(value, "w", encoding="ascii") as out:
-            out.write(session.FILE)
+        value = session.write_files(scratch)
         return [session.play(lambda words: cluster.run(programs, words), value, command)
                 for command in session.commands()]
 
@@ -124,6 +122,7 @@ def main(programs_folder: str, api: str, folder: str) -> None:
         if not os.path.exists(os.path.join(folder, name + ".json")):
             record_directories(programs, folder, name, archive, base)
     write_json(record_session(programs, folder), os.path.join(folder, "session.json"))
+    write_json(session.flags_by_command(programs.rasputin), os.path.join(folder, "commands.json"))
     with open(os.path.join(folder, "rasputind.txt"), "wb") as out:
         subprocess.run([programs.rasputind, "--help"], stdout=out, check=True)
     protos = [os.path.relpath(os.path.join(path, name), api)

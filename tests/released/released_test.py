@@ -109,9 +109,7 @@ class ReleasedTest(unittest.TestCase):
 
     def play(self, cluster, recorded):
         """The recorded session comes to the same."""
-        value = os.path.join(self.folder, "value")
-        with open(value, "w", encoding="ascii") as out:
-            out.write(session.FILE)
+        value = session.write_files(cluster.folder)
         for then in recorded:
             now = session.play(lambda words: cluster.run(TODAY, words), value, then["command"])
             self.assertEqual(session.differences(then, now), [], "rasputin " + then["command"])
@@ -126,6 +124,15 @@ class ReleasedTest(unittest.TestCase):
                     with self.subTest(method=service + "." + name):
                         self.assertNotEqual(stubs.code_of(call, request()), "UNIMPLEMENTED")
             self.assertEqual(stubs.wrong_steps(protos, channel), [])
+
+    def test_every_command_is_there_with_its_flags(self):
+        today = session.flags_by_command(TODAY.rasputin)
+        recorded = glob.glob(os.path.join(HERE, "*/commands.json"))
+        self.assertTrue(recorded)
+        for path in recorded:
+            for command, flags in load(path).items():
+                self.assertIn(command, today)
+                self.assertEqual(set(flags) - set(today[command]), set(), command)
 
     def test_every_flag_is_understood(self):
         for version in VERSIONS:

@@ -2,12 +2,14 @@
 
 What a script relies on: that a command and its flags are understood, its exit code, what it prints
 of keys and values, and the names in what it prints as JSON or as a table. Numbers differ from run
-to run. Pure, but for `play`.
+to run.
 """
 
 import json
+import os
 import re
 import shlex
+import subprocess
 from typing import Any, Callable, Dict, List
 
 # Every command and flag; on the cluster of the recorded directories, which has seven ranges. Later
@@ -91,13 +93,81 @@ no such command
 kv get
 kv get greeting --no-such-flag
 kv get key001 --timeout=5s
+doctor --help
+cluster upgrade --output json
+kv set brief value --ttl 1h --durability quorum
+kv get key002 --stale 5s
+kv get brief --at-least 2026-01-01T00:00:00Z
+kv scan key001 key003 --snapshot
+kv export key001 key003
+kv export --prefix key00 --format csv --snapshot
+kv import FILE.csv --collection blobs --separator ; --output json
+kv del --prefix key29 --dry-run
+kv del --prefix key29 --yes --output json
+txn --file FILE.txn --output json
+txn --file FILE.txn
+snapshot --prefix key --hold 10s --output json
+watch key001 --after 2026-01-01T00:00:00Z --output json
+subscribe --prefix key --after 2026-01-01T00:00:00Z
+client-lease grant --ttl 1m --output json
+client-lease get 1
+client-lease keep-alive 1 --once
+client-lease revoke 1
+collection create fast --durability async --history 1h --quota-bytes 1000000000 --output json
+collection update orders --real-time-order --output json
+collection update orders --no-real-time-order --history 0
+collection create events --type log --partitions 2 --retention 7d --retention-bytes 1000000
+collection describe events --output json
+log append clicks first --collection events --header a=b --partition 0 --output json
+log append clicks second --collection events --expect 1
+log append clicks third --collection events --expect 1
+log read clicks --collection events --details
+log read clicks --collection events --from 1 --limit 1 --output json
+log set-position clicks 1 --collection events --group billing
+log describe clicks --collection events
+log describe clicks --collection events --output json
+log trim clicks --collection events --before 1 --output json
+log ls --collection events --output json
+collection create files --type object --keep 2h --output json
+object put report FILE --collection files --content-type text/plain --meta a=b --output json
+object put report FILE --collection files --absent
+object get report --collection files --offset 3 --length 1
+object stat report --collection files --output json
+object ls --collection files --output json
+object rm report --collection files
+object stat report --collection files
+collection create metrics --type timeseries --levels 10s:6h:1,1h:400d:4 --output json
+metrics record rtt 12 --label zone=a
+metrics query rtt --by zone --quantile 0.5 --last 1h
+metrics query rtt --label zone=a --step 1h --output json
+metrics query nothing
+metrics series --output json
+backup FILE.backup --collection orders,events --output json
+verify-backup FILE.backup --output json
+restore FILE.backup --collection orders --into orders-again --output json
+restore FILE.backup --collection orders
+top --heatmap --span 1m
+whoami --output json
+certs create --nodes node1 --dir FILE.certs --output json
+certs user web --dir FILE.certs --days 30 --output json
+certs show FILE.certs/root --output json
 """
 
 _NUMBER = re.compile(r"\d+")
 
 
-# What the file holds whose path stands for FILE in a command.
-FILE = "of a file"
+# What the files hold whose paths stand for FILE, FILE.csv and FILE.txn in a command.
+_FILES = {"": "of a file", ".csv": "key;value\na;1\nb;2\n",
+          ".txn": "if once absent\nset once 1\nget key002\nelse\nget once\n"}
+
+
+def write_files(folder: str) -> str:
+    """Writes the files that the commands read, and returns the path that stands for FILE."""
+    path = os.path.join(folder, "value")
+    for ending, text in _FILES.items():
+        with open(path + ending, "w", encoding="ascii") as out:
+            out.write(text)
+    return path
 
 
 def commands() -> List[str]:
@@ -109,9 +179,17 @@ def play(run: Callable[[List[str]], Any], file: str, command: str) -> Dict[str, 
     """Runs one command by `run`; FILE in it is `file`."""
     # The machine may be busy.
     patience = [] if "--timeout" in command else ["--timeout", "60s"]
-    done = run(patience + [file if word == "FILE" else word for word in shlex.split(command)])
+    done = run(patience + [word.replace("FILE", file) for word in shlex.split(command)])
     return {"command": command, "code": done.returncode,
-            "output": done.stdout.decode(errors="backslashreplace")}
+            "output": done.stdout.decode(errors="backslashreplace").replace(file, "FILE")}
+
+
+def flags_by_command(rasputin: str) -> Dict[str, List[str]]:
+    """Returns every command that the program's help lists, with the flags of its own help."""
+    def help_of(*words: str) -> str:
+        return subprocess.check_output([rasputin, *words, "--help"], text=True)
+    names = re.findall(r"^  ([a-z][a-z-]*(?: [a-z][a-z-]*)?)\b", help_of(), re.M)
+    return {name: re.findall(r"^  (--[a-z-]+)", help_of(*name.split()), re.M) for name in names}
 
 
 def _missing(before: Any, after: Any, where: str = "") -> List[str]:
@@ -132,6 +210,14 @@ def _missing(before: Any, after: Any, where: str = "") -> List[str]:
     return []
 
 
+def _json_values(text: str) -> Any:
+    """Reads one JSON value, or one from each line."""
+    try:
+        return json.loads(text)
+    except json.JSONDecodeError:
+        return [json.loads(line) for line in text.splitlines()]
+
+
 def _columns(text: str) -> List[str]:
     """The titles of the tables in a text."""
     return [word for line in text.splitlines() if line.isupper() and not re.search(r"\d", line)
@@ -146,7 +232,7 @@ def differences(released: Dict[str, Any], now: Dict[str, Any]) -> List[str]:
     if "--output json" in released["command"]:
         if not before:
             return []
-        return sorted(set(_missing(json.loads(before), json.loads(after))))
+        return sorted(set(_missing(_json_values(before), _json_values(after))))
     if released["command"].startswith("kv ") and "--help" not in released["command"]:
         same = _NUMBER.sub("N", before) == _NUMBER.sub("N", after)
         return [] if same else ["prints %r, was %r" % (after, before)]

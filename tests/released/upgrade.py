@@ -61,6 +61,7 @@ class Upgrade:
         self._versions = {programs: _version_of(programs) for programs in (released, today)}
         self._stores: List[str] = []
         self._commands = 0
+        self._first_version = 0
         self.replacements = 0
         self.wrong = 0
 
@@ -69,6 +70,7 @@ class Upgrade:
         for node, programs in enumerate(self._runs):
             self._cluster.start(node, programs)
         self._do("cluster", "init")
+        self._first_version = self._ask(0, "cluster", "upgrade")["cluster_version"]
         self._do("collection", "create", "rows")
         self._do("collection", "create", "queue")
         self._batch("rows", [{"set": {"key": b"row%04d" % number, "value": b"value %d" % number}}
@@ -142,9 +144,10 @@ class Upgrade:
         time.sleep(_HELD_SECONDS)
         self._await("not all stores hold", lambda: self._holders(0) == sorted(self._stores))
         upgrade = self._ask(0, "cluster", "upgrade")
-        if upgrade["cluster_version"] != 1 or upgrade["prepared_store_ids"]:
+        if upgrade["cluster_version"] != self._first_version or upgrade["prepared_store_ids"]:
             self._fail("the way back has closed in spite of the hold: %s" % upgrade)
-        print("held at cluster version 1 by stores %s" % ", ".join(self._holders(0)), flush=True)
+        print("held at cluster version %d by stores %s" % (
+            self._first_version, ", ".join(self._holders(0))), flush=True)
 
     def _version_problems(self, node: int) -> List[str]:
         found = {one["id"] for one in self._ask(node, "doctor")["problems"]}
