@@ -1,0 +1,24 @@
+"""Finds commands in the operators' manual, so that a drill fails when its steps are changed."""
+
+import pathlib
+import re
+
+
+class Section:
+    """The text below one heading, up to the next heading."""
+
+    def __init__(self, page, heading):
+        text = pathlib.Path(page).read_text("utf-8")
+        found = re.search(rf"^##+ {re.escape(heading)}\n(.*?)(?=^##+ |\Z)", text, re.M | re.S)
+        assert found, f"{page} has no heading '{heading}'"
+        self._name = f"{page}, '{heading}'"
+        joined = re.sub(r" *\\\n *", " ", found[1])
+        lines = re.findall(r"^ *(?:\$ )?((?:rasputind?|export) .*?)(?: +#.*)?$", joined, re.M)
+        inline = re.findall(r"`((?:rasputind? |--)[^`]*)`", joined)
+        self._commands = lines + [" ".join(command.split()) for command in inline]
+
+    def __getitem__(self, part):
+        """Returns the first command or flags with `part`. Blocks come before running text."""
+        matching = [command for command in self._commands if part in command]
+        assert matching, f"{self._name} has no command with '{part}'"
+        return matching[0]
