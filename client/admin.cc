@@ -95,6 +95,7 @@ class Admin::Impl {
     options.repeatable = IsRepeatable(request);
     options.connect_time_max = options_.connect_time_max;
     options.mutation = mutation;
+    options.cluster_id = options_.cluster_id;
     options.seed = seed_.fetch_add(1);
     options.cancellation = cancellation_;
     Response response;

@@ -64,6 +64,7 @@ class Auth::Impl {
     if (!mutation) options.attempt_time_max = options_.attempt_time_max;
     options.connect_time_max = options_.connect_time_max;
     options.mutation = mutation;
+    options.cluster_id = options_.cluster_id;
     options.seed = RandomId();
     absl::Status status =
         RunAttempts(options, endpoints_.get(), {[] { return ""; }, nullptr, call});

@@ -6,6 +6,7 @@
 #define RASPUTIN_CLIENT_CLIENT_OPTIONS_H_
 
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <string>
 #include <vector>
@@ -48,6 +49,9 @@ struct ClientOptions {
   // the call ends. The words are for people and may change. It runs on any thread, and must not
   // block. Pipelines do not report.
   std::function<void(const std::string&)> on_wait{};
+  // If this is not 0, nodes of any other cluster refuse the calls with HISTORY_GONE. Nodes of
+  // version 0.2.0 and pipelines ignore it.
+  uint64_t cluster_id = 0;
 };
 
 }  // namespace rasputin::client

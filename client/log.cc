@@ -57,6 +57,7 @@ class Reading : public Reader<ReadResponse> {
     CutAt(*until_, response);
     // "From the end" must not begin again at another node, which would skip records.
     request_.set_from_offset(response->next_offset());
+    if (!response->history().empty()) request_.set_history(response->history());
     request_.set_limit(*until_ - response->next_offset());
     return true;
   }

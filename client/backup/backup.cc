@@ -105,6 +105,7 @@ absl::Status Continue(const std::string& folder, Manifest* manifest) {
                              found->names.empty() ? "without --collection" : "with --collection ",
                              absl::CEscape(absl::StrJoin(found->names, ","))));
   }
+  if (found->cluster_id == 0) found->cluster_id = manifest->cluster_id;
   *manifest = *std::move(found);
   return absl::OkStatus();
 }
@@ -112,9 +113,12 @@ absl::Status Continue(const std::string& folder, Manifest* manifest) {
 }  // namespace
 
 absl::StatusOr<Manifest> BackUp(const ClientOptions& cluster, const BackupOptions& options) {
-  Source source(cluster, &options);
-  const absl::StatusOr<uint64_t> cluster_id = source.ClusterId();
+  const absl::StatusOr<uint64_t> cluster_id = Source(cluster, &options).ClusterId();
   if (!cluster_id.ok()) return cluster_id.status();
+  // [T-41] Another cluster may take these addresses between any two calls.
+  ClientOptions bound = cluster;
+  bound.cluster_id = *cluster_id;
+  Source source(bound, &options);
   Manifest manifest;
   manifest.cluster_id = *cluster_id;
   const std::set<std::string> names(options.collections.begin(), options.collections.end());

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/status.h"
 
 namespace rasputin::client::backup {
 namespace {
@@ -47,8 +46,8 @@ absl::StatusOr<Manifest> Follower::Run() {
   if (status.ok()) return manifest_;
   options_->on_note(absl::StrCat(
       "the backup is good up to mark ", MarkText(manifest_.last_mark),
-      HistoryIsGone(status) ? ", but cannot be continued; begin a new one in another folder"
-                            : "; the same command continues it"));
+      absl::IsOutOfRange(status) ? ", but cannot be continued; begin a new one in another folder"
+                                 : "; the same command continues it"));
   return status;
 }
 
@@ -85,6 +84,7 @@ absl::Status Follower::Step() {
   absl::StatusOr<Source::Collections> listed = source_->List(manifest_.names);
   if (!listed.ok()) return listed.status();
   listed_ = *std::move(listed);
+  if (absl::Status same = CheckListed(); !same.ok()) return same;
   const absl::Status streams = TakePositions(positions);
   if (!streams.ok() && !MayPassWithTime(streams)) return streams;
   const bool has_new = std::any_of(listed_.begin(), listed_.end(), [&](const auto& one) {
@@ -93,6 +93,22 @@ absl::Status Follower::Step() {
   absl::Status status = has_new ? AddNewCollections() : MoveMark();
   status.Update(streams);
   return status;
+}
+
+// Nodes of version 0.2.0 do not refuse a call that is meant for another cluster.
+absl::Status Follower::CheckListed() const {
+  for (const SavedCollection& saved : manifest_.collections) {
+    const auto found = listed_.find(saved.collection.id());
+    if (found == listed_.end()) continue;
+    const bool same = found->second.name() == saved.collection.name() &&
+                      found->second.type() == saved.collection.type();
+    if (same && !saved.dropped) continue;
+    return absl::OutOfRangeError(absl::StrCat(
+        "the history of the backup is gone: the collection '", saved.collection.name(),
+        same ? "' is back after its drop" : "' has another name or type",
+        ", so the cluster was recovered or another cluster answers; check --endpoints"));
+  }
+  return absl::OkStatus();
 }
 
 absl::Status Follower::TakePositions(const Positions& positions) {
@@ -110,6 +126,7 @@ absl::Status Follower::TakePositions(const Positions& positions) {
       if (!named.ok()) return named.status();
       if (named->count(id) != 0) continue;
       saved.dropped = true;
+      next_mark_min_.reset();
       recorders_.erase(id);
       if (named->empty()) {
         saved.changes = position.changes;
@@ -140,6 +157,13 @@ absl::Status Follower::AddNewCollections() {
 }
 
 absl::Status Follower::MoveMark() {
+  if (!next_mark_min_.has_value()) {
+    const absl::StatusOr<uint64_t> present = source_->Present(listed_);
+    // The next step finds the collection that was dropped meanwhile.
+    if (!present.ok())
+      return absl::IsNotFound(present.status()) ? absl::OkStatus() : present.status();
+    next_mark_min_ = *present;
+  }
   uint64_t lowest = UINT64_MAX;
   uint64_t highest = 0;
   uint64_t newest_rows = 0;
@@ -149,7 +173,8 @@ absl::Status Follower::MoveMark() {
     newest_rows = std::max(newest_rows, saved.version);
   }
   const uint64_t mark = std::min(lowest, highest);
-  if (mark <= manifest_.last_mark || mark < newest_rows) return absl::OkStatus();
+  if (mark <= manifest_.last_mark || mark < std::max(newest_rows, *next_mark_min_))
+    return absl::OkStatus();
   Manifest next = manifest_;
   next.last_mark = mark;
   if (absl::Status written = WriteManifest(options_->folder, next); !written.ok()) return written;

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 
 #include "client/backup/backup_options.h"
 #include "client/backup/change_recorder.h"
@@ -31,6 +32,8 @@ class Follower {
 
   // Makes what has arrived durable, and writes the manifest if the mark has moved.
   absl::Status Step();
+  // Fails if the list contradicts what the backup has saved.
+  absl::Status CheckListed() const;
   // Returns the error of a stream whose collection still exists; a lasting one if there is any.
   absl::Status TakePositions(const Positions& positions);
   absl::Status AddNewCollections();
@@ -41,6 +44,10 @@ class Follower {
   Source* const source_;
   Manifest manifest_;
   Source::Collections listed_;
+  // A collection may also vanish because a recovery has lost it. So after a drop, no mark counts
+  // until all streams have shown that they go on. This is the version that they must reach, or
+  // empty while that is not known.
+  std::optional<uint64_t> next_mark_min_ = 0;
   std::map<uint64_t, std::unique_ptr<ChangeRecorder>> recorders_;  // By collection id.
 };
 

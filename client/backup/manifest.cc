@@ -103,6 +103,21 @@ bool Decode(Words words, Manifest* manifest) {
   return words.ok() && words.ended();
 }
 
+// Version 0.2.0 began files with this seed.
+uint32_t UnnamedSeed(const SavedCollection& saved) {
+  return Checksum(0, absl::StrCat(saved.version, "/", saved.collection.id()));
+}
+
+absl::Status CheckSeeds(const std::string& path, const Manifest& manifest) {
+  for (const SavedCollection& saved : manifest.collections) {
+    if (saved.rows.seed == saved.Seed() || saved.rows.seed == UnnamedSeed(saved)) continue;
+    return DamageError(path,
+                       absl::StrCat("lists files as the collection '", saved.collection.name(),
+                                    "' that were saved under another name or type"));
+  }
+  return absl::OkStatus();
+}
+
 absl::StatusOr<std::string> ReadText(const std::string& folder) {
   if (absl::Status there = File(folder).Open(O_RDONLY | O_DIRECTORY); !there.ok()) return there;
   File file(absl::StrCat(folder, "/", kManifestName));
@@ -132,6 +147,11 @@ std::string SavedCollection::ChangesPath(const std::string& folder) const {
   return absl::StrCat(folder, "/", collection.id(), ".changes");
 }
 
+uint32_t SavedCollection::Seed() const {
+  return Checksum(UnnamedSeed(*this),
+                  absl::StrCat("/", collection.name(), "/", static_cast<int>(collection.type())));
+}
+
 absl::StatusOr<Manifest> ReadManifest(const std::string& folder) {
   const absl::StatusOr<std::string> text = ReadText(folder);
   if (!text.ok()) return text.status();
@@ -151,6 +171,7 @@ absl::StatusOr<Manifest> ReadManifest(const std::string& folder) {
   }
   Manifest manifest;
   if (!Decode(words, &manifest)) return DamageError(path, "cannot be understood");
+  if (absl::Status same = CheckSeeds(path, manifest); !same.ok()) return same;
   return manifest;
 }
 

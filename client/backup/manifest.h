@@ -24,6 +24,8 @@ inline constexpr char kRowsSuffix[] = ".rows";
 struct SavedCollection {
   std::string RowsPath(const std::string& folder) const;
   std::string ChangesPath(const std::string& folder) const;
+  // Returns the seed of new rows. It binds both files to the collection's id, name and type.
+  uint32_t Seed() const;
 
   type::v1::Collection collection;
   uint64_t absent_at = 0;    // It did not exist at this mark. With 0, it was there from the start.
@@ -35,7 +37,7 @@ struct SavedCollection {
 };
 
 struct Manifest {
-  uint64_t cluster_id = 0;         // This is 0 if the user was not allowed to see it.
+  uint64_t cluster_id = 0;         // This is 0 if the cluster did not tell it.
   std::vector<std::string> names;  // The collections that were asked for, sorted. None means all.
   uint64_t first_mark = 0;
   uint64_t last_mark = 0;

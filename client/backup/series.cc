@@ -63,8 +63,9 @@ absl::Status Series::DeleteOlder(const std::string& newest, const Manifest& mani
                                  size_t keep) const {
   if (manifest.cluster_id == 0) {
     return absl::PermissionDeniedError(
-        "the backup is saved, but no older one was deleted: give the user the right `inspect`, "
-        "without which the backups of another cluster cannot be told from these");
+        "the backup is saved, but no older one was deleted: finish the upgrade, or give the user "
+        "the right `inspect`, without which the backups of another cluster cannot be told from "
+        "these");
   }
   std::set<std::string> others;
   std::error_code error;

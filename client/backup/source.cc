@@ -6,9 +6,9 @@
 #include <thread>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "client/backup/change_recorder.h"
-#include "client/backup/file.h"
 #include "client/backup/record_file.h"
 
 namespace rasputin::client::backup {
@@ -35,7 +35,7 @@ SavedCollection BeginSaving(const type::v1::Collection& collection, uint64_t ver
   SavedCollection saved;
   saved.collection = collection;
   saved.version = saved.complete_to = version;
-  saved.rows.seed = saved.rows.checksum = Checksum(0, absl::StrCat(version, "/", collection.id()));
+  saved.rows.seed = saved.rows.checksum = saved.Seed();
   saved.changes.seed = saved.changes.checksum = ~saved.rows.seed;
   return saved;
 }
@@ -63,9 +63,22 @@ Source::Source(const ClientOptions& cluster, const BackupOptions* options)
 
 absl::StatusOr<uint64_t> Source::ClusterId() {
   const auto status = admin_.GetStatus();
-  if (absl::IsPermissionDenied(status.status())) return uint64_t{0};
-  if (!status.ok()) return status.status();
-  return status->cluster_id();
+  if (status.ok()) return status->cluster_id();
+  if (!absl::IsPermissionDenied(status.status())) return status.status();
+  const absl::StatusOr<Collections> listed = List(options_->collections);
+  if (!listed.ok()) return listed.status();
+  if (listed->empty()) return uint64_t{0};
+  // A watch from a history that never was ends at once, and names the present one.
+  change::v1::WatchRequest request;
+  request.set_collection(listed->begin()->second.name());
+  request.set_key(std::string(1, '\0'));
+  request.set_history("1/0");
+  const auto woken = client_.Watch(request);
+  // Version 0.2.0 does not know the field.
+  if (!woken.ok() && !absl::IsInvalidArgument(woken.status())) return woken.status();
+  const std::string history = woken.ok() ? woken->history() : "";
+  uint64_t id = 0;
+  return absl::SimpleAtoi(history.substr(0, history.find('/')), &id) ? id : 0;
 }
 
 absl::StatusOr<Source::Collections> Source::List(const std::vector<std::string>& names) {

@@ -33,7 +33,7 @@ class Source {
   // The options must outlive the source.
   Source(const ClientOptions& cluster, const BackupOptions* options);
 
-  // Returns 0 if the user may not see it.
+  // Returns 0 if the user lacks the right `inspect`, and the cluster is below version 5.
   absl::StatusOr<uint64_t> ClusterId();
   // Lists those of the named collections that hold users' data at present. No name means all.
   absl::StatusOr<Collections> List(const std::vector<std::string>& names);

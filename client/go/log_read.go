@@ -138,6 +138,9 @@ func (l *Log) read(ctx context.Context, s *settings, request *logv1.ReadRequest,
 		}
 		// "From the end" must not begin again at another node, which would skip records.
 		request.Start = &logv1.ReadRequest_FromOffset{FromOffset: response.NextOffset}
+		if response.History != "" {
+			request.History = response.History
+		}
 		if until != math.MaxUint64 {
 			request.Limit = until - response.NextOffset
 		}

@@ -58,7 +58,7 @@ func (c *Client) Subscribe(ctx context.Context, interval Interval,
 					Collection: cmp.Or(interval.Collection, s.collection),
 					Start:      []byte(interval.Start), End: []byte(interval.End),
 					After: uint64(cursor.mark), ByKey: s.has(byKeyOption),
-					KeysOnly: cursor.keysOnly}
+					KeysOnly: cursor.keysOnly, History: cursor.history}
 			})
 		defer stream.close()
 		for {
@@ -82,10 +82,12 @@ type changeCursor struct {
 	mark     Version
 	held     []Change
 	keysOnly bool
+	history  string
 }
 
 // take returns false if the response completes nothing.
 func (c *changeCursor) take(response *changev1.SubscribeResponse) (ChangeBatch, bool) {
+	c.history = cmp.Or(response.History, c.history)
 	for _, change := range response.Changes {
 		c.held = append(c.held, Change{Key: string(change.Key), Version: Version(change.Version),
 			Deleted: change.Deleted, Value: change.Value,

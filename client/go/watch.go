@@ -92,6 +92,7 @@ func (c *Client) poll(ctx context.Context, p plan, request *changev1.WatchReques
 		f := l.invoke(ctx, changev1.ChangeService_Watch_FullMethodName, encoded, &response)
 		// "From now on" must not begin again after a failure, which could hide a change.
 		request.After = max(request.After, response.Version, 1)
+		request.History = cmp.Or(response.History, request.History)
 		return f
 	})
 	return response.Changed, err

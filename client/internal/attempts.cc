@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/internal/attempt_judge.h"
+#include "client/internal/cluster_header.h"
 #include "client/internal/error_table.h"
 #include "client/internal/grpc_error.h"
 #include "client/internal/refusals.h"
@@ -58,6 +59,7 @@ class Attempts {
       ReportWait(channel.get());
       grpc::ClientContext context;
       context.set_deadline(ToSystem(AttemptDeadline(Clock::now())));
+      BindToCluster(options_.cluster_id, &context);
       const Cancellation::Hook hook(wait.cancellation, [&context] { context.TryCancel(); });
       const grpc::Status answer = hooks_.call(channel, &context);
       if (answer.ok()) {

@@ -41,6 +41,8 @@ struct AttemptOptions {
   const Cancellation* cancellation = nullptr;
   // A refused attempt may have executed a part of the call, as with a batch.
   bool divisible = false;
+  // See ClientOptions.
+  uint64_t cluster_id = 0;
 };
 
 struct AttemptHooks {

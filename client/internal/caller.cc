@@ -79,6 +79,7 @@ absl::Status Caller::Call(const CallPlan& plan, const Attempt& attempt) const {
   options.connect_time_max = options_->connect_time_max;
   options.mutation = plan.mutation;
   options.divisible = plan.divisible;
+  options.cluster_id = options_->cluster_id;
   options.seed = shared_->seed.fetch_add(1);
   options.cancellation = cancellation.get();
   AttemptHooks hooks;

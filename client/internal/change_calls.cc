@@ -45,7 +45,9 @@ class Subscription : public Reader<SubscribeResponse> {
       if (*event == Event::kBreak) {
         if (absl::Status opened = Open(response); !opened.ok()) return opened;
       }
+      if (!response->history().empty()) request_.set_history(response->history());
       absl::StatusOr<bool> ready = cursor_.Take(response);
+      response->set_history(request_.history());
       // A partial response is ready only if its mark has risen.
       if (*event == Event::kResponse && ready.value_or(false)) stream_.OnProgress();
       if (ready.value_or(true)) return ready;
@@ -82,6 +84,7 @@ absl::StatusOr<change::v1::WatchResponse> RunWatch(const Caller& caller,
     change::v1::WatchResponse answer;
     grpc::Status status = ChangeService::NewStub(channel)->Watch(context, request, &answer);
     if (status.ok()) response = answer;
+    if (!response.history().empty()) request.set_history(response.history());
     // "From now on" must not begin again after a failure, which could hide a change. A watch from
     // the lowest version may only report one too many.
     request.set_after(std::max<uint64_t>({request.after(), response.version(), 1}));

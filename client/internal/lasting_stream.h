@@ -54,7 +54,8 @@ class LastingStream {
                     Response* first) {
     return caller_.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* attempt) {
       // The stream has a context of its own, because it outlives the attempt's deadline.
-      stream_.reset(new ResponseStream<Response>(channel, path_, request, wait_.cancellation));
+      stream_.reset(new ResponseStream<Response>(channel, path_, request, wait_.cancellation,
+                                                 caller_.options().cluster_id));
       return stream_->Read(attempt->deadline() - std::chrono::system_clock::now(), first);
     });
   }

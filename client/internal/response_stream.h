@@ -13,11 +13,13 @@
 #include <grpcpp/support/async_stream.h>
 
 #include <chrono>
+#include <cstdint>
 #include <memory>
 #include <utility>
 
 #include "client/cancellation.h"
 #include "client/internal/caller.h"
+#include "client/internal/cluster_header.h"
 
 namespace rasputin::client {
 
@@ -28,9 +30,10 @@ class ResponseStream {
 
   ResponseStream(const Caller::Channel& channel, const char* path,
                  const google::protobuf::MessageLite& request, const Cancellation* cancellation,
-                 Deadline deadline = Deadline::max())
+                 uint64_t cluster_id, Deadline deadline = Deadline::max())
       : channel_(channel), hook_(cancellation, [this] { context_.TryCancel(); }) {
     context_.set_deadline(deadline);
+    BindToCluster(cluster_id, &context_);
     reader_.reset(grpc::internal::ClientAsyncReaderFactory<Response>::Create(
         channel.get(), &queue_, {path, grpc::internal::RpcMethod::SERVER_STREAMING}, &context_,
         request, /*start=*/true, this));

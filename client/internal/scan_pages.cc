@@ -134,6 +134,7 @@ class ScanPages : public Reader<ScanResponse> {
     rows_asked_ = std::min(rows_left_, page_rows_ - static_cast<uint64_t>(rows));
     request_.set_limit(rows_asked_);
     stream_.reset(new Stream(channel, kScanPath, request_, caller_.cancellation(),
+                             caller_.options().cluster_id,
                              std::min(deadline, WallClock::now() + attempt_time_)));
   }
 

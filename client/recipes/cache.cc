@@ -105,6 +105,7 @@ absl::Status Cache::Load() {
   if (!status.ok() || closing_.cancelled()) return status;
   const std::lock_guard<std::mutex> lock(mutex_);
   std::swap(state_, loaded);
+  history_.clear();
   status_ = absl::OkStatus();
   advanced_.notify_all();
   return status;
@@ -116,7 +117,9 @@ absl::Status Cache::Follow() {
   request.set_start(options_.prefix);
   request.set_end(EndOfPrefix(options_.prefix));
   request.set_after(version());
+  request.set_history(history_);
   const auto apply = [this](const change::v1::SubscribeResponse& response) {
+    history_ = response.history();
     Apply(response);
     return !too_large_;
   };

@@ -82,7 +82,9 @@ class Cache {
   Client* const client_;
   const CacheOptions options_;
   Cancellation closing_;
-  bool too_large_ = false;  // Only the thread that loads and follows uses it.
+  // Only the thread that loads and follows uses these two.
+  bool too_large_ = false;
+  std::string history_;  // The version belongs to this history.
   mutable std::mutex mutex_;
   mutable std::condition_variable advanced_;
   State state_;

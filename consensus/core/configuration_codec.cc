@@ -15,7 +15,9 @@ namespace rasputin::consensus {
 namespace {
 
 constexpr char kFormat = 1;
-constexpr char kForcedFormat = 2;  // The same layout.
+// These two have the same layout.
+constexpr char kForcedFormat = 2;
+constexpr char kNewHistoryFormat = 3;
 constexpr size_t kHeaderBytes = 1 + 3 * sizeof(uint32_t);
 constexpr size_t kMemberBytes = 2 * sizeof(uint64_t);
 
@@ -63,12 +65,16 @@ absl::Cord EncodeConfiguration(const Configuration& configuration) {
   return Encode(kFormat, configuration);
 }
 
-absl::Cord EncodeForcedConfiguration(const Configuration& configuration) {
-  return Encode(kForcedFormat, configuration);
+absl::Cord EncodeForcedConfiguration(const Configuration& configuration, bool begins_history) {
+  return Encode(begins_history ? kNewHistoryFormat : kForcedFormat, configuration);
 }
 
 bool IsForcedConfiguration(const absl::Cord& bytes) {
-  return !bytes.empty() && bytes[0] == kForcedFormat;
+  return BeginsHistory(bytes) || (!bytes.empty() && bytes[0] == kForcedFormat);
+}
+
+bool BeginsHistory(const absl::Cord& bytes) {
+  return !bytes.empty() && bytes[0] == kNewHistoryFormat;
 }
 
 absl::StatusOr<Configuration> DecodeConfiguration(const absl::Cord& bytes) {
@@ -78,7 +84,7 @@ absl::StatusOr<Configuration> DecodeConfiguration(const absl::Cord& bytes) {
   }
   const std::string flat(bytes);
   absl::string_view left = flat;
-  if (left[0] != kFormat && left[0] != kForcedFormat) return Malformed();
+  if (left[0] != kFormat && !IsForcedConfiguration(bytes)) return Malformed();
   left.remove_prefix(1);
   std::array<uint64_t, 3> counts{};
   uint64_t members = 0;

@@ -2,7 +2,7 @@
 //
 // Not responsible for what makes a change legal (core_membership.cc). Pure functions; thread-safe.
 //
-//   format (1 byte; 1, or 2 for one that was forced), number of voters, of outgoing voters, of
+//   format (1 byte; 1, or 2 or 3 for one that was forced), number of voters, of outgoing voters, of
 //   learners (4 bytes each), then the members of the three lists in this order: replica id, store
 //   id (8 bytes each). Big-endian.
 //
@@ -26,8 +26,11 @@ absl::Cord EncodeConfiguration(const Configuration& configuration);
 
 // The same, marked as not the group's own decision: an operator made it offline, of a survivor
 // alone, after the group lost its majority (range/offline/offline_store.h). It counts as any other.
-absl::Cord EncodeForcedConfiguration(const Configuration& configuration);
+// `begins_history` asks the state machine to disown older positions. It needs cluster version 5.
+absl::Cord EncodeForcedConfiguration(const Configuration& configuration,
+                                     bool begins_history = false);
 bool IsForcedConfiguration(const absl::Cord& bytes);
+bool BeginsHistory(const absl::Cord& bytes);
 
 // Of either kind. DataLoss: not such bytes, no voters, or a list that is not sorted by replica id,
 // has duplicates, unset ids or more than kConfigurationMembersMax members.

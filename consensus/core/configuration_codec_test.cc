@@ -53,6 +53,13 @@ TEST(ConfigurationCodec, MarksWhatWasForcedAndGivesBackTheSame) {
   EXPECT_TRUE(*decoded == Joint()) << ToString(*decoded);
 }
 
+TEST(ConfigurationCodec, MarksAForcedOneThatBeginsAHistory) {
+  const absl::Cord begins = EncodeForcedConfiguration(Joint(), /*begins_history=*/true);
+  EXPECT_TRUE(BeginsHistory(begins) && IsForcedConfiguration(begins));
+  EXPECT_FALSE(BeginsHistory(EncodeForcedConfiguration(Joint())));
+  EXPECT_TRUE(DecodeConfiguration(begins).value() == Joint());
+}
+
 TEST(ConfigurationCodec, RefusesWhatIsCutOrTooLong) {
   const std::string bytes(EncodeConfiguration(Joint()));
   for (size_t size = 0; size < bytes.size(); ++size) {
@@ -63,7 +70,7 @@ TEST(ConfigurationCodec, RefusesWhatIsCutOrTooLong) {
 
 TEST(ConfigurationCodec, RefusesAnotherFormatUnsortedListsAndUnsetIds) {
   std::string bytes(EncodeConfiguration(Joint()));
-  bytes[0] = 3;
+  bytes[0] = 4;
   EXPECT_FALSE(DecodeConfiguration(absl::Cord(bytes)).ok());
   const std::vector<std::vector<Member>> lists = {
       {}, {At(2, 1), At(1, 2)}, {At(2, 1), At(2, 2)}, {At(0, 1)}, {At(1, 0)}};

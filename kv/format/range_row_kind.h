@@ -17,6 +17,7 @@ inline constexpr uint8_t kAppliedRow = 0x01;
 inline constexpr uint8_t kDescriptorRow = 0x02;
 inline constexpr uint8_t kHighestAbsorbedRow = 0x03;
 inline constexpr uint8_t kWindowRow = 0x04;
+inline constexpr uint8_t kHistoryStartRow = 0x05;
 inline constexpr uint8_t kEarlyWritesRow = 0x08;
 inline constexpr uint8_t kSeriesCountRow = 0x09;
 // The rows of the session table (kv/range_state/session_table.h) are contiguous.

@@ -35,6 +35,7 @@ OwnedRow Own(const RowView& view, std::string bytes) {
 std::optional<Outcome> RefuseVersion(const RangeScope& scope, uint64_t at) {
   if (at == 0) return std::nullopt;
   if (at > scope.floor) return RefuseNotClosed(at);
+  if (StartOf(scope).Disowns(at)) return StartOf(scope).Refuse(at, HorizonOf(scope));
   if (at < HorizonOf(scope)) return RefuseHistoryGone(HorizonOf(scope));
   return std::nullopt;
 }

@@ -47,6 +47,9 @@ Window::~Window() = default;
 
 absl::Status Window::Load(uint64_t range_id, const Engine& engine) {
   state_.reset();
+  const absl::StatusOr<HistoryStart> start = HistoryStart::Read(range_id, engine);
+  if (!start.ok()) return start.status();
+  start_ = *start;
   const absl::StatusOr<std::optional<std::string>> row =
       engine.Get(RangeRowKey(range_id, kWindowRow));
   if (!row.ok() || !row->has_value()) return row.status();
@@ -79,11 +82,19 @@ absl::Cord Window::Describe(uint64_t floor) const {
   storage::v1::CloseResult result;
   result.set_floor(floor);
   result.set_horizon(Horizon(floor));
+  result.set_start_version(start_.version);
+  result.set_start_cause(static_cast<uint32_t>(start_.cause));
   if (IsOpen(floor)) *result.mutable_window() = state_->row;
   return absl::Cord(result.SerializeAsString());
 }
 
+void Window::SetStart(uint64_t range_id, const HistoryStart& start, IndexedBatch* batch) {
+  start_ = start;
+  start_.Write(range_id, batch);
+}
+
 void Window::Split(uint64_t child_range_id, IndexedBatch* batch) {
+  if (start_.cause != HistoryStart::Cause::kNone) start_.Write(child_range_id, batch);
   if (empty()) return;
   WriteRow(child_range_id, state_->row, batch);
   state_->history.Reset();
@@ -92,6 +103,8 @@ void Window::Split(uint64_t child_range_id, IndexedBatch* batch) {
 
 void Window::Merge(const RangeScope& scope, const Window& right, uint64_t right_floor,
                    IndexedBatch* batch) {
+  // Neither start is pending, because both ranges have applied a step of the merge.
+  if (right.start_.version > start_.version) SetStart(scope.range_id, right.start_, batch);
   if (empty() && right.empty()) return;
   // The later `since` would not do: a closed window has none, and garbage above it may be gone.
   const uint64_t since = std::max(Horizon(scope.floor), right.Horizon(right_floor));

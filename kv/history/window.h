@@ -1,8 +1,9 @@
 // A range's window: the span of versions for which it keeps replaced and deleted values [T-6].
 //
 // The object mirrors the range's window row, and every method that changes it also writes the row.
-// It is one null pointer while the range has no hold, retention, history or expiring row. Only the
-// versions of commands move it, so all replicas agree. Not thread-safe.
+// It is empty while the range has no hold, retention, history or expiring row. It also keeps the
+// start of the history [T-40], which has a row of its own. Only the versions of commands move it,
+// so all replicas agree. Not thread-safe.
 
 #ifndef RASPUTIN_KV_HISTORY_WINDOW_H_
 #define RASPUTIN_KV_HISTORY_WINDOW_H_
@@ -14,6 +15,7 @@
 #include "absl/strings/cord.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/indexed_batch.h"
+#include "kv/history/history_start.h"
 #include "kv/range_state/range_scope.h"
 
 namespace rasputin::kv {
@@ -39,6 +41,9 @@ class Window {
   // Returns the encoded storage.v1.CloseResult of a range with this floor.
   absl::Cord Describe(uint64_t floor) const;
 
+  const HistoryStart& start() const { return start_; }
+  void SetStart(uint64_t range_id, const HistoryStart& start, IndexedBatch* batch);
+
   // Writes a copy for the child of a split, which loads it once the batch is written. Do not call
   // it for a child that begins another collection.
   void Split(uint64_t child_range_id, IndexedBatch* batch);
@@ -61,11 +66,17 @@ class Window {
   bool IsHeld(uint64_t version) const;
 
   std::unique_ptr<WindowState> state_;
+  HistoryStart start_;
 };
 
 // Returns the range's horizon, also for a scope without a window.
 inline uint64_t HorizonOf(const RangeScope& scope) {
   return scope.window == nullptr ? scope.floor : scope.window->Horizon(scope.floor);
+}
+
+// Returns the start of the range's history, also for a scope without a window.
+inline HistoryStart StartOf(const RangeScope& scope) {
+  return scope.window == nullptr ? HistoryStart() : scope.window->start();
 }
 
 }  // namespace rasputin::kv

@@ -14,6 +14,7 @@
 #include "kv/format/item_key.h"
 #include "kv/format/key.h"
 #include "kv/history/row_reader.h"
+#include "kv/history/window.h"
 #include "kv/locks/lock_table.h"
 #include "kv/log/log_keys.h"
 #include "kv/log/log_rows.h"
@@ -37,6 +38,9 @@ class Reader {
   Reader(const RangeScope& scope, const LogRead& read, const Engine& engine)
       : scope_(scope), read_(read), engine_(engine) {
     result_.set_floor(scope.floor);
+    result_.set_read_at(std::max(scope.floor, scope.clock));
+    result_.set_start_version(StartOf(scope).version);
+    result_.set_start_cause(static_cast<uint32_t>(StartOf(scope).cause));
   }
 
   absl::StatusOr<Outcome> Head() {
@@ -348,6 +352,8 @@ class Reader {
 
 absl::StatusOr<Outcome> ReadLog(const RangeScope& scope, const LogRead& read,
                                 const Engine& engine) {
+  // [T-40] A reader that began now could not be told from one of the former history.
+  if (StartOf(scope).pending()) return RefuseNotClosed(std::max(scope.floor + 1, scope.clock));
   Reader reader(scope, read, engine);
   switch (read.kind()) {
     case LogRead::KIND_HEAD:

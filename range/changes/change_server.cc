@@ -57,13 +57,15 @@ Response Refuse(Outcome outcome, std::string message) {
   return response;
 }
 
-Response HistoryGone(uint64_t horizon) {
-  Response response = Refuse(Outcome::kHistoryGone, kv::RefuseHistoryGone(horizon).message);
+Response HistoryGone(const kv::Outcome& refusal) {
+  Response response = Refuse(Outcome::kHistoryGone, refusal.message);
   std::string body;
-  kv::AppendFixed64(horizon, &body);
+  kv::AppendFixed64(refusal.version, &body);
   response.body = body;
   return response;
 }
+
+Response HistoryGone(uint64_t horizon) { return HistoryGone(kv::RefuseHistoryGone(horizon)); }
 
 // [T-4] Returns the version up to which the interval will not change any more.
 uint64_t MarkOf(const kv::RangeScope& scope, absl::string_view start, absl::string_view end) {
@@ -434,6 +436,13 @@ absl::Status ChangeServer::Impl::ServeChanges(Waiter* waiter, Turn* turn) {
   const kv::RangeScope scope = waiter->range->source->scope();
   const std::optional<ChangeRing>& ring = waiter->range->ring;
   const storage::v1::ChangesRead& read = waiter->read;
+  // [T-40] A pending start refuses nobody, because this may be a follower that lags. It has no
+  // change of the new history either. `waiter->from` would not do, since it moves with the mark.
+  if (const kv::HistoryStart start = kv::StartOf(scope);
+      !start.pending() && start.Disowns(read.from_version() - 1)) {
+    Finish(waiter, HistoryGone(start.Refuse(read.from_version() - 1, kv::HorizonOf(scope))));
+    return absl::OkStatus();
+  }
   const uint64_t mark = MarkOf(scope, waiter->start, waiter->end);
   ChangePosition& from = waiter->from;
   if (waiter->first_news.has_value()) {
@@ -504,6 +513,13 @@ absl::Status ChangeServer::Impl::ServeWatch(Waiter* waiter, Turn* turn) {
   } else if (watched.changed_at() > waiter->watch.after()) {
     result.set_changed(true);
     result.set_version(scope.floor);
+  } else if (kv::StartOf(scope).Disowns(waiter->watch.after()) &&
+             (watched.changed_at() != waiter->watch.after() || turn->now.boot >= waiter->until)) {
+    // [T-40] A client that always passes the version of its value gets this answer again and again,
+    // so it gets it slowly. The close ends a pending start.
+    result.set_changed(true);
+    result.set_needs_close(kv::StartOf(scope).pending());
+    result.set_version(std::max(scope.floor, result.needs_close() ? turn->clock_version : 0));
   } else if (watched.next_expiry() <= turn->clock_version) {
     result.set_changed(true);
     result.set_version(turn->clock_version);

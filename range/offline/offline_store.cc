@@ -16,6 +16,7 @@
 #include "kv/range_state/range_snapshot.h"
 #include "range/replica/range_data.h"
 #include "range/types/descriptor.h"
+#include "range/types/formats.h"
 
 namespace rasputin::range {
 namespace {
@@ -219,6 +220,10 @@ absl::StatusOr<std::vector<kv::Lock>> OfflineStore::ListLocks(
   return locks;
 }
 
+bool OfflineStore::BeginsHistories() const {
+  return manifest_.cluster_version() >= kRecoveryClusterVersion;
+}
+
 absl::Status OfflineStore::MakeLone(RangeId range) {
   const StoreId self(manifest_.store_id());
   const absl::StatusOr<std::vector<RangeDescriptor>> descriptors = Descriptors();
@@ -240,7 +245,7 @@ absl::Status OfflineStore::MakeLone(RangeId range) {
     append.hard_state = hard_state;
     append.entries.push_back({hard_state.term, Index(report->last_index()).Next(),
                               consensus::EntryType::kConfig,
-                              consensus::EncodeForcedConfiguration(lone)});
+                              consensus::EncodeForcedConfiguration(lone, BeginsHistories())});
     recovered_.ranges.at(range).hard_state = hard_state;
     log_->Append({std::move(append)});
     return WriteNow(log_.get());

@@ -41,6 +41,8 @@ class OfflineStore {
   // Appends a configuration whose only member is the local replica, in a term above any that it
   // knows, and ends its binding. Returns NOT_FOUND if there is no such replica.
   absl::Status MakeLone(RangeId range);
+  // Returns whether the cluster version lets such a range disown older positions [T-40].
+  bool BeginsHistories() const;
   // Removes the replica, if there is one, with its state, and leaves a tombstone.
   absl::Status Remove(RangeId range);
 

@@ -16,6 +16,7 @@
 #include "kv/engine/indexed_batch.h"
 #include "kv/format/command.h"
 #include "kv/format/outcome.h"
+#include "kv/history/history_start.h"
 #include "kv/history/window.h"
 #include "kv/range_state/range_scope.h"
 #include "range/client_leases/client_lease_keeper.h"
@@ -44,6 +45,15 @@ class RangeData {
   void SetFloor(uint64_t floor) { scope_.floor = floor; }
   void SetChangeSink(kv::ChangeSink* sink) { scope_.changes = sink; }
   void OnDescriptor();
+  // [T-40] Disowns all positions that were given so far, here or by lost members.
+  void BeginHistory(kv::HistoryStart::Cause cause, kv::IndexedBatch* batch) {
+    window_.SetStart(scope_.range_id, kv::HistoryStart::Pending(cause), batch);
+  }
+  // Must precede each command, executed or not.
+  void BeforeCommand(uint64_t version, kv::IndexedBatch* batch) {
+    if (!window_.start().pending()) return;
+    window_.SetStart(scope_.range_id, {window_.start().cause, version}, batch);
+  }
 
   // Applies a command on rows, locks or the window, from a log entry of `term`.
   absl::StatusOr<kv::Outcome> Apply(consensus::Instant now, consensus::Term term,

@@ -150,6 +150,9 @@ absl::Status Replica::ApplyConfiguration(const consensus::Entry& entry, kv::Inde
   if (consensus::IsForcedConfiguration(entry.payload)) {
     if (absl::Status status = SkipLostIds(batch); !status.ok()) return status;
   }
+  if (consensus::BeginsHistory(entry.payload)) {
+    data_.BeginHistory(kv::HistoryStart::Cause::kRecovered, batch);
+  }
   kv::WriteDescriptor(range().value(), descriptor_.SerializeAsString(), batch);
   effect.after = descriptor_;
   results->effects.emplace_back(std::move(effect));

@@ -9,10 +9,12 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "kv/history/history_start.h"
 #include "kv/range_state/range_rows.h"
 #include "range/meta/meta_state.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
+#include "range/types/formats.h"
 
 namespace rasputin::range {
 namespace {
@@ -98,6 +100,10 @@ absl::Status StoreRecovery::CreateFirstRanges(const StoreManifest& manifest) {
       if (absl::Status status = WriteFirstMetaState(manifest.bootstrap(), batch_); !status.ok()) {
         return status;
       }
+    } else if (manifest.bootstrap().cluster_version() >= kRecoveryClusterVersion) {
+      // [T-40] Without a floor, the range would take any position of another cluster for its own.
+      kv::HistoryStart::Pending(kv::HistoryStart::Cause::kNewCluster)
+          .Write(descriptor.range_id(), batch_);
     }
   }
   return batch_->Empty() ? absl::OkStatus() : batch_->Commit();

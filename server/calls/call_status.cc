@@ -158,6 +158,17 @@ CallResult RefuseInvalid(const absl::Status& status) {
                     std::string(status.message()));
 }
 
+CallResult RefuseChecked(const absl::Status& status) {
+  if (!absl::IsUnavailable(status)) return RefuseInvalid(status);
+  return RefuseCall(absl::StatusCode::kUnavailable, rasputin::v1::ERROR_REASON_CLOCKS_DIFFER,
+                    std::string(status.message()));
+}
+
+CallResult RefuseOtherHistory(std::string message) {
+  return RefuseCall(absl::StatusCode::kOutOfRange, rasputin::v1::ERROR_REASON_HISTORY_GONE,
+                    std::move(message));
+}
+
 bool FitsDetail(const range::RangeDescriptor& range) {
   return range.start_key().size() + range.end_key().size() <= kDetailKeyBytesMax;
 }

@@ -34,6 +34,10 @@ google::rpc::Status ToRpcStatus(const RangeAnswer& answer, const client::Router&
 CallResult RefuseCall(absl::StatusCode code, rasputin::v1::ErrorReason reason, std::string message);
 // Returns INVALID_ARGUMENT with the message of `status`.
 CallResult RefuseInvalid(const absl::Status& status);
+// Works like RefuseInvalid, but passes on the UNAVAILABLE of Holds::CheckNotAhead as CLOCKS_DIFFER.
+CallResult RefuseChecked(const absl::Status& status);
+// Refuses a position or a call that belongs to another history [T-41].
+CallResult RefuseOtherHistory(std::string message);
 
 // Returns false if the bounds of the range are too long for an ErrorDetail.
 bool FitsDetail(const range::RangeDescriptor& range);

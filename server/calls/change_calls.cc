@@ -13,6 +13,7 @@
 #include "server/calls/call_status.h"
 #include "server/calls/collection_checks.h"
 #include "server/calls/strict_request.h"
+#include "server/ports/history_name.h"
 
 namespace rasputin::server {
 namespace {
@@ -20,11 +21,7 @@ namespace {
 using range::Outcome;
 using type::v1::Collection;
 
-// No clock of the cluster is an hour ahead of this node's.
-constexpr uint64_t kAfterAheadMax = uint64_t{3'600'000} << 16;
-
-absl::Status Check(const ClockReading& now, const ChangeContext& context, const std::string& start,
-                   const std::string& end, uint64_t after) {
+absl::Status Check(const ChangeContext& context, const std::string& start, const std::string& end) {
   // The end may be the successor of the longest key.
   const uint64_t limit = context.front_options->limits.key_bytes_max;
   if (start.size() > limit || end.size() > limit + 1) {
@@ -33,11 +30,6 @@ absl::Status Check(const ClockReading& now, const ChangeContext& context, const 
   }
   if (!end.empty() && end <= start) {
     return absl::InvalidArgumentError("the interval is empty: `end` must lie after its first key");
-  }
-  if (const uint64_t clock = context.store->ClockVersion(now); after > clock + kAfterAheadMax) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("`after` is ", after, ", which lies in the future; the present is ", clock,
-                     ": pass a version or a mark that this cluster has given"));
   }
   return absl::OkStatus();
 }
@@ -61,18 +53,33 @@ void ChangeCalls::Subscribe(const ClockReading& now, CallId id, const absl::Cord
                             Instant deadline) {
   change::v1::SubscribeRequest wanted;
   absl::Status valid = ParseRequest(std::string(request), &wanted);
-  if (valid.ok()) valid = Check(now, context_, wanted.start(), wanted.end(), wanted.after());
+  if (valid.ok()) valid = Check(context_, wanted.start(), wanted.end());
+  const absl::StatusOr<HistoryName> origin = HistoryName::Parse(wanted.history());
+  valid.Update(origin.status());
   if (!valid.ok()) return calls_->Finish(id, RefuseInvalid(valid));
-  Prepare(now, id, wanted.collection(), deadline,
-          [this, id, wanted, deadline](const ClockReading& when, const Collection& collection) {
-            Subscriptions::Request subscription;
-            subscription.interval = IntervalOf(collection, wanted.start(), wanted.end());
-            subscription.after = wanted.after();
-            subscription.by_key = wanted.by_key();
-            subscription.keys_only = wanted.keys_only();
-            subscription.retention_ms = collection.options().history_retention_ms();
-            subscriptions_.Start(when, id, std::move(subscription), deadline);
-          });
+  // The other cluster may lack the collection, which must not look like a drop.
+  if (const auto why = origin->WhyForeignTo(context_.holds->NameOf(0))) {
+    return calls_->Finish(id, RefuseOtherHistory(*why));
+  }
+  auto begin = [this, id, wanted, origin = *origin, deadline](const ClockReading& when,
+                                                              const Collection& collection) {
+    const HistoryName present = context_.holds->NameOf(collection.id());
+    if (const auto why = origin.WhyForeignTo(present)) {
+      return calls_->Finish(id, RefuseOtherHistory(*why));
+    }
+    Subscriptions::Request subscription;
+    subscription.interval = IntervalOf(collection, wanted.start(), wanted.end());
+    subscription.after = wanted.after();
+    subscription.by_key = wanted.by_key();
+    subscription.keys_only = wanted.keys_only();
+    subscription.retention_ms = collection.options().history_retention_ms();
+    if (context_.holds->GivesNames()) subscription.history = present.ToString();
+    IfReached(when, id, subscription.interval, wanted.after(), deadline,
+              [this, id, subscription, deadline](const ClockReading& then) {
+                subscriptions_.Start(then, id, subscription, deadline);
+              });
+  };
+  Prepare(now, id, wanted.collection(), deadline, std::move(begin));
 }
 
 void ChangeCalls::Watch(const ClockReading& now, CallId id, const absl::Cord& request,
@@ -86,14 +93,34 @@ void ChangeCalls::Watch(const ClockReading& now, CallId id, const absl::Cord& re
     valid.Update(absl::InvalidArgumentError(
         "the key is empty: name a key, or set `to_end` to watch the whole collection"));
   }
-  if (valid.ok()) valid = Check(now, context_, wanted.key(), wanted.end(), wanted.after());
+  if (valid.ok()) valid = Check(context_, wanted.key(), wanted.end());
+  const absl::StatusOr<HistoryName> origin = HistoryName::Parse(wanted.history());
+  valid.Update(origin.status());
   if (!valid.ok()) return calls_->Finish(id, RefuseInvalid(valid));
   if (one_key) wanted.set_end(wanted.key() + '\0');
-  Prepare(now, id, wanted.collection(), deadline,
-          [this, id, wanted, deadline](const ClockReading& when, const Collection& collection) {
-            watches_.Start(when, id, IntervalOf(collection, wanted.key(), wanted.end()),
-                           wanted.after(), deadline);
-          });
+  auto begin = [this, id, wanted, origin = *origin, deadline](const ClockReading& when,
+                                                              const Collection& collection) {
+    const CollectionInterval interval = IntervalOf(collection, wanted.key(), wanted.end());
+    if (origin.WhyForeignTo(context_.holds->NameOf(collection.id())).has_value()) {
+      return watches_.StartForeign(when, id, interval, deadline);
+    }
+    IfReached(when, id, interval, wanted.after(), deadline,
+              [this, id, interval, after = wanted.after(), deadline](const ClockReading& then) {
+                watches_.Start(then, id, interval, after, deadline);
+              });
+  };
+  Prepare(now, id, wanted.collection(), deadline, std::move(begin));
+}
+
+void ChangeCalls::IfReached(const ClockReading& now, CallId id, const CollectionInterval& interval,
+                            uint64_t after, Instant deadline,
+                            std::function<void(const ClockReading&)> start) {
+  context_.holds->CheckPosition(
+      now, interval, after, std::min(deadline, now.boot + context_.options().unavailable_after),
+      [this, id, start = std::move(start)](const ClockReading& when, const RangeAnswer& answer) {
+        if (answer.response.outcome != Outcome::kOk) return Finish(id, answer);
+        if (calls_->Contains(id)) start(when);
+      });
 }
 
 void ChangeCalls::Prepare(const ClockReading& now, CallId id, const std::string& name,

@@ -45,6 +45,9 @@ class ChangeCalls {
   // Checks the cluster version and finds the collection. Calls `begin` if the client still waits.
   void Prepare(const ClockReading& now, CallId id, const std::string& name, Instant deadline,
                Begin begin);
+  // Calls `start` if the client still waits, and the interval may have given the position `after`.
+  void IfReached(const ClockReading& now, CallId id, const CollectionInterval& interval,
+                 uint64_t after, Instant deadline, std::function<void(const ClockReading&)> start);
   void Finish(CallId id, const RangeAnswer& answer);
 
   const ChangeContext context_;

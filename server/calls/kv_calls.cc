@@ -78,7 +78,7 @@ void KvCalls::Start(const ClockReading& now, CallId id, Method method, absl::Cor
                                std::move(request), deadline);
     }
     const absl::Status reached = holds_->CheckNotAhead(now, fields->at_least_version);
-    if (!reached.ok()) return calls_->Finish(id, RefuseInvalid(reached));
+    if (!reached.ok()) return calls_->Finish(id, RefuseChecked(reached));
   }
   if (fields->needs_version_3) {
     if (operation == kv::Operation::kSet && fields->lease_id != 0) {
@@ -89,7 +89,7 @@ void KvCalls::Start(const ClockReading& now, CallId id, Method method, absl::Cor
                                std::move(request), deadline);
     }
     const absl::Status reached = holds_->CheckNotAhead(now, fields->at);
-    if (!reached.ok()) return calls_->Finish(id, RefuseInvalid(reached));
+    if (!reached.ok()) return calls_->Finish(id, RefuseChecked(reached));
   }
   // Ranges take the id from the header of the command, so the body stays as it is.
   if (fields->request_id.has_value()) calls_->MaskClientId(id, &*fields->request_id);
@@ -101,7 +101,8 @@ void KvCalls::Start(const ClockReading& now, CallId id, Method method, absl::Cor
     return Begin(now, id, operation, std::move(request), *std::move(fields), *known, deadline);
   }
   const std::string collection = fields->collection;
-  meta_->FindCollection(
+  // A cached name of another type may just have passed to a new collection.
+  (meta_->*(known == nullptr ? &MetaClient::FindCollection : &MetaClient::ReadCollection))(
       now, collection, WaitUntil(now, deadline),
       [this, id, operation, request = std::move(request), fields = *std::move(fields), deadline](
           const ClockReading& when, RangeAnswer answer, type::v1::Collection found) {

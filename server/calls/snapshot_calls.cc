@@ -88,7 +88,7 @@ void SnapshotCalls::Start(const ClockReading& now, CallId id, const absl::Cord& 
   call->deadline = std::min(deadline, now.boot + options_->call_duration_max);
   absl::Status valid = Decode(request, options_->limits, &call->request);
   valid.Update(holds_->CheckNotAhead(now, call->request.at()));
-  if (!valid.ok()) return calls_->Finish(id, RefuseInvalid(valid));
+  if (!valid.ok()) return calls_->Finish(id, RefuseChecked(valid));
   Resolve(now, call);
 }
 

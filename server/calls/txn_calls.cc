@@ -49,6 +49,12 @@ void RenumberFailedComparison(const std::vector<uint32_t>& numbers, absl::Cord* 
   *encoded = response.SerializeAsString();
 }
 
+bool Fits(const type::v1::Collection& collection, const TxnRequest::Collection& use) {
+  if (use.has_keys) return collection.type() == type::v1::COLLECTION_TYPE_KV;
+  return !use.highest_partition.has_value() ||
+         *use.highest_partition < collection.options().partitions();
+}
+
 }  // namespace
 
 struct TxnCalls::Call {
@@ -105,8 +111,10 @@ void TxnCalls::Begin(const ClockReading& now, CallId id, const absl::Cord& reque
 void TxnCalls::FindCollections(const ClockReading& now, const std::shared_ptr<Call>& call) {
   if (!calls_->Contains(call->id)) return;
   while (call->collections_found < call->request.collections.size()) {
-    const std::string& name = call->request.collections[call->collections_found].name;
-    if (const type::v1::Collection* known = router_->FindCollection(name)) {
+    const TxnRequest::Collection& use = call->request.collections[call->collections_found];
+    const std::string& name = use.name;
+    const type::v1::Collection* known = router_->FindCollection(name);
+    if (known != nullptr && Fits(*known, use)) {
       if (!TakeCollection(*known, call.get())) return;
       continue;
     }
@@ -115,6 +123,8 @@ void TxnCalls::FindCollections(const ClockReading& now, const std::shared_ptr<Ca
       if (answer.response.outcome != range::Outcome::kOk) return Answer(when, *call, answer);
       if (TakeCollection(found, call.get())) FindCollections(when, call);
     };
+    // A cached name that does not fit may just have passed to a new collection.
+    if (known != nullptr) return meta_->ReadCollection(now, name, call->deadline, on_found);
     return meta_->FindCollection(now, name, call->deadline, std::move(on_found));
   }
   call->request.BindCollections();

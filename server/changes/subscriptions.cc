@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kv/changes/change.h"
+#include "rasputin/change/v1/change.pb.h"
 #include "server/changes/change_log.h"
 #include "server/changes/interval_reader.h"
 #include "server/ports/wait_tally.h"
@@ -110,8 +111,11 @@ void Subscriptions::Start(const ClockReading& now, CallId id, Request request, I
 void Subscriptions::OnHeld(const ClockReading& now, Subscriber* subscriber, uint64_t mark) {
   subscriber->least_lag = context_->holds->AgeOf(now, mark);
   subscriber->least_lag_at = now.boot;
+  change::v1::SubscribeResponse first;
+  first.set_complete_to(mark);
+  first.set_history(std::exchange(subscriber->request.history, {}));
   Send(now, subscriber,
-       {kv::ToSubscribeResponse({}, mark, false), ChangePosition::After(mark), 0, mark});
+       {absl::Cord(first.SerializeAsString()), ChangePosition::After(mark), 0, mark});
   TickLater(now);
 }
 

@@ -33,6 +33,7 @@ class Subscriptions {
     bool by_key = false;
     bool keys_only = false;
     uint64_t retention_ms = 0;  // The collection keeps this much history anyway.
+    std::string history;        // The first response has this name [T-41].
   };
   // These work like CallCompletion::Page and Done. A subscription only ends with a failure.
   using Page = std::function<bool(CallId id, absl::Cord response)>;

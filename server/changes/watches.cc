@@ -46,6 +46,11 @@ void Watches::Start(const ClockReading& now, CallId id, CollectionInterval inter
   Ask(now, id, 0);
 }
 
+void Watches::StartForeign(const ClockReading& now, CallId id, const CollectionInterval& interval,
+                           Instant deadline) {
+  CloseAndAnswer(now, id, interval, context_->store->ClockVersion(now), 1, deadline);
+}
+
 void Watches::CountWaits(WaitTally* tally) const {
   size_t examined = 0;
   for (const auto& [id, watch] : watches_) {
@@ -149,9 +154,14 @@ void Watches::OnChanged(const ClockReading& now, CallId id, uint64_t version, bo
   const uint64_t collection = watch.interval.collection;
   const uint64_t unchanged_to = UnchangedTo(watch);
   if (!needs_close) return Answer(now, id, collection, true, std::max(version, unchanged_to));
+  CloseAndAnswer(now, id, watch.interval, version, unchanged_to, watch.deadline);
+}
+
+void Watches::CloseAndAnswer(const ClockReading& now, CallId id, const CollectionInterval& interval,
+                             uint64_t version, uint64_t unchanged_to, Instant deadline) {
+  const uint64_t collection = interval.collection;
   context_->holds->Close(
-      now, watch.interval, version,
-      std::min(watch.deadline, now.boot + context_->front_options->attempt_wait),
+      now, interval, version, std::min(deadline, now.boot + context_->front_options->attempt_wait),
       [this, id, collection, version, unchanged_to](const ClockReading& when, RangeAnswer answer) {
         const bool closed = answer.response.outcome == Outcome::kOk;
         Answer(when, id, collection, true, closed ? std::max(version, unchanged_to) : unchanged_to);
@@ -176,6 +186,9 @@ void Watches::Answer(const ClockReading& now, CallId id, uint64_t collection, bo
   change::v1::WatchResponse response;
   response.set_changed(changed);
   response.set_version(version);
+  if (context_->holds->GivesNames()) {
+    response.set_history(context_->holds->NameOf(collection).ToString());
+  }
   RangeAnswer answer;
   answer.response.body = absl::Cord(response.SerializeAsString());
   if (!changed || !context_->order->AppliesTo(collection)) return ended_(id, answer);

@@ -31,6 +31,9 @@ class Watches {
   // With `after` 0, the watch counts from now on.
   void Start(const ClockReading& now, CallId id, CollectionInterval interval, uint64_t after,
              Instant deadline);
+  // Answers a watch whose position belongs to another history [T-41]: all may have changed.
+  void StartForeign(const ClockReading& now, CallId id, const CollectionInterval& interval,
+                    Instant deadline);
   // Ignores an unknown id.
   void Cancel(CallId id);
   void CountWaits(WaitTally* tally) const;
@@ -56,6 +59,8 @@ class Watches {
   void OnAnswer(const ClockReading& now, CallId id, size_t index, const RangeAnswer& answer);
   void OnFailure(const ClockReading& now, CallId id, size_t index, RangeAnswer answer);
   void OnChanged(const ClockReading& now, CallId id, uint64_t version, bool needs_close);
+  void CloseAndAnswer(const ClockReading& now, CallId id, const CollectionInterval& interval,
+                      uint64_t version, uint64_t unchanged_to, Instant deadline);
   void OnPieceDone(const ClockReading& now, CallId id);
   static uint64_t UnchangedTo(const Watch& watch);
   void Answer(const ClockReading& now, CallId id, uint64_t collection, bool changed,

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "kv/history/history_start.h"
 #include "range/types/formats.h"
 #include "server/history/range_closer.h"
 #include "server/history/version_time.h"
@@ -26,6 +27,10 @@ constexpr Duration kSendDurationMin = std::chrono::seconds(10);
 constexpr int kEndsPerPeriod = 60;
 // No version of a range is further ahead of a store's clock [T-2].
 constexpr Duration kAheadMax = std::chrono::seconds(60);
+// A subscription or a watch may begin this far in the future.
+constexpr Duration kPositionAheadMax = std::chrono::hours(1);
+// This is the year 2200. A time in nanoseconds, which a caller may mistake for a version, is later.
+constexpr uint64_t kPlausibleVersionMax = uint64_t{7'258'118'400'000} << 16;
 
 // The seed differs for each start. The top bit keeps the number apart from MergeGuard's.
 uint64_t HolderOf(uint64_t seed, StoreId store) {
@@ -144,6 +149,10 @@ void Holds::Begin(const ClockReading& now, HoldId id, Instant deadline) {
       [this, id](const ClockReading& when, RangeAnswer answer, RangeCloser::Result result) {
         if (Find(id) == nullptr) return;
         if (answer.response.outcome != Outcome::kOk) return Fail(when, id, std::move(answer));
+        if (const Hold& taken = *Find(id); !taken.is_snapshot && result.start.Disowns(taken.from)) {
+          const kv::Outcome gone = result.start.Refuse(taken.from, result.horizon);
+          return Refuse(when, id, HistoryGone(gone.version, gone.message));
+        }
         OnClosed(when, id, result.floor, result.horizon, result.floors_differ);
       });
 }
@@ -154,11 +163,9 @@ void Holds::OnClosed(const ClockReading& now, HoldId id, uint64_t floor, uint64_
   SetWished(&hold, false);
   if (hold.is_snapshot) hold.from = floor;
   if (hold.from < horizon) {
-    // Without this, a client that asks again and again would keep all history from now on.
-    Send(now, hold.intervals, 0);
     RangeAnswer gone = HistoryGone(horizon, "");
     Explain(now, id, hold.from, &gone);
-    return Fail(now, id, std::move(gone));
+    return Refuse(now, id, std::move(gone));
   }
   if (hold.is_snapshot && floors_differ) {
     // [T-18] Otherwise a write that begins after the answer could get a version below it.
@@ -175,6 +182,14 @@ void Holds::OnClosed(const ClockReading& now, HoldId id, uint64_t floor, uint64_
   }
   if (!IsTooOld(now, hold.from)) Promise(now, hold);
   std::exchange(hold.done, nullptr)(now, RangeAnswer(), hold.from);
+}
+
+void Holds::Refuse(const ClockReading& now, HoldId id, RangeAnswer answer) {
+  Hold* hold = Find(id);
+  // Without this, a client that asks again and again would keep all history from now on.
+  SetWished(hold, false);
+  Send(now, hold->intervals, 0);
+  Fail(now, id, std::move(answer));
 }
 
 void Holds::Fail(const ClockReading& now, HoldId id, RangeAnswer answer) {
@@ -303,9 +318,47 @@ void Holds::Close(const ClockReading& now, CollectionInterval interval, uint64_t
 absl::Status Holds::CheckNotAhead(const ClockReading& now, uint64_t version) const {
   const Duration ahead = TimeBetween(store_->ClockVersion(now), version);
   if (ahead <= kAheadMax) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      absl::StrCat("version ", version, " lies ", Seconds(ahead),
-                   " in the future: use a version that this cluster has given"));
+  const std::string text = absl::StrCat("version ", version, " lies ", Seconds(ahead));
+  if (version > kPlausibleVersionMax) {
+    return absl::InvalidArgumentError(
+        absl::StrCat(text, " in the future: use a version that this cluster has given"));
+  }
+  return absl::UnavailableError(
+      absl::StrCat(text, " in the future by the clock of store ", dispatcher_->self().value(),
+                   ": if the cluster gave this version, try again, and set the clock that is "
+                   "wrong; not executed"));
+}
+
+// The close shows the floors and the leaders' clocks. No position that the ranges gave is higher.
+void Holds::CheckPosition(const ClockReading& now, const CollectionInterval& interval,
+                          uint64_t after, Instant deadline, Dispatcher::Done done) {
+  const auto judge = [after](uint64_t present) {
+    RangeAnswer answer;
+    if (after <= present + VersionsIn(kPositionAheadMax)) return answer;
+    answer.response.outcome = Outcome::kInvalidArgument;
+    answer.response.message =
+        absl::StrCat("`after` is ", after, ", which lies in the future; the present is ", present,
+                     ": pass a version or a mark that this cluster has given");
+    return answer;
+  };
+  RangeAnswer by_clock = judge(store_->ClockVersion(now));
+  if (by_clock.response.outcome == Outcome::kOk || after > kPlausibleVersionMax) {
+    return done(now, std::move(by_clock));
+  }
+  closer_->Close(now, {interval}, {}, deadline,
+                 [judge, done = std::move(done)](const ClockReading& when, RangeAnswer answer,
+                                                 RangeCloser::Result result) {
+                   const bool closed = answer.response.outcome == Outcome::kOk;
+                   done(when, closed ? judge(result.floor) : std::move(answer));
+                 });
+}
+
+HistoryName Holds::NameOf(uint64_t collection) const {
+  return {store_->manifest().cluster_id(), collection};
+}
+
+bool Holds::GivesNames() const {
+  return cluster_version_->in_force() >= range::kRecoveryClusterVersion;
 }
 
 RangeAnswer Holds::CheckProlonging(const ClockReading& now, uint64_t version, Duration lasts,
@@ -322,6 +375,7 @@ RangeAnswer Holds::CheckProlonging(const ClockReading& now, uint64_t version, Du
 void Holds::Explain(const ClockReading& now, HoldId id, uint64_t version,
                     RangeAnswer* answer) const {
   if (answer->response.outcome != Outcome::kHistoryGone) return;
+  if (kv::HistoryStart::IsRefusal(answer->response.message)) return;
   const Hold* hold = Find(id);
   std::string why;
   if (hold != nullptr && hold->lapsed) {
@@ -335,7 +389,7 @@ void Holds::Explain(const ClockReading& now, HoldId id, uint64_t version,
   } else {
     why = absl::StrCat("it is kept for ", Seconds(options_.snapshot_hold),
                        " after a snapshot, and for ", Seconds(options_.subscription_hold),
-                       " after a subscriber has left");
+                       " after a subscriber has left, and none is older than its collection");
   }
   answer->response.message =
       absl::StrCat("the history at version ", version, ", ", Seconds(AgeOf(now, version)),

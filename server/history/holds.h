@@ -18,6 +18,7 @@
 #include "absl/status/status.h"
 #include "server/directory/cluster_version.h"
 #include "server/history/collection_interval.h"
+#include "server/ports/history_name.h"
 #include "server/routing/dispatcher.h"
 
 namespace rasputin::storage::v1 {
@@ -62,8 +63,17 @@ class Holds {
 
   // Returns how far `version` lies behind the store's clock, or zero.
   Duration AgeOf(const ClockReading& now, uint64_t version) const;
-  // Returns INVALID_ARGUMENT for a client's version that no range can have reached.
+  // Refuses a client's version that lies far ahead of the store's clock. That clock may be wrong,
+  // so the code is UNAVAILABLE. It is INVALID_ARGUMENT only if no clock shows such a time.
   absl::Status CheckNotAhead(const ClockReading& now, uint64_t version) const;
+  // Answers kInvalidArgument if the position `after` lies far ahead of the store's clock and of all
+  // ranges of the interval. It needs cluster version 3, and may call `done` at once.
+  void CheckPosition(const ClockReading& now, const CollectionInterval& interval, uint64_t after,
+                     Instant deadline, Dispatcher::Done done);
+  // Returns the name of a collection's present history [T-41].
+  HistoryName NameOf(uint64_t collection) const;
+  // Returns whether clients may get such names. Older programs refuse a request that has one.
+  bool GivesNames() const;
   // Answers kHistoryGone if neither a hold nor the retention may keep `version` for `lasts`.
   RangeAnswer CheckProlonging(const ClockReading& now, uint64_t version, Duration lasts,
                               uint64_t retention_ms) const;
@@ -81,6 +91,8 @@ class Holds {
   void Begin(const ClockReading& now, HoldId id, Instant deadline);
   void OnClosed(const ClockReading& now, HoldId id, uint64_t floor, uint64_t horizon,
                 bool floors_differ);
+  // Fails after the ranges have got the hold, and takes it back.
+  void Refuse(const ClockReading& now, HoldId id, RangeAnswer answer);
   void Fail(const ClockReading& now, HoldId id, RangeAnswer answer);
   void SetWished(Hold* hold, bool wished);
   void Promise(const ClockReading& now, const Hold& hold);

@@ -212,6 +212,9 @@ void RangeCloser::OnAnswer(const ClockReading& now, const std::vector<Waiter>& w
       result.floors_differ |= result.floor != 0 && result.floor != closed.floor();
       result.floor = std::max(result.floor, closed.floor());
       result.horizon = std::max(result.horizon, closed.horizon());
+      if (closed.start_version() > result.start.version) {
+        result.start = kv::HistoryStart::Of(closed.start_cause(), closed.start_version());
+      }
       if (!end.empty() && end < span.end) job->waiting.push_back({end, span.end});
     }
     Continue(now, job);

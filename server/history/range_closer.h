@@ -16,6 +16,7 @@
 #include <tuple>
 #include <vector>
 
+#include "kv/history/history_start.h"
 #include "rasputin/storage/v1/history.pb.h"
 #include "server/directory/meta_client.h"
 #include "server/history/collection_interval.h"
@@ -41,8 +42,9 @@ class RangeCloser {
     std::function<storage::v1::HoldRequest(const ClockReading& now, uint64_t collection)> hold;
   };
   struct Result {
-    uint64_t floor = 0;    // The highest of all ranges.
-    uint64_t horizon = 0;  // The highest of all ranges.
+    uint64_t floor = 0;      // The highest of all ranges.
+    uint64_t horizon = 0;    // The highest of all ranges.
+    kv::HistoryStart start;  // The latest of all ranges.
     bool floors_differ = false;
   };
   // After a failure, `answer` is the first one. The other ranges were still tried.

@@ -23,6 +23,7 @@
 #include "server/flags/text.h"
 #include "server/metrics/front_metrics.h"
 #include "server/metrics/request_metrics.h"
+#include "server/ports/history_name.h"
 
 namespace rasputin::server {
 namespace {
@@ -333,6 +334,12 @@ void CallDispatch::ToFront(ServerCall* call, const Route& route) {
   } else if (!retired_.empty()) {
     call->Done(NoMember(retired_));
   } else if (IsReadyFor(call)) {
+    if (const uint64_t own = shard_->store()->manifest().cluster_id();
+        call->cluster_id != 0 && call->cluster_id != own) {
+      return call->Done(Refuse(absl::StatusCode::kOutOfRange,
+                               rasputin::v1::ERROR_REASON_HISTORY_GONE,
+                               OtherClusterText(call->cluster_id, own)));
+    }
     if (RefuseIfTooMany(call)) return;
     call->at_front = true;
     call->front_bytes = call->request_bytes();

@@ -16,6 +16,7 @@ PipelineCall::PipelineCall(ServerCall* message, Observer* observer)
   method = message->method;
   principal = message->principal;
   caller = message->caller;
+  cluster_id = message->cluster_id;
   shape_ = CallShape::kPipeline;
   started_ = message->started();
   deadline_ = message->deadline();

@@ -65,6 +65,11 @@ stopped.
       --accept-loss-of-acknowledged-writes    does it
 )";
 
+constexpr char kPositionsUnchecked[] =
+    "WARNING: the cluster's upgrade is not finished, so its clients will NOT learn of the loss.\n"
+    "Before you start a survivor, stop every `backup --follow` for good, and every program that\n"
+    "subscribes, watches or reads a log. They must begin anew.\n";
+
 struct Options {
   std::string command;
   std::string storage_dir;
@@ -406,6 +411,7 @@ int LostMajority(const Options& options, const std::vector<RangeVerdict>& verdic
           "stores and replicas\n(`rasputin range replicas RANGE add STORE` for each range); then "
           "`rasputin store forget` for each of "
        << Names(options.lost) << ".\n";
+  if (!opened->store->BeginsHistories()) *out << kPositionsUnchecked;
   return kDone;
 }
 

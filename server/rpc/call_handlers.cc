@@ -119,6 +119,7 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
   }
   void Start(RelayedCall* call, absl::Cord request) {
     if (guard_.has_value()) guard_->Prepare(request, call);
+    call->cluster_id = stream_->headers().cluster_id;
     call->Start(std::move(request), stream_->deadline(), this);
   }
   // Ends the stream without waiting for the shard.
@@ -129,6 +130,7 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
   bool ServeDirectly(absl::Cord* request, absl::Cord* response) {
     const bool offered =
         method_.shape == CallShape::kUnary || method_.shape == CallShape::kPipeline;
+    if (stream_->headers().cluster_id != 0) return false;  // Only the sink knows the cluster.
     return offered && direct_ != nullptr && direct_->Serve(method_.path, request, response);
   }
   std::shared_ptr<RelayedCall> NewCall(uint64_t stream_number = 0) {

@@ -48,6 +48,7 @@ class ServerCall : public CallCompletion {
   // for an anonymous one.
   std::shared_ptr<const Principal> principal;
   const Caller* caller = nullptr;
+  uint64_t cluster_id = 0;  // Only this cluster may serve the call; 0: any.
 
   // For the sink's use.
   uint64_t tag = 0;

@@ -37,6 +37,8 @@ void RequestHeaders::Add(absl::string_view name, absl::string_view value) {
     is_post = value == "POST";
   } else if (name == "rasputin-collection") {
     collection = std::string(value.substr(0, kCollectionBytesMax));
+  } else if (name == "rasputin-cluster") {
+    if (!absl::SimpleAtoi(value, &cluster_id)) cluster_id = UINT64_MAX;
   } else if (name == "authorization") {
     authorization_repeated = authorization.has_value();
     if (!authorization_repeated) authorization.emplace(value.substr(0, kAuthorizationBytesMax));

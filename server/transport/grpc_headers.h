@@ -33,6 +33,8 @@ struct RequestHeaders {
   bool authorization_repeated = false;  // The call has more than one such header.
   // The first 256 bytes of the header `rasputin-collection`, which only OTLP uses.
   std::string collection;
+  // The header `rasputin-cluster`, or 0. A malformed one names no cluster that exists.
+  uint64_t cluster_id = 0;
   std::optional<consensus::Duration> timeout;
   Encoding encoding = Encoding::kIdentity;
   bool is_post = false;

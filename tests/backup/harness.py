@@ -68,7 +68,7 @@ class Cluster:
         self._test = test
         ports = servers.free_ports(3 * size)
         seeds = ",".join(f"127.0.0.1:{port}" for port in ports[::3])
-        self._endpoints = [f"127.0.0.1:{port}" for port in ports[1::3]]
+        self.endpoints = [f"127.0.0.1:{port}" for port in ports[1::3]]
         self._commands = [
             [servers.RASPUTIND, "--listen-host=127.0.0.1", "--advertise-host=127.0.0.1",
              f"--peer-port={peer}", f"--cli-port={client}", f"--http-port={http}",
@@ -77,17 +77,24 @@ class Cluster:
             for peer, client, http in zip(ports[::3], ports[1::3], ports[2::3])]
         self.nodes = [test.spawn(command) for command in self._commands]
         until(lambda: self.start("cluster", "init").wait() == 0)
-        self._callers = [Caller(endpoint) for endpoint in self._endpoints]
+        self._callers = [Caller(endpoint) for endpoint in self.endpoints]
 
-    def restart(self, node, *flags):
+    def stop(self, node):
         self.nodes[node].kill()
         self.nodes[node].wait()
-        self.nodes[node] = self._test.spawn([*self._commands[node], *flags])
+
+    def restart(self, node, *flags, before=()):
+        self.stop(node)
+        self.nodes[node] = self._test.spawn([*before, *self._commands[node], *flags])
+
+    def storage(self, node):
+        """Returns the flag that names the node's directory."""
+        return next(flag for flag in self._commands[node] if flag.startswith("--storage-dir"))
 
     def start(self, *arguments, before=()):
         """Starts the command line, behind the program `before`."""
         return self._test.spawn([*before, servers.RASPUTIN, "--output=json",
-                                 "--endpoints", ",".join(self._endpoints), *arguments])
+                                 "--endpoints", ",".join(self.endpoints), *arguments])
 
     def run(self, *arguments):
         process = self.start("--timeout=60s", *arguments)

@@ -235,6 +235,10 @@ constexpr MutantInfo kMutants[] = {
     {190, "a damaged value is served", {kTypes, "flips", 300, true}},
     {191, "repair takes another version", {kTypes, "flips", 300, true}},
     {192, "a lost early answer is not counted", {kTypes, "early-losses", 300, true}},
+    {215, "a recovered range accepts older positions", {Instrument::kRecoveries, "", 200, true}},
+    {216, "a history starts where the survivor ends", {Instrument::kRecoveries, "", 200, true}},
+    {217, "a watch sleeps through a recovery", {Instrument::kRecoveries, "", 200, true}},
+    {218, "a split loses the start of the history", {Instrument::kRecoveries, "", 1000, false}},
 };
 
 }  // namespace
@@ -251,6 +255,8 @@ const char* ToString(Instrument instrument) {
       return "simulator, transactions";
     case Instrument::kUpgrades:
       return "simulator, upgrades";
+    case Instrument::kRecoveries:
+      return "simulator, recoveries";
     case Instrument::kCores:
       return "cores";
     case Instrument::kStores:

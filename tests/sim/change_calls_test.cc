@@ -353,6 +353,36 @@ TEST_F(ChangeCalls, AWatchReportsAnExpiryOnce) {
   EXPECT_FALSE(Await(Watch("k", event.version())).As<WatchResponse>().changed());
 }
 
+TEST_F(ChangeCalls, ANodeThatRestartsHoursBehindServesPositions) {
+  Boot();
+  const uint64_t mark = Subscribe().mark;
+  cluster_->node(node_).Kill(KillKind::kProcess);
+  cluster_->node(node_).clock()->StepWall(-7200 * kSecond / kMicrosecond);
+  cluster_->node(node_).Start();
+  Run(3 * kSecond);
+  const Receiver& resumed = SubscribeAfter(mark);
+  Receiver& watch = Watch("a", mark);
+  Write("a");
+  Run(kSecond);
+  EXPECT_EQ(resumed.seen, written_);
+  EXPECT_TRUE(Await(watch).As<WatchResponse>().changed());
+  EXPECT_EQ(SubscribeAfter(mark + (uint64_t{7'200'000} << 16)).code(),
+            StatusCode::kInvalidArgument);
+}
+
+TEST_F(ChangeCalls, OnlyAClusterWithoutOlderProgramsNamesItsHistory) {
+  for (const uint32_t version :
+       {range::kRecoveryClusterVersion - 1, range::kNewestClusterVersion}) {
+    version_ = version;
+    Boot();
+    const auto woken = Await(Watch("a", Write("a") - 1)).As<WatchResponse>();
+    EXPECT_EQ(woken.history(), version < range::kRecoveryClusterVersion ? "" : "7/2");
+  }
+  SubscribeRequest malformed;
+  malformed.set_history("7");
+  EXPECT_EQ(Subscribe(malformed).code(), StatusCode::kInvalidArgument);
+}
+
 TEST_F(ChangeCalls, BadAndSurplusRequestsAreRefused) {
   limits_.subscriptions_max = limits_.watches_max = 1;
   Boot();

@@ -47,12 +47,15 @@ function subscribe(caller, options) {
   let mark = toBigInt(check.id(options.after, 'after') ?? toLong(0n));
   /** @type {api.Change[]} */
   let held = [];
+  /** @type {string | undefined} An empty one would be sent, and older nodes refuse the field. */
+  let history;
   const resumeRequest = () => {
     held = [];
-    return { ...request, after: toLong(mark) };
+    return { ...request, after: toLong(mark), history };
   };
   return new Cursor(caller.plan(options), async function* (plan) {
     for await (const response of follow(caller, changes.Subscribe, resumeRequest, plan)) {
+      history = response.history || history;
       for (const change of response.changes) held.push(changeOf(change, keysOnly));
       const completeTo = toBigInt(response.completeTo);
       if (response.partial && completeTo <= mark) continue;
@@ -76,10 +79,12 @@ function subscribe(caller, options) {
 async function awaitChange(caller, place, from, waitMs, plan) {
   const until = performance.now() + waitMs;
   let after = from;
+  /** @type {string | undefined} An empty one would be sent, and older nodes refuse the field. */
+  let history;
   let leastMs = WATCH_MIN_MS;
   /** @type {import('./caller').Attempt<boolean>} */
   const attempt = async ({ link, credentials }, most, scope) => {
-    const request = changes.Watch.encode({ ...place, after: toLong(after) });
+    const request = changes.Watch.encode({ ...place, after: toLong(after), history });
     const ms = Math.min(most, Math.max(until - performance.now(), leastMs));
     // "From now on" must not begin again after a failure, which could hide a change.
     after ||= 1n;
@@ -88,6 +93,7 @@ async function awaitChange(caller, place, from, waitMs, plan) {
     try {
       const response = await link.unary(changes.Watch, request, credentials, ms, scope);
       if (toBigInt(response.version) > after) after = toBigInt(response.version);
+      history = response.history || history;
       leastMs = WATCH_MIN_MS;
       return response.changed;
     } finally {

@@ -81,7 +81,8 @@ function readLog(caller, place, options) {
       yield recordsOf(response, until);
       if (next >= until) return;
       // "From the end" must not begin again at another node, which would skip records.
-      request = { ...fixed, fromOffset: toLong(next), limit: toLong(until - next) };
+      const history = response.history || request.history;
+      request = { ...fixed, fromOffset: toLong(next), limit: toLong(until - next), history };
     }
   });
 }

@@ -25,6 +25,7 @@
 #include "server/calls/log/log_retention.h"
 #include "server/calls/strict_request.h"
 #include "server/history/holds.h"
+#include "server/ports/history_name.h"
 #include "server/transactions/log_positions.h"
 
 namespace rasputin::server {
@@ -158,7 +159,7 @@ class LogCalls::Impl {
   };
 
   bool Refuses(CallId id, const absl::Status& status) {
-    if (!status.ok()) items_->calls().Finish(id, RefuseInvalid(status));
+    if (!status.ok()) items_->calls().Finish(id, RefuseChecked(status));
     return !status.ok();
   }
 
@@ -190,12 +191,20 @@ class LogCalls::Impl {
   }
 
   void Serve(const ClockReading& now, const Call& call, const api::ReadRequest& request) {
+    const absl::StatusOr<HistoryName> origin = HistoryName::Parse(request.history());
+    if (Refuses(call.id, origin.status())) return;
+    HistoryName present = holds_->NameOf(call.collection);
+    if (const auto why = origin->WhyForeignTo(present)) {
+      return items_->calls().Finish(call.id, RefuseOtherHistory(*why));
+    }
     if (Refuses(call.id,
                 holds_->CheckNotAhead(now, std::max(request.at(), request.at_least_version()))))
       return;
+    if (!holds_->GivesNames()) present = {};
+    present.version = origin->version;
     readers_.Start(now, call.id,
                    {call.collection, kv::LogPartitionKey(request.stream(), request.partition())},
-                   request, call.deadline);
+                   request, present, call.deadline);
   }
 
   // The end is checked here and not by the command. A late copy of a refused command could

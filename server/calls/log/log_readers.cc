@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kv/format/wire.h"
+#include "kv/history/history_start.h"
 #include "kv/log/log_keys.h"
 #include "server/calls/call_status.h"
 #include "server/ports/wait_tally.h"
@@ -19,7 +20,8 @@ using storage::v1::LogHead;
 using storage::v1::LogRead;
 
 void LogReaders::Start(const ClockReading& now, CallId id, LogPartition partition,
-                       const log::v1::ReadRequest& request, Instant deadline) {
+                       const log::v1::ReadRequest& request, const HistoryName& history,
+                       Instant deadline) {
   if (readers_.size() >= items_->options().logs.reads_max) {
     return End(
         id, RefuseCall(absl::StatusCode::kResourceExhausted, rasputin::v1::ERROR_REASON_OVERLOADED,
@@ -31,6 +33,7 @@ void LogReaders::Start(const ClockReading& now, CallId id, LogPartition partitio
   reader.id = id;
   reader.partition = std::move(partition);
   reader.request = request;
+  reader.history = history;
   reader.deadline = deadline;
   AskHead(now, reader);
 }
@@ -60,11 +63,24 @@ void LogReaders::Ask(const ClockReading& now, const Reader& reader, LogRead read
                   if (!answer.ok()) return End(id, ToCallResult(answer.range, items_->router()));
                   Reader& waiting = found->second;
                   if (answer.result.has_head()) {
+                    if (!StaysInHistory(&waiting, answer.result)) return;
                     waiting.end = std::max(waiting.end, answer.result.head().end().offset());
                     waiting.floor = std::max(waiting.floor, answer.result.floor());
                   }
                   (this->*step)(when, &waiting, std::move(answer));
                 });
+}
+
+bool LogReaders::StaysInHistory(Reader* reader, const storage::v1::LogResult& result) {
+  uint64_t& valid_at = reader->history.version;
+  const auto start = kv::HistoryStart::Of(result.start_cause(), result.start_version());
+  if (valid_at != 0 && start.Disowns(valid_at)) {
+    End(reader->id, RefuseOtherHistory(start.Refuse(valid_at, 0).message));
+    return false;
+  }
+  // Not the highest time counts, which a fast clock could put beyond a later recovery.
+  valid_at = std::max(result.read_at(), result.floor());
+  return true;
 }
 
 void LogReaders::AskHead(const ClockReading& now, const Reader& reader) {
@@ -183,6 +199,9 @@ void LogReaders::Send(const ClockReading& now, Reader* reader, absl::Cord batche
   std::string offsets;
   kv::AppendNumberField(ReadResponse::kNextOffsetFieldNumber, reader->next, &offsets);
   kv::AppendNumberField(ReadResponse::kEndOffsetFieldNumber, reader->end, &offsets);
+  if (const std::string history = reader->history.ToString(); !history.empty()) {
+    kv::AppendBytesField(ReadResponse::kHistoryFieldNumber, history, &offsets);
+  }
   batches.Append(offsets);
   reader->sent_at = now.boot;
   reader->held = !items_->calls().Page(reader->id, std::move(batches));

@@ -17,6 +17,7 @@
 #include "server/admission/front_counters.h"
 #include "server/calls/items.h"
 #include "server/calls/log/log_ranges.h"
+#include "server/ports/history_name.h"
 
 namespace rasputin::server {
 
@@ -26,8 +27,9 @@ class LogReaders {
   LogReaders(Items* items, LogRanges* ranges, RecordLogCounters* counters)
       : items_(items), ranges_(ranges), counters_(counters) {}
 
+  // Responses carry `history`. Its version is that of the client's offset, or 0.
   void Start(const ClockReading& now, CallId id, LogPartition partition,
-             const log::v1::ReadRequest& request, Instant deadline);
+             const log::v1::ReadRequest& request, const HistoryName& history, Instant deadline);
   // Both ignore the ids of other calls.
   void Resume(const ClockReading& now, CallId id);
   void Cancel(CallId id);
@@ -40,9 +42,10 @@ class LogReaders {
     log::v1::ReadRequest request;
     Instant deadline;
     uint64_t next = 0;
-    uint64_t until = 0;  // The call ends at this offset.
-    uint64_t end = 0;    // The partition has reached this offset.
-    uint64_t floor = 0;  // It had got no further at this version.
+    uint64_t until = 0;   // The call ends at this offset.
+    uint64_t end = 0;     // The partition has reached this offset.
+    uint64_t floor = 0;   // It had got no further at this version.
+    HistoryName history;  // The offsets were valid at its version.
     Instant sent_at;
     bool held = false;  // The call waits for Resume.
   };
@@ -50,6 +53,8 @@ class LogReaders {
 
   // Calls `step` if the answer is OK and the call still exists.
   void Ask(const ClockReading& now, const Reader& reader, storage::v1::LogRead read, Step step);
+  // Ends the call and returns false if the head's range has begun a new history meanwhile [T-40].
+  bool StaysInHistory(Reader* reader, const storage::v1::LogResult& result);
   void AskHead(const ClockReading& now, const Reader& reader);
   void OnHead(const ClockReading& now, Reader* reader, LogAnswer answer);
   void OnFound(const ClockReading& now, Reader* reader, LogAnswer answer);

@@ -78,7 +78,7 @@ class ObjectCalls::Impl {
                         const ClockReading& when, const Items::Collection& found) mutable {
                       call.target.collection = found.id();
                       const absl::Status valid = Serve(when, request, &call);
-                      if (!valid.ok()) items_->calls().Finish(call.id, RefuseInvalid(valid));
+                      if (!valid.ok()) items_->calls().Finish(call.id, RefuseChecked(valid));
                     });
   }
 

@@ -44,7 +44,7 @@ std::string Explain(kv::CellFate fate, uint64_t series_max) {
   }
   if (fate == kv::CellFate::kInFuture) {
     return "the time is more than 10 minutes ahead of the cluster: check its unit, and set the "
-           "sender's clock";
+           "sender's clock, or that of the nodes if it is wrong";
   }
   return absl::StrCat("the series is new, and its range has ", series_max,
                       " series already (--range-series-max): find the label with too many values "

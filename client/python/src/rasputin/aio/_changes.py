@@ -33,6 +33,7 @@ class Subscription:
         request = self._feed.request
         if is_first:
             self._held = []
+            request.history = response.history or request.history
         self._held.extend(_change(change, request.keys_only) for change in response.changes)
         if response.partial and response.complete_to <= request.after:
             return []
@@ -96,6 +97,7 @@ class Wait:
             raise
         response = protocol.WATCH.response.FromString(encoded)
         request.after = max(request.after, response.version, 1)
+        request.history = response.history or request.history
         return WaitResult(response.changed, response.version)
 
 

@@ -33,6 +33,7 @@ class LogReader:
                 self._until = min(self._until, response.next_offset + self._limit)
         # "From the end" must not begin again at another node, which would skip records.
         request.from_offset = response.next_offset
+        request.history = response.history or request.history
         self._finished = response.next_offset >= self._until
         if not self._finished and self._until != _NO_END:
             request.limit = self._until - response.next_offset

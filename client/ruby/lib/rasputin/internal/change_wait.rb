@@ -14,6 +14,7 @@ module Rasputin
         @scope = scope
         @fields = fields
         @timeout = timeout
+        @history = ""
       end
 
       # Returns a WaitResult. With nil as seconds, it waits for ever.
@@ -42,12 +43,13 @@ module Rasputin
         attempts = @transport.attempts([@timeout, left].min)
         patience = @transport.waiting_attempt(@timeout)
         response = @transport.run(attempts, @scope, patience) do |attempt|
-          request = rpc.encode({ **@fields, after: @after })
+          request = rpc.encode({ **@fields, after: @after, history: @history })
           # "From now on" must not begin again after a failure, which could hide a change.
           @after = 1 if @after.zero?
           attempt.unary(rpc, request)
         end
         @after = [@after, response.version].max
+        @history = response.history unless response.history.empty?
         response.changed
       end
     end

@@ -11,6 +11,7 @@ module Rasputin
         @fields = fields
         @start = start
         @next = @until = nil
+        @history = ""
       end
 
       def fetch
@@ -23,17 +24,23 @@ module Rasputin
         # A resumed stream goes too far if it has begun behind trimmed records.
         records = response.batches.to_a.flat_map { |batch| LogMessages.records_of(batch) }
                           .take_while { |record| record.offset < @until }
-        @next = response.next_offset
+        move_behind(response)
         records
       end
 
       private
 
+      def move_behind(response)
+        @next = response.next_offset
+        @history = response.history unless response.history.empty?
+      end
+
       # "From the end" must not begin again at another node, which would skip records.
       def request
         return { **@fields, **@start } unless @next
 
-        { **@fields, from_offset: @next, limit: (@until - @next if @until.finite?) }
+        { **@fields, from_offset: @next, history: @history,
+                     limit: (@until - @next if @until.finite?) }
       end
 
       def end_after(first)

@@ -11,6 +11,7 @@ module Rasputin
         @fields = fields
         @mark = fields[:after] || 0
         @held = []
+        @history = ""
       end
 
       def fetch
@@ -18,8 +19,9 @@ module Rasputin
         response = @feed.read do
           first = true
           @held = []
-          { **@fields, after: @mark }
+          { **@fields, after: @mark, history: @history }
         end
+        @history = response.history unless response.history.empty?
         changes = response.changes.map { |change| KeyMessages.change(change, @fields[:keys_only]) }
         batches = take(changes, response.complete_to, response.partial)
         @feed.served unless first || batches.empty?

@@ -30,7 +30,8 @@ const (
 type ChangeServiceClient interface {
 	// Delivers every change of an interval once, ordered by version and key. The first response has
 	// no changes, and says where the stream begins. If the stream breaks, subscribe at any node after
-	// the last `complete_to`. OUT_OF_RANGE means that the history does not reach back so far.
+	// the last `complete_to`, with the `history` of the first response. OUT_OF_RANGE means that the
+	// history does not reach back so far, or that a recovery or another cluster has replaced it.
 	Subscribe(ctx context.Context, in *SubscribeRequest, opts ...grpc.CallOption) (ChangeService_SubscribeClient, error)
 	// Answers once when a key or an interval has changed. It needs no history and misses no change,
 	// but it may report one where there was none.
@@ -92,7 +93,8 @@ func (c *changeServiceClient) Watch(ctx context.Context, in *WatchRequest, opts 
 type ChangeServiceServer interface {
 	// Delivers every change of an interval once, ordered by version and key. The first response has
 	// no changes, and says where the stream begins. If the stream breaks, subscribe at any node after
-	// the last `complete_to`. OUT_OF_RANGE means that the history does not reach back so far.
+	// the last `complete_to`, with the `history` of the first response. OUT_OF_RANGE means that the
+	// history does not reach back so far, or that a recovery or another cluster has replaced it.
 	Subscribe(*SubscribeRequest, ChangeService_SubscribeServer) error
 	// Answers once when a key or an interval has changed. It needs no history and misses no change,
 	// but it may report one where there was none.

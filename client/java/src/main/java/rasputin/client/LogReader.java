@@ -44,6 +44,9 @@ final class LogReader extends Cursor<LogEntry> {
     // "From the end" must not begin again at another node, which would skip records.
     next = response.getNextOffset();
     request.setFromOffset(next).setLimit(until == Long.MAX_VALUE ? 0 : until - next);
+    if (!response.getHistory().isEmpty()) {
+      request.setHistory(response.getHistory());
+    }
     return entries;
   }
 }

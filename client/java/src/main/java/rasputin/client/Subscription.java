@@ -18,6 +18,7 @@ final class Subscription extends Cursor<ChangeBatch> {
   private final Feed<ChangeProto.SubscribeResponse> feed;
   private List<Change> held = new ArrayList<>();
   private long mark;
+  private String history = "";
   private ChangeProto.SubscribeResponse first;
 
   Subscription(Caller caller, KeyRange range, SubscribeOptions options) {
@@ -36,6 +37,9 @@ final class Subscription extends Cursor<ChangeBatch> {
   List<ChangeBatch> fetch() {
     var response = first != null ? first : feed.next(this::makesProgress);
     first = null;
+    if (!response.getHistory().isEmpty()) {
+      history = response.getHistory();
+    }
     response.getChangesList().forEach(change -> held.add(convert(change)));
     if (!makesProgress(response)) {
       return List.of();
@@ -56,7 +60,7 @@ final class Subscription extends Cursor<ChangeBatch> {
 
   private MessageLite resume() {
     held.clear();
-    return request.toBuilder().setAfter(mark).build();
+    return request.toBuilder().setAfter(mark).setHistory(history).build();
   }
 
   private Change convert(ChangeProto.Change change) {

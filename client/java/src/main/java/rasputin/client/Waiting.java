@@ -18,6 +18,7 @@ final class Waiting extends Work.Chain<WaitResult> {
   private final ChangeProto.WatchRequest request;
   private final long until;
   private volatile long version;
+  private volatile String history = "";
 
   private Waiting(Caller caller, ChangeWait wait) {
     this.caller = caller.waiting();
@@ -35,8 +36,12 @@ final class Waiting extends Work.Chain<WaitResult> {
   }
 
   private void ask(Caller asking, boolean first) {
-    follow(new WatchCall(asking, request.toBuilder().setAfter(version).build()).start(), answer -> {
+    var next = request.toBuilder().setAfter(version).setHistory(history).build();
+    follow(new WatchCall(asking, next).start(), answer -> {
       version = Math.max(version, answer.getVersion());
+      if (!answer.getHistory().isEmpty()) {
+        history = answer.getHistory();
+      }
       if (answer.getChanged() || until - System.nanoTime() <= 0) {
         complete(new WaitResult(answer.getChanged(), version));
         return;
