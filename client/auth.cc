@@ -21,6 +21,15 @@ using Stub = auth::v1::AuthService::Stub;
 template <typename Request, typename Response>
 using Method = grpc::Status (Stub::*)(grpc::ClientContext*, const Request&, Response*);
 
+constexpr int kRightsAttemptsMax = 20;
+
+template <typename Row>
+absl::Status Assign(const absl::StatusOr<std::vector<Row>>& rows,
+                    google::protobuf::RepeatedPtrField<Row>* field) {
+  if (rows.ok()) field->Add(rows->begin(), rows->end());
+  return rows.status();
+}
+
 }  // namespace
 
 class Auth::Impl {
@@ -143,6 +152,39 @@ absl::StatusOr<std::vector<type::v1::RefusedCertificate>> Auth::ListRefusedCerti
   return impl_->List(&Stub::ListRefusedCertificates, request,
                      &auth::v1::ListRefusedCertificatesResponse::certificates,
                      &type::v1::RefusedCertificate::key_id);
+}
+
+absl::StatusOr<auth::v1::RightsState> Auth::ReadRightsState() {
+  auth::v1::ListTokensRequest request;
+  request.set_for_backup(true);
+  request.set_after("g");  // This lies behind all ids.
+  const auto page = impl_->Call(/*mutation=*/false, &Stub::ListTokens, request);
+  if (!page.ok()) return page.status();
+  return page->state();
+}
+
+absl::StatusOr<auth::v1::SavedRights> Auth::ReadRights() {
+  for (int attempt = 0; attempt < kRightsAttemptsMax; ++attempt) {
+    auth::v1::SavedRights rights;
+    const auto before = ReadRightsState();
+    if (!before.ok()) return before.status();
+    absl::Status status = Assign(ListRoles(), rights.mutable_roles());
+    if (status.ok()) status = Assign(ListUsers(), rights.mutable_users());
+    if (status.ok()) status = Assign(ListRefusedCertificates(), rights.mutable_refused());
+    if (!status.ok()) return status;
+    auth::v1::ListTokensRequest request;
+    request.set_for_backup(true);
+    for (bool more = true; more;) {
+      const auto page = impl_->Call(/*mutation=*/false, &Stub::ListTokens, request);
+      if (!page.ok()) return page.status();
+      rights.mutable_tokens()->MergeFrom(page->saved());
+      *rights.mutable_state() = page->state();
+      more = page->more() && !page->saved().empty();
+      if (more) request.set_after(page->saved().rbegin()->token().id());
+    }
+    if (rights.state().SerializeAsString() == before->SerializeAsString()) return rights;
+  }
+  return absl::AbortedError("the rights changed whenever they were read; try again");
 }
 
 }  // namespace rasputin::client

@@ -17,6 +17,7 @@
 #include "client/backup/record_file.h"
 #include "client/backup/record_lanes.h"
 #include "client/client_options.h"
+#include "rasputin/timeseries/v1/timeseries.pb.h"
 #include "rasputin/type/v1/collection.pb.h"
 
 namespace rasputin::client::backup {
@@ -60,6 +61,13 @@ inline decltype(&NewLogCopier) CopierOf(type::v1::CollectionType type) {
       return nullptr;
   }
 }
+
+// The position of the records with an object's bytes.
+inline constexpr char kObjectBytesPosition[] = "bytes";
+// Returns the partition of a log's record.
+uint32_t PartitionOf(const Record& record);
+// Reads the record of a time series. A deletion becomes a cell without values.
+bool ParseCell(const Record& record, timeseries::v1::Cell* cell);
 
 template <typename Message>
 Record MakeRecord(const std::string& name, uint64_t version, const Message& value) {

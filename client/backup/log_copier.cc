@@ -24,12 +24,6 @@ constexpr uint64_t kPendingBytesMax = 1 << 20;
 constexpr size_t kGroupOffset = 11;
 constexpr size_t kGroupEndBytes = 2;
 
-uint32_t PartitionOf(const Record& record) {
-  const std::string& position = record.position();
-  if (position.size() < 2) return 0;
-  return uint32_t{static_cast<uint8_t>(position[0])} << 8 | static_cast<uint8_t>(position[1]);
-}
-
 std::optional<Event> EventOf(const Record& record) {
   Event event;
   if (!record.deleted()) {
@@ -245,6 +239,12 @@ class LogCopier final : public ItemCopier {
 };
 
 }  // namespace
+
+uint32_t PartitionOf(const Record& record) {
+  const std::string& position = record.position();
+  if (position.size() < 2) return 0;
+  return uint32_t{static_cast<uint8_t>(position[0])} << 8 | static_cast<uint8_t>(position[1]);
+}
 
 std::unique_ptr<ItemCopier> NewLogCopier(const ClientOptions& cluster, const std::string& name) {
   return std::make_unique<LogCopier>(cluster, name);

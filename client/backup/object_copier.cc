@@ -15,10 +15,8 @@ namespace {
 
 using object::v1::ObjectInfo;
 
-constexpr char kBytesPosition[] = "bytes";
-
 bool HasBytes(const std::optional<Record>& record) {
-  return record.has_value() && record->position() == kBytesPosition;
+  return record.has_value() && record->position() == kObjectBytesPosition;
 }
 
 class ObjectCopier final : public ItemCopier {
@@ -85,7 +83,7 @@ class ObjectCopier final : public ItemCopier {
       Record record;
       record.set_key(name);
       record.set_version(at);
-      record.set_position(kBytesPosition);
+      record.set_position(kObjectBytesPosition);
       record.set_value(bytes.data(), bytes.size());
       begun_.set_offset(begun_.offset() + bytes.size());
       return add(std::move(record));
@@ -104,14 +102,14 @@ class ObjectCopier final : public ItemCopier {
   // `*record` follows the head. Afterwards it is the first record behind the object's bytes.
   absl::Status Put(const Record& head, const NextRecord& next, std::optional<Record>* record) {
     ObjectInfo info;
-    if (head.position() == kBytesPosition || !info.ParseFromString(head.value()))
+    if (head.position() == kObjectBytesPosition || !info.ParseFromString(head.value()))
       return MalformedRecordError();
     object::v1::PutRequest request;
     request.set_collection(name_);
     request.set_name(head.key());
     request.set_size(info.size());
     if (info.has_attributes()) *request.mutable_options()->mutable_attributes() = info.attributes();
-    request.mutable_options()->set_expires(info.expires());
+    request.mutable_options()->set_expires(head.expires());
     uint64_t total = 0;
     size_t used = 0;
     bool broken_off = false;

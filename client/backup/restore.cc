@@ -20,6 +20,7 @@
 #include "client/backup/item_copier.h"
 #include "client/backup/record_file.h"
 #include "client/backup/record_lanes.h"
+#include "client/backup/retention_forecast.h"
 #include "client/bulk_writer.h"
 #include "client/versions.h"
 #include "google/protobuf/util/message_differencer.h"
@@ -43,23 +44,11 @@ struct Target {
 };
 using Targets = std::map<std::string, Target>;  // The key is the name in the cluster.
 
-absl::Status ReadCollection(const std::string& folder, const SavedCollection& saved, uint64_t at,
-                            const std::function<absl::Status(Record*)>& take) {
-  absl::Status rows = ReadRecords(saved.RowsPath(folder), saved.rows, UINT64_MAX, take);
-  if (!rows.ok() || at == saved.version) return rows;
-  return ReadRecords(saved.ChangesPath(folder), saved.changes, at, take);
-}
-
-// Returns how many records ReadCollection passes at most.
-uint64_t RecordsOf(const SavedCollection& saved, uint64_t at) {
-  return saved.rows.records + (at == saved.version ? 0 : saved.changes.records);
-}
-
 absl::Status CheckFiles(const std::string& folder, const SavedCollection& saved, uint64_t at,
-                        const std::function<void()>& on_record) {
+                        const std::function<void(const Record&)>& on_record) {
   uint64_t reached = 0;
   absl::Status status = ReadCollection(folder, saved, at, [&](const Record* record) {
-    on_record();
+    on_record(*record);
     reached = record->version();
     return absl::OkStatus();
   });
@@ -70,11 +59,6 @@ absl::Status CheckFiles(const std::string& folder, const SavedCollection& saved,
 
 absl::StatusOr<Targets> Choose(const Manifest& manifest, const RestoreOptions& options, uint64_t at,
                                std::map<std::string, uint64_t>* dropped) {
-  if (at < manifest.first_mark || at > manifest.last_mark) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("the backup does not reach to ", MarkText(at), "; choose a mark from ",
-                     MarkText(manifest.first_mark), " to ", MarkText(manifest.last_mark)));
-  }
   const std::vector<std::string>& names = options.collections;
   Targets targets;
   for (const SavedCollection& saved : manifest.collections) {
@@ -151,6 +135,7 @@ class Restorer {
   absl::Status Run() {
     absl::Status status = InspectAll();
     if (status.ok()) status = ForEach(&Restorer::Check);
+    if (options_.dry_run) return status;
     // Checking the files may have taken long.
     if (status.ok()) status = InspectAll();
     if (status.ok()) status = ForEach(&Restorer::Create);
@@ -176,9 +161,18 @@ class Restorer {
                         target.saved->version, " at ");
   }
 
-  absl::Status Check(const std::string&, Target* target) {
-    return CheckFiles(options_.folder, *target->saved, result_->mark,
-                      [this] { options_.on_checked(++checked_, records_); });
+  absl::Status Check(const std::string& name, Target* target) {
+    result_->collections.push_back(name);
+    RetentionForecast forecast(target->saved->collection.type(), FinalOptions(*target),
+                               result_->mark, options_.now_ms);
+    absl::Status status =
+        CheckFiles(options_.folder, *target->saved, result_->mark, [&](const Record& record) {
+          options_.on_checked(++checked_, records_);
+          if (options_.with_retention) forecast.Add(record);
+        });
+    const std::string aged = forecast.Describe();
+    if (status.ok() && !aged.empty()) options_.on_aged(name, aged);
+    return status;
   }
 
   // A finished collection is only accepted if the restore broke off before it finished the others.
@@ -256,6 +250,11 @@ class Restorer {
         options_.with_options ? saved : target.options.value_or(CollectionOptions());
     options.set_partitions(saved.partitions());
     *options.mutable_levels() = saved.levels();
+    if (!options_.with_retention) {
+      options.clear_retention_ms();
+      options.clear_retention_bytes();
+      for (type::v1::Level& level : *options.mutable_levels()) level.clear_keep_ms();
+    }
     if (target.copier != nullptr) options.set_restore_note(FinalNote(target));
     return options;
   }
@@ -340,8 +339,14 @@ class Restorer {
     return absl::OkStatus();
   }
 
+  // What had expired by the mark stays expired.
+  void EndExpiry(Record* record) const {
+    if (!options_.with_retention && record->expires() > result_->mark) record->clear_expires();
+  }
+
   // A record that is left out becomes a deletion, because it has replaced an older value.
   kv::v1::BatchOperation OperationOf(Record* record) {
+    EndExpiry(record);
     const uint64_t now_ms =
         cluster_ms_ + (Clock::now() - cluster_ms_at_) / std::chrono::milliseconds(1);
     const bool leased = record->lease_id() != 0 && !options_.with_leased_keys;
@@ -366,6 +371,7 @@ class Restorer {
     return lanes.Finish(
         ReadCollection(options_.folder, *target.saved, result_->mark, [&](Record* record) {
           options_.on_loaded(++loaded_, records_);
+          EndExpiry(record);
           const bool expired = record->expires() != 0 && record->expires() <= result_->mark;
           ++(expired ? result_->expired : result_->written);
           if (expired) record->set_deleted(true);
@@ -380,7 +386,6 @@ class Restorer {
   }
 
   absl::Status Load(const std::string& name, Target* target) {
-    result_->collections.push_back(name);
     if (target->loaded) loaded_ += RecordsOf(*target->saved, result_->mark);
     if (target->copier != nullptr) return target->loaded ? absl::OkStatus() : LoadItems(*target);
     absl::Status status = SetOptions(name, OptionsWhileLoading(*target), target);
@@ -422,6 +427,31 @@ class Restorer {
 
 }  // namespace
 
+absl::Status ReadCollection(const std::string& folder, const SavedCollection& saved, uint64_t at,
+                            const std::function<absl::Status(Record*)>& take) {
+  absl::Status rows = ReadRecords(saved.RowsPath(folder), saved.rows, UINT64_MAX, take);
+  if (!rows.ok() || at == saved.version) return rows;
+  return ReadRecords(saved.ChangesPath(folder), saved.changes, at, take);
+}
+
+uint64_t RecordsOf(const SavedCollection& saved, uint64_t at) {
+  return saved.rows.records + (at == saved.version ? 0 : saved.changes.records);
+}
+
+absl::StatusOr<uint64_t> ChooseMark(const Manifest& manifest, uint64_t at) {
+  if (at == 0) return manifest.last_mark;
+  // A date names the start of a millisecond. That of the first or the last mark means the mark.
+  for (const uint64_t mark : {manifest.last_mark, manifest.first_mark}) {
+    if (at == VersionAtMs(MsOfVersion(mark))) return mark;
+  }
+  if (at < manifest.first_mark || at > manifest.last_mark) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the backup does not reach to ", MarkText(at), "; choose a mark from ",
+                     MarkText(manifest.first_mark), " to ", MarkText(manifest.last_mark)));
+  }
+  return at;
+}
+
 std::string DroppedText(const std::string& name, uint64_t last_mark) {
   return absl::StrCat("the collection '", name,
                       "' is not restored, because it was dropped at some time after ",
@@ -435,7 +465,7 @@ absl::StatusOr<Manifest> Verify(const std::string& folder, const OnRecord& on_ch
   uint64_t done = 0;
   uint64_t total = 0;
   for (const SavedCollection& saved : manifest->collections) total += RecordsOf(saved, UINT64_MAX);
-  const auto count = [&] { on_checked(++done, total); };
+  const auto count = [&](const Record&) { on_checked(++done, total); };
   for (const SavedCollection& saved : manifest->collections) {
     if (absl::Status sound = CheckFiles(folder, saved, UINT64_MAX, count); !sound.ok())
       return sound;
@@ -447,11 +477,9 @@ absl::Status Restore(const ClientOptions& cluster, const RestoreOptions& options
                      Restored* result) {
   const absl::StatusOr<Manifest> manifest = ReadManifest(options.folder);
   if (!manifest.ok()) return manifest.status();
-  result->mark = options.at == 0 ? manifest->last_mark : options.at;
-  // A date names the start of a millisecond. That of the first or the last mark means the mark.
-  for (const uint64_t mark : {manifest->first_mark, manifest->last_mark}) {
-    if (options.at == VersionAtMs(MsOfVersion(mark))) result->mark = mark;
-  }
+  const absl::StatusOr<uint64_t> mark = ChooseMark(*manifest, options.at);
+  if (!mark.ok()) return mark.status();
+  result->mark = *mark;
   absl::StatusOr<Targets> targets = Choose(*manifest, options, result->mark, &result->dropped);
   if (!targets.ok()) return targets.status();
   return Restorer(cluster, options, *std::move(targets), result).Run();

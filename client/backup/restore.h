@@ -32,7 +32,12 @@ struct RestoreOptions {
   std::string into;                      // Another name for the only collection, or empty.
   bool with_leased_keys = false;         // They become keys without a lease.
   bool with_options = true;
-  // Both must be set. All records are checked before the first one is loaded.
+  bool with_retention = true;  // Otherwise nothing is trimmed, rolled up or expires.
+  bool dry_run = false;        // Everything is checked, and nothing is changed.
+  uint64_t now_ms = 0;         // The time for `on_aged`.
+  // All three must be set. All records are checked before the first one is loaded. Between the two,
+  // `on_aged` gets each collection from which the cluster will remove something, and a phrase.
+  std::function<void(const std::string& name, const std::string& what)> on_aged;
   OnRecord on_checked;
   OnRecord on_loaded;
 };
@@ -48,7 +53,18 @@ struct Restored {
   uint64_t written = 0;
   uint64_t expired = 0;
   uint64_t leased = 0;
+  // These sentences say what a fill has left out. It is incomplete if that is still missing.
+  std::vector<std::string> left_out;
+  bool incomplete = false;
 };
+
+// Returns the version that RestoreOptions::at means, if the backup reaches to it.
+absl::StatusOr<uint64_t> ChooseMark(const Manifest& manifest, uint64_t at);
+// Passes the rows of a collection to `take`, and then its changes up to `at`.
+absl::Status ReadCollection(const std::string& folder, const SavedCollection& saved, uint64_t at,
+                            const std::function<absl::Status(Record*)>& take);
+// Returns how many records ReadCollection passes at most.
+uint64_t RecordsOf(const SavedCollection& saved, uint64_t at);
 
 // Returns a sentence that says how to restore an entry of Restored::dropped.
 std::string DroppedText(const std::string& name, uint64_t last_mark);

@@ -23,13 +23,6 @@ using Cells =
 constexpr size_t kRequestCellsMax = 1024;
 constexpr uint64_t kRequestBytes = 512 << 10;
 
-// A deletion becomes a cell without values.
-bool ParseCell(const Record& record, Cell* cell) {
-  if (!record.deleted()) return cell->ParseFromString(record.value());
-  cell->set_metric(record.key());
-  return api::ParseCellPosition(record.position(), cell);
-}
-
 class TimeseriesCopier final : public ItemCopier {
  public:
   TimeseriesCopier(const ClientOptions& cluster, std::string name)
@@ -99,6 +92,12 @@ class TimeseriesCopier final : public ItemCopier {
 };
 
 }  // namespace
+
+bool ParseCell(const Record& record, Cell* cell) {
+  if (!record.deleted()) return cell->ParseFromString(record.value());
+  cell->set_metric(record.key());
+  return api::ParseCellPosition(record.position(), cell);
+}
 
 std::unique_ptr<ItemCopier> NewTimeseriesCopier(const ClientOptions& cluster,
                                                 const std::string& name) {

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <initializer_list>
 #include <optional>
 #include <string>
 #include <utility>
@@ -15,8 +16,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/backup/backup.h"
+#include "client/backup/fill.h"
 #include "client/backup/restore.h"
 #include "client/backup/series.h"
+#include "client/cli/backup_rights.h"
 #include "client/cli/exit_code.h"
 #include "client/cli/interrupt.h"
 #include "client/cli/progress.h"
@@ -59,6 +62,9 @@ absl::Status ReadOptions(const CommandLine& line, backup::BackupOptions* options
   if (options->folder == "-") {
     return absl::InvalidArgumentError("a backup cannot go to standard output; name a folder");
   }
+  if (line.Has("with-rights") && line.Has("without-rights")) {
+    return absl::InvalidArgumentError("leave out --with-rights or --without-rights");
+  }
   options->follow = line.Has("follow");
   options->mark_interval = *interval;
   options->hold = *hold;
@@ -88,7 +94,7 @@ void SetMark(Json* json, const std::string& prefix, uint64_t mark) {
   (*json)[prefix + "time"] = backup::DateOf(mark);
 }
 
-void Describe(const Context& context, const Manifest& manifest) {
+int Describe(const Context& context, const std::string& folder, const Manifest& manifest) {
   Json json;
   SetMark(&json, "first_", manifest.first_mark);
   SetMark(&json, "last_", manifest.last_mark);
@@ -113,7 +119,95 @@ void Describe(const Context& context, const Manifest& manifest) {
       absl::StrAppend(&marks, name, " is saved from ", MarkText(saved.version), "\n");
     if (saved.dropped) absl::StrAppend(&marks, name, " was dropped after ", MarkText(last), "\n");
   }
-  context.Write(json, AlignedTable(table) + marks);
+  const absl::StatusOr<std::string> rights = DescribeSavedRights(folder, &json);
+  if (!rights.ok()) return Fail(context, rights.status());
+  context.Write(json, AlignedTable(table) + marks + *rights);
+  return kDone;
+}
+
+absl::Status ReadRestoreOptions(const CommandLine& line, backup::RestoreOptions* options) {
+  const absl::StatusOr<uint64_t> at = VersionFlag(line, "at", Context::NowMs());
+  absl::Status usage = at.status();
+  usage.Update(ReadNames(line, &options->collections));
+  options->into = line.Text("into");
+  if (line.Has("into") && (options->into.empty() || !IsUtf8(options->into))) {
+    usage.Update(absl::InvalidArgumentError("flag --into must be the name of a collection"));
+  }
+  const auto excludes = [&](const char* flag, std::initializer_list<const char*> others) {
+    for (const char* other : others) {
+      if (!line.Has(flag) || !line.Has(other)) continue;
+      usage.Update(absl::InvalidArgumentError(absl::StrCat("leave out --", flag, " or --", other)));
+    }
+  };
+  excludes("lost", {"into", "without-options", "without-retention"});
+  excludes("only-rights", {"at", "collection", "into", "lost", "with-leased-keys",
+                           "without-options", "without-retention"});
+  if (!usage.ok()) return usage;
+  options->folder = line.Operand(0);
+  options->at = *at;
+  options->with_leased_keys = line.Has("with-leased-keys");
+  options->with_options = !line.Has("without-options");
+  options->with_retention = !line.Has("without-retention");
+  options->dry_run = line.Has("dry-run");
+  options->now_ms = Context::NowMs();
+  return usage;
+}
+
+// Adds its result to `json` and `text`, and returns an exit code. With kNo there is a result too if
+// `text` is not empty.
+int RestoreCollections(const Context& context, backup::RestoreOptions options, Json* json,
+                       std::string* text) {
+  const bool fills = context.line.Has("lost");
+  std::optional<Progress> progress(std::in_place, context, "rows and changes checked");
+  bool loads = false;
+  options.on_checked = [&](uint64_t done, uint64_t total) { progress->Show(done, total); };
+  options.on_aged = [&](const std::string& name, const std::string& what) {
+    (*json)["aged"][name] = what;
+    context.Note(absl::StrCat("the collection '", name, "' will lose ", what, "; to keep all, ",
+                              fills ? "restore it with --into and" : "restore with",
+                              " --without-retention"));
+  };
+  options.on_loaded = [&](uint64_t done, uint64_t total) {
+    if (!std::exchange(loads, true)) progress.emplace(context, "rows and changes written");
+    progress->Show(done, total);
+  };
+  backup::Restored restored;
+  const absl::Status status =
+      fills ? backup::Fill(context.options, options, context.line.Text("lost"), &restored)
+            : backup::Restore(context.options, options, &restored);
+  progress.reset();
+  for (const std::string& sentence : restored.left_out) context.Note(sentence);
+  if (!status.ok()) {
+    const int code = Fail(context, status);
+    if (!restored.begun) return code;
+    context.Note(fills
+                     ? "the restore is unfinished; the same command finishes it"
+                     : absl::StrCat("the restore is unfinished while its collections have the key ",
+                                    backup::kUnfinishedKey,
+                                    ", or `collection describe` says 'restoring'; the same "
+                                    "command finishes it"));
+    return kOutcomeUnknown;
+  }
+  json->update({{"collections", restored.collections},
+                {"written", restored.written},
+                {"expired", restored.expired},
+                {"leased", restored.leased},
+                {"dropped", Json::array()}});
+  SetMark(json, "", restored.mark);
+  for (const auto& [name, last_mark] : restored.dropped) {
+    (*json)["dropped"].push_back(name);
+    context.Note(backup::DroppedText(name, last_mark));
+  }
+  *text = absl::StrCat(
+      options.dry_run ? "nothing was changed; would restore " : "restored ",
+      fills ? "the lost ranges of " : "", restored.collections.empty() ? "no collection" : "",
+      absl::StrJoin(restored.collections, ", "), " at mark ", MarkText(restored.mark), "\n");
+  if (!options.dry_run) {
+    absl::StrAppend(text, restored.written,
+                    " rows and changes written; left out: ", restored.expired, " expired, ",
+                    restored.leased, " with a client lease\n");
+  }
+  return restored.incomplete ? kNo : kDone;
 }
 
 }  // namespace
@@ -124,6 +218,8 @@ int Backup(const Context& context) {
     return context.FailUsage(read);
   const absl::StatusOr<uint64_t> keep = ReadKeep(context.line);
   if (!keep.ok()) return context.FailUsage(keep.status());
+  RightsBackup rights(&context);
+  if (absl::Status begun = rights.Begin(); !begun.ok()) return Fail(context, begun);
   backup::Series series(options.folder);
   if (*keep > 0) {
     const absl::StatusOr<std::string> folder = series.Begin();
@@ -139,6 +235,7 @@ int Backup(const Context& context) {
   options.on_note = [&](const std::string& sentence) { context.Note(sentence); };
   options.on_mark = [&](const Manifest& manifest) {
     if (!options.follow) return;
+    rights.Follow(options.folder, manifest.cluster_id);
     progress.End();
     context.status_line->ExpectSilence();
     Json json;
@@ -149,15 +246,17 @@ int Backup(const Context& context) {
   const absl::StatusOr<Manifest> manifest = backup::BackUp(context.options, options);
   progress.End();
   if (!manifest.ok()) return Fail(context, manifest.status());
+  const absl::Status saved = rights.Save(options.folder, manifest->cluster_id);
+  if (!saved.ok()) return Fail(context, saved);
   if (*keep > 0) {
     Progress checked(context, "rows checked");
     const absl::StatusOr<std::string> folder =
         series.Finish(*keep, [&](uint64_t done, uint64_t total) { checked.Show(done, total); });
     if (!folder.ok()) return Fail(context, folder.status());
     context.Note("the backup is in " + *folder);
+    options.folder = *folder;
   }
-  if (!options.follow) Describe(context, *manifest);
-  return kDone;
+  return options.follow ? kDone : Describe(context, options.folder, *manifest);
 }
 
 int VerifyBackup(const Context& context) {
@@ -166,58 +265,31 @@ int VerifyBackup(const Context& context) {
       context.line.Operand(0), [&](uint64_t done, uint64_t total) { progress.Show(done, total); });
   progress.End();
   if (!manifest.ok()) return Fail(context, manifest.status());
-  Describe(context, *manifest);
-  return kDone;
+  return Describe(context, context.line.Operand(0), *manifest);
 }
 
+// The rights come last, so that no program gets in before its data is there.
 int Restore(const Context& context) {
-  const CommandLine& line = context.line;
   backup::RestoreOptions options;
-  const absl::StatusOr<uint64_t> at = VersionFlag(line, "at", Context::NowMs());
-  absl::Status usage = at.status();
-  usage.Update(ReadNames(line, &options.collections));
-  options.into = line.Text("into");
-  if (line.Has("into") && (options.into.empty() || !IsUtf8(options.into))) {
-    usage.Update(absl::InvalidArgumentError("flag --into must be the name of a collection"));
-  }
+  const absl::Status usage = ReadRestoreOptions(context.line, &options);
   if (!usage.ok()) return context.FailUsage(usage);
-  options.folder = line.Operand(0);
-  options.at = *at;
-  options.with_leased_keys = line.Has("with-leased-keys");
-  options.with_options = !line.Has("without-options");
-  std::optional<Progress> progress(std::in_place, context, "rows and changes checked");
-  bool loads = false;
-  options.on_checked = [&](uint64_t done, uint64_t total) { progress->Show(done, total); };
-  options.on_loaded = [&](uint64_t done, uint64_t total) {
-    if (!std::exchange(loads, true)) progress.emplace(context, "rows and changes written");
-    progress->Show(done, total);
-  };
-  backup::Restored restored;
-  const absl::Status status = backup::Restore(context.options, options, &restored);
-  progress.reset();
-  if (!status.ok()) {
-    const int code = Fail(context, status);
-    if (!restored.begun) return code;
-    context.Note(absl::StrCat(
-        "the restore is unfinished while its collections have the key ", backup::kUnfinishedKey,
-        ", or `collection describe` says 'restoring'; the same command finishes it"));
+  RightsRestore rights(&context);
+  if (absl::Status fit = rights.Check(options.folder); !fit.ok()) return Fail(context, fit);
+  Json json = Json::object();
+  std::string text;
+  int code = kDone;
+  if (!context.line.Has("only-rights")) {
+    code = RestoreCollections(context, options, &json, &text);
+    if (text.empty()) return code;
+  }
+  const absl::StatusOr<std::string> line = rights.Run(&json);
+  if (!line.ok()) {
+    Fail(context, line.status());
+    context.Note("the restore of the rights is unfinished; --only-rights finishes it");
     return kOutcomeUnknown;
   }
-  Json json = {{"collections", restored.collections},
-               {"written", restored.written},
-               {"expired", restored.expired},
-               {"leased", restored.leased}};
-  SetMark(&json, "", restored.mark);
-  json["dropped"] = Json::array();
-  for (const auto& [name, last_mark] : restored.dropped) {
-    json["dropped"].push_back(name);
-    context.Note(backup::DroppedText(name, last_mark));
-  }
-  context.Write(json, absl::StrCat("restored ", absl::StrJoin(restored.collections, ", "),
-                                   " at mark ", MarkText(restored.mark), "\n", restored.written,
-                                   " rows and changes written; left out: ", restored.expired,
-                                   " expired, ", restored.leased, " with a client lease\n"));
-  return kDone;
+  context.Write(json, text + *line);
+  return code;
 }
 
 }  // namespace rasputin::client

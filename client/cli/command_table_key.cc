@@ -119,7 +119,7 @@ std::vector<CommandRow> BackupCommands() {
       {"backup",
        "FOLDER",
        "Saves all collections as of one moment in a new or empty folder, while the cluster serves. "
-       "Users, roles and tokens are not saved.",
+       "A user with the right admin also saves users, roles and tokens.",
        {collections,
         {"follow", "", "",
          "Goes on to save every change until Ctrl-C, and shows a line for each mark that is "
@@ -129,7 +129,9 @@ std::vector<CommandRow> BackupCommands() {
          "the newest backups there."},
         {"mark-interval", "TIME", "1s", "How often --follow makes the changes durable."},
         {"bytes-per-second", "BYTES", "0", "Copies the rows no faster than this; 0: no limit."},
-        {"hold", "TIME", "5m", "The copying survives an outage of this length; 1s to 10m."}}},
+        {"hold", "TIME", "5m", "The copying survives an outage of this length; 1s to 10m."},
+        {"with-rights", "", "", "Saves the rights also with --collection, and fails if it cannot."},
+        {"without-rights", "", "", "Leaves out users, roles and tokens."}}},
       {"verify-backup",
        "FOLDER",
        "Reads a whole backup, and shows its collections and the marks between which it can be "
@@ -145,7 +147,15 @@ std::vector<CommandRow> BackupCommands() {
         {"into", "NAME", "", "Gives the one collection that is restored another name."},
         {"with-leased-keys", "", "",
          "Also restores keys that had a client lease. They then stay for good."},
-        {"without-options", "", "", "Leaves the options of the collections as they are."}}},
+        {"without-options", "", "", "Leaves the options of the collections as they are."},
+        {"without-retention", "", "",
+         "Keeps what has grown too old: nothing restored is trimmed, rolled up or expires."},
+        {"with-rights", "", "", "Also restores users, roles and tokens. It needs the right admin."},
+        {"only-rights", "", "", "Restores users, roles and tokens, and no collection."},
+        {"lost", "FILE", "",
+         "Fills only the ranges in this LOST.json of `rasputind recover`, in the live "
+         "collections."},
+        {"dry-run", "", "", "Checks everything and says what would age, but changes nothing."}}},
   };
 }
 

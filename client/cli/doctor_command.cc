@@ -16,6 +16,7 @@
 #include "client/cli/endpoint_check.h"
 #include "client/cli/endpoint_race.h"
 #include "client/cli/exit_code.h"
+#include "client/cli/lost_keys.h"
 #include "client/cli/problem_text.h"
 
 namespace rasputin::client {
@@ -49,7 +50,8 @@ int ReportProblems(const Context& context, const std::string& endpoint,
                                      checked, " are in order.\n"));
     return kDone;
   }
-  context.Write(json, absl::StrCat(ProblemsText(list, FlagsToCopy(context.line)), "Store ",
+  const std::string keys = DescribeLostKeys(context, endpoint, list, &json);
+  context.Write(json, absl::StrCat(ProblemsText(list, FlagsToCopy(context.line)), keys, "Store ",
                                    list.store_id(), " at ", endpoint, " has checked ", checked,
                                    ", and sees ", ProblemCountText(list), ".\n"));
   return kNo;

@@ -5,16 +5,18 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "consensus/core/configuration_codec.h"
-#include "kv/engine/indexed_batch.h"
-#include "kv/format/command.h"
+#include "kv/format/key.h"
+#include "kv/format/range_row_kind.h"
 #include "kv/range_state/range_rows.h"
 #include "kv/range_state/range_snapshot.h"
-#include "range/replica/range_data.h"
+#include "range/offline/rehearsal.h"
+#include "range/replica/replica.h"
 #include "range/types/descriptor.h"
 #include "range/types/formats.h"
 
@@ -30,10 +32,15 @@ using consensus::log::RangeAppend;
 using consensus::log::SharedLog;
 using storage::v1::ReplicaReport;
 using storage::v1::StoreReport;
+using storage::v1::SurvivorReport;
 
 constexpr uint64_t kReadBytes = 1 << 20;
 // Limits the turns that replay committed entries. Each turn replays at least one split.
 constexpr int kTurnsMax = 100'000;
+// This row makes the range refuse all positions from before its first command. Its bytes are the
+// format, the cause and a version that is still open.
+constexpr uint8_t kHistoryStartRow = 0x05;
+constexpr char kMadeAnew[10] = {1, 3};
 
 // These ports drop all messages. Their time stands still, so that no replica campaigns.
 class IsolatedPorts final : public Transport, public Observer, public Clock {
@@ -53,31 +60,6 @@ absl::Status WriteNow(SharedLog* log) {
   while (std::unique_ptr<consensus::log::WriteJob> job = log->TakeWrite()) {
     if (absl::Status status = log->Execute(job.get()); !status.ok()) return status;
     log->FinishWrite(std::move(job));
-  }
-  return absl::OkStatus();
-}
-
-// Applies the commands on rows from `next` on to a batch that is thrown away.
-absl::Status Rehearse(const SharedLog& log, Index next, uint64_t generation, kv::Engine* engine,
-                      RangeData* data) {
-  kv::IndexedBatch scratch(engine);
-  const RangeId range(data->scope().range_id);
-  for (const Index last = log.Last(range).index; next <= last;) {
-    const auto entries = log.ReadEntries(range, next, last, kReadBytes);
-    if (!entries.ok()) return entries.status();
-    for (const Entry& entry : *entries) {
-      next = entry.index.Next();
-      if (entry.type == consensus::EntryType::kConfig) ++generation;
-      if (entry.type != consensus::EntryType::kCommand) continue;
-      const absl::StatusOr<kv::Command> command = kv::DecodeCommand(entry.payload);
-      if (!command.ok()) return command.status();
-      if (command->generation == generation) {
-        if (command->operation >= kv::Operation::kSplit) return absl::OkStatus();
-        const auto outcome = data->Apply({}, entry.term, *command, &scratch);
-        if (!outcome.ok()) return outcome.status();
-      }
-      data->SetFloor(command->version);
-    }
   }
   return absl::OkStatus();
 }
@@ -202,22 +184,87 @@ absl::StatusOr<StoreReport> OfflineStore::Inspect() const {
 
 absl::StatusOr<std::vector<kv::Lock>> OfflineStore::ListLocks(
     const RangeDescriptor& descriptor) const {
-  const auto applied = kv::ReadAppliedState(descriptor.range_id(), *engine_);
-  if (!applied.ok()) return applied.status();
-  if (!applied->has_value()) return absl::NotFoundError("the store has no replica of the range");
-  RangeData data(&descriptor, (*applied)->version_floor);
-  absl::Status status = data.Load(engine_);
-  if (!status.ok()) return status;
-  // The engine lacks what it had not flushed, and most locks are younger than that.
-  status =
-      Rehearse(*log_, Index((*applied)->index).Next(), descriptor.generation(), engine_, &data);
-  if (!status.ok()) return status;
-  std::vector<kv::Lock> locks;
-  if (data.scope().locks == nullptr) return locks;
-  for (const auto& [attempt, rows] : data.scope().locks->attempts()) {
-    locks.insert(locks.end(), rows.begin(), rows.end());
+  Rehearsal rehearsal(&descriptor, engine_);
+  if (absl::Status status = rehearsal.Run(*log_); !status.ok()) return status;
+  return rehearsal.Locks();
+}
+
+absl::StatusOr<SurvivorReport> OfflineStore::Survey(bool with_leased_keys) const {
+  const absl::StatusOr<StoreReport> plain = Inspect();
+  if (!plain.ok()) return plain.status();
+  SurvivorReport report;
+  CHECK(report.ParseFromString(plain->SerializeAsString())) << "its fields are the first ones";
+  report.set_lists_leased_keys(with_leased_keys);
+  for (const ReplicaReport& replica : plain->replicas()) {
+    Rehearsal rehearsal(&replica.range(), engine_);
+    absl::Status status = rehearsal.Run(*log_);
+    if (status.ok()) status = rehearsal.AddTo(&report);
+    if (!status.ok()) return status;
   }
-  return locks;
+  const auto tombstones = kv::ListTombstones(*engine_);
+  if (!tombstones.ok()) return tombstones.status();
+  for (const auto& [range, replica] : *tombstones) report.add_other_range_ids(range);
+  const absl::StatusOr<std::vector<std::string>> rows = kv::ListAbsorbed(*engine_);
+  if (!rows.ok()) return rows.status();
+  for (const std::string& row : *rows) {
+    storage::v1::AbsorbedRange absorbed;
+    if (!absorbed.ParseFromString(row)) return absl::DataLossError("a merge's record is damaged");
+    report.add_absorbed_range_ids(absorbed.range_id());
+  }
+  return report;
+}
+
+absl::StatusOr<bool> OfflineStore::HasHad(const RangeDescriptor& range) const {
+  const auto absorbed = engine_->Get(kv::AbsorbedKey(range.range_id()));
+  if (!absorbed.ok()) return absorbed.status();
+  if (absorbed->has_value()) return true;
+  const auto tombstones = kv::ListTombstones(*engine_);
+  if (!tombstones.ok()) return tombstones.status();
+  for (const auto& [id, replica] : *tombstones) {
+    if (id == range.range_id() && replica >= range.replicas(0).replica_id()) return true;
+  }
+  const absl::StatusOr<std::vector<std::string>> rows = kv::ListDescriptors(*engine_);
+  if (!rows.ok()) return rows.status();
+  for (const std::string& row : *rows) {
+    RangeDescriptor here;
+    CHECK(here.ParseFromString(row)) << "the store has opened with it";
+    if (here.range_id() == range.range_id() && here.generation() >= range.generation()) return true;
+    if (here.range_id() != range.range_id() && !Overlaps(here, range)) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat("this store holds keys of range ", range.range_id(),
+                     ", which the reports call lost: inspect all survivors again"));
+  }
+  return false;
+}
+
+// The log is changed first. Without it, the next start begins one for the range's first state.
+absl::Status OfflineStore::MakeAnew(const NewRange& made) {
+  const RangeDescriptor& descriptor = made.lost.range();
+  const uint64_t id = descriptor.range_id();
+  CHECK_EQ(descriptor.replicas(0).store_id(), manifest_.store_id());
+  const absl::StatusOr<bool> had = HasHad(descriptor);
+  if (!had.ok() || *had) return had.status();
+  if (recovered_.ranges.erase(RangeId(id)) > 0) {
+    RangeAppend append;
+    append.range = RangeId(id);
+    append.removed = true;
+    log_->Append({std::move(append)});
+    if (absl::Status status = WriteNow(log_.get()); !status.ok()) return status;
+  }
+  std::map<std::string, std::string> rows = made.rows;
+  rows[kv::RangeRowKey(id, kv::kAppliedRow)] =
+      kv::EncodeAppliedState({kFirstIndex, kFirstTerm, made.lost.version()});
+  rows[kv::RangeRowKey(id, kv::kDescriptorRow)] = descriptor.SerializeAsString();
+  if (manifest_.cluster_version() >= kRecoveryClusterVersion) {
+    rows[kv::RangeRowKey(id, kHistoryStartRow)] = std::string(kMadeAnew, sizeof(kMadeAnew));
+  }
+  absl::StatusOr<std::unique_ptr<kv::EngineIngest>> staged =
+      engine_->NewIngest(kv::SpansOf({id, descriptor.start_key(), descriptor.end_key()}));
+  if (!staged.ok()) return staged.status();
+  for (const auto& [key, value] : rows) {
+    if (absl::Status status = (*staged)->Put(key, value); !status.ok()) return status;
+  }
+  return engine_->Ingest(staged->get());
 }
 
 bool OfflineStore::BeginsHistories() const {

@@ -1,5 +1,5 @@
 // Inspects the storage directory of a stopped store, and revives ranges that have lost their
-// majority for good.
+// majority or all replicas for good.
 //
 // Reviving breaks the protocol's promise on purpose: acknowledged writes that the survivor's log
 // lacks are lost. An operator asks for it (server/recovery), and recovery_plan.h chooses the
@@ -18,7 +18,9 @@
 #include "consensus/log/shared_log.h"
 #include "kv/engine/engine.h"
 #include "kv/locks/lock_table.h"
+#include "range/offline/lost_ranges.h"
 #include "range/store.h"
+#include "rasputin/storage/v1/recovery.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {
@@ -37,6 +39,9 @@ class OfflineStore {
   // Returns the locks and outcome rows that the replica will have if its log is committed. It does
   // not look beyond a step of a split or merge in that log.
   absl::StatusOr<std::vector<kv::Lock>> ListLocks(const RangeDescriptor& descriptor) const;
+  // Returns what PlanLostRanges needs, apart from the time and the node's list of stores. The
+  // leased keys take a pass over all rows.
+  absl::StatusOr<storage::v1::SurvivorReport> Survey(bool with_leased_keys) const;
 
   // Appends a configuration whose only member is the local replica, in a term above any that it
   // knows, and ends its binding. Returns NOT_FOUND if there is no such replica.
@@ -45,6 +50,9 @@ class OfflineStore {
   bool BeginsHistories() const;
   // Removes the replica, if there is one, with its state, and leaves a tombstone.
   absl::Status Remove(RangeId range);
+  // Creates the range's only replica, which must be on this store. It does nothing if the store has
+  // ever had that replica. Returns FAILED_PRECONDITION if another one here has some of its keys.
+  absl::Status MakeAnew(const NewRange& made);
 
  private:
   OfflineStore(consensus::log::SegmentDirectory* directory, kv::Engine* engine)
@@ -54,6 +62,7 @@ class OfflineStore {
   absl::StatusOr<consensus::Configuration> InForce(const RangeDescriptor& descriptor,
                                                    consensus::Index applied) const;
   absl::StatusOr<storage::v1::ReplicaReport> Report(const RangeDescriptor& descriptor) const;
+  absl::StatusOr<bool> HasHad(const RangeDescriptor& range) const;
   // Returns the descriptors of this store's replicas.
   absl::StatusOr<std::vector<RangeDescriptor>> Descriptors() const;
 

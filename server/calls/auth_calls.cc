@@ -69,6 +69,17 @@ absl::Status CheckCall(const ClientCall& call) {
                    kRoleBytesMax, ", so divide its grants among several"));
 }
 
+template <typename Request, typename Response>
+void BeginList(const Request& request, const storage::v1::AccessHead& head, uint64_t cluster_id,
+               Response* list) {
+  if constexpr (std::is_same_v<Request, api::ListTokensRequest>) {
+    if (!request.for_backup()) return;
+    list->mutable_state()->set_cluster_id(cluster_id);
+    list->mutable_state()->set_history(head.position().history());
+    list->mutable_state()->set_revision(head.position().revision());
+  }
+}
+
 void Add(const AccessEntry& entry, api::ListRolesResponse* list) {
   *list->add_roles() = entry.role();
 }
@@ -76,7 +87,14 @@ void Add(const AccessEntry& entry, api::ListUsersResponse* list) {
   *list->add_users() = entry.user().user();
 }
 void Add(const AccessEntry& entry, api::ListTokensResponse* list) {
-  *list->add_tokens() = entry.token().token();
+  if (!list->has_state()) {
+    *list->add_tokens() = entry.token().token();
+    return;
+  }
+  api::SavedToken* saved = list->add_saved();
+  *saved->mutable_token() = entry.token().token();
+  saved->set_secret_hash(entry.token().secret_hash());
+  saved->set_parent_id(entry.token().parent_id());
 }
 void Add(const AccessEntry& entry, api::ListRefusedCertificatesResponse* list) {
   *list->add_certificates() = entry.refused();
@@ -85,8 +103,9 @@ void Add(const AccessEntry& entry, api::ListRefusedCertificatesResponse* list) {
 }  // namespace
 
 AuthCalls::AuthCalls(const FrontOptions* options, CallTable* calls, MetaClient* meta,
-                     Dispatcher* dispatcher, const client::Router* router)
-    : options_(options),
+                     Dispatcher* dispatcher, const client::Router* router, uint64_t cluster_id)
+    : cluster_id_(cluster_id),
+      options_(options),
       calls_(calls),
       meta_(meta),
       router_(router),
@@ -146,14 +165,15 @@ void AuthCalls::List(const ClockReading& now, CallId id, const ClientCall& call,
   *query.mutable_access()->mutable_list() = *list;
   query.set_limit(kEntriesListed);
   meta_->Query(now, query, deadline,
-               [this, id](const ClockReading&, const RangeAnswer& answer,
-                          const storage::v1::MetaQueryResult& result) {
+               [this, id, request = *request](const ClockReading&, const RangeAnswer& answer,
+                                              const storage::v1::MetaQueryResult& result) {
                  // A leader of the old version calls the query invalid. All lists are empty then.
                  const Outcome outcome = answer.response.outcome;
                  if (outcome != Outcome::kOk && outcome != Outcome::kInvalidArgument) {
                    return calls_->Finish(id, ToCallResult(answer, *router_));
                  }
                  Response response;
+                 BeginList(request, result.access().head(), cluster_id_, &response);
                  for (const AccessEntry& entry : result.access().entries()) Add(entry, &response);
                  response.set_more(result.access().more());
                  calls_->Finish(id, OkResult(response));

@@ -1,11 +1,13 @@
 // Answers the calls of AuthService, except WhoAmI.
 //
-// Lists are read from the meta range, never from this node's copy, and show no hashes or masks.
-// server/access has admitted the caller. The class is not thread-safe.
+// Lists are read from the meta range, never from this node's copy, and show no masks. Only an
+// administrator's list for a backup shows hashes. server/access has admitted the caller. The class
+// is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_CALLS_AUTH_CALLS_H_
 #define RASPUTIN_SERVER_CALLS_AUTH_CALLS_H_
 
+#include <cstdint>
 #include <map>
 #include <string>
 
@@ -23,7 +25,7 @@ class AuthCalls {
  public:
   // All pointers must outlive this object.
   AuthCalls(const FrontOptions* options, CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
-            const client::Router* router);
+            const client::Router* router, uint64_t cluster_id);
 
   // The call's method must be one of AuthService.
   void Start(const ClockReading& now, CallId id, const ClientCall& call, Instant deadline);
@@ -34,6 +36,7 @@ class AuthCalls {
   template <typename Request, typename Response>
   void List(const ClockReading& now, CallId id, const ClientCall& call, Instant deadline);
 
+  const uint64_t cluster_id_;
   const FrontOptions* const options_;
   CallTable* const calls_;
   MetaClient* const meta_;

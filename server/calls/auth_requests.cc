@@ -24,6 +24,7 @@ using range::AccessKind;
 using storage::v1::AccessListQuery;
 
 constexpr size_t kCollectionBytesMax = 128;
+constexpr size_t kSecretHashBytes = 32;
 // The bound just behind the longest key has one byte more than that key.
 constexpr size_t kBoundBytesMax = (8 << 10) + 1;
 
@@ -111,6 +112,34 @@ absl::StatusOr<AccessListQuery> QueryOf(AccessKind kind, const std::string& afte
   return query;
 }
 
+absl::Status NeedsAdmin(const Caller& caller) {
+  return absl::PermissionDeniedError(absl::StrCat(
+      "user ", caller.user, " may not save or restore tokens; that needs the right admin"));
+}
+
+// An administrator can make a token for any user, so entering a saved one gives him nothing more.
+absl::StatusOr<AuthChange> RestoreToken(const auth::v1::CreateTokenRequest& request,
+                                        const Caller& caller) {
+  if (!caller.is_admin) return NeedsAdmin(caller);
+  if (!request.user().empty() || request.lifetime_seconds() != 0) {
+    return InvalidArgumentError("a saved token has its own user and expiry; leave out the others");
+  }
+  const auth::v1::SavedToken& saved = request.saved();
+  const std::string& parent = saved.parent_id();
+  if (!client::IsTokenId(saved.token().id()) || saved.secret_hash().size() != kSecretHashBytes ||
+      saved.token().expires_at_seconds() == 0 ||
+      !(parent.empty() || client::IsTokenId(parent) || client::IsKeyId(parent))) {
+    return InvalidArgumentError("the saved token is malformed; pass it as ListTokens has shown it");
+  }
+  if (absl::Status status = CheckUserName(saved.token().user()); !status.ok()) return status;
+  AuthChange change = ChangeOf(AccessKind::kToken, saved.token().id());
+  storage::v1::TokenRecord* record = change.command.mutable_entry()->mutable_token();
+  *record->mutable_token() = saved.token();
+  record->set_secret_hash(saved.secret_hash());
+  record->set_parent_id(parent);
+  return change;
+}
+
 }  // namespace
 
 absl::StatusOr<AuthChange> ToChange(const auth::v1::PutRoleRequest& request, const AuthContext&) {
@@ -169,6 +198,7 @@ absl::StatusOr<AuthChange> ToChange(const auth::v1::DeleteUserRequest& request,
 absl::StatusOr<AuthChange> ToChange(const auth::v1::CreateTokenRequest& request,
                                     const AuthContext& context) {
   const Caller& caller = context.caller;
+  if (request.has_saved()) return RestoreToken(request, caller);
   const absl::StatusOr<std::string> user = OwnerOf(request.user(), caller);
   if (!user.ok()) return user.status();
   const uint64_t lifetime =
@@ -240,6 +270,7 @@ absl::StatusOr<AccessListQuery> ToQuery(const auth::v1::ListUsersRequest& reques
 absl::StatusOr<AccessListQuery> ToQuery(const auth::v1::ListTokensRequest& request,
                                         const Caller& caller) {
   if (caller.is_admin) return QueryOf(AccessKind::kToken, request.after(), request.user());
+  if (request.for_backup()) return NeedsAdmin(caller);
   const absl::StatusOr<std::string> user = OwnerOf(request.user(), caller);
   if (!user.ok()) return user.status();
   return QueryOf(AccessKind::kToken, request.after(), *user);

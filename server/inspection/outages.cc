@@ -11,6 +11,7 @@
 #include "absl/container/flat_hash_set.h"
 #include "absl/strings/str_cat.h"
 #include "range/types/descriptor.h"
+#include "server/inspection/lost_replicas.h"
 
 namespace rasputin::server {
 namespace {
@@ -171,6 +172,7 @@ admin::v1::Problem DescribeUnled(const Survey& survey, const Evidence& evidence,
                          NameIds("store", down),
                          " back. If a majority is lost for good, see `rasputind recover --help`."),
       absl::StrCat("rasputin range describe ", *ids.begin()));
+  AddLostReplicas(survey, ids, evidence.down, &problem);
   ListRangeIds(ids, &problem);
   return problem;
 }

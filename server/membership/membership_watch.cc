@@ -86,6 +86,12 @@ void MembershipWatch::AskOtherNodes() {
     return;
   }
   isolation_logged_ = false;
+  // A store that was only cut off when it was declared lost may still lead ranges that exist anew.
+  for (const auto& [address, probe] : members) {
+    const auto& lost = probe.forgotten_store_ids();
+    if (std::find(lost.begin(), lost.end(), manifest.store_id()) == lost.end()) continue;
+    return ports_.run_in_shard([this] { SetRetired(true); });
+  }
   // If all nodes have moved, they have to connect in this way before they can update the list.
   ports_.run_in_shard([&] {
     for (const auto& [address, probe] : members) {

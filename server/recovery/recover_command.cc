@@ -25,12 +25,14 @@
 #include "google/protobuf/util/json_util.h"
 #include "kv/engine/rocks_engine.h"
 #include "kv/locks/lock_table.h"
+#include "range/offline/lost_ranges.h"
 #include "range/offline/offline_store.h"
 #include "range/offline/recovery_plan.h"
 #include "server/clock/clock.h"
 #include "server/disk/disk_engine.h"
 #include "server/disk/posix_directory.h"
 #include "server/recovery/audit_file.h"
+#include "server/recovery/loss_recovery.h"
 #include "server/storage/quarantine.h"
 #include "server/storage/storage_dir.h"
 
@@ -42,6 +44,7 @@ using consensus::StoreId;
 using range::RangeVerdict;
 using storage::v1::ReplicaReport;
 using storage::v1::StoreReport;
+using storage::v1::SurvivorReport;
 
 constexpr int kDone = 0;
 constexpr int kFailed = 1;
@@ -51,17 +54,20 @@ constexpr int kRefused = 4;
 constexpr char kHelp[] =
     R"(rasputind recover COMMAND --storage-dir=DIR ...
 
-For a cluster that has lost the majority of some ranges FOR GOOD. The store's rasputind must be
-stopped.
+For a cluster that has lost the majority or all replicas of some ranges FOR GOOD. The store's
+rasputind must be stopped.
 
   inspect        Shows what the store holds; changes nothing in any range.
       --report=FILE        also writes it to FILE, for `lost-majority` at other survivors
-      --lost-stores=2,3    also says which ranges have lost their majority
+      --quick              leaves out the keys with client leases, which take a pass over all rows
+      --lost-stores=2,3    also says which ranges have lost their majority or all replicas
   lost-majority  Makes each range that has lost its majority live again with ONE replica: that of
                  the survivor whose log holds most. WRITES THAT WERE ACKNOWLEDGED AND ARE ONLY ON
-                 THE LOST STORES ARE LOST. Shows what it would do, unless the loss is accepted.
+                 THE LOST STORES ARE LOST. A range without any replica is made anew, EMPTY, and
+                 listed in DIR/LOST.json for `rasputin restore --lost`. Shows what it would do,
+                 unless the loss is accepted.
       --lost-stores=2,3    the stores that are gone for good; they must never run again
-      --reports=F1,F2      reports of all other survivors (the same files at each of them)
+      --reports=F1,F2      reports of all survivors (the same files at each of them)
       --accept-loss-of-acknowledged-writes    does it
 )";
 
@@ -76,6 +82,7 @@ struct Options {
   std::vector<StoreId> lost;
   std::vector<std::string> reports;
   std::string report;
+  bool quick = false;
   bool accepts_loss = false;
 };
 
@@ -124,6 +131,8 @@ absl::StatusOr<Options> Parse(const std::vector<std::string>& arguments) {
       options.reports = absl::StrSplit(value, ',', absl::SkipEmpty());
     } else if (name == "--report") {
       options.report = value;
+    } else if (argument == "--quick") {
+      options.quick = true;
     } else if (argument == "--accept-loss-of-acknowledged-writes") {
       options.accepts_loss = true;
     } else if (options.command.empty() && (argument == "inspect" || argument == "lost-majority")) {
@@ -142,11 +151,11 @@ absl::StatusOr<Options> Parse(const std::vector<std::string>& arguments) {
   return options;
 }
 
-absl::StatusOr<StoreReport> ReadReport(const std::string& path) {
+absl::StatusOr<SurvivorReport> ReadReport(const std::string& path) {
   std::ifstream file(path);
   std::stringstream text;
   text << file.rdbuf();
-  StoreReport report;
+  SurvivorReport report;
   if (!file || !google::protobuf::util::JsonStringToMessage(text.str(), &report).ok() ||
       report.store_id() == 0) {
     return absl::InvalidArgumentError(
@@ -155,7 +164,7 @@ absl::StatusOr<StoreReport> ReadReport(const std::string& path) {
   return report;
 }
 
-absl::Status WriteReport(const StoreReport& report, const std::string& path) {
+absl::Status WriteReport(const SurvivorReport& report, const std::string& path) {
   google::protobuf::util::JsonPrintOptions options;
   options.add_whitespace = true;
   std::string text;
@@ -238,11 +247,32 @@ absl::StatusOr<Opened> Open(const std::string& path) {
   return opened;
 }
 
-absl::StatusOr<std::vector<RangeVerdict>> Plan(const Options& options, const StoreReport& own) {
-  std::vector<StoreReport> reports = {own};
+// Rows that cannot be read must not keep the operator from reviving ranges. Without its time, the
+// report then does not suffice to make any anew.
+SurvivorReport SurveyStore(const Options& options, const Opened& opened, std::ostream* out) {
+  absl::StatusOr<SurvivorReport> report =
+      opened.store->Survey(/*with_leased_keys=*/!options.report.empty() && !options.quick);
+  if (!report.ok()) {
+    *out << "lost ranges cannot be looked for: " << report.status().message() << "\n";
+    SurvivorReport plain;
+    plain.ParseFromString(opened.report.SerializeAsString());
+    return plain;
+  }
+  report->set_taken_at_ms(static_cast<uint64_t>(ReadClocks().wall_us / 1000));
+  const auto& listed = opened.book.stores().empty() ? opened.store->manifest().bootstrap().stores()
+                                                    : opened.book.stores();
+  for (const auto& store : listed) report->add_listed_store_ids(store.store_id());
+  return *std::move(report);
+}
+
+absl::StatusOr<std::vector<RangeVerdict>> Plan(const Options& options, const SurvivorReport& own,
+                                               LossRecovery* loss) {
+  std::vector<SurvivorReport> files;
+  std::vector<SurvivorReport> reports = {own};
   for (const std::string& path : options.reports) {
-    absl::StatusOr<StoreReport> report = ReadReport(path);
+    absl::StatusOr<SurvivorReport> report = ReadReport(path);
     if (!report.ok()) return report.status();
+    files.push_back(*report);
     // What the directory says now counts; the same files may be given everywhere.
     if (report->store_id() == own.store_id()) {
       if (report->cluster_id() == own.cluster_id()) continue;
@@ -252,7 +282,8 @@ absl::StatusOr<std::vector<RangeVerdict>> Plan(const Options& options, const Sto
     }
     reports.push_back(*std::move(report));
   }
-  return range::PlanRecovery(reports, options.lost);
+  if (absl::Status status = loss->Plan(own, std::move(files)); !status.ok()) return status;
+  return range::PlanRecovery(range::StoreReportsOf(reports), options.lost);
 }
 
 // A mistyped id must not be forgotten in place of the store that is meant.
@@ -266,6 +297,9 @@ absl::Status CheckLostAreKnown(const Options& options, const Opened& opened) {
   for (const ReplicaReport& replica : opened.report.replicas()) {
     for (const auto& member : replica.members()) known.insert(member.store_id());
   }
+  // A repetition may come after `rasputin store forget`.
+  known.insert(opened.report.forgotten_store_ids().begin(),
+               opened.report.forgotten_store_ids().end());
   for (const StoreId store : options.lost) {
     if (known.count(store.value()) != 0) continue;
     return absl::InvalidArgumentError(absl::StrCat(
@@ -326,7 +360,7 @@ void ShowLocks(const Opened& opened, std::ostream* out) {
     }
   }
   if (!any) return;
-  *out << "These transactions were under way. If one of their ranges has lost its majority, they "
+  *out << "These transactions were under way. If one of their ranges has lost replicas, they "
           "may stay half done:\ncheck their keys after the recovery.\n";
 }
 
@@ -338,7 +372,7 @@ int Fail(const absl::Status& status, std::ostream* err) {
 }
 
 absl::Status Operate(const Options& options, const std::vector<RangeVerdict>& verdicts,
-                     Opened* opened, std::ostream* out) {
+                     Opened* opened, LossRecovery* loss, std::ostream* out) {
   const AuditFile audit(options.storage_dir);
   const auto note = [&audit](const std::string& text) {
     return audit.Append(ReadClocks().wall_us, text);
@@ -369,26 +403,30 @@ absl::Status Operate(const Options& options, const std::vector<RangeVerdict>& ve
     if (status.ok()) status = note(text);
     if (status.ok()) *out << text << "\n";
   }
+  if (status.ok()) status = loss->CarryOut(out);
   if (status.ok()) status = note(kRecoveryFinished);
   return status;
 }
 
 int LostMajority(const Options& options, const std::vector<RangeVerdict>& verdicts, Opened* opened,
-                 std::ostream* out, std::ostream* err) {
+                 LossRecovery* loss, std::ostream* out, std::ostream* err) {
+  if (const absl::Status status = loss->Check(); !status.ok()) return Fail(status, err);
   const bool any = std::any_of(verdicts.begin(), verdicts.end(),
                                [](const RangeVerdict& one) { return !one.keeps_majority; });
   const AuditFile audit(options.storage_dir);
-  if (!any) {
-    if (options.accepts_loss && audit.RecoveryUnfinished()) {
+  if (!any && !loss->has_work()) {
+    if (options.accepts_loss && (audit.RecoveryUnfinished() || loss->WasDone())) {
       const absl::Status status = audit.Append(ReadClocks().wall_us, kRecoveryFinished);
       if (!status.ok()) return Fail(status, err);
       *out << "the recovery that was begun here is complete\n";
       return kDone;
     }
-    return Fail(absl::FailedPreconditionError(
-                    "no range has lost its majority: nothing was done; start the survivors, and "
-                    "replace the lost stores with `rasputin store replace`"),
-                err);
+    return Fail(
+        absl::FailedPreconditionError(
+            "no range has lost its majority, as far as the reports show: nothing was done; "
+            "pass the reports of all survivors to find ranges without any replica, or "
+            "start the survivors, and replace the lost stores with `rasputin store replace`"),
+        err);
   }
   if (!options.accepts_loss) {
     *out
@@ -400,7 +438,7 @@ int LostMajority(const Options& options, const std::vector<RangeVerdict>& verdic
            "command with --accept-loss-of-acknowledged-writes\n";
     return kDone;
   }
-  const absl::Status done = Operate(options, verdicts, opened, out);
+  const absl::Status done = Operate(options, verdicts, opened, loss, out);
   if (!done.ok()) {
     *err << "rasputind recover: broken off, repeat the command: " << done.message() << "\n";
     return kFailed;
@@ -430,21 +468,25 @@ int RunRecover(const std::vector<std::string>& arguments, std::ostream* out, std
   if (!options.ok()) return Fail(options.status(), err);
   absl::StatusOr<Opened> opened = Open(options->storage_dir);
   if (!opened.ok()) return Fail(opened.status(), err);
+  const SurvivorReport own = SurveyStore(*options, *opened, out);
+  LossRecovery loss(options->storage_dir, options->lost, opened->store.get());
   std::vector<RangeVerdict> verdicts;
   if (!options->lost.empty()) {
     const absl::Status known = CheckLostAreKnown(*options, *opened);
     if (!known.ok()) return Fail(known, err);
-    absl::StatusOr<std::vector<RangeVerdict>> plan = Plan(*options, opened->report);
+    absl::StatusOr<std::vector<RangeVerdict>> plan = Plan(*options, own, &loss);
     if (!plan.ok()) return Fail(plan.status(), err);
     verdicts = *std::move(plan);
   }
   Show(opened->report, verdicts, out);
+  loss.Show(out);
   ShowLocks(*opened, out);
   if (options->command == "lost-majority") {
-    return LostMajority(*options, verdicts, &*opened, out, err);
+    return LostMajority(*options, verdicts, &*opened, &loss, out, err);
   }
+  if (const absl::Status status = loss.Check(); !status.ok()) *out << status.message() << "\n";
   if (options->report.empty()) return kDone;
-  const absl::Status written = WriteReport(opened->report, options->report);
+  const absl::Status written = WriteReport(own, options->report);
   return written.ok() ? kDone : Fail(written, err);
 }
 

@@ -1,5 +1,5 @@
 // `rasputind recover`: looks at the directory of a stopped store, and makes ranges live again that
-// lost their majority for good, from this survivor.
+// lost their majority or all replicas for good.
 //
 // Says in plain words what is lost and what to do next. The judgement is
 // range/offline/recovery_plan.h, the surgery range/offline/offline_store.h. Needs no network. For

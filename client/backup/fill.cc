@@ -1,0 +1,320 @@
+// See fill.h.
+
+#include "client/backup/fill.h"
+
+#include <algorithm>
+#include <chrono>
+#include <fstream>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <sstream>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
+#include "client/admin.h"
+#include "client/backup/item_copier.h"
+#include "client/backup/lost_rows.h"
+#include "client/backup/record_lanes.h"
+#include "client/backup/retention_forecast.h"
+#include "client/client.h"
+#include "client/route/full_key.h"
+#include "client/versions.h"
+#include "google/protobuf/util/json_util.h"
+
+namespace rasputin::client::backup {
+namespace {
+
+// All lanes together have no more operations under way than a range remembers of one client.
+constexpr int kFillOperationsMax = 64;
+constexpr size_t kFillBytesMax = 512 << 10;
+
+absl::StatusOr<storage::v1::LossReport> ReadLossReport(const std::string& path) {
+  std::ifstream file(path);
+  if (!file) return FileError("read", path);
+  std::stringstream text;
+  text << file.rdbuf();
+  google::protobuf::util::JsonParseOptions options;
+  options.ignore_unknown_fields = true;
+  storage::v1::LossReport loss;
+  const bool parsed = google::protobuf::util::JsonStringToMessage(text.str(), &loss, options).ok();
+  if (parsed && !loss.ranges().empty()) return loss;
+  return absl::FailedPreconditionError(
+      absl::StrCat(absl::CEscape(path),
+                   " lists no lost ranges; name the LOST.json that `rasputind recover` wrote"));
+}
+
+// Fills the lost ranges of one collection.
+class CollectionFill {
+ public:
+  CollectionFill(const ClientOptions& cluster, const RestoreOptions& options,
+                 const SavedCollection& saved, const std::vector<storage::v1::LostRange>& ranges,
+                 Restored* result)
+      : cluster_(cluster),
+        options_(options),
+        saved_(saved),
+        name_(saved.collection.name()),
+        lost_(ranges.front()),
+        result_(result),
+        rows_(cluster, saved.collection, ranges),
+        client_(cluster),
+        admin_(cluster) {}
+
+  // Reads the files. Returns false if the collection was dropped after the loss.
+  absl::StatusOr<bool> Check() {
+    const auto found = admin_.GetCollection(name_);
+    if (!found.ok() && !absl::IsNotFound(found.status())) return found.status();
+    if (!found.ok() || found->collection().id() != saved_.collection.id()) return false;
+    present_ = found->collection().options();
+    RetentionForecast forecast(saved_.collection.type(), FinalOptions(), result_->mark,
+                               options_.now_ms);
+    uint64_t done = 0;
+    const absl::Status status =
+        ReadCollection(options_.folder, saved_, result_->mark, [&](Record* record) {
+          options_.on_checked(++done, RecordsOf(saved_, result_->mark));
+          rows_.Survey(*record, /*is_change=*/done > saved_.rows.records);
+          if (rows_.MayBeLost(*record)) forecast.Add(*record);
+          return absl::OkStatus();
+        });
+    if (!status.ok()) return status;
+    if (const std::string aged = forecast.Describe(); !aged.empty()) options_.on_aged(name_, aged);
+    return true;
+  }
+
+  absl::Status Run() {
+    const auto make = CopierOf(saved_.collection.type());
+    if (make == nullptr) {
+      if (absl::Status status = ReadClusterClock(); !status.ok()) return status;
+      return Load([this](const NextRecord& next) { return SetAbsentKeys(next); }, nullptr);
+    }
+    // Doing it again would set groups and cells back.
+    if (present_.restore_note() == FinalOptions().restore_note()) {
+      result_->left_out.push_back(
+          absl::StrCat("the lost ranges of ", name_, " were filled before"));
+      return absl::OkStatus();
+    }
+    const std::unique_ptr<ItemCopier> copier = make(cluster_, name_);
+    absl::Status status = SetOptions(OptionsWhileFilling());
+    if (status.ok()) {
+      status = Load([&](const NextRecord& next) { return copier->Load(next); }, copier.get());
+    }
+    if (status.ok()) status = SetOptions(FinalOptions());
+    result_->left_out.insert(result_->left_out.end(), rows_.left_out().begin(),
+                             rows_.left_out().end());
+    result_->incomplete |= !rows_.left_out().empty();
+    return status;
+  }
+
+ private:
+  std::string Note(const char* verb) const {
+    return absl::StrCat(verb, " the ranges that were lost at ", lost_.version());
+  }
+
+  // A roll-up during the fill would count values twice. The note keeps the times of the levels, in
+  // case the fill breaks off.
+  type::v1::CollectionOptions OptionsWhileFilling() const {
+    type::v1::CollectionOptions options = FinalOptions();
+    options.set_restore_note(Note("restoring"));
+    for (type::v1::Level& level : *options.mutable_levels()) {
+      absl::StrAppend(options.mutable_restore_note(), " ", level.keep_ms());
+      level.clear_keep_ms();
+    }
+    return options;
+  }
+
+  type::v1::CollectionOptions FinalOptions() const {
+    type::v1::CollectionOptions options = present_;
+    options.set_restore_note(Note("restored"));
+    absl::string_view rest = present_.restore_note();
+    if (!absl::ConsumePrefix(&rest, Note("restoring"))) return options;
+    int level = 0;
+    for (const absl::string_view word : absl::StrSplit(rest, ' ', absl::SkipEmpty())) {
+      if (uint64_t keep_ms = 0; level < options.levels_size() && absl::SimpleAtoi(word, &keep_ms)) {
+        options.mutable_levels(level++)->set_keep_ms(keep_ms);
+      }
+    }
+    return options;
+  }
+
+  absl::Status SetOptions(const type::v1::CollectionOptions& options) {
+    admin::v1::UpdateCollectionRequest request;
+    request.set_name(name_);
+    *request.mutable_options() = options;
+    return admin_.UpdateCollection(request).status();
+  }
+
+  // Expiry goes by the cluster's clock, since that of this machine may be wrong.
+  absl::Status ReadClusterClock() {
+    txn::v1::SnapshotRequest request;
+    txn::v1::Interval* interval = request.add_intervals();
+    interval->set_collection(name_);
+    interval->set_start(std::string(UserKeyOf(lost_.range().start_key())));
+    interval->set_end(interval->start() + '\0');
+    const auto snapshot = client_.Snapshot(request);
+    if (!snapshot.ok()) return snapshot.status();
+    cluster_ms_ = MsOfVersion(snapshot->version());
+    cluster_ms_at_ = std::chrono::steady_clock::now();
+    return absl::OkStatus();
+  }
+
+  uint64_t ClusterMs() const {
+    return cluster_ms_ +
+           (std::chrono::steady_clock::now() - cluster_ms_at_) / std::chrono::milliseconds(1);
+  }
+
+  // `copier` is null for kv.
+  absl::Status Load(const std::function<absl::Status(const NextRecord&)>& load,
+                    const ItemCopier* copier) {
+    RecordLanes lanes(load);
+    uint64_t done = 0;
+    return lanes.Finish(ReadCollection(options_.folder, saved_, result_->mark, [&](Record* record) {
+      options_.on_loaded(++done, RecordsOf(saved_, result_->mark));
+      const absl::StatusOr<bool> takes = rows_.Takes(*record);
+      if (!takes.ok() || !*takes) return takes.status();
+      const bool leased = record->lease_id() != 0 && !options_.with_leased_keys;
+      const bool expired = copier == nullptr && record->expires() != 0 &&
+                           MsOfVersion(record->expires()) <= ClusterMs();
+      ++(leased ? result_->leased : expired ? result_->expired : result_->written);
+      if (leased || expired) return absl::OkStatus();
+      const uint64_t lane = copier == nullptr ? done / kFillOperationsMax : copier->LaneOf(*record);
+      return lanes.Add(lane, std::move(*record));
+    }));
+  }
+
+  absl::Status SetAbsentKeys(const NextRecord& next) {
+    std::optional<Record> record = next();
+    while (record.has_value()) {
+      kv::v1::BatchRequest batch;
+      batch.set_collection(name_);
+      batch.set_durability(type::v1::DURABILITY_QUORUM);
+      for (size_t bytes = 0; record.has_value(); record = next()) {
+        bytes += record->key().size() + record->value().size();
+        const int count = batch.operations_size();
+        if (count == kFillOperationsMax || (count > 0 && bytes > kFillBytesMax)) break;
+        kv::v1::CasOperation* cas = batch.add_operations()->mutable_cas();
+        cas->set_key(record->key());
+        cas->set_value(std::move(*record->mutable_value()));
+        cas->set_expected_absent(true);
+        if (record->expires() == 0) continue;
+        const uint64_t now_ms = ClusterMs();
+        cas->set_expires_after_ms(std::max(MsOfVersion(record->expires()), now_ms + 1) - now_ms);
+      }
+      const auto answer = client_.Batch(std::move(batch));
+      if (!answer.ok()) return answer.status();
+      for (const kv::v1::BatchResult& one : answer->results()) {
+        if (one.has_error()) return StatusOf(one.error());
+      }
+    }
+    return absl::OkStatus();
+  }
+
+  const ClientOptions& cluster_;
+  const RestoreOptions& options_;
+  const SavedCollection& saved_;
+  const std::string name_;
+  const storage::v1::LostRange lost_;  // The first of the lost ranges.
+  Restored* const result_;
+  LostRows rows_;
+  Client client_;
+  Admin admin_;
+  type::v1::CollectionOptions present_;
+  uint64_t cluster_ms_ = 0;
+  std::chrono::steady_clock::time_point cluster_ms_at_;
+};
+
+// Ids of collections and bounds of ranges mean something only within one cluster.
+absl::Status CheckLossFits(const ClientOptions& cluster, const Manifest& manifest,
+                           const storage::v1::LossReport& loss, uint64_t mark) {
+  if (manifest.cluster_id != 0 && manifest.cluster_id != loss.cluster_id()) {
+    return absl::FailedPreconditionError(
+        "the backup is of another cluster than the lost ranges; name another backup, or restore "
+        "whole collections with --collection and --into");
+  }
+  const auto status = Admin(cluster).GetStatus();
+  if (!status.ok()) return status.status();
+  if (status->cluster_id() != loss.cluster_id()) {
+    return absl::FailedPreconditionError(
+        "the ranges were lost in another cluster than this one; check --endpoints");
+  }
+  for (const storage::v1::LostRange& lost : loss.ranges()) {
+    if (mark < lost.version()) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat("the mark lies behind the loss; choose a backup or a mark from before ",
+                     MarkText(lost.version())));
+  }
+  return absl::OkStatus();
+}
+
+// Returns the lost ranges by the id of their collection. Client leases are in no backup.
+absl::StatusOr<std::map<uint64_t, std::vector<storage::v1::LostRange>>> ChooseLostRanges(
+    const storage::v1::LossReport& loss, const std::vector<std::string>& names) {
+  std::map<uint64_t, std::vector<storage::v1::LostRange>> chosen;
+  std::set<std::string> unknown(names.begin(), names.end());
+  for (const storage::v1::LostRange& lost : loss.ranges()) {
+    const std::string& name = lost.collection();
+    if (name.empty() || absl::StartsWith(name, "@")) continue;
+    if (!names.empty() && std::count(names.begin(), names.end(), name) == 0) continue;
+    if (lost.range().start_key().size() < kKeyPrefixBytes) continue;
+    unknown.erase(name);
+    chosen[lost.range().collection_id()].push_back(lost);
+  }
+  if (unknown.empty()) return chosen;
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the collection '", absl::CEscape(*unknown.begin()), "' has lost no range; leave it out"));
+}
+
+}  // namespace
+
+absl::Status Fill(const ClientOptions& cluster, const RestoreOptions& options,
+                  const std::string& loss_path, Restored* result) {
+  const absl::StatusOr<storage::v1::LossReport> loss = ReadLossReport(loss_path);
+  if (!loss.ok()) return loss.status();
+  const absl::StatusOr<Manifest> manifest = ReadManifest(options.folder);
+  if (!manifest.ok()) return manifest.status();
+  const absl::StatusOr<uint64_t> mark = ChooseMark(*manifest, options.at);
+  if (!mark.ok()) return mark.status();
+  result->mark = *mark;
+  if (absl::Status fits = CheckLossFits(cluster, *manifest, *loss, *mark); !fits.ok()) return fits;
+  const auto chosen = ChooseLostRanges(*loss, options.collections);
+  if (!chosen.ok()) return chosen.status();
+  std::vector<std::unique_ptr<CollectionFill>> fills;
+  for (const auto& [id, ranges] : *chosen) {
+    const std::string& name = ranges.front().collection();
+    const auto saved =
+        std::find_if(manifest->collections.begin(), manifest->collections.end(),
+                     [&, id = id](const SavedCollection& one) {
+                       return one.collection.id() == id && one.collection.name() == name;
+                     });
+    if (saved == manifest->collections.end() || *mark < saved->version ||
+        *mark > saved->complete_to) {
+      result->left_out.push_back(
+          absl::StrCat("the backup lacks ", name, " at this mark; use another"));
+      result->incomplete = true;
+      continue;
+    }
+    auto fill = std::make_unique<CollectionFill>(cluster, options, *saved, ranges, result);
+    const absl::StatusOr<bool> exists = fill->Check();
+    if (!exists.ok()) return exists.status();
+    if (*exists) {
+      fills.push_back(std::move(fill));
+      result->collections.push_back(name);
+    } else {
+      result->left_out.push_back(absl::StrCat(name, " was dropped after the loss"));
+    }
+  }
+  if (options.dry_run) return absl::OkStatus();
+  result->begun = true;
+  for (const std::unique_ptr<CollectionFill>& fill : fills) {
+    if (absl::Status status = fill->Run(); !status.ok()) return status;
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace rasputin::client::backup

@@ -1,0 +1,93 @@
+// See retention_forecast.h.
+
+#include "client/backup/retention_forecast.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "absl/hash/hash.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/time/time.h"
+#include "client/backup/item_copier.h"
+#include "client/versions.h"
+#include "rasputin/log/v1/log.pb.h"
+#include "rasputin/timeseries/v1/timeseries.pb.h"
+
+namespace rasputin::client::backup {
+namespace {
+
+std::string KeptText(uint64_t ms) { return absl::FormatDuration(absl::Milliseconds(ms)); }
+
+void Mark(bool is_member, size_t hash, absl::flat_hash_set<size_t>* set) {
+  if (is_member) {
+    set->insert(hash);
+  } else {
+    set->erase(hash);
+  }
+}
+
+}  // namespace
+
+void RetentionForecast::Add(const Record& record) {
+  if (type_ == type::v1::COLLECTION_TYPE_LOG) return AddEvent(record);
+  if (type_ == type::v1::COLLECTION_TYPE_TIMESERIES) return AddCell(record);
+  if (record.position() == kObjectBytesPosition) return;
+  const bool expired = record.expires() > mark_ && MsOfVersion(record.expires()) <= now_ms_;
+  Mark(expired && !record.deleted(), absl::HashOf(record.key()), &removed_);
+}
+
+void RetentionForecast::AddEvent(const Record& record) {
+  log::v1::Event event;
+  if (options_.retention_ms() == 0 || !event.ParseFromString(record.value())) return;
+  const std::pair place(record.key(), event.partition());
+  if (event.has_batch() && IsOlder(event.batch().time_ms(), options_.retention_ms())) {
+    const uint64_t first = event.batch().first_offset();
+    OldRecords& old = partitions_[place];
+    if (first > old.end) old.first = std::max(old.first, first);
+    old.end = std::max(old.end, first + event.batch().records_size());
+  } else if (const auto it = partitions_.find(place); it != partitions_.end()) {
+    it->second.first = std::max(it->second.first, event.oldest_offset());
+  }
+}
+
+void RetentionForecast::AddCell(const Record& record) {
+  timeseries::v1::Cell cell;
+  const auto& levels = options_.levels();
+  if (!ParseCell(record, &cell) || cell.level() >= static_cast<uint32_t>(levels.size())) return;
+  const std::map<std::string, std::string> labels(cell.labels().begin(), cell.labels().end());
+  const size_t hash = absl::HashOf(cell.metric(), labels, cell.time_ms(), cell.level());
+  const auto is_due = [&](const type::v1::Level& level) {
+    return !record.deleted() && IsOlder(cell.time_ms() + level.interval_ms(), level.keep_ms());
+  };
+  const bool moves = is_due(levels[static_cast<int>(cell.level())]);
+  const bool goes = moves && is_due(*levels.rbegin());
+  Mark(goes, hash, &removed_);
+  Mark(moves && !goes, hash, &coarsened_);
+}
+
+std::string RetentionForecast::Describe() const {
+  std::vector<std::string> parts;
+  uint64_t records = 0;
+  for (const auto& [place, old] : partitions_) records += old.end - std::min(old.first, old.end);
+  if (records > 0) {
+    parts.push_back(absl::StrCat(records, " records that are older than its retention of ",
+                                 KeptText(options_.retention_ms())));
+  }
+  if (!removed_.empty() && type_ == type::v1::COLLECTION_TYPE_TIMESERIES) {
+    parts.push_back(absl::StrCat(removed_.size(), " cells that are older than the ",
+                                 KeptText(options_.levels().rbegin()->keep_ms()),
+                                 " of its last level"));
+  } else if (!removed_.empty()) {
+    parts.push_back(absl::StrCat(removed_.size(),
+                                 type_ == type::v1::COLLECTION_TYPE_OBJECT ? " objects" : " keys",
+                                 " that have expired since the mark"));
+  }
+  if (!coarsened_.empty()) {
+    parts.push_back(
+        absl::StrCat("the detail of ", coarsened_.size(), " cells that move to a coarser level"));
+  }
+  return absl::StrJoin(parts, ", and ");
+}
+
+}  // namespace rasputin::client::backup

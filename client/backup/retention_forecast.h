@@ -1,0 +1,57 @@
+// Counts what the cluster will remove by age from one collection, as soon as it is restored.
+//
+// It sees the records in the order of the backup, and needs some bytes for each key or cell that is
+// too old, and for each partition. The class is not thread-safe.
+
+#ifndef RASPUTIN_CLIENT_BACKUP_RETENTION_FORECAST_H_
+#define RASPUTIN_CLIENT_BACKUP_RETENTION_FORECAST_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "absl/container/flat_hash_set.h"
+#include "client/backup/record_file.h"
+#include "rasputin/type/v1/collection.pb.h"
+
+namespace rasputin::client::backup {
+
+class RetentionForecast {
+ public:
+  // `options` are those that the collection will have. What had expired by `mark` does not count.
+  RetentionForecast(type::v1::CollectionType type, type::v1::CollectionOptions options,
+                    uint64_t mark, uint64_t now_ms)
+      : type_(type), options_(std::move(options)), mark_(mark), now_ms_(now_ms) {}
+
+  void Add(const Record& record);
+  // Returns a phrase such as "12 records that are older than its retention of 1h", or "".
+  std::string Describe() const;
+
+ private:
+  // The records of [first, end) are there, and too old.
+  struct OldRecords {
+    uint64_t first = 0;
+    uint64_t end = 0;
+  };
+
+  void AddEvent(const Record& record);
+  void AddCell(const Record& record);
+  bool IsOlder(uint64_t time_ms, uint64_t keep_ms) const {
+    return keep_ms != 0 && time_ms < now_ms_ && now_ms_ - time_ms > keep_ms;
+  }
+
+  const type::v1::CollectionType type_;
+  const type::v1::CollectionOptions options_;
+  const uint64_t mark_;
+  const uint64_t now_ms_;
+  std::map<std::pair<std::string, uint32_t>, OldRecords> partitions_;
+  // These are hashes of keys, objects or cells.
+  absl::flat_hash_set<size_t> removed_;
+  absl::flat_hash_set<size_t> coarsened_;
+};
+
+}  // namespace rasputin::client::backup
+
+#endif  // RASPUTIN_CLIENT_BACKUP_RETENTION_FORECAST_H_

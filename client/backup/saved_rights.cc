@@ -1,0 +1,202 @@
+// See saved_rights.h.
+
+#include "client/backup/saved_rights.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <map>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "client/backup/file.h"
+
+namespace rasputin::client::backup {
+namespace {
+
+using auth::v1::SavedRights;
+using auth::v1::SavedToken;
+
+// The cluster keeps at most 36 MiB of rights.
+constexpr uint64_t kRightsFileBytesMax = 64 << 20;
+
+std::string RightsPath(const std::string& folder) { return folder + "/RIGHTS"; }
+
+std::string RightsHeader(absl::string_view body) {
+  return absl::StrCat("rasputin-rights 1 ", body.size(), " ", Checksum(0, body), "\n");
+}
+
+absl::Status WriteRightsFile(const std::string& folder, const SavedRights& rights) {
+  const std::string body = rights.SerializeAsString();
+  File draft(RightsPath(folder) + ".new");
+  absl::Status status = draft.Open(O_WRONLY | O_CREAT | O_TRUNC);
+  if (status.ok()) status = draft.Write(RightsHeader(body) + body);
+  if (status.ok()) status = draft.SyncAndClose();
+  if (!status.ok()) return status;
+  if (std::rename(draft.path().c_str(), RightsPath(folder).c_str()) != 0) {
+    return FileError("create", RightsPath(folder));
+  }
+  return SyncFolder(folder);
+}
+
+// `saved` is empty if there is no file yet.
+absl::Status CheckSameRights(const auth::v1::RightsState& saved, uint64_t cluster_id,
+                             const auth::v1::RightsState& now) {
+  if (cluster_id == 0) cluster_id = saved.cluster_id();
+  const bool same_cluster = cluster_id == 0 || cluster_id == now.cluster_id();
+  if (same_cluster && (saved.history() == 0 || saved.history() == now.history())) {
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(
+      absl::StrCat(same_cluster ? "the cluster was recovered and may have lost rights"
+                                : "another cluster answers",
+                   ", so the saved rights stay as they are; begin a new backup"));
+}
+
+// The cluster sets revisions itself.
+template <typename Entry>
+std::string WithoutRevision(Entry entry) {
+  entry.clear_revision();
+  return entry.SerializeAsString();
+}
+
+// Returns the saved roles or users that the cluster lacks.
+template <typename Entry>
+absl::StatusOr<std::vector<Entry>> MissingEntries(
+    const char* what, const google::protobuf::RepeatedPtrField<Entry>& saved,
+    const absl::StatusOr<std::vector<Entry>>& present) {
+  if (!present.ok()) return present.status();
+  std::map<std::string, std::string> contents;
+  for (const Entry& entry : *present) contents[entry.name()] = WithoutRevision(entry);
+  std::vector<Entry> missing;
+  for (const Entry& entry : saved) {
+    const auto found = contents.find(entry.name());
+    if (found == contents.end()) {
+      missing.push_back(entry);
+    } else if (found->second != WithoutRevision(entry)) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "the ", what, " ", entry.name(), " differs from the saved one, and a restore overwrites ",
+          "nothing; delete it, or leave the rights out"));
+    }
+  }
+  return missing;
+}
+
+absl::Status RestoreRolesAndUsers(Auth* auth, const SavedRights& rights) {
+  const auto roles = MissingEntries("role", rights.roles(), auth->ListRoles());
+  if (!roles.ok()) return roles.status();
+  const auto users = MissingEntries("user", rights.users(), auth->ListUsers());
+  if (!users.ok()) return users.status();
+  for (const type::v1::Role& role : *roles) {
+    auth::v1::PutRoleRequest request;
+    *request.mutable_role() = role;
+    request.set_expected_revision(0);
+    if (const auto put = auth->PutRole(request); !put.ok()) return put.status();
+  }
+  for (const type::v1::User& user : *users) {
+    auth::v1::PutUserRequest request;
+    *request.mutable_user() = user;
+    request.set_expected_revision(0);
+    if (const auto put = auth->PutUser(request); !put.ok()) return put.status();
+  }
+  return absl::OkStatus();
+}
+
+// A token follows the one that it was made with, and stays out if that does.
+absl::StatusOr<uint64_t> RestoreTokens(Auth* auth, const SavedRights& rights) {
+  const auto tokens = auth->ListTokens();
+  if (!tokens.ok()) return tokens.status();
+  const auto keys = auth->ListRefusedCertificates();
+  if (!keys.ok()) return keys.status();
+  std::set<std::string> present;
+  for (const type::v1::Token& token : *tokens) present.insert(token.id());
+  std::set<std::string> held_back;  // The tokens that were made with these must wait.
+  for (const type::v1::RefusedCertificate& key : *keys) held_back.insert(key.key_id());
+  for (const SavedToken& saved : rights.tokens()) held_back.insert(saved.token().id());
+  std::vector<const SavedToken*> due;
+  std::multimap<std::string, const SavedToken*> waiting;
+  for (const SavedToken& saved : rights.tokens()) {
+    if (held_back.count(saved.parent_id()) == 0) due.push_back(&saved);
+    waiting.emplace(saved.parent_id(), &saved);
+  }
+  auto left_out = static_cast<uint64_t>(rights.tokens_size());
+  while (!due.empty()) {
+    auth::v1::CreateTokenRequest request;
+    *request.mutable_saved() = *due.back();
+    due.pop_back();
+    const std::string& id = request.saved().token().id();
+    if (present.count(id) == 0) {
+      const absl::Status status = auth->CreateToken(request).status();
+      if (absl::IsAlreadyExists(status)) continue;
+      if (!status.ok()) return status;
+    }
+    --left_out;
+    const auto [first, end] = waiting.equal_range(id);
+    for (auto it = first; it != end; ++it) due.push_back(it->second);
+    waiting.erase(first, end);
+  }
+  return left_out;
+}
+
+}  // namespace
+
+absl::StatusOr<std::optional<SavedRights>> ReadSavedRights(const std::string& folder) {
+  File file(RightsPath(folder));
+  if (access(file.path().c_str(), F_OK) != 0 && errno == ENOENT)
+    return std::optional<SavedRights>();
+  if (absl::Status opened = file.Open(O_RDONLY); !opened.ok()) return opened;
+  std::string content;
+  for (bool more = true; more && content.size() < kRightsFileBytesMax;) {
+    const absl::StatusOr<std::string> part = file.Read(1 << 16);
+    if (!part.ok()) return part.status();
+    content += *part;
+    more = !part->empty();
+  }
+  const std::string body = content.substr(content.find('\n') + 1);
+  SavedRights rights;
+  if (content != RightsHeader(body) + body || !rights.ParseFromString(body)) {
+    return DamageError(file.path(), "does not fit its checksum");
+  }
+  return std::optional(std::move(rights));
+}
+
+absl::Status SaveRights(Auth* auth, const std::string& folder, uint64_t cluster_id) {
+  const absl::StatusOr<auth::v1::RightsState> state = auth->ReadRightsState();
+  if (!state.ok()) return state.status();
+  const auto file = ReadSavedRights(folder);
+  if (!file.ok()) return file.status();
+  const auth::v1::RightsState saved =
+      file->has_value() ? (*file)->state() : auth::v1::RightsState();
+  if (saved.SerializeAsString() == state->SerializeAsString()) return absl::OkStatus();
+  const absl::StatusOr<SavedRights> rights = auth->ReadRights();
+  if (!rights.ok()) return rights.status();
+  const absl::Status same = CheckSameRights(saved, cluster_id, rights->state());
+  return same.ok() ? WriteRightsFile(folder, *rights) : same;
+}
+
+absl::Status CheckRightsFit(Auth* auth, const SavedRights& rights) {
+  absl::Status status = MissingEntries("role", rights.roles(), auth->ListRoles()).status();
+  if (status.ok()) status = MissingEntries("user", rights.users(), auth->ListUsers()).status();
+  // Nodes that cannot take saved tokens refuse this too.
+  if (status.ok()) status = auth->ReadRightsState().status();
+  return status;
+}
+
+// Stolen keys are refused before their users get any right back.
+absl::StatusOr<uint64_t> RestoreRights(Auth* auth, const SavedRights& rights) {
+  for (const type::v1::RefusedCertificate& key : rights.refused()) {
+    auth::v1::RefuseCertificateRequest request;
+    *request.mutable_certificate() = key;
+    if (const auto refused = auth->RefuseCertificate(request); !refused.ok())
+      return refused.status();
+  }
+  if (absl::Status status = RestoreRolesAndUsers(auth, rights); !status.ok()) return status;
+  return RestoreTokens(auth, rights);
+}
+
+}  // namespace rasputin::client::backup

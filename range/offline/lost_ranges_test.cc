@@ -1,0 +1,169 @@
+// Which keys count as lost, and which ranges take their place, when the directory lags behind.
+
+#include "range/offline/lost_ranges.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "kv/format/key.h"
+#include "kv/log/log_keys.h"
+#include "range/types/descriptor.h"
+
+namespace rasputin::range {
+namespace {
+
+using storage::v1::SurvivorReport;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
+// An empty `end` is that of the key space.
+RangeDescriptor Range(uint64_t id, const std::string& start, const std::string& end,
+                      uint64_t store) {
+  RangeDescriptor range;
+  range.set_range_id(id);
+  range.set_generation(5);
+  range.set_collection_id(2);
+  range.set_start_key(kv::FullKey(2, start));
+  if (!end.empty()) range.set_end_key(kv::FullKey(2, end));
+  range.add_replicas()->set_store_id(store);
+  range.mutable_replicas(0)->set_replica_id(store);
+  return range;
+}
+
+// The stores 1 and 2 survive, and store 3 is lost. Store 1 has the meta range.
+class LostRangesTest : public testing::Test {
+ protected:
+  LostRangesTest() : reports_(2) {
+    for (const uint64_t store : {1, 2}) {
+      reports_[store - 1].set_store_id(store);
+      reports_[store - 1].set_taken_at_ms(1000 * store);
+    }
+    RangeDescriptor meta = Range(kMetaRangeId, "", "", 1);
+    meta.set_start_key(CollectionPrefix(1));
+    meta.set_end_key(CollectionPrefix(2));
+    Hold(meta);
+    List(meta);
+    directory()->set_next_range_id(100);
+    for (const uint64_t store : {1, 2, 3}) directory()->add_store_ids(store);
+    AddCollection(2);
+  }
+
+  storage::v1::DirectoryReport* directory() { return reports_[0].mutable_directory(); }
+  void List(const RangeDescriptor& range) { *directory()->add_ranges() = range; }
+  void Hold(const RangeDescriptor& range) {
+    auto* replica = reports_[range.replicas(0).store_id() - 1].add_replicas();
+    *replica->mutable_range() = range;
+    *replica->mutable_members() = range.replicas();
+    replica->set_replica_id(range.replicas(0).replica_id());
+  }
+  void AddCollection(uint64_t id) {
+    type::v1::Collection* collection = directory()->add_collections();
+    collection->set_id(id);
+    collection->set_name(absl::StrCat("c", id));
+    collection->set_ready(true);
+  }
+
+  // Returns "ID COLLECTION:START" for each new range.
+  std::vector<std::string> Plan() {
+    plan_ = PlanLostRanges(reports_, {consensus::StoreId(3)}).value();
+    std::vector<std::string> lines;
+    for (const NewRange& made : plan_.ranges) {
+      lines.push_back(absl::StrCat(made.lost.range().range_id(), " ", made.lost.collection(), ":",
+                                   UserKey(made.lost.range().start_key())));
+    }
+    return lines;
+  }
+
+  std::vector<SurvivorReport> reports_;
+  LossPlan plan_;
+};
+
+TEST_F(LostRangesTest, KeepsTheIdAndOutranksTheLostReplicas) {
+  List(Range(2, "", "m", 3));
+  Hold(Range(7, "m", "", 2));
+  ASSERT_THAT(Plan(), ElementsAre("2 c2:"));
+  const RangeDescriptor& range = plan_.ranges[0].lost.range();
+  EXPECT_EQ(range.end_key(), kv::FullKey(2, "m"));
+  EXPECT_GT(range.generation(), kIdsSkipped);
+  EXPECT_GT(range.replicas(0).replica_id(), kIdsSkipped);
+  EXPECT_EQ(range.replicas(0).store_id(), 1u);
+  EXPECT_EQ(plan_.ranges[0].lost.version(), kv::VersionAfter(0, 1000)) << "the lower median";
+  EXPECT_THAT(plan_.obstacle, IsEmpty());
+}
+
+TEST_F(LostRangesTest, BelievesAReplicaThatTheDirectoryDoesNotKnow) {
+  List(Range(2, "", "", 3));
+  Hold(Range(2, "", "", 2));
+  EXPECT_THAT(Plan(), IsEmpty());
+}
+
+TEST_F(LostRangesTest, GivesUnlistedRangesIdsThatNoSurvivorKnows) {
+  List(Range(2, "", "", 2));
+  Hold(Range(2, "", "m", 2));
+  AddCollection(3);
+  reports_[1].add_other_range_ids(3);
+  reports_[1].add_absorbed_range_ids(4);
+  EXPECT_THAT(Plan(), ElementsAre("5 c2:m", "6 c3:"));
+  directory()->set_next_range_id(6);
+  Plan();
+  EXPECT_THAT(plan_.obstacle, HasSubstr("no id left"));
+}
+
+TEST_F(LostRangesTest, DoesNotReviveAnAbsorbedId) {
+  List(Range(2, "", "m", 3));
+  List(Range(3, "m", "", 3));
+  reports_[1].add_absorbed_range_ids(3);
+  EXPECT_THAT(Plan(), ElementsAre("2 c2:", "4 c2:m"));
+}
+
+TEST_F(LostRangesTest, MarksTheRangeOfARemovedCollectionAsDropped) {
+  List(Range(2, "", "", 3));
+  directory()->clear_collections();
+  ASSERT_THAT(Plan(), ElementsAre("2 :"));
+  EXPECT_TRUE(plan_.ranges[0].lost.range().dropped());
+}
+
+TEST_F(LostRangesTest, ThawsANeighbourThatWasFrozenForTheLostRange) {
+  List(Range(2, "", "m", 3));
+  RangeDescriptor right = Range(3, "m", "", 2);
+  right.mutable_frozen_by()->set_left_range_id(2);
+  Hold(right);
+  ASSERT_THAT(Plan(), ElementsAre("2 c2:"));
+  EXPECT_TRUE(plan_.ranges[0].lost.range().merge().abandoned());
+  EXPECT_EQ(plan_.ranges[0].lost.range().merge().right_generation(), 4u);
+}
+
+TEST_F(LostRangesTest, JoinsTheLostRangesOfOnePartition) {
+  const std::string middle = kv::LogOffsetKey(kv::LogPartitionKey("s", 0), 10);
+  for (RangeDescriptor range : {Range(2, "", middle, 3), Range(3, middle, "", 3)}) {
+    range.set_collection_type(type::v1::COLLECTION_TYPE_LOG);
+    List(range);
+  }
+  EXPECT_THAT(Plan(), ElementsAre("2 c2:"));
+}
+
+TEST_F(LostRangesTest, NeedsEveryStoreOnlyIfARangeSeemsLost) {
+  reports_.pop_back();
+  List(Range(2, "", "m", 2));
+  EXPECT_THAT(Plan(), IsEmpty());
+  EXPECT_THAT(plan_.obstacle, IsEmpty());
+  List(Range(3, "m", "", 3));
+  reports_[0].add_listed_store_ids(4);
+  EXPECT_THAT(Plan(), ElementsAre("3 c2:m"));
+  EXPECT_THAT(plan_.obstacle, HasSubstr("the stores 2,4 may hold some"));
+}
+
+TEST_F(LostRangesTest, RefusesWithoutTheMetaRange) {
+  reports_[0].clear_replicas();
+  EXPECT_THAT(Plan(), IsEmpty());
+  EXPECT_THAT(plan_.obstacle, HasSubstr("restore a backup into a new cluster"));
+}
+
+}  // namespace
+}  // namespace rasputin::range
