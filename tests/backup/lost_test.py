@@ -19,7 +19,7 @@ PIECE = 64 << 10
 
 
 class Cluster(harness.Cluster):
-    """Its methods name nodes by their stores. Nothing moves until the placement is resumed."""
+    """Its methods name nodes by their stores. Replicas move only when a test asks for it."""
 
     def __init__(self, test, size):
         super().__init__(test, size, ["--lease-duration-ms=1000", f"--object-piece-bytes={PIECE}",
@@ -33,7 +33,8 @@ class Cluster(harness.Cluster):
         self._all_endpoints = list(self._endpoints)
 
     def directory(self, store):
-        (flag,) = [one for one in self._commands[self._node_of[store]] if "--storage-dir" in str(one)]
+        command = self._commands[self._node_of[store]]
+        (flag,) = [one for one in command if one.startswith("--storage-dir")]
         return pathlib.Path(flag.split("=")[1])
 
     def process(self, store):
@@ -138,8 +139,8 @@ class LostRangesTest(harness.Test):
                 cluster.split(name, key)
             for place in lost:
                 cluster.move(cluster.ranges(name)[place], {3})
-        (leases,) = [one.id for one in cluster.call("CollectionService/ListCollections")[0].collections
-                     if one.name == "@client-leases"]
+        (listed,) = cluster.call("CollectionService/ListCollections")
+        (leases,) = [one.id for one in listed.collections if one.name == "@client-leases"]
         (descriptor,) = [one for one in cluster.ranges("") if one.collection_id == leases]
         cluster.move(descriptor, {3})
 
@@ -155,10 +156,17 @@ class LostRangesTest(harness.Test):
         cluster.set(b"a", b"after the backup", collection="users")
         cluster.call("KvService/Delete", collection="users", key=b"z")
         cells = cluster.cells()
-        cluster.kill([3])
         cluster.use_only([1, 2])
+        for descriptor in (cluster.ranges("")[0], *cluster.ranges("healthy")):
+            cluster.run("lease", "transfer", descriptor.range_id, 1)
+        for name in ("users", "healthy"):
+            until(lambda: cluster.caller(1).get(b"m-kept", name).code == "OK")
+        # The home's vote stays unknown, so nobody may undo the lock in the healthy collection.
+        cluster.process(3).send_signal(signal.SIGSTOP)
         cluster.caller(1).call("TxnService/Commit", 3, operations=[
-            dict(collection=name, set=dict(key=b"m-txn", value=b"v")) for name in ("users", "healthy")])
+            dict(collection=name, set=dict(key=b"m-txn", value=b"v"))
+            for name in ("users", "healthy")])
+        cluster.kill([3])
 
         def doctor():
             process = cluster.start("doctor")
@@ -174,7 +182,6 @@ class LostRangesTest(harness.Test):
                         message="without --quick")
         reports = cluster.inspect([1, 2])
         shown = cluster.recover(1, *lost, reports)
-        print(shown)
         for words in ("gone: collection users, from 'm' to 'n'", "NOTHING WAS CHANGED",
                       "from 'tail' partition 0 offset 1 to its end", "has a write lock on"):
             self.assertIn(words, shown)
@@ -202,7 +209,8 @@ class LostRangesTest(harness.Test):
         self.assertEqual(cluster.records(b"whole", from_group="g"), [b"2", b"3"])
         self.assertEqual(cluster.records(b"used"), [b"since"])
         self.assertEqual(cluster.records(b"gap", from_offset=2), [b"2"])
-        self.assertEqual((cluster.object(b"large"), cluster.object(b"small")), (self.large, b"bytes"))
+        self.assertEqual(cluster.object(b"large"), self.large)
+        self.assertEqual(cluster.object(b"small"), b"bytes")
         self.assertEqual(cluster.cells(), cells)
         (metrics,) = cluster.call("CollectionService/GetCollection", name="metrics")
         self.assertTrue(all(level.keep_ms for level in metrics.collection.options.levels))
@@ -235,7 +243,8 @@ class LostRangesTest(harness.Test):
         self.ends(cluster.process(2), 1, "declared lost for good")
         cluster.process(4).send_signal(signal.SIGCONT)
         until(lambda: "event=store-retired" in cluster.process(4).err.read_text())
-        until(lambda: all(len(one.replicas) == 3 for one in cluster.ranges("")))
+        until(lambda: all(sorted(replica.store_id for replica in one.replicas) == survivors
+                          for one in cluster.ranges("")))
         cluster.run("store", "decommission", 2, "--wait")
         for store in (3, 4):
             cluster.run("store", "forget", store)

@@ -66,11 +66,13 @@ class RightsTest(harness.Test):
         self.assertEqual(new.caller(token=token).call("KvService/Set", key=b"k").code,
                          "PERMISSION_DENIED")
         self.assertEqual(new.caller(token=revoked.text).get(b"k").code, "UNAUTHENTICATED")
-        self.assertEqual(len(new.caller().ok("AuthService/ListRefusedCertificates").certificates), 1)
+        (refused,) = new.caller().ok("AuthService/ListRefusedCertificates").certificates
+        self.assertEqual(refused.key_id, "a" * 64)
 
         # A revocation takes the child along, and a repeated restore undoes neither.
         new.caller().ok("AuthService/DeleteToken", id=token.split("_")[1], wait=True)
-        self.assertIn("2 tokens are left out", new.rasputin("restore", self.backup, "--only-rights"))
+        self.assertIn("2 tokens are left out",
+                      new.rasputin("restore", self.backup, "--only-rights"))
         self.assertEqual(new.caller(token=child).get(b"k").code, "UNAUTHENTICATED")
         (self.backup / "RIGHTS").write_bytes(before[:-1])
         self.assertIn("damaged", new.rasputin("verify-backup", self.backup, code=1))
@@ -82,7 +84,8 @@ class RetentionTest(harness.Test):
         now_ms = int(time.time() * 1000)
         cluster.run("collection", "create", "events", "--type=log")
         cluster.run("collection", "create", "files", "--type=object")
-        cluster.run("collection", "create", "metrics", "--type=timeseries", "--levels=10s:0:1,1m:0:1")
+        cluster.run("collection", "create", "metrics", "--type=timeseries",
+                    "--levels=10s:0:1,1m:0:1")
         for age in (3, 3, 0):
             cluster.call("LogService/Append", collection="events", stream=b"s",
                          records=[dict(value=b"v")], time_ms=now_ms - age * HOUR_MS)
@@ -91,8 +94,8 @@ class RetentionTest(harness.Test):
         follower = cluster.start("backup", self.backup, "--follow", "--mark-interval=50ms")
         harness.await_mark(follower)
         cluster.call("ObjectService/Put", collection="files", name=b"o", data=b"v",
-                     options=dict(expires_after_ms=1500))
-        mark = cluster.set(b"k", expires_after_ms=1500)
+                     options=dict(expires_after_ms=5000))
+        mark = cluster.set(b"k", expires_after_ms=5000)
         # The backup takes the options from behind the mark, as if its rows had grown old.
         cluster.run("collection", "update", "events", "--retention=1h")
         cluster.run("collection", "update", "metrics", "--levels=10s:1h:1,1m:4h:1")
@@ -104,16 +107,18 @@ class RetentionTest(harness.Test):
         process = new.start("restore", self.backup, "--at", mark, "--dry-run")
         self.ends(process, 0, "--without-retention")
         aged = json.loads(process.out.read_text())["aged"]
-        self.assertEqual(aged.pop("files", "1 objects")[:9], "1 objects")  # It may be gone by then.
         self.assertEqual(aged, {
             "default": "1 keys that have expired since the mark",
+            "files": "1 objects that have expired since the mark",
             "events": "2 records that are older than its retention of 1h",
             "metrics": "1 cells that are older than the 4h of its last level, and the detail of 1 "
                        "cells that move to a coarser level"})
         self.assertEqual(len(new.call("CollectionService/ListCollections")[0].collections), 1)
-        self.assertNotIn("aged", new.run("restore", self.backup, "--at", mark, "--without-retention"))
+        self.assertNotIn("aged",
+                         new.run("restore", self.backup, "--at", mark, "--without-retention"))
         self.assertEqual(new.rows(), {b"k": b"v"})
-        self.assertEqual(new.call("ObjectService/Stat", collection="files", name=b"o")[0].info.expires, 0)
+        (found,) = new.call("ObjectService/Stat", collection="files", name=b"o")
+        self.assertEqual((found.info.size, found.info.expires), (1, 0))
         for collection in new.call("CollectionService/ListCollections")[0].collections:
             self.assertEqual(collection.options.retention_ms, 0)
             self.assertFalse(any(level.keep_ms for level in collection.options.levels))
