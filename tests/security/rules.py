@@ -305,6 +305,8 @@ def _auth_cases(token_of_other):
 
     admin, gone, invalid = has("admin"), ("OK", "NOT_FOUND"), ("INVALID_ARGUMENT",)
     refused = dict(key_id="ab" * 32, note="lost")
+    saved = dict(secret_hash=bytes(32), parent_id="cd" * 32, token=dict(
+        id="cd" * 8, user="other", created_at_seconds=1, expires_at_seconds=1 << 40))
     grants = [dict(action="ACTION_READ", collection="orders", start=START, end=END)]
     for name, *rest in (
             ("WhoAmI", _anybody, {}),
@@ -318,6 +320,8 @@ def _auth_cases(token_of_other):
             ("CreateToken", is_user, dict(user=own_name), ("OK",), invalid),
             ("CreateToken", admin, dict(user="other")),
             ("CreateToken", admin, dict(user="root"), invalid),
+            ("CreateToken", admin, dict(saved=saved), ("OK", "ALREADY_EXISTS")),
+            ("ListTokens", admin, dict(for_backup=True)),
             ("ListTokens", is_user, dict(after="0" * 16)),
             ("ListTokens", is_user, dict(user=own_name)),
             ("ListTokens", admin, dict(user="other")),
