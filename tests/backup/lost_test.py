@@ -144,18 +144,8 @@ class LostRangesTest(harness.Test):
         (descriptor,) = [one for one in cluster.ranges("") if one.collection_id == leases]
         cluster.move(descriptor, {3})
 
-    def test_ranges_of_all_types_with_one_replica(self):
-        cluster = Cluster(self, 3)
-        self.fill_all_types(cluster)
-        follower = cluster.start("backup", self.backup, "--follow", "--mark-interval=50ms")
-        harness.await_mark(follower)
-        cluster.call("KvService/Delete", collection="users", key=b"m-deleted")
-        cluster.set(b"m-changed", b"new", collection="users")
-        follower.terminate()
-        self.ends(follower)
-        cluster.set(b"a", b"after the backup", collection="users")
-        cluster.call("KvService/Delete", collection="users", key=b"z")
-        cells = cluster.cells()
+    def lose_store_3(self, cluster):
+        """Leaves a transaction unfinished, and waits until the doctor names the loss."""
         cluster.use_only([1, 2])
         for descriptor in (cluster.ranges("")[0], *cluster.ranges("healthy")):
             cluster.run("lease", "transfer", descriptor.range_id, 1)
@@ -174,6 +164,20 @@ class LostRangesTest(harness.Test):
             return json.loads(process.out.read_text() or "{}")
         until(lambda: len(doctor().get("ranges_without_replicas", [])) == 7)
         self.assertIn("No working store has a replica of ranges", str(doctor()["problems"]))
+
+    def test_ranges_of_all_types_with_one_replica(self):
+        cluster = Cluster(self, 3)
+        self.fill_all_types(cluster)
+        follower = cluster.start("backup", self.backup, "--follow", "--mark-interval=50ms")
+        harness.await_mark(follower)
+        cluster.call("KvService/Delete", collection="users", key=b"m-deleted")
+        cluster.set(b"m-changed", b"new", collection="users")
+        follower.terminate()
+        self.ends(follower)
+        cluster.set(b"a", b"after the backup", collection="users")
+        cluster.call("KvService/Delete", collection="users", key=b"z")
+        cells = cluster.cells()
+        self.lose_store_3(cluster)
 
         cluster.kill([1, 2])
         lost = ["lost-majority", "--lost-stores=3"]
