@@ -10,6 +10,7 @@
 #include "kv/engine/indexed_batch.h"
 #include "range/async/early_ledger.h"
 #include "range/changes/change_server.h"
+#include "range/garbage/rewinder.h"
 #include "range/garbage/sweeper.h"
 #include "range/leases/lease_driver.h"
 #include "range/leases/lease_handover.h"
@@ -47,6 +48,7 @@
 #include "range/turn/replica_timers.h"
 #include "range/turn/request_intake.h"
 #include "range/types/descriptor.h"
+#include "range/types/formats.h"
 
 namespace rasputin::range {
 namespace {
@@ -95,7 +97,7 @@ class Store::Impl {
   LeaseDriver lease_driver;
 
   consensus::lease::LeaseTable leases{StoreId(manifest.store_id())};
-  VersionClock versions{opened_at};
+  VersionClock versions{opened_at, options.clock_start_us};
   LoadBook loads{opened_at.boot, options.seed};
   kv::IndexedBatch batch{ports.engine};
   StaleLocks stale_locks{options.lock_stale_if_awaited, options.lock_stale_after, ports.engine};
@@ -162,6 +164,9 @@ class Store::Impl {
   RequestIntake intake{ports.observer, &versions, &applier.pacer(), &replicas, &outbox};
   BulkGate gate{&options, &replicas, &intake};
   Sweeper sweeper{&options, ports.engine, &replicas, &intake, opened_at};
+  Rewinder rewinder{
+      options.rewinds_versions && manifest.cluster_version() >= kRecoveryClusterVersion, &replicas,
+      &intake};
 
   LoadReviewer reviewer{&options, ports.engine, log.get(), &loads, &replicas};
 };
@@ -249,6 +254,7 @@ absl::StatusOr<std::unique_ptr<Store>> Store::Open(const StoreOptions& options, 
 absl::Status Store::RunTurn(const ClockReading& now) {
   Impl& parts = *impl_;
   parts.replicas.context().turn_began = now.boot;
+  parts.versions.SetMembers(parts.peers.stores());
   parts.intake.ObserveClock(now);
   parts.watcher.WatchWallClock(now);
   parts.timers.WakeDue(now);
@@ -259,6 +265,7 @@ absl::Status Store::RunTurn(const ClockReading& now) {
   if (absl::Status status = parts.repairer.Run(now); !status.ok()) return status;
   if (!parts.applier.stalled()) {
     if (absl::Status status = parts.sweeper.Run(now); !status.ok()) return status;
+    parts.rewinder.Run(now);
   }
   for (int round = 0; round < kRoundsMax; ++round) {
     if (absl::Status status = parts.groups.RunAwake(now); !status.ok()) return status;
@@ -293,7 +300,8 @@ Instant Store::NextDeadline() const {
        bulk == nullptr ? Instant::max() : Instant(bulk->NextRun()), parts.early.NextDeadline()});
   if (parts.applier.stalled()) return std::min(at, parts.applier.pacer().retry_at());
   return std::min({at, parts.removals.NextDeadline(), parts.checks.NextDeadline(),
-                   parts.sweeper.NextDeadline(), parts.applier.NextDeadline(),
+                   parts.sweeper.NextDeadline(), parts.rewinder.NextDeadline(),
+                   parts.applier.NextDeadline(),
                    parts.incoming.NextDeadline(parts.groups.durable())});
 }
 

@@ -117,6 +117,24 @@ groups:
           description: Run `rasputin doctor` to see the flags, and give all nodes the same values.
           runbook: deploy/PROBLEMS.md#flags-differ
 
+      - alert: RasputinClockUnconfirmed
+        expr: max by (job) (rasputin_problem{id="clock-unconfirmed"}) > 0
+        for: 1m
+        labels: {id: clock-unconfirmed, severity: critical}
+        annotations:
+          summary: A clock of {{ $labels.job }} has jumped, and its node keeps the former time.
+          description: Run `rasputin doctor` to see the store. Set its clock, or confirm it.
+          runbook: deploy/PROBLEMS.md#clock-unconfirmed
+
+      - alert: RasputinRangeInTheFuture
+        expr: max by (job) (rasputin_problem{id="range-in-the-future"}) > 0
+        for: 1m
+        labels: {id: range-in-the-future, severity: critical}
+        annotations:
+          summary: The versions of a range of {{ $labels.job }} lie in the future, so calls fail.
+          description: Run `rasputin doctor` to see the ranges. Set all clocks, then take them back.
+          runbook: deploy/PROBLEMS.md#range-in-the-future
+
       - alert: RasputinClockDiffers
         expr: max by (job) (rasputin_problem{id="clock-differs"}) > 0
         for: 10m

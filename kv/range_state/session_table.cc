@@ -87,7 +87,8 @@ absl::Status DeleteOutcomes(std::string begin, IndexedBatch* batch) {
 struct SessionTable::Queue {
   uint64_t front = 0;
   uint64_t back = 0;
-  uint64_t due_ms = 0;  // When the front entry is due, if there is one.
+  uint64_t due_ms = 0;         // When the front entry is due, if there is one.
+  uint64_t rewound_at_ms = 0;  // The time of the last Rewind. The row lacks it while it is 0.
 
   absl::Status Read(uint64_t range_id, const IndexedBatch& batch) {
     absl::StatusOr<std::optional<std::string>> row =
@@ -100,6 +101,7 @@ struct SessionTable::Queue {
     front = ReadFixed64(bytes.substr(1));
     back = ReadFixed64(bytes.substr(9));
     due_ms = ReadFixed64(bytes.substr(17));
+    if (bytes.size() >= 33) rewound_at_ms = ReadFixed64(bytes.substr(25));
     if (front > back) return absl::DataLossError("the session queue ends before it begins");
     return absl::OkStatus();
   }
@@ -109,6 +111,7 @@ struct SessionTable::Queue {
     AppendFixed64(front, &row);
     AppendFixed64(back, &row);
     AppendFixed64(due_ms, &row);
+    if (rewound_at_ms != 0) AppendFixed64(rewound_at_ms, &row);
     batch->Put(RangeRowKey(range_id, kSessionQueueRow), std::move(row));
   }
 
@@ -147,7 +150,7 @@ struct SessionTable::Queue {
 SessionTable::SessionTable(uint64_t range_id, uint64_t version, IndexedBatch* batch)
     : range_id_(range_id), now_ms_(version >> 16), batch_(batch) {}
 
-absl::StatusOr<SessionTable::Admission> SessionTable::Admit(const RequestId& id) {
+absl::StatusOr<SessionTable::Admission> SessionTable::Admit(const RequestId& id, bool is_attempt) {
   id_ = id;
   outcome_key_ = OutcomesBegin(range_id_, id.client_id);
   outcome_key_.append(2, '\0');  // OutcomeKey fills in the slot.
@@ -156,7 +159,10 @@ absl::StatusOr<SessionTable::Admission> SessionTable::Admit(const RequestId& id)
   if (!known.ok()) return known.status();
   if (*known && now_ms_ < client_.last_used_ms + kLastUsedGrainMs) return Admission::kAdmitted;
   if (!*known) {
-    client_.remembered_since_ms = Before(now_ms_, kIssuedAgeMaxMs);
+    Queue queue;
+    if (absl::Status status = queue.Read(range_id_, *batch_); !status.ok()) return status;
+    client_.remembered_since_ms =
+        std::max(Before(now_ms_, kIssuedAgeMaxMs), is_attempt ? 0 : queue.rewound_at_ms);
     if (id.issued_at_ms <= client_.remembered_since_ms) return Admission::kExpired;
   }
   client_.last_used_ms = now_ms_;
@@ -353,8 +359,27 @@ absl::Status SessionTable::Merge(uint64_t from, uint64_t into, uint64_t version,
     // No entry is due later than this, so the queue stays in order.
     queue.Push(into, id, now_ms + kIdleDropMs, batch);
   }
-  if (!theirs->empty()) queue.Write(into, batch);
+  Queue absorbed;
+  if (absl::Status status = absorbed.Read(from, *batch); !status.ok()) return status;
+  queue.rewound_at_ms = std::max(queue.rewound_at_ms, absorbed.rewound_at_ms);
+  if (!theirs->empty() || absorbed.rewound_at_ms != 0) queue.Write(into, batch);
   return MergeOutcomes(from, into, batch);
+}
+
+// Every client counts as used just now, and is queued anew.
+absl::Status SessionTable::Rewind() {
+  const absl::StatusOr<Clients> clients = ListClients(range_id_, *batch_);
+  if (!clients.ok()) return clients.status();
+  batch_->DeleteRange(RangeRowKey(range_id_, kSessionQueueEntryRow),
+                      RangeRowKey(range_id_, kSessionQueueEntryRow + 1));
+  Queue queue;
+  queue.rewound_at_ms = now_ms_;
+  for (const auto& [id, client] : *clients) {
+    WriteClient(id, {std::min(client.remembered_since_ms, now_ms_), now_ms_});
+    queue.Push(range_id_, id, now_ms_ + kIdleDropMs, batch_);
+  }
+  queue.Write(range_id_, batch_);
+  return absl::OkStatus();
 }
 
 }  // namespace rasputin::kv

@@ -50,8 +50,9 @@ class SessionTable {
     kClockAhead = 3,  // The request was issued too far in the future to expire safely.
   };
   // Finds or creates the client's row and drops idle clients. Call it first. Lookup and Remember
-  // may only be called if it returns kAdmitted.
-  absl::StatusOr<Admission> Admit(const RequestId& id);
+  // may only be called if it returns kAdmitted. Attempts of transactions are dated back, and do not
+  // outlast the restart that a Rewind needs, so they pass `is_attempt`.
+  absl::StatusOr<Admission> Admit(const RequestId& id, bool is_attempt = false);
 
   enum class LookupResult : uint8_t {
     kNew = 1,        // The operation was never executed.
@@ -70,6 +71,10 @@ class SessionTable {
   // and pending edits are included. The cost is one pass over the session rows of `from`, the
   // client rows of `into` and the pending edits.
   static absl::Status Merge(uint64_t from, uint64_t into, uint64_t version, IndexedBatch* batch);
+
+  // Takes the table's times back to the version, which lies below earlier ones [T-60]. The wrong
+  // time may have dropped clients early, so unknown ones must have issued their requests later.
+  absl::Status Rewind();
 
  private:
   struct Client {

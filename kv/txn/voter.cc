@@ -61,7 +61,8 @@ SessionTable::Admission Voter::Admit(uint32_t participant) {
   const uint64_t client_id = id_.client_id + participant / kSessionSlots;
   if (admitted_client_ == client_id) return admission_;
   const absl::StatusOr<SessionTable::Admission> admission =
-      sessions_.Admit({client_id, id_.first_sequence, 0, attempt_.issued_at_ms()});
+      sessions_.Admit({client_id, id_.first_sequence, 0, attempt_.issued_at_ms()},
+                      /*is_attempt=*/true);
   status_.Update(admission.status());
   admitted_client_ = client_id;
   return admission_ = admission.value_or(SessionTable::Admission::kExpired);

@@ -20,6 +20,7 @@ class LeasePeers {
 
   // Recomputes the list from the descriptors. Call it after members or replicas have changed.
   void Update();
+  const std::vector<StoreId>& stores() const { return stores_; }
   // Returns the sorted list if it has changed since the last call.
   std::optional<std::vector<StoreId>> TakeIfChanged();
   // Unlike the list, this also counts members whose configuration is logged but not applied.

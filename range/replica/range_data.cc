@@ -12,7 +12,9 @@
 #include "kv/history/close.h"
 #include "kv/locks/lock_rows.h"
 #include "kv/locks/lock_table.h"
+#include "kv/range_state/session_table.h"
 #include "kv/txn/txn_commands.h"
+#include "kv/types/range_rewind.h"
 #include "kv/types/table.h"
 #include "range/types/descriptor.h"
 #include "rasputin/storage/v1/history.pb.h"
@@ -106,6 +108,15 @@ void RangeData::Absorb(RangeData* right, uint64_t right_floor, kv::IndexedBatch*
 void RangeData::Drop(kv::IndexedBatch* batch) {
   CHECK(locks_ == nullptr) << "range " << scope_.range_id << " is dropped with its locks";
   window_.Drop(scope_.range_id, batch);
+}
+
+absl::Status RangeData::Rewind(uint64_t version, kv::IndexedBatch* batch) {
+  // The rows of the meta range have no versions, and a dropped range has none at all.
+  absl::Status status = scope_.range_id == kMetaRangeId || descriptor_->dropped()
+                            ? kv::SessionTable(scope_.range_id, version, batch).Rewind()
+                            : kv::RewindRange(scope_, version, batch);
+  if (status.ok()) removal_version_ = version;
+  return status;
 }
 
 VersionSummary RangeData::Summarize() const {

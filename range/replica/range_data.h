@@ -58,6 +58,8 @@ class RangeData {
   // Applies a command on rows, locks or the window, from a log entry of `term`.
   absl::StatusOr<kv::Outcome> Apply(consensus::Instant now, consensus::Term term,
                                     const kv::Command& command, kv::IndexedBatch* batch);
+  // Prepares rows, window and sessions for a floor that falls to `version` [T-60].
+  absl::Status Rewind(uint64_t version, kv::IndexedBatch* batch);
   // These three come before the descriptor changes. The child of a split loads its own state.
   absl::Status Split(const RangeDescriptor& child, kv::IndexedBatch* batch);
   void Absorb(RangeData* right, uint64_t right_floor, kv::IndexedBatch* batch);

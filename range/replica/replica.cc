@@ -19,6 +19,7 @@
 #include "range/load/figures.h"
 #include "range/load/split_rules.h"
 #include "range/replica/damaged_values.h"
+#include "range/replica/future_versions.h"
 #include "range/replica/lock_queue.h"
 #include "range/replica/refusals.h"
 #include "range/types/descriptor.h"
@@ -304,6 +305,7 @@ std::optional<Response> Replica::RefuseByClock(const kv::Command& command) const
 absl::Status Replica::RaiseVersionFloor() {
   const consensus::Core& core = group_->core();
   if (version_floor_term_ == core.term()) return absl::OkStatus();
+  rewinds_until_ = Index();
   Index next = std::max(applied(), context_->log->Start(range()).index).Next();
   // Entries that have not reached the log all belong to this term, because a candidate accepts
   // none. They are the first, empty entry and commands whose versions this replica gave.
@@ -317,6 +319,7 @@ absl::Status Replica::RaiseVersionFloor() {
       absl::StatusOr<kv::Command> command = kv::DecodeCommand(entry.payload);
       if (!command.ok()) return command.status();
       highest_version_ = std::max(highest_version_, command->version);
+      if (IsRewind(command->operation, command->body)) rewinds_until_ = last;
     }
     next = entries->back().index.Next();
   }
@@ -348,7 +351,12 @@ std::optional<Response> Replica::Propose(const ClockReading& now, const Request&
                                 : Outcome::kFailedPrecondition;
     return Refuse(outcome, std::string(command.status().message()));
   }
+  const LeaderVersions leader{highest_version_, applied_.term == core.term().value(),
+                              applied() < rewinds_until_};
+  if (auto refusal = MindFuture(*context_->versions, leader, descriptor_, scope(), &*command))
+    return refusal;
   if (std::optional<Response> refusal = RefuseByClock(*command); refusal.has_value()) {
+    refusal->message += ClockAdvice(*context_->versions, highest_version_);
     return refusal;
   }
   if (std::optional<Response> refusal = RefuseByDamage(*command)) return refusal;
@@ -368,7 +376,8 @@ std::optional<Response> Replica::Propose(const ClockReading& now, const Request&
     case consensus::ProposeStatus::kAccepted:
       break;
   }
-  highest_version_ = command->version;
+  highest_version_ = std::max(highest_version_, command->version);
+  if (IsRewind(command->operation, command->body)) rewinds_until_ = result.index;
   leadership_ended_.reset();
   // Our proposals from an earlier term at or after this index are no longer in this log. They may
   // still commit, if a member that holds them is elected before this term commits anything.

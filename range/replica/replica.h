@@ -276,14 +276,13 @@ class Replica final : public ChangeSource {
   consensus::Announce AnnouncementOf(const ClockReading& now, const kv::Command& command) const;
   // Returns the command to log, or the reason to refuse the request.
   absl::StatusOr<kv::Command> MakeCommand(const ClockReading& now, const Request& request);
-  // Refuses a command whose request id is too old or too far in the future. Applying would refuse
-  // it too. But a logged version is a floor for all later ones, which does harm if the wrong clock
-  // is this store's. It also refuses a vote or a close too far ahead of the clock [T-2].
+  // Refuses a request id that is too old or too far ahead before a wrong clock can raise the floor
+  // with it, and a vote or a close that is too far ahead [T-2].
   std::optional<Response> RefuseByClock(const kv::Command& command) const;
   // Refuses a write that adds data to an oversized range.
   std::optional<Response> RefuseBySize(const ClockReading& now, const Request& request);
   absl::Status RaiseVersionFloor();
-
+  absl::StatusOr<kv::Outcome> ApplyRewind(uint64_t version, kv::IndexedBatch* batch);
   // Refuses requests that a frozen or dropped range does not serve.
   std::optional<Response> RefuseClosed(const Request& request) const;
   absl::Status CheckMergeStep(const ClockReading& now, const Request& request);
@@ -376,6 +375,7 @@ class Replica final : public ChangeSource {
   uint64_t highest_version_ = 0;  // Includes the versions of uncommitted entries.
   absl::Status log_failure_;
   consensus::Term version_floor_term_;  // In this term highest_version_ covers the whole log.
+  consensus::Index rewinds_until_;      // The leader logs nothing until this is applied [T-60].
   // They are sorted by index. Those before waiters_head_ are answered.
   std::vector<Waiter> waiters_;
   size_t waiters_head_ = 0;

@@ -12,6 +12,7 @@
 #include "range/async/early_ledger.h"
 #include "range/async/early_window.h"
 #include "range/meta/meta_state.h"
+#include "range/replica/future_versions.h"
 #include "range/replica/lock_queue.h"
 #include "range/replica/refusals.h"
 #include "range/replica/replica.h"
@@ -132,6 +133,7 @@ void Replica::OnCommitted() {
 absl::StatusOr<kv::Outcome> Replica::ApplyCommand(const kv::Command& command,
                                                   const consensus::Entry& entry,
                                                   kv::IndexedBatch* batch, ApplyResults* results) {
+  if (IsRewind(command.operation, command.body)) return ApplyRewind(command.version, batch);
   switch (command.operation) {
     case kv::Operation::kSplit:
       return ApplySplit(command, ProposedHere(entry, command), batch, results);

@@ -12,6 +12,7 @@
 #include "kv/history/row_reader.h"
 #include "kv/range_state/session_table.h"
 #include "range/async/early_ledger.h"
+#include "range/replica/future_versions.h"
 #include "range/replica/refusals.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
@@ -55,7 +56,8 @@ std::optional<Response> Replica::RefuseClosed(const Request& request) const {
   const bool needs_rows = kv::IsOfClients(operation) || operation == Operation::kClose ||
                           operation == Operation::kClientLeaseEnd ||
                           operation == Operation::kSurvey;
-  if (needs_rows && (descriptor_.dropped() || other_collection)) {
+  if (needs_rows && (descriptor_.dropped() || other_collection) &&
+      !IsRewind(operation, request.body)) {
     // A replica that lags may only have missed the split that created the collection.
     if (other_collection && !group_->core().MayServeRead(context_->ports->clock->Now())) {
       return NotLeader();

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
+#include <limits>
 #include <vector>
 
 namespace rasputin::range {
@@ -26,18 +27,34 @@ uint64_t VersionOf(int64_t wall_us) {
   return (us / 1000 << 16) + (us % 1000 << 16) / 1000;
 }
 
-// Returns the lower median of `own` and the sorted `others`, of which there is at least one.
-int64_t LowerMedian(int64_t own, const std::vector<int64_t>& others) {
-  const size_t middle = others.size() / 2;
-  return std::min(middle == 0 ? own : std::max(own, others[middle - 1]), others[middle]);
+// Returns the lower median of `own`, the sorted `others`, and `copies` times `kept`.
+int64_t LowerMedian(int64_t own, const std::vector<int64_t>& others, int64_t kept, int64_t copies) {
+  const auto size = static_cast<int64_t>(others.size());
+  const auto other = [&](int64_t rank) {
+    if (rank < 0) return std::numeric_limits<int64_t>::min();
+    return rank < size ? others[static_cast<size_t>(rank)] : std::numeric_limits<int64_t>::max();
+  };
+  const auto with_kept = [&](int64_t rank) {
+    return std::min(std::max(kept, other(rank - copies)), other(rank));
+  };
+  const int64_t middle = (size + copies) / 2;
+  return std::min(std::max(own, with_kept(middle - 1)), with_kept(middle));
 }
 
 }  // namespace
+
+void VersionClock::SetMembers(const std::vector<consensus::StoreId>& members) {
+  if (members == members_) return;
+  members_ = members;
+  sorted_until_ = consensus::Instant::min();
+}
 
 void VersionClock::OnPeer(consensus::StoreId peer, consensus::Instant boot, uint64_t wall_us) {
   if (wall_us == 0 || wall_us >= kWallMaxUs) return;
   const int64_t offset = static_cast<int64_t>(wall_us) - Microseconds(boot);
   const auto [it, is_new] = peers_.try_emplace(peer);
+  // At the start all stores are new, and one that shares no range greets only once.
+  if (is_new && (well_known_ > 0 || agreed_.has_value())) newest_appeared_ = boot;
   Peer& known = it->second;
   if (is_new || boot >= known.heard + kSilenceMax) {
     known = Peer{boot, offset, std::nullopt, offset, boot + kFirstPeriod};
@@ -53,53 +70,99 @@ void VersionClock::OnPeer(consensus::StoreId peer, consensus::Instant boot, uint
   sorted_until_ = consensus::Instant::min();
 }
 
+// A machine whose store is replaced must not vote twice. So a store is no witness if it has not
+// been heard since a new one appeared, however short ago that was.
 void VersionClock::SortOffsets(consensus::Instant now) {
-  for (auto* offsets : {&all_, &latest_, &best_}) offsets->clear();
+  for (auto* offsets : {&heard_, &latest_, &best_}) offsets->clear();
   sorted_until_ = consensus::Instant::max();
+  absent_ = static_cast<int64_t>(members_.size());
+  well_known_ = 0;
   for (const auto& [store, peer] : peers_) {
-    all_.push_back(peer.latest);
-    if (!peer.best.has_value() || now >= peer.heard + kSilenceMax) continue;
-    latest_.push_back(peer.latest);
-    best_.push_back(std::max(*peer.best, peer.best_of_period));
+    if (now >= peer.heard + kSilenceMax) continue;
     sorted_until_ = std::min(sorted_until_, peer.heard + kSilenceMax);
+    if (std::find(members_.begin(), members_.end(), store) == members_.end()) ++absent_;
+    const int64_t best = std::max(peer.best.value_or(peer.best_of_period), peer.best_of_period);
+    fastest_ = heard_.empty() ? peer.latest : std::max(fastest_, peer.latest);
+    heard_.push_back(best);
+    if (peer.best.has_value()) ++well_known_;
+    // The first readings after a silence may have waited in a socket.
+    if (peer.heard < newest_appeared_ || (agreed_.has_value() && !peer.best.has_value())) continue;
+    --absent_;
+    latest_.push_back(peer.latest);
+    best_.push_back(best);
   }
-  for (auto* offsets : {&all_, &latest_, &best_}) std::sort(offsets->begin(), offsets->end());
+  for (auto* offsets : {&heard_, &latest_, &best_}) std::sort(offsets->begin(), offsets->end());
 }
 
-int64_t VersionClock::Judge(int64_t own) const {
-  const int64_t median = LowerMedian(own, all_);
-  if (std::abs(own - median) > kJumpMaxUs) return median;
-  if (tolerance_us() == kJumpMaxUs) return own;
+int64_t VersionClock::Judge(int64_t own, int64_t kept) const {
+  if (peers_.empty()) return std::abs(own - kept) > kJumpMaxUs ? kept : own;
+  if (heard_.empty()) {
+    // A store without ranges would not hear that all clocks were set back.
+    const int64_t back_max = members_.empty() ? kJumpMaxUs : kToleranceUs;
+    return own > kept + kToleranceUs || own < kept - back_max ? kept : own;
+  }
+  // A time that most clocks have agreed on also breaks a tie.
+  const bool even = (static_cast<int64_t>(latest_.size()) + absent_) % 2 == 1;
+  const int64_t copies = absent_ + (even && agreed_.has_value() ? 1 : 0);
   // In each direction, the readings that speak most for the local clock count.
-  if (const int64_t high = LowerMedian(own, best_); own > high + kToleranceUs) return high;
-  if (const int64_t low = LowerMedian(own, latest_); own < low - kToleranceUs) return low;
-  return own;
+  const int64_t low = LowerMedian(own, latest_, kept, copies);
+  const int64_t high = LowerMedian(own, best_, kept, copies);
+  int64_t chosen = own;
+  if (own < low - kToleranceUs || own > low + kJumpMaxUs) {
+    chosen = low;
+  } else if (own > high + kToleranceUs) {
+    chosen = high;
+  }
+  if (agreed_.has_value()) return chosen;
+  // `kept` may stem from the local clock alone, which the absent must not back against the others.
+  const int64_t of_heard = LowerMedian(own, heard_, kept, /*copies=*/0);
+  return chosen > of_heard + kToleranceUs ? of_heard : chosen;
+}
+
+bool VersionClock::IsBacked(int64_t own, int64_t offset) const {
+  const int64_t majority = (static_cast<int64_t>(latest_.size()) + absent_ + 1) / 2 + 1;
+  const int64_t near = std::upper_bound(latest_.begin(), latest_.end(), offset + kToleranceUs) -
+                       std::lower_bound(latest_.begin(), latest_.end(), offset - kToleranceUs);
+  return well_known_ > 0 && well_known_ + 1 >= majority &&
+         near + (std::abs(own - offset) <= kToleranceUs ? 1 : 0) >= majority;
 }
 
 int64_t VersionClock::Observe(const consensus::ClockReading& now) {
   if (now.boot >= sorted_until_) SortOffsets(now.boot);
   const int64_t boot_us = Microseconds(now.boot);
-  if (peers_.empty()) {
-    const int64_t expected_us = wall_us_ + boot_us - Microseconds(boot_);
-    wall_us_ = std::abs(now.wall_us - expected_us) > kJumpMaxUs ? expected_us : now.wall_us;
-  } else {
-    wall_us_ = boot_us + Judge(now.wall_us - boot_us);
-  }
+  const int64_t own = now.wall_us - boot_us;
+  const int64_t offset = Judge(own, agreed_.value_or(wall_us_ - Microseconds(boot_)));
+  backed_ = IsBacked(own, offset);
+  if (backed_) agreed_ = offset;
   boot_ = now.boot;
+  wall_us_ = boot_us + offset;
+  own_us_ = now.wall_us;
+  // A few late readings at the start are not worth a warning.
   const bool was_refused = refused_;
-  refused_ = wall_us_ != now.wall_us;
-  return was_refused ? 0 : now.wall_us - wall_us_;
+  refused_ = own != offset && (was_refused || well_known_ > 0 || agreed_.has_value() ||
+                               std::abs(own - offset) > kJumpMaxUs);
+  return refused_ && !was_refused ? own - offset : 0;
 }
 
 uint64_t VersionClock::Next(uint64_t floor) const {
   return std::max(VersionOf(wall_us_), floor + 1);
 }
 
-uint64_t VersionClock::Limit() const { return VersionOf(wall_us_ + tolerance_us()); }
+uint64_t VersionClock::Limit() const {
+  return VersionOf(wall_us_ + (well_known_ >= 2 ? kToleranceUs : kJumpMaxUs));
+}
 
 uint64_t VersionClock::Fastest() const {
-  if (all_.empty()) return Now();
-  return std::max(Now(), std::min(VersionOf(Microseconds(boot_) + all_.back()), Limit()));
+  if (heard_.empty()) return Now();
+  return std::max(Now(), std::min(VersionOf(Microseconds(boot_) + fastest_), Limit()));
+}
+
+bool VersionClock::IsInFuture(uint64_t version) const {
+  return version > VersionOf(wall_us_ + kJumpMaxUs);
+}
+
+int64_t VersionClock::UnconfirmedJumpUs() const {
+  return !backed_ && std::abs(own_us_ - wall_us_) > kJumpMaxUs ? own_us_ - wall_us_ : 0;
 }
 
 }  // namespace rasputin::range

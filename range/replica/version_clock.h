@@ -1,8 +1,9 @@
 // Gives versions: hybrid timestamps of 48 bits of wall milliseconds and 16 of a fraction [T-1].
 //
-// A store alone cannot tell a wrong clock from one that was just corrected, so the local wall clock
-// is compared with those of other stores. Without peers, the first reading is trusted and jumps of
-// more than 60 s against the boot clock are ignored. The class is not thread-safe.
+// Expiry, retention and sessions all go by versions, so this clock decides when data is deleted. A
+// store alone cannot tell a wrong clock from one that was just corrected. The time therefore jumps
+// only where most clocks are, and a store that is not heard votes for the time as it runs. A store
+// that has never heard a peer ignores jumps of more than 60 s. The class is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_REPLICA_VERSION_CLOCK_H_
 #define RASPUTIN_RANGE_REPLICA_VERSION_CLOCK_H_
@@ -18,26 +19,27 @@ namespace rasputin::range {
 
 class VersionClock {
  public:
-  // The local clock is followed while it is this close to the median or, without peers, jumps by no
-  // more than this.
+  // Without peers, the local clock is followed while it jumps by no more than this.
   static constexpr int64_t kJumpMaxUs = 60'000'000;
-  // This takes its place while the clocks of two peers are well known [T-2].
+  // With peers, it is followed while it is this close to the median [T-2].
   static constexpr int64_t kToleranceUs = 1'000'000;
 
-  explicit VersionClock(const consensus::ClockReading& now)
-      : boot_(now.boot), wall_us_(now.wall_us) {}
+  // The time begins at `start_us`, or with 0 at that of the local clock.
+  explicit VersionClock(const consensus::ClockReading& now, int64_t start_us = 0)
+      : boot_(now.boot), wall_us_(start_us == 0 ? now.wall_us : start_us), own_us_(wall_us_) {}
 
+  // Names the other stores that share a range with this one. They count even while they are silent.
+  void SetMembers(const std::vector<consensus::StoreId>& members);
   // Records that the wall clock of `peer` showed `wall_us` when the local boot clock showed `boot`.
   // Network delay makes the peer seem behind. Times of 0 or beyond 48 bits of milliseconds are
   // ignored.
   void OnPeer(consensus::StoreId peer, consensus::Instant boot, uint64_t wall_us);
 
-  // Takes a reading. If the local clock is more than tolerance_us() from the lower median of all
-  // clocks, that median is used instead. The lower one is chosen because a clock that is ahead
-  // raises a range's versions for good, while one that is behind does no lasting harm.
+  // Takes a reading. If the local clock is more than kToleranceUs from the lower median of all
+  // votes, that median is used instead. The lower one is chosen because a clock that is ahead
+  // deletes data, while one that is behind does no lasting harm.
   //
   // Returns the difference in microseconds when the local clock is first rejected, and 0 otherwise.
-  // Without peers, later readings are compared with the time that this clock shows.
   int64_t Observe(const consensus::ClockReading& now);
 
   // Returns a version above `floor` and not before the wall time observed last.
@@ -47,11 +49,19 @@ class VersionClock {
   uint64_t Now() const { return Next(0); }
   // Returns the highest version at which a range may vote or be closed [T-2].
   uint64_t Limit() const;
-  // Returns the time of the fastest known clock, but at most Limit().
+  // Returns the time of the fastest clock that was heard lately, but at most Limit().
   uint64_t Fastest() const;
+  // Returns whether `version` is more than kJumpMaxUs ahead, as only a wrong clock can have made
+  // it.
+  bool IsInFuture(uint64_t version) const;
+
+  // Returns whether the local clock shows the time, and most clocks agree if there are others.
+  bool IsConfirmed() const { return own_us_ == wall_us_ && (backed_ || members_.empty()); }
+  // Returns by how much the local clock has jumped, if that is more than kJumpMaxUs and no majority
+  // has either confirmed or outvoted it. Otherwise it returns 0.
+  int64_t UnconfirmedJumpUs() const;
 
   int64_t wall_us() const { return wall_us_; }
-  int64_t tolerance_us() const { return best_.size() >= 2 ? kToleranceUs : kJumpMaxUs; }
 
  private:
   // An *offset* is a wall clock's distance from the local boot clock. A step of the local wall
@@ -65,19 +75,30 @@ class VersionClock {
     consensus::Instant period_ends;
   };
 
+  // Decides which peers are *witnesses*, whose clocks vote. The others that count are *absent*.
   void SortOffsets(consensus::Instant now);
-  // Returns the offset to use if the local clock has the offset `own`. There must be peers.
-  int64_t Judge(int64_t own) const;
+  // Returns the offset to use if the local clock has `own`, and the time so far has `kept`.
+  int64_t Judge(int64_t own, int64_t kept) const;
+  // Returns whether most clocks are within the tolerance of `offset`.
+  bool IsBacked(int64_t own, int64_t offset) const;
 
   consensus::Instant boot_;
   int64_t wall_us_;
+  int64_t own_us_;  // The local clock showed this at the last reading.
   bool refused_ = false;
-  // Silent stores are kept, or else the remaining ones alone would decide the time.
+  bool backed_ = false;
+  std::optional<int64_t> agreed_;  // The last offset that was backed.
+  std::vector<consensus::StoreId> members_;
   std::map<consensus::StoreId, Peer> peers_;
-  // These offsets are sorted. The last two lists cover the well known peers that were heard lately.
-  std::vector<int64_t> all_;
+  consensus::Instant newest_appeared_ = consensus::Instant::min();
+  // These offsets are sorted. The first list has the best ones of all peers that were heard lately,
+  // and the others cover the witnesses.
+  std::vector<int64_t> heard_;
   std::vector<int64_t> latest_;
   std::vector<int64_t> best_;
+  int64_t fastest_ = 0;  // The highest latest offset of the peers that were heard lately.
+  int64_t absent_ = 0;
+  int64_t well_known_ = 0;  // Counts among the peers that were heard lately.
   consensus::Instant sorted_until_ = consensus::Instant::max();
 };
 

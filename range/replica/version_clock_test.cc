@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdlib>
+#include <map>
 #include <vector>
 
 namespace rasputin::range {
@@ -78,10 +80,10 @@ TEST(VersionClockAmongPeers, OfTwoThatDifferTheEarlierIsBelieved) {
   EXPECT_EQ(Shown(kNow, {kNow - kHour}), kNow - kHour);
 }
 
-TEST(VersionClockAmongPeers, AtFirstAnOwnClockWithinAMinuteOfTheMedianIsFollowed) {
-  EXPECT_EQ(Shown(kNow + 60'000, {kNow, kNow}), kNow + 60'000);
-  EXPECT_EQ(Shown(kNow + 60'001, {kNow, kNow}), kNow);
-  EXPECT_EQ(Shown(kNow - 60'001, {kNow, kNow}), kNow);
+TEST(VersionClockAmongPeers, FromTheFirstReadingOnAnOwnClockIsFollowedOnlyWithinASecond) {
+  EXPECT_EQ(Shown(kNow + 1000, {kNow, kNow}), kNow + 1000);
+  EXPECT_EQ(Shown(kNow + 1001, {kNow, kNow}), kNow);
+  EXPECT_EQ(Shown(kNow - 1001, {kNow, kNow}), kNow);
 }
 
 TEST(VersionClockAmongPeers, APeerThatSaysNoUsableTimeIsIgnored) {
@@ -179,12 +181,94 @@ TEST_F(WellKnownPeers, CountAgainstTheLocalClockOnlyIfTheySeemBehindForLong) {
 }
 
 TEST_F(WellKnownPeers, AreNotTrustedDuringAndJustAfterASilence) {
+  EXPECT_EQ(ErrorWith(0), 0);
   boot_ms += 30'000;
-  EXPECT_EQ(ErrorWith(5000), 5000);
+  EXPECT_EQ(ErrorWith(5000), 0) << "the agreed time goes on";
   Hear(500, -30'000);  // These readings waited in a socket.
   EXPECT_EQ(ErrorWith(0), 0);
   Hear(1500, 0);
   EXPECT_EQ(ErrorWith(5000), 0);
+}
+
+// The local store is number 1 and shares ranges with stores 2 and 3.
+class Members : public testing::Test {
+ protected:
+  explicit Members(int64_t own_error_ms = 0, int64_t start_ms = 0)
+      : own_error_ms(own_error_ms), clock(At(0, kNow + own_error_ms), start_ms * 1000) {
+    clock.SetMembers({consensus::StoreId(2), consensus::StoreId(3)});
+  }
+
+  // Lets time pass while these stores are heard with these errors. Returns the error of the
+  // versions that was furthest from 0 meanwhile.
+  int64_t WorstError(int64_t for_ms, const std::map<uint64_t, int64_t>& errors_ms) {
+    int64_t worst = 0;
+    for (const int64_t end = boot_ms + for_ms; boot_ms < end; boot_ms += 100) {
+      for (const auto& [store, error_ms] : errors_ms) {
+        const ClockReading peer = At(boot_ms, kNow + boot_ms + error_ms);
+        clock.OnPeer(consensus::StoreId(store), peer.boot, static_cast<uint64_t>(peer.wall_us));
+      }
+      clock.Observe(At(boot_ms, kNow + boot_ms + own_error_ms));
+      const int64_t error = clock.wall_us() / 1000 - kNow - boot_ms;
+      if (std::abs(error) > std::abs(worst)) worst = error;
+    }
+    return worst;
+  }
+
+  int64_t own_error_ms;
+  VersionClock clock;
+  int64_t boot_ms = 0;
+};
+
+TEST_F(Members, AMachineHasOneVoteHoweverOftenAndQuicklyItsStoreIsReplaced) {
+  uint64_t store = 3;
+  for (const int64_t error_ms : {kYear, -kYear}) {
+    for (const int64_t life_ms : {10'000, 10'000, 10'000, 1500, 1500, 1500, 200, 200, 200})
+      EXPECT_EQ(WorstError(life_ms, {{2, 0}, {store++, error_ms}}), 0) << "store " << store;
+  }
+}
+
+TEST_F(Members, AClockThatIsFiftySecondsOffIsNotFollowedWhileAStoreIsAway) {
+  for (const int64_t error_ms : {50'000, -50'000}) {
+    own_error_ms = 0;
+    WorstError(25'000, {{2, 0}, {3, 0}});
+    EXPECT_EQ(WorstError(25'000, {{2, error_ms}}), 0);
+    WorstError(25'000, {{2, 0}, {3, 0}});
+    own_error_ms = error_ms;
+    EXPECT_EQ(WorstError(25'000, {{2, 0}}), 0);
+    EXPECT_EQ(WorstError(25'000, {}), 0);
+  }
+}
+
+TEST_F(Members, TwoOfFiveThatHearOnlyEachOtherDoNotJump) {
+  clock.SetMembers(
+      {consensus::StoreId(2), consensus::StoreId(3), consensus::StoreId(4), consensus::StoreId(5)});
+  WorstError(3000, {{2, 0}, {3, 0}, {4, 0}, {5, 0}});
+  own_error_ms = kYear;
+  EXPECT_EQ(WorstError(20'000, {{2, kYear}}), 0);
+  EXPECT_EQ(clock.UnconfirmedJumpUs(), kYear * 1000);
+  EXPECT_EQ(WorstError(3000, {{2, kYear}, {3, kYear}}), kYear) << "three of five";
+  EXPECT_EQ(clock.UnconfirmedJumpUs(), 0);
+  EXPECT_TRUE(clock.IsConfirmed());
+}
+
+struct StartedAhead : Members {
+  StartedAhead() : Members(50'000) {}
+};
+
+TEST_F(StartedAhead, AnAbsentStoreDoesNotBackTheLocalClock) {
+  EXPECT_EQ(WorstError(20'000, {{2, 0}}), 0);
+  EXPECT_FALSE(clock.IsConfirmed());
+}
+
+struct StartedAfterAYear : Members {
+  StartedAfterAYear() : Members(kYear, /*start_ms=*/kNow) {}
+};
+
+TEST_F(StartedAfterAYear, TheRecordedTimeGoesOnUntilMostClocksConfirmTheJump) {
+  EXPECT_EQ(WorstError(20'000, {}), 0);
+  EXPECT_EQ(clock.UnconfirmedJumpUs(), kYear * 1000);
+  EXPECT_EQ(WorstError(20'000, {{2, 0}}), 0);
+  EXPECT_EQ(WorstError(2000, {{2, 0}, {3, kYear}}), kYear);
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include "range/review/replica_reports.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "range/types/descriptor.h"
@@ -51,8 +52,17 @@ std::vector<LedRange> ListLedRanges(const ReplicaTable& replicas, const ClockRea
 
 Census CensusOf(const ReplicaTable& replicas, const ClockReading& now) {
   Census census;
+  const VersionClock& clock = *replicas.context().versions;
+  census.unconfirmed_jump_ms = clock.UnconfirmedJumpUs() / 1000;
   for (const auto& [range, replica] : replicas.all()) {
-    if (!replica->started() || !replica->group().core().MayServeRead(now)) {
+    const bool leads = replica->started() && replica->group().core().MayServeRead(now);
+    // A range in the future must not look mended while it has no leader, as during a restart.
+    if (const uint64_t floor = replica->scope().floor;
+        leads ? floor > clock.Limit() : clock.IsInFuture(floor)) {
+      census.ahead_range_ids.push_back(range.value());
+      census.ahead_ms = std::max(census.ahead_ms, (floor - clock.Now()) >> 16);
+    }
+    if (!leads) {
       census.other_range_ids.push_back(range.value());
       continue;
     }

@@ -32,6 +32,7 @@ class ReplicaTable {
 
   StoreId store() const { return context_.store; }
   ReplicaContext& context() { return context_; }
+  const ReplicaContext& context() const { return context_; }
   const DamagedValues& damaged() const { return damaged_; }
   const Map& all() const { return replicas_; }
   // Returns null if the store has no replica of the range.

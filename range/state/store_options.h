@@ -19,6 +19,10 @@ struct StoreOptions {
   consensus::Duration lease_duration = std::chrono::seconds(2);  // D.
   double clock_rate_error_max = 0.01;                            // r.
   uint64_t seed = 1;
+  // The store's time begins here, in microseconds since 1970. With 0 it begins at the wall clock.
+  int64_t clock_start_us = 0;
+  // An operator wants the ranges that this store leads taken back from the future [T-60].
+  bool rewinds_versions = false;
   uint64_t log_segment_bytes = 16 << 20;
   uint64_t log_reserve_bytes = 64 << 20;
   uint64_t log_cache_bytes = 64 << 20;

@@ -38,6 +38,10 @@ struct Census {
   // These count the large values that wait for a repair, and those that no member has [C-6].
   uint64_t damaged_values = 0;
   uint64_t lost_values = 0;
+  // The floors of these replicas are too far ahead [T-2], and by up to so much.
+  std::vector<uint64_t> ahead_range_ids;
+  uint64_t ahead_ms = 0;
+  int64_t unconfirmed_jump_ms = 0;  // See VersionClock::UnconfirmedJumpUs.
 };
 
 }  // namespace rasputin::range

@@ -18,6 +18,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "absl/time/civil_time.h"
 #include "client/route/host_port.h"
 #include "server/flags/config_file.h"
 #include "server/flags/text.h"
@@ -377,6 +378,20 @@ std::vector<Flag> ObjectFlags() {
   };
 }
 
+Flag ConfirmDate() {
+  return {"confirm-date", "YYYY-MM-DD",
+          "Today's date. If the clock shows it at the start, the node believes the clock however "
+          "far it has jumped. On other days the flag does nothing.",
+          [](const Flags& flags) { return flags.confirm_date; },
+          [](const std::string& text, Flags* flags) -> std::string {
+            absl::CivilDay day;
+            if (!absl::ParseCivilTime(text, &day) || day.year() < 1970 || day.year() > 9999)
+              return "must be a date like 2031-07-24";
+            flags->confirm_date = text;
+            return "";
+          }};
+}
+
 std::vector<Flag> HistoryFlags() {
   return {
       Number("subscription-hold-seconds", "S", &Flags::subscription_hold_seconds, 1, 86400,
@@ -388,6 +403,13 @@ std::vector<Flag> HistoryFlags() {
       Number("clock-distance-max-us", "US", &Flags::clock_distance_max_us, 0, 500000,
              "Answers about collections with real-time order wait until their versions are so far "
              "in the past. The order holds while clocks differ by less."),
+      Number("downtime-max-seconds", "S", &Flags::downtime_max_seconds, 600, 86400 * 36500ull,
+             "A node whose clock says that it was off for longer goes on from the time at which it "
+             "stopped, until most nodes or --confirm-date confirm the clock."),
+      ConfirmDate(),
+      Switch("rewind-versions", &Flags::rewind_versions,
+             "Takes ranges that were written under a wrong clock back from the future. It needs "
+             "--confirm-date; follow \"Clocks\" in OPERATIONS.md."),
   };
 }
 

@@ -55,6 +55,9 @@ struct Flags {
   double clock_rate_error_max = 0.01;
   uint64_t finish_upgrade_after_seconds = 86400;  // With 0, only an operator finishes an upgrade.
   uint64_t clock_distance_max_us = 1000;
+  uint64_t downtime_max_seconds = 604800;
+  std::string confirm_date;  // YYYY-MM-DD, or empty.
+  bool rewind_versions = false;
   uint64_t subscription_hold_seconds = 600;
   uint64_t object_upload_seconds = 600;
   uint64_t object_piece_bytes = 1 << 20;

@@ -144,6 +144,13 @@ bool NodeReporter::ReadShard(const std::function<void(const ClockReading&, Shard
   return attached;
 }
 
+int64_t NodeReporter::StoreTimeUs() {
+  uint64_t version = 0;
+  ReadShard(
+      [&](const ClockReading& now, Shard* shard) { version = shard->store()->ClockVersion(now); });
+  return static_cast<int64_t>(version >> 16) * 1000;
+}
+
 Survey NodeReporter::BeginSurvey(bool with_ranges) {
   Survey survey;
   std::map<uint64_t, type::v1::StoreDescriptor> stores;
@@ -246,6 +253,10 @@ inspection::v1::StoreHealth NodeReporter::DescribeStoreHealth(const ClockReading
   }
   health.set_damaged_values(census.damaged_values);
   health.set_lost_values(census.lost_values);
+  health.mutable_ahead_range_ids()->Add(census.ahead_range_ids.begin(),
+                                        census.ahead_range_ids.end());
+  health.set_ahead_ms(census.ahead_ms);
+  health.set_unconfirmed_jump_ms(census.unconfirmed_jump_ms);
   const kv::Engine& engine = *runtime_->engine();
   health.set_disk_full(store->log()->OutOfSpace() || engine.OutOfSpace() ||
                        engine.bulk()->Room(/*for_piece=*/false) == kv::DiskRoom::kFull);

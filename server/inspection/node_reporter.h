@@ -52,6 +52,8 @@ class NodeReporter {
   Survey BeginSurvey(bool with_ranges);
   // Runs `read` inside the shard. Returns false instead if no store is open or the shard is stuck.
   bool ReadShard(const std::function<void(const ClockReading& now, Shard* shard)>& read);
+  // Returns the time by which the store gives versions, or 0 if its shard is not free.
+  int64_t StoreTimeUs();
 
  private:
   inspection::v1::Health DescribeHealth();

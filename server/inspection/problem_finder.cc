@@ -7,6 +7,7 @@
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
+#include "server/inspection/clock_problems.h"
 #include "server/inspection/cluster_problems.h"
 #include "server/inspection/problem_kinds.h"
 #include "server/inspection/store_problems.h"
@@ -46,6 +47,7 @@ admin::v1::ListProblemsResponse ProblemFinder::List() {
   for (const SurveyedStore& store : survey.stores) {
     FindStoreProblems(store, survey.now_ms, &problems);
   }
+  FindClockProblems(survey, &problems);
   FindClusterProblems(survey, &problems);
   std::stable_sort(problems.begin(), problems.end(), [](const auto& one, const auto& other) {
     return IndexOfProblem(one.id()) < IndexOfProblem(other.id());

@@ -29,6 +29,8 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"disk-full", true},
     {"replica-damaged", true},
     {"range-without-leader", true},
+    {"clock-unconfirmed", true},
+    {"range-in-the-future", true},
     {"range-short-of-replicas", false},
     {"disk-nearly-full", false},
     {"collection-over-quota", false},

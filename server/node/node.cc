@@ -180,9 +180,10 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   bulk.may_separate = [this] {
     return versions_.recorded().in_force >= range::kCollectionsClusterVersion;
   };
+  const range::StoreOptions options = clock_record_.Open(
+      StoreOptionsOf(flags_, RandomId()), ReadClocks().wall_us, manifest.cluster_version(), log);
   absl::StatusOr<std::unique_ptr<range::Store>> opened =
-      runtime_.Open(RocksOptionsOf(flags_, store_.storage_dir()->state_path()), bulk,
-                    StoreOptionsOf(flags_, RandomId()), log);
+      runtime_.Open(RocksOptionsOf(flags_, store_.storage_dir()->state_path()), bulk, options, log);
   if (!opened.ok()) return opened.status();
 
   FrontOptions front = FrontOptionsOf(flags_, RandomId());
@@ -223,6 +224,7 @@ void Node::OnStoreOpened(const StoreManifest& manifest) {
   membership_.Start();
   departure_.Start(manifest.store_id());
   scrubber_.Start();
+  clock_record_.Start();
   replacement_.Start(manifest.store_id());
 }
 

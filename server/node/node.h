@@ -30,6 +30,7 @@
 #include "server/inspection/inspector.h"
 #include "server/inspection/node_reporter.h"
 #include "server/intake/call_dispatch.h"
+#include "server/membership/clock_record.h"
 #include "server/membership/departure.h"
 #include "server/membership/identity_check.h"
 #include "server/membership/membership_watch.h"
@@ -116,6 +117,7 @@ class Node {
   MembershipWatch membership_;
   Departure departure_{info_, &store_, &slow_work_, DeparturePorts()};
   VersionRecorder versions_{&slow_work_};
+  ClockRecord clock_record_{&flags_, &slow_work_, [this] { return reporter_.StoreTimeUs(); }};
   Rejoiner rejoiner_;
   ReplacementLoop replacement_;
   Scrubber scrubber_;

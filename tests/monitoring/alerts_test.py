@@ -22,7 +22,7 @@ from tests.monitoring.prometheus import MONITORING, PROBLEM_IDS, read_rules
 RULES = {rule["alert"].removeprefix("Rasputin"): rule for rule in read_rules()}
 NODES = ("a", "b", "c")
 CRITICAL_IDS = ("range-without-leader", "disk-full", "disk-stalled", "shard-hung",
-                "replica-damaged", "store-silent")
+                "replica-damaged", "store-silent", "clock-unconfirmed", "range-in-the-future")
 # A problem must last so many minutes, or else one.
 WAITS = {"store-silent": 10, "range-short-of-replicas": 30, "disk-nearly-full": 15,
          "flags-differ": 60, "clock-differs": 10, "open-to-network": 15, "too-few-files": 15,

@@ -20,6 +20,7 @@
 #include "tests/mutants/profiles.h"
 #include "tests/mutants/store_runs.h"
 #include "tests/mutants/switch.h"
+#include "tests/sim/clock_run.h"
 #include "tests/sim/recovery_run.h"
 #include "tests/sim/simulation.h"
 #include "tests/sim/upgrade_run.h"
@@ -127,6 +128,8 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
       return (*hunt.with == '\0' ? sim::RunUpgrade(seed) : sim::RunHeldUpgrade(seed)).violation;
     case Instrument::kRecoveries:
       return sim::RunRecovery(seed).violation;
+    case Instrument::kClocks:
+      return sim::RunWrongClocks(seed).violation;
     case Instrument::kCores:
       return consensus::RunCores(*consensus::CoreRunOf(hunt.with), seed).violation;
     case Instrument::kStores:

@@ -239,6 +239,9 @@ constexpr MutantInfo kMutants[] = {
     {216, "a history starts where the survivor ends", {Instrument::kRecoveries, "", 200, true}},
     {217, "a watch sleeps through a recovery", {Instrument::kRecoveries, "", 200, true}},
     {218, "a split loses the start of the history", {Instrument::kRecoveries, "", 1000, false}},
+    {230, "the clocks of replaced stores still vote", {Instrument::kClocks, "", 100, true}},
+    {231, "a wrong clock is followed while a store is away", {Instrument::kClocks, "", 100, true}},
+    {232, "a leader logs writes behind a rewind", {Instrument::kClocks, "", 100, true}},
 };
 
 }  // namespace
@@ -257,6 +260,8 @@ const char* ToString(Instrument instrument) {
       return "simulator, upgrades";
     case Instrument::kRecoveries:
       return "simulator, recoveries";
+    case Instrument::kClocks:
+      return "simulator, clocks";
     case Instrument::kCores:
       return "cores";
     case Instrument::kStores:

@@ -17,6 +17,7 @@ enum class Instrument : uint8_t {
   kTopologies,    // The simulator's liveness mode.
   kUpgrades,      // An upgrade in the simulator (tests/sim/upgrade_run.h); `with`: "hold" or empty.
   kRecoveries,    // A lost majority in the simulator (tests/sim/recovery_run.h).
+  kClocks,        // Wrong wall clocks in the simulator (tests/sim/clock_run.h).
   kTransactions,  // The simulator with transactions; `with`: the focus (focuses.h).
   kCollections,   // The simulator with collections; `with`: the focus (collection_focuses.h).
   kCores,         // A cluster of cores; `with`: the run (consensus/core/testing/core_runs.h).

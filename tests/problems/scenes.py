@@ -13,7 +13,7 @@ import subprocess
 import threading
 from typing import Callable, Dict, List, NamedTuple, Sequence
 
-from tests.problems.stage import DISK_MIB, Stage, until
+from tests.problems.stage import DISK_MIB, YEAR_SECONDS, Stage, confirm_date, until
 from tests.problems.watch import Problem, Watch
 from tests.released import nodes
 
@@ -180,6 +180,28 @@ def _clock_differs(stage: Stage, watch: Watch) -> None:
     watch.see_end("clock-differs")
 
 
+@scene("clock-unconfirmed")
+def _clock_unconfirmed(stage: Stage, watch: Watch) -> None:
+    stage.stop(0)
+    stage.set_faults(0, clock_ahead_seconds=YEAR_SECONDS)
+    stage.restart(0)
+    watch.see("clock-unconfirmed", "store 1 has jumped 365 days ahead", store=1)
+    stage.restart(0, confirm_date(YEAR_SECONDS))
+    watch.see_end("clock-unconfirmed")
+
+
+@scene("range-in-the-future")
+def _range_in_the_future(stage: Stage, watch: Watch) -> None:
+    """This scene goes on where that of clock-unconfirmed ends."""
+    stage.do("snapshot")
+    stage.set_faults(0)
+    stage.restart(0)
+    problem = watch.see("range-in-the-future", r"versions of range.* 365 days in the future")
+    assert stage.ranges()[0]["range_id"] in problem["range_ids"], problem
+    stage.restart(0, "--rewind-versions", confirm_date())
+    watch.see_end("range-in-the-future")
+
+
 @scene("open-to-network")
 def _open_to_network(stage: Stage, watch: Watch) -> None:
     stage.restart(2, "--listen-host=0.0.0.0")  # This network has nothing but its loopback.
@@ -339,6 +361,7 @@ PLAYS = {
                   ["flags-differ", "too-few-files", "open-to-network", "collection-over-quota"]),
     "tls": Play(26400, _with_tls,
                 ["certificate-expires", "placement-paused", "clock-differs", "versions-differ"]),
+    "clocks": Play(26900, _plain(), ["clock-unconfirmed", "range-in-the-future"], node_count=1),
     # The long leases do not lapse on a busy machine. The fourth store makes replicas move.
     "healthy": Play(26500, _plain("--lease-duration-ms=6000"), [], node_count=4),
 }

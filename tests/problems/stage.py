@@ -16,6 +16,7 @@ from tests.released import nodes
 
 PATIENCE_SECONDS = 120
 DISK_MIB = 2048
+YEAR_SECONDS = 365 * 86400
 
 _FLAGS = (*nodes.FLAGS, "--bulk-reserve-bytes=4194304", "--connections-max=512")
 _FAULTS = struct.Struct("3q")
@@ -29,6 +30,11 @@ def until(condition: Callable[[], Optional[_Result]], describe: Callable[[], str
         assert time.monotonic() < end, f"waited in vain for {describe()}"
         time.sleep(0.3)
     return result
+
+
+def confirm_date(clock_ahead_seconds: int = 0) -> str:
+    """Returns the flag that confirms a clock."""
+    return time.strftime("--confirm-date=%Y-%m-%d", time.gmtime(time.time() + clock_ahead_seconds))
 
 
 class Stage(nodes.Nodes):

@@ -33,7 +33,6 @@ void Quarantine::Start() {
 
 void Quarantine::OnDataLoss(int node) {
   CHECK_LT(old_, 0) << "damage met a second store before the first one was whole";
-  const RealTime now = cluster_->scheduler().now();
   const bool at_start = cluster_->node(node).failed_at_start();
   if (!at_start && random_.Chance(kMarkLost)) {
     ++counters_.marks_lost;
@@ -42,6 +41,11 @@ void Quarantine::OnDataLoss(int node) {
     });
     return;
   }
+  Lose(node);
+}
+
+void Quarantine::Lose(int node) {
+  const RealTime now = cluster_->scheduler().now();
   cluster_->node(node).Retire();
   cluster_->scheduler().Note("store " + std::to_string(node + 1) + " is quarantined");
   old_ = node;
@@ -73,6 +77,7 @@ void Quarantine::CallMeta(const storage::v1::MetaCommand& command, Caller::Done 
 void Quarantine::Join() {
   storage::v1::MetaCommand command;
   command.mutable_put_store()->set_join_token(join_token_);
+  command.mutable_put_store()->set_known_version(cluster_->options().cluster_version);
   command.mutable_put_store()->mutable_store();
   CallMeta(command, [this](const CallResult& result) {
     if (result.outcome != CallOutcome::kAnswered) return;

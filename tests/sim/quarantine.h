@@ -31,6 +31,8 @@ class Quarantine {
   Quarantine(Cluster* cluster, int endpoint, const Random& random);
 
   void Start();
+  // Treats the store of a node that is down as damaged. No other one may be Busy.
+  void Lose(int node);
   // A store was found damaged and its replicas have not all been replaced yet.
   bool Busy() const { return old_ >= 0; }
   const Counters& counters() const { return counters_; }

@@ -28,6 +28,8 @@ constexpr uint64_t kVainReadsPerPeriod = 2;
 constexpr Duration kPassAgeMax = std::chrono::hours(24);
 // A range without a leader holds up a visit for this long.
 constexpr Duration kStepTime = std::chrono::seconds(5);
+// No clock that is nearly right makes a piece wait for longer.
+constexpr uint64_t kNewestPieceWaitMs = 600'000;
 
 ObjectTarget Step(const ClockReading& now, ObjectTarget target) {
   target.deadline = now.boot + kStepTime;
@@ -143,9 +145,12 @@ void PieceCollector::Collect(const ClockReading& now, const ObjectTarget& target
   ItemWalk walk;
   walk.start = keys.begin;
   walk.end = keys.end;
-  walk.call = [target, upload](const ClockReading& when, const std::string& from) {
+  walk.call = [this, target, upload](const ClockReading& when, const std::string& from) {
     ObjectCommand command;
     *command.mutable_upload() = upload;
+    // Pieces keep their versions when their range is taken back from the future [T-60].
+    if (upload.newest_piece() > kv::VersionAfter(items_->ClockVersion(when), kNewestPieceWaitMs))
+      command.mutable_upload()->clear_newest_piece();
     return Step(when, target).Write(Operation::kObjectCollect, std::move(command), {}, from);
   };
   walk.step = [lowest](const ClockReading&, const RangeAnswer& answer) {
