@@ -17,6 +17,10 @@ namespace {
 
 using range::Outcome;
 
+// A client's deadline began before its request left, so an answer needs a whole round trip to beat
+// it. A watch without news therefore ends so much earlier, or after a third of a short time.
+constexpr Duration kRoundTripReserve = std::chrono::milliseconds(700);
+
 // Estimates a watch with its request, which copies the bounds several times.
 uint64_t MemoryOf(const CollectionInterval& interval) {
   return 1024 + 4 * (interval.start.size() + interval.end.size());
@@ -41,8 +45,7 @@ void Watches::Start(const ClockReading& now, CallId id, CollectionInterval inter
   if (after != 0) watch.pieces[0].unchanged_to = after;
   watch.interval = std::move(interval);
   watch.deadline = deadline;
-  watch.waits_until =
-      deadline - std::min((deadline - now.boot) / 10, context_->front_options->answer_reserve_max);
+  watch.waits_until = deadline - std::min((deadline - now.boot) / 3 * 2, kRoundTripReserve);
   Ask(now, id, 0);
 }
 
