@@ -96,6 +96,8 @@ class Admin::Impl {
     options.connect_time_max = options_.connect_time_max;
     options.mutation = mutation;
     options.cluster_id = options_.cluster_id;
+    // A node that is cut off holds a call to its end. Other changes must not run at two nodes.
+    options.spares_time = !mutation || std::is_same_v<Service, CollectionService>;
     options.seed = seed_.fetch_add(1);
     options.cancellation = cancellation_;
     Response response;

@@ -192,7 +192,7 @@ class Client::Impl {
     plan.follower = ReadsThePast(scan.request) || scan.request.snapshot();
     plan.attempt_time_max = Clock::duration::zero();
     plan.wait.until = end;
-    bool elsewhere = options().endpoints.size() > 1;
+    bool elsewhere = true;
     while (true) {
       const uint64_t pages = scan.pages;
       const absl::Status status =
@@ -208,7 +208,7 @@ class Client::Impl {
       }
       if (scan.pages > pages) continue;
       if (!mute) return status;
-      if (pages == 0 || !elsewhere) {
+      if (pages == 0 || !elsewhere || caller_.EndpointCount() == 1) {
         return absl::DeadlineExceededError(
             absl::StrCat("nothing arrived for ", TimeText(options().deadline)));
       }

@@ -68,7 +68,7 @@ func (c *Client) run(ctx context.Context, p plan, attempt attemptFunc) error {
 		if f.progress && f.repeat == repeatAlways {
 			return nil
 		}
-		wait, err := a.next(c.afterRenewal(f, &a, credentials), len(c.endpoints.all))
+		wait, err := a.next(c.afterRenewal(f, &a, credentials), c.endpoints.count())
 		if err != nil {
 			return err
 		}
@@ -91,7 +91,7 @@ func (c *Client) attemptOnce(ctx context.Context, p plan, a *attempts, credentia
 	defer cancel()
 	f = attempt(attemptCtx, l)
 	if f != nil && f.moveOn && ctx.Err() != context.Canceled {
-		c.endpoints.moveOn(l.turn)
+		c.endpoints.leave(l)
 	}
 	return f
 }

@@ -24,6 +24,8 @@ import (
 // A channel is safe for concurrent use.
 type channel struct {
 	conn    *grpc.ClientConn
+	ip      string // If it is set, it replaces the host when dialling, but not in TLS.
+	made    time.Time
 	tls     *tls.Config
 	users   atomic.Int64 // Its endpoint counts as one of them until it has a newer channel.
 	trouble atomic.Pointer[trouble]
@@ -37,8 +39,8 @@ type trouble struct {
 }
 
 // openChannel does not wait for the network.
-func openChannel(address string, config *tls.Config) (*channel, error) {
-	ch := &channel{tls: config}
+func openChannel(address, ip string, config *tls.Config) (*channel, error) {
+	ch := &channel{ip: ip, made: time.Now(), tls: config}
 	ch.users.Store(1)
 	security := insecure.NewCredentials()
 	if config != nil {
@@ -59,7 +61,7 @@ func openChannel(address string, config *tls.Config) (*channel, error) {
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2,
 				MaxDelay: 500 * time.Millisecond},
-			MinConnectTimeout: 10 * time.Second,
+			MinConnectTimeout: 5 * time.Second,
 		}),
 		// Without pings, a connection to a machine that has vanished looks sound for 15 minutes.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{
@@ -74,6 +76,10 @@ func openChannel(address string, config *tls.Config) (*channel, error) {
 }
 
 func (ch *channel) dial(ctx context.Context, address string) (net.Conn, error) {
+	if ch.ip != "" {
+		_, port, _ := net.SplitHostPort(address)
+		address = net.JoinHostPort(ch.ip, port)
+	}
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
 		ch.trouble.Store(&trouble{err: err})

@@ -20,10 +20,13 @@ const (
 	defaultPort    = "8880"
 	avoidTime      = 10 * time.Second
 	connectTimeMax = time.Second
+	// A connection on which a call fails is replaced unless it is younger than this.
+	connectionAgeMin = time.Second
+	waitingCallsMax  = 500
 )
 
-// A lane is one of the connections to a node. A node takes 1,024 calls on a connection, so calls
-// that wait for changes have their own, and cannot keep the others out.
+// A lane is a kind of connection to a node. A node takes 1,024 calls on a connection, so calls that
+// wait for changes have their own, as many as they need, and cannot keep the others out [L-12].
 type lane uint8
 
 const (
@@ -34,23 +37,41 @@ const (
 
 type endpoint struct {
 	address      string
-	channels     [laneCount]*channel
+	ip           string // It is set if the name in the address has several.
+	channels     [laneCount][]*channel
 	avoidedUntil time.Time
+}
+
+func (node *endpoint) String() string {
+	if node.ip == "" {
+		return node.address
+	}
+	return node.address + " (" + node.ip + ")"
 }
 
 // endpoints is safe for concurrent use.
 type endpoints struct {
 	mu      sync.Mutex
-	all     []endpoint
+	names   []*name
+	all     []*endpoint
 	current int
 	turn    uint64     // It counts how often the client has moved on.
-	retired []*channel // They have former certificates, and serve the calls that began with them.
+	retired []*channel // They were replaced, and serve the calls that began with them.
 	closed  bool
+
+	lifetime  context.Context
+	endLife   context.CancelFunc
+	lookups   sync.WaitGroup
+	firstUse  sync.Once
+	settled   context.Context // It ends with the first lookups.
+	settle    context.CancelFunc
+	settledBy time.Time
 }
 
 // A link is the use of a channel by one attempt or stream. It must be released.
 type link struct {
 	*channel
+	node        *endpoint
 	credentials *credentialSet
 	turn        uint64
 }
@@ -65,11 +86,14 @@ func newEndpoints(typed []string) (*endpoints, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !slices.ContainsFunc(e.all, func(n endpoint) bool { return n.address == address }) {
-			e.all = append(e.all, endpoint{address: address})
+		if !slices.ContainsFunc(e.all, func(n *endpoint) bool { return n.address == address }) {
+			e.names = append(e.names, &name{address: address})
+			e.all = append(e.all, &endpoint{address: address})
 		}
 	}
 	e.current = rand.N(len(e.all))
+	e.lifetime, e.endLife = context.WithCancel(context.Background())
+	e.settled, e.settle = context.WithCancel(e.lifetime)
 	return e, nil
 }
 
@@ -94,7 +118,8 @@ func parseEndpoint(typed string) (string, error) {
 // connect returns an established connection to the current endpoint, or else moves on.
 func (e *endpoints) connect(ctx context.Context, lane lane, credentials *credentialSet,
 	limit time.Duration) (link, *failure) {
-	l, address, err := e.acquire(lane, credentials)
+	e.awaitNames(ctx, limit)
+	l, err := e.acquire(lane, credentials)
 	if err != nil {
 		return link{}, &failure{err: err}
 	}
@@ -107,32 +132,64 @@ func (e *endpoints) connect(ctx context.Context, lane lane, credentials *credent
 		e.moveOn(l.turn)
 	}
 	f := &failure{verdict: verdict{repeat: repeatAlways}}
-	f.err = e.unreachable(address + ": " + cause.err.Error())
+	f.err = e.unreachable(l.node.String() + ": " + cause.err.Error())
 	f.hopeless = cause.handshake && e.allHandshakesFail(lane, credentials)
 	return link{}, f
 }
 
-func (e *endpoints) acquire(lane lane, credentials *credentialSet) (link, string, *Error) {
+func (e *endpoints) acquire(lane lane, credentials *credentialSet) (link, *Error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.closed {
-		return link{}, "", closedError("client")
+		return link{}, closedError("client")
 	}
-	node := &e.all[e.current]
-	if former := node.channels[lane]; former == nil || former.tls != credentials.tls {
-		fresh, err := openChannel(node.address, credentials.tls)
+	node := e.all[e.current]
+	for len(node.channels[lane]) > 0 && node.channels[lane][0].tls != credentials.tls {
+		e.retire(node, node.channels[lane][0])
+	}
+	chosen := slices.IndexFunc(node.channels[lane], func(ch *channel) bool {
+		return lane == shortCalls || ch.users.Load() <= waitingCallsMax
+	})
+	if chosen < 0 {
+		fresh, err := openChannel(node.address, node.ip, credentials.tls)
 		if err != nil {
-			return link{}, "", e.unreachable(err.Error())
+			return link{}, e.unreachable(err.Error())
 		}
-		node.channels[lane] = fresh
-		if former != nil {
+		chosen, node.channels[lane] = len(node.channels[lane]), append(node.channels[lane], fresh)
+	}
+	ch := node.channels[lane][chosen]
+	ch.users.Add(1)
+	return link{ch, node, credentials, e.turn}, nil
+}
+
+// retire gives a channel no further calls, unless that has happened. The caller holds the mutex.
+func (e *endpoints) retire(node *endpoint, former *channel) {
+	for lane, channels := range node.channels {
+		if i := slices.Index(channels, former); i >= 0 {
+			node.channels[lane] = slices.Delete(channels, i, i+1)
 			former.release()
 			e.retired = slices.DeleteFunc(append(e.retired, former),
 				func(ch *channel) bool { return ch.users.Load() == 0 })
 		}
 	}
-	node.channels[lane].users.Add(1)
-	return link{node.channels[lane], credentials, e.turn}, node.address, nil
+}
+
+// leave moves on after a call has failed on this link. A balancer may lead the next connection to
+// another node, so later calls get a new one.
+func (e *endpoints) leave(l link) {
+	e.moveOn(l.turn)
+	if time.Since(l.made) >= connectionAgeMin {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.retire(l.node, l.channel)
+	}
+}
+
+// count returns the number of endpoints, with each address of a name.
+func (e *endpoints) count() int {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return len(e.all)
 }
 
 // moveOn leaves the endpoint that was current at that turn. Calls that fail together move on once.
@@ -143,6 +200,7 @@ func (e *endpoints) moveOn(turn uint64) {
 		return
 	}
 	e.turn++
+	e.lookUp()
 	now, left := time.Now(), e.current
 	e.all[left].avoidedUntil = now.Add(avoidTime)
 	// If all are avoided, the one that was left first gets its turn.
@@ -158,42 +216,48 @@ func (e *endpoints) moveOn(turn uint64) {
 	}
 }
 
+// allHandshakesFail needs one failed handshake for each name, and no connection at any address. A
+// node often listens at only one address of its name.
 func (e *endpoints) allHandshakesFail(lane lane, credentials *credentialSet) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for i := range e.all {
-		ch := e.all[i].channels[lane]
-		if ch == nil || ch.tls != credentials.tls {
+	refused := map[string]bool{}
+	for _, node := range e.all {
+		if len(node.channels[lane]) == 0 || node.channels[lane][0].tls != credentials.tls {
 			return false
 		}
-		if cause := ch.trouble.Load(); cause == nil || !cause.handshake {
+		cause := node.channels[lane][0].trouble.Load()
+		if cause == nil {
 			return false
+		}
+		if cause.handshake {
+			refused[node.address] = true
 		}
 	}
-	return true
+	return len(refused) == len(e.names)
 }
 
 func (e *endpoints) unreachable(cause string) *Error {
-	addresses := make([]string, len(e.all))
-	for i := range e.all {
-		addresses[i] = e.all[i].address
+	addresses := make([]string, len(e.names))
+	for i, n := range e.names {
+		addresses[i] = n.address
 	}
 	return newError(codes.Unavailable, ReasonStoreUnreachable,
 		"no node could be reached at %s; the last cause: %s", strings.Join(addresses, ", "), cause)
 }
 
-// close ends all connections, and with them their calls.
+// close ends all lookups and connections, and with them their calls.
 func (e *endpoints) close() {
+	e.endLife()
+	defer e.lookups.Wait()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.closed = true
 	channels := e.retired
-	for i := range e.all {
-		channels = append(channels, e.all[i].channels[:]...)
+	for _, node := range e.all {
+		channels = append(channels, slices.Concat(node.channels[:]...)...)
 	}
 	for _, ch := range channels {
-		if ch != nil {
-			ch.conn.Close()
-		}
+		ch.conn.Close()
 	}
 }

@@ -120,7 +120,7 @@ func (f *follower[R]) leave(ctx context.Context, broke *failure, left time.Durat
 		return broke.err
 	}
 	if broke.moveOn {
-		f.client.endpoints.moveOn(f.link.turn)
+		f.client.endpoints.leave(f.link)
 	}
 	wait, ok := waitBeforeRepeat(f.breaks, waitMax, broke.retryAfter, left)
 	f.breaks++

@@ -96,7 +96,7 @@ func (p *Pipeline) openStream(credentials *credentialSet) *pipelineStream {
 		}
 		s.cancel()
 		l.release()
-		c.endpoints.moveOn(l.turn)
+		c.endpoints.leave(l)
 	}
 	if f.hopeless {
 		c.credentials.reread()
@@ -178,7 +178,7 @@ func (p *Pipeline) deliver(s *pipelineStream, results []*kvv1.PipelineResult) {
 // leave makes later operations go to the next node, and lets the stream deliver what it owes.
 func (p *Pipeline) leave(s *pipelineStream) {
 	s.retired = true
-	p.client.endpoints.moveOn(s.link.turn)
+	p.client.endpoints.leave(s.link)
 }
 
 // settle takes the operation from its stream, and reports whether it still needs a result.

@@ -8,11 +8,17 @@ import (
 	"iter"
 	"time"
 
+	"google.golang.org/grpc/codes"
+
 	changev1 "rasputin.example/rasputin.git/client/go/gen/rasputin/change/v1"
 )
 
-// A node gets at least this long to answer, however short the wait is.
-const pollTimeMin = 250 * time.Millisecond
+const (
+	// A node gets at least this long to answer, however short the wait is.
+	pollTimeMin = 250 * time.Millisecond
+	// The answer of a far node may miss a call that is shorter than this [L-13].
+	farPollTime = time.Second
+)
 
 const waitOptions = collectionOption | afterOption | maxWaitOption
 
@@ -53,21 +59,29 @@ func (c *Client) wait(ctx context.Context, s *settings, request *changev1.WatchR
 	WaitResult, error) {
 	request.After = s.after
 	until := time.Now().Add(s.maxWait)
+	least, answered := pollTimeMin, false
 	for {
 		p := s.plan
 		p.lane = waitingCalls
 		// A second node must get its turn within the timeout.
 		p.attemptTimeout = min(p.attemptTimeout, p.timeout/2, c.config.SilenceTimeout)
+		short := false
 		if s.has(maxWaitOption) {
-			p.attemptTimeout = min(p.attemptTimeout, max(time.Until(until), pollTimeMin))
+			wanted := max(time.Until(until), least)
+			short = wanted < min(farPollTime, p.attemptTimeout)
+			p.attemptTimeout = min(p.attemptTimeout, wanted)
 		}
-		changed, err := c.poll(ctx, p, request)
+		response, err := c.poll(ctx, p, request, short)
 		if err != nil {
 			return WaitResult{}, err
 		}
-		result := WaitResult{Changed: changed, Version: Version(request.After)}
-		if changed {
+		result := WaitResult{Changed: response.GetChanged(), Version: Version(request.After)}
+		if result.Changed {
 			return result, nil
+		}
+		if answered = answered || response != nil; !answered {
+			least = farPollTime
+			continue
 		}
 		// A node answers a little before the deadline. What is left is too short to ask again.
 		deadline, limited := ctx.Deadline()
@@ -81,21 +95,26 @@ func (c *Client) wait(ctx context.Context, s *settings, request *changev1.WatchR
 	}
 }
 
-// poll asks once, and advances the request.
-func (c *Client) poll(ctx context.Context, p plan, request *changev1.WatchRequest) (bool, error) {
-	var response changev1.WatchResponse
-	err := c.run(ctx, p, func(ctx context.Context, l link) *failure {
+// poll asks once, and advances the request. A short call that times out has no response, and is no
+// failure of its node.
+func (c *Client) poll(ctx context.Context, p plan, request *changev1.WatchRequest, short bool) (
+	response *changev1.WatchResponse, err error) {
+	err = c.run(ctx, p, func(ctx context.Context, l link) *failure {
 		encoded, err := encode(request)
 		if err != nil {
 			return &failure{err: err.(*Error)}
 		}
-		f := l.invoke(ctx, changev1.ChangeService_Watch_FullMethodName, encoded, &response)
+		response = &changev1.WatchResponse{}
+		f := l.invoke(ctx, changev1.ChangeService_Watch_FullMethodName, encoded, response)
 		// "From now on" must not begin again after a failure, which could hide a change.
 		request.After = max(request.After, response.Version, 1)
 		request.History = cmp.Or(response.History, request.History)
+		if f != nil && short && f.err.Code == codes.DeadlineExceeded {
+			response, f = nil, nil
+		}
 		return f
 	})
-	return response.Changed, err
+	return response, err
 }
 
 // Watch gives the present state of a key, and then each newer one that it finds. It skips states

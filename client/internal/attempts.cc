@@ -38,11 +38,12 @@ constexpr std::chrono::nanoseconds kAttemptTimeMin = std::chrono::milliseconds(5
 
 class Attempts {
  public:
-  Attempts(const AttemptOptions& options, Endpoints* endpoints, const AttemptHooks& hooks)
+  Attempts(const AttemptOptions& options, Endpoints* endpoints, const AttemptHooks& hooks,
+           Clock::time_point started)
       : options_(options),
         endpoints_(endpoints),
         hooks_(hooks),
-        started_(Clock::now()),
+        started_(started),
         time_min_(std::min<Clock::duration>(kAttemptTimeMin, (options.deadline - started_) / 8)),
         judge_(JudgeOptionsOf(options, endpoints->size(), time_min_)) {}
 
@@ -52,7 +53,7 @@ class Attempts {
       const std::string address = hooks_.address();
       ReportWait(nullptr);
       const auto [channel, credentials, finding] =
-          endpoints_->Reach(address, ConnectUntil(), wait.cancellation);
+          endpoints_->Reach(address, ConnectUntil(), wait.cancellation, options_.waiting);
       if (wait.IsCancelled()) return CancelledByCaller();
       if (channel == nullptr) return judge_.Conclude(NotReached(finding));
       if (absl::Status used = judge_.UseToken(credentials->token); !used.ok()) return used;
@@ -75,7 +76,7 @@ class Attempts {
         continue;
       }
       const AttemptJudge::Next next = Failed(error, channel.get());
-      if (MovesOn(error)) endpoints_->MoveOnFrom(endpoints_->AddressOf(channel.get()));
+      if (MovesOn(error)) endpoints_->Leave(channel.get());
       if (!next.decision.retry) return judge_.Conclude(next.status);
       ReportRetry(error);
       wait.Pause(next.decision.wait);
@@ -113,6 +114,9 @@ class Attempts {
   }
 
   Clock::time_point AttemptDeadline(Clock::time_point now) const {
+    if (options_.spares_time && endpoints_->size() > 1) {
+      return std::min(options_.deadline, now + (options_.deadline - started_) / 2);
+    }
     if (options_.attempt_time_max.count() == 0) return options_.deadline;
     return std::min(options_.deadline, now + options_.attempt_time_max);
   }
@@ -184,8 +188,10 @@ absl::Status RunAttempts(const AttemptOptions& options, Endpoints* endpoints,
                          const AttemptHooks& hooks) {
   if (absl::Status usable = endpoints->fork_guard().Check(); !usable.ok()) return usable;
   if (WaitOptions{options.cancellation}.IsCancelled()) return CancelledByCaller();
-  if (options.deadline <= Clock::now()) return NoTimeLeftError();
-  absl::Status status = Attempts(options, endpoints, hooks).Run();
+  const Clock::time_point started = Clock::now();
+  if (options.deadline <= started) return NoTimeLeftError();
+  endpoints->AwaitNames({options.cancellation, options.deadline});
+  absl::Status status = Attempts(options, endpoints, hooks, started).Run();
   if (endpoints->on_wait()) endpoints->on_wait()("");
   return status;
 }

@@ -43,6 +43,10 @@ struct AttemptOptions {
   bool divisible = false;
   // See ClientOptions.
   uint64_t cluster_id = 0;
+  // The call waits at the node, and must not take the place of other calls [L-12].
+  bool waiting = false;
+  // If there are several addresses, an attempt takes at most half of the call's time.
+  bool spares_time = false;
 };
 
 struct AttemptHooks {

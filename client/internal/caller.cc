@@ -80,6 +80,7 @@ absl::Status Caller::Call(const CallPlan& plan, const Attempt& attempt) const {
   options.mutation = plan.mutation;
   options.divisible = plan.divisible;
   options.cluster_id = options_->cluster_id;
+  options.waiting = plan.waiting;
   options.seed = shared_->seed.fetch_add(1);
   options.cancellation = cancellation.get();
   AttemptHooks hooks;
@@ -118,9 +119,9 @@ absl::Status Caller::Call(const CallPlan& plan, const Attempt& attempt) const {
                    status.message()));
 }
 
-void Caller::MoveOnFrom(const Channel& channel) const {
-  shared_->endpoints.MoveOnFrom(shared_->endpoints.AddressOf(channel.get()));
-}
+void Caller::MoveOnFrom(const Channel& channel) const { shared_->endpoints.Leave(channel.get()); }
+
+size_t Caller::EndpointCount() const { return shared_->endpoints.size(); }
 
 uint64_t Caller::CollectionId(const std::string& name) const {
   return shared_->endpoints.fork_guard().Check().ok() ? shared_->leaders.CollectionId(name) : 0;
@@ -159,8 +160,11 @@ void Caller::LookUp(const std::string& collection, const std::string& key,
   const grpc::Status status =
       admin::v1::DirectoryService::NewStub(channel)->LookupRange(&context, request, &response);
   if (status.ok()) shared_->leaders.Learn(collection, response, Clock::now());
-  // The node may hang: the call itself goes to another one.
-  if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) MoveOnFrom(channel);
+  // The node may hang: the call itself goes to another one. It may also be far, so its
+  // connection stays.
+  if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
+    shared_->endpoints.MoveOnFrom(shared_->endpoints.AddressOf(channel.get()));
+  }
 }
 
 }  // namespace rasputin::client

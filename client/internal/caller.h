@@ -10,6 +10,7 @@
 #include <grpcpp/client_context.h>
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -43,6 +44,8 @@ struct CallPlan {
   const std::shared_ptr<grpc::Channel>* first_choice = nullptr;
   // A refused attempt may have executed a part of the call, as with a batch.
   bool divisible = false;
+  // The call waits at the node, and must not take the place of other calls [L-12].
+  bool waiting = false;
 };
 
 CallPlan PlanOfSnapshot(const ClientOptions& options);
@@ -61,8 +64,10 @@ class Caller {
 
   // Repeats `attempt` until it succeeds or fails for good, or the deadline passes.
   absl::Status Call(const CallPlan& plan, const Attempt& attempt) const;
-  // Makes the calls for any node prefer another one than this.
+  // Makes the calls for any node prefer another one than this, on which a call has failed.
   void MoveOnFrom(const Channel& channel) const;
+  // Returns the number of endpoints. After the first call, each address of a name counts.
+  size_t EndpointCount() const;
   // Returns the id of a collection, or 0 if it is not known yet.
   uint64_t CollectionId(const std::string& name) const;
   const ClientOptions& options() const { return *options_; }

@@ -25,6 +25,8 @@ using Clock = std::chrono::steady_clock;
 constexpr char kSubscribePath[] = "/rasputin.change.v1.ChangeService/Subscribe";
 // With less time left, a watch does not ask again.
 constexpr auto kWatchTimeMin = std::chrono::milliseconds(50);
+// The answer of a far node may miss a call that is shorter than this [L-13].
+constexpr auto kFarWatchTime = std::chrono::seconds(1);
 
 class Subscription : public Reader<SubscribeResponse> {
  public:
@@ -80,17 +82,24 @@ absl::StatusOr<change::v1::WatchResponse> RunWatch(const Caller& caller,
   wait.until = std::min(wait.until, caller.options().ends_at);
   const CallPlan plan = PlanOfWaiting(caller.options(), wait);
   change::v1::WatchResponse response;
+  bool answered = false;
   const auto attempt = [&](const Caller::Channel& channel, grpc::ClientContext* context) {
+    const bool is_short = wait.until - Clock::now() <
+                          std::min<Clock::duration>(kFarWatchTime, *plan.attempt_time_max);
     change::v1::WatchResponse answer;
     grpc::Status status = ChangeService::NewStub(channel)->Watch(context, request, &answer);
     if (status.ok()) response = answer;
     if (!response.history().empty()) request.set_history(response.history());
+    // The earlier answer still holds, and the node is not to blame.
+    if (answered && is_short && status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
+      return grpc::Status::OK;
+    }
     // "From now on" must not begin again after a failure, which could hide a change. A watch from
     // the lowest version may only report one too many.
     request.set_after(std::max<uint64_t>({request.after(), response.version(), 1}));
     return status;
   };
-  for (bool answered = false;; answered = true) {
+  for (;; answered = true) {
     const bool last = wait.until - Clock::now() <= *plan.attempt_time_max;
     const absl::Status status = caller.Call(plan, attempt);
     const bool ran_out = answered && last && absl::IsDeadlineExceeded(status);

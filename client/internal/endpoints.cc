@@ -3,7 +3,6 @@
 #include "client/internal/endpoints.h"
 
 #include <errno.h>
-#include <glog/logging.h>
 #include <grpcpp/create_channel.h>
 #include <grpcpp/security/credentials.h>
 #include <netdb.h>
@@ -12,13 +11,13 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <iterator>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_join.h"
 #include "client/endpoint_text.h"
-#include "client/internal/request_stamp.h"
 #include "client/route/host_port.h"
 #include "client/tls/grpc_channel.h"
 
@@ -43,6 +42,9 @@ constexpr int kPingIntervalMs = 24 * 3600 * 1000;
 constexpr auto kHeadStart = std::chrono::milliseconds(250);
 // Connect blocks on one channel and polls the others at this interval.
 constexpr auto kPollInterval = std::chrono::milliseconds(10);
+constexpr auto kNamePollInterval = std::chrono::microseconds(200);
+// A node takes 1,024 calls on a connection, and lets further ones wait without a word [L-12].
+constexpr int64_t kWaitingCallsMax = 500;
 
 bool IsReady(const std::shared_ptr<grpc::Channel>& channel) {
   return channel->GetState(/*try_to_connect=*/true) == GRPC_CHANNEL_READY;
@@ -76,53 +78,98 @@ std::shared_ptr<grpc::Channel> NewChannelWith(const Credentials& credentials,
   arguments.SetInt(GRPC_ARG_ENABLE_CHANNELZ, 0);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
+  arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, kReconnectMaxMs);
+  const std::optional<NamedAddress> named = SplitNamedAddress(address);
+  // gRPC checks the node's certificate against the authority.
+  if (named.has_value()) arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, named->name);
+  const std::string& target = named.has_value() ? named->target : address;
   if (!credentials.uses_tls()) {
-    return grpc::CreateCustomChannel(address, grpc::InsecureChannelCredentials(), arguments);
+    return grpc::CreateCustomChannel(target, grpc::InsecureChannelCredentials(), arguments);
   }
   const grpc_channel_args plain = arguments.c_channel_args();
-  return grpc::CreateChannelInternal("", NewTlsChannel(address, credentials, &plain), {});
+  return grpc::CreateChannelInternal("", NewTlsChannel(target, credentials, &plain), {});
 }
 
 Endpoints::Endpoints(std::vector<std::string> addresses, std::string certs_dir,
                      std::string token_file)
-    : addresses_(FullAddresses(std::move(addresses))),
-      source_(std::move(certs_dir), std::move(token_file)),
-      diagnosis_(addresses_),
-      order_(addresses_.size(), 0) {
-  CHECK(!addresses_.empty()) << "a client needs at least one endpoint";
-}
+    : Endpoints(std::move(addresses), std::move(certs_dir), std::move(token_file), false) {}
 
 Endpoints::Endpoints(const ClientOptions& options)
-    : Endpoints(options.endpoints, options.certs_dir, options.token_file) {
-  any_order_ = options.random_first_endpoint;
+    : Endpoints(options.endpoints, options.certs_dir, options.token_file,
+                options.random_first_endpoint) {
   on_wait_ = options.on_wait;
 }
 
-Endpoints::Node* Endpoints::NodeAt(const std::string& address) {
-  Node& node = nodes_[address];
-  if (node.channel == nullptr) node.channel = NewChannelWith(*credentials_, address);
-  return &node;
+Endpoints::Endpoints(std::vector<std::string> addresses, std::string certs_dir,
+                     std::string token_file, bool any_order)
+    : addresses_(FullAddresses(std::move(addresses))),
+      any_order_(any_order),
+      source_(std::move(certs_dir), std::move(token_file)),
+      diagnosis_(addresses_),
+      book_(addresses_, any_order),
+      size_(book_.size()) {}
+
+std::shared_ptr<grpc::Channel> Endpoints::ChannelTo(const std::string& address, bool waiting) {
+  std::vector<std::shared_ptr<Lane>>& lanes = nodes_[address].lanes;
+  auto lane = std::find_if(lanes.begin(), lanes.end(), [&](const std::shared_ptr<Lane>& one) {
+    return one->waiting == waiting && one.use_count() <= kWaitingCallsMax;
+  });
+  if (lane == lanes.end()) {
+    const Lane fresh{NewChannelWith(*credentials_, address), Clock::now(), waiting};
+    lane = lanes.insert(lane, std::make_shared<Lane>(fresh));
+  }
+  // The pointer of a waiting call shares the lane, whose owners thus count its calls.
+  return waiting ? std::shared_ptr<grpc::Channel>(*lane, (*lane)->channel.get()) : (*lane)->channel;
 }
 
-absl::StatusOr<Endpoints::Candidates> Endpoints::CandidatesFor(const std::string& preferred) {
+void Endpoints::UpdateBook(Clock::time_point now) {
+  if (!book_.Update(now)) return;
+  ++edition_;
+  size_ = book_.size();
+  for (auto it = nodes_.begin(); it != nodes_.end();) {
+    const bool gone = SplitNamedAddress(it->first).has_value() && !book_.Contains(it->first);
+    it = gone ? nodes_.erase(it) : std::next(it);
+  }
+}
+
+void Endpoints::AwaitNames(const WaitOptions& wait) {
+  while (!settled_ && !wait.IsOver()) {
+    {
+      const std::lock_guard<std::mutex> lock(mutex_);
+      const Clock::time_point now = Clock::now();
+      UpdateBook(now);
+      if (!book_.IsSettling(now)) settled_ = true;
+    }
+    if (!settled_) wait.Pause(kNamePollInterval);
+  }
+}
+
+bool Endpoints::FindsOtherAddresses(uint64_t edition) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  absl::StatusOr<CredentialsPtr> current = source_.Current(Clock::now());
+  book_.Doubt();
+  UpdateBook(Clock::now());
+  return edition_ != edition;
+}
+
+absl::StatusOr<Endpoints::Candidates> Endpoints::CandidatesFor(const std::string& preferred,
+                                                               bool waiting) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  const Clock::time_point now = Clock::now();
+  absl::StatusOr<CredentialsPtr> current = source_.Current(now);
   if (!current.ok()) return current.status();
   if (*current != credentials_) {
-    // The first call chooses, so that the children of a fork choose differently.
-    if (any_order_ && credentials_ == nullptr) order_ = {addresses_.size(), RandomId()};
     credentials_ = *current;
     nodes_.clear();
   }
+  UpdateBook(now);
   std::vector<std::shared_ptr<grpc::Channel>> channels;
-  if (!preferred.empty()) channels.push_back(NodeAt(preferred)->channel);
-  for (const size_t endpoint : order_.order()) {
-    Node* const node = NodeAt(addresses_[endpoint]);
-    if (channels.empty() || node->channel != channels.front()) channels.push_back(node->channel);
+  const std::string& first = preferred.empty() ? book_.at(0) : preferred;
+  channels.push_back(ChannelTo(first, waiting));
+  for (size_t rank = 0; rank < book_.size(); ++rank) {
+    if (book_.at(rank) != first) channels.push_back(ChannelTo(book_.at(rank), waiting));
   }
-  const bool late =
-      NodeAt(preferred.empty() ? addresses_[order_.order().front()] : preferred)->late;
-  return Candidates{std::move(channels), late, *std::move(current), preferred.empty()};
+  return Candidates{std::move(channels), nodes_[first].late, *std::move(current), preferred.empty(),
+                    edition_};
 }
 
 std::shared_ptr<grpc::Channel> Endpoints::Connect(const std::string& preferred,
@@ -131,9 +178,10 @@ std::shared_ptr<grpc::Channel> Endpoints::Connect(const std::string& preferred,
 }
 
 Endpoints::Connection Endpoints::Reach(const std::string& preferred, Clock::time_point until,
-                                       const Cancellation* cancellation) {
+                                       const Cancellation* cancellation, bool waiting) {
+  AwaitNames({cancellation, until});
   while (true) {
-    const absl::StatusOr<Candidates> candidates = CandidatesFor(preferred);
+    const absl::StatusOr<Candidates> candidates = CandidatesFor(preferred, waiting);
     if (!candidates.ok())
       return {nullptr, nullptr, {std::string(candidates.status().message()), true}};
     std::optional<Connection> connection = Await(*candidates, {cancellation, until});
@@ -143,7 +191,7 @@ Endpoints::Connection Endpoints::Reach(const std::string& preferred, Clock::time
 
 std::optional<Endpoints::Connection> Endpoints::Await(const Candidates& candidates,
                                                       const WaitOptions& wait) {
-  const auto& [channels, late, credentials, any_node] = candidates;
+  const auto& [channels, late, credentials, any_node, edition] = candidates;
   Diagnosis::Finding finding;
   size_t begun = 0;  // The number of channels that have started to connect.
   Clock::time_point next_begins = Clock::now();
@@ -168,10 +216,9 @@ std::optional<Endpoints::Connection> Endpoints::Await(const Candidates& candidat
     const auto& watched = channels[begun - 1];
     watched->WaitForStateChange(watched->GetState(/*try_to_connect=*/true),
                                 std::chrono::system_clock::now() + (poll_at - now));
-    if (begun < channels.size() || std::none_of(channels.begin(), end, IsFailing) ||
-        std::any_of(channels.begin(), end, IsReady)) {
-      continue;
-    }
+    if (begun < channels.size() || std::any_of(channels.begin(), end, IsReady)) continue;
+    if (FindsOtherAddresses(edition)) return std::nullopt;
+    if (std::none_of(channels.begin(), end, IsFailing)) continue;
     if (Diagnosis::Finding found = diagnosis_.Ask(credentials); !found.misfit.empty()) {
       if (source_.OnRefused(credentials, now)) return std::nullopt;
       finding = std::move(found);
@@ -180,7 +227,7 @@ std::optional<Endpoints::Connection> Endpoints::Await(const Candidates& candidat
 }
 
 std::shared_ptr<grpc::Channel> Endpoints::Pick(const std::string& preferred) {
-  const absl::StatusOr<Candidates> candidates = CandidatesFor(preferred);
+  const absl::StatusOr<Candidates> candidates = CandidatesFor(preferred, /*waiting=*/false);
   if (!candidates.ok()) return nullptr;
   const std::vector<std::shared_ptr<grpc::Channel>>& channels = candidates->channels;
   const auto chosen = std::find_if_not(channels.begin(), channels.end(), IsFailing);
@@ -191,37 +238,48 @@ std::shared_ptr<grpc::Channel> Endpoints::Pick(const std::string& preferred) {
 }
 
 void Endpoints::SetLate(const grpc::Channel* channel, bool late) {
+  const std::string address = AddressOf(channel);
   const std::lock_guard<std::mutex> lock(mutex_);
-  for (auto& [address, node] : nodes_) {
-    if (node.channel.get() == channel) node.late = late;
-  }
+  if (const auto node = nodes_.find(address); node != nodes_.end()) node->second.late = late;
 }
 
 void Endpoints::PassOverTo(const grpc::Channel* channel) {
-  const auto chosen = std::find(addresses_.begin(), addresses_.end(), AddressOf(channel));
-  if (chosen == addresses_.end()) return;
+  const std::string address = AddressOf(channel);
   const std::lock_guard<std::mutex> lock(mutex_);
-  order_.PassOverTo(static_cast<size_t>(chosen - addresses_.begin()), Clock::now());
+  book_.PassOverTo(address, Clock::now());
 }
 
 std::string Endpoints::AddressOf(const grpc::Channel* channel) {
   const std::lock_guard<std::mutex> lock(mutex_);
   for (const auto& [address, node] : nodes_) {
-    if (node.channel.get() == channel) return address;
+    for (const std::shared_ptr<Lane>& lane : node.lanes) {
+      if (lane->channel.get() == channel) return address;
+    }
   }
   return "";
 }
 
 void Endpoints::Advance() {
   const std::lock_guard<std::mutex> lock(mutex_);
-  order_.MoveOnFrom(order_.order().front(), Clock::now());
+  book_.MoveOnFrom(book_.at(0), Clock::now());
 }
 
 void Endpoints::MoveOnFrom(const std::string& address) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  for (size_t i = 0; i < addresses_.size(); ++i) {
-    if (addresses_[i] == address) order_.MoveOnFrom(i, Clock::now());
-  }
+  book_.MoveOnFrom(address, Clock::now());
+}
+
+void Endpoints::Leave(const grpc::Channel* channel) {
+  const std::string address = AddressOf(channel);
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (!book_.Contains(address)) return;
+  const Clock::time_point now = Clock::now();
+  book_.MoveOnFrom(address, now);
+  std::vector<std::shared_ptr<Lane>>& lanes = nodes_[address].lanes;
+  const auto has_failed = [&](const std::shared_ptr<Lane>& lane) {
+    return lane->channel.get() == channel && now - lane->made >= kConnectionAgeMin;
+  };
+  lanes.erase(std::remove_if(lanes.begin(), lanes.end(), has_failed), lanes.end());
 }
 
 std::string Endpoints::ToString() const { return absl::StrJoin(addresses_, ","); }

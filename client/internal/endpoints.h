@@ -1,4 +1,4 @@
-// Keeps one gRPC channel for each node and chooses a connected one for a call.
+// Keeps the gRPC channels to each node and chooses a connected one for a call [L-1] [L-12].
 //
 // gRPC only makes progress on a connection while some thread waits for it, and otherwise every 5 s
 // (gRPC's issue 28866). Callers that may block should therefore use Connect. Thread-safe.
@@ -8,7 +8,9 @@
 
 #include <grpcpp/channel.h>
 
+#include <atomic>
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
@@ -20,7 +22,7 @@
 #include "absl/status/statusor.h"
 #include "client/cancellation.h"
 #include "client/client_options.h"
-#include "client/internal/endpoint_order.h"
+#include "client/internal/address_book.h"
 #include "client/internal/fork_guard.h"
 #include "client/tls/credential_source.h"
 #include "client/tls/credentials.h"
@@ -46,22 +48,29 @@ class Endpoints {
   // wait is noticed at once. Returns null if no channel has connected by `until`.
   std::shared_ptr<grpc::Channel> Connect(const std::string& preferred,
                                          std::chrono::steady_clock::time_point until);
-  // Works like Connect and says more. Both give up early if the credentials fit no endpoint.
+  // Works like Connect and says more. Both give up early if the credentials fit no endpoint. A call
+  // that is `waiting` has its place on the channel for as long as it holds a copy of the pointer.
   Connection Reach(const std::string& preferred, std::chrono::steady_clock::time_point until,
-                   const Cancellation* cancellation = nullptr);
+                   const Cancellation* cancellation = nullptr, bool waiting = false);
+  // Gives the first lookups of names a short time, after which `size` counts their addresses.
+  void AwaitNames(const WaitOptions& wait);
   // Chooses a channel without waiting, and starts to connect it. The candidates are `preferred`,
   // unless it is empty, and then the configured addresses. Returns the first candidate that is not
   // failing, or the very first if all are failing. It is null without usable credentials.
   std::shared_ptr<grpc::Channel> Pick(const std::string& preferred);
-  // Returns the address of a channel from Connect or Pick.
+  // Returns the address of a channel from Connect or Pick, or "" if it has been replaced.
   std::string AddressOf(const grpc::Channel* channel);
   // Makes calls without a preferred node start with the next address.
   void Advance();
   // Makes them avoid `address`, however many calls report that it has failed [L-1].
   void MoveOnFrom(const std::string& address);
+  // Moves on after a call has failed on this channel. A balancer may lead the next connection to
+  // another node, so later calls get a new one.
+  void Leave(const grpc::Channel* channel);
   // Returns the configured addresses, separated by commas.
   std::string ToString() const;
-  size_t size() const { return addresses_.size(); }
+  // Each address of a name counts.
+  size_t size() const { return size_; }
   const std::vector<std::string>& addresses() const { return addresses_; }
   // When this source gives other credentials, all channels are made anew. Calls keep their own.
   CredentialSource& credentials() { return source_; }
@@ -71,8 +80,14 @@ class Endpoints {
   const std::function<void(const std::string&)>& on_wait() const { return on_wait_; }
 
  private:
-  struct Node {
+  struct Lane {
     std::shared_ptr<grpc::Channel> channel;
+    std::chrono::steady_clock::time_point made;
+    bool waiting = false;  // It carries the calls that wait, and only those.
+  };
+
+  struct Node {
+    std::vector<std::shared_ptr<Lane>> lanes;
     bool late = false;  // The last wait for this node failed, so it gets no head start.
   };
 
@@ -81,26 +96,37 @@ class Endpoints {
     bool late = false;                                     // This concerns the first one.
     CredentialsPtr credentials;
     bool any_node = false;  // The call prefers none.
+    uint64_t edition = 0;   // They come from this edition of the book.
   };
 
-  Node* NodeAt(const std::string& address);  // The caller holds `mutex_`.
-  absl::StatusOr<Candidates> CandidatesFor(const std::string& preferred);
-  // Returns no value if there are other credentials to try.
+  // The caller of these two holds `mutex_`.
+  std::shared_ptr<grpc::Channel> ChannelTo(const std::string& address, bool waiting);
+  void UpdateBook(std::chrono::steady_clock::time_point now);
+  absl::StatusOr<Candidates> CandidatesFor(const std::string& preferred, bool waiting);
+  // Has the names looked up again, and returns whether there is a newer edition of the book.
+  bool FindsOtherAddresses(uint64_t edition);
+  // Returns no value if there are other credentials or addresses to try.
   std::optional<Connection> Await(const Candidates& candidates, const WaitOptions& wait);
   void SetLate(const grpc::Channel* channel, bool late);
   // Makes later calls stay with the node that was chosen after others gave no connection.
   void PassOverTo(const grpc::Channel* channel);
 
+  Endpoints(std::vector<std::string> addresses, std::string certs_dir, std::string token_file,
+            bool any_order);
+
   const ForkGuard fork_guard_;
   const std::vector<std::string> addresses_;
   // Without this, a client returns to an earlier endpoint as soon as that gives a connection.
-  bool any_order_ = false;
+  const bool any_order_;
   std::function<void(const std::string&)> on_wait_;
   CredentialSource source_;
   Diagnosis diagnosis_;
   std::mutex mutex_;
   CredentialsPtr credentials_;  // All channels of `nodes_` were made with these.
-  EndpointOrder order_;
+  AddressBook book_;
+  uint64_t edition_ = 0;  // It counts the changes of the book's addresses.
+  std::atomic<size_t> size_;
+  std::atomic<bool> settled_{false};  // AwaitNames has nothing more to wait for.
   std::map<std::string, Node> nodes_;
 };
 
@@ -108,7 +134,8 @@ class Endpoints {
 std::vector<std::string> FullAddresses(std::vector<std::string> endpoints);
 
 // Creates a channel with the settings of all our clients. It accepts responses of any size, waits
-// at most 1 s between attempts to reconnect, and allows 5 s for a connection to be made.
+// at most 1 s between attempts to reconnect, and allows 5 s for a connection to be made. The
+// address may be one of an AddressBook.
 std::shared_ptr<grpc::Channel> NewChannel(const std::string& address);
 std::shared_ptr<grpc::Channel> NewChannelWith(const Credentials& credentials,
                                               const std::string& address);

@@ -33,6 +33,7 @@ inline CallPlan PlanOfWaiting(const ClientOptions& options, const WaitOptions& w
   plan.recent_method = true;
   plan.attempt_time_max = std::min(options.silence_max, options.deadline / 2);
   plan.wait = wait;
+  plan.waiting = true;
   return plan;
 }
 

@@ -38,13 +38,13 @@ Dispatcher::Dispatcher(const ClientOptions& options, grpc::CompletionQueue* queu
       seed_(RandomId()),
       source_(options.certs_dir, options.token_file),
       diagnosis_(options.endpoints),
-      order_(options.endpoints.size(), seed_) {}
+      book_(options.endpoints, /*random_first=*/true) {}
 
 std::optional<std::chrono::nanoseconds> Dispatcher::Step(std::vector<OperationPtr>* added) {
   now_ = Clock::now();
   ++seed_;
   leaders_.CollectChecks(now_);
-  FollowCredentials();
+  RenewLinks();
   cancelled_ = WaitOptions{cancellation_}.IsCancelled();
   if (cancelled_) CancelAll();
   const bool sweeps = now_ >= next_sweep_;
@@ -88,13 +88,22 @@ void Dispatcher::CancelAll() {
   for (auto& [due, operation] : std::exchange(waiting_, {})) Route(std::move(operation));
 }
 
-void Dispatcher::FollowCredentials() {
+void Dispatcher::RenewLinks() {
   absl::StatusOr<CredentialsPtr> current = source_.Current(now_);
   if (current != credentials_) {
     credentials_ = std::move(current);
     retired_.merge(links_);
     search_began_.reset();
   }
+  if (book_.Update(now_)) {
+    search_began_.reset();
+    for (const auto& [address, link] : links_) {
+      if (SplitNamedAddress(address).has_value() && !book_.Contains(address))
+        failed_.insert(address);
+    }
+  }
+  for (const std::string& address : failed_) retired_.insert(links_.extract(address));
+  failed_.clear();
   for (auto it = retired_.begin(); it != retired_.end();) {
     it = it->second.IsIdle() && it->second.Close() ? retired_.erase(it) : std::next(it);
   }
@@ -174,28 +183,33 @@ NodeLink* Dispatcher::LinkTo(absl::string_view address) {
 }
 
 NodeLink* Dispatcher::AnyLink() {
+  if (book_.IsSettling(now_)) return nullptr;
   if (!search_began_.has_value()) search_began_ = now_;
   Clock::time_point next_begins = *search_began_;
-  for (const size_t endpoint : order_.order()) {
-    NodeLink* link = LinkTo(options_.endpoints[endpoint]);
+  for (size_t rank = 0; rank < book_.size(); ++rank) {
+    NodeLink* link = LinkTo(book_.at(rank));
     if (link->IsReady(now_)) {
-      order_.PassOverTo(endpoint, now_);
+      book_.PassOverTo(link->address(), now_);
       return link;
     }
     if (link->IsFailing()) continue;
     next_begins += kHeadStart;
-    if (now_ < next_begins) break;
+    if (now_ < next_begins) return nullptr;
   }
+  book_.Doubt();
   return nullptr;
 }
 
-// Makes the link the last choice of AnyLink, however many of its operations fail.
+// Makes the link the last choice of AnyLink, however many of its operations fail. A balancer may
+// lead the next connection to another node, so the link is also replaced [L-1].
 void Dispatcher::MoveOnFrom(const NodeLink& link) {
-  for (size_t i = 0; i < options_.endpoints.size(); ++i) {
-    if (options_.endpoints[i] != link.address()) continue;
-    order_.MoveOnFrom(i, now_);
-    search_began_.reset();
+  const auto present = links_.find(link.address());
+  if (present == links_.end() || &present->second != &link || !book_.Contains(link.address())) {
+    return;
   }
+  book_.MoveOnFrom(link.address(), now_);
+  search_began_.reset();
+  if (now_ - link.made() >= kConnectionAgeMin) failed_.insert(link.address());
 }
 
 void Dispatcher::CheckRoute(const NodeLink& link, PendingOperation* operation) {
@@ -220,7 +234,7 @@ void Dispatcher::OnError(const NodeLink& link, OperationPtr operation, const Cal
   if (operation->judge == nullptr) {
     JudgeOptions judge;
     judge.mutation = operation->IsWrite();
-    judge.nodes = options_.endpoints.size();
+    judge.nodes = book_.size();
     judge.time_min = operation->deadline - operation->send_by;
     judge.seed = seed_;  // Operations that fail together wait equally long, and stay a batch.
     operation->judge = std::make_unique<AttemptJudge>(judge);

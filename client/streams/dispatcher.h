@@ -15,6 +15,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -23,7 +24,7 @@
 #include "absl/strings/string_view.h"
 #include "client/cancellation.h"
 #include "client/client.h"
-#include "client/internal/endpoint_order.h"
+#include "client/internal/address_book.h"
 #include "client/internal/leader_cache.h"
 #include "client/status.h"
 #include "client/streams/node_link.h"
@@ -62,8 +63,9 @@ class Dispatcher : private NodeLink::Listener {
 
   // Ends all operations but single calls, which come back with their events.
   void CancelAll();
-  // Retires all links if the credentials have changed, and removes the retired ones that are done.
-  void FollowCredentials();
+  // Retires the links that have former credentials, lead to a former address or have failed, and
+  // removes the retired ones that are done.
+  void RenewLinks();
   // Finds out whether the credentials are the reason why no endpoint is connected.
   Diagnosis::Finding Diagnose();
   void Start(OperationPtr operation);
@@ -90,9 +92,10 @@ class Dispatcher : private NodeLink::Listener {
       credentials_;  // `links_` use these. Once set, there always are some.
   Diagnosis diagnosis_;
   std::map<std::string, NodeLink, std::less<>> links_;
-  // These links have former credentials. They finish their operations and get no new ones.
+  // These links finish their operations and get no new ones.
   std::multimap<std::string, NodeLink, std::less<>> retired_;
-  EndpointOrder order_;                            // AnyLink follows it.
+  std::set<std::string> failed_;  // The next step retires the links to these addresses.
+  AddressBook book_;              // AnyLink follows it.
   std::optional<Clock::time_point> search_began_;  // AnyLink has preferred the first since then.
 
   Clock::time_point now_;  // The time at which the current step or event began.

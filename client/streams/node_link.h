@@ -77,6 +77,7 @@ class NodeLink {
   // Cancels the stream of a link without operations. Returns true once no event is outstanding.
   bool Close();
 
+  Clock::time_point made() const { return made_; }
   const std::string& address() const { return address_; }
   const std::shared_ptr<grpc::Channel>& channel() const { return channel_; }
   const CredentialsPtr& credentials() const { return credentials_; }
@@ -105,6 +106,7 @@ class NodeLink {
   std::vector<Attempt> TakeAttempts(Clock::time_point time);
   void ReturnQueue();
 
+  const Clock::time_point made_ = Clock::now();
   const std::string address_;
   const CredentialsPtr credentials_;
   const Shared shared_;

@@ -9,6 +9,8 @@ import subprocess
 import tempfile
 import threading
 
+from tests.clients.hosts import Hosts
+
 _BYTES = {"key", "value", "previous_value", "stream", "name", "keys", "headers", "reads"}
 _LONG = {"version", "expected_version", "at", "after", "at_least_version", "lease", "claim"}
 _TEXT = {"code", "reason", "message", "runtime", "fork", "group", "metric", "content_type"}
@@ -58,9 +60,11 @@ class Driver:
         self._complaints = tempfile.TemporaryFile()
         environment = {**os.environ, **language.environment, **_PROXIES,
                        "no_proxy": "", "NO_PROXY": ""}
+        self.hosts = Hosts()
         self._process = subprocess.Popen(
-            [language.script, "driver", name], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            stderr=self._complaints, env=environment, start_new_session=True)
+            self.hosts.around([language.script, "driver", name]), stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE, stderr=self._complaints, env=environment,
+            start_new_session=True)
         self._lines = queue.SimpleQueue()
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
@@ -86,6 +90,7 @@ class Driver:
             os.killpg(self._process.pid, signal.SIGKILL)
             self._process.wait()
         self._reader.join()
+        self.hosts.remove()
 
     def complaints(self):
         size = os.fstat(self._complaints.fileno()).st_size

@@ -11,13 +11,14 @@ import traceback
 from tests.clients import proxy
 from tests.clients.driver import Driver
 from tests.clients.languages import Language
-from tests.clients.scene import SCENARIOS, NotApplicable, Scene
+from tests.clients.scene import SCENARIOS, NotApplicable, NotPermitted, Scene
 from tests.security.callers import Caller
 
 for _file in sorted(pathlib.Path(__file__).with_name("scenarios").glob("*.py")):
     importlib.import_module(f"tests.clients.scenarios.{_file.stem}")
 
 NOT_APPLICABLE = "-"
+NOT_PERMITTED = "skip"
 # Scenarios mostly wait, so more drivers than cores can play at a time.
 _DRIVERS_AT_ONCE = 4
 
@@ -34,7 +35,7 @@ def _describe(error, driver):
 
 
 def _play(language_name, driver_name, chosen, servers):
-    """Returns the runtime, and for each scenario its seconds and None, NOT_APPLICABLE or why."""
+    """Returns the runtime, and for each scenario its seconds and None, a mark or the failure."""
     language = Language(language_name)
     upstream, direct = proxy.connect(servers.plain), Caller(servers.plain)
     driver = Driver(language, driver_name)
@@ -53,6 +54,8 @@ def _play(language_name, driver_name, chosen, servers):
                     driver.call("close")
             except NotApplicable:
                 outcome = NOT_APPLICABLE
+            except NotPermitted:
+                outcome = NOT_PERMITTED
             except Exception as error:
                 outcome = _describe(error, driver)
                 driver.kill()
@@ -79,8 +82,9 @@ def table(columns):
     rows = list(next(iter(columns.values())))
     width = max(map(len, rows))
     lines = [" ".join(["scenario".ljust(width), *columns])]
+    words = {None: "ok", NOT_APPLICABLE: "-", NOT_PERMITTED: "skip"}
     for row in rows:
-        cells = [{None: "ok", NOT_APPLICABLE: "-"}.get(outcomes[row][1], "FAIL").ljust(len(driver))
+        cells = [words.get(outcomes[row][1], "FAIL").ljust(len(driver))
                  for driver, outcomes in columns.items()]
         lines.append(" ".join([row.ljust(width), *cells]).rstrip())
     return "\n".join(lines)

@@ -37,6 +37,7 @@ class Call:
         self.node = node
         self.requests = requests
         self.request = requests[0]
+        self.connection = context.peer()
         self.arrived = time.monotonic()
         self.seconds_left = context.time_remaining()
         self.token = dict(context.invocation_metadata()).get("authorization")
@@ -78,12 +79,13 @@ class Script:
 
 
 class Node(grpc.GenericRpcHandler):
-    def __init__(self, upstream, script, certs_dir=None):
+    def __init__(self, upstream, script, certs_dir=None, streams_max=None):
         """With a node's `certs_dir` it speaks TLS, and takes any token."""
         self.upstream = upstream
         self._script = script
+        limit = [("grpc.max_concurrent_streams", streams_max)] if streams_max else []
         self._server = grpc.server(concurrent.futures.ThreadPoolExecutor(64), [self],
-                                   options=_OPTIONS)
+                                   options=_OPTIONS + limit)
         if certs_dir is None:
             port = self._server.add_insecure_port("127.0.0.1:0")
         else:

@@ -1,35 +1,58 @@
-"""A TCP port that passes bytes on to another one, until a scenario cuts, stalls or closes it."""
+"""A TCP port that passes bytes on to another one, unless a scenario cuts, stalls or delays them."""
 
 import contextlib
+import queue
 import socket
 import struct
 import threading
+import time
 
 _RESET_ON_CLOSE = struct.pack("ii", 1, 0)
 
 
-def _bound(port=0):
+def _bound(host, port):
     listener = socket.socket()
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
-    listener.bind(("127.0.0.1", port))
+    listener.bind((host, port))
     return listener
+
+
+def _chunks(source):
+    with contextlib.suppress(OSError):
+        while data := source.recv(1 << 18):
+            yield data
+
+
+def _delayed(chunks, seconds):
+    """Yields each chunk so long after it came, however many are on their way."""
+    on_the_way = queue.SimpleQueue()
+
+    def take():
+        for data in chunks:
+            on_the_way.put((time.monotonic() + seconds, data))
+        on_the_way.put(None)
+    threading.Thread(target=take, daemon=True).start()
+    for due, data in iter(on_the_way.get, None):
+        time.sleep(max(due - time.monotonic(), 0))
+        yield data
 
 
 class Relay:
     """Thread-safe. It begins closed."""
 
-    def __init__(self, target_port):
-        self._target = ("127.0.0.1", target_port)
+    def __init__(self, target_port, host="127.0.0.1", port=0, round_trip=0):
+        self.target_port = target_port  # Changing it concerns only later connections.
+        self._host, self._round_trip = host, round_trip
         # This socket never listens. It keeps others from taking the port while the relay is closed.
-        self._reservation = _bound()
+        self._reservation = _bound(host, port)
         self.port = self._reservation.getsockname()[1]
-        self.address = f"127.0.0.1:{self.port}"
+        self.address = f"{host}:{self.port}"
         self.stalled = False  # While it is set, bytes vanish and connections stay.
         self._listener = None
         self._sockets = set()
 
     def open(self):
-        self._listener = _bound(self.port)
+        self._listener = _bound(self._host, self.port)
         self._listener.listen(64)
         threading.Thread(target=self._accept, args=[self._listener], daemon=True).start()
 
@@ -57,7 +80,8 @@ class Relay:
                                  daemon=True).start()
 
     def _serve(self, near):
-        with near, contextlib.suppress(OSError), socket.create_connection(self._target) as far:
+        target = ("127.0.0.1", self.target_port)
+        with near, contextlib.suppress(OSError), socket.create_connection(target) as far:
             self._sockets |= {near, far}
             back = threading.Thread(target=self._copy, args=[far, near], daemon=True)
             back.start()
@@ -68,7 +92,8 @@ class Relay:
     def _copy(self, source, sink):
         with contextlib.suppress(OSError):
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while data := source.recv(1 << 18):
+            chunks = _chunks(source)
+            for data in _delayed(chunks, self._round_trip / 2) if self._round_trip else chunks:
                 if not self.stalled:
                     sink.sendall(data)
         with contextlib.suppress(OSError):

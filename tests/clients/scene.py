@@ -1,5 +1,6 @@
 """What a scenario works with: a driver, three nodes with their script, and the real servers."""
 
+import errno
 import pathlib
 import secrets
 import tempfile
@@ -8,6 +9,7 @@ from typing import Callable, NamedTuple
 
 from tests.clients import proxy
 from tests.clients.driver import PATIENCE_SECONDS, error_of, result_of
+from tests.clients.relay import Relay
 
 # With these times, a busy machine causes no attempt that the scenario does not expect.
 _PATIENT = dict(timeout_ms=30000, attempt_timeout_ms=15000)
@@ -25,6 +27,10 @@ class NotApplicable(Exception):
     """The language has nothing that the scenario could test."""
 
 
+class NotPermitted(Exception):
+    """The system does not allow what the scenario needs."""
+
+
 def scenario(play=None, without=()):
     if play is None:
         return lambda play: scenario(play, without)
@@ -37,11 +43,11 @@ def same(actual, expected):
     assert actual == expected, f"got {str(actual)[:500]}, expected {str(expected)[:500]}"
 
 
-def until(condition, what):
+def until(condition, what, pause=0.01):
     end = time.monotonic() + PATIENCE_SECONDS
     while not (result := condition()):
         assert time.monotonic() < end, f"waited in vain for {what}"
-        time.sleep(0.01)
+        time.sleep(pause)
     return result
 
 
@@ -54,6 +60,7 @@ class Scene:
         self.key = self.prefix + b"key"
         self._script = proxy.Script()
         self.nodes = [proxy.Node(upstream, self._script) for _ in range(3)]
+        self._relays = []
         self._folder = tempfile.TemporaryDirectory()
         self.folder = pathlib.Path(self._folder.name)
 
@@ -63,16 +70,39 @@ class Scene:
     def __exit__(self, *_):
         for node in self.nodes:
             node.stop()
+        for relay in self._relays:
+            relay.release()
         self._folder.cleanup()
 
     def connect(self, nodes=None, **options):
         endpoints = [node.address for node in nodes or self.nodes]
         self.call("connect", **{"endpoints": endpoints, **_PATIENT, **options})
 
-    def add_secure_node(self):
-        self.nodes.append(proxy.Node(self.nodes[0].upstream, self._script,
-                                     self.servers.certs / "localhost"))
+    def add_node(self, **options):
+        self.nodes.append(proxy.Node(self.nodes[0].upstream, self._script, **options))
         return self.nodes[-1]
+
+    def add_secure_node(self):
+        return self.add_node(certs_dir=self.servers.certs / "localhost")
+
+    def add_relay(self, target, **options):
+        """Returns an open relay to an address of 127.0.0.1."""
+        self._relays.append(Relay(int(target.split(":")[1]), **options))
+        self._relays[-1].open()
+        return self._relays[-1]
+
+    def behind_name(self, name, targets):
+        """Returns an endpoint with this name, and for each of its addresses a relay to a target."""
+        first, *others = self.driver.hosts.addresses[name]
+        while True:
+            relays = [self.add_relay(targets[0], host=first)]
+            try:
+                relays += [self.add_relay(target, host=host, port=relays[0].port)
+                           for host, target in zip(others, targets[1:], strict=True)]
+                return f"{name}:{relays[0].port}", relays
+            except OSError as error:
+                if error.errno != errno.EADDRINUSE:
+                    raise
 
     def node_in_use(self):
         """Makes a call, which also pays for the connection and for a slow start of the runtime."""

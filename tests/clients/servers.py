@@ -36,7 +36,8 @@ def start():
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
         certs, foreign = folder / "certs", folder / "foreign"
         for one in (certs, foreign):
-            clusters.run(rasputin, "certs", "create", "--nodes=localhost+127.0.0.1", "--dir", one)
+            clusters.run(rasputin, "certs", "create", "--dir", one,
+                         "--nodes=localhost+127.0.0.1+nodes.test+127.0.0.8")
         clusters.run(rasputin, "certs", "user", "web", "--dir", certs)
         plain = stack.enter_context(clusters.Rasputin(programs(), folder, nodes=1, flags=[
             "--object-upload-seconds=12", "--autopilot=false"]))

@@ -83,7 +83,10 @@ def _scenarios(languages, options, report):
         for driver, runtime, outcomes in matrix.play(jobs, running):
             columns[driver] = outcomes
             played = {name: one for name, one in outcomes.items()
-                      if one[1] != matrix.NOT_APPLICABLE}
+                      if one[1] not in (matrix.NOT_APPLICABLE, matrix.NOT_PERMITTED)}
+            for name in (name for name, one in outcomes.items() if one[1] == matrix.NOT_PERMITTED):
+                report.lines.append(f"skipped clients: {driver} {name}: no mount namespace")
+                print(report.lines[-1], flush=True)
             for name, (_, failure) in played.items():
                 report.add(f"{driver} {name}", failure)
             print(f"{driver} ({runtime}): {sum(not one[1] for one in played.values())} of "

@@ -4,7 +4,10 @@
 const { isIPv6 } = require('node:net');
 const { invalid } = require('./errors');
 
-/** @typedef {{host: string, port: number, text: string}} Address */
+/**
+ * It has an `ip` if it stands for one of several addresses of its host.
+ * @typedef {{host: string, port: number, text: string, ip?: string}} Address
+ */
 
 const DEFAULT_PORT = 8880;
 const FORM = /^(?:\[(?<ipv6>[^\]]+)\]|(?<name>[\w.-]+))(?::(?<port>\d+))?$/;

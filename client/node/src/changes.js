@@ -5,6 +5,7 @@ const check = require('./arguments');
 const { inScope } = require('./caller');
 const { Cursor } = require('./cursor');
 const { invalid } = require('./errors');
+const { Failure } = require('./failure');
 const { spanOf } = require('./intervals');
 const { GET, keyRequest, kv } = require('./operations');
 const { follow } = require('./streams');
@@ -18,6 +19,8 @@ const changes = service('change', 'ChangeService');
 
 // A node needs about so long to answer a watch without a change.
 const WATCH_MIN_MS = 100;
+// The answer of a far node may miss a call that is shorter than this [L-13].
+const FAR_WATCH_MS = 1000;
 
 /**
  * @param {Message} change
@@ -82,20 +85,25 @@ async function awaitChange(caller, place, from, waitMs, plan) {
   /** @type {string | undefined} An empty one would be sent, and older nodes refuse the field. */
   let history;
   let leastMs = WATCH_MIN_MS;
+  let answered = false;
   /** @type {import('./caller').Attempt<boolean>} */
   const attempt = async ({ link, credentials }, most, scope) => {
     const request = changes.Watch.encode({ ...place, after: toLong(after), history });
     const ms = Math.min(most, Math.max(until - performance.now(), leastMs));
     // "From now on" must not begin again after a failure, which could hide a change.
     after ||= 1n;
-    leastMs *= 2;
     link.lasting++;
     try {
       const response = await link.unary(changes.Watch, request, credentials, ms, scope);
       if (toBigInt(response.version) > after) after = toBigInt(response.version);
       history = response.history || history;
-      leastMs = WATCH_MIN_MS;
+      answered = true;
       return response.changed;
+    } catch (failure) {
+      const timedOut = failure instanceof Failure && failure.details.code === 'DEADLINE_EXCEEDED';
+      if (!timedOut || ms >= Math.min(most, FAR_WATCH_MS)) throw failure;
+      leastMs = FAR_WATCH_MS;
+      return false;
     } finally {
       link.lasting--;
     }
@@ -108,7 +116,7 @@ async function awaitChange(caller, place, from, waitMs, plan) {
     if (await caller.run({ ...caller.waiting(plan), timeoutMs }, attempt)) {
       return { changed: true, version: after };
     }
-  } while (until - performance.now() >= WATCH_MIN_MS);
+  } while (!answered || until - performance.now() >= WATCH_MIN_MS);
   await plan.scope.sleep(until - performance.now());
   return { changed: false, version: after };
 }

@@ -1,12 +1,14 @@
 // The endpoints of a client: which one is asked, and when the client moves on [L-1].
 'use strict';
 
-const { DIAL_PATIENCE_MS, Endpoint } = require('./endpoint');
+const { DIAL_PATIENCE_MS } = require('./endpoint');
 const { Failure } = require('./failure');
+const { Name } = require('./name');
 const { startTimer } = require('./scope');
 
 /** @import { Address } from './address' */
 /** @import { CredentialFiles, Credentials } from './credentials' */
+/** @import { Endpoint } from './endpoint' */
 /** @import { Link } from './link' */
 /** @import { Repeats } from './repeats' */
 /** @import { Scope } from './scope' */
@@ -19,15 +21,21 @@ const { startTimer } = require('./scope');
 /** @typedef {Route & {link: Link}} OpenRoute */
 
 const AVOID_MS = 10_000;
-// A link that lets an attempt time out and was silent for so long may be dead without notice.
-const SUSPECT_AFTER_MS = 1000;
+// A link on which a call fails is replaced unless it is younger than this.
+const LINK_AGE_MIN_MS = 1000;
+// After this time, calls go ahead with the address of a name that answers first.
+const FIRST_LOOKUP_WAIT_MS = 500;
 
 class Cluster {
+  #names;
   #endpoints;
   #current;
   #files;
   /** @type {WeakSet<Failure>} */
   #noted = new WeakSet();
+  /** @type {Promise<unknown> | undefined} */
+  #firstLookups;
+  #settled;
 
   /**
    * @param {Address[]} addresses
@@ -35,7 +43,9 @@ class Cluster {
    * @param {Scope} scope is that of the client.
    */
   constructor(addresses, files, scope) {
-    this.#endpoints = addresses.map((address) => new Endpoint(address, scope));
+    this.#names = addresses.map((address) => new Name(address, scope));
+    this.#settled = !this.#names.some((name) => name.needsLookups);
+    this.#endpoints = this.#names.flatMap((name) => name.endpoints);
     this.#current = this.#endpoints[Math.floor(Math.random() * addresses.length)];
     this.#files = files;
   }
@@ -70,6 +80,7 @@ class Cluster {
    * @param {Scope} scope
    */
   async connect({ endpoint, credentials }, ms, scope) {
+    if (!this.#settled) return this.#settle(ms, scope);
     const wait = scope.child();
     const giveUp = () => wait.end(new Error('it does not answer'));
     const stop = startTimer(Math.min(ms, DIAL_PATIENCE_MS), giveUp);
@@ -77,8 +88,9 @@ class Cluster {
       await wait.race(endpoint.dial(credentials.tls));
     } catch (cause) {
       scope.check();
-      const all = this.#endpoints.map((each) => each.address.text).join(', ');
-      const why = `${endpoint.address.text}: ${/** @type {Error} */ (cause).message}`;
+      const all = this.#names.map((each) => each.address.text).join(', ');
+      const { text, ip } = endpoint.address;
+      const why = `${ip ? `${text} (${ip})` : text}: ${/** @type {Error} */ (cause).message}`;
       const refused = endpoint.refusesHandshake && !wait.ended;
       throw Failure.ofConnection(`no node of ${all} can be reached; ${why}`, cause, refused);
     } finally {
@@ -96,14 +108,14 @@ class Cluster {
     if (this.#noted.has(failure)) return;
     this.#noted.add(failure);
     const now = performance.now();
-    const { code, reason } = failure.details;
+    const { code } = failure.details;
     if (code === 'UNAUTHENTICATED' || (failure.unsent && endpoint.refusesHandshake)) {
       this.#files.reread();
     }
-    if (link && reason) link.heardAt = now;
-    if (link && code === 'DEADLINE_EXCEEDED' && now - link.heardAt >= SUSPECT_AFTER_MS)
-      link.retire();
     if (!failure.verdict.moveOn) return;
+    // A balancer may lead the next connection to another node.
+    if (link && now - link.madeAt >= LINK_AGE_MIN_MS) link.retire();
+    this.#lookUp();
     endpoint.avoidedUntil = now + AVOID_MS;
     if (endpoint !== this.#current) return;
     const others = this.#others();
@@ -119,7 +131,34 @@ class Cluster {
   afterFailure(repeats, route, failure) {
     this.note(route, failure);
     const renewed = route.credentials !== this.#files.current();
-    return repeats.after(failure, route.endpoint, this.#endpoints.length, renewed);
+    return repeats.after(failure, route.endpoint, this.#endpoints, renewed);
+  }
+
+  /**
+   * Gives the first lookups a short time. The caller then chooses its route again.
+   * @param {number} ms
+   * @param {Scope} scope
+   */
+  async #settle(ms, scope) {
+    this.#firstLookups ??= this.#lookUp();
+    const wait = scope.child();
+    try {
+      await Promise.race([this.#firstLookups, wait.sleep(Math.min(ms, FIRST_LOOKUP_WAIT_MS))]);
+      this.#settled = true;
+    } finally {
+      wait.end();
+    }
+  }
+
+  /** The client stays with its endpoint, unless its name has lost that address. */
+  #lookUp() {
+    const update = async (/** @type {Name} */ name) => {
+      if (!(await name.lookUp())) return;
+      this.#endpoints = this.#names.flatMap((each) => each.endpoints);
+      if (this.#endpoints.includes(this.#current)) return;
+      [this.#current] = [...name.endpoints].sort((a, b) => a.avoidedUntil - b.avoidedUntil);
+    };
+    return Promise.all(this.#names.map(update));
   }
 
   /** Returns the endpoints in their order, from behind the current one. */

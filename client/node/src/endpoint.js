@@ -1,4 +1,4 @@
-// One node as the user has named it: its links, and the making of new ones [L-1].
+// One address of a node: its links, and the making of new ones [L-1].
 'use strict';
 
 const { Link } = require('./link');
@@ -14,7 +14,7 @@ const DIAL_PATIENCE_MS = 1000;
 const DIAL_MAX_MS = 10_000;
 const REDIAL_FIRST_MS = 25;
 const REDIAL_MAX_MS = 400;
-// A node takes 1,024 calls on a connection. Those that last must leave room for the others.
+// A node takes 1,024 calls on a connection, and lets further ones wait without a word [L-12].
 const LASTING_CALLS_MAX = 500;
 // A host that hangs up in so many handshakes in a row refuses them.
 const HANG_UPS_MAX = 3;
@@ -29,7 +29,9 @@ class Endpoint {
   #dial;
   #failures = 0;
   #hangUps = 0;
+  #retired = false;
   #scope;
+  #forget;
 
   /**
    * @param {Address} address
@@ -38,9 +40,14 @@ class Endpoint {
   constructor(address, scope) {
     this.address = address;
     this.#scope = scope;
-    scope.onEnd(() => {
-      for (const link of this.#links.splice(0)) link.retire();
-    });
+    this.#forget = scope.onEnd(() => this.retire());
+  }
+
+  /** Closes the links when their calls have ended, and keeps no further ones. */
+  retire() {
+    this.#retired = true;
+    this.#forget?.();
+    for (const link of this.#links.splice(0)) link.retire();
   }
 
   /**
@@ -54,7 +61,8 @@ class Endpoint {
       if (link.files !== files || !link.usable) {
         link.retire();
         this.#links = this.#links.filter((other) => other !== link);
-      } else if (!lasting || link.lasting < LASTING_CALLS_MAX) {
+      } else if ((link.forLasting ?? lasting) === lasting && link.lasting < LASTING_CALLS_MAX) {
+        link.forLasting = lasting;
         return link;
       }
     }
@@ -100,9 +108,11 @@ class Endpoint {
       await link.connect(scope);
       scope.check();
       // A try that began later may have been faster.
-      const hasRoom = (/** @type {Link} */ other) =>
-        other.files === files && other.usable && other.lasting < LASTING_CALLS_MAX;
-      if (this.#links.some(hasRoom)) link.retire();
+      const roomy = this.#links.filter(
+        (other) => other.files === files && other.usable && other.lasting < LASTING_CALLS_MAX,
+      );
+      const kinds = new Set(roomy.map((other) => other.forLasting));
+      if (kinds.has(undefined) || kinds.size > 1 || this.#retired) link.retire();
       else this.#links.push(link);
     } catch (error) {
       link?.retire();

@@ -44,8 +44,9 @@ function deadlineIn(ms) {
 }
 
 class Link {
-  /** The node has last answered at this time. */
-  heardAt = performance.now();
+  madeAt = performance.now();
+  /** The link carries only calls that last, or only others. Its first call decides [L-12]. */
+  forLasting = /** @type {boolean | undefined} */ (undefined);
   /** So many calls are open that may last for ever. */
   lasting = 0;
   #open = 0;
@@ -128,7 +129,6 @@ class Link {
           forget();
           this.#callEnded();
           if (error) return reject(Failure.ofStatus(error));
-          this.heardAt = performance.now();
           resolve(/** @type {Message} */ (response));
         },
       );

@@ -58,7 +58,6 @@ class PipelineStream {
 
   /** @param {Message[]} results */
   #receive(results) {
-    this.route.link.heardAt = performance.now();
     for (const result of results) {
       const operation = this.#owed.get(toNumber(result.id));
       if (operation === undefined) continue;

@@ -89,7 +89,7 @@ function greet(scope, ip, address, files) {
 async function probe(parent, address, files) {
   const scope = parent.child();
   try {
-    const found = await scope.race(lookup(address.host, { all: true }));
+    const found = await scope.race(lookup(address.ip ?? address.host, { all: true }));
     return await Promise.any(found.map((each) => greet(scope, each.address, address, files)));
   } catch (error) {
     if (!(error instanceof AggregateError)) throw error;

@@ -72,7 +72,7 @@ class Repeats {
    * Notes a failed attempt. Returns the wait before the next one, or `undefined` if there is none.
    * @param {Failure} failure
    * @param {Endpoint} endpoint
-   * @param {number} endpoints is the number of all endpoints.
+   * @param {Endpoint[]} endpoints are all that the client has.
    * @param {boolean} renewed The credentials have changed since the attempt began.
    */
   after(failure, endpoint, endpoints, renewed) {
@@ -92,22 +92,25 @@ class Repeats {
   }
 
   /**
-   * A node's refusal stands if the others are down. A failed handshake stands only if all fail so.
+   * A node's refusal stands if the others are down. A failed handshake stands only if each name has
+   * one, but a node need not listen at all addresses of its name.
    * @param {Failure} failure
    * @param {Endpoint} endpoint
-   * @param {number} endpoints
+   * @param {Endpoint[]} endpoints
    */
   #hasAskedAll(failure, endpoint, endpoints) {
     this.#tried = (this.#tried ?? new Set()).add(endpoint);
     if (failure.verdict.repeat === 'each_endpoint') {
       this.refusedBy = (this.refusedBy ?? new Set()).add(endpoint);
-      if (!failure.unsent) this.#refusal = failure;
+      if (!failure.unsent || !this.#refusal || this.#refusal.unsent) this.#refusal = failure;
     }
-    if (this.#refusal && this.#tried.size === endpoints) {
-      this.last = this.#refusal;
-      return true;
+    if (!this.#refusal || !endpoints.every((each) => this.#tried?.has(each))) return false;
+    const refused = new Set([...(this.refusedBy ?? [])].map((each) => each.address.text));
+    if (this.#refusal.unsent && !endpoints.every((each) => refused.has(each.address.text))) {
+      return false;
     }
-    return this.refusedBy?.size === endpoints;
+    this.last = this.#refusal;
+    return true;
   }
 
   /** Returns the error of a call that gets no further attempt. */

@@ -54,10 +54,7 @@ class ResponseStream {
     for (;;) {
       this.#scope.check();
       const response = this.#call.read();
-      if (response !== null) {
-        this.route.link.heardAt = performance.now();
-        return response;
-      }
+      if (response !== null) return response;
       if (this.#status?.code === 0) return undefined;
       if (this.#status) throw Failure.ofStatus(this.#status);
       const leftMs = until - performance.now();

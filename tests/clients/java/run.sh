@@ -102,8 +102,9 @@ case "$1 ${2:-}" in
     ;;
   "driver java-oldest" | "driver java-newest")
     [[ "$2" == java-oldest ]] && interface=blocking || interface=async
-    exec java "${quick[@]}" -cp "$build/driver:$jar:$jars/gson/*:$jars/${2#java-}/*" \
-      driver.Driver "$interface"
+    # By default the JVM keeps the addresses of a name for 30 s.
+    exec java "${quick[@]}" -Dsun.net.inetaddr.ttl=1 \
+      -cp "$build/driver:$jar:$jars/gson/*:$jars/${2#java-}/*" driver.Driver "$interface"
     ;;
   "lint " | "unit ")
     prepare

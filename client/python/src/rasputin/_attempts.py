@@ -5,8 +5,8 @@ This module sends nothing and does not wait. An Attempts belongs to one call.
 
 import random
 import time
-from collections.abc import Sequence
 
+from rasputin._endpoints import Address, Rotation
 from rasputin._failure import Failure, NoConnection, Repeat
 from rasputin.errors import Code, RasputinError
 
@@ -39,10 +39,11 @@ class Attempts:
     _waits = 0
     _overloads = 0
     _refusals = 0
+    _unreached: frozenset[Address] = frozenset()
     _failed_handshakes: frozenset[str] = frozenset()
 
-    def __init__(self, endpoints: Sequence[str], timeout: float, write: bool) -> None:
-        self._endpoints = endpoints
+    def __init__(self, rotation: Rotation, timeout: float, write: bool) -> None:
+        self._rotation = rotation
         self.write = write
         self.deadline = time.monotonic() + timeout
         self.attempt_min = min(_ATTEMPT_MIN, timeout / 8)
@@ -55,28 +56,33 @@ class Attempts:
             self.unknown = True
             self.bound_to = identity
 
-    def wait_after(self, failure: Failure, endpoint: str, *, renewed: bool) -> float | None:
+    def wait_after(self, failure: Failure, address: Address, *, renewed: bool) -> float | None:
         """Returns the seconds before the next attempt, or None if the call ends.
 
         `renewed` says that the attempt was refused for credentials that have since been replaced.
         """
-        if not renewed and not self._allows(failure, endpoint):
+        if not renewed and not self._allows(failure, address):
             return None
         wait = next_wait(self._waits, failure.retry_after, self.deadline - time.monotonic())
         self._waits += 1
         return wait
 
-    def _allows(self, failure: Failure, endpoint: str) -> bool:
-        if isinstance(failure, NoConnection) and failure.handshake:
-            self._failed_handshakes |= {endpoint}
-            return len(self._failed_handshakes) < len(self._endpoints)
+    def _allows(self, failure: Failure, address: Address) -> bool:
+        rotation = self._rotation
+        if isinstance(failure, NoConnection):
+            self._unreached |= {address}
+            if failure.handshake:
+                # Each name needs a failed handshake, but a node need not listen at all addresses.
+                self._failed_handshakes |= {address.endpoint}
+                everywhere = self._failed_handshakes.issuperset(rotation.endpoints)
+                return not (everywhere and self._unreached.issuperset(rotation.addresses))
         repeat = failure.verdict.repeat
         if repeat is Repeat.OVERLOAD:
             self._overloads += 1
             return self._overloads < _OVERLOADS_MAX
         if repeat is Repeat.EACH_ENDPOINT:
             self._refusals += 1
-            return self._refusals < len(self._endpoints)
+            return self._refusals < len(rotation.addresses)
         return repeat is Repeat.YES
 
     def may_use(self, identity: bytes) -> bool:
@@ -92,7 +98,7 @@ class Attempts:
             problem = "the TLS handshake failed" if failure.handshake else "no node answered"
             advice = "check certs_dir and the nodes' names" if failure.handshake else "check them"
             failure = NoConnection(
-                f"{problem} at {', '.join(self._endpoints)}, so {advice}; "
+                f"{problem} at {', '.join(self._rotation.endpoints)}, so {advice}; "
                 f"the last cause: {failure.message}"
             )
         return failure.error(unknown=self.unknown)

@@ -7,12 +7,13 @@ in exactly one place: in a queue, on the stream, or waiting for the time of its 
 import collections
 import math
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Any
 
 from rasputin import _failure, _kv_messages
 from rasputin import _protocol as protocol
 from rasputin._attempts import Attempts
+from rasputin._endpoints import Address, Rotation
 from rasputin._failure import Closed, Failure, NoConnection
 from rasputin._protocol import Message
 from rasputin._request_ids import Numbering, now_ms
@@ -37,9 +38,9 @@ class Operation(Attempts):
     repeat_at = math.inf
 
     def __init__(
-        self, endpoints: Sequence[str], timeout: float, kind: str, request: Message, future: Any
+        self, rotation: Rotation, timeout: float, kind: str, request: Message, future: Any
     ) -> None:
-        Attempts.__init__(self, endpoints, timeout, kind != "get")
+        Attempts.__init__(self, rotation, timeout, kind != "get")
         self.kind = kind
         self.request = request
         self.size: int = request.ByteSize() + _ENVELOPE_BYTES
@@ -68,7 +69,7 @@ class Backlog:
         self.outcomes: list[tuple[Operation, object]] = []
         self.last_id = 0
         self.next_check = math.inf
-        self.endpoint = ""
+        self.address = Address("")
         self.identity = b""
         self.connecting = False
 
@@ -165,7 +166,7 @@ class Backlog:
 
     def _wait_after(self, operation: Operation, failure: Failure, renewed: bool) -> float | None:
         operation.note(failure, self.identity)
-        wait = operation.wait_after(failure, self.endpoint, renewed=renewed)
+        wait = operation.wait_after(failure, self.address, renewed=renewed)
         if wait is None:
             self._end(operation, operation.error())
         return wait
@@ -187,7 +188,7 @@ class Backlog:
                 if operation.id in self.sent:
                     operation.note(_failure.silence(now - operation.sent_at), self.identity)
                 elif self.connecting and operation.last is None:
-                    operation.note(NoConnection(f"{self.endpoint} did not answer in time"))
+                    operation.note(NoConnection(f"{self.address} did not answer in time"))
                 self._end(operation, operation.error())
                 continue
             if operation.repeat_at <= now:

@@ -5,6 +5,7 @@ from typing import Any
 import grpc
 
 from rasputin._credentials import Credentials
+from rasputin._endpoints import Address
 
 _OPTIONS = (
     ("grpc.enable_retries", 0),
@@ -15,16 +16,20 @@ _OPTIONS = (
     ("grpc.use_local_subchannel_pool", 1),
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.max_reconnect_backoff_ms", 500),
+    # Despite its name, this is the time for making a connection.
+    ("grpc.min_reconnect_backoff_ms", 5000),
 )
 
 
-def open_channel(module: Any, endpoint: str, credentials: Credentials) -> Any:
+def open_channel(module: Any, address: Address, credentials: Credentials) -> Any:
     """Returns a channel of `grpc` or `grpc.aio`, which connects at its first call."""
     # Without a scheme, gRPC would take a host named "unix" for one.
-    target = f"dns:///{endpoint}"
+    target = f"dns:///{address.target}"
+    # gRPC checks the node's certificate against the authority.
+    options = [*_OPTIONS, ("grpc.default_authority", address.endpoint)] if address.ip else _OPTIONS
     if not credentials.authority:
-        return module.insecure_channel(target, _OPTIONS)
+        return module.insecure_channel(target, options)
     tls = grpc.ssl_channel_credentials(
         credentials.authority, credentials.key or None, credentials.certificate or None
     )
-    return module.secure_channel(target, tls, _OPTIONS)
+    return module.secure_channel(target, tls, options)

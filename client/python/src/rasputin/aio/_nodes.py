@@ -1,30 +1,40 @@
-"""The connections of a client, and the choice of the node for an attempt [L-1] [L-10].
+"""The connections of a client, and the choice of the node for an attempt [L-1] [L-10] [L-12].
 
 This module repeats nothing. A connection that has failed is replaced, because gRPC would wait
-longer and longer before it connects again, and would keep a dead connection for minutes.
+longer and longer before it connects again, and would keep a dead connection for minutes. A balancer
+may also lead the next one to another node.
 """
 
 import contextlib
+import time
 from collections.abc import Iterator, Sequence
 
 from rasputin import _failure, _forks, _protocol
 from rasputin._credentials import CredentialFiles, Credentials
-from rasputin._endpoints import Rotation
+from rasputin._endpoints import Address, Rotation
 from rasputin._failure import Failure, Interrupted, NoConnection
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._scope import Scope
 from rasputin.errors import Code
 
 CONNECT_SECONDS = 1.0
+# A connection on which a call fails is replaced unless it is younger than this.
+_AGE_SECONDS_MIN = 1.0
+# A node takes 1,024 calls on a connection, and lets further ones wait without a word.
+_WAITING_CALLS_MAX = 500
+_NAME_POLL_SECONDS = 0.001
 
 
 class Link:
     """A connection to a node with certain credentials."""
 
-    def __init__(self, endpoint: str, credentials: Credentials) -> None:
-        self.endpoint = endpoint
+    def __init__(self, address: Address, credentials: Credentials) -> None:
+        self.address = address
         self.credentials = credentials
-        self.connection = runtime.Connection(endpoint, credentials)
+        self.connection = runtime.Connection(address, credentials)
+        self.made = time.monotonic()
+        # These waiting calls have chosen the link, and may not have begun yet.
+        self.waiters: set[object] = set()
         # The node has answered, and no call has failed on the way since.
         self.established = False
         self.was_established = False
@@ -62,7 +72,7 @@ class Link:
             if failure.detail is None and failure.code is Code.DEADLINE_EXCEEDED:
                 # A first connection goes on being made.
                 self.broken = self.was_established
-                raise NoConnection(f"{self.endpoint} did not answer in {timeout:.2g} s") from None
+                raise NoConnection(f"{self.address} did not answer in {timeout:.2g} s") from None
             if failure.detail is None and failure.code in (Code.UNAVAILABLE, Code.CANCELLED):
                 self.broken = True
                 raise NoConnection(failure.message) from None
@@ -76,37 +86,64 @@ class Nodes:
         self.rotation = Rotation(endpoints)
         self._files = files
         self._lock = runtime.Lock()
-        self._links: dict[str, Link] = {}
+        self._links: dict[Address, Link] = {}
+        # Calls that wait have links of their own, and so cannot keep the others out.
+        self._waiting_links: list[Link] = []
         # These were replaced, and are closed once their calls have ended.
         self._retired: list[Link] = []
         self._closed = False
 
-    async def link(self, endpoint: str) -> Link:
-        """Returns the link to a node with the newest credentials. It may not be established."""
-        credentials = self._files.present()
-        link = self._links.get(endpoint)
-        if link is None or not self._serves(link, credentials):
-            link = self._replace(endpoint, credentials)
+    async def await_names(self, scope: Scope, seconds: float) -> None:
+        """Gives the first lookups of names at most so long."""
+        end = time.monotonic() + seconds
+        while not self.rotation.settle() and not scope.ended and time.monotonic() < end:
+            await scope.pause(_NAME_POLL_SECONDS)
+
+    async def link(self, address: Address, waiter: object = None) -> Link:
+        """Returns a link to a node with the newest credentials. It may not be established.
+
+        A call that waits passes a `waiter`, and takes it out of the link's `waiters` afterwards.
+        """
         if self._retired:
             await self._close_retired()
+        credentials = self._files.present()
+        link = self._links.get(address)
+        if waiter is not None or link is None or not self._serves(link, credentials):
+            link = self._choose(address, credentials, waiter)
         return link
 
     @staticmethod
     def _serves(link: Link, credentials: Credentials) -> bool:
         return link.credentials is credentials and not link.broken and not link.connection.closed
 
-    def _replace(self, endpoint: str, credentials: Credentials) -> Link:
+    def _choose(self, address: Address, credentials: Credentials, waiter: object) -> Link:
         _forks.check_usable()
         with self._lock:
             if self._closed:
                 raise _failure.Closed
-            link = self._links.get(endpoint)
-            if link is not None:
-                if self._serves(link, credentials):
-                    return link
-                self._retired.append(link)
-            link = self._links[endpoint] = Link(endpoint, credentials)
+            self._retire_unfit(credentials, {address, *self.rotation.addresses})
+            if waiter is None:
+                if address not in self._links:
+                    self._links[address] = Link(address, credentials)
+                return self._links[address]
+            for link in self._waiting_links:
+                calls = len(link.waiters) + link.connection.streams()
+                if link.address == address and calls < _WAITING_CALLS_MAX:
+                    break
+            else:
+                link = Link(address, credentials)
+                self._waiting_links.append(link)
+            link.waiters.add(waiter)
             return link
+
+    def _retire_unfit(self, credentials: Credentials, addresses: set[Address]) -> None:
+        for link in [*self._links.values(), *self._waiting_links]:
+            if link.address not in addresses or not self._serves(link, credentials):
+                self._retired.append(link)
+                if link in self._waiting_links:
+                    self._waiting_links.remove(link)
+                else:
+                    del self._links[link.address]
 
     async def _close_retired(self) -> None:
         with self._lock:
@@ -126,6 +163,8 @@ class Nodes:
         if failure.verdict.move_on:
             if failure.detail is None:
                 link.established = False
+            if not isinstance(failure, NoConnection):
+                link.broken |= time.monotonic() - link.made >= _AGE_SECONDS_MIN
             self.rotation.move_on(turn)
         return False
 
@@ -137,6 +176,6 @@ class Nodes:
         """Ends all calls and connections."""
         with self._lock:
             self._closed = True
-            links = [*self._links.values(), *self._retired]
+            links = [*self._links.values(), *self._waiting_links, *self._retired]
         for link in links:
             await link.connection.close()

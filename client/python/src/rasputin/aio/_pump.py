@@ -58,7 +58,7 @@ class Pump:
         backlog = self._backlog
         seconds = self._timeout if timeout is None else self._caller.seconds(timeout)
         future = runtime.new_future()
-        operation = Operation(self._caller.endpoints, seconds, kind, request, future)
+        operation = Operation(self._caller.nodes.rotation, seconds, kind, request, future)
         if self.scope.ended:
             raise Closed().error()
         with self._lock:
@@ -175,11 +175,12 @@ class Pump:
     async def _run_stream(self) -> float | None:
         """Returns the node's advice for a wait if the stream failed, and otherwise None."""
         nodes, backlog = self._caller.nodes, self._backlog
-        endpoint, turn = nodes.rotation.present
+        await nodes.await_names(self.scope, math.inf)
+        address, turn = nodes.rotation.present
         link = leg = None
         try:
-            link = await nodes.link(endpoint)
-            backlog.endpoint, backlog.identity = endpoint, link.credentials.identity
+            link = await nodes.link(address)
+            backlog.address, backlog.identity = address, link.credentials.identity
             if not link.established:
                 backlog.connecting = True
                 await link.establish(self.scope, CONNECT_SECONDS)
@@ -223,7 +224,8 @@ class Pump:
     def _blame(self, leg: _Leg, failure: Failure) -> bool:
         nodes = self._caller.nodes
         renewed = nodes.blame(leg.link, leg.turn, failure)
-        if renewed or (failure.verdict.move_on and nodes.rotation.present[0] != leg.link.endpoint):
+        is_left = leg.link.broken or nodes.rotation.present[0] != leg.link.address
+        if renewed or (failure.verdict.move_on and is_left):
             leg.leaving = True
             self._work.notify_all()
         return renewed

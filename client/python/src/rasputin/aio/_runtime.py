@@ -14,6 +14,7 @@ import grpc
 
 from rasputin import _channels, _failure, _forks
 from rasputin._credentials import Credentials
+from rasputin._endpoints import Address
 from rasputin._failure import Failure, Interrupted
 from rasputin.errors import FailedPreconditionError
 
@@ -209,14 +210,18 @@ class Stream:
 class Connection:
     """A channel to one node. Its calls take and give encoded messages, and raise Failure."""
 
-    def __init__(self, endpoint: str, credentials: Credentials) -> None:
+    def __init__(self, address: Address, credentials: Credentials) -> None:
         self.closed = False
         self._loop = asyncio.get_running_loop()
-        self._channel = _channels.open_channel(grpc.aio, endpoint, credentials)
+        self._channel = _channels.open_channel(grpc.aio, address, credentials)
         self._metadata = credentials.metadata
         self._methods: dict[str, Any] = {}
         self._calls: set[Any] = set()
         _forks.asyncio_was_used = True
+
+    def streams(self) -> int:
+        """Counts the calls that are under way."""
+        return len(self._calls)
 
     def is_idle(self) -> bool:
         """Tells whether no call and no stream is under way."""

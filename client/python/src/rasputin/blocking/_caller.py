@@ -79,7 +79,7 @@ class Caller:
 
     def attempts(self, timeout: Duration | None, *, write: bool = False) -> Attempts:
         """Begins the time of a call."""
-        return Attempts(self.endpoints, self.seconds(timeout), write)
+        return Attempts(self.nodes.rotation, self.seconds(timeout), write)
 
     def run(
         self,
@@ -87,17 +87,24 @@ class Caller:
         attempt: Callable[[Link, float], T],
         scope: Scope | None = None,
         attempt_timeout: float | None = None,
+        *,
+        waiting: bool = False,
     ) -> T:
-        """Calls `attempt` with a link and its time, until it raises no Failure or the call ends."""
+        """Calls `attempt` with a link and its time, until it raises no Failure or the call ends.
+
+        `waiting` says that the call may stay open for long [L-12].
+        """
         scope = scope or self.scope
+        if not self.nodes.rotation.settled:
+            self.nodes.await_names(scope, (attempts.deadline - time.monotonic()) / 2)
         while not scope.ended:
             left = attempts.deadline - time.monotonic()
             if left < attempts.attempt_min:
                 raise attempts.error()
-            endpoint, turn = self.nodes.rotation.present
+            address, turn = self.nodes.rotation.present
             link = None
             try:
-                link = self.nodes.link(endpoint)
+                link = self.nodes.link(address, attempts if waiting else None)
                 if not attempts.may_use(link.credentials.identity):
                     raise attempts.error()
                 if not link.established:
@@ -111,9 +118,12 @@ class Caller:
                 if scope.ended:
                     break
                 renewed = self.nodes.blame(link, turn, failure)
-                wait = attempts.wait_after(failure, endpoint, renewed=renewed)
+                wait = attempts.wait_after(failure, address, renewed=renewed)
                 if wait is None:
                     raise attempts.error() from None
+            finally:
+                if waiting and link is not None:
+                    link.waiters.discard(attempts)
             scope.pause(wait)
         raise Closed().error(unknown=attempts.unknown)
 
@@ -135,7 +145,7 @@ class Caller:
                 return link.connection.call(path, encoded, seconds)
             return link.call(scope, path, encoded, seconds)
 
-        attempts = Attempts(self.endpoints, self.seconds(timeout), write)
+        attempts = Attempts(self.nodes.rotation, self.seconds(timeout), write)
         return method.response.FromString(self.run(attempts, attempt, scope, attempt_timeout))
 
     def write(

@@ -16,6 +16,8 @@ from rasputin.errors import Code
 from rasputin.results import Change, ChangeBatch, Entry, WaitResult
 
 _ASK_SECONDS_MIN = 0.05
+# The answer of a far node may miss a call that is shorter than this [L-13].
+_FAR_ASK_SECONDS = 1.0
 # A version has so many bits below its milliseconds.
 _COUNTER_BITS = 16
 
@@ -69,13 +71,16 @@ class Wait:
         self._request = request
         self._until = time.monotonic() + seconds
         self._ask_min = _ASK_SECONDS_MIN
-        self._answer: WaitResult | None = None
 
     def run(self, timeout: float) -> WaitResult:
         """Asks until something has changed or the time has passed."""
+        answer = None
         while True:
             attempts = self._caller.attempts(timeout)
-            answer = self._answer = self._caller.run(attempts, self._ask, self._scope)
+            newer = self._caller.run(attempts, self._ask, self._scope, waiting=True)
+            answer = answer if newer is None else newer
+            if answer is None:
+                continue
             left = self._until - time.monotonic()
             if answer.changed:
                 return answer
@@ -83,19 +88,19 @@ class Wait:
                 self._scope.pause(left)
                 return answer
 
-    def _ask(self, link: Link, seconds: float) -> WaitResult:
+    def _ask(self, link: Link, most: float) -> WaitResult | None:
+        """A short call that times out has no answer, and is no failure of its node."""
         request = self._request
-        seconds = min(seconds, max(self._until - time.monotonic(), self._ask_min))
+        seconds = min(most, max(self._until - time.monotonic(), self._ask_min))
         try:
             encoded = link.call(self._scope, protocol.WATCH.path, encode(request), seconds)
         except Failure as failure:
-            is_over = self._until - time.monotonic() < _ASK_SECONDS_MIN
-            if self._answer is not None and is_over and failure.code is Code.DEADLINE_EXCEEDED:
-                return self._answer
             # "From now on" must not begin again, which could hide a change.
             request.after = max(request.after, 1)
-            self._ask_min *= 2
-            raise
+            if failure.code is not Code.DEADLINE_EXCEEDED or seconds >= min(most, _FAR_ASK_SECONDS):
+                raise
+            self._ask_min = _FAR_ASK_SECONDS
+            return None
         response = protocol.WATCH.response.FromString(encoded)
         request.after = max(request.after, response.version, 1)
         request.history = response.history or request.history

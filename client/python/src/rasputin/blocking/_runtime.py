@@ -14,6 +14,7 @@ import grpc
 
 from rasputin import _channels, _failure, _forks
 from rasputin._credentials import Credentials
+from rasputin._endpoints import Address
 from rasputin._failure import Failure, Interrupted
 
 Future = concurrent.futures.Future
@@ -162,21 +163,25 @@ class Stream:
 class Connection:
     """A channel to one node. Its calls take and give encoded messages, and raise Failure."""
 
-    def __init__(self, endpoint: str, credentials: Credentials) -> None:
+    def __init__(self, address: Address, credentials: Credentials) -> None:
         self.closed = False
-        self._endpoint = endpoint
+        self._address = address
         self._metadata = credentials.metadata
         self._methods: dict[str, Any] = {}
         # This has one item for each thread in a call. Appending and popping need no lock.
         self._callers: list[None] = []
         self._streams: set[Stream] = set()
         with _forks.opening():
-            self._channel = _channels.open_channel(grpc, endpoint, credentials)
+            self._channel = _channels.open_channel(grpc, address, credentials)
             _forks.connections.add(self)
 
     def has_calls(self) -> bool:
         """Tells whether a thread is inside a single call."""
         return bool(self._callers)
+
+    def streams(self) -> int:
+        """Counts the calls that were begun with `open` and are under way."""
+        return len(self._streams)
 
     def is_idle(self) -> bool:
         """Tells whether no call and no stream is under way."""
@@ -226,7 +231,7 @@ class Connection:
             _forks.connections.discard(self)
             # gRPC shuts down with its last channel, and stalls if calls are still inside it then.
             # So a spare one, which never connects, is closed last.
-            with _channels.open_channel(grpc, self._endpoint, Credentials()):
+            with _channels.open_channel(grpc, self._address, Credentials()):
                 for stream in list(self._streams):
                     stream.cancel()
                 self._channel.close()

@@ -6,7 +6,7 @@ module Rasputin
   module Internal
     # Each method returns a Failure if the attempt fails.
     class Attempt
-      attr_reader :identity, :seconds
+      attr_reader :connection, :identity, :seconds
 
       def initialize(connection, identity, seconds, scope)
         @connection = connection
@@ -14,8 +14,6 @@ module Rasputin
         @seconds = seconds
         @scope = scope
       end
-
-      def address = @connection.address
 
       # Returns the only response.
       def unary(rpc, request, seconds = @seconds)

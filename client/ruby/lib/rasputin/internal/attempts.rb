@@ -34,7 +34,7 @@ module Rasputin
         @write = write
         @waits = @overloads = @refusals = 0
         @maybe_written = false
-        @last = @principal = @handshakes = nil
+        @last = @principal = @handshakes = @unreached = nil
       end
 
       def left = @deadline - Clock.now
@@ -67,16 +67,21 @@ module Rasputin
 
       def error(failure = @last || Failure.unsent) = failure.to_error(maybe_written: @maybe_written)
 
-      def handshake_failed_everywhere? = @handshakes&.size == @endpoints
+      # Each name needs a failed handshake, but a node need not listen at all its addresses.
+      def handshake_failed_everywhere?
+        !@last&.handshake_at.nil? && @handshakes&.size == @endpoints.given.size &&
+          (@endpoints.addresses - @unreached).empty?
+      end
 
       private
 
       def repeat?
-        @handshakes = [*@handshakes] | [@last.handshake_at] if @last.handshake_at
+        @unreached = [*@unreached] | [@last.unreached] if @last.unreached
+        @handshakes = [*@handshakes] | [@last.handshake_at.endpoint] if @last.handshake_at
         case @last.repeat
         when :yes then !handshake_failed_everywhere?
         when :overload then (@overloads += 1) < OVERLOADS_MAX
-        when :each_endpoint then (@refusals += 1) < @endpoints
+        when :each_endpoint then (@refusals += 1) < @endpoints.addresses.size
         end
       end
     end

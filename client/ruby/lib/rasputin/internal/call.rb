@@ -58,6 +58,8 @@ module Rasputin
       # of any failure.
       def write_later(request) = start { yield batch(SEND_MESSAGE => request) }
 
+      def cancelled? = @cancelled
+
       def certificate = @lock.synchronize { @core.peer_cert unless @cancelled }
 
       # Half of this would leave a worker in gRPC for ever, and the process could not end.

@@ -15,6 +15,8 @@ module Rasputin
         # A shared connection would outlive the client, and keep the backoff of another one.
         "grpc.use_local_subchannel_pool" => 1,
         "grpc.initial_reconnect_backoff_ms" => 100, "grpc.max_reconnect_backoff_ms" => 800,
+        # Despite its name, this is the time for making a connection.
+        "grpc.min_reconnect_backoff_ms" => 5000,
         "grpc.dns_min_time_between_resolutions_ms" => 1000,
         # Pings end a connection whose node has vanished without closing it.
         "grpc.keepalive_time_ms" => 30_000, "grpc.keepalive_timeout_ms" => 10_000,
@@ -23,6 +25,10 @@ module Rasputin
       PROBE = "/grpc.health.v1.Health/Check"
       HANDSHAKE = /(ssl|tls) handshake failed|peer certificate|verif(y|ication)|SSL_ERROR/i
       POLL_MAX = 0.02
+      # A connection on which a call fails is replaced unless it is younger than this.
+      AGE_MIN = 1
+      # A node takes 1,024 calls on a connection, and lets further ones wait without a word [L-12].
+      WAITING_CALLS_MAX = 500
 
       # Why a connection cannot be used.
       Cause = Struct.new(:text, :handshake)
@@ -30,19 +36,42 @@ module Rasputin
       attr_reader :address, :tls
       attr_accessor :users
 
-      def initialize(address, tls, workers)
+      def initialize(address, tls, workers, waiting:)
         @address = address
         @tls = tls
         @workers = workers
+        @waiting = waiting
         @users = 0
+        @streams = ObjectSpace::WeakMap.new
+        @made = Clock.now
+        @left = false
         @trusted = tls.nil?
+        # gRPC checks the node's certificate against the authority.
+        authority = address.ip ? { "grpc.default_authority" => address.endpoint } : {}
         @channel = Forks.guard do
           secret = tls ? GRPC::Core::ChannelCredentials.new(*tls) : :this_channel_is_insecure
-          GRPC::Core::Channel.new("dns:///#{address}", OPTIONS.dup, secret)
+          GRPC::Core::Channel.new("dns:///#{address.target}", OPTIONS.merge(authority), secret)
         end
       end
 
-      def call(path, seconds, scope) = Call.new(@channel, path, seconds, @workers, scope)
+      def call(path, seconds, scope)
+        call = Call.new(@channel, path, seconds, @workers, scope)
+        @streams[call] = call if @waiting && seconds.nil?
+        call
+      end
+
+      # Calls that wait have connections of their own, and so cannot keep the others out.
+      def takes?(waiting)
+        return false unless waiting == @waiting
+        return true if !waiting || @users + @streams.size < WAITING_CALLS_MAX
+
+        @users + @streams.values.count { |call| !call.cancelled? } < WAITING_CALLS_MAX
+      end
+
+      # Notes a failed call. A balancer may lead the next connection to another node.
+      def leave = @left = Clock.now - @made >= AGE_MIN
+
+      def left? = @left
 
       # Returns nil once the connection is established, or else a Cause.
       def establish(seconds, scope)

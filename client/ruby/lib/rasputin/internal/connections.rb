@@ -7,17 +7,18 @@ module Rasputin
     # Closing a channel while another thread begins a call on it would use freed memory. So a
     # connection is lent out, and its last user closes it. It is thread-safe.
     class Connections
-      def initialize(workers)
+      def initialize(workers, endpoints)
         @workers = workers
+        @endpoints = endpoints
         @lock = Mutex.new
-        @by_address = {}
+        @open = []
         @closed = false
       end
 
-      # Yields the connection with these TLS files. It returns nil if the client is closed.
-      def borrow(address, tls)
+      # Yields a connection with these TLS files. It returns nil if the client is closed.
+      def borrow(address, tls, waiting)
         connection = nil
-        locked { (connection = find(address, tls)).users += 1 unless @closed }
+        locked { (connection = find(address, tls, waiting)).users += 1 unless @closed }
         yield connection if connection
       ensure
         give_back(connection) if connection
@@ -26,7 +27,7 @@ module Rasputin
       def close
         locked do
           @closed = true
-          @by_address.each_value { |connection| connection.close if connection.users.zero? }.clear
+          @open.each { |connection| connection.close if connection.users.zero? }.clear
         end
       end
 
@@ -37,19 +38,22 @@ module Rasputin
       def locked(&block) = Thread.handle_interrupt(Workers::DEFERRED) { @lock.synchronize(&block) }
 
       # Streams that are under way outlive the channel that they began on.
-      def find(address, tls)
-        known = @by_address[address]
-        return known if known && known.tls == tls
+      def find(address, tls, waiting)
+        fit = ->(one) { one.tls == tls && !one.left? }
+        known = @open.find { |one| one.address == address && fit.call(one) && one.takes?(waiting) }
+        return known if known
 
-        fresh = @by_address[address] = Connection.new(address, tls, @workers)
-        known.close if known&.users&.zero?
-        fresh
+        fresh = Connection.new(address, tls, @workers, waiting:)
+        addresses = @endpoints.addresses
+        @open, unfit = @open.partition { |one| fit.call(one) && addresses.include?(one.address) }
+        unfit.each { |one| one.close if one.users.zero? }
+        (@open << fresh).last
       end
 
       def give_back(connection)
         locked do
           unused = (connection.users -= 1).zero?
-          connection.close if unused && !@by_address[connection.address].equal?(connection)
+          connection.close if unused && !@open.include?(connection)
         end
       end
     end

@@ -48,7 +48,7 @@ module Rasputin
         return responses unless failure
         return failure if responses.last.data.empty?
 
-        @transport.move_on(attempt.address) if failure.move_on?
+        @transport.move_on(attempt.connection) if failure.move_on?
         responses
       end
 

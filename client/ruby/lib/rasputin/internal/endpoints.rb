@@ -1,14 +1,30 @@
 # frozen_string_literal: true
 
-# This file parses endpoints, and chooses the one to ask [L-1].
+# This file parses endpoints, looks their names up, and chooses the address to ask [L-1].
 
 module Rasputin
   module Internal
-    # The addresses of the nodes, and which of them is in use. It is thread-safe.
+    # The addresses of the nodes, and which of them is in use. Names are looked up in the
+    # background, at the first call and after failures. It is thread-safe.
     class Endpoints
       DEFAULT_PORT = 8880
       AVOID_SECONDS = 10
+      LOOKUP_INTERVAL = 1
+      # After this time, calls go ahead with the address that gRPC chooses for a name.
+      FIRST_LOOKUP_SECONDS = 0.5
+      NUMERIC = /\A(\[.*\]|[\d.]+):\d+\z/
       FORM = /\A(?<host>\[[\h:.]+(?:%[\w.-]+)?\]|[\w.-]+)(?::(?<port>\d{1,5}))?\z/
+
+      # An endpoint, or one IP address of it if its name has several.
+      Address = Struct.new(:endpoint, :ip) do
+        def target
+          return endpoint unless ip
+
+          "#{ip.include?(":") ? "[#{ip}]" : ip}:#{endpoint.rpartition(":").last}"
+        end
+
+        def to_s = ip ? "#{endpoint} (#{ip})" : endpoint
+      end
 
       def self.parse(typed)
         match = FORM.match(Arguments.text(typed, "an endpoint").strip)
@@ -19,13 +35,27 @@ module Rasputin
                          "IPv6 address in brackets, and several endpoints in an Array")
       end
 
-      attr_reader :current
+      attr_reader :given, :addresses, :current
 
-      def initialize(addresses)
-        @addresses = addresses
-        @current = addresses.sample(random: SecureRandom)
+      def initialize(given)
+        @given = given
+        @addresses = given.map { |endpoint| Address.new(endpoint) }
+        @current = @addresses.sample(random: SecureRandom)
         @left_at = {}
         @lock = Mutex.new
+        @lookups = {}
+        @looked_up_at = nil
+        @settled = given.all?(NUMERIC)
+      end
+
+      # Begins the first lookups, and gives them at most so many seconds.
+      def settle(seconds, scope)
+        return if @settled
+
+        began = @lock.synchronize { @looked_up_at || look_up }
+        deadline = [Clock.now + seconds, began + FIRST_LOOKUP_SECONDS].min
+        nil while !@lookups.values.all?(&:done?) && Clock.now < deadline && scope.pause(0.001)
+        @settled = true
       end
 
       # Calls that fail together move on once, because only the first still names the current one.
@@ -37,6 +67,41 @@ module Rasputin
           others = @addresses.rotate(@addresses.index(from) + 1)
           free = others.find { |to| !@left_at.key?(to) || now - @left_at[to] >= AVOID_SECONDS }
           @current = free || others.min_by { |to| @left_at[to] }
+          look_up unless @looked_up_at && now - @looked_up_at < LOOKUP_INTERVAL
+        end
+      end
+
+      private
+
+      def look_up
+        @given.grep_v(NUMERIC).each do |name|
+          next if @lookups.key?(name) && !@lookups[name].done?
+
+          @lookups[name] = Task.new("lookup") { place(name, addresses_of(name)) }
+        end
+        @looked_up_at = Clock.now
+      end
+
+      # Returns them in a random order, or none if the lookup fails.
+      def addresses_of(name)
+        ips = Addrinfo.getaddrinfo(name.rpartition(":").first, nil, nil, :STREAM).map(&:ip_address)
+        ips = [nil] if ips.uniq.size == 1
+        ips.uniq.shuffle(random: SecureRandom).map { |ip| Address.new(name, ip) }
+      rescue SocketError, SystemCallError
+        []
+      end
+
+      # The client stays with its address, unless the name has lost it.
+      def place(name, found)
+        return if found.empty?
+
+        @lock.synchronize do
+          kept = @addresses.select { |one| one.endpoint != name || found.include?(one) }
+          @addresses = kept | found
+          @left_at = @left_at.slice(*@addresses)
+          next if @addresses.include?(@current)
+
+          @current = found.min_by { |one| @left_at.fetch(one, -Float::INFINITY) }
         end
       end
     end

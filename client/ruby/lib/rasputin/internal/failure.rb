@@ -104,16 +104,17 @@ module Rasputin
 
       attr_reader :code, :reason, :message
       # It is the endpoint at which the TLS handshake has failed, or nil.
-      attr_reader :handshake_at
+      attr_reader :unreached, :handshake_at
 
       def initialize(code, reason, message, detail: nil, verdict: nil, closed: false,
-                     handshake_at: nil)
+                     unreached: nil, handshake_at: nil)
         @code = code
         @reason = reason
         @message = message
         @detail = detail
         @verdict = verdict || judge
         @closed = closed
+        @unreached = unreached
         @handshake_at = handshake_at
       end
 

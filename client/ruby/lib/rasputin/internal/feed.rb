@@ -17,7 +17,7 @@ module Rasputin
         @scope = scope
         @rpc = rpc
         @timeout = timeout
-        @call = @address = nil
+        @call = @connection = nil
         @unserved = nil
       end
 
@@ -43,9 +43,9 @@ module Rasputin
       def start(fields)
         request = @rpc.encode(fields)
         patience = @transport.waiting_attempt(@timeout)
-        @transport.run(@transport.attempts(@timeout), @scope, patience) do |attempt|
+        @transport.run(@transport.attempts(@timeout), @scope, patience, waiting: true) do |attempt|
           drop
-          @address = attempt.address
+          @connection = attempt.connection
           @call = attempt.stream(@rpc)
           decode(@call.read(attempt.seconds, request, attempt.identity.metadata))
         end
@@ -62,7 +62,7 @@ module Rasputin
           raise failure.to_error
         end
 
-        @transport.move_on(@address)
+        @transport.move_on(@connection)
         @scope.pause(SecureRandom.rand(RETURN_PAUSE))
       end
 

@@ -123,7 +123,7 @@ module Rasputin
         return settle(operation, outcome) unless outcome.is_a?(Failure)
 
         if outcome.move_on?
-          @transport.move_on(@stream.address)
+          @transport.move_on(@stream.connection)
           @stream.leave
         end
         repeat(operation, outcome, @stream.identity)
@@ -137,7 +137,7 @@ module Rasputin
         if @transport.renewed?(failure, stream.identity) || stream.lost_rights?(failure)
           failure = failure.with_verdict(:yes, unknown: false)
         else
-          @transport.move_on(stream.address)
+          @transport.move_on(stream.connection)
         end
         stream.owed.each { |one| repeat(one, failure, stream.identity) unless one.done? }
       end
@@ -184,7 +184,7 @@ module Rasputin
       end
 
       def attempts_of(operation)
-        operation.attempts ||= Attempts.new(operation.timeout, @transport.addresses.size,
+        operation.attempts ||= Attempts.new(operation.timeout, @transport.endpoints,
                                             write: operation.write?, deadline: operation.deadline)
       end
 

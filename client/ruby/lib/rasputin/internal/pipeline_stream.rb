@@ -19,10 +19,10 @@ module Rasputin
         failure.with_verdict(repeat, unknown:)
       end
 
-      attr_reader :address, :identity
+      attr_reader :connection, :identity
 
       def initialize(attempt, intake, patience)
-        @address = attempt.address
+        @connection = attempt.connection
         @identity = attempt.identity
         @intake = intake
         @patience = patience

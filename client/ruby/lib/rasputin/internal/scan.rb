@@ -94,7 +94,7 @@ module Rasputin
       def partial(page, failure, attempt)
         return failure if page.rows.empty?
 
-        @transport.move_on(attempt.address) if failure.move_on?
+        @transport.move_on(attempt.connection) if failure.move_on?
         page
       end
 

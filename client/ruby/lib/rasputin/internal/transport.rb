@@ -35,9 +35,15 @@ module Rasputin
 
       def scope = state.scope
 
-      def move_on(from) = state.endpoints.move_on(from)
+      def endpoints = state.endpoints
 
-      def attempts(timeout, write: false) = Attempts.new(timeout, @addresses.size, write:)
+      # Leaves the node and the connection on which a call has failed.
+      def move_on(connection)
+        connection.leave
+        endpoints.move_on(connection.address)
+      end
+
+      def attempts(timeout, write: false) = Attempts.new(timeout, endpoints, write:)
 
       def with_id(count = 1, &) = state.ids.with(count, &)
 
@@ -58,15 +64,17 @@ module Rasputin
       end
 
       # Yields an Attempt until the block returns something else than a Failure, and returns that.
-      def run(attempts, scope = nil, attempt_timeout = @attempt_timeout, &block)
+      # Pass waiting for a call that may stay open for long [L-12].
+      def run(attempts, scope = nil, attempt_timeout = @attempt_timeout, waiting: false, &block)
         state = self.state
         scope ||= state.scope
+        state.endpoints.settle(attempts.left / 2, scope)
         while true # rubocop:disable Style/InfiniteLoop -- Kernel#loop would hide a StopIteration.
           identity = @credentials.current
           raise attempts.error unless attempts.allows?(identity.principal)
 
           address = state.endpoints.current
-          outcome = attempt(address, identity, attempts, scope, attempt_timeout, &block)
+          outcome = attempt(address, identity, attempts, scope, attempt_timeout, waiting, &block)
           return outcome unless outcome.is_a?(Failure)
 
           attempts.note(outcome, identity.principal)
@@ -96,17 +104,20 @@ module Rasputin
 
       private
 
-      def attempt(address, identity, attempts, scope, attempt_timeout)
+      def attempt(address, identity, attempts, scope, attempt_timeout, waiting)
         return Failure.closed(sent: false) if scope.cancelled?
 
-        outcome = state.connections.borrow(address, identity.tls) do |connection|
+        outcome = state.connections.borrow(address, identity.tls, waiting) do |connection|
           patience = [CONNECT_SECONDS, attempt_timeout, attempts.left].min
           cause = connection.establish(patience, scope)
           next if scope.cancelled?
           next unreachable(address, cause) if cause
           raise attempts.error unless attempts.time_for_another?
 
-          yield Attempt.new(connection, identity, [attempt_timeout, attempts.left].min, scope)
+          seconds = [attempt_timeout, attempts.left].min
+          result = yield Attempt.new(connection, identity, seconds, scope)
+          connection.leave if result.is_a?(Failure) && result.move_on?
+          result
         end
         outcome || Failure.closed(sent: false)
       end
@@ -116,7 +127,7 @@ module Rasputin
         Failure.new(:unavailable, :store_unreachable,
                     "no node of #{@addresses.join(", ")} could be reached; " \
                     "the last cause: #{trouble}: #{cause.text}",
-                    handshake_at: (address if cause.handshake))
+                    unreached: address, handshake_at: (address if cause.handshake))
       end
 
       def state
@@ -134,8 +145,9 @@ module Rasputin
 
       def new_state
         workers = Workers.new
-        State.new(Process.pid, RequestIds.new, Endpoints.new(@addresses), Scope.new, workers,
-                  Connections.new(workers))
+        endpoints = Endpoints.new(@addresses)
+        State.new(Process.pid, RequestIds.new, endpoints, Scope.new, workers,
+                  Connections.new(workers, endpoints))
       end
     end
   end

@@ -137,8 +137,12 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
     if (released) {
       return;
     }
-    Route route = caller.cluster().route();
     long now = System.nanoTime();
+    if (caller.cluster().rotation.isSettling() && repeats.left(now) > caller.timeout() / 2) {
+      setTimer(Rotation.POLL_NANOS, () -> attempt(first));
+      return;
+    }
+    Route route = caller.cluster().route();
     if (first || repeats.mayBegin(route, now)) {
       exchange = new Exchange<>(caller.cluster(), route, serial, this);
       begin(method, Math.max(1, Math.min(caller.attemptTimeout(), repeats.left(now))));

@@ -8,21 +8,19 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.ThreadLocalRandom;
 
 /** The nodes, credentials, request ids and threads of one client. It is thread-safe. */
 final class Cluster {
   final Session session = new Session();
   final Threads threads;
+  final Rotation rotation;
   final long silenceNanos;
   /** This holds the numbers of partitions of the logs that were appended to by key. */
   final Map<String, Catalog.PartitionCount> partitionCounts = new ConcurrentHashMap<>();
 
   private final InstantSource wallClock;
-  private final List<Node> nodes;
   private final CredentialFiles credentials;
   private final Set<Abortable> running = ConcurrentHashMap.newKeySet();
-  private volatile Choice choice;
   private volatile boolean closed;
 
   /** Something that ends when the client is closed. */
@@ -31,19 +29,17 @@ final class Cluster {
     void abort(Failure why);
   }
 
-  private record Choice(int index, long turn) {}
-
   Cluster(List<Endpoint> endpoints, CredentialFiles credentials, long silence, Executor executor,
       InstantSource wallClock) {
     this.wallClock = wallClock;
     this.credentials = credentials;
     silenceNanos = silence;
-    nodes = endpoints.stream().distinct().map(Node::new).toList();
-    choice = new Choice(ThreadLocalRandom.current().nextInt(nodes.size()), 1);
     threads = new Threads(executor);
+    rotation = new Rotation(endpoints, threads);
     try {
       // This loads gRPC's classes, which would otherwise use up the time of the first call.
-      nodes.forEach(node -> node.connection(credentials.current(), false));
+      rotation.nodes().forEach(node -> node.acquire(credentials.current(), false).release());
+      rotation.lookUp();
     } catch (RuntimeException e) {
       close();
       throw e;
@@ -51,7 +47,7 @@ final class Cluster {
   }
 
   int size() {
-    return nodes.size();
+    return rotation.nodes().size();
   }
 
   Stopwatch startStopwatch() {
@@ -59,17 +55,15 @@ final class Cluster {
   }
 
   Route route() {
-    Choice now = choice;
-    return new Route(nodes.get(now.index), now.turn, credentials.current());
+    return rotation.route(credentials.current());
   }
 
-  /**
-   * Leaves the node of a failed attempt, unless another call has done so. Going round the list
-   * always leads to the node that was left longest ago, so it avoids the others [L-1].
-   */
-  synchronized void moveOn(Route failed) {
-    if (choice.turn == failed.turn()) {
-      choice = new Choice((choice.index + 1) % nodes.size(), choice.turn + 1);
+  /** Leaves the node and the connection of a failed attempt [L-1]. */
+  void moveOn(Route failed) {
+    rotation.moveOn(failed.turn());
+    Node.Connection connection = failed.connection;
+    if (connection != null) {
+      connection.leave();
     }
   }
 
@@ -81,8 +75,8 @@ final class Cluster {
   /** Returns the failure of an attempt that got no connection [L-2]. */
   Failure unreachable(Node node, Failure cause) {
     String what = cause.isHandshake() ? "the TLS handshake with " : "the connection to ";
-    String message = "no node of " + nodes + " could be reached; " + what + node + " failed: "
-        + cause.explanation();
+    String message = "no node of " + rotation.endpoints + " could be reached; " + what + node
+        + " failed: " + cause.explanation();
     return Failure.of(Code.UNAVAILABLE, Reason.STORE_UNREACHABLE, message, cause.cause());
   }
 
@@ -107,7 +101,7 @@ final class Cluster {
   void close() {
     closed = true;
     running.forEach(work -> work.abort(Failure.CLOSED));
-    nodes.forEach(Node::close);
+    rotation.close();
     threads.close();
   }
 }

@@ -23,6 +23,11 @@ record Endpoint(String host, int port) {
         "the endpoint '" + typed + "' must be one host or host:port, with IPv6 in brackets");
   }
 
+  /** Tells whether the host is no IP address. */
+  boolean hasName() {
+    return !host.startsWith("[") && !host.matches("[\\d.]+");
+  }
+
   @Override
   public String toString() {
     return host + ":" + port;

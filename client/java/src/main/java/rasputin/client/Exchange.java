@@ -33,6 +33,7 @@ final class Exchange<R> {
   private final Cluster cluster;
   private final SynchronizationContext serial;
   private final Observer<R> observer;
+  private Node.Connection connection;
   private ClientCall<MessageLite, R> call;
   private Future<?> connectTimer;
   private boolean connected;
@@ -47,7 +48,7 @@ final class Exchange<R> {
 
   /** Begins the call. With 0 nanoseconds it has no deadline. */
   void start(Method<R> method, long nanos, boolean oneRequest) {
-    Node.Connection connection = route.node().connection(route.credentials(), method.lasting());
+    connection = route.node().acquire(route.credentials(), method.lasting());
     if (connection == null) {
       fail(Failure.CLOSED);
       return;
@@ -105,6 +106,9 @@ final class Exchange<R> {
       if (call != null) {
         call.cancel("the client has ended the call", null);
       }
+      if (connection != null) {
+        connection.release();
+      }
     }
   }
 
@@ -119,6 +123,7 @@ final class Exchange<R> {
   private void connect() {
     if (!over && !connected) {
       connected = true;
+      route.connection = connection;
       stopTimer();
       observer.connected();
     }
@@ -162,6 +167,7 @@ final class Exchange<R> {
         if (!over) {
           over = true;
           stopTimer();
+          connection.release();
           report(status.isOk() ? null : Failure.of(status, trailers));
         }
       });

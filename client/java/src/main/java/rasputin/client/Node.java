@@ -1,72 +1,105 @@
-// The connections to one endpoint [L-1].
+// The connections to one address [L-1] [L-12].
 
 package rasputin.client;
 
 import io.grpc.ConnectivityState;
 import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
- * One endpoint. Calls that last have a connection of their own, because a node takes only 1,024
- * calls on one, and subscriptions must not crowd out the others. It is thread-safe.
+ * One address. Calls that last have connections of their own, as many as they need, because a node
+ * takes only 1,024 calls on one, and they must not crowd out the others. It is thread-safe.
  */
 final class Node {
   private static final long RECONNECT_AFTER_FAILURE = TimeUnit.MILLISECONDS.toNanos(200);
-  private static final long RECONNECT_AFTER_SILENCE = TimeUnit.SECONDS.toNanos(15);
+  private static final long RECONNECT_AFTER_SILENCE = TimeUnit.SECONDS.toNanos(5);
+  /** A connection on which a call fails is replaced unless it is younger than this. */
+  private static final long AGE_MIN = TimeUnit.SECONDS.toNanos(1);
+  private static final int LASTING_CALLS_MAX = 500;
   private static final int PING_SECONDS = 10;
   private static final int METADATA_BYTES = 1 << 20;
 
-  private final Endpoint endpoint;
-  private final Connection[] connections = new Connection[2];
+  final Endpoint endpoint;
+  /** This is empty unless the endpoint's name has several addresses. */
+  final String ip;
+  /** Replaced connections stay here until their calls have ended. */
+  private final List<Connection> connections = new ArrayList<>();
+  private boolean retired;
   private boolean closed;
 
-  Node(Endpoint endpoint) {
+  Node(Endpoint endpoint, String ip) {
     this.endpoint = endpoint;
+    this.ip = ip;
   }
 
-  /** Returns the connection for these credentials, or null if the client is closed. */
-  Connection connection(Credentials credentials, boolean lasting) {
-    int kind = lasting ? 1 : 0;
-    Connection former;
+  /** Returns a connection, which must be released, or null if the client is closed. */
+  Connection acquire(Credentials credentials, boolean lasting) {
     Connection made;
     synchronized (this) {
-      former = connections[kind];
       if (closed) {
         return null;
       }
-      if (former != null && former.generation >= credentials.tlsGeneration()) {
-        return former;
+      for (Connection known : connections) {
+        known.replaced |= known.generation < credentials.tlsGeneration();
+        if (!known.replaced && known.lasting == lasting
+            && (!lasting || known.users < LASTING_CALLS_MAX)) {
+          known.users++;
+          return known;
+        }
       }
-      made = new Connection(open(credentials), credentials.tlsGeneration());
-      connections[kind] = made;
+      made = new Connection(open(credentials), credentials.tlsGeneration(), lasting);
+      made.replaced = retired;
+      connections.add(made);
     }
-    if (former != null) {
-      former.channel.shutdown();
-    }
+    closeUnused();
     return made;
   }
 
+  /** Lets the calls of an address that its name has lost come to their end. */
+  void retire() {
+    synchronized (this) {
+      retired = true;
+      connections.forEach(connection -> connection.replaced = true);
+    }
+    closeUnused();
+  }
+
   void close() {
+    List<Connection> all;
     synchronized (this) {
       closed = true;
+      all = List.copyOf(connections);
     }
-    for (Connection connection : connections) {
-      if (connection != null) {
-        connection.channel.shutdownNow();
-      }
-    }
+    all.forEach(connection -> connection.channel.shutdownNow());
   }
 
   @Override
   public String toString() {
-    return endpoint.toString();
+    return ip.isEmpty() ? endpoint.toString() : endpoint + " (" + ip + ")";
+  }
+
+  private void closeUnused() {
+    List<Connection> unused;
+    synchronized (this) {
+      unused = connections.stream().filter(one -> one.replaced && one.users == 0).toList();
+      connections.removeAll(unused);
+    }
+    unused.forEach(connection -> connection.channel.shutdownNow());
   }
 
   /** Listeners run on gRPC's event loop. They never block, and never run a user's code. */
   private ManagedChannel open(Credentials credentials) {
     try {
-      return Grpc.newChannelBuilderForAddress(endpoint.host(), endpoint.port(), credentials.tls())
+      String host = ip.isEmpty() ? endpoint.host() : ip;
+      var builder = Grpc.newChannelBuilderForAddress(host, endpoint.port(), credentials.tls());
+      if (!ip.isEmpty()) {
+        // gRPC checks the node's certificate against the authority.
+        builder.overrideAuthority(endpoint.toString());
+      }
+      return builder
           .directExecutor()
           .disableRetry()
           .disableServiceConfigLookUp()
@@ -83,14 +116,37 @@ final class Node {
   }
 
   /** A channel that connects again when it is asked, instead of by gRPC's growing backoff. */
-  static final class Connection {
+  final class Connection {
     final ManagedChannel channel;
     private final int generation;
-    private volatile long begun = System.nanoTime();
+    private final boolean lasting;
+    private final long made = System.nanoTime();
+    private volatile long begun = made;
+    /** The node's lock guards these two. */
+    private int users = 1;
+    private boolean replaced;
 
-    private Connection(ManagedChannel channel, int generation) {
+    private Connection(ManagedChannel channel, int generation, boolean lasting) {
       this.channel = channel;
       this.generation = generation;
+      this.lasting = lasting;
+    }
+
+    void release() {
+      synchronized (Node.this) {
+        if (--users > 0 || !replaced) {
+          return;
+        }
+      }
+      closeUnused();
+    }
+
+    /** Notes a failed call. A balancer may lead the next connection to another node. */
+    void leave() {
+      synchronized (Node.this) {
+        replaced |= System.nanoTime() - made >= AGE_MIN;
+      }
+      closeUnused();
     }
 
     /** Tells whether the connection is established. If it has failed, the next call begins anew. */

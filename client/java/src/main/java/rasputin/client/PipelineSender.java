@@ -25,6 +25,9 @@ final class PipelineSender implements Runnable {
   @Override
   public void run() {
     try {
+      while (caller.cluster().rotation.isSettling()) {
+        TimeUnit.NANOSECONDS.sleep(Rotation.POLL_NANOS);
+      }
       for (Runnable action = queue.await(this::plan); action != null; ) {
         action.run();
         action = queue.await(this::plan);

@@ -25,7 +25,8 @@ final class Repeats {
   private int waits;
   private int overloads;
   private int refusals;
-  private Set<Node> failedHandshakes;
+  private Set<Node> unreached;
+  private Set<Endpoint> failedHandshakes;
   private Failure last = TOO_LATE;
   /** These are the credentials of an attempt that may have written, or null if there was none. */
   private Credentials writer;
@@ -109,14 +110,21 @@ final class Repeats {
     return last.toException(writer != null);
   }
 
+  /** Each name needs a failed handshake, but a node need not listen at all its addresses. */
   private boolean failedEveryHandshake(Failure failure, Route route) {
-    if (failure.reason() != Reason.STORE_UNREACHABLE || !failure.isHandshake()) {
+    if (failure.reason() != Reason.STORE_UNREACHABLE) {
       return false;
     }
-    if (failedHandshakes == null) {
+    if (unreached == null) {
+      unreached = new HashSet<>();
       failedHandshakes = new HashSet<>();
     }
-    failedHandshakes.add(route.node());
-    return failedHandshakes.size() == cluster.size();
+    unreached.add(route.node());
+    if (!failure.isHandshake()) {
+      return false;
+    }
+    failedHandshakes.add(route.node().endpoint);
+    return failedHandshakes.containsAll(cluster.rotation.endpoints)
+        && unreached.containsAll(cluster.rotation.nodes());
   }
 }

@@ -3,4 +3,29 @@
 package rasputin.client;
 
 /** The choice for one attempt. The turn counts how often the client had moved on before. */
-record Route(Node node, long turn, Credentials credentials) {}
+final class Route {
+  /** This is null until the attempt has an established connection. */
+  volatile Node.Connection connection;
+
+  private final Node node;
+  private final long turn;
+  private final Credentials credentials;
+
+  Route(Node node, long turn, Credentials credentials) {
+    this.node = node;
+    this.turn = turn;
+    this.credentials = credentials;
+  }
+
+  Node node() {
+    return node;
+  }
+
+  long turn() {
+    return turn;
+  }
+
+  Credentials credentials() {
+    return credentials;
+  }
+}

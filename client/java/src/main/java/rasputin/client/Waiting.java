@@ -13,6 +13,8 @@ final class Waiting extends Work.Chain<WaitResult> {
       Method.of("change.v1.ChangeService/Watch", ChangeProto.WatchResponse.parser()).asLasting();
   /** Even the shortest wait must give a node the time to answer. */
   private static final long ATTEMPT_NANOS_MIN = TimeUnit.MILLISECONDS.toNanos(250);
+  /** The answer of a far node may miss a call that is shorter than this [L-13]. */
+  private static final long FAR_NANOS = TimeUnit.SECONDS.toNanos(1);
 
   private final Caller caller;
   private final ChangeProto.WatchRequest request;
@@ -36,8 +38,14 @@ final class Waiting extends Work.Chain<WaitResult> {
   }
 
   private void ask(Caller asking, boolean first) {
-    var next = request.toBuilder().setAfter(version).setHistory(history).build();
-    follow(new WatchCall(asking, next).start(), answer -> {
+    long far = Math.min(FAR_NANOS, caller.attemptTimeout());
+    var asked = request.toBuilder().setAfter(version).setHistory(history).build();
+    follow(new WatchCall(asking, asked, asking.attemptTimeout() < far).start(), answer -> {
+      if (answer == null) {
+        version = Math.max(version, 1);
+        ask(caller.withAttemptTimeout(far), true);
+        return;
+      }
       version = Math.max(version, answer.getVersion());
       if (!answer.getHistory().isEmpty()) {
         history = answer.getHistory();
@@ -62,18 +70,25 @@ final class Waiting extends Work.Chain<WaitResult> {
     whenComplete((result, error) -> timer.cancel(false));
   }
 
+  /** A short call that times out has the result null, and is no failure of its node. */
   private static final class WatchCall
       extends UnaryCall<ChangeProto.WatchResponse, ChangeProto.WatchResponse> {
     private final ChangeProto.WatchRequest asked;
+    private final boolean isShort;
 
-    WatchCall(Caller caller, ChangeProto.WatchRequest asked) {
+    WatchCall(Caller caller, ChangeProto.WatchRequest asked, boolean isShort) {
       super(caller, WATCH, false, asked, Function.identity());
       this.asked = asked;
+      this.isShort = isShort;
     }
 
     /** "From now on" must not begin again after a failure, which could hide a change. */
     @Override
     void failed(Failure failure) {
+      if (isShort && failure.code() == Code.DEADLINE_EXCEEDED) {
+        succeed(null);
+        return;
+      }
       request = asked.toBuilder().setAfter(Math.max(1, asked.getAfter())).build();
       retry(failure);
     }
