@@ -91,7 +91,7 @@ class Caller:
     ) -> T:
         """Calls `attempt` with a link and its time, until it raises no Failure or the call ends.
 
-        `waiting` says that the call may stay open for long [L-12].
+        With `waiting`, it takes a link for the calls that stay open for long [L-12].
         """
         scope = scope or self.scope
         if not self.nodes.rotation.settled:
@@ -125,6 +125,20 @@ class Caller:
                     link.waiters.discard(attempts)
             await scope.pause(wait)
         raise Closed().error(unknown=attempts.unknown)
+
+    async def run_waiting(
+        self, attempts: Attempts, attempt: Callable[[Link, float], Awaitable[T]], scope: Scope
+    ) -> T:
+        """Runs a call that may stay open for long. It has begun when it ends, or says so before."""
+        gate, begun = self.nodes.gate, False
+        try:
+            patience = min(self.attempt_timeout, (attempts.deadline - time.monotonic()) / 2)
+            await gate.enter(attempts, scope, patience)
+            result = await self.run(attempts, attempt, scope, waiting=True)
+            begun = True
+        finally:
+            gate.leave(attempts, begun=begun)
+        return result
 
     async def call(
         self,

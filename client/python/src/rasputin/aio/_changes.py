@@ -1,10 +1,12 @@
 """Subscriptions, watches, and the wait for a change."""
 
+import functools
 import math
 import time
 
 from rasputin import _kv_messages
 from rasputin import _protocol as protocol
+from rasputin._attempts import Attempts
 from rasputin._failure import Failure
 from rasputin._protocol import Message
 from rasputin.aio._caller import Caller, encode
@@ -76,7 +78,8 @@ class Wait:
         answer = None
         while True:
             attempts = self._caller.attempts(timeout)
-            newer = await self._caller.run(attempts, self._ask, self._scope, waiting=True)
+            ask = functools.partial(self._ask, attempts)
+            newer = await self._caller.run_waiting(attempts, ask, self._scope)
             answer = answer if newer is None else newer
             if answer is None:
                 continue
@@ -87,8 +90,9 @@ class Wait:
                 await self._scope.pause(left)
                 return answer
 
-    async def _ask(self, link: Link, most: float) -> WaitResult | None:
+    async def _ask(self, attempts: Attempts, link: Link, most: float) -> WaitResult | None:
         """A short call that times out has no answer, and is no failure of its node."""
+        self._caller.nodes.gate.leave(attempts, begun=True)
         request = self._request
         seconds = min(most, max(self._until - time.monotonic(), self._ask_min))
         try:

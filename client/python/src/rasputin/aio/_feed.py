@@ -84,7 +84,7 @@ class Feed:
                 raise attempts.error()
             self._breaks += 1
             await self.scope.pause(wait)
-        return await self._caller.run(attempts, self._attempt, self.scope, waiting=True)
+        return await self._caller.run_waiting(attempts, self._attempt, self.scope)
 
     async def _attempt(self, link: Link, seconds: float) -> bytes:
         turn = self._caller.nodes.rotation.present[1]

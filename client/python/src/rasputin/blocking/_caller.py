@@ -92,7 +92,7 @@ class Caller:
     ) -> T:
         """Calls `attempt` with a link and its time, until it raises no Failure or the call ends.
 
-        `waiting` says that the call may stay open for long [L-12].
+        With `waiting`, it takes a link for the calls that stay open for long [L-12].
         """
         scope = scope or self.scope
         if not self.nodes.rotation.settled:
@@ -126,6 +126,20 @@ class Caller:
                     link.waiters.discard(attempts)
             scope.pause(wait)
         raise Closed().error(unknown=attempts.unknown)
+
+    def run_waiting(
+        self, attempts: Attempts, attempt: Callable[[Link, float], T], scope: Scope
+    ) -> T:
+        """Runs a call that may stay open for long. It has begun when it ends, or says so before."""
+        gate, begun = self.nodes.gate, False
+        try:
+            patience = min(self.attempt_timeout, (attempts.deadline - time.monotonic()) / 2)
+            gate.enter(attempts, scope, patience)
+            result = self.run(attempts, attempt, scope, waiting=True)
+            begun = True
+        finally:
+            gate.leave(attempts, begun=begun)
+        return result
 
     def call(
         self,

@@ -1,11 +1,13 @@
 # Generated from aio/_changes.py by client/python/generate.sh. Do not edit.
 """Subscriptions, watches, and the wait for a change."""
 
+import functools
 import math
 import time
 
 from rasputin import _kv_messages
 from rasputin import _protocol as protocol
+from rasputin._attempts import Attempts
 from rasputin._failure import Failure
 from rasputin._protocol import Message
 from rasputin.blocking._caller import Caller, encode
@@ -77,7 +79,8 @@ class Wait:
         answer = None
         while True:
             attempts = self._caller.attempts(timeout)
-            newer = self._caller.run(attempts, self._ask, self._scope, waiting=True)
+            ask = functools.partial(self._ask, attempts)
+            newer = self._caller.run_waiting(attempts, ask, self._scope)
             answer = answer if newer is None else newer
             if answer is None:
                 continue
@@ -88,8 +91,9 @@ class Wait:
                 self._scope.pause(left)
                 return answer
 
-    def _ask(self, link: Link, most: float) -> WaitResult | None:
+    def _ask(self, attempts: Attempts, link: Link, most: float) -> WaitResult | None:
         """A short call that times out has no answer, and is no failure of its node."""
+        self._caller.nodes.gate.leave(attempts, begun=True)
         request = self._request
         seconds = min(most, max(self._until - time.monotonic(), self._ask_min))
         try:

@@ -85,7 +85,7 @@ class Feed:
                 raise attempts.error()
             self._breaks += 1
             self.scope.pause(wait)
-        return self._caller.run(attempts, self._attempt, self.scope, waiting=True)
+        return self._caller.run_waiting(attempts, self._attempt, self.scope)
 
     def _attempt(self, link: Link, seconds: float) -> bytes:
         turn = self._caller.nodes.rotation.present[1]

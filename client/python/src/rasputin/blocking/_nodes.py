@@ -7,6 +7,7 @@ may also lead the next one to another node.
 """
 
 import contextlib
+import functools
 import time
 from collections.abc import Iterator, Sequence
 
@@ -15,6 +16,7 @@ from rasputin._credentials import CredentialFiles, Credentials
 from rasputin._endpoints import Address, Rotation
 from rasputin._failure import Failure, Interrupted, NoConnection
 from rasputin.blocking import _runtime as runtime
+from rasputin.blocking._gate import Gate
 from rasputin.blocking._scope import Scope
 from rasputin.errors import Code
 
@@ -40,6 +42,10 @@ class Link:
         self.established = False
         self.was_established = False
         self.broken = False
+        # The calls that need the connection at the same time share one health check.
+        self._checked = runtime.Condition()
+        self._checker: object = None
+        self._trouble: str | None = None
 
     @contextlib.contextmanager
     def stream(
@@ -65,6 +71,47 @@ class Link:
 
     def establish(self, scope: Scope, timeout: float) -> None:
         """Raises NoConnection unless the node answers a health check, even with a refusal."""
+        turn = object()
+        try:
+            with self._checked:
+                other = self._checker
+                if other is None:
+                    self._checker, self._trouble = turn, None
+            if other is None:
+                self._check(scope, timeout)
+            else:
+                self._await_check(other, scope, timeout)
+        except NoConnection as failure:
+            if self._checker is turn:
+                self._trouble = failure.message
+            raise
+        finally:
+            if self._checker is turn:
+                self._checker = None
+                self._wake()
+
+    def _wake(self) -> None:
+        with self._checked:
+            self._checked.notify_all()
+
+    def _await_check(self, other: object, scope: Scope, timeout: float) -> None:
+        wake = functools.partial(self._wake)  # A scope tells its actions apart by identity.
+        try:
+            scope.at_end(wake)
+            with self._checked:
+                in_time = self._checked.wait_for(
+                    lambda: self._checker is not other or scope.ended, timeout
+                )
+        finally:
+            scope.forget(wake)
+        if self.established:
+            return
+        if not in_time:
+            raise NoConnection(f"{self.address} did not answer in {timeout:.2g} s")
+        trouble = self._trouble
+        raise Interrupted(sent=False) if trouble is None else NoConnection(trouble)
+
+    def _check(self, scope: Scope, timeout: float) -> None:
         try:
             self.call(scope, _protocol.HEALTH_CHECK_PATH, b"", timeout)
         except Interrupted:
@@ -85,6 +132,7 @@ class Nodes:
 
     def __init__(self, endpoints: Sequence[str], files: CredentialFiles) -> None:
         self.rotation = Rotation(endpoints)
+        self.gate = Gate()
         self._files = files
         self._lock = runtime.Lock()
         self._links: dict[Address, Link] = {}

@@ -1,0 +1,60 @@
+"""Lets waiting calls begin a few at a time [L-12].
+
+Thousands that begin together would keep the interpreter busy for seconds. Renewals of leases and
+the calls themselves would then run out of time, again and again.
+"""
+
+import math
+import time
+
+from rasputin._attempts import Attempts
+from rasputin.aio import _runtime as runtime
+from rasputin.aio._scope import Scope
+
+_BEGINNING_MAX = 32
+
+
+class Gate:
+    """The calls that are beginning, and those that stand in line."""
+
+    def __init__(self) -> None:
+        self._lock = runtime.Lock()
+        self._inside: set[Attempts] = set()
+        self._line: dict[Attempts, Scope] = {}
+        self._last_begun = -math.inf
+
+    async def enter(self, call: Attempts, scope: Scope, patience: float) -> None:
+        """Waits for the call's turn, or until no call has begun for `patience` seconds.
+
+        The call gets the time back in which others began. It must leave, even after an exception.
+        """
+        came = time.monotonic()
+        with self._lock:
+            if len(self._inside) < _BEGINNING_MAX:
+                self._inside.add(call)
+                return
+            turn = self._line[call] = Scope(scope)
+        try:
+            while not turn.ended:
+                left = max(came, self._last_begun) + patience - time.monotonic()
+                if left <= 0:
+                    break
+                await turn.pause(left)
+        finally:
+            with self._lock:
+                self._line.pop(call, None)
+            turn.end()
+        call.deadline += max(self._last_begun - came, 0)
+
+    def leave(self, call: Attempts, *, begun: bool) -> None:
+        """Gives the call's place to the next one, if it has one."""
+        with self._lock:
+            if begun:
+                self._last_begun = time.monotonic()
+            self._inside.discard(call)
+            if not self._line or len(self._inside) >= _BEGINNING_MAX:
+                return
+            following = next(iter(self._line))
+            self._inside.add(following)
+            turn = self._line.pop(following)
+        turn.end()

@@ -1,0 +1,43 @@
+"""Tests that waiting calls begin a few at a time, and that none is held up for long."""
+
+import asyncio
+
+from rasputin._attempts import Attempts
+from rasputin._endpoints import Rotation
+from rasputin.aio._gate import Gate
+from rasputin.aio._scope import Scope
+
+
+def new_call():
+    return Attempts(Rotation(["127.0.0.1:8880"]), 10, False)
+
+
+def test_calls_begin_a_few_at_a_time_and_get_their_time_back():
+    gate, scope, inside, crowds = Gate(), Scope(), set(), []
+
+    async def begin():
+        call = new_call()
+        deadline = call.deadline
+        await gate.enter(call, scope, 60)
+        inside.add(call)
+        crowds.append(len(inside))
+        await asyncio.sleep(0.001)
+        inside.remove(call)
+        gate.leave(call, begun=True)
+        return call.deadline > deadline
+
+    async def main():
+        return await asyncio.gather(*(begin() for _ in range(200)))
+
+    assert asyncio.run(main()) == [False] * 32 + [True] * 168
+    assert max(crowds) == 32
+
+
+def test_calls_that_hang_hold_the_others_up_only_for_their_patience():
+    async def main():
+        gate, calls = Gate(), [new_call() for _ in range(40)]
+        deadlines = [call.deadline for call in calls]
+        await asyncio.wait_for(asyncio.gather(*(gate.enter(c, Scope(), 0.01) for c in calls)), 30)
+        assert [call.deadline for call in calls] == deadlines
+
+    asyncio.run(main())
