@@ -190,11 +190,13 @@ class Client::Impl {
     // A field that is still empty would move when the scan sets it.
     CallPlan plan{&scan.request.collection(), scan.request.mutable_start()};
     plan.follower = ReadsThePast(scan.request) || scan.request.snapshot();
-    plan.attempt_time_max = Clock::duration::zero();
     plan.wait.until = end;
     bool elsewhere = true;
     while (true) {
       const uint64_t pages = scan.pages;
+      // A node that is cut off holds a call to its end, so the first round leaves time for another.
+      const bool spares_time = pages == 0 && caller_.EndpointCount() > 1;
+      plan.attempt_time_max = spares_time ? options().deadline / 2 : std::chrono::milliseconds(0);
       const absl::Status status =
           caller_.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
             Stub stub(channel);

@@ -476,6 +476,21 @@ TEST(Client, LeavesANodeThatIsCutOff) {
   EXPECT_LE(cut_off.Calls("Set"), 1);
 }
 
+TEST(Client, AScanLeavesANodeThatHoldsItsFirstCall) {
+  FakeServer cut_off;
+  FakeServer healthy;
+  FakeFailure hang;
+  hang.hangs = true;
+  cut_off.Fail("Scan", hang, kAlways);
+  healthy.Put("k", "v");
+  ClientOptions options = Options({cut_off.address(), healthy.address()}, std::chrono::seconds(6));
+  options.look_up_leaders = false;
+  const absl::Status status =
+      Client(options).Scan(kv::v1::ScanRequest(), [](const kv::v1::KeyValue&) { return true; });
+  EXPECT_TRUE(status.ok()) << status;
+  EXPECT_EQ(healthy.Calls("Scan"), 1);
+}
+
 TEST(Client, BeginsWithARandomEndpointIfToldTo) {
   FakeServer first;
   FakeServer second;

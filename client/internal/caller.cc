@@ -121,7 +121,12 @@ absl::Status Caller::Call(const CallPlan& plan, const Attempt& attempt) const {
 
 void Caller::MoveOnFrom(const Channel& channel) const { shared_->endpoints.Leave(channel.get()); }
 
-size_t Caller::EndpointCount() const { return shared_->endpoints.size(); }
+size_t Caller::EndpointCount() const {
+  if (shared_->endpoints.fork_guard().Check().ok()) {
+    shared_->endpoints.AwaitNames({cancellation_, options_->ends_at});
+  }
+  return shared_->endpoints.size();
+}
 
 uint64_t Caller::CollectionId(const std::string& name) const {
   return shared_->endpoints.fork_guard().Check().ok() ? shared_->leaders.CollectionId(name) : 0;

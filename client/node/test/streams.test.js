@@ -113,10 +113,10 @@ test('more subscriptions than one connection takes leave room for other calls', 
 });
 
 test('an upload reads a bounded amount ahead, and is aborted with its signal', async (t) => {
-  let [pulled, aborts, released] = [0, 0, false];
+  let [pulled, pieces, aborts, released] = [0, 0, 0, false];
   const client = await connect(t, {
     'object/BeginUpload': beginUpload,
-    'object/PutPiece': hang,
+    'object/PutPiece': () => pieces++,
     'object/AbortUpload': answer(() => ({ aborts: aborts++ })),
   });
   function* endless() {
@@ -128,6 +128,7 @@ test('an upload reads a bounded amount ahead, and is aborted with its signal', a
   }
   const controller = new AbortController();
   const put = client.objects('o').put('n', endless(), { signal: controller.signal });
+  await until(() => pieces > 0);
   assert.ok((await plateau(() => pulled)) <= 10);
   controller.abort();
   await assert.rejects(put, { name: 'AbortError' });

@@ -14,8 +14,8 @@ module Rasputin
       Thread.new { everywhere { @client.set("k", "v") } }.join
       assert_equal 0, count("unacknowledged")
       assert_empty peek(peek(@client, :transport, :state).scope, :members)
-      connections = peek(peek(@client, :transport, :state).connections, :by_address)
-      assert_equal [0], connections.values.map(&:users)
+      connections = peek(peek(@client, :transport, :state).connections, :open)
+      assert_equal [0], connections.map(&:users)
     end
 
     def test_the_block_of_a_lease_leaves_no_renewals

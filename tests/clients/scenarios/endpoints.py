@@ -89,6 +89,13 @@ def leaves_a_node_that_hangs(s):
 
 
 @scenario
+def a_call_on_collections_leaves_a_node_that_hangs(s):
+    s.connect(timeout_ms=8000, attempt_timeout_ms=1500)
+    s.on("Collection/CreateCollection", hang)
+    s.call("create_collection", collection=s.prefix[:-1].decode(), type="kv")
+
+
+@scenario
 def leaves_a_connection_that_loses_all_bytes(s):
     s.connect(attempt_timeout_ms=700)
     s.node_in_use().relay.stalled = True
