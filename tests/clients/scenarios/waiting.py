@@ -68,7 +68,8 @@ def waiting_calls_work_at_a_distance(s):
     # A deletion by another scenario in the same range could end a wait [T-23].
     own = dict(collection=s.prefix[:-1].decode())
     s.call("create_collection", type="kv", **own)
-    version = s.call("set", key=s.key, value=b"a", **own).version
+    s.call("set", key=s.key, value=b"a", **own)
+    version = s.call("snapshot", prefix=s.prefix, **own).version
     stream = dict(collection="log", stream=s.prefix, partition=0)
     s.connect(endpoints=[s.add_relay(s.servers.plain, round_trip=0.4).address])
     # The wait of the C++ client never outlasts its time, even for a first answer.
