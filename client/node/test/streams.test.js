@@ -9,7 +9,7 @@ const { setTimeout: sleep } = require('node:timers/promises');
 const { InvalidArgumentError, PermissionDeniedError } = require('..');
 const { crc32c } = require('../src/checksums');
 const { toNumber } = require('../src/wire');
-const { answer, connect, hang, plateau, refuse, until } = require('./fake-node');
+const { answer, connect, plateau, refuse, until } = require('./fake-node');
 
 const MIB = Buffer.alloc(1 << 20);
 const nextRow = answer(({ start }) => ({ rows: [{ key: Buffer.from(`${start}k`) }] }));
