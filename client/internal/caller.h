@@ -66,7 +66,7 @@ class Caller {
   absl::Status Call(const CallPlan& plan, const Attempt& attempt) const;
   // Makes the calls for any node prefer another one than this, on which a call has failed.
   void MoveOnFrom(const Channel& channel) const;
-  // Returns the number of endpoints. After the first call, each address of a name counts.
+  // Returns the number of endpoints, with each address of a name. It may wait for the lookups.
   size_t EndpointCount() const;
   // Returns the id of a collection, or 0 if it is not known yet.
   uint64_t CollectionId(const std::string& name) const;
