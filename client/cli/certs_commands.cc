@@ -69,6 +69,7 @@ int WriteReports(const Context& context, const std::vector<CertificateReport>& r
                     {"key_id", report.key_id},
                     {"expires_at_seconds", report.expires_at_seconds}});
     if (!report.problem.empty()) list.back()["problem"] = report.problem;
+    if (!report.warning.empty()) list.back()["warning"] = report.warning;
     if (report.key_id.empty()) continue;
     const std::string date = DateText(report.expires_at_seconds);
     rows.push_back({Show(report.path, /*hex=*/false), report.holder, date.substr(0, date.find(' ')),
@@ -79,6 +80,7 @@ int WriteReports(const Context& context, const std::vector<CertificateReport>& r
                                                        advice.empty() ? "" : "\n", advice));
   int code = kDone;
   for (const CertificateReport& report : reports) {
+    if (!report.warning.empty()) context.Note(report.warning);
     if (!report.problem.empty()) {
       context.Note(report.problem);
       code = kNo;

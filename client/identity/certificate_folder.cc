@@ -52,21 +52,30 @@ absl::Status CheckAuthorityDates(const X509* authority, int64_t now_seconds,
                     "change to a new one, for example with `rasputin certs rotate`");
 }
 
-// Returns the authorities of a file, and lowers `expires_at_seconds` to the end of its last root.
-// Expired ones may stay in the file as long as one root is valid.
+bool IsRoot(X509* authority) { return X509_self_signed(authority, /*verify_signature=*/0) == 1; }
+
+// Such an intermediate authority is trusted as a root is. cert-manager may write nothing else.
+bool LacksItsIssuer(X509* authority, const Certificates& file) {
+  return !IsRoot(authority) && std::none_of(file.begin(), file.end(), [&](const auto& other) {
+    return other.get() != authority && X509_check_issued(other.get(), authority) == X509_V_OK;
+  });
+}
+
+// Returns the authorities of a file, and lowers `expires_at_seconds` to the end of the last one
+// that no other in the file has signed. Expired ones may stay as long as one of those is valid.
 absl::StatusOr<Certificates> ReadAuthorities(const std::string& file, int64_t now_seconds,
                                              int64_t* expires_at_seconds) {
   absl::StatusOr<Certificates> authorities = ReadCertificates(file);
   if (!authorities.ok()) return authorities;
   absl::Status fault =
-      Unusable(file, " holds only intermediate authorities; add the root that signed them");
+      Unusable(file, " holds only authorities that sign each other; add the root that signed them");
   std::optional<int64_t> last_seconds;
   for (const CertificatePtr& authority : *authorities) {
     if (!IsAuthority(authority.get())) {
       return Unusable(file, " holds the certificate '", SubjectOf(authority.get()),
                       "', which is no authority's; put that of its issuer there instead");
     }
-    if (X509_self_signed(authority.get(), /*verify_signature=*/0) != 1) continue;
+    if (!IsRoot(authority.get()) && !LacksItsIssuer(authority.get(), *authorities)) continue;
     fault = CheckAuthorityDates(authority.get(), now_seconds, file);
     if (fault.ok())
       last_seconds = std::max(last_seconds.value_or(0), ExpiresAtSeconds(authority.get()));
@@ -201,6 +210,12 @@ class FolderReader {
         X509_STORE_CTX_init(context.get(), store.get(), chain[0].get(), offered.get()) != 1 ||
         X509_STORE_CTX_set_purpose(context.get(), purpose) != 1) {
       return absl::ResourceExhaustedError("OpenSSL lacks the memory to verify a certificate");
+    }
+    // With this flag the chain ends at the first authority of the file, and a root's dates are
+    // lost.
+    if (std::any_of(authorities.begin(), authorities.end(),
+                    [&](const auto& one) { return LacksItsIssuer(one.get(), authorities); })) {
+      X509_STORE_CTX_set_flags(context.get(), X509_V_FLAG_PARTIAL_CHAIN);
     }
     X509_STORE_CTX_set_time(context.get(), 0, now_seconds_);
     X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(context.get()), kSecurityLevel);

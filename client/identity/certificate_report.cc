@@ -10,6 +10,7 @@
 #include "client/identity/certificate.h"
 #include "client/identity/certificate_folder.h"
 #include "client/identity/certificate_tree.h"
+#include "client/identity/key_advice.h"
 #include "client/identity/names.h"
 
 namespace rasputin::client {
@@ -69,7 +70,9 @@ CertificateReport ReportFolder(const std::string& folder, int64_t now_seconds) {
   const absl::StatusOr<CertificateFolder> checked = ReadCertificateFolder(folder, use, now_seconds);
   report.path = folder;
   report.problem = std::string(checked.status().message());
-  if (checked.ok()) report.expires_at_seconds = checked->expires_at_seconds;
+  if (!checked.ok()) return report;
+  report.expires_at_seconds = checked->expires_at_seconds;
+  report.warning = KeyAdvice(*checked, folder);
   return report;
 }
 

@@ -20,6 +20,7 @@ struct CertificateReport {
   // first.
   int64_t expires_at_seconds = 0;
   std::string problem;  // It is empty if the certificate or its folder can be used.
+  std::string warning;  // It says which clients cannot work with a usable folder, or is empty.
 };
 
 // Checks a folder as its holder would, and describes his certificate. Without one, it describes the

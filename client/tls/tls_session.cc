@@ -72,6 +72,8 @@ TlsClientContext::TlsClientContext(Credentials credentials)
   CHECK(context != nullptr);
   SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
+  // ca.crt may hold an intermediate authority without its root.
+  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
   SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION);
   // The system's configuration may prefer a slow group, which nodes do not take.
   SSL_CTX_set1_groups_list(context, "X25519:P-256:P-384");

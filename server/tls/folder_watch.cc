@@ -15,6 +15,7 @@
 #include "client/identity/certificate.h"
 #include "client/identity/hosts.h"
 #include "client/identity/identity.h"
+#include "client/identity/key_advice.h"
 #include "server/tls/credentials.h"
 
 namespace rasputin::server {
@@ -121,6 +122,8 @@ absl::StatusOr<bool> FolderWatch::Read(int64_t now_seconds) {
   if (!credentials.ok()) return credentials.status();
   trust_->Set(*std::move(credentials));
   in_use_ = *std::move(folder);
+  const std::string advice = client::KeyAdvice(in_use_, path_);
+  LOG_IF(WARNING, !advice.empty()) << "The file " << advice << ". event=certificate-key-unusual";
   return true;
 }
 

@@ -222,7 +222,24 @@ class FoldersTest(CertsCase):
         shutil.copy(CA, "certs/root")
         self.assertEqual(self.show("certs/root")["holder"], "spiffe://rasputin/user/root")
         CA.write_bytes(middle)
-        self.unusable("add the root")
+        self.assertEqual(self.show()["hosts"], ["n1"])
+        CERTIFICATE.write_bytes(leaf)
+        self.assertEqual(self.show()["hosts"], ["n1"])
+        CA.write_bytes(issue("sibling", "second", AUTHORITY, subject="/CN=sibling"))
+        self.unusable("tls.crt is not signed by an authority in ca.crt")
+
+    def test_a_key_that_boringssl_does_not_take_gets_a_warning(self):
+        for key, kind, as_authority in (
+                (P256, None, False), ("rsa:2048", None, False), (P256[:-3] + "384", None, False),
+                (P256[:-3] + "521", "P-521", False), ("ed25519", "ED25519", False),
+                ("ed448", "ED448", True), ("rsa-pss", "RSA-PSS", True)):
+            CA.write_bytes(issue("usual", None, AUTHORITY))
+            issue("certs/n1/tls", "usual", NODE, key=key, subject="/CN=n1")
+            self.assertEqual("warning" in self.show(), kind is not None, key)
+            self.certs("show certs/n1", says=f"tls.crt has a key of {kind}, " if kind else "")
+            CA.write_bytes(issue("tried", None, AUTHORITY, key=key))
+            issue("certs/n1/tls", "tried", NODE, subject="/CN=n1")
+            self.assertEqual("Python's grpcio" in self.show().get("warning", ""), as_authority, key)
 
     def test_an_authority_that_is_only_for_servers_is_noticed(self):
         middle = issue("middle", "certs/authority/ca", AUTHORITY, "extendedKeyUsage=serverAuth")

@@ -77,6 +77,15 @@ function areEqual(one, other) {
 }
 
 /**
+ * Since Node 20.18, `ca.crt` may hold an intermediate authority without its root.
+ * @param {TlsFiles} files
+ */
+function secureContextOf(files) {
+  const options = { ...files, allowPartialTrustChain: true };
+  return createSecureContext(options);
+}
+
+/**
  * Node escapes any comma within a name, so a name cannot pass for two.
  * @param {X509Certificate} certificate
  */
@@ -153,4 +162,4 @@ class CredentialFiles {
   }
 }
 
-module.exports = { CredentialFiles, checkNode };
+module.exports = { CredentialFiles, checkNode, secureContextOf };

@@ -5,7 +5,7 @@
 const { isIP } = require('node:net');
 const grpc = require('@grpc/grpc-js');
 const { joinAddress } = require('./address');
-const { checkNode } = require('./credentials');
+const { checkNode, secureContextOf } = require('./credentials');
 const { ignore } = require('./errors');
 const { Failure } = require('./failure');
 
@@ -66,7 +66,7 @@ class Link {
     if (files) {
       // gRPC always sends a server name, which TLS forbids to be an IP address.
       options['grpc.ssl_target_name_override'] = isIP(host) ? 'rasputin.invalid' : host;
-      security = grpc.credentials.createSsl(files.ca, files.key, files.cert, {
+      security = grpc.credentials.createFromSecureContext(secureContextOf(files), {
         checkServerIdentity: (_name, peer) => checkNode(host, peer),
         rejectUnauthorized: true,
       });

@@ -9,7 +9,7 @@ const { lookup } = require('node:dns/promises');
 const http2 = require('node:http2');
 const net = require('node:net');
 const tls = require('node:tls');
-const { checkNode } = require('./credentials');
+const { checkNode, secureContextOf } = require('./credentials');
 const { ignore } = require('./errors');
 
 /** @import { Address } from './address' */
@@ -35,7 +35,7 @@ class HandshakeError extends Error {
 function openSocket(ip, { host, port }, files) {
   if (files === undefined) return net.connect(port, ip);
   return tls.connect({
-    ...files,
+    secureContext: secureContextOf(files),
     host: ip,
     port,
     servername: net.isIP(host) ? undefined : host,
