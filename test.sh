@@ -55,6 +55,7 @@ third_party/install.sh "${groups[@]}" || fail_early "the packages could not be i
 # Without one of these, the test that needs it fails by itself and says so; the others still run.
 buf="$(third_party/buf.sh)" || buf=""
 axe="$(third_party/axe.sh)" || axe=""
+h2spec="$(third_party/h2spec.sh)" || h2spec=""
 kubernetes_types="$(third_party/kubernetes_types.sh)" || kubernetes_types=""
 stub_tools="$(tests/stubs/fetch.sh)" || stub_tools=""
 
@@ -71,6 +72,7 @@ run() {  # NAME BAZEL_ARGUMENT...
   local name="$1" status=0
   shift
   third_party/bazel.sh test --keep_going --test_env=RASPUTIN_BUF="$buf" \
+    --test_env=RASPUTIN_H2SPEC="$h2spec" \
     --test_env=RASPUTIN_KUBERNETES_TYPES="$kubernetes_types" \
     --test_env=RASPUTIN_STUB_TOOLS="$stub_tools" --test_env=RASPUTIN_AXE="$axe" \
     --build_event_json_file="$events/$name.json" "${options[@]}" "$@" || status=$?

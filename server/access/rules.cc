@@ -93,6 +93,7 @@ constexpr std::pair<Rpc, Rule> kRules[] = {
     {Rpc::kAuthWhoAmI, {Demand::kNothing, Effect::kNone}},
     {Rpc::kCollectionListCollections, {Demand::kNothing, Effect::kNone}},
     {Rpc::kHealthCheck, {Demand::kNothing, Effect::kNone}},
+    {Rpc::kHealthList, {Demand::kNothing, Effect::kNone}},
     {Rpc::kHealthWatch, {Demand::kNothing, Effect::kNone}},
     {Rpc::kServerReflectionInfo, {Demand::kNothing, Effect::kNone}},
     {Rpc::kServerReflectionInfoV1alpha, {Demand::kNothing, Effect::kNone}},

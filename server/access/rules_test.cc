@@ -156,6 +156,7 @@ const Fields kJudged = {
     {"RefusedCertificate", "key_id note"},
     {"ListRefusedCertificatesRequest", "after"},
     {"HealthCheckRequest", "service"},
+    {"HealthListRequest", ""},
     {"ServerReflectionRequest",
      "host file_by_filename file_containing_symbol file_containing_extension "
      "all_extension_numbers_of_type list_services"},

@@ -13,6 +13,8 @@ namespace rasputin::server {
 namespace {
 
 constexpr std::chrono::milliseconds kPollPeriod(200);
+// A refused connection is remembered for at least a second, and no look may miss that.
+constexpr std::chrono::milliseconds kIsolationPollPeriod(500);
 
 }  // namespace
 
@@ -26,8 +28,17 @@ void Readiness::WatchCatchUp(consensus::StoreId self) {
 }
 
 void Readiness::Poll() {
-  if (scheduler_->shutting_down() || arrival_->Look(Now())) return;
+  if (scheduler_->shutting_down()) return;
+  if (arrival_->Look(Now())) return PollIsolation();
   scheduler_->AddAfter(kPollPeriod, [this] { Poll(); });
+}
+
+void Readiness::PollIsolation() {
+  scheduler_->AddAfter(kIsolationPollPeriod, [this] {
+    if (scheduler_->shutting_down()) return;
+    isolation_.Look(Now());
+    PollIsolation();
+  });
 }
 
 HttpResponse Readiness::Page() const {
@@ -47,10 +58,12 @@ std::string Readiness::NoStoreText() const {
 }
 
 std::string Readiness::NotReadyText() const {
+  if (stopping_) return "the node stops; use another one";
   if (!ports_.store_is_open()) return NoStoreText();
   std::string text = ports_.retired();
   if (text.empty()) text = ports_.fault();
-  return text.empty() ? arrival_->Text() : text;
+  if (text.empty()) text = arrival_->Text();
+  return text.empty() ? isolation_.Text() : text;
 }
 
 }  // namespace rasputin::server

@@ -1,18 +1,22 @@
-// Decides whether the node is ready for clients, and says why if it is not. This is /readyz.
+// Decides whether the node is ready for clients, and says why if it is not. Both /readyz and gRPC's
+// health service report this.
 //
-// A node is ready when its store is open, is still a member, has no current fault, and has caught
-// up with the others (server/shard/arrival.h). Any thread may call the const methods at any time.
-// They never wait for the shard, which may hang.
+// A node is ready when it does not stop, and its store is open, is still a member, has no current
+// fault, has caught up with the others (server/shard/arrival.h) and is not cut off from them
+// (isolation.h). Any thread may call the const methods at any time. They never wait for the shard,
+// which may hang.
 
 #ifndef RASPUTIN_SERVER_HEALTH_READINESS_H_
 #define RASPUTIN_SERVER_HEALTH_READINESS_H_
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <string>
 
 #include "consensus/core/types.h"
 #include "server/background/scheduler.h"
+#include "server/health/isolation.h"
 #include "server/http/http_server.h"
 #include "server/shard/arrival.h"
 
@@ -29,14 +33,17 @@ class Readiness {
     Reason retired;  // The store was taken off the list of stores.
     Reason fault;    // The disk or the shard hangs, or connections are not accepted.
     Arrival::Ports arrival;
+    Isolation::Ports isolation;
   };
 
   // The scheduler must outlive this object.
   Readiness(Scheduler* scheduler, Ports ports);
 
-  // Begins to poll whether the store has caught up. Call it once, before `store_is_open` turns
-  // true, which is what makes the result visible to other threads.
+  // Begins to poll whether the store has caught up, and from then on whether it is cut off. Call it
+  // once, before `store_is_open` turns true, which makes the result visible to other threads.
   void WatchCatchUp(consensus::StoreId self);
+  // The node is never ready again. Any thread may call this.
+  void MarkStopping() { stopping_ = true; }
 
   HttpResponse Page() const;
   // Returns what the page says, or an empty string if the node is ready.
@@ -47,11 +54,14 @@ class Readiness {
 
  private:
   void Poll();
+  void PollIsolation();
   std::string NoStoreText() const;
 
   Scheduler* const scheduler_;
   const Ports ports_;
   std::unique_ptr<Arrival> arrival_;
+  Isolation isolation_{ports_.isolation};
+  std::atomic<bool> stopping_{false};
 };
 
 }  // namespace rasputin::server

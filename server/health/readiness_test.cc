@@ -7,6 +7,7 @@
 #include "consensus/core/types.h"
 #include "gtest/gtest.h"
 #include "server/background/testing/manual_scheduler.h"
+#include "server/health/isolation.h"
 #include "server/shard/arrival.h"
 
 namespace rasputin::server {
@@ -22,6 +23,7 @@ class ReadinessTest : public ::testing::Test {
     ports.retired = [this] { return retired_; };
     ports.fault = [this] { return fault_; };
     ports.arrival.view = [this] { return view_; };
+    ports.isolation.view = [] { return Isolation::View(); };
     return ports;
   }
   void OpenStore() {
@@ -60,7 +62,17 @@ TEST_F(ReadinessTest, PollsUntilTheOthersReachTheNode) {
   view_.peers[0].reaches_us = true;
   scheduler_.Advance(200);
   EXPECT_EQ(readiness_.Page().code, 200);
-  EXPECT_TRUE(scheduler_.idle());
+  view_.peers[0].reaches_us = false;
+  scheduler_.Advance(5000);
+  EXPECT_EQ(readiness_.Page().code, 200);
+}
+
+TEST_F(ReadinessTest, AStopComesBeforeAllElse) {
+  OpenStore();
+  readiness_.MarkStopping();
+  EXPECT_EQ(readiness_.Page().code, 503);
+  fault_ = "the disk hangs";
+  EXPECT_EQ(readiness_.Page().body, "the node stops; use another one\n");
 }
 
 TEST_F(ReadinessTest, AFaultEndsReadinessButOnlyRetirementEndsService) {

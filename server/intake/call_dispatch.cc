@@ -12,7 +12,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "google/rpc/status.pb.h"
-#include "grpc/health/v1/health.pb.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/auth/v1/auth.pb.h"
 #include "rasputin/v1/error.pb.h"
@@ -27,9 +26,6 @@
 
 namespace rasputin::server {
 namespace {
-
-using grpc::health::v1::HealthCheckRequest;
-using grpc::health::v1::HealthCheckResponse;
 
 // An overloaded node advises clients to wait this long. It must be less than a second.
 constexpr std::chrono::milliseconds kRetryAfter(100);
@@ -174,12 +170,6 @@ CallResult TooBusy() {
                 "too much slow work waits at this node; nothing was begun, try again");
 }
 
-HealthCheckResponse HealthOf(bool serving) {
-  HealthCheckResponse response;
-  response.set_status(serving ? HealthCheckResponse::SERVING : HealthCheckResponse::NOT_SERVING);
-  return response;
-}
-
 // Returns as how many calls a dispatched call counts. Of a pipeline only stand-ins are dispatched.
 uint64_t WeightOf(const ServerCall* call) {
   if (call->shape() != CallShape::kPipeline) return 1;
@@ -220,8 +210,7 @@ CallDispatch::CallDispatch(const Catalog* catalog, MetricsRegistry* registry, Sh
     add(absl::StrCat("/rasputin.admin.v1.ClusterService/", method), Target::kSlow, Method::kGet);
   }
   add("/rasputin.auth.v1.AuthService/WhoAmI", Target::kWhoAmI, Method::kGet);
-  add("/grpc.health.v1.Health/Check", Target::kHealthCheck, Method::kGet);
-  add("/grpc.health.v1.Health/Watch", Target::kHealthWatch, Method::kGet);
+  for (const char* path : HealthService::kPaths) add(path, Target::kHealth, Method::kGet);
   for (const char* version : {"v1", "v1alpha"}) {
     add(absl::StrCat("/grpc.reflection.", version, ".ServerReflection/ServerReflectionInfo"),
         Target::kReflection, Method::kGet);
@@ -313,11 +302,8 @@ void CallDispatch::Dispatch(ServerCall* call) {
     case Target::kWhoAmI:
       call->Done(WhoAmI(call->TakeRequest(), call->principal ? *call->principal : anonymous_));
       break;
-    case Target::kHealthCheck:
-      CheckHealth(call);
-      break;
-    case Target::kHealthWatch:
-      WatchHealth(call);
+    case Target::kHealth:
+      health_.Serve(call);
       break;
     case Target::kReflection:
       call->Page(catalog_->Reflect(call->TakeRequest()));
@@ -496,7 +482,7 @@ void CallDispatch::OnGone(ServerCall* call) {
   for (auto it = slow_calls_.begin(); it != slow_calls_.end();) {
     it = it->second == call ? slow_calls_.erase(it) : std::next(it);
   }
-  watchers_.erase(call);
+  health_.Forget(call);
 }
 
 void CallDispatch::OnWithdrawn(ServerCall* call, const CallResult& refusal) {
@@ -534,50 +520,6 @@ void CallDispatch::FinishInit(const CallResult& result) {
   std::set<ServerCall*> calls;
   calls.swap(init_calls_);
   for (ServerCall* call : calls) call->Done(result);
-}
-
-bool CallDispatch::KnowsService(const std::string& name) const {
-  const std::vector<std::string>& services = catalog_->services();
-  return name.empty() || std::binary_search(services.begin(), services.end(), name);
-}
-
-void CallDispatch::CheckHealth(ServerCall* call) {
-  HealthCheckRequest request;
-  CallResult result;
-  if (!request.ParseFromString(std::string(call->TakeRequest()))) {
-    result.code = absl::StatusCode::kInvalidArgument;
-    result.message = "not a HealthCheckRequest";
-  } else if (!KnowsService(request.service())) {
-    result.code = absl::StatusCode::kNotFound;
-    result.message = "no such service";
-  } else {
-    result = Answer(HealthOf(serving_));
-  }
-  call->Done(std::move(result));
-}
-
-void CallDispatch::WatchHealth(ServerCall* call) {
-  HealthCheckRequest request;
-  if (!request.ParseFromString(std::string(call->TakeRequest()))) {
-    CallResult result;
-    result.code = absl::StatusCode::kInvalidArgument;
-    result.message = "not a HealthCheckRequest";
-    call->Done(std::move(result));
-    return;
-  }
-  HealthCheckResponse response = HealthOf(serving_);
-  const bool known = KnowsService(request.service());
-  if (!known) response.set_status(HealthCheckResponse::SERVICE_UNKNOWN);
-  if (known) watchers_.insert(call);
-  call->Page(absl::Cord(response.SerializeAsString()));
-}
-
-void CallDispatch::SetServing(bool serving) {
-  if (serving_ == serving) return;
-  serving_ = serving;
-  for (ServerCall* call : watchers_) {
-    call->Page(absl::Cord(HealthOf(serving_).SerializeAsString()));
-  }
 }
 
 }  // namespace rasputin::server

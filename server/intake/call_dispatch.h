@@ -24,6 +24,7 @@
 #include "server/access/rights_holder.h"
 #include "server/access/rules.h"
 #include "server/intake/call_bounds.h"
+#include "server/intake/health_service.h"
 #include "server/intake/held_calls.h"
 #include "server/intake/pipeline_call.h"
 #include "server/metrics/metrics.h"
@@ -81,8 +82,7 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   void FinishSlow(uint64_t number, const CallResult& result);
   // Answers everybody who waits for an initialisation.
   void FinishInit(const CallResult& result);
-  // Sets the result of health checks and notifies the clients that watch it.
-  void SetServing(bool serving);
+  HealthService* health() { return &health_; }
 
   void OnCall(ServerCall* call) override;
   void OnPageWritten(ServerCall* call) override;
@@ -92,7 +92,7 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
 
  private:
   static constexpr int kCodes = 17;  // gRPC has the status codes 0 to 16.
-  enum class Target { kFront, kInit, kSlow, kWhoAmI, kHealthCheck, kHealthWatch, kReflection };
+  enum class Target { kFront, kInit, kSlow, kWhoAmI, kHealth, kReflection };
   struct Route {
     std::string label;  // An example is "KvService/Get".
     Target target = Target::kFront;
@@ -131,9 +131,6 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   // Returns whether the call is a stream that follows the range directory.
   bool Follows(const ServerCall* call) const;
   void ToSlow(ServerCall* call);
-  void CheckHealth(ServerCall* call);
-  void WatchHealth(ServerCall* call);
-  bool KnowsService(const std::string& name) const;
 
   const Catalog* const catalog_;
   MetricsRegistry* const registry_;
@@ -145,7 +142,7 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   Counter* const refused_calls_;
   Counter* const refused_followers_;
   Counter* const refused_bytes_;
-  bool serving_ = false;
+  HealthService health_{catalog_->services()};
   bool store_expected_ = false;
   bool alone_ = false;
   std::string awaited_ = "this node does not belong to a cluster yet";
@@ -163,7 +160,6 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   StartSlow start_slow_;
   uint64_t last_slow_ = 0;
   std::map<uint64_t, ServerCall*> slow_calls_;
-  std::set<ServerCall*> watchers_;
   // The key is the message. This map is never iterated.
   absl::flat_hash_map<ServerCall*, std::unique_ptr<PipelineCall>> stand_ins_;
 };

@@ -19,6 +19,7 @@
 #include "kv/engine/bulk_values.h"
 #include "kv/engine/rocks_engine.h"
 #include "range/store.h"
+#include "range/types/descriptor.h"
 #include "range/types/formats.h"
 #include "server/bootstrap/random_id.h"
 #include "server/clock/clock.h"
@@ -38,6 +39,8 @@ namespace rasputin::server {
 namespace {
 
 using storage::v1::StoreManifest;
+
+constexpr std::chrono::milliseconds kHealthPollPeriod(250);
 
 // Tells the operator of a node without a store what its seed list implies.
 void LogSeedAdvice(const NodeInfo& node, bool single_node) {
@@ -99,6 +102,7 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
   AddProcessMetrics(api::Version(), api::Commit(), &registry_);
   dispatch_.SetLimits(flags.calls_max, flags.call_bytes_max);
   dispatch_.SetRights(&rights_);
+  dispatch_.health()->SetSource([this] { return readiness_.NotReadyText().empty(); });
   dispatch_.SetStartSlow([this](uint64_t number, const auto& path, const auto& request) {
     return StartSlowCall(number, path, request);
   });
@@ -138,6 +142,7 @@ absl::Status Node::Start() {
   if (!status.ok()) return status;
   if (store_.is_open()) identity_check_.WatchLateSeeds(*store_.manifest());
   tls_.Start();
+  PollHealth();
   LOG(INFO) << "Node " << info_.peer_address << " serves clients at " << info_.client_address
             << (store_.is_open() ? "" : "; it waits to be initialised or to join")
             << ". event=node-started";
@@ -208,10 +213,8 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   hooks.greeted = [this](StoreId id, const auto& address) { store_list_.OnAnnounced(id, address); };
   rights_keeper_.Load(manifest);
   hooks.rights = &rights_keeper_;
-  runtime_.Attach(*std::move(opened), front, std::move(peers), std::move(hooks), [this] {
-    dispatch_.SetServing(true);
-    dispatch_.ReconsiderHeld();
-  });
+  runtime_.Attach(*std::move(opened), front, std::move(peers), std::move(hooks),
+                  [this] { dispatch_.ReconsiderHeld(); });
   metrics_page_.AddStoreMetrics();
   readiness_.WatchCatchUp(StoreId(manifest.store_id()));
   return absl::OkStatus();
@@ -232,7 +235,7 @@ void Node::Stop() {
   VLOG(1) << "The node hands its leaderships over. event=node-stopping";
   slow_work_.BeginShutdown();
   runtime_.HandOverLeaderships(std::chrono::milliseconds(flags_.shutdown_timeout_ms),
-                               [this] { dispatch_.SetServing(false); });
+                               [this] { MarkStopping(); });
   // The ports close first, because closing needs the threads and /metrics reads the store.
   listeners_.Stop();
   runtime_.Stop();
@@ -292,10 +295,7 @@ MembershipWatch::Ports Node::MembershipPorts() {
   ports.now = Now;
   ports.run_in_shard = [this](const std::function<void()>& work) { runtime_.access()->Run(work); };
   ports.found = [this](StoreId id, const auto& address) { store_list_.OnAnnounced(id, address); };
-  ports.retired_changed = [this](const std::string& text) {
-    dispatch_.SetRetired(text);
-    dispatch_.SetServing(text.empty() && !slow_work_.shutting_down());
-  };
+  ports.retired_changed = [this](const std::string& text) { dispatch_.SetRetired(text); };
   return ports;
 }
 
@@ -346,7 +346,38 @@ Readiness::Ports Node::ReadinessPorts() {
     return trouble.empty() ? rights_keeper_.Trouble() : trouble;
   };
   ports.arrival = runtime_.access()->ArrivalPorts();
+  ports.isolation = IsolationPorts();
   return ports;
+}
+
+Isolation::Ports Node::IsolationPorts() {
+  Isolation::Ports ports;
+  ports.view = [this, shard = runtime_.shard()] {
+    std::optional<Isolation::View> view;
+    runtime_.access()->RunWithin(ShardAccess::kPageWaitMax, [&] {
+      if (!shard->attached()) return;
+      view = Isolation::View{shard->Contacts(), shard->store()->ListSupporting(ReadClocks())};
+    });
+    return view;
+  };
+  ports.reaches_meta_range = [describe = runtime_.access()->ArrivalPorts().describe] {
+    const auto report = describe(range::kMetaRangeId);
+    return report.has_value() && report->serving();
+  };
+  return ports;
+}
+
+void Node::MarkStopping() {
+  readiness_.MarkStopping();
+  dispatch_.health()->Review();
+}
+
+void Node::PollHealth() {
+  if (slow_work_.shutting_down()) return;
+  if (dispatch_.health()->NeedsReview()) {
+    runtime_.access()->RunWithin(kHealthPollPeriod, [this] { dispatch_.health()->Review(); });
+  }
+  slow_work_.AddAfter(kHealthPollPeriod, [this] { PollHealth(); });
 }
 
 NodeReporter::Ports Node::ReporterPorts() {

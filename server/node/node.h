@@ -25,6 +25,7 @@
 #include "server/bootstrap/node_info.h"
 #include "server/console/console.h"
 #include "server/flags/flags.h"
+#include "server/health/isolation.h"
 #include "server/health/metrics_page.h"
 #include "server/health/readiness.h"
 #include "server/inspection/inspector.h"
@@ -85,10 +86,15 @@ class Node {
   Rejoiner::Ports RejoinPorts();
   OperatorService::Ports OperatorPorts();
   Readiness::Ports ReadinessPorts();
+  Isolation::Ports IsolationPorts();
   NodeReporter::Ports ReporterPorts();
   Listeners::Handlers PortHandlers();
   // See CallDispatch::SetStartSlow.
   bool StartSlowCall(uint64_t number, const std::string& path, const absl::Cord& request);
+  // Tells probes at once that the node stops. It is called inside the shard.
+  void MarkStopping();
+  // Keeps those who watch gRPC's health up to date, until the node stops.
+  void PollHealth();
   // Returns why the store that this node once had is gone, or an empty string.
   std::string LostText();
 

@@ -22,6 +22,17 @@
 namespace rasputin::server {
 namespace {
 
+// A request for health holds at most the name of a service.
+constexpr size_t kProbeBytesMax = 1 << 10;
+
+// Balancers and orchestrators ask for health without credentials, and learn no more than /readyz
+// tells anybody. Credentials that a call does show must be valid.
+bool IsProbe(const ServerStream& stream, Rpc rpc) {
+  return (rpc == Rpc::kHealthCheck || rpc == Rpc::kHealthList || rpc == Rpc::kHealthWatch) &&
+         stream.remote().encrypted && !stream.remote().identity.has_value() &&
+         !stream.headers().authorization.has_value();
+}
+
 absl::Status NodeStops() {
   return absl::UnavailableError("the node stops; open the stream again at another node");
 }
@@ -252,7 +263,7 @@ class ClientStreamHandler final : public CallHandler {
   static constexpr size_t kFeedMessagesMax = 256;
 
   void TakeRequest() {
-    std::optional<absl::Cord> request = stream_->TakeOnlyRequest();
+    std::optional<absl::Cord> request = stream_->TakeFirstRequest();
     if (stream_->finished()) NewCall()->ReportRefusal(stream_->status().code());
     if (!request.has_value()) return;
     if (!Allows(&*request)) return Refuse();
@@ -398,7 +409,12 @@ std::unique_ptr<StreamHandler> MakeCallHandler(ServerStream* stream, const Metho
   } else {
     handler = std::make_unique<ManyRequestsHandler>(stream, method, calls, direct);
   }
-  if (guard != nullptr && !handler->Admit(guard)) return nullptr;
+  if (guard == nullptr) return handler;
+  if (IsProbe(*stream, *method.rpc)) {
+    stream->MarkAsProbe(kProbeBytesMax);
+  } else if (!handler->Admit(guard)) {
+    return nullptr;
+  }
   return handler;
 }
 

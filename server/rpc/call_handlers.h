@@ -39,7 +39,7 @@ struct MethodTraits {
 };
 
 // `method` must outlive the handler. `direct` and `guard` may be null. If the guard does not know
-// the caller, this finishes the stream and returns null.
+// the caller, this finishes the stream and returns null. Only health needs no credentials.
 std::unique_ptr<StreamHandler> MakeCallHandler(ServerStream* stream, const MethodTraits& method,
                                                OpenCalls* calls, DirectServer* direct,
                                                ExecutorGuard* guard);

@@ -349,11 +349,11 @@ TEST_F(ClientPortTest, MessagesNameTheirStreamAndStayWithTheSinkWhenItIsCancelle
 TEST_F(ClientPortTest, AnAnsweredStreamIsResetOnlyIfTheClientLeavesItOpenForLong) {
   RawClient client(port());
   const auto began = std::chrono::steady_clock::now();
-  const uint32_t ends_late = client.Open("/get");
-  const uint32_t stays_open = client.Open("/get");
+  const uint32_t ends_late = client.Open("/none");
+  const uint32_t stays_open = client.Open("/none");
   for (const uint32_t id : {ends_late, stays_open}) {
     client.Data(id, RawClient::Message("abc"));
-    EXPECT_EQ(client.AwaitStatus(id), "0");
+    EXPECT_EQ(client.AwaitStatus(id), "12");
   }
   client.Data(ends_late, "", /*end=*/true);
   Sync(&client);
@@ -383,6 +383,17 @@ TEST_F(ClientPortTest, LongAndShortAnswersTakeTurnsOnACongestedConnection) {
     }
     EXPECT_EQ(client.streams[large].messages.size(), 1u) << path;
   }
+}
+
+TEST_F(ClientPortTest, ARequestThatWaitsForItsEndGetsTheWindowForIt) {
+  RawClient client(port());
+  const uint32_t id = client.Open("/get");
+  const std::string message = RawClient::Message(std::string(2 * kMebibyte - 5, 'x'));
+  client.Data(id, message);
+  EXPECT_TRUE(client.ReadUntil([&] { return client.streams[id].granted_bytes == message.size(); }));
+  EXPECT_TRUE(client.streams[id].headers.empty());
+  client.Data(id, "", /*end=*/true);
+  EXPECT_EQ(client.AwaitStatus(id), "0");
 }
 
 TEST_F(ClientPortTest, ARequestThatIsNotGrpcGetsAnHttpError) {

@@ -36,10 +36,10 @@ constexpr Duration kRapidResetTime = std::chrono::milliseconds(10);
 constexpr Duration kSecond = std::chrono::seconds(1);
 constexpr Duration kTimePerWastedCall = kSecond / Conduct::kWastedCallsPerSecond;
 
-// Clients behind balancers ping every 5 to 30 s, with calls or without. A ping that was delayed on
-// its way makes the next one early, and only an answer resets the count. So a client that pings as
-// it should is never ended, and one that floods is after a hundred.
-constexpr Duration kPingIntervalMin = std::chrono::seconds(1);
+// Clients behind balancers ping every 1 to 30 s, with calls or without. Only the average counts,
+// because a ping that was delayed on its way makes the next one early. So a client that pings as it
+// should is never ended, and one that floods is after a hundred.
+constexpr Duration kTimePerPing = std::chrono::milliseconds(100);
 constexpr int kEarlyPingsMax = 100;
 
 }  // namespace
@@ -112,14 +112,23 @@ void Conduct::Waste(Instant now) {
   if (wasted_.Add(now, kWastedCallsPerSecond)) wasteful_until_ = now + kSecond;
 }
 
-void Conduct::OnAdmitted(size_t metadata_bytes) {
-  if (std::exchange(stranger_, false)) credit_ = std::max(credit_, kBaseCredit);
-  Earn(kCreditPerCall + metadata_bytes / kBytesPerCredit);
+// The headers of a call have served it, so they get back what they have cost.
+void Conduct::EarnForCall(size_t block_bytes) {
+  Earn(kCreditPerCall + block_bytes / kBytesPerCredit);
 }
 
+void Conduct::OnAdmitted(size_t block_bytes) {
+  if (std::exchange(stranger_, false)) credit_ = std::max(credit_, kBaseCredit);
+  // This call has come in one piece with a stranger's last refusal, and must not end with it.
+  if (breach_ == ConnectionLimit::kRefusedCalls) breach_.reset();
+  EarnForCall(block_bytes);
+}
+
+void Conduct::OnProbe(size_t block_bytes) { EarnForCall(block_bytes); }
+
 // Refusals never end an admitted connection, since a proxy sends the calls of many users over one.
-void Conduct::OnRefused(Instant now) {
-  Earn(kCreditPerCall);
+void Conduct::OnRefused(size_t block_bytes, Instant now) {
+  EarnForCall(block_bytes);
   if (!stranger_) return Waste(now);
   if (++stranger_refusals_ >= kStrangerRefusalsMax) Breach(ConnectionLimit::kRefusedCalls);
 }
@@ -136,15 +145,15 @@ void Conduct::OnAbandoned(Instant began, Instant now) {
 }
 
 void Conduct::OnPing(Instant now) {
-  if (now < next_ping_at_ && ++early_pings_ > kEarlyPingsMax) Breach(ConnectionLimit::kPings);
-  next_ping_at_ = now + kPingIntervalMin;
+  pings_paid_at_ = std::max(pings_paid_at_, now);
+  if (pings_paid_at_ - now > kEarlyPingsMax * kTimePerPing) Breach(ConnectionLimit::kPings);
+  pings_paid_at_ += kTimePerPing;
 }
 
 void Conduct::OnSent(size_t bytes) {
   Earn(kCreditPerSentFrame + bytes / kBytesPerCredit);
   // Clients measure the bandwidth with a ping whenever they get data.
-  early_pings_ = 0;
-  next_ping_at_ = Instant::min();
+  pings_paid_at_ = Instant();
 }
 
 void Conduct::OnHeaderBytes(size_t bytes) {

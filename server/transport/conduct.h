@@ -37,9 +37,11 @@ class Conduct {
   // credit, and offers the rest again. After 0, breach() is set.
   size_t Screen(absl::string_view bytes, consensus::Instant now);
 
-  // `metadata_bytes` is the size of the call's headers.
-  void OnAdmitted(size_t metadata_bytes);
-  void OnRefused(consensus::Instant now);
+  // Each call has one of these three fates. `block_bytes` is the size of its encoded headers.
+  void OnAdmitted(size_t block_bytes);
+  void OnRefused(size_t block_bytes, consensus::Instant now);
+  // The call is served although nobody knows its caller, so a stranger stays one.
+  void OnProbe(size_t block_bytes);
   void OnAnswered();
   // A call has ended without an answer, by whichever side's reset or by its deadline.
   void OnAbandoned(consensus::Instant began, consensus::Instant now);
@@ -70,6 +72,7 @@ class Conduct {
   // Pays for the frame in `header_`. Otherwise it changes nothing, and returns the obstacle.
   std::optional<ConnectionLimit> BeginFrame();
   void Earn(size_t credit);
+  void EarnForCall(size_t block_bytes);
   void Waste(consensus::Instant now);
   void Breach(ConnectionLimit limit) { breach_ = breach_.value_or(limit); }
 
@@ -88,8 +91,7 @@ class Conduct {
   Excess wasted_;
   Excess resets_;
   consensus::Instant wasteful_until_ = consensus::Instant::min();
-  int early_pings_ = 0;
-  consensus::Instant next_ping_at_ = consensus::Instant::min();
+  consensus::Instant pings_paid_at_{};  // Each ping moves this on, from the present or later.
 };
 
 }  // namespace rasputin::server

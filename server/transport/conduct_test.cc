@@ -67,6 +67,33 @@ TEST(Conduct, TimeAndAnswersPayForTheFramesOfAnOrdinaryClient) {
             5000);
 }
 
+TEST(Conduct, OnlyTheAverageRateOfPingsCounts) {
+  Client client(/*admitted=*/true);
+  for (int i = 0; i < 10000; ++i) {
+    client.conduct.OnPing(client.now += microseconds(i % 2 == 0 ? 2'000'000 : 20'000));
+  }
+  EXPECT_FALSE(client.conduct.breach().has_value());
+  for (int i = 0; i < 250; ++i) client.conduct.OnPing(client.now += microseconds(50'000));
+  EXPECT_EQ(client.conduct.breach(), ConnectionLimit::kPings);
+}
+
+TEST(Conduct, ARefusedCallPaysForItsHeaders) {
+  Client proxy(/*admitted=*/true);
+  for (int i = 0; i < 300; ++i) {
+    ASSERT_TRUE(proxy.Send(Frame(NGHTTP2_HEADERS, 100'000))) << i;
+    proxy.conduct.OnRefused(100'000, proxy.now);
+  }
+}
+
+TEST(Conduct, ACallBehindAStrangersLastRefusalSavesTheConnection) {
+  Client proxy(/*admitted=*/false);
+  for (int i = 0; i < Conduct::kStrangerRefusalsMax; ++i) proxy.conduct.OnRefused(0, proxy.now);
+  proxy.conduct.OnProbe(0);
+  EXPECT_EQ(proxy.conduct.breach(), ConnectionLimit::kRefusedCalls);
+  proxy.conduct.OnAdmitted(0);
+  EXPECT_FALSE(proxy.conduct.breach().has_value());
+}
+
 TEST(Conduct, OnlyAStrangersDataIsBounded) {
   Client stranger(/*admitted=*/false);
   EXPECT_EQ(stranger.Repeat(Frame(NGHTTP2_DATA, 16 << 10)), 127);
@@ -108,10 +135,10 @@ TEST(Conduct, TimeoutsHedgedCallsAndAThousandResetsASecondAreHarmless) {
 
 TEST(Conduct, RefusalsMakeAnAdmittedConnectionYieldOnlyWhileTheyLast) {
   Client proxy(/*admitted=*/true);
-  for (int i = 0; i < 100000; ++i) proxy.conduct.OnRefused(proxy.now);
+  for (int i = 0; i < 100000; ++i) proxy.conduct.OnRefused(0, proxy.now);
   EXPECT_TRUE(proxy.conduct.IsWasteful(proxy.now));
   EXPECT_FALSE(proxy.conduct.IsWasteful(proxy.now + seconds(1)));
-  proxy.conduct.OnRefused(proxy.now += seconds(2));
+  proxy.conduct.OnRefused(0, proxy.now += seconds(2));
   EXPECT_FALSE(proxy.conduct.IsWasteful(proxy.now) || proxy.conduct.breach().has_value());
 }
 

@@ -75,6 +75,10 @@ uint8_t* Bytes(absl::string_view text) {
 struct Connection::Callbacks {
   static Connection* Self(void* user) { return static_cast<Connection*>(user); }
 
+  static bool IsTrailerOfRequest(const Connection& self, const nghttp2_frame& frame) {
+    return self.options_.is_server && frame.headers.cat != NGHTTP2_HCAT_REQUEST;
+  }
+
   static int BeginHeaders(nghttp2_session*, const nghttp2_frame* frame, void* user) {
     if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
       Self(user)->OnRequestBegins(frame->hd.stream_id);
@@ -86,10 +90,14 @@ struct Connection::Callbacks {
                          size_t name_size, const uint8_t* value, size_t value_size, uint8_t,
                          void* user) {
     Connection* self = Self(user);
-    // Trailers of a request must not change what its headers have said.
-    if (self->options_.is_server && frame->headers.cat != NGHTTP2_HCAT_REQUEST) return 0;
     StreamState* stream = self->FindStream(frame->hd.stream_id);
-    if (stream != nullptr) self->OnHeader(stream, View(name, name_size), View(value, value_size));
+    if (stream == nullptr) return 0;
+    // Trailers of a request must not change what its headers have said.
+    if (!IsTrailerOfRequest(*self, *frame)) {
+      self->OnHeader(stream, View(name, name_size), View(value, value_size));
+    } else if (name_size > 0 && name[0] == ':') {
+      stream->bad_trailers = true;
+    }
     return 0;
   }
 
@@ -99,7 +107,9 @@ struct Connection::Callbacks {
     nghttp2_session_consume_connection(session, size);
     self->ReassureSender();
     StreamState* stream = self->FindStream(id);
-    if (stream == nullptr || stream->refused) return 0;
+    if (stream == nullptr) return 0;
+    stream->data_bytes += size;
+    if (stream->refused) return 0;
     stream->reader.Append(View(bytes, size), &ThreadBlock());
     stream->withheld_bytes += size;
     self->Recount(stream);
@@ -114,7 +124,12 @@ struct Connection::Callbacks {
     if (frame->hd.type != NGHTTP2_HEADERS && !EndsStream(*frame)) {
       self->OnFrame(*frame);
     } else if (StreamState* stream = self->FindStream(frame->hd.stream_id)) {
-      if (EndsStream(*frame)) stream->reader.End();
+      stream->input_ended = EndsStream(*frame);
+      if (stream->input_ended) stream->reader.End();
+      if (frame->hd.type == NGHTTP2_HEADERS) {
+        stream->block_bytes = frame->hd.length;  // nghttp2 has added the continuations.
+        stream->bad_trailers |= IsTrailerOfRequest(*self, *frame) && !stream->input_ended;
+      }
       self->OnInput(stream);
     }
     return 0;
@@ -199,7 +214,7 @@ struct Connection::Callbacks {
     CHECK_EQ(nghttp2_option_new(&option), 0);
     nghttp2_option_set_no_auto_window_update(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);
-    // gRPC clients send authorities and metadata that the rules of HTTP would refuse.
+    // grpc_headers.h applies the rules of HTTP instead, as far as gRPC clients keep them.
     nghttp2_option_set_no_http_messaging(option, 1);
     // By default a connection ends after 1,000 resets, which one stall causes in a busy client.
     // conduct.h has our own rule.
@@ -295,7 +310,12 @@ void Connection::Recount(StreamState* stream) {
 }
 
 void Connection::ReopenWindow(StreamState* stream) {
-  if (stream->withheld_bytes < kReopenedBytesMin || stream->reader.HasMessage()) return;
+  if (stream->withheld_bytes >= kReopenedBytesMin && !stream->reader.HasMessage()) {
+    GrantWindow(stream);
+  }
+}
+
+void Connection::GrantWindow(StreamState* stream) {
   nghttp2_session_consume_stream(session_, stream->id, std::exchange(stream->withheld_bytes, 0));
 }
 
@@ -366,12 +386,12 @@ void Connection::Read() {
   if (readable_ || hung_up_) Schedule();
 }
 
-bool Connection::Parse(absl::string_view bytes) {
+bool Connection::Parse(absl::Span<char> bytes) {
   heard_at_ = Now();
   while (!bytes.empty()) {
-    const size_t size = Screen(yields() ? bytes.substr(0, kYieldingSliceBytes) : bytes);
+    const size_t size = Screen(yields() ? bytes.subspan(0, kYieldingSliceBytes) : bytes);
     if (size == 0) break;
-    const ssize_t result = nghttp2_session_mem_recv(session_, Bytes(bytes), size);
+    const ssize_t result = nghttp2_session_mem_recv(session_, Bytes({bytes.data(), size}), size);
     if (result == NGHTTP2_ERR_BAD_CLIENT_MAGIC && bytes.front() == kTlsHandshakeRecord &&
         !socket_.remote().encrypted) {
       OnBreach(ConnectionLimit::kUnexpectedTls);
@@ -387,7 +407,7 @@ bool Connection::Parse(absl::string_view bytes) {
     }
     bytes.remove_prefix(size);
     if (yields() && !bytes.empty() && Now() >= queue()->round_ends()) {
-      unparsed_ = std::string(bytes);
+      unparsed_.assign(bytes.data(), bytes.size());
       readable_ = true;
       break;
     }

@@ -24,6 +24,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
+#include "absl/types/span.h"
 #include "consensus/core/types.h"
 #include "server/transport/connection_limit.h"
 #include "server/transport/event_queue.h"
@@ -42,11 +43,15 @@ struct StreamState {
   int32_t id = 0;
   MessageReader reader;
   MessageWriter writer;
+  size_t block_bytes = 0;     // The size of its last block of headers, as it was sent.
+  uint64_t data_bytes = 0;    // All that has arrived in DATA frames.
   size_t withheld_bytes = 0;  // They have arrived, but the window has not been reopened for them.
   size_t counted_bytes = 0;   // The stream's part of buffered_bytes().
   size_t turn_bytes = 0;      // What it has sent since it last waited for a lap.
   bool deferred = false;      // nghttp2 waits to be told of more output.
   bool refused = false;       // Its data is dropped, and its window is never reopened.
+  bool input_ended = false;   // The other side has ended its half of the stream.
+  bool bad_trailers = false;  // A request's trailers break the rules of HTTP/2.
   bool watched = false;       // See WatchRelease.
 
   // The shard counts a large answer until its bytes are released (server/admission/answer_gauge.h),
@@ -84,6 +89,7 @@ class Connection : public Watcher {
   static bool EndsStream(const nghttp2_frame& frame);
 
   nghttp2_session* session() const { return session_; }
+  bool between_nodes() const { return options_.between_nodes; }
   int fd() const { return socket_.fd(); }
   const Socket& socket() const { return socket_; }
   // Returns whether the other side has sent its first frame.
@@ -97,6 +103,8 @@ class Connection : public Watcher {
   std::optional<absl::Cord> TakeMessage(StreamState* stream, Encoding encoding);
   // Calls MessageReader::Unpack.
   bool UnpackMessage(StreamState* stream, Encoding encoding);
+  // Lets the sender go on although a message has not been taken.
+  void GrantWindow(StreamState* stream);
   // Must follow each change of a stream's writer.
   void NoteOutput(StreamState* stream);
   // Ends the connection, but keeps the socket for a moment. Closing it with unread input would
@@ -112,7 +120,8 @@ class Connection : public Watcher {
   void OnFlush() override;
 
   // Returns how many of the bytes nghttp2 may parse before it is asked again. 0 drops them all.
-  virtual size_t Screen(absl::string_view bytes) { return bytes.size(); }
+  // It may rewrite the bytes that it lets pass.
+  virtual size_t Screen(absl::Span<char> bytes) { return bytes.size(); }
   // The connection is about to end because the other side has exceeded `limit`.
   virtual void OnBreach(ConnectionLimit /*limit*/) {}
 
@@ -141,7 +150,7 @@ class Connection : public Watcher {
 
   void Read();
   // Returns false if it has closed the connection.
-  bool Parse(absl::string_view bytes);
+  bool Parse(absl::Span<char> bytes);
   // Moves frames from nghttp2 to `output_`. Returns false if the connection has failed.
   bool Gather();
   // Returns true if the stream must wait for the next lap, and then notes it for that lap.

@@ -44,7 +44,7 @@ void MessageReader::Append(absl::string_view bytes, ReadBlock* block) {
     AppendToBody(piece, block);
     if (body_.size() < length_) return;
     waiting_bytes_ += length_ + kMessageOverheadBytes;
-    messages_.push_back({std::exchange(body_, absl::Cord()), prefix_[0] == 1 && length_ > 0});
+    messages_.push_back({std::exchange(body_, absl::Cord()), prefix_[0] == 1});
     prefix_size_ = 0;
   }
 }
@@ -104,6 +104,7 @@ bool MessageReader::Unpack(Encoding encoding) {
     return false;
   }
   Message& message = messages_[next_];
+  if (message.bytes.empty()) return false;
   if (unpacker_ == nullptr) {
     unpacker_ = std::make_unique<Unpacker>(message.bytes, message_bytes_max_);
   }

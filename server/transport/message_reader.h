@@ -6,6 +6,7 @@
 #ifndef RASPUTIN_SERVER_TRANSPORT_MESSAGE_READER_H_
 #define RASPUTIN_SERVER_TRANSPORT_MESSAGE_READER_H_
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -34,6 +35,8 @@ class MessageReader {
   // The limit applies to a message both before and after decompression.
   explicit MessageReader(size_t message_bytes_max) : message_bytes_max_(message_bytes_max) {}
 
+  // Lowers the limit. No byte may have been appended yet.
+  void Limit(size_t bytes) { message_bytes_max_ = std::min(message_bytes_max_, bytes); }
   // Takes the next bytes of the stream, which lie inside `block`. It ignores them after an error.
   void Append(absl::string_view bytes, ReadBlock* block);
   // Notes that the stream has ended, which is an error in the middle of a message.
@@ -42,6 +45,10 @@ class MessageReader {
   void Discard();
 
   bool HasMessage() const { return next_ < messages_.size(); }
+  // Returns whether any byte has come behind the next message.
+  bool HasSecondMessage() const {
+    return HasMessage() && (next_ + 1 < messages_.size() || prefix_size_ > 0);
+  }
   // Does a short step of decompressing the next message, which spares Take that work. Returns true
   // if more steps remain.
   bool Unpack(Encoding encoding);
@@ -51,6 +58,7 @@ class MessageReader {
   std::optional<absl::Cord> Take(Encoding encoding);
   // Returns whether all messages were taken and none can follow. status() then says why.
   bool AtEnd() const { return ended_ && !HasMessage(); }
+  bool ended() const { return ended_; }
   const absl::Status& status() const { return status_; }
   // Returns roughly how much memory it holds.
   size_t bytes() const {
@@ -67,7 +75,7 @@ class MessageReader {
   void BeginBody();
   void AppendToBody(absl::string_view piece, ReadBlock* block);
 
-  const size_t message_bytes_max_;
+  size_t message_bytes_max_;
   absl::InlinedVector<Message, 1> messages_;  // Those before `next_` have been taken.
   size_t next_ = 0;
   size_t waiting_bytes_ = 0;

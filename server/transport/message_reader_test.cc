@@ -87,6 +87,18 @@ TEST(MessageReader, AMessageThatGrowsUnusuallyIsMeasuredBeforeItIsKept) {
   }
 }
 
+TEST(MessageReader, JoinsMembersAcrossStepsAndLimitsTheirSum) {
+  const std::string member = Deflate(std::string(1000, 'x'));
+  std::string packed;
+  for (int i = 0; i < 5000; ++i) packed += member + Deflate("");
+  for (const bool fits : {true, false}) {
+    MessageReader reader(5'000'000 - (fits ? 0 : 1));
+    Feed(RawClient::Message(packed, 1), &reader);
+    EXPECT_EQ(reader.Take(Encoding::kZlib) == absl::Cord(std::string(5'000'000, 'x')), fits);
+    EXPECT_EQ(absl::IsResourceExhausted(reader.status()), !fits);
+  }
+}
+
 TEST(MessageReader, DecompressesAMessageThatHardlyShrank) {
   std::string noise(200000, '\0');
   std::mt19937 random(1);

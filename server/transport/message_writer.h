@@ -6,6 +6,7 @@
 #define RASPUTIN_SERVER_TRANSPORT_MESSAGE_WRITER_H_
 
 #include <cstddef>
+#include <string>
 
 #include "absl/strings/cord.h"
 
@@ -18,6 +19,8 @@ class MessageWriter {
   void Add(absl::Cord message);
   // Adds a page, which may share a message with its neighbours up to kJoinedBytesMax.
   void AddJoinable(absl::Cord page);
+  // Adds bytes for a client that does not speak gRPC.
+  void AddText(const std::string& text) { framed_.Append(text); }
   // Returns how many bytes can be sent now. Pages stay joinable while other bytes are before them.
   size_t Prepare();
   // Moves the first `count` prepared bytes to the end of `output`.

@@ -46,6 +46,8 @@ constexpr Duration kReviewInterval = std::chrono::seconds(1);
 constexpr size_t kUnreadAnswerBytesMax = 4 << 20;
 constexpr size_t kAnswerBytesPerRound = 1 << 20;
 
+constexpr absl::string_view kClientEncodings = "identity,deflate,gzip";
+
 }  // namespace
 
 EventQueue* ServerStream::queue() const {
@@ -60,6 +62,11 @@ void ServerStream::SetUser(const std::string& user) {
   if (connection_->visitor_.user != user) connection_->visitor_.user = user;
 }
 
+void ServerStream::MarkAsProbe(size_t message_bytes_max) {
+  probe_ = true;
+  reader.Limit(message_bytes_max);
+}
+
 bool ServerStream::draining() const { return connection_->draining_; }
 
 std::optional<absl::Cord> ServerStream::Take() {
@@ -67,6 +74,19 @@ std::optional<absl::Cord> ServerStream::Take() {
 }
 
 std::optional<absl::Cord> ServerStream::TakeOnlyRequest() {
+  if (reader.HasSecondMessage()) {
+    Finish(
+        absl::InternalError("this method takes one request; nothing was executed, so send each "
+                            "request in a call of its own"));
+    return std::nullopt;
+  }
+  if (!reader.HasMessage() || reader.ended()) return TakeFirstRequest();
+  // A client with nghttp2 needs a window even for the empty frame that ends its side.
+  connection_->GrantWindow(this);
+  return std::nullopt;
+}
+
+std::optional<absl::Cord> ServerStream::TakeFirstRequest() {
   std::optional<absl::Cord> request = Take();
   if (!request.has_value() && reader.AtEnd()) {
     Finish(reader.status().ok()
@@ -92,9 +112,15 @@ void ServerStream::BeginResponse() {
   if (std::exchange(responding_, true)) return;
   static const nghttp2_nv kHeaders[] = {
       ServerConnection::LiteralHeader(":status", "200"),
-      ServerConnection::LiteralHeader("content-type", "application/grpc")};
+      ServerConnection::LiteralHeader("content-type", "application/grpc"),
+      ServerConnection::LiteralHeader("grpc-accept-encoding", kClientEncodings)};
+  // A client that does not compress learns the encodings once, so that its calls stay cheap.
+  const bool is_first = !std::exchange(connection_->encodings_told_, true);
+  const bool tells_encodings =
+      (is_first || headers_.encoding != Encoding::kIdentity) && !connection_->between_nodes();
   const nghttp2_data_provider provider = ServerConnection::ProviderOf(this);
-  nghttp2_submit_response(connection_->session(), id, kHeaders, std::size(kHeaders), &provider);
+  nghttp2_submit_response(connection_->session(), id, kHeaders,
+                          std::size(kHeaders) - (tells_encodings ? 0 : 1), &provider);
   connection_->ScheduleFlush();
 }
 
@@ -122,11 +148,32 @@ void ServerStream::Finish(absl::Status status, std::string details) {
   reader.Discard();
   final_bytes_ = writer.bytes();
   connection_->final_bytes_ += final_bytes_;
-  if (!responding_) SubmitTrailers();
+  // Trailers need no window, but nghttp2 asks for the last bytes only while there is one.
+  if (final_bytes_ == 0) SubmitTrailers();
   connection_->NoteOutput(this);
 }
 
+bool ServerStream::IsMalformed() const {
+  if (headers_.IsMalformed() || bad_trailers) return true;
+  const std::optional<uint64_t>& length = headers_.content_length;
+  return length.has_value() && (input_ended ? data_bytes != *length : data_bytes > *length);
+}
+
+void ServerStream::RefuseHeaders(absl::Status status) {
+  // A browser or curl shows only the body.
+  if (headers_.is_get && !headers_.is_grpc) {
+    responding_ = true;
+    const nghttp2_nv headers[] = {ServerConnection::Header(":status", headers_.HttpStatus()),
+                                  ServerConnection::Header("content-type", "text/plain")};
+    const nghttp2_data_provider provider = ServerConnection::ProviderOf(this);
+    nghttp2_submit_response(connection_->session(), id, headers, std::size(headers), &provider);
+    writer.AddText(absl::StrCat(status.message(), "\n"));
+  }
+  Finish(std::move(status));
+}
+
 void ServerStream::SubmitTrailers() {
+  if (std::exchange(has_trailers_, true)) return;
   nghttp2_session* session = connection_->session();
   if (responding_ && status_.ok()) {
     static const nghttp2_nv kOk = ServerConnection::LiteralHeader("grpc-status", "0");
@@ -138,10 +185,9 @@ void ServerStream::SubmitTrailers() {
     if (!value.empty()) headers.push_back(ServerConnection::Header(name, value));
   };
   if (!responding_) {
-    // A client that does not know gRPC would take 200 for a success.
-    add(":status", headers_.is_grpc ? "200" : "415");
+    add(":status", headers_.HttpStatus());
     add("content-type", "application/grpc");
-    add("grpc-accept-encoding", "identity,deflate,gzip");
+    add("grpc-accept-encoding", connection_->between_nodes() ? "identity" : kClientEncodings);
   }
   const std::string code = absl::StrCat(status_.raw_code());
   const std::string message = PercentEncode(status_.message());
@@ -167,6 +213,10 @@ void ServerStream::Abort(absl::Status status, uint32_t error) {
     if (!was_finished) Finish(std::move(status));
     return;
   }
+  Reset(error);
+}
+
+void ServerStream::Reset(uint32_t error) {
   reset_ = true;
   reader.Discard();
   writer = MessageWriter();
@@ -190,9 +240,11 @@ void ServerConnection::OnAdded() {
   owner_->OnAdded(this);
 }
 
-size_t ServerConnection::Screen(absl::string_view bytes) {
+size_t ServerConnection::Screen(absl::Span<char> bytes) {
   if (conduct_.IsWasteful(heard_at())) set_yields(true);
-  return conduct_.Screen(bytes, heard_at());
+  const size_t size = conduct_.Screen({bytes.data(), bytes.size()}, heard_at());
+  mender_.Mend(bytes.first(size));
+  return size;
 }
 
 void ServerConnection::OnRequestBegins(int32_t id) {
@@ -215,8 +267,22 @@ void ServerConnection::OnHeader(StreamState* stream, absl::string_view name,
 
 void ServerConnection::OnInput(StreamState* state) {
   auto* stream = static_cast<ServerStream*>(state);
+  if (stream->IsMalformed()) return ResetMalformed(stream);
   if (!std::exchange(stream->has_headers_, true)) Open(stream);
   if (!stream->refused) MakeReady(stream);
+}
+
+// RFC 9113, 8.1.1, makes this an error of the stream, so the other calls go on.
+void ServerConnection::ResetMalformed(ServerStream* stream) {
+  if (stream->reset_) return;
+  if (!std::exchange(stream->has_headers_, true)) {
+    conduct_.OnRefused(stream->block_bytes, heard_at());
+  } else if (!stream->finished_) {
+    conduct_.OnAbandoned(stream->began_, heard_at());
+  }
+  stream->refused = true;
+  stream->TellGone();
+  stream->Reset(NGHTTP2_PROTOCOL_ERROR);
 }
 
 void ServerConnection::Open(ServerStream* stream) {
@@ -228,17 +294,18 @@ void ServerConnection::Open(ServerStream* stream) {
   if (status.ok()) {
     stream->handler_ = owner_->Open(stream);
   } else {
-    stream->Finish(std::move(status));
+    stream->RefuseHeaders(std::move(status));
   }
   if (stream->handler_ == nullptr) {
     if (was_stranger) home_ = nullptr;
     stream->refused = true;
     std::string().swap(headers.path);
     headers.authorization.reset();
-    return conduct_.OnRefused(heard_at());
+    return conduct_.OnRefused(stream->block_bytes, heard_at());
   }
   if (headers.timeout.has_value()) WakeAt(stream->deadline_ + kDeadlineStep);
-  conduct_.OnAdmitted(headers.bytes);
+  if (stream->probe_) return conduct_.OnProbe(stream->block_bytes);
+  conduct_.OnAdmitted(stream->block_bytes);
   ++visitor_.calls;
   if (!was_stranger) return;
   set_yields(false);
@@ -275,7 +342,7 @@ void ServerConnection::OnFrameSent(const nghttp2_frame& frame) {
   }
   if (frame.hd.type == NGHTTP2_RST_STREAM &&
       frame.rst_stream.error_code == NGHTTP2_REFUSED_STREAM) {
-    conduct_.OnRefused(heard_at());
+    conduct_.OnRefused(/*block_bytes=*/0, heard_at());
   }
   if (frame.hd.type != NGHTTP2_HEADERS && frame.hd.type != NGHTTP2_DATA) return;
   conduct_.OnSent(frame.hd.length);

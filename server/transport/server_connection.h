@@ -23,12 +23,14 @@
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
+#include "absl/types/span.h"
 #include "consensus/core/types.h"
 #include "server/transport/conduct.h"
 #include "server/transport/connection.h"
 #include "server/transport/connection_limit.h"
 #include "server/transport/event_queue.h"
 #include "server/transport/grpc_headers.h"
+#include "server/transport/input_mender.h"
 #include "server/transport/remote.h"
 #include "server/transport/socket.h"
 
@@ -85,12 +87,17 @@ class ServerStream : private StreamState {
   std::unique_ptr<ConnectionMemo>& connection_memo();
   // Notes who makes the calls of the connection.
   void SetUser(const std::string& user);
+  // Says, while the stream is opened, that it is served although nobody knows its caller. A
+  // stranger then stays one, and a message may have at most `message_bytes_max`.
+  void MarkAsProbe(size_t message_bytes_max);
   // Returns whether the port closes, and only waits for its streams to end.
   bool draining() const;
 
   const MessageReader& input() const { return reader; }
   std::optional<absl::Cord> Take();
-  // Takes the only request of a call. If none can come any more, it finishes the stream.
+  // Takes the first request of a call. If none can come any more, it finishes the stream.
+  std::optional<absl::Cord> TakeFirstRequest();
+  // Does the same once the client has ended its side. A second request finishes the stream.
   std::optional<absl::Cord> TakeOnlyRequest();
   // Asks for a call of the handler's Advance.
   void Resume();
@@ -114,10 +121,14 @@ class ServerStream : private StreamState {
  private:
   friend class ServerConnection;
 
+  bool IsMalformed() const;
+  // Finishes a stream whose headers are not those of a gRPC call.
+  void RefuseHeaders(absl::Status status);
   void SubmitTrailers();
   void TellGone();
   // Ends the stream with `status` if nothing stands before it, and else resets it with `error`.
   void Abort(absl::Status status, uint32_t error);
+  void Reset(uint32_t error);
 
   ServerConnection* const connection_;
   std::list<ServerStream>::iterator place_;
@@ -130,7 +141,9 @@ class ServerStream : private StreamState {
   bool ready_ = false;
   bool responding_ = false;
   bool finished_ = false;
+  bool has_trailers_ = false;  // They have been submitted.
   bool reset_ = false;
+  bool probe_ = false;
   bool reviewed_ = false;
   size_t final_bytes_ = 0;  // What was unsent when the stream finished.
   absl::Status status_;
@@ -186,7 +199,7 @@ class ServerConnection final : public Connection {
   void OnAdded() override;
   void OnTimer(consensus::Instant now) override;
   void OnFlush() override;
-  size_t Screen(absl::string_view bytes) override;
+  size_t Screen(absl::Span<char> bytes) override;
   void OnBreach(ConnectionLimit limit) override;
   void OnRequestBegins(int32_t id) override;
   void OnHeader(StreamState* stream, absl::string_view name, absl::string_view value) override;
@@ -201,6 +214,7 @@ class ServerConnection final : public Connection {
 
   void MakeReady(ServerStream* stream);
   void Open(ServerStream* stream);
+  void ResetMalformed(ServerStream* stream);
   // Lets the first ready stream do one step.
   void AdvanceFirst();
   void DecideWhetherToYield();
@@ -225,6 +239,8 @@ class ServerConnection final : public Connection {
   size_t reported_bytes_ = 0;
   size_t stranger_bytes_ = 0;
   Conduct conduct_;
+  InputMender mender_;
+  bool encodings_told_ = false;
   bool breach_reported_ = false;
   bool waste_reported_ = false;
   EventQueue* home_ = nullptr;  // The connection is about to move there.

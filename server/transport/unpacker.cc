@@ -25,17 +25,25 @@ Unpacker::Unpacker(absl::Cord packed, size_t bytes_max)
 Unpacker::~Unpacker() { inflateEnd(&stream_); }
 
 Unpacker::Progress Unpacker::Step() {
-  absl::Cord piece = packed_.Subcord(stream_.total_in, kStepBytes);
+  absl::Cord piece = packed_.Subcord(read_bytes_, kStepBytes);
   const absl::string_view input = piece.Flatten();
   char output[kStepBytes];
   stream_.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(input.data()));
   stream_.avail_in = static_cast<uInt>(input.size());
   stream_.next_out = reinterpret_cast<Bytef*>(output);
   stream_.avail_out = sizeof(output);
-  const int result = inflate(&stream_, Z_NO_FLUSH);
+  const size_t bytes_left = packed_.size() - read_bytes_;
+  int result = Z_OK;
+  do {
+    result = inflate(&stream_, Z_NO_FLUSH);
+    const bool member_follows = input.size() - stream_.avail_in < bytes_left;
+    if (result == Z_STREAM_END && member_follows) result = inflateReset(&stream_);
+  } while (result == Z_OK && stream_.avail_in > 0 && stream_.avail_out > 0);
   stream_.next_in = stream_.next_out = nullptr;
-  if (stream_.total_out > bytes_max_) return Progress::kTooLarge;
-  if (pass_ == Pass::kFirst && stream_.total_out > kUsualRatio * stream_.total_in + kMarginBytes) {
+  read_bytes_ += input.size() - stream_.avail_in;
+  unpacked_bytes_ += sizeof(output) - stream_.avail_out;
+  if (unpacked_bytes_ > bytes_max_) return Progress::kTooLarge;
+  if (pass_ == Pass::kFirst && unpacked_bytes_ > kUsualRatio * read_bytes_ + kMarginBytes) {
     pass_ = Pass::kMeasuring;
     plain_.Clear();
   }
@@ -43,9 +51,10 @@ Unpacker::Progress Unpacker::Step() {
     plain_.Append(absl::string_view(output, sizeof(output) - stream_.avail_out));
   }
   if (result == Z_OK) return Progress::kUnfinished;
-  if (result != Z_STREAM_END || stream_.total_in != packed_.size()) return Progress::kCorrupt;
+  if (result != Z_STREAM_END) return Progress::kCorrupt;
   if (pass_ != Pass::kMeasuring) return Progress::kDone;
   pass_ = Pass::kSecond;
+  read_bytes_ = unpacked_bytes_ = 0;
   CHECK_EQ(inflateReset(&stream_), Z_OK);
   return Progress::kUnfinished;
 }

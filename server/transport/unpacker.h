@@ -19,7 +19,7 @@ class Unpacker {
  public:
   enum class Progress { kUnfinished, kDone, kTooLarge, kCorrupt };
 
-  // `packed` has the format gzip or deflate.
+  // `packed` has the format deflate or gzip. The members of gzip are joined (RFC 1952, 2.2).
   Unpacker(absl::Cord packed, size_t bytes_max);
   Unpacker(const Unpacker&) = delete;
   ~Unpacker();
@@ -29,7 +29,7 @@ class Unpacker {
   // Returns the message after kDone.
   absl::Cord TakePlain() { return std::move(plain_); }
 
-  size_t unpacked_bytes() const { return stream_.total_out; }
+  size_t unpacked_bytes() const { return unpacked_bytes_; }
   size_t kept_bytes() const { return plain_.size(); }
   bool grows_unusually() const { return pass_ != Pass::kFirst; }
 
@@ -39,6 +39,9 @@ class Unpacker {
   absl::Cord packed_;
   const size_t bytes_max_;
   z_stream stream_{};
+  // These count all members, whereas zlib begins anew with each.
+  size_t read_bytes_ = 0;
+  size_t unpacked_bytes_ = 0;
   Pass pass_ = Pass::kFirst;
   absl::Cord plain_;
 };

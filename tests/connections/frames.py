@@ -38,10 +38,10 @@ def proto_field(number, value):
 
 def headers(stream, path, encoding=b"identity"):
     """Begins a call. Later streams of a connection repeat the fields of stream 1."""
-    block = bytes(range(NEWEST_FIELD, NEWEST_FIELD + 4))
+    block = bytes(range(NEWEST_FIELD + 4, NEWEST_FIELD - 1, -1))
     if stream == 1:
-        block = (header_field(b":method", b"POST") + header_field(b":path", path) +
-                 header_field(b"content-type", b"application/grpc") +
+        block = (header_field(b":method", b"POST") + header_field(b":scheme", b"http") +
+                 header_field(b":path", path) + header_field(b"content-type", b"application/grpc") +
                  header_field(b"grpc-encoding", encoding))
     return frame(HEADERS, END_HEADERS, stream, block)
 

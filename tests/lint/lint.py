@@ -60,7 +60,8 @@ LINTERS = (
                     "--follow-imports=silent", "--ignore-missing-imports", "--allow-untyped-calls",
                     "--cache-dir=/dev/null"), checks_tests=False, exempt=_LIBRARIES),
     Linter("gofmt", (".go",), _command("gofmt", "-d")),
-    Linter("go vet", (".mod",), _go_vet, exempt=_LIBRARIES),
+    # The modules of third_party only pin versions, and have no code to vet.
+    Linter("go vet", (".mod",), _go_vet, exempt=(*_LIBRARIES, "third_party/")),
     Linter("clang-tidy", (".h", ".cc"), clang_tidy.check),
 )
 

@@ -342,8 +342,8 @@ def _standard_cases():
         yield Case("opentelemetry.proto.collector.metrics.v1.MetricsService/Export",
                    covers("write", collection or "metrics", b"", b""), {}, OK_OR_VOID,
                    headers=(("rasputin-collection", collection),))
-    yield Case("grpc.health.v1.Health/Check", _anybody, {})
-    yield Case("grpc.health.v1.Health/Watch", _anybody, {})
+    for name in ("Check", "List", "Watch"):
+        yield Case("grpc.health.v1.Health/" + name, _anybody, {})
     for version in ("v1", "v1alpha"):
         yield Case(f"grpc.reflection.{version}.ServerReflection/ServerReflectionInfo", _anybody,
                    dict(list_services="*"))

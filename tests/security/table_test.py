@@ -39,7 +39,8 @@ class Principal:
         return self._clients[LEADER].ok("AuthService/CreateToken").token.id
 
     def may(self, case):
-        return not self.refusals and case.rule(self)
+        is_probe = self.name == "no credentials" and case.rpc.startswith("grpc.health.")
+        return is_probe or not self.refusals and case.rule(self)
 
     def mistake(self, case, node):
         """Makes the call, and describes its outcome if that is wrong."""

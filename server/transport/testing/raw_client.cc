@@ -69,7 +69,10 @@ void RawClient::Frame(uint8_t type, uint8_t flags, uint32_t id, const std::strin
 }
 
 uint32_t RawClient::Open(const std::string& path, Headers headers) {
-  headers.insert({{":method", "POST"}, {":path", path}, {"content-type", "application/grpc"}});
+  headers.insert({{":method", "POST"},
+                  {":path", path},
+                  {":scheme", "http"},
+                  {"content-type", "application/grpc"}});
   std::vector<nghttp2_nv> fields;
   for (const auto& [name, value] : headers) {
     fields.push_back({Bytes(name), Bytes(value), name.size(), value.size(), 0});
