@@ -124,10 +124,11 @@ func (r *pageReader) read(ctx context.Context) page {
 		if r.done {
 			return nil
 		}
+		start := r.start
 		f := readStream(ctx, l, kvv1.KvService_Scan_FullMethodName, r.request(),
 			func(response *kvv1.ScanResponse) bool { return r.take(response, &p) })
 		if f != nil {
-			f.progress = len(p.entries) > 0
+			f.progress = len(p.entries) > 0 || r.start != start
 		}
 		return f
 	})

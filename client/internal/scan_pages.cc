@@ -78,8 +78,9 @@ class ScanPages : public Reader<ScanResponse> {
     if (status.ok()) return true;
     stream_.reset();
     const bool advanced = request_.start() != start;
-    const bool timed_out = absl::IsDeadlineExceeded(status);
-    // A slow scan goes on for as long as rows arrive.
+    // A call whose time runs out between two attempts ends with the failure of the last one.
+    const bool timed_out = absl::IsDeadlineExceeded(status) || absl::IsUnavailable(status);
+    // A slow scan goes on for as long as it advances, with or without rows.
     if (!advanced || !timed_out || IsLate()) error_ = Explain(status);
     if (advanced) return true;
     return error_;

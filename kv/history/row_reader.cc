@@ -131,25 +131,28 @@ class RowScanner {
   bool visited() const { return visited_; }
 
   absl::StatusOr<RowScanEnd> Run() {
-    data_->Seek(scan_.empty == nullptr ? absl::string_view(begin_) : scan_.empty->Skip(begin_));
-    NoteEmpty();
+    if (scan_.empty != nullptr) empty_from_ = std::string(scan_.empty->Skip(begin_));
+    data_->Seek(empty_from_.has_value() ? *empty_from_ : begin_);
     absl::Status status = history_.has_value() ? history_->Seek(scan_.start) : absl::OkStatus();
     for (; status.ok() && !stopped_; first_ = false) status = Step();
     if (!status.ok()) return status;
+    NoteEmpty();
     return std::move(result_);
   }
 
  private:
-  // Records the span that the iterator crossed in its first move as empty. Expired rows end it.
-  void NoteEmpty() const {
-    if (scan_.empty == nullptr || data_->passed() * kEmptySpanDivisor < scan_.passes_max) return;
+  // Records the span that the iterator has crossed so far as empty, unless that was done before.
+  void NoteEmpty() {
+    if (!empty_from_.has_value()) return;
+    const std::string from = *std::exchange(empty_from_, std::nullopt);
+    if ((steps_ + data_->passed()) * kEmptySpanDivisor < scan_.passes_max) return;
     const std::string paused_at = data_->paused_at();
     if (data_->Valid()) {
-      scan_.empty->Add(begin_, data_->key());
+      scan_.empty->Add(from, data_->key());
     } else if (!paused_at.empty()) {
-      scan_.empty->Add(begin_, paused_at);
+      scan_.empty->Add(from, paused_at);
     } else if (data_->status().ok()) {
-      scan_.empty->Add(begin_, end_);
+      scan_.empty->Add(from, end_);
     }
   }
 
@@ -205,6 +208,8 @@ class RowScanner {
   absl::Status TakeData(absl::string_view key) {
     RowView row;
     if (absl::Status status = DecodeRow(data_->value(), &row); !status.ok()) return status;
+    // A row that has expired at the horizon is garbage, which no scan will ever show again [T-7].
+    if (empty_from_.has_value() && !row.ExpiredAt(HorizonOf(scope_))) NoteEmpty();
     Offer(key, row);
     if (!stopped_) data_->Next();
     return absl::OkStatus();
@@ -232,6 +237,8 @@ class RowScanner {
   const std::string end_;
   const std::unique_ptr<EngineIterator> data_;
   std::optional<HistoryCursor> history_;
+  // While this is set, only deleted rows and garbage lie between it and `data_`.
+  std::optional<std::string> empty_from_;
   uint64_t steps_ = 0;  // Counts the rows that did not live at the version.
   bool first_ = true;
   bool visited_ = false;

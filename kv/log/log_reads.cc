@@ -14,6 +14,7 @@
 #include "kv/format/item_key.h"
 #include "kv/format/key.h"
 #include "kv/history/row_reader.h"
+#include "kv/history/span_seek.h"
 #include "kv/history/window.h"
 #include "kv/locks/lock_table.h"
 #include "kv/log/log_keys.h"
@@ -306,7 +307,7 @@ class Reader {
         DataKey(collection, key),
         scope_.end.empty() ? DataEnd(collection) : DataKey(collection, scope_.end), kPassesMax);
     for (uint32_t step = 0; step < read_.steps_max() && rows->passed() < kPassesMax; ++step) {
-      rows->Seek(DataKey(collection, key));
+      SeekPastEmptySpans(DataKey(collection, key), scope_.empty_spans, rows.get());
       if (!rows->Valid()) {
         const std::string paused_at = rows->paused_at();
         if (paused_at.empty() && !rows->status().ok()) return rows->status();

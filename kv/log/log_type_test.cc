@@ -76,6 +76,32 @@ class Partition : public testing::Test {
   uint64_t end_ = 0;
 };
 
+TEST_F(Partition, IsListedAtOnceWhenItsRemovedRowsWerePassedBefore) {
+  Append(1);
+  const std::string earlier = LogPartitionKey("r", 0);
+  for (uint64_t i = 0; i < 20'000; ++i) edits_.Put(DataKey(1, LogOffsetKey(earlier, i)), "");
+  ASSERT_TRUE(edits_.Commit().ok());
+  for (uint64_t i = 0; i < 20'000; ++i) edits_.Delete(DataKey(1, LogOffsetKey(earlier, i)));
+  ASSERT_TRUE(edits_.Commit().ok());
+  scope_.empty_spans = edits_.empty_spans();
+  const auto reads_until_listed = [this] {
+    LogRead read;
+    read.set_kind(LogRead::KIND_LIST);
+    read.set_steps_max(10);
+    for (int reads = 1; reads < 100; ++reads) {
+      const auto outcome = LogType().Read(scope_, Operation::kLogRead,
+                                          absl::Cord(read.SerializeAsString()), engine_);
+      LogResult result;
+      EXPECT_TRUE(result.ParseFromString(std::string(outcome.value().response)));
+      if (result.names_size() == 1) return reads;
+      read.set_key(result.resume_key());
+    }
+    return 0;
+  };
+  EXPECT_GE(reads_until_listed(), 4);
+  EXPECT_EQ(reads_until_listed(), 1);
+}
+
 TEST_F(Partition, HasTheBytesOfTheReadme) {
   Append(1);
   const std::string key = DataKey(1, absl::HexStringToBytes("73000100000000000000000000"));

@@ -585,6 +585,36 @@ TEST_F(Scans, WhatWasPassedOnceIsNotPassedAgainUntilARowIsWrittenThere) {
   EXPECT_LE(pages, 2);
 }
 
+TEST_F(Scans, ExpiredRowsArePassedOnlyOnceToo) {
+  for (int i = 0; i < 100; ++i) {
+    v1::SetRequest set;
+    set.set_key("job" + std::to_string(100 + i));
+    set.set_expires_after_ms(i == 90 ? 60'000 : 1);
+    Run(Operation::kSet, set);
+  }
+  RangeScope later = kScope;
+  later.floor = (kStartMs + 30'000) << 16;
+  const auto pages_to = [&](const std::string& first_key) {
+    v1::ScanRequest request;
+    request.set_start("job");
+    request.set_limit(1);
+    EXPECT_TRUE(edits_.Commit().ok());
+    for (int pages = 1;; ++pages) {
+      const auto outcome = ScanPage(later, "", "", absl::Cord(request.SerializeAsString()), engine_,
+                                    10, edits_.empty_spans());
+      const auto page = Decode<v1::ScanResponse>(outcome.value());
+      request.set_start(page.resume_key());
+      if (page.rows().empty() && page.more()) continue;
+      EXPECT_THAT(Keys(page), ElementsAre(first_key));
+      return pages;
+    }
+  };
+  EXPECT_GE(pages_to("job190"), 8);
+  EXPECT_EQ(pages_to("job190"), 1);
+  Set("job150", "new");
+  EXPECT_EQ(pages_to("job150"), 1);
+}
+
 TEST_F(Scans, LeavesValuesOutIfAskedTo) {
   v1::ScanRequest request;
   request.set_keys_only(true);

@@ -25,6 +25,7 @@
 #include "kv/format/item_key.h"
 #include "kv/format/key.h"
 #include "kv/history/row_reader.h"
+#include "kv/history/span_seek.h"
 #include "kv/timeseries/levels.h"
 #include "kv/timeseries/series_rows.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
@@ -149,7 +150,7 @@ class PageReader {
     const std::string begin = DataKey(id, start_);
     const std::unique_ptr<EngineIterator> rows = engine_.NewPausingIterator(
         begin, end_.empty() ? DataEnd(id) : DataKey(id, end_), kPassesMax);
-    rows->Seek(begin);
+    SeekPastEmptySpans(begin, scope_.empty_spans, rows.get());
     for (uint64_t passed = 0;;) {
       steps_ += rows->passed() - passed;
       passed = rows->passed();
@@ -157,7 +158,7 @@ class PageReader {
         const std::string paused_at = rows->paused_at();
         if (paused_at.empty()) return status_.Update(rows->status());
         if (EndsBefore(UserKeyOf(paused_at))) return;
-        rows->Seek(paused_at);
+        SeekPastEmptySpans(paused_at, scope_.empty_spans, rows.get());
         continue;
       }
       RowView row;
@@ -169,7 +170,7 @@ class PageReader {
       if (move == Move::kNext) {
         rows->Next();
       } else {
-        rows->Seek(DataKey(id, target_));
+        SeekPastEmptySpans(DataKey(id, target_), scope_.empty_spans, rows.get());
       }
     }
   }
@@ -178,7 +179,7 @@ class PageReader {
     for (std::string from(start_);;) {
       Move move = Move::kNext;
       absl::StatusOr<RowScanEnd> end =
-          ScanRowsAt(scope_, {from, end_, read_.at(), kPassesMax}, engine_,
+          ScanRowsAt(scope_, {from, end_, read_.at(), kPassesMax, scope_.empty_spans}, engine_,
                      [&](absl::string_view key, const RowView& row) {
                        move = Visit(key, row.payload);
                        return move == Move::kNext;

@@ -18,6 +18,7 @@
 #include "gtest/gtest.h"
 #include "kv/engine/memory_engine.h"
 #include "kv/format/item_key.h"
+#include "kv/format/key.h"
 #include "kv/range_state/range_rows.h"
 #include "kv/range_state/session_table.h"
 #include "kv/timeseries/receipt.h"
@@ -209,6 +210,26 @@ class TimeseriesTest : public testing::Test {
   uint64_t now_ms_ = kNoon;
   std::optional<RequestId> id_;
 };
+
+TEST_F(TimeseriesTest, AListPassesRemovedCellsOnlyOnce) {
+  const auto key_of = [](uint64_t i) { return DataKey(11, CellKey(Series("a"), i * kMinute, 0)); };
+  for (uint64_t i = 0; i < 5000; ++i) batch_.Put(key_of(i), "");
+  ASSERT_TRUE(batch_.Commit().ok());
+  for (uint64_t i = 0; i < 5000; ++i) batch_.Delete(key_of(i));
+  Record("b");
+  scope_.empty_spans = batch_.empty_spans();
+  const auto pages_until_listed = [this] {
+    std::string start;
+    for (int pages = 1; pages < 100; ++pages) {
+      const TimeseriesPage page = Read(TimeseriesRead::KIND_SERIES, start, 500);
+      if (page.rows_size() == 1) return pages;
+      start = page.resume_key();
+    }
+    return 0;
+  };
+  EXPECT_GE(pages_until_listed(), 9);
+  EXPECT_EQ(pages_until_listed(), 1);
+}
 
 TEST_F(TimeseriesTest, ARepeatAfterASplitAndAMergeAddsOnlyWhatWasMissing) {
   id_ = RequestId{7, 1, 0, kNoon};

@@ -5,6 +5,7 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "client/route/full_key.h"
@@ -22,6 +23,14 @@ namespace rasputin::server {
 using range::Outcome;
 
 namespace {
+
+// A scan without rows tells its client how far it has come after this time, or after a quarter of
+// what is left until its deadline.
+constexpr Duration kScanSilenceMax = std::chrono::milliseconds(100);
+
+Instant NextReportOfScan(Instant now, Instant deadline) {
+  return now + (std::clamp(deadline, now, now + 4 * kScanSilenceMax) - now) / 4;
+}
 
 kv::Operation OperationOf(Method method) {
   switch (method) {
@@ -200,6 +209,7 @@ void KvCalls::BeginScan(const ClockReading& now, CallId id, const absl::Cord& re
   scan->deadline = deadline;
   scan->rows_left = scan->request.limit();
   scan->covered_start = scan->request.start();
+  scan->reports_at = NextReportOfScan(now.boot, deadline);
   scans_[id] = std::move(scan);
   if (fields.snapshot) return HoldScan(now, id);
   NextPage(now, id);
@@ -277,11 +287,12 @@ void KvCalls::OnPage(const ClockReading& now, CallId id, RangeAnswer answer) {
   if (scan.rows_left != 0) scan.rows_left -= std::min(read->rows, scan.rows_left);
   const bool more = Advance(*read, answer.descriptor, &scan, &page);
   const bool last = !more || limit_reached;
-  const bool sends_page = read->rows > 0 || last;
+  const bool sends_page = read->rows > 0 || last || now.boot >= scan.reports_at;
   bool ready = true;
-  // An empty page is not sent unless it is the last. The next response must not claim to cover its
-  // keys, because they may have been written by the time that the next page is read.
+  // Most empty pages are not sent. The next response must not claim to cover their keys, because
+  // they may have been written by the time that the next page is read.
   if (sends_page) {
+    scan.reports_at = NextReportOfScan(now.boot, scan.deadline);
     kv::SetCovered(scan.covered_start, more ? scan.request.start() : scan.request.end(), &page);
     ready = calls_->Page(id, std::move(page));
   } else if (client::FullKey(scan.collection, scan.request.start()) !=

@@ -23,6 +23,7 @@ struct KvCalls::Scan {
   uint64_t rows_left = 0;     // 0 means no limit.
   bool held = false;          // The scan waits for Resume.
   std::string covered_start;  // The first key that the next response covers.
+  Instant reports_at;         // From then on, a page without rows is sent as well.
   HoldId hold = 0;            // Keeps `request.at` readable.
 };
 

@@ -190,7 +190,7 @@ TEST_F(ThreeRanges, WhatAScanIsAskedForEndsWhatItsResponsesSpeakOf) {
   EXPECT_EQ(limited.pages[0].covered().end(), limited.pages[0].resume_key());
 }
 
-// A page that ends among deletions has no rows. Clients get an empty response only at the end.
+// A page that ends among deletions has no rows. A quick scan sends one only at its end.
 TEST_F(ThreeRanges, EmptyPagesInTheMiddleAreNotShown) {
   int empty = 0;
   cluster_.intercept = [&](StoreId, const range::Request& request) {
@@ -213,6 +213,41 @@ TEST_F(ThreeRanges, EmptyPagesInTheMiddleAreNotShown) {
   ASSERT_EQ(call.pages.size(), 1u);
   EXPECT_EQ(call.pages[0].covered().start(), "a" + std::string(20, '!'));
   EXPECT_EQ(cluster_.front(1).counters().empty_pages, 20u);
+}
+
+TEST_F(ThreeRanges, ASlowScanWithoutRowsSaysHowFarItHasCome) {
+  bool held_up = false;
+  cluster_.intercept = [&](StoreId, const range::Request& request) {
+    std::optional<range::Response> answer;
+    kv::v1::ScanRequest scan;
+    if (request.operation != kv::Operation::kScan) return answer;
+    EXPECT_TRUE(scan.ParseFromString(std::string(request.body)));
+    answer.emplace();
+    // Every other request is held up, so that each page takes 30 ms.
+    held_up = !held_up;
+    if (held_up) {
+      answer->outcome = range::Outcome::kLocked;
+      answer->retry_after = std::chrono::milliseconds(30);
+      return answer;
+    }
+    kv::v1::ScanResponse page;
+    page.set_more(true);
+    page.set_resume_key(scan.start() + "!");
+    answer->body = absl::Cord(page.SerializeAsString());
+    return answer;
+  };
+  kv::v1::ScanRequest request;
+  request.set_start("a");
+  request.set_limit(1);
+  FakeCall call;
+  cluster_.Start(1, Method::kScan, request.SerializeAsString(), &call, std::chrono::seconds(1));
+  cluster_.RunUntilDone(call);
+  EXPECT_FALSE(call.ok());
+  ASSERT_GE(call.pages.size(), 7u);
+  EXPECT_EQ(call.pages[0].covered().start(), "a!!!");
+  EXPECT_EQ(call.pages[0].resume_key(), "a!!!!");
+  EXPECT_TRUE(call.pages.back().more());
+  EXPECT_GE(call.pages.back().resume_key().size(), 28u);
 }
 
 TEST_F(ThreeRanges, AScanLastsAsLongAsItGetsOnOrItsDeadlineAllows) {

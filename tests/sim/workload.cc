@@ -452,8 +452,9 @@ void Client::OnScanned(const CallResult& result, const Operation& read) {
     const auto page = Decode<kv::v1::ScanResponse>(result.pages[i]);
     const auto& covered = page.covered();
     CHECK(page.has_covered() && covered.start() >= told_to) << "responses overlap";
-    CHECK(!page.rows().empty() || i + 1 == result.pages.size())
-        << "an empty response in the middle";
+    CHECK(!page.rows().empty() || i + 1 == result.pages.size() ||
+          (page.more() && page.resume_key() == covered.end()))
+        << "an empty response in the middle does not say where to go on";
     if (covered.start() > told_to) {
       workload_->cluster_->coverage().Hit(Situation::kResponseBehindAGap);
       RecordReads(read, told_to, covered.start(), nullptr, result.pages_at[i]);

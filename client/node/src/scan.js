@@ -8,7 +8,7 @@ const { isBelow, keyAfter, spanOf } = require('./intervals');
 const { entryOf, kv, readFields } = require('./operations');
 const { holdSnapshot } = require('./snapshots');
 const { collect } = require('./streams');
-const { toLong } = require('./wire');
+const { toBuffer, toLong } = require('./wire');
 
 /** @import * as api from '../types' */
 /** @import { Caller, Plan } from './caller' */
@@ -19,9 +19,13 @@ const PAGE_BYTES_MAX = 4 << 20;
 const HOLD_MS = 600_000;
 const PROLONG_AFTER_MS = 60_000;
 
-/** @param {Message} response */
-function bytesOf(response) {
-  let bytes = 0;
+/**
+ * A response without rows has some weight if it takes the scan beyond `start`.
+ * @param {Message} response
+ * @param {Buffer} start
+ */
+function weightOf(response, start) {
+  let bytes = start.compare(toBuffer(response.resumeKey)) < 0 ? 1 : 0;
   for (const row of response.rows) bytes += row.key.length + row.value.length;
   return bytes;
 }
@@ -86,7 +90,7 @@ class Pager {
       kv.Scan,
       { ...request, limit },
       plan,
-      bytesOf,
+      (response) => weightOf(response, request.start),
       PAGE_BYTES_MAX,
     );
     /** @type {api.PartialEntry[]} */
@@ -98,7 +102,10 @@ class Pager {
     this.#left -= page.length;
     this.#finished = this.#left <= 0 || (complete && page.length < limit);
     if (!this.#finished) {
-      request.start = keyAfter(page[page.length - 1].key);
+      const last = responses[responses.length - 1];
+      const behind = page.length === 0 ? request.start : keyAfter(page[page.length - 1].key);
+      const passed = last.rows.length === 0 && behind.compare(toBuffer(last.resumeKey)) < 0;
+      request.start = passed ? toBuffer(last.resumeKey) : behind;
       this.#finished = request.start.length === 0 || !isBelow(request.start, request.end);
     }
     return page;

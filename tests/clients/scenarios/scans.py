@@ -73,6 +73,29 @@ def a_broken_scan_goes_on_behind_its_last_key(s):
 
 
 @scenario
+def a_broken_scan_keeps_its_progress_without_rows(s):
+    keys = s.put_rows(3)
+    passed = [s.prefix + b"\0%d" % number for number in range(3)]
+    s.on("Kv/Scan", *(faults.answer(dict(more=True, resume_key=key), then=faults.broken)
+                      for key in passed))
+    same(keys_of(s.drain("scan", prefix=s.prefix, limit=1)), keys[:1])
+    same([request.start for request in s.requests("Kv/Scan")], [s.prefix, *passed])
+
+
+@scenario
+def a_scan_outlasts_its_timeout_while_it_passes_absent_keys(s):
+    def slowly(call):
+        time.sleep(0.4)
+        yield call.response_type(more=True, resume_key=call.request.start + b"\0")
+        yield from faults.broken(call)
+
+    keys = s.put_rows(3)
+    s.node_in_use()
+    s.on("Kv/Scan", *[slowly] * 6)
+    same(keys_of(s.drain("scan", prefix=s.prefix, timeout_ms=2000)), keys)
+
+
+@scenario
 def a_scan_leaves_a_node_that_goes_silent(s):
     keys = s.put_rows(10)
     s.connect(attempt_timeout_ms=700)

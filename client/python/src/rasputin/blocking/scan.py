@@ -89,7 +89,7 @@ class Pages:
             request,
             self._timeout,
             scope,
-            has_data=lambda response: bool(response.rows),
+            has_data=lambda response: bool(response.rows) or response.resume_key > request.start,
             bytes_max=_PAGE_BYTES_MAX,
         )
         values = not request.keys_only
@@ -107,6 +107,8 @@ class Pages:
         self._more = not ended or len(page) == request.limit
         if page:
             self._go_behind(page)
+        if responses and not responses[-1].rows:
+            request.start = max(request.start, responses[-1].resume_key)
         return page
 
     def _go_behind(self, page: list[Entry]) -> None:

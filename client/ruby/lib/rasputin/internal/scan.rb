@@ -78,7 +78,7 @@ module Rasputin
         @held_at = asked_at
       end
 
-      # A call that breaks after some rows counts as a page, because the next one continues it.
+      # A call that breaks after some progress counts as a page, because the next one continues it.
       def collect(attempt, request, limit)
         page = Page.new([], nil, 0)
         failure = attempt.each_response(Api::KV[:scan], request) do |response|
@@ -92,7 +92,7 @@ module Rasputin
       end
 
       def partial(page, failure, attempt)
-        return failure if page.rows.empty?
+        return failure if page.resume.nil?
 
         @transport.move_on(attempt.connection) if failure.move_on?
         page
@@ -100,12 +100,19 @@ module Rasputin
 
       def add(page, response)
         keys_only = @fields[:keys_only]
-        response.to_h[:rows]&.each do |row|
+        return pass(page, response.resume_key) if response.rows.empty?
+
+        response.to_h[:rows].each do |row|
           entry = KeyMessages.entry(row, row[:key], keys_only)
           page.rows << entry
           page.bytes += entry.key.bytesize + (entry.value&.bytesize || 0)
         end
-        page.resume = Interval.after(page.rows.last.key) unless page.rows.empty?
+        page.resume = Interval.after(page.rows.last.key)
+      end
+
+      # A response without rows says how far the node has come among absent keys.
+      def pass(page, key)
+        page.resume = key if key > (page.resume || @start)
       end
     end
   end

@@ -9,6 +9,7 @@ import java.util.List;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
+import java.util.function.ToIntFunction;
 import rasputin.client.internal.KvProto;
 
 /**
@@ -87,13 +88,18 @@ public final class Scan extends Cursor<Entry> {
     remaining -= entries.size();
     if (remaining > 0 && (!got.complete() || entries.size() >= request.getLimit())) {
       refusal = got.refusal();
-      goOnBehind(entries.get(entries.size() - 1).key());
+      goOn(entries, got.responses().get(got.responses().size() - 1));
     }
     return entries;
   }
 
-  private void goOnBehind(Bytes key) {
-    Bytes start = new Bytes(KeyRange.after(key.raw));
+  private void goOn(List<Entry> entries, KvProto.ScanResponse last) {
+    Bytes start = new Bytes(entries.isEmpty()
+        ? request.getStart()
+        : KeyRange.after(entries.get(entries.size() - 1).key().raw));
+    if (last.getRowsCount() == 0 && resumesBeyond(last, start.raw)) {
+      start = new Bytes(last.getResumeKey());
+    }
     boolean more = !start.isEmpty() && !new KeyRange(start, new Bytes(request.getEnd())).isEmpty();
     if (more && refusal == null) {
       request.setStart(start.raw);
@@ -103,8 +109,9 @@ public final class Scan extends Cursor<Entry> {
 
   private void askForPage() {
     var next = request.setLimit(Math.min(remaining, request.getPageRowsMax())).build();
+    ToIntFunction<KvProto.ScanResponse> weigh = response -> weight(response, next.getStart());
     Supplier<Work<PageCall.Page<KvProto.ScanResponse>>> call =
-        () -> new PageCall<>(caller, SCAN, next, Scan::weight, PAGE_BYTES).start();
+        () -> new PageCall<>(caller, SCAN, next, weigh, PAGE_BYTES).start();
     if (held != null && sinceHeld.elapsedNanos() >= PROLONG_NANOS) {
       sinceHeld = caller.cluster().startStopwatch();
       page = track(held.start(caller).then(version -> call.get()));
@@ -113,8 +120,13 @@ public final class Scan extends Cursor<Entry> {
     }
   }
 
-  private static int weight(KvProto.ScanResponse response) {
-    int bytes = 0;
+  private static boolean resumesBeyond(KvProto.ScanResponse response, ByteString key) {
+    return ByteString.unsignedLexicographicalComparator().compare(response.getResumeKey(), key) > 0;
+  }
+
+  /** A response without rows has some weight if it takes the scan beyond its start. */
+  private static int weight(KvProto.ScanResponse response, ByteString start) {
+    int bytes = resumesBeyond(response, start) ? 1 : 0;
     for (KvProto.KeyValue row : response.getRowsList()) {
       bytes += row.getKey().size() + row.getValue().size();
     }
