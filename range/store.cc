@@ -383,7 +383,11 @@ void Store::Step(const ClockReading& now, std::vector<consensus::Message> messag
   impl_->router.Step(now, std::move(messages));
 }
 void Store::Submit(const ClockReading& now, Request request) {
-  impl_->gate.Submit(now, std::move(request));
+  if (!impl_->handover.closed()) return impl_->gate.Submit(now, std::move(request));
+  Response response;
+  response.outcome = Outcome::kNotLeader;
+  response.message = "the node of the range is stopping: try again when it is back; not executed";
+  impl_->outbox.answers()->push_back({request.completion, std::move(response)});
 }
 void Store::OnLeaseUpdates(const ClockReading& now,
                            std::vector<consensus::lease::LeaseUpdate> updates) {
@@ -399,6 +403,8 @@ void Store::BeginShutdown(const ClockReading& now) {
   impl_->early.BeginShutdown();
   impl_->handover.BeginShutdown(now);
 }
+void Store::RefuseRequests() { impl_->handover.Close(); }
+bool Store::IsHandingOver() const { return impl_->handover.IsUnderWay(); }
 bool Store::LeadsAny() const { return impl_->replicas.LeadsAny(); }
 absl::Status Store::TransferLease(const ClockReading& now, RangeId range, StoreId target) {
   return impl_->handover.TransferLease(now, range, target);

@@ -93,9 +93,12 @@ class Store {
   absl::Status RunTurn(const ClockReading& now);
   // Returns the earliest instant at which RunTurn has work without further input.
   consensus::Instant NextDeadline() const;
-  // Hands all leaderships over (or abdicates where nobody can take over); repeat RunTurn until
-  // LeadsAny() is false.
+  // A shutdown has two steps. After each, repeat RunTurn until IsHandingOver() is false. The first
+  // hands over the ranges that have other voters. The second refuses all new requests, and gives up
+  // the other ranges once their writes are answered.
   void BeginShutdown(const ClockReading& now);
+  void RefuseRequests();
+  bool IsHandingOver() const;
   bool LeadsAny() const;
   // Begins to hand `range` over to its replica on `target`, or joins such a handover. Returns
   // FAILED_PRECONDITION if this store does not lead the range, or if the target holds no voter or

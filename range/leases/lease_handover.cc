@@ -2,6 +2,7 @@
 
 #include "range/leases/lease_handover.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <vector>
 
@@ -12,6 +13,10 @@ namespace rasputin::range {
 namespace {
 
 using consensus::Instant;
+
+bool IsOnlyVoter(const consensus::Core& leader) {
+  return leader.configuration().voters.size() == 1 && !leader.configuration().IsJoint();
+}
 
 }  // namespace
 
@@ -57,6 +62,7 @@ void LeaseHandover::BeginShutdown(const ClockReading& now) {
   for (auto& [range, replica] : replicas_->all()) {
     if (!replicas_->Leads(range)) continue;
     consensus::Core& core = replica->group().core();
+    if (IsOnlyVoter(core)) continue;
     const std::vector<consensus::Member>& voters = core.configuration().voters;
     bool handed = false;
     for (size_t i = 0; i < voters.size() && !handed; ++i) {
@@ -71,13 +77,24 @@ void LeaseHandover::BeginShutdown(const ClockReading& now) {
 }
 
 void LeaseHandover::AbdicateIfDue(const ClockReading& now) {
-  if (now.boot < abdicate_at_) return;
-  abdicate_at_ = Instant::max();
+  const bool late = now.boot >= abdicate_at_;
+  if (!late && !closed_) return;
+  if (late) abdicate_at_ = Instant::max();
   for (auto& [range, replica] : replicas_->all()) {
     if (!replicas_->Leads(range)) continue;
-    replica->group().core().Abdicate(now);
+    consensus::Core& core = replica->group().core();
+    const bool due =
+        IsOnlyVoter(core) ? closed_ && core.applied_index() == core.last_index() : late;
+    if (!due) continue;
+    core.Abdicate(now);
     replicas_->Wake(replica.get());
   }
+}
+
+bool LeaseHandover::IsUnderWay() const {
+  return std::any_of(replicas_->all().begin(), replicas_->all().end(), [this](const auto& entry) {
+    return replicas_->Leads(entry.first) && IsOnlyVoter(entry.second->group().core()) == closed_;
+  });
 }
 
 }  // namespace rasputin::range

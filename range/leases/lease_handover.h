@@ -21,10 +21,17 @@ class LeaseHandover {
 
   // See Store::TransferLease.
   absl::Status TransferLease(const ClockReading& now, RangeId range, StoreId target);
-  // Spreads all leaderships over the other voters. A leader that finds none abdicates.
+  // Spreads all leaderships over the other voters. A leader that none can follow abdicates. The
+  // only voter of a range keeps serving, because nobody else could answer its callers.
   void BeginShutdown(const ClockReading& now);
-  // Makes all remaining leaders abdicate one lease duration after BeginShutdown.
+  // Begins the second step of a shutdown, in which the store must take no more requests.
+  void Close() { closed_ = true; }
+  bool closed() const { return closed_; }
+  // Makes leaders with other voters abdicate one lease duration after BeginShutdown. After Close,
+  // so does each only voter that has applied its whole log.
   void AbdicateIfDue(const ClockReading& now);
+  // Returns whether the store has a leadership that the present step of its shutdown ends.
+  bool IsUnderWay() const;
   consensus::Instant NextDeadline() const { return abdicate_at_; }
 
  private:
@@ -33,6 +40,7 @@ class LeaseHandover {
   ReplicaTable* const replicas_;
 
   consensus::Instant abdicate_at_ = consensus::Instant::max();
+  bool closed_ = false;
 };
 
 }  // namespace rasputin::range

@@ -24,9 +24,18 @@ TEST_F(LeaseHandoverTest, HandsOverOnlyToAVoterThatSupportsTheLeader) {
   EXPECT_TRUE(replicas.HasAwake());
 }
 
-TEST_F(LeaseHandoverTest, ALoneLeaderAbdicatesAtOnceAtShutdown) {
-  AddLoneLeader();
+TEST_F(LeaseHandoverTest, ALoneLeaderOutlastsTheFirstStepOfAShutdown) {
+  Replica* replica = AddLoneLeader();
+  Replicate(replica);
+  Apply(replica);
   handover.BeginShutdown(now);
+  Advance(kLease);
+  handover.AbdicateIfDue(now);
+  EXPECT_TRUE(replicas.LeadsAny());
+  EXPECT_FALSE(handover.IsUnderWay());
+  handover.Close();
+  EXPECT_TRUE(handover.IsUnderWay());
+  handover.AbdicateIfDue(now);
   EXPECT_FALSE(replicas.LeadsAny());
 }
 

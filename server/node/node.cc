@@ -237,7 +237,8 @@ void Node::Stop() {
   runtime_.HandOverLeaderships(std::chrono::milliseconds(flags_.shutdown_timeout_ms),
                                [this] { MarkStopping(); });
   // The ports close first, because closing needs the threads and /metrics reads the store.
-  listeners_.Stop();
+  listeners_.Stop(
+      [this] { runtime_.FinishWrites(std::chrono::milliseconds(flags_.shutdown_timeout_ms)); });
   runtime_.Stop();
   audit_.Stop();
   scrubber_.Stop();

@@ -23,6 +23,7 @@ namespace {
 
 // Calls that are under way get this long to be answered after leaderships were handed over.
 constexpr consensus::Duration kGraceForCalls = std::chrono::milliseconds(500);
+constexpr consensus::Duration kFinishWritesMax = std::chrono::minutes(1);
 // Connections stay open this long after their calls were cut off, so that the answers arrive.
 constexpr consensus::Duration kGraceForCutOff = std::chrono::milliseconds(250);
 // A port may take this long to close after everything on it was cancelled.
@@ -101,11 +102,14 @@ void Listeners::Serve() {
 }
 
 // Every wait is bounded, because a call may wait for a quorum that never comes back.
-void Listeners::Stop() {
-  client_port_->BeginShutdown(kGraceForCalls + kGraceForCutOff);
-  if (!client_port_->AwaitShutdown(kGraceForCalls)) {
+void Listeners::Stop(const std::function<void()>& finish_writes) {
+  client_port_->BeginShutdown(kGraceForCalls + kFinishWritesMax + kGraceForCutOff);
+  const bool drained = client_port_->AwaitShutdown(kGraceForCalls);
+  finish_writes();
+  if (!drained) {
     size_t cut = 0;
     shard_->Run([this, &cut] { cut = client_port_->CutOff(); });
+    client_port_->BeginShutdown(kGraceForCutOff);
     LOG(WARNING) << "The node cut off " << cut << " calls that had no answer "
                  << kGraceForCalls.count() / 1000000
                  << " ms after the end was announced, and every open stream. event=calls-cut-off";

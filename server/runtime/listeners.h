@@ -7,6 +7,7 @@
 #ifndef RASPUTIN_SERVER_RUNTIME_LISTENERS_H_
 #define RASPUTIN_SERVER_RUNTIME_LISTENERS_H_
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -55,8 +56,9 @@ class Listeners {
   absl::Status Listen(const Flags& flags, Handlers handlers);
   void Serve();
   // Closes all ports within a bounded time, and cuts off calls that get no answer. The queues must
-  // be polled until it returns.
-  void Stop();
+  // be polled until it returns. `finish_writes` runs when the clients' calls have had their time,
+  // and before any call or stream of another node is cut off. It may take a minute.
+  void Stop(const std::function<void()>& finish_writes = [] {});
 
   // The queues exist once Listen has succeeded. The first client queue also carries replication.
   std::vector<EventQueue*> client_queues() { return client_port_->queues(); }

@@ -122,12 +122,29 @@ void StoreRuntime::HandOverLeaderships(consensus::Duration timeout,
     before();
     shard_.BeginShutdown();
   });
-  while (shard_.leads_any() && Now() < deadline) {
+  if (AwaitHandover(deadline)) return;
+  LOG(WARNING) << "No other store took over in time, so this one gives its leaderships up. "
+                  "event=handover-incomplete";
+}
+
+void StoreRuntime::FinishWrites(consensus::Duration timeout) {
+  const consensus::Instant deadline = Now() + timeout;
+  access_.Run([this] { shard_.RefuseRequests(); });
+  // Answers reach other nodes over other connections than those that close next. A node that saw
+  // the close first would call the outcome unknown.
+  constexpr auto kAnswerHeadStart = std::chrono::milliseconds(100);
+  if (AwaitHandover(deadline)) return std::this_thread::sleep_for(kAnswerHeadStart);
+  LOG(WARNING)
+      << "Writes to ranges with one replica were not durable within --shutdown-timeout-ms, "
+         "so their outcome is unknown. event=calls-cut-off";
+}
+
+bool StoreRuntime::AwaitHandover(consensus::Instant deadline) {
+  while (shard_.hands_over() && Now() < deadline) {
     std::this_thread::sleep_for(std::chrono::milliseconds(5));
     access_.Run([] {});
   }
-  LOG_IF(WARNING, shard_.leads_any()) << "No other store took over in time, so this one gives its "
-                                         "leaderships up. event=handover-incomplete";
+  return !shard_.hands_over();
 }
 
 void StoreRuntime::Stop() {

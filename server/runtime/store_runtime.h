@@ -56,9 +56,12 @@ class StoreRuntime {
   // `hooks.greeted`. `attached` runs inside the shard before the store's first turn.
   void Attach(std::unique_ptr<range::Store> store, const FrontOptions& front,
               PeerLinks::Initial peers, Shard::Hooks hooks, const std::function<void()>& attached);
-  // Runs `before` inside the shard, and then hands all leaderships to other stores. Waits at most
-  // `timeout` for them to take over.
+  // Runs `before` inside the shard, and then hands leaderships to other stores. Waits at most
+  // `timeout` for them to take over. Ranges with one replica go on serving.
   void HandOverLeaderships(consensus::Duration timeout, const std::function<void()>& before);
+  // Makes the store refuse new requests. Waits at most `timeout` until the ranges with one replica
+  // have answered the writes that they have taken. It must follow HandOverLeaderships.
+  void FinishWrites(consensus::Duration timeout);
   // Ends the threads, writes the rest of the log and closes the store.
   void Stop();
   // Closes the engine. Nobody may use engine() any more.
@@ -79,6 +82,8 @@ class StoreRuntime {
 
  private:
   LeaseThread::Ports LeasePorts();
+  // Returns false if a step of the shutdown has not ended by the deadline.
+  bool AwaitHandover(consensus::Instant deadline);
   void OnLogDurable(const consensus::DualInstant& started, consensus::log::Lsn durable);
 
   const std::string storage_dir_;

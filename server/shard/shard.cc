@@ -217,7 +217,7 @@ void Shard::Turn() {
   ending_links_.erase(std::remove_if(ending_links_.begin(), ending_links_.end(),
                                      [](const auto& link) { return link->stream()->Ended(); }),
                       ending_links_.end());
-  if (shutting_down_) leads_any_.store(store_->LeadsAny());
+  if (shutting_down_) hands_over_.store(store_->IsHandingOver());
   digest_.Tick(now.boot);
   due_ns_.store(NextDeadline().time_since_epoch().count());
   store_->OnTurnCpu(now, ThreadCpuTime() - turn_cpu_began_);
@@ -316,8 +316,15 @@ void Shard::OnPeerBroken(StoreId peer, const std::vector<uint64_t>& not_sent) {
 void Shard::BeginShutdown() {
   if (store_ == nullptr) return;
   shutting_down_ = true;
-  leads_any_.store(true);
+  hands_over_.store(true);
   store_->BeginShutdown(ReadClocks());
+}
+
+void Shard::RefuseRequests() {
+  if (store_ == nullptr) return;
+  CHECK(shutting_down_);
+  hands_over_.store(true);
+  store_->RefuseRequests();
 }
 
 ReplicateLink* Shard::LinkTo(StoreId store) {

@@ -119,12 +119,13 @@ class Shard final : public range::Transport,
   void CancelCall(ServerCall* call);
   // A link's stream ended; see FrontEnd::OnPeerBroken.
   void OnPeerBroken(StoreId peer, const std::vector<uint64_t>& not_sent);
-  // Hands all leaderships over; see leads_any().
+  // These begin the two steps of Store::BeginShutdown; see hands_over().
   void BeginShutdown();
+  void RefuseRequests();
   // Closes store and front end; calls that wait are dropped.
   void Detach();
   // As of the last turn; any thread.
-  bool leads_any() const { return leads_any_.load(); }
+  bool hands_over() const { return hands_over_.load(); }
 
   // ---- Ports of the store and the front end.
   void Send(StoreId to, std::vector<consensus::Message> messages) override;
@@ -171,7 +172,7 @@ class Shard final : public range::Transport,
   Turnstile turnstile_;
   std::atomic<int64_t> due_ns_{0};
   std::atomic<int64_t> turn_began_ns_{0};  // 0: nobody is inside.
-  std::atomic<bool> leads_any_{false};
+  std::atomic<bool> hands_over_{false};
 
   struct PeerClock {
     consensus::Instant received;
