@@ -31,6 +31,8 @@ constexpr uint64_t kRight = 10;
 // These flags describe a prepare.
 constexpr int kWaits = 1;
 constexpr int kOnlyReads = 2;
+constexpr int kHoldsLocks = 4;
+constexpr int kRanked = 8;  // The rank is the attempt's number.
 
 struct Call final : Completion {
   void Done(Response given) override { response = std::move(given); }
@@ -110,6 +112,8 @@ class StoreDataTest : public testing::Test {
     Name(attempt, part.mutable_attempt());
     part.set_home(DefaultKey("a"));
     part.set_waits((flags & kWaits) != 0);
+    part.set_holds_locks((flags & kHoldsLocks) != 0);
+    if ((flags & kRanked) != 0) part.mutable_attempt()->set_rank(attempt);
     storage::v1::TxnParticipant* participant = part.add_participants();
     participant->set_number(static_cast<uint32_t>(key[0]));
     participant->set_key(DefaultKey(key));
@@ -317,6 +321,34 @@ TEST_F(StoreDataTest, AnAttemptPassesARequestThatWaitsForIt) {
   Call* batch = Send(Operation::kBatch, "k", both.SerializeAsString());
   EXPECT_TRUE(Yes(Prepare(1, "m", kWaits)));
   Resolve(1);
+  EXPECT_EQ(End(batch), Outcome::kOk);
+}
+
+TEST_F(StoreDataTest, AnAttemptWithLocksAwaitsNoLowerRank) {
+  ASSERT_TRUE(Yes(Prepare(5, "k", kWaits | kRanked)));
+  EXPECT_FALSE(Yes(Prepare(6, "k", kWaits | kRanked | kHoldsLocks)));
+  EXPECT_FALSE(Yes(Prepare(1, "k", kWaits | kHoldsLocks)));
+  Call* older = Prepare(4, "k", kWaits | kRanked | kHoldsLocks);
+  Call* without_locks = Prepare(7, "k", kWaits | kRanked);
+  EXPECT_TRUE(Waits(older));
+  Resolve(5);
+  EXPECT_TRUE(Yes(older));
+  EXPECT_TRUE(Waits(without_locks));
+  Resolve(4);
+  EXPECT_TRUE(Yes(without_locks));
+}
+
+TEST_F(StoreDataTest, AnAttemptGivesWayToARankThatItAwaitsThroughAnotherRequest) {
+  ASSERT_TRUE(Yes(Prepare(1, "k")));
+  Call* ranked = Prepare(2, "k", kWaits | kRanked | kHoldsLocks);
+  Resolve(1);
+  kv::v1::BatchRequest both;
+  for (const char* key : {"k", "m"}) both.add_operations()->mutable_set()->set_key(key);
+  Call* batch = Send(Operation::kBatch, "k", both.SerializeAsString());
+  Call* behind = Prepare(3, "m", kWaits | kHoldsLocks);
+  EXPECT_TRUE(Yes(ranked));
+  EXPECT_FALSE(Yes(behind));
+  Resolve(2);
   EXPECT_EQ(End(batch), Outcome::kOk);
 }
 

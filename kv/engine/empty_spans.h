@@ -1,4 +1,5 @@
-// A cache of key spans in which scans have found only deleted entries.
+// A cache of key spans in which scans have found only deleted entries, or rows that have expired
+// for every reader.
 //
 // The engine steps over deleted entries one by one until a compaction removes them. A worker that
 // scans a queue for its next job would step over all finished jobs every time. With this cache,

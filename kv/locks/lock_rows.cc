@@ -49,6 +49,7 @@ bool AddToTable(absl::string_view row_key, const TxnLock& row, LockTable* locks)
   if (!ConsumeEscaped(&rest, &lock.key) || rest.size() != kVoteIdBytes) return false;
   lock.kind = KindOf(row);
   lock.attempt = IdOf(row.attempt());
+  lock.rank = row.attempt().rank();
   lock.version = row.vote().version();
   lock.expires = row.vote().expires();
   lock.end = std::string(absl::ClippedSubstr(row.end(), kCollectionBytes));

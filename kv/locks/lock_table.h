@@ -42,6 +42,7 @@ enum class LockKind : uint8_t {
 struct Lock {
   LockKind kind = LockKind::kWrite;
   AttemptId attempt;
+  uint64_t rank = 0;     // See storage.v1.TxnAttempt.
   uint64_t version = 0;  // The version of the vote.
   uint64_t expires = 0;  // The first row that the vote saw expires then. 0 means that none does.
   std::string key;

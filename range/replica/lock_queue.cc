@@ -33,29 +33,33 @@ void LockQueue::Submit(Instant now, PendingRequest write, Proceed proceed,
   if (claims.claims.empty()) {
     Request& request = write.request;
     if (request.operation == Operation::kPrepare && !waiting_.empty() &&
-        WouldOvertake(LocksAskedBy(request.body), waiting_.end())) {
+        FirstOvertaken(LocksAskedBy(request.body), waiting_.end()) != waiting_.end()) {
       MakeYield(&request.body);
     }
     proceed(std::move(write));
     return;
   }
   Waiting request{std::move(write), std::move(claims)};
-  if (HoldsUp(now, request, waiting_.end())) {
-    Insert(std::move(request), answers);
-  } else {
+  if (!HoldsUp(now, &request, waiting_.end())) {
     Release(std::move(request), proceed);
+  } else if (GivesWay(&request)) {
+    MakeYield(&request.pending.request.body);
+    proceed(std::move(request.pending));
+  } else {
+    Insert(std::move(request), answers);
   }
 }
 
 void LockQueue::Add(Instant now, PendingRequest pending, std::vector<Answer>* answers) {
   kv::Claims claims = ClaimsOf(pending, scope_->locks, scope_->floor);
   Waiting request{std::move(pending), std::move(claims)};
-  HoldsUp(now, request, waiting_.begin());  // This reports the lock.
+  HoldsUp(now, &request, waiting_.begin());  // This reports the lock.
+  if (GivesWay(&request)) OnChange();
   Insert(std::move(request), answers);
 }
 
-bool LockQueue::WouldOvertake(const std::vector<kv::Claim>& locks, Place place) const {
-  return std::any_of(waiting_.begin(), place, [&locks](const Waiting& request) {
+LockQueue::Place LockQueue::FirstOvertaken(const std::vector<kv::Claim>& locks, Place place) const {
+  return std::find_if(waiting_.begin(), place, [&locks](const Waiting& request) {
     return Conflict(locks, request.claims.claims);
   });
 }
@@ -92,23 +96,39 @@ bool LockQueue::HoldsUpClose(Instant now, uint64_t version) {
   return held;
 }
 
-bool LockQueue::HoldsUp(Instant now, const Waiting& request, Place place) {
-  const Operation operation = request.pending.request.operation;
-  if (operation == Operation::kClose) return HoldsUpClose(now, request.pending.at);
+bool LockQueue::HoldsUp(Instant now, Waiting* request, Place place) {
+  const Operation operation = request->pending.request.operation;
+  if (operation == Operation::kClose) return HoldsUpClose(now, request->pending.at);
+  const kv::Claims& claims = request->claims;
+  request->behind_rank = 0;
   const kv::LockTable* locks = scope_->locks;
-  if (const kv::Lock* lock =
-          locks == nullptr ? nullptr : request.claims.BlockerIn(*locks, scope_->floor)) {
+  if (const kv::Lock* lock = locks == nullptr ? nullptr : claims.BlockerIn(*locks, scope_->floor)) {
     stale_->OnAwaited(now, RangeId(scope_->range_id), lock->attempt);
+    request->behind_rank = lock->rank;
     return true;
   }
   // A read is executed before any proposal is applied.
   if (!kv::IsWrite(operation)) return false;
-  if (request.claims.BlockerIn(expected_, scope_->floor) != nullptr) return true;
+  if (claims.BlockerIn(expected_, scope_->floor) != nullptr) return true;
   if (operation != Operation::kPrepare) return false;
   // The requests in front may wait for this very attempt if it has locks here. Otherwise they wait
-  // for attempts that are further on in the order of keys, so there is no deadlock [T-15].
-  if (locks != nullptr && locks->IsLockedBy(request.claims.except)) return false;
-  return WouldOvertake(request.claims.claims, place);
+  // for attempts that are further on in the order of keys, or that have a rank [T-15].
+  if (locks != nullptr && locks->IsLockedBy(claims.except)) return false;
+  const auto in_front = FirstOvertaken(claims.claims, place);
+  if (in_front == place) return false;
+  request->behind_rank = in_front->behind_rank;
+  return true;
+}
+
+// Suppose that A has a rank, holds y and waits for x, which B holds. If B waited for y, or behind a
+// batch that waits for y, neither could go on.
+bool LockQueue::GivesWay(Waiting* request) {
+  const Request& prepare = request->pending.request;
+  if (request->behind_rank == 0 || prepare.operation != Operation::kPrepare) return false;
+  if (!request->lowest_rank_awaited.has_value()) {
+    request->lowest_rank_awaited = LowestRankAwaitedBy(prepare.body);
+  }
+  return request->behind_rank < *request->lowest_rank_awaited;
 }
 
 void LockQueue::Release(Waiting request, Proceed proceed) {
@@ -145,7 +165,8 @@ void LockQueue::Run(Instant now, Generation generation, Proceed proceed,
   for (auto it = waiting_.begin(); it != waiting_.end();) {
     const PendingRequest& pending = it->pending;
     const bool late = now >= pending.waits_until;
-    if (!late && pending.request.generation == generation && HoldsUp(now, *it, it)) {
+    const bool held = !late && pending.request.generation == generation && HoldsUp(now, &*it, it);
+    if (held && !GivesWay(&*it)) {
       due_ = std::min(due_, pending.waits_until);
       ++it;
       continue;
@@ -153,6 +174,9 @@ void LockQueue::Run(Instant now, Generation generation, Proceed proceed,
     totals_->bytes -= it->bytes;
     if (late) {
       answers->push_back({pending.request.completion, RefuseLocked()});
+    } else if (held) {
+      MakeYield(&it->pending.request.body);
+      proceed(std::move(it->pending));
     } else {
       Release(std::move(*it), proceed);
     }

@@ -63,15 +63,20 @@ class LockQueue {
     PendingRequest pending;
     kv::Claims claims;
     uint64_t bytes = 0;
+    // The rank of the lock that it waits for, itself or through requests in front. 0 means none.
+    uint64_t behind_rank = 0;
+    std::optional<uint64_t> lowest_rank_awaited{};  // It is read from the body when needed.
   };
 
   using Place = std::list<Waiting>::const_iterator;
 
   // Returns whether a request at this place must wait, and reports the lock that it waits for.
-  bool HoldsUp(consensus::Instant now, const Waiting& request, Place place);
+  bool HoldsUp(consensus::Instant now, Waiting* request, Place place);
+  // Returns whether a request that is held up must vote no instead of waiting [T-15].
+  static bool GivesWay(Waiting* request);
   bool HoldsUpClose(consensus::Instant now, uint64_t version);
-  // Returns whether these locks would hold up a request in front of `place`.
-  bool WouldOvertake(const std::vector<kv::Claim>& locks, Place place) const;
+  // Returns the first request in front of `place` that these locks would hold up, or else `place`.
+  Place FirstOvertaken(const std::vector<kv::Claim>& locks, Place place) const;
   void Release(Waiting request, Proceed proceed);
   void Insert(Waiting request, std::vector<Answer>* answers);
 

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "kv/format/wire.h"
 #include "kv/pairs/request_parser.h"
 #include "range/types/descriptor.h"
 #include "rasputin/storage/v1/txn.pb.h"
@@ -105,10 +106,19 @@ std::vector<Claim> LocksAskedBy(const absl::Cord& prepare) {
   return claims;
 }
 
+uint64_t LowestRankAwaitedBy(const absl::Cord& prepare) {
+  storage::v1::TxnPart part;
+  if (!part.ParseFromString(std::string(prepare)) || !part.holds_locks()) return 0;
+  return part.attempt().rank() != 0 ? part.attempt().rank() : UINT64_MAX;
+}
+
+// The last occurrence of a field counts. No encoder writes a false, so `waits` is spelt out.
 void MakeYield(absl::Cord* prepare) {
-  storage::v1::TxnPart addition;
-  addition.set_yields(true);
-  prepare->Append(addition.SerializeAsString());
+  std::string addition;
+  kv::AppendVarint(storage::v1::TxnPart::kWaitsFieldNumber << 3, &addition);
+  kv::AppendVarint(0, &addition);
+  kv::AppendNumberField(storage::v1::TxnPart::kYieldsFieldNumber, 1, &addition);
+  prepare->Append(addition);
 }
 
 bool Conflict(const std::vector<Claim>& a, const std::vector<Claim>& b) {

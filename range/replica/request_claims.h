@@ -21,7 +21,10 @@ kv::Claims ClaimsOf(const PendingRequest& pending, const kv::LockTable* locks, u
 
 // Returns the locks that the body of a kPrepare asks for.
 std::vector<kv::Claim> LocksAskedBy(const absl::Cord& prepare);
-// Makes a prepare that does not wait vote no.
+// Returns the rank below which an attempt's locks are not awaited by this prepare [T-15]. It is 0
+// if the prepare may wait for all.
+uint64_t LowestRankAwaitedBy(const absl::Cord& prepare);
+// Makes a prepare vote no without waiting.
 void MakeYield(absl::Cord* prepare);
 
 // Returns whether one side writes a key that the other side claims.

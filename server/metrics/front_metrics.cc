@@ -34,7 +34,7 @@ constexpr struct {
     {&TransactionCounters::unknown, "rasputin_txn_attempts_total", kAttemptsHelp,
      "outcome=\"unknown\""},
     {&TransactionCounters::ordered_attempts, "rasputin_txn_ordered_attempts_total",
-     "Attempts that asked the ranges in key order.", ""},
+     "Attempts that waited for locks, in the order of keys or of ranks.", ""},
     {&TransactionCounters::queued, "rasputin_txn_queued_total",
      "Waits for another transaction of this node.", ""},
     {&TransactionCounters::lock_free_reads, "rasputin_txn_reads_total", kReadsHelp, "locks=\"no\""},

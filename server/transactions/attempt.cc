@@ -22,6 +22,8 @@ using Kind = AttemptResult::Kind;
 // Sessions admit requests from ten minutes ago to one minute ahead. Attempts are dated back to
 // about the middle, so that the coordinator's clock may be wrong in either direction.
 constexpr uint64_t kDatedBackMs = 4 * 60 * 1000;
+// If each range may use the whole size of the answer, so many with gets are asked at a time.
+constexpr size_t kLargeReadsMax = 16;
 
 Kind KindOf(TxnVotes::Verdict verdict) {
   switch (verdict) {
@@ -78,13 +80,18 @@ void Combine(AttemptResult one, AttemptResult* all) {
   }
 }
 
+bool HasGets(const Plan::Part& part) {
+  return std::any_of(part.body.participants().begin(), part.body.participants().end(),
+                     [](const auto& participant) { return participant.gets() > 0; });
+}
+
 class VotedAttempt : public std::enable_shared_from_this<VotedAttempt> {
  public:
-  VotedAttempt(const AttemptContext* context, Plan plan, bool ordered, Instant deadline,
+  VotedAttempt(const AttemptContext* context, Plan plan, VoteOrder order, Instant deadline,
                AttemptDone done, std::function<void()> cleaned)
       : context_(*context),
         plan_(std::move(plan)),
-        ordered_(ordered),
+        order_(std::move(order)),
         deadline_(deadline),
         done_(std::move(done)),
         cleaned_(std::move(cleaned)) {}
@@ -96,20 +103,37 @@ class VotedAttempt : public std::enable_shared_from_this<VotedAttempt> {
     attempt_.set_first_sequence(id.first_sequence);
     attempt_.set_issued_at_ms(clock_ms > kDatedBackMs ? clock_ms - kDatedBackMs : 1);
     attempt_.set_coordinator_store(context_.dispatcher->self().value());
-    if (ordered_) ++context_.counters->ordered_attempts;
-    do {
-      PrepareNext(now);
-    } while (!ordered_ && sent_ < plan_.parts.size());
+    attempt_.set_rank(order_.rank);
+    if (order_.kind != VoteOrder::Kind::kAtOnce) ++context_.counters->ordered_attempts;
+    const auto contested = std::find_if(
+        plan_.parts.begin(), plan_.parts.end(),
+        [this](const Plan::Part& part) { return part.extent.first_key == order_.contested; });
+    if (contested != plan_.parts.end()) std::iter_swap(plan_.parts.begin(), contested);
+    first_goes_alone_ = order_.kind == VoteOrder::Kind::kByKey || contested != plan_.parts.end();
+    while (MayPrepareNext()) PrepareNext(now);
   }
 
  private:
+  bool MayPrepareNext() const {
+    if (sent_ == plan_.parts.size() || result_.kind != Kind::kDone) return false;
+    if (answered_ == sent_) return true;
+    if (order_.kind == VoteOrder::Kind::kByKey || (first_goes_alone_ && answered_ == 0))
+      return false;
+    // The last range learns exactly what is left, so an answer that is too large lacks a yes.
+    return !order_.reads_much || (sent_ + 1 < plan_.parts.size() && reads_ < kLargeReadsMax);
+  }
+
   void PrepareNext(const ClockReading& now) {
     Plan::Part* part = &plan_.parts[sent_++];
+    reads_ += HasGets(*part) ? 1 : 0;
     *part->body.mutable_attempt() = attempt_;
     part->body.set_home(plan_.outline.keys(0));
     if (part->has_home) *part->body.mutable_outline() = plan_.outline;
-    part->body.set_waits(ordered_);
-    if (ordered_) part->body.set_get_bytes_max(get_bytes_left_);
+    part->body.set_waits(order_.kind != VoteOrder::Kind::kAtOnce);
+    part->body.set_holds_locks(part->body.waits() && (sent_ > 1 || !first_goes_alone_));
+    if (order_.kind == VoteOrder::Kind::kByKey || order_.reads_much) {
+      part->body.set_get_bytes_max(kv::kTxnGetBytesMax - get_bytes_);
+    }
     context_.dispatcher->Send(
         now,
         CallTo(part->extent, kv::Operation::kPrepare, part->body.SerializeAsString(), deadline_),
@@ -123,6 +147,8 @@ class VotedAttempt : public std::enable_shared_from_this<VotedAttempt> {
     AttemptResult one = Interpret(part, std::move(answer));
     if (one.votes.verdict() == TxnVotes::VERDICT_FORGOTTEN) ++context_.counters->votes_forgotten;
     if (one.kind == Kind::kAnswered) ++context_.counters->answers_repeated;
+    if (one.kind == Kind::kConflict) one.contested = part.extent.first_key;
+    reads_ -= HasGets(part) ? 1 : 0;
     // A missing or forgotten vote is a no only if no prepare can have been executed.
     const bool lacks_vote = one.failure.has_value() || one.kind == Kind::kStale;
     if (one.kind == Kind::kDone || (lacks_vote && sent_before)) {
@@ -131,11 +157,11 @@ class VotedAttempt : public std::enable_shared_from_this<VotedAttempt> {
       has_no_ = true;
     }
     Combine(std::move(one), &result_);
-    if (++answered_ < sent_) return;
-    if (sent_ < plan_.parts.size()) {
-      if (result_.kind == Kind::kDone) return PrepareNext(now);
-      has_no_ = true;  // The remaining ranges are never asked.
-    }
+    ++answered_;
+    if (get_bytes_ > kv::kTxnGetBytesMax) result_.kind = std::max(result_.kind, Kind::kTooLarge);
+    while (MayPrepareNext()) PrepareNext(now);
+    if (answered_ < sent_) return;
+    if (sent_ < plan_.parts.size()) has_no_ = true;  // The remaining ranges are never asked.
     Decide(now);
   }
 
@@ -145,8 +171,7 @@ class VotedAttempt : public std::enable_shared_from_this<VotedAttempt> {
       const uint32_t number = participant.number();
       locked_.push_back({participant.key(), plan_.outline.ends(static_cast<int>(number)), number});
       if (row == votes.rows().end() || row->participant() != number) continue;
-      get_bytes_left_ -=
-          std::min<uint64_t>(get_bytes_left_, participant.gets() * row->value().size());
+      get_bytes_ += participant.gets() * row->value().size();
       ++row;
     }
   }
@@ -210,14 +235,16 @@ class VotedAttempt : public std::enable_shared_from_this<VotedAttempt> {
 
   const AttemptContext& context_;
   Plan plan_;
-  const bool ordered_;
+  const VoteOrder order_;
   const Instant deadline_;
   const AttemptDone done_;
   const std::function<void()> cleaned_;
   storage::v1::TxnAttempt attempt_;
+  bool first_goes_alone_ = false;
   size_t sent_ = 0;  // This and `answered_` count parts.
   size_t answered_ = 0;
-  uint64_t get_bytes_left_ = kv::kTxnGetBytesMax;
+  size_t reads_ = 0;  // So many parts with gets are under way.
+  uint64_t get_bytes_ = 0;
   AttemptResult result_;
   bool has_no_ = false;           // The attempt can never commit.
   std::vector<LockSite> locked_;  // The participants that have voted yes, or may have.
@@ -321,10 +348,11 @@ bool IsDivided(const KeyExtent& extent, const RangeAnswer& answer) {
                                !extent.end.empty() && !extent.FitsInto(answer.descriptor));
 }
 
-void CommitByVotes(const ClockReading& now, const AttemptContext* context, Plan plan, bool ordered,
-                   Instant deadline, AttemptDone done, std::function<void()> cleaned) {
-  std::make_shared<VotedAttempt>(context, std::move(plan), ordered, deadline, std::move(done),
-                                 std::move(cleaned))
+void CommitByVotes(const ClockReading& now, const AttemptContext* context, Plan plan,
+                   VoteOrder order, Instant deadline, AttemptDone done,
+                   std::function<void()> cleaned) {
+  std::make_shared<VotedAttempt>(context, std::move(plan), std::move(order), deadline,
+                                 std::move(done), std::move(cleaned))
       ->Start(now);
 }
 

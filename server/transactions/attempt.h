@@ -6,6 +6,7 @@
 #ifndef RASPUTIN_SERVER_TRANSACTIONS_ATTEMPT_H_
 #define RASPUTIN_SERVER_TRANSACTIONS_ATTEMPT_H_
 
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
@@ -47,15 +48,32 @@ struct AttemptResult {
   std::optional<RangeAnswer> failure;
   bool maybe_committed = false;
   storage::v1::TxnAttempt aborted;  // This is set if the attempt took numbers and can never commit.
+  std::string contested;            // With kConflict, the first key of a part that voted no.
+};
+
+// Says how an attempt asks its ranges for their votes [T-15].
+struct VoteOrder {
+  enum class Kind : uint8_t {
+    kAtOnce = 1,  // A lock in the way means no.
+    kByKey = 2,   // One range after the other is asked, and locks are awaited.
+    kByRank = 3,  // All are asked at once, and locks are awaited except those of lower ranks.
+  };
+
+  Kind kind = Kind::kAtOnce;
+  // The other fields are for kByRank.
+  uint64_t rank = 0;
+  std::string contested;    // The part that begins with this key is asked first, and alone.
+  bool reads_much = false;  // Each range may use all that is left of the answer's size.
 };
 
 using AttemptDone =
     std::function<void(const ClockReading& now, const Plan& plan, AttemptResult result)>;
 
-// Collects the votes until `deadline`, from all ranges at once or in key order [T-15]. It calls
-// `done` as soon as the result is certain, and `cleaned` when the locks are gone or left to others.
-void CommitByVotes(const ClockReading& now, const AttemptContext* context, Plan plan, bool ordered,
-                   Instant deadline, AttemptDone done, std::function<void()> cleaned);
+// Collects the votes until `deadline`. It calls `done` as soon as the result is certain, and
+// `cleaned` when the locks are gone or left to others.
+void CommitByVotes(const ClockReading& now, const AttemptContext* context, Plan plan,
+                   VoteOrder order, Instant deadline, AttemptDone done,
+                   std::function<void()> cleaned);
 
 // Runs a branch without writes and without locks [T-16]. With `once`, each range is read only once.
 // A failed comparison is then as certain as ever, but kDone is only a hint.

@@ -17,7 +17,7 @@ namespace rasputin::server {
 
 Coordinator::Coordinator(const FrontOptions* options, StorePort* store, MetaClient* meta,
                          Dispatcher* dispatcher, const client::Router* router, Resolver* resolver,
-                         FrontCounters* counters)
+                         const ClusterVersion* cluster_version, FrontCounters* counters)
     : numbers_(options->seed ^ (store->manifest().store_id() << 48),
                options->transactions.crowded_sequences),
       context_(std::make_unique<JobContext>()) {
@@ -28,6 +28,7 @@ Coordinator::Coordinator(const FrontOptions* options, StorePort* store, MetaClie
   context_->counters = &counters->transactions;
   context_->options = &options->transactions;
   context_->meta = meta;
+  context_->cluster_version = cluster_version;
   context_->router = router;
   context_->queue = &queue_;
   context_->on_end = [this](uint64_t ticket) { OnEnd(ticket); };

@@ -22,6 +22,7 @@
 
 namespace rasputin::server {
 
+class ClusterVersion;
 class Job;
 struct JobContext;
 class Resolver;
@@ -31,7 +32,7 @@ class Coordinator {
   // All pointers must outlive the coordinator.
   Coordinator(const FrontOptions* options, StorePort* store, MetaClient* meta,
               Dispatcher* dispatcher, const client::Router* router, Resolver* resolver,
-              FrontCounters* counters);
+              const ClusterVersion* cluster_version, FrontCounters* counters);
   ~Coordinator();
 
   // Calls `done` exactly once and by the deadline, perhaps before it returns. With kOk the body is

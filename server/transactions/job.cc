@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kv/txn/answer.h"
+#include "range/types/formats.h"
 #include "server/ports/wait_tally.h"
 
 namespace rasputin::server {
@@ -25,6 +26,17 @@ constexpr Duration kAbortReserveMax = std::chrono::milliseconds(250);
 // A job that was sent out of the queue so often, and still has not failed, keeps its place.
 constexpr uint32_t kDoubtfulWaitsMax = 8;
 constexpr uint32_t kPauseMsMax = 100;
+// An attempt in key order holds its first lock while it asks all other ranges in turn. So it has
+// at most so many parts, and is expected to take at most this share of an attempt's time.
+constexpr size_t kPartsInKeyOrderMax = 8;
+constexpr int kKeyOrderTimeDivisor = 40;
+
+// The time decides, and the other bits tell the jobs of one millisecond apart. If two jobs had the
+// same rank, they could wait for each other until their attempts end.
+uint64_t RankOf(uint64_t clock_version, uint64_t ticket, StoreId store) {
+  return std::max<uint64_t>(
+      (clock_version >> 16 << 22) | (ticket % 1024 << 12) | (store.value() % 4096), 1);
+}
 
 RangeAnswer Failure(Outcome outcome, std::string message) {
   RangeAnswer answer;
@@ -71,6 +83,7 @@ Job::Job(const JobContext* context, uint64_t ticket, CommitCall call, bool maybe
 
 void Job::Start(const ClockReading& now) {
   began_ = now.boot;
+  rank_ = RankOf(context_.store->ClockVersion(now), ticket_, context_.dispatcher->self());
   attempts_until_ = call_.deadline - std::min((call_.deadline - now.boot) / 10, kAbortReserveMax);
   Next(now);
 }
@@ -179,6 +192,19 @@ void Job::Read(const ClockReading& now, Plan plan) {
   ReadWithoutLocks(now, &context_, std::move(plan), /*once=*/doubts_, deadline, std::move(on_read));
 }
 
+VoteOrder Job::OrderFor(const Plan& plan) const {
+  if (!reads_much_ && conflicts_ < context_.options->parallel_attempts) return {};
+  const Duration time_in_turn = vote_time_ * static_cast<int64_t>(plan.parts.size() - 1);
+  const bool suits_key_order =
+      !lost_in_key_order_ && plan.parts.size() <= kPartsInKeyOrderMax &&
+      time_in_turn <= context_.options->attempt_duration / kKeyOrderTimeDivisor;
+  // The leaders of older programs would let attempts wait for each other in a circle.
+  if (suits_key_order || context_.cluster_version->in_force() < range::kRecoveryClusterVersion) {
+    return {VoteOrder::Kind::kByKey, 0, "", false};
+  }
+  return {VoteOrder::Kind::kByRank, rank_, contested_, reads_much_};
+}
+
 void Job::Vote(const ClockReading& now, Plan plan) {
   if (plan.writes && call_.id.has_value()) {
     type::v1::RequestId* id = plan.outline.mutable_request_id();
@@ -188,12 +214,15 @@ void Job::Vote(const ClockReading& now, Plan plan) {
   }
   undecided_ = plan.writes;
   ++unclean_attempts_;
-  const bool ordered = reads_much_ || conflicts_ >= context_.options->parallel_attempts;
+  const VoteOrder order = OrderFor(plan);
   const Instant deadline = std::min(attempts_until_, now.boot + context_.options->attempt_duration);
   CommitByVotes(
-      now, &context_, std::move(plan), ordered, deadline,
-      [this, self = shared_from_this()](const ClockReading& when, const Plan& voted,
-                                        AttemptResult result) {
+      now, &context_, std::move(plan), order, deadline,
+      [this, self = shared_from_this(), kind = order.kind, began = now.boot](
+          const ClockReading& when, const Plan& voted, AttemptResult result) {
+        if (kind == VoteOrder::Kind::kAtOnce) vote_time_ = when.boot - began;
+        lost_in_key_order_ |= kind == VoteOrder::Kind::kByKey && result.kind == Kind::kConflict;
+        contested_ = result.contested;
         undecided_ = false;
         maybe_executed_ |= result.maybe_committed;
         if (voted.writes) aborted_ = result.aborted;

@@ -14,6 +14,7 @@
 #include <string>
 
 #include "kv/format/command.h"
+#include "server/directory/cluster_version.h"
 #include "server/directory/meta_client.h"
 #include "server/transactions/attempt.h"
 #include "server/transactions/commit_call.h"
@@ -26,6 +27,7 @@ namespace rasputin::server {
 struct JobContext : AttemptContext {
   const TransactionOptions* options = nullptr;
   MetaClient* meta = nullptr;
+  const ClusterVersion* cluster_version = nullptr;
   const client::Router* router = nullptr;
   KeyQueue* queue = nullptr;
   // This is called when a job has answered and cleaned up.
@@ -59,6 +61,7 @@ class Job : public std::enable_shared_from_this<Job> {
   // Returns false if the job has to wait for other jobs.
   bool TakeKeys();
   void Read(const ClockReading& now, Plan plan);
+  VoteOrder OrderFor(const Plan& plan) const;
   void Vote(const ClockReading& now, Plan plan);
 
   void OnResult(const ClockReading& now, const Plan& plan, AttemptResult result);
@@ -87,6 +90,11 @@ class Job : public std::enable_shared_from_this<Job> {
   uint32_t conflicts_ = 0;
   uint32_t differing_reads_ = 0;
   uint32_t pauses_ = 0;
+
+  uint64_t rank_ = 0;               // All its attempts with a rank have this one [T-15].
+  Duration vote_time_{};            // Its last attempt that awaited no locks took this long.
+  bool lost_in_key_order_ = false;  // An attempt in key order has ended with a conflict.
+  std::string contested_;           // See AttemptResult.
 
   bool has_keys_ = false;
   bool shuns_queue_ = false;  // Other jobs must not wait for this one any more.

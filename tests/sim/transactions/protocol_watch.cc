@@ -115,6 +115,8 @@ void ProtocolWatch::OnPrepare(range::RangeId range, const kv::Command& command) 
   const auto part = Parse<storage::v1::TxnPart>(command.body);
   Attempt& attempt = Find(part.attempt());
   if (attempt.resolved) return stage_->Hit(Situation::kLatePrepare);
+  if (part.has_outline() && part.attempt().rank() != 0) ++stage_->totals["attempts with a rank"];
+  if (part.holds_locks() && part.yields()) ++stage_->totals["prepares that gave way to a rank"];
   if (part.has_outline()) attempt.participants = part.outline().keys_size();
   if (part.outline().otherwise()) stage_->Hit(Situation::kOtherwiseOverRanges);
   for (const auto& participant : part.participants()) attempt.prepared.insert(participant.number());

@@ -67,7 +67,7 @@ void Reconcile(Setup* setup) {
   LoadOptions& load = setup->load;
   FaultPlan& plan = setup->plan;
   cluster.cluster_version =
-      load.upgrade ? range::kRightsClusterVersion : range::kTransactionsClusterVersion;
+      load.upgrade ? range::kRightsClusterVersion : range::kNewestClusterVersion;
   if (load.upgrade) load.real_time_order = plan.store_losses = plan.decommissions = false;
   cluster.front.history.permit_duration = cluster.store.lease_duration;
   if (load.real_time_order) {
