@@ -213,11 +213,8 @@ class RocksEngine : public Engine {
       if (BytesInTables(span.begin, span.end) < reclaim_bytes_min_) continue;
       replaced.push_back(span);
     }
-    rocksdb::IngestExternalFileOptions options;
-    options.move_files = true;
-    options.write_global_seqno = false;
     absl::Status status = write_back_->Replace(ingest->spans(), [&] {
-      return ToStatus(db_->IngestExternalFile(ingest->files(), options), "putting rows in place");
+      return ToIngestStatus(IngestTables(ingest->tables(), db_), "putting rows in place");
     });
     if (!status.ok()) return status;
     for (KeySpan& span : replaced) reclaim_->Add(std::move(span.begin), std::move(span.end));
@@ -401,6 +398,16 @@ bool IsLocked(const rocksdb::Status& status) {
   return is_held && absl::StartsWith(text, "While lock file");
 }
 
+// Returns whether a failure to open the database shows damage. The directory exists, so "not found"
+// means that one of its files is missing. RocksDB also speaks of corruption if it cannot learn the
+// size of a table for any other reason.
+bool ShowsDamage(const rocksdb::Status& status) {
+  if (!status.IsCorruption()) return status.IsNotFound() || status.IsPathNotFound();
+  const std::string text = status.ToString();
+  return !absl::StrContains(text, ".sst: IO error: ") ||
+         absl::StrContains(text, ".sst: IO error: No such file");
+}
+
 // Returns whether FORMAT names an unknown format, as opposed to being damaged. Formats 0, 3, 5, 6
 // and 9 are never assigned, because they are one flipped bit away from 1 or 2.
 bool IsOtherFormat(absl::string_view text) {
@@ -415,9 +422,10 @@ bool IsOtherFormat(absl::string_view text) {
 // RocksDB treats a directory without CURRENT as new and removes the files in it. That is only right
 // after an interrupted first start, which leaves at most the first MANIFEST.
 absl::Status CheckCurrentIsThere(const RocksOptions& options, rocksdb::Env* env) {
-  if (env->FileExists(options.path + kCurrentFile).ok()) return absl::OkStatus();
+  rocksdb::Status status = env->FileExists(options.path + kCurrentFile);
+  if (status.ok()) return absl::OkStatus();
   std::vector<std::string> children;
-  const rocksdb::Status status = env->GetChildren(options.path, &children);
+  if (status.IsNotFound()) status = env->GetChildren(options.path, &children);
   if (!status.ok()) return Unusable(options, status);
   for (const std::string& child : children) {
     const bool later = absl::StartsWith(child, "MANIFEST-") && child != "MANIFEST-000001";
@@ -500,7 +508,7 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& opti
   if (!claimed.ok()) return claimed;
   db_options.info_log = NewInfoLog(options.path + "/LOG");
   const auto throttle = std::make_shared<RocksThrottle>();
-  db_options.listeners.push_back(throttle);
+  db_options.listeners = {throttle, NewCompactionWatcher()};
   rocksdb::DB* db = nullptr;
   const rocksdb::Status status = rocksdb::DB::Open(db_options, options.path, &db);
   if (!status.ok()) {
@@ -509,8 +517,7 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& opti
           absl::StrCat("the engine directory ", options.path,
                        " is in use by another process: stop it, or give another directory"));
     }
-    // The directory exists, so "not found" means that one of the database's files is missing.
-    if (status.IsCorruption() || status.IsNotFound() || status.IsPathNotFound()) {
+    if (ShowsDamage(status)) {
       return absl::DataLossError(
           absl::StrCat("the engine directory ", options.path, " is damaged: ", status.ToString()));
     }

@@ -46,6 +46,9 @@ struct RocksOptions {
 // - UNAVAILABLE: another process uses the directory.
 // - DATA_LOSS: the files are damaged.
 // - PERMISSION_DENIED, NOT_FOUND, RESOURCE_EXHAUSTED, INTERNAL: the directory cannot be used.
+//
+// A full disk may destroy rows that are being staged. A repeated Engine::Ingest then returns
+// ABORTED: nothing has changed, and the caller stages the rows anew.
 absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& options);
 
 // Verifies the checksums of the table whose name follows `*last`, or of the first table if `*last`

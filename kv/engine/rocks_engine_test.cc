@@ -184,9 +184,6 @@ TEST_F(RocksEngineTest, DamageIsToldFromWhatAnOperatorHasToMend) {
   };
   for (const char* name : {"CURRENT", "MANIFEST-", "sst"}) {
     for (const bool removed : {false, true}) {
-      // With a truncated MANIFEST, RocksDB opens an earlier state. The store detects any loss by
-      // comparing that state with its log.
-      if (!removed && std::string(name) == "MANIFEST-") continue;
       const absl::Status status = damaged(name, "", removed);
       EXPECT_TRUE(absl::IsDataLoss(status)) << name << " removed: " << removed << ", " << status;
     }

@@ -1,7 +1,8 @@
-// See rocks_files.h. Only creating a file and appending to it can need space.
+// See rocks_files.h.
 //
-// An append that failed half-way could not be repeated, so its blocks are allocated first. If the
-// file system cannot allocate ahead, that error is ignored and the append is tried anyway.
+// The blocks of an append are allocated first, so that its sync needs no space. If the file system
+// cannot allocate ahead, that error is ignored. Each append names its offset, so that it can be
+// repeated if it fails half-way.
 
 #include "kv/engine/rocks_files.h"
 
@@ -16,6 +17,8 @@
 #include <system_error>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "kv/engine/rocks_manifest.h"
 #include "kv/engine/rocks_read_watch.h"
 #include "kv/engine/rocks_status.h"
 
@@ -35,6 +38,9 @@ constexpr int kRetryMicroseconds = 100'000;
 constexpr uint64_t kCompactionLeavesBytes = 32 << 20;
 // The disk counts as full for this long after a compaction has given up.
 constexpr uint64_t kCrampedNs = 2'000'000'000;
+// The store's own thread writes the manifest when it installs a snapshot. This much is allocated
+// ahead, so that it rarely has to wait there.
+constexpr uint64_t kManifestAheadBytes = 64 << 10;
 
 // Converts an exhausted quota to the status of a full disk.
 template <typename Status>
@@ -62,51 +68,87 @@ auto WaitForSpace(FileWaits* waits, Attempt attempt) {
   return status;
 }
 
+// RocksDB may abort after a failed append, or overlook it. But it syncs each file before it relies
+// on it, so failures are kept until then.
 class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
  public:
   // `table_folder` is empty unless the file is a table in the database's own folder.
-  WaitingFile(std::unique_ptr<FSWritableFile> file, std::shared_ptr<FileWaits> waits,
+  WaitingFile(std::unique_ptr<FSWritableFile> file, std::shared_ptr<FileWaits> waits, bool is_table,
               std::filesystem::path table_folder)
       : FSWritableFileOwnerWrapper(std::move(file)),
         waits_(std::move(waits)),
+        is_table_(is_table),
         table_folder_(std::move(table_folder)) {}
 
   IOStatus Append(const Slice& data, const IOOptions& options, IODebugContext* debug) override {
-    const IOStatus space = ReserveSpace(data.size(), options, debug);
-    if (space.IsNoSpace() || given_up_) return space;
-    return WithQuota(target()->Append(data, options, debug));
+    if (!failure_.ok() || data.empty()) return IOStatus::OK();
+    const auto write = [&] { return WriteAt(bytes_, data, options, debug); };
+    if (!Compacts()) {
+      Keep(WaitForSpace(waits_.get(), write));
+    } else {
+      Keep(bytes_ == 0 || LeavesRoom(data.size()) ? write() : IOStatus::NoSpace());
+    }
+    bytes_ += data.size();
+    if (!is_table_) unsynced_.append(data.data(), data.size());
+    return IOStatus::OK();
   }
-  IOStatus Append(const Slice& data, const IOOptions& options,
-                  const rocksdb::DataVerificationInfo& verification,
+  IOStatus Append(const Slice& data, const IOOptions& options, const rocksdb::DataVerificationInfo&,
                   IODebugContext* debug) override {
-    const IOStatus space = ReserveSpace(data.size(), options, debug);
-    if (space.IsNoSpace() || given_up_) return space;
-    return WithQuota(target()->Append(data, options, verification, debug));
+    return Append(data, options, debug);
   }
   // RocksDB would allocate a whole table ahead, and so take the last space of the disk.
   void PrepareWrite(size_t, size_t, const IOOptions&, IODebugContext*) override {}
 
-  // Giving up is only reported here, because RocksDB may abort after a failed append. It closes a
-  // table before it uses it, and removes the table if that fails.
+  IOStatus RangeSync(uint64_t offset, uint64_t bytes, const IOOptions& options,
+                     IODebugContext* debug) override {
+    if (failure_.ok()) Keep(target()->RangeSync(offset, bytes, options, debug));
+    return IOStatus::OK();
+  }
+
+  // Linux forgets the pages of a failed sync, so they are written again before the next attempt. A
+  // table is too large for that, and its writer begins anew instead.
+  IOStatus Sync(const IOOptions& options, IODebugContext* debug) override {
+    if (!failure_.ok()) return failure_;
+    if (is_table_) return Keep(target()->Sync(options, debug));
+    const std::string unsynced = std::exchange(unsynced_, {});
+    bool again = false;
+    return Keep(WaitForSpace(waits_.get(), [&] {
+      IOStatus status;
+      if (again) status = WriteAt(bytes_ - unsynced.size(), unsynced, options, debug);
+      again = true;
+      return status.ok() ? target()->Sync(options, debug) : status;
+    }));
+  }
+  IOStatus Fsync(const IOOptions& options, IODebugContext* debug) override {
+    return Sync(options, debug);
+  }
   IOStatus Close(const IOOptions& options, IODebugContext* debug) override {
-    IOStatus status = target()->Close(options, debug);
-    if (!given_up_) return status;
-    waits_->cramped_until_ns = rocksdb::Env::Default()->NowNanos() + kCrampedNs;
-    status = IOStatus::IOError("the disk has no room for this compaction");
-    status.SetRetryable(true);
-    return status;
+    Keep(target()->Close(options, debug));
+    if (failure_.GetRetryable()) {
+      waits_->cramped_until_ns = rocksdb::Env::Default()->NowNanos() + kCrampedNs;
+    }
+    return failure_;
   }
 
  private:
-  IOStatus ReserveSpace(size_t bytes, const IOOptions& options, IODebugContext* debug) {
-    if (bytes == 0 || given_up_) return IOStatus::OK();
-    const uint64_t size = target()->GetFileSize(options, debug);
-    const auto allocate = [&] { return target()->Allocate(size, bytes, options, debug); };
-    // Only compactions give the tables that they write there a priority.
-    const bool compacts = !table_folder_.empty() && GetIOPriority() != rocksdb::Env::IO_TOTAL;
-    if (!compacts) return WaitForSpace(waits_.get(), allocate);
-    given_up_ = (size > 0 && !LeavesRoom(bytes)) || WithQuota(allocate()).IsNoSpace();
-    return IOStatus::OK();
+  // Only compactions give the tables that they write there a priority.
+  bool Compacts() { return !table_folder_.empty() && GetIOPriority() != rocksdb::Env::IO_TOTAL; }
+
+  IOStatus WriteAt(uint64_t offset, const Slice& data, const IOOptions& options,
+                   IODebugContext* debug) {
+    const IOStatus space = WithQuota(target()->Allocate(offset, data.size(), options, debug));
+    return space.IsNoSpace() ? space : target()->PositionedAppend(data, offset, options, debug);
+  }
+
+  // Remembers the first failure, and returns it.
+  IOStatus Keep(const IOStatus& status) {
+    if (!failure_.ok() || status.ok()) return failure_;
+    failure_ = WithQuota(status);
+    if (failure_.IsNoSpace() && Compacts()) {
+      failure_ = IOStatus::IOError("the disk has no room for this compaction");
+      failure_.SetRetryable(true);
+    }
+    return failure_;
   }
 
   bool LeavesRoom(uint64_t bytes) const {
@@ -118,29 +160,71 @@ class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
   }
 
   const std::shared_ptr<FileWaits> waits_;
+  const bool is_table_;
   const std::filesystem::path table_folder_;
-  bool given_up_ = false;  // Appends are dropped, and closing fails.
+  uint64_t bytes_ = 0;
+  std::string unsynced_;  // It stays empty for a table.
+  IOStatus failure_;      // After a failure, appends are dropped.
 };
 
-// Notes whether the manifest may hold a record that RocksDB believes to have failed.
+// Seals the manifest after each sync. Notes if it may hold a record that RocksDB believes to have
+// failed.
 class ManifestFile : public rocksdb::FSWritableFileOwnerWrapper {
  public:
-  ManifestFile(std::unique_ptr<FSWritableFile> file, std::atomic<bool>* in_doubt)
-      : FSWritableFileOwnerWrapper(std::move(file)), in_doubt_(in_doubt) {}
+  ManifestFile(std::unique_ptr<FSWritableFile> file, std::unique_ptr<FSWritableFile> seal,
+               std::shared_ptr<FileWaits> waits, std::atomic<bool>* in_doubt)
+      : FSWritableFileOwnerWrapper(std::move(file)),
+        seal_(std::move(seal)),
+        waits_(std::move(waits)),
+        in_doubt_(in_doubt) {}
 
   IOStatus Sync(const IOOptions& options, IODebugContext* debug) override {
-    return Note(target()->Sync(options, debug));
+    IOStatus status = target()->Sync(options, debug);
+    const uint64_t bytes = target()->GetFileSize(options, debug);
+    if (status.ok()) {
+      status = WaitForSpace(waits_.get(), [&] {
+        const IOStatus written = seal_->PositionedAppend(EncodeSeal(bytes), 0, options, debug);
+        return written.ok() ? seal_->Sync(options, debug) : written;
+      });
+    }
+    if (status.ok()) {
+      target()->Allocate(bytes, kManifestAheadBytes, options, debug).PermitUncheckedError();
+    } else {
+      *in_doubt_ = true;
+    }
+    return status;
   }
   IOStatus Fsync(const IOOptions& options, IODebugContext* debug) override {
-    return Note(target()->Fsync(options, debug));
+    return Sync(options, debug);
   }
 
  private:
-  IOStatus Note(IOStatus status) {
-    *in_doubt_ = !status.ok();
-    return status;
+  const std::unique_ptr<FSWritableFile> seal_;
+  const std::shared_ptr<FileWaits> waits_;
+  std::atomic<bool>* const in_doubt_;
+};
+
+// An ingest and a compaction sync the folder when they have read their input, and before they write
+// the manifest. That is the last step at which they can be made to fail.
+class GuardedFolder : public rocksdb::FSDirectoryWrapper {
+ public:
+  GuardedFolder(std::unique_ptr<rocksdb::FSDirectory> folder, std::atomic<bool>* in_doubt)
+      : FSDirectoryWrapper(std::move(folder)), in_doubt_(in_doubt) {}
+
+  IOStatus FsyncWithDirOptions(const IOOptions& options, IODebugContext* debug,
+                               const rocksdb::DirFsyncOptions& why) override {
+    rocksdb::Status read = ReadWatch::Unreadable();
+    if (!read.ok() && why.reason == rocksdb::DirFsyncOptions::kNewFileSynced) {
+      return rocksdb::status_to_io_status(std::move(read));
+    }
+    const IOStatus status = FSDirectoryWrapper::FsyncWithDirOptions(options, debug, why);
+    if (status.ok()) return status;
+    // CURRENT may name a new manifest now. The text hides a lack of space, so that nobody repeats.
+    *in_doubt_ = true;
+    return IOStatus::IOError(status.ToString(), "look at the disk, then start again");
   }
 
+ private:
   std::atomic<bool>* const in_doubt_;
 };
 
@@ -155,9 +239,10 @@ class ReportingFile : public rocksdb::FSRandomAccessFileOwnerWrapper {
                 char* scratch, IODebugContext* debug) const override {
     IOStatus status = target()->Read(offset, size, options, result, scratch, debug);
     if (!status.ok()) {
-      ReadWatch::Report(status);
+      ReadWatch::ReportUnreadable(status);
     } else if (result->size() < size && !IsRestOfLastPage(offset, size, result->size())) {
-      ReadWatch::Report(rocksdb::Status::Corruption(path_, "a read beyond the end of the file"));
+      ReadWatch::ReportUnreadable(
+          rocksdb::Status::Corruption(path_, "a read beyond the end of the file"));
     }
     return status;
   }
@@ -183,27 +268,61 @@ class WaitingFileSystem : public rocksdb::FileSystemWrapper {
   IOStatus NewWritableFile(const std::string& path, const FileOptions& options,
                            std::unique_ptr<FSWritableFile>* file, IODebugContext* debug) override {
     std::unique_ptr<FSWritableFile> made;
-    const IOStatus status = WaitForSpace(
-        waits_.get(), [&] { return target()->NewWritableFile(path, options, &made, debug); });
+    std::unique_ptr<FSWritableFile> seal;
+    const bool is_manifest = IsManifestPath(path);
+    const IOStatus status = WaitForSpace(waits_.get(), [&] {
+      const IOStatus created = target()->NewWritableFile(path, options, &made, debug);
+      if (!created.ok() || !is_manifest) return created;
+      return target()->NewWritableFile(SealPathOf(path), options, &seal, debug);
+    });
     if (!status.ok()) return status;
     const std::filesystem::path name(path);
-    if (name.filename().string().rfind("MANIFEST-", 0) == 0) {
-      std::call_once(folder_known_, [&] { folder_ = name.parent_path(); });
-      made = std::make_unique<ManifestFile>(std::move(made), &manifest_in_doubt_);
+    if (is_manifest) std::call_once(folder_known_, [&] { folder_ = name.parent_path(); });
+    const bool is_table = name.extension() == ".sst";
+    *file = std::make_unique<WaitingFile>(std::move(made), waits_, is_table,
+                                          is_table && name.parent_path() == folder_ ? folder_ : "");
+    if (is_manifest) {
+      *file = std::make_unique<ManifestFile>(std::move(*file), std::move(seal), waits_,
+                                             &manifest_in_doubt_);
     }
-    const bool is_table = name.extension() == ".sst" && name.parent_path() == folder_;
-    *file = std::make_unique<WaitingFile>(std::move(made), waits_, is_table ? folder_ : "");
     return status;
+  }
+
+  IOStatus NewSequentialFile(const std::string& path, const FileOptions& options,
+                             std::unique_ptr<rocksdb::FSSequentialFile>* file,
+                             IODebugContext* debug) override {
+    if (IsManifestPath(path)) return OpenManifest(target(), path, options, file);
+    return target()->NewSequentialFile(path, options, file, debug);
+  }
+
+  IOStatus NewDirectory(const std::string& path, const IOOptions& options,
+                        std::unique_ptr<rocksdb::FSDirectory>* folder,
+                        IODebugContext* debug) override {
+    const IOStatus status = target()->NewDirectory(path, options, folder, debug);
+    if (status.ok()) {
+      *folder = std::make_unique<GuardedFolder>(std::move(*folder), &manifest_in_doubt_);
+    }
+    return status;
+  }
+
+  IOStatus RenameFile(const std::string& from, const std::string& to, const IOOptions& options,
+                      IODebugContext* debug) override {
+    return WaitForSpace(waits_.get(),
+                        [&] { return target()->RenameFile(from, to, options, debug); });
   }
 
   // After a failed sync of the manifest, RocksDB removes the table that it was ingesting. If the
   // record has reached the disk after all, the next start would miss that table and report damage.
-  // So tables stay, and RocksDB removes unlisted ones later.
+  // So tables stay. The store stops after such a failure, and its next start removes unlisted ones.
   IOStatus DeleteFile(const std::string& path, const IOOptions& options,
                       IODebugContext* debug) override {
     const std::filesystem::path name(path);
     if (manifest_in_doubt_ && name.parent_path() == folder_ && name.extension() == ".sst") {
       return IOStatus::IOError(path, "the table is kept, because the manifest may list it");
+    }
+    if (IsManifestPath(path)) {
+      if (IOStatus status = CheckIsReplaced(name); !status.ok()) return status;
+      target()->DeleteFile(SealPathOf(path), options, debug).PermitUncheckedError();
     }
     return target()->DeleteFile(path, options, debug);
   }
@@ -221,11 +340,26 @@ class WaitingFileSystem : public rocksdb::FileSystemWrapper {
     }
     // RocksDB repeats a compaction after a retryable error. Any other error lasts until a restart.
     if (LacksDescriptors(status)) status.SetRetryable(true);
-    ReadWatch::Report(status);
+    ReadWatch::ReportUnreadable(status);
     return status;
   }
 
  private:
+  // If RocksDB fails to begin a new manifest, it may take the one in use for obsolete.
+  IOStatus CheckIsReplaced(const std::filesystem::path& manifest) {
+    std::string current;
+    IOStatus status =
+        rocksdb::ReadFileToString(target(), manifest.parent_path() / "CURRENT", &current);
+    if (!status.ok()) return status.IsPathNotFound() ? IOStatus::OK() : status;
+    if (current == absl::StrCat(manifest.filename().string(), "\n")) {
+      return IOStatus::IOError(manifest.string(), "the manifest is kept, because CURRENT names it");
+    }
+    // The name CURRENT may not be durable yet.
+    std::unique_ptr<rocksdb::FSDirectory> folder;
+    status = target()->NewDirectory(manifest.parent_path(), IOOptions(), &folder, nullptr);
+    return status.ok() ? folder->Fsync(IOOptions(), nullptr) : status;
+  }
+
   const std::shared_ptr<FileWaits> waits_;
   std::once_flag folder_known_;
   std::filesystem::path folder_;  // It holds the manifest and the tables.

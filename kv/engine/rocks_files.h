@@ -1,15 +1,14 @@
-// A file system for RocksDB that waits when the disk is full and reports failed reads.
+// A file system for RocksDB that waits when the disk is full, and lets no error go unnoticed.
 //
 // If a flush or compaction met a full disk, RocksDB would keep the error until a restart, or abort
 // if it was built with assertions. These files therefore reserve the space for each write first,
 // and block the background thread until that succeeds. Meanwhile the memtables fill up, and
 // the engine refuses writes as in any stall. An exhausted quota counts as a full disk.
 // A compaction gives up instead, and RocksDB repeats it a second later. Waiting would take all
-// space that comes free, and keep the tables from the compaction that could drop their deleted
-// rows.
+// space that comes free, and keep the tables from a compaction that could drop their deleted rows.
 //
 // When file descriptors run out, creating a file waits too. Opening a file then fails for a
-// foreground read, while background threads try again. Thread-safe.
+// foreground read, while background threads try again. See kv/engine/README.md. Thread-safe.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_FILES_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_FILES_H_
@@ -45,8 +44,9 @@ struct FileWaits {
 rocksdb::Status RepeatWhileLacking(FileWaits* waits,
                                    const std::function<rocksdb::Status()>& attempt);
 
-// Wraps `base`. Writable files wait if `waits` allows it. A failed read is reported to the
-// ReadWatch of the reading thread.
+// Wraps `base`. Writable files wait if `waits` allows it, and report a failed append only when they
+// are synced or closed. A failed read is reported to the ReadWatch of the reading thread, and fails
+// the ingest or compaction that runs under that watch. Manifests are sealed (rocks_manifest.h).
 std::shared_ptr<rocksdb::FileSystem> NewWaitingFileSystem(
     const std::shared_ptr<rocksdb::FileSystem>& base, std::shared_ptr<FileWaits> waits);
 

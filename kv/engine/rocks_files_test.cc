@@ -110,6 +110,19 @@ TEST_F(RocksFilesTest, ADatabaseOpensAgainAfterTheManifestFailedDuringAnIngestio
   delete db;
 }
 
+TEST_F(RocksFilesTest, TheManifestInUseIsNeverRemoved) {
+  rocksdb::Env* const env = rocksdb::Env::Default();
+  const std::string folder = path_.substr(0, path_.rfind('/'));
+  for (const char* name : {"/MANIFEST-000005", "/MANIFEST-000009"}) {
+    ASSERT_TRUE(files_->NewWritableFile(folder + name, FileOptions(), &file_, nullptr).ok());
+  }
+  ASSERT_TRUE(rocksdb::WriteStringToFile(env, "MANIFEST-000005\n", folder + "/CURRENT").ok());
+  EXPECT_FALSE(files_->DeleteFile(folder + "/MANIFEST-000005", IOOptions(), nullptr).ok());
+  EXPECT_TRUE(files_->DeleteFile(folder + "/MANIFEST-000009", IOOptions(), nullptr).ok());
+  EXPECT_TRUE(env->FileExists(folder + "/SYNCED-000005").ok());
+  EXPECT_TRUE(env->FileExists(folder + "/SYNCED-000009").IsNotFound());
+}
+
 TEST_F(RocksFilesTest, AnAppendWaitsForSpaceAndLosesNothing) {
   waits_->may_wait = true;
   ASSERT_TRUE(Append("before ").ok());
@@ -127,9 +140,12 @@ TEST_F(RocksFilesTest, AnAppendWaitsForSpaceAndLosesNothing) {
   EXPECT_EQ(content, "before after");
 }
 
-TEST_F(RocksFilesTest, AFullDiskIsAnErrorAtOnceWhereWaitingIsNotAllowed) {
+TEST_F(RocksFilesTest, AFullDiskFailsTheSyncWhereWaitingIsNotAllowed) {
   disk_->full = true;
-  EXPECT_TRUE(Append("data").IsNoSpace());
+  EXPECT_TRUE(Append("data").ok());
+  disk_->full = false;
+  EXPECT_TRUE(file_->Sync(IOOptions(), nullptr).IsNoSpace());
+  EXPECT_TRUE(file_->Close(IOOptions(), nullptr).IsNoSpace());
   EXPECT_EQ(waits_->waiting, 0);
 }
 

@@ -10,6 +10,7 @@
 
 #include "absl/strings/string_view.h"
 #include "kv/engine/deleted_spans.h"
+#include "kv/engine/rocks_ingest.h"
 #include "kv/engine/rocks_status.h"
 
 namespace rasputin::kv {
@@ -26,7 +27,8 @@ rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size(
 
 // Sets `*among_deletions` to a key in a run with too many deletions, if there is one.
 rocksdb::Status WriteFile(const Memtable& memtable, const std::string& path,
-                          const rocksdb::Options& options, rocksdb::Slice* among_deletions) {
+                          const rocksdb::Options& options, rocksdb::ExternalSstFileInfo* table,
+                          rocksdb::Slice* among_deletions) {
   const bool large = memtable.counts().written_bytes > memtable.counts().edits * kLargeRowBytes;
   rocksdb::SstFileWriter writer(rocksdb::EnvOptions(options), options, /*column_family=*/nullptr,
                                 /*invalidate_page_cache=*/large, rocksdb::Env::IO_HIGH);
@@ -49,24 +51,18 @@ rocksdb::Status WriteFile(const Memtable& memtable, const std::string& path,
     }
     return status.ok();
   });
-  return status.ok() ? writer.Finish() : status;
-}
-
-rocksdb::Status IngestFile(const std::string& path, rocksdb::DB* db) {
-  rocksdb::IngestExternalFileOptions options;
-  options.move_files = true;
-  options.write_global_seqno = false;
-  return db->IngestExternalFile({path}, options);
+  return status.ok() ? writer.Finish(table) : status;
 }
 
 }  // namespace
 
 absl::Status FlushMemtable(const Memtable& memtable, const std::string& path, rocksdb::DB* db,
                            FileWaits* waits) {
+  rocksdb::ExternalSstFileInfo table;
   rocksdb::Slice among_deletions;
   rocksdb::Status status = RepeatWhileLacking(
-      waits, [&] { return WriteFile(memtable, path, db->GetOptions(), &among_deletions); });
-  if (status.ok()) status = RepeatWhileLacking(waits, [&] { return IngestFile(path, db); });
+      waits, [&] { return WriteFile(memtable, path, db->GetOptions(), &table, &among_deletions); });
+  if (status.ok()) status = RepeatWhileLacking(waits, [&] { return IngestTables({table}, db); });
   if (status.ok() && !among_deletions.empty()) {
     status = rocksdb::experimental::SuggestCompactRange(db, &among_deletions, &among_deletions);
   }

@@ -2,11 +2,15 @@
 
 #include "kv/engine/rocks_ingest.h"
 
+#include <errno.h>
 #include <glog/logging.h>
+#include <rocksdb/sst_file_reader.h>
 
+#include <list>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kv/engine/rocks_read_watch.h"
 #include "kv/engine/rocks_status.h"
 
 namespace rasputin::kv {
@@ -17,7 +21,58 @@ constexpr uint64_t kSpaceCheckBytes = 1 << 20;
 
 rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size()}; }
 
+bool LacksSpace(const rocksdb::Status& status) {
+  return status.IsNoSpace() || IsCausedBy(status, EDQUOT);
+}
+
+// Keeps the last block of a table in the block cache. RocksDB aborts the process if it cannot read
+// that block while it ingests the table.
+class LastBlock {
+ public:
+  LastBlock(const rocksdb::Options& options, const rocksdb::ExternalSstFileInfo& table)
+      : reader_(options), status_(reader_.Open(table.file_path)) {
+    if (!status_.ok()) return;
+    rows_.reset(reader_.NewIterator(rocksdb::ReadOptions()));
+    rows_->Seek(table.largest_key);
+    status_ = rows_->status();
+  }
+  const rocksdb::Status& status() const { return status_; }
+
+ private:
+  rocksdb::SstFileReader reader_;
+  rocksdb::Status status_;
+  std::unique_ptr<rocksdb::Iterator> rows_;
+};
+
 }  // namespace
+
+rocksdb::Status IngestTables(const std::vector<rocksdb::ExternalSstFileInfo>& tables,
+                             rocksdb::DB* db) {
+  const ReadWatch watch;
+  std::list<LastBlock> last_blocks;
+  std::vector<std::string> paths;
+  for (const rocksdb::ExternalSstFileInfo& table : tables) {
+    paths.push_back(table.file_path);
+    if (table.num_entries == 0) continue;
+    const LastBlock& block = last_blocks.emplace_back(db->GetOptions(), table);
+    if (!block.status().ok()) return block.status();
+  }
+  rocksdb::IngestExternalFileOptions options;
+  options.move_files = true;
+  options.write_global_seqno = false;
+  const rocksdb::Status status = db->IngestExternalFile(paths, options);
+  // RocksDB forgets a link that it could not sync. Allowing deletions makes it look for such files.
+  if ((LacksSpace(status) || LacksDescriptors(status)) && db->DisableFileDeletions().ok()) {
+    db->EnableFileDeletions(/*force=*/false).PermitUncheckedError();
+  }
+  return status;
+}
+
+absl::Status ToIngestStatus(const rocksdb::Status& status, absl::string_view what) {
+  const absl::Status converted = ToStatus(status, what);
+  if (!LacksSpace(status) && !LacksDescriptors(status)) return converted;
+  return absl::ResourceExhaustedError(converted.message());
+}
 
 rocksdb::Status PrepareStaging(const std::string& directory, rocksdb::Env* env) {
   rocksdb::Status status = env->CreateDirIfMissing(directory);
@@ -72,14 +127,21 @@ absl::Status RocksIngest::OpenSpan() {
   files_.push_back(absl::StrCat(prefix_, files_.size(), ".sst"));
   rocksdb::Status status = writer_->Open(files_.back());
   if (status.ok()) status = writer_->DeleteRange(ToSlice(span.begin), ToSlice(span.end));
-  return ToStatus(status, "staging rows");
+  return NoteLoss(status, "staging rows");
 }
 
 absl::Status RocksIngest::CloseSpan() {
   if (writer_ == nullptr) return absl::OkStatus();
-  const rocksdb::Status status = writer_->Finish();
+  const rocksdb::Status status = writer_->Finish(&tables_.emplace_back());
   writer_.reset();
-  return ToStatus(status, "completing a staged file");
+  return NoteLoss(status, "completing a staged file");
+}
+
+absl::Status RocksIngest::NoteLoss(const rocksdb::Status& status, absl::string_view what) {
+  if (status.ok()) return absl::OkStatus();
+  absl::Status converted = ToIngestStatus(status, what);
+  lost_ = absl::AbortedError(absl::StrCat(converted.message(), "; the rows must be staged anew"));
+  return converted;
 }
 
 absl::Status RocksIngest::Put(absl::string_view key, absl::string_view value) {
@@ -93,10 +155,14 @@ absl::Status RocksIngest::Put(absl::string_view key, absl::string_view value) {
   }
   CHECK(absl::string_view(spans_[files_.size() - 1].begin) <= key) << "a key outside of the spans";
   if (absl::Status status = CheckSpace(key.size() + value.size()); !status.ok()) return status;
-  return ToStatus(writer_->Put(ToSlice(key), ToSlice(value)), "staging a row");
+  // The writer would tell of a full disk only at the end of the span.
+  const ReadWatch watch;
+  const rocksdb::Status status = writer_->Put(ToSlice(key), ToSlice(value));
+  return NoteLoss(LacksSpace(watch.failure()) ? watch.failure() : status, "staging a row");
 }
 
 absl::Status RocksIngest::Finish() {
+  if (!lost_.ok()) return lost_;
   absl::Status status = CloseSpan();
   while (status.ok() && files_.size() < spans_.size()) {
     status = OpenSpan();

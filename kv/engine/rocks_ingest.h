@@ -1,12 +1,12 @@
 // Stages rows for a RocksDB engine in sorted files, one file per span.
 //
 // Each file begins with a deletion of its whole span, which does not affect rows of the same file.
-// Ingesting all files at once therefore replaces the contents of the spans. rocks_engine.cc does
-// the ingesting. Not thread-safe.
+// Ingesting all files at once therefore replaces the contents of the spans. Not thread-safe.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_INGEST_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_INGEST_H_
 
+#include <rocksdb/db.h>
 #include <rocksdb/options.h>
 #include <rocksdb/sst_file_writer.h>
 
@@ -22,6 +22,14 @@ namespace rasputin::kv {
 // Creates the directory for staged files, or removes what an earlier process left there.
 rocksdb::Status PrepareStaging(const std::string& directory, rocksdb::Env* env);
 
+// Moves finished files into `db`, atomically and durably. It fails if any read of them fails. After
+// a lack of space or descriptors nothing has changed, and the call may be repeated.
+rocksdb::Status IngestTables(const std::vector<rocksdb::ExternalSstFileInfo>& tables,
+                             rocksdb::DB* db);
+
+// Works like ToStatus, but a lack of descriptors becomes RESOURCE_EXHAUSTED too, as it may pass.
+absl::Status ToIngestStatus(const rocksdb::Status& status, absl::string_view what);
+
 class RocksIngest : public EngineIngest {
  public:
   // A file's name is `prefix` followed by a number. `options` are the engine's, but their
@@ -32,15 +40,17 @@ class RocksIngest : public EngineIngest {
   ~RocksIngest() override;  // Removes the files that are still there.
 
   absl::Status Put(absl::string_view key, absl::string_view value) override;
-  // Completes the files. It may be called more than once.
+  // Completes the files. It may be called more than once. RocksDB removes a file that it could not
+  // complete, so each call after such a failure returns ABORTED: the rows must be staged anew.
   absl::Status Finish();
-  const std::vector<std::string>& files() const { return files_; }
+  const std::vector<rocksdb::ExternalSstFileInfo>& tables() const { return tables_; }
   const std::vector<KeySpan>& spans() const { return spans_; }
 
  private:
   absl::Status CheckSpace(uint64_t bytes);
   absl::Status OpenSpan();
   absl::Status CloseSpan();
+  absl::Status NoteLoss(const rocksdb::Status& status, absl::string_view what);
 
   const rocksdb::Options options_;
   const std::string prefix_;
@@ -49,6 +59,8 @@ class RocksIngest : public EngineIngest {
   std::string last_key_;
   std::unique_ptr<rocksdb::SstFileWriter> writer_;  // Writes the last file; null once it is closed.
   std::vector<std::string> files_;                  // One file for each span that was begun.
+  std::vector<rocksdb::ExternalSstFileInfo> tables_;  // One for each file that is complete.
+  absl::Status lost_;                                 // It is ABORTED once a file is lost.
   uint64_t unchecked_bytes_ = 0;  // Bytes staged since the free space was last checked.
 };
 

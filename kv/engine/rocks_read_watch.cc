@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include <memory>
+#include <optional>
 #include <string>
 
 namespace rocksdb {
@@ -44,6 +45,12 @@ bool IsOrdinaryResult(const rocksdb::Status& status) {
   return status.ok() || status.IsNotFound() || status.IsIncomplete() || status.IsTryAgain();
 }
 
+// Not each corruption counts: RocksDB makes and drops one whenever it asks whether a key is unset.
+bool IsDamagedBlock(const rocksdb::Status& status) {
+  return status.IsCorruption() && status.getState() != nullptr &&
+         strstr(status.getState(), "block checksum mismatch") != nullptr;
+}
+
 bool NoticesADamagedTable() {
   constexpr char kPath[] = "/table";
   const std::unique_ptr<rocksdb::Env> memory(rocksdb::NewMemEnv(rocksdb::Env::Default()));
@@ -62,16 +69,47 @@ bool NoticesADamagedTable() {
   const std::unique_ptr<rocksdb::Iterator> rows(reader.NewIterator(rocksdb::ReadOptions()));
   const ReadWatch watch;
   rows->SeekToFirst();
-  return watch.failure().IsCorruption();
+  return watch.failure().IsCorruption() && ReadWatch::Unreadable().IsCorruption();
 }
+
+// A compaction is not divided, so the thread that announces it does all of its work.
+class CompactionWatcher : public rocksdb::EventListener {
+ public:
+  void OnCompactionBegin(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
+    Watch().emplace();
+  }
+  void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
+    Watch().reset();
+  }
+
+ private:
+  static std::optional<ReadWatch>& Watch() {
+    thread_local std::optional<ReadWatch> watch;
+    return watch;
+  }
+};
 
 }  // namespace
 
 thread_local ReadWatch* ReadWatch::innermost_ = nullptr;
 
 void ReadWatch::Report(const rocksdb::Status& status) {
-  if (innermost_ == nullptr || !innermost_->failure_.ok() || IsOrdinaryResult(status)) return;
-  innermost_->failure_ = status;
+  if (innermost_ == nullptr || IsOrdinaryResult(status)) return;
+  if (innermost_->failure_.ok()) innermost_->failure_ = status;
+  if (innermost_->unreadable_.ok() && IsDamagedBlock(status)) innermost_->unreadable_ = status;
+}
+
+void ReadWatch::ReportUnreadable(const rocksdb::Status& status) {
+  Report(status);
+  if (innermost_ != nullptr && innermost_->unreadable_.ok()) innermost_->unreadable_ = status;
+}
+
+rocksdb::Status ReadWatch::Unreadable() {
+  return innermost_ == nullptr ? rocksdb::Status::OK() : innermost_->unreadable_;
+}
+
+std::shared_ptr<rocksdb::EventListener> NewCompactionWatcher() {
+  return std::make_shared<CompactionWatcher>();
 }
 
 bool ReadWatch::Works() {

@@ -3,6 +3,7 @@
 // When an iterator of RocksDB 7.8.3 enters the next table of a level or skips a deleted span, it
 // drops a level that it cannot read and reports no error (in its MergingIterator; 8.7 is
 // correct). A reader therefore keeps a ReadWatch during each read and trusts it over RocksDB.
+// Ingests and compactions keep one too, and rocks_files.h fails them if it has seen a failed read.
 //
 // RocksDB builds every corruption error with one constructor of rocksdb::Status. This program
 // defines that constructor itself so that it reports to the watch, and the linker prefers it to the
@@ -12,7 +13,10 @@
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_READ_WATCH_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_READ_WATCH_H_
 
+#include <rocksdb/listener.h>
 #include <rocksdb/status.h>
+
+#include <memory>
 
 namespace rasputin::kv {
 
@@ -26,10 +30,13 @@ class ReadWatch {
   // Returns the first failure in this thread since the watch was created, or OK.
   const rocksdb::Status& failure() const { return failure_; }
 
-  // Returns true if this thread is in a foreground read, as opposed to RocksDB's background work.
-  static bool Watching() { return innermost_ != nullptr; }
-  // Reports a failed read to this thread's innermost watch, if it has one.
+  // Reports an error of any kind to this thread's innermost watch, if it has one.
   static void Report(const rocksdb::Status& status);
+  // Works like Report for an error that certainly comes from reading a file.
+  static void ReportUnreadable(const rocksdb::Status& status);
+  // Returns the first damaged block or failed read that this thread's innermost watch has seen, or
+  // OK. Unlike failure(), it leaves out the harmless errors of work that also writes.
+  static rocksdb::Status Unreadable();
   // Returns whether this build detects damage. The first call reads a damaged table in memory.
   static bool Works();
 
@@ -38,7 +45,11 @@ class ReadWatch {
 
   ReadWatch* const outer_;
   rocksdb::Status failure_;
+  rocksdb::Status unreadable_;
 };
+
+// Returns a listener that keeps a watch during each compaction in RocksDB's own threads.
+std::shared_ptr<rocksdb::EventListener> NewCompactionWatcher();
 
 }  // namespace rasputin::kv
 

@@ -13,6 +13,7 @@
 
 #include "kv/engine/engine.h"
 #include "kv/engine/rocks_iterator.h"
+#include "kv/engine/rocks_read_watch.h"
 
 namespace rasputin::kv {
 namespace {
@@ -182,6 +183,7 @@ void RocksReclaim::CompactTablesWithManyDeletions() {
     const bool has_many_deletions =
         table.level == last_level && table.num_deletions > kDeletionsMax;
     if (!has_many_deletions || table.being_compacted || stopping_) continue;
+    const ReadWatch watch;  // This compaction runs in the calling thread.
     // This fails if another compaction has taken the table. The next round checks it again.
     db_->CompactFiles(rocksdb::CompactionOptions(), {table.name}, last_level)
         .PermitUncheckedError();

@@ -188,6 +188,9 @@ absl::StatusOr<bool> IncomingSnapshots::TryInstall(const ClockReading& now, Lsn 
       now, staged->envelope, staged->header, staged->receiver->position(), &superseded);
   if (refusal.has_value() || !admission_->StillFits(*staged, superseded)) return true;
   absl::StatusOr<bool> installed = installer_->Install(now, durable, staged);
+  // A full disk has destroyed the staged rows. The sender learns that they are lost and begins
+  // anew.
+  if (absl::IsAborted(installed.status())) return true;
   if (!installed.ok() || !*installed) return installed;
   for (const auto& [range, absorbed] : superseded.absorbed) Cancel(range);
   return true;

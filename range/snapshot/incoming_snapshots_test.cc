@@ -50,6 +50,15 @@ TEST_F(IncomingSnapshotsTest, WaitsForTheLogWithoutADeadlineAndAgainAfterARemova
   EXPECT_EQ(installer.installed_count(), 1u);
 }
 
+TEST_F(IncomingSnapshotsTest, ATransferBeginsAnewIfTheEngineHasLostItsRows) {
+  for (const SnapshotChunk& chunk : chunks) Deliver(2, chunk);
+  ASSERT_TRUE(incoming.InstallComplete(now, log->durable()).ok());
+  engine.FailWrites(absl::AbortedError("the rows must be staged anew"));
+  ASSERT_TRUE(incoming.InstallComplete(now, SyncLog()).ok());
+  EXPECT_EQ(installer.installed_count(), 0u);
+  EXPECT_EQ(Deliver(2, chunks.back()), SnapshotStatus::kLost);
+}
+
 TEST_F(IncomingSnapshotsTest, DiscardsACompleteSnapshotThatIsNoLongerAdmitted) {
   for (const SnapshotChunk& chunk : chunks) Deliver(2, chunk);
   AddLoneLeader();

@@ -1,0 +1,117 @@
+// See rocks_manifest.h. A manifest consists of blocks of 32 KiB. A block holds records, each with a
+// header of masked CRC-32C (4), length (2) and type (1), and ends with zeros if no header fits.
+
+#include "kv/engine/rocks_manifest.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "kv/engine/engine.h"
+
+namespace rasputin::kv {
+namespace {
+
+constexpr absl::string_view kManifestPrefix = "MANIFEST-";
+constexpr size_t kManifestBlockBytes = 32 << 10;
+constexpr size_t kRecordHeaderBytes = 7;
+constexpr size_t kSealDigits = 16;
+
+uint32_t LittleEndianOf(absl::string_view bytes) {
+  uint32_t number = 0;
+  for (size_t i = bytes.size(); i > 0; --i)
+    number = number << 8 | static_cast<uint8_t>(bytes[i - 1]);
+  return number;
+}
+
+// Returns how many bytes at the beginning of the block are valid records or its padding.
+size_t ValidBytesOf(absl::string_view block) {
+  size_t at = 0;
+  while (block.size() - at >= kRecordHeaderBytes) {
+    const size_t length = LittleEndianOf(block.substr(at + 4, 2));
+    if (length > block.size() - at - kRecordHeaderBytes) return at;
+    const uint32_t crc = ValueChecksum(block.substr(at + kRecordHeaderBytes - 1, length + 1));
+    if (LittleEndianOf(block.substr(at, 4)) != (crc >> 15 | crc << 17) + 0xa282ead8) return at;
+    at += kRecordHeaderBytes + length;
+  }
+  return block.size() == kManifestBlockBytes ? block.size() : at;
+}
+
+rocksdb::IOStatus CountValidBytes(rocksdb::FSSequentialFile* file, uint64_t* valid) {
+  std::string scratch(kManifestBlockBytes, '\0');
+  while (true) {
+    rocksdb::Slice block;
+    const rocksdb::IOStatus status =
+        file->Read(scratch.size(), rocksdb::IOOptions(), &block, scratch.data(), nullptr);
+    if (!status.ok()) return status;
+    const size_t bytes = ValidBytesOf({block.data(), block.size()});
+    *valid += bytes;
+    if (bytes < kManifestBlockBytes) return status;
+  }
+}
+
+// Reads only the first bytes of a file.
+class ShortenedFile : public rocksdb::FSSequentialFileOwnerWrapper {
+ public:
+  ShortenedFile(std::unique_ptr<rocksdb::FSSequentialFile> file, uint64_t bytes)
+      : FSSequentialFileOwnerWrapper(std::move(file)), left_(bytes) {}
+
+  rocksdb::IOStatus Read(size_t size, const rocksdb::IOOptions& options, rocksdb::Slice* result,
+                         char* scratch, rocksdb::IODebugContext* debug) override {
+    rocksdb::IOStatus status =
+        target()->Read(std::min<uint64_t>(size, left_), options, result, scratch, debug);
+    if (status.ok()) left_ -= result->size();
+    return status;
+  }
+
+ private:
+  uint64_t left_;
+};
+
+}  // namespace
+
+bool IsManifestPath(const std::string& path) {
+  return absl::StartsWith(std::filesystem::path(path).filename().string(), kManifestPrefix);
+}
+
+std::string SealPathOf(const std::string& manifest_path) {
+  const size_t name = manifest_path.rfind(std::string(kManifestPrefix));
+  return std::string(manifest_path).replace(name, kManifestPrefix.size(), "SYNCED-");
+}
+
+std::string EncodeSeal(uint64_t synced_bytes) {
+  const std::string digits = absl::StrCat(absl::Dec(synced_bytes, absl::kZeroPad16));
+  return absl::StrCat(digits, " ", absl::Hex(ValueChecksum(digits), absl::kZeroPad8), "\n");
+}
+
+rocksdb::IOStatus OpenManifest(rocksdb::FileSystem* files, const std::string& path,
+                               const rocksdb::FileOptions& options,
+                               std::unique_ptr<rocksdb::FSSequentialFile>* file) {
+  std::string seal;
+  rocksdb::IOStatus status = rocksdb::ReadFileToString(files, SealPathOf(path), &seal);
+  if (status.ok() || status.IsPathNotFound()) {
+    status = files->NewSequentialFile(path, options, file, nullptr);
+  }
+  uint64_t synced = 0;
+  if (!status.ok() || !absl::SimpleAtoi(seal.substr(0, kSealDigits), &synced) ||
+      seal != EncodeSeal(synced)) {
+    return status;
+  }
+  // Valid records beyond the seal are kept, so that even a lost write of the seal loses nothing.
+  uint64_t valid = 0;
+  status = CountValidBytes(file->get(), &valid);
+  if (!status.ok()) return status;
+  if (valid < synced) {
+    return rocksdb::IOStatus::Corruption(
+        path, absl::StrCat(synced, " bytes were synced, and only ", valid, " are valid"));
+  }
+  status = files->NewSequentialFile(path, options, file, nullptr);
+  if (status.ok()) *file = std::make_unique<ShortenedFile>(std::move(*file), valid);
+  return status;
+}
+
+}  // namespace rasputin::kv
