@@ -224,8 +224,10 @@ absl::StatusOr<std::vector<std::string>> PosixDirectory::List() {
   errno = 0;
   while (const dirent* entry = readdir(folder)) {
     struct stat about;
-    if (fstatat(descriptor_, entry->d_name, &about, AT_SYMLINK_NOFOLLOW) == 0 &&
-        S_ISREG(about.st_mode) && entry->d_name[0] != '.') {
+    if (fstatat(descriptor_, entry->d_name, &about, AT_SYMLINK_NOFOLLOW) != 0) {
+      // A log whose newest segment is overlooked would seem whole.
+      if (errno != ENOENT) break;
+    } else if (S_ISREG(about.st_mode) && entry->d_name[0] != '.') {
       names.push_back(entry->d_name);
     }
     errno = 0;

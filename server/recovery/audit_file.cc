@@ -40,7 +40,11 @@ absl::Status AuditFile::Append(int64_t wall_us, absl::string_view text) const {
   std::replace_if(
       line.begin(), line.end(), [](char c) { return static_cast<unsigned char>(c) < ' '; }, ' ');
   line += '\n';
-  const int fd = open(path_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  const int fd = open(path_.c_str(), O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  // A crash may have left half a line, which must not spoil this one.
+  char last = '\0';
+  const off_t size = fd < 0 ? 0 : lseek(fd, 0, SEEK_END);
+  if (size > 0 && (pread(fd, &last, 1, size - 1) != 1 || last != '\n')) line.insert(0, "\n");
   const bool written = fd >= 0 &&
                        write(fd, line.data(), line.size()) == static_cast<ssize_t>(line.size()) &&
                        fsync(fd) == 0;
@@ -54,7 +58,13 @@ absl::Status AuditFile::Append(int64_t wall_us, absl::string_view text) const {
 std::vector<std::string> AuditFile::Lines() const {
   std::vector<std::string> lines;
   std::ifstream file(path_);
-  for (std::string line; std::getline(file, line);) lines.push_back(line);
+  for (std::string line; std::getline(file, line);) {
+    // A power cut leaves zeros where a part of the line was not written.
+    for (size_t at = line.find('\0'); at != std::string::npos; at = line.find('\0', at)) {
+      line.replace(at, line.find_first_not_of('\0', at) - at, "[...]");
+    }
+    lines.push_back(line);
+  }
   return lines;
 }
 

@@ -29,7 +29,7 @@ class AuditFile {
   // in the text become spaces. Errors name the file and what the system said.
   absl::Status Append(int64_t wall_us, absl::string_view text) const;
   // All lines, oldest first; empty if there is no file or it cannot be read. A line that a crash
-  // cut short is among them.
+  // cut short is among them, with "[...]" for each run of zeros.
   std::vector<std::string> Lines() const;
   // A recovery was begun and the line that it is finished is missing.
   bool RecoveryUnfinished() const;

@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 #include <stdlib.h>
 
+#include <fstream>
 #include <string>
 
 namespace rasputin::server {
@@ -42,6 +43,16 @@ TEST(AuditFile, KnowsARecoveryThatWasNotFinished) {
   EXPECT_TRUE(audit.RecoveryUnfinished());
   ASSERT_TRUE(audit.Append(0, kRecoveryFinished).ok());
   EXPECT_FALSE(audit.RecoveryUnfinished());
+}
+
+TEST(AuditFile, ATornLineSpoilsNoLaterOne) {
+  const std::string directory = NewDirectory();
+  std::ofstream(directory + "/AUDIT") << kRecoveryFinished << std::string(1, '\0');
+  const AuditFile audit(directory);
+  ASSERT_TRUE(audit.Append(0, kRecoveryBegun).ok());
+  EXPECT_THAT(audit.Lines(),
+              ElementsAre("RECOVERY FINISHED[...]", "1970-01-01T00:00:00Z RECOVERY BEGUN"));
+  EXPECT_TRUE(audit.RecoveryUnfinished());
 }
 
 TEST(AuditFile, SaysWhereItCannotWrite) {

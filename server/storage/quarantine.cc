@@ -195,6 +195,12 @@ absl::Status Quarantine::NameFolder(uint64_t store, std::string* path) const {
 }
 
 absl::Status Quarantine::FinishSetAside() const {
+  // Each start comes here first. It must not take a mark that it cannot look up for a missing one.
+  for (const char* name : {kDamaged, kReplaces, kPartial}) {
+    if (Exists(path_ + name) || errno == ENOENT) continue;
+    const int error = errno;
+    return Failed(absl::StrCat("check the disk: cannot look for ", path_, name), error);
+  }
   if (!Exists(path_ + kPartial) || Exists(path_ + kDamaged)) return absl::OkStatus();
   std::string path;
   return NameFolder(StoreOfSegments(absl::StrCat(path_, kPartial, "/log")), &path);

@@ -56,7 +56,7 @@ class Quarantine {
   absl::Status NoteOpened(uint64_t store, uint64_t fresh_token) const;
 
   // Finishes a SetAside that a crash interrupted after the last file had moved. Each start calls
-  // it.
+  // it. It fails if the disk cannot say whether the store is marked.
   absl::Status FinishSetAside() const;
   // Moves the store's log, state and markers into a new folder and returns its path. The file
   // DAMAGED moves last, so a restart before that repeats this step. `store` is 0 if it is unknown.

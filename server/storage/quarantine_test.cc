@@ -41,6 +41,12 @@ class QuarantineTest : public ::testing::Test {
   const Quarantine quarantine_{path_};
 };
 
+TEST_F(QuarantineTest, AMarkThatCannotBeLookedUpStopsTheStart) {
+  EXPECT_TRUE(quarantine_.FinishSetAside().ok());
+  fs::create_symlink("DAMAGED", path_ + "/DAMAGED");
+  EXPECT_FALSE(quarantine_.FinishSetAside().ok());
+}
+
 TEST_F(QuarantineTest, TheFirstReasonOfDamageStays) {
   EXPECT_FALSE(quarantine_.Damage().has_value());
   ASSERT_TRUE(quarantine_.MarkDamaged("a flipped bit").ok());
