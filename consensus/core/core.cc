@@ -32,6 +32,7 @@ Core::Impl::Impl(const CoreOptions& options, const InitialState& initial, const 
       handed_out_(initial.applied),
       now_(now),
       random_state_(Mix(options.seed) ^ Mix(options.self.value() + 0x9e3779b97f4a7c15ULL)),
+      written_term_(initial.hard_state.term),
       next_nonce_(0) {
   CHECK(options.self.IsSet() && options.self_store.IsSet());
   CHECK(applied_ <= log_.Last().index) << "the state machine is ahead of the log";
@@ -104,6 +105,7 @@ void Core::Impl::Step(const ClockReading& now, const Message& m) {
   if (auto* release = std::get_if<Release>(&m.body)) return OnRelease(m, *release);
   if (auto* ack = std::get_if<ReleaseAck>(&m.body)) return OnReleaseAck(m, *ack);
   if (auto* query = std::get_if<ReleaseQuery>(&m.body)) return OnReleaseQuery(m, *query);
+  if (std::holds_alternative<SnapshotChunk>(m.body)) return OnSnapshotComplete(m);
 }
 
 Message Core::Impl::MakeMessage(const Member& to, MessageBody body, Term term) const {
@@ -171,10 +173,17 @@ void Core::Impl::StopDamaged() {
   election_at_ = Instant::max();
 }
 
+// A leader may be ahead of its own disk [H-9]. A follower hands out only what is durable here, and
+// only in a durable term [H-19]. Counter-example: it applies an entry of term 1 that term 3 has
+// committed, and restarts in term 2. The deposed leader of term 2 then overwrites that entry.
+Index Core::Impl::ApplicableUntil() const {
+  if (role_ == Role::kLeader) return commit_;
+  if (written_term_ != hs_.term || term_sequence_ > persisted_sequence_) return handed_out_;
+  return std::min(commit_, log_.Persisted());
+}
+
 void Core::Impl::EmitCommitted() {
-  // A follower hands out only what is durable here; a leader may be ahead of its own disk [H-9].
-  Index until = commit_;
-  if (role_ != Role::kLeader) until = std::min(until, log_.Persisted());
+  const Index until = ApplicableUntil();
   while (handed_out_ < until && handed_out_bytes_ < options_.max_unapplied_bytes) {
     auto read = log_.Read(handed_out_.Next(), until, options_.max_append_bytes);
     if (!read.ok()) return StopDamaged();
@@ -198,6 +207,10 @@ Ready Core::Impl::TakeReady() {
       hard_state_changed_ = false;
     }
     ready_.entries = log_.TakePending(persist_sequence_);
+    if (written_term_ != hs_.term) {
+      written_term_ = hs_.term;
+      term_sequence_ = persist_sequence_;
+    }
     if (own_vote_pending_) {
       own_vote_pending_ = false;
       own_vote_sequence_ = persist_sequence_;
@@ -209,9 +222,8 @@ Ready Core::Impl::TakeReady() {
 bool Core::Impl::HasReady() const {
   if (!ready_.Empty() || hard_state_changed_ || log_.HasPending()) return true;
   if (damaged_) return false;
-  const bool has_room = handed_out_bytes_ < options_.max_unapplied_bytes;
-  if (role_ == Role::kLeader) return flush_needed_ || (has_room && handed_out_ < commit_);
-  return has_room && handed_out_ < std::min(commit_, log_.Persisted());
+  if (role_ == Role::kLeader && flush_needed_) return true;
+  return handed_out_bytes_ < options_.max_unapplied_bytes && handed_out_ < ApplicableUntil();
 }
 
 void Core::Impl::OnPersisted(const ClockReading& now, uint64_t persist_sequence) {

@@ -128,7 +128,8 @@ class Core {
   // The message is for this range and replica, which the caller checked. The sender need not be a
   // member as far as this replica knows: its log may lack the entry that added the sender, or the
   // sender the one that removed it [H-14]. The message's generation is of no account here: see
-  // Message. Snapshots and Removed are the owner's business and ignored.
+  // Message. Snapshots and Removed are the owner's business. It passes a SnapshotChunk only for a
+  // snapshot that it is about to install; a replica that does not lead adopts its term [H-19].
   void Step(const ClockReading& now, const Message& message);
   ProposeResult Propose(const ClockReading& now, absl::Cord command,
                         Announce announce = Announce::kAtOnce);

@@ -306,6 +306,7 @@ void Core::Impl::OnVoteReply(const Message& m, const VoteReply& reply) {
 }
 
 void Core::Impl::CountVotes() {
+  if (AwaitsCountedVotes()) return;
   const auto granted = [this](ReplicaId id) { return votes_.count(id) != 0; };
   // [H-2]: distinct members, one's own vote among them and durable.
   if (granted(options_.self) && HasQuorum(configuration_, granted)) BecomeLeader();

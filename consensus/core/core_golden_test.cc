@@ -58,7 +58,8 @@ TEST_P(Golden, ScriptCausesWhatItSays) {
 INSTANTIATE_TEST_SUITE_P(Scripts, Golden,
                          ::testing::Values("election", "replication", "abdication", "handover",
                                            "catch_up", "restart", "membership", "snapshot",
-                                           "stranded"));
+                                           "stranded", "stale_read", "snapshot_false_ack",
+                                           "snapshot_abort", "durable_term"));
 
 }  // namespace
 }  // namespace rasputin::consensus

@@ -8,7 +8,7 @@
 //   core_read.cc         lease reads and read index rounds         [H-10]
 //   core_stranded.cc     a leader that meets a higher term         [H-12]
 //   core_membership.cc   configurations in force, changes          [H-14]
-//   core_snapshot.cc     who needs a snapshot                      [H-13]
+//   core_snapshot.cc     who needs a snapshot, and its term        [H-13]
 // Not thread-safe. Invariants that hold between calls are in testing/core_invariants.cc.
 
 #ifndef RASPUTIN_CONSENSUS_CORE_CORE_IMPL_H_
@@ -111,6 +111,8 @@ class Core::Impl {
   }
   Message MakeMessage(const Member& to, MessageBody body, Term term) const;
   void Emit(EventType type, ReplicaId peer = {}, Index index = {}, uint64_t detail = 0);
+  // Up to here committed entries may be handed out to be applied.
+  Index ApplicableUntil() const;
   void EmitCommitted();
   bool AmVoter() const { return configuration_.IsVoter(options_.self); }
   StoreId StoreOf(ReplicaId id) const;
@@ -156,6 +158,7 @@ class Core::Impl {
   DualInstant LeaseEndBy(bool held) const { return LeaseEndOver(configuration_, held); }
   DualInstant LeaseEndOver(const Configuration& configuration, bool held) const;
   bool LeaseValid(const ClockReading& now) const;
+  bool VotersUpholdLease() const;
   void CheckLease();
   void ApplyRelease(Term released, ReplicaId target);
   void SendReleases(bool all);
@@ -210,6 +213,7 @@ class Core::Impl {
   void LeaveIfRemoved();
 
   // ---- core_snapshot.cc
+  void OnSnapshotComplete(const Message& m);
   void AskForSnapshot(const Member& member, Progress* progress);
   bool MayAskForSnapshot(const Member& member, const Progress& progress) const;
 
@@ -217,6 +221,7 @@ class Core::Impl {
   void MeetHigherTerm(const Message& m);
   void OnReelectionProbeReply();
   void StartReelectionVote();
+  bool AwaitsCountedVotes() const;
   void TickReelection();
   bool StandsForVotes() const {
     return role_ == Role::kCandidate || reelection_ == Reelection::kVoting;
@@ -255,6 +260,9 @@ class Core::Impl {
   Ready ready_;
   uint64_t persist_sequence_ = 0;
   uint64_t persisted_sequence_ = 0;
+  // The last term that was handed out to be written, and the Ready that first carried it.
+  Term written_term_;
+  uint64_t term_sequence_ = 0;
 
   // ---- Election. `election_at_` is max while bound, leading, or not a voter.
   Instant election_at_ = Instant::max();

@@ -14,10 +14,9 @@ namespace rasputin::consensus {
 
 void Core::Impl::BecomeLeader() {
   CHECK(!IsBound() && hs_.vote == options_.self) << "[H-2] leads without its own vote";
-  // [H-12]: no other leader can have been between the term that is led and this one if the lease of
-  // that one, by bindings to it alone, holds at this very instant.
+  // [H-12]: bindings are kept only if nobody else has won, or can still win, a term in between.
   const bool again = role_ == Role::kLeader;
-  const bool keeps = again && had_lease_ && LeaseValid(now_);
+  const bool keeps = again && had_lease_ && VotersUpholdLease();
   std::map<ReplicaId, Epoch> bindings;
   if (keeps) {
     for (const auto& [id, progress] : progress_) bindings[id] = progress.bound_epoch;

@@ -105,6 +105,18 @@ bool Core::Impl::LeaseValid(const ClockReading& now) const {
   return role_ == Role::kLeader && !LeaseEnd().EndedForHolder(now);
 }
 
+// Whether the lease would hold by those alone who voted in the current term [H-12]. A valid lease
+// is not enough. Counter-example: S is counted but has not voted. Its promise ends, and its vote
+// elects C in a term in between. C's release then frees followers whose old bindings are counted.
+bool Core::Impl::VotersUpholdLease() const {
+  return HasQuorum(configuration_, [this](ReplicaId id) {
+    if (votes_.count(id) == 0) return false;
+    Configuration alone;
+    alone.voters.push_back({id, StoreOf(id)});
+    return !LeaseEndOver(alone, /*held=*/false).EndedForHolder(now_);
+  });
+}
+
 void Core::Impl::CheckLease() {
   if (LeaseValid(now_)) {
     if (!had_lease_) Emit(EventType::kLeaseAcquired);

@@ -440,6 +440,41 @@ TEST(SnapshotInstalled, LogGoesOnBehindItsPosition) {
   EXPECT_EQ(lone.Last<AppendReply>(2)->match, Index(8));
 }
 
+// ---- [H-19] The term of what is applied.
+
+TEST(CommitTerm, FollowerAppliesNothingBeforeTheTermThatAnnouncedItIsDurable) {
+  LoneCore lone;
+  lone.SetLog({1, 1});
+  lone.initial.hard_state.term = Term(2);
+  lone.Start();
+  lone.hold_persist = true;
+  lone.Step(2, 3, LoneCore::Append({Term(1), Index(2)}, {}, /*commit=*/2));
+  ASSERT_EQ(lone.core->commit_index(), Index(2));
+  EXPECT_EQ(lone.core->applied_index(), Index());
+  lone.FinishPersist();
+  EXPECT_EQ(lone.core->applied_index(), Index(2));
+}
+
+TEST(CommitTerm, OtherWritesOfTheSameTermHoldNothingBack) {
+  LoneCore lone;
+  lone.Start();
+  lone.Step(2, 1, LoneCore::Append({}, {1}));
+  lone.hold_persist = true;
+  lone.Step(2, 1, LoneCore::Append({Term(1), Index(1)}, {1}, /*commit=*/2, /*epoch=*/2));
+  EXPECT_EQ(lone.core->applied_index(), Index(1));
+}
+
+TEST(CommitTerm, ReceiverOfASnapshotAdoptsTheSendersTermAndStaysBound) {
+  LoneCore lone;
+  lone.Start();
+  lone.Step(2, 2, LoneCore::Append({}, {2}));
+  lone.Step(3, 5, SnapshotChunk{});
+  EXPECT_EQ(lone.durable.term, Term(5));
+  EXPECT_EQ(lone.durable.bound_leader, ReplicaId(2));
+  lone.Step(3, 4, SnapshotChunk{});
+  EXPECT_EQ(lone.core->term(), Term(5));
+}
+
 // ---- [H-12] A stranded term.
 
 // A leader with a lease has heard of term 9 from replica 3.
@@ -524,6 +559,31 @@ TEST(StrandedTerm, NothingIsKeptOfALeaseThatDoesNotHoldWhenTheVotesAreThere) {
   EXPECT_EQ(lone.core->term(), Term(10));
   lone.leases.suspended = false;
   EXPECT_FALSE(lone.core->MayServeRead(lone.now)) << "reads need an applied entry of the new term";
+  lone.Acknowledge(2);
+  EXPECT_TRUE(lone.core->MayServeRead(lone.now));
+}
+
+TEST(StrandedTerm, LeaderWaitsForTheVotesOfThoseWhomItsLeaseCounts) {
+  LoneCore lone;
+  MeetTermNine(&lone);
+  AnswerProbe(&lone, 3);
+  AnswerProbe(&lone, 2);
+  lone.Step(3, 10, VoteReply{true});
+  EXPECT_FALSE(lone.Saw(EventType::kBecameLeader));
+  EXPECT_TRUE(lone.core->MayServeRead(lone.now));
+  lone.Step(2, 10, VoteReply{true});
+  EXPECT_TRUE(lone.Saw(EventType::kBecameLeader));
+  EXPECT_TRUE(lone.core->MayServeRead(lone.now));
+}
+
+TEST(StrandedTerm, NothingIsKeptUnlessThoseWhoAreCountedAndVotedAreAQuorum) {
+  LoneCore lone;
+  MeetTermNine(&lone);
+  AnswerProbe(&lone, 3);
+  lone.Step(3, 10, VoteReply{true});
+  lone.Advance(lone.options.retry_interval);
+  ASSERT_TRUE(lone.Saw(EventType::kBecameLeader));
+  EXPECT_FALSE(lone.core->MayServeRead(lone.now)) << "2 may still vote in a term below 10";
   lone.Acknowledge(2);
   EXPECT_TRUE(lone.core->MayServeRead(lone.now));
 }

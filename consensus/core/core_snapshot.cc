@@ -1,4 +1,4 @@
-// Who needs a snapshot, as the leader sees it [H-13].
+// Who needs a snapshot, as the leader sees it [H-13], and the term of its receiver [H-19].
 //
 // Not responsible for transfers: the owner streams them, and replaces the receiver's core by a new
 // one. Nothing here sends a message; a member that cannot be reached is not asked for.
@@ -13,6 +13,14 @@ namespace {
 constexpr int kSnapshotBackoffMax = 6;  // Doublings of retry_interval.
 
 }  // namespace
+
+// The snapshot's entries may have been committed in any term up to its sender's.
+void Core::Impl::OnSnapshotComplete(const Message& m) {
+  if (role_ == Role::kLeader || m.term <= hs_.term) return;
+  const bool campaigned = role_ != Role::kFollower;
+  AdoptTerm(m.term);
+  if (campaigned) ArmElection();
+}
 
 bool Core::Impl::MayAskForSnapshot(const Member& member, const Progress& progress) const {
   return progress.NeedsSnapshot() && !progress.snapshot_under_way && Reachable(progress) &&

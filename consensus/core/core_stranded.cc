@@ -59,6 +59,13 @@ void Core::Impl::StartReelectionVote() {
   for (const Member& member : others_) SendVoteRequest(member);
 }
 
+// The first quorum of votes often includes the stranded replica, which the lease does not count.
+// Taking office then would interrupt the reads, so the other votes get until the resend to arrive.
+bool Core::Impl::AwaitsCountedVotes() const {
+  return reelection_ == Reelection::kVoting && attempt_resend_ != Instant::max() && had_lease_ &&
+         LeaseValid(now_) && !VotersUpholdLease();
+}
+
 void Core::Impl::TickReelection() {
   if (reelection_ == Reelection::kNone) return;
   if (now_.boot >= attempt_ends_) {
@@ -72,6 +79,8 @@ void Core::Impl::TickReelection() {
   }
   if (now_.boot < attempt_resend_) return;
   attempt_resend_ = Instant::max();
+  CountVotes();
+  if (reelection_ == Reelection::kNone) return;
   for (const Member& member : others_) {
     if (votes_.count(member.replica) == 0) SendVoteRequest(member);
   }

@@ -22,10 +22,30 @@ using consensus::log::RangeAppend;
 
 constexpr consensus::Duration kFullDiskRetry = std::chrono::seconds(1);
 
-void RaiseTerm(Term term, HardState* hard_state) {
-  if (hard_state->term >= term) return;
-  hard_state->term = term;
-  hard_state->vote = ReplicaId();
+// The term of the snapshot's position is not enough [H-19]. Counter-example: that entry is of term
+// 1 and was committed in term 3. A receiver in term 2 would still obey the leader of term 2.
+HardState AdoptSendersTerm(const ClockReading& now, const StagedSnapshot& staged,
+                           ReplicaTable* replicas, ReplicaStarter* starter) {
+  Replica* replica = replicas->Find(staged.envelope.range);
+  const Term term = std::max(staged.envelope.term, staged.receiver->position().term);
+  if (replica == nullptr || !replica->started()) {
+    HardState& hard_state = starter->OrphanState(staged.envelope.range);
+    if (hard_state.term < term) {
+      hard_state.term = term;
+      hard_state.vote = ReplicaId();
+    }
+    return hard_state;
+  }
+  // The core runs on until the rows are in, and must not write its lower term again.
+  consensus::Core& core = replica->group().core();
+  if (core.term() < term) {
+    consensus::Message complete = staged.envelope;
+    complete.term = term;
+    complete.body = consensus::SnapshotChunk();
+    core.Step(now, complete);
+    replicas->Wake(replica);
+  }
+  return core.hard_state();
 }
 
 }  // namespace
@@ -47,15 +67,14 @@ absl::StatusOr<bool> SnapshotInstaller::Install(const ClockReading& now, Lsn dur
   const RangeId range = staged->envelope.range;
   const LogPosition position = staged->receiver->position();
   Replica* replica = replicas_->Find(range);
-  if (replica == nullptr && !staged->hard_state_lsn.IsSet()) {
-    HardState& hard_state = starter_->OrphanState(range);
-    RaiseTerm(std::max(staged->envelope.term, position.term), &hard_state);
+  const HardState hard_state = AdoptSendersTerm(now, *staged, replicas_, starter_);
+  if (!staged->hard_state_lsn.IsSet()) {
     RangeAppend append;
     append.range = range;
     append.hard_state = hard_state;
     staged->hard_state_lsn = log_->Append({std::move(append)});
   }
-  if (replica == nullptr && staged->hard_state_lsn > durable) return false;
+  if (staged->hard_state_lsn > durable) return false;
   absl::Status ingested = staged->writer->Ingest();
   if (absl::IsResourceExhausted(ingested)) {
     retry_at_ = now.boot + kFullDiskRetry;
@@ -63,10 +82,6 @@ absl::StatusOr<bool> SnapshotInstaller::Install(const ClockReading& now, Lsn dur
   }
   if (!ingested.ok()) return ingested;
   batch_->ForgetRows();
-  HardState hard_state = replica != nullptr && replica->started()
-                             ? replica->group().core().hard_state()
-                             : starter_->OrphanState(range);
-  RaiseTerm(position.term, &hard_state);
   DropSuperseded(*staged);
   if (replica != nullptr) replicas_->Drop(range, outbox_->answers());
   replica =

@@ -1,9 +1,9 @@
 // Replaces a range's local state by a snapshot that is complete and admitted.
 //
-// There are three steps, and a crash may follow each. First, a range without a replica logs its
-// hard state; a crash leaves an orphan that has vouched for nothing. Second, the engine ingests the
-// rows durably; after a crash it is ahead of the log, and StoreRecovery trusts the engine. Third,
-// the log's start moves to the snapshot's position. The class is not thread-safe.
+// There are three steps, and a crash may follow each. First, the sender's term is made durable
+// [H-19]; without a replica, a crash leaves an orphan that has vouched for nothing. Second, the
+// engine ingests the rows durably; after a crash it is ahead of the log, and StoreRecovery trusts
+// the engine. Third, the log's start moves to the snapshot's position. It is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_SNAPSHOT_SNAPSHOT_INSTALLER_H_
 #define RASPUTIN_RANGE_SNAPSHOT_SNAPSHOT_INSTALLER_H_

@@ -9,6 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "consensus/log/shared_log.h"
+#include "kv/range_state/range_rows.h"
 #include "kv/range_state/range_snapshot.h"
 #include "range/snapshot/snapshot_format.h"
 #include "range/snapshot/snapshot_receiver.h"
@@ -22,6 +24,7 @@ using consensus::Index;
 using consensus::SnapshotAck;
 using consensus::SnapshotChunk;
 using consensus::SnapshotStatus;
+using consensus::Term;
 
 class SnapshotInstallerTest : public SnapshotBench {
  protected:
@@ -54,10 +57,34 @@ TEST_F(SnapshotInstallerTest, SyncsTheHardStateBeforeTheRowsAndTheLogStartBefore
   EXPECT_EQ(TakeOnly<SnapshotAck>().status, SnapshotStatus::kInstalled);
 }
 
+// [H-19] The position is of term 1, and may have been committed only in the sender's term.
+TEST_F(SnapshotInstallerTest, SyncsTheSendersTermBeforeItReplacesTheRowsOfAReplica) {
+  Replica* old = AddFollower(Range(5, "a", "m"));
+  staged.envelope.term = Term(3);
+  EXPECT_FALSE(installer.Install(now, log->durable(), &staged).value());
+  EXPECT_EQ(kv::ReadAppliedState(5, engine)->value().index, 1u);
+  EXPECT_EQ(old->group().core().term(), Term(3));
+  ASSERT_TRUE(installer.Install(now, SyncLog(), &staged).value());
+
+  // A crash at this point finds the new rows, but not the record of the log's new start.
+  consensus::log::LogOptions reopened;
+  reopened.store = StoreId(1);
+  reopened.segment_bytes = reopened.reserve_bytes = 1 << 20;
+  const auto disk = directory.Clone();
+  consensus::log::Recovered after_crash;
+  ASSERT_TRUE(consensus::log::SharedLog::Open(reopened, disk.get(), &after_crash).ok());
+  EXPECT_EQ(after_crash.ranges[RangeId(5)].start.index, Index(1));
+  EXPECT_EQ(after_crash.ranges[RangeId(5)].hard_state.term, Term(3));
+
+  starter.StartNext(now, SyncLog(), RangeId());
+  EXPECT_EQ(replicas.Find(RangeId(5))->group().core().term(), Term(3));
+}
+
 TEST_F(SnapshotInstallerTest, KeepsTheOldReplicaWhileTheDiskIsFull) {
   AddFollower(Range(5, "a", "m"));
   engine.FailWrites(absl::ResourceExhaustedError("full"));
   EXPECT_FALSE(installer.Install(now, log->durable(), &staged).value());
+  EXPECT_FALSE(installer.Install(now, SyncLog(), &staged).value());
   EXPECT_GT(installer.retry_at(), now.boot);
   EXPECT_EQ(replicas.Find(RangeId(5))->applied(), Index(1));
 }

@@ -27,7 +27,7 @@ struct StagedSnapshot {
   std::unique_ptr<SnapshotReceiver> receiver;
   std::unique_ptr<kv::RangeSnapshotWriter> writer;
   kv::AppliedState applied;  // Once all chunks are in, this matches the receiver's position.
-  // A range without a local replica logs its hard state first. This is that append, or 0 before it.
+  // The sender's term is logged before the rows are installed. This is that append, or 0 before it.
   consensus::log::Lsn hard_state_lsn;
 };
 

@@ -5,6 +5,7 @@
 #include <chrono>
 
 #include "tests/sim/cluster.h"
+#include "tests/sim/contest_draw.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/workload.h"
 
@@ -160,6 +161,7 @@ void LeavingStores(ClusterOptions* cluster, WorkloadOptions* load, FaultPlan* pl
 constexpr Profile kProfiles[] = {
     {"", nullptr},
     {"wall-steps", WallSteps},
+    {"contests", sim::DrawContest},
     {"pauses", Pauses},
     {"engine-failures", EngineFailures},
     {"power-losses", PowerLosses},

@@ -36,6 +36,9 @@ MEMBERSHIP_RULES = (
     (36, "Change.JointConfigurationNeedsBothHalves", 1),
     (37, "Change.LearnerCountsForNothing", 2),
     (38, "Change.ThoseWhoAreToBeRemovedDoNotDecideAlone", 1),
+    (200, "StrandedTerm.NothingIsKeptUnlessThoseWhoAreCountedAndVotedAreAQuorum", 1),
+    (201, "CommitTerm.ReceiverOfASnapshotAdoptsTheSendersTermAndStaysBound", 2),
+    (202, "CommitTerm.FollowerAppliesNothingBeforeTheTermThatAnnouncedItIsDurable", 1),
 )
 # These mutants make an expectation fail that more than one wrong value would fail.
 WRONG_VALUES = {13: "Which is: 3\n", 25: "Which is: 1-byte object <04>"}  # 04 is Role::kCandidate.
@@ -81,6 +84,14 @@ class ProgramsTest(unittest.TestCase):
                               for program in ("tests/sim/sim", "tests/mutants/sim"))
             self.assertEqual(len(plain), 5)
             self.assertEqual(plain, patched, "put every effect of a patch behind mutants::IsOn()")
+
+    def test_contests_expose_the_faults_that_need_late_messages(self):
+        flags = ("--contest", "--seconds=30", "--nokeep_going")
+        self.expect_exit(0, "tests/sim/sim", *flags, "--seeds=3", "--twice")
+        for mutant, guarantee in (200, "No Preemption"), (201, "Commit Term"), (202, "Commit Term"):
+            with self.subTest(mutant=mutant):
+                self.assertIn(guarantee, self.expect_exit(
+                    1, "tests/mutants/sim", *flags, "--seeds=300", f"--mutant={mutant}"))
 
     def test_only_the_patched_simulator_runs_a_mutant(self):
         self.assertIn("//tests/mutants:sim", self.expect_exit(2, "tests/sim/sim", "--mutant=29"))

@@ -3,6 +3,7 @@
 #include "tests/sim/checkers.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
@@ -18,6 +19,8 @@ using range::RangeId;
 
 // How many entries at the end of two logs are compared.
 constexpr uint64_t kCompared = 64;
+// Every range begins with this index applied. No leader has committed it.
+constexpr Index kBirthIndex(1);
 
 uint64_t HashOf(const absl::Cord& bytes) {
   uint64_t hash = 0xcbf29ce484222325;
@@ -133,6 +136,9 @@ void Checkers::OnEvent(int node, const consensus::Event& event) {
     case EventType::kBecameLeader:
       OnBecameLeader(node, event);
       break;
+    case EventType::kCommitAdvanced:
+      OnCommitted(node, event);
+      break;
     case EventType::kLeaseAcquired:
       ++counters_.leases_acquired;
       // After the turn in which the store is now.
@@ -176,6 +182,8 @@ void Checkers::OnBecameLeader(int node, const consensus::Event& event) {
                                            event.term.value(), " is led by store ", node + 1,
                                            " and was led by store ", found->second.first + 1));
   }
+  const bool keeps_bindings = event.detail != 0;
+  if (!keeps_bindings) reigns_[{node, event.range}] = event.term;
   CheckNoPreemption(node, event);
   CheckLeaderCompleteness(node, event);
   highest = std::max(highest, event.term);
@@ -186,13 +194,39 @@ void Checkers::CheckNoPreemption(int node, const consensus::Event& event) {
     if (other == node) continue;
     for (const range::ReplicaStatus& replica : stores_->ReplicasAt(other)) {
       if (RangeId(replica.descriptor.range_id()) != event.range || !replica.serving) continue;
-      if (event.term < replica.term) continue;  // A late, useless election of an old term.
+      // A late election is harmless only if its release frees nobody whom the other counts.
+      const Term reign = reigns_[{other, event.range}];
+      if (event.term < reign) continue;
       Report("No Preemption",
              absl::StrCat("store ", node + 1, " became leader of range ", event.range.value(),
                           " in term ", event.term.value(), " while store ", other + 1,
-                          " served in term ", replica.term.value()));
+                          " served in term ", replica.term.value(), " by bindings since term ",
+                          reign.value()));
     }
   }
+}
+
+void Checkers::OnCommitted(int node, const consensus::Event& event) {
+  const auto leader = leaders_.find({event.range, event.term});
+  if (leader == leaders_.end() || leader->second.first != node) return;
+  Index& highest = commits_[event.range][event.term];
+  highest = std::max(highest, event.index);
+}
+
+// [H-19]
+void Checkers::CheckCommitTerm(int node, const range::ReplicaStatus& replica) {
+  // A replica that has not started yet reports no term.
+  if (!replica.term.IsSet() || replica.applied <= kBirthIndex) return;
+  const std::map<Term, Index>& commits = commits_[RangeId(replica.descriptor.range_id())];
+  const auto covers = [&](const auto& commit) { return commit.second >= replica.applied; };
+  const auto later = commits.upper_bound(replica.term);
+  if (std::any_of(std::make_reverse_iterator(later), commits.rend(), covers)) return;
+  const auto first = std::find_if(later, commits.end(), covers);
+  if (first == commits.end()) return;
+  Report("Commit Term", absl::StrCat("store ", node + 1, " is in term ", replica.term.value(),
+                                     " of range ", replica.descriptor.range_id(),
+                                     " and has applied entry ", replica.applied.value(),
+                                     ", which term ", first->first.value(), " committed"));
 }
 
 // A leader's log holds every entry that was committed in an earlier term. (Not every entry *of* an
@@ -249,6 +283,7 @@ void Checkers::Sample() {
   std::vector<Claim> claims;
   for (int node = 0; node < stores_->StoreCount(); ++node) {
     for (const range::ReplicaStatus& replica : stores_->ReplicasAt(node)) {
+      CheckCommitTerm(node, replica);
       // One that is frozen serves nothing, lease or not.
       if (!replica.serving || replica.descriptor.has_frozen_by()) continue;
       claims.push_back({replica.descriptor.start_key(), replica.descriptor.end_key(), node,

@@ -65,8 +65,8 @@ class Checkers {
   void OnDescriptor(int node, const range::RangeDescriptor& descriptor);
   // No range may have fewer voters, in either half of a change, from here on; 0: it may.
   void set_voters_min(int voters) { voters_min_ = voters; }
-  // Looks at all stores as of this instant: Lease Disjointness, one serving range per key; every
-  // key in exactly one of the ranges as whoever is ahead knows them.
+  // Looks at all stores as of this instant: Lease Disjointness, Commit Term, one serving range per
+  // key; every key in exactly one of the ranges as whoever is ahead knows them.
   void Sample();
   // Compares the logs of all stores: Log Matching, State Machine Safety against what was applied.
   void SampleLogs();
@@ -102,6 +102,8 @@ class Checkers {
   void OnBecameLeader(int node, const consensus::Event& event);
   void CheckNoPreemption(int node, const consensus::Event& event);
   void CheckLeaderCompleteness(int node, const consensus::Event& event);
+  void OnCommitted(int node, const consensus::Event& event);
+  void CheckCommitTerm(int node, const range::ReplicaStatus& replica);
   void CompareLogs(range::RangeId range, int a, int b);
 
   Scheduler* scheduler_;
@@ -111,6 +113,10 @@ class Checkers {
   // (range, term) to the replica that led.
   std::map<std::pair<range::RangeId, consensus::Term>, std::pair<int, consensus::ReplicaId>>
       leaders_;
+  // The first term whose bindings a store counts, as of its last election in a range [H-12].
+  std::map<std::pair<int, range::RangeId>, consensus::Term> reigns_;
+  // The highest index that the leader of each term has committed.
+  std::map<range::RangeId, std::map<consensus::Term, consensus::Index>> commits_;
   std::map<range::RangeId, uint64_t> elections_;
   std::map<range::RangeId, consensus::Term> highest_elected_;
   std::map<range::RangeId, std::vector<Applied>> applied_;                   // By index.

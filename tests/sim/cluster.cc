@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <utility>
@@ -139,7 +140,14 @@ storage::v1::BootstrapRecord Cluster::MakeBootstrapRecord() {
   };
   add_range(client::kMetaRangeId, client::kMetaCollectionId,
             client::KeyPrefix(client::kDefaultCollectionId), options_.stores - options_.spares);
-  add_range(client::kMetaRangeId + 1, client::kDefaultCollectionId, "", options_.replicas);
+  for (int i = 0; i <= options_.idle_ranges; ++i) {
+    const std::string start = record.ranges(i).end_key();
+    const std::string end =
+        client::FullKey(client::kDefaultCollectionId, absl::StrCat("z", 100 + i));
+    add_range(client::kMetaRangeId + 1 + static_cast<uint64_t>(i), client::kDefaultCollectionId,
+              i < options_.idle_ranges ? end : "", options_.replicas);
+    record.mutable_ranges(i + 1)->set_start_key(start);
+  }
   type::v1::Collection* collection = record.add_collections();
   collection->set_id(client::kDefaultCollectionId);
   collection->set_name("default");
@@ -208,6 +216,11 @@ std::map<RangeId, RangeDescriptor> Cluster::KnownRanges() {
 void Cluster::SendGroupMessages(int from, int to, std::vector<consensus::Message> messages) {
   scheduler_.Hash(static_cast<uint64_t>(from * 16 + to) << 32 ^ messages.size());
   for (const consensus::Message& message : messages) coverage_.OnMessage(from, to, message);
+  if (interceptor_ != nullptr) {
+    const auto held = [&](const auto& message) { return interceptor_->Holds(from, to, message); };
+    messages.erase(std::remove_if(messages.begin(), messages.end(), held), messages.end());
+    if (messages.empty()) return;
+  }
   if (!options_.split_frames) {
     SendFrame(from, to, std::move(messages));
     return;
@@ -230,6 +243,7 @@ void Cluster::SendFrame(int from, int to, std::vector<consensus::Message> messag
 }
 
 void Cluster::SendLeaseMessage(int from, int to, const consensus::lease::LeaseMessage& message) {
+  if (interceptor_ != nullptr && interceptor_->Loses(from, to, message)) return;
   if (options_.encode) {
     network_.Send(from, to, "support", true, [this, to, bytes = wire::EncodeLeaseFrame({message})] {
       absl::StatusOr<wire::LeaseFrame> frame = wire::DecodeLeaseFrame(bytes);
@@ -245,6 +259,7 @@ void Cluster::SendLeaseMessage(int from, int to, const consensus::lease::LeaseMe
 void Cluster::OnEvent(int node, const consensus::Event& event) {
   checkers_.OnEvent(node, event);
   coverage_.OnEvent(node, event);
+  if (interceptor_ != nullptr) interceptor_->OnEvent(node, event);
   if (event_listener_ != nullptr) event_listener_(node, event);
 }
 

@@ -30,6 +30,7 @@ struct ClusterOptions {
   int replacements = 0;  // Stores that may come later (AddStore), at most.
   int replicas = 3;      // Of the data range; the meta range has one on each store but the spares.
   int clients = 4;       // Endpoints of the network behind the stores.
+  int idle_ranges = 0;   // They follow the data range, and hold no key that a workload uses.
   range::StoreOptions store;
   std::optional<kv::BulkOptions> bulk;  // See NodeOptions.
   std::vector<ClockErrors> clocks;      // By node; missing ones are exact.
@@ -50,6 +51,16 @@ struct ClusterOptions {
   bool patient_connections = false;     // See NodeOptions.
   RealTime sample_interval = 25 * kMillisecond;  // How often all stores are looked at.
   bool trace = false;
+};
+
+// Sees the events of all stores, and each message between them before the network does.
+class Interceptor {
+ public:
+  virtual ~Interceptor() = default;
+  // Returns true if it has taken the message. It may pass it on with Cluster::SendLate.
+  virtual bool Holds(int from, int to, const consensus::Message& message) = 0;
+  virtual bool Loses(int from, int to, const consensus::lease::LeaseMessage& message) = 0;
+  virtual void OnEvent(int node, const consensus::Event& event) = 0;
 };
 
 class Cluster : private NodeListener, private StoreView {
@@ -84,6 +95,9 @@ class Cluster : private NodeListener, private StoreView {
   int LeadingNode(range::RangeId range);
   // Of all stores, the highest generation of each range that a live store knows.
   std::map<range::RangeId, range::RangeDescriptor> KnownRanges();
+
+  void set_interceptor(Interceptor* interceptor) { interceptor_ = interceptor; }  // May be null.
+  void SendLate(int from, int to, const consensus::Message& held) { SendFrame(from, to, {held}); }
 
   // Called for each descriptor that a store's observer reports.
   using DescriptorListener =
@@ -154,6 +168,7 @@ class Cluster : private NodeListener, private StoreView {
   std::vector<std::unique_ptr<Node>> nodes_;
   std::vector<range::RangeDescriptor> first_ranges_;
   std::vector<DescriptorListener> descriptor_listeners_;
+  Interceptor* interceptor_ = nullptr;
   EventListener event_listener_;
   AppliedListener applied_listener_;
   ForwardListener forward_listener_;

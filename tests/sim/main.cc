@@ -38,6 +38,7 @@ ABSL_FLAG(std::vector<std::string>, workloads, {}, "with --collections: run only
 ABSL_FLAG(bool, liveness, false, "liveness mode: frozen random topologies instead of any fault");
 ABSL_FLAG(bool, damage, false, "also damage the disks of a minority, which has to be replaced");
 ABSL_FLAG(bool, placement, false, "placement controllers act in every seed, not just in some");
+ABSL_FLAG(bool, contest, false, "every seed has five voters that keep electing, not just some");
 ABSL_FLAG(bool, trace, false, "print every event to standard error");
 ABSL_FLAG(bool, twice, false, "run each seed twice and compare the hashes");
 ABSL_FLAG(bool, keep_going, true, "go on after a failing seed");
@@ -257,6 +258,7 @@ SimulationOptions OptionsFromFlags(uint64_t seed) {
   options.liveness = absl::GetFlag(FLAGS_liveness);
   options.damage = absl::GetFlag(FLAGS_damage);
   options.placement = absl::GetFlag(FLAGS_placement);
+  options.contest = absl::GetFlag(FLAGS_contest);
   options.trace = absl::GetFlag(FLAGS_trace);
   for (const std::string& name : absl::GetFlag(FLAGS_without)) options.without.insert(name);
   options.stores_max = absl::GetFlag(FLAGS_stores);

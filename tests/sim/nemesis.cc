@@ -23,6 +23,7 @@ struct Switch {
   // Those that came later are drawn from generators of their own: what else a seed means did not
   // change. 0: it has none.
   uint64_t generator = 0;
+  bool is_drawn = true;  // If not, DrawPlan leaves it off.
 };
 
 constexpr Switch kSwitches[] = {
@@ -53,6 +54,10 @@ constexpr Switch kSwitches[] = {
     {"changes", &FaultPlan::changes},
     {"candidate_cuts", &FaultPlan::candidate_cuts, 1},
     {"shard_hangs", &FaultPlan::shard_hangs, 2},
+    {"dying_disks", &FaultPlan::dying_disks, 0, false},
+    {"lease_lapses", &FaultPlan::lease_lapses, 0, false},
+    {"late_votes", &FaultPlan::late_votes, 0, false},
+    {"late_appends", &FaultPlan::late_appends, 0, false},
     {"merges", &FaultPlan::merges, 3},
     {"drains", &FaultPlan::drains, 4},
     {"decommissions", &FaultPlan::decommissions, 5},
@@ -69,7 +74,7 @@ FaultPlan DrawPlan(Random* random) {
     if (fault.generator != 0) plan.*fault.on = random->Fork(fault.generator).Chance(density);
   }
   for (const Switch& fault : kSwitches) {
-    if (fault.generator == 0) plan.*fault.on = random->Chance(density);
+    if (fault.generator == 0 && fault.is_drawn) plan.*fault.on = random->Chance(density);
   }
   // Without splits there is nothing to be merged.
   plan.splits = plan.splits || plan.merges;
@@ -105,6 +110,8 @@ Nemesis::Nemesis(Cluster* cluster, const FaultPlan& plan, std::vector<std::strin
       random_(random),
       caller_(cluster, endpoint, random.Fork(1)),
       member_caller_(cluster, endpoint, random.Fork(2)),
+      stragglers_(cluster, {plan.lease_lapses, plan.late_votes, plan.late_appends},
+                  random.Fork(30)),
       clients_(cluster->options().clients) {
   const std::pair<bool, Action> all[] = {
       {plan.kills, &Nemesis::KillOne},
@@ -119,6 +126,7 @@ Nemesis::Nemesis(Cluster* cluster, const FaultPlan& plan, std::vector<std::strin
       {plan.client_cuts, &Nemesis::CutClient},
       {plan.lossy_times, &Nemesis::BeLossy},
       {plan.disk_stalls, &Nemesis::StallDisk},
+      {plan.dying_disks, &Nemesis::StallDiskUntilDeath},
       {plan.slow_disks, &Nemesis::SlowDisk},
       {plan.disk_full, &Nemesis::FillDisk},
       {plan.disk_errors, &Nemesis::FailDisk},
@@ -151,6 +159,7 @@ Nemesis::Nemesis(Cluster* cluster, const FaultPlan& plan, std::vector<std::strin
 }
 
 void Nemesis::Start() {
+  stragglers_.Start();
   if (!actions_.empty()) Next();
   if (!operator_actions_.empty()) OperateNext();
   if (plan_.isolations || (plan_.transfers && plan_.changes)) {
@@ -235,6 +244,7 @@ void Nemesis::Later(RealTime delay, std::function<void()> action) {
 
 void Nemesis::StopAndHeal() {
   stopped_ = true;
+  stragglers_.Stop();
   cluster_->network().HealAll();
   cluster_->network().SetBehaviour(LinkBehaviour());
   for (int number = 0; number < cluster_->stores(); ++number) {
@@ -408,6 +418,18 @@ void Nemesis::StallDisk() {
   const int store = SomeStore();
   cluster_->node(store).StallDisk(true);
   Later(Length(), [this, store] { cluster_->node(store).StallDisk(false); });
+}
+
+// The stall outlasts a flush, so the engine may come back with more than the log.
+void Nemesis::StallDiskUntilDeath() {
+  const int store = SomeStore();
+  cluster_->node(store).StallDisk(true);
+  Later(kSecond + Length(), [this, store] {
+    counters_.kills += cluster_->node(store).alive() ? 1 : 0;
+    cluster_->node(store).Kill(KillKind::kPowerLoss);
+    cluster_->node(store).StallDisk(false);
+    Restart(store, Length());
+  });
 }
 
 void Nemesis::SlowDisk() {

@@ -20,6 +20,7 @@
 #include "tests/sim/merge_driver.h"
 #include "tests/sim/random.h"
 #include "tests/sim/store_fates.h"
+#include "tests/sim/stragglers.h"
 
 namespace rasputin::sim {
 
@@ -53,6 +54,11 @@ struct FaultPlan {
   bool candidate_cuts = false;  // A candidate that asks for votes is not heard.
   bool merges = false;          // Of neighbours.
   bool shard_hangs = false;     // A turn does not end, while disk and lease thread go on.
+  // Only in contests (contest_draw.h). stragglers.h explains the last three.
+  bool dying_disks = false;  // The log's disk stalls until the power fails, and the engine goes on.
+  bool lease_lapses = false;
+  bool late_votes = false;
+  bool late_appends = false;
   // Of stores, where placement is on.
   bool drains = false;
   bool decommissions = false;
@@ -128,6 +134,7 @@ class Nemesis {
   void CutClient();
   void BeLossy();
   void StallDisk();
+  void StallDiskUntilDeath();
   void SlowDisk();
   void FillDisk();
   void FailDisk();
@@ -157,6 +164,7 @@ class Nemesis {
   Random random_;
   Caller caller_;
   Caller member_caller_;  // Of changes of members by front ends.
+  Stragglers stragglers_;
   MergeDriver* merge_driver_ = nullptr;
   StoreFates* fates_ = nullptr;
   std::vector<Action> actions_;

@@ -38,6 +38,7 @@ struct SimulationOptions {
   bool liveness = false;
   bool damage = false;        // Disks of a minority are damaged as well.
   bool placement = false;     // Placement controllers act in every seed, not just in some.
+  bool contest = false;       // Every seed is a contest (contest_draw.h), not just some.
   bool transactions = false;  // See transactions/README.md.
   bool collections = false;   // See collections/README.md.
   bool trace = false;

@@ -14,6 +14,7 @@
 #include "tests/sim/cluster_draw.h"
 #include "tests/sim/cluster_report.h"
 #include "tests/sim/collections/collection_run.h"
+#include "tests/sim/contest_draw.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/directory_keeper.h"
 #include "tests/sim/liveness.h"
@@ -86,6 +87,13 @@ WorkloadOptions DrawWorkload(const SimulationOptions& options, Random* random) {
   return workload;
 }
 
+// One seed in twenty is a contest, unless the options ask for what a contest would undo.
+bool IsContest(const SimulationOptions& options) {
+  if (options.contest) return true;
+  if (options.adjust != nullptr || options.damage || options.placement) return false;
+  return options.stores_max == 0 && Random(options.seed).Fork(30).Chance(0.05);
+}
+
 bool StartsBefore(const RangeDescriptor& a, const RangeDescriptor& b) {
   return a.start_key() < b.start_key();
 }
@@ -140,6 +148,7 @@ SafetyRun::SafetyRun(const SimulationOptions& options)
   WorkloadOptions workload = DrawWorkload(options, &random_);
   ClusterOptions cluster = DrawCluster(options, &random_);
   plan_ = DrawPlan(&random_);
+  if (IsContest(options)) DrawContest(&cluster, &workload, &plan_);
   if (options.adjust != nullptr) options.adjust(&cluster, &workload, &plan_);
   SwitchOff(options.without, &plan_);
   cluster.clients = workload.clients + 3;

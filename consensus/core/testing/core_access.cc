@@ -145,6 +145,7 @@ void CoreAccess::Normalise(Core* core, uint64_t* attempt) {
   }
   if (impl->persisted_sequence_ == impl->persist_sequence_) {
     impl->persisted_sequence_ = impl->persist_sequence_ = impl->own_vote_sequence_ = 0;
+    impl->term_sequence_ = 0;
   }
 }
 
@@ -219,7 +220,8 @@ void CoreAccess::Encode(const Core& core, StateBytes* out) {
   out->Number(impl.attempt_);
   out->Number((IsArmed(core, Timer::kElection) ? 1 : 0) + (IsArmed(core, Timer::kAttempt) ? 2 : 0) +
               (impl.was_bound_ ? 4 : 0) + (impl.asks_for_commit_ ? 8 : 0) +
-              (impl.own_vote_pending_ ? 16 : 0));
+              (impl.own_vote_pending_ ? 16 : 0) +
+              (impl.term_sequence_ > impl.persisted_sequence_ ? 32 : 0));
   out->Number(impl.highest_seen_term_.value());
   for (uint8_t name = 1; name <= StateBytes::kReplicas; ++name) {
     const ReplicaId id = out->Named(name);

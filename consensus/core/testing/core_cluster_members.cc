@@ -80,6 +80,10 @@ bool CoreCluster::InstallSnapshot(int at, const Snapshot& snapshot) {
       Violation("State Machine Safety: a snapshot replaced a newer state");
     }
     node.durable = core.hard_state();
+    if (node.durable.term < snapshot.term) {  // [H-19]
+      node.durable.term = snapshot.term;
+      node.durable.vote = ReplicaId();
+    }
   } else {
     // A store holds at most one member of a configuration, and the sender has applied the one with
     // the new id. A replica with a lower id on this store is therefore no longer a member.

@@ -143,6 +143,10 @@ std::vector<std::string> CoreScript::Run(const std::string& line) {
     Campaign(words);
   } else if (verb == "deliver" || verb == "drop") {
     Deliver(words, verb == "drop");
+  } else if (verb == "deliver-last") {
+    DeliverLast();
+  } else if (verb == "apply-until") {
+    At(words[1]).apply_until = Index(Number(words[2]));
   } else if (verb == "hold") {
     At(words[1]).hold = true;
   } else if (verb == "sync") {
@@ -280,6 +284,13 @@ void CoreScript::Deliver(const Words& words, bool drop) {
   } while (which == "all" && !network_.empty());
 }
 
+void CoreScript::DeliverLast() {
+  CHECK(!network_.empty()) << "no message is in the network";
+  const Message m = std::move(network_.back());
+  network_.pop_back();
+  At(absl::StrCat(m.to.value())).core->Step(now_, m);
+}
+
 void CoreScript::Queue(const std::vector<Message>& messages) {
   for (const Message& m : messages) {
     Print(ToString(m));
@@ -312,10 +323,7 @@ void CoreScript::Settle(uint64_t id) {
     } else {
       Persist(id, ready);
     }
-    if (!ready.committed.empty()) {
-      Print(absl::StrCat("  ", id, " applies ", Text(ready.committed)));
-      Apply(id, ready.committed);
-    }
+    Apply(id, ready.committed);
     for (const ReplicaId to : ready.snapshots_wanted) {
       Print(absl::StrCat("  ", id, " wants a snapshot for ", to.value()));
     }
@@ -327,7 +335,10 @@ void CoreScript::Settle(uint64_t id) {
   }
 }
 
-void CoreScript::Apply(uint64_t id, const std::vector<Entry>& entries) {
+void CoreScript::Apply(uint64_t id, std::vector<Entry> entries) {
+  while (!entries.empty() && entries.back().index > nodes_[id].apply_until) entries.pop_back();
+  if (entries.empty()) return;
+  Print(absl::StrCat("  ", id, " applies ", Text(entries)));
   for (const Entry& entry : entries) {
     if (entry.type == EntryType::kConfig) {
       nodes_[id].configuration = *DecodeConfiguration(entry.payload);
@@ -378,6 +389,12 @@ void CoreScript::SendSnapshot(const Words& words) {
       node.leases->support[StoreId(100 + to)] = {Epoch(1), {Instant::max(), Instant::max()}};
       node.durable.term = from.core->term();
     } else {
+      Message complete;
+      complete.from = from.core->self();
+      complete.to = ReplicaId(to);
+      complete.term = from.core->term();
+      complete.body = SnapshotChunk();
+      node.core->Step(now_, complete);
       node.durable = node.core->hard_state();
     }
     const Index applied = from.core->applied_index();

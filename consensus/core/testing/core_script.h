@@ -37,6 +37,7 @@ class CoreScript {
     Configuration configuration;
     std::unique_ptr<Core> core;
     std::unique_ptr<CoreInvariants> invariants;
+    Index apply_until = Index(~uint64_t{0});
     bool hold = false;
     std::vector<Ready> held;  // The writes that are not durable yet.
   };
@@ -54,11 +55,12 @@ class CoreScript {
   void Wait(const Words& words);
   void Campaign(const Words& words);
   void Deliver(const Words& words, bool drop);
+  void DeliverLast();
   void SetSupport(const Words& words);
   void Change(const Words& words);
   void CutLog(const Words& words);
   void SendSnapshot(const Words& words);
-  void Apply(uint64_t id, const std::vector<Entry>& entries);
+  void Apply(uint64_t id, std::vector<Entry> entries);
   void Status();
 
   uint64_t replicas_ = 0;
