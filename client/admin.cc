@@ -90,14 +90,19 @@ class Admin::Impl {
                                                                            const Request&,
                                                                            Response*),
                                      const Request& request) {
+    if (mutation && std::is_same_v<Service, CollectionService> && endpoints_->size() > 1) {
+      const absl::Status found = FindServingNode(deadline);
+      if (absl::IsUnavailable(found) || absl::IsDeadlineExceeded(found)) return found;
+    }
     AttemptOptions options;
     options.deadline = deadline;
     options.repeatable = IsRepeatable(request);
     options.connect_time_max = options_.connect_time_max;
     options.mutation = mutation;
     options.cluster_id = options_.cluster_id;
-    // A node that is cut off holds a call to its end. Other changes must not run at two nodes.
-    options.spares_time = !mutation || std::is_same_v<Service, CollectionService>;
+    // A node that is cut off holds a call to its end. A change has no request id and must not run
+    // at two nodes, because the first might carry it out after the caller's next change.
+    options.spares_time = !mutation;
     options.seed = seed_.fetch_add(1);
     options.cancellation = cancellation_;
     Response response;
@@ -120,6 +125,14 @@ class Admin::Impl {
     }
     if (!status.ok()) return status;
     return response;
+  }
+
+  // Moves on to a node that reaches the meta range, by a call that may be repeated anywhere.
+  absl::Status FindServingNode(std::chrono::steady_clock::time_point deadline) {
+    return CallUntil<CollectionService>(deadline, /*mutation=*/false,
+                                        &CollectionService::Stub::ListCollections,
+                                        admin::v1::ListCollectionsRequest())
+        .status();
   }
 
   Endpoints& endpoints() { return *endpoints_; }
