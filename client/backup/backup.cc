@@ -90,8 +90,27 @@ absl::StatusOr<std::shared_ptr<SnapshotKeeper>> Begin(const std::string& folder,
   return status;
 }
 
+// A backup that does not name its cluster can tell it from others only by its collections.
+absl::Status CheckSameCollections(const std::string& folder, const Manifest& found,
+                                  Source* source) {
+  const absl::StatusOr<Source::Collections> listed = source->List(found.names);
+  if (!listed.ok()) return listed.status();
+  for (const SavedCollection& saved : found.collections) {
+    const auto now = listed->find(saved.collection.id());
+    if (saved.dropped || (now != listed->end() && now->second.name() == saved.collection.name())) {
+      continue;
+    }
+    return Unusable(folder,
+                    absl::StrCat("holds a backup that does not name its cluster, and this cluster "
+                                 "lacks its collection '",
+                                 absl::CEscape(saved.collection.name()),
+                                 "'; check --endpoints, or name another folder"));
+  }
+  return absl::OkStatus();
+}
+
 // Replaces `manifest` by that of the folder, if it is of the same cluster and collections.
-absl::Status Continue(const std::string& folder, Manifest* manifest) {
+absl::Status Continue(const std::string& folder, Source* source, Manifest* manifest) {
   absl::StatusOr<Manifest> found = ReadManifest(folder);
   if (!found.ok()) return found.status();
   if (found->cluster_id != 0 && manifest->cluster_id != 0 &&
@@ -105,7 +124,9 @@ absl::Status Continue(const std::string& folder, Manifest* manifest) {
                              found->names.empty() ? "without --collection" : "with --collection ",
                              absl::CEscape(absl::StrJoin(found->names, ","))));
   }
-  if (found->cluster_id == 0) found->cluster_id = manifest->cluster_id;
+  if (found->cluster_id == 0) {
+    if (absl::Status same = CheckSameCollections(folder, *found, source); !same.ok()) return same;
+  }
   *manifest = *std::move(found);
   return absl::OkStatus();
 }
@@ -135,10 +156,16 @@ absl::StatusOr<Manifest> BackUp(const ClientOptions& cluster, const BackupOption
     return Unusable(
         options.folder,
         "already holds a backup; name another folder, or continue this one with --follow");
-  } else if (absl::Status same = Continue(options.folder, &manifest); !same.ok()) {
+  } else if (absl::Status same = Continue(options.folder, &source, &manifest); !same.ok()) {
     return same;
   }
-  options.on_mark(manifest);
+  // A backup without an id takes that of this cluster. Nothing is reported or written under it
+  // before the cluster has accepted the marks.
+  if (manifest.cluster_id == 0 && *cluster_id != 0) {
+    manifest.cluster_id = *cluster_id;
+  } else {
+    options.on_mark(manifest);
+  }
   if (!options.follow) return manifest;
   Follower follower(&options, &source, std::move(manifest), snapshot);
   snapshot.reset();
