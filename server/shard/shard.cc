@@ -322,7 +322,7 @@ void Shard::BeginShutdown() {
 
 void Shard::RefuseRequests() {
   if (store_ == nullptr) return;
-  CHECK(shutting_down_);
+  if (!shutting_down_) BeginShutdown();  // The node got its store after the stop had begun.
   hands_over_.store(true);
   store_->RefuseRequests();
 }
