@@ -179,7 +179,8 @@ class Engine {
   virtual absl::StatusOr<std::unique_ptr<EngineIngest>> NewIngest(std::vector<KeySpan> spans) = 0;
   // Atomically replaces the contents of the spans by the staged rows. On return, these rows and all
   // earlier writes are visible and durable. RESOURCE_EXHAUSTED means that the disk is full and
-  // nothing changed, so the call may be repeated. Any other error stops the store. Call it from the
+  // nothing changed, so the call may be repeated. ABORTED means that nothing changed and the staged
+  // rows are gone, so they must be staged anew. Any other error stops the store. Call it from the
   // writing thread. It may take as long as a flush.
   virtual absl::Status Ingest(EngineIngest* staged) = 0;
   // Estimates the size of the rows in [begin, end).

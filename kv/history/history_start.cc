@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <optional>
-#include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -24,6 +23,8 @@ const char* TextOfCause(HistoryStart::Cause cause) {
       return "this cluster was created or restored later";
     case HistoryStart::Cause::kRecovered:
       return "a range was recovered from a lost majority since, and may have lost writes";
+    case HistoryStart::Cause::kRewound:
+      return "the versions of a range were taken back from the future since";
     default:
       return "a range has lost all its replicas since, and was made anew";
   }
@@ -44,9 +45,13 @@ absl::StatusOr<HistoryStart> HistoryStart::Read(uint64_t range_id, const Engine&
 }
 
 void HistoryStart::Write(uint64_t range_id, IndexedBatch* batch) const {
+  batch->Put(RangeRowKey(range_id, kHistoryStartRow), Encode());
+}
+
+std::string HistoryStart::Encode() const {
   std::string row = {kStartFormat, static_cast<char>(cause)};
   AppendFixed64(version, &row);
-  batch->Put(RangeRowKey(range_id, kHistoryStartRow), std::move(row));
+  return row;
 }
 
 bool HistoryStart::Disowns(uint64_t position) const {

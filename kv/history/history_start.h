@@ -25,6 +25,7 @@ struct HistoryStart {
     kNewCluster = 1,
     kRecovered = 2,  // The range went on from one survivor.
     kMadeAnew = 3,   // The range had lost all replicas.
+    kRewound = 4,    // Its versions were taken back from the future [T-60].
   };
 
   static HistoryStart Pending(Cause cause) { return {cause, 0}; }
@@ -35,6 +36,8 @@ struct HistoryStart {
   // Fails with DATA_LOSS or an error of the engine.
   static absl::StatusOr<HistoryStart> Read(uint64_t range_id, const Engine& engine);
   void Write(uint64_t range_id, IndexedBatch* batch) const;
+  // Returns the value of the row, which is of the kind kHistoryStartRow.
+  std::string Encode() const;
 
   bool pending() const { return cause != Cause::kNone && version == 0; }
   // Returns whether the position is older than this history. While that is pending, all are.

@@ -13,6 +13,7 @@
 #include "consensus/core/configuration_codec.h"
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
+#include "kv/history/history_start.h"
 #include "kv/range_state/range_rows.h"
 #include "kv/range_state/range_snapshot.h"
 #include "range/offline/rehearsal.h"
@@ -37,10 +38,6 @@ using storage::v1::SurvivorReport;
 constexpr uint64_t kReadBytes = 1 << 20;
 // Limits the turns that replay committed entries. Each turn replays at least one split.
 constexpr int kTurnsMax = 100'000;
-// This row makes the range refuse all positions from before its first command. Its bytes are the
-// format, the cause and a version that is still open.
-constexpr uint8_t kHistoryStartRow = 0x05;
-constexpr char kMadeAnew[10] = {1, 3};
 
 // These ports drop all messages. Their time stands still, so that no replica campaigns.
 class IsolatedPorts final : public Transport, public Observer, public Clock {
@@ -256,7 +253,8 @@ absl::Status OfflineStore::MakeAnew(const NewRange& made) {
       kv::EncodeAppliedState({kFirstIndex, kFirstTerm, made.lost.version()});
   rows[kv::RangeRowKey(id, kv::kDescriptorRow)] = descriptor.SerializeAsString();
   if (manifest_.cluster_version() >= kRecoveryClusterVersion) {
-    rows[kv::RangeRowKey(id, kHistoryStartRow)] = std::string(kMadeAnew, sizeof(kMadeAnew));
+    rows[kv::RangeRowKey(id, kv::kHistoryStartRow)] =
+        kv::HistoryStart::Pending(kv::HistoryStart::Cause::kMadeAnew).Encode();
   }
   absl::StatusOr<std::unique_ptr<kv::EngineIngest>> staged =
       engine_->NewIngest(kv::SpansOf({id, descriptor.start_key(), descriptor.end_key()}));

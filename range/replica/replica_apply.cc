@@ -73,10 +73,6 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
   }
   absl::StatusOr<kv::Command> command = kv::DecodeCommand(entry.payload);
   if (!command.ok()) return command.status();
-  // [T-40] If versions are taken back, a start in the future would refuse every position.
-  if (const kv::HistoryStart start = data_.window().start(); command->version < start.version) {
-    data_.BeginHistory(start.cause, batch);
-  }
   data_.BeforeCommand(command->version, batch);
   const bool mismatch = command->generation != descriptor_.generation();
   kv::Outcome outcome;

@@ -12,6 +12,7 @@ absl::StatusOr<kv::Outcome> Replica::ApplyRewind(uint64_t version, kv::IndexedBa
     return kv::Outcome{kv::OutcomeCode::kFailedPrecondition, {}, "the range has changed meanwhile"};
   }
   if (absl::Status status = data_.Rewind(version, batch); !status.ok()) return status;
+  data_.BeginHistory(kv::HistoryStart::Cause::kRewound, batch);
   applied_.version_floor = highest_version_ = version;
   context_->changes->Forget(range());
   if (const auto granted = permit.lock()) granted->revoked.store(true);

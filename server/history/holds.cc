@@ -51,6 +51,14 @@ RangeAnswer HistoryGone(uint64_t horizon, std::string message) {
   return answer;
 }
 
+// [T-40] After a rewind, a position far ahead is one that the range has given up. A subscriber that
+// waited for its time to come again would miss all changes until then.
+bool IsDisowned(uint64_t position, const RangeCloser::Result& closed) {
+  return closed.start.Disowns(position) ||
+         (closed.start.cause == kv::HistoryStart::Cause::kRewound &&
+          position > closed.floor + VersionsIn(kAheadMax));
+}
+
 }  // namespace
 
 struct Holds::Hold {
@@ -149,7 +157,7 @@ void Holds::Begin(const ClockReading& now, HoldId id, Instant deadline) {
       [this, id](const ClockReading& when, RangeAnswer answer, RangeCloser::Result result) {
         if (Find(id) == nullptr) return;
         if (answer.response.outcome != Outcome::kOk) return Fail(when, id, std::move(answer));
-        if (const Hold& taken = *Find(id); !taken.is_snapshot && result.start.Disowns(taken.from)) {
+        if (const Hold& taken = *Find(id); !taken.is_snapshot && IsDisowned(taken.from, result)) {
           const kv::Outcome gone = result.start.Refuse(taken.from, result.horizon);
           return Refuse(when, id, HistoryGone(gone.version, gone.message));
         }
@@ -346,10 +354,14 @@ void Holds::CheckPosition(const ClockReading& now, const CollectionInterval& int
     return done(now, std::move(by_clock));
   }
   closer_->Close(now, {interval}, {}, deadline,
-                 [judge, done = std::move(done)](const ClockReading& when, RangeAnswer answer,
-                                                 RangeCloser::Result result) {
-                   const bool closed = answer.response.outcome == Outcome::kOk;
-                   done(when, closed ? judge(result.floor) : std::move(answer));
+                 [judge, after, done = std::move(done)](
+                     const ClockReading& when, RangeAnswer answer, RangeCloser::Result result) {
+                   if (answer.response.outcome != Outcome::kOk) {
+                     return done(when, std::move(answer));
+                   }
+                   if (!IsDisowned(after, result)) return done(when, judge(result.floor));
+                   const kv::Outcome gone = result.start.Refuse(after, result.horizon);
+                   done(when, HistoryGone(gone.version, gone.message));
                  });
 }
 

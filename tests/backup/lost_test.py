@@ -30,7 +30,7 @@ class Cluster(harness.Cluster):
                   caller.ok("ClusterService/GetStatus").store_id)
             self._node_of[caller.ok("ClusterService/GetStatus").store_id] = node
         self._all_callers = list(self._callers)
-        self._all_endpoints = list(self._endpoints)
+        self._all_endpoints = list(self.endpoints)
 
     def directory(self, store):
         command = self._commands[self._node_of[store]]
@@ -45,7 +45,7 @@ class Cluster(harness.Cluster):
 
     def use_only(self, stores):
         self._callers = [self.caller(store) for store in stores]
-        self._endpoints = [self._all_endpoints[self._node_of[store]] for store in stores]
+        self.endpoints = [self._all_endpoints[self._node_of[store]] for store in stores]
 
     def kill(self, stores):
         for store in stores:

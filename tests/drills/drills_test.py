@@ -151,6 +151,8 @@ class DrillsTest(Drill):
         self.sell(2)
         self.assertEqual(self.shop.connection.state(), self.shop.states[-1])
         self.expect_only_states_that_existed()
+        # A service manager might start the follower again, which would miss half an hour.
+        self.assertIn("taken back", site.type("rasputin backup week-12 --follow", 4))
         self.assertEqual(self.restored_state(), before_the_jump)
 
     def test_lost_cluster(self):
