@@ -91,7 +91,13 @@ def leaves_a_node_that_hangs(s):
 @scenario
 def a_call_on_collections_leaves_a_node_that_hangs(s):
     s.connect(timeout_ms=8000, attempt_timeout_ms=1500)
-    s.on("Collection/CreateCollection", hang)
+    hung = []  # This is the node that gets the first call.
+
+    def hang_at_first_node(call):
+        hung.append(call.node)
+        return at(hung[:1], hang)(call)
+    for name in ("Collection/ListCollections", "Collection/CreateCollection"):
+        s.always(name, hang_at_first_node)
     s.call("create_collection", collection=s.prefix[:-1].decode(), type="kv")
 
 
