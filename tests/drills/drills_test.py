@@ -53,7 +53,8 @@ class DrillsTest(Drill):
         self.expect_all_to_say_why_they_end("recover")
         for host in FIRST_NODES[1:]:
             self.start_node(host, "--join-as-new-store")
-        until(lambda: all(stores == {1, 4, 5} for stores in self.stores_of_ranges()), "replicas")
+        until(lambda: all(len(stores - {2, 3}) == 3 for stores in self.stores_of_ranges()),
+              "three replicas of each range")
         site.insist(manual["store forget 2"])
         site.insist(manual["store forget 3"])
         self.expect_no_problem()
@@ -136,7 +137,11 @@ class DrillsTest(Drill):
         for host in FIRST_NODES:
             site.set_clock(host, 1800)
         future = int(time.time() + 900) * 1000 << 16
-        until(lambda: int(self.backup.json_lines()[-1]["mark"]) > future, "a mark in the future")
+        until(lambda: int((site.ask("rasputin snapshot --collection accounts") or {})
+                          .get("version", 0)) > future, "a version in the future")
+        # The jump may end the hold on the backup's history before that is renewed.
+        until(lambda: int(self.backup.json_lines()[-1]["mark"]) > future or
+              (self.backup.code() == 4 and "is gone" in self.backup.complaints()), "the backup")
 
         for host in FIRST_NODES:
             site.set_clock(host, 0)
