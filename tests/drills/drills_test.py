@@ -46,6 +46,7 @@ class DrillsTest(Drill):
         site.type_on("node1", manual["recover inspect"])
         site.type_on("node1", manual["recover lost-majority"])
         self.start_node("node1")
+        site.await_ready("node1")
         self.shop.connection = Connection(site, ["node1"])
         self.assertEqual(self.shop.connection.state(), survived)
         self.shop.go_on_from(survived)
