@@ -101,10 +101,10 @@ absl::StatusOr<type::v1::CollectionType> CollectionTypeFlag(const CommandLine& l
 absl::Status CheckFlagsFitType(const CommandLine& line, type::v1::CollectionType type) {
   for (const TypeFlag& one : kTypeFlags) {
     if (one.type == type || !line.Has(one.flag)) continue;
-    return absl::InvalidArgumentError(absl::StrCat(
-        "a collection of type ", CollectionTypeName(type), " has no --", one.flag,
-        ", which belongs to the type ", CollectionTypeName(one.type), ": leave it out",
-        one.instead == nullptr ? "" : absl::StrCat("; ", one.instead)));
+    return absl::InvalidArgumentError(
+        absl::StrCat("a collection of type ", CollectionTypeName(type), " has no --", one.flag,
+                     ", which belongs to the type ", CollectionTypeName(one.type), ": leave it out",
+                     one.instead == nullptr ? "" : absl::StrCat("; ", one.instead)));
   }
   return absl::OkStatus();
 }

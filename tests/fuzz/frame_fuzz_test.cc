@@ -95,8 +95,9 @@ TEST(FuzzConfigurations, ThatAreTakenAreWrittenAsTheyWere) {
     }
     *accepted = true;
     // The only encoding of what it says.
-    ASSERT_EQ(forced ? consensus::EncodeForcedConfiguration(*decoded)
-                     : consensus::EncodeConfiguration(*decoded),
+    ASSERT_EQ(forced
+                  ? consensus::EncodeForcedConfiguration(*decoded, consensus::BeginsHistory(bytes))
+                  : consensus::EncodeConfiguration(*decoded),
               bytes);
   });
 }

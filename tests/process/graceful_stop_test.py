@@ -1,3 +1,4 @@
+#!/usr/bin/python3
 """A node that is told to stop answers the writes that its ranges with one replica have taken."""
 
 import itertools
