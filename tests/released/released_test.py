@@ -88,8 +88,8 @@ class ReleasedTest(unittest.TestCase):
 
     def test_directories_of_killed_nodes_hold_all_that_was_acknowledged(self):
         for version in VERSIONS:
-            with self.subTest(version=os.path.basename(version)):
-                cluster = self.start(version, "killed")
+            with self.subTest(version=os.path.basename(version)), \
+                    self.start(version, "killed") as cluster:
                 self.expect_content(cluster, version, "killed")
 
     def test_directories_programs_and_scripts_go_on(self):
@@ -106,6 +106,7 @@ class ReleasedTest(unittest.TestCase):
                 self.assertEqual(done.returncode, 0, done.stdout.decode())
             with self.subTest(version=os.path.basename(version), what="command line"):
                 self.play(cluster, load(version, "session.json"))
+            cluster.__exit__()  # The next version has the same addresses.
 
     def play(self, cluster, recorded):
         """The recorded session comes to the same."""
@@ -118,8 +119,8 @@ class ReleasedTest(unittest.TestCase):
         """Every method that clients had is there, and keys are served as then."""
         with stubs.connect(cluster.endpoint(1)) as channel:
             for service in protos.services():
-                if service.startswith("rasputin.peer."):
-                    continue
+                if service.startswith(("rasputin.peer.", "rasputin.inspection.")):
+                    continue  # Only nodes call these, at the peer port.
                 for name, (call, request) in protos.methods(service, channel).items():
                     with self.subTest(method=service + "." + name):
                         self.assertNotEqual(stubs.code_of(call, request()), "UNIMPLEMENTED")
