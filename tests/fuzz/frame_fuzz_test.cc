@@ -94,10 +94,10 @@ TEST(FuzzConfigurations, ThatAreTakenAreWrittenAsTheyWere) {
       return;
     }
     *accepted = true;
+    const bool begins_history = consensus::BeginsHistory(absl::Cord(bytes));
     // The only encoding of what it says.
-    ASSERT_EQ(forced
-                  ? consensus::EncodeForcedConfiguration(*decoded, consensus::BeginsHistory(bytes))
-                  : consensus::EncodeConfiguration(*decoded),
+    ASSERT_EQ(forced ? consensus::EncodeForcedConfiguration(*decoded, begins_history)
+                     : consensus::EncodeConfiguration(*decoded),
               bytes);
   });
 }
