@@ -87,8 +87,9 @@ class Subject {
     bulk.reserve_bytes_max = 0;
     bulk.staging_leaves_free_bytes = 0;
     absl::StatusOr<std::unique_ptr<DiskEngine>> disk = OpenDiskEngine(rocks, bulk);
-    if (disk.ok()) disk_ = *std::move(disk);
-    return disk.status();
+    if (!disk.ok()) return disk.status();
+    disk_ = *std::move(disk);
+    return absl::OkStatus();
   }
 
   // Changes every `step`-th key. A `mixed` batch also has a deleted span and a large value.
