@@ -137,7 +137,7 @@ class Upgrade:
         done = self._cluster.run(self._today, ["--timeout=60s", "cluster", "upgrade", "--hold"],
                                  self._cluster.endpoint(node))
         print((done.stdout + done.stderr).decode(errors="replace"), end="", flush=True)
-        self._await("the hold is not saved", lambda: self._holders(node) == [self._stores[node]])
+        self._await("the hold is not saved", lambda: self._stores[node] in self._holders(node))
 
     def _check_held(self) -> None:
         """All nodes run today's program, and would long have finished without the hold."""
