@@ -62,6 +62,15 @@ module Rasputin
       RUBY
     end
 
+    def test_the_first_channel_is_made_where_no_signal_arrives
+      assert_equal "false\n", run_program(<<~RUBY)
+        GRPC::Core::Channel.singleton_class.prepend(Module.new do
+          def new(*) = super.tap { p Thread.current == Thread.main }
+        end)
+        client.get("k")
+      RUBY
+    end
+
     def test_a_process_ends_with_everything_left_open
       assert_equal "", run_program(<<~RUBY)
         at_exit { client.set("k", "v") }

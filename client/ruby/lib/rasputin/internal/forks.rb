@@ -10,14 +10,15 @@ module Rasputin
                "end this child with exit!, and make the first call after the fork, or use " \
                "GRPC.prefork with GRPC_ENABLE_FORK_SUPPORT=1 if your grpc gem has it"
       @first_user = nil
+      @started = false
       @inherited = []
 
       class << self
         # Runs a block that makes objects of gRPC. The gem's own check also notices a use by other
         # libraries, but it takes locks first that a thread of the parent may have held.
-        def guard
+        def guard(&)
           refuse unless (@first_user ||= Process.pid) == Process.pid || supported?
-          yield
+          @started ? yield : start(&)
         rescue RuntimeError => e
           e.message.include?("fork") ? refuse : raise
         end
@@ -30,6 +31,10 @@ module Rasputin
         end
 
         private
+
+        # The first channel waits for the gem's polling thread, and aborts the process if a signal
+        # or a wakeup ends that wait. Neither reaches a thread that nobody else knows.
+        def start(&) = Task.new("start", &).value.tap { @started = true }
 
         def supported? = GRPC.respond_to?(:postfork_child) && ENV["GRPC_ENABLE_FORK_SUPPORT"] == "1"
       end
