@@ -7,7 +7,7 @@
 //
 // Closes, changes, watches and the commands of transactions work on the rows of any type, and do
 // not pass through this interface. A type finds what has expired with a read of its own, which its
-// job in server/calls/upkeep.h sends.
+// job in server/front/calls/upkeep.h sends.
 
 #ifndef RASPUTIN_KV_COLLECTION_TYPE_H_
 #define RASPUTIN_KV_COLLECTION_TYPE_H_

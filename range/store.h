@@ -4,7 +4,7 @@
 // of entry points: the *shard* side (requests, group messages, turns) and the *lease* side (store
 // leases). Two threads may call the two sides at once, if the caller locks each side. The sides
 // share only the thread-safe log and the values that the caller carries between them. Routing by
-// key (server/routing), threads and sockets are the caller's job.
+// key (server/front/routing), threads and sockets are the caller's job.
 //
 // Work happens in turns. The caller feeds any number of inputs and then calls RunTurn(), which
 // appends to the log once, applies what is committed in one engine batch, sends, and answers.

@@ -31,13 +31,13 @@
 #include "consensus/log/frame.h"
 #include "consensus/wire/frame.h"
 #include "range/types/formats.h"
-#include "server/flags/flags.h"
-#include "server/flags/log_format.h"
-#include "server/flags/text.h"
-#include "server/logging/log_line.h"
-#include "server/logging/message_log.h"
 #include "server/node/node.h"
-#include "server/recovery/recover_command.h"
+#include "server/node/recovery/recover_command.h"
+#include "server/os/flags/flags.h"
+#include "server/os/flags/log_format.h"
+#include "server/os/flags/text.h"
+#include "server/telemetry/logging/log_line.h"
+#include "server/telemetry/logging/message_log.h"
 
 namespace {
 

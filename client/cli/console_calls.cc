@@ -13,8 +13,8 @@
 #include <utility>
 
 #include "client/cli/exit_code.h"
+#include "client/console/question.h"
 #include "client/tls/credentials.h"
-#include "server/console/question.h"
 
 namespace rasputin::client {
 namespace {

@@ -12,7 +12,7 @@
 
 #include "client/admin.h"
 #include "client/cancellation.h"
-#include "server/console/console.h"
+#include "client/console/console.h"
 
 namespace rasputin::client {
 

@@ -22,8 +22,8 @@
 #include "client/cli/console_gate.h"
 #include "client/cli/exit_code.h"
 #include "client/cli/interrupt.h"
-#include "server/console/console.h"
-#include "server/http/http_server.h"
+#include "client/console/console.h"
+#include "client/console/http/http_server.h"
 
 namespace rasputin::client {
 namespace {

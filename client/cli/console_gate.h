@@ -9,7 +9,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "server/http/http_server.h"
+#include "client/console/http/http_server.h"
 
 namespace rasputin::client {
 

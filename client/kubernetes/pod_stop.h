@@ -1,8 +1,8 @@
 // Holds back the stop of a pod until its store has left the cluster, if the pod is scaled away.
 //
 // It changes nothing in the cluster, and needs only the right to inspect. It creates the file
-// LEAVING, and the pod's node does the rest; server/membership/departure.h describes that. So it
-// may be killed or repeated at any moment. It blocks, and is for one thread.
+// LEAVING, and the pod's node does the rest; server/node/membership/departure.h describes that. So
+// it may be killed or repeated at any moment. It blocks, and is for one thread.
 
 #ifndef RASPUTIN_CLIENT_KUBERNETES_POD_STOP_H_
 #define RASPUTIN_CLIENT_KUBERNETES_POD_STOP_H_

@@ -1,7 +1,7 @@
 // The port through which the shared log reaches its directory: real files, or simulated disks.
 //
-// Real: recycled segment files (server/disk). Simulated: tests/sim. Calls may block; Write and Sync
-// of one directory are called from one thread at a time (the log writer), reads from any.
+// Real: recycled segment files (server/os/disk). Simulated: tests/sim. Calls may block; Write and
+// Sync of one directory are called from one thread at a time (the log writer), reads from any.
 
 #ifndef RASPUTIN_CONSENSUS_LOG_SEGMENT_FILE_H_
 #define RASPUTIN_CONSENSUS_LOG_SEGMENT_FILE_H_

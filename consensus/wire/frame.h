@@ -2,8 +2,8 @@
 // api/rasputin/peer/v1/peer.proto.
 //
 // Encoded and decoded by hand, so that payloads are passed by reference and never copied when they
-// are large. Not responsible for streams, versions or authentication (server/peer). Pure functions;
-// thread-safe.
+// are large. Not responsible for streams, versions or authentication (server/net/peer). Pure
+// functions; thread-safe.
 //
 // Decoding takes anything: what is malformed or beyond a limit is an InvalidArgument error; unknown
 // fields are skipped, and messages of an unknown kind dropped, as if they had been lost.

@@ -273,7 +273,7 @@ groups:
           description: >-
             The node goes on with the old ones, but a restart would fail. Run `rasputin certs show
             FOLDER` on its --certs-dir, and mend the files.
-          runbook: server/tls/README.md#metrics
+          runbook: server/net/tls/README.md#metrics
 
       - alert: RasputinAccessLogFailing
         expr: rasputin_access_log_failing > 0
@@ -285,7 +285,7 @@ groups:
           description: >-
             Free space on its disk, or mend the rights of access.log. The node keeps 2 MiB of lines
             in memory meanwhile.
-          runbook: server/audit/README.md
+          runbook: server/telemetry/audit/README.md
 
   # These alerts report events, and end an hour after the last one. increase() alone misses a series
   # that is not 0 when Prometheus first sees it, so each rule has a second condition for that case.
@@ -354,7 +354,7 @@ groups:
           description: >-
             Free space on its disk, or mend the rights of access.log. The lost lines cannot be
             recovered.
-          runbook: server/audit/README.md
+          runbook: server/telemetry/audit/README.md
 
   # A burst leaves the window of five minutes before the wait of ten is over.
   - name: rasputin-calls

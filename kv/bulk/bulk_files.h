@@ -1,6 +1,6 @@
 // The port through which the bulk engine reaches its files.
 //
-// server/disk/posix_bulk_files.h implements it on a real disk, and memory_bulk_files.h for the
+// server/os/disk/posix_bulk_files.h implements it on a real disk, and memory_bulk_files.h for the
 // simulator. Only the engine's writing thread changes files. Any thread may read and sync.
 
 #ifndef RASPUTIN_KV_BULK_BULK_FILES_H_

@@ -2,7 +2,7 @@
 // majority or all replicas for good.
 //
 // Reviving breaks the protocol's promise on purpose: acknowledged writes that the survivor's log
-// lacks are lost. An operator asks for it (server/recovery), and recovery_plan.h chooses the
+// lacks are lost. An operator asks for it (server/node/recovery), and recovery_plan.h chooses the
 // survivor. Every step is durable when it returns and may be repeated. A crash leaves each replica
 // in its old or its new state. The class is not thread-safe.
 

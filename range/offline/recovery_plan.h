@@ -2,7 +2,7 @@
 // The inputs are the reports of the surviving stores and the operator's list of lost stores.
 //
 // The function is pure, so every survivor reaches the same plan. offline_store.h carries the plan
-// out, and server/recovery explains it to the operator.
+// out, and server/node/recovery explains it to the operator.
 
 #ifndef RASPUTIN_RANGE_OFFLINE_RECOVERY_PLAN_H_
 #define RASPUTIN_RANGE_OFFLINE_RECOVERY_PLAN_H_

@@ -1,7 +1,7 @@
 // What a store knows about the health of its replicas, gathered in one pass.
 //
-// These are plain values that were true when they were asked for. server/inspection finds the
-// problems of the cluster in them.
+// These are plain values that were true when they were asked for. server/status/inspection finds
+// the problems of the cluster in them.
 
 #ifndef RASPUTIN_RANGE_TYPES_CENSUS_H_
 #define RASPUTIN_RANGE_TYPES_CENSUS_H_

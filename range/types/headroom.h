@@ -2,7 +2,7 @@
 // load.
 //
 // Splits, merges and placement all judge by these pure functions, so that none undoes the work of
-// another. The figures are measured in server/processor.
+// another. The figures are measured in server/os/processor.
 
 #ifndef RASPUTIN_RANGE_TYPES_HEADROOM_H_
 #define RASPUTIN_RANGE_TYPES_HEADROOM_H_

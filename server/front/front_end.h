@@ -16,9 +16,9 @@
 #include <memory>
 #include <vector>
 
-#include "server/admission/front_counters.h"
-#include "server/ports/ports.h"
-#include "server/routing/front_options.h"
+#include "server/front/admission/front_counters.h"
+#include "server/front/ports/ports.h"
+#include "server/front/routing/front_options.h"
 
 namespace rasputin::client {
 class Router;
@@ -83,7 +83,7 @@ class FrontEnd {
   const FrontCounters& counters() const;
   FrontLoad load() const;
 
-  // The rest serves server/inspection.
+  // The rest serves server/status/inspection.
   const client::Router& router() const;
   admin::v1::StoreVersion DescribeVersion(const ClockReading& now) const;
   // Returns false unless this store leads the meta range.

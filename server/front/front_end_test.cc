@@ -1,5 +1,5 @@
 // Tests what clients see while routes are stale, leaders change, connections break and stores
-// refuse. The tests run over FakeCluster. server/calls tests scans, batches and admin calls.
+// refuse. The tests run over FakeCluster. server/front/calls tests scans, batches and admin calls.
 
 #include "server/front/front_end.h"
 

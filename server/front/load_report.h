@@ -7,7 +7,7 @@
 #define RASPUTIN_SERVER_FRONT_LOAD_REPORT_H_
 
 #include "rasputin/type/v1/load.pb.h"
-#include "server/routing/front_options.h"
+#include "server/front/routing/front_options.h"
 
 namespace rasputin::server {
 

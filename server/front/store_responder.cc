@@ -12,8 +12,8 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "server/front/load_report.h"
-#include "server/ports/replica_report.h"
-#include "server/range_changes/member_change.h"
+#include "server/front/ports/replica_report.h"
+#include "server/front/range_changes/member_change.h"
 
 namespace rasputin::server {
 

@@ -2,8 +2,8 @@
 // placement plan, the rights in force, and requests to transfer a lease or change members.
 //
 // ForwardKind describes each request. This store's own calls get their answers here too. The class
-// is not responsible for delivering or relaying requests (server/routing/dispatcher.h). It keeps no
-// state of its own and is not thread-safe.
+// is not responsible for delivering or relaying requests (server/front/routing/dispatcher.h). It
+// keeps no state of its own and is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_STORE_RESPONDER_H_
 #define RASPUTIN_SERVER_FRONT_STORE_RESPONDER_H_
@@ -15,17 +15,17 @@
 #include "absl/strings/cord.h"
 #include "range/types/request.h"
 #include "rasputin/admin/v1/admin.pb.h"
-#include "server/autopilot/decision_log.h"
-#include "server/directory/cluster_version.h"
-#include "server/history/real_time_order.h"
-#include "server/ports/ports.h"
-#include "server/routing/front_options.h"
-#include "server/routing/store_request_handler.h"
-#include "server/transactions/coordinator.h"
+#include "server/front/autopilot/decision_log.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/history/real_time_order.h"
+#include "server/front/ports/ports.h"
+#include "server/front/routing/front_options.h"
+#include "server/front/routing/store_request_handler.h"
+#include "server/front/transactions/coordinator.h"
 
 namespace rasputin::server {
 
-// The state of server/autopilot that appears in answers. All functions must be set.
+// The state of server/front/autopilot that appears in answers. All functions must be set.
 struct AutopilotReports {
   // See PlacementController::Describe.
   std::function<std::optional<admin::v1::GetPlanResponse>(const ClockReading&)> plan;

@@ -13,8 +13,8 @@
 #include "absl/strings/cord.h"
 #include "client/route/full_key.h"
 #include "rasputin/admin/v1/admin.pb.h"
+#include "server/front/range_changes/member_change.h"
 #include "server/front/testing/fake_cluster.h"
-#include "server/range_changes/member_change.h"
 
 namespace rasputin::server {
 

@@ -14,7 +14,7 @@ sys.dont_write_bytecode = True
 import manifests
 
 _LABELS = "app.kubernetes.io/name", "app.kubernetes.io/component"
-_FLAGS_SOURCE = "server/flags/flags.h"
+_FLAGS_SOURCE = "server/os/flags/flags.h"
 _NAMESPACE = "shop"
 # What the process takes besides the buffers that its flags bound.
 _MEMORY_BYTES_RESERVED = 512 << 20
@@ -137,7 +137,7 @@ class PolicyTest(unittest.TestCase):
                 self.assertEqual(port["port"], self.container_ports()[port["name"]])
 
     def test_every_flag_is_one_of_rasputind(self):
-        with open("server/flags/flags.cc", encoding="utf-8") as opened:
+        with open("server/os/flags/flags.cc", encoding="utf-8") as opened:
             source = opened.read()
         for flag in self.flags():
             self.assertTrue('"%s"' % flag in source, "rasputind has no flag --%s" % flag)

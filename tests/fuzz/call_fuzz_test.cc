@@ -15,8 +15,8 @@
 #include "rasputin/auth/v1/auth.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
+#include "server/front/routing/forward_frame.h"
 #include "server/front/testing/fake_cluster.h"
-#include "server/routing/forward_frame.h"
 #include "tests/fuzz/inputs.h"
 #include "tests/fuzz/trial.h"
 

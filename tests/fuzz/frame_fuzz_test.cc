@@ -9,8 +9,8 @@
 #include "consensus/core/configuration_codec.h"
 #include "consensus/wire/frame.h"
 #include "rasputin/peer/v1/peer.pb.h"
-#include "server/range_changes/member_change.h"
-#include "server/routing/forward_frame.h"
+#include "server/front/range_changes/member_change.h"
+#include "server/front/routing/forward_frame.h"
 #include "tests/fuzz/inputs.h"
 #include "tests/fuzz/trial.h"
 

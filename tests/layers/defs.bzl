@@ -12,7 +12,7 @@ REPRESENTATIVES = {
     "consensus/wire": "//consensus/wire:frame",
     "kv": "//kv/format:command",
     "range": "//range/types:request",
-    "server": "//server/ports:ports",
+    "server": "//server/front/ports:ports",
     "grpc": "@grpc//:grpc++",
     "protobuf": "@protobuf//:protobuf",
     "rocksdb": "@rocksdb//:rocksdb",

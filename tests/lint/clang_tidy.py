@@ -20,11 +20,11 @@ _PROTOS = (("api", "**/*.proto"), ("third_party", "grpc/**/*.proto"),
            ("third_party", "otlp/*.proto"))
 _BATCH_FILES_MAX = 16
 _PEER_PACKAGES = ("peer", "inspection")
-_RPC_LISTER = "server/access/list_rpcs.py"
+_RPC_LISTER = "server/front/access/list_rpcs.py"
 
 
 def _list_rpcs(root: pathlib.Path, folder: str) -> None:
-    """Writes server/access/rpc.h, which names the RPCs of the client port."""
+    """Writes server/front/access/rpc.h, which names the RPCs of the client port."""
     protos = [*root.glob("api/rasputin/**/*.proto"), *root.glob("third_party/grpc/**/*.proto"),
               *root.glob("third_party/otlp/*.proto")]
     descriptors = os.path.join(folder, "descriptors")

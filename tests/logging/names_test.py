@@ -31,12 +31,12 @@ def names_in_sources():
         for statement in STATEMENT.findall(text):
             names.update(re.findall(r'event=([a-z0-9-]+)"', statement))
     # These lines are not made by LOG.
-    for path in ("server/main.cc", "server/logging/message_log.cc", "server/logging/log_line.cc"):
+    for path in ("server/main.cc", "server/telemetry/logging/message_log.cc", "server/telemetry/logging/log_line.cc"):
         names.update(re.findall(
             r'(?:LogLevel::k\w+,|\blevel,|TellTerminal\(sentence,)\s+"([a-z-]+)"',
             (ROOT / path).read_text("utf-8")))
     protocol = (ROOT / "consensus/core/event.cc").read_text("utf-8")
-    wordings = (ROOT / "server/logging/event_text.cc").read_text("utf-8")
+    wordings = (ROOT / "server/telemetry/logging/event_text.cc").read_text("utf-8")
     for kind, name in re.findall(r'case (EventType::\w+):\s+return "([a-z-]+)"', protocol):
         if not re.search(kind + r",\s+kCounted", wordings):
             names.add(name)
@@ -69,7 +69,7 @@ class NamesTest(unittest.TestCase):
                          "Add these to deploy/LOGGING.md.")
 
     def test_every_listed_or_limited_name_is_logged(self):
-        topics = (ROOT / "server/logging/repeat_limit.cc").read_text("utf-8")
+        topics = (ROOT / "server/telemetry/logging/repeat_limit.cc").read_text("utf-8")
         limited = set(re.findall(r'(?<=[{ ])"([a-z-]+)"(?=}|, ")', topics))
         self.assertIn("support-lost", limited)
         self.assertEqual(sorted((names_in_document() | limited) - names_in_sources()), [])

@@ -20,7 +20,7 @@
 #include "client/route/router.h"
 #include "client/status.h"
 #include "range/types/request.h"
-#include "server/ports/ports.h"
+#include "server/front/ports/ports.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/random.h"
 

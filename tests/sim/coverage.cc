@@ -9,7 +9,7 @@
 #include "client/route/full_key.h"
 #include "kv/format/command.h"
 #include "range/types/descriptor.h"
-#include "server/admission/admission.h"
+#include "server/front/admission/admission.h"
 
 namespace rasputin::sim {
 namespace {

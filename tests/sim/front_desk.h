@@ -17,10 +17,10 @@
 #include <vector>
 
 #include "range/store.h"
-#include "server/direct/direct_reader.h"
-#include "server/direct/permit_exchange.h"
 #include "server/front/front_end.h"
-#include "server/ports/range_store_port.h"
+#include "server/front/ports/range_store_port.h"
+#include "server/loop/direct/direct_reader.h"
+#include "server/loop/direct/permit_exchange.h"
 #include "tests/sim/scheduler.h"
 
 namespace rasputin::sim {

@@ -1,6 +1,6 @@
 // Tests the heat map of three simulated nodes under a steady load.
 
-#include "server/heat/heat_map.h"
+#include "server/front/heat/heat_map.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -13,7 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
-#include "server/heat/heat_recorder.h"
+#include "server/front/heat/heat_recorder.h"
 #include "tests/sim/front_stage.h"
 
 namespace rasputin::sim {

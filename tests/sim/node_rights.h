@@ -1,6 +1,6 @@
 // One simulated machine's copy of the rights, with its file ACCESS.
 //
-// It plays the threads of server/rights/rights_keeper.h around the real copy, table and
+// It plays the threads of server/node/rights/rights_keeper.h around the real copy, table and
 // authenticator. It reports a copy that differs from the truth, goes back within a process, or lies
 // below what the store has confirmed. It is not thread-safe.
 
@@ -13,10 +13,10 @@
 #include <optional>
 
 #include "rasputin/storage/v1/access.pb.h"
-#include "server/access/authenticator.h"
-#include "server/access/rights_holder.h"
-#include "server/directory/rights_copy.h"
-#include "server/ports/ports.h"
+#include "server/front/access/authenticator.h"
+#include "server/front/access/rights_holder.h"
+#include "server/front/directory/rights_copy.h"
+#include "server/front/ports/ports.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/random.h"
 #include "tests/sim/rights_truth.h"

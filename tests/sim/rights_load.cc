@@ -16,7 +16,7 @@
 #include "range/types/formats.h"
 #include "rasputin/auth/v1/auth.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
-#include "server/access/request_check.h"
+#include "server/front/access/request_check.h"
 #include "tests/sim/sim_clock.h"
 
 namespace rasputin::sim {

@@ -1,7 +1,7 @@
 // Raises the cluster version, changes rights through any front end, and writes as their users.
 //
-// Each call passes the real check of server/access on its node's copy, and is sent only once. The
-// class reports a verdict or an answer that contradicts rights_truth.h, and a user who gets the
+// Each call passes the real check of server/front/access on its node's copy, and is sent only once.
+// The class reports a verdict or an answer that contradicts rights_truth.h, and a user who gets the
 // answer of another. It is not thread-safe.
 
 #ifndef RASPUTIN_TESTS_SIM_RIGHTS_LOAD_H_
@@ -18,8 +18,8 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
-#include "server/access/rules.h"
-#include "server/ports/ports.h"
+#include "server/front/access/rules.h"
+#include "server/front/ports/ports.h"
 #include "tests/sim/caller.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/node_rights.h"

@@ -11,7 +11,7 @@
 
 #include "client/route/full_key.h"
 #include "rasputin/kv/v1/kv.pb.h"
-#include "server/ports/ports.h"
+#include "server/front/ports/ports.h"
 
 namespace rasputin::sim {
 namespace {

@@ -39,7 +39,7 @@ TESTS = Layer("tests", tuple(layer.folder for layer in LAYERS) + ("tests",),
 
 # `rasputin console` serves the same page as a node, so the command line may use these folders of
 # the server. They may use only each other and `api`, so they bring no more of the server along.
-CONSOLE_FOLDERS = ("server/http", "server/console")
+CONSOLE_FOLDERS = ("client/console/http", "client/console")
 _CONSOLE_USER = "client/cli"
 _TEST_OR_BUILD = re.compile(r"(_test\.cc|/BUILD\.bazel)$")
 

@@ -151,16 +151,16 @@ class LayersTest(unittest.TestCase):
                              ("consensus/log/a.cc", '"rasputin/peer/v1/peer.pb.h"'),
                              ("kv/a.cc", '"consensus/core/types.h"'),
                              ("kv/a.cc", '"range/store.h"'),
-                             ("range/a.cc", '"server/flags.h"'),
+                             ("range/a.cc", '"server/os/flags.h"'),
                              ("range/a.cc", "<grpcpp/grpcpp.h>"),
                              ("range/a.cc", '"rasputin/kv/v1/kv.grpc.pb.h"'),
                              ("range/a.cc", "<rocksdb/db.h>"), ("kv/turn.cc", "<rocksdb/db.h>"),
                              ("server/a.cc", '"client/client.h"'), ("server/a.cc", '"tests/sim.h"'),
                              ("client/a.cc", '"range/store.h"'),
-                             ("client/a.cc", '"server/http/http_server.h"'),
-                             ("client/cli/a.cc", '"server/clock/clock.h"'),
-                             ("server/http/a.cc", '"server/clock/clock.h"'),
-                             ("server/console/a.cc", '"range/store.h"'),
+                             ("client/a.cc", '"client/console/http/http_server.h"'),
+                             ("client/cli/a.cc", '"server/os/clock/clock.h"'),
+                             ("client/console/http/a.cc", '"server/os/clock/clock.h"'),
+                             ("client/console/a.cc", '"range/store.h"'),
                              ("client/route/a.cc", '"client/client.h"'),
                              ("client/route/a.cc", "<grpcpp/channel.h>"),
                              ("client/identity/a.cc", "<grpcpp/channel.h>"),
@@ -181,10 +181,10 @@ class LayersTest(unittest.TestCase):
                              ("server/a.cc", '"client/identity/token.h"'),
                              ("server/a.cc", '"google/rpc/status.pb.h"'),
                              ("client/a.cc", "<grpcpp/grpcpp.h>"),
-                             ("client/cli/a.cc", '"server/console/console.h"'),
-                             ("server/console/a.cc", '"server/http/http_server.h"'),
-                             ("server/console/a.cc", '"rasputin/admin/v1/admin.pb.h"'),
-                             ("tests/sim/a.cc", '"server/flags.h"')):
+                             ("client/cli/a.cc", '"client/console/console.h"'),
+                             ("client/console/a.cc", '"client/console/http/http_server.h"'),
+                             ("client/console/a.cc", '"rasputin/admin/v1/admin.pb.h"'),
+                             ("tests/sim/a.cc", '"server/os/flags.h"')):
             source = SourceFile(path, "// #include \"tests/x.h\"\n#include %s\n" % header)
             self.assertEqual(layers.check_includes(source), [], (path, header))
 

@@ -1,0 +1,156 @@
+// Implements the paths of the console and the sharing of its calls.
+
+#include "client/console/console.h"
+
+#include <mutex>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
+#include "client/console/page_files.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr char kConsoleFolder[] = "/console/";
+
+const char* ContentTypeOf(absl::string_view file) {
+  if (absl::EndsWith(file, ".html")) return "text/html; charset=utf-8";
+  if (absl::EndsWith(file, ".js")) return "text/javascript; charset=utf-8";
+  if (absl::EndsWith(file, ".css")) return "text/css; charset=utf-8";
+  return "text/plain; charset=utf-8";
+}
+
+}  // namespace
+
+// Holds one call, first with the requests that wait for it and then with its result. Any thread may
+// call Finish. The other methods are for the HTTP thread.
+class Console::SharedCall : public std::enable_shared_from_this<SharedCall> {
+ public:
+  SharedCall(ConsoleTopic topic, Time started) : topic_(topic), started_(started) {}
+
+  // Replies now or at the end of the call. Returns false if the request may not wait.
+  bool Await(ConsoleKeys keys, const HttpReply& reply, Time now) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    if (finished_.has_value()) {
+      Reply(keys, reply);
+      return true;
+    }
+    if (now - started_ > kCallTimeMax || waiters_.size() >= kWaitersMax) return false;
+    waiters_.emplace_back(keys, reply);
+    return true;
+  }
+
+  void Finish(absl::StatusOr<std::string> result, Time now) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    if (finished_.has_value()) return;
+    finished_ = now;
+    result_ = std::move(result);
+    for (const auto& [keys, reply] : std::exchange(waiters_, {})) Reply(keys, reply);
+  }
+
+  bool IsStale(Time now) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    return finished_.has_value() && now - *finished_ >= kKeepTime;
+  }
+
+ private:
+  void Reply(ConsoleKeys keys, const HttpReply& reply) {
+    reply([self = shared_from_this(), keys] { return self->Render(keys); });
+  }
+
+  // This needs no lock, because the result no longer changes.
+  SharedResponse Render(ConsoleKeys keys) {
+    SharedResponse& response = rendered_[keys];
+    if (response == nullptr) {
+      response = std::make_shared<const HttpResponse>(RenderConsoleAnswer(topic_, result_, keys));
+    }
+    return response;
+  }
+
+  const ConsoleTopic topic_;
+  const Time started_;
+  std::map<ConsoleKeys, SharedResponse> rendered_;
+
+  std::mutex mutex_;
+  std::optional<Time> finished_;
+  absl::StatusOr<std::string> result_;
+  std::vector<std::pair<ConsoleKeys, HttpReply>> waiters_;
+};
+
+Console::Console(Options options, Call call)
+    : options_(std::move(options)), call_(std::move(call)) {
+  for (const PageFile& file : PageFiles()) {
+    const std::string path =
+        file.name == "index.html" ? "/" : absl::StrCat(kConsoleFolder, file.name);
+    files_[path] = std::make_shared<const HttpResponse>(
+        HttpResponse{200, ContentTypeOf(file.name), std::string(file.content)});
+  }
+}
+
+void Console::Handle(const HttpRequest& request, const HttpReply& reply) {
+  if (const auto file = files_.find(request.path); file != files_.end()) {
+    return ReplyWith(reply, file->second);
+  }
+  absl::string_view name = request.path;
+  if (!absl::ConsumePrefix(&name, kConsoleFolder)) {
+    return ReplyWith(reply, HttpResponse{404, "text/plain; charset=utf-8",
+                                         "There is no such page. The console is at /.\n"});
+  }
+  const ConsoleKeys keys = KeysFor(request);
+  const absl::StatusOr<ConsoleQuestion> question = ParseConsoleQuestion(name, request.query);
+  if (question.ok()) return Ask(*question, keys, reply);
+  ReplyWith(reply, RenderConsoleError(question.status().code(), question.status().message(), keys));
+}
+
+ConsoleKeys Console::KeysFor(const HttpRequest& request) const {
+  const absl::string_view address = options_.own_address;
+  const absl::string_view own_host = address.substr(0, address.rfind(':'));
+  const bool own = !request.host.empty() && absl::EqualsIgnoreCase(request.host, own_host);
+  return options_.shows_keys && (own || IsAddressOrLocalhost(request.host)) ? ConsoleKeys::kShown
+                                                                            : ConsoleKeys::kHidden;
+}
+
+void Console::Ask(const ConsoleQuestion& question, ConsoleKeys keys, const HttpReply& reply) {
+  const Time now = options_.now();
+  const bool has_room = MakeRoom(question.topic, now);
+  if (const auto known = calls_.find(question); known != calls_.end()) {
+    if (known->second->Await(keys, reply, now)) return;
+    return ReplyWith(
+        reply,
+        RenderConsoleError(absl::StatusCode::kDeadlineExceeded,
+                           "This question is still not answered. Run `rasputin doctor`.", keys));
+  }
+  if (!has_room) {
+    return ReplyWith(
+        reply, RenderConsoleError(
+                   absl::StatusCode::kResourceExhausted,
+                   "Too many different questions came at once. Ask again in a second.", keys));
+  }
+  const auto call = std::make_shared<SharedCall>(question.topic, now);
+  calls_[question] = call;
+  call->Await(keys, reply, now);
+  call_(RpcPathOf(question.topic), question.request,
+        [call, clock = options_.now](absl::StatusOr<std::string> result) {
+          call->Finish(std::move(result), clock());
+        });
+}
+
+bool Console::MakeRoom(ConsoleTopic topic, Time now) {
+  size_t questions = 0;
+  for (auto it = calls_.begin(); it != calls_.end();) {
+    if (it->second->IsStale(now)) {
+      it = calls_.erase(it);
+      continue;
+    }
+    if (it->first.topic == topic) ++questions;
+    ++it;
+  }
+  // The topics without parameters have only one question each.
+  return questions < (topic == ConsoleTopic::kHeat ? kHeatQuestionsMax : kRangeQuestionsMax);
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,73 @@
+// Serves the console: the page at "/", and its other files and its JSON under "/console/".
+//
+// All data comes through one port, so that a node and `rasputin console` can both use the class.
+// Equal questions share one call, whose answer is kept for a second. Each topic has its own limit
+// of questions, so a topic whose calls hang does not hinder the others.
+//
+// Only the HTTP server's thread may call Handle. It also makes the JSON.
+
+#ifndef RASPUTIN_CLIENT_CONSOLE_CONSOLE_H_
+#define RASPUTIN_CLIENT_CONSOLE_CONSOLE_H_
+
+#include <chrono>
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "client/console/answer.h"
+#include "client/console/http/http_server.h"
+#include "client/console/question.h"
+
+namespace rasputin::server {
+
+class Console {
+ public:
+  using Time = std::chrono::steady_clock::time_point;
+  // Takes the encoded response. It does little work, so it may be called inside the shard. Any
+  // thread may call it, also after the console has been destroyed.
+  using Done = std::function<void(absl::StatusOr<std::string>)>;
+  // Starts a call of the API without waiting. It must call `done` once, unless the process ends.
+  using Call = std::function<void(const std::string& rpc_path, std::string request, Done done)>;
+
+  static constexpr std::chrono::seconds kKeepTime{1};
+  // No further request waits for a call that is older than this.
+  static constexpr std::chrono::seconds kCallTimeMax{8};
+  // These count the different questions that are under way or kept.
+  static constexpr size_t kHeatQuestionsMax = 16;
+  static constexpr size_t kRangeQuestionsMax = 64;
+  static constexpr size_t kWaitersMax = 512;  // So many requests may wait for one call.
+
+  struct Options {
+    // If this is false, nobody sees keys. Otherwise those do who reach the port by an IP address,
+    // as `localhost` or as the host of `own_address`. A foreign web page cannot, even if its DNS
+    // name leads here.
+    bool shows_keys = false;
+    std::string own_address;  // It has the form HOST:PORT, and may be empty.
+    std::function<Time()> now = std::chrono::steady_clock::now;  // Any thread may call it.
+  };
+
+  Console(Options options, Call call);
+
+  // This is an HttpServer::LateHandler.
+  void Handle(const HttpRequest& request, const HttpReply& reply);
+
+ private:
+  class SharedCall;
+
+  ConsoleKeys KeysFor(const HttpRequest& request) const;
+  void Ask(const ConsoleQuestion& question, ConsoleKeys keys, const HttpReply& reply);
+  // Forgets the answers that are too old, and returns whether one more call may be started.
+  bool MakeRoom(ConsoleTopic topic, Time now);
+
+  const Options options_;
+  const Call call_;
+  std::map<std::string, SharedResponse> files_;  // The key is the path.
+  std::map<ConsoleQuestion, std::shared_ptr<SharedCall>> calls_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_CLIENT_CONSOLE_CONSOLE_H_

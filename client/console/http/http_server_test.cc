@@ -1,0 +1,248 @@
+// Claims about the status server, over real loopback sockets.
+
+#include "client/console/http/http_server.h"
+
+#include <arpa/inet.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <chrono>
+#include <condition_variable>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "server/net/accept/listen.h"
+
+namespace rasputin::server {
+namespace {
+
+using ::testing::AllOf;
+using ::testing::EndsWith;
+using ::testing::HasSubstr;
+using ::testing::StartsWith;
+
+class HttpServerTest : public ::testing::Test {
+ protected:
+  void SetUp() override { Start({}); }
+
+  void Start(HttpServer::Options options) {
+    options.pages["/healthz"] = [] { return HttpResponse{200, "text/plain", "ok\n"}; };
+    options.pages["/readyz"] = [] { return HttpResponse{503, "text/plain", "not initialised\n"}; };
+    const auto sockets = ListenOn("127.0.0.1", 0, "--http-port");
+    ASSERT_TRUE(sockets.ok()) << sockets.status();
+    const int buffer_bytes = 64 << 10;  // A long answer must not fit into the kernel's buffers.
+    setsockopt(sockets->front(), SOL_SOCKET, SO_SNDBUF, &buffer_bytes, sizeof(buffer_bytes));
+    port_ = PortOf(sockets->front());
+    server_ = *HttpServer::Start(*sockets, std::move(options));
+  }
+
+  // Starts a server whose other pages wait until the test replies.
+  void StartWithLatePages(HttpServer::Options options = {}) {
+    options.other_pages = [this](const HttpRequest& request, const HttpReply& reply) {
+      const std::lock_guard<std::mutex> lock(mutex_);
+      asked_.emplace_back(request, reply);
+      changed_.notify_all();
+    };
+    Start(std::move(options));
+  }
+
+  std::pair<HttpRequest, HttpReply> AwaitRequest(size_t index) {
+    std::unique_lock<std::mutex> lock(mutex_);
+    changed_.wait(lock, [&] { return asked_.size() > index; });
+    return asked_[index];
+  }
+
+  int Connect() {
+    const int fd = socket(AF_INET, SOCK_STREAM, 0);
+    sockaddr_in address{};
+    address.sin_family = AF_INET;
+    address.sin_port = htons(static_cast<uint16_t>(port_));
+    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    EXPECT_EQ(connect(fd, reinterpret_cast<sockaddr*>(&address), sizeof(address)), 0);
+    return fd;
+  }
+
+  int Send(const std::string& request) {
+    const int fd = Connect();
+    EXPECT_EQ(send(fd, request.data(), request.size(), MSG_NOSIGNAL),
+              static_cast<ssize_t>(request.size()));
+    return fd;
+  }
+
+  static std::string Receive(int fd) {
+    std::string answer;
+    char buffer[1024];
+    for (ssize_t n; (n = recv(fd, buffer, sizeof(buffer), 0)) > 0;) answer.append(buffer, n);
+    close(fd);
+    return answer;
+  }
+
+  std::string Exchange(const std::string& request) { return Receive(Send(request)); }
+
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::vector<std::pair<HttpRequest, HttpReply>> asked_;
+  int port_ = 0;
+  std::unique_ptr<HttpServer> server_;
+};
+
+TEST_F(HttpServerTest, ServesAPageWithItsCode) {
+  const std::string answer = Exchange("GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n");
+  EXPECT_THAT(answer, StartsWith("HTTP/1.1 200 OK\r\n"));
+  EXPECT_THAT(answer, EndsWith("\r\n\r\nok\n"));
+  EXPECT_THAT(Exchange("GET /readyz?verbose HTTP/1.1\r\n\r\n"), StartsWith("HTTP/1.1 503 "));
+}
+
+TEST_F(HttpServerTest, HeadHasNoBody) {
+  EXPECT_THAT(Exchange("HEAD /healthz HTTP/1.1\r\n\r\n"), EndsWith("\r\n\r\n"));
+}
+
+TEST_F(HttpServerTest, RefusesWhatItDoesNotKnow) {
+  EXPECT_THAT(Exchange("GET /secret HTTP/1.1\r\n\r\n"), StartsWith("HTTP/1.1 404 "));
+  EXPECT_THAT(Exchange("POST /healthz HTTP/1.1\r\n\r\n"), StartsWith("HTTP/1.1 405 "));
+  EXPECT_THAT(Exchange("\x01\x02garbage\r\n\r\n"), StartsWith("HTTP/1.1 400 "));
+}
+
+TEST_F(HttpServerTest, IdleConnectionsBeyondTheLimitDoNotEndTheServer) {
+  std::vector<int> idle;
+  for (int i = 0; i < 63; ++i) idle.push_back(Connect());
+  EXPECT_THAT(Exchange("GET /healthz HTTP/1.1\r\n\r\n"), HasSubstr("200 OK"));
+  for (const int fd : idle) close(fd);
+}
+
+TEST_F(HttpServerTest, AProbeIsAnsweredHoweverManyConnectionsAreIdle) {
+  std::vector<int> idle;
+  for (int i = 0; i < 200; ++i) idle.push_back(Connect());
+  EXPECT_THAT(Exchange("GET /healthz HTTP/1.1\r\n\r\n"), HasSubstr("200 OK"));
+  char byte = 0;
+  EXPECT_EQ(recv(idle.front(), &byte, 1, 0), 0) << "the oldest made room";
+  EXPECT_EQ(recv(idle.back(), &byte, 1, MSG_DONTWAIT), -1) << "the newest was not touched";
+  for (const int fd : idle) close(fd);
+}
+
+TEST_F(HttpServerTest, AnswersAtBothFamiliesWhereverItListensEverywhere) {
+  for (const char* host : {"0.0.0.0", "::", "[::]"}) {
+    const auto sockets = ListenOn(host, 0, "--http-port");
+    ASSERT_TRUE(sockets.ok()) << sockets.status();
+    const auto server = HttpServer::Start(*sockets, {});
+    for (const int family : {AF_INET, AF_INET6}) {
+      const int fd = socket(family, SOCK_STREAM, 0);
+      sockaddr_in four{};
+      four.sin_family = AF_INET;
+      four.sin_port = htons(static_cast<uint16_t>(PortOf(sockets->front())));
+      four.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+      sockaddr_in6 six{};
+      six.sin6_family = AF_INET6;
+      six.sin6_port = four.sin_port;
+      six.sin6_addr = in6addr_loopback;
+      const bool is_four = family == AF_INET;
+      const auto* address =
+          is_four ? reinterpret_cast<sockaddr*>(&four) : reinterpret_cast<sockaddr*>(&six);
+      const socklen_t size = is_four ? sizeof(four) : sizeof(six);
+      EXPECT_EQ(connect(fd, address, size), 0) << host << (is_four ? " by IPv4" : " by IPv6");
+      close(fd);
+    }
+  }
+}
+
+TEST_F(HttpServerTest, APortInUseIsNamedInTheError) {
+  const auto second = ListenOn("127.0.0.1", port_, "--http-port");
+  ASSERT_FALSE(second.ok());
+  EXPECT_THAT(std::string(second.status().message()),
+              HasSubstr("127.0.0.1:" + std::to_string(port_)));
+}
+
+TEST_F(HttpServerTest, TakesAllTheCookiesThatABrowserSends) {
+  EXPECT_THAT(
+      Exchange("GET /healthz HTTP/1.1\r\nCookie: " + std::string(256 << 10, 'c') + "\r\n\r\n"),
+      StartsWith("HTTP/1.1 200 "));
+}
+
+TEST_F(HttpServerTest, ASpareConnectionIsClosedWithoutAnAnswer) {
+  HttpServer::Options options;
+  options.request_time_max = std::chrono::milliseconds(1);
+  Start(options);
+  EXPECT_EQ(Receive(Connect()), "") << "a browser would take an error for its next page";
+}
+
+TEST_F(HttpServerTest, AnotherThreadAnswersLaterWithHeadersAndALongBody) {
+  StartWithLatePages();
+  const int fd = Send("GET /late?a=1 HTTP/1.1\r\nHost: node1:80\r\n\r\n");
+  shutdown(fd, SHUT_WR);
+  const auto [request, reply] = AwaitRequest(0);
+  EXPECT_EQ(request.path + " " + request.query + " " + request.host, "/late a=1 node1");
+  EXPECT_THAT(Exchange("GET /healthz HTTP/1.1\r\n\r\n"), HasSubstr("200 OK"));
+
+  std::string body;
+  for (int i = 0; body.size() < (8 << 20); ++i) body += std::to_string(i);
+  ReplyWith(reply, HttpResponse{200, "text/plain", body, {{"Own", "header"}}});
+  ReplyWith(reply, HttpResponse{404, "text/plain", "a second reply is dropped"});
+  const std::string answer = Receive(fd);
+  const size_t head_bytes = answer.find("\r\n\r\n") + 4;
+  EXPECT_THAT(answer.substr(0, head_bytes), HasSubstr("\r\nOwn: header\r\n"));
+  EXPECT_TRUE(answer.substr(head_bytes) == body);
+}
+
+TEST_F(HttpServerTest, WaitingRequestsLeaveRoomForProbesAndAreNotPushedOut) {
+  HttpServer::Options options;
+  options.reply_time_max = std::chrono::hours(1);
+  StartWithLatePages(options);
+  std::vector<int> waiting;
+  for (int i = 0; i < 32; ++i) {
+    waiting.push_back(Send("GET /late HTTP/1.1\r\n\r\n"));
+    AwaitRequest(i);
+  }
+  std::vector<int> idle;
+  for (int i = 0; i < 200; ++i) idle.push_back(Connect());
+  EXPECT_THAT(Exchange("GET /late HTTP/1.1\r\n\r\n"),
+              AllOf(StartsWith("HTTP/1.1 503 "), HasSubstr("{\"error\":")));
+  EXPECT_THAT(Exchange("GET /healthz HTTP/1.1\r\n\r\n"), HasSubstr("200 OK"));
+  for (int i = 0; i < 32; ++i) {
+    ReplyWith(AwaitRequest(i).second, HttpResponse{200, "text/plain", "late"});
+    EXPECT_THAT(Receive(waiting[i]), EndsWith("late"));
+  }
+  idle.push_back(Send("GET /again HTTP/1.1\r\n\r\n"));
+  EXPECT_EQ(AwaitRequest(32).first.path, "/again");
+  for (const int fd : idle) close(fd);
+}
+
+TEST_F(HttpServerTest, ClientsThatDoNotReadMakeRoomForAProbe) {
+  HttpServer::Options options;
+  options.pages["/long"] = [] {
+    return HttpResponse{200, "text/plain", std::string(1 << 20, 'x')};
+  };
+  Start(options);
+  std::vector<int> stalled;
+  for (int i = 0; i < 64; ++i) {
+    stalled.push_back(Send("GET /long HTTP/1.1\r\n\r\n"));
+    char byte = 0;
+    ASSERT_EQ(recv(stalled.back(), &byte, 1, 0), 1);
+  }
+  EXPECT_THAT(Exchange("GET /healthz HTTP/1.1\r\n\r\n"), HasSubstr("200 OK"));
+  EXPECT_GT(Receive(stalled.back()).size(), 1u << 20) << "the newest was not touched";
+  EXPECT_LT(Receive(stalled.front()).size(), 1u << 20) << "the oldest made room";
+  for (size_t i = 1; i + 1 < stalled.size(); ++i) close(stalled[i]);
+}
+
+TEST_F(HttpServerTest, AnswersForAHandlerThatDoesNotAndIgnoresItsLateReplies) {
+  HttpServer::Options options;
+  options.reply_time_max = std::chrono::milliseconds(1);
+  StartWithLatePages(options);
+  EXPECT_THAT(Exchange("GET /late HTTP/1.1\r\n\r\n"), StartsWith("HTTP/1.1 504 "));
+  const auto unwanted = [] {
+    ADD_FAILURE() << "nobody waits for this answer";
+    return std::make_shared<const HttpResponse>();
+  };
+  AwaitRequest(0).second(unwanted);
+  EXPECT_THAT(Exchange("GET /healthz HTTP/1.1\r\n\r\n"), HasSubstr("200 OK"));
+  server_.reset();
+  AwaitRequest(0).second(unwanted);
+}
+
+}  // namespace
+}  // namespace rasputin::server

@@ -1,0 +1,35 @@
+// Turns messages into protobuf's JSON mapping, with the protos' own field names and with defaults.
+//
+// Protobuf's own printer is far slower, and cannot leave fields out. Of the well-known types, only
+// Duration has its special form here. The functions are thread-safe.
+
+#ifndef RASPUTIN_CLIENT_CONSOLE_PROTO_JSON_H_
+#define RASPUTIN_CLIENT_CONSOLE_PROTO_JSON_H_
+
+#include <cstddef>
+#include <optional>
+#include <string>
+
+#include "absl/strings/string_view.h"
+#include "google/protobuf/message.h"
+
+namespace rasputin::server {
+
+// Says whether a field is written.
+using FieldFilter = bool (*)(const google::protobuf::FieldDescriptor& field);
+
+// Returns nullopt if the text would be longer than `bytes_max`. With a null filter, all fields are
+// written.
+std::optional<std::string> ProtoToJson(const google::protobuf::Message& message, FieldFilter filter,
+                                       size_t bytes_max);
+
+// Returns a JSON string. Each byte that is not part of valid UTF-8 becomes a question mark.
+std::string QuoteForJson(absl::string_view text);
+
+// Parses like ParseFromString. That refuses a whole message for one string that is not valid UTF-8,
+// while this function repairs the string as QuoteForJson does.
+bool ParseRepairingText(std::string encoded, google::protobuf::Message* message);
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_CLIENT_CONSOLE_PROTO_JSON_H_

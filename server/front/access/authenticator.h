@@ -1,0 +1,79 @@
+// Finds out who makes a call, from the certificate of its connection and from its headers.
+//
+// The class is not thread-safe: each executor has its own. It remembers the credentials that it has
+// accepted until the rights change. For those it neither locks, hashes nor allocates. Times are in
+// seconds since 1970-01-01 UTC.
+
+#ifndef RASPUTIN_SERVER_FRONT_ACCESS_AUTHENTICATOR_H_
+#define RASPUTIN_SERVER_FRONT_ACCESS_AUTHENTICATOR_H_
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "absl/container/flat_hash_map.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
+#include "client/identity/identity.h"
+#include "server/front/access/principal.h"
+#include "server/front/access/rights.h"
+#include "server/front/access/rights_holder.h"
+
+namespace rasputin::server {
+
+struct CallCredentials {
+  bool encrypted = false;
+  const client::Identity* certificate = nullptr;   // The handshake has verified it.
+  std::optional<absl::string_view> authorization;  // The value of that header.
+  bool authorization_repeated = false;
+};
+
+// Returns the id in the token of a call, valid or not, or nothing.
+absl::string_view TokenIdOf(const CallCredentials& credentials);
+// These two return errors of Authenticate.
+absl::Status NoCopyOfRights();
+absl::Status KeyIsRefused();
+
+class Authenticator {
+ public:
+  struct Options {
+    bool admits_plaintext = false;
+    uint64_t rights_age_max_seconds = 0;  // With 0, a copy is never too old.
+  };
+  using Result = absl::StatusOr<std::shared_ptr<const Principal>>;
+
+  Authenticator(const Options& options, const RightsHolder* holder)
+      : options_(options), holder_(holder) {}
+
+  // Every credential of the call must be valid. Beside a certificate, the token says who calls.
+  // The error is UNAUTHENTICATED, or UNAVAILABLE if this node's rights are missing or too old.
+  Result Authenticate(const CallCredentials& credentials, int64_t now_seconds);
+  // See RightsHolder::generation.
+  uint64_t generation() const { return holder_->generation(); }
+
+ private:
+  struct KnownToken {
+    std::string text;
+    std::shared_ptr<const Principal> principal;
+  };
+
+  void Refresh();
+  absl::Status CheckCopy(int64_t now_seconds) const;
+  Result ByCertificate(const client::Identity& certificate, int64_t now_seconds);
+  Result ByToken(absl::string_view text, int64_t now_seconds);
+  Result VerifyToken(absl::string_view text);
+
+  const Options options_;
+  const RightsHolder* const holder_;
+  const std::shared_ptr<const Principal> anonymous_ = std::make_shared<const Principal>();
+  uint64_t generation_ = 0;
+  std::shared_ptr<const Rights> rights_;
+  absl::flat_hash_map<std::string, std::shared_ptr<const Principal>> by_key_id_;
+  absl::flat_hash_map<std::string, KnownToken> by_token_id_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_ACCESS_AUTHENTICATOR_H_

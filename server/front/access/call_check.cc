@@ -1,0 +1,64 @@
+// See call_check.h.
+
+#include "server/front/access/call_check.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+
+namespace rasputin::server {
+namespace {
+
+bool SeesRangesOf(const Principal& one, const Principal& other) {
+  return one.ShowsAllRanges() ||
+         (!other.ShowsAllRanges() && one.grants().CoversKeysOf(other.grants()));
+}
+
+absl::Status RightIsGone(const Principal& principal, Denials* denials) {
+  ++denials->count;
+  return absl::PermissionDeniedError(absl::StrCat("user ", principal.caller().user,
+                                                  " has lost a right since the stream began; open "
+                                                  "it again to go on with the remaining rights"));
+}
+
+}  // namespace
+
+absl::Status CallCheck::Review(int64_t now_seconds, Denials* denials) {
+  const uint64_t generation = authenticator_->generation();
+  if (principal_ != nullptr && generation == generation_ && now_seconds == reviewed_at_seconds_) {
+    return absl::OkStatus();
+  }
+  Authenticator::Result found = authenticator_->Authenticate(credentials_, now_seconds);
+  if (!found.ok()) return found.status();
+  if (principal_ != nullptr && principal_ != *found) {
+    if (absl::Status status = StillAllows(**found, denials); !status.ok()) return status;
+  }
+  principal_ = *std::move(found);
+  generation_ = generation;
+  reviewed_at_seconds_ = now_seconds;
+  return absl::OkStatus();
+}
+
+absl::Status CallCheck::Check(int64_t now_seconds, absl::Cord* request, absl::Cord* results,
+                              Denials* denials) {
+  if (absl::Status status = Review(now_seconds, denials); !status.ok()) return status;
+  return CheckRequest(*principal_, rule_.demand, request, results, denials);
+}
+
+absl::Status CallCheck::StillAllows(const Principal& changed, Denials* denials) {
+  if (rule_.demand == Demand::kPipeline && !changed.grants().CoversKeysOf(principal_->grants())) {
+    return RightIsGone(changed, denials);
+  }
+  if (!request_.has_value()) return absl::OkStatus();
+  // The front end cuts the directory by the grants with which the stream began.
+  if (rule_.demand == Demand::kAnyKeys) {
+    if (!SeesRangesOf(changed, *principal_)) return RightIsGone(changed, denials);
+    if (!SeesRangesOf(*principal_, changed)) {
+      return absl::UnavailableError("the caller may see more ranges now; open the stream again");
+    }
+  }
+  absl::Cord no_results;
+  return CheckRequest(changed, rule_.demand, &*request_, &no_results, denials);
+}
+
+}  // namespace rasputin::server

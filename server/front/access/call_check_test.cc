@@ -1,0 +1,182 @@
+// Tests who is authenticated, and what becomes of a call when the rights change.
+
+#include "server/front/access/call_check.h"
+
+#include <optional>
+#include <string>
+
+#include "absl/strings/match.h"
+#include "gtest/gtest.h"
+#include "rasputin/kv/v1/kv.pb.h"
+#include "server/front/access/authenticator.h"
+#include "server/front/access/testing/test_book.h"
+
+namespace rasputin::server {
+namespace {
+
+using Code = absl::StatusCode;
+
+class CallCheckTest : public ::testing::Test {
+ protected:
+  // Returns the name of the user, or that of the error's code.
+  std::string Who(const std::optional<client::Identity>& certificate,
+                  const std::optional<std::string>& header = {}, bool encrypted = true) {
+    const auto found = authenticator_.Authenticate(
+        {encrypted, certificate.has_value() ? &*certificate : nullptr, header, false}, now_);
+    EXPECT_FALSE(absl::StrContains(found.status().message(), bearer_.substr(40, 20)));
+    return found.ok() ? (*found)->caller().user : absl::StatusCodeToString(found.status().code());
+  }
+  void Set(const storage::v1::AccessBook& book) {
+    holder_.Set(book);
+    holder_.Confirm(now_);
+  }
+  // Begins a stream with the first rights, and reviews it with the second.
+  Code After(Rpc rpc, const std::string& bytes, const storage::v1::AccessBook& first,
+             const storage::v1::AccessBook& second) {
+    Set(first);
+    CallCheck check(&authenticator_, {true, &web_, {}, false}, rpc);
+    absl::Cord request(bytes);
+    EXPECT_EQ(check.Check(now_, &request, &results_, &denials_), absl::OkStatus());
+    if (rpc != Rpc::kKvPipeline) check.KeepRequest(request);
+    Set(second);
+    return check.Review(now_, &denials_).code();
+  }
+
+  const client::Identity web_ = CertificateOf("web");
+  const client::Identity root_ = CertificateOf("root");
+  const std::string bearer_ = "Bearer " + TokenOf("web").text;
+  int64_t now_ = kExpiry - 1;
+  RightsHolder holder_;
+  Authenticator authenticator_{{/*admits_plaintext=*/true, /*rights_age_max_seconds=*/60},
+                               &holder_};
+  absl::Cord results_;
+  Denials denials_;
+};
+
+TEST_F(CallCheckTest, ALargeRequestOutsideKvServiceIsRefusedUnparsed) {
+  Set(BookOf({}));
+  for (const Rpc rpc : {Rpc::kAuthWhoAmI, Rpc::kHealthCheck, Rpc::kCollectionDropCollection}) {
+    absl::Cord request(std::string(65537, 'x'));
+    CallCheck check(&authenticator_, {true, &web_, {}, false}, rpc);
+    const absl::Status status = check.Check(now_, &request, &results_, &denials_);
+    EXPECT_TRUE(absl::StrContains(status.message(), "at most 65536")) << status;
+  }
+}
+
+TEST_F(CallCheckTest, OnlyPlaintextWithoutATokenIsAnonymous) {
+  Set(BookOf({}));
+  EXPECT_EQ(Who({}, {}, false), "");
+  EXPECT_EQ(Who({}, bearer_, false), "UNAUTHENTICATED");
+  EXPECT_EQ(Who({}, "", false), "UNAUTHENTICATED");
+  EXPECT_EQ(Who({}), "UNAUTHENTICATED");
+  EXPECT_FALSE(Authenticator({}, &holder_).Authenticate({}, now_).ok());
+}
+
+TEST_F(CallCheckTest, ARememberedTokenStillNeedsEveryByte) {
+  Set(BookOf({}));
+  EXPECT_EQ(Who({}, "bEARER  " + TokenOf("web").text + " "), "web");
+  for (size_t i = 0; i < bearer_.size(); ++i) {
+    EXPECT_EQ(Who({}, bearer_), "web");
+    std::string wrong = bearer_;
+    wrong[i] = wrong[i] == '0' ? '1' : '0';
+    EXPECT_EQ(Who({}, wrong), "UNAUTHENTICATED") << i;
+    EXPECT_EQ(Who({}, bearer_.substr(0, i)), "UNAUTHENTICATED") << i;
+  }
+  EXPECT_FALSE(authenticator_.Authenticate({true, nullptr, bearer_, true}, now_).ok());
+}
+
+TEST_F(CallCheckTest, BesideACertificateTheTokenDecidesAndBothMustBeValid) {
+  Set(BookOf({}));
+  EXPECT_EQ(Who(root_, bearer_), "web");
+  EXPECT_EQ(Who(root_, "Bearer " + TokenOf("other").text), "UNAUTHENTICATED");
+  EXPECT_EQ(Who(CertificateOf("other"), bearer_), "UNAUTHENTICATED");
+}
+
+TEST_F(CallCheckTest, CertificatesOfOneKeyAreNotConfused) {
+  Set(BookOf({}));
+  client::Identity same_key = web_;
+  same_key.key_id = root_.key_id;
+  EXPECT_EQ(Who(root_), "root");
+  EXPECT_EQ(Who(same_key), "web");
+}
+
+// etcd issue 12385 reported an expired token as a missing right, so clients did not renew it.
+TEST_F(CallCheckTest, AcceptedCredentialsEndWithTheirTimeRecordOrUser) {
+  storage::v1::AccessBook revoked = BookOf({});
+  revoked.clear_tokens();
+  revoked.add_refused()->set_key_id(web_.key_id);
+  storage::v1::AccessBook deleted = BookOf({});
+  deleted.clear_users();
+  for (int end = 0; end < 3; ++end) {
+    Set(BookOf({}));
+    EXPECT_EQ(Who(web_), "web");
+    EXPECT_EQ(Who({}, bearer_), "web");
+    if (end < 2) Set(end == 0 ? revoked : deleted);
+    if (end == 2) now_ = kExpiry;
+    EXPECT_EQ(Who(web_), "UNAUTHENTICATED") << end;
+    EXPECT_EQ(Who({}, bearer_), "UNAUTHENTICATED") << end;
+  }
+}
+
+TEST_F(CallCheckTest, AMissingOrOldCopySendsUsersToAnotherNode) {
+  EXPECT_EQ(Who(web_), "UNAVAILABLE");
+  EXPECT_EQ(Who({}, bearer_), "UNAVAILABLE");
+  EXPECT_EQ(Who(root_), "root");
+  storage::v1::AccessBook book = BookOf({});
+  Set(book);
+  for (const int age : {60, 61, 0, -61}) {
+    holder_.Confirm(now_ - age);
+    const char* expected = age == 0 || age == 60 ? "web" : "UNAVAILABLE";
+    EXPECT_EQ(Who(web_), expected);
+    EXPECT_EQ(Who({}, bearer_), expected);
+    EXPECT_EQ(Who(root_), "root");
+  }
+  holder_.Confirm(-1);
+  EXPECT_EQ(
+      Authenticator({}, &holder_).Authenticate({true, &web_, {}, false}, now_).status().code(),
+      Code::kUnavailable);
+  book.add_refused()->set_key_id(root_.key_id);
+  holder_.Set(book);
+  EXPECT_EQ(Who(root_), "UNAUTHENTICATED");
+}
+
+TEST_F(CallCheckTest, AStreamEndsOnlyWhenARightThatConcernsItIsGone) {
+  const auto some = BookOf({Allow(kRead, "def*", "a", "c")});
+  const auto same = BookOf({Allow(kRead, "def*", "b", "c"), Allow(kRead, "def*", "a", "b")});
+  const auto more = BookOf({Allow(kRead, "d*", "a", "c")});
+  kv::v1::ScanRequest scan;
+  scan.set_start("a");
+  scan.set_end("c");
+  EXPECT_EQ(After(Rpc::kKvScan, scan.SerializeAsString(), more, same), Code::kOk);
+  EXPECT_EQ(After(Rpc::kKvScan, scan.SerializeAsString(), some, BookOf({})),
+            Code::kPermissionDenied);
+  for (const Rpc rpc : {Rpc::kKvPipeline, Rpc::kDirectoryFollowRanges}) {
+    EXPECT_EQ(After(rpc, "", some, same), Code::kOk);
+    EXPECT_EQ(After(rpc, "", more, some), Code::kPermissionDenied);
+    EXPECT_EQ(After(rpc, "", some, more), rpc == Rpc::kKvPipeline ? Code::kOk : Code::kUnavailable);
+  }
+  EXPECT_EQ(After(Rpc::kDirectoryFollowRanges, "", BookOf({Allow(type::v1::ACTION_INSPECT)}), some),
+            Code::kPermissionDenied);
+  EXPECT_EQ(After(Rpc::kHealthWatch, "", some, BookOf({})), Code::kOk);
+  EXPECT_EQ(After(Rpc::kHealthWatch, "", some, {}), Code::kUnauthenticated);
+}
+
+TEST_F(CallCheckTest, ARefusalRepeatsNoKeyAndNoInvalidName) {
+  const auto refusal = [this](const std::string& collection) {
+    kv::v1::SetRequest set;
+    set.set_collection(collection);
+    set.set_key("secret");
+    absl::Cord request(set.SerializeAsString());
+    return std::string(
+        CheckRequest(*PrincipalOf(BookOf({})), Demand::kSet, &request, &results_, &denials_)
+            .message());
+  };
+  EXPECT_EQ(refusal("orders"),
+            "user web may not write there in collection orders; see `rasputin whoami`, or "
+            "`rasputin user ls web`");
+  EXPECT_TRUE(absl::StrContains(refusal("a\n\x1b[2J"), "collection (invalid name);"));
+  EXPECT_EQ(refusal(std::string(1 << 20, 'a')), refusal("*"));
+}
+
+}  // namespace
+}  // namespace rasputin::server

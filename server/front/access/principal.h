@@ -1,0 +1,53 @@
+// Whoever makes a call, with the grants that he had when he was authenticated.
+//
+// A principal never changes, and does not refer to the table of rights. So an executor and the
+// shard may read it at the same time, for as long as a call lasts.
+
+#ifndef RASPUTIN_SERVER_FRONT_ACCESS_PRINCIPAL_H_
+#define RASPUTIN_SERVER_FRONT_ACCESS_PRINCIPAL_H_
+
+#include <cstdint>
+#include <string>
+
+#include "server/front/access/grants.h"
+#include "server/front/access/rights.h"
+#include "server/front/ports/ports.h"
+
+namespace rasputin::server {
+
+class Principal final : public Sight {
+ public:
+  enum class Proof : uint8_t { kNone, kCertificate, kToken, kNode };
+
+  // Makes the anonymous principal.
+  Principal() : Principal(Proof::kNone, Caller(), nullptr) {}
+  // `named` gives the user and the credential. `rights` is null if the node has no copy yet.
+  Principal(Proof proof, Caller named, const Rights* rights);
+  Principal(const Principal&) = delete;
+  Principal& operator=(const Principal&) = delete;
+
+  Proof proof() const { return proof_; }
+  bool is_user() const { return proof_ == Proof::kCertificate || proof_ == Proof::kToken; }
+  // Returns true for root and for anonymous callers, whose keys need no check.
+  bool has_all_keys() const { return caller_.sight == nullptr; }
+  // Returns true if the node could not know yet whether the certificate is refused.
+  bool provisional() const { return provisional_; }
+  const Caller& caller() const { return caller_; }
+  const Grants& grants() const { return grants_; }
+  // Returns the encoded WhoAmIResponse.
+  std::string Describe() const;
+
+  bool ShowsCollection(const std::string& name) const override { return grants_.Names(name); }
+  bool ShowsAllRanges() const override;
+  bool Cut(const std::string& collection, range::RangeDescriptor* range) const override;
+
+ private:
+  const Proof proof_;
+  const bool provisional_;
+  Caller caller_;
+  Grants grants_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_ACCESS_PRINCIPAL_H_

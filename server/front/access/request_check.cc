@@ -1,0 +1,466 @@
+// See request_check.h.
+
+#include "server/front/access/request_check.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "client/route/full_key.h"
+#include "client/route/prefix.h"
+#include "kv/format/command.h"
+#include "kv/format/wire.h"
+#include "kv/pairs/fields.h"
+#include "kv/pairs/limits.h"
+#include "kv/pairs/request_parser.h"
+#include "rasputin/admin/v1/admin.pb.h"
+#include "rasputin/change/v1/change.pb.h"
+#include "rasputin/storage/v1/txn.pb.h"
+#include "rasputin/txn/v1/txn.pb.h"
+#include "rasputin/type/v1/rights.pb.h"
+#include "rasputin/v1/error.pb.h"
+#include "server/front/access/grants.h"
+#include "server/front/access/item_names.h"
+#include "server/front/access/key_set.h"
+#include "server/front/calls/admin_message.h"
+#include "server/front/calls/call_status.h"
+#include "server/front/calls/pipeline_message.h"
+#include "server/front/calls/txn_request.h"
+#include "server/front/ports/otlp_envelope.h"
+
+namespace rasputin::server {
+namespace {
+
+using storage::v1::TxnOperation;
+using type::v1::ACTION_INSPECT;
+using type::v1::ACTION_READ;
+using type::v1::ACTION_WRITE;
+
+// Parsing a batch takes up to twenty times its size. So the operations of a larger one are counted
+// first.
+constexpr size_t kUncountedBatchBytesMax = 64 << 10;
+
+// Protobuf's parser can take thirty times the size of a request. Apart from keys with values,
+// only a role needs more than this.
+constexpr size_t kSmallRequestBytesMax = 64 << 10;
+
+bool MayBeLarge(Demand demand) {
+  switch (demand) {
+    case Demand::kGet:
+    case Demand::kSet:
+    case Demand::kCas:
+    case Demand::kDelete:
+    case Demand::kBatch:
+    case Demand::kScan:
+    case Demand::kPipeline:
+    case Demand::kCommit:
+    case Demand::kRecord:
+    case Demand::kExport:
+    case Demand::kFillItem:
+    case Demand::kAdmin:
+      return true;
+    default:
+      return false;
+  }
+}
+
+absl::Status TooLarge(size_t bytes) {
+  return absl::InvalidArgumentError(
+      absl::StrCat("the request has ", bytes, " bytes, and this call takes at most ",
+                   kSmallRequestBytesMax, ": check its names and keys"));
+}
+
+absl::string_view RealName(absl::string_view collection) {
+  return collection.empty() ? "default" : collection;
+}
+
+bool IsValidName(absl::string_view name) {
+  constexpr size_t kNameBytesMax = 128;
+  const auto plain = [](char c) {
+    return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.';
+  };
+  return name.size() <= kNameBytesMax && std::all_of(name.begin(), name.end(), plain);
+}
+
+kv::Operation OperationOf(PipelineKind kind) {
+  switch (kind) {
+    case PipelineKind::kGet:
+      return kv::Operation::kGet;
+    case PipelineKind::kSet:
+      return kv::Operation::kSet;
+    case PipelineKind::kCas:
+      return kv::Operation::kCas;
+    case PipelineKind::kDelete:
+      return kv::Operation::kDelete;
+    case PipelineKind::kError:
+      break;
+  }
+  return kv::Operation::kNone;
+}
+
+kv::Operation OperationOf(TxnOperation::Kind kind) {
+  if (kind == TxnOperation::KIND_GET) return kv::Operation::kGet;
+  return kind == TxnOperation::KIND_SET ? kv::Operation::kSet : kv::Operation::kDelete;
+}
+
+// Checks one request.
+class Check {
+ public:
+  Check(const Principal& principal, absl::Cord* request, Denials* denials)
+      : principal_(principal), grants_(principal.grants()), request_(*request), denials_(denials) {}
+
+  // `deed` continues the words "may not".
+  absl::Status Require(bool allowed, const char* deed, absl::string_view collection = {}) {
+    return allowed ? absl::OkStatus() : Deny(deed, collection);
+  }
+  absl::Status Keys(kv::Operation operation);
+  absl::Status Scan();
+  absl::Status Pipeline(absl::Cord* results);
+  absl::Status Commit();
+  absl::Status Snapshot();
+  absl::Status Subscribe();
+  absl::Status Watch();
+  template <typename Request>
+  absl::Status Manage();
+  absl::Status GetCollection();
+  absl::Status LookupRange();
+  absl::Status Item(Demand demand) {
+    return principal_.has_all_keys() ? absl::OkStatus() : Item(demand, request_.Flatten());
+  }
+  absl::Status Record();
+  absl::Status Export();
+
+ private:
+  absl::Status Item(Demand demand, absl::string_view message);
+  absl::Status Deny(const char* deed, absl::string_view collection);
+  absl::Status Key(kv::Operation kind, absl::string_view collection, absl::string_view key);
+  absl::Status Interval(absl::string_view collection, KeyInterval keys);
+  absl::Status Operations(const kv::ParsedRequest& parsed);
+  absl::Status Entry(absl::string_view message, const PipelineEntry& entry);
+
+  const Principal& principal_;
+  const Grants& grants_;
+  absl::Cord& request_;
+  Denials* const denials_;
+};
+
+absl::Status Check::Deny(const char* deed, absl::string_view collection) {
+  const bool valid = IsValidName(collection);
+  ++denials_->count;
+  denials_->collection = valid ? std::string(collection) : "";
+  const std::string what = absl::StrCat(" may not ", deed, collection.empty() ? "" : " collection ",
+                                        valid ? collection : "(invalid name)");
+  const std::string& user = principal_.caller().user;
+  if (principal_.is_user()) {
+    return absl::PermissionDeniedError(absl::StrCat(
+        "user ", user, what, "; see `rasputin whoami`, or `rasputin user ls ", user, "`"));
+  }
+  if (principal_.proof() == Principal::Proof::kNode) {
+    return absl::PermissionDeniedError(
+        absl::StrCat("a node", what, "; use the certificate or token of a user"));
+  }
+  return absl::PermissionDeniedError(
+      absl::StrCat("an anonymous caller", what,
+                   "; start the nodes with --certs-dir, and connect with a certificate or token"));
+}
+
+absl::Status Check::Key(kv::Operation kind, absl::string_view collection, absl::string_view key) {
+  const bool writes = kind != kv::Operation::kGet;
+  if (writes && !grants_.CoversKey(ACTION_WRITE, collection, key)) {
+    return Deny("write there in", collection);
+  }
+  if (kind != kv::Operation::kSet && !grants_.CoversKey(ACTION_READ, collection, key)) {
+    return Deny(writes ? "read the old value that cas and delete return in" : "read there in",
+                collection);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Check::Interval(absl::string_view collection, KeyInterval keys) {
+  return Require(grants_.Covers(ACTION_READ, collection, keys), "read all keys of this interval in",
+                 collection);
+}
+
+absl::Status Check::Operations(const kv::ParsedRequest& parsed) {
+  const kv::CordBytes bytes(request_);
+  std::string name_copy;
+  std::string key_copy;
+  const absl::string_view collection = RealName(bytes.View(parsed.collection, &name_copy));
+  for (const kv::ParsedOperation& operation : parsed.operations) {
+    const absl::string_view key = bytes.View(operation.key, &key_copy);
+    if (absl::Status status = Key(operation.kind, collection, key); !status.ok()) return status;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Check::Keys(kv::Operation operation) {
+  if (principal_.has_all_keys()) return absl::OkStatus();
+  if (operation == kv::Operation::kBatch && request_.size() > kUncountedBatchBytesMax) {
+    kv::RequestFields counted;
+    counted.operations = kv::CountOperations(request_).operations;
+    if (absl::Status within = kv::CheckLimits(counted, kv::Limits()); !within.ok()) return within;
+  }
+  kv::ParsedRequest parsed;
+  if (absl::Status read = kv::ParseRequest(operation, request_, &parsed); !read.ok()) return read;
+  return Operations(parsed);
+}
+
+absl::Status Check::Scan() {
+  kv::ParsedScan scan;
+  if (absl::Status read = kv::ParseScan(request_, &scan); !read.ok()) return read;
+  const kv::CordBytes bytes(request_);
+  std::string copies[3];
+  const absl::string_view collection = RealName(bytes.View(scan.collection, &copies[0]));
+  const KeyInterval keys{bytes.View(scan.start, &copies[1]), bytes.View(scan.end, &copies[2])};
+  return Require(grants_.Covers(ACTION_READ, collection, keys),
+                 "read all keys from the start to the end of this scan in", collection);
+}
+
+absl::Status Check::Entry(absl::string_view message, const PipelineEntry& entry) {
+  if (entry.kind == PipelineKind::kError) return absl::InvalidArgumentError(kUnclearOperation);
+  const kv::ByteSpan span{static_cast<uint64_t>(entry.request.data() - message.data()),
+                          entry.request.size()};
+  kv::ParsedRequest parsed;
+  absl::Status read = kv::ParseRequestAt(OperationOf(entry.kind), request_, span, &parsed);
+  if (!read.ok()) return read;
+  return Operations(parsed);
+}
+
+absl::Status Check::Pipeline(absl::Cord* results) {
+  if (principal_.has_all_keys()) return absl::OkStatus();
+  const absl::string_view message = request_.Flatten();
+  PipelineReader reader(message);
+  PipelineWriter errors;
+  std::string kept;
+  const char* uncopied = message.data();
+  for (PipelineEntry entry; reader.Next(&entry);) {
+    const absl::Status status = Entry(message, entry);
+    if (status.ok()) continue;
+    const CallResult refusal = ToRefusal(status);
+    errors.Add(entry.id, PipelineKind::kError,
+               EncodeOperationError(status.raw_code(), refusal.message, refusal.details));
+    kept.append(uncopied, entry.field.data());
+    uncopied = entry.field.data() + entry.field.size();
+  }
+  if (!reader.ok()) return absl::InvalidArgumentError(reader.problem());
+  if (errors.empty()) return absl::OkStatus();
+  kept.append(uncopied, message.data() + message.size());
+  request_ = std::move(kept);
+  *results = errors.Take();
+  return absl::OkStatus();
+}
+
+absl::Status Check::Commit() {
+  if (principal_.has_all_keys()) return absl::OkStatus();
+  TxnRequest parsed;
+  if (absl::Status read = ParseTxnRequest(request_, kv::Limits(), &parsed); !read.ok()) return read;
+  const auto name_of = [&parsed](const std::string& key) -> absl::string_view {
+    return parsed.collections[client::CollectionOf(key)].name;
+  };
+  const storage::v1::Transaction& transaction = *parsed.transaction;
+  for (const storage::v1::TxnComparison& one : transaction.comparisons()) {
+    const absl::string_view key = client::UserKeyOf(one.key());
+    absl::Status status =
+        one.has_interval()
+            ? Interval(name_of(one.key()), {key, client::UserKeyOf(one.interval().end())})
+            : Key(kv::Operation::kGet, name_of(one.key()), key);
+    if (!status.ok()) return status;
+  }
+  for (const auto* branch : {&transaction.operations(), &transaction.otherwise()}) {
+    for (const TxnOperation& one : *branch) {
+      absl::Status status =
+          Key(OperationOf(one.kind()), name_of(one.key()), client::UserKeyOf(one.key()));
+      if (!status.ok()) return status;
+    }
+  }
+  return ForEachPayload(
+      request_.Flatten(), txn::v1::CommitRequest::kPositionsFieldNumber,
+      [this](absl::string_view position) { return Item(Demand::kReadAndWriteItem, position); });
+}
+
+absl::Status Check::Snapshot() {
+  if (principal_.has_all_keys()) return absl::OkStatus();
+  const auto request = DecodeRequest<txn::v1::SnapshotRequest>(request_);
+  if (!request.ok()) return request.status();
+  for (const txn::v1::Interval& one : request->intervals()) {
+    absl::Status status = Interval(RealName(one.collection()), {one.start(), one.end()});
+    if (!status.ok()) return status;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Check::Subscribe() {
+  const auto request = DecodeRequest<change::v1::SubscribeRequest>(request_);
+  if (!request.ok()) return request.status();
+  return Interval(RealName(request->collection()), {request->start(), request->end()});
+}
+
+absl::Status Check::Watch() {
+  const auto request = DecodeRequest<change::v1::WatchRequest>(request_);
+  if (!request.ok()) return request.status();
+  const absl::string_view collection = RealName(request->collection());
+  if (request->to_end()) return Interval(collection, {request->key(), {}});
+  if (request->end().empty()) return Key(kv::Operation::kGet, collection, request->key());
+  return Interval(collection, {request->key(), request->end()});
+}
+
+template <typename Request>
+absl::Status Check::Manage() {
+  const auto request = DecodeRequest<Request>(request_);
+  if (!request.ok()) return request.status();
+  const absl::string_view collection = RealName(request->name());
+  return Require(grants_.Manages(collection), "manage", collection);
+}
+
+absl::Status Check::GetCollection() {
+  const auto request = DecodeRequest<admin::v1::GetCollectionRequest>(request_);
+  if (!request.ok()) return request.status();
+  const absl::string_view collection = RealName(request->name());
+  return Require(grants_.Names(collection), "see", collection);
+}
+
+absl::Status Check::LookupRange() {
+  const auto request = DecodeRequest<admin::v1::LookupRangeRequest>(request_);
+  if (!request.ok()) return request.status();
+  const absl::string_view collection = RealName(request->collection());
+  const bool allowed = grants_.Has(ACTION_INSPECT) ||
+                       grants_.CoversKey(ACTION_READ, collection, request->key()) ||
+                       grants_.CoversKey(ACTION_WRITE, collection, request->key());
+  return Require(allowed, "read or write there in", collection);
+}
+
+absl::Status Check::Item(Demand demand, absl::string_view message) {
+  const auto given = FindName(message, 1);
+  const auto name = FindName(message, 2);
+  if (!given.ok()) return given.status();
+  if (!name.ok()) return name.status();
+  const absl::string_view collection = RealName(*given);
+  if (demand == Demand::kListItems) {
+    const std::string end = client::EndOfPrefix(std::string(*name));
+    return Require(grants_.Covers(ACTION_READ, collection, {*name, end}),
+                   "read all names with this prefix in", collection);
+  }
+  if (demand != Demand::kReadItem) {
+    absl::Status written = Key(kv::Operation::kSet, collection, *name);
+    if (!written.ok() || demand != Demand::kReadAndWriteItem) return written;
+  }
+  return Key(kv::Operation::kGet, collection, *name);
+}
+
+absl::Status Check::Record() {
+  if (principal_.has_all_keys()) return absl::OkStatus();
+  const absl::string_view message = request_.Flatten();
+  const auto collection = FindName(message, 1);
+  if (!collection.ok()) return collection.status();
+  bool has_cells = false;
+  absl::Status status = ForEachPayload(message, 2, [&](absl::string_view cell) {
+    has_cells = true;
+    const auto metric = FindName(cell, 1);
+    return metric.ok() ? Key(kv::Operation::kSet, RealName(*collection), *metric) : metric.status();
+  });
+  if (!status.ok() || has_cells) return status;
+  return absl::InvalidArgumentError("the request has no cells: give at least one");
+}
+
+absl::Status Check::Export() {
+  const std::string collection = OtlpCollection(request_);
+  return Require(grants_.Covers(ACTION_WRITE, RealName(collection), {}), "write all metrics in",
+                 RealName(collection));
+}
+
+rasputin::v1::ErrorReason ReasonOf(absl::StatusCode code) {
+  switch (code) {
+    case absl::StatusCode::kUnauthenticated:
+      return rasputin::v1::ERROR_REASON_UNAUTHENTICATED;
+    case absl::StatusCode::kPermissionDenied:
+      return rasputin::v1::ERROR_REASON_PERMISSION_DENIED;
+    case absl::StatusCode::kInvalidArgument:
+      return rasputin::v1::ERROR_REASON_INVALID_ARGUMENT;
+    case absl::StatusCode::kUnavailable:
+      return rasputin::v1::ERROR_REASON_STORE_UNREACHABLE;
+    default:
+      return rasputin::v1::ERROR_REASON_OUTCOME_UNKNOWN;
+  }
+}
+
+}  // namespace
+
+absl::Status CheckRequest(const Principal& principal, Demand demand, absl::Cord* request,
+                          absl::Cord* results, Denials* denials) {
+  if (request->size() > kSmallRequestBytesMax && !MayBeLarge(demand) && !principal.has_all_keys()) {
+    return TooLarge(request->size());
+  }
+  const Grants& grants = principal.grants();
+  Check check(principal, request, denials);
+  switch (demand) {
+    case Demand::kNothing:
+      return absl::OkStatus();
+    case Demand::kUser:
+      return check.Require(principal.is_user(), "use the calls for tokens");
+    case Demand::kAnyKeys:
+      return check.Require(
+          grants.Has(ACTION_READ) || grants.Has(ACTION_WRITE) || grants.Has(ACTION_INSPECT),
+          "read or write in any range");
+    case Demand::kClientLeases:
+      return check.Require(grants.Has(ACTION_WRITE) || grants.Has(type::v1::ACTION_OPERATE),
+                           "use client leases without a grant to write or to operate");
+    case Demand::kInspect:
+      return check.Require(grants.Has(ACTION_INSPECT), "inspect the cluster");
+    case Demand::kOperate:
+      return check.Require(grants.Has(type::v1::ACTION_OPERATE), "operate the cluster");
+    case Demand::kAdmin:
+      return check.Require(grants.Has(type::v1::ACTION_ADMIN), "administer users and rights");
+    case Demand::kGet:
+      return check.Keys(kv::Operation::kGet);
+    case Demand::kSet:
+      return check.Keys(kv::Operation::kSet);
+    case Demand::kCas:
+      return check.Keys(kv::Operation::kCas);
+    case Demand::kDelete:
+      return check.Keys(kv::Operation::kDelete);
+    case Demand::kBatch:
+      return check.Keys(kv::Operation::kBatch);
+    case Demand::kScan:
+      return check.Scan();
+    case Demand::kPipeline:
+      return check.Pipeline(results);
+    case Demand::kCommit:
+      return check.Commit();
+    case Demand::kSnapshot:
+      return check.Snapshot();
+    case Demand::kSubscribe:
+      return check.Subscribe();
+    case Demand::kWatch:
+      return check.Watch();
+    case Demand::kCreateCollection:
+      return check.Manage<admin::v1::CreateCollectionRequest>();
+    case Demand::kUpdateCollection:
+      return check.Manage<admin::v1::UpdateCollectionRequest>();
+    case Demand::kDropCollection:
+      return check.Manage<admin::v1::DropCollectionRequest>();
+    case Demand::kGetCollection:
+      return check.GetCollection();
+    case Demand::kLookupRange:
+      return check.LookupRange();
+    case Demand::kRecord:
+      return check.Record();
+    case Demand::kExport:
+      return check.Export();
+    case Demand::kReadItem:
+    case Demand::kWriteItem:
+    case Demand::kFillItem:
+    case Demand::kReadAndWriteItem:
+    case Demand::kListItems:
+      return check.Item(demand);
+  }
+  return check.Require(false, "make this call");
+}
+
+CallResult ToRefusal(const absl::Status& status) {
+  return RefuseCall(status.code(), ReasonOf(status.code()), std::string(status.message()));
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,73 @@
+// Says what each RPC demands of its caller.
+//
+// The build generates the enum of all RPCs from the protos, and an RPC without a rule does not
+// compile. The functions are pure.
+
+#ifndef RASPUTIN_SERVER_FRONT_ACCESS_RULES_H_
+#define RASPUTIN_SERVER_FRONT_ACCESS_RULES_H_
+
+#include <cstdint>
+#include <optional>
+
+#include "absl/strings/string_view.h"
+#include "server/front/access/rpc.h"
+
+namespace rasputin::server {
+
+enum class Demand : uint8_t {
+  // These do not depend on the request.
+  kNothing,
+  kUser,          // Any user may call, but no node and no anonymous caller.
+  kAnyKeys,       // Any grant to read or write will do, and so will `inspect`.
+  kClientLeases,  // Any grant to write will do, and so will `operate`.
+  kInspect,
+  kOperate,
+  kAdmin,
+  // These depend on the collection and the keys in a request of that name; see request_check.cc.
+  kGet,
+  kSet,
+  kCas,
+  kDelete,
+  kBatch,
+  kScan,
+  kPipeline,
+  kCommit,
+  kSnapshot,
+  kSubscribe,
+  kWatch,
+  kCreateCollection,
+  kUpdateCollection,
+  kDropCollection,
+  kGetCollection,
+  kLookupRange,
+  kRecord,
+  kExport,
+  // These depend on the collection and on the name of a stream, an object or a metric.
+  kReadItem,
+  kWriteItem,
+  kFillItem,  // This is kWriteItem for requests that carry data, and may thus be large.
+  kReadAndWriteItem,
+  kListItems,  // The name is a prefix.
+};
+
+// Says what a call may change.
+enum class Effect : uint8_t { kNone, kData, kCluster, kRights };
+
+struct Rule {
+  // Returns whether the call gets a line in the access log.
+  bool audited() const {
+    return effect == Effect::kCluster || effect == Effect::kRights || demand == Demand::kAdmin;
+  }
+
+  Demand demand;
+  Effect effect;
+};
+
+Rule RuleOf(Rpc rpc);
+// `path` is like "/rasputin.kv.v1.KvService/Get". The search is linear.
+std::optional<Rpc> FindRpc(absl::string_view path);
+inline const char* PathOf(Rpc rpc) { return kRpcPaths[static_cast<int>(rpc)]; }
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_ACCESS_RULES_H_

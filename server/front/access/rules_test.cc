@@ -1,0 +1,183 @@
+// Compares the rules with the protos, so that no RPC and no field of a request goes unjudged.
+
+#include "server/front/access/rules.h"
+
+#include <iterator>
+#include <map>
+#include <set>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "google/protobuf/descriptor.h"
+#include "google/protobuf/descriptor.pb.h"
+#include "gtest/gtest.h"
+#include "server/net/services/catalog.h"
+
+namespace rasputin::server {
+namespace {
+
+using Fields = std::map<std::string, std::string>;
+
+void Collect(const google::protobuf::Descriptor& message, Fields* fields) {
+  std::string name = message.name();
+  // These packages have messages with the same names as others.
+  for (const char* package : {"lease.", "log.", "object.", "timeseries."}) {
+    if (message.file()->package() == absl::StrCat("rasputin.", package, "v1"))
+      name.insert(0, package);
+  }
+  if (message.options().map_entry() || !fields->emplace(name, "").second) return;
+  for (int i = 0; i < message.field_count(); ++i) {
+    const google::protobuf::FieldDescriptor& field = *message.field(i);
+    absl::StrAppend(&fields->at(name), i == 0 ? "" : " ", field.name());
+    if (field.message_type() != nullptr) Collect(*field.message_type(), fields);
+  }
+}
+
+TEST(Rules, NameExactlyTheMethodsOfTheClientPort) {
+  const Catalog catalog;
+  std::set<std::string> offered(catalog.frequent().begin(), catalog.frequent().end());
+  for (const auto& [path, shape] : catalog.others()) offered.insert(path);
+  EXPECT_EQ(offered, std::set<std::string>(std::begin(kRpcPaths), std::end(kRpcPaths)));
+}
+
+// Before you add a field here, ask whether it names a collection, a key or a user, returns a value
+// or changes something. If so, request_check.cc or the RPC's rule must take it into account.
+const Fields kJudged = {
+    {"GetRequest", "collection key consistency at staleness_max_ms at_least_version"},
+    {"SetRequest", "collection key request_id value expires_after_ms lease_id durability"},
+    {"RequestId", "client_id sequence acked_below issued_at_ms"},
+    {"CasRequest",
+     "collection key request_id value expected_value expected_version expected_absent "
+     "expires_after_ms"},
+    {"DeleteRequest", "collection key request_id"},
+    {"ScanRequest",
+     "collection start end consistency limit keys_only page_rows_max page_bytes_max at "
+     "staleness_max_ms snapshot at_least_version"},
+    {"BatchRequest", "collection request_id consistency operations durability"},
+    {"BatchOperation", "get set cas delete position"},
+    {"GetOperation", "key"},
+    {"SetOperation", "key value expires_after_ms lease_id"},
+    {"CasOperation", "key value expected_value expected_version expected_absent expires_after_ms"},
+    {"DeleteOperation", "key"},
+    {"PipelineRequest", "operations timeout_ms"},
+    {"PipelineOperation", "id get set cas delete"},
+    {"CommitRequest", "request_id comparisons operations otherwise positions"},
+    {"Comparison", "collection key value version absent interval present"},
+    {"IntervalContent", "end rows"},
+    {"KeyVersion", "key version"},
+    {"Operation", "collection get set delete"},
+    {"SnapshotRequest", "intervals at hold_ms"},
+    {"Interval", "collection start end"},
+    {"SubscribeRequest", "collection start end after by_key keys_only history"},
+    {"WatchRequest", "collection key end after to_end history"},
+    {"lease.GrantRequest", "ttl_ms"},
+    {"lease.KeepAliveRequest", "lease_id"},
+    {"lease.RevokeRequest", "lease_id"},
+    {"lease.GetRequest", "lease_id"},
+    {"log.AppendRequest",
+     "collection stream request_id partition records expected_offset durability time_ms"},
+    {"log.Record", "key value headers"},
+    {"log.Header", "name value"},
+    {"log.ReadRequest",
+     "collection stream partition from_offset from_time_ms from_end from_group follow limit "
+     "staleness_max_ms at skip_trimmed at_least_version history"},
+    {"log.TrimRequest", "collection stream partition before beyond_end"},
+    {"log.DescribeRequest", "collection stream group at page_token"},
+    {"log.ListRequest", "collection prefix after limit"},
+    {"log.SetPositionRequest",
+     "collection stream request_id partition group next_offset claim expected_offset"},
+    {"log.JoinRequest", "collection stream request_id group lease_id"},
+    {"log.ClaimRequest", "collection stream request_id partition group lease_id"},
+    {"log.ReleaseRequest", "collection stream request_id partition group claim"},
+    {"Level", "interval_ms keep_ms buckets_joined"},
+    {"LogPosition", "collection stream partition group next_offset claim expected_offset"},
+    {"object.PutRequest", "collection name request_id data options size crc32c"},
+    {"object.PutOptions", "attributes expected_version expected_absent expires_after_ms expires"},
+    {"object.Attributes", "content_type metadata"},
+    {"object.GetRequest", "collection name consistency at offset length version"},
+    {"object.StatRequest", "collection name consistency at"},
+    {"object.DeleteRequest", "collection name request_id expected_version"},
+    {"object.ListRequest", "collection prefix consistency at start limit"},
+    {"object.BeginUploadRequest", "collection name options size"},
+    {"object.PutPieceRequest", "collection name data upload_id offset crc32c"},
+    {"object.ProlongUploadRequest", "collection name upload_id"},
+    {"object.PublishRequest", "collection name request_id upload_id options size crc32c"},
+    {"object.AbortUploadRequest", "collection name upload_id"},
+    {"timeseries.RecordRequest", "collection cells request_id durability replace"},
+    {"timeseries.Cell", "metric labels time_ms values histogram level"},
+    {"timeseries.Histogram", "count sum min max last last_time_ms buckets counts buckets_joined"},
+    {"timeseries.QueryRequest",
+     "collection metric conditions from_ms to_ms step_ms quantiles group_by with_buckets at "
+     "at_least_version"},
+    {"timeseries.Condition", "label values negated"},
+    {"timeseries.ScanRequest", "collection prefix at page_token"},
+    {"timeseries.ListMetricsRequest", "collection prefix"},
+    {"CreateCollectionRequest", "name type options"},
+    {"CollectionOptions",
+     "replication_factor split placement history_retention_ms real_time_order durability "
+     "quota_bytes retention_ms retention_bytes partitions keep_ms levels restore_note"},
+    {"SplitThresholds",
+     "size_bytes requests_per_second cpu_millicores read_bytes_per_second "
+     "written_bytes_per_second"},
+    {"PlacementConstraints", "required_labels"},
+    {"GetCollectionRequest", "name"},
+    {"UpdateCollectionRequest", "name options"},
+    {"DropCollectionRequest", "name"},
+    {"LookupRangeRequest", "collection key"},
+    {"ListRangesRequest", "collection from_key limit"},
+    {"DescribeRangeRequest", "range_id"},
+    {"SplitRangeRequest", "collection split_key"},
+    {"TransferLeaseRequest", "range_id target_store_id"},
+    {"ChangeReplicasRequest", "range_id add_store_id remove_store_id"},
+    {"DecommissionStoreRequest", "store_id"},
+    {"WithdrawPromisesRequest", "store_id proved_dead_store_id asked_by"},
+    {"MergeRangesRequest", "range_id right_range_id"},
+    {"DrainStoreRequest", "store_id state"},
+    {"SetPlacementRequest", "paused"},
+    {"ListLoadsRequest", "limit"},
+    {"HoldUpgradeRequest", "release"},
+    {"GetHeatMapRequest", "span_seconds columns rows measure collection_id"},
+    {"PutRoleRequest", "role expected_revision wait"},
+    {"Role", "name grants revision"},
+    {"Grant", "action collection start end"},
+    {"DeleteRoleRequest", "name wait"},
+    {"ListRolesRequest", "after name"},
+    {"PutUserRequest", "user expected_revision wait"},
+    {"User", "name roles revision"},
+    {"DeleteUserRequest", "name wait"},
+    {"ListUsersRequest", "after name"},
+    {"CreateTokenRequest", "user lifetime_seconds wait saved"},
+    {"SavedToken", "token secret_hash parent_id"},
+    {"Token", "id user created_at_seconds expires_at_seconds"},
+    {"DeleteTokenRequest", "id wait"},
+    {"ListTokensRequest", "after user for_backup"},
+    {"RefuseCertificateRequest", "certificate undo wait"},
+    {"RefusedCertificate", "key_id note"},
+    {"ListRefusedCertificatesRequest", "after"},
+    {"HealthCheckRequest", "service"},
+    {"HealthListRequest", ""},
+    {"ServerReflectionRequest",
+     "host file_by_filename file_containing_symbol file_containing_extension "
+     "all_extension_numbers_of_type list_services"},
+    {"ExtensionRequest", "containing_type extension_number"},
+};
+
+TEST(Rules, KnowEveryFieldOfEveryRequest) {
+  Fields found;
+  for (const char* path : kRpcPaths) {
+    // OTLP needs the right to write a whole collection, which a header names.
+    if (FindRpc(path) == Rpc::kMetricsExport) continue;
+    const auto* method = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(
+        absl::StrReplaceAll(path + 1, {{"/", "."}}));
+    ASSERT_NE(method, nullptr) << path;
+    Collect(*method->input_type(), &found);
+  }
+  for (const auto& [message, fields] : found) {
+    EXPECT_EQ(fields, kJudged.count(message) == 0 ? "" : kJudged.at(message)) << message;
+  }
+  for (const auto& [message, fields] : kJudged) EXPECT_EQ(found.count(message), 1u) << message;
+}
+
+}  // namespace
+}  // namespace rasputin::server

@@ -1,0 +1,76 @@
+// Knows how near this store is to its limit, and whether other stores have room.
+//
+// It takes a measurement each second. While the store is not idle, it also asks a few other stores
+// for theirs. Their answers name the ranges that were split off for relief, so that whoever leads
+// these later merges them soon. Nothing is durable: a range that all have forgotten merges as late
+// as any other. The class is deterministic and not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_AUTOPILOT_HEADROOM_WATCH_H_
+#define RASPUTIN_SERVER_FRONT_AUTOPILOT_HEADROOM_WATCH_H_
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <set>
+
+#include "client/route/router.h"
+#include "range/load/review.h"
+#include "rasputin/type/v1/load.pb.h"
+#include "server/front/ports/ports.h"
+#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_options.h"
+
+namespace rasputin::server {
+
+class HeadroomWatch {
+ public:
+  // All arguments must outlive the watch.
+  HeadroomWatch(const FrontOptions* options, StorePort* store, Dispatcher* dispatcher,
+                const client::Router* router);
+
+  // Measures and asks if that is due, and returns whether it did.
+  bool Run(const ClockReading& now);
+  Instant NextDeadline() const { return next_; }
+
+  range::StoreStrain Strain() const;
+  // Returns the store's peak of the last minute, or null. It is valid until the front end goes on.
+  const type::v1::ProcessorLoad* PeakOf(StoreId store) const;
+  // Has the store asked at the next measurement, even if this one is idle.
+  void AskSoon(StoreId store);
+  // Fills in what other stores learn from this one.
+  void Report(type::v1::StoreLoad* load) const;
+
+  void NoteReliefSplit(uint64_t right_range_id);
+  bool WasSplitForRelief(uint64_t right_range_id) const {
+    return relief_ranges_.count(right_range_id) != 0;
+  }
+
+ private:
+  struct PeerReport {
+    type::v1::StoreLoad load;
+    Instant expires;
+  };
+
+  void Measure(const ClockReading& now);
+  void ForgetOutdated(const ClockReading& now);
+  // Chooses the next few stores of an endless rotation.
+  void ChoosePeers();
+  void Ask(const ClockReading& now, StoreId store);
+
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  Dispatcher* const dispatcher_;
+  const client::Router* const router_;
+  Instant next_;
+  // The last measurements, and the last means of them. The newest is at the back.
+  std::deque<type::v1::ProcessorLoad> samples_;
+  std::deque<type::v1::ProcessorLoad> means_;
+  std::map<StoreId, PeerReport> peers_;
+  std::set<StoreId> to_ask_;
+  uint64_t rotation_ = 0;
+  std::set<uint64_t> relief_ranges_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_AUTOPILOT_HEADROOM_WATCH_H_

@@ -1,0 +1,62 @@
+// Measures the collections that have a quota while this store leads the meta range.
+//
+// It writes Collection.over_quota when that changes. Nodes learn it with the directory, so a write
+// only tests a flag. kv/types/README.md says how the size is found. The class is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_AUTOPILOT_QUOTA_WATCH_H_
+#define RASPUTIN_SERVER_FRONT_AUTOPILOT_QUOTA_WATCH_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <tuple>
+
+#include "rasputin/type/v1/collection.pb.h"
+#include "server/front/calls/items.h"
+
+namespace rasputin::server {
+
+class QuotaWatch {
+ public:
+  explicit QuotaWatch(Items* items) : items_(items) {}
+
+  // Takes the event of range::Observer. It may be called within the store's turn.
+  void OnLeader(RangeId range, StoreId leader);
+
+  // Starts watching after a change of leadership, and returns whether it did.
+  bool Run(const ClockReading& now);
+  bool HasWork() const { return leads_ && !ticking_; }
+
+ private:
+  using Collection = type::v1::Collection;
+  // The sums over the ranges of a collection.
+  struct Tally {
+    uint64_t bytes = 0;
+    uint64_t floors = 0;
+    uint64_t reads = 0;
+  };
+  struct Watched {
+    Instant due = Instant::min();  // This is max() during a measurement.
+    // A count holds as long as the quota, the estimate and the floors stay the same.
+    std::tuple<uint64_t, uint64_t, uint64_t> counted_for;
+    bool count_exceeds = false;
+  };
+  using Tallied = std::function<void(const ClockReading& now, const Tally& tally)>;
+
+  void Tick(const ClockReading& now);
+  // Counts rows with the first `counts_max` reads, and estimates the rest. A failure leaves the
+  // verdict as it is, and `then` is not called.
+  void Measure(const ClockReading& now, const Collection& collection, uint64_t counts_max,
+               Tallied then);
+  void OnEstimate(const ClockReading& now, const Collection& collection, const Tally& estimate);
+  void Judge(const ClockReading& now, const Collection& collection, bool exceeded, uint64_t reads);
+
+  Items* const items_;
+  bool leads_ = false;
+  bool ticking_ = false;
+  std::map<uint64_t, Watched> watched_;  // By collection.
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_AUTOPILOT_QUOTA_WATCH_H_

@@ -1,0 +1,47 @@
+// Translates outcomes into what clients see: a gRPC code, an ErrorDetail and a message.
+//
+// api/README.md has the table. The functions are pure and thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_CALLS_CALL_STATUS_H_
+#define RASPUTIN_SERVER_FRONT_CALLS_CALL_STATUS_H_
+
+#include <string>
+
+#include "absl/status/status.h"
+#include "client/route/router.h"
+#include "google/rpc/status.pb.h"
+#include "rasputin/v1/error.pb.h"
+#include "server/front/ports/ports.h"
+#include "server/front/routing/dispatcher.h"
+
+namespace rasputin::server {
+
+struct CodeAndReason {
+  absl::StatusCode code;
+  rasputin::v1::ErrorReason reason;
+};
+
+// kOk gives kOk and ERROR_REASON_UNSPECIFIED.
+CodeAndReason ClassifyOutcome(range::Outcome outcome, bool unreachable);
+
+// Turns a range's answer into the result of a call. A body is passed on unchanged. An error names
+// the range and its leader, as far as `router` knows them.
+CallResult ToCallResult(const RangeAnswer& answer, const client::Router& router);
+// Returns the error for one operation of a batch. The outcome must not be kOk.
+google::rpc::Status ToRpcStatus(const RangeAnswer& answer, const client::Router& router);
+
+// Returns an error that the front end has found itself.
+CallResult RefuseCall(absl::StatusCode code, rasputin::v1::ErrorReason reason, std::string message);
+// Returns INVALID_ARGUMENT with the message of `status`.
+CallResult RefuseInvalid(const absl::Status& status);
+// Works like RefuseInvalid, but passes on the UNAVAILABLE of Holds::CheckNotAhead as CLOCKS_DIFFER.
+CallResult RefuseChecked(const absl::Status& status);
+// Refuses a position or a call that belongs to another history [T-41].
+CallResult RefuseOtherHistory(std::string message);
+
+// Returns false if the bounds of the range are too long for an ErrorDetail.
+bool FitsDetail(const range::RangeDescriptor& range);
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_CALLS_CALL_STATUS_H_

@@ -1,0 +1,373 @@
+// See log_appends.h.
+
+#include "server/front/calls/log/log_appends.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "kv/format/wire.h"
+#include "kv/log/log_keys.h"
+#include "kv/pairs/request_parser.h"
+#include "rasputin/log/v1/log.pb.h"
+#include "rasputin/storage/v1/log.pb.h"
+#include "server/front/calls/call_status.h"
+#include "server/front/calls/flat_fields.h"
+#include "server/front/transactions/log_positions.h"
+
+namespace rasputin::server {
+namespace {
+
+using log::v1::AppendRequest;
+using log::v1::Record;
+using storage::v1::LogAppend;
+using storage::v1::LogAppendCommand;
+
+// log.proto states these limits to users.
+constexpr uint64_t kRecordsMax = 1024;
+constexpr uint64_t kContentBytesMax = 1 << 20;
+// Combining copies the records. Larger ones travel alone, by reference.
+constexpr uint64_t kCombinedBytesMax = 16 << 10;
+constexpr size_t kCommandAppendsMax = 256;
+constexpr uint64_t kCommandBytesMax = 256 << 10;
+// At least this many commands fit within each limit of admission.
+constexpr uint64_t kCommandsPerLimit = 4;
+// An append loses at most a hundredth of its time to the deadline of another, and at most this
+// much.
+constexpr Duration kTimeLostMax = std::chrono::milliseconds(100);
+// This exceeds what a LogAppend takes besides its records.
+constexpr size_t kAppendHeadBytesMax = 72;
+
+uint64_t CommandBytesMax(const FairOptions& fair) {
+  return std::min(kCommandBytesMax,
+                  std::min({fair.range_bytes_max, fair.collection_bytes_max, fair.node_bytes_max}) /
+                      kCommandsPerLimit);
+}
+
+// Returns false if the field was seen before. Its number must be small.
+bool IsFirst(uint64_t tag, uint32_t* seen) {
+  const uint32_t bit = 1u << (tag >> 3);
+  return (std::exchange(*seen, *seen | bit) & bit) == 0;
+}
+
+// Checks a Record, or a Header, which has the same first two fields. Readers get the bytes as they
+// are, so a malformed record would stop them all.
+bool IsWellFormed(absl::string_view message, bool is_record, uint64_t* content_bytes) {
+  uint32_t seen = 0;
+  FlatFields fields(message);
+  while (fields.Next()) {
+    const uint64_t tag = fields.tag();
+    if (tag == BytesTag(Record::kKeyFieldNumber) || tag == BytesTag(Record::kValueFieldNumber)) {
+      if (!IsFirst(tag, &seen)) return false;
+      if (is_record) *content_bytes += fields.bytes().size();
+    } else if (is_record && tag == BytesTag(Record::kHeadersFieldNumber) &&
+               IsWellFormed(fields.bytes(), /*is_record=*/false, content_bytes)) {
+      *content_bytes += fields.encoded().size();
+    } else {
+      return false;
+    }
+  }
+  return fields.ok();
+}
+
+}  // namespace
+
+struct LogAppends::Append {
+  // Only appends of one class share a command, which can be sent again if all have an id.
+  std::tuple<uint64_t, const std::string&, bool> Class() const {
+    return {collection, partition_key, id.has_value()};
+  }
+
+  CallId call = 0;
+  Instant deadline;
+  uint64_t collection = 0;
+  uint32_t partition = 0;
+  std::string partition_key;
+  std::optional<kv::RequestId> id;
+  bool early = true;  // Neither the request nor its collection demands the quorum.
+  // See storage.v1.LogAppend.
+  uint64_t expected_successor = 0;
+  uint64_t time_ms = 0;
+  uint64_t count = 0;
+  absl::Cord records;
+};
+
+// Like the parser of KvService, it refuses unknown fields and singular ones that are given twice.
+class LogAppends::Parser {
+ public:
+  Parser(absl::Cord* request, Append* append)
+      : request_(*request), bytes_(request->Flatten()), append_(append) {}
+
+  absl::string_view collection() const { return collection_; }
+
+  absl::Status Parse() {
+    FlatFields fields(bytes_);
+    while (fields.Next()) {
+      const bool is_record = fields.tag() == BytesTag(AppendRequest::kRecordsFieldNumber);
+      if (absl::Status status = is_record ? TakeRecord(fields) : TakeField(fields); !status.ok())
+        return status;
+    }
+    if (!fields.ok())
+      return Invalid(
+          "the bytes are not an AppendRequest: check that client and server agree on log.proto");
+    if (append_->count == 0 || append_->count > kRecordsMax) {
+      return Invalid("the append has ", append_->count, " records; it must have 1 to ",
+                     kRecordsMax);
+    }
+    if (content_bytes_ > kContentBytesMax) {
+      return Invalid("the records have ", content_bytes_, " bytes; the limit is ",
+                     kContentBytesMax);
+    }
+    if (absl::Status status = CheckItemName("stream", stream_); !status.ok()) return status;
+    EndRun();
+    append_->partition_key = kv::LogPartitionKey(stream_, append_->partition);
+    return absl::OkStatus();
+  }
+
+ private:
+  template <typename... Parts>
+  static absl::Status Invalid(const Parts&... parts) {
+    return absl::InvalidArgumentError(absl::StrCat(parts...));
+  }
+
+  kv::ByteSpan SpanOf(absl::string_view part) const {
+    return {static_cast<uint64_t>(part.data() - bytes_.data()), part.size()};
+  }
+
+  absl::Status TakeRecord(const FlatFields& field) {
+    if (!IsWellFormed(field.bytes(), /*is_record=*/true, &content_bytes_)) {
+      return Invalid(
+          "records[", append_->count,
+          "] is malformed or has a field that is unknown to this server: is the client newer?");
+    }
+    ++append_->count;
+    const kv::ByteSpan span = SpanOf(field.encoded());
+    if (span.offset != run_.offset + run_.size) {
+      EndRun();
+      run_ = {span.offset, 0};
+    }
+    run_.size += span.size;
+    return absl::OkStatus();
+  }
+
+  void EndRun() { append_->records.Append(request_.Subcord(run_.offset, run_.size)); }
+
+  absl::Status TakeField(const FlatFields& field) {
+    absl::Status status;
+    switch (field.tag()) {
+      case BytesTag(AppendRequest::kCollectionFieldNumber):
+        collection_ = field.bytes();
+        break;
+      case BytesTag(AppendRequest::kStreamFieldNumber):
+        stream_ = field.bytes();
+        break;
+      case BytesTag(AppendRequest::kRequestIdFieldNumber):
+        status = kv::ParseRequestId(kv::WireReader(request_).At(SpanOf(field.bytes())),
+                                    &append_->id.emplace());
+        break;
+      case NumberTag(AppendRequest::kPartitionFieldNumber):
+        append_->partition =
+            static_cast<uint32_t>(std::min<uint64_t>(field.number(), ~uint32_t{0}));
+        break;
+      case NumberTag(AppendRequest::kExpectedOffsetFieldNumber):
+        append_->expected_successor = std::min(field.number(), kv::kLogTailOffset - 1) + 1;
+        append_->early = false;
+        break;
+      case NumberTag(AppendRequest::kDurabilityFieldNumber):
+        if (field.number() > type::v1::Durability_MAX) {
+          status = Invalid("durability ", field.number(),
+                           " is unknown to this server: is the client newer?");
+        }
+        append_->early &= field.number() != type::v1::DURABILITY_QUORUM;
+        break;
+      case NumberTag(AppendRequest::kTimeMsFieldNumber):
+        append_->time_ms = field.number();
+        break;
+      default:
+        return Invalid("field ", field.tag() >> 3,
+                       " of AppendRequest is unknown to this server or has a wrong type: is the "
+                       "client newer?");
+    }
+    if (IsFirst(field.tag(), &seen_)) return status;
+    return Invalid("field ", field.tag() >> 3, " of AppendRequest is given more than once");
+  }
+
+  const absl::Cord& request_;
+  const absl::string_view bytes_;
+  Append* const append_;
+  absl::string_view collection_;
+  absl::string_view stream_;
+  uint32_t seen_ = 0;
+  uint64_t content_bytes_ = 0;
+  kv::ByteSpan run_;  // Spans the latest records that no other field stands between.
+};
+
+LogAppends::LogAppends(Items* items, RecordLogCounters* counters)
+    : items_(items),
+      counters_(counters),
+      command_bytes_max_(CommandBytesMax(items->options().fair)) {}
+
+LogAppends::~LogAppends() = default;
+
+bool LogAppends::HasWork() const { return !gathered_.empty(); }
+
+void LogAppends::Start(const ClockReading& now, CallId id, absl::Cord request, Instant deadline) {
+  Append append;
+  append.call = id;
+  append.deadline = deadline;
+  Parser parser(&request, &append);
+  if (const absl::Status valid = parser.Parse(); !valid.ok())
+    return items_->calls().Finish(id, RefuseInvalid(valid));
+  if (append.id.has_value()) items_->calls().MaskClientId(id, &*append.id);
+  constexpr auto kType = type::v1::COLLECTION_TYPE_LOG;
+  if (const Items::Collection* known = items_->Cached(parser.collection(), kType, AddsData::kYes)) {
+    return Add(now, *known, std::move(append));
+  }
+  items_->Resolve(now, id, std::string(parser.collection()), kType, AddsData::kYes, deadline,
+                  [this, append](const ClockReading& when, const Items::Collection& found) {
+                    Add(when, found, append);
+                  });
+}
+
+void LogAppends::Add(const ClockReading& now, const Items::Collection& collection, Append append) {
+  const absl::Status valid = CheckPartition(append.partition, collection.options().partitions());
+  if (!valid.ok()) return items_->calls().Finish(append.call, RefuseInvalid(valid));
+  append.collection = collection.id();
+  const bool is_async = collection.options().durability() == type::v1::DURABILITY_ASYNC;
+  append.early &= is_async;
+  // [C-16] A leader that answers early must find each id in the header of its command.
+  if (is_async || append.records.size() > kCombinedBytesMax)
+    return SendAlone(now, append, /*maybe_executed=*/false);
+  gathered_.push_back(std::move(append));
+}
+
+// The dispatcher never answers from within Send, so `gathered_` does not grow meanwhile.
+bool LogAppends::Run(const ClockReading& now) {
+  if (gathered_.empty()) return false;
+  const auto before = [](const Append& a, const Append& b) { return a.Class() < b.Class(); };
+  if (!std::is_sorted(gathered_.begin(), gathered_.end(), before)) {
+    std::stable_sort(gathered_.begin(), gathered_.end(), before);
+  }
+  for (absl::Span<Append> rest(gathered_); !rest.empty();) {
+    const size_t count = CountFitting(now, rest);
+    if (count == 1) {
+      SendAlone(now, rest[0], /*maybe_executed=*/false);
+    } else {
+      SendTogether(now, {std::make_move_iterator(rest.begin()),
+                         std::make_move_iterator(rest.begin() + count)});
+    }
+    rest.remove_prefix(count);
+  }
+  gathered_.clear();
+  return true;
+}
+
+size_t LogAppends::CountFitting(const ClockReading& now, absl::Span<const Append> appends) const {
+  uint64_t bytes = appends[0].records.size();
+  Instant earliest = appends[0].deadline;
+  Instant latest = earliest;
+  size_t count = 1;
+  for (; count < std::min(appends.size(), kCommandAppendsMax); ++count) {
+    const Append& next = appends[count];
+    bytes += kAppendHeadBytesMax + next.records.size();
+    earliest = std::min(earliest, next.deadline);
+    latest = std::max(latest, next.deadline);
+    if (next.Class() != appends[0].Class() || bytes > command_bytes_max_) break;
+    if (latest - earliest > std::min((latest - now.boot) / 100, kTimeLostMax)) break;
+  }
+  return count;
+}
+
+RangeCall LogAppends::NewCall(absl::Span<const Append> appends) const {
+  const Append& first = appends[0];
+  const bool alone = appends.size() == 1;
+  const bool copies = first.records.size() <= kCombinedBytesMax;
+  Instant deadline = first.deadline;
+  size_t bytes = first.partition_key.size() + 2 * kFieldHeadBytesMax;
+  for (const Append& append : appends) {
+    deadline = std::min(deadline, append.deadline);
+    bytes += kAppendHeadBytesMax + (copies ? append.records.size() : 0);
+  }
+  std::string encoded;
+  encoded.reserve(bytes);
+  kv::AppendBytesField(LogAppendCommand::kPartitionKeyFieldNumber, first.partition_key, &encoded);
+  kv::AppendNumberField(LogAppendCommand::kPackBytesFieldNumber, items_->options().logs.pack_bytes,
+                        &encoded);
+  std::string head;
+  for (const Append& append : appends) {
+    head.clear();
+    if (!alone && append.id.has_value()) {
+      kv::AppendNumberField(LogAppend::kClientIdFieldNumber, append.id->client_id, &head);
+      kv::AppendNumberField(LogAppend::kSequenceFieldNumber, append.id->sequence, &head);
+      kv::AppendNumberField(LogAppend::kIssuedAtMsFieldNumber, append.id->issued_at_ms, &head);
+    }
+    kv::AppendNumberField(LogAppend::kExpectedSuccessorFieldNumber, append.expected_successor,
+                          &head);
+    kv::AppendNumberField(LogAppend::kTimeMsFieldNumber, append.time_ms, &head);
+    kv::AppendNumberField(LogAppend::kCountFieldNumber, append.count, &head);
+    kv::AppendBytesHeader(LogAppend::kRecordsFieldNumber, append.records.size(), &head);
+    kv::AppendBytesHeader(LogAppendCommand::kAppendsFieldNumber,
+                          head.size() + append.records.size(), &encoded);
+    encoded += head;
+    if (copies) kv::CordBytes(append.records).AppendTo({0, append.records.size()}, &encoded);
+  }
+  absl::Cord body(std::move(encoded));
+  if (!copies) body.Append(first.records);
+  RangeCall call =
+      ItemWrite(kv::Operation::kLogAppend, first.collection, kv::LogHeadKey(first.partition_key),
+                std::move(body), alone ? first.id : std::nullopt, deadline);
+  call.repeatable = first.id.has_value();
+  call.early = first.early;
+  return call;
+}
+
+void LogAppends::SendAlone(const ClockReading& now, const Append& append, bool maybe_executed) {
+  RangeCall call = NewCall({&append, 1});
+  call.maybe_executed = maybe_executed;
+  auto done = [this, id = append.call, count = append.count, bytes = append.records.size()](
+                  const ClockReading&, RangeAnswer answer) {
+    if (answer.response.outcome != range::Outcome::kOk) return items_->Finish(id, answer);
+    Answer(id, count, bytes, std::move(answer.response.body));
+  };
+  items_->Send(now, std::move(call), done);
+}
+
+void LogAppends::SendTogether(const ClockReading& now, std::vector<Append> appends) {
+  counters_->appends_combined += appends.size();
+  RangeCall call = NewCall(appends);
+  auto done = [this, appends = std::move(appends)](const ClockReading& when, RangeAnswer answer) {
+    FlatFields responses(answer.response.body.Flatten());
+    for (const Append& append : appends) {
+      if (answer.response.outcome == range::Outcome::kOk && !responses.Next()) {
+        answer.response.outcome = range::Outcome::kOutcomeUnknown;
+      }
+      if (answer.response.outcome != range::Outcome::kOk) {
+        items_->Finish(append.call, answer);
+      } else if (responses.bytes().empty()) {
+        SendAlone(when, append, answer.maybe_executed);  // It then learns why its id was refused.
+      } else {
+        Answer(append.call, append.count, append.records.size(), absl::Cord(responses.bytes()));
+      }
+    }
+  };
+  items_->Send(now, std::move(call), std::move(done));
+}
+
+void LogAppends::Answer(CallId id, uint64_t records, uint64_t bytes, absl::Cord response) {
+  if (FlatFields first(response.Flatten());
+      first.Next() && first.tag() == NumberTag(log::v1::AppendResponse::kSuccessFieldNumber)) {
+    counters_->records_appended += records;
+    counters_->bytes_appended += bytes;
+  }
+  CallResult result;
+  result.body = std::move(response);
+  items_->calls().Finish(id, std::move(result));
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,62 @@
+// Removes the pieces of abandoned uploads and of objects that have ended.
+//
+// It is the upkeep job of the type. Each visit reads a bounded part of a range, and acts on the
+// notes that are due there. Every step may be repeated or overtaken by another node's. The class is
+// not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_CALLS_OBJECT_PIECE_COLLECTOR_H_
+#define RASPUTIN_SERVER_FRONT_CALLS_OBJECT_PIECE_COLLECTOR_H_
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "rasputin/storage/v1/object.pb.h"
+#include "server/front/admission/front_counters.h"
+#include "server/front/calls/items.h"
+#include "server/front/calls/object/object_requests.h"
+#include "server/front/calls/upkeep.h"
+
+namespace rasputin::server {
+
+class PieceCollector {
+ public:
+  // Both must outlive the object.
+  PieceCollector(Items* items, ObjectCounters* counters) : items_(items), counters_(counters) {}
+
+  void Visit(const ClockReading& now, const UpkeepRange& range, Upkeep::Done done);
+
+ private:
+  // A walk through one range, which may take several visits.
+  struct Pass {
+    std::optional<std::string> resume_key;  // It is nullopt once the pass is through.
+    // The range's generation and floor, and the time to keep objects, when the pass began.
+    std::array<uint64_t, 3> basis{};
+    uint64_t next_due = ~uint64_t{0};  // No note that it has seen is due before this version.
+    Instant next_read_at{};
+  };
+  struct Errand;
+
+  uint64_t KeepMs(const type::v1::Collection& collection) const;
+  // Returns the pass that is under way, or the last one if no other is needed yet.
+  const Pass& PassOf(const ClockReading& now, const UpkeepRange& range, uint64_t keep_ms);
+  void OnNotes(const ClockReading& now, const std::shared_ptr<Errand>& errand,
+               const storage::v1::ObjectNotesDue& due);
+  void Abandon(const ClockReading& now, const ObjectTarget& target, uint64_t note_id,
+               uint64_t keep_ms, const Dispatcher::Timer& done);
+  void Collect(const ClockReading& now, const ObjectTarget& target, uint64_t note_id,
+               const storage::v1::ObjectUpload& upload, const Dispatcher::Timer& done);
+
+  Items* const items_;
+  ObjectCounters* const counters_;
+  std::map<uint64_t, Pass> passes_;  // The key is the range id.
+  Instant paid_until_{};  // The reads that found nothing have used up the time until then.
+  Instant tidied_at_{};
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_CALLS_OBJECT_PIECE_COLLECTOR_H_

@@ -1,0 +1,380 @@
+// See set_combiner.h. Field numbers are those of rasputin/kv/v1/kv.proto.
+
+#include "server/front/calls/set_combiner.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <tuple>
+#include <utility>
+
+#include "client/route/full_key.h"
+#include "kv/format/wire.h"
+#include "kv/pairs/request_parser.h"
+#include "kv/range_state/session_table.h"
+#include "range/types/formats.h"
+#include "server/front/admission/admission.h"
+#include "server/front/calls/call_status.h"
+#include "server/front/calls/flat_fields.h"
+#include "server/front/calls/kv_ordered_answer.h"
+
+namespace rasputin::server {
+
+using range::Outcome;
+
+namespace {
+
+// Larger batches would save little more, and would make the turns of all members longer.
+constexpr uint64_t kBatchSetsMax = 256;
+constexpr uint64_t kBatchBytesMax = 256 << 10;
+// At least this many batches fit within each limit of admission.
+constexpr uint64_t kBatchesPerLimit = 4;
+// A set loses at most a hundredth of its time to the deadline of another, and at most this much.
+constexpr Duration kTimeLostMax = std::chrono::milliseconds(100);
+// With more ranges than this, their times are forgotten and learnt again.
+constexpr size_t kRangeTimesMax = 1 << 16;
+
+uint64_t BatchLimit(uint64_t own, uint64_t range, uint64_t collection, uint64_t node) {
+  return std::min(own, std::min({range, collection, node}) / kBatchesPerLimit);
+}
+
+// Appends a BatchOperation with a set to a BatchRequest.
+void AppendSet(absl::string_view key, absl::string_view value, uint64_t expires_after_ms,
+               uint64_t position, std::string* batch) {
+  const size_t expiry_bytes = expires_after_ms == 0 ? 0 : FieldHeadBytes(expires_after_ms);
+  const size_t set_bytes = FieldHeadBytes(key.size()) + key.size() + FieldHeadBytes(value.size()) +
+                           value.size() + expiry_bytes;
+  const size_t position_bytes = position == 0 ? 0 : FieldHeadBytes(position);
+  char head[3 * kFieldHeadBytesMax];
+  const auto append_head = [&](const char* end) {
+    batch->append(head, static_cast<size_t>(end - head));
+  };
+  char* end = PutField(BytesTag(4), FieldHeadBytes(set_bytes) + set_bytes + position_bytes, head);
+  end = PutField(BytesTag(2), set_bytes, end);
+  append_head(PutField(BytesTag(2), key.size(), end));
+  batch->append(key.data(), key.size());
+  append_head(PutField(BytesTag(4), value.size(), head));
+  batch->append(value.data(), value.size());
+  if (expires_after_ms != 0) append_head(PutField(NumberTag(5), expires_after_ms, head));
+  // The position comes last, because kv::CountOperations takes the first field for the kind.
+  if (position != 0) append_head(PutField(NumberTag(5), position, head));
+}
+
+// A lock holds up only the set of its key, and a session has surely expired only for the oldest
+// set. After an earlier attempt without an answer, the dispatcher reports a lock as an unknown
+// outcome.
+bool MayConcernOnlySome(Outcome outcome, bool has_id) {
+  return outcome == Outcome::kLocked ||
+         (has_id && (outcome == Outcome::kSessionExpired || outcome == Outcome::kOutcomeUnknown));
+}
+
+}  // namespace
+
+struct SetCombiner::Set {
+  absl::string_view key() const { return View(key_span); }
+  absl::string_view value() const { return View(value_span); }
+  absl::string_view View(kv::ByteSpan span) const {
+    return request.TryFlat()->substr(span.offset, span.size);
+  }
+  bool has_id() const { return id.client_id != 0; }
+  // Only sets of one class may share a batch.
+  auto Class() const {
+    return std::tie(range, collection, id.client_id, exact_time_ms, maybe_executed, ordered, early);
+  }
+  auto Order() const { return std::tuple_cat(Class(), std::tie(id.sequence, deadline, call)); }
+  // Returns a call with all that does not depend on the body.
+  RangeCall NewCall() const {
+    RangeCall result;
+    if (has_id()) result.id = id;
+    result.mutates = true;
+    result.early = early;
+    result.repeatable = has_id();
+    result.maybe_executed = maybe_executed;
+    result.deadline = deadline;
+    return result;
+  }
+
+  CallId call = 0;
+  absl::Cord request;  // The encoded SetRequest, in one piece.
+  kv::ByteSpan key_span;
+  kv::ByteSpan value_span;
+  uint64_t expires_after_ms = 0;
+  kv::RequestId id;  // All fields are 0 if the request has none.
+  uint64_t collection = 0;
+  Instant deadline;
+  uint64_t range = 0;          // This is 0 if the route is not cached.
+  uint64_t exact_time_ms = 0;  // If not 0, the batch must have this `issued_at_ms`.
+  uint32_t round = 0;          // Counts the earlier sets of the same class and key.
+  bool maybe_executed = false;
+  bool ordered = false;  // The answer waits for real-time order [T-26].
+  bool early = false;    // The answer need not wait for the quorum [C-15].
+};
+
+SetCombiner::SetCombiner(const FrontOptions& options, CallTable* calls, Dispatcher* dispatcher,
+                         const client::Router* router, FrontCounters* counters,
+                         const ClusterVersion* cluster_version, RealTimeOrder* order)
+    : limits_(options.limits),
+      batch_sets_max_(BatchLimit(kBatchSetsMax, options.fair.range_requests_max,
+                                 options.fair.collection_requests_max,
+                                 options.fair.node_requests_max)),
+      batch_bytes_max_(BatchLimit(kBatchBytesMax, options.fair.range_bytes_max,
+                                  options.fair.collection_bytes_max, options.fair.node_bytes_max)),
+      calls_(calls),
+      dispatcher_(dispatcher),
+      router_(router),
+      counters_(counters),
+      cluster_version_(cluster_version),
+      order_(order) {}
+
+SetCombiner::~SetCombiner() = default;
+
+bool SetCombiner::HasWork() const { return !added_.empty(); }
+
+bool SetCombiner::Add(CallId call, absl::Cord* request, Instant deadline) {
+  if (request->size() > kRequestBytesMax || request->size() > limits_.request_bytes_max) {
+    return false;
+  }
+  const absl::string_view bytes = request->Flatten();
+  kv::ParsedRequest parsed;
+  if (!kv::ParseRequest(kv::Operation::kSet, *request, &parsed).ok()) return false;
+  const kv::ParsedOperation& operation = parsed.operations[0];
+  if (operation.key.size > limits_.key_bytes_max) return false;
+  if (operation.value.size > limits_.value_bytes_max) return false;
+  if (operation.needs_version_3 &&
+      (operation.lease_id != 0 ||
+       cluster_version_->in_force() < range::kTransactionsClusterVersion)) {
+    return false;
+  }
+  if (parsed.needs_version_4 && cluster_version_->in_force() < range::kCollectionsClusterVersion) {
+    return false;
+  }
+  const absl::string_view name = bytes.substr(parsed.collection.offset, parsed.collection.size);
+  const type::v1::Collection* collection = router_->FindCollection(name.empty() ? "default" : name);
+  if (collection == nullptr || collection->type() != type::v1::COLLECTION_TYPE_KV) return false;
+  if (collection->over_quota()) return false;
+
+  Set& set = added_.emplace_back();
+  set.call = call;
+  set.request = std::move(*request);
+  set.key_span = operation.key;
+  set.value_span = operation.value;
+  set.expires_after_ms = operation.expires_after_ms;
+  set.ordered = order_->AppliesTo(*collection);
+  set.early =
+      collection->options().durability() == type::v1::DURABILITY_ASYNC && !parsed.wants_quorum;
+  set.id = parsed.request_id.value_or(kv::RequestId());
+  if (set.has_id()) calls_->MaskClientId(call, &set.id);
+  set.collection = collection->id();
+  set.deadline = deadline;
+  return true;
+}
+
+// The dispatcher never answers from within Send, so `added_` does not change meanwhile.
+bool SetCombiner::Run(const ClockReading& now) {
+  if (added_.empty()) return false;
+  Classify(&added_);
+  std::vector<Set*> sets;
+  sets.reserve(added_.size());
+  for (Set& set : added_) sets.push_back(&set);
+  const auto before = [](const Set* a, const Set* b) { return a->Order() < b->Order(); };
+  if (!std::is_sorted(sets.begin(), sets.end(), before))
+    std::sort(sets.begin(), sets.end(), before);
+  for (absl::Span<Set*> rest(sets); !rest.empty();) {
+    size_t count = 1;
+    while (count < rest.size() && rest[0]->range != 0 && rest[count]->Class() == rest[0]->Class()) {
+      ++count;
+    }
+    SendClass(now, rest.first(count));
+    rest.remove_prefix(count);
+  }
+  added_.clear();
+  return true;
+}
+
+// [H-17] A batch carries the earliest `issued_at_ms` of its sets. That must not hide a set which
+// the range would refuse as too far ahead of its time. Such a set would still look recent when its
+// outcome is forgotten, and a repeat would run again (see kv::kIdleDropMs).
+void SetCombiner::Classify(std::vector<Set>* sets) const {
+  std::string full_key;
+  uint64_t collection = 0;
+  const range::RangeDescriptor* range = nullptr;
+  uint64_t range_time_ms = 0;
+  for (Set& set : *sets) {
+    if (set.collection != collection) full_key = client::KeyPrefix(set.collection);
+    collection = set.collection;
+    const absl::string_view key = set.key();
+    full_key.resize(client::kKeyPrefixBytes);
+    full_key.append(key.data(), key.size());
+    if (range == nullptr || !client::KeyInBounds(full_key, range->start_key(), range->end_key())) {
+      range = router_->Locate(full_key);
+      const auto time = range_time_ms_.find(range == nullptr ? 0 : range->range_id());
+      range_time_ms = time == range_time_ms_.end() ? 0 : time->second;
+    }
+    set.range = range == nullptr ? 0 : range->range_id();
+    const bool may_be_ahead = set.id.issued_at_ms > range_time_ms + kv::kClockAheadMaxMs;
+    set.exact_time_ms = may_be_ahead ? set.id.issued_at_ms : 0;
+  }
+}
+
+void SetCombiner::SendClass(const ClockReading& now, absl::Span<Set*> sets) {
+  if (sets.size() > 1) {
+    // All writes of a batch get one version, so each further set of a key needs another batch.
+    absl::flat_hash_map<absl::string_view, uint32_t> seen;
+    seen.reserve(sets.size());
+    for (Set* set : sets) set->round = seen[set->key()]++;
+    if (seen.size() < sets.size()) {
+      std::stable_sort(sets.begin(), sets.end(),
+                       [](const Set* a, const Set* b) { return a->round < b->round; });
+    }
+  }
+  while (!sets.empty()) {
+    const size_t count = CountFitting(now, sets);
+    if (count == 1) {
+      SendAlone(now, *sets[0]);
+    } else {
+      std::vector<Set> batch;
+      batch.reserve(count);
+      for (Set* set : sets.first(count)) batch.push_back(std::move(*set));
+      SendBatch(now, std::move(batch));
+    }
+    sets.remove_prefix(count);
+  }
+}
+
+size_t SetCombiner::CountFitting(const ClockReading& now, absl::Span<Set* const> sets) const {
+  const Set& first = *sets[0];
+  uint64_t bytes = first.request.size();
+  Instant earliest = first.deadline;
+  Instant latest = first.deadline;
+  size_t count = 1;
+  for (; count < sets.size() && count < batch_sets_max_; ++count) {
+    const Set& set = *sets[count];
+    bytes += set.request.size();
+    if (set.round != first.round || bytes > batch_bytes_max_) break;
+    earliest = std::min(earliest, set.deadline);
+    latest = std::max(latest, set.deadline);
+    if (latest - earliest > std::min((latest - now.boot) / 100, kTimeLostMax)) break;
+    // Only the first operation can have position 0, and two must not use one slot of the session.
+    const uint64_t position = set.id.sequence - first.id.sequence;
+    if (set.has_id() && (position == 0 || position >= kv::kSessionSlots)) break;
+  }
+  return count;
+}
+
+void SetCombiner::Send(const ClockReading& now, RangeCall&& call, bool ordered,
+                       Dispatcher::Done done) {
+  if (ordered) done = InRealTimeOrder(order_, call.operation, std::move(done));
+  dispatcher_->Send(now, std::move(call), std::move(done));
+}
+
+void SetCombiner::SendAlone(const ClockReading& now, const Set& set) {
+  RangeCall call = set.NewCall();
+  call.operation = kv::Operation::kSet;
+  // Without this copy, the log entry could keep a whole message of a pipeline in memory.
+  call.body = std::string(set.request);
+  call.first_key = call.last_key = client::FullKey(set.collection, set.key());
+  Send(now, std::move(call), set.ordered,
+       [this, id = set.call](const ClockReading&, RangeAnswer answer) {
+         if (answer.response.outcome == Outcome::kOk) {
+           LearnTime(answer.range, answer.response.body.Flatten());
+         }
+         calls_->Finish(id, ToCallResult(answer, *router_));
+       });
+}
+
+void SetCombiner::SendBatch(const ClockReading& now, std::vector<Set> sets) {
+  RangeCall call = sets[0].NewCall();
+  absl::string_view first_key = sets[0].key();
+  absl::string_view last_key = first_key;
+  for (const Set& set : sets) {
+    const absl::string_view key = set.key();
+    first_key = std::min(first_key, key);
+    last_key = std::max(last_key, key);
+    call.deadline = std::min(call.deadline, set.deadline);
+    if (set.has_id()) call.id->issued_at_ms = std::min(call.id->issued_at_ms, set.id.issued_at_ms);
+  }
+  call.operation = kv::Operation::kBatch;
+  call.waits_once = true;
+  call.body = EncodeBatch(sets, call.id.value_or(kv::RequestId()));
+  call.first_key = client::FullKey(sets[0].collection, first_key);
+  call.last_key = client::FullKey(sets[0].collection, last_key);
+  const bool ordered = sets[0].ordered;
+  Send(now, std::move(call), ordered,
+       [this, sets = std::move(sets)](const ClockReading& when, RangeAnswer answer) mutable {
+         OnBatchAnswer(when, std::move(sets), std::move(answer));
+       });
+}
+
+// A range knows its collection, so the batch does not name it.
+absl::Cord SetCombiner::EncodeBatch(const std::vector<Set>& sets, const kv::RequestId& id) {
+  constexpr size_t kHeadBytesMax = 64;
+  constexpr size_t kOperationHeadBytesMax = 18;
+  size_t bytes = kHeadBytesMax;
+  for (const Set& set : sets) {
+    bytes += kOperationHeadBytesMax + set.key_span.size + set.value_span.size;
+    if (set.expires_after_ms != 0) bytes += kFieldHeadBytesMax;
+  }
+  std::string batch(kCombinedSetsMark);
+  batch.reserve(bytes);
+  std::string encoded_id;
+  kv::AppendNumberField(1, id.client_id, &encoded_id);
+  kv::AppendNumberField(2, id.sequence, &encoded_id);
+  kv::AppendNumberField(3, id.acked_below, &encoded_id);
+  kv::AppendNumberField(4, id.issued_at_ms, &encoded_id);
+  kv::AppendBytesField(2, encoded_id, &batch);
+  for (const Set& set : sets) {
+    const uint64_t position = set.id.sequence - id.sequence;
+    AppendSet(set.key(), set.value(), set.expires_after_ms, position, &batch);
+  }
+  return absl::Cord(std::move(batch));
+}
+
+void SetCombiner::OnBatchAnswer(const ClockReading& now, std::vector<Set> sets,
+                                RangeAnswer answer) {
+  for (Set& set : sets) set.maybe_executed |= answer.maybe_executed;
+  if (answer.must_split) {
+    counters_->sets_regrouped += sets.size();
+    for (Set& set : sets) added_.push_back(std::move(set));
+  } else if (answer.response.outcome == Outcome::kOk) {
+    OnBatchResults(now, sets, std::move(answer));
+  } else if (MayConcernOnlySome(answer.response.outcome, sets[0].has_id())) {
+    for (const Set& set : sets) SendAlone(now, set);
+  } else {
+    const CallResult error = ToCallResult(answer, *router_);
+    for (const Set& set : sets) calls_->Finish(set.call, error);
+  }
+}
+
+void SetCombiner::OnBatchResults(const ClockReading& now, const std::vector<Set>& sets,
+                                 RangeAnswer answer) {
+  FlatFields results(answer.response.body.Flatten());
+  absl::string_view response;
+  for (const Set& set : sets) {
+    const absl::string_view result = results.Next() ? results.bytes() : absl::string_view();
+    response = FindBytes(result, 2);
+    if (!response.empty()) {
+      CallResult done;
+      done.body = response;
+      calls_->Finish(set.call, std::move(done));
+    } else if (set.has_id() && !FindBytes(result, 5).empty()) {
+      // The session table has refused the set, perhaps only for the age of another one.
+      SendAlone(now, set);
+    } else {
+      calls_->Finish(set.call, RefuseCall(absl::StatusCode::kUnknown,
+                                          rasputin::v1::ERROR_REASON_OUTCOME_UNKNOWN,
+                                          "the range's answer cannot be read; the request may or "
+                                          "may not have been executed"));
+    }
+  }
+  LearnTime(answer.range, response);
+}
+
+void SetCombiner::LearnTime(RangeId range, absl::string_view response) {
+  FlatFields version(response);
+  if (!version.Next() || version.tag() != NumberTag(1)) return;
+  if (range_time_ms_.size() >= kRangeTimesMax) range_time_ms_.clear();
+  uint64_t& time_ms = range_time_ms_[range.value()];
+  time_ms = std::max(time_ms, version.number() >> 16);
+}
+
+}  // namespace rasputin::server

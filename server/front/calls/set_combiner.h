@@ -1,0 +1,78 @@
+// Sends the small sets that start in one turn as one Batch command for each range and client id.
+//
+// Such sets share one dispatch, one admission and one log entry, but each keeps the guarantees and
+// errors of a single call. "Combined sets" in server/README.md gives the rules with their reasons.
+// No set waits for company. The class is not responsible for retries (server/front/routing), and it
+// is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_CALLS_SET_COMBINER_H_
+#define RASPUTIN_SERVER_FRONT_CALLS_SET_COMBINER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "absl/container/flat_hash_map.h"
+#include "absl/strings/cord.h"
+#include "absl/strings/string_view.h"
+#include "absl/types/span.h"
+#include "server/front/calls/call_table.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/history/real_time_order.h"
+#include "server/front/routing/dispatcher.h"
+
+namespace rasputin::server {
+
+class SetCombiner {
+ public:
+  // Combining copies a request. A larger one travels alone, by reference.
+  static constexpr size_t kRequestBytesMax = 16 << 10;
+
+  // All pointers must outlive the combiner.
+  SetCombiner(const FrontOptions& options, CallTable* calls, Dispatcher* dispatcher,
+              const client::Router* router, FrontCounters* counters,
+              const ClusterVersion* cluster_version, RealTimeOrder* order);
+  ~SetCombiner();
+
+  // Takes over a call of Set and moves from `request`. Returns false instead if the request is
+  // large or invalid, names a client lease or needs an upgrade, or if its collection is not cached.
+  bool Add(CallId call, absl::Cord* request, Instant deadline);
+  // Sends all sets that were added. Returns true if there were any.
+  bool Run(const ClockReading& now);
+  bool HasWork() const;
+
+ private:
+  struct Set;
+
+  // Finds the range of each set, and which others it may share a batch with.
+  void Classify(std::vector<Set>* sets) const;
+  // Sends sets of one class in as few batches as the rules allow.
+  void SendClass(const ClockReading& now, absl::Span<Set*> sets);
+  // Returns how many sets from the front fit into one batch; at least one.
+  size_t CountFitting(const ClockReading& now, absl::Span<Set* const> sets) const;
+  void Send(const ClockReading& now, RangeCall&& call, bool ordered, Dispatcher::Done done);
+  void SendAlone(const ClockReading& now, const Set& set);
+  void SendBatch(const ClockReading& now, std::vector<Set> sets);
+  static absl::Cord EncodeBatch(const std::vector<Set>& sets, const kv::RequestId& id);
+  void OnBatchAnswer(const ClockReading& now, std::vector<Set> sets, RangeAnswer answer);
+  void OnBatchResults(const ClockReading& now, const std::vector<Set>& sets, RangeAnswer answer);
+  // Notes the time in the version of an encoded SetResponse.
+  void LearnTime(RangeId range, absl::string_view response);
+
+  const kv::Limits limits_;
+  const uint64_t batch_sets_max_;
+  const uint64_t batch_bytes_max_;
+  CallTable* const calls_;
+  Dispatcher* const dispatcher_;
+  const client::Router* const router_;
+  FrontCounters* const counters_;
+  const ClusterVersion* const cluster_version_;
+  RealTimeOrder* const order_;
+  std::vector<Set> added_;
+  // The versions of each range have reached at least this time. This map is never iterated.
+  absl::flat_hash_map<uint64_t, uint64_t> range_time_ms_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_CALLS_SET_COMBINER_H_

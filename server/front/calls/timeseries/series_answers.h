@@ -1,0 +1,40 @@
+// Builds the answers to Query, Scan and ListMetrics from the pages of ranges.
+//
+// The objects send nothing, and are not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_CALLS_TIMESERIES_SERIES_ANSWERS_H_
+#define RASPUTIN_SERVER_FRONT_CALLS_TIMESERIES_SERIES_ANSWERS_H_
+
+#include <cstdint>
+#include <memory>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/cord.h"
+#include "rasputin/storage/v1/timeseries.pb.h"
+#include "rasputin/timeseries/v1/timeseries.pb.h"
+#include "server/front/routing/front_options.h"
+
+namespace rasputin::server {
+
+class SeriesAnswer {
+ public:
+  virtual ~SeriesAnswer() = default;
+
+  // Takes the next page, and may empty its rows. Returns whether another one is of use. The errors
+  // are INVALID_ARGUMENT for a limit, and DATA_LOSS for a malformed page.
+  virtual absl::StatusOr<bool> Take(storage::v1::TimeseriesPage* page) = 0;
+  // Estimates the memory that the object holds.
+  virtual uint64_t Bytes() const = 0;
+  // Returns the next encoded response, after the last page. Only a query has several.
+  virtual absl::Cord Next() = 0;
+  virtual bool HasMore() const { return false; }
+};
+
+std::unique_ptr<SeriesAnswer> NewQueryAnswer(const timeseries::v1::QueryRequest& query,
+                                             const TimeseriesOptions& options);
+std::unique_ptr<SeriesAnswer> NewScanAnswer();
+std::unique_ptr<SeriesAnswer> NewMetricsAnswer(const TimeseriesOptions& options);
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_CALLS_TIMESERIES_SERIES_ANSWERS_H_

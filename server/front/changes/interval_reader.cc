@@ -1,0 +1,311 @@
+// See interval_reader.h.
+
+#include "server/front/changes/interval_reader.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "client/route/full_key.h"
+#include "rasputin/storage/v1/changes.pb.h"
+
+namespace rasputin::server {
+namespace {
+
+using kv::ChangePosition;
+using kv::EncodedChange;
+using range::Outcome;
+using std::chrono::milliseconds;
+
+// The reads of all pieces ask for this much together, and each for at least kReadBytesMin.
+constexpr uint64_t kReadBytes = 4 << 20;
+constexpr uint64_t kReadBytesMin = 4 << 10;
+// Only large values and versions make the changes that wait for other ranges exceed this.
+constexpr uint64_t kWaitingBytesMax = 64 << 20;
+// [T-21] These limit how often a range is closed while a change waits for it, and while none does.
+constexpr Duration kClosePauseMin = milliseconds(20);
+constexpr Duration kClosePausePerRange = milliseconds(1);
+constexpr Duration kIdlePausePerRange = milliseconds(20);
+// A close asks for at most 500 ms ahead of the clock, because a leader refuses far more [T-2].
+constexpr uint64_t kCloseAheadMax = uint64_t{500} << 16;
+
+}  // namespace
+
+IntervalReader::IntervalReader(const ChangeContext* context, const CollectionInterval& interval,
+                               bool keys_only, Order order, const ChangePosition& from,
+                               std::function<void()> wake)
+    : context_(context),
+      collection_(interval.collection),
+      keys_only_(keys_only),
+      order_(order),
+      wake_(std::move(wake)) {
+  Piece& whole = pieces_[interval.start];
+  whole.end = interval.end;
+  whole.next = from;
+  ++context_->counters->feeds;
+}
+
+IntervalReader::~IntervalReader() {
+  context_->counters->bytes -= bytes_;
+  --context_->counters->feeds;
+}
+
+const IntervalReader::Piece& IntervalReader::Lowest() const {
+  const auto before = [](const auto& a, const auto& b) {
+    return a.second.position() < b.second.position();
+  };
+  return std::min_element(pieces_.begin(), pieces_.end(), before)->second;
+}
+
+bool IntervalReader::IsBehind() const {
+  const Piece& lowest = Lowest();
+  return !lowest.changes.empty() || lowest.shed || lowest.more;
+}
+
+EncodedChange IntervalReader::Pop(Piece* piece) {
+  EncodedChange change = std::move(piece->changes.front());
+  piece->changes.pop_front();
+  bytes_ -= change.MemoryBytes();
+  context_->counters->bytes -= change.MemoryBytes();
+  return change;
+}
+
+std::vector<EncodedChange> IntervalReader::TakeInOrder() {
+  std::vector<EncodedChange> taken;
+  if (bytes_ == 0) return taken;
+  const ChangePosition* complete = &pieces_.begin()->second.next;
+  for (const auto& [start, piece] : pieces_) {
+    if (piece.next < *complete) complete = &piece.next;
+  }
+  for (auto& [start, piece] : pieces_) {
+    while (piece.position() < *complete) taken.push_back(Pop(&piece));
+  }
+  if (spans_ranges()) {
+    std::sort(taken.begin(), taken.end(),
+              [](const auto& a, const auto& b) { return a.position < b.position; });
+  }
+  return taken;
+}
+
+std::vector<EncodedChange> IntervalReader::TakeByKey(uint64_t bytes_max) {
+  std::vector<Piece*> oldest_first;
+  for (auto& [start, piece] : pieces_) {
+    if (!piece.changes.empty()) oldest_first.push_back(&piece);
+  }
+  std::sort(oldest_first.begin(), oldest_first.end(),
+            [](const Piece* a, const Piece* b) { return a->position() < b->position(); });
+  std::vector<EncodedChange> taken;
+  uint64_t bytes = 0;
+  for (Piece* piece : oldest_first) {
+    while (!piece->changes.empty()) {
+      bytes += piece->changes.front().bytes.size();
+      if (bytes > bytes_max && !taken.empty()) return taken;
+      taken.push_back(Pop(piece));
+    }
+  }
+  return taken;
+}
+
+void IntervalReader::Shed(bool always) {
+  if (!always && bytes_ <= kWaitingBytesMax && !context_->IsMemoryFull()) return;
+  for (auto& [start, piece] : pieces_) {
+    if (piece.changes.empty()) continue;
+    piece.next = piece.position();
+    piece.shed = true;
+    while (!piece.changes.empty()) Pop(&piece);
+  }
+}
+
+void IntervalReader::Read(const ClockReading& now) {
+  if (failure_.has_value()) return;
+  auto shed = pieces_.end();
+  for (auto at = pieces_.begin(); at != pieces_.end(); ++at) {
+    Piece& piece = at->second;
+    if (piece.shed) {
+      if (shed == pieces_.end() || piece.next < shed->second.next) shed = at;
+    } else if (piece.read == 0 && piece.changes.empty()) {
+      Send(now, at->first, &piece);
+    }
+  }
+  // What was shed comes back piece by piece, and only when it can be taken.
+  if (shed != pieces_.end() && (order_ == Order::kByKey || shed->second.next == Position())) {
+    shed->second.shed = false;
+    Send(now, shed->first, &shed->second);
+  }
+  CloseSilent(now);
+}
+
+Duration IntervalReader::NextExtraWait() const {
+  const SubscriptionCounters& node = *context_->counters;
+  return std::min(ExtraWait(node.feeds + pieces_.size(), node.reads), context_->hold() / 16);
+}
+
+void IntervalReader::Send(const ClockReading& now, const std::string& start, Piece* piece) {
+  // A follower cannot know that it lags, so the leader is asked now and then. A catch-up stays
+  // with its replica, which has searched the history for it.
+  if (!piece->more) {
+    piece->at_leader = now.boot >= piece->leader_due || now.boot < piece->follower_due;
+  }
+  const uint64_t share = context_->IsMemoryFull() ? 0 : kReadBytes / pieces_.size();
+  storage::v1::ChangesRead read;
+  read.set_start(start);
+  read.set_end(piece->end);
+  read.set_from_version(piece->next.version);
+  read.set_from_key(piece->next.key);
+  read.set_bytes_wanted(
+      std::min(std::max(share, kReadBytesMin), context_->options().response_bytes));
+  read.set_keys_only(keys_only_);
+  read.set_wants_marks(order_ == Order::kByVersion && spans_ranges());
+  read.set_leader_only(piece->at_leader);
+  const Duration extra = NextExtraWait();
+  read.set_wait_us((range::kWaitMax + extra) / std::chrono::microseconds(1));
+
+  RangeCall call;
+  call.operation = kv::Operation::kChanges;
+  call.body = absl::Cord(read.SerializeAsString());
+  call.first_key = client::FullKey(collection_, start);
+  call.repeatable = true;
+  call.any_replica = !piece->at_leader;
+  call.wants_descriptor = spans_ranges();
+  call.extra_wait = extra;
+  call.deadline = now.boot + range::kWaitMax + extra + 2 * context_->front_options->attempt_wait;
+  piece->read = next_read_++;
+  ++context_->counters->reads;
+  auto done = [weak = weak_from_this(), start, id = piece->read](const ClockReading& when,
+                                                                 RangeAnswer answer) {
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    const auto at = self->pieces_.find(start);
+    if (at == self->pieces_.end() || at->second.read != id) return;
+    self->OnAnswer(when, at, std::move(answer));
+    self->wake_();
+  };
+  context_->dispatcher->Send(now, std::move(call), std::move(done));
+}
+
+void IntervalReader::OnAnswer(const ClockReading& now, Pieces::iterator at, RangeAnswer answer) {
+  if (answer.response.outcome != Outcome::kOk) return OnFailure(now, at, std::move(answer));
+  Piece& piece = at->second;
+  storage::v1::ChangesResult result;
+  const bool parsed = result.ParseFromString(std::string(answer.response.body));
+  auto changes = kv::SplitChanges(absl::Cord(std::move(*result.mutable_changes())));
+  ChangePosition next{result.next_version(), result.next_key()};
+  if (!parsed || !changes.has_value() || next < piece.next) {
+    failure_ = ChangeFailure(Outcome::kDataLoss, "a store sent malformed changes; subscribe again");
+    return;
+  }
+  if (!result.range_end().empty()) {
+    // [T-22] The other keys go on from where the whole piece stood before this answer.
+    Piece& rest = pieces_[result.range_end()];
+    rest.end = std::exchange(piece.end, result.range_end());
+    rest.next = piece.next;
+  }
+  if (piece.at_leader) {
+    piece.leader_due = now.boot + context_->mark_period() / 2;
+    piece.failing_since.reset();
+  } else if (result.floor() < piece.floor && next == piece.next) {
+    piece.follower_due = now.boot + 4 * context_->mark_period();
+  }
+  if (result.floor() > piece.floor) {
+    piece.floor = result.floor();
+    piece.floor_rose_at = now.boot;
+  }
+  piece.read = 0;
+  piece.more = result.more();
+  piece.next = std::move(next);
+  for (EncodedChange& change : *changes) {
+    bytes_ += change.MemoryBytes();
+    context_->counters->bytes += change.MemoryBytes();
+    piece.changes.push_back(std::move(change));
+  }
+  if (result.range_end().empty() && at != pieces_.begin()) JoinPrevious(at, answer.descriptor);
+}
+
+void IntervalReader::OnFailure(const ClockReading& now, Pieces::iterator at, RangeAnswer answer) {
+  Piece& piece = at->second;
+  range::Response& response = answer.response;
+  if (!IsNotExecuted(response.outcome)) {
+    failure_ = std::move(answer);
+    return;
+  }
+  if (!piece.failing_since.has_value()) piece.failing_since = now.boot;
+  if (now.boot - *piece.failing_since >= context_->options().unavailable_after) {
+    response.outcome = Outcome::kNotLeader;
+    response.message =
+        absl::StrCat("this node gets no changes from the leader of a range (", response.message,
+                     "); subscribe at another node after the last mark");
+    failure_ = std::move(answer);
+    return;
+  }
+  // The leader and the local replica take turns.
+  piece.more = false;
+  piece.follower_due = now.boot;
+  piece.leader_due = piece.at_leader ? now.boot + context_->mark_period() / 2 : now.boot;
+  Later(now, RetryPause(NextExtraWait()), at->first, [id = piece.read](Piece* paused) {
+    if (paused->read == id) paused->read = 0;
+  });
+}
+
+void IntervalReader::JoinPrevious(Pieces::iterator at, const range::RangeDescriptor& range) {
+  auto& [start, left] = *std::prev(at);
+  Piece& right = at->second;
+  if (!left.changes.empty() || !right.changes.empty() || !(left.next == right.next)) return;
+  if (client::FullKey(collection_, start) < range.start_key()) return;
+  left.end = std::move(right.end);
+  left.read = 0;  // The answer under way would lack the new keys.
+  pieces_.erase(at);
+}
+
+void IntervalReader::CloseSilent(const ClockReading& now) {
+  uint64_t waiting = 0;  // The highest version of a change that waits for other ranges.
+  uint64_t highest_floor = 0;
+  for (const auto& [start, piece] : pieces_) {
+    highest_floor = std::max(highest_floor, piece.floor);
+    if (order_ == Order::kByKey) continue;
+    if (!piece.changes.empty()) waiting = std::max(waiting, piece.changes.back().position.version);
+    if (piece.shed) waiting = std::max(waiting, piece.next.version);
+  }
+  const Duration idle =
+      std::max<Duration>(context_->mark_period() + 2 * NextExtraWait(),
+                         kIdlePausePerRange * static_cast<int64_t>(pieces_.size()));
+  for (auto& [start, piece] : pieces_) {
+    if (piece.closing || (piece.more && piece.floor != 0)) continue;
+    const bool is_idle = piece.floor != 0 && now.boot >= piece.floor_rose_at + idle;
+    if (!is_idle && std::max(piece.floor, piece.next.mark()) >= waiting) continue;
+    const uint64_t allowed = context_->store->ClockVersion(now) + kCloseAheadMax;
+    Close(now, start, &piece, std::max(piece.floor + 1, std::min(highest_floor, allowed)));
+  }
+}
+
+void IntervalReader::Close(const ClockReading& now, const std::string& start, Piece* piece,
+                           uint64_t at) {
+  piece->closing = true;
+  piece->floor_rose_at = now.boot;  // The read under way may report the new floor only later.
+  const Instant next_close =
+      now.boot + std::max<Duration>(kClosePauseMin,
+                                    kClosePausePerRange * static_cast<int64_t>(pieces_.size()));
+  // The reads show whether the close has worked.
+  auto done = [weak = weak_from_this(), start, next_close](const ClockReading& when, RangeAnswer) {
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    self->Later(when, std::max(next_close - when.boot, Duration::zero()), start,
+                [](Piece* closed) { closed->closing = false; });
+  };
+  context_->holds->Close(now, {collection_, start, piece->end}, at,
+                         now.boot + 2 * context_->front_options->attempt_wait, std::move(done));
+}
+
+void IntervalReader::Later(const ClockReading& now, Duration delay, const std::string& start,
+                           std::function<void(Piece*)> change) {
+  auto timer = [weak = weak_from_this(), start, change = std::move(change)](const ClockReading&) {
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    if (const auto at = self->pieces_.find(start); at != self->pieces_.end()) change(&at->second);
+    self->wake_();
+  };
+  context_->dispatcher->After(now, delay, std::move(timer));
+}
+
+}  // namespace rasputin::server

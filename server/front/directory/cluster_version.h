@@ -1,0 +1,70 @@
+// Knows the cluster version at this store, and has it written into the manifest.
+//
+// The version never falls, so what this class knows is a lower bound. The class also keeps the
+// store's copy of an operator's hold, which is void once the store has prepared a higher version.
+// It is not responsible for raising the version (upgrader.h), and is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_DIRECTORY_CLUSTER_VERSION_H_
+#define RASPUTIN_SERVER_FRONT_DIRECTORY_CLUSTER_VERSION_H_
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+
+#include "rasputin/admin/v1/admin.pb.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/ports/ports.h"
+#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_options.h"
+
+namespace rasputin::server {
+
+class ClusterVersion {
+ public:
+  // `version` is valid if the outcome is kOk.
+  using ReadDone =
+      std::function<void(const ClockReading& now, RangeAnswer answer, uint32_t version)>;
+
+  // All pointers must outlive the object.
+  ClusterVersion(const FrontOptions* options, const FrontPorts& ports, MetaClient* meta);
+
+  // Returns the highest version that this store has seen in force; see range/types/formats.h.
+  uint32_t in_force() const { return in_force_; }
+  // Answers with kOk if `version` is in force, and at once if that is known here. Otherwise the
+  // outcome is kFailedPrecondition with advice for the user, or that of a failed read.
+  void Require(const ClockReading& now, uint32_t version, Instant deadline, Dispatcher::Done done);
+  // Reads the version from the meta range, whatever program leads it.
+  void Read(const ClockReading& now, Instant deadline, ReadDone done);
+
+  // Begins to write both versions into the manifest, unless this program does not know them.
+  void Record(uint32_t prepared, uint32_t in_force);
+  // Begins to save what another store asks for. Describe shows whether that has happened.
+  // - If `wanted.prepared` is 0, it places a hold at `wanted.held_at`, or ends it if that is 0.
+  // - Otherwise it records both versions. A holding store prepares only if `wanted.held_at` is set,
+  //   which means that an operator overrides the hold.
+  void Save(const admin::v1::StoreVersion& wanted);
+  // Returns whether the store neither holds nor has been told about a hold since its start.
+  bool MayHaveMissedHold() const;
+  // In that case, this begins to save a hold that another store has.
+  void AdoptHold(uint32_t version);
+  // UpgradeOptions::finish_after counts from this call.
+  void Start(const ClockReading& now) { started_ = now.boot; }
+  admin::v1::StoreVersion Describe(const ClockReading& now) const;
+
+ private:
+  RecordedVersions Recorded() const;
+  bool Holds() const;
+  void Hold(uint32_t version);
+
+  const FrontOptions* const options_;
+  const FrontPorts ports_;
+  MetaClient* const meta_;
+  uint32_t in_force_;
+  std::optional<Instant> started_;
+  bool told_of_hold_ = false;
+  uint32_t hold_begun_at_ = 0;  // The version of the last hold, which may not be durable yet.
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_DIRECTORY_CLUSTER_VERSION_H_

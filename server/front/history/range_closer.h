@@ -1,0 +1,89 @@
+// Sends a close command [T-3] to every range of some intervals, however stale the routes are.
+//
+// A range has one command of each kind under way. All callers that arrive meanwhile share the next
+// one, so each gets the result of a command that was sent after his call. The class does not check
+// the cluster version, and is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_HISTORY_RANGE_CLOSER_H_
+#define RASPUTIN_SERVER_FRONT_HISTORY_RANGE_CLOSER_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "kv/history/history_start.h"
+#include "rasputin/storage/v1/history.pb.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/history/collection_interval.h"
+#include "server/front/routing/dispatcher.h"
+
+namespace rasputin::server {
+
+// Returns the call that brings a command to the range of `full_key`.
+RangeCall CloseCall(const storage::v1::CloseCommand& command, std::string full_key,
+                    Instant deadline);
+// Decodes the answer to such a call. A close changes no key, so an unknown outcome becomes a
+// refusal that may be retried.
+storage::v1::CloseResult ReadCloseResult(RangeAnswer* answer);
+
+class RangeCloser {
+ public:
+  // See storage.v1.CloseCommand.
+  struct Request {
+    uint64_t at = 0;
+    bool await_locks = false;
+    std::optional<uint64_t> retention_ms;
+    // Gives this node's hold when a command leaves. It is null or the same for all callers.
+    std::function<storage::v1::HoldRequest(const ClockReading& now, uint64_t collection)> hold;
+  };
+  struct Result {
+    uint64_t floor = 0;      // The highest of all ranges.
+    uint64_t horizon = 0;    // The highest of all ranges.
+    kv::HistoryStart start;  // The latest of all ranges.
+    bool floors_differ = false;
+  };
+  // After a failure, `answer` is the first one. The other ranges were still tried.
+  using Done = std::function<void(const ClockReading& now, RangeAnswer answer, Result result)>;
+
+  // Both must outlive the closer.
+  RangeCloser(MetaClient* meta, Dispatcher* dispatcher);
+  ~RangeCloser();
+
+  // The intervals may overlap, and there must be one. An empty interval stands for its start.
+  // `done` may be null, and is never called from within Close.
+  void Close(const ClockReading& now, const std::vector<CollectionInterval>& intervals,
+             Request request, Instant deadline, Done done);
+
+ private:
+  struct Span;
+  struct Job;
+  struct Waiter;
+  using Jobs = std::multimap<Instant, std::shared_ptr<Job>>;
+  // Commands are shared within a lane: collection, range, and the kind of request. So neither a
+  // lock nor a version that is ahead delays the renewal of a hold.
+  using Lane = std::tuple<uint64_t, uint64_t, bool, bool, bool, std::optional<uint64_t>>;
+
+  // Divides the job's spans among lanes, and ends the job when nothing is left.
+  void Continue(const ClockReading& now, const std::shared_ptr<Job>& job);
+  void Enqueue(const ClockReading& now, const std::shared_ptr<Job>& job, Span span,
+               const range::RangeDescriptor& range);
+  void SendNext(const ClockReading& now, const Lane& lane);
+  void OnAnswer(const ClockReading& now, const std::vector<Waiter>& waiters, RangeAnswer answer);
+  void End(const ClockReading& now, const std::shared_ptr<Job>& job);
+  void WatchDeadlines(const ClockReading& now);
+
+  MetaClient* const meta_;
+  Dispatcher* const dispatcher_;
+  Jobs jobs_;                                  // The key is the deadline.
+  std::map<Lane, std::vector<Waiter>> lanes_;  // Lists the busy lanes with those who come next.
+  Instant timer_at_ = Instant::max();
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_HISTORY_RANGE_CLOSER_H_

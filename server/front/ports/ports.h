@@ -1,0 +1,345 @@
+// The interfaces through which the front end reaches clients, the local store and other stores, and
+// the values that cross them.
+//
+// The server implements them with gRPC and peer streams, and tests simulate them. The front end
+// calls all ports in its own thread. A port outlives the front end, must not block, and must not
+// call back into it. The one exception is that a StorePort may call a completion before it returns.
+
+#ifndef RASPUTIN_SERVER_FRONT_PORTS_PORTS_H_
+#define RASPUTIN_SERVER_FRONT_PORTS_PORTS_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/strings/cord.h"
+#include "consensus/core/types.h"
+#include "consensus/wire/forward_request.h"
+#include "kv/format/command.h"
+#include "range/load/review.h"
+#include "range/types/request.h"
+#include "range/types/store_summary.h"
+#include "rasputin/storage/v1/storage.pb.h"
+
+namespace rasputin::server {
+
+using consensus::ClockReading;
+using consensus::Duration;
+using consensus::Instant;
+using consensus::RangeId;
+using consensus::StoreId;
+using range::LedRange;
+using range::ReplicaCounts;
+
+// The calls that the front end serves, named as in api/. Init, health checks and reflection are not
+// among them, because they must work before the node has a store.
+enum class Method : uint8_t {
+  kGet = 1,
+  kSet = 2,
+  kCas = 3,
+  kDelete = 4,
+  kScan = 5,
+  kBatch = 6,
+  kPipeline = 7,  // One message of the stream. Its results are pages.
+  kCommit = 8,
+  kSnapshot = 9,
+  kSubscribe = 10,
+  kWatch = 11,
+  kGrantClientLease = 12,
+  kKeepClientLeaseAlive = 13,
+  kRevokeClientLease = 14,
+  kGetClientLease = 15,
+  kCreateCollection = 16,
+  kGetCollection = 17,
+  kListCollections = 18,
+  kUpdateCollection = 19,
+  kDropCollection = 20,
+  kLookupRange = 24,
+  kListRanges = 25,
+  kFollowRanges = 26,
+  kGetStatus = 32,
+  kListStores = 33,
+  kDescribeRange = 34,
+  kSplitRange = 35,
+  kTransferLease = 36,
+  kChangeReplicas = 37,
+  kDecommissionStore = 38,
+  kGetPlan = 39,
+  kSetPlacement = 40,
+  kDrainStore = 41,
+  kFinishUpgrade = 42,
+  kMergeRanges = 43,
+  kListLoads = 44,
+  kHoldUpgrade = 45,
+  kJoin = 64,
+  kPutRole = 80,
+  kDeleteRole = 81,
+  kListRoles = 82,
+  kPutUser = 83,
+  kDeleteUser = 84,
+  kListUsers = 85,
+  kCreateToken = 86,
+  kDeleteToken = 87,
+  kListTokens = 88,
+  kRefuseCertificate = 89,
+  kListRefusedCertificates = 90,
+  kLogAppend = 100,
+  kLogRead = 101,
+  kLogTrim = 102,
+  kLogDescribe = 103,
+  kLogList = 104,
+  kLogSetPosition = 105,
+  kLogJoin = 106,
+  kLogClaim = 107,
+  kLogRelease = 108,
+  kObjectPut = 120,  // The request is the first message; see CallCompletion::TakeInput.
+  kObjectGet = 121,
+  kObjectStat = 122,
+  kObjectDelete = 123,
+  kObjectList = 124,
+  kObjectBeginUpload = 125,
+  kObjectPutPiece = 126,
+  kObjectProlongUpload = 127,
+  kObjectPublish = 128,
+  kObjectAbortUpload = 129,
+  kTimeseriesRecord = 140,
+  kTimeseriesQuery = 141,
+  kTimeseriesScan = 142,
+  kTimeseriesListMetrics = 143,
+  kOtlpExport = 144,  // See third_party/otlp/otlp.proto.
+};
+
+// How a call ended, in gRPC's terms.
+struct CallResult {
+  absl::StatusCode code = absl::StatusCode::kOk;  // The numbers are those of gRPC.
+  std::string message;  // One sentence for the user. It contains no keys or values.
+  absl::Cord body;      // The encoded response on success. It is empty for a stream.
+  // On failure, an encoded google.rpc.Status with an ErrorDetail, for `grpc-status-details-bin`.
+  std::string details;
+};
+
+// Further messages of a client's stream.
+struct CallInput {
+  std::vector<absl::Cord> messages;
+  bool ended = false;  // The client has closed its side in good order, so these are the last.
+};
+
+// Receives the answer to a call. The front end does not own it, and forgets it after Done.
+class CallCompletion {
+ public:
+  // Takes one encoded response of a stream. Returns true if the next page may follow at
+  // once. After false, the next page waits for FrontEnd::Resume.
+  virtual bool Page(absl::Cord response) = 0;
+  // Ends the call. The front end calls this exactly once, unless the call was cancelled.
+  virtual void Done(CallResult result) = 0;
+  // Reports, before Done, that `count` operations of a pipeline's message have ended with `code`.
+  // `method` is their single call, or kPipeline if they have none.
+  virtual void OnOperations(Method /*method*/, absl::StatusCode /*code*/, uint32_t /*count*/) {}
+  // The messages of one pipeline share a number that no other stream has. 0 means no stream.
+  virtual uint64_t stream_number() const { return 0; }
+  // Takes the messages that have arrived behind the request. If there are none and the stream goes
+  // on, this asks for more, and FrontEnd::Resume follows when they are there.
+  virtual CallInput TakeInput() { return {{}, true}; }
+
+ protected:
+  ~CallCompletion() = default;
+};
+
+// Says what answers may show to a caller. It never changes.
+class Sight {
+ public:
+  virtual bool ShowsCollection(const std::string& name) const = 0;
+  virtual bool ShowsAllRanges() const = 0;
+  // Cuts the bounds of a range to the caller's keys in its collection. Returns false if he has none
+  // in the range.
+  virtual bool Cut(const std::string& collection, range::RangeDescriptor* range) const = 0;
+
+ protected:
+  ~Sight() = default;
+};
+
+// What the front end must know of an admitted caller. The default stands for an anonymous one.
+struct Caller {
+  std::string user;
+  std::string credential_id;        // The id of the token, or the key id of the certificate.
+  uint64_t expires_at_seconds = 0;  // When that credential expires.
+  uint64_t client_id_mask = 0;      // See storage.v1.UserRecord.
+  bool is_admin = false;            // The caller may act on the tokens of others.
+  const Sight* sight = nullptr;     // With null, the caller sees everything.
+  bool operates = false;            // The caller may act on the client leases of others.
+};
+
+struct ClientCall {
+  Method method = Method::kGet;
+  absl::Cord request;                 // The encoded request message, verbatim.
+  Instant deadline = Instant::max();  // With max(), FrontOptions::call_duration_max applies.
+  CallCompletion* completion = nullptr;
+  const Caller* caller = nullptr;  // It lives as long as `completion`. Null means anonymous.
+};
+
+// A member of a range as its leader sees it; see admin.v1.MemberStatus.
+struct MemberSummary {
+  uint64_t replica_id = 0;
+  StoreId store;
+  uint64_t match_index = 0;
+  bool bound = false;
+  bool supported = false;
+  bool needs_snapshot = false;
+};
+
+// What a front end needs to know of one local replica.
+struct ReplicaSummary {
+  range::RangeDescriptor descriptor;
+  StoreId leader_store;  // Not set if no leader is known.
+  bool serving = false;  // The replica leads and has a valid lease.
+  uint64_t term = 0;
+  uint64_t committed_index = 0;
+  uint64_t applied_index = 0;
+  uint64_t last_index = 0;
+  Duration lease_left{};
+  uint64_t approximate_bytes = 0;
+  std::vector<MemberSummary> members;  // Empty unless the replica leads.
+  range::VersionSummary versions;
+};
+
+// The local store.
+class StorePort {
+ public:
+  virtual ~StorePort() = default;
+  // Answers to request.completion exactly once, during this call or later.
+  virtual void Submit(const ClockReading& now, range::Request request) = 0;
+  // See range::Store::TransferLease.
+  virtual absl::Status TransferLease(const ClockReading& now, RangeId range, StoreId target) = 0;
+  // Applies the change if the store leads the range at this generation, and answers exactly once.
+  // kOk means that the change is in force. kFailedPrecondition means that a later attempt may
+  // succeed, for example after a learner has caught up. kInvalidArgument is final.
+  virtual void ChangeReplicas(const ClockReading& now, RangeId range,
+                              consensus::Generation generation, const range::ReplicaChange& change,
+                              range::Completion* completion) = 0;
+  // Returns nullopt if the store holds no replica of the range.
+  virtual std::optional<ReplicaSummary> FindReplica(const ClockReading& now,
+                                                    RangeId range) const = 0;
+  // See range::Store::FindAbsorbed.
+  virtual std::optional<storage::v1::AbsorbedRange> FindAbsorbed(RangeId range) const = 0;
+  virtual ReplicaCounts CountReplicas(const ClockReading& now) const = 0;
+  // See range::Store::ReviewRanges, DescribeLoad, CarryLoad, ListLoads and TotalLoad.
+  virtual std::vector<range::RangeReview> ReviewRanges(const ClockReading& now,
+                                                       const range::ReviewOptions& options,
+                                                       bool* more) = 0;
+  virtual std::optional<range::RangeReview> DescribeLoad(const ClockReading& now, RangeId range,
+                                                         bool briefly) = 0;
+  virtual void CarryLoad(const ClockReading& now, const range::RangeDescriptor& merged,
+                         const type::v1::RangeLoad& before) = 0;
+  virtual std::vector<type::v1::RangeLoad> ListLoads(const ClockReading& now, size_t max) = 0;
+  virtual type::v1::RangeLoad TotalLoad(const ClockReading& now) = 0;
+  // See range::Store::Tallies. Null means that the store counts nothing.
+  virtual std::vector<range::RangeTally>* Tallies() { return nullptr; }
+  // Lists the ranges that the store leads with a valid lease, ordered by id.
+  virtual std::vector<LedRange> ListLed(const ClockReading& now) const = 0;
+  // See range::Store::ListSupporting.
+  virtual std::vector<StoreId> ListSupporting(const ClockReading& now) const = 0;
+  // See range::Store::ClockVersion, TakeStaleLocks and StaleLocksDue.
+  virtual uint64_t ClockVersion(const ClockReading& now) = 0;
+  virtual std::vector<range::StaleLock> TakeStaleLocks(const ClockReading& now) = 0;
+  virtual Instant StaleLocksDue() const = 0;
+  virtual const storage::v1::StoreManifest& manifest() const = 0;
+};
+
+using consensus::wire::ForwardKind;
+
+// The body of a kDescribeRange request that asks for the short answer.
+inline constexpr char kBriefly[] = "briefly";
+
+// A request on its way to another store. It travels at most client::kHopsMax hops.
+using ForwardRequest = consensus::wire::BasicForwardRequest<kv::Operation, kv::RequestId>;
+
+struct ForwardReply {
+  uint64_t id = 0;
+  range::Response response;
+};
+
+// The front ends of other stores.
+class PeerPort {
+ public:
+  virtual ~PeerPort() = default;
+  // Sends a request. Returns false if nothing was written, because there is no connection or its
+  // queue is full. After true the request may have been written, and either a reply or
+  // FrontEnd::OnPeerBroken follows.
+  virtual bool Forward(StoreId to, ForwardRequest request) = 0;
+  // Answers a request that came through FrontEnd::OnForward. The reply may get lost.
+  virtual void Reply(StoreId to, ForwardReply reply) = 0;
+};
+
+// Learns where the stores of the cluster are.
+class StoresPort {
+ public:
+  virtual ~StoresPort() = default;
+  // Reports all stores that the meta range lists, and the newest known descriptor of the meta
+  // range.
+  virtual void OnStores(const std::vector<type::v1::StoreDescriptor>& stores,
+                        const range::RangeDescriptor& meta_range) = 0;
+};
+
+// The cluster versions in this store's manifest; see admin.v1.StoreVersion.
+struct RecordedVersions {
+  uint32_t prepared = 0;
+  uint32_t in_force = 0;
+  std::string write_error;
+  uint32_t held_at = 0;
+};
+
+// Writes cluster versions into the manifest.
+class VersionPort {
+ public:
+  virtual ~VersionPort() = default;
+  // Begins to raise both numbers. The attempt may fail or be dropped, so the caller repeats it.
+  virtual void Record(uint32_t prepared, uint32_t in_force) = 0;
+  // Begins to save that an operator holds the cluster at `version`. With 0 it ends the hold. The
+  // attempt may fail too.
+  virtual void Hold(uint32_t /*version*/) {}
+  // Returns what is durable.
+  virtual RecordedVersions recorded() const = 0;
+};
+
+// Receives the automatic decisions of this store, for the server's log and metrics.
+class DecisionsPort {
+ public:
+  virtual ~DecisionsPort() = default;
+  // Reports a new decision. Repetitions are left out; see server/front/autopilot/decision_log.h.
+  virtual void OnDecision(const type::v1::Decision& decision) = 0;
+};
+
+// Leads from one state of the rights to the same or a later one.
+struct RightsUpdate {
+  storage::v1::AccessPosition position;
+  bool from_start = false;  // The entries replace all earlier ones.
+  std::vector<storage::v1::AccessEntry> entries;
+  ClockReading read_at;  // No change that was acknowledged before this time is missing.
+};
+
+// Keeps this node's copy of the rights.
+class RightsPort {
+ public:
+  virtual ~RightsPort() = default;
+  // Takes the result of each complete read. The first update continues from Confirmed().
+  virtual void OnRights(RightsUpdate update) = 0;
+  // Returns the newest state that is in force and would survive a restart.
+  virtual storage::v1::AccessPosition Confirmed() const = 0;
+};
+
+struct FrontPorts {
+  StorePort* store = nullptr;
+  PeerPort* peers = nullptr;
+  StoresPort* stores = nullptr;        // May be null.
+  DecisionsPort* decisions = nullptr;  // May be null.
+  RightsPort* rights = nullptr;        // May be null. The rights are not followed then.
+  VersionPort* versions = nullptr;     // May be null; the store then hinders upgrades.
+};
+
+using CallId = uint64_t;
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_PORTS_PORTS_H_

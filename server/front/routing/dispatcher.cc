@@ -1,0 +1,527 @@
+// The sending side of the dispatcher; see dispatcher.h. The receiving side is in
+// dispatcher_relay.cc.
+//
+// A PendingCall is one request with all its attempts. Each attempt is a LocalAttempt at this store
+// or a RemoteAttempt at a peer.
+
+#include "server/front/routing/dispatcher.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <chrono>
+
+#include "client/route/full_key.h"
+#include "server/front/routing/dispatcher_internal.h"
+
+namespace rasputin::server {
+
+using client::Failure;
+using range::Outcome;
+using range::Response;
+
+namespace {
+
+// A call that was held up is not sent again with less time than this. Its answer might come too
+// late, which would turn "not executed" into an unknown outcome.
+constexpr Duration kAttemptTimeMin = std::chrono::milliseconds(20);
+constexpr Duration kHeldUpPauseMin = std::chrono::milliseconds(1);
+
+// Each process starts its ids at another random number. Otherwise a late reply to this store's
+// previous process could pass for the answer to a new request. With 62 bits, ids never overflow.
+uint64_t FirstId(uint64_t seed) {
+  uint64_t z = seed + 0x9e3779b97f4a7c15u;
+  z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
+  z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
+  return ((z ^ (z >> 31)) >> 2) + 1;
+}
+
+}  // namespace
+
+Dispatcher::Dispatcher(const FrontOptions& options, const FrontPorts& ports, Admission* admission,
+                       client::Router* router, FrontCounters* counters,
+                       StoreRequestHandler* handler, Lookup lookup)
+    : options_(options),
+      ports_(ports),
+      admission_(admission),
+      self_(ports.store->manifest().store_id()),
+      router_(router),
+      counters_(counters),
+      handler_(handler),
+      lookup_(std::move(lookup)),
+      reach_(self_, options.attempt_wait / 2),
+      next_id_(FirstId(options.seed)) {}
+
+Dispatcher::~Dispatcher() = default;
+
+Dispatcher::PendingCall* Dispatcher::Find(uint64_t id) {
+  const auto it = pending_calls_.find(id);
+  return it == pending_calls_.end() ? nullptr : it->second.get();
+}
+
+Dispatcher::LocalAttempt* Dispatcher::NewLocalAttempt() {
+  const uint64_t id = next_id_++;
+  auto attempt = std::make_unique<LocalAttempt>(id, &local_answers_);
+  return local_attempts_.emplace(id, std::move(attempt)).first->second.get();
+}
+
+void Dispatcher::SetTimer(PendingCall* pending, Instant at) {
+  if (pending->timer == at) return;
+  due_.erase({pending->timer, pending->id});
+  pending->timer = at;
+  due_.insert({at, pending->id});
+}
+
+void Dispatcher::After(const ClockReading& now, Duration delay, Timer timer) {
+  const uint64_t id = next_id_++;
+  timers_.emplace(id, std::move(timer));
+  due_.insert({now.boot + delay, id});
+}
+
+void Dispatcher::Send(const ClockReading& now, RangeCall call, Done done) {
+  CHECK(call.deadline < Instant::max()) << "every request ends";
+  const uint64_t id = next_id_++;
+  auto owned = std::make_unique<PendingCall>(id, std::move(call), std::move(done),
+                                             client::Backoff(options_.retry, options_.seed ^ id));
+  PendingCall* pending = pending_calls_.emplace(id, std::move(owned)).first->second.get();
+  pending->began = now.boot;
+  SetTimer(pending, pending->call.deadline);
+  if (pending->call.kind == ForwardKind::kRange) {
+    TrySend(now, pending, nullptr);
+  } else {
+    pending->destination = pending->call.store;
+    SendTo(now, pending, NextHopFor(now, pending->call));
+  }
+}
+
+void Dispatcher::TrySend(const ClockReading& now, PendingCall* pending,
+                         const range::RangeDescriptor* found) {
+  if (now.boot >= pending->call.deadline) return Expire(pending);
+  const range::RangeDescriptor* range = pending->call.pinned.has_value()
+                                            ? &*pending->call.pinned
+                                            : router_->Locate(pending->call.first_key);
+  // What the directory says is tried even if the cache believes that it is out of date: the range
+  // itself will say what is true.
+  if (range == nullptr) range = found;
+  if (range == nullptr) return LookUp(now, pending);
+
+  pending->call.range = RangeId(range->range_id());
+  pending->call.generation = consensus::Generation(range->generation());
+  if (pending->call.collection != 0 && range->collection_id() != pending->call.collection) {
+    Response other;
+    other.outcome = Outcome::kRangeMismatch;
+    other.message = "the key lies in a range of another collection";
+    pending->wrong_collection = true;
+    return Finish(pending, std::move(other));
+  }
+  if (!pending->call.last_key.empty() &&
+      !client::KeyInBounds(pending->call.last_key, range->start_key(), range->end_key())) {
+    Response split;
+    split.outcome = Outcome::kRangeMismatch;
+    split.message = "the keys lie in different ranges";
+    pending->must_split = true;
+    return Finish(pending, std::move(split));
+  }
+  if (pending->call.wants_descriptor) pending->descriptor = *range;
+  const StoreId store = ChooseStore(now, pending, *range);
+  if (!store.IsSet()) {
+    Response none;
+    none.outcome = Outcome::kNotLeader;
+    none.message = "the directory knows no member of the range";
+    return OnFailure(now, pending, Failure::kNoRoute, false, std::move(none));
+  }
+  SendTo(now, pending, store);
+}
+
+StoreId Dispatcher::ChooseStore(const ClockReading& now, PendingCall* pending,
+                                const range::RangeDescriptor& range) {
+  pending->destination = StoreId(router_->Leader(range.range_id()));
+  pending->at_follower = pending->call.any_replica && !pending->needs_leader &&
+                         pending->destination != self_ && client::HasMember(range, self_.value());
+  if (pending->at_follower) return pending->destination = self_;
+  if (pending->destination.IsSet()) {
+    ProbeIfDue(now, pending->destination);
+    return reach_.Via(range, pending->destination);
+  }
+  // No leader is known. Try the members in turn, and skip those that do not answer.
+  for (int i = 0; i < std::max(1, range.replicas_size()); ++i) {
+    pending->destination = CandidateOf(range, pending->members_tried++);
+    if (reach_.Answers(pending->destination)) break;
+    ProbeIfDue(now, pending->destination);
+  }
+  return pending->destination;
+}
+
+// The members take turns. The meta range cannot be looked up anywhere, so for it all other stores
+// follow. A store that does not hold a range answers with what its node knows about that range.
+StoreId Dispatcher::CandidateOf(const range::RangeDescriptor& range, uint32_t attempt) const {
+  const auto members = static_cast<uint32_t>(range.replicas_size());
+  if (range.range_id() != client::kMetaRangeId || members == 0) {
+    return StoreId(client::MemberToTry(range, self_.value(), attempt));
+  }
+  std::vector<uint64_t> others;
+  for (const auto& store : router_->Stores()) {
+    if (!client::HasMember(range, store.store_id()) && store.store_id() != self_.value()) {
+      others.push_back(store.store_id());
+    }
+  }
+  const uint32_t position = attempt % (members + static_cast<uint32_t>(others.size()));
+  if (position >= members) return StoreId(others[position - members]);
+  return StoreId(client::MemberToTry(range, self_.value(), position));
+}
+
+StoreId Dispatcher::NextHopFor(const ClockReading& now, const RangeCall& call) {
+  // A status request is never relayed, because it is meant to test the direct connection.
+  const bool direct = call.store == self_ || call.kind == ForwardKind::kStoreStatus;
+  if (direct || reach_.Answers(call.store)) return call.store;
+  ProbeIfDue(now, call.store);
+  if (call.kind == ForwardKind::kTransferLease) {
+    // The relay must be a member, because only members know the leader.
+    const range::RangeDescriptor* range = router_->Find(call.range.value());
+    return range == nullptr ? call.store : reach_.Via(*range, call.store);
+  }
+  range::RangeDescriptor all;
+  for (const auto& one : router_->Stores()) all.add_replicas()->set_store_id(one.store_id());
+  return reach_.Via(all, call.store);
+}
+
+void Dispatcher::ProbeIfDue(const ClockReading& now, StoreId peer) {
+  if (reach_.ProbeDue(now.boot, peer)) Probe(now, peer);
+}
+
+void Dispatcher::Probe(const ClockReading& now, StoreId peer) {
+  ForwardRequest request;
+  request.id = next_id_++;
+  request.hops = 1;
+  request.kind = ForwardKind::kStoreStatus;
+  request.time_left = options_.attempt_wait;
+  RemoteAttempt remote;
+  remote.peer = peer;
+  remote.expires_at = now.boot + options_.attempt_wait;
+  const uint64_t id = request.id;
+  if (!ports_.peers->Forward(peer, std::move(request))) return;
+  remote_attempts_[id] = remote;
+  due_.insert({remote.expires_at, id});
+}
+
+void Dispatcher::OnSilence(const ClockReading& now, const PendingCall& pending) {
+  const bool is_new = pending.destination == pending.next_hop
+                          ? reach_.OnSilent(now.boot, pending.next_hop)
+                          : reach_.OnRelaySilent(pending.destination, pending.next_hop);
+  if (pending.call.kind != ForwardKind::kRange) return;
+  const range::RangeDescriptor* range = router_->Find(pending.call.range.value());
+  if (!is_new || range == nullptr) return;
+  // Probing all members at once finds a relay without waiting for each unreachable one in turn.
+  for (const auto& replica : range->replicas()) {
+    const StoreId store(replica.store_id());
+    if (store != self_ && store != pending.next_hop) Probe(now, store);
+  }
+}
+
+void Dispatcher::SendTo(const ClockReading& now, PendingCall* pending, StoreId store) {
+  pending->next_hop = store;
+  pending->sent_at = now.boot;
+  if (store == self_) {
+    SubmitLocally(now, pending);
+  } else {
+    ForwardTo(now, pending, store);
+  }
+}
+
+void Dispatcher::SubmitLocally(const ClockReading& now, PendingCall* pending) {
+  const RangeCall& call = pending->call;
+  ++counters_->served_locally;
+  LocalAttempt* attempt = NewLocalAttempt();
+  attempt->call_id = pending->id;
+  pending->state = PendingCall::State::kSent;
+  pending->admission_id = 0;
+  pending->attempt_id = attempt->id;
+  if (call.kind == ForwardKind::kChangeReplicas) {
+    return handler_->ChangeReplicas(now, call, attempt);
+  }
+  if (call.kind != ForwardKind::kRange) {
+    attempt->Done(handler_->Answer(now, call.kind, call, call.target));
+    return;
+  }
+  pending->admission_id = admission_->Submit(now, range::Request{call, call.deadline, attempt});
+}
+
+void Dispatcher::ForwardTo(const ClockReading& now, PendingCall* pending, StoreId store) {
+  const RangeCall& call = pending->call;
+  ForwardRequest request;
+  request.id = next_id_++;
+  request.hops = 1;
+  request.kind = call.kind;
+  request.payload = call;
+  const bool for_store =
+      call.kind != ForwardKind::kRange && call.kind != ForwardKind::kTransferLease;
+  request.target = for_store && store != pending->destination ? pending->destination : call.target;
+  request.time_left = call.deadline - now.boot;
+
+  ++counters_->forwarded;
+  pending->state = PendingCall::State::kSent;
+  pending->attempt_id = request.id;
+  RemoteAttempt remote;
+  remote.peer = store;
+  remote.call_id = pending->id;
+  remote_attempts_[request.id] = remote;
+  const uint64_t id = request.id;
+  SetTimer(pending, std::min(call.deadline, now.boot + options_.attempt_wait + call.extra_wait));
+  if (ports_.peers->Forward(store, std::move(request))) return;
+  remote_attempts_.erase(id);
+  OnSilence(now, *pending);
+  router_->ForgetLeadersOn(store.value());
+  OnFailure(now, pending, Failure::kNotSent, false, Unreachable(store));
+}
+
+void Dispatcher::LookUp(const ClockReading& now, PendingCall* pending) {
+  pending->state = PendingCall::State::kLookingUp;
+  SetTimer(pending, pending->call.deadline);
+  lookup_(now, pending->call.first_key,
+          [this, id = pending->id](const ClockReading& when, const range::RangeDescriptor* range) {
+            PendingCall* waiting = Find(id);
+            if (waiting == nullptr || waiting->state != PendingCall::State::kLookingUp) return;
+            if (range != nullptr) return TrySend(when, waiting, range);
+            Response none;
+            none.outcome = Outcome::kNotLeader;
+            none.message =
+                "the directory (range 1) has no leader: it needs a majority of its stores up and "
+                "connected";
+            OnFailure(when, waiting, Failure::kNoRoute, false, std::move(none));
+          });
+}
+
+void Dispatcher::OnAnswer(const ClockReading& now, PendingCall* pending, StoreId from,
+                          Response response) {
+  pending->attempt_id = 0;
+  // A store may know only the bounds of a range that absorbed the requested one. Such a descriptor
+  // has no members and is useless for routing.
+  for (const auto& descriptor : response.descriptors) {
+    if (!descriptor.replicas().empty()) router_->Learn(descriptor);
+  }
+  if (pending->call.kind != ForwardKind::kRange) {
+    const bool refused = from != pending->destination && response.outcome == Outcome::kNotLeader &&
+                         response.leader_store == pending->destination;
+    if (refused) reach_.OnRelayRefused(pending->destination, from);
+    return Finish(pending, std::move(response));
+  }
+  // A follower may lag or be cut off, so its refusal says nothing about the route.
+  if (pending->at_follower && IsNotExecuted(response.outcome)) {
+    pending->needs_leader = true;
+    pending->state = PendingCall::State::kBackingOff;
+    return TrySend(now, pending, nullptr);
+  }
+  switch (response.outcome) {
+    case Outcome::kOk:
+      if (response.leader_store.IsSet() && !pending->at_follower) {
+        router_->LearnLeader(pending->call.range.value(), response.leader_store.value());
+      } else if (!pending->call.any_replica) {
+        router_->LearnLeader(pending->call.range.value(), from.value());
+      }
+      return Finish(pending, std::move(response));
+    case Outcome::kLocked:
+    case Outcome::kClocksDiffer:
+      return OnHeldUp(now, pending, std::move(response));
+    case Outcome::kNotLeader:
+      return OnNotLeader(now, pending, from, std::move(response));
+    case Outcome::kRangeMismatch:
+      return OnMismatch(now, pending, std::move(response));
+    case Outcome::kOverloaded:
+      return OnFailure(now, pending, Failure::kOverloaded, false, std::move(response));
+    case Outcome::kOutcomeUnknown:
+      return OnFailure(now, pending, Failure::kOutcomeUnknown, false, std::move(response));
+    case Outcome::kNotFound:
+      // The collection was dropped. Its name may belong to a new one by now.
+      router_->ForgetCollectionById(client::CollectionOf(pending->call.first_key));
+      return Finish(pending, std::move(response));
+    default:
+      return Finish(pending, std::move(response));
+  }
+}
+
+void Dispatcher::OnNotLeader(const ClockReading& now, PendingCall* pending, StoreId from,
+                             Response response) {
+  const StoreId hint = response.leader_store;
+  const bool better = hint.IsSet() && hint != from;
+  // A relay that names our destination as the leader has failed to reach it.
+  if (better && hint == pending->destination) reach_.OnRelayRefused(hint, from);
+  // A store that names itself does lead, but the range is frozen for a merge.
+  const bool frozen = hint.IsSet() && hint == from && response.retry_after > Duration::zero();
+  router_->LearnLeader(pending->call.range.value(), better || frozen ? hint.value() : 0);
+  OnFailure(now, pending, Failure::kNotLeader, better, std::move(response));
+}
+
+void Dispatcher::OnMismatch(const ClockReading& now, PendingCall* pending, Response response) {
+  ++counters_->stale_routes;
+  if (pending->call.pinned.has_value()) return Finish(pending, std::move(response));
+  const range::RangeDescriptor* range = router_->Locate(pending->call.first_key);
+  const bool better = range != nullptr && (range->range_id() != pending->call.range.value() ||
+                                           range->generation() != pending->call.generation.value());
+  // The presumed leader stays only if the store that was asked is a member of the range as it is
+  // now.
+  const range::RangeDescriptor* known = router_->Find(pending->call.range.value());
+  const bool holds =
+      better && known != nullptr && client::HasMember(*known, pending->next_hop.value());
+  if (!holds) router_->LearnLeader(pending->call.range.value(), 0);
+  // Without a better route, the next attempt asks the directory. The route to the meta range is
+  // kept, because it cannot be looked up.
+  if (!better && pending->call.range.value() != client::kMetaRangeId) {
+    router_->Forget(pending->call.range.value());
+  }
+  OnFailure(now, pending, Failure::kRangeMismatch, better, std::move(response));
+}
+
+// The store has waited already, or says how long to wait. So there is no backoff.
+void Dispatcher::OnHeldUp(const ClockReading& now, PendingCall* pending, Response response) {
+  pending->unreachable = false;
+  const Duration pause = std::max(response.retry_after, kHeldUpPauseMin);
+  if (pending->call.waits_once || pause >= pending->call.deadline - now.boot - kAttemptTimeMin) {
+    return Finish(pending, std::move(response));
+  }
+  ++counters_->retries;
+  pending->last_failure = std::move(response);
+  pending->state = PendingCall::State::kBackingOff;
+  SetTimer(pending, now.boot + pause);
+}
+
+void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failure failure,
+                           bool better_route, Response response) {
+  if (client::OutcomeIsUnknown(failure)) pending->call.maybe_executed = true;
+  pending->unreachable = failure == Failure::kNotSent || failure == Failure::kNoRoute;
+  client::AttemptResult result;
+  result.failure = failure;
+  result.repeatable = pending->call.repeatable;
+  result.better_route = better_route;
+  result.time_left = pending->call.deadline - now.boot;
+  result.retry_after = response.retry_after;
+  const client::RetryDecision decision = pending->backoff.Next(result);
+  if (pending->call.kind != ForwardKind::kRange || !decision.retry ||
+      (failure == Failure::kOverloaded && !Park(pending))) {
+    return Finish(pending, std::move(response));
+  }
+  ++counters_->retries;
+  pending->last_failure = std::move(response);
+  pending->state = PendingCall::State::kBackingOff;
+  SetTimer(pending, now.boot + decision.wait);
+}
+
+bool Dispatcher::Park(PendingCall* pending) {
+  CHECK(!pending->parked);
+  Parked& parked = parked_[client::CollectionOf(pending->call.first_key)];
+  const uint64_t bytes = pending->call.body.size();
+  if (parked.requests >= options_.parked_requests_max ||
+      (parked.requests > 0 && parked.bytes + bytes > options_.parked_bytes_max)) {
+    return false;
+  }
+  ++parked.requests;
+  parked.bytes += bytes;
+  pending->parked = true;
+  return true;
+}
+
+void Dispatcher::Unpark(PendingCall* pending) {
+  if (!pending->parked) return;
+  pending->parked = false;
+  const auto parked = parked_.find(client::CollectionOf(pending->call.first_key));
+  parked->second.bytes -= pending->call.body.size();
+  if (--parked->second.requests == 0) parked_.erase(parked);
+}
+
+void Dispatcher::OnCallTimer(const ClockReading& now, PendingCall* pending) {
+  const bool silent =
+      pending->state == PendingCall::State::kSent && pending->next_hop != self_ &&
+      now.boot >= pending->sent_at + options_.attempt_wait + pending->call.extra_wait;
+  if (silent) OnSilence(now, *pending);
+  Unpark(pending);
+  if (now.boot >= pending->call.deadline) return Expire(pending);
+  SetTimer(pending, pending->call.deadline);
+  if (pending->state == PendingCall::State::kBackingOff) return TrySend(now, pending, nullptr);
+  if (pending->state != PendingCall::State::kSent || !pending->call.repeatable) return;
+  // The peer is silent although its connection has not broken. Another store may know more.
+  remote_attempts_.erase(pending->attempt_id);
+  pending->attempt_id = 0;
+  router_->ForgetLeadersOn(pending->next_hop.value());
+  OnFailure(now, pending, Failure::kBroken, false, Unreachable(pending->next_hop));
+}
+
+void Dispatcher::Expire(PendingCall* pending) {
+  Response response;
+  if (pending->state == PendingCall::State::kSent) {
+    // A request that is still queued has the same deadline, so it will never be executed.
+    const bool queued = pending->next_hop == self_ && admission_->IsQueued(pending->admission_id);
+    pending->call.maybe_executed |= !queued;
+    remote_attempts_.erase(pending->attempt_id);
+  }
+  if (pending->last_failure.has_value()) {
+    response = *std::move(pending->last_failure);
+  } else {
+    response.outcome = Outcome::kDeadlineExceeded;
+    response.message = "the deadline passed before the request was executed";
+  }
+  Finish(pending, std::move(response));
+}
+
+void Dispatcher::Finish(PendingCall* pending, Response response) {
+  Unpark(pending);
+  RangeAnswer answer;
+  answer.maybe_executed = pending->call.maybe_executed;
+  answer.must_split = pending->must_split;
+  answer.wrong_collection = pending->wrong_collection;
+  answer.unreachable = pending->unreachable && response.outcome != Outcome::kOk;
+  answer.range = pending->call.range;
+  answer.descriptor = std::move(pending->descriptor);
+  const bool not_executed =
+      IsNotExecuted(response.outcome) || response.outcome == Outcome::kOutcomeUnknown;
+  if (answer.maybe_executed && not_executed && !answer.must_split && !answer.wrong_collection) {
+    answer.unreachable = false;
+    if (IsRead(pending->call)) {
+      if (response.outcome == Outcome::kOutcomeUnknown) response.outcome = Outcome::kNotLeader;
+    } else {
+      response.outcome = Outcome::kOutcomeUnknown;
+      response.message = "the request may or may not have been executed";
+    }
+  }
+  answer.response = std::move(response);
+  finished_.push_back({std::move(pending->done), std::move(answer)});
+  due_.erase({pending->timer, pending->id});
+  pending_calls_.erase(pending->id);
+}
+
+bool Dispatcher::Run(const ClockReading& now) {
+  bool worked = false;
+  while (true) {
+    auto answered = std::exchange(local_answers_, {});
+    for (auto& [attempt, response] : answered) OnLocalAnswer(now, attempt, std::move(response));
+    while (!due_.empty() && due_.begin()->first <= now.boot) {
+      const uint64_t id = due_.begin()->second;
+      due_.erase(due_.begin());
+      OnTimer(now, id);
+      worked = true;
+    }
+    auto finished = std::exchange(finished_, {});
+    for (Finished& done : finished) done.done(now, std::move(done.answer));
+    if (answered.empty() && finished.empty()) return worked;
+    worked = true;
+  }
+}
+
+void Dispatcher::OnTimer(const ClockReading& now, uint64_t id) {
+  if (PendingCall* pending = Find(id); pending != nullptr) {
+    pending->timer = Instant::max();
+    return OnCallTimer(now, pending);
+  }
+  const auto timer = timers_.find(id);
+  if (timer != timers_.end()) {
+    const Timer run = std::move(timer->second);
+    timers_.erase(timer);
+    return run(now);
+  }
+  remote_attempts_.erase(id);  // A relayed request or a probe has timed out.
+}
+
+Instant Dispatcher::NextDeadline() const {
+  if (!local_answers_.empty() || !finished_.empty()) return Instant::min();
+  return due_.empty() ? Instant::max() : due_.begin()->first;
+}
+
+}  // namespace rasputin::server

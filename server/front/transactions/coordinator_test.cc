@@ -1,0 +1,693 @@
+// Tests the commit protocol with real front ends and a real store, by holding up single messages.
+
+#include <chrono>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <random>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "client/route/full_key.h"
+#include "gtest/gtest.h"
+#include "kv/locks/lock_rows.h"
+#include "range/testing/test_cluster.h"
+#include "rasputin/admin/v1/admin.pb.h"
+#include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/txn/v1/txn.pb.h"
+#include "server/front/ports/range_store_port.h"
+#include "server/front/testing/fake_cluster.h"
+#include "server/front/transactions/attempt_numbers.h"
+#include "server/front/transactions/key_queue.h"
+
+namespace rasputin::server {
+namespace {
+
+using kv::Operation;
+using std::chrono::milliseconds;
+using txn::v1::CommitRequest;
+using txn::v1::CommitResponse;
+
+// Reads steps: `k=v` sets, `k` gets, `-k` deletes, `?k=v` and `?k` (absent) compare, and `else`.
+CommitRequest Txn(const std::string& steps, uint64_t sequence = 0) {
+  CommitRequest request;
+  auto* branch = request.mutable_operations();
+  for (const absl::string_view step : absl::StrSplit(steps, ' ', absl::SkipEmpty())) {
+    const std::pair<std::string, std::string> words = absl::StrSplit(step, '=');
+    const auto& [key, value] = words;
+    if (key == "else") {
+      branch = request.mutable_otherwise();
+    } else if (key[0] == '?') {
+      auto* comparison = request.add_comparisons();
+      comparison->set_key(key.substr(1));
+      value.empty() ? comparison->set_absent(true) : comparison->set_value(value);
+    } else if (key[0] == '-') {
+      branch->Add()->mutable_delete_()->set_key(key.substr(1));
+    } else if (value.empty()) {
+      branch->Add()->mutable_get()->set_key(key);
+    } else {
+      auto* set = branch->Add()->mutable_set();
+      set->set_key(key);
+      set->set_value(value);
+    }
+  }
+  if (sequence == 0) return request;
+  request.mutable_request_id()->set_client_id(7);
+  request.mutable_request_id()->set_sequence(sequence);
+  request.mutable_request_id()->set_issued_at_ms(1'700'000'000'000);
+  return request;
+}
+
+// Shows the branch, and the values of gets and deletions: `_` is absent, and `~` left out.
+std::string Show(const FakeCall& call) {
+  if (!call.result.has_value()) return "no answer";
+  if (!call.ok()) return absl::StatusCodeToString(call.result->code);
+  const auto response = call.Body<CommitResponse>();
+  std::string text = response.success() ? "ok" : absl::StrCat("else", response.failed_comparison());
+  for (const auto& result : response.results()) {
+    if (result.has_set()) continue;
+    std::string value = result.get().value() + result.delete_().previous_value();
+    if (value.size() > 20) value = absl::StrCat("[", value.size(), "]");
+    if (result.get().value_omitted() || result.delete_().value_omitted()) value = "~";
+    absl::StrAppend(&text, " ", result.get().found() || result.delete_().found() ? value : "_");
+  }
+  return text;
+}
+
+// Store 1 holds all ranges, so its node is the finisher. Nodes 2 and 3 coordinate. The ranges begin
+// at "", "h" and "p".
+class Transactions : public ::testing::Test {
+ protected:
+  struct Message {
+    bool Is(Operation operation, const std::string& key) const {
+      return request.payload.operation == operation &&
+             request.payload.first_key == client::FullKey(2, key);
+    }
+    int asker = 0;
+    int asked = 0;
+    ForwardRequest request;
+    std::optional<ForwardReply> reply;
+  };
+
+  struct Node final : PeerPort, VersionPort {
+    Node(Transactions* owner, int store)
+        : test(owner), id(store), port(&owner->stores_.store(store)) {}
+    bool Forward(StoreId to, ForwardRequest request) override {
+      ++test->sent_[request.payload.operation];
+      test->asked_[request.id] = request;
+      test->network_.push_back({id, static_cast<int>(to.value()), std::move(request), {}});
+      return true;
+    }
+    void Reply(StoreId to, ForwardReply reply) override {
+      ForwardRequest request = std::move(test->asked_[reply.id]);
+      test->network_.push_back(
+          {static_cast<int>(to.value()), id, std::move(request), std::move(reply)});
+    }
+    void Record(uint32_t, uint32_t) override {}
+    RecordedVersions recorded() const override { return {test->version_, test->version_, ""}; }
+
+    Transactions* const test;
+    const int id;
+    RangeStorePort port;
+    std::unique_ptr<FrontEnd> front;
+  };
+
+  Transactions() : stores_({/*members=*/1, /*stores=*/3, {}, false, {}}) {
+    for (const int id : {1, 2, 3}) Restart(id);
+    stores_.RunUntil([&] { return stores_.Leader(1) != 0 && stores_.Leader(2) != 0; });
+    Split("h");
+    Split("p");
+    for (const int id : {2, 3}) LearnRoutes(id);
+    sent_.clear();
+  }
+
+  void TearDown() override {
+    holds_ = nullptr;
+    EXPECT_TRUE(RunUntil([&] { return LockRows() == 0; }));
+  }
+
+  void Restart(int id) {
+    auto& node = nodes_[id] = std::make_unique<Node>(this, id);
+    FrontPorts ports{&node->port, node.get()};
+    ports.versions = node.get();
+    ++options_.seed;
+    node->front = std::make_unique<FrontEnd>(options_, ports);
+  }
+  void LearnRoutes(int id) { Commit(id, Txn("a i q")); }
+
+  bool RunUntil(const std::function<bool()>& done, int ms = 20'000) {
+    for (; ms > 0 && !done(); --ms) {
+      stores_.RunFor(1);
+      for (Message& message : std::exchange(network_, {})) {
+        if (holds_ != nullptr && holds_(message)) {
+          network_.push_back(std::move(message));
+        } else if (message.reply.has_value()) {
+          nodes_[message.asker]->front->OnForwardReply(stores_.Now(), StoreId(message.asked),
+                                                       *message.reply);
+        } else {
+          nodes_[message.asked]->front->OnForward(stores_.Now(), StoreId(message.asker),
+                                                  message.request);
+        }
+      }
+      for (auto& [id, node] : nodes_) {
+        node->front->BeginTurn();
+        node->front->Run(stores_.Now());
+      }
+    }
+    return done();
+  }
+  void RunFor(int ms) {
+    RunUntil([] { return false; }, ms);
+  }
+
+  // These hold up node 2's requests for a key, or their replies.
+  void HoldRequests(Operation operation, const std::string& key) {
+    holds_ = [=](const Message& m) { return m.asker == 2 && !m.reply && m.Is(operation, key); };
+  }
+  void HoldReplies(Operation operation, const std::string& key) {
+    holds_ = [=](const Message& m) { return m.asker == 2 && m.reply && m.Is(operation, key); };
+  }
+
+  FakeCall& Start(int id, const google::protobuf::MessageLite& request, int timeout_ms = 15'000,
+                  Method method = Method::kCommit) {
+    FakeCall& call = calls_.emplace_back();
+    const ClockReading now = stores_.Now();
+    call.id = nodes_[id]->front->Start(now, {method, absl::Cord(request.SerializeAsString()),
+                                             now.boot + milliseconds(timeout_ms), &call, caller_});
+    return call;
+  }
+  FakeCall& Await(FakeCall& call) {
+    EXPECT_TRUE(RunUntil([&] { return call.result.has_value(); }));
+    return call;
+  }
+  std::string Commit(int id, const CommitRequest& request, int timeout_ms = 15'000) {
+    return Show(Await(Start(id, request, timeout_ms)));
+  }
+  uint64_t LastVersion() const { return calls_.back().Body<CommitResponse>().version(); }
+
+  void Administer(Method method, const google::protobuf::MessageLite& request) {
+    EXPECT_EQ(Await(Start(1, request, 15'000, method)).result.value().message, "");
+  }
+  void Split(const std::string& key) {
+    admin::v1::SplitRangeRequest request;
+    request.set_split_key(key);
+    Administer(Method::kSplitRange, request);
+  }
+  void MergeFirstTwo() {
+    admin::v1::MergeRangesRequest request;
+    request.set_range_id(2);
+    Administer(Method::kMergeRanges, request);
+  }
+
+  int LockRows() {
+    int count = 0;
+    const auto rows = stores_.engine(1).NewIterator("l", "m");
+    for (rows->Seek("l"); rows->Valid(); rows->Next()) ++count;
+    return count;
+  }
+  const TransactionCounters& Counters(int id) { return nodes_[id]->front->counters().transactions; }
+
+  std::deque<FakeCall> calls_;
+  std::map<int, std::unique_ptr<Node>> nodes_;
+  range::TestCluster stores_;
+  FrontOptions options_;
+  uint32_t version_ = range::kTransactionsClusterVersion;
+  const Caller* caller_ = nullptr;
+  std::vector<Message> network_;
+  std::map<uint64_t, ForwardRequest> asked_;
+  std::map<Operation, int> sent_;
+  std::function<bool(const Message&)> holds_;
+};
+
+TEST_F(Transactions, MeanTheSameInOneRangeAndInSeveral) {
+  for (const char* steps : {"a b c", "d i q"}) {
+    const std::vector<std::string> keys = absl::StrSplit(steps, ' ');
+    const auto run = [&](std::string text) {
+      for (char& c : text) c = c >= 'X' && c <= 'Z' ? keys[c - 'X'][0] : c;
+      return Commit(2, Txn(text, calls_.size()));
+    };
+    EXPECT_EQ(run("?X X=1 Y=2 X Z"), "ok _ _");
+    EXPECT_EQ(run("?X=1 ?Y=9 Z=3"), "else1");
+    EXPECT_EQ(run("?Y=9 X=0 else X Y Z"), "else0 1 2 _");
+    EXPECT_EQ(run("?Y=9 X=0 else Z=3 Y"), "else0 2");
+    EXPECT_EQ(run("?Y=2 X Z else -X"), "ok 1 3");
+    EXPECT_EQ(run("?Z=3 ?Z=3 -X -Y Y Y"), "ok 1 2 2 2");
+    EXPECT_EQ(run("-X Y Z"), "ok _ _ 3");
+    EXPECT_EQ(Counters(2).in_one_range, 7u);
+  }
+  EXPECT_EQ(Commit(2, Txn("")), "ok");
+}
+
+TEST_F(Transactions, CostTwoEntriesInEachRangeAndShareTheirEnd) {
+  Start(2, Txn("a=1 b=1 i=1 q=1"));
+  Start(2, Txn("c=1 j=1 r=1"));
+  RunFor(80);
+  EXPECT_EQ(sent_[Operation::kPrepare], 6);
+  EXPECT_EQ(sent_[Operation::kResolve], 6);
+  EXPECT_EQ(sent_[Operation::kEnd], 1);
+  EXPECT_EQ(LockRows(), 0);
+}
+
+TEST_F(Transactions, WriteAllKeysAtTheVersionOfTheLastVote) {
+  HoldRequests(Operation::kPrepare, "i");
+  FakeCall& call = Start(2, Txn("a=1 i=1"));
+  RunFor(20);
+  Commit(3, Txn("i=0"));
+  const uint64_t before = LastVersion();
+  holds_ = nullptr;
+  const uint64_t version = Await(call).Body<CommitResponse>().version();
+  EXPECT_GT(version, before);
+  CommitRequest same = Txn("?a ?i a i");
+  for (auto& comparison : *same.mutable_comparisons()) comparison.set_version(version);
+  EXPECT_EQ(Commit(3, same), "ok 1 1");
+}
+
+TEST_F(Transactions, AreCommittedByAFinisherAfterAllVotesAndRememberTheirAnswer) {
+  Commit(3, Txn("i=old q=gone"));
+  RunFor(50);
+  HoldReplies(Operation::kPrepare, "i");
+  Start(2, Txn("a=1 i i=1 -q", 1));
+  RunFor(20);
+  Restart(2);
+  EXPECT_EQ(Commit(3, Txn("a i q")), "ok 1 1 _");
+  EXPECT_EQ(Counters(1).finished_committed, 1u);
+  EXPECT_EQ(Commit(3, Txn("a=1 i i=1 -q", 1)), "ok old gone");
+}
+
+TEST_F(Transactions, AreUndoneByAFinisherIfAVoteIsMissingAndTheLatePrepareLocksNothing) {
+  for (const char* missing : {"a", "i"}) {
+    LearnRoutes(2);
+    HoldRequests(Operation::kPrepare, missing);
+    Start(2, Txn("a=1 i=1"));
+    RunFor(20);
+    EXPECT_EQ(LockRows(), 1);
+    Restart(2);
+    EXPECT_EQ(Commit(3, Txn("a i")), "ok _ _");
+    holds_ = nullptr;
+    RunFor(20);
+    EXPECT_EQ(LockRows(), 0);
+  }
+}
+
+TEST_F(Transactions, KeepTheirOutcomeRowUntilAllLocksAreResolved) {
+  HoldRequests(Operation::kResolve, "i");
+  EXPECT_EQ(Commit(2, Txn("a=1 i=1")), "ok");
+  RunFor(80);
+  EXPECT_EQ(LockRows(), 2);
+  Restart(2);
+  EXPECT_EQ(Commit(3, Txn("a i")), "ok 1 1");
+}
+
+TEST_F(Transactions, AreLeftToACoordinatorThatIsAtWork) {
+  HoldRequests(Operation::kPrepare, "i");
+  FakeCall& slow = Start(2, Txn("a=1 i=1"));
+  RunFor(20);
+  EXPECT_EQ(Commit(3, Txn("a=2 q=2"), 600), "ABORTED");
+  holds_ = nullptr;
+  EXPECT_EQ(Show(Await(slow)), "ok");
+  EXPECT_EQ(Counters(2).aborted, 0u);
+}
+
+TEST_F(Transactions, WithoutAVoteAreNotExecutedOnlyIfTheHomeSaysSo) {
+  HoldReplies(Operation::kPrepare, "i");
+  EXPECT_EQ(Commit(2, Txn("a=1 i=1"), 300), "DEADLINE_EXCEEDED");
+  EXPECT_EQ(Commit(3, Txn("a i")), "ok _ _");
+  holds_ = [](const Message& m) {
+    return m.asker == 2 && (m.reply || m.Is(Operation::kResolve, "a"));
+  };
+  EXPECT_EQ(Commit(2, Txn("a=1 i=1"), 300), "UNKNOWN");
+  Restart(2);
+  EXPECT_EQ(Commit(3, Txn("a i")), "ok 1 1");
+}
+
+TEST_F(Transactions, ThatAFinisherCommittedAreNeitherDeniedNorRunAgainByTheirCoordinator) {
+  options_.transactions.finisher_patience = milliseconds(0);
+  options_.transactions.crowded_sequences = 1024;
+  Restart(1);
+  Restart(2);
+  LearnRoutes(2);
+  for (const bool forgets : {false, true}) {
+    HoldReplies(Operation::kPrepare, "i");
+    FakeCall& call = Start(2, Txn("a=1 i=1 i"), forgets ? 5000 : 900);
+    RunFor(20);
+    EXPECT_EQ(Commit(3, Txn("-a -i")), "ok 1 1");
+    if (forgets) {
+      Commit(2, Txn("b=1 j=1"));
+      RunFor(1100);
+      holds_ = nullptr;
+    }
+    EXPECT_EQ(Show(Await(call)), forgets ? "UNKNOWN" : "ok _");
+    EXPECT_EQ(Counters(2).votes_forgotten, forgets ? 1u : 0u);
+    EXPECT_EQ(Commit(3, Txn("a i")), "ok _ _");
+  }
+}
+
+TEST_F(Transactions, RunOnceIfTheRepeatTakesTheOtherWay) {
+  EXPECT_EQ(Commit(2, Txn("?b b=1 f=1", 1)), "ok");
+  Split("d");
+  EXPECT_EQ(Commit(3, Txn("?b b=1 f=1", 1)), "ok");
+  EXPECT_EQ(Counters(3).answers_repeated, 1u);
+
+  // Only the branch that does not run writes the home.
+  const CommitRequest request = Txn("?e e=1 else a=1", 2);
+  HoldRequests(Operation::kResolve, "a");
+  EXPECT_EQ(Commit(2, request), "ok");
+  const uint64_t version = LastVersion();
+  MergeFirstTwo();
+  Restart(2);
+  EXPECT_EQ(Commit(1, request), "ok");
+  EXPECT_EQ(LastVersion(), version);
+  EXPECT_EQ(Counters(1).in_one_range, 1u);
+}
+
+TEST_F(Transactions, RememberAFailedComparison) {
+  EXPECT_EQ(Commit(2, Txn("?i=1 a=1", 1)), "else0");
+  EXPECT_EQ(Commit(2, Txn("?i=1 a=1 else i", 2)), "else0 _");
+  Commit(2, Txn("i=1"));
+  EXPECT_EQ(Commit(3, Txn("?i=1 a=1", 1)), "else0");
+  EXPECT_EQ(Commit(3, Txn("?i=1 a=1 else i", 2)), "else0 _");
+  EXPECT_EQ(Commit(3, Txn("a")), "ok _");
+}
+
+TEST_F(Transactions, DoNotReportAFailedComparisonWhileTheirTwinCanCommit) {
+  HoldRequests(Operation::kPrepare, "i");
+  FakeCall& first = Start(2, Txn("?i=1 a=1", 1));
+  RunFor(20);
+  FakeCall& second = Start(3, Txn("?i=1 a=1", 1));
+  RunFor(20);
+  Commit(3, Txn("i=1"));
+  holds_ = nullptr;
+  EXPECT_EQ(Show(Await(first)), "ok");
+  EXPECT_EQ(Show(Await(second)), "ok");
+}
+
+TEST_F(Transactions, OfAnotherUserAreNoRepeats) {
+  EXPECT_EQ(Commit(2, Txn("a=1 i=1 i", 1)), "ok _");
+  Caller other;
+  other.client_id_mask = 99;
+  caller_ = &other;
+  EXPECT_EQ(Commit(2, Txn("a=1 i=1 i", 1)), "ok 1");
+}
+
+TEST_F(Transactions, StartOverIfTheFailedComparisonHoldsAgain) {
+  holds_ = [&](const Message& m) {
+    return Counters(2).aborted == 1 && m.Is(Operation::kPrepare, "i");
+  };
+  FakeCall& call = Start(2, Txn("?i=1 a=then else a=else"));
+  RunFor(30);
+  Commit(3, Txn("i=1"));
+  holds_ = nullptr;
+  EXPECT_EQ(Show(Await(call)), "ok");
+  EXPECT_EQ(Commit(3, Txn("a")), "ok then");
+}
+
+TEST_F(Transactions, CompareIntervalsOverRangesThatTheirNodeDoesNotKnow) {
+  Commit(3, Txn("b=1 f=1"));
+  CommitRequest request = Txn("?b -a else -a");
+  auto* interval = request.mutable_comparisons(0)->mutable_interval();
+  interval->set_end("g");
+  for (const char* key : {"b", "f"}) {
+    auto* row = interval->add_rows();
+    row->set_key(key);
+    row->set_version(LastVersion());
+  }
+  EXPECT_EQ(Commit(2, request), "ok _");
+  Split("f");
+  EXPECT_EQ(Commit(2, request), "ok _");
+  interval->clear_end();
+  const std::pair<const char*, const char*> steps[] = {
+      {"z=1", "else0 _"}, {"-z", "ok _"}, {"f=1", "else0 _"}, {"-f", "else0 _"}};
+  for (const auto& [change, expected] : steps) {
+    Commit(3, Txn(change));
+    EXPECT_EQ(Commit(2, request), expected) << change;
+  }
+}
+
+TEST_F(Transactions, KeepAnIntervalLockedThroughASplit) {
+  CommitRequest request = Txn("?i a=1");
+  request.mutable_comparisons(0)->mutable_interval()->set_end("n");
+  HoldRequests(Operation::kPrepare, "a");
+  FakeCall& call = Start(2, request);
+  RunFor(20);
+  Split("k");
+  EXPECT_EQ(Commit(3, Txn("n=1 m")), "ok _");
+  EXPECT_EQ(Commit(3, Txn("j=1"), 200), "ABORTED");
+  EXPECT_EQ(Commit(3, Txn("m=1"), 200), "ABORTED");
+  holds_ = nullptr;
+  EXPECT_EQ(Show(Await(call)), "ok");
+  RunFor(80);
+  EXPECT_EQ(LockRows(), 0);
+  EXPECT_EQ(Counters(1).finished_aborted + Counters(1).finished_committed, 0u);
+}
+
+TEST_F(Transactions, DoNotCommitAfterARowThatTheySawHasExpired) {
+  CommitRequest expiring = Txn("a=1");
+  expiring.mutable_operations(0)->mutable_set()->set_expires_after_ms(50);
+  Commit(3, expiring);
+  HoldRequests(Operation::kPrepare, "i");
+  FakeCall& call = Start(2, Txn("?a=1 i=1"));
+  RunFor(60);
+  holds_ = nullptr;
+  EXPECT_EQ(Show(Await(call)), "else0");
+}
+
+TEST_F(Transactions, HideTheExpiryOfARowThatTheySawWhileTheyCanCommit) {
+  CommitRequest expiring = Txn("c=1");
+  expiring.mutable_operations(0)->mutable_set()->set_expires_after_ms(50);
+  CommitRequest none = Txn("?a");
+  none.mutable_comparisons(0)->mutable_interval()->set_end("e");
+  kv::v1::GetRequest get;
+  get.set_key("c");
+  kv::v1::BatchRequest batch;
+  batch.add_operations()->mutable_get()->set_key("c");
+  batch.add_operations()->mutable_set()->set_key("g");
+  for (const bool by_interval : {false, true}) {
+    Commit(3, expiring);
+    CommitRequest request = Txn(by_interval ? "?b i=1" : "?c=1 i=1");
+    if (by_interval) {
+      auto* interval = request.mutable_comparisons(0)->mutable_interval();
+      interval->set_end("d");
+      interval->add_rows()->set_key("c");
+      interval->mutable_rows(0)->set_version(LastVersion());
+    }
+    HoldReplies(Operation::kPrepare, "i");
+    FakeCall& call = Start(2, request);
+    RunFor(10);
+    EXPECT_EQ(Commit(3, Txn("c")), "ok 1");
+    RunFor(50);
+    FakeCall* readers[] = {&Start(3, Txn("c f=1")), &Start(3, batch, 5000, Method::kBatch),
+                           &Start(3, Txn("c q=1")), &Start(3, get, 5000, Method::kGet),
+                           &Start(3, Txn("c")),     &Start(3, none)};
+    RunFor(50);
+    EXPECT_EQ(Commit(3, Txn("a d")), "ok _ _");
+    for (const FakeCall* reader : readers) EXPECT_FALSE(reader->result.has_value());
+    holds_ = nullptr;
+    EXPECT_EQ(Show(Await(call)), "ok");
+    for (FakeCall* reader : readers) EXPECT_TRUE(Await(*reader).ok());
+  }
+}
+
+TEST_F(Transactions, JudgeOverlappingIntervalsEachByItself) {
+  Commit(3, Txn("b=1 c=1 e=1"));
+  const uint64_t version = LastVersion();
+  std::mt19937 random(1);
+  for (int round = 0; round < 60; ++round) {
+    CommitRequest request = Txn(round % 3 == 0 ? "" : round % 3 == 1 ? "-g" : "-q");
+    std::string expected;
+    for (int i = 0; i < 6; ++i) {
+      const auto start = static_cast<char>('a' + random() % 6);
+      const auto end = static_cast<char>(start + 1 + random() % static_cast<unsigned>('g' - start));
+      request.add_comparisons()->set_key(std::string(1, start));
+      auto* interval = request.mutable_comparisons(i)->mutable_interval();
+      interval->set_end(std::string(1, end));
+      for (const char key : {'b', 'c', 'e'}) {
+        if (key < start || key >= end) continue;
+        if (random() % 10 == 0) {
+          if (expected.empty()) expected = absl::StrCat("else", i);
+          continue;
+        }
+        auto* row = interval->add_rows();
+        row->set_key(std::string(1, key));
+        row->set_version(version);
+      }
+    }
+    if (expected.empty()) expected = request.operations().empty() ? "ok" : "ok _";
+    EXPECT_EQ(Commit(2, request), expected) << request.ShortDebugString();
+  }
+}
+
+TEST_F(Transactions, DoNotFailASetThatWasCombinedWithOneOfALockedKey) {
+  HoldRequests(Operation::kPrepare, "i");
+  Start(2, Txn("a=1 i=1"));
+  RunFor(10);
+  kv::v1::SetRequest set;
+  set.set_key("a");
+  FakeCall& locked = Start(3, set, 800, Method::kSet);
+  set.set_key("b");
+  EXPECT_TRUE(Await(Start(3, set, 800, Method::kSet)).ok());
+  EXPECT_EQ(sent_[Operation::kBatch], 1);
+  EXPECT_EQ(Show(Await(locked)), "ABORTED");
+}
+
+TEST_F(Transactions, ThatOnlyReadSeeOneState) {
+  Commit(3, Txn("a=1 i=1"));
+  HoldRequests(Operation::kTxnRead, "i");
+  FakeCall& call = Start(2, Txn("a i"));
+  RunFor(20);
+  Commit(3, Txn("a=2 i=2"));
+  holds_ = nullptr;
+  EXPECT_EQ(Show(Await(call)), "ok 2 2");
+  EXPECT_EQ(Counters(2).locked_reads, 0u);
+}
+
+TEST_F(Transactions, ThatOnlyReadFindAKeyThatKeepsMovingAway) {
+  Commit(3, Txn("a=1"));
+  holds_ = [](const Message& m) {
+    return m.asker == 2 && m.request.payload.operation == Operation::kTxnRead;
+  };
+  const auto hold_reads = holds_;
+  FakeCall& call = Start(2, Txn("a i"));
+  for (int i = 0; i < 40 && !call.result.has_value(); ++i) {
+    Commit(3, Txn(i % 2 == 0 ? "-a i=1" : "a=1 -i"));
+    HoldRequests(Operation::kTxnRead, i % 2 == 0 ? "i" : "a");
+    RunFor(30);
+    holds_ = hold_reads;
+  }
+  EXPECT_TRUE(Show(call) == "ok 1 _" || Show(call) == "ok _ 1") << Show(call);
+  EXPECT_GT(Counters(2).locked_reads, 0u);
+}
+
+TEST_F(Transactions, OnHotKeysWasteFewAttempts) {
+  for (const bool compares : {true, false}) {
+    sent_.clear();
+    std::vector<FakeCall*> racing;
+    for (int i = 0; i < 60; ++i) {
+      racing.push_back(
+          &Start(2 + i % 2, Txn(compares ? "?q a=1 i=1 q=1" : "q=2 i=2 a=2", calls_.size())));
+    }
+    int won = 0;
+    for (FakeCall* call : racing) won += Show(Await(*call)) == "ok";
+    EXPECT_EQ(won, compares ? 1 : 60);
+    EXPECT_LE(sent_[Operation::kPrepare], 3 * (2 * won + 2));
+  }
+}
+
+TEST_F(Transactions, AreCleanedUpAfterACancelAndRefusedBeyondTheLimit) {
+  options_.transactions.transactions_max = 2;
+  Restart(2);
+  LearnRoutes(2);
+  const FakeCall& running = Start(2, Txn("a=1 i=1"));
+  const FakeCall& queued = Start(2, Txn("a=2 i=2"));
+  for (const FakeCall* call : {&running, &queued}) nodes_[2]->front->Cancel(call->id);
+  EXPECT_EQ(Commit(2, Txn("b=1 j=1")), "RESOURCE_EXHAUSTED");
+  RunFor(80);
+  EXPECT_EQ(LockRows(), 0);
+  EXPECT_EQ(Commit(2, Txn("a i")), "ok 1 1");
+}
+
+TEST_F(Transactions, HaveBoundedAnswers) {
+  Commit(3, Txn("b=small i=" + std::string(4 << 20, 'v')));
+  const std::string four = " [4194304] [4194304] [4194304] [4194304]";
+  EXPECT_EQ(Commit(2, Txn("a i i i i")), "ok _" + four);
+  for (const char* steps : {"j=1 i i i i i", "i i i i i", "j=1 b i i i i"}) {
+    EXPECT_EQ(Commit(2, Txn(steps)), "INVALID_ARGUMENT") << steps;
+  }
+  // The first vote gets lost, and the repeated prepare must bring the value again.
+  RunFor(50);
+  HoldReplies(Operation::kPrepare, "i");
+  FakeCall& call = Start(2, Txn("a=1 b i j", 1));
+  RunFor(1100);
+  holds_ = nullptr;
+  EXPECT_EQ(Show(Await(call)), "ok small [4194304] _");
+  EXPECT_EQ(Commit(2, Txn("a=1 b i j", 1)), "ok small ~ _");
+}
+
+TEST_F(Transactions, MayHaveMoreParticipantsThanASessionHasSlots) {
+  std::string steps = "?h";
+  for (int i = 0; i < 1023; ++i) absl::StrAppend(&steps, " a", i, "=1");
+  CommitRequest request = Txn(steps);
+  request.mutable_comparisons(0)->mutable_interval();
+  EXPECT_EQ(Commit(2, request), "ok");
+  EXPECT_EQ(Commit(3, Txn("a0 a1022")), "ok 1 1");
+}
+
+TEST_F(Transactions, AreUndoneIfACollectionIsDroppedBeforeItVotes) {
+  admin::v1::CreateCollectionRequest create;
+  create.set_name("c");
+  create.set_type(type::v1::COLLECTION_TYPE_KV);
+  Administer(Method::kCreateCollection, create);
+  CommitRequest request = Txn("a=1 k=1");
+  request.mutable_operations(1)->set_collection("c");
+  for (const int id : {2, 3}) EXPECT_EQ(Commit(id, request), "ok");
+  RunFor(80);
+  request.mutable_operations(0)->mutable_set()->set_value("2");
+  holds_ = [](const Message& m) { return m.asker == 2 && !m.Is(Operation::kPrepare, "a"); };
+  Start(2, request);
+  admin::v1::DropCollectionRequest drop;
+  drop.set_name("c");
+  Administer(Method::kDropCollection, drop);
+  Restart(2);
+  EXPECT_EQ(Commit(3, Txn("a")), "ok 1");
+  EXPECT_EQ(Commit(3, request), "NOT_FOUND");
+  EXPECT_EQ(Commit(3, Txn("a")), "ok 1");
+}
+
+TEST_F(Transactions, NeedTheClusterVersion) {
+  version_ = range::kFirstClusterVersion;
+  Restart(2);
+  EXPECT_EQ(Commit(2, Txn("a=1")), "FAILED_PRECONDITION");
+  EXPECT_EQ(sent_[Operation::kCommit], 0);
+}
+
+TEST(LockRows, HaveTheDocumentedKey) {
+  EXPECT_EQ(absl::BytesToHexString(kv::LockRowKey(client::FullKey(10, "k1"), {7, 1}, 0)),
+            "6c000000000000000a6b31000100000000000000070000000000000001");
+}
+
+TEST(LockTable, HoldsUpOnlyScansOfTheNewestStateWithAnOverdueLock) {
+  kv::Lock lock;
+  lock.kind = kv::LockKind::kRead;
+  lock.attempt = {7, 1};
+  lock.key = "c";
+  lock.expires = 100;
+  kv::LockTable locks;
+  locks.Add(lock);
+  EXPECT_NE(locks.BlocksScan("c", "", /*at=*/0, /*floor=*/100), nullptr);
+  EXPECT_EQ(locks.BlocksScan("c", "", 0, 99), nullptr);
+  EXPECT_EQ(locks.BlocksScan("c", "", 100, 100), nullptr);
+  EXPECT_EQ(locks.BlocksScan("", "c", 0, 100), nullptr);
+  locks.Take(lock.attempt);
+  EXPECT_EQ(locks.BlocksScan("", "", 0, 100), nullptr);
+}
+
+TEST(AttemptNumbers, OpenAnotherClientIdOnlyToSpareVotesThatAreNeeded) {
+  AttemptNumbers numbers(/*seed=*/1, /*crowded_sequences=*/0);
+  const kv::AttemptId first = numbers.Begin(1000);
+  EXPECT_EQ(numbers.Begin(24), (kv::AttemptId{first.client_id, 1001}));
+  EXPECT_NE(numbers.Begin(1).client_id, first.client_id);
+  numbers.End(first);
+  EXPECT_EQ(numbers.Begin(1), (kv::AttemptId{first.client_id, 1025}));
+}
+
+TEST(KeyQueue, DoesNotStarveATransactionWhoseKeysAreNeverFreeTogether) {
+  KeyQueue queue;
+  ASSERT_TRUE(queue.Enter(10, {{"a"}}));
+  ASSERT_FALSE(queue.Enter(1, {{"a"}, {"b"}}));
+  for (uint64_t ticket = 11; ticket < 30 && !queue.HasWoken(); ++ticket) {
+    ASSERT_TRUE(queue.Enter(ticket, {{ticket % 2 == 0 ? "a" : "b"}}));
+    queue.Leave(ticket - 1);
+  }
+  const std::vector<KeyQueue::Woken> woken = queue.TakeWoken();
+  ASSERT_EQ(woken.size(), 1u);
+  EXPECT_TRUE(woken[0].has_keys);
+}
+
+}  // namespace
+
+}  // namespace rasputin::server

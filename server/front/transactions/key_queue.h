@@ -1,0 +1,68 @@
+// Lets the transactions of this node that write the same key take turns.
+//
+// This only saves work: without it, most attempts on a hot key would take some locks, meet others
+// and undo theirs. A transaction takes all its keys at once and holds none while it waits. Lower
+// tickets go first. The class is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_TRANSACTIONS_KEY_QUEUE_H_
+#define RASPUTIN_SERVER_FRONT_TRANSACTIONS_KEY_QUEUE_H_
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace rasputin::server {
+
+class KeyQueue {
+ public:
+  struct Wanted {
+    std::string key;
+    // The transaction also compares the key, so it will probably fail after another has written it.
+    bool compared = false;
+  };
+  struct Woken {
+    uint64_t ticket = 0;
+    // If this is false, a compared key was released, and the ticket has left the queue. All such
+    // transactions can then fail together, instead of taking a turn each.
+    bool has_keys = false;
+  };
+
+  // Returns true if the ticket has the keys now. Otherwise it waits, and is woken once.
+  bool Enter(uint64_t ticket, std::vector<Wanted> keys);
+  // Releases the ticket's keys or ends its wait. It does nothing if the ticket is not here.
+  void Leave(uint64_t ticket);
+
+  bool IsWaiting(uint64_t ticket) const { return waiting_.count(ticket) != 0; }
+  bool HasWoken() const { return !woken_.empty(); }
+  std::vector<Woken> TakeWoken() { return std::exchange(woken_, {}); }
+
+ private:
+  struct Member {
+    std::vector<Wanted> keys;
+    const Wanted* awaited = nullptr;  // This is null while the member has its keys.
+    int moves = 0;                    // Counts how often it found another key taken.
+  };
+  struct Line {
+    int holders = 0;
+    std::set<uint64_t> writers;
+    std::set<uint64_t> comparers;
+
+    std::set<uint64_t>& Of(const Wanted& wanted) { return wanted.compared ? comparers : writers; }
+  };
+
+  // Takes all keys, or joins the line of one that is taken.
+  bool TryTake(uint64_t ticket, Member* member);
+  void PassOn(const std::string& key);
+
+  std::map<uint64_t, Member> members_;
+  std::set<uint64_t> waiting_;
+  std::map<std::string, Line> lines_;
+  std::vector<Woken> woken_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_TRANSACTIONS_KEY_QUEUE_H_

@@ -1,0 +1,228 @@
+// See plan.h.
+
+#include "server/front/transactions/plan.h"
+
+#include <algorithm>
+#include <deque>
+#include <map>
+#include <utility>
+
+#include "absl/strings/string_view.h"
+#include "client/route/full_key.h"
+#include "kv/txn/answer.h"
+
+namespace rasputin::server {
+namespace {
+
+using storage::v1::Transaction;
+using storage::v1::TxnComparison;
+using storage::v1::TxnOperation;
+using storage::v1::TxnParticipant;
+
+// The home's lock lists the bounds of all pieces of intervals.
+constexpr size_t kBoundBytesMax = 3 << 20;
+
+const std::string& EndOf(const TxnParticipant& participant) {
+  const auto& comparisons = participant.comparisons();
+  return (comparisons.empty() ? TxnComparison::default_instance() : comparisons[0])
+      .interval()
+      .end();
+}
+
+class Planner {
+ public:
+  explicit Planner(const client::Router& router) : router_(router) {}
+
+  Plan Make(const Transaction& transaction, const Branch& branch) {
+    const auto& operations = branch.failed ? transaction.otherwise() : transaction.operations();
+    plan_.writes =
+        !branch.comparisons_only && std::any_of(operations.begin(), operations.end(), kv::Writes);
+    // The first participant is the home. Without writes any key will do, but no interval.
+    if (plan_.writes) At(*HomeOf(transaction))->set_exclusive(true);
+    if (branch.failed.has_value()) {
+      plan_.outline.set_otherwise(true);
+      plan_.outline.set_failed_comparison(branch.failed->position());
+      Compare(*branch.failed, branch.failed->position(), /*negated=*/true);
+    } else {
+      uint32_t position = 0;
+      for (const auto& comparison : transaction.comparisons())
+        Compare(comparison, position++, /*negated=*/false);
+    }
+    if (!branch.comparisons_only) {
+      for (const TxnOperation& operation : operations) Operate(operation);
+    }
+    if (ready()) Divide();
+    if (ready()) ShareBytes();
+    return std::move(plan_);
+  }
+
+ private:
+  bool ready() const { return plan_.state == Plan::State::kReady; }
+
+  const type::v1::RangeDescriptor* Locate(const std::string& key) {
+    const type::v1::RangeDescriptor* range = router_.Locate(key);
+    if (range != nullptr) return range;
+    plan_.state = Plan::State::kNeedsRoute;
+    plan_.unrouted = key;
+    return nullptr;
+  }
+
+  TxnParticipant* Add(const std::string& key) {
+    TxnParticipant& added = participants_.emplace_back();
+    added.set_number(static_cast<uint32_t>(participants_.size() - 1));
+    added.set_key(key);
+    return &added;
+  }
+
+  // `key` must outlive the planner.
+  TxnParticipant* At(const std::string& key) {
+    TxnParticipant*& participant = by_key_[key];
+    if (participant == nullptr) participant = Add(key);
+    return participant;
+  }
+
+  void Compare(const TxnComparison& comparison, uint32_t position, bool negated) {
+    if (comparison.has_interval()) return CompareInterval(comparison, position, negated);
+    TxnComparison* copy = &(*At(comparison.key())->add_comparisons() = comparison);
+    copy->clear_key();
+    copy->set_position(position);
+    copy->set_negated(negated);
+  }
+
+  void CompareInterval(const TxnComparison& comparison, uint32_t position, bool negated) {
+    if (participants_.empty()) At(comparison.key());
+    const storage::v1::TxnInterval& whole = comparison.interval();
+    int row = 0;
+    for (std::string start = comparison.key(); ready() && start < whole.end();) {
+      const type::v1::RangeDescriptor* range = Locate(start);
+      if (range == nullptr) return;
+      const bool is_last = range->end_key().empty() || whole.end() <= range->end_key();
+      const std::string& end = is_last ? whole.end() : range->end_key();
+      TxnComparison* piece = Add(start)->add_comparisons();
+      piece->set_position(position);
+      piece->set_negated(negated);
+      piece->mutable_interval()->set_end(end);
+      for (; row < whole.keys_size() && (is_last || whole.keys(row) < client::UserKeyOf(end));
+           ++row) {
+        piece->mutable_interval()->add_keys(whole.keys(row));
+        piece->mutable_interval()->add_versions(whole.versions(row));
+      }
+      bound_bytes_ += start.size() + end.size();
+      if (participants_.size() > kParticipantsMax || bound_bytes_ > kBoundBytesMax) {
+        plan_.state = Plan::State::kTooWide;
+      }
+      if (negated && !is_last) plan_.state = Plan::State::kFailedDivided;
+      start = end;
+    }
+  }
+
+  void Operate(const TxnOperation& operation) {
+    TxnParticipant* participant = At(operation.key());
+    if (operation.kind() == TxnOperation::KIND_GUARD) participant->add_guards(operation.version());
+    if (kv::Writes(operation)) {
+      participant->set_exclusive(true);
+      *participant->mutable_write() = operation;
+      participant->mutable_write()->clear_key();
+    }
+    if (!kv::HasResult(operation)) return;
+    plan_.outline.add_result_kinds(operation.kind());
+    plan_.outline.add_result_participants(participant->number());
+    if (operation.kind() == TxnOperation::KIND_DELETE) ++deletes_;
+    if (operation.kind() != TxnOperation::KIND_GET) return;
+    participant->set_gets(participant->gets() + 1);
+    ++gets_;
+  }
+
+  void Divide() {
+    // A stale route may span collections, but no range does.
+    std::map<std::pair<uint64_t, absl::string_view>, Plan::Part> parts;
+    for (TxnParticipant& participant : participants_) {
+      const type::v1::RangeDescriptor* range = Locate(participant.key());
+      if (range == nullptr) return;
+      plan_.outline.add_keys(participant.key());
+      plan_.outline.add_ends(EndOf(participant));
+      Plan::Part& part = parts[{client::CollectionOf(participant.key()), range->start_key()}];
+      part.extent.Add(participant.key(), EndOf(participant));
+      part.has_home |= participant.number() == 0;
+      *part.body.add_participants() = std::move(participant);
+    }
+    plan_.parts.reserve(parts.size());
+    for (auto& [start, part] : parts) plan_.parts.push_back(std::move(part));
+  }
+
+  // Ranges that are asked at once get shares, so that their answers stay within the limit together.
+  void ShareBytes() {
+    for (Plan::Part& part : plan_.parts) {
+      uint64_t gets = 0;
+      for (const TxnParticipant& participant : part.body.participants()) gets += participant.gets();
+      part.body.set_get_bytes_max(gets == 0 ? 0 : kv::kTxnGetBytesMax * gets / gets_);
+      part.body.set_deleted_bytes_max(kv::FirstAnswerLimits(gets_, deletes_).deleted_bytes_max);
+      part.body.set_remembered_bytes_max(kv::RememberedLimits(gets_, deletes_).get_bytes_max);
+    }
+  }
+
+  const client::Router& router_;
+  Plan plan_;
+  std::deque<TxnParticipant> participants_;
+  std::map<absl::string_view, TxnParticipant*> by_key_;  // It leaves intervals out.
+  uint64_t gets_ = 0;
+  uint64_t deletes_ = 0;
+  size_t bound_bytes_ = 0;
+};
+
+}  // namespace
+
+void KeyExtent::Add(const std::string& key, const std::string& interval_end) {
+  if (first_key.empty() || key < first_key) first_key = key;
+  if (key > last_key) last_key = key;
+  if (interval_end > end) end = interval_end;
+}
+
+bool KeyExtent::FitsInto(const type::v1::RangeDescriptor& range) const {
+  return range.start_key() <= first_key &&
+         (range.end_key().empty() || (last_key < range.end_key() && end <= range.end_key()));
+}
+
+KeyExtent ExtentOf(const Transaction& transaction) {
+  KeyExtent extent;
+  for (const auto& comparison : transaction.comparisons())
+    extent.Add(comparison.key(), comparison.interval().end());
+  for (const auto& operation : transaction.operations()) extent.Add(operation.key(), "");
+  for (const auto& operation : transaction.otherwise()) extent.Add(operation.key(), "");
+  return extent;
+}
+
+// Hidden writes come last, because the repeat of a request may get other ones.
+const std::string* HomeOf(const Transaction& transaction) {
+  const auto rank = [](const TxnOperation& operation) {
+    return std::pair<bool, absl::string_view>(operation.hidden(), operation.key());
+  };
+  const TxnOperation* home = nullptr;
+  for (const auto* branch : {&transaction.operations(), &transaction.otherwise()}) {
+    for (const TxnOperation& operation : *branch) {
+      if (kv::Writes(operation) && (home == nullptr || rank(operation) < rank(*home)))
+        home = &operation;
+    }
+  }
+  return home == nullptr ? nullptr : &home->key();
+}
+
+TxnComparison Plan::FailedComparison(const storage::v1::TxnVotes& votes) const {
+  TxnComparison failed;
+  for (const Part& part : parts) {
+    for (const TxnParticipant& participant : part.body.participants()) {
+      if (participant.number() != votes.failed_participant()) continue;
+      for (const TxnComparison& comparison : participant.comparisons()) {
+        if (comparison.position() == votes.failed_comparison()) failed = comparison;
+      }
+      failed.set_key(participant.key());
+    }
+  }
+  return failed;
+}
+
+Plan MakePlan(const Transaction& transaction, const Branch& branch, const client::Router& router) {
+  return Planner(router).Make(transaction, branch);
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,72 @@
+// Turns one branch of a transaction into participants, and divides them over the ranges.
+//
+// The functions are pure and use only cached routes, which may be stale. Keys are full keys.
+
+#ifndef RASPUTIN_SERVER_FRONT_TRANSACTIONS_PLAN_H_
+#define RASPUTIN_SERVER_FRONT_TRANSACTIONS_PLAN_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "client/route/router.h"
+#include "rasputin/storage/v1/txn.pb.h"
+
+namespace rasputin::server {
+
+// The keys that one request names.
+struct KeyExtent {
+  // `interval_end` is empty for a single key.
+  void Add(const std::string& key, const std::string& interval_end);
+  bool FitsInto(const type::v1::RangeDescriptor& range) const;
+
+  std::string first_key;
+  std::string last_key;  // The highest key, or start of an interval.
+  std::string end;       // The highest end of an interval. It is empty if there is none.
+};
+
+KeyExtent ExtentOf(const storage::v1::Transaction& transaction);
+// Returns the home [T-11], or null if neither branch writes.
+const std::string* HomeOf(const storage::v1::Transaction& transaction);
+
+struct Branch {
+  // With a value the branch is `otherwise`, and needs this comparison to fail still [T-28].
+  std::optional<storage::v1::TxnComparison> failed;
+  bool comparisons_only = false;  // The operations are left out.
+};
+
+struct Plan {
+  enum class State : uint8_t {
+    kReady = 1,
+    kNeedsRoute = 2,     // No range is known for `unrouted`.
+    kFailedDivided = 3,  // The interval that has failed lies in several ranges by now.
+    kTooWide = 4,        // The intervals span too many ranges.
+  };
+  // The participants in one range. The attempt fills in the rest of `body`.
+  struct Part {
+    storage::v1::TxnPart body;
+    KeyExtent extent;
+    bool has_home = false;
+  };
+
+  // Returns the comparison that `votes` names as failed, with its key. For an interval this is the
+  // piece in one range.
+  storage::v1::TxnComparison FailedComparison(const storage::v1::TxnVotes& votes) const;
+
+  State state = State::kReady;
+  std::string unrouted;
+  std::vector<Part> parts;  // They ascend by key and do not overlap.
+  storage::v1::TxnOutline outline;
+  bool writes = false;
+};
+
+// An attempt has at most so many participants, counting the pieces of intervals.
+inline constexpr size_t kParticipantsMax = 8192;
+
+Plan MakePlan(const storage::v1::Transaction& transaction, const Branch& branch,
+              const client::Router& router);
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_TRANSACTIONS_PLAN_H_

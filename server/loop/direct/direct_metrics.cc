@@ -1,0 +1,42 @@
+// See direct_metrics.h.
+
+#include "server/loop/direct/direct_metrics.h"
+
+#include <cstdint>
+#include <string>
+
+#include "server/telemetry/metrics/request_metrics.h"
+
+namespace rasputin::server {
+namespace {
+
+struct MethodMetrics {
+  MethodMetrics(MetricsRegistry* registry, const std::string& method)
+      : succeeded(AddRequestCounter(registry, method, 0)),
+        seconds(AddRequestHistogram(registry, method)) {}
+
+  void Record(const DirectReader::Answered& answered) const {
+    if (answered.count == 0) return;
+    succeeded->Add(answered.count);
+    seconds->Record(answered.waited / static_cast<int64_t>(answered.count), answered.count);
+  }
+
+  Counter* succeeded;
+  Histogram* seconds;
+};
+
+}  // namespace
+
+DirectReader::Report ReportToMetrics(MetricsRegistry* registry) {
+  const MethodMetrics gets(registry, "KvService/Get");
+  const MethodMetrics messages(registry, "KvService/Pipeline");
+  Counter* const direct = registry->AddCounter(
+      "rasputin_direct_gets_total", "Gets that an executor answered without entering the shard.");
+  return [gets, messages, direct](const DirectReader::Round& round) {
+    gets.Record(round.gets);
+    messages.Record(round.messages);
+    direct->Add(round.gets.count);
+  };
+}
+
+}  // namespace rasputin::server

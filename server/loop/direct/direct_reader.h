@@ -1,0 +1,74 @@
+// Answers the gets of one executor straight from the engine, under read permits.
+//
+// It only ever gives successful answers, and leaves all other requests to the shard. A get of a
+// small, cached row costs less than queueing or refusing it would, so it skips admission. Large
+// values and reads that wait for the disk are left to admission, which shares them out fairly. The
+// class is deterministic apart from its clock. It is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_LOOP_DIRECT_DIRECT_READER_H_
+#define RASPUTIN_SERVER_LOOP_DIRECT_DIRECT_READER_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "absl/container/flat_hash_map.h"
+#include "absl/strings/cord.h"
+#include "absl/strings/string_view.h"
+#include "kv/pairs/limits.h"
+#include "range/types/ports.h"
+#include "server/loop/direct/permit_table.h"
+#include "server/net/rpc/server_call.h"
+
+namespace rasputin::server {
+
+class DirectReader final : public DirectServer {
+ public:
+  static constexpr absl::string_view kGetPath = "/rasputin.kv.v1.KvService/Get";
+  static constexpr absl::string_view kPipelinePath = "/rasputin.kv.v1.KvService/Pipeline";
+
+  struct Answered {
+    void Add(int64_t requests, consensus::Duration each) {
+      count += requests;
+      waited += requests * each;
+    }
+    uint64_t count = 0;
+    consensus::Duration waited{};  // The sum over all requests.
+  };
+  // Counts what one round has answered.
+  struct Round {
+    Answered gets;      // These are single or pipelined.
+    Answered messages;  // No operation of these pipeline messages was left to the shard.
+  };
+  using Report = std::function<void(const Round&)>;
+
+  // The table and the clock must outlive the reader. `report` hears of each round with answers.
+  DirectReader(const kv::Limits& limits, PermitTable* permits, range::Clock* clock, Report report);
+
+  void BeginRound() override;
+  bool Serve(absl::string_view path, absl::Cord* request, absl::Cord* response) override;
+  void EndRound() override;
+
+ private:
+  bool ServeSingle(absl::string_view request, absl::Cord* response);
+  bool ServePipeline(absl::Cord* request, absl::Cord* response);
+  // Returns true if `answer_` is the response to this GetRequest.
+  bool Get(absl::string_view request);
+  bool ShouldRead(PermitTable::Entry* entry) const;
+
+  const kv::Limits limits_;
+  PermitTable* const permits_;
+  range::Clock* const clock_;
+  const Report report_;
+
+  consensus::ClockReading now_;  // The latest reading.
+  Round round_;
+  // Counts this round's slow reads by collection id. The map is never iterated.
+  absl::flat_hash_map<uint64_t, int> slow_reads_;
+  std::string answer_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_LOOP_DIRECT_DIRECT_READER_H_

@@ -1,0 +1,94 @@
+// See permit_table.h.
+
+#include "server/loop/direct/permit_table.h"
+
+#include <cstddef>
+#include <iterator>
+#include <utility>
+
+#include "kv/format/key.h"
+
+namespace rasputin::server {
+namespace {
+
+// A range gives this many keys at most between two calls of TakeLoads.
+constexpr size_t kSamplesMax = 32;
+
+absl::string_view NameOf(absl::string_view collection) {
+  return collection.empty() ? "default" : collection;
+}
+
+// Removes one of `parts` even shares from `total`, and returns it.
+template <typename Number>
+Number TakeShare(int64_t parts, Number* total) {
+  const Number share = *total / parts;
+  *total -= share;
+  return share;
+}
+
+}  // namespace
+
+void PermitTable::Add(const std::shared_ptr<const range::ReadPermit>& permit) {
+  auto entry = std::make_shared<Entry>();
+  entry->permit = permit;
+  const std::lock_guard<std::mutex> lock(mutex_);
+  ByStart& entries = by_collection_[NameOf(permit->collection)];
+  entries.erase(entries.lower_bound(permit->start),
+                permit->end.empty() ? entries.end() : entries.lower_bound(permit->end));
+  entries.emplace(permit->start, std::move(entry));
+}
+
+void PermitTable::RemoveEnded(const consensus::ClockReading& now) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  for (auto& [name, entries] : by_collection_) {
+    absl::erase_if(entries, [&now](const auto& one) { return !one.second->permit->Holds(now); });
+  }
+  absl::erase_if(by_collection_, [](const auto& one) { return one.second.empty(); });
+}
+
+void PermitTable::Clear() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  by_collection_.clear();
+}
+
+std::shared_ptr<PermitTable::Entry> PermitTable::Find(absl::string_view collection,
+                                                      absl::string_view key) const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  const auto named = by_collection_.find(NameOf(collection));
+  if (named == by_collection_.end()) return nullptr;
+  const auto behind = named->second.upper_bound(key);
+  if (behind == named->second.begin()) return nullptr;
+  const std::shared_ptr<Entry>& entry = std::prev(behind)->second;
+  const absl::string_view end = entry->permit->end;
+  return end.empty() || key < end ? entry : nullptr;
+}
+
+void PermitTable::Count(const std::shared_ptr<Entry>& entry, absl::string_view key,
+                        uint64_t answer_bytes, consensus::Duration time) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (entry->gets == 0) counted_.push_back(entry);
+  // The gaps between samples grow, so that a busy range pays for few of them.
+  const size_t samples = entry->sampled_keys.size();
+  if (samples < kSamplesMax && entry->gets >= samples * samples) {
+    entry->sampled_keys.push_back(kv::FullKey(entry->permit->collection_id, key));
+  }
+  ++entry->gets;
+  entry->answer_bytes += answer_bytes;
+  entry->time += time;
+}
+
+void PermitTable::TakeLoads(std::vector<range::DirectReadLoad>* loads) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  for (const std::shared_ptr<Entry>& entry : counted_) {
+    auto left = static_cast<int64_t>(entry->sampled_keys.size());
+    for (std::string& key : entry->sampled_keys) {
+      loads->push_back({entry->permit->range, std::move(key), TakeShare(left, &entry->gets),
+                        TakeShare(left, &entry->answer_bytes), TakeShare(left, &entry->time)});
+      --left;
+    }
+    entry->sampled_keys.clear();
+  }
+  counted_.clear();
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,60 @@
+// Holds the read permits of one executor, and counts the gets that it has served under them.
+//
+// The executor finds permits and counts, and the shard adds permits and takes the counts. Each
+// executor has its own table, so executors never wait for each other. The class is thread-safe.
+
+#ifndef RASPUTIN_SERVER_LOOP_DIRECT_PERMIT_TABLE_H_
+#define RASPUTIN_SERVER_LOOP_DIRECT_PERMIT_TABLE_H_
+
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "absl/strings/string_view.h"
+#include "consensus/core/types.h"
+#include "range/types/read_permit.h"
+
+namespace rasputin::server {
+
+class PermitTable {
+ public:
+  struct Entry {
+    std::shared_ptr<const range::ReadPermit> permit;
+    // The executor leaves this many gets to the shard. No other thread uses the field.
+    uint64_t gets_to_skip = 0;
+
+   private:
+    friend class PermitTable;
+    uint64_t gets = 0;
+    uint64_t answer_bytes = 0;
+    consensus::Duration time{};
+    std::vector<std::string> sampled_keys;
+  };
+
+  // Adds a permit in place of those that begin within its keys.
+  void Add(const std::shared_ptr<const range::ReadPermit>& permit);
+  // Removes the permits that do not hold any more.
+  void RemoveEnded(const consensus::ClockReading& now);
+  void Clear();
+  // Returns the entry whose permit covers the key, or null. The permit may have ended.
+  std::shared_ptr<Entry> Find(absl::string_view collection, absl::string_view key) const;
+
+  void Count(const std::shared_ptr<Entry>& entry, absl::string_view key, uint64_t answer_bytes,
+             consensus::Duration time);
+  // Appends what was counted since the last call.
+  void TakeLoads(std::vector<range::DirectReadLoad>* loads);
+
+ private:
+  using ByStart = absl::btree_map<std::string, std::shared_ptr<Entry>>;
+
+  mutable std::mutex mutex_;
+  absl::btree_map<std::string, ByStart> by_collection_;
+  std::vector<std::shared_ptr<Entry>> counted_;  // These entries have gets.
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_LOOP_DIRECT_PERMIT_TABLE_H_

@@ -1,0 +1,80 @@
+// Implements node_tls.h.
+
+#include "server/loop/runtime/node_tls.h"
+
+#include <glog/logging.h>
+
+#include <chrono>
+#include <ctime>
+#include <utility>
+
+#include "consensus/core/types.h"
+#include "server/net/tls/credentials.h"
+#include "server/os/flags/plaintext_warning.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr std::chrono::seconds kReloadInterval(10);
+
+std::unique_ptr<Handshaker> MakeHandshaker(const Flags& flags, const Trust* trust,
+                                           MetricsRegistry* registry) {
+  if (flags.certs_dir.empty()) return nullptr;
+  const Handshaker::Options options{flags.tls == TlsMode::kOptional,
+                                    flags.client_certificate_required};
+  return std::make_unique<Handshaker>(trust, options, registry);
+}
+
+}  // namespace
+
+NodeTls::NodeTls(const Flags& flags, Trust::RefusedKeys refused, MetricsRegistry* registry,
+                 Scheduler* scheduler)
+    : warning_(PlaintextWarning(flags)),
+      scheduler_(scheduler),
+      trust_(std::move(refused)),
+      folder_(flags.certs_dir, flags.advertise_host, &trust_, registry),
+      handshaker_(MakeHandshaker(flags, &trust_, registry)),
+      client_(handshaker_.get()) {}
+
+absl::Status NodeTls::Load() {
+  return handshaker_ == nullptr ? absl::OkStatus() : folder_.Load(time(nullptr));
+}
+
+void NodeTls::Start() {
+  if (!warning_.empty())
+    LOG(WARNING) << "This node takes plaintext: " << warning_ << ". event=open-to-network";
+  if (handshaker_ != nullptr) KeepReloading();
+}
+
+void NodeTls::ReloadSoon() {
+  if (handshaker_ != nullptr) scheduler_->Add([this] { Reload(); });
+}
+
+void NodeTls::Reload() {
+  if (folder_.Reload(time(nullptr))) handshaker_->ReviewConnections();
+}
+
+void NodeTls::KeepReloading() {
+  if (scheduler_->shutting_down()) return;
+  Reload();
+  scheduler_->AddAfter(kReloadInterval, [this] { KeepReloading(); });
+}
+
+std::map<std::string, int64_t> NodeTls::Expiries() const {
+  const std::shared_ptr<const Credentials> credentials = trust_.credentials();
+  return credentials == nullptr ? std::map<std::string, int64_t>() : credentials->expiries();
+}
+
+std::string NodeTls::KeyId() const {
+  const std::shared_ptr<const Credentials> credentials = trust_.credentials();
+  return credentials == nullptr ? "" : credentials->identity().key_id;
+}
+
+PeerCaller NodeTls::caller() {
+  return [this](const std::string& address, const std::string& path, const auto& request,
+                auto* response, consensus::Duration timeout) {
+    return client_.Call(address, path, request, response, timeout);
+  };
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,61 @@
+// Owns a node's certificates, its handshakes, and the client for its calls to other nodes.
+//
+// Without --certs-dir it has only that client, which then calls in plaintext. Like the node, it is
+// never destroyed. Load and Start are for the thread that starts the node. The rest is thread-safe.
+
+#ifndef RASPUTIN_SERVER_LOOP_RUNTIME_NODE_TLS_H_
+#define RASPUTIN_SERVER_LOOP_RUNTIME_NODE_TLS_H_
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "absl/status/status.h"
+#include "server/net/peer/peer_caller.h"
+#include "server/net/peer/peer_client.h"
+#include "server/net/tls/folder_watch.h"
+#include "server/net/tls/handshaker.h"
+#include "server/net/tls/trust.h"
+#include "server/os/background/scheduler.h"
+#include "server/os/flags/flags.h"
+#include "server/telemetry/metrics/metrics.h"
+
+namespace rasputin::server {
+
+class NodeTls {
+ public:
+  // The registry and the scheduler must outlive this object.
+  NodeTls(const Flags& flags, Trust::RefusedKeys refused, MetricsRegistry* registry,
+          Scheduler* scheduler);
+
+  // Reads the certificates. It comes before the ports open. An error is one sentence for the user.
+  absl::Status Load();
+  // Warns if the ports are open to anybody, and begins to read the folder every ten seconds.
+  void Start();
+  // Reads the folder in the background now.
+  void ReloadSoon();
+
+  // Returns null without certificates.
+  Handshaker* handshaker() { return handshaker_.get(); }
+  PeerCaller caller();
+  // See Credentials::expiries. The map is empty without certificates.
+  std::map<std::string, int64_t> Expiries() const;
+  // Returns the key id of the certificate in use, or an empty string without one.
+  std::string KeyId() const;
+
+ private:
+  void Reload();
+  void KeepReloading();
+
+  const std::string warning_;
+  Scheduler* const scheduler_;
+  Trust trust_;
+  FolderWatch folder_;
+  const std::unique_ptr<Handshaker> handshaker_;
+  PeerClient client_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_LOOP_RUNTIME_NODE_TLS_H_

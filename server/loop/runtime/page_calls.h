@@ -1,0 +1,58 @@
+// Makes the calls of the console at its own node, so that the HTTP thread never waits for the
+// shard.
+//
+// The inspector takes the calls that need no shard. The others enter the shard from the background,
+// all in one task, so a shard that hangs holds up only one thread. The class is thread-safe.
+
+#ifndef RASPUTIN_SERVER_LOOP_RUNTIME_PAGE_CALLS_H_
+#define RASPUTIN_SERVER_LOOP_RUNTIME_PAGE_CALLS_H_
+
+#include <functional>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/cord.h"
+#include "client/console/console.h"
+#include "server/front/ports/ports.h"
+#include "server/loop/shard/shard.h"
+#include "server/os/background/scheduler.h"
+
+namespace rasputin::server {
+
+class PageCalls {
+ public:
+  using Finish = std::function<void(const CallResult&)>;
+  // Starts a call without waiting. Returns false, and never finishes it, if there is no room.
+  using Inspect = std::function<bool(const std::string& path, const absl::Cord& request, Finish)>;
+
+  // The shard and this object must live as long as the scheduler runs tasks.
+  PageCalls(Shard* shard, Scheduler* background, Inspect inspect)
+      : shard_(shard), background_(background), inspect_(std::move(inspect)) {}
+
+  // Returns the console's port. It refers to this object.
+  Console::Call port();
+
+ private:
+  struct Waiting {
+    Method method;
+    absl::Cord request;
+    Finish finish;
+  };
+
+  void Start(const std::string& path, const absl::Cord& request, const Finish& finish);
+  void EnterShard();
+  void StartInShard(const Waiting& call);
+
+  Shard* const shard_;
+  Scheduler* const background_;
+  const Inspect inspect_;
+
+  std::mutex mutex_;
+  std::vector<Waiting> waiting_;  // A task is queued or running whenever this is not empty.
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_LOOP_RUNTIME_PAGE_CALLS_H_

@@ -1,0 +1,163 @@
+// Implements how the threads of store_runtime.h start, wake each other and stop.
+
+#include "server/loop/runtime/store_runtime.h"
+
+#include <glog/logging.h>
+
+#include <chrono>
+#include <cstdint>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "server/loop/runtime/flag_options.h"
+#include "server/os/clock/clock.h"
+
+namespace rasputin::server {
+
+StoreRuntime::StoreRuntime(const Flags& flags, MetricsRegistry* registry, Shard::Fatal fatal)
+    : storage_dir_(flags.storage_dir),
+      fatal_(std::move(fatal)),
+      recorder_(registry),
+      disk_watch_(flags.storage_dir, std::chrono::milliseconds(flags.lease_duration_ms) / 2),
+      turn_watch_(flags.storage_dir, std::chrono::milliseconds(flags.lease_duration_ms) / 2),
+      shard_(registry, &recorder_, fatal_),
+      executor_(&shard_),
+      access_(&shard_),
+      lease_thread_(LeasePorts(), LeaseRulesOf(flags)) {}
+
+LeaseThread::Ports StoreRuntime::LeasePorts() {
+  LeaseThread::Ports ports;
+  ports.recorder = &recorder_;
+  ports.updates = [this](std::vector<consensus::lease::LeaseUpdate> updates) {
+    shard_.PostLeaseUpdates(std::move(updates));
+    executor_.Wake();
+  };
+  ports.peer_clock = [this](StoreId peer, consensus::Instant received, uint64_t wall_us) {
+    shard_.PostPeerClock(peer, received, wall_us);
+  };
+  ports.wake_log_writer = [this] { log_writer_->Wake(); };
+  ports.shard_busy_since = [this](consensus::Instant now) { return executor_.BusySince(now); };
+  ports.every_period = [this] {
+    const consensus::Instant now = Now();
+    disk_watch_.Look(now);
+    turn_watch_.Look(now, executor_.BusySince(now));
+  };
+  return ports;
+}
+
+void StoreRuntime::StartThreads(const std::vector<EventQueue*>& client_queues,
+                                EventQueue* peer_queue) {
+  executor_.Start(client_queues);
+  lease_thread_.Start(peer_queue);
+}
+
+absl::StatusOr<std::unique_ptr<range::Store>> StoreRuntime::Open(
+    const kv::RocksOptions& rocks, const kv::BulkOptions& bulk, const range::StoreOptions& options,
+    consensus::log::SegmentDirectory* log) {
+  absl::StatusOr<std::unique_ptr<DiskEngine>> disk = OpenDiskEngine(rocks, bulk);
+  if (!disk.ok()) return disk.status();
+  disk_ = *std::move(disk);
+
+  range::Ports ports;
+  ports.directory = log;
+  ports.engine = engine();
+  ports.transport = &shard_;
+  ports.observer = &shard_;
+  ports.clock = &shard_;
+  absl::StatusOr<std::unique_ptr<range::Store>> opened =
+      range::Store::Open(options, ports, ReadClocks());
+  if (opened.ok()) return opened;
+  if (absl::IsResourceExhausted(opened.status()) && disk_->files->ReserveBytes() > 0) {
+    kv::BulkOptions spent = bulk;
+    spent.reserve_spent_bytes = disk_->files->ReserveBytes();
+    disk_->files->SetReserve(0, 0);
+    disk_.reset();
+    if (bulk.reserve_spent_bytes == 0) return Open(rocks, spent, options, log);
+  }
+  // The engine holds the lock of its folder, which the next attempt needs.
+  disk_.reset();
+  return absl::Status(opened.status().code(), absl::StrCat("--storage-dir ", storage_dir_, ": ",
+                                                           opened.status().message()));
+}
+
+void StoreRuntime::Attach(std::unique_ptr<range::Store> store, const FrontOptions& front,
+                          PeerLinks::Initial peers, Shard::Hooks hooks,
+                          const std::function<void()>& attached) {
+  range::Store* const lease_side = store.get();
+  const VersionPort* const versions = hooks.versions;
+  LogWriter::Sink sink;
+  sink.durable = [this](const consensus::DualInstant& started, consensus::log::Lsn durable) {
+    OnLogDurable(started, durable);
+  };
+  sink.failed = fatal_;
+  log_writer_ = std::make_unique<LogWriter>(store->log(), &disk_watch_, std::move(sink));
+  hooks.wake_log_writer = [this] { log_writer_->Wake(); };
+  hooks.lease_peers = [this](const std::vector<StoreId>& stores) {
+    lease_thread_.SetLeasePeers(stores);
+  };
+  access_.Run([&] {
+    shard_.Attach(std::move(store), front, std::move(peers.links), std::move(hooks));
+    attached();
+  });
+  disk_->files->OnLoaded([this] { shard_.RunIfFree(); });
+  lease_thread_.Attach(lease_side, peers.lease_peers, versions);
+}
+
+// If the shard is free, the log writer runs the turn after a sync and writes its output, which
+// saves a switch to an executor. Otherwise the thread that is inside the shard runs it.
+void StoreRuntime::OnLogDurable(const consensus::DualInstant& started,
+                                consensus::log::Lsn durable) {
+  lease_thread_.OnLogDurable(started, durable);
+  shard_.PostDurable(durable);
+  shard_.RunIfFree();
+}
+
+void StoreRuntime::HandOverLeaderships(consensus::Duration timeout,
+                                       const std::function<void()>& before) {
+  const consensus::Instant deadline = Now() + timeout;
+  access_.Run([&] {
+    before();
+    shard_.BeginShutdown();
+  });
+  if (AwaitHandover(deadline)) return;
+  LOG(WARNING) << "No other store took over in time, so this one gives its leaderships up. "
+                  "event=handover-incomplete";
+}
+
+void StoreRuntime::FinishWrites(consensus::Duration timeout) {
+  const consensus::Instant deadline = Now() + timeout;
+  access_.Run([this] { shard_.RefuseRequests(); });
+  // Answers reach other nodes over other connections than those that close next. A node that saw
+  // the close first would call the outcome unknown.
+  constexpr auto kAnswerHeadStart = std::chrono::milliseconds(100);
+  if (AwaitHandover(deadline)) return std::this_thread::sleep_for(kAnswerHeadStart);
+  LOG(WARNING)
+      << "Writes to ranges with one replica were not durable within --shutdown-timeout-ms, "
+         "so their outcome is unknown. event=calls-cut-off";
+}
+
+bool StoreRuntime::AwaitHandover(consensus::Instant deadline) {
+  while (shard_.hands_over() && Now() < deadline) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(5));
+    access_.Run([] {});
+  }
+  return !shard_.hands_over();
+}
+
+void StoreRuntime::Stop() {
+  if (disk_ != nullptr) disk_->files->OnLoaded(nullptr);
+  lease_thread_.Stop();
+  executor_.Stop();
+  if (log_writer_ != nullptr) log_writer_->Stop();
+  shard_.Run([this] { shard_.Detach(); });
+}
+
+std::string StoreRuntime::Trouble() const {
+  const std::string trouble = disk_watch_.Trouble(Now());
+  return trouble.empty() ? turn_watch_.Trouble(Now()) : trouble;
+}
+
+}  // namespace rasputin::server

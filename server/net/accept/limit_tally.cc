@@ -1,0 +1,53 @@
+// Implements limit_tally.h.
+
+#include "server/net/accept/limit_tally.h"
+
+#include <chrono>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr consensus::Duration kReportInterval = std::chrono::seconds(10);
+
+}  // namespace
+
+LimitTally::LimitTally(MetricsRegistry* registry, std::string label)
+    : registry_(registry), label_(std::move(label)) {
+  registry_->AddGauge(
+      "rasputin_stranger_bytes", "Memory of the connections without an admitted call.",
+      [this] { return static_cast<double>(stranger_bytes_.load()); }, label_);
+}
+
+void LimitTally::AddLimit(const std::string& name, std::string text) {
+  Counter* counter = registry_->AddCounter("rasputin_connections_limited_total",
+                                           "Connections that a limit has ended or slowed down.",
+                                           absl::StrCat(label_, ",limit=\"", name, "\""));
+  const std::lock_guard<std::mutex> lock(mutex_);
+  limits_.push_back({counter, std::move(text), 0, ""});
+}
+
+void LimitTally::Count(size_t limit, const std::string& address) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  Limit& met = limits_[limit];
+  met.counter->Increment();
+  ++met.unreported;
+  met.last_address = address;
+}
+
+std::string LimitTally::TakeReport(consensus::Instant now) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  std::string report;
+  if (now < quiet_until_) return report;
+  for (Limit& limit : limits_) {
+    if (limit.unreported == 0 || limit.text.empty()) continue;
+    absl::StrAppend(&report, report.empty() ? "" : "; ", std::exchange(limit.unreported, 0),
+                    " connections ", limit.text, " (the last from ", limit.last_address, ")");
+    quiet_until_ = now + kReportInterval;
+  }
+  return report;
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,114 @@
+// Who has a place at one port, and who goes when there is none for a newcomer.
+//
+// A *stranger* is a connection without an admitted call. When all places are taken the oldest
+// stranger goes, and where there is none, the newcomer. One address has at most half of all places:
+// beyond that the same rule holds among its own connections. So idle connections, however many,
+// keep nobody out, and a connection that is used is never ended for another one's sake. Pure: knows
+// connections by their descriptor and closes nothing. Not thread-safe.
+
+#ifndef RASPUTIN_SERVER_NET_ACCEPT_PLACES_H_
+#define RASPUTIN_SERVER_NET_ACCEPT_PLACES_H_
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <tuple>
+
+struct sockaddr;
+
+namespace rasputin::server {
+
+// Where a connection comes from. IPv4 addresses in their mapped form (::ffff:a.b.c.d).
+struct Origin {
+  std::array<uint8_t, 16> address{};
+  uint16_t port = 0;
+
+  bool operator<(const Origin& other) const {
+    return std::tie(address, port) < std::tie(other.address, other.port);
+  }
+  bool operator==(const Origin& other) const {
+    return address == other.address && port == other.port;
+  }
+};
+
+// All zeros: it is neither IPv4 nor IPv6.
+Origin OriginOf(const sockaddr* address);
+// The address alone.
+std::string ToString(const Origin& origin);
+
+class Places {
+ public:
+  // Connections that were ended may be so many at a time until they are closed; they have places
+  // besides.
+  static uint64_t EndingMax(uint64_t places);
+
+  // Why somebody has to go.
+  enum class Limit { kNone, kPlaces, kAddress };
+  struct Room {
+    bool admitted = false;  // The newcomer may stay.
+    int end = -1;           // This one must be ended for it; the caller does that.
+    Limit limit = Limit::kNone;
+  };
+
+  explicit Places(uint64_t places_max);
+
+  // Not while EndingIsFull.
+  Room MakeRoom(const Origin& from);
+  // So many were ended and are not closed yet that nobody should be admitted for a moment.
+  bool EndingIsFull() const { return ending_.size() >= EndingMax(places_max_); }
+  // `id` tells the connection from a later one with the same descriptor.
+  void Add(int fd, uint64_t id, const Origin& from);
+  // The connection is closed. Nothing happens if it is not known.
+  void Remove(int fd);
+  // The oldest stranger, which then counts as ended; -1: there is none.
+  int EndOldestStranger();
+  // A call from there was admitted: no stranger from now on.
+  void OnCall(const Origin& from);
+  // Forgets the connections that are closed among `count` from descriptor `fd` on; returns where to
+  // go on, -1 at the end.
+  int Sweep(int fd, size_t count, const std::function<bool(int fd, uint64_t id)>& is_open);
+  // The same among those that were ended.
+  void SweepEnding(const std::function<bool(int fd, uint64_t id)>& is_open);
+
+  uint64_t IdOf(int fd) const;  // 0: not known.
+  uint64_t places_max() const { return places_max_; }
+  size_t open() const { return connections_.size(); }
+  size_t strangers() const { return strangers_.size(); }
+  size_t ending() const { return ending_.size(); }
+  // Who has the most connections, like "10.0.0.7 has 812"; empty: there are none.
+  std::string Greatest() const;
+
+ private:
+  // Of an IPv6 address its network counts: whoever has one has 2^64 addresses.
+  using Network = std::array<uint8_t, 16>;
+  struct Connection {
+    uint64_t id = 0;
+    Origin from;
+    uint64_t age = 0;  // Grows from one to the next.
+    bool stranger = true;
+    bool ending = false;
+  };
+  struct Neighbours {
+    size_t count = 0;
+    std::map<uint64_t, int> strangers;
+  };
+
+  static Network NetworkOf(const Origin& from);
+  void NoStranger(Connection* connection);
+  void End(int fd);
+
+  const uint64_t places_max_;
+  uint64_t last_age_ = 0;
+  std::map<int, Connection> connections_;
+  std::map<Origin, int> by_origin_;
+  std::map<uint64_t, int> strangers_;  // By age.
+  std::map<Network, Neighbours> networks_;
+  std::map<int, uint64_t> ending_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_NET_ACCEPT_PLACES_H_

@@ -1,0 +1,421 @@
+// Implements call_handlers.h with handlers for a single request, a client's stream and many
+// requests.
+
+#include "server/net/rpc/call_handlers.h"
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/strings/cord.h"
+#include "absl/strings/string_view.h"
+#include "server/front/access/request_check.h"
+#include "server/front/access/rules.h"
+#include "server/front/ports/otlp_envelope.h"
+#include "server/front/ports/ports.h"
+#include "server/net/rpc/stream_guard.h"
+
+namespace rasputin::server {
+namespace {
+
+// A request for health holds at most the name of a service.
+constexpr size_t kProbeBytesMax = 1 << 10;
+
+// Balancers and orchestrators ask for health without credentials, and learn no more than /readyz
+// tells anybody. Credentials that a call does show must be valid.
+bool IsProbe(const ServerStream& stream, Rpc rpc) {
+  return (rpc == Rpc::kHealthCheck || rpc == Rpc::kHealthList || rpc == Rpc::kHealthWatch) &&
+         stream.remote().encrypted && !stream.remote().identity.has_value() &&
+         !stream.headers().authorization.has_value();
+}
+
+absl::Status NodeStops() {
+  return absl::UnavailableError("the node stops; open the stream again at another node");
+}
+
+// This replaces a refusal, which would say that nothing was executed.
+CallResult LostWhileRunning() {
+  return ToRefusal(
+      absl::UnknownError("the caller's rights ended before the answer came; what has no answer may "
+                         "or may not have been executed"));
+}
+
+uint64_t NewStreamNumber() {
+  static std::atomic<uint64_t> last{0};
+  return ++last;
+}
+
+// A stream's status speaks for all operations without a result, so the most doubtful error must end
+// it. A refusal says that nothing was executed, and an error without details promises nothing.
+int DoubtOf(const CallResult& result) {
+  if (result.code == absl::StatusCode::kOk) return 0;
+  if (result.details.empty()) return 3;
+  return result.code == absl::StatusCode::kInvalidArgument ? 1 : 2;
+}
+
+// Counts the operations of a PipelineRequest or the results of a PipelineResponse. Each of their
+// fields is a tag of one byte and a varint, which for these entries is the length of what follows.
+// A malformed message gives an arbitrary count, and the sink refuses it.
+size_t CountEntries(const absl::Cord& message) {
+  constexpr uint8_t kEntryTag = 0x0a;
+  size_t count = 0;
+  uint8_t tag = 0;  // It is 0 between fields.
+  uint32_t number = 0;
+  uint32_t weight = 1;
+  size_t at = 0;
+  for (const absl::string_view chunk : message.Chunks()) {
+    while (at < chunk.size()) {
+      const auto byte = static_cast<uint8_t>(chunk[at++]);
+      if (tag == 0) {
+        tag = byte;
+        number = 0;
+        weight = 1;
+        continue;
+      }
+      number += (byte & 0x7f) * weight;
+      weight <<= 7;
+      if (byte >= 0x80) continue;
+      if (tag == kEntryTag) {
+        ++count;
+        at += number;
+      }
+      tag = 0;
+    }
+    at -= chunk.size();
+  }
+  return count;
+}
+
+class CallHandler : public StreamHandler, public RelayedCall::Receiver {
+ public:
+  CallHandler(ServerStream* stream, const MethodTraits& method, OpenCalls* calls,
+              DirectServer* direct)
+      : stream_(stream), method_(method), calls_(calls), direct_(direct) {}
+
+  // Authenticates the caller. Returns false if that has finished the stream.
+  bool Admit(ExecutorGuard* executor) {
+    refusal_ = guard_.emplace(executor, stream_, *method_.rpc).Review();
+    if (refused()) {
+      Refuse();
+    } else {
+      stream_->ReviewEverySecond();
+    }
+    return !refused();
+  }
+
+ protected:
+  bool refused() const { return !refusal_.ok(); }
+  // Returns whether the caller may go on.
+  bool Review() {
+    if (guard_.has_value() && !refused()) refusal_ = guard_->Review();
+    return !refused();
+  }
+  // Returns whether a request may be executed. Every request passes here before anything else reads
+  // it. The refused operations of a pipeline are answered, and removed from the request.
+  bool Allows(absl::Cord* request) {
+    if (!guard_.has_value()) return true;
+    absl::Cord results;
+    refusal_ = guard_->Check(request, &results);
+    if (!results.empty()) stream_->SendJoinable(std::move(results));
+    return !refused();
+  }
+  // Ends a stream of which the shard has no call.
+  void Refuse() {
+    NewCall()->ReportRefusal(refusal_.code());
+    Finish(ToRefusal(refusal_));
+  }
+  void Start(RelayedCall* call, absl::Cord request) {
+    if (guard_.has_value()) guard_->Prepare(request, call);
+    call->cluster_id = stream_->headers().cluster_id;
+    call->Start(std::move(request), stream_->deadline(), this);
+  }
+  // Ends the stream without waiting for the shard.
+  void CutOff(CallResult result) {
+    OnGone();
+    Finish(std::move(result));
+  }
+  bool ServeDirectly(absl::Cord* request, absl::Cord* response) {
+    const bool offered =
+        method_.shape == CallShape::kUnary || method_.shape == CallShape::kPipeline;
+    if (stream_->headers().cluster_id != 0) return false;  // Only the sink knows the cluster.
+    return offered && direct_ != nullptr && direct_->Serve(method_.path, request, response);
+  }
+  std::shared_ptr<RelayedCall> NewCall(uint64_t stream_number = 0) {
+    return std::make_shared<RelayedCall>(calls_, stream_->queue(), method_.path, method_.shape,
+                                         stream_number);
+  }
+  void Finish(CallResult result) {
+    stream_->Finish(absl::Status(result.code, result.message), std::move(result.details));
+  }
+
+  ServerStream* const stream_;
+  const MethodTraits& method_;
+  std::optional<StreamGuard> guard_;
+  absl::Status refusal_;    // Once it is an error, no further request is taken.
+  bool withdrawn_ = false;  // The calls under way have until the next review to end.
+
+ private:
+  OpenCalls* const calls_;
+  DirectServer* const direct_;
+};
+
+// Serves kUnary and kServerStream.
+class OneRequestHandler final : public CallHandler {
+ public:
+  using CallHandler::CallHandler;
+
+  bool Advance() override {
+    if (method_.endless && stream_->draining()) {
+      OnGone();
+      stream_->Finish(NodeStops());
+    } else if (call_ == nullptr) {
+      TakeRequest();
+    }
+    return false;
+  }
+  void OnWritten() override { call_->ReportPageWritten(); }
+  void OnReview() override {
+    if (Review()) return;
+    if (call_ == nullptr) return Refuse();
+    if (guard_->effect() == Effect::kNone) return CutOff(ToRefusal(refusal_));
+    if (!std::exchange(withdrawn_, true)) return call_->Withdraw(ToRefusal(refusal_));
+    // Whoever revokes his own token or role must still learn that he has done so.
+    if (guard_->effect() != Effect::kRights) CutOff(LostWhileRunning());
+  }
+  void OnGone() override {
+    if (guard_.has_value()) guard_->OnEnded();
+    if (call_ != nullptr) call_->Abandon(/*cancel=*/!method_.frequent);
+  }
+  void OnPage(RelayedCall*, absl::Cord page) override {
+    if (!Review()) return CutOff(ToRefusal(refusal_));
+    stream_->WatchRelease(page);
+    stream_->Send(std::move(page));
+  }
+  void OnDone(RelayedCall*, CallResult result) override {
+    if (guard_.has_value()) guard_->OnEnded();
+    if (method_.shape != CallShape::kUnary || result.code != absl::StatusCode::kOk) {
+      return Finish(std::move(result));
+    }
+    stream_->WatchRelease(result.body);
+    stream_->Answer(std::move(result.body));
+  }
+
+ private:
+  void TakeRequest() {
+    std::optional<absl::Cord> request = stream_->TakeOnlyRequest();
+    if (stream_->finished()) NewCall()->ReportRefusal(stream_->status().code());
+    if (!request.has_value()) return;
+    if (method_.rpc == Rpc::kMetricsExport) {
+      request = SealOtlp(stream_->headers().collection, *std::move(request));
+    }
+    if (!Allows(&*request)) return Refuse();
+    absl::Cord response;
+    if (ServeDirectly(&*request, &response)) return stream_->Answer(std::move(response));
+    call_ = NewCall();
+    Start(call_.get(), *std::move(request));
+  }
+
+  std::shared_ptr<RelayedCall> call_;
+};
+
+// Serves kClientStream. The call has no effect before the sink has learnt of the stream's end.
+class ClientStreamHandler final : public CallHandler {
+ public:
+  using CallHandler::CallHandler;
+
+  bool Advance() override {
+    if (call_ == nullptr) {
+      TakeRequest();
+    } else if (wanted_) {
+      Feed();
+    }
+    return false;
+  }
+  void OnInputWanted() override {
+    wanted_ = true;
+    stream_->Resume();
+  }
+  void OnReview() override {
+    if (Review()) return;
+    if (call_ == nullptr) return Refuse();
+    if (!ended_) return CutOff(ToRefusal(refusal_));
+    if (!std::exchange(withdrawn_, true)) return call_->Withdraw(ToRefusal(refusal_));
+    CutOff(LostWhileRunning());
+  }
+  void OnGone() override {
+    if (guard_.has_value()) guard_->OnEnded();
+    // A call that has all its messages counts against the sink's limits until it ends.
+    if (call_ != nullptr) call_->Abandon(/*cancel=*/!ended_);
+  }
+  void OnPage(RelayedCall*, absl::Cord) override {}
+  void OnDone(RelayedCall*, CallResult result) override {
+    if (guard_.has_value()) guard_->OnEnded();
+    if (result.code != absl::StatusCode::kOk) return Finish(std::move(result));
+    stream_->Answer(std::move(result.body));
+  }
+
+ private:
+  static constexpr size_t kFeedBytes = 1 << 20;
+  static constexpr size_t kFeedMessagesMax = 256;
+
+  void TakeRequest() {
+    std::optional<absl::Cord> request = stream_->TakeFirstRequest();
+    if (stream_->finished()) NewCall()->ReportRefusal(stream_->status().code());
+    if (!request.has_value()) return;
+    if (!Allows(&*request)) return Refuse();
+    call_ = NewCall();
+    ended_ = stream_->input().AtEnd() && stream_->input().status().ok();
+    if (ended_) call_->EndInput();
+    Start(call_.get(), *std::move(request));
+  }
+  void Feed() {
+    if (!Review()) return CutOff(ToRefusal(refusal_));
+    // The connection unpacks only the next message in small steps.
+    const size_t count = stream_->headers().encoding == Encoding::kZlib ? 1 : kFeedMessagesMax;
+    CallInput input;
+    for (size_t bytes = 0; bytes < kFeedBytes && input.messages.size() < count;) {
+      std::optional<absl::Cord> message = stream_->Take();
+      if (!message.has_value()) break;
+      bytes += message->size();
+      input.messages.push_back(*std::move(message));
+    }
+    const absl::Status& status = stream_->input().status();
+    if (!status.ok()) return CutOff({status.code(), std::string(status.message()), {}, {}});
+    input.ended = ended_ = stream_->input().AtEnd();
+    if (input.messages.empty() && !ended_) return;
+    wanted_ = false;
+    call_->Feed(std::move(input));
+  }
+
+  std::shared_ptr<RelayedCall> call_;
+  bool wanted_ = false;
+  bool ended_ = false;  // The sink has been sent the end.
+};
+
+// Serves kPipeline and kDialogue. A dialogue has one request under way, and its pages stay apart.
+class ManyRequestsHandler final : public CallHandler {
+ public:
+  using CallHandler::CallHandler;
+
+  bool Advance() override {
+    stream_->BeginResponse();  // Some clients wait for the headers before they send.
+    if (MayTake()) TakeRequest();
+    FinishIfOver();
+    return MayTake();
+  }
+  void OnWritten() override { ResumeIfPossible(); }
+  void OnReview() override {
+    if (Review()) return;
+    if (unanswered_.empty()) return FinishIfOver();
+    if (std::exchange(withdrawn_, true)) return CutOff(LostWhileRunning());
+    for (const Message& message : unanswered_) message.call->Withdraw(ToRefusal(refusal_));
+  }
+  void OnGone() override {
+    // Operations hold memory until they end, so they must count against the sink's limits so long.
+    const bool cancel = method_.shape != CallShape::kPipeline;
+    for (const Message& message : unanswered_) message.call->Abandon(cancel);
+  }
+  void OnPage(RelayedCall* call, absl::Cord page) override {
+    if (method_.shape == CallShape::kDialogue) return stream_->Send(std::move(page));
+    const auto message = Find(call);
+    const size_t answered = std::min(message->operations, CountEntries(page));
+    message->operations -= answered;
+    unanswered_operations_ -= answered;
+    stream_->WatchRelease(page);
+    stream_->SendJoinable(std::move(page));
+    ResumeIfPossible();
+  }
+  void OnDone(RelayedCall* call, CallResult result) override {
+    const auto message = Find(call);
+    unanswered_bytes_ -= message->bytes;
+    unanswered_operations_ -= message->operations;
+    unanswered_.erase(message);
+    if (DoubtOf(result) > DoubtOf(error_)) error_ = std::move(result);
+    FinishIfOver();
+    ResumeIfPossible();
+  }
+
+ private:
+  struct Message {
+    std::shared_ptr<RelayedCall> call;
+    size_t bytes = 0;
+    size_t operations = 0;  // Those that have no result yet.
+  };
+
+  std::vector<Message>::iterator Find(const RelayedCall* call) {
+    return std::find_if(unanswered_.begin(), unanswered_.end(),
+                        [call](const Message& message) { return message.call.get() == call; });
+  }
+  bool failed() const { return error_.code != absl::StatusCode::kOk; }
+  bool MayTake() const {
+    const size_t calls_max = method_.shape == CallShape::kPipeline ? kPipelineMessagesMax : 1;
+    return !failed() && !refused() && stream_->input().HasMessage() && !stream_->draining() &&
+           unanswered_.size() < calls_max && unanswered_bytes_ < kPipelineRequestBytesMax &&
+           unanswered_operations_ < kPipelineOperationsMax &&
+           stream_->unsent_bytes() < kPipelineUnsentBytesMax;
+  }
+  void ResumeIfPossible() {
+    if (MayTake()) stream_->Resume();
+  }
+  void TakeRequest() {
+    std::optional<absl::Cord> request = stream_->Take();
+    if (!request.has_value()) return;
+    if (!Allows(&*request)) {
+      // An unreadable message costs the caller no right, so his other messages may take their time.
+      if (absl::IsInvalidArgument(refusal_)) error_ = ToRefusal(std::exchange(refusal_, {}));
+      return;
+    }
+    absl::Cord response;
+    const bool served = ServeDirectly(&*request, &response);
+    if (!response.empty()) stream_->SendJoinable(std::move(response));
+    if (served) return;
+    unanswered_.push_back({NewCall(number_), request->size(), CountEntries(*request)});
+    const Message& message = unanswered_.back();
+    unanswered_bytes_ += message.bytes;
+    unanswered_operations_ += message.operations;
+    Start(message.call.get(), *std::move(request));
+  }
+  // A bad or refused message also waits for the answers to all others. Its refusal tells the client
+  // that what is still unanswered was not executed.
+  void FinishIfOver() {
+    if (!unanswered_.empty()) return;
+    if (failed()) return Finish(error_);
+    if (refused()) return Refuse();
+    if (stream_->input().AtEnd()) return stream_->Finish(stream_->input().status());
+    if (stream_->draining()) stream_->Finish(NodeStops());
+  }
+
+  const uint64_t number_ = NewStreamNumber();
+  CallResult error_;  // It ends the stream when all messages that were taken are answered.
+  std::vector<Message> unanswered_;
+  size_t unanswered_operations_ = 0;
+  size_t unanswered_bytes_ = 0;
+};
+
+}  // namespace
+
+std::unique_ptr<StreamHandler> MakeCallHandler(ServerStream* stream, const MethodTraits& method,
+                                               OpenCalls* calls, DirectServer* direct,
+                                               ExecutorGuard* guard) {
+  std::unique_ptr<CallHandler> handler;
+  if (method.shape == CallShape::kUnary || method.shape == CallShape::kServerStream) {
+    handler = std::make_unique<OneRequestHandler>(stream, method, calls, direct);
+  } else if (method.shape == CallShape::kClientStream) {
+    handler = std::make_unique<ClientStreamHandler>(stream, method, calls, direct);
+  } else {
+    handler = std::make_unique<ManyRequestsHandler>(stream, method, calls, direct);
+  }
+  if (guard == nullptr) return handler;
+  if (IsProbe(*stream, *method.rpc)) {
+    stream->MarkAsProbe(kProbeBytesMax);
+  } else if (!handler->Admit(guard)) {
+    return nullptr;
+  }
+  return handler;
+}
+
+}  // namespace rasputin::server

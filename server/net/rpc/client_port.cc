@@ -1,0 +1,90 @@
+// Implements client_port.h by giving each stream of a ServerPort the handler for its method.
+
+#include "server/net/rpc/client_port.h"
+
+#include <glog/logging.h>
+
+#include <utility>
+
+#include "absl/container/flat_hash_map.h"
+#include "absl/status/status.h"
+#include "server/front/access/rules.h"
+#include "server/net/rpc/call_handlers.h"
+#include "server/net/rpc/relayed_call.h"
+#include "server/net/rpc/server_port.h"
+#include "server/net/rpc/stream_guard.h"
+#include "server/net/transport/event_queue.h"
+#include "server/net/transport/server_connection.h"
+
+namespace rasputin::server {
+namespace {
+
+class Port final : public ClientPort, public ServerPort::Service {
+ public:
+  Port(const PortOptions& options, const Methods& methods, CallSink* sink, size_t executors,
+       const DirectServerFactory& make_direct, const std::optional<GuardOptions>& guard)
+      : calls_(sink), port_(options, /*between_nodes=*/false, executors, {}, this) {
+    for (const std::string& path : methods.frequent) methods_[path].frequent = true;
+    for (const auto& [path, shape] : methods.others) methods_[path].shape = shape;
+    for (const std::string& path : methods.endless) methods_.at(path).endless = true;
+    for (auto& [path, method] : methods_) {  // Any order will do.
+      method.path = path;
+      method.rpc = FindRpc(path);
+      CHECK(method.rpc.has_value() || !guard.has_value()) << path << " has no rule";
+    }
+    for (size_t lane = 0; lane < executors; ++lane) {
+      guards_.push_back(guard.has_value() ? std::make_unique<ExecutorGuard>(*guard) : nullptr);
+      DirectServer* direct = direct_.emplace_back(make_direct ? make_direct() : nullptr).get();
+      if (direct == nullptr) continue;
+      port_.queue(lane)->SetRoundHooks([direct] { direct->BeginRound(); },
+                                       [direct] { direct->EndRound(); });
+    }
+  }
+
+  absl::Status Start() { return port_.Listen(); }
+
+  std::vector<EventQueue*> queues() override {
+    std::vector<EventQueue*> all;
+    for (size_t lane = 0; lane < direct_.size(); ++lane) all.push_back(port_.queue(lane));
+    return all;
+  }
+  void Serve() override { port_.Serve(); }
+  std::vector<ClientTally::Group> ListClients(consensus::Duration wait) override {
+    return port_.ListClients(wait);
+  }
+  void BeginShutdown(consensus::Duration grace) override { port_.BeginShutdown(grace); }
+  bool AwaitShutdown(consensus::Duration wait) override { return port_.AwaitShutdown(wait); }
+  size_t CutOff() override { return calls_.CutOff(); }
+
+  std::unique_ptr<StreamHandler> Open(size_t lane, ServerStream* stream) override {
+    const auto method = methods_.find(stream->headers().path);
+    if (method != methods_.end()) {
+      return MakeCallHandler(stream, method->second, &calls_, direct_[lane].get(),
+                             guards_[lane].get());
+    }
+    stream->Finish(absl::UnimplementedError("no such method on this port"));
+    std::make_shared<RelayedCall>(&calls_, stream->queue(), "unknown", CallShape::kUnary)
+        ->ReportRefusal(absl::StatusCode::kUnimplemented);
+    return nullptr;
+  }
+
+ private:
+  absl::flat_hash_map<std::string, MethodTraits> methods_;
+  OpenCalls calls_;
+  std::vector<std::unique_ptr<DirectServer>> direct_;   // One for each executor, or null.
+  std::vector<std::unique_ptr<ExecutorGuard>> guards_;  // Likewise.
+  ServerPort port_;
+};
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<ClientPort>> ClientPort::Listen(
+    const PortOptions& options, const Methods& methods, CallSink* sink, size_t executors,
+    const DirectServerFactory& make_direct, const std::optional<GuardOptions>& guard) {
+  auto port = std::make_unique<Port>(options, methods, sink, executors, make_direct, guard);
+  const absl::Status status = port->Start();
+  if (!status.ok()) return status;
+  return std::unique_ptr<ClientPort>(std::move(port));
+}
+
+}  // namespace rasputin::server

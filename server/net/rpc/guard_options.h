@@ -1,0 +1,26 @@
+// What the client port needs to check the rights of its callers.
+//
+// The objects must outlive the port. Only `audit` may be null.
+
+#ifndef RASPUTIN_SERVER_NET_RPC_GUARD_OPTIONS_H_
+#define RASPUTIN_SERVER_NET_RPC_GUARD_OPTIONS_H_
+
+#include <cstdint>
+
+namespace rasputin::server {
+
+class Audit;
+class MetricsRegistry;
+class RightsHolder;
+
+struct GuardOptions {
+  const RightsHolder* rights = nullptr;
+  Audit* audit = nullptr;
+  MetricsRegistry* registry = nullptr;
+  bool admits_plaintext = false;
+  uint64_t rights_age_max_seconds = 0;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_NET_RPC_GUARD_OPTIONS_H_

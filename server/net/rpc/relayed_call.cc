@@ -1,0 +1,135 @@
+// Implements relayed_call.h.
+
+#include "server/net/rpc/relayed_call.h"
+
+#include <glog/logging.h>
+
+#include <utility>
+
+#include "server/os/clock/clock.h"
+
+namespace rasputin::server {
+namespace {
+
+// It has no ErrorDetail, because nobody knows whether the request was executed.
+CallResult Stopped() {
+  return {absl::StatusCode::kUnavailable, "the node was stopped before it had an answer", {}, {}};
+}
+
+}  // namespace
+
+size_t OpenCalls::CutOff() {
+  cut_off_ = true;
+  size_t count = 0;
+  for (; !open_.empty(); ++count) {
+    RelayedCall* call = open_.back().get();
+    sink_->OnGone(call);
+    call->Done(Stopped());
+  }
+  return count;
+}
+
+RelayedCall::RelayedCall(OpenCalls* calls, EventQueue* queue, const std::string& path,
+                         CallShape shape, uint64_t stream_number)
+    : calls_(calls), queue_(queue), stream_number_(stream_number) {
+  path_ = path;
+  shape_ = shape;
+  started_ = Now();
+}
+
+void RelayedCall::Start(absl::Cord request, consensus::Instant deadline, Receiver* receiver) {
+  const size_t bytes = request.size();
+  request_ = std::move(request);
+  deadline_ = deadline;
+  receiver_ = receiver;
+  queue_->Deliver([call = shared_from_this()] { call->Begin(); }, bytes);
+}
+
+void RelayedCall::ReportRefusal(absl::StatusCode code) {
+  queue_->Deliver([call = shared_from_this(), code] {
+    call->calls_->sink_->OnFinished(call.get(), static_cast<int>(code));
+  });
+}
+
+void RelayedCall::ReportPageWritten() {
+  queue_->Deliver([call = shared_from_this()] {
+    if (call->open_) call->calls_->sink_->OnPageWritten(call.get());
+  });
+}
+
+void RelayedCall::Feed(CallInput input) {
+  queue_->Deliver([call = shared_from_this(), input = std::move(input)]() mutable {
+    if (!call->open_) return;
+    call->input_ = std::move(input);
+    call->input_wanted_ = false;
+    call->calls_->sink_->OnPageWritten(call.get());
+  });
+}
+
+void RelayedCall::Withdraw(CallResult refusal) {
+  queue_->Deliver([call = shared_from_this(), refusal = std::move(refusal)] {
+    if (call->open_) call->calls_->sink_->OnWithdrawn(call.get(), refusal);
+  });
+}
+
+void RelayedCall::Abandon(bool cancel) {
+  receiver_ = nullptr;
+  if (!cancel) return;
+  queue_->Deliver([call = shared_from_this()] {
+    if (!call->open_) return;
+    call->calls_->sink_->OnGone(call.get());
+    call->End({absl::StatusCode::kCancelled, {}, {}, {}});
+  });
+}
+
+void RelayedCall::Begin() {
+  calls_->ended_.clear();
+  open_ = true;
+  index_ = calls_->open_.size();
+  calls_->open_.push_back(shared_from_this());
+  if (calls_->cut_off_) return Done(Stopped());
+  calls_->sink_->OnCall(this);
+}
+
+void RelayedCall::End(const CallResult& result) {
+  CHECK(open_);
+  open_ = false;
+  if (witness_) std::exchange(witness_, nullptr)(result);
+  calls_->sink_->OnFinished(this, static_cast<int>(result.code));
+  request_.Clear();
+  std::vector<std::shared_ptr<RelayedCall>>& open = calls_->open_;
+  open.back()->index_ = index_;
+  open[index_].swap(open.back());
+  calls_->ended_.push_back(std::move(open.back()));
+  open.pop_back();
+}
+
+CallInput RelayedCall::TakeInput() {
+  if (input_.messages.empty() && !input_.ended && !std::exchange(input_wanted_, true)) {
+    queue_->Post([call = shared_from_this()] {
+      if (call->receiver_ != nullptr) call->receiver_->OnInputWanted();
+    });
+  }
+  return {std::exchange(input_.messages, {}), input_.ended};
+}
+
+bool RelayedCall::Page(absl::Cord page) {
+  if (!open_ || shape_ == CallShape::kUnary) return false;
+  queue_->Post([call = shared_from_this(), page = std::move(page)]() mutable {
+    if (call->receiver_ != nullptr) call->receiver_->OnPage(call.get(), std::move(page));
+  });
+  if (shape_ == CallShape::kDialogue) Done({});
+  return shape_ == CallShape::kPipeline;
+}
+
+void RelayedCall::Done(CallResult result) {
+  End(result);
+  result_ = std::move(result);
+  queue_->Post([call = shared_from_this()] {
+    CallResult taken = std::move(call->result_);
+    Receiver* receiver = std::exchange(call->receiver_, nullptr);
+    if (receiver != nullptr) receiver->OnDone(call.get(), std::move(taken));
+  });
+}
+
+}  // namespace rasputin::server

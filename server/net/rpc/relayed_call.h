@@ -1,0 +1,105 @@
+// Carries a client's request from the socket side of a queue into the shard, and its answers back.
+//
+// Both sides share the call, because either may give it up while a task of the other is on its way.
+// Each member belongs to one side, so no lock is needed.
+
+#ifndef RASPUTIN_SERVER_NET_RPC_RELAYED_CALL_H_
+#define RASPUTIN_SERVER_NET_RPC_RELAYED_CALL_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/strings/cord.h"
+#include "consensus/core/types.h"
+#include "server/front/ports/ports.h"
+#include "server/net/rpc/server_call.h"
+#include "server/net/transport/event_queue.h"
+
+namespace rasputin::server {
+
+class RelayedCall;
+
+// The calls of one port that its sink has. It is used inside the shard only.
+class OpenCalls {
+ public:
+  explicit OpenCalls(CallSink* sink) : sink_(sink) {}
+
+  // See ClientPort::CutOff.
+  size_t CutOff();
+
+ private:
+  friend class RelayedCall;
+
+  CallSink* const sink_;
+  std::vector<std::shared_ptr<RelayedCall>> open_;
+  // The sink may touch a call that it has just ended, so these live until the next call begins.
+  std::vector<std::shared_ptr<RelayedCall>> ended_;
+  bool cut_off_ = false;
+};
+
+class RelayedCall final : public ServerCall, public std::enable_shared_from_this<RelayedCall> {
+ public:
+  // Gets the answers on the socket side.
+  class Receiver {
+   public:
+    virtual void OnPage(RelayedCall* call, absl::Cord page) = 0;
+    virtual void OnDone(RelayedCall* call, CallResult result) = 0;
+    // The sink of a kClientStream asks for one Feed.
+    virtual void OnInputWanted() {}
+
+   protected:
+    ~Receiver() = default;
+  };
+
+  RelayedCall(OpenCalls* calls, EventQueue* queue, const std::string& path, CallShape shape,
+              uint64_t stream_number = 0);
+
+  uint64_t stream_number() const override { return stream_number_; }
+
+  // The following methods belong to the socket side.
+  // Names a function that learns how the call ends, even if its client has gone. It runs inside the
+  // shard. Call this before Start.
+  void SetWitness(std::function<void(const CallResult&)> witness) { witness_ = std::move(witness); }
+  void Start(absl::Cord request, consensus::Instant deadline, Receiver* receiver);
+  // Replaces Start for a call that the port has refused, so that the sink counts it.
+  void ReportRefusal(absl::StatusCode code);
+  void ReportPageWritten();
+  // Says, before Start, that the request of a kClientStream is its only message.
+  void EndInput() { input_.ended = true; }
+  void Feed(CallInput input);
+  // See CallSink::OnWithdrawn.
+  void Withdraw(CallResult refusal);
+  // The receiver gets nothing more. With `cancel`, the sink is told to forget the call.
+  void Abandon(bool cancel);
+
+  // These are called inside the shard.
+  CallInput TakeInput() override;
+  bool Page(absl::Cord page) override;
+  void Done(CallResult result) override;
+
+ private:
+  void Begin();
+  void End(const CallResult& result);
+
+  OpenCalls* const calls_;
+  EventQueue* const queue_;
+  const uint64_t stream_number_;
+  Receiver* receiver_ = nullptr;  // It belongs to the socket side.
+  // These belong to the shard. Done hands `result_` to the socket side.
+  bool open_ = false;
+  size_t index_ = 0;  // The place in OpenCalls, while the call is open.
+  CallResult result_;
+  CallInput input_;
+  bool input_wanted_ = false;
+  std::function<void(const CallResult&)> witness_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_NET_RPC_RELAYED_CALL_H_

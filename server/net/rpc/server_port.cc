@@ -1,0 +1,285 @@
+// Implements server_port.h.
+
+#include "server/net/rpc/server_port.h"
+
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <random>
+#include <tuple>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "server/net/accept/limit_tally.h"
+#include "server/net/accept/places.h"
+#include "server/net/tls/handshaker.h"
+#include "server/net/transport/connection_limit.h"
+#include "server/net/transport/grpc_headers.h"
+#include "server/net/transport/remote.h"
+#include "server/net/transport/socket.h"
+#include "server/os/clock/clock.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr size_t kLaneStrangerBytesMin = 1 << 20;
+constexpr int64_t kSimilarBytes = 160 << 10;
+// This is less than Session::kDistrustGrace, after which the socket fails.
+constexpr consensus::Duration kDistrustedDrainTime = std::chrono::seconds(12);
+
+Handshaker::Port KindOf(bool between_nodes) {
+  return between_nodes ? Handshaker::Port::kPeers : Handshaker::Port::kClients;
+}
+
+// Clients that connected together, as after a restart, must not all come back together. With an
+// hour, the notice comes after 50 to 59 minutes, and the last call a minute later.
+void LimitAge(consensus::Duration age_max, ServerConnection* connection) {
+  thread_local std::minstd_rand random(std::random_device{}());
+  const consensus::Duration grace = age_max / 60;
+  std::uniform_int_distribution<int64_t> age(50 * grace.count(), 59 * grace.count());
+  connection->RetireAt(Now() + consensus::Duration(age(random)), grace);
+}
+
+}  // namespace
+
+// One of the port's queues, and the owner of the connections that began there.
+class ServerPort::Lane final : public ServerConnection::Owner {
+ public:
+  Lane(ServerPort* port, size_t index) : port_(port), index_(index) {}
+
+  EventQueue* queue() { return &queue_; }
+
+  // A connection may have been between two queues when the shutdown began.
+  void OnAdded(ServerConnection* connection) override {
+    const consensus::Instant closes_at = port_->closes_at_;
+    if (closes_at != consensus::Instant::max()) connection->Drain(closes_at);
+  }
+  EventQueue* HomeOf(const std::string& path) override { return port_->service_->HomeOf(path); }
+  std::unique_ptr<StreamHandler> Open(ServerStream* stream) override {
+    // Nodes do not compress, and unpacking would take time from the leases.
+    if (port_->between_nodes_ && stream->headers().encoding != Encoding::kIdentity) {
+      stream->Finish(absl::UnimplementedError("this port is for nodes, and takes no compression"));
+      return nullptr;
+    }
+    return port_->service_->Open(index_, stream);
+  }
+  void OnAdmitted(int fd) override {
+    sockaddr_storage address{};
+    socklen_t size = sizeof(address);
+    auto* plain = reinterpret_cast<sockaddr*>(&address);
+    if (getpeername(fd, plain, &size) == 0) {
+      port_->options_.accept_loop->OnCall(port_->number_, OriginOf(plain));
+    }
+  }
+  void OnLimit(ConnectionLimit limit, const Remote& remote) override {
+    port_->tally_->Count(static_cast<size_t>(limit), remote.address);
+  }
+  void OnStrangerBytes(size_t before, size_t now) override {
+    port_->tally_->OnStrangerBytes(before, now);
+    stranger_bytes_ += now - before;
+    if (stranger_bytes_ <= StrangerBytesMax() || std::exchange(expulsion_posted_, true)) return;
+    queue_.Post([this] { ExpelStrangers(); });
+    queue_.Interrupt();
+  }
+  void OnBufferedBytes(size_t before, size_t now) override { port_->OnBufferedBytes(before, now); }
+  void OnEnd() override {
+    const std::lock_guard<std::mutex> lock(port_->mutex_);
+    if (--port_->connections_[index_] == 0) port_->ended_.notify_all();
+  }
+
+ private:
+  size_t StrangerBytesMax() const {
+    return std::max<size_t>(port_->options_.memory_bytes / 2 / port_->lanes_.size(),
+                            kLaneStrangerBytesMin);
+  }
+
+  // Ends the largest strangers, and among similar ones the oldest. It frees a little more than it
+  // must, so that one pass over the connections serves many newcomers.
+  void ExpelStrangers() {
+    std::vector<std::tuple<int64_t, uint64_t, ServerConnection*>> strangers;
+    for (ServerConnection* connection : port_->ConnectionsOf(&queue_)) {
+      const auto bytes = static_cast<int64_t>(connection->stranger_bytes());
+      if (bytes > 0) strangers.emplace_back(-bytes / kSimilarBytes, connection->id(), connection);
+    }
+    std::sort(strangers.begin(), strangers.end());
+    for (const auto& [size, id, connection] : strangers) {
+      if (stranger_bytes_ <= StrangerBytesMax() - StrangerBytesMax() / 32) break;
+      connection->Expel(ConnectionLimit::kStrangerMemory);
+    }
+    expulsion_posted_ = false;
+  }
+
+  ServerPort* const port_;
+  const size_t index_;
+  // These two belong to the socket side of `queue_`, which a stranger never leaves.
+  size_t stranger_bytes_ = 0;
+  bool expulsion_posted_ = false;
+  EventQueue queue_;
+};
+
+ServerPort::ServerPort(PortOptions options, bool between_nodes, size_t lanes,
+                       std::vector<EventQueue*> homes, Service* service)
+    : options_(std::move(options)),
+      between_nodes_(between_nodes),
+      service_(service),
+      queues_(std::move(homes)),
+      reclaim_posted_(queues_.size() + lanes),
+      connections_(lanes) {
+  // The largest message must always be able to arrive.
+  options_.memory_bytes = std::max(options_.memory_bytes, 2 * options_.message_bytes_max);
+  for (size_t index = 0; index < lanes; ++index) {
+    lanes_.push_back(std::make_unique<Lane>(this, index));
+    queues_.push_back(queue(index));
+  }
+  if (options_.accept_loop != nullptr) return;
+  own_registry_ = std::make_unique<MetricsRegistry>();
+  own_loop_ = std::make_unique<AcceptLoop>(own_registry_.get());
+  options_.accept_loop = own_loop_.get();
+}
+
+ServerPort::~ServerPort() {
+  if (number_ >= 0) StopAccepting();
+}
+
+EventQueue* ServerPort::queue(size_t lane) const { return lanes_[lane]->queue(); }
+
+absl::Status ServerPort::Listen() {
+  const absl::StatusOr<int> number =
+      options_.accept_loop->Open({options_.host, options_.port, options_.port_flag, options_.name,
+                                  options_.connections_max, options_.connections_advice});
+  if (!number.ok()) return number.status();
+  number_ = *number;
+  tally_ = options_.accept_loop->TallyOf(number_);
+  for (const auto& [name, text] : kConnectionLimitTexts) tally_->AddLimit(name, text);
+  return absl::OkStatus();
+}
+
+void ServerPort::Serve() {
+  if (options_.handshaker != nullptr) {
+    options_.handshaker->SetReceiver(
+        KindOf(between_nodes_),
+        {[this](Socket socket) { Accept(std::move(socket)); }, [this] { DrainDistrusted(); }});
+  }
+  options_.accept_loop->Serve(number_, [this](int fd) {
+    if (options_.handshaker == nullptr) return Accept(Socket(fd));
+    options_.handshaker->Accept(KindOf(between_nodes_), Socket(fd));
+  });
+}
+
+void ServerPort::StopAccepting() {
+  options_.accept_loop->Close(number_);
+  if (options_.handshaker != nullptr) options_.handshaker->SetReceiver(KindOf(between_nodes_), {});
+}
+
+void ServerPort::DrainDistrusted() {
+  for (EventQueue* queue : queues_) {
+    queue->Post([this, queue] {
+      for (ServerConnection* connection : ConnectionsOf(queue)) {
+        if (connection->IsDistrusted()) connection->Drain(Now() + kDistrustedDrainTime);
+      }
+    });
+    queue->Interrupt();
+  }
+}
+
+void ServerPort::Accept(Socket socket) {
+  Lane* lane = nullptr;
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    const auto fewest = std::min_element(connections_.begin(), connections_.end());
+    ++*fewest;
+    lane = lanes_[fewest - connections_.begin()].get();
+  }
+  const ServerConnection::Options options{/*is_server=*/true, between_nodes_,
+                                          static_cast<uint32_t>(options_.streams_max)};
+  auto connection = std::make_unique<ServerConnection>(std::move(socket), options,
+                                                       options_.message_bytes_max, lane);
+  if (!between_nodes_ && connection->remote().encrypted) {
+    LimitAge(options_.tls_age_max, connection.get());
+  }
+  EventQueue* queue = lane->queue();
+  queue->Post([queue, added = std::move(connection)]() mutable { queue->Add(std::move(added)); });
+  queue->Interrupt();
+}
+
+std::vector<ServerConnection*> ServerPort::ConnectionsOf(EventQueue* queue) const {
+  std::vector<ServerConnection*> connections;
+  for (Watcher* watcher : queue->ListWatchers()) {
+    auto* connection = dynamic_cast<ServerConnection*>(watcher);
+    if (connection == nullptr) continue;
+    const auto owns = [connection](const auto& lane) { return lane.get() == connection->owner(); };
+    if (std::any_of(lanes_.begin(), lanes_.end(), owns)) connections.push_back(connection);
+  }
+  return connections;
+}
+
+std::vector<ClientTally::Group> ServerPort::ListClients(consensus::Duration wait) {
+  const auto tally = std::make_shared<ClientTally>(queues_.size());
+  for (EventQueue* queue : queues_) {
+    queue->Post([this, queue, tally] {
+      const consensus::Instant now = Now();
+      std::vector<ClientTally::Group> connections;
+      for (const ServerConnection* connection : ConnectionsOf(queue)) {
+        const Visitor& visitor = connection->visitor();
+        connections.push_back({connection->remote().address, visitor.user, visitor.user_agent, 1,
+                               connection->open_calls(), visitor.calls, now - visitor.since});
+      }
+      tally->Add(connections);
+    });
+    queue->Interrupt();
+  }
+  return tally->Await(wait);
+}
+
+void ServerPort::OnBufferedBytes(size_t before, size_t now) {
+  if (before == 0) ++buffering_connections_;
+  if (now == 0) --buffering_connections_;
+  if ((buffered_bytes_ += now - before) <= options_.memory_bytes) return;
+  for (size_t i = 0; i < queues_.size(); ++i) {
+    if (reclaim_posted_[i].exchange(true)) continue;
+    queues_[i]->Post([this, i] {
+      reclaim_posted_[i] = false;
+      Reclaim(queues_[i]);
+    });
+    queues_[i]->Interrupt();
+  }
+}
+
+// A queue sees only its own connections. It spares those below the average of the port, because
+// another queue then has larger ones.
+void ServerPort::Reclaim(EventQueue* queue) {
+  const size_t average = buffered_bytes_ / std::max<size_t>(buffering_connections_, 1);
+  std::vector<std::pair<size_t, ServerConnection*>> large;
+  for (ServerConnection* connection : ConnectionsOf(queue)) {
+    const size_t bytes = connection->buffered_bytes();
+    if (bytes > 0 && bytes >= average) large.emplace_back(bytes, connection);
+  }
+  std::sort(large.rbegin(), large.rend());
+  for (const auto& [bytes, connection] : large) {
+    const size_t total = buffered_bytes_;
+    if (total <= options_.memory_bytes) return;
+    connection->Shed(total - options_.memory_bytes);
+  }
+}
+
+void ServerPort::BeginShutdown(consensus::Duration grace) {
+  StopAccepting();
+  closes_at_ = Now() + grace;
+  for (EventQueue* queue : queues_) {
+    queue->Post([this, queue] {
+      for (ServerConnection* connection : ConnectionsOf(queue)) connection->Drain(closes_at_);
+    });
+    queue->Interrupt();
+  }
+}
+
+bool ServerPort::AwaitShutdown(consensus::Duration wait) {
+  std::unique_lock<std::mutex> lock(mutex_);
+  return ended_.wait_for(lock, wait, [this] {
+    return *std::max_element(connections_.begin(), connections_.end()) == 0;
+  });
+}
+
+}  // namespace rasputin::server

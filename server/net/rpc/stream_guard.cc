@@ -1,0 +1,129 @@
+// See stream_guard.h.
+
+#include "server/net/rpc/stream_guard.h"
+
+#include <ctime>
+#include <memory>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "client/identity/identity.h"
+#include "server/front/access/principal.h"
+#include "server/front/ports/ports.h"
+#include "server/net/rpc/server_call.h"
+#include "server/net/transport/remote.h"
+
+namespace rasputin::server {
+namespace {
+
+struct PlaintextMemo final : ConnectionMemo {
+  int64_t reported_at_seconds = 0;
+};
+
+Counter* AddRefusals(MetricsRegistry* registry, const char* reason) {
+  return registry->AddCounter(
+      "rasputin_access_refusals_total",
+      "Calls, and operations of pipelines, that the check of rights has refused.",
+      absl::StrCat("reason=\"", reason, "\""));
+}
+
+CallCredentials CredentialsOf(const ServerStream& stream) {
+  const Remote& remote = stream.remote();
+  CallCredentials credentials;
+  credentials.encrypted = remote.encrypted;
+  if (remote.identity.has_value()) credentials.certificate = &*remote.identity;
+  credentials.authorization = stream.headers().authorization;
+  credentials.authorization_repeated = stream.headers().authorization_repeated;
+  return credentials;
+}
+
+}  // namespace
+
+ExecutorGuard::ExecutorGuard(const GuardOptions& options)
+    : authenticator_({options.admits_plaintext, options.rights_age_max_seconds}, options.rights),
+      audit_(options.audit),
+      unauthenticated_(AddRefusals(options.registry, "unauthenticated")),
+      denied_(AddRefusals(options.registry, "denied")),
+      unavailable_(AddRefusals(options.registry, "unavailable")) {}
+
+StreamGuard::StreamGuard(ExecutorGuard* executor, ServerStream* stream, Rpc rpc)
+    : executor_(executor),
+      stream_(stream),
+      rpc_(rpc),
+      check_(&executor->authenticator_, CredentialsOf(*stream), rpc) {}
+
+absl::Status StreamGuard::Review() {
+  const int64_t now_seconds = std::time(nullptr);
+  if (!check_.credentials().encrypted && executor_->audit_ != nullptr) ReportPlaintext(now_seconds);
+  Denials denials;
+  absl::Status status = check_.Review(now_seconds, &denials);
+  if (!status.ok()) {
+    Report(status, denials);
+  } else if (check_.principal()->is_user()) {
+    stream_->SetUser(check_.principal()->caller().user);
+  }
+  return status;
+}
+
+absl::Status StreamGuard::Check(absl::Cord* request, absl::Cord* results) {
+  Denials denials;
+  absl::Status status = check_.Check(std::time(nullptr), request, results, &denials);
+  if (!status.ok() || denials.count > 0) Report(status, denials);
+  return status;
+}
+
+void StreamGuard::Prepare(const absl::Cord& request, RelayedCall* call) {
+  call->principal = check_.principal();
+  if (call->principal->proof() != Principal::Proof::kNone)
+    call->caller = &call->principal->caller();
+  if (call->shape() != CallShape::kPipeline && call->shape() != CallShape::kDialogue) {
+    check_.KeepRequest(request);
+  }
+  if (!check_.rule().audited() || executor_->audit_ == nullptr) return;
+  call->SetWitness([audit = executor_->audit_, who = Describe(),
+                    request](const CallResult& result) {
+    // An error without details, such as that of a call whose client has gone, promises nothing.
+    const bool known = result.code == absl::StatusCode::kOk || !result.details.empty();
+    audit->OnChange(who, request, known ? result.code : absl::StatusCode::kUnknown, result.body);
+  });
+}
+
+AuditedCall StreamGuard::Describe() const {
+  AuditedCall call;
+  call.address = stream_->remote().address;
+  call.path = PathOf(rpc_);
+  const Principal* principal = check_.principal().get();
+  if (principal != nullptr && principal->is_user()) {
+    call.principal = principal->caller().user;
+    call.credential_id = principal->caller().credential_id;
+  } else if (const client::Identity* certificate = check_.credentials().certificate) {
+    call.principal = certificate->is_node() ? "(node)" : certificate->user;
+    call.credential_id = certificate->key_id;
+  } else {
+    call.credential_id = std::string(TokenIdOf(check_.credentials()));
+  }
+  return call;
+}
+
+void StreamGuard::Report(const absl::Status& status, const Denials& denials) {
+  if (absl::IsUnavailable(status)) executor_->unavailable_->Increment();
+  if (absl::IsUnauthenticated(status)) executor_->unauthenticated_->Increment();
+  executor_->denied_->Add(denials.count);
+  if (executor_->audit_ == nullptr || (denials.count == 0 && !absl::IsUnauthenticated(status)))
+    return;
+  AuditedCall call = Describe();
+  call.collection = denials.collection;
+  executor_->audit_->OnRefusal(
+      call, denials.count > 0 ? absl::StatusCode::kPermissionDenied : status.code());
+}
+
+void StreamGuard::ReportPlaintext(int64_t now_seconds) {
+  std::unique_ptr<ConnectionMemo>& slot = stream_->connection_memo();
+  if (slot == nullptr) slot = std::make_unique<PlaintextMemo>();
+  auto* memo = static_cast<PlaintextMemo*>(slot.get());
+  if (memo->reported_at_seconds == now_seconds) return;
+  memo->reported_at_seconds = now_seconds;
+  executor_->audit_->OnPlaintext(stream_->remote().address, /*peer_port=*/false);
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,66 @@
+// Applies the checks of server/front/access to the streams of the client port.
+//
+// It gives them the time and the credentials, and reports to the access log and the metrics. Both
+// classes belong to the socket side of one executor's queue.
+
+#ifndef RASPUTIN_SERVER_NET_RPC_STREAM_GUARD_H_
+#define RASPUTIN_SERVER_NET_RPC_STREAM_GUARD_H_
+
+#include <cstdint>
+
+#include "absl/status/status.h"
+#include "absl/strings/cord.h"
+#include "server/front/access/authenticator.h"
+#include "server/front/access/call_check.h"
+#include "server/front/access/request_check.h"
+#include "server/front/access/rules.h"
+#include "server/net/rpc/guard_options.h"
+#include "server/net/rpc/relayed_call.h"
+#include "server/net/transport/server_connection.h"
+#include "server/telemetry/audit/audit.h"
+#include "server/telemetry/metrics/metrics.h"
+
+namespace rasputin::server {
+
+// What the streams of one executor share.
+class ExecutorGuard {
+ public:
+  explicit ExecutorGuard(const GuardOptions& options);
+
+ private:
+  friend class StreamGuard;
+
+  Authenticator authenticator_;
+  Audit* const audit_;
+  Counter* const unauthenticated_;
+  Counter* const denied_;
+  Counter* const unavailable_;
+};
+
+class StreamGuard {
+ public:
+  StreamGuard(ExecutorGuard* executor, ServerStream* stream, Rpc rpc);
+
+  Effect effect() const { return check_.rule().effect; }
+  // See CallCheck. Neither may be called again after an error.
+  absl::Status Review();
+  absl::Status Check(absl::Cord* request, absl::Cord* results);
+  // Tells a call who makes it, before it starts with a request that has passed Check.
+  void Prepare(const absl::Cord& request, RelayedCall* call);
+  // Releases the request of a call that has ended.
+  void OnEnded() { check_.ForgetRequest(); }
+
+ private:
+  AuditedCall Describe() const;
+  void Report(const absl::Status& status, const Denials& denials);
+  void ReportPlaintext(int64_t now_seconds);
+
+  ExecutorGuard* const executor_;
+  ServerStream* const stream_;
+  const Rpc rpc_;
+  CallCheck check_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_NET_RPC_STREAM_GUARD_H_

@@ -1,0 +1,116 @@
+// Implements farewell.h, with the frames of RFC 9113 and the literal headers of RFC 7541.
+
+#include "server/net/tls/farewell.h"
+
+#include <sys/epoll.h>
+
+#include <chrono>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/cord.h"
+#include "absl/strings/str_cat.h"
+#include "server/os/clock/clock.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr consensus::Duration kWaitMax = std::chrono::seconds(1);
+constexpr size_t kReceivedBytesMax = 128 << 10;
+
+constexpr size_t kFrameHeaderBytes = 9;
+constexpr char kHeaders = 1;
+constexpr char kSettings = 4;
+constexpr char kGoaway = 7;
+constexpr char kAcknowledges = 1;
+constexpr char kEndsHeadersAndStream = 5;
+constexpr uint32_t kInadequateSecurity = 12;
+
+std::string BigEndian(size_t number, int bytes) {
+  std::string text;
+  while (bytes-- > 0) text.push_back(static_cast<char>(number >> (8 * bytes)));
+  return text;
+}
+
+uint32_t NumberOf(const std::string& bytes) {
+  uint32_t number = 0;
+  for (const char byte : bytes) number = number << 8 | static_cast<uint8_t>(byte);
+  return number;
+}
+
+std::string Frame(char type, char flags, uint32_t stream, const std::string& payload) {
+  return BigEndian(payload.size(), 3) + type + flags + BigEndian(stream, 4) + payload;
+}
+
+std::string Literal(absl::string_view name, absl::string_view value) {
+  return absl::StrCat(BigEndian(name.size(), 2), name, BigEndian(value.size(), 1), value);
+}
+
+}  // namespace
+
+void Farewell::OnAdded() {
+  // After SETTINGS a client sends calls, whose outcome would be unknown without an answer.
+  if (notice_ == Notice::kAnswer) {
+    Send(Frame(kSettings, 0, 0, ""));
+  } else {
+    Finish(0);
+  }
+  Watch(socket_.fd(), EPOLLIN);  // If this fails, the timer still ends the connection.
+  WakeAt(Now() + kWaitMax);
+}
+
+void Farewell::OnReady(uint32_t) {
+  char bytes[16 << 10];
+  const absl::StatusOr<size_t> count = ReceiveBytes(socket_.fd(), bytes, sizeof(bytes));
+  if (!count.ok() || (received_bytes_ += *count) > kReceivedBytesMax) return Close();
+  if (notice_ == Notice::kAnswer) LookForCall(absl::string_view(bytes, *count));
+}
+
+void Farewell::OnTimer(consensus::Instant) {
+  Finish(0);
+  Close();
+}
+
+void Farewell::LookForCall(absl::string_view bytes) {
+  for (const char byte : bytes) {
+    if (skipped_bytes_ > 0) {
+      --skipped_bytes_;
+      continue;
+    }
+    frame_header_.push_back(byte);
+    if (frame_header_.size() < kFrameHeaderBytes) continue;
+    if (frame_header_[3] == kHeaders) return Finish(NumberOf(frame_header_.substr(5)));
+    skipped_bytes_ = NumberOf(frame_header_.substr(0, 3));
+    frame_header_.clear();
+  }
+}
+
+void Farewell::Finish(uint32_t stream) {
+  std::string frames;
+  if (stream != 0) {
+    frames = Frame(kSettings, kAcknowledges, 0, "") +
+             Frame(kHeaders, kEndsHeadersAndStream, stream,
+                   Literal(":status", "200") + Literal("content-type", "application/grpc") +
+                       Literal("grpc-status", absl::StrCat(status_.raw_code())) +
+                       Literal("grpc-message", status_.message()));
+  }
+  if (std::exchange(notice_, Notice::kNone) != Notice::kNone) {
+    Send(frames + Frame(kGoaway, 0, 0,
+                        absl::StrCat(BigEndian(stream, 4), BigEndian(kInadequateSecurity, 4),
+                                     status_.message())));
+  }
+  // A client that is still sending its call would report the end of the socket, not the status.
+  if (stream == 0) socket_.EndWriting();
+}
+
+// A new socket has room for these few bytes, and a failure shows at the next read.
+void Farewell::Send(const std::string& frames) {
+  absl::Cord bytes(frames);
+  socket_.Write(&bytes).IgnoreError();
+}
+
+void Farewell::Close() {
+  Unwatch(socket_.fd());
+  Remove();
+}
+
+}  // namespace rasputin::server

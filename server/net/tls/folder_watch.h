@@ -1,0 +1,57 @@
+// Reads a node's certificate folder into its Trust, and warns before a certificate expires.
+//
+// Files that would not work never replace those in use. The class has no timer of its own. It is
+// thread-safe, and waits for the disk. Times count seconds from 1970-01-01 UTC.
+
+#ifndef RASPUTIN_SERVER_NET_TLS_FOLDER_WATCH_H_
+#define RASPUTIN_SERVER_NET_TLS_FOLDER_WATCH_H_
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "client/identity/certificate_folder.h"
+#include "server/net/tls/trust.h"
+#include "server/telemetry/metrics/metrics.h"
+
+namespace rasputin::server {
+
+class FolderWatch {
+ public:
+  // The certificate must name `advertise_host`. `trust` must outlive this object and the registry's
+  // use.
+  FolderWatch(std::string path, std::string advertise_host, Trust* trust,
+              MetricsRegistry* registry);
+
+  // Reads the folder for the first time. An error is one sentence for the user.
+  absl::Status Load(int64_t now_seconds);
+  // Reads it again, and returns true if other files are in use now. It logs a fault once, and an
+  // expiry once a day.
+  bool Reload(int64_t now_seconds);
+
+ private:
+  // Returns false if the folder holds the files that are in use.
+  absl::StatusOr<bool> Read(int64_t now_seconds);
+  void AddMetrics();
+  void WarnOfExpiry(int64_t now_seconds);
+
+  const std::string path_;
+  const std::string advertise_host_;
+  Trust* const trust_;
+  MetricsRegistry* const registry_;
+  Counter* reloads_ = nullptr;
+  std::atomic<bool> refused_{false};
+
+  std::mutex mutex_;  // Guards the rest.
+  client::CertificateFolder in_use_;
+  std::string logged_fault_;
+  std::map<std::string, int64_t> warns_at_seconds_;  // The key is the name of a file.
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_NET_TLS_FOLDER_WATCH_H_

@@ -1,0 +1,187 @@
+// Implements handshaker.h. A Door holds what belongs to one port.
+
+#include "server/net/tls/handshaker.h"
+
+#include <sched.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "client/route/host_port.h"
+#include "consensus/core/types.h"
+#include "server/net/tls/farewell.h"
+#include "server/net/tls/handshake.h"
+#include "server/net/tls/handshake_line.h"
+#include "server/net/tls/session.h"
+#include "server/net/transport/event_queue.h"
+#include "server/os/clock/clock.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr int kHandshakesPerSecond = 500;
+// With more under way, the oldest one ends. At the full rate it has had a second by then.
+constexpr size_t kRunningMax = 576;
+
+}  // namespace
+
+class Handshaker::Door final : public Watcher {
+ public:
+  struct Rules {
+    Session::Proof proof = Session::Proof::kNode;
+    bool takes_plaintext = false;
+    Farewell::Notice plaintext_notice = Farewell::Notice::kAnswer;
+    absl::Status plaintext_status;
+  };
+
+  Door(const std::string& name, Rules rules, const Trust* trust, MetricsRegistry* registry,
+       std::function<void(Socket)> hand_over)
+      : Watcher(/*urgent=*/rules.proof == Session::Proof::kNode),
+        rules_(std::move(rules)),
+        trust_(trust),
+        hand_over_(std::move(hand_over)),
+        log_(registry, name, absl::StrCat("The port for ", name, " refused a connection from")) {}
+
+  void Accept(Socket socket) {
+    Session::Options options;
+    options.proof = rules_.proof;
+    Handshake::Hooks hooks;
+    hooks.waits = [this](uint64_t id, const std::string& address) {
+      line_.Add(id, address);
+      Schedule();
+    };
+    hooks.done = [this](uint64_t id, Socket done, const absl::Status& status) {
+      line_.Remove(id);
+      running_.erase(std::remove(running_.begin(), running_.end(), id), running_.end());
+      OnDone(std::move(done), status);
+    };
+    queue()->Add(std::make_unique<Handshake>(std::move(socket), trust_, std::move(options),
+                                             std::move(hooks)));
+  }
+
+ private:
+  void OnAdded() override {}
+  void OnTimer(consensus::Instant) override { Schedule(); }
+
+  // It begins one handshake in a turn, so a busy thread finishes the others first.
+  void OnReady(uint32_t) override {
+    const std::optional<uint64_t> id = line_.Take(Now());
+    if (!id.has_value()) return WakeAt(line_.due());
+    if (running_.size() == kRunningMax) {
+      Find(running_.front())
+          ->End(absl::ResourceExhaustedError(
+              "its handshake was the slowest of too many; see who floods this port"));
+    }
+    running_.push_back(*id);
+    Find(*id)->Begin();
+    Schedule();
+  }
+
+  Handshake* Find(uint64_t id) const { return static_cast<Handshake*>(queue()->Find(id)); }
+
+  void OnDone(Socket socket, const absl::Status& status) {
+    const bool plaintext = absl::IsUnimplemented(status);
+    if (status.ok()) log_.NoteSuccess();
+    if (status.ok() || (plaintext && rules_.takes_plaintext)) return hand_over_(std::move(socket));
+    if (absl::IsCancelled(status)) return;  // Load balancers check a port in this way.
+    log_.NoteFailure(socket.remote().address, status);
+    if (plaintext || absl::IsUnauthenticated(status) || absl::IsInvalidArgument(status)) {
+      queue()->Add(std::make_unique<Farewell>(
+          std::move(socket), plaintext ? rules_.plaintext_notice : Farewell::Notice::kNone,
+          rules_.plaintext_status));
+    }
+  }
+
+  const Rules rules_;
+  const Trust* const trust_;
+  const std::function<void(Socket)> hand_over_;
+  HandshakeLog log_;
+  HandshakeLine line_{kHandshakesPerSecond};
+  std::vector<uint64_t> running_;  // The handshakes that have begun, in that order.
+};
+
+Handshaker::Handshaker(const Trust* trust, const Options& options, MetricsRegistry* registry)
+    : trust_(trust), options_(options), outgoing_log_(registry, "outgoing", "no TLS with") {
+  // With this policy the thread keeps its share of the processor, but interrupts nobody when it
+  // wakes. Where it is not allowed, the default serves too.
+  thread_.Run([] {
+    const sched_param none{};
+    sched_setscheduler(0, SCHED_BATCH, &none);
+  });
+  const auto add = [&](Port port, const std::string& name, const Door::Rules& rules) {
+    auto door = std::make_unique<Door>(name, rules, trust, registry, [this, port](Socket socket) {
+      HandOver(port, std::move(socket));
+    });
+    doors_[port] = door.get();
+    thread_.Run(
+        [this, added = std::move(door)]() mutable { thread_.queue()->Add(std::move(added)); });
+  };
+  const bool strict = options.client_certificate_required;
+  add(Port::kClients, "clients",
+      {strict ? Session::Proof::kAnyCertificate : Session::Proof::kNothing, options.takes_plaintext,
+       strict ? Farewell::Notice::kGoaway : Farewell::Notice::kAnswer,
+       absl::UnauthenticatedError("this port takes only TLS; give the client the cluster's "
+                                  "certificates (--certs-dir or RASPUTIN_CERTS_DIR)")});
+  add(Port::kPeers, "peers",
+      {Session::Proof::kNode, options.takes_plaintext, Farewell::Notice::kAnswer,
+       absl::UnavailableError("this port takes only TLS; start the calling node with --certs-dir, "
+                              "or the called one with --tls=optional")});
+}
+
+void Handshaker::SetReceiver(Port port, Receiver receiver) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  receivers_[port] = std::move(receiver);
+}
+
+void Handshaker::HandOver(Port port, Socket socket) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (receivers_[port].take) receivers_[port].take(std::move(socket));
+}
+
+void Handshaker::Accept(Port port, Socket socket) {
+  thread_.Run([door = doors_.at(port), accepted = std::move(socket)]() mutable {
+    door->Accept(std::move(accepted));
+  });
+}
+
+void Handshaker::Connect(Socket socket, const std::string& address, Done done) {
+  Session::Options options;
+  options.called_host = HostOfAddress(address);
+  Handshake::Hooks hooks;
+  hooks.done = [this, address, done = std::move(done)](uint64_t, Socket result,
+                                                       const absl::Status& status) {
+    if (!status.ok()) {
+      outgoing_log_.NoteFailure(address, status);
+      return done(status);
+    }
+    outgoing_log_.NoteSuccess();
+    done(std::move(result));
+  };
+  auto handshake =
+      std::make_unique<Handshake>(std::move(socket), trust_, std::move(options), std::move(hooks));
+  thread_.Run(
+      [this, added = std::move(handshake)]() mutable { thread_.queue()->Add(std::move(added)); });
+}
+
+void Handshaker::ReviewConnections() {
+  thread_.Run([this] {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    for (const auto& [port, receiver] : receivers_) {
+      if (receiver.review) receiver.review();
+    }
+  });
+}
+
+std::string HostOfAddress(const std::string& address) {
+  const size_t begin = absl::StartsWith(address, "dns://") ? address.rfind('/') + 1 : 0;
+  return client::SplitHostPort(address.substr(begin)).value_or(client::HostPort()).host;
+}
+
+}  // namespace rasputin::server

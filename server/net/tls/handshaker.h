@@ -1,0 +1,77 @@
+// Runs all TLS handshakes of a node on one thread, so that they delay neither leases nor calls.
+//
+// Each port has its own budget of handshakes, and those between nodes run first. The class is
+// thread-safe. It calls all callbacks on its thread, where they must not block.
+
+#ifndef RASPUTIN_SERVER_NET_TLS_HANDSHAKER_H_
+#define RASPUTIN_SERVER_NET_TLS_HANDSHAKER_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "server/net/tls/handshake_log.h"
+#include "server/net/tls/trust.h"
+#include "server/net/transport/queue_thread.h"
+#include "server/net/transport/socket.h"
+#include "server/telemetry/metrics/metrics.h"
+
+namespace rasputin::server {
+
+class Handshaker {
+ public:
+  enum class Port : uint8_t { kClients, kPeers };
+  struct Options {
+    bool takes_plaintext = false;
+    bool client_certificate_required = false;
+  };
+  // Stands for the owner of a port's connections.
+  struct Receiver {
+    std::function<void(Socket)> take;
+    // Some of its sockets may be distrusted now.
+    std::function<void()> review;
+  };
+  using Done = std::function<void(absl::StatusOr<Socket>)>;
+
+  // The trust and the registry must outlive this object.
+  Handshaker(const Trust* trust, const Options& options, MetricsRegistry* registry);
+
+  const Trust& trust() const { return *trust_; }
+  bool takes_plaintext() const { return options_.takes_plaintext; }
+
+  // Replaces the receiver of a port. The earlier one gets no call after this returns. With an empty
+  // one, new connections are closed.
+  void SetReceiver(Port port, Receiver receiver);
+  // Gives an accepted socket to the port's receiver once it is ready for HTTP/2, or refuses it.
+  void Accept(Port port, Socket socket);
+  // Encrypts a socket that is connected to `address`, if a node of that name is there. The errors
+  // are those of Handshake.
+  void Connect(Socket socket, const std::string& address, Done done);
+  // Must follow a change of the trust's credentials.
+  void ReviewConnections();
+  // Ends the thread. No callback runs afterwards.
+  void Stop() { thread_.Stop(); }
+
+ private:
+  class Door;
+
+  void HandOver(Port port, Socket socket);
+
+  const Trust* const trust_;
+  const Options options_;
+  HandshakeLog outgoing_log_;
+  std::map<Port, Door*> doors_;  // The thread's queue owns them.
+  std::mutex mutex_;             // Guards the receivers, and is held while they are called.
+  std::map<Port, Receiver> receivers_;
+  QueueThread thread_{"handshakes"};
+};
+
+// Returns the host of an address in any form that NameLookup takes, or an empty string.
+std::string HostOfAddress(const std::string& address);
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_NET_TLS_HANDSHAKER_H_

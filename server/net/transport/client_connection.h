@@ -1,0 +1,56 @@
+// A connection to another node that carries exactly one gRPC stream, and ends with it.
+//
+// The class belongs to the socket side of its queue. It does not reconnect.
+
+#ifndef RASPUTIN_SERVER_NET_TRANSPORT_CLIENT_CONNECTION_H_
+#define RASPUTIN_SERVER_NET_TRANSPORT_CLIENT_CONNECTION_H_
+
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "absl/strings/cord.h"
+#include "absl/strings/string_view.h"
+#include "consensus/core/types.h"
+#include "server/net/transport/connection.h"
+#include "server/net/transport/socket.h"
+
+namespace rasputin::server {
+
+class ClientConnection final : public Connection {
+ public:
+  // These are called on the socket side, and must not call the connection.
+  struct Hooks {
+    std::function<void()> started;   // The other side speaks HTTP/2, and Send may be called.
+    std::function<void()> answered;  // The first message has arrived. All messages are dropped.
+    std::function<void()> written;   // See Send.
+    std::function<void(const std::string& reason)> ended;
+  };
+
+  ClientConnection(Socket socket, const std::string& authority, const std::string& path,
+                   Hooks hooks);
+
+  // With `report`, the hook `written` is called when no message waits any more.
+  void Send(absl::Cord message, bool report);
+  void CloseAt(consensus::Instant at) { WakeAt(closes_at_ = at); }
+
+ private:
+  void OnHeader(StreamState* stream, absl::string_view name, absl::string_view value) override;
+  void OnWritten(StreamState* stream) override;
+  void OnStreamClosed(StreamState* stream, uint32_t error) override;
+  void OnTimer(consensus::Instant now) override;
+  void Dispatch() override;
+  void OnEnd(const std::string& reason) override;
+
+  const Hooks hooks_;
+  StreamState stream_;
+  bool started_ = false;
+  bool answered_ = false;
+  bool report_ = false;
+  consensus::Instant closes_at_ = consensus::Instant::max();
+  std::string reason_;  // Why the other side ended the stream, if it has said so.
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_NET_TRANSPORT_CLIENT_CONNECTION_H_

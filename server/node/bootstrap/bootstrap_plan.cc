@@ -1,0 +1,164 @@
+// Implements bootstrap_plan.h. range/README.md describes the key space of the first ranges.
+
+#include "server/node/bootstrap/bootstrap_plan.h"
+
+#include <algorithm>
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "google/protobuf/io/coded_stream.h"
+#include "google/protobuf/io/zero_copy_stream_impl_lite.h"
+#include "range/types/formats.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr uint64_t kMetaRangeId = 1;
+constexpr uint64_t kFirstRangeId = 2;
+constexpr uint64_t kMetaCollectionId = 1;
+constexpr uint64_t kDefaultCollectionId = 2;
+
+// A full key begins with the collection's id, 8 bytes big-endian.
+std::string CollectionPrefix(uint64_t id) {
+  std::string prefix(8, '\0');
+  for (int i = 7; i >= 0; --i, id >>= 8) prefix[i] = static_cast<char>(id & 0xff);
+  return prefix;
+}
+
+type::v1::RangeDescriptor FirstRange(uint64_t range_id, uint64_t collection_id,
+                                     const std::string& end, int members) {
+  type::v1::RangeDescriptor range;
+  range.set_range_id(range_id);
+  range.set_generation(1);
+  range.set_collection_id(collection_id);
+  range.set_start_key(CollectionPrefix(collection_id));
+  range.set_end_key(end);
+  for (int i = 1; i <= members; ++i) {
+    type::v1::ReplicaDescriptor* replica = range.add_replicas();
+    replica->set_replica_id(static_cast<uint64_t>(i));
+    replica->set_store_id(static_cast<uint64_t>(i));
+  }
+  range.set_next_replica_id(static_cast<uint64_t>(members) + 1);
+  return range;
+}
+
+}  // namespace
+
+std::vector<std::string> NormalizedSeeds(const std::vector<std::string>& seeds,
+                                         const std::string& own_address) {
+  std::vector<std::string> normalized = seeds;
+  if (normalized.empty()) normalized.push_back(own_address);
+  std::sort(normalized.begin(), normalized.end());
+  normalized.erase(std::unique(normalized.begin(), normalized.end()), normalized.end());
+  return normalized;
+}
+
+absl::Status CheckSeed(const std::string& address, const peer::v1::ProbeResponse& probe,
+                       const std::vector<std::string>& seeds) {
+  if (probe.cluster_id() != 0) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("seed ", address, " is already part of cluster ", probe.cluster_id(),
+                     "; take it off --seed-peers"));
+  }
+  if (probe.peer_address() != address) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("seed ", address, " calls itself ", probe.peer_address(),
+                     "; use the same address in --seed-peers and --advertise-host"));
+  }
+  const std::vector<std::string> theirs(probe.seed_peers().begin(), probe.seed_peers().end());
+  if (theirs != seeds) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "seed ", address, " was started with --seed-peers=", absl::StrJoin(theirs, ","),
+        ", this node with ", absl::StrJoin(seeds, ","), "; the lists must be equal"));
+  }
+  return absl::OkStatus();
+}
+
+storage::v1::BootstrapRecord PlanCluster(uint64_t cluster_id,
+                                         const std::vector<peer::v1::ProbeResponse>& probes,
+                                         int members) {
+  storage::v1::BootstrapRecord record;
+  record.set_cluster_id(cluster_id);
+  for (size_t i = 0; i < probes.size(); ++i) {
+    type::v1::StoreDescriptor* store = record.add_stores();
+    store->set_store_id(i + 1);
+    store->set_peer_address(probes[i].peer_address());
+    store->set_client_address(probes[i].client_address());
+    *store->mutable_locality() = probes[i].locality();
+  }
+  uint32_t version = range::kNewestClusterVersion;
+  for (const auto& probe : probes) version = std::min(version, probe.known_version());
+  record.set_cluster_version(version);
+  members = std::min(members, record.stores_size());
+  *record.add_ranges() =
+      FirstRange(kMetaRangeId, kMetaCollectionId, CollectionPrefix(kDefaultCollectionId), members);
+  *record.add_ranges() = FirstRange(kFirstRangeId, kDefaultCollectionId, "", members);
+  type::v1::Collection* collection = record.add_collections();
+  collection->set_id(kDefaultCollectionId);
+  collection->set_name("default");
+  collection->set_type(type::v1::COLLECTION_TYPE_KV);
+  collection->set_ready(true);
+  return record;
+}
+
+// Labels are a map, which protobuf writes in any order unless it is told not to.
+std::string EncodeBook(const storage::v1::StoreBook& book) {
+  std::string encoded;
+  google::protobuf::io::StringOutputStream bytes(&encoded);
+  google::protobuf::io::CodedOutputStream out(&bytes);
+  out.SetSerializationDeterministic(true);
+  book.SerializeToCodedStream(&out);
+  out.Trim();
+  return encoded;
+}
+
+std::string DescribeOutdatedSeeds(const storage::v1::StoreManifest& manifest,
+                                  const KnownNodes& known) {
+  std::set<std::string> present;
+  for (const auto& store : known.stores) {
+    if (store.store_id() != manifest.store_id()) present.insert(store.peer_address());
+  }
+  present.insert(known.own_address);
+  std::vector<std::string> outdated;
+  for (const std::string& seed : known.seeds) {
+    const auto probe = known.probes.find(seed);
+    const uint64_t cluster = probe == known.probes.end() ? 0 : probe->second.cluster_id();
+    if (cluster == manifest.cluster_id()) continue;
+    if (cluster != 0) {
+      outdated.push_back(absl::StrCat(seed, " (of cluster ", cluster, " now)"));
+    } else if (present.count(seed) == 0) {
+      outdated.push_back(seed);
+    }
+  }
+  if (outdated.empty()) return "";
+  return absl::StrCat("--seed-peers is outdated: ", absl::StrJoin(outdated, ", "),
+                      outdated.size() == 1 ? " is no store" : " are no stores",
+                      " of this node's cluster ", manifest.cluster_id(), "; its stores are at ",
+                      absl::StrJoin(present, ","),
+                      ", by which this node starts; write these, for nodes that are to join");
+}
+
+std::string DescribeAwaited(const std::vector<std::string>& seed_peers,
+                            const std::string& own_address, const std::string& why) {
+  if (seed_peers.empty()) {
+    return "this node does not belong to a cluster yet: run `rasputin cluster init` to make one of "
+           "this node alone, or start it with --seed-peers of the cluster that it is to join";
+  }
+  const std::string seeds = absl::StrJoin(seed_peers, ",");
+  if (!why.empty()) {
+    return absl::StrCat("this node has not joined the cluster of --seed-peers=", seeds,
+                        " yet, and tries again every second: ", why,
+                        "; name another node with `rasputin --endpoints` meanwhile");
+  }
+  if (std::count(seed_peers.begin(), seed_peers.end(), own_address) > 0) {
+    return absl::StrCat("this node does not belong to a cluster yet: start all of --seed-peers=",
+                        seeds, ", then run `rasputin cluster init` once");
+  }
+  return absl::StrCat("this node joins the cluster of --seed-peers=", seeds,
+                      " by itself, but none of them answers and is in a cluster: start them, or "
+                      "correct the list; if there is no cluster yet, run `rasputin cluster init` "
+                      "at one of them");
+}
+
+}  // namespace rasputin::server

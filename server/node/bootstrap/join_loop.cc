@@ -1,0 +1,95 @@
+// Implements the repeated attempts of join_loop.h.
+
+#include "server/node/bootstrap/join_loop.h"
+
+#include <glog/logging.h>
+
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "rasputin/storage/v1/storage.pb.h"
+#include "server/node/bootstrap/bootstrap_plan.h"
+#include "server/node/bootstrap/random_id.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr std::chrono::milliseconds kJoinPeriod = std::chrono::seconds(1);
+
+ClusterJoin::Self JoinSelf(const NodeInfo& node) {
+  ClusterJoin::Self self;
+  self.store = node.Descriptor();
+  self.seeds = node.seeds;
+  self.as_new_store = node.join_as_new_store;
+  self.token = RandomId();
+  return self;
+}
+
+ClusterJoin::Ports JoinPorts(LocalStore* store, ClusterInit* init, const PeerCaller& call_peer) {
+  ClusterJoin::Ports ports;
+  ports.call_peer =
+      BindPeerService(call_peer, ClusterJoin::kProbeTimeout, ClusterJoin::kJoinTimeout);
+  ports.has_store = [store] { return store->manifest().has_value(); };
+  ports.adopt = [store](const auto& manifest) { return store->Adopt(manifest); };
+  ports.finish_init = [init] { init->Init().IgnoreError(); };
+  ports.report_lost = [init](uint64_t cluster) { init->ReportLost(cluster).IgnoreError(); };
+  return ports;
+}
+
+}  // namespace
+
+JoinLoop::JoinLoop(NodeInfo node, LocalStore* store, ClusterInit* init, Scheduler* scheduler,
+                   Ports ports)
+    : node_(std::move(node)),
+      store_(store),
+      init_(init),
+      scheduler_(scheduler),
+      ports_(std::move(ports)),
+      join_(JoinSelf(node_), JoinPorts(store, init, ports_.call_peer)) {}
+
+void JoinLoop::Schedule(std::chrono::milliseconds wait) {
+  scheduler_->AddAfter(wait, [this] { Attempt(); });
+}
+
+void JoinLoop::Attempt() {
+  if (scheduler_->shutting_down() || store_->is_open() || store_->is_blocked()) return;
+  const std::optional<storage::v1::StoreManifest> manifest = store_->manifest();
+  if (manifest.has_value()) {
+    // The store has its identity but could not be opened. A founding store is left to the next call
+    // of Init.
+    if (!manifest->joined()) return;
+    const absl::Status opened = store_->Adopt(*manifest);
+    if (absl::IsDataLoss(opened)) return ports_.fatal(opened);
+    if (!opened.ok()) ReportWaiting(std::string(opened.message()), /*soon=*/false);
+  } else {
+    const ClusterJoin::Result result = join_.Try();
+    if (store_->is_open()) {
+      LOG(INFO) << "This node belongs to cluster " << store_->manifest()->cluster_id()
+                << " now. event=cluster-joined";
+    } else if (!store_->manifest().has_value()) {
+      ReportWaiting(result.text, result.transient);
+    }
+  }
+  if (const std::string lost = init_->lost(); !lost.empty()) ports_.set_lost(lost);
+  Schedule(kJoinPeriod);
+}
+
+void JoinLoop::ReportWaiting(const std::string& why, bool soon) {
+  const std::string text = DescribeAwaited(node_.given_seeds, node_.peer_address, why);
+  ports_.set_awaited(text, soon);
+  // The report before the first attempt is not logged, because the start logs its own advice.
+  const bool tried = !node_.given_seeds.empty() && (!soon || !why.empty());
+  if (tried && text != logged_text_)
+    LOG(WARNING) << "Clients must wait: " << text << ". event=cluster-awaited";
+  if (tried) logged_text_ = text;
+  const std::lock_guard<std::mutex> lock(text_mutex_);
+  waiting_text_ = text;
+}
+
+std::string JoinLoop::waiting_text() const {
+  const std::lock_guard<std::mutex> lock(text_mutex_);
+  return waiting_text_;
+}
+
+}  // namespace rasputin::server

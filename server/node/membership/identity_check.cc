@@ -1,0 +1,169 @@
+// Implements the three checks of identity_check.h.
+
+#include "server/node/membership/identity_check.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "consensus/core/types.h"
+#include "rasputin/admin/v1/admin.pb.h"
+#include "server/node/bootstrap/bootstrap_plan.h"
+
+namespace rasputin::server {
+namespace {
+
+using storage::v1::StoreManifest;
+
+constexpr consensus::Duration kListTimeout = std::chrono::seconds(1);
+// This is long because a store at the old address must not be overlooked. A machine where nothing
+// listens refuses the connection at once.
+constexpr consensus::Duration kOldAddressTimeout = std::chrono::seconds(5);
+constexpr std::chrono::milliseconds kRecheckPeriod = std::chrono::seconds(3);
+constexpr int kRechecks = 20;
+
+}  // namespace
+
+IdentityCheck::IdentityCheck(NodeInfo node, Scheduler* scheduler, PeerCaller call_peer,
+                             std::function<void(const absl::Status&)> end_process)
+    : node_(std::move(node)),
+      scheduler_(scheduler),
+      call_peer_(std::move(call_peer)),
+      end_process_(std::move(end_process)) {}
+
+absl::Status IdentityCheck::Check(const StoreManifest& manifest,
+                                  const storage::v1::StoreBook& book) {
+  std::vector<std::string> addresses = node_.seeds;
+  std::string old_address;
+  for (const auto& store : book.stores()) {
+    addresses.push_back(store.peer_address());
+    if (store.store_id() == manifest.store_id()) old_address = store.peer_address();
+  }
+  moved_ = old_address != node_.peer_address;
+  first_probes_ = ProbeOthers(call_peer_, addresses, node_.peer_address);
+  absl::Status status = CheckClaims(manifest, first_probes_);
+  if (status.ok()) status = CheckNotForgotten(manifest);
+  if (!status.ok()) return status;
+  if (!node_.given_seeds.empty()) {
+    const std::string outdated =
+        DescribeOutdatedSeeds(manifest, {node_.peer_address,
+                                         node_.seeds,
+                                         {book.stores().begin(), book.stores().end()},
+                                         first_probes_});
+    if (!outdated.empty()) LOG(WARNING) << "The flag " << outdated << ". event=seeds-outdated";
+  }
+  if (!moved_ || old_address.empty()) return absl::OkStatus();
+  return CheckRunsNowhereElse(manifest, old_address);
+}
+
+absl::Status IdentityCheck::CheckClaims(const StoreManifest& manifest, const Probes& probes) const {
+  std::string claim;
+  size_t claims = 0;
+  size_t silent = 0;
+  for (const std::string& seed : node_.seeds) {
+    if (seed == node_.peer_address) continue;
+    const auto found = probes.find(seed);
+    if (found == probes.end()) {
+      ++silent;
+      continue;
+    }
+    const peer::v1::ProbeResponse& probe = found->second;
+    // If one seed agrees with this node, a seed that disagrees has the wrong directory itself.
+    if (probe.cluster_id() == manifest.cluster_id()) return absl::OkStatus();
+    if (probe.cluster_id() == 0 || !ClaimsThisNode(probe)) continue;
+    if (++claims > 1) continue;
+    claim =
+        absl::StrCat("--storage-dir ", node_.storage_dir, " belongs to store ", manifest.store_id(),
+                     " of cluster ", manifest.cluster_id(), ", but this node, ", node_.peer_address,
+                     ", to cluster ", probe.cluster_id(), ", as seed ", seed,
+                     " says; use the directory of that cluster");
+  }
+  if (claims > silent) return absl::FailedPreconditionError(claim);
+  // One node with a wrong disk must not keep all others of its cluster from starting.
+  LOG_IF(WARNING, claims > 0) << "The directory may be the wrong one: " << claim
+                              << ", unless that seed has the wrong one; " << silent
+                              << " seeds have not said anything yet. event=identity-doubted";
+  return absl::OkStatus();
+}
+
+// A node claims this one by naming it as a seed. If the store has moved, an entry in the other
+// cluster's list of stores also counts.
+bool IdentityCheck::ClaimsThisNode(const peer::v1::ProbeResponse& probe) const {
+  const auto& seeds = probe.seed_peers();
+  if (std::find(seeds.begin(), seeds.end(), node_.peer_address) != seeds.end()) return true;
+  if (!moved_) return false;
+  admin::v1::ListStoresResponse list;
+  const absl::Status answered = call_peer_(probe.client_address(), kListStoresPath,
+                                           admin::v1::ListStoresRequest(), &list, kListTimeout);
+  if (!answered.ok()) return false;
+  return std::any_of(list.stores().begin(), list.stores().end(), [this](const auto& store) {
+    return store.peer_address() == node_.peer_address;
+  });
+}
+
+// A store from which ranges were recovered lists the stores that were declared lost.
+absl::Status IdentityCheck::CheckNotForgotten(const StoreManifest& manifest) const {
+  for (const auto& [address, probe] : first_probes_) {
+    const auto& forgotten = probe.forgotten_store_ids();
+    if (probe.cluster_id() != manifest.cluster_id() ||
+        std::find(forgotten.begin(), forgotten.end(), manifest.store_id()) == forgotten.end()) {
+      continue;
+    }
+    return absl::FailedPreconditionError(absl::StrCat(
+        "--storage-dir ", node_.storage_dir, " belongs to store ", manifest.store_id(),
+        ", which an operator declared lost for good when ranges were recovered from store ",
+        probe.store_id(), " at ", address,
+        ": it must not serve its old state; keep the directory if it may hold lost writes, and "
+        "start with an empty one as a new store"));
+  }
+  return absl::OkStatus();
+}
+
+// Two processes with one identity would vote twice [S-6].
+absl::Status IdentityCheck::CheckRunsNowhereElse(const StoreManifest& manifest,
+                                                 const std::string& old_address) const {
+  peer::v1::ProbeResponse probe;
+  const absl::Status answered =
+      call_peer_(old_address, kProbePath, peer::v1::ProbeRequest(), &probe, kOldAddressTimeout);
+  if (answered.ok() && probe.cluster_id() == manifest.cluster_id() &&
+      probe.store_id() == manifest.store_id()) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "--storage-dir ", node_.storage_dir, " belongs to store ", manifest.store_id(),
+        " of cluster ", manifest.cluster_id(), ", which runs at ", old_address,
+        ": a directory must not be used by two nodes; stop the other, or use another one"));
+  }
+  LOG(WARNING) << "Store " << manifest.store_id() << " was at " << old_address << " and is at "
+               << node_.peer_address << " now. The others will be told. event=store-moved";
+  return absl::OkStatus();
+}
+
+void IdentityCheck::WatchLateSeeds(const StoreManifest& manifest) {
+  const bool any_silent =
+      std::any_of(node_.seeds.begin(), node_.seeds.end(), [this](const std::string& seed) {
+        return seed != node_.peer_address && first_probes_.count(seed) == 0;
+      });
+  if (any_silent) ScheduleRecheck(manifest, kRechecks);
+}
+
+void IdentityCheck::ScheduleRecheck(const StoreManifest& manifest, int rechecks_left) {
+  if (scheduler_->shutting_down() || rechecks_left == 0) return;
+  scheduler_->AddAfter(kRecheckPeriod, [this, manifest, rechecks_left] {
+    if (scheduler_->shutting_down()) return;
+    const absl::Status status =
+        CheckClaims(manifest, ProbeOthers(call_peer_, node_.seeds, node_.peer_address));
+    if (!status.ok()) return end_process_(status);
+    ScheduleRecheck(manifest, rechecks_left - 1);
+  });
+}
+
+Probes IdentityCheck::RecentProbes() const {
+  if (!first_probes_.empty()) return first_probes_;
+  return ProbeOthers(call_peer_, node_.seeds, node_.peer_address);
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,71 @@
+// Knows the address of every other store, and decides when to connect and disconnect.
+//
+// Addresses come from the list in the meta range and from the stores themselves. The list is saved
+// on disk as a StoreBook, so that a restarted node finds the others without seeds. Stores that an
+// operator declared lost are never connected.
+//
+// The class is not thread-safe. Load is called before the store is attached to the shard, and all
+// other methods are called inside the shard.
+
+#ifndef RASPUTIN_SERVER_NODE_MEMBERSHIP_STORE_LIST_H_
+#define RASPUTIN_SERVER_NODE_MEMBERSHIP_STORE_LIST_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "consensus/core/types.h"
+#include "rasputin/storage/v1/storage.pb.h"
+#include "rasputin/type/v1/range.pb.h"
+#include "server/net/peer/probe_all.h"
+#include "server/node/storage/local_store.h"
+#include "server/os/background/scheduler.h"
+
+namespace rasputin::server {
+
+class StoreList {
+ public:
+  struct Ports {
+    // Connects to a store, replacing any earlier connection to it.
+    std::function<void(consensus::StoreId, const std::string& address)> connect;
+    std::function<void(consensus::StoreId)> disconnect;
+  };
+
+  // The store and the scheduler must outlive this object. The methods need the store's manifest.
+  StoreList(const LocalStore* store, Scheduler* scheduler, Ports ports);
+
+  // Reads the saved list, corrects it by the answers of the seeds, and returns it. The caller makes
+  // the first connections, to Addresses().
+  storage::v1::StoreBook Load(const std::vector<std::string>& seeds, const Probes& probes);
+  // Applies a list that was read from the meta range.
+  void Update(const std::vector<type::v1::StoreDescriptor>& stores);
+  // Writes that list to disk in the background, if it has changed.
+  void Save(const std::vector<type::v1::StoreDescriptor>& stores,
+            const type::v1::RangeDescriptor& meta_range);
+  // Applies the address that a store has given for itself.
+  void OnAnnounced(consensus::StoreId store, const std::string& address);
+
+  // Returns the peer addresses in use, by store id.
+  std::map<uint64_t, std::string> Addresses() const;
+
+ private:
+  struct Entry {
+    std::string listed;  // The list gives this address. It is empty until a list names the store.
+    std::string used;    // The connection goes to this address.
+  };
+
+  bool IsForgotten(consensus::StoreId store) const;
+  void Connect(consensus::StoreId store, const std::string& address);
+
+  const LocalStore* const store_;
+  Scheduler* const scheduler_;
+  const Ports ports_;
+  std::map<consensus::StoreId, Entry> entries_;
+  std::string saved_book_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_NODE_MEMBERSHIP_STORE_LIST_H_

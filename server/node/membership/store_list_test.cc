@@ -1,0 +1,104 @@
+// Tests which address of a store wins, and when the list is saved.
+
+#include "server/node/membership/store_list.h"
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "consensus/core/types.h"
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "rasputin/storage/v1/storage.pb.h"
+#include "rasputin/type/v1/range.pb.h"
+#include "server/net/peer/testing/fake_peers.h"
+#include "server/node/storage/testing/temp_store.h"
+#include "server/os/background/testing/manual_scheduler.h"
+
+namespace rasputin::server {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+using ::testing::Pair;
+
+using consensus::StoreId;
+
+std::vector<type::v1::StoreDescriptor> Stores(const std::map<uint64_t, std::string>& addresses) {
+  std::vector<type::v1::StoreDescriptor> stores;
+  for (const auto& [id, address] : addresses) {
+    stores.emplace_back().set_store_id(id);
+    stores.back().set_peer_address(address);
+  }
+  return stores;
+}
+
+// The local store is 1, and an operator has declared store 3 lost.
+class StoreListTest : public ::testing::Test, protected TempStore {
+ protected:
+  StoreListTest() {
+    storage::v1::StoreManifest manifest = TestManifest();
+    manifest.add_forgotten_store_ids(3);
+    EXPECT_TRUE(store->Adopt(manifest).ok());
+  }
+  StoreList::Ports Ports() {
+    StoreList::Ports ports;
+    ports.connect = [this](StoreId id, const std::string& address) {
+      events_.push_back(absl::StrCat(id.value(), " at ", address));
+    };
+    ports.disconnect = [this](StoreId id) { events_.push_back(absl::StrCat(id.value(), " gone")); };
+    return ports;
+  }
+
+  ManualScheduler scheduler_;
+  std::vector<std::string> events_;
+  StoreList list_{store.get(), &scheduler_, Ports()};
+};
+
+TEST_F(StoreListTest, NeverConnectsToItselfOrToALostStore) {
+  list_.Load({}, {});
+  list_.Update(Stores({{1, "a:1"}, {2, "n2:1"}, {3, "b:1"}}));
+  list_.OnAnnounced(StoreId(3), "c:1");
+  EXPECT_THAT(list_.Addresses(), ElementsAre(Pair(2u, "n2:1")));
+  EXPECT_THAT(events_, IsEmpty());
+}
+
+TEST_F(StoreListTest, ASeedOfTheSameClusterOverridesTheSavedList) {
+  FakePeers peers;
+  peers.Add("n2:1", kTestCluster, 5);
+  peers.Add("n6:1", kTestCluster + 1, 6);
+  list_.Load({"n2:1", "n6:1"}, peers.nodes);
+  EXPECT_THAT(list_.Addresses(), ElementsAre(Pair(5u, "n2:1")));
+}
+
+TEST_F(StoreListTest, FollowsStoresThatAreAddedMovedAndRemoved) {
+  list_.Load({}, {});
+  list_.Update(Stores({{2, "moved:1"}, {4, "n4:1"}}));
+  list_.Update(Stores({{4, "n4:1"}}));
+  EXPECT_THAT(events_, ElementsAre("2 at moved:1", "4 at n4:1", "2 gone"));
+}
+
+TEST_F(StoreListTest, AnAnnouncedAddressHoldsUntilTheListChanges) {
+  for (int i = 0; i < 2; ++i) {
+    list_.OnAnnounced(StoreId(4), "new:1");
+    list_.Update(Stores({{4, "old:1"}}));
+  }
+  list_.Update(Stores({{4, "newer:1"}}));
+  EXPECT_THAT(events_, ElementsAre("4 at new:1", "4 at newer:1"));
+}
+
+TEST_F(StoreListTest, SavesAListOnceEvenIfTheSchedulerWasFullAtFirst) {
+  for (const bool full : {true, false}) {
+    scheduler_.full = full;
+    list_.Save(Stores({{4, "n4:1"}}), {});
+  }
+  scheduler_.Advance();
+  EXPECT_EQ(store->ReadBook(TestManifest()).stores(0).store_id(), 4u);
+  list_.Save(Stores({{4, "n4:1"}}), {});
+  EXPECT_TRUE(scheduler_.idle());
+}
+
+}  // namespace
+}  // namespace rasputin::server

@@ -1,0 +1,87 @@
+// Implements the pacing and the logging of replacement_loop.h.
+
+#include "server/node/repair/replacement_loop.h"
+
+#include <glog/logging.h>
+
+#include <chrono>
+#include <optional>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr std::chrono::milliseconds kRetryPeriod = std::chrono::seconds(1);
+// A change of replicas continues after this timeout, and a later step asks for it again.
+constexpr consensus::Duration kCallTimeout = std::chrono::seconds(10);
+
+}  // namespace
+
+ReplacementLoop::ReplacementLoop(const Quarantine* quarantine, Scheduler* scheduler, Call call)
+    : quarantine_(quarantine), scheduler_(scheduler), call_(std::move(call)) {}
+
+void ReplacementLoop::AddMetrics(MetricsRegistry* registry) const {
+  registry->AddCounterSource("rasputin_ranges_replaced_total",
+                             "Replicas of damaged stores that this process has replaced.",
+                             [this] { return static_cast<double>(ranges_replaced_.load()); });
+}
+
+void ReplacementLoop::LogQuarantinedFolders() const {
+  for (const std::string& folder : quarantine_->Kept()) {
+    LOG(WARNING) << "The folder " << folder << " holds a damaged store that was set aside, "
+                 << Quarantine::BytesOf(folder) << " bytes; nothing needs it any more once its "
+                 << "replicas are replaced: remove it with rm -r. event=damaged-store-kept";
+  }
+}
+
+void ReplacementLoop::Start(uint64_t own_store) {
+  const absl::StatusOr<std::optional<Replacement>> replacement = quarantine_->ReadReplacement();
+  if (!replacement.ok()) {
+    LOG(ERROR) << "Which stores were to be replaced is not known: "
+               << replacement.status().message() << ". event=replacement-unknown";
+  }
+  if (!replacement.ok() || !replacement->has_value()) return;
+  if ((*replacement)->Has(0)) {
+    LOG(ERROR) << "The id of a damaged store could not be found out: `rasputin store ls` shows it "
+                  "as dead, `rasputin store replace` and `store forget` replace it. "
+                  "event=replacement-unknown";
+  }
+  replacer_ = std::make_unique<StoreReplacer>(
+      own_store, (*replacement)->stores,
+      [this](Method method, const google::protobuf::MessageLite& request) {
+        return call_(method, request, kCallTimeout);
+      });
+  scheduler_->AddAfter(std::chrono::milliseconds(0), [this] { Step(); });
+}
+
+void ReplacementLoop::Step() {
+  if (scheduler_->shutting_down()) return;
+  const StoreReplacer::Step step = replacer_->Run();
+  ranges_replaced_ = replacer_->ranges_replaced();
+  if (step.progress == StoreReplacer::Progress::kRetry) {
+    if (step.text != last_step_text_) {
+      LOG(WARNING) << "The replacement of the damaged store goes on soon: " << step.text
+                   << ". event=replacement-waits";
+    }
+  } else if (!step.text.empty()) {
+    LOG(INFO) << "The replacement goes on: " << step.text << ". event=replacement-step";
+  }
+  last_step_text_ = step.text;
+  if (step.progress == StoreReplacer::Progress::kDone) {
+    const absl::Status removed = quarantine_->RemoveReplacement();
+    if (removed.ok()) {
+      LOG(INFO) << "The damaged store is replaced: " << ranges_replaced_
+                << " ranges by this process. event=store-replaced";
+      return LogQuarantinedFolders();
+    }
+    LOG(WARNING) << "The replacement is done, but cannot be recorded: " << removed.message()
+                 << ". event=replacement-waits";
+  }
+  const bool wait = step.progress != StoreReplacer::Progress::kMore;
+  scheduler_->AddAfter(wait ? kRetryPeriod : std::chrono::milliseconds(0), [this] { Step(); });
+}
+
+}  // namespace rasputin::server

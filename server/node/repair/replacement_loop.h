@@ -1,0 +1,53 @@
+// Runs a StoreReplacer until the stores in the file REPLACES are replaced, and then removes the
+// file. It logs the progress and retries failed steps.
+//
+// The steps run one after another on the scheduler. Any thread may read the metric.
+
+#ifndef RASPUTIN_SERVER_NODE_REPAIR_REPLACEMENT_LOOP_H_
+#define RASPUTIN_SERVER_NODE_REPAIR_REPLACEMENT_LOOP_H_
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "consensus/core/types.h"
+#include "google/protobuf/message_lite.h"
+#include "server/front/ports/ports.h"
+#include "server/node/repair/store_replacer.h"
+#include "server/node/storage/quarantine.h"
+#include "server/os/background/scheduler.h"
+#include "server/telemetry/metrics/metrics.h"
+
+namespace rasputin::server {
+
+class ReplacementLoop {
+ public:
+  // Has the local front end carry out an administrative call, and waits for the answer.
+  using Call = std::function<CallResult(Method, const google::protobuf::MessageLite& request,
+                                        consensus::Duration timeout)>;
+
+  // The quarantine and the scheduler must outlive this object.
+  ReplacementLoop(const Quarantine* quarantine, Scheduler* scheduler, Call call);
+
+  void AddMetrics(MetricsRegistry* registry) const;
+  // Reminds the operator of the quarantined folders, which the node never deletes.
+  void LogQuarantinedFolders() const;
+  // Starts replacing if there is anything to replace. Call it once, when `own_store` is open.
+  void Start(uint64_t own_store);
+
+ private:
+  void Step();
+
+  const Quarantine* const quarantine_;
+  Scheduler* const scheduler_;
+  const Call call_;
+  std::unique_ptr<StoreReplacer> replacer_;
+  std::string last_step_text_;
+  std::atomic<uint64_t> ranges_replaced_{0};
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_NODE_REPAIR_REPLACEMENT_LOOP_H_

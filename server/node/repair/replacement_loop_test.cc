@@ -1,0 +1,67 @@
+// Tests that the file REPLACES stays until the old stores are gone.
+
+#include "server/node/repair/replacement_loop.h"
+
+#include <vector>
+
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "server/front/ports/ports.h"
+#include "server/loop/shard/log_lines.h"
+#include "server/node/storage/quarantine.h"
+#include "server/node/storage/testing/temp_store.h"
+#include "server/os/background/testing/manual_scheduler.h"
+
+namespace rasputin::server {
+namespace {
+
+using ::testing::SizeIs;
+
+class ReplacementLoopTest : public ::testing::Test {
+ protected:
+  void StartReplacingStoreOne() {
+    ASSERT_TRUE(quarantine_.WriteReplacement({kTestCluster, 5, {1, 4}}).ok());
+    loop_.Start(4);
+  }
+  bool HasFile() const { return quarantine_.ReadReplacement().value().has_value(); }
+
+  const Quarantine quarantine_{MakeTempDir()};
+  ManualScheduler scheduler_;
+  CallResult answer_;
+  std::vector<Method> calls_;
+  ReplacementLoop loop_{&quarantine_, &scheduler_, [this](Method method, const auto&, auto) {
+                          calls_.push_back(method);
+                          return answer_;
+                        }};
+};
+
+TEST_F(ReplacementLoopTest, DoesNothingWithoutTheFile) {
+  loop_.Start(4);
+  EXPECT_TRUE(scheduler_.idle());
+}
+
+TEST_F(ReplacementLoopTest, RetriesEverySecondAndRemovesTheFileLast) {
+  LogLines log;
+  answer_.code = absl::StatusCode::kUnavailable;
+  StartReplacingStoreOne();
+  scheduler_.Advance(2000);
+  ASSERT_EQ(calls_.size(), 3u);
+  EXPECT_THAT(log.lines, SizeIs(1));
+  EXPECT_TRUE(HasFile());
+  answer_.code = absl::StatusCode::kOk;
+  scheduler_.Advance(1000);
+  EXPECT_EQ(calls_.back(), Method::kDecommissionStore);
+  EXPECT_FALSE(HasFile());
+  EXPECT_TRUE(scheduler_.idle());
+}
+
+TEST_F(ReplacementLoopTest, LeavesTheFileForTheNextProcessAtShutdown) {
+  StartReplacingStoreOne();
+  scheduler_.shutdown = true;
+  scheduler_.Advance();
+  EXPECT_TRUE(HasFile());
+  EXPECT_TRUE(scheduler_.idle());
+}
+
+}  // namespace
+}  // namespace rasputin::server

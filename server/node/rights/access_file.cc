@@ -1,0 +1,98 @@
+// See access_file.h.
+
+#include "server/node/rights/access_file.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstddef>
+#include <cstdint>
+#include <cstdio>
+#include <cstring>
+#include <fstream>
+#include <sstream>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "consensus/log/frame.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr char kCurrent[] = "/ACCESS";
+constexpr char kDraft[] = "/ACCESS.new";
+constexpr char kOutdated[] = "/ACCESS.outdated";
+constexpr size_t kChecksumBytes = 4;
+
+std::string ChecksumOf(absl::string_view bytes) {
+  const uint32_t crc = consensus::log::Crc32c(0, bytes);
+  std::string encoded;
+  for (size_t i = 0; i < kChecksumBytes; ++i) encoded += static_cast<char>(crc >> (8 * i));
+  return encoded;
+}
+
+absl::Status LastError(const std::string& path) {
+  return absl::UnavailableError(absl::StrCat(path, ": ", std::strerror(errno)));
+}
+
+// Opens a file or folder, writes `bytes` to it, and syncs it.
+absl::Status WriteAndSync(const std::string& path, int flags, absl::string_view bytes) {
+  const int fd = open(path.c_str(), flags | O_CLOEXEC, 0600);
+  if (fd < 0) return LastError(path);
+  while (!bytes.empty()) {
+    const ssize_t written = write(fd, bytes.data(), bytes.size());
+    if (written < 0 && errno == EINTR) continue;
+    if (written <= 0) break;
+    bytes.remove_prefix(static_cast<size_t>(written));
+  }
+  absl::Status status = bytes.empty() && fsync(fd) == 0 ? absl::OkStatus() : LastError(path);
+  close(fd);
+  return status;
+}
+
+absl::Status SyncFolder(const std::string& folder) {
+  return WriteAndSync(folder, O_RDONLY | O_DIRECTORY, "");
+}
+
+absl::Status Rename(const std::string& folder, const char* from, const char* to) {
+  const std::string source = folder + from;
+  const std::string target = folder + to;
+  return std::rename(source.c_str(), target.c_str()) == 0 ? SyncFolder(folder) : LastError(target);
+}
+
+bool Exists(const std::string& path) { return access(path.c_str(), F_OK) == 0; }
+
+}  // namespace
+
+absl::StatusOr<SavedRights> ReadAccessFile(const std::string& folder) {
+  SavedRights saved;
+  saved.outdated = !Exists(folder + kCurrent);
+  const std::string path = folder + (saved.outdated ? kOutdated : kCurrent);
+  if (!Exists(path)) return absl::NotFoundError("no rights were saved");
+  std::stringstream stream;
+  stream << std::ifstream(path, std::ios::binary).rdbuf();
+  const std::string content = stream.str();
+  const absl::string_view body = absl::ClippedSubstr(content, kChecksumBytes);
+  if (body.empty() || content.substr(0, kChecksumBytes) != ChecksumOf(body) ||
+      !saved.file.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
+    return absl::DataLossError(absl::StrCat(path, " is damaged or cannot be read"));
+  }
+  return saved;
+}
+
+absl::Status WriteAccessFile(const std::string& folder, const storage::v1::AccessFile& file) {
+  const std::string draft = folder + kDraft;
+  const std::string body = file.SerializeAsString();
+  unlink(draft.c_str());  // A draft that was left behind would keep its mode.
+  absl::Status status = WriteAndSync(draft, O_WRONLY | O_CREAT | O_EXCL, ChecksumOf(body) + body);
+  if (status.ok()) status = Rename(folder, kDraft, kCurrent);
+  unlink((status.ok() ? folder + kOutdated : draft).c_str());
+  return status;
+}
+
+absl::Status MarkAccessFileOutdated(const std::string& folder) {
+  return Exists(folder + kCurrent) ? Rename(folder, kCurrent, kOutdated) : absl::OkStatus();
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,55 @@
+// Opens the engine of a real store: RocksDB, with the bulk files in its subfolder `bulk`.
+//
+// The server and the offline tools both open it this way. Whoever moves or copies the engine's
+// folder, as a quarantine does, thus takes the bulk files along.
+
+#ifndef RASPUTIN_SERVER_OS_DISK_DISK_ENGINE_H_
+#define RASPUTIN_SERVER_OS_DISK_DISK_ENGINE_H_
+
+#include <glog/logging.h>
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "kv/bulk/bulk_engine.h"
+#include "kv/bulk/bulk_options.h"
+#include "kv/engine/engine.h"
+#include "kv/engine/rocks_engine.h"
+#include "server/os/disk/posix_bulk_files.h"
+
+namespace rasputin::server {
+
+struct DiskEngine {
+  std::shared_ptr<PosixBulkFiles> files;
+  std::unique_ptr<kv::Engine> tables;      // Its rows are places where values are separated.
+  std::unique_ptr<kv::BulkEngine> engine;  // A store uses this one.
+};
+
+// Errors are those of kv::OpenRocksEngine. The caller holds the lock of the storage directory.
+inline absl::StatusOr<std::unique_ptr<DiskEngine>> OpenDiskEngine(const kv::RocksOptions& rocks,
+                                                                  kv::BulkOptions bulk) {
+  auto disk = std::make_unique<DiskEngine>();
+  disk->files = PosixBulkFiles::At(rocks.path + "/bulk");
+  absl::StatusOr<std::unique_ptr<kv::Engine>> tables = kv::OpenRocksEngine(rocks);
+  if (absl::IsResourceExhausted(tables.status()) && disk->files->ReserveBytes() > 0) {
+    bulk.reserve_spent_bytes = disk->files->ReserveBytes();
+    disk->files->SetReserve(0, 0);
+    tables = kv::OpenRocksEngine(rocks);
+  }
+  if (!tables.ok()) return tables.status();
+  disk->tables = *std::move(tables);
+  bulk.on_damage = [path = rocks.path](const std::string& where) {
+    LOG(WARNING) << "In " << path << ", " << where
+                 << "; another member is asked for it. event=bulk-file-damaged";
+  };
+  auto engine = kv::BulkEngine::Open(std::move(bulk), disk->tables.get(), disk->files);
+  if (!engine.ok()) return engine.status();
+  disk->engine = *std::move(engine);
+  return disk;
+}
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_OS_DISK_DISK_ENGINE_H_

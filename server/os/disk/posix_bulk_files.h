@@ -1,0 +1,33 @@
+// Keeps bulk files on a real disk, as FOLDER/COLLECTION/NUMBER.
+//
+// Three threads do what may take long: `bulk-sync` writes appended bytes to the disk, `bulk-load`
+// reads values into the page cache, and `bulk-free` makes holes and removes files. Each starts when
+// it is first needed, and so does the folder. The threading rules of kv::BulkFiles apply.
+
+#ifndef RASPUTIN_SERVER_OS_DISK_POSIX_BULK_FILES_H_
+#define RASPUTIN_SERVER_OS_DISK_POSIX_BULK_FILES_H_
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "kv/bulk/bulk_files.h"
+
+namespace rasputin::server {
+
+class PosixBulkFiles : public kv::BulkFiles {
+ public:
+  // About so many files are kept open.
+  static constexpr size_t kOpenFilesMax = 64;
+
+  // The parent of the folder must exist before the first append.
+  static std::shared_ptr<PosixBulkFiles> At(std::string folder);
+
+  // Has `loaded` called in `bulk-load` when IsLoading has become false. Waits for a call of the
+  // former function. Null ends the calls.
+  virtual void OnLoaded(std::function<void()> loaded) = 0;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_OS_DISK_POSIX_BULK_FILES_H_

@@ -1,0 +1,246 @@
+// Claims about flags: defaults, forms, errors.
+
+#include "server/os/flags/flags.h"
+
+#include <sys/stat.h>
+
+#include <cstdlib>
+#include <fstream>
+#include <string>
+#include <vector>
+
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "server/os/flags/plaintext_warning.h"
+
+namespace rasputin::server {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+
+std::string ErrorOf(const std::vector<std::string>& arguments) {
+  const absl::StatusOr<Flags> flags = ParseFlags(arguments);
+  return flags.ok() ? "" : std::string(flags.status().message());
+}
+
+TEST(Flags, DefaultsAreThoseOfTheSeed) {
+  const absl::StatusOr<Flags> flags = ParseFlags({});
+  ASSERT_TRUE(flags.ok());
+  EXPECT_EQ(flags->peer_port, 7770);
+  EXPECT_EQ(flags->cli_port, 8880);
+  EXPECT_EQ(flags->http_port, 9090);
+  EXPECT_EQ(flags->listen_host, "0.0.0.0");
+}
+
+TEST(Flags, AFolderOfCertificatesRequiresTlsUnlessToldOtherwise) {
+  EXPECT_EQ(ParseFlags({})->tls, TlsMode::kUnset);
+  EXPECT_EQ(ParseFlags({"--tls", "OFF"})->tls, TlsMode::kOff);
+  EXPECT_EQ(ParseFlags({"--certs-dir=c"})->tls, TlsMode::kRequired);
+  EXPECT_EQ(ParseFlags({"--certs-dir=c", "--tls='Optional'"})->tls, TlsMode::kOptional);
+  EXPECT_TRUE(
+      ParseFlags({"--certs-dir=c", "--client-auth=certificate"})->client_certificate_required);
+  EXPECT_EQ(ParseFlags({"--rights-age-max-seconds=5m"})->rights_age_max_seconds, 300u);
+}
+
+TEST(Flags, RefusesSecurityThatWouldNotHold) {
+  for (const char* flag : {"--tls=required", "--tls=optional", "--client-auth=certificate"}) {
+    EXPECT_THAT(ErrorOf({flag}), HasSubstr("needs --certs-dir"));
+  }
+  EXPECT_THAT(ErrorOf({"--certs-dir="}), HasSubstr("must not be empty"));
+  EXPECT_THAT(ErrorOf({"--certs-dir=c", "--tls=off"}), HasSubstr("remove one"));
+  EXPECT_THAT(ErrorOf({"--certs-dir=c", "--tls=optional", "--client-auth=certificate"}),
+              HasSubstr("remove one"));
+  EXPECT_THAT(ErrorOf({"--tls=true"}), HasSubstr("must be required or optional or off"));
+}
+
+TEST(Flags, PlaintextBeyondTheLoopbackEarnsAWarningUnlessItIsMeant) {
+  EXPECT_THAT(PlaintextWarning(*ParseFlags({})), HasSubstr("anybody who reaches 0.0.0.0:8880"));
+  EXPECT_NE(PlaintextWarning(*ParseFlags({"--listen-host=127.example"})), "");
+  EXPECT_THAT(PlaintextWarning(*ParseFlags({"--certs-dir=c", "--tls=optional"})),
+              HasSubstr("without --tls=optional"));
+  for (const char* flag : {"--tls=off", "--certs-dir=c", "--dev", "--listen-host=::1"}) {
+    EXPECT_EQ(PlaintextWarning(*ParseFlags({flag})), "") << flag;
+  }
+}
+
+TEST(Flags, TheHttpPortListensWhereTheOthersDoUnlessToldOtherwise) {
+  EXPECT_EQ(ParseFlags({"--dev"})->http_host, "127.0.0.1");
+  EXPECT_EQ(ParseFlags({"--http-host=[::1]"})->http_host, "::1");
+}
+
+TEST(Flags, SingleNodeIsDurableAndAdvertisesTheLoopbackOnlyIfItListensThere) {
+  struct Case {
+    std::string flag, listen_host, advertise_host;
+  };
+  const std::vector<Case> cases = {
+      {"--cli-port=1", "127.0.0.1", "127.0.0.1"},
+      {"--listen-host=0.0.0.0", "0.0.0.0", ""},
+      {"--listen-host=::", "::", ""},
+      {"--listen-host=192.0.2.1", "192.0.2.1", "192.0.2.1"},
+      {"--advertise-host=node1", "0.0.0.0", "node1"},
+  };
+  for (const Case& one : cases) {
+    const absl::StatusOr<Flags> flags = ParseFlags({"--single-node", one.flag});
+    ASSERT_TRUE(flags.ok()) << one.flag;
+    EXPECT_EQ(flags->listen_host, one.listen_host) << one.flag;
+    EXPECT_EQ(flags->advertise_host, one.advertise_host) << one.flag;
+    EXPECT_EQ(flags->storage_dir, "rasputin-data") << one.flag;
+  }
+}
+
+TEST(Flags, SingleNodeRefusesSeedsButDevStillTakesThem) {
+  EXPECT_THAT(ErrorOf({"--single-node", "--seed-peers=a:1"}), HasSubstr("remove one of them"));
+  EXPECT_TRUE(ParseFlags({"--dev", "--seed-peers=a:1"}).value().single_node);
+}
+
+TEST(Flags, BothFormsOfAValueAreTaken) {
+  const absl::StatusOr<Flags> flags = ParseFlags(
+      {"--peer-port", "1", "--cli-port=2", "--seed-peers=a:1, b:2", "--locality=zone=x"});
+  ASSERT_TRUE(flags.ok()) << flags.status();
+  EXPECT_EQ(flags->peer_port, 1);
+  EXPECT_EQ(flags->cli_port, 2);
+  EXPECT_THAT(flags->seed_peers, ElementsAre("a:1", "b:2"));
+  EXPECT_EQ(flags->locality.at("zone"), "x");
+}
+
+TEST(Flags, ALoopbackNodeListensOnTheLoopbackOnly) {
+  EXPECT_EQ(ParseFlags({"--advertise-host=127.0.0.1"})->listen_host, "127.0.0.1");
+  EXPECT_EQ(ParseFlags({"--advertise-host=::1"})->listen_host, "::1");
+  EXPECT_EQ(ParseFlags({"--advertise-host=localhost"})->listen_host, "localhost");
+  EXPECT_EQ(ParseFlags({"--dev"})->listen_host, "127.0.0.1");
+  EXPECT_EQ(ParseFlags({"--dev", "--listen-host=0.0.0.0"})->listen_host, "0.0.0.0");
+}
+
+TEST(Flags, ErrorsNameTheFlagAndWhatItTakes) {
+  EXPECT_THAT(ErrorOf({"--peer-prot=1"}), HasSubstr("unknown flag --peer-prot"));
+  EXPECT_THAT(ErrorOf({"serve"}), HasSubstr("unexpected argument 'serve'"));
+  EXPECT_THAT(ErrorOf({"--peer-port"}), HasSubstr("--peer-port takes a value"));
+  EXPECT_THAT(ErrorOf({"--peer-port=70000"}), HasSubstr("1 to 65535"));
+  EXPECT_THAT(ErrorOf({"--peer-port=8880"}), HasSubstr("must differ"));
+  EXPECT_THAT(ErrorOf({"--seed-peers=a"}), HasSubstr("--seed-peers must be"));
+  EXPECT_THAT(ErrorOf({"--locality=zone"}), HasSubstr("zone=a"));
+  EXPECT_THAT(ErrorOf({"--log-format=yaml"}), HasSubstr("must be text or json"));
+  EXPECT_THAT(ErrorOf({"--lease-duration-ms=1"}), HasSubstr("from 100 to 60000"));
+  EXPECT_THAT(ErrorOf({"--config=/nonexistent/file"}), HasSubstr("/nonexistent/file"));
+}
+
+TEST(Flags, TheCommandLineWinsOverTheConfigFile) {
+  const std::string path = std::string(getenv("TEST_TMPDIR")) + "/config";
+  std::ofstream(path) << "# ports\npeer-port = 1000\ncli-port=1001\n";
+  const absl::StatusOr<Flags> flags = ParseFlags({"--cli-port=1002", "--config=" + path});
+  ASSERT_TRUE(flags.ok()) << flags.status();
+  EXPECT_EQ(flags->peer_port, 1000);
+  EXPECT_EQ(flags->cli_port, 1002);
+  std::ofstream(path) << "peer-prot = 1000\n";
+  EXPECT_THAT(ErrorOf({"--config=" + path}), HasSubstr("unknown flag --peer-prot"));
+}
+
+std::string Config(const std::string& text) {
+  const std::string path = std::string(getenv("TEST_TMPDIR")) + "/settings";
+  std::ofstream(path, std::ios::trunc | std::ios::binary) << text;
+  return "--config=" + path;
+}
+
+TEST(Flags, AFileIsReadAsPeopleWriteIt) {
+  const absl::StatusOr<Flags> flags = ParseFlags({Config(
+      "Peer_Port = \"1000\"\n--cli-port = 1001 # clients\nautopilot = FALSE\nflush-bytes = 32MiB\n"
+      "locality = 'zone=m\xc3\xbcnchen; rack = b'\nseed-peers: a:1 b:2\nstorage-dir = /x # y\n"
+      "clock-rate-error-max = 0,02\n")});
+  ASSERT_TRUE(flags.ok()) << flags.status();
+  EXPECT_EQ(flags->peer_port, 1000);
+  EXPECT_EQ(flags->cli_port, 1001);
+  EXPECT_FALSE(flags->autopilot);
+  EXPECT_EQ(flags->flush_bytes, 32u << 20);
+  EXPECT_EQ(flags->locality.at("zone"), "m\xc3\xbcnchen");
+  EXPECT_EQ(flags->locality.at("rack"), "b");
+  EXPECT_THAT(flags->seed_peers, ElementsAre("a:1", "b:2"));
+  EXPECT_EQ(flags->storage_dir, "/x");
+  EXPECT_EQ(flags->clock_rate_error_max, 0.02);
+  EXPECT_THAT(flags->remarks, ElementsAre());
+  EXPECT_THAT(ParseFlags({Config("# nothing\n")})->remarks, ElementsAre(HasSubstr("no settings")));
+}
+
+TEST(Flags, ErrorsOfAFileNameTheLine) {
+  EXPECT_THAT(ErrorOf({Config("\npeer-port = x\n")}), HasSubstr("settings:2: flag --peer-port"));
+  EXPECT_THAT(ErrorOf({Config("peer-prot = 1\n")}),
+              HasSubstr("settings:1: unknown flag --peer-prot; did you mean --peer-port?"));
+  EXPECT_THAT(ErrorOf({Config("config = x\n")}), HasSubstr("settings:1: --config belongs"));
+}
+
+// An earlier version made such folders.
+TEST(Flags, APathThatIsThereUnderItsVeryNameIsMeant) {
+  const std::string folder = std::string(getenv("TEST_TMPDIR")) + "/data # main";
+  ASSERT_EQ(mkdir(folder.c_str(), 0700), 0);
+  EXPECT_EQ(ParseFlags({Config("storage-dir = " + folder + "\n")})->storage_dir, folder);
+  EXPECT_EQ(ParseFlags({"--storage-dir=\"/no such\""})->storage_dir, "/no such");
+}
+
+// Protobuf writes such a string and never reads it again.
+TEST(Flags, TextThatCouldNotBeReadAgainIsRefused) {
+  EXPECT_THAT(ErrorOf({"--locality=zone=m\xfcnchen"}),
+              HasSubstr("--locality must be text in UTF-8, not 'zone=m\\xfcnchen'"));
+  EXPECT_THAT(ErrorOf({"--advertise-host=m\xfcnchen"}), HasSubstr("must be text in UTF-8"));
+  EXPECT_THAT(ErrorOf({"--seed-peers=m\xfcnchen:1"}), HasSubstr("--seed-peers must be a list"));
+  EXPECT_THAT(ErrorOf({"--locality=zone=" + std::string(5000, 'z')}), HasSubstr("4096 bytes"));
+  EXPECT_TRUE(ParseFlags({"--storage-dir=/m\xfcnchen"}).ok()) << "a path may have any bytes";
+}
+
+TEST(Flags, SwitchesTakeTheirValueInEveryForm) {
+  for (const std::vector<std::string>& off :
+       std::vector<std::vector<std::string>>{{"--autopilot=false"},
+                                             {"--autopilot=No"},
+                                             {"--autopilot", "off"},
+                                             {"--no-autopilot"},
+                                             {"--noautopilot"},
+                                             {"-autopilot=0"},
+                                             {"\xe2\x80\x93"
+                                              "autopilot=false"}}) {
+    const absl::StatusOr<Flags> flags = ParseFlags(off);
+    ASSERT_TRUE(flags.ok()) << flags.status();
+    EXPECT_FALSE(flags->autopilot) << off[0];
+  }
+  EXPECT_TRUE(ParseFlags({"--autopilot", "--dev"})->autopilot);
+  EXPECT_THAT(ErrorOf({"--storage-dir", "--dev"}), HasSubstr("--storage-dir takes a value"));
+}
+
+TEST(Flags, HostsAreNamesOrAddressesWithoutAPort) {
+  EXPECT_EQ(ParseFlags({"--listen-host=::1"})->listen_host, "::1");
+  EXPECT_EQ(ParseFlags({"--listen-host=[::1]"})->listen_host, "::1");
+  EXPECT_THAT(ParseFlags({"--seed-peers=[::1]:7770"})->seed_peers, ElementsAre("[::1]:7770"));
+  for (const char* bad : {"node1:7770", "http://node1", "a b", "a,b"}) {
+    EXPECT_THAT(ErrorOf({std::string("--advertise-host=") + bad}), HasSubstr("without a port"));
+  }
+  for (const char* bad : {"http://node1:7770", "::1:7770", "node1", ":7770"}) {
+    EXPECT_THAT(ErrorOf({std::string("--seed-peers=") + bad}), HasSubstr("must be a list")) << bad;
+  }
+}
+
+TEST(Flags, ADevelopmentNodeHasATemporaryDirectoryWhereverDevWasSaid) {
+  const std::string path = std::string(getenv("TEST_TMPDIR")) + "/dev";
+  std::ofstream(path) << "dev = true\n";
+  EXPECT_EQ(ParseFlags({"--config=" + path})->storage_dir, "");
+  EXPECT_EQ(ParseFlags({"--dev"})->storage_dir, "");
+  EXPECT_EQ(ParseFlags({"--config=" + path, "--storage-dir=d"})->storage_dir, "d");
+  EXPECT_EQ(ParseFlags({"--config=" + path, "--dev=false"})->storage_dir, Flags().storage_dir);
+  std::ofstream(path, std::ios::app) << "storage-dir = e\n";
+  EXPECT_EQ(ParseFlags({"--config=" + path})->storage_dir, "e");
+}
+
+TEST(Flags, HelpListsEveryFlagWithItsDefault) {
+  const std::string text = DescribeFlags();
+  EXPECT_THAT(text, HasSubstr("--cli-port=PORT"));
+  EXPECT_THAT(text, HasSubstr("Default: 8880."));
+  EXPECT_THAT(text, HasSubstr("rasputind recover --help"));
+  EXPECT_THAT(text, HasSubstr("--lease-duration-ms=MS"));
+}
+
+// Kubernetes before 1.35 gives a pod an empty zone.
+TEST(Flags, ALabelWithAnEmptyValueIsLeftOut) {
+  const absl::StatusOr<Flags> flags = ParseFlags({"--locality=zone=,rack=b"});
+  ASSERT_TRUE(flags.ok());
+  EXPECT_EQ(flags->locality, (std::map<std::string, std::string>{{"rack", "b"}}));
+}
+
+}  // namespace
+}  // namespace rasputin::server

@@ -1,0 +1,110 @@
+// See text.h; what UTF-8 is says RFC 3629, section 4.
+
+#include "server/os/flags/text.h"
+
+#include <cstdint>
+
+#include "absl/strings/str_format.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr char32_t kDelete = 0x7f;
+
+// Least character that takes 2, 3 and 4 bytes.
+constexpr char32_t kLeast[] = {0x80, 0x800, 0x10000};
+
+bool IsControl(char32_t c) { return c < ' ' || (c >= kDelete && c < 0xa0); }
+
+template <typename Escapes>
+std::string Escape(absl::string_view bytes, const Escapes& escapes) {
+  std::string text;
+  while (!bytes.empty()) {
+    char32_t character = 0;
+    const size_t length = FirstCharacter(bytes, &character);
+    if (length == 0) {
+      absl::StrAppendFormat(&text, "\\x%02x", static_cast<uint8_t>(bytes[0]));
+    } else if (escapes(character)) {
+      const bool ascii = character < 0x80;
+      absl::StrAppendFormat(&text, "\\%c%0*x", ascii ? 'x' : 'u', ascii ? 2 : 4,
+                            static_cast<uint32_t>(character));
+    } else {
+      text.append(bytes.data(), length);
+    }
+    bytes.remove_prefix(length == 0 ? 1 : length);
+  }
+  return text;
+}
+
+}  // namespace
+
+size_t FirstCharacter(absl::string_view bytes, char32_t* character) {
+  if (bytes.empty()) return 0;
+  const auto first = static_cast<uint8_t>(bytes[0]);
+  *character = first;
+  if (first < 0x80) return 1;
+  const size_t more = first >= 0xf0 ? 3 : first >= 0xe0 ? 2 : 1;
+  if (first < 0xc0 || first >= 0xf8 || bytes.size() <= more) return 0;
+  char32_t value = first & (0x3f >> more);
+  for (size_t i = 1; i <= more; ++i) {
+    const auto next = static_cast<uint8_t>(bytes[i]);
+    if ((next & 0xc0) != 0x80) return 0;
+    value = value << 6 | (next & 0x3f);
+  }
+  const bool surrogate = value >= 0xd800 && value < 0xe000;
+  if (value < kLeast[more - 1] || value > 0x10ffff || surrogate) return 0;
+  *character = value;
+  return more + 1;
+}
+
+bool IsUtf8(absl::string_view bytes) {
+  char32_t character = 0;
+  while (!bytes.empty()) {
+    const size_t length = FirstCharacter(bytes, &character);
+    if (length == 0) return false;
+    bytes.remove_prefix(length);
+  }
+  return true;
+}
+
+std::string ToUtf8(absl::string_view bytes) {
+  return Escape(bytes, [](char32_t) { return false; });
+}
+
+std::string Visible(absl::string_view bytes) {
+  return Escape(bytes, [](char32_t c) { return IsControl(c) || (c != ' ' && IsBlank(c)); });
+}
+
+bool IsBlank(char32_t c) {
+  if (c < 0x80) return c == ' ' || (c >= '\t' && c <= '\r');
+  return c == 0x85 || c == 0xa0 || (c >= 0x2000 && c <= 0x200d) || c == 0x2028 || c == 0x2029 ||
+         c == 0x202f || c == 0x205f || c == 0x2060 || c == 0x3000 || c == 0xfeff;
+}
+
+absl::string_view TrimBlanks(absl::string_view text) {
+  char32_t character = 0;
+  for (size_t length = FirstCharacter(text, &character); length > 0 && IsBlank(character);
+       length = FirstCharacter(text, &character)) {
+    text.remove_prefix(length);
+  }
+  while (!text.empty()) {
+    size_t last = text.size() - 1;
+    while (last > 0 && (static_cast<uint8_t>(text[last]) & 0xc0) == 0x80) --last;
+    const absl::string_view end = text.substr(last);
+    if (FirstCharacter(end, &character) != end.size() || !IsBlank(character)) break;
+    text.remove_suffix(end.size());
+  }
+  return text;
+}
+
+bool HasBlankOrControl(absl::string_view text) {
+  char32_t character = 0;
+  while (!text.empty()) {
+    const size_t length = FirstCharacter(text, &character);
+    if (length > 0 && (IsBlank(character) || IsControl(character))) return true;
+    text.remove_prefix(length == 0 ? 1 : length);
+  }
+  return false;
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,91 @@
+// Tests when a node counts as cut off, in virtual time.
+
+#include "server/status/health/isolation.h"
+
+#include <chrono>
+#include <cstdint>
+
+#include "consensus/core/types.h"
+#include "gtest/gtest.h"
+
+namespace rasputin::server {
+namespace {
+
+using consensus::StoreId;
+
+class IsolationTest : public ::testing::Test {
+ protected:
+  // The node is store 1, and all others support it.
+  void Connect(uint64_t stores) {
+    view_ = {};
+    for (uint64_t id = 2; id <= stores; ++id) {
+      view_.peers.push_back({StoreId(id), /*reaches_us=*/true, /*is_reached=*/true});
+      view_.supporting.emplace_back(id);
+    }
+    isolation_.Look(now_);
+  }
+  bool IsCutOffAfterAWhile() {
+    isolation_.Look(now_);
+    isolation_.Look(now_ += Isolation::kPatience);
+    return !isolation_.Text().empty();
+  }
+  bool AskMetaRange() {
+    ++questions_;
+    return meta_answers_;
+  }
+
+  consensus::Instant now_{std::chrono::seconds(1000)};
+  Isolation::View view_;
+  bool meta_answers_ = false;
+  int questions_ = 0;
+  Isolation isolation_{{[this] { return view_; }, [this] { return AskMetaRange(); }}};
+};
+
+TEST_F(IsolationTest, LostSupportCountsBeforeTheConnectionsTimeOutButNotAtOnce) {
+  Connect(3);
+  view_.supporting.clear();
+  isolation_.Look(now_);
+  EXPECT_EQ(isolation_.Text(), "");
+  EXPECT_TRUE(IsCutOffAfterAWhile());
+  Connect(3);
+  EXPECT_EQ(isolation_.Text(), "");
+}
+
+TEST_F(IsolationTest, OnlyASilentMajorityCanServeWithoutTheNode) {
+  for (uint64_t stores = 1; stores <= 6; ++stores) {
+    for (uint64_t silent = 0; silent < stores; ++silent) {
+      Connect(stores);
+      view_.supporting.resize(stores - 1 - silent);
+      EXPECT_EQ(IsCutOffAfterAWhile(), silent > stores - silent) << silent << " of " << stores;
+    }
+  }
+}
+
+TEST_F(IsolationTest, ANodeThatReachesTheMetaRangeThroughAnotherIsNotCutOffAndAsksOnce) {
+  Connect(5);
+  view_.supporting.resize(1);
+  meta_answers_ = true;
+  EXPECT_FALSE(IsCutOffAfterAWhile());
+  EXPECT_EQ(questions_, 1);
+}
+
+TEST_F(IsolationTest, AStoreWithoutReplicasGoesByItsConnections) {
+  view_.peers = {{StoreId(2), true, true}, {StoreId(3), true, true}};
+  EXPECT_FALSE(IsCutOffAfterAWhile());
+  view_.peers = {{StoreId(2)}, {StoreId(3)}};
+  EXPECT_TRUE(IsCutOffAfterAWhile());
+}
+
+TEST_F(IsolationTest, AStoreThatRefusedIsDownUntilItIsHeardAgain) {
+  Connect(3);
+  view_ = {{{StoreId(2)}, {StoreId(3), false, false, /*is_known_down=*/true}}, {}};
+  EXPECT_FALSE(IsCutOffAfterAWhile());
+  view_.peers[1].is_known_down = false;
+  EXPECT_FALSE(IsCutOffAfterAWhile());
+  Connect(3);
+  view_.supporting.clear();
+  EXPECT_TRUE(IsCutOffAfterAWhile());
+}
+
+}  // namespace
+}  // namespace rasputin::server

@@ -1,0 +1,140 @@
+// Defines the metrics of a store and samples them.
+
+#include "server/status/health/metrics_page.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "consensus/log/shared_log.h"
+#include "kv/bulk/bulk_files.h"
+#include "kv/engine/bulk_values.h"
+#include "kv/format/key.h"
+#include "range/store.h"
+#include "server/loop/runtime/shard_access.h"
+#include "server/loop/shard/shard.h"
+#include "server/os/clock/clock.h"
+#include "server/status/health/bulk_metrics.h"
+#include "server/telemetry/metrics/load_text.h"
+
+namespace rasputin::server {
+
+void MetricsPage::AddStoreMetrics() {
+  AddReplicaCounters();
+  AddDiskSpace();
+  AddBulkMetrics(runtime_->disk(), registry_);
+  changes_.AddTo(registry_);
+  client_leases_.AddTo(registry_);
+  logs_.AddTo(registry_);
+  timeseries_.AddTo(registry_);
+  consensus::log::SharedLog* log = runtime_->shard()->store()->log();
+  registry_->AddCounterSource("rasputin_log_syncs_total", "Syncs of the shared log.",
+                              [log] { return static_cast<double>(log->stats().syncs); });
+  registry_->AddCounterSource("rasputin_log_written_bytes_total",
+                              "Bytes written to the shared log.",
+                              [log] { return static_cast<double>(log->stats().bytes_written); });
+  registry_->AddCounterSource("rasputin_log_records_total", "Records written to the shared log.",
+                              [log] { return static_cast<double>(log->stats().records); });
+  registry_->AddGauge("rasputin_log_segments", "Segment files of the shared log.",
+                      [log] { return static_cast<double>(log->stats().segments); });
+  registry_->AddGauge("rasputin_log_live_bytes", "Bytes of the shared log that are still needed.",
+                      [log] { return static_cast<double>(log->stats().bytes_live); });
+  registry_->AddGauge(
+      "rasputin_disk_full", "1 while the disk is full, so that writes led here are refused.",
+      [this, log] {
+        const kv::Engine& engine = *runtime_->engine();
+        const bool spent = engine.bulk()->Room(/*for_piece=*/false) == kv::DiskRoom::kFull;
+        return log->OutOfSpace() || engine.OutOfSpace() || spent ? 1.0 : 0.0;
+      });
+  registry_->AddGauge("rasputin_disk_stalled",
+                      "1 while the disk has not completed a write of the log for half a lease.",
+                      [this] { return runtime_->disk_watch().Trouble(Now()).empty() ? 0.0 : 1.0; });
+  registry_->AddGauge(
+      "rasputin_shard_hung",
+      "1 while no turn of the shard has ended for half a lease although one was due.",
+      [this] { return runtime_->turn_watch().Trouble(Now()).empty() ? 0.0 : 1.0; });
+  registry_->AddGauge("rasputin_replicas", "Replicas of this store.",
+                      [this] { return static_cast<double>(replicas_.load()); });
+  registry_->AddGauge("rasputin_ranges_led", "Ranges that this store leads with a valid lease.",
+                      [this] { return static_cast<double>(ranges_led_.load()); });
+  registry_->AddCounterSource("rasputin_directory_reads_total",
+                              "Reads of the meta range by this node's front end.",
+                              [this] { return static_cast<double>(directory_reads_.load()); });
+  registry_->AddGauge(
+      "rasputin_history_bytes", "Estimated size of the replaced and deleted values in this store.",
+      [this] {
+        const std::string begin(1, kv::kHistorySpace);
+        const std::string end(1, kv::kHistorySpace + 1);
+        return static_cast<double>(runtime_->engine()->ApproximateBytes(begin, end));
+      });
+  registry_->AddGauge("rasputin_engine_unflushed_bytes", "State that is not flushed yet.",
+                      [this] { return static_cast<double>(runtime_->engine()->UnflushedBytes()); });
+}
+
+void MetricsPage::AddDiskSpace() {
+  // A file system that tells no size is reported with this one, or a larger one.
+  constexpr uint64_t kNoSizeBytes = uint64_t{1} << 60;
+  const kv::BulkFiles* files = runtime_->disk()->files.get();
+  if (files->Space().total_bytes >= kNoSizeBytes) return;
+  registry_->AddGauge("rasputin_disk_free_bytes", "Space that the store's disk has left for it.",
+                      [files] { return static_cast<double>(files->Space().free_bytes); });
+  registry_->AddGauge("rasputin_disk_size_bytes", "Size of the store's disk.",
+                      [files] { return static_cast<double>(files->Space().total_bytes); });
+}
+
+void MetricsPage::AddReplicaCounters() {
+  registry_->AddCounterSource("rasputin_lock_waits_total",
+                              "Requests that began to wait for a lock at this store.",
+                              [this] { return static_cast<double>(lock_waits_.load()); });
+  registry_->AddCounterSource(
+      "rasputin_closes_on_demand_total",
+      "Log entries that this store proposed so that reads could be answered.",
+      [this] { return static_cast<double>(closes_on_demand_.load()); });
+  registry_->AddCounterSource("rasputin_follower_reads_total",
+                              "Gets and pages of scans that this store answered as a follower.",
+                              [this] { return static_cast<double>(follower_reads_.load()); });
+}
+
+HttpResponse MetricsPage::Render() {
+  HttpResponse page = RenderAll();
+  page.body = used_series_.Filter(page.body);
+  return page;
+}
+
+HttpResponse MetricsPage::RenderAll() {
+  runtime_->access()->RunWithin(ShardAccess::kPageWaitMax, [this] { Sample(); });
+  // The counts of lost writes survive restarts. A 0 before their first sample would make an old
+  // loss look like a new one.
+  if (sampled_) std::call_once(async_added_, [this] { async_.AddTo(registry_); });
+  const std::lock_guard<std::mutex> lock(activity_mutex_);
+  return {200, "text/plain; version=0.0.4; charset=utf-8",
+          absl::StrCat(registry_->Render(), activity_text_)};
+}
+
+void MetricsPage::Sample() {
+  Shard* shard = runtime_->shard();
+  if (!shard->attached()) return;
+  range::Store* store = shard->store();
+  const range::ReplicaCounts counts = store->CountReplicas(ReadClocks());
+  replicas_ = counts.replicas;
+  ranges_led_ = counts.serving;
+  const range::StoreCounters counters = store->counters();
+  async_.Update(Now(), counters.early);
+  sampled_ = true;
+  lock_waits_ = counters.lock_waits;
+  closes_on_demand_ = counters.closes_on_demand;
+  follower_reads_ = counters.follower_reads;
+  directory_reads_ = shard->front()->counters().directory_reads;
+  logs_.Update(shard->front()->counters());
+  client_leases_.Update(shard->front()->counters());
+  timeseries_.Update(shard->front()->counters());
+  changes_.Update(shard->front()->counters().subscriptions, counters.changes);
+  StoreActivity activity;
+  activity.total = store->TotalLoad(ReadClocks());
+  activity.ranges = store->ListLoads(ReadClocks(), kRangesShown);
+  activity.operations = store->ListOperations();
+  std::string text = RenderActivity(activity);
+  const std::lock_guard<std::mutex> lock(activity_mutex_);
+  activity_text_ = std::move(text);
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,68 @@
+// Serves /metrics, and adds the metrics of an open store to the registry.
+//
+// Some figures can be read only inside the shard. If the shard is busy, the page shows their
+// previous values instead of waiting. The class is thread-safe.
+
+#ifndef RASPUTIN_SERVER_STATUS_HEALTH_METRICS_PAGE_H_
+#define RASPUTIN_SERVER_STATUS_HEALTH_METRICS_PAGE_H_
+
+#include <atomic>
+#include <cstdint>
+#include <mutex>
+#include <string>
+
+#include "client/console/http/http_server.h"
+#include "server/loop/runtime/store_runtime.h"
+#include "server/telemetry/metrics/async_metrics.h"
+#include "server/telemetry/metrics/change_metrics.h"
+#include "server/telemetry/metrics/client_lease_metrics.h"
+#include "server/telemetry/metrics/metrics.h"
+#include "server/telemetry/metrics/record_log_metrics.h"
+#include "server/telemetry/metrics/timeseries_metrics.h"
+#include "server/telemetry/metrics/used_series.h"
+
+namespace rasputin::server {
+
+class MetricsPage {
+ public:
+  // The registry and the runtime must outlive this object.
+  MetricsPage(MetricsRegistry* registry, StoreRuntime* runtime)
+      : registry_(registry), runtime_(runtime) {}
+
+  // Call it once, when the store is attached. The metrics refer to the store's log and engine, so
+  // the registry must not be rendered after the runtime has stopped.
+  void AddStoreMetrics();
+  // Leaves out the methods and features that nobody has used; see UsedSeries.
+  HttpResponse Render();
+  // Shows those too, at 0.
+  HttpResponse RenderAll();
+
+ private:
+  void AddDiskSpace();
+  void AddReplicaCounters();
+  // Updates the fields below. It runs inside the shard.
+  void Sample();
+
+  MetricsRegistry* const registry_;
+  StoreRuntime* const runtime_;
+  std::atomic<uint64_t> replicas_{0};
+  std::atomic<uint64_t> ranges_led_{0};
+  std::atomic<uint64_t> lock_waits_{0};
+  std::atomic<uint64_t> closes_on_demand_{0};
+  std::atomic<uint64_t> follower_reads_{0};
+  std::atomic<uint64_t> directory_reads_{0};
+  std::mutex activity_mutex_;
+  std::string activity_text_;  // It shows the load of the store and of its busiest ranges.
+  std::atomic<bool> sampled_{false};
+  std::once_flag async_added_;
+  AsyncMetrics async_;
+  ChangeMetrics changes_;
+  ClientLeaseMetrics client_leases_;
+  RecordLogMetrics logs_;
+  TimeseriesMetrics timeseries_;
+  UsedSeries used_series_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_STATUS_HEALTH_METRICS_PAGE_H_

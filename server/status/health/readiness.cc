@@ -1,0 +1,69 @@
+// Implements the order in which readiness.h reports its reasons.
+
+#include "server/status/health/readiness.h"
+
+#include <chrono>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "server/os/clock/clock.h"
+#include "server/os/flags/text.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr std::chrono::milliseconds kPollPeriod(200);
+// A refused connection is remembered for at least a second, and no look may miss that.
+constexpr std::chrono::milliseconds kIsolationPollPeriod(500);
+
+}  // namespace
+
+Readiness::Readiness(Scheduler* scheduler, Ports ports)
+    : scheduler_(scheduler), ports_(std::move(ports)) {}
+
+void Readiness::WatchCatchUp(consensus::StoreId self) {
+  arrival_ = std::make_unique<Arrival>(self, Now(), ports_.arrival);
+  // The first poll happens at once, so that a single node is ready when it says that it serves.
+  Poll();
+}
+
+void Readiness::Poll() {
+  if (scheduler_->shutting_down()) return;
+  if (arrival_->Look(Now())) return PollIsolation();
+  scheduler_->AddAfter(kPollPeriod, [this] { Poll(); });
+}
+
+void Readiness::PollIsolation() {
+  scheduler_->AddAfter(kIsolationPollPeriod, [this] {
+    if (scheduler_->shutting_down()) return;
+    isolation_.Look(Now());
+    PollIsolation();
+  });
+}
+
+HttpResponse Readiness::Page() const {
+  const std::string text = NotReadyText();
+  if (text.empty()) return {200, "text/plain; charset=utf-8", "ok\n"};
+  return {503, "text/plain; charset=utf-8", absl::StrCat(ToUtf8(text), "\n")};
+}
+
+std::string Readiness::OutOfServiceText() const {
+  return ports_.store_is_open() ? ports_.retired() : NoStoreText();
+}
+
+std::string Readiness::NoStoreText() const {
+  std::string text = ports_.lost();
+  if (text.empty()) text = ports_.waiting();
+  return text.empty() ? "the store is being recovered" : text;
+}
+
+std::string Readiness::NotReadyText() const {
+  if (stopping_) return "the node stops; use another one";
+  if (!ports_.store_is_open()) return NoStoreText();
+  std::string text = ports_.retired();
+  if (text.empty()) text = ports_.fault();
+  if (text.empty()) text = arrival_->Text();
+  return text.empty() ? isolation_.Text() : text;
+}
+
+}  // namespace rasputin::server

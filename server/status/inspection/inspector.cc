@@ -1,0 +1,111 @@
+// See inspector.h.
+
+#include "server/status/inspection/inspector.h"
+
+#include <map>
+#include <optional>
+#include <thread>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "server/front/calls/call_status.h"
+#include "server/front/calls/strict_request.h"
+#include "server/front/heat/directory_sample.h"
+#include "server/front/heat/heat_map.h"
+#include "server/loop/intake/call_result.h"
+#include "server/os/clock/clock.h"
+#include "server/status/inspection/overview.h"
+
+namespace rasputin::server {
+namespace {
+
+using inspection::v1::InspectRequest;
+
+constexpr char kListProblemsPath[] = "/rasputin.admin.v1.ClusterService/ListProblems";
+constexpr char kGetOverviewPath[] = "/rasputin.admin.v1.ClusterService/GetOverview";
+constexpr char kGetHeatMapPath[] = "/rasputin.admin.v1.ClusterService/GetHeatMap";
+
+Surveyor::Ports SurveyorPorts(NodeReporter* reporter, PeerCaller call_peer) {
+  return {[reporter](bool with_ranges) { return reporter->BeginSurvey(with_ranges); },
+          [reporter](const InspectRequest& request) { return reporter->Report(request); },
+          std::move(call_peer), [] { return ReadClocks().wall_us; }};
+}
+
+ProblemFinder::Ports FinderPorts(const Surveyor* surveyor) {
+  const auto survey_health = [surveyor] {
+    InspectRequest request;
+    request.set_health(true);
+    return surveyor->Ask(request);
+  };
+  return {survey_health, Now, [](Duration pause) { std::this_thread::sleep_for(pause); }};
+}
+
+CallResult SurveyOverview(const Surveyor& surveyor) {
+  InspectRequest request;
+  request.set_activity(true);
+  return ToResult(MakeOverview(surveyor.Ask(request)));
+}
+
+}  // namespace
+
+Inspector::Inspector(NodeReporter* reporter, PeerCaller call_peer, MetricsRegistry* registry)
+    : reporter_(reporter),
+      surveyor_(SurveyorPorts(reporter, std::move(call_peer))),
+      finder_(FinderPorts(&surveyor_)),
+      problems_(&surveys_, Now, [this] { return ToResult(finder_.List()); }),
+      overview_(&surveys_, Now, [this] { return SurveyOverview(surveyor_); }) {
+  finder_.AddMetrics(registry);
+}
+
+bool Inspector::Serves(absl::string_view path) {
+  return path == kListProblemsPath || path == kGetOverviewPath || path == kGetHeatMapPath;
+}
+
+bool Inspector::StartClientCall(const std::string& path, const absl::Cord& request,
+                                const Done& done) {
+  if (path == kGetHeatMapPath) {
+    return heat_maps_.Add([this, request, done] { done(MapHeat(request)); });
+  }
+  admin::v1::ListProblemsRequest problems;
+  admin::v1::GetOverviewRequest overview;
+  const absl::Status parsed = path == kListProblemsPath
+                                  ? ParseRequest(std::string(request), &problems)
+                                  : ParseRequest(std::string(request), &overview);
+  if (!parsed.ok()) return heat_maps_.Add([parsed, done] { done(RefuseInvalid(parsed)); });
+  return (path == kListProblemsPath ? problems_ : overview_).Get(done);
+}
+
+CallResult Inspector::MapHeat(const absl::Cord& request) {
+  InspectRequest question;
+  admin::v1::GetHeatMapRequest& wanted = *question.mutable_heat();
+  absl::Status valid = ParseRequest(std::string(request), &wanted);
+  if (valid.ok()) valid = CheckHeatRequest(wanted);
+  if (!valid.ok()) return RefuseInvalid(valid);
+  const Survey survey = surveyor_.Ask(question);
+  std::map<uint64_t, std::optional<heat::v1::HeatReport>> reports;
+  for (const SurveyedStore& store : survey.stores) {
+    std::optional<heat::v1::HeatReport>& report = reports[store.id()];
+    if (!store.answer.has_heat()) continue;
+    if (!report.emplace().ParseFromString(store.answer.heat())) report.reset();
+  }
+  DirectorySample directory;
+  reporter_->ReadShard([&](const ClockReading&, Shard* shard) {
+    directory = SampleDirectory(shard->front()->router(), wanted);
+  });
+  return ToResult(MergeHeat(wanted, survey.now_ms, reports, directory));
+}
+
+InboundCallMethod Inspector::PeerMethod() {
+  const auto handle = [this](const absl::Cord& bytes, const Done& done) {
+    InspectRequest request;
+    if (!request.ParseFromString(std::string(bytes))) {
+      return done(ToResult(absl::InvalidArgumentError("the request is no InspectRequest")));
+    }
+    if (!answers_.Add([this, request, done] { done(ToResult(reporter_->Report(request))); })) {
+      done(ToResult(absl::UnavailableError("too many questions wait at its node")));
+    }
+  };
+  return {kInspectPath, handle};
+}
+
+}  // namespace rasputin::server

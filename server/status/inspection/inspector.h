@@ -1,0 +1,61 @@
+// Serves ListProblems, GetOverview and GetHeatMap, and answers the surveys of other nodes.
+//
+// It has threads of its own and needs neither a quorum nor a working shard, so it still answers
+// when the cluster or this node is in trouble. The class is thread-safe, and never blocks its
+// caller. Like the node, it is never destroyed.
+
+#ifndef RASPUTIN_SERVER_STATUS_INSPECTION_INSPECTOR_H_
+#define RASPUTIN_SERVER_STATUS_INSPECTION_INSPECTOR_H_
+
+#include <functional>
+#include <string>
+
+#include "absl/strings/cord.h"
+#include "absl/strings/string_view.h"
+#include "server/front/ports/ports.h"
+#include "server/net/peer/peer_caller.h"
+#include "server/net/peer/peer_listener.h"
+#include "server/os/background/slow_work.h"
+#include "server/status/inspection/node_reporter.h"
+#include "server/status/inspection/problem_finder.h"
+#include "server/status/inspection/shared_answer.h"
+#include "server/status/inspection/surveyor.h"
+#include "server/telemetry/metrics/metrics.h"
+
+namespace rasputin::server {
+
+class Inspector {
+ public:
+  using Done = std::function<void(CallResult)>;
+
+  // The reporter and the registry must outlive this object.
+  Inspector(NodeReporter* reporter, PeerCaller call_peer, MetricsRegistry* registry);
+
+  // Returns whether `path` names one of the three calls of ClusterService.
+  static bool Serves(absl::string_view path);
+  // Starts one of them. `done` is called on one of the inspector's threads, and must not block.
+  // Returns false, without calling `done`, if too many calls wait.
+  bool StartClientCall(const std::string& path, const absl::Cord& request, const Done& done);
+  // Has the metric `rasputin_problem` brought up to date in the background.
+  void RefreshProblems() { problems_.Refresh(); }
+  // Returns the handler for the peer port.
+  InboundCallMethod PeerMethod();
+
+ private:
+  CallResult MapHeat(const absl::Cord& request);
+
+  NodeReporter* const reporter_;
+  // Other nodes must get their answers while this one waits for theirs. An answer runs a turn,
+  // which may hang, and the second thread then says so.
+  SlowWork answers_{"inspected", 2};
+  SlowWork surveys_{"survey", 2};  // Each shared answer needs one thread.
+  SlowWork heat_maps_{"heat-map", 1};
+  const Surveyor surveyor_;
+  ProblemFinder finder_;
+  SharedAnswer problems_;
+  SharedAnswer overview_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_STATUS_INSPECTION_INSPECTOR_H_

@@ -1,0 +1,302 @@
+// See node_reporter.h.
+
+#include "server/status/inspection/node_reporter.h"
+
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <chrono>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "client/route/router.h"
+#include "kv/engine/bulk_values.h"
+#include "range/types/census.h"
+#include "range/types/descriptor.h"
+#include "server/front/heat/heat_map.h"
+#include "server/front/heat/heat_recorder.h"
+#include "server/front/ports/wait_tally.h"
+#include "server/loop/runtime/flag_options.h"
+#include "server/net/accept/descriptor_limit.h"
+#include "server/os/clock/clock.h"
+#include "server/os/flags/plaintext_warning.h"
+#include "server/os/flags/text.h"
+#include "server/status/inspection/overview.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr Duration kShardWaitMax = std::chrono::milliseconds(400);
+constexpr Duration kExecutorWaitMax = std::chrono::milliseconds(200);
+constexpr size_t kBusyRangesSummed = 2000;
+constexpr size_t kLaggingListed = 10'000;
+
+uint64_t WholeSeconds(Duration duration) {
+  return std::chrono::duration_cast<std::chrono::seconds>(duration).count();
+}
+
+std::map<std::string, std::string> FlagsThatMustAgree(const Flags& flags) {
+  return {{"lease-duration-ms", absl::StrCat(flags.lease_duration_ms)},
+          {"clock-rate-error-max", absl::StrCat(flags.clock_rate_error_max)},
+          {"clock-distance-max-us", absl::StrCat(flags.clock_distance_max_us)},
+          {"first-replicas", absl::StrCat(flags.first_replicas)},
+          {"subscription-hold-seconds", absl::StrCat(flags.subscription_hold_seconds)},
+          {"history-age-max-seconds", absl::StrCat(flags.history_age_max_seconds)},
+          {"store-dead-after-seconds", absl::StrCat(flags.store_dead_after_seconds)},
+          {"split-size-bytes", absl::StrCat(flags.split_size_bytes)},
+          {"autopilot", flags.autopilot ? "true" : "false"},
+          {"placement", flags.placement ? "true" : "false"}};
+}
+
+// A limit that leaves half of the wanted connections is worth a line of the log, but no alert.
+std::string DescribeFileShortage(const Flags& flags) {
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return "";
+  const uint64_t clients = ShareDescriptors(limit.rlim_cur, flags.connections_max).clients;
+  if (2 * clients >= flags.connections_max) return "";
+  return absl::StrCat("it may open ", limit.rlim_cur, " files, which leaves ", clients, " of the ",
+                      flags.connections_max,
+                      " connections of --connections-max. Lower that flag if it needs no more");
+}
+
+// `unset` is the number of voters of a collection that names none.
+void SurveyRanges(const client::Router& router, uint32_t unset, Survey* survey) {
+  std::vector<SurveyedRange>& ranges = survey->ranges;
+  ranges.reserve(router.RangeCount());
+  std::map<uint64_t, uint32_t> wanted{{range::kMetaCollectionId, unset}};
+  for (const type::v1::Collection& collection : router.Collections()) {
+    const uint32_t own = collection.options().replication_factor();
+    if (collection.dropping()) continue;
+    wanted[collection.id()] = own != 0 ? own : unset;
+    if (collection.over_quota()) survey->collections_over_quota.insert(collection.id());
+  }
+  router.VisitRanges([&](const type::v1::RangeDescriptor& descriptor) {
+    SurveyedRange& surveyed = ranges.emplace_back();
+    surveyed.id = descriptor.range_id();
+    for (const type::v1::ReplicaDescriptor& replica : descriptor.replicas()) {
+      if (range::IsVoter(replica)) surveyed.voters.push_back(replica.store_id());
+    }
+    const auto known = wanted.find(descriptor.collection_id());
+    surveyed.voters_wanted = known != wanted.end() ? known->second : surveyed.voters.size();
+  });
+}
+
+void SumUpCollections(const range::Census& census, const std::vector<type::v1::RangeLoad>& loads,
+                      const client::Router& router, inspection::v1::Activity* activity) {
+  std::map<uint64_t, admin::v1::CollectionUse*> uses;
+  for (const auto& [id, collection] : census.collections) {
+    admin::v1::CollectionUse* use = uses[id] = activity->add_collections();
+    use->set_collection_id(id);
+    use->set_ranges(collection.ranges);
+    use->set_size_bytes(collection.size_bytes);
+  }
+  for (const type::v1::RangeLoad& load : loads) {
+    const type::v1::RangeDescriptor* range = router.Find(load.range_id());
+    const auto found = uses.find(range == nullptr ? 0 : range->collection_id());
+    if (found == uses.end()) continue;
+    admin::v1::CollectionUse& use = *found->second;
+    use.set_reads_per_second(use.reads_per_second() + load.reads_per_second());
+    use.set_writes_per_second(use.writes_per_second() + load.writes_per_second());
+  }
+}
+
+void ListClientGroups(const std::vector<ClientTally::Group>& groups,
+                      admin::v1::StoreOverview* store) {
+  for (const ClientTally::Group& group : groups) {
+    store->set_connections(store->connections() + group.connections);
+    if (static_cast<size_t>(store->clients_size()) == kOverviewEntriesMax) continue;
+    admin::v1::ClientGroup* shown = store->add_clients();
+    shown->set_address(group.address);
+    shown->set_user(group.user);
+    shown->set_user_agent(group.user_agent);
+    shown->set_connections(group.connections);
+    shown->set_open_calls(group.open_calls);
+    shown->set_calls(group.calls);
+    shown->set_age_seconds(WholeSeconds(group.age));
+  }
+}
+
+}  // namespace
+
+NodeReporter::NodeReporter(const Flags* flags, std::string program, type::v1::StoreDescriptor own,
+                           StoreRuntime* runtime, Ports ports)
+    : flags_(*flags),
+      program_(std::move(program)),
+      own_(std::move(own)),
+      runtime_(runtime),
+      ports_(std::move(ports)),
+      disk_space_(FrontOptionsOf(*flags, /*seed=*/0).disk_space),
+      started_(Now()) {}
+
+void NodeReporter::OnStores(std::vector<type::v1::StoreDescriptor> stores) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  stores_ = std::move(stores);
+}
+
+bool NodeReporter::ReadShard(const std::function<void(const ClockReading&, Shard*)>& read) {
+  if (!runtime_->turn_watch().Trouble(Now()).empty()) return false;
+  bool attached = false;
+  runtime_->access()->RunWithin(kShardWaitMax, [&] {
+    attached = runtime_->shard()->attached();
+    if (attached) read(ReadClocks(), runtime_->shard());
+  });
+  return attached;
+}
+
+int64_t NodeReporter::StoreTimeUs() {
+  uint64_t version = 0;
+  ReadShard(
+      [&](const ClockReading& now, Shard* shard) { version = shard->store()->ClockVersion(now); });
+  return static_cast<int64_t>(version >> 16) * 1000;
+}
+
+Survey NodeReporter::BeginSurvey(bool with_ranges) {
+  Survey survey;
+  std::map<uint64_t, type::v1::StoreDescriptor> stores;
+  std::set<uint64_t> lost;
+  if (const auto manifest = ports_.manifest(); manifest.has_value()) {
+    survey.cluster_id = manifest->cluster_id();
+    survey.own_store_id = manifest->store_id();
+    lost.insert(manifest->forgotten_store_ids().begin(), manifest->forgotten_store_ids().end());
+    std::map<uint64_t, std::string> addresses;
+    ReadShard([&](const ClockReading&, Shard* shard) {
+      const client::Router& router = shard->front()->router();
+      addresses = ports_.addresses();
+      // A single node is meant to have one replica of each range.
+      const bool single = addresses.empty() && lost.empty();
+      if (with_ranges) SurveyRanges(router, single ? 1 : flags_.first_replicas, &survey);
+      const std::lock_guard<std::mutex> lock(mutex_);
+      range_count_ = router.RangeCount();
+    });
+    const std::lock_guard<std::mutex> lock(mutex_);
+    survey.range_count = range_count_;
+    for (const type::v1::StoreDescriptor& store : stores_) stores[store.store_id()] = store;
+    for (const auto& [id, address] : addresses) {
+      stores[id].set_store_id(id);
+      stores[id].set_peer_address(address);
+    }
+  }
+  stores.try_emplace(survey.own_store_id, own_).first->second.set_store_id(survey.own_store_id);
+  for (auto& [id, store] : stores) {
+    survey.stores.emplace_back().descriptor = std::move(store);
+    survey.stores.back().declared_lost = lost.count(id) > 0;
+  }
+  return survey;
+}
+
+inspection::v1::InspectResponse NodeReporter::Report(
+    const inspection::v1::InspectRequest& request) {
+  inspection::v1::InspectResponse response;
+  response.set_program(program_);
+  response.set_wall_us(ReadClocks().wall_us);
+  if (const auto manifest = ports_.manifest(); manifest.has_value()) {
+    response.set_cluster_id(manifest->cluster_id());
+    response.set_store_id(manifest->store_id());
+    if (request.cluster_id() != manifest->cluster_id()) return response;
+  }
+  response.set_not_ready(ToUtf8(ports_.not_ready()));
+  if (request.has_health()) *response.mutable_health() = DescribeHealth();
+  if (request.has_activity()) *response.mutable_activity() = DescribeActivity();
+  if (request.has_heat() && CheckHeatRequest(request.heat()).ok()) {
+    std::optional<heat::v1::HeatReport> report;
+    ReadShard([&](const ClockReading& now, Shard* shard) {
+      report = shard->front()->heat().Report(now, request.heat(), request.now_ms());
+    });
+    if (report.has_value()) response.set_heat(report->SerializeAsString());
+  }
+  return response;
+}
+
+inspection::v1::Health NodeReporter::DescribeHealth() {
+  inspection::v1::Health health;
+  const bool shard_runs = ReadShard([&](const ClockReading& now, Shard* shard) {
+    *health.mutable_store() = DescribeStoreHealth(now, shard);
+  });
+  health.set_damage(ToUtf8(ports_.damage()));
+  health.set_disk_stalled(!runtime_->disk_watch().Trouble(Now()).empty());
+  health.set_shard_hung(!runtime_->turn_watch().Trouble(Now()).empty());
+  // Reading the folder would hang with the disk.
+  if (shard_runs && !health.disk_stalled()) {
+    for (const std::string& folder : ports_.quarantined_folders()) {
+      health.add_quarantined_folders(ToUtf8(folder));
+    }
+  }
+  const admin::v1::StoreSecurity security = ports_.security();
+  if (!PlaintextWarning(flags_).empty()) health.set_open_address(security.open_address());
+  *health.mutable_expiring_certificates() = security.expiring_certificates();
+  health.set_too_few_files(ports_.refuses_connections()
+                               ? "it has just refused some. Its log names the client with most: "
+                                 "mend that client, or raise --connections-max"
+                               : DescribeFileShortage(flags_));
+  for (const auto& [flag, value] : FlagsThatMustAgree(flags_)) {
+    (*health.mutable_flags())[flag] = value;
+  }
+  return health;
+}
+
+inspection::v1::StoreHealth NodeReporter::DescribeStoreHealth(const ClockReading& now,
+                                                              Shard* shard) {
+  inspection::v1::StoreHealth health;
+  range::Store* store = shard->store();
+  range::Census census = store->TakeCensus(now);
+  health.mutable_led_range_ids()->Add(census.led_range_ids.begin(), census.led_range_ids.end());
+  health.mutable_other_range_ids()->Add(census.other_range_ids.begin(),
+                                        census.other_range_ids.end());
+  census.lagging.resize(std::min(census.lagging.size(), kLaggingListed));
+  for (const range::Census::Lagging& member : census.lagging) {
+    health.add_lagging_range_ids(member.range_id);
+    health.add_lagging_store_ids(member.store_id);
+  }
+  for (const StoreId other : store->ListSupporting(now)) {
+    health.add_supporting_store_ids(other.value());
+  }
+  health.set_damaged_values(census.damaged_values);
+  health.set_lost_values(census.lost_values);
+  health.mutable_ahead_range_ids()->Add(census.ahead_range_ids.begin(),
+                                        census.ahead_range_ids.end());
+  health.set_ahead_ms(census.ahead_ms);
+  health.set_unconfirmed_jump_ms(census.unconfirmed_jump_ms);
+  const kv::Engine& engine = *runtime_->engine();
+  health.set_disk_full(store->log()->OutOfSpace() || engine.OutOfSpace() ||
+                       engine.bulk()->Room(/*for_piece=*/false) == kv::DiskRoom::kFull);
+  const DiskSpace disk = disk_space_();
+  health.set_disk_bytes(disk.capacity_bytes);
+  health.set_disk_free_bytes(disk.available_bytes);
+  *health.mutable_version() = shard->front()->DescribeVersion(now);
+  health.set_placement_paused(shard->front()->IsPlacementPaused(now));
+  return health;
+}
+
+inspection::v1::Activity NodeReporter::DescribeActivity() {
+  inspection::v1::Activity activity;
+  admin::v1::StoreOverview* shown = activity.mutable_store();
+  shown->set_uptime_seconds(WholeSeconds(Now() - started_));
+  ListClientGroups(ports_.clients(kExecutorWaitMax), shown);
+  WaitTally waits;
+  ReadShard([&](const ClockReading& now, Shard* shard) {
+    range::Store* store = shard->store();
+    const range::Census census = store->TakeCensus(now);
+    shown->set_leaders(census.led_range_ids.size());
+    shown->set_replicas(census.led_range_ids.size() + census.other_range_ids.size());
+    *shown->mutable_load() = store->TotalLoad(now);
+    const DiskSpace disk = disk_space_();
+    shown->set_disk_bytes(disk.capacity_bytes);
+    shown->set_disk_free_bytes(disk.available_bytes);
+    const FrontEnd& front = *shard->front();
+    SumUpCollections(census, store->ListLoads(now, kBusyRangesSummed), front.router(), &activity);
+    for (auto& decision : front.NewestDecisions(kOverviewEntriesMax)) {
+      *activity.add_decisions() = std::move(decision);
+    }
+    front.CountWaits(now, &waits);
+    for (const range::Census::LockQueue& queue : census.lock_queues) {
+      waits.Add({admin::v1::WAITER_REQUEST, "a transaction to release its lock",
+                 queue.collection_id, queue.range_id},
+                queue.requests);
+    }
+  });
+  for (auto& wait : waits.Worst(kOverviewEntriesMax)) *shown->add_waits() = std::move(wait);
+  return activity;
+}
+
+}  // namespace rasputin::server

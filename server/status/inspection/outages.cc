@@ -1,0 +1,276 @@
+// See outages.h.
+
+#include "server/status/inspection/outages.h"
+
+#include <algorithm>
+#include <iterator>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "absl/container/flat_hash_set.h"
+#include "absl/strings/str_cat.h"
+#include "range/types/descriptor.h"
+#include "server/status/inspection/lost_replicas.h"
+
+namespace rasputin::server {
+namespace {
+
+using Contact = SurveyedStore::Contact;
+
+constexpr int kRangeIdsListed = 10;
+
+// Returns an answering store whose lease `id` supports, or 0. Then `id` lives.
+uint64_t WitnessOf(const Survey& survey, uint64_t id, uint64_t besides = 0) {
+  for (const SurveyedStore& store : survey.stores) {
+    if (store.id() == besides) continue;
+    const auto& supporting = store.answer.health().store().supporting_store_ids();
+    if (std::find(supporting.begin(), supporting.end(), id) != supporting.end()) return store.id();
+  }
+  return 0;
+}
+
+// What the answers say of the replicas.
+struct Evidence {
+  explicit Evidence(const Survey& survey) {
+    for (const SurveyedStore& store : survey.stores) Add(survey, store);
+  }
+
+  void Add(const Survey& survey, const SurveyedStore& store) {
+    const inspection::v1::Health& health = store.answer.health();
+    const bool is_gone = store.contact == Contact::kAbsent ||
+                         (store.contact == Contact::kSilent && WitnessOf(survey, store.id()) == 0);
+    if (is_gone || health.shard_hung() || health.disk_stalled()) {
+      down.insert(store.id());
+    } else if (!health.has_store()) {
+      opaque.insert(store.id());
+    }
+    const inspection::v1::StoreHealth& own = health.store();
+    if (health.has_store()) reporting.insert(store.id());
+    led.insert(own.led_range_ids().begin(), own.led_range_ids().end());
+    followed.push_back(&own.other_range_ids());
+    for (int i = 0; i < std::min(own.lagging_range_ids_size(), own.lagging_store_ids_size()); ++i) {
+      lagging.insert({own.lagging_range_ids(i), own.lagging_store_ids(i)});
+    }
+  }
+
+  bool IsHeld(uint64_t range_id) const {
+    return std::any_of(followed.begin(), followed.end(), [range_id](const auto* ids) {
+      return std::binary_search(ids->begin(), ids->end(), range_id);
+    });
+  }
+
+  bool IsUnled(const SurveyedRange& range) const {
+    if (led.contains(range.id)) return false;
+    const auto count = [&range](const std::set<uint64_t>& stores) {
+      return static_cast<size_t>(std::count_if(range.voters.begin(), range.voters.end(),
+                                               [&](uint64_t id) { return stores.count(id) > 0; }));
+    };
+    // The directory may still list a range that was absorbed or has moved.
+    if (count(reporting) > 0 && !IsHeld(range.id)) return false;
+    const bool has_majority = 2 * count(down) < range.voters.size();
+    return !has_majority || count(opaque) == 0;
+  }
+
+  size_t WorkingVoters(const SurveyedRange& range) const {
+    return std::count_if(range.voters.begin(), range.voters.end(), [&](uint64_t id) {
+      return down.count(id) == 0 && lagging.count({range.id, id}) == 0;
+    });
+  }
+
+  std::set<uint64_t> down;       // These stores do no work.
+  std::set<uint64_t> opaque;     // These work, but have not said which ranges they lead.
+  std::set<uint64_t> reporting;  // These have listed their replicas.
+  absl::flat_hash_set<uint64_t> led;
+  std::vector<const google::protobuf::RepeatedField<uint64_t>*> followed;
+  std::set<std::pair<uint64_t, uint64_t>> lagging;  // Each pair is a range and a store.
+};
+
+const char* AdviceIfLost(const SurveyedStore& store, const Outages& outages) {
+  if (outages.unled_ranges.count(range::kMetaRangeId) > 0) return "";  // No command would work.
+  if (store.descriptor.state() == type::v1::STORE_STATE_DECOMMISSIONING) {
+    return " It is being decommissioned, so this also ends when `rasputin plan` has no work left.";
+  }
+  return " If its disk is lost for good, add a node and use `rasputin store decommission`.";
+}
+
+admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& store,
+                                   const Outages& outages) {
+  const std::string name =
+      absl::StrCat("Store ", store.id(), " at ", store.descriptor.peer_address());
+  if (store.declared_lost) {
+    return MakeProblem("store-silent", store.id(),
+                       absl::StrCat(name, " was declared lost in a recovery, but is still listed."),
+                       "Never start it again, because it would serve another history. Take it off "
+                       "the list:",
+                       absl::StrCat("rasputin store forget ", store.id()));
+  }
+  const char* if_lost = AdviceIfLost(store, outages);
+  if (store.contact == Contact::kAbsent) {
+    const std::string& why = store.answer.not_ready();
+    return MakeProblem(
+        "store-silent", store.id(),
+        absl::StrCat(name, " is not open, although a node answers there. ",
+                     why.empty() ? "That node has another store." : AsSentence(why)),
+        absl::StrCat("Wait if the node is starting, or else give it its own disk back.", if_lost),
+        "rasputin cluster status");
+  }
+  if (const uint64_t witness = WitnessOf(survey, store.id(), /*besides=*/survey.own_store_id)) {
+    return MakeProblem(
+        "store-silent", store.id(),
+        absl::StrCat(name, " does not answer store ", survey.own_store_id, ", but store ", witness,
+                     " still hears it."),
+        "It may have stopped a moment ago. If this lasts, check the network and the firewall "
+        "between the two nodes, and whether the silent one is overloaded.",
+        "rasputin cluster status");
+  }
+  return MakeProblem(
+      "store-silent", store.id(), absl::StrCat(name, " does not answer: ", store.failure, "."),
+      absl::StrCat("Start its node, or mend the network.", if_lost), "rasputin cluster status");
+}
+
+void ListRangeIds(const std::set<uint64_t>& ids, admin::v1::Problem* problem) {
+  for (auto id = ids.begin(); id != ids.end() && problem->range_ids_size() < kRangeIdsListed;
+       ++id) {
+    problem->add_range_ids(*id);
+  }
+}
+
+// Returns the stores that are down, may come back, and hold a voter of one of the ranges.
+std::set<uint64_t> DownUnder(const Survey& survey, const Evidence& evidence,
+                             const std::set<uint64_t>& ids) {
+  std::set<uint64_t> stores;
+  for (const SurveyedRange& range : survey.ranges) {
+    if (ids.count(range.id) == 0) continue;
+    for (const uint64_t store : range.voters) {
+      if (evidence.down.count(store) > 0) stores.insert(store);
+    }
+  }
+  for (const SurveyedStore& store : survey.stores) {
+    if (store.declared_lost) stores.erase(store.id());
+  }
+  return stores;
+}
+
+admin::v1::Problem DescribeUnled(const Survey& survey, const Evidence& evidence,
+                                 const std::set<uint64_t>& ids) {
+  const std::set<uint64_t> down = DownUnder(survey, evidence, ids);
+  admin::v1::Problem problem = MakeProblem(
+      "range-without-leader", 0,
+      absl::StrCat(
+          AsSentence(absl::StrCat(NameIds("range", ids), ids.size() == 1 ? " has" : " have",
+                                  " no leader")),
+          " Reads and writes of ", ids.size() == 1 ? "its" : "their", " keys fail.",
+          ids.count(range::kMetaRangeId) == 0
+              ? ""
+              : " Range 1 is the meta range, so the cluster cannot repair itself either, and "
+                "this node may not know of all ranges."),
+      down.empty()
+          ? "A range needs a majority of its stores. Check that they reach each other, and that "
+            "they have the same --lease-duration-ms."
+          : absl::StrCat("A range needs a majority of its stores, so bring ",
+                         NameIds("store", down),
+                         " back. If a majority is lost for good, see `rasputind recover --help`."),
+      absl::StrCat("rasputin range describe ", *ids.begin()));
+  AddLostReplicas(survey, ids, evidence.down, &problem);
+  ListRangeIds(ids, &problem);
+  return problem;
+}
+
+bool IsPlacementHalted(const Survey& survey) {
+  return std::any_of(survey.stores.begin(), survey.stores.end(), [](const SurveyedStore& store) {
+    const inspection::v1::Health& health = store.answer.health();
+    const auto flag = health.flags().find("placement");
+    return health.store().placement_paused() ||
+           (flag != health.flags().end() && flag->second == "false");
+  });
+}
+
+admin::v1::Problem DescribeShort(const Survey& survey, const Evidence& evidence,
+                                 const std::set<uint64_t>& ids) {
+  size_t wanted_max = 0;
+  for (const SurveyedRange& range : survey.ranges) {
+    if (ids.count(range.id) > 0) wanted_max = std::max<size_t>(wanted_max, range.voters_wanted);
+  }
+  const std::set<uint64_t> down = DownUnder(survey, evidence, ids);
+  std::string advice =
+      "The cluster copies the missing replicas by itself. The plan shows how far "
+      "that is, and what is in the way:";
+  if (wanted_max > survey.stores.size()) {
+    advice = absl::StrCat(wanted_max, " replicas need as many stores, but the cluster has ",
+                          survey.stores.size(),
+                          ". Add nodes, or lower the number of replicas of the collection, which "
+                          "`rasputin range ls` names.");
+  } else if (IsPlacementHalted(survey)) {
+    advice =
+        "The placement is paused or off, so the cluster copies no replicas by itself. Bring "
+        "back the stores that are down, or let the placement run.";
+  } else if (!down.empty()) {
+    advice = absl::StrCat("Bring ", NameIds("store", down),
+                          " back. Otherwise the cluster copies the replicas to other stores after "
+                          "--store-dead-after-seconds, if it has enough stores.");
+  }
+  admin::v1::Problem problem = MakeProblem(
+      "range-short-of-replicas", 0,
+      absl::StrCat(
+          AsSentence(absl::StrCat(NameIds("range", ids), ids.size() == 1 ? " has" : " have",
+                                  " fewer working replicas than ", ids.size() == 1 ? "it" : "they",
+                                  " should")),
+          " The next fault is more likely to interrupt service."),
+      std::move(advice), "rasputin plan");
+  ListRangeIds(ids, &problem);
+  return problem;
+}
+
+std::set<uint64_t> InBoth(const std::set<uint64_t>& one, const std::set<uint64_t>& other) {
+  std::set<uint64_t> both;
+  std::set_intersection(one.begin(), one.end(), other.begin(), other.end(),
+                        std::inserter(both, both.end()));
+  return both;
+}
+
+}  // namespace
+
+Outages FindOutages(const Survey& survey) {
+  Outages outages;
+  if (survey.own_store_id == 0) return outages;
+  for (const SurveyedStore& store : survey.stores) {
+    // A damaged store is reported as such.
+    const bool is_absent =
+        store.contact == Contact::kAbsent && store.answer.health().damage().empty();
+    if (is_absent || store.contact == Contact::kSilent) outages.silent_stores.insert(store.id());
+  }
+  const Evidence evidence(survey);
+  for (const SurveyedRange& range : survey.ranges) {
+    if (evidence.IsUnled(range)) {
+      outages.unled_ranges.insert(range.id);
+    } else if (evidence.WorkingVoters(range) < range.voters_wanted) {
+      outages.short_ranges.insert(range.id);
+    }
+  }
+  return outages;
+}
+
+Outages Lasting(const Outages& before, const Outages& now) {
+  return {InBoth(before.silent_stores, now.silent_stores),
+          InBoth(before.unled_ranges, now.unled_ranges),
+          InBoth(before.short_ranges, now.short_ranges)};
+}
+
+void DescribeOutages(const Survey& survey, const Outages& outages, Problems* problems) {
+  for (const SurveyedStore& store : survey.stores) {
+    if (outages.silent_stores.count(store.id()) > 0) {
+      problems->push_back(DescribeSilence(survey, store, outages));
+    }
+  }
+  if (outages.unled_ranges.empty() && outages.short_ranges.empty()) return;
+  const Evidence evidence(survey);
+  if (!outages.unled_ranges.empty()) {
+    problems->push_back(DescribeUnled(survey, evidence, outages.unled_ranges));
+  }
+  if (!outages.short_ranges.empty()) {
+    problems->push_back(DescribeShort(survey, evidence, outages.short_ranges));
+  }
+}
+
+}  // namespace rasputin::server

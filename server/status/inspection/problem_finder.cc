@@ -1,0 +1,69 @@
+// See problem_finder.h.
+
+#include "server/status/inspection/problem_finder.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+
+#include "absl/strings/str_cat.h"
+#include "server/status/inspection/clock_problems.h"
+#include "server/status/inspection/cluster_problems.h"
+#include "server/status/inspection/problem_kinds.h"
+#include "server/status/inspection/store_problems.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr consensus::Duration kSecondLookAfter = std::chrono::seconds(1);
+// An older survey does not confirm an outage, which may have ended and begun anew.
+constexpr consensus::Duration kSurveyAgeMax = std::chrono::seconds(20);
+
+}  // namespace
+
+void ProblemFinder::AddMetrics(MetricsRegistry* registry) const {
+  for (size_t i = 0; i < std::size(kProblemKinds); ++i) {
+    registry->AddGauge(
+        "rasputin_problem", "1 while this node sees the problem anywhere in the cluster.",
+        [this, i] { return static_cast<double>(present_ >> i & 1); },
+        absl::StrCat("id=\"", kProblemKinds[i].id, "\""));
+  }
+}
+
+admin::v1::ListProblemsResponse ProblemFinder::List() {
+  const consensus::Instant began = ports_.now();
+  Outages before = began - kSurveyAgeMax < surveyed_at_ ? outages_ : Outages();
+  Survey survey = ports_.survey_health();
+  outages_ = FindOutages(survey);
+  if (Lasting(before, outages_).size() < outages_.size()) {
+    ports_.sleep(std::max(began + kSecondLookAfter - ports_.now(), consensus::Duration::zero()));
+    survey = ports_.survey_health();
+    before = std::exchange(outages_, FindOutages(survey));
+  }
+  surveyed_at_ = ports_.now();
+
+  Problems problems;
+  DescribeOutages(survey, Lasting(before, outages_), &problems);
+  for (const SurveyedStore& store : survey.stores) {
+    FindStoreProblems(store, survey.now_ms, &problems);
+  }
+  FindClockProblems(survey, &problems);
+  FindClusterProblems(survey, &problems);
+  std::stable_sort(problems.begin(), problems.end(), [](const auto& one, const auto& other) {
+    return IndexOfProblem(one.id()) < IndexOfProblem(other.id());
+  });
+
+  admin::v1::ListProblemsResponse response;
+  response.set_store_id(survey.own_store_id);
+  response.set_stores(survey.stores.size());
+  response.set_ranges(survey.range_count);
+  uint64_t present = 0;
+  for (admin::v1::Problem& problem : problems) {
+    present |= uint64_t{1} << IndexOfProblem(problem.id());
+    *response.add_problems() = std::move(problem);
+  }
+  present_ = present;
+  return response;
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,165 @@
+// Spoils surveys of a healthy cluster, and checks which problems are found in them.
+
+#include "server/status/inspection/problem_finder.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <chrono>
+#include <deque>
+
+#include "server/status/inspection/testing/test_survey.h"
+
+namespace rasputin::server {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+using Contact = SurveyedStore::Contact;
+
+class ProblemFinderTest : public ::testing::Test {
+ protected:
+  Survey Next() {
+    ++surveys_;
+    if (first_.empty()) return survey_;
+    Survey next = first_.front();
+    first_.pop_front();
+    return next;
+  }
+  std::vector<std::string> Ids() { return IdsOf((found_ = finder_.List()).problems()); }
+  inspection::v1::StoreHealth* Store(uint64_t id) {
+    return HealthAt(&survey_, id)->mutable_store();
+  }
+  const std::string& Text(int index = 0) const { return found_.problems(index).text(); }
+
+  std::deque<Survey> first_;  // These come before `survey_`.
+  Survey survey_ = HealthySurvey();
+  int surveys_ = 0;
+  consensus::Instant now_{};
+  ProblemFinder finder_{{[this] { return Next(); }, [this] { return now_; },
+                         [this](consensus::Duration pause) { now_ += pause; }}};
+  admin::v1::ListProblemsResponse found_;
+};
+
+TEST_F(ProblemFinderTest, AsksAHealthyClusterOnce) {
+  EXPECT_THAT(Ids(), IsEmpty());
+  EXPECT_EQ(surveys_, 1);
+  EXPECT_EQ(found_.stores(), 3u);
+}
+
+TEST_F(ProblemFinderTest, IgnoresAHandover) {
+  Store(2)->clear_led_range_ids();
+  first_.push_back(std::exchange(survey_, HealthySurvey()));
+  Store(3)->clear_led_range_ids();
+  EXPECT_THAT(Ids(), IsEmpty());
+}
+
+TEST_F(ProblemFinderTest, ReportsADeadStoreBeforeItsEffectsAndThenLooksOnlyOnce) {
+  LoseContact(&survey_, 3);
+  EXPECT_THAT(Ids(),
+              ElementsAre("store-silent", "range-without-leader", "range-short-of-replicas"));
+  EXPECT_THAT(found_.problems(1).range_ids(), ElementsAre(3));
+  EXPECT_THAT(Text(2), HasSubstr("Ranges 1 and 2 have fewer"));
+  EXPECT_EQ(surveys_, 2);
+  EXPECT_EQ(Ids().size(), 3u);
+  EXPECT_EQ(surveys_, 3);
+  now_ += std::chrono::minutes(1);
+  EXPECT_EQ(Ids().size(), 3u);
+  EXPECT_EQ(surveys_, 5);
+}
+
+TEST_F(ProblemFinderTest, BlamesTheNetworkIfAnotherStoreHearsTheSilentOne) {
+  LoseContact(&survey_, 3);
+  Store(2)->add_supporting_store_ids(3);
+  EXPECT_THAT(Ids(), ElementsAre("store-silent"));
+  EXPECT_THAT(Text(), HasSubstr("store 2 still hears it"));
+}
+
+TEST_F(ProblemFinderTest, TrustsAnOldProgramToLeadUnlessTheMajorityIsGone) {
+  LoseContact(&survey_, 3, Contact::kOldProgram);
+  EXPECT_THAT(Ids(), ElementsAre("versions-differ"));
+  survey_.ranges.push_back({4, 3, {3, 4, 5}});
+  for (const uint64_t id : {4, 5}) survey_.stores.emplace_back().descriptor.set_store_id(id);
+  EXPECT_THAT(Ids(), ElementsAre("store-silent", "store-silent", "range-without-leader",
+                                 "versions-differ"));
+}
+
+TEST_F(ProblemFinderTest, IgnoresARangeThatOnlyTheDirectoryStillLists) {
+  survey_.ranges.push_back({9, 3, {1, 2, 3}});
+  EXPECT_THAT(Ids(), IsEmpty());
+}
+
+TEST_F(ProblemFinderTest, CountsNoReplicaThatNeedsASnapshot) {
+  Store(1)->add_lagging_range_ids(1);
+  Store(1)->add_lagging_store_ids(2);
+  EXPECT_THAT(Ids(), ElementsAre("range-short-of-replicas"));
+}
+
+TEST_F(ProblemFinderTest, AsksForNodesIfThereAreFewerThanReplicas) {
+  survey_.ranges[1].voters_wanted = 5;
+  EXPECT_THAT(Ids(), ElementsAre("range-short-of-replicas"));
+  EXPECT_THAT(found_.problems(0).advice(), HasSubstr("Add nodes"));
+}
+
+TEST_F(ProblemFinderTest, ReportsADamagedStoreAsDamagedAndNotAsSilent) {
+  LoseContact(&survey_, 3, Contact::kAbsent);
+  HealthAt(&survey_, 3)->set_damage("a checksum is wrong");
+  Store(1)->add_led_range_ids(3);
+  EXPECT_THAT(Ids(), ElementsAre("replica-damaged", "range-short-of-replicas"));
+}
+
+TEST_F(ProblemFinderTest, NeverAsksForAStoreThatWasDeclaredLost) {
+  LoseContact(&survey_, 3);
+  survey_.stores[2].declared_lost = true;
+  Store(1)->add_led_range_ids(3);
+  EXPECT_THAT(Ids(), ElementsAre("store-silent", "range-short-of-replicas"));
+  EXPECT_EQ(found_.problems(0).command(), "rasputin store forget 3");
+  EXPECT_THAT(found_.problems(1).advice(), ::testing::Not(HasSubstr("Bring store 3")));
+}
+
+TEST_F(ProblemFinderTest, WarnsBeforeDisksOfAnySizeAreFull) {
+  constexpr uint64_t kGib = uint64_t{1} << 30;
+  for (const auto& [size, limit] : {std::pair(5, 1), {20, 2}, {500, 50}, {8000, 100}}) {
+    Store(2)->set_disk_bytes(size * kGib);
+    Store(2)->set_disk_free_bytes(limit * kGib);
+    EXPECT_THAT(Ids(), IsEmpty()) << size;
+    Store(2)->set_disk_free_bytes(limit * kGib - 1);
+    EXPECT_THAT(Ids(), ElementsAre("disk-nearly-full")) << size;
+  }
+  Store(2)->set_disk_full(true);
+  EXPECT_THAT(Ids(), ElementsAre("disk-full"));
+}
+
+TEST_F(ProblemFinderTest, BlamesTheAskingNodeIfItsOwnClockIsTheOddOne) {
+  survey_.stores[1].clock_offset_ms = survey_.stores[2].clock_offset_ms = 3000;
+  EXPECT_THAT(Ids(), ElementsAre("clock-differs"));
+  EXPECT_EQ(Text(), "The clock of store 1 is 3.0 s behind the others.");
+}
+
+TEST_F(ProblemFinderTest, NamesWhoHasWhichValueOfAFlag) {
+  (*HealthAt(&survey_, 2)->mutable_flags())["lease-duration-ms"] = "3000";
+  EXPECT_THAT(Ids(), ElementsAre("flags-differ"));
+  EXPECT_THAT(Text(), HasSubstr("2000 at stores 1 and 3; 3000 at store 2"));
+}
+
+TEST_F(ProblemFinderTest, ReportsAnUnfinishedUpgradeOnlyWhenAllProgramsAgree) {
+  for (const uint64_t id : {1, 2, 3}) Store(id)->mutable_version()->set_in_force(3);
+  EXPECT_THAT(Ids(), ElementsAre("upgrade-not-finished"));
+  survey_.stores[0].answer.set_program("0.3.0");
+  EXPECT_THAT(Ids(), ElementsAre("versions-differ"));
+}
+
+TEST_F(ProblemFinderTest, TheMetricFollowsTheLastList) {
+  MetricsRegistry registry;
+  finder_.AddMetrics(&registry);
+  Store(1)->set_placement_paused(true);
+  Ids();
+  EXPECT_THAT(registry.Render(), HasSubstr("rasputin_problem{id=\"placement-paused\"} 1\n"));
+  Store(1)->set_placement_paused(false);
+  Ids();
+  EXPECT_THAT(registry.Render(), HasSubstr("rasputin_problem{id=\"placement-paused\"} 0\n"));
+}
+
+}  // namespace
+}  // namespace rasputin::server

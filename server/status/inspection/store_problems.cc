@@ -1,0 +1,153 @@
+// See store_problems.h.
+
+#include "server/status/inspection/store_problems.h"
+
+#include <algorithm>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+
+namespace rasputin::server {
+namespace {
+
+using inspection::v1::Health;
+using inspection::v1::StoreHealth;
+
+constexpr uint64_t kGibibyte = uint64_t{1} << 30;
+
+std::string SizeText(uint64_t bytes) {
+  return bytes >= kGibibyte ? absl::StrFormat("%.1f GiB", static_cast<double>(bytes) / kGibibyte)
+                            : absl::StrCat(bytes >> 20, " MiB");
+}
+
+// A store refuses large writes below 1 GiB or a tenth of its disk, so the warning must come sooner.
+bool IsNearlyFull(const StoreHealth& store) {
+  const uint64_t of_large_disk = std::min(store.disk_bytes() / 10, 100 * kGibibyte);
+  const uint64_t of_small_disk = std::min(store.disk_bytes() / 5, 2 * kGibibyte);
+  return store.disk_free_bytes() < std::max(of_large_disk, of_small_disk);
+}
+
+void FindDiskProblems(uint64_t id, const Health& health, Problems* problems) {
+  if (health.shard_hung()) {
+    problems->push_back(
+        MakeProblem("shard-hung", id,
+                    absl::StrCat("Store ", id, " is stuck in its main loop, and takes no calls."),
+                    "Other replicas take over if there are any. Look for errors of its disk in the "
+                    "kernel's log. "
+                    "Restart the node if it does not recover.",
+                    "journalctl --dmesg --priority=warning"));
+  }
+  if (health.disk_stalled()) {
+    problems->push_back(MakeProblem(
+        "disk-stalled", id,
+        absl::StrCat("The disk of store ", id, " is stalled: a write of its log does not end."),
+        "Other replicas take over if there are any. Look for errors of its disk in the kernel's "
+        "log. "
+        "Replace the node if stalls recur.",
+        "journalctl --dmesg --priority=warning"));
+  }
+  const StoreHealth& store = health.store();
+  if (store.disk_full()) {
+    problems->push_back(MakeProblem(
+        "disk-full", id,
+        absl::StrCat("The disk of store ", id,
+                     " is full. Writes to the ranges that it leads are refused."),
+        "Free space or enlarge the disk, but delete nothing in the storage folder. To get writes "
+        "going at once, move the leaderships away until then:",
+        absl::StrCat("rasputin store drain ", id)));
+  } else if (IsNearlyFull(store)) {
+    problems->push_back(MakeProblem(
+        "disk-nearly-full", id,
+        absl::StrCat("The disk of store ", id, " has only ", SizeText(store.disk_free_bytes()),
+                     " of ", SizeText(store.disk_bytes()), " free."),
+        "Enlarge the disk, add a node, or delete data. Writes are refused when the disk is full.",
+        "rasputin cluster status"));
+  }
+}
+
+void FindDamage(uint64_t id, const std::string& name, const Health& health, Problems* problems) {
+  if (!health.damage().empty()) {
+    problems->push_back(
+        MakeProblem("replica-damaged", id, absl::StrCat(name, " is damaged and does not serve."),
+                    absl::StrCat("Check its disk. Its node says: ", health.damage(), "."),
+                    "rasputin cluster status"));
+  }
+  if (const uint64_t lost = health.store().lost_values(); lost > 0) {
+    problems->push_back(MakeProblem(
+        "replica-damaged", id,
+        absl::StrCat(name, " has large values that are damaged at every replica (", lost,
+                     "). Their readers get DATA_LOSS."),
+        "The node's log names the ranges in its lines with event=value-lost. Write those values "
+        "anew, or restore them from a backup."));
+  } else if (const uint64_t damaged = health.store().damaged_values(); damaged > 0) {
+    problems->push_back(MakeProblem(
+        "replica-damaged", id,
+        absl::StrCat(name, " has damaged large values that no other store has sent yet (", damaged,
+                     ")."),
+        "Start the stores that are down, so that the values can be repaired. Then check the disk.",
+        "rasputin cluster status"));
+  }
+  if (!health.quarantined_folders().empty()) {
+    problems->push_back(MakeProblem(
+        "store-quarantined", id,
+        absl::StrCat(name, " has replaced a damaged store, which it keeps in ",
+                     absl::StrJoin(health.quarantined_folders(), " and "), "."),
+        "Check that disk. Delete the folder when no range is short of replicas any more."));
+  }
+}
+
+std::string ExpiryText(int64_t seconds_left) {
+  constexpr int64_t kDaySeconds = 86400;
+  if (seconds_left <= 0) return "has expired";
+  if (seconds_left < 2 * kDaySeconds) {
+    return seconds_left < 7200 ? "expires within two hours"
+                               : absl::StrCat("expires in ", seconds_left / 3600, " hours");
+  }
+  return absl::StrCat("expires in ", seconds_left / kDaySeconds, " days");
+}
+
+void FindPortProblems(uint64_t id, const std::string& name, const Health& health, uint64_t now_ms,
+                      Problems* problems) {
+  for (const auto& certificate : health.expiring_certificates()) {
+    const auto left = static_cast<int64_t>(certificate.expires_at_seconds() - now_ms / 1000);
+    problems->push_back(MakeProblem(
+        "certificate-expires", id,
+        absl::StrCat(name, " uses a certificate in ", certificate.file(), " that ",
+                     ExpiryText(left), "."),
+        "Put a new one into the node's --certs-dir; it needs no restart. `rasputin certs node HOST "
+        "--renew` makes that of a node, and `rasputin certs rotate` a new authority.",
+        "rasputin certs node --help"));
+  }
+  if (!health.open_address().empty()) {
+    problems->push_back(MakeProblem(
+        "open-to-network", id,
+        absl::StrCat(name, " takes plaintext at ", health.open_address(),
+                     ". Anybody who reaches it can read and change all data."),
+        "Start the node with --certs-dir and without --tls=optional, or with --tls=off if the "
+        "network is trusted.",
+        "rasputin certs create --help"));
+  }
+  if (!health.too_few_files().empty()) {
+    problems->push_back(MakeProblem(
+        "too-few-files", id,
+        absl::StrCat(name, " has too little room for connections. ",
+                     AsSentence(health.too_few_files())),
+        "More connections need a higher hard limit of open files (LimitNOFILE= of systemd), and a "
+        "restart. This command shows the limit of a shell:",
+        "ulimit -Hn"));
+  }
+}
+
+}  // namespace
+
+void FindStoreProblems(const SurveyedStore& store, uint64_t now_ms, Problems* problems) {
+  const Health& health = store.answer.health();
+  const std::string name = store.id() == 0 ? "This node" : absl::StrCat("Store ", store.id());
+  FindDiskProblems(store.id(), health, problems);
+  FindDamage(store.id(), name, health, problems);
+  FindPortProblems(store.id(), name, health, now_ms, problems);
+}
+
+}  // namespace rasputin::server
