@@ -1,6 +1,6 @@
 #!/bin/bash
 # Installs what is missing, builds everything and runs every test. Without a TARGET it also runs
-# the linters of tests/lint and, with the plain compiler, the suite of the client libraries.
+# the linters of tests/tools/lint and, with the plain compiler, the suite of the client libraries.
 #
 #   ./test.sh [--asan | --tsan | --clang] [--long [--ledger FILE]] [TARGET...]
 #
@@ -8,7 +8,7 @@
 #   --tsan   the targets without gRPC, under the thread sanitizer
 #   --clang  with clang, which refuses headers that are only reached transitively
 #   --long   then also the long suite (tests/long), an hour or more; its steps are appended to FILE
-#            (default: tests/ledger/ledger.jsonl). Without a sanitizer, whatever the options
+#            (default: tests/long/ledger/ledger.jsonl). Without a sanitizer, whatever the options
 #
 # Last line: "N passed, N failed", counting test cases; a target that does not build or that dies
 # counts as one failed. ", N skipped" follows if cases could not run here, for want of rights for
@@ -57,7 +57,7 @@ buf="$(third_party/buf.sh)" || buf=""
 axe="$(third_party/axe.sh)" || axe=""
 h2spec="$(third_party/h2spec.sh)" || h2spec=""
 kubernetes_types="$(third_party/kubernetes_types.sh)" || kubernetes_types=""
-stub_tools="$(tests/stubs/fetch.sh)" || stub_tools=""
+stub_tools="$(tests/system/stubs/fetch.sh)" || stub_tools=""
 
 events="$(mktemp -d)"
 cleanup() {
@@ -84,7 +84,7 @@ run() {  # NAME BAZEL_ARGUMENT...
 run suite -- "${targets[@]}"
 if $lint; then
   # The linters use the time in which the scenarios of the clients wait.
-  nice -n 19 tests/lint/lint.py --events "$events/lint.steps" >"$events/lint.output" 2>&1 &
+  nice -n 19 tests/tools/lint/lint.py --events "$events/lint.steps" >"$events/lint.output" 2>&1 &
   linters=$!
   if [[ ${#options[@]} -eq 0 ]]; then
     RASPUTIN_BIN=bazel-bin client/test.sh --events "$events/clients.steps" ||
@@ -100,4 +100,4 @@ if $long; then
     [[ -s "$events/long.steps" ]] || echo "failed the long suite did not run" >"$events/long.steps"
 fi
 
-python3 tests/summary/summarize.py "$events"
+python3 tests/tools/summary/summarize.py "$events"

@@ -10,7 +10,7 @@ cd "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/.."
 if [[ -z "${RASPUTIN_BIN:-}" && " $* " != *" --help "* ]]; then
   third_party/install.sh test deploy stubs go clients
   third_party/bazel.sh build //server:rasputind //client:rasputin \
-    //tests/linearizability:judge_history
+    //tests/harness/linearizability:judge_history
   RASPUTIN_BIN="$PWD/bazel-bin"
   [[ -n "${RASPUTIN_KEEP_BAZEL:-}" ]] || trap 'third_party/bazel.sh shutdown' EXIT
 fi

@@ -1,4 +1,5 @@
-// Tests names, hosts, tokens, secret files and dates. tests/certs has the files of other tools.
+// Tests names, hosts, tokens, secret files and dates. tests/system/certs has the files of other
+// tools.
 
 #include <openssl/err.h>
 #include <sys/stat.h>

@@ -1,4 +1,4 @@
-# Alerts for Prometheus. README.md explains them, and tests/monitoring tests each one.
+# Alerts for Prometheus. README.md explains them, and tests/system/monitoring tests each one.
 #
 # A job is one cluster, and its name must contain "rasputin".
 groups:

@@ -1,6 +1,6 @@
 """Runs libraries against three real nodes, while nodes are killed and ranges split.
 
-All libraries work at the same time, each on keys of its own. The checker of tests/linearizability
+All libraries work at the same time, each on keys of its own. The checker of tests/harness/linearizability
 judges their single calls, batches, pipelines and scans. Each also counts by compare-and-set, by
 transactions and by appends, and follows its counter with a subscription.
 """
@@ -184,7 +184,7 @@ def _judge(subject, driver, folder):
     same(subject.followed, list(range(1, counts["transaction"] + 1)))
     file = folder / f"{subject.name}.history"
     file.write_text("\n".join(subject.history) + "\n")
-    verdict = clusters.run(servers.programs() / "tests/linearizability/judge_history", file)
+    verdict = clusters.run(servers.programs() / "tests/harness/linearizability/judge_history", file)
     failed = sum(line.split()[7] != "ok" for line in subject.history)
     assert not failed, f"{failed} calls failed"
     return (f"{verdict.strip()}; counters exact ({counts['cas']} cas, {counts['transaction']} "

@@ -19,7 +19,7 @@ _CONTROL = "variant-new-id-for-each-attempt"
 
 
 class Report:
-    """Collects the lines that tests/summary counts."""
+    """Collects the lines that tests/tools/summary counts."""
 
     def __init__(self):
         self.lines = []

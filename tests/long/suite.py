@@ -20,7 +20,7 @@ import time
 
 sys.dont_write_bytecode = True
 _HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(os.path.dirname(_HERE), "ledger"))
+sys.path.insert(0, os.path.join(_HERE, "ledger"))
 # pylint: disable=wrong-import-position
 import ledger
 import steps as catalog
@@ -235,7 +235,7 @@ def commit_of(folder):
     if commit is None:
         return "unknown"
     changed = git("status", "--porcelain", "--untracked-files=no", "--", ".",
-                  ":!tests/ledger/ledger.jsonl")
+                  ":!tests/long/ledger/ledger.jsonl")
     return commit + ("+" if changed else "")
 
 

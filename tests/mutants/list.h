@@ -27,7 +27,7 @@ enum class Instrument : uint8_t {
   kDirectory,     // Random histories told to the directory (range/testing/directory_runs.h).
   kLogCrashes,    // The shared log on a disk that crashes (consensus/log/testing/crash_run.h).
   kLogDamage,     // The shared log on a disk that changes a byte.
-  kComparison,    // `with`: the scenario (tests/compare/scenarios.h).
+  kComparison,    // `with`: the scenario (tests/sim/compare/scenarios.h).
 };
 const char* ToString(Instrument instrument);
 

@@ -17,7 +17,7 @@ from tests.released import nodes
 
 RECORDINGS = sorted(pathlib.Path("tests/released").absolute().glob("*/types"))
 TODAY = nodes.Programs(os.path.abspath("server/rasputind"), os.path.abspath("client/rasputin"))
-SHIM = os.path.abspath("tests/problems/fault_shim.so")
+SHIM = os.path.abspath("tests/system/problems/fault_shim.so")
 BASE_PORT = 27200  # The directories name their addresses.
 
 

@@ -8,10 +8,10 @@ import os
 import tempfile
 import unittest
 
-from tests.collections import writes
-from tests.collections.cluster import Cluster, bin_folder, main
+from tests.system.collections import writes
+from tests.system.collections.cluster import Cluster, bin_folder, main
 from tests.released import nodes
-from tests.transactions.cluster import until
+from tests.system.transactions.cluster import until
 
 
 class RecordedCluster(Cluster):

@@ -9,8 +9,8 @@
 #include <cstdio>
 
 #include "absl/strings/str_split.h"
-#include "tests/linearizability/checker.h"
-#include "tests/process/load.h"
+#include "tests/harness/linearizability/checker.h"
+#include "tests/system/process/load.h"
 
 int main(int argc, char** argv) {
   google::InitGoogleLogging(argv[0]);

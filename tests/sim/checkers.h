@@ -2,7 +2,7 @@
 //
 // Fed with every event of every store and with looks at all stores at one instant; keeps the first
 // violation and what led to it. Knows nothing that a store could use. Not responsible for clients'
-// histories (tests/linearizability). Not thread-safe.
+// histories (tests/harness/linearizability). Not thread-safe.
 
 #ifndef RASPUTIN_TESTS_SIM_CHECKERS_H_
 #define RASPUTIN_TESTS_SIM_CHECKERS_H_

@@ -18,7 +18,7 @@
 #include "absl/flags/parse.h"
 #include "absl/flags/usage.h"
 #include "absl/strings/str_join.h"
-#include "tests/linearizability/history.h"
+#include "tests/harness/linearizability/history.h"
 #include "tests/mutants/switch.h"
 #include "tests/sim/collections/collection_run.h"
 #include "tests/sim/coverage.h"

@@ -11,7 +11,7 @@
 #include <set>
 #include <string>
 
-#include "tests/linearizability/history.h"
+#include "tests/harness/linearizability/history.h"
 #include "tests/sim/checkers.h"
 #include "tests/sim/coverage.h"
 #include "tests/sim/damage.h"

@@ -5,8 +5,8 @@
 #include <gtest/gtest.h>
 
 #include "client/route/full_key.h"
-#include "tests/linearizability/checker.h"
-#include "tests/linearizability/instants.h"
+#include "tests/harness/linearizability/checker.h"
+#include "tests/harness/linearizability/instants.h"
 
 namespace rasputin::sim {
 namespace {

@@ -8,8 +8,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
-#include "tests/linearizability/checker.h"
-#include "tests/linearizability/instants.h"
+#include "tests/harness/linearizability/checker.h"
+#include "tests/harness/linearizability/instants.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/cluster_draw.h"
 #include "tests/sim/cluster_report.h"

@@ -1,8 +1,8 @@
 // Simulated clients that read, write, compare, count, scan, batch and pipeline on a small key
 // space, and write down what they saw.
 //
-// Each client does one operation at a time. Not responsible for judging (tests/linearizability,
-// simulation.cc). Not thread-safe.
+// Each client does one operation at a time. Not responsible for judging
+// (tests/harness/linearizability, simulation.cc). Not thread-safe.
 
 #ifndef RASPUTIN_TESTS_SIM_WORKLOAD_H_
 #define RASPUTIN_TESTS_SIM_WORKLOAD_H_
@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/linearizability/history.h"
+#include "tests/harness/linearizability/history.h"
 #include "tests/sim/caller.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/random.h"

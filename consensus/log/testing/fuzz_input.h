@@ -1,7 +1,7 @@
 // Feeds arbitrary bytes to the log's decoders of headers, frames, records and whole segments.
 //
-// The libFuzzer target and tests/fuzz both use it. It aborts if a decoder contradicts itself or,
-// under a sanitizer, reads outside its input.
+// The libFuzzer target and tests/system/fuzz both use it. It aborts if a decoder contradicts itself
+// or, under a sanitizer, reads outside its input.
 
 #ifndef RASPUTIN_CONSENSUS_LOG_TESTING_FUZZ_INPUT_H_
 #define RASPUTIN_CONSENSUS_LOG_TESTING_FUZZ_INPUT_H_

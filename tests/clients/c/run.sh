@@ -33,7 +33,7 @@ lint() {
   g++ -std=c++17 "${strict[@]}" -Wold-style-cast -fno-exceptions -fno-rtti \
     -xc++ "$library/include/rasputin.hpp"
   g++ -std=c++20 "${strict[@]}" -xc++ "$library/include/rasputin.hpp"
-  # tests/tidy looks only at .h and .cc.
+  # tests/tools/tidy looks only at .h and .cc.
   find "$library" "$here" \( -name '*.c' -o -name '*.hpp' \) \
     -exec clang-format --dry-run --Werror {} +
   # The library exports what the headers declare, and nothing else.

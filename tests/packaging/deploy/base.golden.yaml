@@ -1,0 +1,386 @@
+# What `kubectl kustomize deploy/base` renders, sorted by kind, name and field.
+# Written by: tests/packaging/deploy/golden_test.py --update
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  labels:
+    app.kubernetes.io/component: backup
+    app.kubernetes.io/name: rasputin
+  name: rasputin-backup
+spec:
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      activeDeadlineSeconds: 21600
+      backoffLimit: 4
+      template:
+        metadata:
+          labels:
+            app.kubernetes.io/component: backup
+            app.kubernetes.io/name: rasputin
+        spec:
+          automountServiceAccountToken: false
+          containers:
+          - args:
+            - --endpoints=rasputin:8880
+            - backup
+            - /var/lib/rasputin/backups
+            - --keep=7
+            command:
+            - /usr/bin/rasputin
+            image: rasputin:0.2.0
+            imagePullPolicy: IfNotPresent
+            name: rasputin
+            resources:
+              limits:
+                memory: 512Mi
+              requests:
+                cpu: 100m
+                memory: 512Mi
+            securityContext:
+              allowPrivilegeEscalation: false
+              capabilities:
+                drop:
+                - ALL
+              readOnlyRootFilesystem: true
+            volumeMounts:
+            - mountPath: /var/lib/rasputin
+              name: backups
+          enableServiceLinks: false
+          restartPolicy: Never
+          securityContext:
+            fsGroup: 65532
+            fsGroupChangePolicy: OnRootMismatch
+            runAsGroup: 65532
+            runAsNonRoot: true
+            runAsUser: 65532
+            seccompProfile:
+              type: RuntimeDefault
+          volumes:
+          - name: backups
+            persistentVolumeClaim:
+              claimName: rasputin-backup
+  schedule: 17 3 * * *
+  startingDeadlineSeconds: 43200
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  labels:
+    app.kubernetes.io/component: init
+    app.kubernetes.io/name: rasputin
+  name: rasputin-init
+spec:
+  backoffLimit: 60
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: init
+        app.kubernetes.io/name: rasputin
+    spec:
+      automountServiceAccountToken: false
+      containers:
+      - args:
+        - --endpoints
+        - rasputin-0.rasputin-peer:8880,rasputin-1.rasputin-peer:8880,rasputin-2.rasputin-peer:8880
+        - cluster
+        - init
+        command:
+        - /usr/bin/rasputin
+        image: rasputin:0.2.0
+        imagePullPolicy: IfNotPresent
+        name: rasputin
+        resources:
+          limits:
+            memory: 64Mi
+          requests:
+            cpu: 10m
+            memory: 64Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+      enableServiceLinks: false
+      restartPolicy: OnFailure
+      securityContext:
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+  ttlSecondsAfterFinished: 600
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  labels:
+    app.kubernetes.io/component: backup
+    app.kubernetes.io/name: rasputin
+  name: rasputin-backup
+spec:
+  accessModes:
+  - ReadWriteOnce
+  resources:
+    requests:
+      storage: 40Gi
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  labels:
+    app.kubernetes.io/component: server
+    app.kubernetes.io/name: rasputin
+  name: rasputin
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: server
+      app.kubernetes.io/name: rasputin
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  labels:
+    app.kubernetes.io/component: server
+    app.kubernetes.io/name: rasputin
+  name: rasputin
+rules:
+- apiGroups:
+  - apps
+  resourceNames:
+  - rasputin
+  resources:
+  - statefulsets
+  verbs:
+  - get
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: server
+    app.kubernetes.io/name: rasputin
+  name: rasputin
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: rasputin
+subjects:
+- kind: ServiceAccount
+  name: rasputin
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/component: server
+    app.kubernetes.io/name: rasputin
+  name: rasputin
+spec:
+  clusterIP: None
+  ports:
+  - name: client
+    port: 8880
+    targetPort: client
+  - name: http
+    port: 9090
+    targetPort: http
+  selector:
+    app.kubernetes.io/component: server
+    app.kubernetes.io/name: rasputin
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/component: server
+    app.kubernetes.io/name: rasputin
+  name: rasputin-peer
+spec:
+  clusterIP: None
+  ports:
+  - name: peer
+    port: 7770
+    targetPort: peer
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/component: server
+    app.kubernetes.io/name: rasputin
+---
+apiVersion: v1
+automountServiceAccountToken: false
+kind: ServiceAccount
+metadata:
+  labels:
+    app.kubernetes.io/component: server
+    app.kubernetes.io/name: rasputin
+  name: rasputin
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  labels:
+    app.kubernetes.io/component: server
+    app.kubernetes.io/name: rasputin
+  name: rasputin
+spec:
+  minReadySeconds: 10
+  podManagementPolicy: Parallel
+  replicas: 3
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: server
+      app.kubernetes.io/name: rasputin
+  serviceName: rasputin-peer
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: server
+        app.kubernetes.io/name: rasputin
+    spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/component: server
+                  app.kubernetes.io/name: rasputin
+              topologyKey: topology.kubernetes.io/zone
+            weight: 100
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - labelSelector:
+              matchLabels:
+                app.kubernetes.io/component: server
+                app.kubernetes.io/name: rasputin
+            topologyKey: kubernetes.io/hostname
+      automountServiceAccountToken: false
+      containers:
+      - args:
+        - --advertise-host=$(POD_NAME).rasputin-peer.$(NAMESPACE).svc
+        - --seed-peers=rasputin-0.rasputin-peer.$(NAMESPACE).svc:7770,rasputin-1.rasputin-peer.$(NAMESPACE).svc:7770,rasputin-2.rasputin-peer.$(NAMESPACE).svc:7770
+        - --listen-host=0.0.0.0
+        - --peer-port=7770
+        - --cli-port=8880
+        - --http-port=9090
+        - --storage-dir=/var/lib/rasputin/data
+        - --locality=zone=$(ZONE)
+        - --client-memory-bytes=268435456
+        - --peer-memory-bytes=268435456
+        env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: ZONE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['topology.kubernetes.io/zone']
+        image: rasputin:0.2.0
+        imagePullPolicy: IfNotPresent
+        lifecycle:
+          preStop:
+            exec:
+              command:
+              - /usr/bin/rasputin
+              - kubernetes
+              - stop
+              - --storage-dir=/var/lib/rasputin/data
+              - --logfile=/proc/1/fd/1
+              - --timeout=20s
+        livenessProbe:
+          failureThreshold: 6
+          httpGet:
+            path: /healthz
+            port: http
+          periodSeconds: 10
+          terminationGracePeriodSeconds: 60
+          timeoutSeconds: 5
+        name: rasputind
+        ports:
+        - containerPort: 7770
+          name: peer
+        - containerPort: 8880
+          name: client
+        - containerPort: 9090
+          name: http
+        readinessProbe:
+          failureThreshold: 3
+          httpGet:
+            path: /readyz
+            port: http
+          periodSeconds: 2
+          timeoutSeconds: 2
+        resources:
+          limits:
+            memory: 2Gi
+          requests:
+            cpu: 500m
+            memory: 2Gi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 150
+          httpGet:
+            path: /healthz
+            port: http
+          periodSeconds: 2
+          terminationGracePeriodSeconds: 60
+          timeoutSeconds: 2
+        volumeMounts:
+        - mountPath: /var/lib/rasputin
+          name: data
+        - mountPath: /var/run/secrets/kubernetes.io/serviceaccount
+          name: account
+          readOnly: true
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: rasputin
+      terminationGracePeriodSeconds: 3600
+      volumes:
+      - name: account
+        projected:
+          sources:
+          - serviceAccountToken:
+              expirationSeconds: 21600
+              path: token
+          - configMap:
+              items:
+              - key: ca.crt
+                path: ca.crt
+              name: kube-root-ca.crt
+          - downwardAPI:
+              items:
+              - fieldRef:
+                  fieldPath: metadata.namespace
+                path: namespace
+  volumeClaimTemplates:
+  - metadata:
+      labels:
+        app.kubernetes.io/component: server
+        app.kubernetes.io/name: rasputin
+      name: data
+    spec:
+      accessModes:
+      - ReadWriteOnce
+      resources:
+        requests:
+          storage: 20Gi

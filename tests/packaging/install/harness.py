@@ -1,0 +1,149 @@
+"""What the tests of this folder share: commands, background processes and scratch folders.
+
+The programs under test come from $RASPUTIN_PROGRAMS, or else from the runfiles of a Bazel test.
+"""
+
+import contextlib
+import ctypes
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+VERSION = (ROOT / "VERSION").read_text().strip()
+_WAIT_SECONDS = 120
+_CLONE_NEWNET = 0x40000000
+os.environ["PATH"] += ":/usr/sbin:/sbin"
+
+
+def run(*command, code=0, **options):
+    """Returns both outputs of a command, which must exit with `code` unless that is None."""
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, encoding="utf-8", check=False, **options)
+    assert code in (None, done.returncode), f"{command}: exit {done.returncode}\n{done.stdout}"
+    return done.stdout.strip()
+
+
+def wait_for(text, read):
+    """Calls `read` until what it returns contains `text`."""
+    deadline = time.monotonic() + _WAIT_SECONDS
+    while text not in (last := read()):
+        assert time.monotonic() < deadline, f"waited in vain for {text!r} in:\n{last}"
+        time.sleep(0.3)
+
+
+def scratch(add_cleanup):
+    """Returns a new folder, and registers its removal with `add_cleanup`."""
+    folder = tempfile.mkdtemp(prefix="rasputin-install-")
+    add_cleanup(run, "rm", "-rf", "--one-file-system", folder)
+    return pathlib.Path(folder)
+
+
+def programs():
+    """Returns a folder that holds rasputind and rasputin."""
+    if "RASPUTIN_PROGRAMS" in os.environ:
+        return pathlib.Path(os.environ["RASPUTIN_PROGRAMS"])
+    folder = scratch(unittest.addModuleCleanup)
+    for program in ("server/rasputind", "client/rasputin"):
+        (folder / os.path.basename(program)).symlink_to(os.path.realpath(program))
+    return folder
+
+
+def package(*kinds, **options):
+    """Builds packages and returns their folder, unless $RASPUTIN_PACKAGES names finished ones."""
+    if "RASPUTIN_PACKAGES" in os.environ:
+        return pathlib.Path(os.environ["RASPUTIN_PACKAGES"])
+    folder = scratch(unittest.addModuleCleanup) / "the packages"
+    run(ROOT / "deploy/package.sh", "--programs", programs(), "--output", folder, *kinds, **options)
+    return folder
+
+
+def commit_all(folder):
+    """Commits what the folder holds, to a new repository if there is none, and returns the id."""
+    git = ("git", "-C", folder, "-c", "user.name=test", "-c", "user.email=test@example.org")
+    run(*git, "init")
+    run(*git, "add", "--all")
+    run(*git, "commit", "--no-gpg-sign", "--allow-empty", "--message=Test")
+    return run(*git, "rev-parse", "HEAD")
+
+
+@contextlib.contextmanager
+def own_network():
+    """Gives the caller a network with only a loopback, where the default ports are free."""
+    libc = ctypes.CDLL(None)
+    with open("/proc/self/ns/net", "rb") as outer:
+        assert libc.unshare(_CLONE_NEWNET) == 0, "this test needs a network namespace: run as root"
+        try:
+            run("ip", "link", "set", "lo", "up")
+            yield
+        finally:
+            libc.setns(outer.fileno(), _CLONE_NEWNET)
+
+
+class Process:
+    """A command in the background, in a process group of its own. Use it in a `with`."""
+
+    def __init__(self, *command, **options):
+        self._log = tempfile.NamedTemporaryFile()
+        self._process = subprocess.Popen(
+            command, stdin=subprocess.DEVNULL, stdout=self._log, stderr=subprocess.STDOUT,
+            start_new_session=True,
+            preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL), **options)
+        self.pid = self._process.pid
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        with contextlib.closing(self._log):
+            try:
+                self.stop()
+            finally:
+                self.stop(signal.SIGKILL)
+
+    def output(self):
+        """Returns what the command has printed. It must still run."""
+        ended = self._process.poll() is not None
+        text = pathlib.Path(self._log.name).read_text(errors="replace")
+        assert not ended, f"{self._process.args} ended:\n{text}"
+        return text
+
+    def stop(self, number=signal.SIGTERM):
+        """Signals the whole group, as a terminal does, and returns the exit code."""
+        if self._process.poll() is None:
+            os.killpg(self.pid, number)
+        return self._process.wait(_WAIT_SECONDS)
+
+
+class TestCase(unittest.TestCase):
+    """A test with a folder and a network of its own."""
+
+    def setUp(self):
+        self.folder = scratch(self.addCleanup)
+        self.enterContext(own_network())
+
+    def start(self, *command, until=" serves clients at ", **options):
+        """Starts a command and waits until it prints `until`. It ends with the test."""
+        process = self.enterContext(Process(*command, **options))
+        wait_for(until, process.output)
+        return process
+
+
+def main():
+    """Runs the tests of the main module. A user other than root gets a user namespace for that."""
+    as_root = [] if os.getuid() == 0 else ["--map-root-user"]
+    if subprocess.run(["unshare", *as_root, "--net", "true"], check=False).returncode != 0:
+        reason = "no rights to make a network namespace: run as root outside of a container"
+        if "XML_OUTPUT_FILE" not in os.environ:
+            sys.exit(reason)
+        pathlib.Path(os.environ["XML_OUTPUT_FILE"]).write_text(
+            f'<testsuite><testcase name="all"><skipped message="{reason}"/></testcase></testsuite>')
+        return
+    if as_root:
+        os.execvp("unshare", ["unshare", "--map-root-user", sys.executable, "-B", *sys.argv])
+    unittest.main(verbosity=2)

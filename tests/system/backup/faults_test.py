@@ -1,0 +1,263 @@
+#!/usr/bin/python3
+"""What a backup keeps, and how both commands meet kills, full disks, damage and mistakes."""
+
+import datetime
+import os
+import pathlib
+import re
+import time
+import unittest
+import zlib
+
+from tests.system.backup.harness import Cluster, Test, await_mark, until
+from tests.system.security import cluster as secure
+
+UNFINISHED = b"!rasputin-restore-unfinished"
+
+
+class FaultsTest(Test):
+    def setUp(self):
+        super().setUp()
+        self.cluster = Cluster(self)
+
+    def follow(self, **options):
+        follower = self.cluster.start("backup", self.backup, "--follow", "--mark-interval=50ms",
+                                      "--timeout=60s", **options)
+        await_mark(follower)
+        return follower
+
+    def fill(self, rows, value_bytes):
+        for number in range(rows):
+            self.cluster.set(b"%04d" % number, os.urandom(value_bytes))
+
+    def test_options_expiry_and_odd_rows_are_kept_but_leased_keys_are_not(self):
+        self.cluster.run("collection", "create", "..", "--history=1h", "--real-time-order")
+        self.cluster.run("collection", "update", "default", "--split-size-bytes=123456789")
+        kept = {bytes(range(256)): b"", b"\xff" * 4096: b"\0\r\n", UNFINISHED: b"mine",
+                b"large": os.urandom(4_000_000)}
+        for key, value in {**kept, b"leased": b"old", b"brief": b"old"}.items():
+            self.cluster.set(key, value)
+        follower = self.follow()
+        lease = self.cluster.call("LeaseService/Grant", ttl_ms=3_600_000)[0].lease_id
+        self.cluster.set(b"leased", lease_id=lease)
+        self.cluster.set(b"brief", expires_after_ms=1)
+        await_mark(follower, self.cluster.set(b"hour", expires_after_ms=3_600_000))
+
+        empty = Cluster(self)
+        began = time.time()
+        result = empty.run("restore", self.backup)
+        self.assertEqual((result["expired"], result["leased"]), (1, 1))
+        self.assertTrue(empty.rows() == {**kept, b"hour": b"v"})
+        self.assertAlmostEqual(empty.get(b"hour").expires >> 16,
+                               self.cluster.get(b"hour").expires >> 16,
+                               delta=(time.time() - began) * 1000)
+        for name in ("..", "default"):
+            self.assertEqual(*(one.call("CollectionService/GetCollection", name=name)[0]
+                               .collection.options for one in (self.cluster, empty)))
+        empty.run("restore", self.backup, "--collection=default", "--into=all",
+                  "--with-leased-keys", "--without-options")
+        self.assertEqual(empty.get(b"leased", collection="all").value, b"v")
+        (got,) = empty.call("CollectionService/GetCollection", name="all")
+        self.assertEqual(got.collection.options.split.size_bytes, 0)
+        follower.kill()
+        follower.wait()
+        for path in (self.backup, *self.backup.iterdir()):
+            self.assertEqual(path.stat().st_mode & 0o077, 0)
+
+    def test_nothing_is_overwritten(self):
+        self.cluster.set(b"key", b"old")
+        self.cluster.run("collection", "create", "another")
+        self.cluster.fails(4, "named 'typo'", "backup", self.backup, "--collection=default, typo")
+        self.cluster.fails(2, "must name", "backup", self.backup, "--collection=")
+        self.cluster.fails(4, "is not empty", "backup", self.folder)
+        self.cluster.run("backup", self.backup)
+        self.cluster.fails(4, "already holds a backup", "backup", self.backup)
+        self.cluster.fails(4, "other collections", "backup", self.backup, "--follow",
+                           "--collection=another")
+        other = Cluster(self)
+        other.fails(4, "another cluster", "backup", self.backup, "--follow")
+        other.set(b"key", b"new")
+        other.fails(4, "overwrites nothing", "restore", self.backup)
+        other.fails(4, "--into renames one", "restore", self.backup, "--into=x")
+        self.assertEqual(other.rows(), {b"key": b"new"})
+        self.assertNotEqual(other.start("collection", "describe", "another").wait(), 0)
+        self.follow()
+        self.cluster.fails(4, "another backup", "backup", self.backup, "--follow")
+
+    def test_any_damage_is_found_before_anything_is_written(self):
+        self.fill(3, 600_000)
+        follower = self.follow()
+        before = await_mark(follower, self.cluster.set(b"early"))
+        for key in (b"later", b"last"):
+            await_mark(follower, self.cluster.set(key))
+        follower.kill()
+        follower.wait()
+        empty = Cluster(self)
+        for name in ("MANIFEST", "2.rows", "2.changes"):
+            file = self.backup / name
+            good = file.read_bytes()
+            faults = [good[:at] + bytes([good[at] ^ 1]) + good[at + 1:]
+                      for at in (0, 3, 5, len(good) // 2, len(good) - 2)] + [b"", good[:-2]]
+            if name != "MANIFEST":
+                block = 8 + int.from_bytes(good[:4], "big")
+                faults += [good[:block], good[block:] + good[:block]]
+            for bad in faults:
+                file.write_bytes(bad)
+                empty.fails(1, name, "verify-backup", self.backup)
+            empty.fails(1, name, "restore", self.backup)
+            file.unlink()
+            empty.fails(1, name, "restore", self.backup)
+            file.write_bytes(good)
+        self.assertEqual(empty.rows(), {})
+
+        manifest = self.backup / "MANIFEST"
+        text = manifest.read_bytes()
+        newer = text[:text.rindex(b"checksum")].replace(b"backup 1", b"backup 3")
+        manifest.write_bytes(newer + b"checksum %d\n" % zlib.crc32(newer))
+        empty.fails(4, "use a newer rasputin", "restore", self.backup)
+        manifest.write_bytes(text.decode().encode("utf-16"))
+        empty.fails(1, "UTF-16", "restore", self.backup)
+        manifest.write_bytes(b"\xef\xbb\xbf" + text.replace(b"\n", b"\r\n"))
+        file.write_bytes(good[:-1])
+        empty.fails(1, "or restore with --at", "restore", self.backup)
+        empty.run("restore", self.backup, "--at", before)
+        self.assertEqual(list(empty.rows())[3:], [b"early"])
+
+    def test_a_full_disk_or_a_kill_never_leaves_a_false_backup(self):
+        self.fill(4, 50_000)
+        self.ends(self.cluster.start("backup", self.backup, before=["prlimit", "--fsize=99999"]),
+                  4, "make room")
+        self.assertEqual(list(self.backup.iterdir()), [])
+        for stop, code in (("terminate", 4), ("kill", -9)):
+            slow = self.cluster.start("backup", self.backup, "--bytes-per-second=1")
+            until((self.backup / "MANIFEST.new").exists)
+            getattr(slow, stop)()
+            self.ends(slow, code)
+            self.cluster.fails(1, "not finished", "verify-backup", self.backup)
+        follower = self.follow(before=["prlimit", "--fsize=300000"])
+        self.fill(8, 50_000)
+        self.ends(follower, 4, "the same command continues it")
+        self.cluster.run("verify-backup", self.backup)
+        await_mark(self.follow(), self.cluster.set(b"last"))
+        self.cluster.run("restore", self.backup, "--into=copy")
+        self.assertTrue(self.cluster.rows("copy") == self.cluster.rows())
+
+    def test_an_interrupted_restore_shows_and_is_finished_by_a_repeat(self):
+        self.fill(3, 100)
+        self.cluster.set(b"large", bytes(2 << 20))
+        self.cluster.run("backup", self.folder / "older")
+        follower = self.follow()
+        first = await_mark(follower)
+        await_mark(follower, self.cluster.set(b"0000", b"changed"))
+        empty = Cluster(self, flags=["--message-bytes-max=1MiB"])
+        empty.fails(5, "the restore is unfinished", "restore", self.backup)
+        self.assertIn(UNFINISHED, empty.rows())
+        empty.fails(4, "overwrites nothing", "restore", self.folder / "older")
+        empty.fails(4, "of a later mark", "restore", self.backup, "--at", first)
+        self.cluster.call("KvService/Delete", key=b"0001")
+        await_mark(follower, self.cluster.set(b"last"))
+        empty.restart(0, "--message-bytes-max=20MiB")
+        empty.run("restore", self.backup)
+        self.assertTrue(empty.rows() == self.cluster.rows())
+
+    def test_collections_that_come_and_go_are_followed(self):
+        follower = self.follow()
+        versions = []
+        for value in (b"first", b"second"):
+            self.cluster.run("collection", "create", "orders")
+            versions.append(await_mark(follower, self.cluster.set(value, collection="orders")))
+            if value == b"first":
+                self.cluster.run("collection", "drop", "orders", "--yes")
+        saved = self.cluster.run("verify-backup", self.backup)["collections"]
+        self.assertEqual([one["dropped"] for one in saved], [False, True, False])
+        restore = ("restore", self.backup, "--collection=orders")
+        for name, version in zip(("first", "second"), versions):
+            self.cluster.run(*restore, "--into", name, "--at", version)
+            self.assertEqual(list(self.cluster.rows(name)), [name.encode()])
+        self.cluster.fails(4, "was not saved yet", *restore,
+                           "--at", int(saved[1]["first_mark"]) - 1)
+        self.cluster.fails(4, "has no collection", *restore, "--at", saved[0]["first_mark"])
+
+    def test_a_restore_names_a_collection_whose_last_changes_were_lost_with_its_drop(self):
+        self.cluster.run("collection", "create", "orders")
+        saved = self.cluster.run("backup", self.backup)["last_mark"]
+        unsaved = self.cluster.set(b"k", collection="orders")
+        self.cluster.run("collection", "drop", "orders", "--yes")
+        await_mark(self.follow(), self.cluster.set(b"k"))
+        restore = ("restore", self.backup, "--at", unsaved)
+        advice = f"--collection orders --at {saved}"
+        self.cluster.fails(4, advice, *restore, "--collection=orders")
+        self.cluster.fails(4, "choose it with --collection", *restore, "--into=other")
+        empty = Cluster(self)
+        self.ends(empty.start(*restore), 0, advice)
+        self.assertEqual(empty.run(*restore)["dropped"], ["orders"])
+        self.assertEqual(empty.run("restore", self.backup, *advice.split())["collections"],
+                         ["orders"])
+
+    def test_a_date_chooses_the_moment(self):
+        follower = self.follow()
+        after = (self.cluster.set(b"early") >> 16) + 1
+        until(lambda: time.time() * 1000 > after + 1)
+        await_mark(follower, self.cluster.set(b"late"))
+        follower.kill()
+        date = datetime.datetime.fromtimestamp(
+            after / 1000, datetime.timezone(datetime.timedelta(hours=2))).isoformat()
+        first = self.cluster.run("verify-backup", self.backup)["first_time"]
+        for name, at, keys in (("then", date, [b"early"]), ("first", first, [])):
+            self.cluster.run("restore", self.backup, "--into", name, "--at", at)
+            self.assertEqual(list(self.cluster.rows(name)), keys)
+        for outside in ("2002-01-01T00:00:00Z", "2200-01-01T00:00:00Z"):
+            self.cluster.fails(4, "choose a mark from", "restore", self.backup, "--at", outside)
+
+    def test_a_slow_backup_outlasts_its_hold_but_an_absent_one_does_not(self):
+        self.cluster = Cluster(self, flags=["--subscription-hold-seconds=3"])
+        self.cluster.run("collection", "create", "second")
+        self.fill(5, 1000)
+        follower = self.cluster.start("backup", self.backup, "--follow", "--hold=3s",
+                                      "--bytes-per-second=1000", "--mark-interval=50ms")
+        while not (self.backup / "MANIFEST").exists() and follower.poll() is None:
+            self.cluster.set(b"moves the horizon", collection="second")
+            time.sleep(0.05)
+        mark = await_mark(follower, self.cluster.set(b"last"))
+        follower.kill()
+        until(lambda: self.cluster.set(b"last") and time.sleep(0.2)
+              or self.cluster.start("kv", "get", "last", "--at", mark).wait() != 0)
+        self.cluster.fails(4, "cannot be continued", "backup", self.backup, "--follow",
+                           "--mark-interval=50ms")
+        self.cluster.run("verify-backup", self.backup)
+
+    @unittest.skipIf("ASAN_OPTIONS" in os.environ, "the sanitizer keeps freed memory")
+    def test_memory_does_not_grow_with_the_backup(self):
+        megabytes = int(os.environ.get("BACKUP_MEGABYTES", "128"))
+        self.fill(megabytes, 1 << 20)
+        for command in (["backup"], ["verify-backup"], ["restore", "--into=copy"]):
+            process = self.cluster.start(*command, self.backup)
+            peak = 0
+            while process.poll() is None:
+                status = pathlib.Path(f"/proc/{process.pid}/status").read_text()
+                peak = max([peak, *(int(kb) >> 10 for kb in re.findall(r"VmHWM:(.*)kB", status))])
+                time.sleep(0.005)
+            self.ends(process)
+            print(f"{command[0]} of {megabytes} MiB: {peak} MiB of memory")
+            self.assertLess(peak, 128)
+
+
+class RightsTest(Test):
+    def test_a_reader_saves_what_he_sees_and_a_lost_right_is_no_drop(self):
+        cluster = secure.Cluster(1)
+        self.addCleanup(cluster.close)
+        cluster.found()
+        cluster.rasputin("collection", "create", "orders")
+        cluster.add_user("saver", secure.grant("read", "orders"))
+        follower = self.spawn([secure.RASPUTIN, "--endpoints", cluster.endpoints(), "--certs-dir",
+                               cluster.user_folder("saver"), "--output=json", "backup",
+                               self.backup, "--follow", "--mark-interval=50ms"])
+        root = cluster.caller()
+        await_mark(follower, root.ok("KvService/Set", collection="orders", key=b"k").version)
+        root.ok("AuthService/PutUser", user=dict(name="saver"))
+        self.ends(follower, 4, "the same command continues it")
+        self.assertNotRegex(cluster.rasputin("verify-backup", self.backup), "default|dropped")
+
+
+if __name__ == "__main__":
+    unittest.main()

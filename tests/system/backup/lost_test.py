@@ -1,0 +1,266 @@
+#!/usr/bin/python3
+"""Loses all replicas of some ranges, and follows "When a zone is lost" in deploy/OPERATIONS.md."""
+
+import json
+import os
+import pathlib
+import signal
+import struct
+import time
+import unittest
+
+from tests.system.backup import harness
+from tests.system.backup.harness import until
+from tests.system.command_line import servers
+from tests.released import nodes
+
+ACCEPT = "--accept-loss-of-acknowledged-writes"
+PIECE = 64 << 10
+
+
+class Cluster(harness.Cluster):
+    """Its methods name nodes by their stores. Replicas move only when a test asks for it."""
+
+    def __init__(self, test, size):
+        super().__init__(test, size, ["--lease-duration-ms=1000", f"--object-piece-bytes={PIECE}",
+                                      "--placement=false"])
+        self._node_of = {}
+        for node, caller in enumerate(self._callers):
+            until(lambda: caller.call("ClusterService/GetStatus").code == "OK" and
+                  caller.ok("ClusterService/GetStatus").store_id)
+            self._node_of[caller.ok("ClusterService/GetStatus").store_id] = node
+        self._all_callers = list(self._callers)
+        self._all_endpoints = list(self.endpoints)
+
+    def directory(self, store):
+        command = self._commands[self._node_of[store]]
+        (flag,) = [one for one in command if one.startswith("--storage-dir")]
+        return pathlib.Path(flag.split("=")[1])
+
+    def process(self, store):
+        return self.nodes[self._node_of[store]]
+
+    def caller(self, store):
+        return self._all_callers[self._node_of[store]]
+
+    def use_only(self, stores):
+        self._callers = [self.caller(store) for store in stores]
+        self.endpoints = [self._all_endpoints[self._node_of[store]] for store in stores]
+
+    def kill(self, stores):
+        for store in stores:
+            self.process(store).kill()
+            self.process(store).wait()
+
+    def launch(self, stores, *flags):
+        for store in stores:
+            self.restart(self._node_of[store], *flags)
+
+    def ranges(self, collection):
+        return [route.range for route in
+                self.call("DirectoryService/ListRanges", collection=collection)[0].routes]
+
+    def split(self, collection, key):
+        self.call("ClusterService/SplitRange", collection=collection, split_key=key)
+
+    def move(self, descriptor, stores):
+        present = {replica.store_id for replica in descriptor.replicas}
+        for verb, changed in (("add", stores - present), ("remove", present - stores)):
+            for store in changed:
+                self.run("range", "replicas", descriptor.range_id, verb, store)
+
+    def recover(self, store, *arguments, code=0, message=""):
+        process = self._test.spawn([servers.RASPUTIND, "recover", *arguments,
+                                    f"--storage-dir={self.directory(store)}"])
+        self._test.ends(process, code, message)
+        return process.out.read_text()
+
+    def inspect(self, stores, *flags):
+        """Returns the flag that names the reports."""
+        paths = [str(self._test.folder / f"store{store}.json") for store in stores]
+        for store, path in zip(stores, paths):
+            self.recover(store, "inspect", f"--report={path}", *flags)
+        return "--reports=" + ",".join(paths)
+
+    def append(self, stream, *values):
+        return self.call("LogService/Append", collection="events", stream=stream,
+                         records=[dict(value=value) for value in values])[0].first_offset
+
+    def records(self, stream, **fields):
+        return [record.value for page in self.call("LogService/Read", collection="events",
+                                                   stream=stream, **fields)
+                for batch in page.batches for record in batch.records]
+
+    def object(self, name):
+        return b"".join(page.data for page in
+                        self.call("ObjectService/Get", collection="files", name=name))
+
+    def cells(self):
+        cells, token = [], b""
+        while True:
+            (page,) = self.call("TimeseriesService/Scan", collection="metrics", page_token=token)
+            cells += page.cells
+            if not (token := page.next_page_token):
+                return cells
+
+
+def offset_key(stream, offset):
+    return stream + b"\0\1" + struct.pack(">HQ", 0, offset)
+
+
+class LostRangesTest(harness.Test):
+    def fill_all_types(self, cluster):
+        """Writes to all types, and leaves a range of each only on store 3."""
+        for name, *flags in (["users"], ["events", "--type=log"], ["files", "--type=object"],
+                             ["metrics", "--type=timeseries"], ["healthy"]):
+            cluster.run("collection", "create", name, *flags)
+        for key in (b"a", b"m-changed", b"m-deleted", b"m-kept", b"m-rewritten", b"z"):
+            cluster.set(key, b"old", collection="users")
+        for stream in (b"gap", b"tail", b"used", b"whole"):
+            for value in (b"0", b"1", b"2"):
+                cluster.append(stream, value)
+        cluster.call("LogService/SetPosition", collection="events", stream=b"whole", group="g",
+                     next_offset=2)
+        self.large = os.urandom(3 * PIECE)
+        for name, data in ((b"large", self.large), (b"small", b"bytes")):
+            cluster.call("ObjectService/Put", collection="files", name=name, data=data)
+        cluster.call("TimeseriesService/Record", collection="metrics", cells=[
+            dict(metric=metric, time_ms=int(time.time() * 1000), values=[1, 2])
+            for metric in ("load", "speed")])
+        lease = cluster.call("LeaseService/Grant", ttl_ms=3_600_000)[0].lease_id
+        cluster.set(b"lock", collection="healthy", lease_id=lease)
+        cluster.run("collection", "create", "last")
+        for name, keys, lost in (
+                ("users", [b"m", b"n"], [1]),
+                ("events", [offset_key(b"gap", 2), offset_key(b"tail", 1)], [0, 2]),
+                ("files", [b"large\0\1\3" + bytes(16)], [1]), ("metrics", [b"speed"], [1]),
+                ("last", [], [0])):
+            for key in keys:
+                cluster.split(name, key)
+            for place in lost:
+                cluster.move(cluster.ranges(name)[place], {3})
+        (listed,) = cluster.call("CollectionService/ListCollections")
+        (leases,) = [one.id for one in listed.collections if one.name == "@client-leases"]
+        (descriptor,) = [one for one in cluster.ranges("") if one.collection_id == leases]
+        cluster.move(descriptor, {3})
+
+    def lose_store_3(self, cluster):
+        """Leaves a transaction unfinished, and waits until the doctor names the loss."""
+        cluster.use_only([1, 2])
+        for descriptor in (cluster.ranges("")[0], *cluster.ranges("healthy")):
+            cluster.run("lease", "transfer", descriptor.range_id, 1)
+        for name in ("users", "healthy"):
+            until(lambda: cluster.caller(1).get(b"m-kept", name).code == "OK")
+        # The home's vote stays unknown, so nobody may undo the lock in the healthy collection.
+        cluster.process(3).send_signal(signal.SIGSTOP)
+        cluster.caller(1).call("TxnService/Commit", 3, operations=[
+            dict(collection=name, set=dict(key=b"m-txn", value=b"v"))
+            for name in ("users", "healthy")])
+        cluster.kill([3])
+
+        def doctor():
+            process = cluster.start("doctor")
+            process.wait()
+            return json.loads(process.out.read_text() or "{}")
+        until(lambda: len(doctor().get("ranges_without_replicas", [])) == 7)
+        self.assertIn("No working store has a replica of ranges", str(doctor()["problems"]))
+
+    def test_ranges_of_all_types_with_one_replica(self):
+        cluster = Cluster(self, 3)
+        self.fill_all_types(cluster)
+        follower = cluster.start("backup", self.backup, "--follow", "--mark-interval=50ms")
+        harness.await_mark(follower)
+        cluster.call("KvService/Delete", collection="users", key=b"m-deleted")
+        cluster.set(b"m-changed", b"new", collection="users")
+        follower.terminate()
+        self.ends(follower)
+        cluster.set(b"a", b"after the backup", collection="users")
+        cluster.call("KvService/Delete", collection="users", key=b"z")
+        cells = cluster.cells()
+        self.lose_store_3(cluster)
+
+        cluster.kill([1, 2])
+        lost = ["lost-majority", "--lost-stores=3"]
+        cluster.recover(1, *lost, ACCEPT, code=4, message="the stores 2 may hold some")
+        cluster.recover(1, *lost, ACCEPT, cluster.inspect([1, 2], "--quick"), code=4,
+                        message="without --quick")
+        reports = cluster.inspect([1, 2])
+        shown = cluster.recover(1, *lost, reports)
+        for words in ("gone: collection users, from 'm' to 'n'", "NOTHING WAS CHANGED",
+                      "from 'tail' partition 0 offset 1 to its end", "has a write lock on"):
+            self.assertIn(words, shown)
+        for store in (2, 1, 1):
+            cluster.recover(store, *lost, reports, ACCEPT)
+        self.assertNotIn("'m'", (cluster.directory(1) / "AUDIT").read_text())
+        cluster.launch([1, 2])
+
+        self.assertEqual(cluster.rows("users"), {b"a": b"after the backup"})
+        until(lambda: cluster.rows("healthy") == {})  # Neither the lease nor the vote holds a key.
+        cluster.set(b"m-txn", collection="healthy")
+        cluster.set(b"m-rewritten", b"since", collection="users")
+        self.assertEqual(cluster.append(b"used", b"since"), 0)
+        self.assertEqual(cluster.records(b"tail"), [b"0"])
+        fill = ["restore", self.backup, "--lost", cluster.directory(2) / "LOST.json"]
+        process = cluster.start("--timeout=60s", *fill)
+        self.ends(process, 1, "'gap' of events keeps a gap")
+        self.ends(process, 1, "'used' of events has new records")
+        cluster.run(*fill)
+        self.assertEqual(cluster.rows("users"), {b"a": b"after the backup", b"m-changed": b"new",
+                                                 b"m-kept": b"old", b"m-rewritten": b"since"})
+        for stream in (b"tail", b"whole"):
+            self.assertEqual(cluster.append(stream, b"3"), 3)
+            self.assertEqual(cluster.records(stream), [b"0", b"1", b"2", b"3"])
+        self.assertEqual(cluster.records(b"whole", from_group="g"), [b"2", b"3"])
+        self.assertEqual(cluster.records(b"used"), [b"since"])
+        self.assertEqual(cluster.records(b"gap", from_offset=2), [b"2"])
+        self.assertEqual(cluster.object(b"large"), self.large)
+        self.assertEqual(cluster.object(b"small"), b"bytes")
+        self.assertEqual(cluster.cells(), cells)
+        (metrics,) = cluster.call("CollectionService/GetCollection", name="metrics")
+        self.assertTrue(all(level.keep_ms for level in metrics.collection.options.levels))
+        cluster.call("LeaseService/Grant", ttl_ms=60_000)
+        cluster.run("collection", "create", "later")
+        cluster.run("collection", "drop", "last", "--yes")
+
+    def test_a_zone_with_the_majority_of_the_meta_range(self):
+        cluster = Cluster(self, 6)
+        cluster.run("collection", "create", "orders")
+        cluster.set(b"k", collection="orders")
+        cluster.set(b"kept")
+        cluster.move(cluster.ranges("orders")[0], {2, 3, 4})
+        for descriptor in cluster.ranges("")[:2]:
+            cluster.run("lease", "transfer", descriptor.range_id, 1)
+        cluster.run("backup", self.backup)
+        survivors = [1, 5, 6]
+        cluster.process(4).send_signal(signal.SIGSTOP)
+        cluster.kill([2, 3, *survivors])
+        cluster.use_only(survivors)
+        recover = ["lost-majority", "--lost-stores=2,3,4", cluster.inspect(survivors), ACCEPT]
+        for store in survivors:
+            self.assertIn("gone: collection orders, from its start to its end",
+                          cluster.recover(store, *recover))
+        cluster.launch(survivors, "--placement=true")
+        self.assertEqual((cluster.rows(), cluster.rows("orders")), ({b"kept": b"v"}, {}))
+        cluster.run("restore", self.backup, "--lost", cluster.directory(5) / "LOST.json")
+
+        cluster.launch([2])
+        self.ends(cluster.process(2), 1, "declared lost for good")
+        cluster.process(4).send_signal(signal.SIGCONT)
+        until(lambda: "event=store-retired" in cluster.process(4).err.read_text())
+        until(lambda: all(sorted(replica.store_id for replica in one.replicas) == survivors
+                          for one in cluster.ranges("")))
+        cluster.run("store", "decommission", 2, "--wait")
+        for store in (3, 4):
+            cluster.run("store", "forget", store)
+        cluster.run("collection", "create", "later")
+
+        # A late repetition with the old reports empties nothing.
+        cluster.kill([1])
+        self.assertIn("Done", cluster.recover(1, *recover))
+        cluster.launch([1])
+        self.assertEqual(cluster.rows("orders"), {b"k": b"v"})
+
+
+if __name__ == "__main__":
+    nodes.enter_own_network()
+    unittest.main()

@@ -1,0 +1,129 @@
+#!/usr/bin/python3
+"""What a new cluster gets from a backup besides the rows: rights, and data that has grown old."""
+
+import json
+import time
+import unittest
+
+from tests.system.backup import harness
+from tests.system.backup.harness import until
+from tests.system.command_line import servers
+from tests.released import nodes
+from tests.system.security import cluster as secure
+
+HOUR_MS = 3_600_000
+
+
+class RightsTest(harness.Test):
+    def new_cluster(self):
+        cluster = secure.Cluster(1)
+        self.addCleanup(cluster.close)
+        cluster.found()
+        return cluster
+
+    def test_tokens_work_on_the_restored_cluster(self):
+        old = self.new_cluster()
+        root = old.caller()
+        root.ok("KvService/Set", key=b"k", value=b"v")
+        token = old.add_user("web", secure.grant("read", "default"))
+        child = old.caller(token=token).ok("AuthService/CreateToken").text
+        revoked = root.ok("AuthService/CreateToken", user="web")
+        root.ok("AuthService/RefuseCertificate", certificate=dict(key_id="a" * 64))
+        follower = self.spawn([servers.RASPUTIN, "--endpoints", old.endpoints(), "--certs-dir",
+                               old.root, "--output=json", "backup", self.backup, "--follow"])
+        harness.await_mark(follower)
+        before = (self.backup / "RIGHTS").read_bytes()
+        root.ok("AuthService/DeleteToken", id=revoked.token.id)
+        until(lambda: (self.backup / "RIGHTS").read_bytes() != before)
+        follower.terminate()
+        self.ends(follower)
+        self.assertNotIn(token.split("_")[2].encode(), before)
+        self.assertIn("1 users, 1 roles, 2 tokens, 1 refused",
+                      old.rasputin("verify-backup", self.backup))
+
+        # Without the right admin, nobody reads a hash or enters one.
+        web = old.caller(token=token)
+        saved = root.ok("AuthService/ListTokens", for_backup=True).saved[0]
+        self.assertEqual(web.call("AuthService/ListTokens", for_backup=True).code,
+                         "PERMISSION_DENIED")
+        self.assertEqual(web.call("AuthService/CreateToken", saved=saved).code, "PERMISSION_DENIED")
+        saved.secret_hash = b"short"
+        self.assertEqual(root.call("AuthService/CreateToken", saved=saved).code, "INVALID_ARGUMENT")
+        plain, folder = self.folder / "plain", old.user_folder("web")
+        self.assertIn("cannot be saved", old.rasputin("backup", plain, folder=folder))
+
+        new = self.new_cluster()
+        self.assertIn("has no rights", new.rasputin("restore", plain, "--with-rights", code=4))
+        new.caller().ok("AuthService/PutRole", role=dict(name="web"))
+        self.assertIn("differs", new.rasputin("restore", self.backup, "--with-rights", code=4))
+        new.caller().ok("AuthService/DeleteRole", name="web")
+        self.assertIn("--only-rights restores them", new.rasputin("restore", self.backup))
+        self.assertEqual(new.caller(token=token).get(b"k").code, "UNAUTHENTICATED")
+        for _ in range(2):
+            self.assertIn("2 tokens", new.rasputin("restore", self.backup, "--only-rights"))
+        for text in (token, child):
+            until(lambda: new.caller(token=text).get(b"k").code == "OK")
+        self.assertEqual(new.caller(token=token).call("KvService/Set", key=b"k").code,
+                         "PERMISSION_DENIED")
+        self.assertEqual(new.caller(token=revoked.text).get(b"k").code, "UNAUTHENTICATED")
+        (refused,) = new.caller().ok("AuthService/ListRefusedCertificates").certificates
+        self.assertEqual(refused.key_id, "a" * 64)
+
+        # A revocation takes the child along, and a repeated restore undoes neither.
+        new.caller().ok("AuthService/DeleteToken", id=token.split("_")[1], wait=True)
+        self.assertIn("2 tokens are left out",
+                      new.rasputin("restore", self.backup, "--only-rights"))
+        self.assertEqual(new.caller(token=child).get(b"k").code, "UNAUTHENTICATED")
+        (self.backup / "RIGHTS").write_bytes(before[:-1])
+        self.assertIn("damaged", new.rasputin("verify-backup", self.backup, code=1))
+
+
+class RetentionTest(harness.Test):
+    def test_a_restore_says_what_will_age_and_can_keep_it(self):
+        cluster = harness.Cluster(self)
+        now_ms = int(time.time() * 1000)
+        cluster.run("collection", "create", "events", "--type=log")
+        cluster.run("collection", "create", "files", "--type=object")
+        cluster.run("collection", "create", "metrics", "--type=timeseries",
+                    "--levels=10s:0:1,1m:0:1")
+        for age in (3, 3, 0):
+            cluster.call("LogService/Append", collection="events", stream=b"s",
+                         records=[dict(value=b"v")], time_ms=now_ms - age * HOUR_MS)
+        cluster.call("TimeseriesService/Record", collection="metrics", cells=[
+            dict(metric="m", time_ms=now_ms - age * HOUR_MS, values=[1]) for age in (5, 2, 0)])
+        follower = cluster.start("backup", self.backup, "--follow", "--mark-interval=50ms")
+        harness.await_mark(follower)
+        cluster.call("ObjectService/Put", collection="files", name=b"o", data=b"v",
+                     options=dict(expires_after_ms=5000))
+        mark = cluster.set(b"k", expires_after_ms=5000)
+        # The backup takes the options from behind the mark, as if its rows had grown old.
+        cluster.run("collection", "update", "events", "--retention=1h")
+        cluster.run("collection", "update", "metrics", "--levels=10s:1h:1,1m:4h:1")
+        follower.terminate()
+        self.ends(follower)
+        until(lambda: not cluster.get(b"k").found)
+
+        new = harness.Cluster(self)
+        process = new.start("restore", self.backup, "--at", mark, "--dry-run")
+        self.ends(process, 0, "--without-retention")
+        aged = json.loads(process.out.read_text())["aged"]
+        self.assertEqual(aged, {
+            "default": "1 keys that have expired since the mark",
+            "files": "1 objects that have expired since the mark",
+            "events": "2 records that are older than its retention of 1h",
+            "metrics": "1 cells that are older than the 4h of its last level, and the detail of 1 "
+                       "cells that move to a coarser level"})
+        self.assertEqual(len(new.call("CollectionService/ListCollections")[0].collections), 1)
+        self.assertNotIn("aged",
+                         new.run("restore", self.backup, "--at", mark, "--without-retention"))
+        self.assertEqual(new.rows(), {b"k": b"v"})
+        (found,) = new.call("ObjectService/Stat", collection="files", name=b"o")
+        self.assertEqual((found.info.size, found.info.expires), (1, 0))
+        for collection in new.call("CollectionService/ListCollections")[0].collections:
+            self.assertEqual(collection.options.retention_ms, 0)
+            self.assertFalse(any(level.keep_ms for level in collection.options.levels))
+
+
+if __name__ == "__main__":
+    nodes.enter_own_network()
+    unittest.main()

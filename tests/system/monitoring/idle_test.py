@@ -1,0 +1,107 @@
+#!/usr/bin/python3
+"""An idle node exports few lines, and among them all that the alerts watch.
+
+The test prints the number of lines. RASPUTIN_BIN names a folder with other programs.
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+import time
+import unittest
+
+from tests.system.collections.cluster import bin_folder, main
+from tests.system.monitoring.pages import complaints_about, families_of, read_page, values_of
+from tests.system.monitoring.prometheus import PROBLEM_IDS, read_rules
+from tests.released import nodes
+from tests.system.transactions.cluster import until
+
+PROGRAMS = nodes.Programs(os.path.join(bin_folder(), "server/rasputind"),
+                          os.path.join(bin_folder(), "client/rasputin"))
+BASE_PORT = 26700
+LINES_MAX = 250  # Comments count too.
+LINES_OF_A_METHOD = 31
+LINES_OF_A_LEADER = 30  # The meta range is never idle, so its leader shows it as busy.
+
+
+class IdleTest(unittest.TestCase):
+    def setUp(self):
+        self.folder = self.enterContext(
+            tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")))
+
+    def await_ready(self, cluster):
+        for node in range(cluster.count):
+            until(lambda: read_page(cluster, node, "readyz"), f"node {node}")
+            until(lambda: "\nrasputin_replicas 2\n" in read_page(cluster, node), "two replicas")
+
+    def start_one(self, *flags):
+        cluster = self.enterContext(nodes.Nodes(self.folder, BASE_PORT, count=1))
+        cluster.start(0, PROGRAMS, flags)
+        return cluster
+
+    def test_node_of_an_idle_cluster_exports_few_lines(self):
+        cluster = self.enterContext(nodes.Nodes(self.folder, BASE_PORT))
+        for node in range(3):
+            cluster.start(node, PROGRAMS)
+        until(lambda: cluster.run(PROGRAMS, ["cluster", "init"],
+                                  cluster.endpoint(0)).returncode == 0, "a cluster")
+        self.await_ready(cluster)
+        pages = [read_page(cluster, node) for node in range(3)]
+        methods = [len(set(re.findall(r'^rasputin_requests_total{method="(.*?)".* [1-9]', page,
+                                      re.MULTILINE))) for page in pages]
+        for node, page in enumerate(pages):
+            print(f"node {node}, with {methods[node]} methods called: {len(page.splitlines())} "
+                  f"lines, {len(values_of(page))} without comments")
+        self.assertLessEqual(min(len(page.splitlines()) for page in pages), LINES_MAX)
+        for page, called in zip(pages, methods):
+            self.assertLessEqual(len(page.splitlines()),
+                                 LINES_MAX + LINES_OF_A_LEADER + called * LINES_OF_A_METHOD)
+            self.assertEqual(complaints_about(page), "")
+
+    def test_all_that_alerts_watch_is_there_before_anything_happens(self):
+        certs = os.path.join(self.folder, "certs")
+        subprocess.run([PROGRAMS.rasputin, "certs", "create", "--nodes", "127.0.0.1", "--dir",
+                        certs], check=True, stdout=subprocess.DEVNULL)
+        cluster = self.start_one(f"--certs-dir={certs}/127.0.0.1")
+        until(lambda: cluster.run(PROGRAMS, ["cluster", "init", "--certs-dir",
+                                             f"{certs}/root"]).returncode == 0, "a cluster")
+        self.await_ready(cluster)
+        page, full_page = read_page(cluster, 0), read_page(cluster, 0, "metrics/all")
+        self.assertEqual(complaints_about(page), "")
+        self.assertEqual(complaints_about(full_page), "")
+
+        expressions = " ".join(rule["expr"] for rule in read_rules())
+        names = {series.partition("{")[0] for series in values_of(page)}
+        watched = set(re.findall(r"\b(?:rasputin|process)_\w+", expressions))
+        self.assertEqual(watched - names, set())
+        self.assertCountEqual(re.findall(r'^rasputin_problem{id="(.*)"}', page, re.MULTILINE),
+                              PROBLEM_IDS)
+
+        methods = set(re.findall(r'method="(.*?)"', full_page))
+        for pattern in re.findall(r'method[=!]~"(.*?)"', expressions):
+            for word in re.findall(r"\w+", pattern):
+                self.assertTrue(any(word in method for method in methods), word)
+        self.assertLess(families_of(page), families_of(full_page))
+
+    def test_node_describes_its_program_process_and_disk(self):
+        before = time.time()
+        cluster = self.start_one()
+        # A node that waits for its cluster has no store, but it is a process already.
+        values = values_of(until(lambda: read_page(cluster, 0), "the node"))
+        said = subprocess.check_output([PROGRAMS.rasputind, "--version"], text=True)
+        version, commit = re.match(r"rasputind (\S+) \(commit ([\w-]+)", said).groups()
+        self.assertEqual(values[f'rasputin_build_info{{version="{version}",commit="{commit}"}}'], 1)
+        self.assertTrue(before <= values["process_start_time_seconds"] <= time.time())
+        self.assertTrue(3 < values["process_open_fds"] < values["process_max_fds"])
+
+        until(lambda: cluster.run(PROGRAMS, ["cluster", "init"]).returncode == 0, "a cluster")
+        self.await_ready(cluster)
+        values = values_of(read_page(cluster, 0))
+        self.assertEqual(values["rasputin_disk_size_bytes"], shutil.disk_usage(self.folder).total)
+        self.assertTrue(0 < values["rasputin_disk_free_bytes"] < values["rasputin_disk_size_bytes"])
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,367 @@
+"""Makes each problem happen, and mends it as its advice says.
+
+A play runs its scenes one after the other on a stage of its own. Each scene begins and ends with a
+healthy cluster.
+"""
+
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import threading
+from typing import Callable, Dict, List, NamedTuple, Sequence
+
+from tests.system.problems.stage import DISK_MIB, YEAR_SECONDS, Stage, confirm_date, until
+from tests.system.problems.watch import Problem, Watch
+from tests.released import nodes
+
+Scene = Callable[[Stage, Watch], None]
+
+SCENES: Dict[str, Scene] = {}
+SHORT = "range-short-of-replicas"
+
+
+def scene(name: str) -> Callable[[Scene], Scene]:
+    """Registers the scene of the problem with this id."""
+    return lambda function: SCENES.setdefault(name, function)
+
+
+def _follow(stage: Stage, problem: Problem) -> None:
+    stage.do(problem["command"].removeprefix("rasputin "))
+
+
+def _lead(stage: Stage, collection: str, store: int) -> None:
+    stage.do(f"lease transfer {stage.ranges(collection)[0]['range_id']} {store}")
+
+
+@scene("store-silent")
+def _store_silent(stage: Stage, watch: Watch) -> None:
+    stage.signal(2, signal.SIGSTOP)
+    watch.see("store-silent", "Store 3 at .* does not answer", store=3, also=[SHORT])
+    stage.signal(2, signal.SIGCONT)
+    watch.see_end("store-silent")
+
+
+@scene("range-without-leader")
+def _range_without_leader(stage: Stage, watch: Watch) -> None:
+    # Node 0 has no replica of this range, and no client has made it look the range up.
+    stage.do("collection create lonely --replicas 1", node=1)
+    (lonely,) = stage.do("range ls --collection lonely", node=1)
+    for store in {replica["store_id"] for replica in lonely["replicas"]} - {3}:
+        stage.do(f"range replicas {lonely['range_id']} remove {store}", node=1)
+    watch.await_health()
+    stage.kill(2)
+    problem = watch.see("range-without-leader", f"Range {lonely['range_id']} has no leader",
+                        also=["store-silent", SHORT])
+    assert problem["range_ids"] == [lonely["range_id"]], problem
+    # Now the meta range has no leader either.
+    stage.kill(1)
+    watch.see("range-without-leader", "Ranges 1, .* have no leader", also=["store-silent"])
+    stage.restart(1)
+    stage.restart(2)
+    watch.see_end("range-without-leader")
+
+
+@scene(SHORT)
+def _range_short_of_replicas(stage: Stage, watch: Watch) -> None:
+    short = stage.ranges()[0]["range_id"]
+    stage.do(f"range replicas {short} remove 2")
+    watch.see(SHORT, f"Range {short} has fewer working replicas")
+    stage.do(f"range replicas {short} add 2")
+    watch.see_end(SHORT)
+
+
+def _fill(stage: Stage, node: int, left_bytes: int) -> None:
+    """Takes the space as the file of another program would."""
+    stage.resize_disk(node, 64)
+    with open(stage.disk(node) / "filler", "ab") as filler:
+        if (more := shutil.disk_usage(stage.disk(node)).free - left_bytes) > 0:
+            try:
+                os.posix_fallocate(filler.fileno(), filler.tell(), more)
+            except OSError:
+                _fill(stage, node, left_bytes)  # The node has written meanwhile.
+
+
+@scene("disk-nearly-full")
+def _disk_nearly_full(stage: Stage, watch: Watch) -> None:
+    _fill(stage, 1, left_bytes=10 << 20)
+    watch.see("disk-nearly-full", r"store 2 has only \d+ MiB of 64 MiB free", store=2)
+    stage.resize_disk(1, DISK_MIB)
+    watch.see_end("disk-nearly-full")
+
+
+@scene("disk-full")
+def _disk_full(stage: Stage, watch: Watch) -> None:
+    value = pathlib.Path(stage.folder, "value")
+    value.write_bytes(os.urandom(500_000))
+    _lead(stage, "default", 2)
+
+    def refused() -> bool:
+        _fill(stage, 1, left_bytes=0)
+        return stage.attempt(f"kv set key --file {value}", timeout="2s").returncode == 4
+    until(refused, lambda: "a refused write")
+    watch.see("disk-full", "disk of store 2 is full", store=2)
+    stage.resize_disk(1, DISK_MIB)
+    watch.see_end("disk-full")
+    stage.do(f"kv set key --file {value}")
+
+
+@scene("disk-stalled")
+def _disk_stalled(stage: Stage, watch: Watch) -> None:
+    stage.set_faults(2, syncs_hang=True)
+    stage.do("kv set key value")
+    watch.see("disk-stalled", "disk of store 3", store=3, also=[SHORT])
+    stage.set_faults(2)
+    watch.see_end("disk-stalled")
+
+
+@scene("shard-hung")
+def _shard_hung(stage: Stage, watch: Watch) -> None:
+    # After a restart these rows are in no cache, so the scan reads them from the disk.
+    rows = pathlib.Path(stage.folder, "rows")
+    rows.write_text("".join(f'{{"key": "{number}", "value": "{os.urandom(500).hex()}"}}\n'
+                            for number in range(500)))
+    stage.do("collection create cold")
+    stage.do(f"kv import {rows} --collection cold")
+
+    def scan_hangs() -> bool:
+        # It does not if the store had not flushed the rows, or has handed the range on since.
+        stage.set_faults(2)
+        stage.restart(2)
+        _lead(stage, "cold", 3)
+        stage.set_faults(2, reads_hang=True)
+        return stage.attempt("kv scan --collection cold", node=2, timeout="4s").returncode != 0
+    until(scan_hangs, lambda: "a scan that needs the disk")
+    watch.see("shard-hung", "Store 3 is stuck", store=3, also=[SHORT])
+    stage.set_faults(2)
+    watch.see_end("shard-hung")
+
+
+@scene("replica-damaged")
+def _replica_damaged(stage: Stage, watch: Watch) -> None:
+    stage.stop(2)
+    for table in stage.disk(2).glob("state/*.sst"):
+        with open(table, "r+b") as damaged:
+            damaged.write(os.urandom(16))
+    stage.restart(2, "--quarantine-rejoin=false")
+    until((stage.disk(2) / "DAMAGED").exists, lambda: "the node to find the damage")
+    stage.kill(2)  # It may have ended by itself, and its supervisor would start it again.
+    stage.restart(2, "--quarantine-rejoin=false")
+    watch.see("replica-damaged", "Store 3 is damaged", store=3, also=[SHORT])
+    stage.restart(2)
+    watch.see_end("replica-damaged", remaining=["store-quarantined"])
+
+
+@scene("store-quarantined")
+def _store_quarantined(stage: Stage, watch: Watch) -> None:
+    """This scene goes on where that of replica-damaged ends."""
+    (folder,) = stage.disk(2).glob("quarantined-3-*")
+    watch.see("store-quarantined", re.escape(folder.name), store=4)
+    shutil.rmtree(folder)
+    watch.see_end("store-quarantined")
+
+
+@scene("flags-differ")
+def _flags_differ(stage: Stage, watch: Watch) -> None:
+    stage.restart(2, "--store-dead-after-seconds=77")
+    watch.see("flags-differ", "--store-dead-after-seconds differs.* 77 at store 3")
+    stage.restart(2)
+    watch.see_end("flags-differ")
+
+
+@scene("clock-differs")
+def _clock_differs(stage: Stage, watch: Watch) -> None:
+    # The wrong clock is that of the node which is asked.
+    stage.set_faults(0, clock_ahead_seconds=-3)
+    watch.see("clock-differs", r"store 1 is [23]\.\d s behind", store=1)
+    stage.set_faults(0)
+    watch.see_end("clock-differs")
+
+
+@scene("clock-unconfirmed")
+def _clock_unconfirmed(stage: Stage, watch: Watch) -> None:
+    stage.stop(0)
+    stage.set_faults(0, clock_ahead_seconds=YEAR_SECONDS)
+    stage.restart(0)
+    watch.see("clock-unconfirmed", "store 1 has jumped 365 days ahead", store=1)
+    stage.restart(0, confirm_date(YEAR_SECONDS))
+    watch.see_end("clock-unconfirmed")
+
+
+@scene("range-in-the-future")
+def _range_in_the_future(stage: Stage, watch: Watch) -> None:
+    """This scene goes on where that of clock-unconfirmed ends."""
+    stage.do("snapshot")
+    stage.set_faults(0)
+    stage.restart(0)
+    problem = watch.see("range-in-the-future", r"versions of range.* 365 days in the future")
+    assert stage.ranges()[0]["range_id"] in problem["range_ids"], problem
+    stage.restart(0, "--rewind-versions", confirm_date())
+    watch.see_end("range-in-the-future")
+
+
+@scene("open-to-network")
+def _open_to_network(stage: Stage, watch: Watch) -> None:
+    stage.restart(2, "--listen-host=0.0.0.0")  # This network has nothing but its loopback.
+    watch.see("open-to-network", "Store 3 takes plaintext at 0.0.0.0", store=3)
+    stage.restart(2, "--listen-host=0.0.0.0", "--tls=off")
+    watch.see_end("open-to-network")
+
+
+@scene("too-few-files")
+def _too_few_files(stage: Stage, watch: Watch) -> None:
+    stage.restart(2, "--connections-max=16384", prefix=["prlimit", "--nofile=1024"])
+    watch.see("too-few-files", "may open 1024 files", store=3)
+    stage.restart(2, "--connections-max=100", prefix=["prlimit", "--nofile=1024"])
+    watch.see_end("too-few-files")
+
+
+@scene("certificate-expires")
+def _certificate_expires(stage: Stage, watch: Watch) -> None:
+    def renew(days: int) -> None:
+        stage.do(f"certs node 127.0.0.1 --renew --days {days} --dir {stage.folder}/certs "
+                 f"--out {stage.folder}/own")
+        stage.signal(2, signal.SIGUSR1)
+    renew(days=3)
+    watch.see("certificate-expires", "Store 3 .* expires in [23] days", store=3)
+    renew(days=400)
+    watch.see_end("certificate-expires")
+
+
+@scene("collection-over-quota")
+def _over_quota(stage: Stage, watch: Watch) -> None:
+    stage.do("collection create small --quota-bytes 1000000")
+    for number in range(4):
+        stage.do(f"kv set --collection small {number} {os.urandom(20000).hex()}")
+    stage.do("collection update small --quota-bytes 1000")
+    watch.see("collection-over-quota", r"refuses writes that add data to collection \d")
+    stage.do("collection update small --quota-bytes 0")
+    watch.see_end("collection-over-quota")
+
+
+@scene("placement-paused")
+def _placement_paused(stage: Stage, watch: Watch) -> None:
+    stage.do("plan pause")
+    _follow(stage, watch.see("placement-paused", "paused the placement"))
+    watch.see_end("placement-paused")
+
+
+@scene("versions-differ")
+def _versions_differ(stage: Stage, watch: Watch) -> None:
+    # A copy of the program with another number stands for the next release. The real former one is
+    # in tests/released/upgrade.py.
+    said = subprocess.check_output([stage.programs.rasputind, "--version"], text=True)
+    version = re.findall(r"\d+\.\d+\.\d+", said)[0]
+    later = "9" + version[1:]
+    program = pathlib.Path(stage.folder, "rasputind")
+    shutil.copy(stage.programs.rasputind, program)
+    program.chmod(0o700)
+    subprocess.run(["sed", "-i", f"s/{re.escape(version)}\\x00/{later}\\x00/g", program],
+                   env={**os.environ, "LC_ALL": "C"}, check=True)
+    stage.restart(2, programs=stage.programs._replace(rasputind=str(program)))
+    watch.see("versions-differ", f"{version}.* at stores 1 and 2; {later}.* at store 3")
+    stage.restart(2)
+    watch.see_end("versions-differ")
+
+
+@scene("upgrade-not-finished")
+def _upgrade_not_finished(stage: Stage, watch: Watch) -> None:
+    """This scene begins with the directories of version 0.1.0."""
+    watch.see("upgrade-not-finished", r"still uses version 1.* by itself in 2[34]")
+    stage.do("cluster upgrade --hold")
+    watch.see("upgrade-not-finished", "on hold")
+    stage.do("cluster upgrade --finish")
+    watch.see_end("upgrade-not-finished")
+
+
+def _change_ranges(stage: Stage, number: int) -> None:
+    name = f"brief{number}"
+    stage.do(f"collection create {name}")
+    halves = stage.do(f"range split bench-{number}")
+    for store in [replica["store_id"] for replica in halves["right"]["replicas"]]:
+        # The cluster may have moved the replicas, so these two may be refused.
+        stage.attempt(f"lease transfer {halves['right']['range_id']} {store}", timeout="5s")
+    if number % 3 != 0:
+        stage.attempt(f"range merge {halves['left']['range_id']}", timeout="5s")
+    stage.do(f"collection drop {name} --yes")
+
+
+def no_problem(stage: Stage, watch: Watch) -> None:
+    """All nodes are asked all the time, while ranges under load split, merge and move."""
+    alarms: List[object] = []
+    over = threading.Event()
+
+    def ask() -> None:
+        while not over.wait(0.3):
+            alarms.extend(found for found in map(watch.doctor, range(stage.count)) if found != [])
+    asker = threading.Thread(target=ask)
+    load = [stage.programs.rasputin, "--endpoints", stage.endpoints(),
+            *"bench --collection default --operations ycsb-a --outstanding 16 --rate 300 "
+             "--keys 2000 --warmup 0 --seconds 30".split()]
+    with subprocess.Popen(load, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as bench:
+        asker.start()
+        rounds = 0
+        try:
+            while rounds < 6 or bench.poll() is None:
+                _change_ranges(stage, rounds)
+                rounds += 1
+                over.wait(1)
+        finally:
+            over.set()
+            asker.join()
+        complaints = bench.communicate()[1]
+        assert bench.returncode == 0, complaints
+    assert not alarms, f"false alarms: {alarms}"
+    watch.await_health()
+
+
+def _plain(*flags: str) -> Scene:
+    def begin(stage: Stage, watch: Watch) -> None:
+        stage.start_all(*flags)
+        watch.await_health()
+    return begin
+
+
+def _with_tls(stage: Stage, watch: Watch) -> None:
+    stage.do(f"certs create --nodes 127.0.0.1 --dir {stage.folder}/certs")
+    shutil.copytree(f"{stage.folder}/certs/127.0.0.1", f"{stage.folder}/own")
+    stage.client_flags = [f"--certs-dir={stage.folder}/certs/root"]
+    stage.start_all(f"--certs-dir={stage.folder}/certs/127.0.0.1")
+    stage.restart(2, f"--certs-dir={stage.folder}/own")
+    watch.await_health()
+
+
+def _released(stage: Stage, _: Watch) -> None:
+    for node in range(stage.count):
+        nodes.unpack(f"tests/released/fef9d64/node{node}.tar.xz", stage.folder)
+        stage.restart(node)
+
+
+class Play(NamedTuple):
+    """The ports of its nodes begin at `base`."""
+
+    base: int
+    begin: Scene
+    ids: Sequence[str]
+    node_count: int = 3
+
+
+# The recorded directories have the ports from 26000 on. The placement would undo what two of the
+# plays arrange.
+PLAYS = {
+    "upgrade": Play(26000, _released,
+                    ["upgrade-not-finished", "replica-damaged", "store-quarantined"]),
+    "ranges": Play(26100, _plain("--placement=false"),
+                   [SHORT, "store-silent", "range-without-leader"]),
+    "disks": Play(26200, _plain("--placement=false"),
+                  ["disk-nearly-full", "disk-stalled", "shard-hung", "disk-full"]),
+    "flags": Play(26300, _plain(),
+                  ["flags-differ", "too-few-files", "open-to-network", "collection-over-quota"]),
+    "tls": Play(26400, _with_tls,
+                ["certificate-expires", "placement-paused", "clock-differs", "versions-differ"]),
+    "clocks": Play(26900, _plain(), ["clock-unconfirmed", "range-in-the-future"], node_count=1),
+    # The long leases do not lapse on a busy machine. The fourth store makes replicas move.
+    "healthy": Play(26500, _plain("--lease-duration-ms=6000"), [], node_count=4),
+}

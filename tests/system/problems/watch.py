@@ -1,0 +1,121 @@
+"""Looks at a stage as operators do: with the doctor, the console and the alerts of Prometheus."""
+
+import json
+import re
+import urllib.request
+from typing import Any, Callable, Dict, Iterable, List, Optional, Set
+
+from tests.system.monitoring.prometheus import Prometheus
+from tests.system.problems.stage import Stage, until
+
+Problem = Dict[str, Any]
+ReadPage = Callable[[str], str]  # It returns the text of the console at an address.
+
+VIEWS = ("doctor", "console", "page", "alert", "ended")
+
+_OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+# These commands change the cluster, so only the scenes run them.
+_CHANGES = re.compile(r"decommission|drain|resume|--finish")
+
+
+class Watch:
+    """Asks through node 0, which the scenes leave alone. Prometheus scrapes all nodes."""
+
+    def __init__(self, stage: Stage, prometheus: Prometheus, page: Optional[ReadPage]):
+        self.seen: Dict[str, Set[str]] = {}  # It holds those of VIEWS that have passed, by id.
+        self.reports: List[Problem] = []
+        self._stage = stage
+        self._prometheus = prometheus
+        self._page = page
+
+    def doctor(self, node: int = 0) -> Optional[List[Problem]]:
+        """Returns the problems, or None if the node does not answer."""
+        run = self._stage.attempt("doctor --output json", node)
+        if run.returncode not in (0, 1):
+            return None
+        problems: List[Problem] = json.loads(run.stdout)["problems"]
+        assert run.returncode == (1 if problems else 0), f"exit code {run.returncode}: {problems}"
+        return problems
+
+    def _console(self) -> Optional[List[Problem]]:
+        try:
+            with _OPENER.open(self._stage.page(0, "console/problems"), timeout=60) as answer:
+                return list(json.load(answer)["problems"])
+        except OSError:
+            return None
+
+    def _alerts(self) -> List[Problem]:
+        return [alert["labels"] for alert in self._prometheus.firing() if "id" in alert["labels"]]
+
+    def _gauges(self) -> Optional[List[Problem]]:
+        # Some alerts also read a gauge of the faulty node, and would fire without this one.
+        series = self._prometheus.query(
+            f'rasputin_problem{{instance="{self._stage.http_address(0)}"}}')
+        return [labels for labels, value in series if value == 1] if series else None
+
+    def _await_exactly(self, ids: Set[str]) -> Dict[str, List[Problem]]:
+        """Returns what each view shows, once that is these problems and no others."""
+        shown: Dict[str, Any] = {}
+        for name, look in dict(doctor=self.doctor, console=self._console, gauge=self._gauges,
+                               alert=self._alerts).items():
+            def agrees() -> bool:
+                shown[name] = look()
+                return shown[name] is not None and {one["id"] for one in shown[name]} == ids
+            until(agrees, lambda: f"{sorted(ids)} in the {name}, which shows {shown[name]}")
+        return shown
+
+    def _await_page(self, *patterns: str) -> None:
+        page, text = self._page, ""
+        assert page is not None
+
+        def matches() -> bool:
+            nonlocal text
+            text = page(self._stage.page(0, ""))
+            return all(re.search(pattern, text) for pattern in patterns)
+        until(matches, lambda: f"{patterns} on the page, which says: {text}")
+
+    def await_health(self) -> None:
+        """Waits until no view shows a problem."""
+        self._await_exactly(set())
+
+    def see(self, name: str, pattern: str, store: int = 0, also: Iterable[str] = ()) -> Problem:
+        """Waits until all views show the problem, and no others than `also`.
+
+        Its text must match `pattern`. Returns the problem as the doctor prints it.
+        """
+        shown: Dict[str, List[Problem]] = {}
+
+        def described(view: str) -> List[Problem]:
+            return [one for one in shown[view] if one["id"] == name and
+                    int(one["store_id"] or 0) == store and re.search(pattern, one["text"])]
+
+        def is_described() -> bool:
+            shown.update(self._await_exactly({name, *also}))
+            return bool(described("doctor") and described("console"))
+        until(is_described, lambda: f"{name} at store {store} with '{pattern}' in {shown}")
+        problem = described("doctor")[0]
+        (alert,) = [labels for labels in shown["alert"] if labels["id"] == name]
+        assert described("console")[0]["severity"] == "SEVERITY_" + alert["severity"].upper(), shown
+        self.seen.setdefault(name, set()).update(("doctor", "console", "alert"))
+        if self._page is not None:
+            self._await_page(name, pattern)
+            self.seen[name].add("page")
+        self._check_advice(problem)
+        self.reports.append(problem)
+        return problem
+
+    def _check_advice(self, problem: Problem) -> None:
+        assert problem["advice"], problem
+        program, _, command = (problem["command"] or "").partition(" ")
+        if program == "rasputin":
+            command += " --help" if _CHANGES.search(command) else ""
+            run = self._stage.attempt(command, timeout="1s")
+            assert run.returncode != 2, f"{problem['command']} is no command: {run.stderr!r}"
+
+    def see_end(self, name: str, remaining: Iterable[str] = ()) -> None:
+        """Waits until all views show only the `remaining` problems."""
+        ids = set(remaining)
+        self._await_exactly(ids)
+        if self._page is not None:
+            self._await_page(f"^(?!.*{name})", *(ids or ["All is well"]))
+        self.seen[name].add("ended")

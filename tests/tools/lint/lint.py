@@ -1,0 +1,118 @@
+#!/usr/bin/python3
+"""Runs the usual linter of each language on the files that are new since version 0.1.0.
+
+Older files are left as they are, also after a move. Types are checked in source code, not in tests.
+The exit code is 1 if there is a finding.
+"""
+
+import argparse
+import os
+import pathlib
+import re
+import subprocess
+import sys
+from typing import Callable, NamedTuple
+
+import clang_tidy
+import new_files
+
+_FIRST_RELEASE = "fef9d64"
+# The files of released versions are never edited.
+_FROZEN = re.compile(r"tests/released/[0-9a-f]{7}/")
+# These folders below tests/ hold tools, which count as source code.
+_TOOLS = ("tests/tools/lint/", "tests/mutants/", "tests/tools/tidy/")
+# These libraries check their types with their own dependencies, in a step of tests/clients.
+_LIBRARIES = ("client/go/", "client/python/", "tests/clients/")
+
+Check = Callable[[str, list[str]], str]
+
+
+class Linter(NamedTuple):
+    name: str
+    suffixes: tuple[str, ...]
+    check: Check  # It takes the root and the files, and returns the findings.
+    checks_tests: bool = True
+    exempt: tuple[str, ...] = ()
+
+
+def _command(*words: str) -> Check:
+    def check(root: str, paths: list[str]) -> str:
+        run = subprocess.run([*words, *paths], cwd=root, check=False, text=True,
+                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        return run.stdout or (f"{words[0]} ended with {run.returncode}\n" if run.returncode else "")
+    return check
+
+
+def _go_vet(root: str, modules: list[str]) -> str:
+    """Vets each Go module through its run.sh, which first generates the stubs that it imports."""
+    runs = [subprocess.run([os.path.join(root, os.path.dirname(module), "run.sh"), "--vet"],
+                           check=False, capture_output=True, text=True) for module in modules]
+    return "".join(f"{run.args[0]}: {run.stdout}{run.stderr}" for run in runs if run.returncode)
+
+
+LINTERS = (
+    Linter("shellcheck", (".sh", ".bash"), _command("shellcheck", "--format=gcc", "-x")),
+    # E402 is off because tests extend sys.path before they import from other folders.
+    Linter("flake8", (".py",), _command(sys.executable, "-m", "flake8", "--max-line-length=100",
+                                        "--extend-ignore=E402")),
+    Linter("mypy", (".py",),
+           _command(sys.executable, "-m", "mypy", "--strict", "--no-error-summary",
+                    "--follow-imports=silent", "--ignore-missing-imports", "--allow-untyped-calls",
+                    "--cache-dir=/dev/null"), checks_tests=False, exempt=_LIBRARIES),
+    Linter("gofmt", (".go",), _command("gofmt", "-d")),
+    # The modules of third_party only pin versions, and have no code to vet.
+    Linter("go vet", (".mod",), _go_vet, exempt=(*_LIBRARIES, "third_party/")),
+    Linter("clang-tidy", (".h", ".cc"), clang_tidy.check),
+)
+
+
+def _suffix(root: str, path: str) -> str:
+    """Returns the suffix of a file. A shell script counts as ".sh" whatever its name is."""
+    with open(os.path.join(root, path), "rb") as file:
+        is_script = re.match(rb"#!.*\b(ba)?sh\b", file.readline(100))
+    return ".sh" if is_script else os.path.splitext(path)[1]
+
+
+def _is_test(path: str) -> bool:
+    return "_test." in path or (path.startswith("tests/") and not path.startswith(_TOOLS))
+
+
+def lint(root: str, paths: list[str]) -> list[str]:
+    """Prints the findings. Returns a line for each linter that begins with passed or failed."""
+    results = []
+    for linter in LINTERS:
+        own = [path for path in paths if _suffix(root, path) in linter.suffixes
+               and (linter.checks_tests or not _is_test(path))
+               and not path.startswith(linter.exempt)]
+        if not own:
+            continue
+        try:
+            findings = linter.check(root, own)
+        except FileNotFoundError as error:
+            findings = f"{error.filename} is missing: run third_party/install.sh build lint go\n"
+        print(findings, end="", flush=True)
+        results.append(f"{'failed' if findings else 'passed'} {linter.name} on {len(own)} files")
+    return results
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("prefix", nargs="*", help="check only the paths that begin like this")
+    parser.add_argument("--events", type=pathlib.Path, help="also write the results to this file")
+    options = parser.parse_args()
+    root = str(pathlib.Path(__file__).resolve().parents[3])
+    if new_files.has_commit(root, _FIRST_RELEASE):
+        results = lint(root, [path for path in new_files.new_files(root, _FIRST_RELEASE)
+                              if path.startswith(tuple(options.prefix) or "")
+                              and not _FROZEN.match(path)])
+    else:
+        results = [f"skipped the linters need commit {_FIRST_RELEASE}: run git fetch --unshallow"]
+    for result in results:
+        print("lint: " + result)
+    if options.events:
+        options.events.write_text("".join(result + "\n" for result in results))
+    return int(any(result.startswith("failed") for result in results))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
