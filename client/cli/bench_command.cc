@@ -19,8 +19,8 @@
 #include "client/bench/clusters.h"
 #include "client/bench/operation_source.h"
 #include "client/bench/report.h"
-#include "client/cli/exit_code.h"
-#include "client/cli/interrupt.h"
+#include "client/cli/context/exit_code.h"
+#include "client/cli/context/interrupt.h"
 #include "client/tls/credentials.h"
 #include "rasputin/admin/v1/admin.pb.h"
 

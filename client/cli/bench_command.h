@@ -3,7 +3,7 @@
 #ifndef RASPUTIN_CLIENT_CLI_BENCH_COMMAND_H_
 #define RASPUTIN_CLIENT_CLI_BENCH_COMMAND_H_
 
-#include "client/cli/context.h"
+#include "client/cli/context/context.h"
 
 namespace rasputin::client {
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "client/cli/context.h"
+#include "client/cli/context/context.h"
 
 namespace rasputin::client {
 

@@ -1,0 +1,18 @@
+// The commands `backup`, `verify-backup` and `restore`.
+//
+// Each returns its exit code. client/backup does the work.
+
+#ifndef RASPUTIN_CLIENT_CLI_BACKUP_BACKUP_COMMANDS_H_
+#define RASPUTIN_CLIENT_CLI_BACKUP_BACKUP_COMMANDS_H_
+
+#include "client/cli/context/context.h"
+
+namespace rasputin::client {
+
+int Backup(const Context& context);
+int VerifyBackup(const Context& context);
+int Restore(const Context& context);
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_CLI_BACKUP_BACKUP_COMMANDS_H_

@@ -1,0 +1,118 @@
+// See backup_rights.h.
+
+#include "client/cli/backup/backup_rights.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "client/backup/saved_rights.h"
+
+namespace rasputin::client {
+namespace {
+
+// Marks must go on while the meta range is down.
+constexpr std::chrono::seconds kFollowedRightsWait{2};
+constexpr std::chrono::seconds kFollowedRightsPause{20};
+
+std::string CountRights(const auth::v1::SavedRights& rights, uint64_t tokens_left_out, Json* json) {
+  const uint64_t tokens = static_cast<uint64_t>(rights.tokens_size()) - tokens_left_out;
+  (*json)["rights"] = {{"users", rights.users_size()},
+                       {"roles", rights.roles_size()},
+                       {"tokens", tokens},
+                       {"refused_keys", rights.refused_size()}};
+  return absl::StrCat("rights: ", rights.users_size(), " users, ", rights.roles_size(), " roles, ",
+                      tokens, " tokens, ", rights.refused_size(), " refused keys\n");
+}
+
+}  // namespace
+
+RightsBackup::RightsBackup(const Context* context) : context_(*context) {}
+
+absl::Status RightsBackup::Begin() {
+  const CommandLine& line = context_.line;
+  const bool demanded = line.Has("with-rights");
+  // A cluster that is reached in plaintext gives nobody its rights.
+  if (!demanded && (line.Has("without-rights") || line.Has("collection") ||
+                    context_.options.certs_dir.empty())) {
+    return absl::OkStatus();
+  }
+  Auth auth(context_.options);
+  const auto me = auth.WhoAmI();
+  if (!me.ok()) return me.status();
+  std::string obstacle = "that needs the right admin";
+  if (std::any_of(me->grants().begin(), me->grants().end(),
+                  [](const auto& grant) { return grant.action() == type::v1::ACTION_ADMIN; })) {
+    const absl::Status status = auth.ReadRightsState().status();
+    if (!absl::IsInvalidArgument(status)) {
+      ClientOptions options = context_.options;
+      options.deadline = kFollowedRightsWait;
+      hasty_.emplace(options);
+      return status;
+    }
+    obstacle = "the nodes need an upgrade for that";
+  }
+  const std::string sentence = "users, roles and tokens cannot be saved: " + obstacle;
+  if (demanded) return absl::FailedPreconditionError(sentence);
+  context_.Note(sentence + "; --without-rights silences this");
+  return absl::OkStatus();
+}
+
+absl::Status RightsBackup::Save(const std::string& folder, uint64_t cluster_id) {
+  if (!hasty_.has_value()) return absl::OkStatus();
+  Auth auth(context_.options);
+  absl::Status status = backup::SaveRights(&auth, folder, cluster_id);
+  if (!status.ok()) context_.Note("the collections are saved, but not the present rights");
+  return status;
+}
+
+void RightsBackup::Follow(const std::string& folder, uint64_t cluster_id) {
+  if (!hasty_.has_value() || std::chrono::steady_clock::now() < paused_until_) return;
+  const absl::Status status = backup::SaveRights(&*hasty_, folder, cluster_id);
+  if (!status.ok()) paused_until_ = std::chrono::steady_clock::now() + kFollowedRightsPause;
+  if (std::exchange(failing_, !status.ok()) == failing_) return;
+  context_.Note(status.ok()
+                    ? "changes of the rights are saved again"
+                    : absl::StrCat("changes of the rights are not saved: ", status.message()));
+}
+
+absl::StatusOr<std::string> DescribeSavedRights(const std::string& folder, Json* json) {
+  const auto rights = backup::ReadSavedRights(folder);
+  if (!rights.ok()) return rights.status();
+  return rights->has_value() ? CountRights(**rights, 0, json) : "";
+}
+
+absl::Status RightsRestore::Check(const std::string& folder) {
+  auto rights = backup::ReadSavedRights(folder);
+  if (!context_.line.Has("with-rights") && !context_.line.Has("only-rights")) {
+    has_unwanted_ = rights.ok() && rights->has_value() && !(*rights)->users().empty() &&
+                    !context_.line.Has("collection") && !context_.line.Has("lost");
+    return absl::OkStatus();
+  }
+  if (!rights.ok()) return rights.status();
+  if (!rights->has_value()) {
+    return absl::FailedPreconditionError(
+        "the backup has no rights; they are saved only by a user with the right admin");
+  }
+  rights_ = *std::move(rights);
+  Auth auth(context_.options);
+  return backup::CheckRightsFit(&auth, *rights_);
+}
+
+absl::StatusOr<std::string> RightsRestore::Run(Json* json) {
+  if (has_unwanted_) {
+    context_.Note("users, roles and tokens are left out; --only-rights restores them");
+  }
+  if (!rights_.has_value()) return "";
+  if (context_.line.Has("dry-run")) return CountRights(*rights_, 0, json);
+  Auth auth(context_.options);
+  const absl::StatusOr<uint64_t> left_out = backup::RestoreRights(&auth, *rights_);
+  if (!left_out.ok()) return left_out.status();
+  if (*left_out > 0) {
+    context_.Note(
+        absl::StrCat(*left_out, " tokens are left out, because this cluster revoked them"));
+  }
+  return CountRights(*rights_, *left_out, json);
+}
+
+}  // namespace rasputin::client

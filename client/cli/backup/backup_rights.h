@@ -1,0 +1,60 @@
+// The rights in the commands `backup`, `verify-backup` and `restore`: their flags and their words.
+//
+// client/backup/saved_rights.h does the work. The classes are not thread-safe.
+
+#ifndef RASPUTIN_CLIENT_CLI_BACKUP_BACKUP_RIGHTS_H_
+#define RASPUTIN_CLIENT_CLI_BACKUP_BACKUP_RIGHTS_H_
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "client/auth.h"
+#include "client/cli/context/context.h"
+
+namespace rasputin::client {
+
+class RightsBackup {
+ public:
+  // The context must outlive the object.
+  explicit RightsBackup(const Context* context);
+
+  // Decides whether rights are saved, and says so if the caller may not. Call it first.
+  absl::Status Begin();
+  // Brings the folder up to date. `cluster_id` is that of the manifest.
+  absl::Status Save(const std::string& folder, uint64_t cluster_id);
+  // Does the same for a mark of a followed backup, but waits only briefly, and notes an error.
+  void Follow(const std::string& folder, uint64_t cluster_id);
+
+ private:
+  const Context& context_;
+  std::optional<Auth> hasty_;  // It is set if rights are saved.
+  std::chrono::steady_clock::time_point paused_until_;
+  bool failing_ = false;
+};
+
+// Returns a line about the rights of a backup, and adds them to `json`. Without any it returns "".
+absl::StatusOr<std::string> DescribeSavedRights(const std::string& folder, Json* json);
+
+class RightsRestore {
+ public:
+  // The context must outlive the object.
+  explicit RightsRestore(const Context* context) : context_(*context) {}
+
+  // Checks that the rights can be restored, if they are asked for. It changes nothing.
+  absl::Status Check(const std::string& folder);
+  // Returns a line about the rights that it has restored, or "".
+  absl::StatusOr<std::string> Run(Json* json);
+
+ private:
+  const Context& context_;
+  std::optional<auth::v1::SavedRights> rights_;
+  bool has_unwanted_ = false;
+};
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_CLI_BACKUP_BACKUP_RIGHTS_H_

@@ -1,0 +1,209 @@
+// See cluster_commands.h.
+
+#include "client/cli/cluster/cluster_commands.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <chrono>
+#include <future>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "client/admin.h"
+#include "client/cancellation.h"
+#include "client/cli/cluster/cluster_report.h"
+#include "client/cli/cluster/store_table.h"
+#include "client/cli/context/exit_code.h"
+#include "client/cli/context/records.h"
+#include "client/cli/monitoring/problem_text.h"
+
+namespace rasputin::client {
+namespace {
+
+// The list of problems must not hold up the status for long.
+constexpr std::chrono::milliseconds kProblemsTimeMax = std::chrono::seconds(5);
+
+int FinishUpgrade(const Context& context) {
+  context.status_line->SetActivity("finishing the upgrade");
+  const auto response = Admin(context.options).FinishUpgrade();
+  if (absl::IsUnimplemented(response.status())) {
+    return context.Fail(
+        absl::FailedPreconditionError(
+            "the node asked knows only cluster version 1: start the newer program on all nodes"),
+        false);
+  }
+  if (!response.ok()) return context.Fail(response.status(), true);
+  Json json;
+  json["cluster_version"] = response->cluster_version();
+  json["previous_version"] = response->previous_version();
+  const bool raised = response->cluster_version() > response->previous_version();
+  context.Write(json,
+                absl::StrCat("the cluster has version ", response->cluster_version(),
+                             raised ? " now; older programs cannot run in it\n" : " already\n"));
+  return kDone;
+}
+
+int HoldUpgrade(const Context& context, bool release) {
+  const auto response = Admin(context.options).HoldUpgrade(release);
+  if (absl::IsUnimplemented(response.status())) {
+    return context.Fail(absl::FailedPreconditionError(
+                            "no node of --endpoints knows holds; name the client port of a node "
+                            "that runs the newer program. No upgrade finishes while a node runs "
+                            "version 0.1.0"),
+                        false);
+  }
+  if (!response.ok()) return context.Fail(response.status(), true);
+  const auto& saved = response->saved_store_ids();
+  const auto& failures = response->failures();
+  Json json;
+  json["cluster_version"] = response->upgrade().cluster_version();
+  json["released"] = release;
+  json["saved_store_ids"] = std::vector<uint64_t>(saved.begin(), saved.end());
+  json["failures"] = std::vector<std::string>(failures.begin(), failures.end());
+  context.Write(json, saved.empty() ? "" : HoldResultText(*response, release));
+  for (const std::string& failure : failures) context.Note("warning: " + Printable(failure));
+  // One store is enough for a hold, so one that has missed the release may keep it.
+  if (!saved.empty()) return release && !failures.empty() ? kNo : kDone;
+  context.Note(absl::StrCat("no store has saved the ", release ? "release" : "hold",
+                            "; see to the stores, and repeat the command"));
+  return kRefused;
+}
+
+int ShowUpgrade(const Context& context) {
+  const auto response = Admin(context.options).GetStatus();
+  if (!response.ok()) return context.Fail(response.status(), false);
+  if (!response->initialized()) {
+    context.Note("the node belongs to no cluster yet; run: rasputin cluster init");
+    return kNo;
+  }
+  if (!response->meta_available()) {
+    context.Note("the meta range does not answer; see `rasputin cluster status`");
+    return kNotReached;
+  }
+  // Programs of the first version name none.
+  const uint32_t version = std::max(response->upgrade().cluster_version(), 1U);
+  std::vector<std::string> sentences = UpgradeWarnings(*response);
+  const bool finished = sentences.empty();
+  const std::vector<uint64_t> held = HeldStores(*response);
+  if (finished && !held.empty()) sentences.push_back(HoldText(held));
+  Json json = UpgradeJson(*response);
+  json["cluster_version"] = version;
+  json["finished"] = finished;
+  json["stores"] = Json::array();
+  const std::vector<std::string> programs = ProgramTexts(response->stores());
+  std::vector<std::vector<std::string>> rows = {{"STORE", "CLIENTS", "KNOWS", "VERSION"}};
+  for (const admin::v1::StoreStatus& one : response->stores()) {
+    const uint32_t known = std::max(one.version().known(), 1U);
+    Json store = StoreJson(one.store());
+    store["known_version"] = one.reachable() ? Json(known) : Json();
+    store["held_at"] = one.reachable() ? Json(one.version().held_at()) : Json();
+    json["stores"].push_back(std::move(store));
+    rows.push_back({absl::StrCat(one.store().store_id()), one.store().client_address(),
+                    one.reachable() ? absl::StrCat(known) : "-", programs[rows.size() - 1]});
+  }
+  std::string text =
+      absl::StrCat("cluster version ", version, finished ? "; no upgrade is under way\n" : "\n",
+                   AlignedTable(rows));
+  for (const std::string& sentence : sentences) absl::StrAppend(&text, sentence, "\n");
+  context.Write(json, text);
+  return kDone;
+}
+
+// Both calls wait for silent stores, so this one runs beside GetStatus.
+std::future<absl::StatusOr<admin::v1::ListProblemsResponse>> BeginListingProblems(
+    ClientOptions options, const Cancellation* cancellation) {
+  options.on_wait = nullptr;
+  options.deadline = std::min(options.deadline, kProblemsTimeMax);
+  return std::async(std::launch::async, [options, cancellation] {
+    pthread_setname_np(pthread_self(), "list-problems");
+    return Admin(options).With({{}, cancellation}).ListProblems();
+  });
+}
+
+void WriteStatus(const Context& context, const admin::v1::GetStatusResponse& status,
+                 const absl::StatusOr<admin::v1::ListProblemsResponse>& problems) {
+  const std::vector<std::string> warnings = ClusterWarnings(status, Context::NowMs() / 1000);
+  Json json;
+  json["initialized"] = true;
+  json["cluster_id"] = absl::StrCat(status.cluster_id());
+  json["answered_by_store_id"] = status.store_id();
+  json["meta_available"] = status.meta_available();
+  // Without the meta range nobody knows.
+  json["ranges"] = status.meta_available() ? Json(status.ranges()) : Json();
+  json["collections"] = status.meta_available() ? Json(status.collections()) : Json();
+  json["stores"] = Json::array();
+  for (const admin::v1::StoreStatus& one : status.stores()) {
+    Json store = StoreStatusJson(one, status.meta_available());
+    store["security"] = SecurityJson(one);
+    json["stores"].push_back(std::move(store));
+  }
+  json["upgrade"] = UpgradeJson(status);
+  json["warnings"] = warnings;
+  json["problem_count"] = problems.ok() ? Json(problems->problems_size()) : Json();
+  const std::string head =
+      status.meta_available()
+          ? absl::StrCat(status.ranges(), " ranges, ", status.collections(), " collections")
+          : "the meta range does not answer; a majority of its stores must be up";
+  context.Write(json, absl::StrCat("cluster ", status.cluster_id(), ": ", head, "\n",
+                                   ClusterStatusTable(status.stores())));
+  if (context.json) return;
+  // Scripts read the table to its last line, so the rest goes to the error stream.
+  for (const std::string& warning : warnings) context.Note("warning: " + warning);
+  if (problems.ok() && problems->problems_size() != 0) {
+    context.Note(absl::StrCat("the cluster has ", ProblemCountText(*problems),
+                              "; `rasputin doctor` says what to do"));
+  } else if (!problems.ok() && !absl::IsUnimplemented(problems.status())) {
+    context.Note("it is not known whether the cluster has problems; run `rasputin doctor`");
+  }
+}
+
+}  // namespace
+
+int ClusterInit(const Context& context) {
+  const auto response = Admin(context.options).Init();
+  if (!response.ok()) return context.Fail(response.status(), true);
+  Json json;
+  json["cluster_id"] = absl::StrCat(response->cluster_id());
+  json["already_initialized"] = response->already_initialized();
+  context.Write(
+      json, absl::StrCat("cluster ", response->cluster_id(),
+                         response->already_initialized() ? " existed already\n" : " created\n"));
+  return kDone;
+}
+
+int ClusterStatus(const Context& context) {
+  Cancellation cancellation;
+  auto problems = BeginListingProblems(context.options, &cancellation);
+  const auto status = Admin(context.options).GetStatus();
+  if (status.ok() && status->initialized()) {
+    WriteStatus(context, *status, problems.get());
+    return kDone;
+  }
+  cancellation.Cancel();
+  if (status.ok()) {
+    context.Write({{"initialized", false}}, "");
+    context.Note("the node belongs to no cluster yet; run: rasputin cluster init");
+    return kNo;
+  }
+  const int code = context.Fail(status.status(), false);
+  if (code == kNotReached) context.Note("`rasputin doctor` checks each endpoint");
+  return code;
+}
+
+int ClusterUpgrade(const Context& context) {
+  const bool hold = context.line.Has("hold");
+  const bool release = context.line.Has("release");
+  const bool finish = context.line.Has("finish");
+  if ((hold && release) || (finish && (hold || release))) {
+    return context.FailUsage(
+        absl::InvalidArgumentError("give only one of --hold, --release and --finish"));
+  }
+  if (finish) return FinishUpgrade(context);
+  return hold || release ? HoldUpgrade(context, release) : ShowUpgrade(context);
+}
+
+}  // namespace rasputin::client

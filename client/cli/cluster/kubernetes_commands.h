@@ -1,0 +1,17 @@
+// The command `kubernetes stop`, which a pod runs as its preStop hook.
+//
+// It takes the pod's name and the API server's address from the environment, and returns the exit
+// code. client/kubernetes has the logic, and deploy/KUBERNETES.md describes the whole.
+
+#ifndef RASPUTIN_CLIENT_CLI_CLUSTER_KUBERNETES_COMMANDS_H_
+#define RASPUTIN_CLIENT_CLI_CLUSTER_KUBERNETES_COMMANDS_H_
+
+#include "client/cli/context/context.h"
+
+namespace rasputin::client {
+
+int KubernetesStop(const Context& context);
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_CLI_CLUSTER_KUBERNETES_COMMANDS_H_

@@ -1,0 +1,32 @@
+// The state of the stores as `cluster status` and `store ls` show it.
+//
+// Both have the same facts. The functions are pure. What is not known is "-" in a table, and null
+// in JSON.
+
+#ifndef RASPUTIN_CLIENT_CLI_CLUSTER_STORE_TABLE_H_
+#define RASPUTIN_CLIENT_CLI_CLUSTER_STORE_TABLE_H_
+
+#include <string>
+#include <vector>
+
+#include "client/output/output.h"
+#include "rasputin/admin/v1/admin.pb.h"
+
+namespace rasputin::client {
+
+using StoreStatusList = google::protobuf::RepeatedPtrField<admin::v1::StoreStatus>;
+
+// Returns the version of each store's program. It names commits only where stores differ in nothing
+// else. A program that does not tell its version is "0.1.0", or ">0.1.0" if it has later features.
+std::vector<std::string> ProgramTexts(const StoreStatusList& stores);
+
+// `has_directory` says that the meta range has answered, so that StoreStatus.ranges is known.
+Json StoreStatusJson(const admin::v1::StoreStatus& status, bool has_directory);
+
+std::string ClusterStatusTable(const StoreStatusList& stores);
+// This table begins with the columns and words of version 0.1.0, on which scripts rely.
+std::string StoreListTable(const StoreStatusList& stores);
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_CLI_CLUSTER_STORE_TABLE_H_

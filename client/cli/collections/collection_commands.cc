@@ -1,0 +1,266 @@
+// The commands about collections; see collection_commands.h.
+
+#include "client/cli/collections/collection_commands.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <limits>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "client/admin.h"
+#include "client/auth.h"
+#include "client/cli/collections/collection_flags.h"
+#include "client/cli/context/exit_code.h"
+#include "client/cli/context/time_flags.h"
+#include "client/output/output.h"
+#include "rasputin/admin/v1/admin.pb.h"
+#include "rasputin/type/v1/rights.pb.h"
+
+namespace rasputin::client {
+namespace {
+
+using type::v1::Collection;
+using type::v1::CollectionOptions;
+using type::v1::SplitThresholds;
+using Rows = std::vector<std::vector<std::string>>;
+
+// A threshold, the flag that sets it, and its name in JSON.
+struct Threshold {
+  const char* flag;
+  const char* json;
+  uint64_t (SplitThresholds::*get)() const;
+  void (SplitThresholds::*set)(uint64_t);
+};
+
+constexpr Threshold kThresholds[] = {
+    {"split-size-bytes", "size_bytes", &SplitThresholds::size_bytes,
+     &SplitThresholds::set_size_bytes},
+    {"split-requests-per-second", "requests_per_second", &SplitThresholds::requests_per_second,
+     &SplitThresholds::set_requests_per_second},
+    {"split-cpu-millicores", "cpu_millicores", &SplitThresholds::cpu_millicores,
+     &SplitThresholds::set_cpu_millicores},
+    {"split-read-bytes-per-second", "read_bytes_per_second",
+     &SplitThresholds::read_bytes_per_second, &SplitThresholds::set_read_bytes_per_second},
+    {"split-written-bytes-per-second", "written_bytes_per_second",
+     &SplitThresholds::written_bytes_per_second, &SplitThresholds::set_written_bytes_per_second},
+};
+
+std::string StateOf(const Collection& collection) {
+  if (collection.dropping()) return "being dropped";
+  if (collection.over_quota()) return "over its quota";
+  return collection.ready() ? "ready" : "being created";
+}
+
+std::map<std::string, std::string> LabelsOf(const CollectionOptions& options) {
+  const auto& labels = options.placement().required_labels();
+  return {labels.begin(), labels.end()};
+}
+
+Json OptionsJson(const CollectionOptions& options) {
+  Json json;
+  json["replication_factor"] = options.replication_factor();
+  Json split;
+  for (const Threshold& one : kThresholds) split[one.json] = (options.split().*one.get)();
+  json["split"] = split;
+  json["required_labels"] = LabelsOf(options);
+  if (options.history_retention_ms() != 0) {
+    json["history_retention_ms"] = options.history_retention_ms();
+  }
+  if (options.real_time_order()) json["real_time_order"] = true;
+  for (const ShownOption& one : ShowTypeOptions(options)) json[one.json_name] = one.json;
+  if (!options.restore_note().empty()) json["restore_note"] = options.restore_note();
+  return json;
+}
+
+Json CollectionJson(const Collection& collection) {
+  Json json;
+  json["id"] = collection.id();
+  json["name"] = collection.name();
+  json["type"] = CollectionTypeName(collection.type());
+  json["ready"] = collection.ready();
+  json["dropping"] = collection.dropping();
+  if (collection.options().quota_bytes() != 0) json["over_quota"] = collection.over_quota();
+  json["options"] = OptionsJson(collection.options());
+  return json;
+}
+
+std::string OrDefault(uint64_t value) { return value == 0 ? "default" : absl::StrCat(value); }
+
+std::string Description(const Collection& collection) {
+  Rows rows = {{"collection", collection.name()},
+               {"id", absl::StrCat(collection.id())},
+               {"type", CollectionTypeName(collection.type())},
+               {"state", StateOf(collection)},
+               {"replicas", OrDefault(collection.options().replication_factor())}};
+  for (const Threshold& one : kThresholds) {
+    rows.push_back({one.flag, OrDefault((collection.options().split().*one.get)())});
+  }
+  std::string labels;
+  for (const auto& [name, value] : LabelsOf(collection.options())) {
+    absl::StrAppend(&labels, labels.empty() ? "" : ",", name, "=", value);
+  }
+  rows.push_back({"require", labels.empty() ? "-" : labels});
+  const uint64_t history_ms = collection.options().history_retention_ms();
+  if (history_ms != 0) rows.push_back({"history", MillisecondsText(history_ms)});
+  if (collection.options().real_time_order()) rows.push_back({"real-time-order", "on"});
+  for (const ShownOption& one : ShowTypeOptions(collection.options()))
+    rows.push_back({one.flag, one.text});
+  const std::string& note = collection.options().restore_note();
+  if (!note.empty()) rows.push_back({"restore", absl::CEscape(note)});
+  return AlignedTable(rows);
+}
+
+absl::Status ReadHistoryOptions(const CommandLine& line, CollectionOptions* options) {
+  if (line.Has("real-time-order") && line.Has("no-real-time-order")) {
+    return absl::InvalidArgumentError("give either --real-time-order or --no-real-time-order");
+  }
+  if (line.Has("real-time-order")) options->set_real_time_order(true);
+  if (line.Has("no-real-time-order")) options->set_real_time_order(false);
+  if (!line.Has("history")) return absl::OkStatus();
+  const absl::StatusOr<uint64_t> ms = MillisecondsFlag(line, "history", /*may_be_zero=*/true);
+  if (ms.ok()) options->set_history_retention_ms(*ms);
+  return ms.status();
+}
+
+// Changes what the flags say, and nothing else. Limits are the server's.
+absl::Status ReadOptions(const CommandLine& line, CollectionOptions* options) {
+  if (absl::Status history = ReadHistoryOptions(line, options); !history.ok()) return history;
+  if (absl::Status typed = ReadTypeOptions(line, options); !typed.ok()) return typed;
+  if (line.Has("replicas")) {
+    const absl::StatusOr<uint64_t> replicas =
+        line.Number("replicas", 0, std::numeric_limits<uint32_t>::max());
+    if (!replicas.ok()) return replicas.status();
+    options->set_replication_factor(static_cast<uint32_t>(*replicas));
+  }
+  for (const Threshold& one : kThresholds) {
+    if (!line.Has(one.flag)) continue;
+    const absl::StatusOr<uint64_t> value =
+        line.Number(one.flag, 0, std::numeric_limits<uint64_t>::max());
+    if (!value.ok()) return value.status();
+    (options->mutable_split()->*one.set)(*value);
+  }
+  if (!line.Has("require")) return absl::OkStatus();
+  auto* labels = options->mutable_placement()->mutable_required_labels();
+  labels->clear();
+  if (line.Text("require") == "none") return absl::OkStatus();
+  for (const std::string& label : SplitList(line.Text("require"))) {
+    const size_t equals = label.find('=');
+    if (equals == std::string::npos) {
+      return absl::InvalidArgumentError("--require takes NAME=VALUE,... or none");
+    }
+    (*labels)[label.substr(0, equals)] = label.substr(equals + 1);
+  }
+  return absl::OkStatus();
+}
+
+int Show(const Context& context, const Collection& collection) {
+  context.Write(CollectionJson(collection), Description(collection));
+  return kDone;
+}
+
+// Grants name collections, so they will hold for a new one of the same name.
+void NoteRolesThatName(const Context& context, const std::string& collection, Json* json) {
+  if (context.options.certs_dir.empty()) return;  // Anonymous callers may not see roles.
+  const auto roles = Auth(context.options).ListRoles();
+  if (!roles.ok()) return;
+  std::vector<std::string> names;
+  const auto names_it = [&](const auto& grant) { return grant.collection() == collection; };
+  for (const type::v1::Role& role : *roles) {
+    if (std::any_of(role.grants().begin(), role.grants().end(), names_it))
+      names.push_back(role.name());
+  }
+  (*json)["named_by_roles"] = names;
+  if (names.empty()) return;
+  context.Note(absl::StrCat("these roles still name ", collection,
+                            ", and would hold for a new collection of that name: ",
+                            absl::StrJoin(names, ", "), "; see `rasputin role update --help`"));
+}
+
+}  // namespace
+
+int CollectionCreate(const Context& context) {
+  admin::v1::CreateCollectionRequest request;
+  request.set_name(context.line.Operand(0));
+  const auto type = CollectionTypeFlag(context.line);
+  if (!type.ok()) return context.FailUsage(type.status());
+  request.set_type(*type);
+  const absl::Status flags = ReadOptions(context.line, request.mutable_options());
+  if (!flags.ok()) return context.FailUsage(flags);
+  const absl::Status fits = CheckFlagsFitType(context.line, *type);
+  if (!fits.ok()) return context.Fail(fits, false);
+  const auto response = Admin(context.options).CreateCollection(request);
+  if (!response.ok()) return context.Fail(response.status(), true);
+  const Collection& collection = response->collection();
+  CollectionOptions asked = collection.options();
+  ReadTypeOptions(context.line, &asked).IgnoreError();  // The flags were checked above.
+  if (OptionsJson(asked) != OptionsJson(collection.options()) ||
+      collection.options().history_retention_ms() < request.options().history_retention_ms() ||
+      (request.options().real_time_order() && !collection.options().real_time_order())) {
+    context.Note(
+        "it was there, and keeps its own options; see `rasputin collection update --help`");
+  }
+  context.Write(CollectionJson(collection),
+                absl::StrCat("collection ", collection.name(), " has id ", collection.id(), "\n"));
+  return kDone;
+}
+
+int CollectionLs(const Context& context) {
+  const auto response = Admin(context.options).ListCollections();
+  if (!response.ok()) return context.Fail(response.status(), false);
+  Json json = Json::array();
+  Rows rows = {{"ID", "NAME", "TYPE", "STATE"}};
+  for (const Collection& one : response->collections()) {
+    json.push_back(CollectionJson(one));
+    rows.push_back(
+        {absl::StrCat(one.id()), one.name(), CollectionTypeName(one.type()), StateOf(one)});
+  }
+  context.Write(json, AlignedTable(rows));
+  if (response->more()) context.Note("there are more collections than the 1,000 shown");
+  return kDone;
+}
+
+int CollectionDescribe(const Context& context) {
+  const auto response = Admin(context.options).GetCollection(context.line.Operand(0));
+  if (!response.ok()) return context.Fail(response.status(), false);
+  return Show(context, response->collection());
+}
+
+int CollectionUpdate(const Context& context) {
+  Admin admin(context.options);
+  const auto now = admin.GetCollection(context.line.Operand(0));
+  if (!now.ok()) return context.Fail(now.status(), false);
+  admin::v1::UpdateCollectionRequest request;
+  request.set_name(now->collection().name());
+  *request.mutable_options() = now->collection().options();
+  const absl::Status flags = ReadOptions(context.line, request.mutable_options());
+  if (!flags.ok()) return context.FailUsage(flags);
+  const absl::Status fits = CheckFlagsFitType(context.line, now->collection().type());
+  if (!fits.ok()) return context.Fail(fits, false);
+  const auto response = admin.UpdateCollection(request);
+  if (!response.ok()) return context.Fail(response.status(), true);
+  return Show(context, response->collection());
+}
+
+int CollectionDrop(const Context& context) {
+  const std::string name = context.line.Operand(0);
+  if (!context.line.Has("yes")) {
+    return context.FailUsage(absl::InvalidArgumentError(
+        absl::StrCat("this removes all keys of ", name, " for good: say --yes")));
+  }
+  const auto response = Admin(context.options).DropCollection(name);
+  if (!response.ok()) return context.Fail(response.status(), true);
+  Json json;
+  json["ranges_emptied"] = response->ranges_emptied();
+  NoteRolesThatName(context, name, &json);
+  context.Write(json, absl::StrCat("collection ", name, " is dropped, ", response->ranges_emptied(),
+                                   " ranges emptied\n"));
+  return kDone;
+}
+
+}  // namespace rasputin::client

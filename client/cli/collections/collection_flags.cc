@@ -1,0 +1,166 @@
+// See collection_flags.h.
+
+#include "client/cli/collections/collection_flags.h"
+
+#include <cstdint>
+#include <optional>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
+#include "client/cli/context/time_flags.h"
+
+namespace rasputin::client {
+namespace {
+
+using type::v1::CollectionOptions;
+
+struct NumberOption {
+  const char* flag;
+  const char* json;
+  enum { kBytes, kTime, kTimeOrZero } kind;
+  uint64_t (CollectionOptions::*get)() const;
+  void (CollectionOptions::*set)(uint64_t);
+};
+
+constexpr NumberOption kNumbers[] = {
+    {"quota-bytes", "quota_bytes", NumberOption::kBytes, &CollectionOptions::quota_bytes,
+     &CollectionOptions::set_quota_bytes},
+    {"retention", "retention_ms", NumberOption::kTimeOrZero, &CollectionOptions::retention_ms,
+     &CollectionOptions::set_retention_ms},
+    {"retention-bytes", "retention_bytes", NumberOption::kBytes,
+     &CollectionOptions::retention_bytes, &CollectionOptions::set_retention_bytes},
+    {"keep", "keep_ms", NumberOption::kTime, &CollectionOptions::keep_ms,
+     &CollectionOptions::set_keep_ms},
+};
+
+// A flag that only one type has.
+struct TypeFlag {
+  const char* flag;
+  type::v1::CollectionType type;
+  const char* instead;  // Says what users of the other types are likely to mean.
+};
+
+constexpr TypeFlag kTypeFlags[] = {
+    {"retention", type::v1::COLLECTION_TYPE_LOG,
+     "--history says how long replaced and deleted values are kept"},
+    {"retention-bytes", type::v1::COLLECTION_TYPE_LOG, "--quota-bytes limits the size"},
+    {"partitions", type::v1::COLLECTION_TYPE_LOG, "ranges split by themselves"},
+    {"keep", type::v1::COLLECTION_TYPE_OBJECT,
+     "--history says how long replaced and deleted values are kept"},
+    {"levels", type::v1::COLLECTION_TYPE_TIMESERIES, nullptr},
+    {"real-time-order", type::v1::COLLECTION_TYPE_KV, nullptr},
+    {"no-real-time-order", type::v1::COLLECTION_TYPE_KV, nullptr},
+};
+
+std::string Word(const CommandLine& line, const std::string& flag) {
+  return absl::AsciiStrToLower(absl::StripAsciiWhitespace(line.Text(flag)));
+}
+
+absl::Status Refuse(const CommandLine& line, const std::string& flag, const char* wanted) {
+  return absl::InvalidArgumentError(absl::StrCat("flag --", flag, " must be ", wanted, ", not '",
+                                                 absl::CEscape(line.Text(flag)), "'"));
+}
+
+bool ParseLevels(const std::string& text, CollectionOptions* options) {
+  options->clear_levels();
+  for (const std::string& one : SplitList(text)) {
+    const std::vector<std::string> parts = absl::StrSplit(absl::StripAsciiWhitespace(one), ':');
+    uint32_t joined = 0;
+    if (parts.size() != 3 || !absl::SimpleAtoi(parts[2], &joined)) return false;
+    const std::optional<uint64_t> interval = ParseMilliseconds(parts[0]);
+    const std::optional<uint64_t> keep = ParseMilliseconds(parts[1]);
+    if (!interval.has_value() || !keep.has_value()) return false;
+    type::v1::Level* level = options->add_levels();
+    level->set_interval_ms(*interval);
+    level->set_keep_ms(*keep);
+    level->set_buckets_joined(joined);
+  }
+  return !options->levels().empty();
+}
+
+}  // namespace
+
+std::string CollectionTypeName(type::v1::CollectionType type) {
+  if (!type::v1::CollectionType_IsValid(type)) return absl::StrCat("type ", int{type});
+  return absl::StrReplaceAll(absl::AsciiStrToLower(type::v1::CollectionType_Name(type)),
+                             {{"collection_type_", ""}, {"_", "-"}});
+}
+
+absl::StatusOr<type::v1::CollectionType> CollectionTypeFlag(const CommandLine& line) {
+  for (const auto type : {type::v1::COLLECTION_TYPE_KV, type::v1::COLLECTION_TYPE_LOG,
+                          type::v1::COLLECTION_TYPE_OBJECT, type::v1::COLLECTION_TYPE_TIMESERIES}) {
+    if (Word(line, "type") == CollectionTypeName(type)) return type;
+  }
+  return Refuse(line, "type", "kv, log, object or timeseries");
+}
+
+absl::Status CheckFlagsFitType(const CommandLine& line, type::v1::CollectionType type) {
+  for (const TypeFlag& one : kTypeFlags) {
+    if (one.type == type || !line.Has(one.flag)) continue;
+    return absl::InvalidArgumentError(
+        absl::StrCat("a collection of type ", CollectionTypeName(type), " has no --", one.flag,
+                     ", which belongs to the type ", CollectionTypeName(one.type), ": leave it out",
+                     one.instead == nullptr ? "" : absl::StrCat("; ", one.instead)));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ReadTypeOptions(const CommandLine& line, CollectionOptions* options) {
+  if (line.Has("durability")) {
+    const std::string mode = Word(line, "durability");
+    if (mode != "quorum" && mode != "async") return Refuse(line, "durability", "quorum or async");
+    options->set_durability(mode == "async" ? type::v1::DURABILITY_ASYNC
+                                            : type::v1::DURABILITY_UNSPECIFIED);
+  }
+  for (const NumberOption& one : kNumbers) {
+    if (!line.Has(one.flag)) continue;
+    const absl::StatusOr<uint64_t> value =
+        one.kind == NumberOption::kBytes
+            ? line.Number(one.flag, 0, UINT64_MAX)
+            : MillisecondsFlag(line, one.flag, one.kind == NumberOption::kTimeOrZero);
+    if (!value.ok()) return value.status();
+    (options->*one.set)(*value);
+  }
+  if (line.Has("partitions")) {
+    const absl::StatusOr<uint64_t> count = line.Number("partitions", 1, UINT32_MAX);
+    if (!count.ok()) return count.status();
+    options->set_partitions(static_cast<uint32_t>(*count));
+  }
+  if (line.Has("levels") && !ParseLevels(line.Text("levels"), options)) {
+    return Refuse(line, "levels", "a list of INTERVAL:KEEP:BUCKETS_JOINED like 10s:6h:1,5m:7d:2");
+  }
+  return absl::OkStatus();
+}
+
+std::vector<ShownOption> ShowTypeOptions(const CollectionOptions& options) {
+  std::vector<ShownOption> shown;
+  if (options.durability() == type::v1::DURABILITY_ASYNC)
+    shown.push_back({"durability", "async", "durability", "async"});
+  for (const NumberOption& one : kNumbers) {
+    const uint64_t value = (options.*one.get)();
+    if (value == 0) continue;
+    const std::string text =
+        one.kind == NumberOption::kBytes ? absl::StrCat(value) : MillisecondsText(value);
+    shown.push_back({one.flag, text, one.json, value});
+  }
+  if (const uint32_t count = options.partitions(); count != 0) {
+    shown.push_back({"partitions", absl::StrCat(count), "partitions", count});
+  }
+  ShownOption levels{"levels", "", "levels", Json::array()};
+  for (const type::v1::Level& level : options.levels()) {
+    absl::StrAppend(&levels.text, levels.text.empty() ? "" : ",",
+                    MillisecondsText(level.interval_ms()), ":", MillisecondsText(level.keep_ms()),
+                    ":", level.buckets_joined());
+    levels.json.push_back({{"interval_ms", level.interval_ms()},
+                           {"keep_ms", level.keep_ms()},
+                           {"buckets_joined", level.buckets_joined()}});
+  }
+  if (!levels.text.empty()) shown.push_back(levels);
+  return shown;
+}
+
+}  // namespace rasputin::client

@@ -1,0 +1,542 @@
+// See log_commands.h.
+
+#include "client/cli/collections/log_commands.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <initializer_list>
+#include <istream>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <ostream>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
+#include "client/cli/context/async_flags.h"
+#include "client/cli/context/exit_code.h"
+#include "client/cli/context/interrupt.h"
+#include "client/cli/context/progress.h"
+#include "client/cli/context/text_input.h"
+#include "client/cli/context/time_flags.h"
+#include "client/log.h"
+#include "client/log_group_member.h"
+#include "client/log_producer.h"
+#include "client/output/output.h"
+#include "client/status.h"
+#include "client/versions.h"
+
+namespace rasputin::client {
+namespace {
+
+using log::v1::ReadRequest;
+using log::v1::ReadResponse;
+using log::v1::Record;
+
+// Reads operands and flags, and keeps the first mistake.
+class LogFlags {
+ public:
+  explicit LogFlags(const Context& context) : context_(context) {}
+
+  const absl::Status& status() const { return status_; }
+  void Require(bool holds, absl::string_view advice) {
+    if (!holds) status_.Update(absl::InvalidArgumentError(advice));
+  }
+  template <typename Value>
+  Value Take(absl::StatusOr<Value> value) {
+    status_.Update(value.status());
+    return std::move(value).value_or(Value());
+  }
+
+  std::string Bytes(const std::string& text, const std::string& what) {
+    return Take(BytesOf(text, context_.hex(), what));
+  }
+  uint64_t Number(const std::string& flag, uint64_t max = ~uint64_t{0}) {
+    return context_.line.Has(flag) ? Take(context_.line.Number(flag, 0, max)) : 0;
+  }
+  uint32_t Partition() { return static_cast<uint32_t>(Number("partition", 1023)); }
+  uint64_t Version(const std::string& flag) {
+    return Take(VersionFlag(context_.line, flag, Context::NowMs()));
+  }
+  std::string Group() {
+    std::string group = context_.line.Text("group");
+    Require(IsUtf8(group),
+            "flag --group must be text in UTF-8; see which encoding this terminal has");
+    return group;
+  }
+  int Count(std::initializer_list<const char*> flags) const {
+    return static_cast<int>(std::count_if(
+        flags.begin(), flags.end(), [this](const char* flag) { return context_.line.Has(flag); }));
+  }
+  template <typename Request>
+  Request NewRequest() const {
+    Request request;
+    request.set_collection(context_.line.Text("collection"));
+    request.set_stream(context_.line.Operand(0));
+    return request;
+  }
+
+ private:
+  const Context& context_;
+  absl::Status status_;
+};
+
+// Gives the lines of the input without their ends. UTF-8 bypasses TextInput, which reads ahead, so
+// that each line of a pipe is appended when it arrives.
+class RecordLines {
+ public:
+  RecordLines(std::istream* in, const std::string& encoding, LogFlags* flags)
+      : in_(in), flags_(flags) {
+    const int first = in->peek();
+    if (!encoding.empty() || first == 0 || first >= 0xfe)
+      text_ = flags->Take(TextInput::Open(in, encoding));
+  }
+
+  uint64_t number() const { return number_; }
+
+  // Returns false at the end, or after a mistake.
+  bool Next(std::string* line) {
+    constexpr size_t kLineBytesMax = 3 << 20;  // This leaves room for a record in hexadecimal.
+    line->clear();
+    ++number_;
+    int byte = Get();
+    for (; byte >= 0 && byte != '\n' && line->size() < kLineBytesMax; byte = Get())
+      line->push_back(static_cast<char>(byte));
+    flags_->Require(line->size() < kLineBytesMax, "a record has at most 1 MiB: divide the line");
+    flags_->Require(!in_->bad(), "standard input cannot be read");
+    if (text_ != nullptr) {
+      flags_->Require(IsUtf8(*line),
+                      "the text does not fit its encoding: check --encoding, or use --hex");
+    } else {
+      if (number_ == 1 && absl::StartsWith(*line, "\xef\xbb\xbf")) line->erase(0, 3);
+      flags_->Require(line->find('\0') == std::string::npos,
+                      "the text has a zero byte: say --encoding UTF-16LE for such text, or use "
+                      "--hex for binary data");
+    }
+    if (byte < 0 && line->empty()) return false;
+    if (absl::EndsWith(*line, "\r")) line->pop_back();
+    return flags_->status().ok();
+  }
+
+ private:
+  int Get() { return text_ != nullptr ? text_->Get() : in_->get(); }
+
+  std::istream* const in_;
+  LogFlags* const flags_;
+  std::unique_ptr<TextInput> text_;
+  uint64_t number_ = 0;
+};
+
+// The request has one record with the key and the headers of all lines.
+int AppendLines(const Context& context, const log::v1::AppendRequest& request, Log* log) {
+  const auto producer =
+      LogProducer::Open(log, {request.collection(), request.stream(), request.durability()});
+  if (!producer.ok()) return context.Fail(producer.status(), false);
+  LogFlags flags(context);
+  std::optional<uint32_t> partition;
+  if (context.line.Has("partition")) partition = request.partition();
+  std::string separator = context.line.Text("key-separator");
+  if (absl::EqualsIgnoreCase(separator, "tab") || separator == "\\t") separator = "\t";
+  context.streams.in->tie(nullptr);
+  RecordLines lines(context.streams.in, context.line.Text("encoding"), &flags);
+  Progress progress(context, "lines read");
+  for (std::string line; lines.Next(&line);) {
+    // A pipe may be a stream without an end.
+    if (context.streams.in_bytes != 0) progress.Show(lines.number());
+    Record record = request.records(0);
+    if (!separator.empty()) {
+      const size_t end = line.find(separator);
+      flags.Require(end != std::string::npos, "the separator of --key-separator is missing");
+      record.set_key(flags.Bytes(line.substr(0, end), "the key"));
+      line.erase(0, end + separator.size());
+    }
+    record.set_value(flags.Bytes(line, "the value"));
+    const absl::Status sent =
+        flags.status().ok() ? (*producer)->Send(std::move(record), partition) : flags.status();
+    flags.Require(sent.ok(), sent.message());
+    if (!sent.ok()) break;
+  }
+  const absl::Status flushed = (*producer)->Flush();
+  const uint64_t count = (*producer)->appended();
+  context.Write({{"records", count}},
+                absl::StrCat("appended ", count, count == 1 ? " record\n" : " records\n"));
+  if (!flushed.ok()) return context.Fail(flushed, true);
+  if (flags.status().ok()) return kDone;
+  context.Note(absl::StrCat("line ", lines.number(), ": ", flags.status().message(),
+                            "; only the lines before it were appended"));
+  return kNo;
+}
+
+int AppendOne(const Context& context, log::v1::AppendRequest request, Log* log) {
+  if (const std::string& key = request.records(0).key();
+      !key.empty() && !context.line.Has("partition")) {
+    const absl::StatusOr<uint32_t> count = log->PartitionCount(request.collection());
+    if (!count.ok()) return context.Fail(count.status(), false);
+    request.set_partition(PartitionOfKey(key, *count));
+  }
+  const auto response = log->Append(request);
+  if (!response.ok()) return context.Fail(response.status(), true);
+  Json json = {{"success", response->success()},
+               {"partition", request.partition()},
+               {"version", absl::StrCat(response->version())},
+               {"early", response->early()}};
+  if (!response->early()) json["offset"] = response->first_offset();
+  const std::string place = response->early()
+                                ? absl::StrCat("answered early at version ", response->version())
+                                : absl::StrCat("offset ", response->first_offset());
+  context.Write(json, response->success()
+                          ? absl::StrCat("partition ", request.partition(), ", ", place, "\n")
+                          : "");
+  if (response->success()) return kDone;
+  context.Note(absl::StrCat("nothing was appended: the next offset is ", response->first_offset()));
+  return kNo;
+}
+
+// Writes the records of any partitions, and says when the command is to end. Thread-safe.
+class RecordPrinter {
+ public:
+  RecordPrinter(const Context& context, uint64_t limit)
+      : context_(context),
+        details_(context.line.Has("details")),
+        verbatim_(!context.json && !details_ && !context.hex() && !context.streams.out_terminal),
+        left_(limit == 0 ? ~uint64_t{0} : limit) {}
+
+  Cancellation& ended() { return ended_; }
+
+  // Returns the offset behind the last record that was written. There must be a batch.
+  uint64_t Print(uint32_t partition, const ReadResponse& response) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    const uint64_t first = response.batches(0).first_offset();
+    uint64_t offset = first;
+    std::string text;
+    for (const log::v1::Batch& batch : response.batches()) {
+      for (int i = 0; i < batch.records_size() && left_ > 0; ++i, --left_, ++offset) {
+        if (verbatim_) {
+          text += batch.records(i).value();
+        } else {
+          text += Line(partition, offset, batch, batch.records(i));
+        }
+        text += '\n';
+      }
+    }
+    const bool written = (*context_.streams.out << text).flush().good();
+    if (!written || left_ == 0) ended_.Cancel();
+    return written ? offset : first;
+  }
+
+ private:
+  std::string Line(uint32_t partition, uint64_t offset, const log::v1::Batch& batch,
+                   const Record& record) const {
+    if (!context_.json) {
+      if (!details_) return Show(record.value(), context_.hex());
+      const absl::Time time = absl::FromUnixMillis(static_cast<int64_t>(batch.time_ms()));
+      return absl::StrCat(partition, "\t", offset, "\t",
+                          absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", time, absl::UTCTimeZone()), "\t",
+                          Show(record.key(), context_.hex()), "\t",
+                          Show(record.value(), context_.hex()));
+    }
+    Json json = {{"partition", partition},
+                 {"offset", offset},
+                 {"time_ms", batch.time_ms()},
+                 {"version", absl::StrCat(batch.version())}};
+    SetBytes(&json, "key", record.key());
+    SetBytes(&json, "value", record.value());
+    for (const log::v1::Header& header : record.headers()) {
+      Json& shown = json["headers"].emplace_back();
+      SetBytes(&shown, "name", header.name());
+      SetBytes(&shown, "value", header.value());
+    }
+    return json.dump();
+  }
+
+  const Context& context_;
+  const bool details_;
+  const bool verbatim_;
+  std::mutex mutex_;
+  uint64_t left_;
+  Cancellation ended_;
+};
+
+ReadRequest ReadRequestOf(const CommandLine& line, LogFlags* flags) {
+  auto request = flags->NewRequest<ReadRequest>();
+  flags->Require(flags->Count({"from", "from-time", "from-end", "group"}) <= 1,
+                 "give only one of --from, --from-time, --from-end and --group");
+  flags->Require(
+      !line.Has("group") || flags->Count({"partition", "stale", "at", "at-least"}) == 0,
+      "a member of a group chooses its partitions and reads their newest state: leave out "
+      "--partition, --stale, --at and --at-least");
+  request.set_partition(flags->Partition());
+  if (line.Has("from")) request.set_from_offset(flags->Number("from"));
+  if (line.Has("from-time")) request.set_from_time_ms(MsOfVersion(flags->Version("from-time")));
+  if (line.Has("from-end")) request.set_from_end(true);
+  if (line.Has("group")) request.set_from_group(flags->Group());
+  request.set_follow(line.Has("follow"));
+  request.set_skip_trimmed(line.Has("skip-trimmed"));
+  request.set_limit(flags->Number("limit"));
+  request.set_staleness_max_ms(flags->Take(MillisecondsFlag(line, "stale")));
+  request.set_at(flags->Version("at"));
+  request.set_at_least_version(flags->Version("at-least"));
+  return request;
+}
+
+// Returns the bounds of the partitions that are in use.
+absl::StatusOr<std::map<uint32_t, log::v1::Partition>> UsedPartitions(const Context& context,
+                                                                      Log* log) {
+  const auto stream = log->Describe(LogFlags(context).NewRequest<log::v1::DescribeRequest>());
+  if (!stream.ok()) return stream.status();
+  std::map<uint32_t, log::v1::Partition> used;
+  for (const auto& one : stream->partitions()) used[one.partition()] = one;
+  return used;
+}
+
+// The note is not worth waiting for a range that is down.
+void NoteOtherPartitions(const Context& context) {
+  if (context.line.Has("partition")) return;
+  ClientOptions impatient = context.options;
+  impatient.deadline = std::chrono::milliseconds(500);
+  Log log(impatient);
+  const auto used = UsedPartitions(context, &log);
+  if (used.ok() && used->size() > used->count(0))
+    context.Note("this concerns only partition 0, and others are in use: choose with --partition");
+}
+
+absl::Status ReadPartitions(const Context& context, const ReadRequest& request,
+                            const WaitOptions& wait, Log* log, RecordPrinter* printer) {
+  const bool one = context.line.Has("partition") || request.has_from_offset();
+  const absl::StatusOr<uint32_t> count = one ? 1u : log->PartitionCount(request.collection());
+  if (!count.ok()) return count.status();
+  if (one) NoteOtherPartitions(context);
+  std::vector<absl::Status> results(*count);
+  const auto read = [&](uint32_t i) {
+    ReadRequest own = request;
+    own.set_partition(request.partition() + i);
+    if (own.skip_trimmed()) own.clear_limit();  // Skipped offsets would count.
+    const auto take = [&](const ReadResponse& response) {
+      if (!response.batches().empty()) printer->Print(own.partition(), response);
+      return true;
+    };
+    const absl::Status status = log->Read(own, take, wait);
+    if (status.ok() || wait.IsCancelled()) return;
+    results[i] = status;
+    printer->ended().Cancel();
+  };
+  std::vector<std::thread> followers;
+  for (uint32_t i = 0; i < *count && !wait.IsCancelled(); ++i) {
+    if (request.follow()) {
+      pthread_setname_np(followers.emplace_back(read, i).native_handle(), "log-follower");
+    } else {
+      read(i);
+    }
+  }
+  for (std::thread& follower : followers) follower.join();
+  for (const absl::Status& result : results) results[0].Update(result);
+  return results[0];
+}
+
+absl::Status ReadAsMember(const ClientOptions& options, const ReadRequest& request,
+                          const WaitOptions& wait, Log* log, RecordPrinter* printer) {
+  Client client(options);
+  const LogGroupOptions group{request.collection(), request.stream(), request.from_group(),
+                              request.follow(), request.skip_trimmed()};
+  const auto handler = [printer](LogDelivery* delivery) {
+    delivery->position.set_next_offset(
+        printer->Print(delivery->position.partition(), delivery->records));
+    return absl::OkStatus();
+  };
+  return RunLogGroupMember(&client, log, group, handler, wait);
+}
+
+// Adds a row for each group and partition with a position or a claim.
+std::string DescribeGroups(const log::v1::DescribeResponse& stream, Json* json) {
+  struct State {
+    uint64_t position = 0;
+    uint64_t lease_id = 0;
+  };
+  std::map<std::pair<std::string, uint32_t>, State> states;
+  for (const auto& one : stream.positions())
+    states[{one.group(), one.partition()}].position = one.next_offset();
+  for (const auto& one : stream.claims())
+    states[{one.group(), one.partition()}].lease_id = one.lease_id();
+  std::map<uint32_t, log::v1::Partition> bounds;
+  for (const auto& one : stream.partitions()) bounds[one.partition()] = one;
+  std::vector<std::vector<std::string>> rows = {
+      {"GROUP", "PARTITION", "POSITION", "UNREAD", "MEMBER"}};
+  for (const auto& [place, state] : states) {
+    const log::v1::Partition& of = bounds[place.second];
+    const uint64_t unread =
+        of.end_offset() - std::clamp(state.position, of.oldest_offset(), of.end_offset());
+    json->push_back({{"group", place.first},
+                     {"partition", place.second},
+                     {"position", state.position},
+                     {"unread", unread},
+                     {"lease_id", state.lease_id}});
+    rows.push_back({Show(place.first, false), absl::StrCat(place.second),
+                    absl::StrCat(state.position), absl::StrCat(unread),
+                    state.lease_id == 0 ? "-" : absl::StrCat(state.lease_id)});
+  }
+  return states.empty() ? "" : AlignedTable(rows);
+}
+
+}  // namespace
+
+int LogAppend(const Context& context) {
+  const CommandLine& line = context.line;
+  const bool one = line.operands().size() > 1;
+  LogFlags flags(context);
+  flags.Require(one || !line.Has("expect"), "flag --expect needs a VALUE");
+  flags.Require(!one || flags.Count({"key-separator", "encoding"}) == 0,
+                "flags --key-separator and --encoding are for standard input: leave VALUE out");
+  flags.Require(flags.Count({"key", "key-separator"}) <= 1, "give either --key or --key-separator");
+  auto request = flags.NewRequest<log::v1::AppendRequest>();
+  request.set_partition(flags.Partition());
+  if (line.Has("expect")) request.set_expected_offset(flags.Number("expect"));
+  request.set_durability(flags.Take(DurabilityFlag(line)));
+  Record* record = request.add_records();
+  record->set_key(flags.Bytes(line.Text("key"), "--key"));
+  record->set_value(flags.Bytes(line.Operand(1), "VALUE"));
+  for (const std::string& text : line.Texts("header")) {
+    const size_t end = text.find('=');
+    flags.Require(end != std::string::npos, "flag --header must be NAME=VALUE");
+    log::v1::Header* header = record->add_headers();
+    header->set_name(text.substr(0, end));
+    header->set_value(text.substr(end + 1));
+  }
+  if (!flags.status().ok()) return context.FailUsage(flags.status());
+  Log log(context.options);
+  return one ? AppendOne(context, request, &log) : AppendLines(context, request, &log);
+}
+
+int LogRead(const Context& context) {
+  LogFlags flags(context);
+  const ReadRequest request = ReadRequestOf(context.line, &flags);
+  if (!flags.status().ok()) return context.FailUsage(flags.status());
+  RecordPrinter printer(context, request.limit());
+  WaitOptions wait{&printer.ended()};
+  ClientOptions options = context.options;
+  if (request.follow() && context.line.Has("timeout")) {
+    wait.until = std::chrono::steady_clock::now() + options.deadline;
+    options.deadline = std::max(options.deadline, ClientOptions().deadline);
+  }
+  // A member that is interrupted stores its positions, and frees its partitions at once.
+  Interrupt interrupt;
+  std::thread watcher([&] {
+    pthread_setname_np(pthread_self(), "log-watcher");
+    const auto gone = context.streams.reader_gone;
+    while (wait.Pause(std::chrono::milliseconds(100))) {
+      if (Interrupt::signal() != 0 || (gone != nullptr && gone())) printer.ended().Cancel();
+    }
+  });
+  Log log(options);
+  const absl::Status status = request.has_from_group()
+                                  ? ReadAsMember(options, request, wait, &log, &printer)
+                                  : ReadPartitions(context, request, wait, &log, &printer);
+  printer.ended().Cancel();
+  watcher.join();
+  interrupt.Obey();
+  return status.ok() ? kDone : context.Fail(status, false);
+}
+
+int LogTrim(const Context& context) {
+  LogFlags flags(context);
+  flags.Require(context.line.Has("before"), "say with --before OFFSET which records go");
+  auto request = flags.NewRequest<log::v1::TrimRequest>();
+  request.set_partition(flags.Partition());
+  request.set_before(flags.Number("before"));
+  if (!flags.status().ok()) return context.FailUsage(flags.status());
+  const auto response = Log(context.options).Trim(request);
+  if (!response.ok()) return context.Fail(response.status(), true);
+  NoteOtherPartitions(context);
+  context.Write({{"partition", request.partition()}, {"oldest_offset", response->oldest_offset()}},
+                absl::StrCat("partition ", request.partition(), " begins at offset ",
+                             response->oldest_offset(), "\n"));
+  return kDone;
+}
+
+int LogDescribe(const Context& context) {
+  LogFlags flags(context);
+  auto request = flags.NewRequest<log::v1::DescribeRequest>();
+  request.set_group(flags.Group());
+  request.set_at(flags.Version("at"));
+  if (!flags.status().ok()) return context.FailUsage(flags.status());
+  const auto stream = Log(context.options).Describe(request);
+  if (!stream.ok()) return context.Fail(stream.status(), false);
+  Json json = {{"partition_count", stream->partition_count()},
+               {"partitions", Json::array()},
+               {"groups", Json::array()}};
+  std::vector<std::vector<std::string>> rows = {{"PARTITION", "OLDEST", "END", "BYTES"}};
+  for (const log::v1::Partition& one : stream->partitions()) {
+    json["partitions"].push_back({{"partition", one.partition()},
+                                  {"oldest_offset", one.oldest_offset()},
+                                  {"end_offset", one.end_offset()},
+                                  {"size_bytes", one.size_bytes()}});
+    rows.push_back({absl::StrCat(one.partition()), absl::StrCat(one.oldest_offset()),
+                    absl::StrCat(one.end_offset()), absl::StrCat(one.size_bytes())});
+  }
+  const std::string groups = DescribeGroups(*stream, &json["groups"]);
+  context.Write(json, AlignedTable(rows) + groups);
+  return kDone;
+}
+
+int LogList(const Context& context) {
+  log::v1::ListRequest request;
+  request.set_collection(context.line.Text("collection"));
+  request.set_prefix(context.line.Operand(0));
+  Log log(context.options);
+  for (bool more = true; more && context.streams.out->good();) {
+    const auto page = log.List(request);
+    if (!page.ok()) return context.Fail(page.status(), false);
+    for (const std::string& name : page->streams()) {
+      Json json;
+      SetBytes(&json, "stream", name);
+      *context.streams.out << (context.json ? json.dump() : Show(name, false)) << "\n";
+      request.set_after(name);
+    }
+    more = page->more();
+  }
+  return kDone;
+}
+
+int LogSetPosition(const Context& context) {
+  LogFlags flags(context);
+  flags.Require(context.line.Has("group"), "say with --group NAME whose position to set");
+  auto request = flags.NewRequest<log::v1::SetPositionRequest>();
+  request.set_partition(flags.Partition());
+  request.set_group(flags.Group());
+  request.set_next_offset(flags.Take(context.line.OperandNumber(1, "OFFSET")));
+  if (!flags.status().ok()) return context.FailUsage(flags.status());
+  Log log(context.options);
+  if (request.next_offset() != 0) {
+    auto used = UsedPartitions(context, &log);
+    if (!used.ok()) return context.Fail(used.status(), false);
+    // The group would fail until the partition is that long, and would then have skipped records.
+    const uint64_t end = (*used)[request.partition()].end_offset();
+    if (request.next_offset() > end) {
+      context.Note(
+          absl::StrCat("nothing was changed, because partition ", request.partition(),
+                       end == 0 ? " has no records" : absl::StrCat(" ends at offset ", end),
+                       ": check OFFSET and --partition"));
+      return kNo;
+    }
+  }
+  NoteOtherPartitions(context);
+  const auto response = log.SetPosition(request);
+  if (!response.ok()) return context.Fail(response.status(), true);
+  context.Write({{"success", response->success()}, {"position", response->next_offset()}},
+                absl::StrCat("position ", response->next_offset(), "\n"));
+  if (response->success()) return kDone;
+  context.Note(
+      "nothing was changed, because a member of the group reads this partition: stop it first");
+  return kNo;
+}
+
+}  // namespace rasputin::client

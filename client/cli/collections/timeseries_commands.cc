@@ -1,0 +1,303 @@
+// See timeseries_commands.h.
+
+#include "client/cli/collections/timeseries_commands.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/string_view.h"
+#include "absl/strings/strip.h"
+#include "api/timeseries/histogram.h"
+#include "api/timeseries/series.h"
+#include "client/cli/collections/timeseries_text.h"
+#include "client/cli/context/async_flags.h"
+#include "client/cli/context/exit_code.h"
+#include "client/cli/context/text_input.h"
+#include "client/cli/context/time_flags.h"
+#include "client/output/output.h"
+#include "client/timeseries.h"
+#include "client/versions.h"
+#include "rasputin/timeseries/v1/timeseries.pb.h"
+
+namespace rasputin::client {
+namespace {
+
+using timeseries::v1::QueryRequest;
+using timeseries::v1::RecordRequest;
+
+constexpr size_t kLineBytesMax = 512;
+
+absl::Status Wrong(absl::string_view rule, const std::string& typed) {
+  return absl::InvalidArgumentError(
+      absl::StrCat(rule, ", not '", ShowShort(typed, /*hex=*/false, 80), "'"));
+}
+
+absl::Status CheckTexts(const CommandLine& line) {
+  std::vector<std::string> texts = line.Texts("label");
+  texts.push_back(line.Operand(0));
+  texts.push_back(absl::StrJoin(line.Texts("by"), ","));
+  for (const std::string& text : texts) {
+    if (!IsUtf8(text))
+      return Wrong("metrics and labels must be text in UTF-8 (see `locale`)", text);
+  }
+  return absl::OkStatus();
+}
+
+// Returns the parts between commas in all values of a flag, each once.
+std::vector<std::string> ListFlag(const CommandLine& line, const std::string& flag) {
+  std::vector<std::string> parts;
+  for (std::string part : SplitList(absl::StrJoin(line.Texts(flag), ","))) {
+    absl::StripAsciiWhitespace(&part);
+    if (std::find(parts.begin(), parts.end(), part) == parts.end()) parts.push_back(part);
+  }
+  return parts;
+}
+
+// Returns milliseconds since 1970, or 0 if the flag is not given.
+absl::StatusOr<uint64_t> TimeFlag(const CommandLine& line, const std::string& flag) {
+  const absl::StatusOr<uint64_t> version = VersionFlag(line, flag, Context::NowMs());
+  if (version.ok()) return *version / VersionAtMs(1);
+  return Wrong(absl::StrCat("flag --", flag,
+                            " must be a time after 2001 with its zone like 2026-03-01T12:00:00Z, "
+                            "or a time ago like -5m"),
+               line.Text(flag));
+}
+
+struct Label {
+  std::string name;
+  std::string value;
+  bool negated = false;
+};
+
+// Users of Prometheus write the value in quotes.
+absl::StatusOr<Label> ParseLabel(const std::string& text) {
+  const size_t sign = text.find('=');
+  absl::string_view name = absl::string_view(text).substr(0, sign);
+  const bool negated = absl::ConsumeSuffix(&name, "!");
+  name = absl::StripAsciiWhitespace(name);
+  if (sign == std::string::npos || name.empty())
+    return Wrong("flag --label must be NAME=VALUE", text);
+  absl::string_view value = absl::StripAsciiWhitespace(absl::string_view(text).substr(sign + 1));
+  const bool quoted = value.size() >= 2 && value.front() == '"' && value.back() == '"';
+  const bool is_list = quoted ? absl::StrContains(value, "\",") && absl::StrContains(value, "=\"")
+                              : value.find('=', value.find(',')) != absl::string_view::npos;
+  // A list of values would exclude nothing, and nobody would notice.
+  const bool excludes_list = negated && !quoted && absl::StrContains(value, ',');
+  if (is_list || excludes_list || absl::StartsWith(value, "~")) {
+    return Wrong(
+        "repeat --label for each label and value, without lists or patterns, or write a value with "
+        "such signs as NAME='\"VALUE\"'",
+        text);
+  }
+  return Label{std::string(name), std::string(quoted ? value.substr(1, value.size() - 2) : value),
+               negated};
+}
+
+absl::Status AddValue(const std::string& text, api::Histogram* values) {
+  double value = 0;
+  if (text.size() > kLineBytesMax || !absl::SimpleAtod(text, &value) || !api::IsRecordable(value)) {
+    return absl::InvalidArgumentError(
+        "a value must be one number like 4200 or 0.25, between -2^64 and 2^64, with a decimal "
+        "point and without commas, units or quotes");
+  }
+  values->Add(value, 0);
+  return absl::OkStatus();
+}
+
+absl::Status ReadValues(const Context& context, api::Histogram* values) {
+  const auto input = TextInput::Open(context.streams.in, context.line.Text("encoding"));
+  if (!input.ok()) return input.status();
+  TextInput& in = **input;
+  for (uint64_t number = 1; in.Peek() != TextInput::kEnd; ++number) {
+    std::string text;
+    int byte = in.Get();
+    for (; byte != TextInput::kEnd && byte != '\n' && byte != '\r' && text.size() <= kLineBytesMax;
+         byte = in.Get()) {
+      text.push_back(static_cast<char>(byte));
+    }
+    if (byte == '\r' && in.Peek() == '\n') in.Get();
+    if (text.size() <= kLineBytesMax && absl::StripAsciiWhitespace(text).empty()) continue;
+    if (const absl::Status status = AddValue(text, values); !status.ok()) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("line ", number, ": ", status.message(), "; nothing was recorded"));
+    }
+  }
+  if (!in.failed() && !values->empty()) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "standard input is empty or cannot be read: give it one value a line");
+}
+
+absl::StatusOr<RecordRequest> RecordOf(const Context& context) {
+  const CommandLine& line = context.line;
+  if (absl::Status status = CheckTexts(line); !status.ok()) return status;
+  RecordRequest request;
+  request.set_collection(line.Text("collection"));
+  const absl::StatusOr<type::v1::Durability> durability = DurabilityFlag(line);
+  if (!durability.ok()) return durability.status();
+  request.set_durability(*durability);
+  timeseries::v1::Cell& cell = *request.add_cells();
+  cell.set_metric(line.Operand(0));
+  for (const std::string& text : line.Texts("label")) {
+    const absl::StatusOr<Label> label = ParseLabel(text);
+    if (!label.ok()) return label.status();
+    if (label->negated || !cell.mutable_labels()->insert({label->name, label->value}).second) {
+      return Wrong("flag --label must be NAME=VALUE, once for each name", text);
+    }
+  }
+  if (absl::Status status = api::SeriesKey(cell).status(); !status.ok()) return status;
+  const absl::StatusOr<uint64_t> time_ms = TimeFlag(line, "time");
+  if (!time_ms.ok()) return time_ms.status();
+  cell.set_time_ms(*time_ms);
+  api::Histogram values;
+  const absl::Status read =
+      line.Operand(1) == "-" ? ReadValues(context, &values) : AddValue(line.Operand(1), &values);
+  if (!read.ok()) return read;
+  values.ToMessage(/*with_buckets=*/true, cell.mutable_histogram());
+  return request;
+}
+
+absl::Status SetTimes(const CommandLine& line, QueryRequest* query) {
+  if (line.Has("last") && line.Has("from"))
+    return absl::InvalidArgumentError("give only one of --last and --from");
+  const absl::StatusOr<uint64_t> from = TimeFlag(line, "from");
+  const absl::StatusOr<uint64_t> to = TimeFlag(line, "to");
+  const absl::StatusOr<uint64_t> last = MillisecondsFlag(line, "last");
+  const absl::StatusOr<uint64_t> step = MillisecondsFlag(line, "step");
+  const absl::StatusOr<uint64_t> at = VersionFlag(line, "at", Context::NowMs());
+  const absl::StatusOr<uint64_t> at_least = VersionFlag(line, "at-least", Context::NowMs());
+  for (const auto* flag : {&from, &to, &last, &step, &at, &at_least}) {
+    if (!flag->ok()) return flag->status();
+  }
+  const uint64_t end = *to != 0 ? *to : *at != 0 ? *at / VersionAtMs(1) : Context::NowMs();
+  query->set_from_ms(*from != 0 ? *from : end - std::min(end, *last));
+  query->set_to_ms(*to);
+  query->set_step_ms(*step);
+  query->set_at(*at);
+  query->set_at_least_version(*at_least);
+  return absl::OkStatus();
+}
+
+absl::StatusOr<QueryRequest> QueryOf(const CommandLine& line) {
+  if (absl::Status status = CheckTexts(line); !status.ok()) return status;
+  QueryRequest query;
+  query.set_collection(line.Text("collection"));
+  query.set_metric(line.Operand(0));
+  if (absl::Status status = SetTimes(line, &query); !status.ok()) return status;
+  std::map<std::pair<std::string, bool>, timeseries::v1::Condition*> conditions;
+  for (const std::string& text : line.Texts("label")) {
+    const absl::StatusOr<Label> label = ParseLabel(text);
+    if (!label.ok()) return label.status();
+    timeseries::v1::Condition*& condition = conditions[{label->name, label->negated}];
+    if (condition == nullptr) condition = query.add_conditions();
+    condition->set_label(label->name);
+    condition->set_negated(label->negated);
+    condition->add_values(label->value);
+  }
+  for (const std::string& label : ListFlag(line, "by")) query.add_group_by(label);
+  std::set<double> quantiles;
+  for (const std::string& text : ListFlag(line, "quantile")) {
+    double quantile = 0;
+    if (!absl::SimpleAtod(text, &quantile) || !(quantile >= 0 && quantile <= 1)) {
+      return Wrong("flag --quantile takes numbers from 0 to 1 with a decimal point, like 0.5,0.99",
+                   text);
+    }
+    if (quantiles.insert(quantile).second) query.add_quantiles(quantile);
+  }
+  return query;
+}
+
+}  // namespace
+
+int MetricsRecord(const Context& context) {
+  const absl::StatusOr<RecordRequest> request = RecordOf(context);
+  if (!request.ok()) return context.FailUsage(request.status());
+  const auto response = Timeseries(context.options).Record(*request);
+  if (!response.ok()) return context.Fail(response.status(), true);
+  if (!response->refusals().empty()) {
+    context.Note(response->refusals(0).message());
+    return kRefused;
+  }
+  Json json;
+  json["version"] = absl::StrCat(response->version());
+  json["values"] = request->cells(0).histogram().count();
+  json["early"] = response->early();
+  context.Write(json, absl::StrCat("version ", response->version(), "\n"));
+  if (response->early()) context.Note(kEarlyNote);
+  return kDone;
+}
+
+int MetricsQuery(const Context& context) {
+  const absl::StatusOr<QueryRequest> query = QueryOf(context.line);
+  if (!query.ok()) return context.FailUsage(query.status());
+  const auto response = Timeseries(context.options).Query(*query);
+  if (!response.ok()) return context.Fail(response.status(), false);
+  if (context.json) {
+    context.Write(PointsJson(*query, *response), "");
+  } else if (context.line.Text("output") == "openmetrics") {
+    context.Write(Json(), PointsOpenMetrics(*query, *response));
+  } else if (!response->points().empty()) {
+    context.Write(Json(), PointsTable(*query, *response));
+  }
+  if (response->step_ms() != query->step_ms()) {
+    context.Note(absl::StrCat("the step is ", MillisecondsText(response->step_ms()),
+                              ", to fit the oldest cells of this span"));
+  }
+  if (response->from_ms() + 60'000 <= query->from_ms() && context.line.Has("from")) {
+    context.Note(absl::StrCat("the span begins ",
+                              MillisecondsText(query->from_ms() - response->from_ms()),
+                              " earlier, to fit its oldest cells"));
+  }
+  if (!response->points().empty()) return kDone;
+  context.Note(response->series() == 0
+                   ? "no series has this name and these labels; see `rasputin metrics series`"
+                   : "the series have no values in this span; try a longer --last");
+  return kNo;
+}
+
+int MetricsSeries(const Context& context) {
+  if (const absl::Status status = CheckTexts(context.line); !status.ok())
+    return context.FailUsage(status);
+  timeseries::v1::ListMetricsRequest request;
+  request.set_collection(context.line.Text("collection"));
+  request.set_prefix(context.line.Operand(0));
+  const auto response = Timeseries(context.options).ListMetrics(request);
+  if (!response.ok()) return context.Fail(response.status(), false);
+  Json json;
+  json["series"] = response->series();
+  json["incomplete"] = response->incomplete();
+  json["metrics"] = Json::array();
+  std::vector<std::vector<std::string>> rows = {{"METRIC", "SERIES", "LABELS (VALUES)"}};
+  for (const timeseries::v1::MetricSummary& metric : response->metrics()) {
+    Json one;
+    one["metric"] = metric.metric();
+    one["series"] = metric.series();
+    one["labels"] = Json::object();
+    std::vector<std::string> labels;
+    for (const timeseries::v1::LabelSummary& label : metric.labels()) {
+      one["labels"][label.label()] = label.values();
+      labels.push_back(absl::StrCat(Show(label.label(), /*hex=*/false), " (", label.values(), ")"));
+    }
+    json["metrics"].push_back(std::move(one));
+    rows.push_back({Show(metric.metric(), /*hex=*/false), absl::StrCat(metric.series()),
+                    absl::StrJoin(labels, ", ")});
+  }
+  context.Write(json, AlignedTable(rows));
+  if (response->incomplete())
+    context.Note("there are more series than are shown; give a longer PREFIX");
+  return kDone;
+}
+
+}  // namespace rasputin::client

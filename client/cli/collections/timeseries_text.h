@@ -1,0 +1,25 @@
+// Writes the answer to a query of time series as a table, as JSON and as OpenMetrics.
+//
+// The functions are pure.
+
+#ifndef RASPUTIN_CLIENT_CLI_COLLECTIONS_TIMESERIES_TEXT_H_
+#define RASPUTIN_CLIENT_CLI_COLLECTIONS_TIMESERIES_TEXT_H_
+
+#include <string>
+
+#include "client/output/output.h"
+#include "rasputin/timeseries/v1/timeseries.pb.h"
+
+namespace rasputin::client {
+
+std::string PointsTable(const timeseries::v1::QueryRequest& query,
+                        const timeseries::v1::QueryResponse& response);
+Json PointsJson(const timeseries::v1::QueryRequest& query,
+                const timeseries::v1::QueryResponse& response);
+// All families are gauges, because a point describes its own step and is not cumulative.
+std::string PointsOpenMetrics(const timeseries::v1::QueryRequest& query,
+                              const timeseries::v1::QueryResponse& response);
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_CLI_COLLECTIONS_TIMESERIES_TEXT_H_

@@ -1,0 +1,37 @@
+// Which keys a command reads: START, END and --prefix, and how it goes on after it broke off.
+//
+// The functions keep no state.
+
+#ifndef RASPUTIN_CLIENT_CLI_CONTEXT_SCAN_RANGE_H_
+#define RASPUTIN_CLIENT_CLI_CONTEXT_SCAN_RANGE_H_
+
+#include <cstdint>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "client/cli/context/context.h"
+#include "client/prefix.h"
+#include "rasputin/kv/v1/kv.pb.h"
+
+namespace rasputin::client {
+
+// Which state a command reads, by --at, --stale and --at-least. All are 0 for the newest.
+struct ReadState {
+  uint64_t at = 0;
+  uint64_t staleness_max_ms = 0;
+  uint64_t at_least_version = 0;
+};
+absl::StatusOr<ReadState> ReadStateOf(const CommandLine& line);
+
+// Collection, start, end and state. START may stand beside --prefix if it begins with it: so a
+// command that broke off goes on.
+absl::StatusOr<kv::v1::ScanRequest> ScanRangeOf(const Context& context);
+
+// What to do after `rows` rows, for people. No keys are named: the user has seen the last one.
+std::string HowToGoOn(uint64_t rows);
+// Names the version of a scan with --snapshot or --stale on the error stream.
+void NoteReadVersion(const Context& context, uint64_t read_version);
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_CLI_CONTEXT_SCAN_RANGE_H_

@@ -1,0 +1,132 @@
+// See text_input.h.
+
+#include "client/cli/context/text_input.h"
+
+#include <errno.h>
+#include <iconv.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+
+namespace rasputin::client {
+namespace {
+
+constexpr size_t kChunkBytes = 64 << 10;
+
+struct Mark {
+  absl::string_view bytes;
+  const char* encoding;
+};
+
+// The longer ones first: that of UTF-16 begins one of UTF-32.
+constexpr std::array<Mark, 5> kMarks = {{
+    {absl::string_view("\xFF\xFE\0\0", 4), "UTF-32LE"},
+    {absl::string_view("\0\0\xFE\xFF", 4), "UTF-32BE"},
+    {absl::string_view("\xEF\xBB\xBF", 3), "UTF-8"},
+    {absl::string_view("\xFF\xFE", 2), "UTF-16LE"},
+    {absl::string_view("\xFE\xFF", 2), "UTF-16BE"},
+}};
+
+bool IsUtf8Name(const std::string& encoding) {
+  const std::string name = absl::AsciiStrToUpper(encoding);
+  return name.empty() || name == "UTF-8" || name == "UTF8";
+}
+
+// Bytes of the smallest character: what is skipped where one means nothing.
+size_t UnitOf(const std::string& encoding) {
+  const std::string name = absl::AsciiStrToUpper(encoding);
+  if (absl::StrContains(name, "UTF-16") || absl::StrContains(name, "UTF16") ||
+      absl::StrContains(name, "UCS-2")) {
+    return 2;
+  }
+  return absl::StrContains(name, "32") || absl::StrContains(name, "UCS-4") ? 4 : 1;
+}
+
+std::string ReadChunk(std::istream* in) {
+  std::string chunk(kChunkBytes, '\0');
+  in->read(&chunk[0], static_cast<std::streamsize>(chunk.size()));
+  chunk.resize(static_cast<size_t>(in->gcount()));
+  return chunk;
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<TextInput>> TextInput::Open(std::istream* in,
+                                                           const std::string& encoding) {
+  std::string read = ReadChunk(in);
+  std::string name = encoding;
+  for (const Mark& mark : kMarks) {
+    if (!absl::StartsWith(read, mark.bytes)) continue;
+    read.erase(0, mark.bytes.size());
+    name = mark.encoding;
+    break;
+  }
+  if (IsUtf8Name(name)) {
+    // No text has such a byte in its first two characters.
+    if (read.size() >= 2 && (read[0] == '\0') != (read[1] == '\0')) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("the text looks like UTF-16 without a byte order mark: say --encoding ",
+                       read[0] == '\0' ? "UTF-16BE" : "UTF-16LE"));
+    }
+    return std::unique_ptr<TextInput>(new TextInput(in, std::move(read), nullptr, 1));
+  }
+  const iconv_t converter = iconv_open("UTF-8", name.c_str());
+  // NOLINTNEXTLINE: this is how iconv_open fails.
+  if (converter == reinterpret_cast<iconv_t>(-1)) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the C library of this machine knows no encoding '", name,
+                     "'; `iconv --list` shows all, for example windows-1252 or UTF-16LE"));
+  }
+  return std::unique_ptr<TextInput>(new TextInput(in, std::move(read), converter, UnitOf(name)));
+}
+
+TextInput::TextInput(std::istream* in, std::string read, void* converter, size_t unit)
+    : in_(in), read_(std::move(read)), converter_(converter), unit_(unit) {}
+
+TextInput::~TextInput() {
+  if (converter_ != nullptr) iconv_close(converter_);
+}
+
+bool TextInput::Fill() {
+  text_.clear();
+  at_ = 0;
+  while (text_.empty()) {
+    const bool last = !in_->good();
+    if (converter_ == nullptr) {
+      text_ = std::exchange(read_, {});
+    } else {
+      Convert(last);
+    }
+    if (last) break;
+    if (text_.empty()) read_ += ReadChunk(in_);
+  }
+  return !text_.empty();
+}
+
+void TextInput::Convert(bool last) {
+  std::array<char, 4 * kChunkBytes> out;
+  char* from = &read_[0];
+  size_t left = read_.size();
+  while (left > 0) {
+    char* to = out.data();
+    size_t room = out.size();
+    const size_t converted = iconv(converter_, &from, &left, &to, &room);
+    const int error = converted == static_cast<size_t>(-1) ? errno : 0;
+    text_.append(out.data(), out.size() - room);
+    if (error == 0 || error == E2BIG) continue;
+    // The rest of the character comes with the next chunk, if there is one.
+    if (error == EINVAL && !last) break;
+    text_ += kNoText;
+    const size_t skipped = std::min(left, unit_);
+    from += skipped;
+    left -= skipped;
+  }
+  read_.erase(0, read_.size() - left);
+}
+
+}  // namespace rasputin::client

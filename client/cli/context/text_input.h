@@ -1,0 +1,59 @@
+// Text of any encoding, read as UTF-8, byte after byte, in bounded memory.
+//
+// A byte order mark is recognised and left out; it decides, whatever was said. Bytes that mean
+// nothing in the encoding become kNoText, which is not UTF-8, so that whoever reads a row can tell
+// which one is wrong. The conversion is the C library's iconv. Not thread-safe.
+
+#ifndef RASPUTIN_CLIENT_CLI_CONTEXT_TEXT_INPUT_H_
+#define RASPUTIN_CLIENT_CLI_CONTEXT_TEXT_INPUT_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <istream>
+#include <memory>
+#include <string>
+
+#include "absl/status/statusor.h"
+
+namespace rasputin::client {
+
+class TextInput {
+ public:
+  static constexpr char kNoText = '\xFF';
+  static constexpr int kEnd = -1;
+
+  // `encoding` as iconv names it; "": UTF-8 unless a mark says otherwise. The stream must outlive
+  // the object. Error: an unknown encoding, or text that is plainly UTF-16 without a mark.
+  static absl::StatusOr<std::unique_ptr<TextInput>> Open(std::istream* in,
+                                                         const std::string& encoding);
+  ~TextInput();
+  TextInput(const TextInput&) = delete;
+  TextInput& operator=(const TextInput&) = delete;
+
+  // The next byte, from 0 to 255, or kEnd.
+  int Get() { return Peek() == kEnd ? kEnd : static_cast<uint8_t>(text_[at_++]); }
+  int Peek() {
+    if (at_ == text_.size() && !Fill()) return kEnd;
+    return static_cast<uint8_t>(text_[at_]);
+  }
+  // The stream broke, which is not its end.
+  bool failed() const { return in_->bad(); }
+
+ private:
+  TextInput(std::istream* in, std::string read, void* converter, size_t unit);
+
+  // False: the end.
+  bool Fill();
+  void Convert(bool last);
+
+  std::istream* const in_;
+  std::string read_;       // Not converted yet.
+  void* const converter_;  // An iconv_t; null: the bytes are taken as they are.
+  const size_t unit_;      // Bytes of the smallest character.
+  std::string text_;
+  size_t at_ = 0;
+};
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_CLI_CONTEXT_TEXT_INPUT_H_

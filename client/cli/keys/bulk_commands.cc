@@ -1,0 +1,317 @@
+// See bulk_commands.h.
+
+#include "client/cli/keys/bulk_commands.h"
+
+#include <fstream>
+#include <string>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "client/bulk_writer.h"
+#include "client/cli/context/exit_code.h"
+#include "client/cli/context/progress.h"
+#include "client/cli/context/scan_range.h"
+#include "client/cli/context/text_input.h"
+#include "client/cli/keys/row_input.h"
+#include "client/cli/keys/row_output.h"
+
+namespace rasputin::client {
+namespace {
+
+BulkOptions BulkOptionsOf(const Context& context) {
+  BulkOptions options;
+  options.collection = context.line.Text("collection");
+  return options;
+}
+
+// Repeating a command does not help against a lack of rights.
+std::string AdviceAfter(const absl::Status& status) {
+  const bool barred = absl::IsPermissionDenied(status) || absl::IsUnauthenticated(status);
+  return absl::StrCat(barred ? "once you have access, " : "", "run the same command again");
+}
+
+// The rows of one run of `kv import`.
+class Import {
+ public:
+  explicit Import(const Context& context)
+      : context_(context),
+        client_(context.options),
+        writer_(&client_, BulkOptionsOf(context)),
+        progress_(context, "rows read") {}
+
+  // `file_bytes` is 0 unless the text comes from `file`, and that has a size.
+  int Run(RowInput* rows, const TextInput& text, std::streambuf* file, uint64_t file_bytes) {
+    absl::Status status;
+    InputRow row;
+    while (status.ok() && MayGoOn()) {
+      const absl::StatusOr<bool> more = rows->Next(&row);
+      if (!more.ok()) {
+        Leave(rows->line(), more.status());
+        continue;
+      }
+      if (!*more) break;
+      status = Write(&row, rows->line());
+      progress_.Show(rows_);
+      if (file_bytes != 0 && context_.streams.terminal) {
+        const std::streamoff offset = file->pubseekoff(0, std::ios::cur, std::ios::in);
+        progress_.ShowShare(static_cast<double>(offset) / static_cast<double>(file_bytes));
+      }
+    }
+    if (status.ok()) status = writer_.Finish();
+    TakeRefusals();
+    progress_.End();
+    return Conclude(status, text.failed());
+  }
+
+ private:
+  bool MayGoOn() const { return bad_ == 0 || context_.line.Has("keep-going"); }
+
+  absl::Status Write(InputRow* row, uint64_t line) {
+    kv::v1::SetRequest checked;
+    checked.set_key(std::move(row->key));
+    checked.set_value(std::move(row->value));
+    absl::Status within = CheckLimits(SizesOf(checked), context_.options.limits);
+    if (checked.key().empty()) within = absl::InvalidArgumentError("its key is empty");
+    if (!within.ok()) {
+      Leave(line, within);
+      return absl::OkStatus();
+    }
+    kv::v1::BatchOperation operation;
+    operation.mutable_set()->set_key(std::move(*checked.mutable_key()));
+    operation.mutable_set()->set_value(std::move(*checked.mutable_value()));
+    const absl::Status status = writer_.Add(std::move(operation), line);
+    ++rows_;
+    TakeRefusals();
+    return status;
+  }
+
+  void TakeRefusals() {
+    for (const BulkWriter::Refusal& refusal : writer_.TakeRefusals()) {
+      --rows_;
+      Leave(refusal.tag, refusal.status);
+    }
+  }
+
+  void Leave(uint64_t line, const absl::Status& why) {
+    ++bad_;
+    context_.Note(absl::StrCat("line ", line, ": ", why.message()));
+  }
+
+  int Conclude(const absl::Status& status, bool unreadable) const {
+    Json json;
+    json["rows_written"] = status.ok() ? rows_ : writer_.done();
+    json["lines_left_out"] = bad_;
+    context_.Write(json,
+                   absl::StrCat(status.ok() ? rows_ : writer_.done(), " rows written",
+                                bad_ == 0 ? "" : absl::StrCat(", ", bad_, " left out"), "\n"));
+    if (!status.ok()) {
+      const int code = context_.Fail(status, false);
+      context_.Note(AdviceAfter(status) + ": rows that are there already are written anew");
+      return code;
+    }
+    if (unreadable) {
+      context_.Note("the input could not be read to its end; run the same command again");
+      return kRefused;
+    }
+    if (bad_ == 0) return kDone;
+    if (!context_.line.Has("keep-going")) {
+      context_.Note(
+          "stopped there: correct the line and run the command again, or add --keep-going to leave "
+          "such lines out");
+    }
+    return kNo;
+  }
+
+  const Context& context_;
+  Client client_;
+  BulkWriter writer_;
+  Progress progress_;
+  uint64_t rows_ = 0;  // Added, and not refused.
+  uint64_t bad_ = 0;
+};
+
+absl::StatusOr<char> SeparatorOf(const Context& context) {
+  const std::string text = context.line.Text("separator");
+  if (text == "tab" || text == "\\t") return '\t';
+  if (text.size() == 1 && absl::ascii_isascii(static_cast<unsigned char>(text[0])) &&
+      text != "\"" && text != "\n" && text != "\r") {
+    return text[0];
+  }
+  return absl::InvalidArgumentError("--separator must be one character like ';', or tab");
+}
+
+absl::StatusOr<RowInputOptions> RowInputOptionsOf(const Context& context) {
+  const CommandLine& line = context.line;
+  RowInputOptions options;
+  options.format = line.Text("format");
+  if (!options.format.empty() && options.format != "jsonl" && options.format != "csv") {
+    return absl::InvalidArgumentError("--format must be jsonl or csv");
+  }
+  const absl::StatusOr<char> separator = SeparatorOf(context);
+  if (!separator.ok()) return separator.status();
+  options.separator = *separator;
+  options.key_column = line.Text("key-column");
+  options.value_column = line.Text("value-column");
+  options.whole_row = line.Has("value");
+  if (options.whole_row && (line.Text("value") != "json" || line.Has("value-column"))) {
+    return absl::InvalidArgumentError(
+        "give either --value=json, which stores whole rows, or --value-column NAME");
+  }
+  return options;
+}
+
+// Counts what begins with the prefix. The number is worth something only if the status is OK.
+absl::Status Count(const Context& context, const kv::v1::ScanRequest& request, uint64_t* count) {
+  Progress progress(context, "keys counted");
+  return Client(context.options).Scan(request, [&](const kv::v1::KeyValue&) {
+    progress.Show(++*count);
+    return true;
+  });
+}
+
+// Whether the user agrees; without a terminal --yes has said so.
+bool Agrees(const Context& context, uint64_t count) {
+  *context.streams.err << "rasputin: remove " << count << " keys of collection "
+                       << context.line.Text("collection") << " for good? [y/N] " << std::flush;
+  std::string answer;
+  std::getline(*context.streams.in, answer);
+  answer = absl::AsciiStrToLower(absl::StripAsciiWhitespace(answer));
+  return answer == "y" || answer == "yes";
+}
+
+// `total` is 0 if the keys were not counted.
+int RemoveAll(const Context& context, const kv::v1::ScanRequest& request, uint64_t total) {
+  Client client(context.options);
+  BulkWriter writer(&client, BulkOptionsOf(context));
+  Progress progress(context, "keys removed");
+  progress.Show(0, total);
+  absl::Status removing;
+  absl::Status status = client.Scan(request, [&](const kv::v1::KeyValue& row) {
+    kv::v1::BatchOperation operation;
+    operation.mutable_delete_()->set_key(row.key());
+    removing = writer.Add(std::move(operation), 0);
+    progress.Show(writer.removed(), total);
+    return removing.ok();
+  });
+  if (status.ok()) status = removing;
+  const absl::Status finished = writer.Finish();
+  if (status.ok()) status = finished;
+  const std::vector<BulkWriter::Refusal> refusals = writer.TakeRefusals();
+  if (status.ok() && !refusals.empty()) status = refusals.front().status;
+  progress.End();
+  Json json;
+  json["keys_removed"] = writer.removed();
+  context.Write(json, absl::StrCat(writer.removed(), " keys removed\n"));
+  if (status.ok()) return kDone;
+  const int code = context.Fail(status, false);
+  context.Note("some keys may be left: " + AdviceAfter(status));
+  return code;
+}
+
+}  // namespace
+
+int KvExport(const Context& context) {
+  absl::StatusOr<kv::v1::ScanRequest> request = ScanRangeOf(context);
+  if (!request.ok()) return context.FailUsage(request.status());
+  RowOutput::Options options;
+  options.form = RowForm::kJsonLines;
+  if (context.line.Text("format") == "csv") {
+    options.form = RowForm::kCsv;
+  } else if (context.line.Text("format") != "jsonl") {
+    return context.FailUsage(absl::InvalidArgumentError("--format must be jsonl or csv"));
+  }
+  RowOutput output(options, context.streams.out);
+  Progress progress(context, "rows written", Progress::kItemsOfOutput);
+  const auto write = [&](const kv::v1::KeyValue& row) {
+    if (!context.streams.out_terminal) progress.Show(output.rows() + 1);
+    return output.Write(row);
+  };
+  uint64_t version = 0;
+  const absl::Status status = Client(context.options).Scan(*request, write, &version);
+  output.End(status.ok());
+  progress.End();
+  NoteReadVersion(context, version);
+  if (!status.ok()) {
+    const int code = context.Fail(status, false);
+    context.Note(HowToGoOn(output.rows()));
+    return code;
+  }
+  if (!context.streams.out->good()) return kDone;
+  if (request->snapshot() || request->at() != 0) {
+    context.Note(absl::StrCat(output.rows(), " rows written"));
+  } else {
+    context.Note(absl::StrCat(output.rows(),
+                              " rows written. They were read page by page: of what was written "
+                              "meanwhile, some may be in it and some not"));
+  }
+  return kDone;
+}
+
+int KvImport(const Context& context) {
+  const absl::StatusOr<RowInputOptions> options = RowInputOptionsOf(context);
+  if (!options.ok()) return context.FailUsage(options.status());
+  const std::string path = context.line.Operand(0);
+  const bool from_file = !path.empty() && path != "-";
+  if (!from_file && path.empty() && context.streams.in_terminal) {
+    return context.FailUsage(
+        absl::InvalidArgumentError("name a FILE, or send the rows to standard input"));
+  }
+  std::ifstream file;
+  if (from_file) {
+    file.open(path, std::ios::binary);
+    // A folder can be opened, and not be read.
+    if (!file || (file.peek(), file.bad())) {
+      return context.FailUsage(absl::InvalidArgumentError(
+          absl::StrCat("cannot read ", path, ": it must be a file that you may read")));
+    }
+    file.clear();
+  }
+  const absl::StatusOr<std::unique_ptr<TextInput>> text =
+      TextInput::Open(from_file ? &file : context.streams.in, context.line.Text("encoding"));
+  if (!text.ok()) return context.FailUsage(text.status());
+  const absl::StatusOr<std::unique_ptr<RowInput>> rows = RowInput::Open(*options, text->get());
+  if (!rows.ok()) return context.FailUsage(rows.status());
+  return Import(context).Run(rows->get(), **text, file.rdbuf(), from_file ? SizeOfFile(path) : 0);
+}
+
+int KvDelPrefix(const Context& context) {
+  if (!context.line.operands().empty()) {
+    return context.FailUsage(absl::InvalidArgumentError("give either KEY or --prefix PREFIX"));
+  }
+  if (context.line.Text("prefix").empty()) {
+    return context.FailUsage(absl::InvalidArgumentError(
+        "the prefix is empty, and every key begins like that; `rasputin collection drop` removes a "
+        "collection with all its keys"));
+  }
+  absl::StatusOr<kv::v1::ScanRequest> request = ScanRangeOf(context);
+  if (!request.ok()) return context.FailUsage(request.status());
+  request->set_keys_only(true);
+  const bool only_count = context.line.Has("dry-run");
+  const bool may_ask = context.streams.in_terminal && context.streams.terminal;
+  if (!only_count && !context.line.Has("yes")) {
+    if (!may_ask) {
+      return context.FailUsage(absl::InvalidArgumentError(
+          "this removes every key that begins so, for good: add --yes, or --dry-run to count them "
+          "first"));
+    }
+  } else if (!only_count) {
+    return RemoveAll(context, *request, 0);
+  }
+  uint64_t count = 0;
+  const absl::Status counted = Count(context, *request, &count);
+  if (!counted.ok()) return context.Fail(counted, false);
+  if (only_count) {
+    Json json;
+    json["keys"] = count;
+    context.Write(json, absl::StrCat(count, " keys would be removed\n"));
+    return kDone;
+  }
+  if (count > 0 && !Agrees(context, count)) {
+    context.Note("nothing was removed");
+    return kNo;
+  }
+  return RemoveAll(context, *request, count);
+}
+
+}  // namespace rasputin::client

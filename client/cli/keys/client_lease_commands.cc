@@ -1,0 +1,107 @@
+// See client_lease_commands.h.
+
+#include "client/cli/keys/client_lease_commands.h"
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "client/cli/context/exit_code.h"
+#include "client/cli/context/time_flags.h"
+#include "client/client.h"
+#include "client/lease_keeper.h"
+#include "client/output/output.h"
+#include "rasputin/lease/v1/lease.pb.h"
+
+namespace rasputin::client {
+namespace {
+
+Json LeaseJson(uint64_t id) {
+  Json json;
+  json["lease_id"] = absl::StrCat(id);
+  return json;
+}
+
+// That a lease has ended is an answer, like a missing key.
+int FailOn(const Context& context, uint64_t id, const absl::Status& error) {
+  if (!absl::IsNotFound(error)) return context.Fail(error, false);
+  Json json = LeaseJson(id);
+  json["found"] = false;
+  context.Write(json, "");
+  context.Note(std::string(error.message()));
+  return kNo;
+}
+
+}  // namespace
+
+int ClientLeaseGrant(const Context& context) {
+  const absl::StatusOr<uint64_t> ttl = MillisecondsFlag(context.line, "ttl");
+  if (!ttl.ok()) return context.FailUsage(ttl.status());
+  const auto id = Client(context.options).GrantLease(std::chrono::milliseconds(*ttl));
+  if (!id.ok()) return context.Fail(id.status(), false);
+  Json json = LeaseJson(*id);
+  json["ttl_ms"] = *ttl;
+  context.Write(json, absl::StrCat(*id, "\n"));
+  return kDone;
+}
+
+int ClientLeaseKeepAlive(const Context& context) {
+  const absl::StatusOr<uint64_t> id = context.line.OperandNumber(0, "ID");
+  if (!id.ok()) return context.FailUsage(id.status());
+  Client client(context.options);
+  const auto keeper = LeaseKeeper::Keep(&client, *id);
+  if (!keeper.ok()) return FailOn(context, *id, keeper.status());
+  if (!context.line.Has("once") && (*keeper)->lost().Await(context.options.ends_at)) {
+    const absl::Status lost = (*keeper)->status();
+    if (absl::IsNotFound(lost)) return FailOn(context, *id, lost);
+    context.Note(std::string(lost.message()));
+    return kNotReached;
+  }
+  Json json = LeaseJson(*id);
+  json["found"] = true;
+  context.Write(json, absl::StrCat("client lease ", *id, " was kept alive\n"));
+  return kDone;
+}
+
+int ClientLeaseRevoke(const Context& context) {
+  const absl::StatusOr<uint64_t> id = context.line.OperandNumber(0, "ID");
+  if (!id.ok()) return context.FailUsage(id.status());
+  const absl::Status status = Client(context.options).RevokeLease(*id);
+  if (!status.ok()) return context.Fail(status, true);
+  context.Write(LeaseJson(*id), absl::StrCat("client lease ", *id, " has ended\n"));
+  return kDone;
+}
+
+int ClientLeaseGet(const Context& context) {
+  const absl::StatusOr<uint64_t> id = context.line.OperandNumber(0, "ID");
+  if (!id.ok()) return context.FailUsage(id.status());
+  const auto response = Client(context.options).GetLease(*id);
+  if (!response.ok()) return FailOn(context, *id, response.status());
+  Json json = LeaseJson(*id);
+  json["found"] = true;
+  json["ttl_ms"] = response->ttl_ms();
+  json["remaining_ms"] = response->remaining_ms();
+  json["user"] = response->user();
+  json["more_keys"] = response->more_keys();
+  json["keys"] = Json::array();
+  std::vector<std::vector<std::string>> rows = {
+      {"ttl", MillisecondsText(response->ttl_ms())},
+      {"remaining", MillisecondsText(response->remaining_ms())}};
+  if (!response->user().empty()) rows.push_back({"user", Show(response->user(), /*hex=*/false)});
+  for (const lease::v1::LeasedKey& key : response->keys()) {
+    Json one;
+    one["collection"] = key.collection();
+    SetBytes(&one, "key", key.key());
+    json["keys"].push_back(std::move(one));
+    rows.push_back({"key", key.collection(), Show(key.key(), context.hex())});
+  }
+  context.Write(json, AlignedTable(rows));
+  if (response->more_keys()) context.Note("the lease has more keys than are shown");
+  return kDone;
+}
+
+}  // namespace rasputin::client

@@ -1,0 +1,125 @@
+// See row_output.h. Bytes of CSV that would not survive a spreadsheet are written in base64.
+
+#include "client/cli/keys/row_output.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "client/cli/context/records.h"
+#include "client/output/output.h"
+
+namespace rasputin::client {
+namespace {
+
+// Of a value in a table.
+constexpr size_t kShownBytesMax = 200;
+constexpr size_t kBufferBytes = 32 << 10;
+
+// What stands before the first row, between two rows, and behind the last one.
+struct Frame {
+  const char* head;
+  const char* between;
+  const char* tail;
+  const char* empty;  // Instead of all of them, without any row.
+};
+
+Frame FrameOf(RowForm form) {
+  switch (form) {
+    case RowForm::kTable:
+      return {"", "\n", "\n", ""};
+    case RowForm::kJsonArray:
+      return {"[\n  ", ",\n  ", "\n]\n", "[]\n"};
+    case RowForm::kJsonLines:
+      return {"", "}\n", "}\n", ""};
+    case RowForm::kCsv:
+      break;
+  }
+  return {"key,version,value,key_base64,value_base64\n", "\"\n", "\"\n",
+          "key,version,value,key_base64,value_base64\n"};
+}
+
+Json JsonOf(const kv::v1::KeyValue& row, bool keys_only) {
+  Json json;
+  SetBytes(&json, "key", row.key());
+  json["version"] = absl::StrCat(row.version());
+  if (!keys_only) SetBytes(&json, "value", row.value());
+  SetLife(&json, row.expires(), row.lease_id());
+  return json;
+}
+
+// Spreadsheets drop or change other control characters.
+bool IsCellText(const std::string& bytes) {
+  return IsUtf8(bytes) && std::all_of(bytes.begin(), bytes.end(), [](char c) {
+           const auto byte = static_cast<unsigned char>(c);
+           return (byte >= 0x20 && byte != 0x7F) || byte == '\t' || byte == '\n';
+         });
+}
+
+// Text and base64 of one field, one of them empty.
+std::pair<std::string, std::string> CellsOf(const std::string& bytes) {
+  if (!IsCellText(bytes)) return {"", absl::Base64Escape(bytes)};
+  return {absl::StrReplaceAll(bytes, {{"\"", "\"\""}}), ""};
+}
+
+}  // namespace
+
+RowOutput::RowOutput(const Options& options, std::ostream* out) : options_(options), out_(out) {}
+
+std::string RowOutput::BodyOf(const kv::v1::KeyValue& row) const {
+  switch (options_.form) {
+    case RowForm::kTable: {
+      std::string text = absl::StrCat(Show(row.key(), options_.hex), "\t", row.version());
+      if (!options_.keys_only) {
+        absl::StrAppend(&text, "\t", ShowShort(row.value(), options_.hex, kShownBytesMax));
+      }
+      return text;
+    }
+    case RowForm::kJsonArray:
+      return JsonOf(row, options_.keys_only).dump();
+    case RowForm::kJsonLines: {
+      std::string text = JsonOf(row, options_.keys_only).dump();
+      text.pop_back();  // The brace, which comes with the next row.
+      return text;
+    }
+    case RowForm::kCsv:
+      break;
+  }
+  const auto [key, key_base64] = CellsOf(row.key());
+  const auto [value, value_base64] = CellsOf(row.value());
+  // The last quote comes with the next row.
+  return absl::StrCat("\"", key, "\",", row.version(), ",\"", value, "\",\"", key_base64, "\",\"",
+                      value_base64);
+}
+
+bool RowOutput::Write(const kv::v1::KeyValue& row) {
+  const Frame frame = FrameOf(options_.form);
+  absl::StrAppend(&buffer_, rows_ == 0 ? frame.head : frame.between, BodyOf(row));
+  ++rows_;
+  if (buffer_.size() >= kBufferBytes) Flush();
+  return out_->good();
+}
+
+void RowOutput::End(bool whole) {
+  const Frame frame = FrameOf(options_.form);
+  if (options_.form == RowForm::kJsonArray && !whole) {
+    buffer_ += rows_ == 0 ? "[\n" : "\n";
+  } else {
+    buffer_ += rows_ == 0 ? frame.empty : frame.tail;
+    if (!whole) {
+      absl::StrAppend(&buffer_, options_.form == RowForm::kCsv ? "\"" : "", kIncomplete,
+                      "it broke off here; the message on standard error says why\n");
+    }
+  }
+  Flush();
+}
+
+void RowOutput::Flush() {
+  if (out_->good())
+    out_->write(buffer_.data(), static_cast<std::streamsize>(buffer_.size())).flush();
+  buffer_.clear();
+}
+
+}  // namespace rasputin::client

@@ -1,0 +1,242 @@
+// See txn_text.h.
+
+#include "client/cli/keys/txn_text.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "absl/strings/strip.h"
+#include "client/cli/context/time_flags.h"
+#include "client/output/output.h"
+
+namespace rasputin::client {
+namespace {
+
+// The largest commit fits, even if each of its bytes is escaped.
+constexpr size_t kTextBytesMax = 80 << 20;
+constexpr size_t kStatementsMax = 16384;
+
+constexpr char kByteOrderMark[] = "\uFEFF";
+// Word processors and web pages put these in the place of quotes and blanks.
+constexpr const char* kCurlyQuotes[] = {"\u201C", "\u201D", "\u201E", "\u2018", "\u2019", "\u201A"};
+constexpr const char* kOddBlanks[] = {"\u00A0", "\u202F", "\u200B", "\u3000"};
+
+// Takes the words of one line, and keeps the first error.
+class Words {
+ public:
+  Words(absl::string_view line, bool hex) : rest_(line), hex_(hex) {}
+
+  // A comment may begin only where the line may end, so that `set colour #fff` keeps its value.
+  bool AtEnd() {
+    rest_ = absl::StripLeadingAsciiWhitespace(rest_);
+    return !status_.ok() || rest_.empty() || rest_.front() == '#';
+  }
+
+  std::string Text(absl::string_view name) {
+    rest_ = absl::StripLeadingAsciiWhitespace(rest_);
+    if (rest_.empty()) return Fail(absl::StrCat(name, " is missing"));
+    return rest_.front() == '"' || rest_.front() == '\'' ? Quoted() : Bare();
+  }
+
+  std::string Keyword(absl::string_view name) { return absl::AsciiStrToLower(Text(name)); }
+
+  std::string Bytes(const std::string& name) {
+    absl::StatusOr<std::string> bytes = BytesOf(Text(name), hex_, name);
+    return bytes.ok() ? *std::move(bytes) : Fail(bytes.status().message());
+  }
+
+  std::string Key() {
+    std::string key = Bytes("KEY");
+    if (key.empty()) Fail("KEY must not be empty");
+    return key;
+  }
+
+  uint64_t Number(absl::string_view name) {
+    uint64_t number = 0;
+    if (!absl::SimpleAtoi(Text(name), &number) || number == 0) {
+      Fail(absl::StrCat(name, " must be a number above 0"));
+    }
+    return number;
+  }
+
+  std::string Fail(absl::string_view cause) {
+    status_.Update(absl::InvalidArgumentError(cause));
+    return "";
+  }
+  const absl::Status& status() const { return status_; }
+
+ private:
+  std::string Bare() {
+    std::string word(rest_.begin(), std::find_if(rest_.begin(), rest_.end(), absl::ascii_isspace));
+    rest_.remove_prefix(word.size());
+    for (const char* quote : kCurlyQuotes) {
+      if (absl::StartsWith(word, quote)) Fail("it has typographic quotes; use \" or '");
+    }
+    for (const char* blank : kOddBlanks) {
+      if (!absl::StrContains(word, blank)) continue;
+      Fail("it has a no-break or other special space; use a plain one, or put the word in quotes");
+    }
+    return word;
+  }
+
+  std::string Quoted() {
+    const char quote = rest_.front();
+    size_t end = 1;
+    while (end < rest_.size() && rest_[end] != quote) {
+      end += quote == '"' && rest_[end] == '\\' ? 2 : 1;
+    }
+    if (end >= rest_.size()) return Fail("a quote is not closed; write a line break as \"\\n\"");
+    const absl::string_view inner = rest_.substr(1, end - 1);
+    rest_.remove_prefix(end + 1);
+    if (!rest_.empty() && !absl::ascii_isspace(rest_.front())) {
+      return Fail("a blank must follow a closing quote; within double quotes, write one as \\\"");
+    }
+    std::string word(inner);
+    if (quote == '"' && !absl::CUnescape(inner, &word)) {
+      return Fail("a backslash begins no escape of C; double it, or use single quotes");
+    }
+    return word;
+  }
+
+  absl::string_view rest_;
+  const bool hex_;
+  absl::Status status_;
+};
+
+constexpr char kTooManyWords[] = "it has too many words; put a key or value with blanks in quotes";
+
+void ReadSet(Words* words, kv::v1::SetOperation* set) {
+  set->set_key(words->Key());
+  set->set_value(words->Bytes("VALUE"));
+  while (!words->AtEnd()) {
+    const std::string option = words->Keyword("");
+    if (option == "--ttl") {
+      set->set_expires_after_ms(ParseMilliseconds(words->Text("TIME")).value_or(0));
+      if (set->expires_after_ms() == 0) words->Fail("--ttl takes a time like 500ms, 10m or 7d");
+    } else if (option == "--lease") {
+      set->set_lease_id(words->Number("ID"));
+    } else {
+      words->Fail(kTooManyWords);
+    }
+  }
+}
+
+void ReadComparison(Words* words, txn::v1::Comparison* comparison) {
+  comparison->set_key(words->Key());
+  const std::string kind = words->Keyword("the condition");
+  if (kind == "value") {
+    comparison->set_value(words->Bytes("VALUE"));
+  } else if (kind == "version") {
+    comparison->set_version(words->Number("VERSION"));
+  } else if (kind == "absent") {
+    comparison->set_absent(true);
+  } else if (kind == "present") {
+    comparison->set_present(true);
+  } else {
+    words->Fail("after `if KEY` comes value VALUE, version VERSION, absent or present");
+  }
+}
+
+class Statements {
+ public:
+  explicit Statements(std::string collection) : collection_(std::move(collection)) {}
+
+  void Read(Words* words, size_t line) {
+    if (++count_ > kStatementsMax) words->Fail("there are too many lines; divide the transaction");
+    txn::v1::CommitRequest& request = text_.request;
+    const std::string verb = words->Keyword("");
+    if (verb == "if") {
+      if (otherwise_ || !request.operations().empty()) {
+        words->Fail("each `if` must come before all operations, because it guards them all");
+      }
+      txn::v1::Comparison* comparison = request.add_comparisons();
+      comparison->set_collection(collection_);
+      ReadComparison(words, comparison);
+      text_.comparison_lines.push_back(line);
+    } else if (verb == "else") {
+      if (std::exchange(otherwise_, true) || request.comparisons().empty() || !words->AtEnd()) {
+        words->Fail("`else` stands once, on a line of its own, and needs an `if`");
+      }
+    } else if (verb == "set") {
+      ReadSet(words, AddOperation()->mutable_set());
+    } else if (verb == "del") {
+      AddOperation()->mutable_delete_()->set_key(words->Key());
+    } else if (verb == "get") {
+      AddOperation()->mutable_get()->set_key(words->Key());
+    } else if (verb == "collection") {
+      collection_ = words->Text("NAME");
+      if (!IsUtf8(collection_)) words->Fail("NAME must be text");
+    } else {
+      words->Fail("it must begin with if, set, del, get, else or collection, and then a blank");
+    }
+    if (!words->AtEnd()) words->Fail(kTooManyWords);
+  }
+
+  absl::StatusOr<TxnText> Finish() {
+    if (text_.request.comparisons().empty() && text_.request.operations().empty()) {
+      return absl::InvalidArgumentError("the transaction is empty; see rasputin txn --help");
+    }
+    return std::move(text_);
+  }
+
+ private:
+  txn::v1::Operation* AddOperation() {
+    auto* operation = otherwise_ ? text_.request.add_otherwise() : text_.request.add_operations();
+    operation->set_collection(collection_);
+    return operation;
+  }
+
+  TxnText text_;
+  std::string collection_;
+  bool otherwise_ = false;
+  size_t count_ = 0;
+};
+
+// A line ends with LF, CR LF or CR. It is cut after `bytes_max` bytes.
+std::string ReadLine(TextInput* input, size_t bytes_max) {
+  std::string line;
+  while (line.size() < bytes_max) {
+    const int byte = input->Get();
+    if (byte == '\r' && input->Peek() == '\n') input->Get();
+    if (byte == '\r' || byte == '\n' || byte == TextInput::kEnd) break;
+    line += static_cast<char>(byte);
+  }
+  return line;
+}
+
+}  // namespace
+
+absl::StatusOr<TxnText> ReadTxnText(TextInput* input, const std::string& collection, bool hex) {
+  Statements statements(collection);
+  size_t bytes = 0;
+  for (size_t number = 1; input->Peek() != TextInput::kEnd; ++number) {
+    const std::string line = ReadLine(input, kTextBytesMax - bytes);
+    bytes += line.size() + 1;
+    // Files that were joined have a mark at the start of each.
+    Words words(absl::StripPrefix(line, kByteOrderMark), hex);
+    if (bytes > kTextBytesMax) words.Fail("the text is far longer than the 16 MiB of a commit");
+    if (!words.AtEnd() && (!IsUtf8(line) || absl::StrContains(line, '\0'))) {
+      words.Fail(
+          "it is not text in this encoding; name the right one, like --encoding windows-1252");
+    }
+    if (!words.AtEnd()) statements.Read(&words, number);
+    if (!words.status().ok()) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("line ", number, ": ", words.status().message()));
+    }
+  }
+  if (input->failed()) {
+    return absl::InvalidArgumentError("cannot read the transaction: give a file, not a directory");
+  }
+  return statements.Finish();
+}
+
+}  // namespace rasputin::client

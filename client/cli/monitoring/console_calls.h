@@ -1,0 +1,38 @@
+// Makes the calls of `rasputin console` over gRPC.
+//
+// Admin blocks, so each kind of call has a thread of its own. Calls that wait for a quorum then do
+// not hold up those that need none. The class is not thread-safe.
+
+#ifndef RASPUTIN_CLIENT_CLI_MONITORING_CONSOLE_CALLS_H_
+#define RASPUTIN_CLIENT_CLI_MONITORING_CONSOLE_CALLS_H_
+
+#include <map>
+#include <memory>
+#include <string>
+
+#include "client/admin.h"
+#include "client/cancellation.h"
+#include "client/console/console.h"
+
+namespace rasputin::client {
+
+class ConsoleCalls {
+ public:
+  explicit ConsoleCalls(const Admin& admin);
+  // Cancels the calls and joins the threads.
+  ~ConsoleCalls();
+
+  // This is a Console::Call. Its errors say what to do.
+  void Start(const std::string& rpc_path, std::string request, server::Console::Done done);
+
+ private:
+  class Lane;
+
+  Cancellation stop_;
+  Admin admin_;
+  std::map<std::string, std::unique_ptr<Lane>> lanes_;  // The key is the path.
+};
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_CLI_MONITORING_CONSOLE_CALLS_H_

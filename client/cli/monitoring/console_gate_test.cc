@@ -1,0 +1,60 @@
+// Tests who gets past the secret of `rasputin console`.
+
+#include "client/cli/monitoring/console_gate.h"
+
+#include <string>
+
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+
+namespace rasputin::client {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::MatchesRegex;
+using ::testing::Not;
+using ::testing::Pair;
+
+// The page behind the gate repeats the path that it got.
+server::HttpResponse Get(const std::string& path, const std::string& host = "127.0.0.1") {
+  const auto gate = BehindSecret("5ec2e7", [](const auto& request, const auto& reply) {
+    server::ReplyWith(reply, server::HttpResponse{200, "text/plain", request.path});
+  });
+  server::HttpResponse response{0, "", ""};
+  gate({path, "", host, false}, [&response](const auto& make) { response = *make(); });
+  return response;
+}
+
+TEST(ConsoleGate, PassesOnWhatFollowsTheSecret) {
+  EXPECT_EQ(Get("/5ec2e7/").body, "/");
+  EXPECT_EQ(Get("/5ec2e7/console/heat", "localhost").body, "/console/heat");
+}
+
+TEST(ConsoleGate, AddsTheMissingSlash) {
+  const server::HttpResponse response = Get("/5ec2e7");
+  EXPECT_EQ(response.code, 302);
+  EXPECT_THAT(response.headers, ElementsAre(Pair("Location", "/5ec2e7/")));
+}
+
+TEST(ConsoleGate, RefusesEveryOtherPathWithoutTellingTheSecret) {
+  for (const char* path : {"", "/", "/console/heat", "/5ec2e/", "/5ec2e8/", "/5ec2e77/", "/5EC2E7/",
+                           "//5ec2e7/", "/x/../5ec2e7/"}) {
+    EXPECT_EQ(Get(path).code, 404) << path;
+    EXPECT_THAT(Get(path).body, Not(HasSubstr("5ec2e7")));
+  }
+}
+
+TEST(ConsoleGate, RefusesAForeignHostEvenWithTheSecret) {
+  for (const char* host : {"", "example.org", "127.0.0.1.example.org"}) {
+    EXPECT_EQ(Get("/5ec2e7/", host).code, 403) << host;
+  }
+}
+
+TEST(ConsoleGate, EachSecretIsNewAndHas128Bits) {
+  EXPECT_THAT(*NewConsoleSecret(), MatchesRegex("[0-9a-f]{32}"));
+  EXPECT_NE(*NewConsoleSecret(), *NewConsoleSecret());
+}
+
+}  // namespace
+}  // namespace rasputin::client

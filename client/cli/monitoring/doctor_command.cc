@@ -1,0 +1,102 @@
+// See doctor_command.h.
+
+#include "client/cli/monitoring/doctor_command.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <chrono>
+#include <future>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "client/cli/context/exit_code.h"
+#include "client/cli/monitoring/endpoint_check.h"
+#include "client/cli/monitoring/endpoint_race.h"
+#include "client/cli/monitoring/lost_keys.h"
+#include "client/cli/monitoring/problem_text.h"
+
+namespace rasputin::client {
+namespace {
+
+using admin::v1::ListProblemsResponse;
+using ProblemAnswers = std::vector<absl::StatusOr<ListProblemsResponse>>;
+
+// Without --timeout, an endpoint that gives no connection is examined after this time.
+constexpr std::chrono::milliseconds kDoctorConnectTime = std::chrono::seconds(3);
+
+// What the environment says holds for a copied command too.
+std::string FlagsToCopy(const CommandLine& line) {
+  std::string flags;
+  for (const char* flag : {"endpoints", "certs-dir", "token-file"}) {
+    if (line.Has(flag)) absl::StrAppend(&flags, " --", flag, " ", ShellWord(line.Text(flag)));
+  }
+  return flags;
+}
+
+int ReportProblems(const Context& context, const std::string& endpoint,
+                   const ListProblemsResponse& list) {
+  const std::string checked =
+      absl::StrCat(list.stores(), list.stores() == 1 ? " store and " : " stores and ",
+                   list.ranges(), list.ranges() == 1 ? " range" : " ranges");
+  Json json = ProblemsJson(list);
+  json["endpoint"] = endpoint;
+  if (list.problems().empty()) {
+    context.Write(json, absl::StrCat("No problems: the leaders, replicas, disks, settings and "
+                                     "versions of ",
+                                     checked, " are in order.\n"));
+    return kDone;
+  }
+  const std::string keys = DescribeLostKeys(context, endpoint, list, &json);
+  context.Write(json, absl::StrCat(ProblemsText(list, FlagsToCopy(context.line)), keys, "Store ",
+                                   list.store_id(), " at ", endpoint, " has checked ", checked,
+                                   ", and sees ", ProblemCountText(list), ".\n"));
+  return kNo;
+}
+
+int ReportEndpoints(const Context& context, const ProblemAnswers& answers) {
+  context.status_line->SetActivity("no node has answered; examining the endpoints");
+  std::vector<std::future<EndpointFacts>> examined;
+  for (size_t i = 0; i < answers.size(); ++i) {
+    examined.push_back(std::async(std::launch::async, [&, i] {
+      pthread_setname_np(pthread_self(), "examine");
+      return ExamineEndpoint(context.options, context.options.endpoints[i], answers[i].status());
+    }));
+  }
+  ListProblemsResponse list;
+  for (size_t i = 0; i < answers.size(); ++i) {
+    const EndpointFacts facts = examined[i].get();
+    // A node whose store is damaged still knows its own problems.
+    if (answers[i].ok() && !answers[i]->problems().empty()) {
+      list.mutable_problems()->MergeFrom(answers[i]->problems());
+    } else {
+      *list.add_problems() = ProblemOfEndpoint(facts);
+    }
+  }
+  Json json = ProblemsJson(list);
+  json["endpoint"] = Json();
+  context.Write(json,
+                ProblemsText(list, FlagsToCopy(context.line)) +
+                    "The cluster itself was not checked, because no endpoint could do that.\n");
+  const bool refused = std::any_of(list.problems().begin(), list.problems().end(), IsRefusal);
+  return refused ? kRefused : kNotReached;
+}
+
+}  // namespace
+
+int Doctor(const Context& context) {
+  ClientOptions options = context.options;
+  if (!context.line.Has("timeout")) options.connect_time_max = kDoctorConnectTime;
+  ProblemAnswers answers(options.endpoints.size());
+  const std::optional<size_t> first = RaceEndpoints(options, [&](size_t index, Admin* admin) {
+    answers[index] = admin->ListProblems();
+    return answers[index].ok() && answers[index]->store_id() != 0;
+  });
+  if (!first.has_value()) return ReportEndpoints(context, answers);
+  return ReportProblems(context, options.endpoints[*first], *answers[*first]);
+}
+
+}  // namespace rasputin::client

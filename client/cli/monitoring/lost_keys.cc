@@ -1,0 +1,79 @@
+// See lost_keys.h.
+
+#include "client/cli/monitoring/lost_keys.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "client/admin.h"
+#include "client/cli/context/records.h"
+#include "client/output/output.h"
+#include "client/route/full_key.h"
+
+namespace rasputin::client {
+namespace {
+
+// The list of ranges waits for those that have no leader.
+constexpr std::chrono::seconds kLostKeysWait{10};
+
+// Returns no store if all ranges have a leader, or if the directory cannot be read for lack of one.
+std::set<uint64_t> SilentStoresOf(const admin::v1::ListProblemsResponse& problems) {
+  std::set<uint64_t> silent;
+  bool is_worth_asking = false;
+  for (const admin::v1::Problem& problem : problems.problems()) {
+    if (problem.id() == "store-silent") silent.insert(problem.store_id());
+    if (problem.id() == "range-without-leader") {
+      is_worth_asking = !problem.range_ids().empty() && problem.range_ids(0) != kMetaRangeId;
+    }
+  }
+  return is_worth_asking ? silent : std::set<uint64_t>();
+}
+
+}  // namespace
+
+std::string DescribeLostKeys(const Context& context, const std::string& endpoint,
+                             const admin::v1::ListProblemsResponse& problems, Json* json) {
+  const std::set<uint64_t> silent = SilentStoresOf(problems);
+  if (silent.empty()) return "";
+  ClientOptions options = context.options;
+  options.endpoints = {endpoint};
+  options.ends_at = std::min(options.ends_at, std::chrono::steady_clock::now() + kLostKeysWait);
+  Admin admin(options);
+  const auto collections = admin.ListCollections();
+  const auto routes = admin.ListRanges("");
+  if (!collections.ok() || !routes.ok()) {
+    return "The keys of the ranges without a leader could not be read; try `rasputin range "
+           "ls`.\n\n";
+  }
+  std::map<uint64_t, std::string> names;
+  for (const auto& collection : collections->collections())
+    names[collection.id()] = collection.name();
+  const auto is_silent = [&silent](const auto& member) {
+    return silent.count(member.store_id()) > 0;
+  };
+  std::vector<std::vector<std::string>> table = {{"RANGE", "COLLECTION", "START", "END"}};
+  for (const admin::v1::RangeRoute& route : *routes) {
+    const type::v1::RangeDescriptor& range = route.range();
+    if (!std::all_of(range.replicas().begin(), range.replicas().end(), is_silent)) continue;
+    Json one = RangeJson(range);
+    const std::string& name = names[range.collection_id()];
+    one["collection"] = name;
+    (*json)["ranges_without_replicas"].push_back(std::move(one));
+    table.push_back({absl::StrCat(range.range_id()), name.empty() ? "-" : name});
+    for (const std::string& bound : {range.start_key(), range.end_key()}) {
+      const std::string key = UserKeyIn(bound, range.collection_id());
+      table.back().push_back(key.empty() ? "-" : Show(key, /*hex=*/false));
+    }
+  }
+  if (table.size() == 1) return "";
+  return absl::StrCat("These keys are only on silent stores, and are gone if those are lost:\n",
+                      AlignedTable(table), "\n");
+}
+
+}  // namespace rasputin::client

@@ -1,0 +1,246 @@
+// See credential_commands.h.
+
+#include "client/cli/security/credential_commands.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdint>
+#include <cstdlib>
+#include <cstring>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/strip.h"
+#include "client/auth.h"
+#include "client/cli/context/exit_code.h"
+#include "client/cli/security/grant_text.h"
+#include "client/cli/security/rights_change.h"
+#include "client/cli/syntax/command_line.h"
+#include "client/identity/certificate.h"
+#include "client/identity/names.h"
+#include "client/identity/secret_file.h"
+#include "client/identity/token.h"
+#include "client/output/output.h"
+#include "rasputin/auth/v1/auth.pb.h"
+#include "rasputin/type/v1/rights.pb.h"
+
+namespace rasputin::client {
+namespace {
+
+using Rows = std::vector<std::vector<std::string>>;
+
+constexpr uint64_t kDaySeconds = uint64_t{24} * 3600;
+constexpr uint64_t kDaysMax = 36500;
+
+std::string DateOf(uint64_t seconds) { return DateText(static_cast<int64_t>(seconds)); }
+
+Json TokenJson(const type::v1::Token& token) {
+  return {{"id", token.id()},
+          {"user", token.user()},
+          {"created_at_seconds", token.created_at_seconds()},
+          {"expires_at_seconds", token.expires_at_seconds()}};
+}
+
+absl::Status CheckOptionalUser(const CommandLine& line) {
+  return line.operands().empty() ? absl::OkStatus() : CheckName("user", line.Operand(0));
+}
+
+// A token is shown only once, so its file is checked before it is made.
+absl::Status CheckTokenDestination(const std::string& path) {
+  if (path.empty() || path == "-") {
+    return absl::InvalidArgumentError("flag --out needs a path; without it the token is printed");
+  }
+  struct stat file = {};
+  if (lstat(path.c_str(), &file) == 0 &&
+      !(S_ISREG(file.st_mode) && (file.st_size == 0 || ReadTokenFile(path).ok()))) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        path, " exists and is not a private file with a token; remove it or choose another --out"));
+  }
+  std::string trial = path + ".XXXXXX";
+  const int descriptor = mkstemp(trial.data());
+  if (descriptor < 0) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        path, " cannot be written (", std::strerror(errno), "); choose another --out"));
+  }
+  close(descriptor);
+  unlink(trial.c_str());
+  return absl::OkStatus();
+}
+
+// Revokes a token that has not reached its owner.
+int TakeBack(const Context& context, Auth* auth, const std::string& id) {
+  auth::v1::DeleteTokenRequest request;
+  request.set_id(id);
+  context.Note(auth->DeleteToken(request).ok()
+                   ? "the new token is lost, and was revoked"
+                   : absl::StrCat("the new token is lost; run `rasputin token revoke ", id, "`"));
+  return kRefused;
+}
+
+absl::StatusOr<type::v1::RefusedCertificate> CertificateOf(const CommandLine& line) {
+  type::v1::RefusedCertificate certificate;
+  certificate.set_key_id(absl::AsciiStrToLower(absl::StripAsciiWhitespace(line.Operand(0))));
+  if (!IsKeyId(certificate.key_id())) {
+    // Tools print the hash of a whole certificate with colons. Refusing that would stop nobody.
+    if (IsKeyId(absl::StrReplaceAll(certificate.key_id(), {{":", ""}}))) {
+      return absl::InvalidArgumentError(
+          "CERTIFICATE looks like a fingerprint, which is not the id of a key; name the "
+          "certificate's file, or the key id that `rasputin certs show` prints");
+    }
+    const auto holder = ReadIdentity(line.Operand(0));
+    if (!holder.ok()) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "CERTIFICATE is no key id of 64 hexadecimal digits, and ", holder.status().message()));
+    }
+    certificate.set_key_id(holder->key_id);
+    certificate.set_note(IdentityUri(*holder));
+  }
+  if (line.Has("note")) certificate.set_note(line.Text("note"));
+  if (!IsUtf8(certificate.note())) {
+    return absl::InvalidArgumentError("flag --note must be text in UTF-8; see `locale`");
+  }
+  return certificate;
+}
+
+int ListRefused(const Context& context) {
+  if (context.line.Has("undo") || context.line.Has("note") || context.line.Has("wait")) {
+    return context.FailUsage(absl::InvalidArgumentError("name a certificate's file or key id"));
+  }
+  const auto refused = Auth(context.options).ListRefusedCertificates();
+  if (!refused.ok()) return context.Fail(refused.status(), false);
+  Json json = Json::array();
+  Rows rows = {{"KEY ID", "NOTE"}};
+  for (const type::v1::RefusedCertificate& one : *refused) {
+    json.push_back({{"key_id", one.key_id()}, {"note", one.note()}});
+    rows.push_back({one.key_id(), Show(one.note(), /*hex=*/false)});
+  }
+  context.Write(json, AlignedTable(rows));
+  return kDone;
+}
+
+std::string CredentialName(auth::v1::Credential credential) {
+  if (credential == auth::v1::CREDENTIAL_UNSPECIFIED) return "none";
+  return absl::AsciiStrToLower(
+      absl::StripPrefix(auth::v1::Credential_Name(credential), "CREDENTIAL_"));
+}
+
+}  // namespace
+
+int TokenCreate(const Context& context) {
+  const CommandLine& line = context.line;
+  const absl::StatusOr<uint64_t> days = line.Number("days", 1, kDaysMax);
+  absl::Status usage = days.status();
+  usage.Update(CheckOptionalUser(line));
+  if (line.Has("out")) usage.Update(CheckTokenDestination(line.Text("out")));
+  if (!usage.ok()) return context.FailUsage(usage);
+  auth::v1::CreateTokenRequest request;
+  request.set_user(line.Operand(0));
+  request.set_lifetime_seconds(*days * kDaySeconds);
+  request.set_wait(line.Has("wait"));
+  Auth auth(context.options);
+  const auto response = auth.CreateToken(request);
+  if (!response.ok()) return context.Fail(response.status(), true);
+
+  const type::v1::Token& token = response->token();
+  const std::string sentence = absl::StrCat("token ", token.id(), " of user ", token.user(),
+                                            " lasts until ", DateOf(token.expires_at_seconds()));
+  Json json = TokenJson(token);
+  if (!line.Has("out")) {
+    json["token"] = response->text();
+    const int code = ReportChange(context, response->change(), response->text(), json);
+    if (!context.streams.out->good()) return TakeBack(context, &auth, token.id());
+    context.Note(sentence + " and is shown only this once");
+    return code;
+  }
+  const absl::Status written = ReplaceFile(line.Text("out"), response->text() + "\n", 0600);
+  if (!written.ok()) {
+    context.Note(std::string(written.message()));
+    return TakeBack(context, &auth, token.id());
+  }
+  return ReportChange(context, response->change(),
+                      absl::StrCat(sentence, " and is in ", line.Text("out")), json);
+}
+
+int TokenRevoke(const Context& context) {
+  const std::string text =
+      absl::AsciiStrToLower(absl::StripAsciiWhitespace(context.line.Operand(0)));
+  // Whoever has found a leaked token may paste it whole. Only its id is sent and shown.
+  const auto whole = ParseToken(text);
+  auth::v1::DeleteTokenRequest request;
+  request.set_id(whole.has_value() ? std::string(whole->id) : text);
+  request.set_wait(context.line.Has("wait"));
+  if (!IsTokenId(request.id())) {
+    return context.FailUsage(absl::InvalidArgumentError(
+        "ID must be 16 hexadecimal digits, as `rasputin token ls` shows them"));
+  }
+  const auto response = Auth(context.options).DeleteToken(request);
+  if (!response.ok()) return context.Fail(response.status(), true);
+  return ReportChange(context, response->change(),
+                      absl::StrCat("token ", request.id(), " is revoked"));
+}
+
+int TokenLs(const Context& context) {
+  const absl::Status named = CheckOptionalUser(context.line);
+  if (!named.ok()) return context.FailUsage(named);
+  const auto tokens = Auth(context.options).ListTokens(context.line.Operand(0));
+  if (!tokens.ok()) return context.Fail(tokens.status(), false);
+  Json json = Json::array();
+  Rows rows = {{"ID", "USER", "CREATED", "EXPIRES"}};
+  for (const type::v1::Token& token : *tokens) {
+    json.push_back(TokenJson(token));
+    const bool expired = token.expires_at_seconds() <= Context::NowMs() / 1000;
+    rows.push_back({token.id(), token.user(), DateOf(token.created_at_seconds()),
+                    DateOf(token.expires_at_seconds()) + (expired ? " (expired)" : "")});
+  }
+  context.Write(json, AlignedTable(rows));
+  return kDone;
+}
+
+int CertsRefuse(const Context& context) {
+  if (context.line.operands().empty()) return ListRefused(context);
+  const auto certificate = CertificateOf(context.line);
+  if (!certificate.ok()) return context.FailUsage(certificate.status());
+  auth::v1::RefuseCertificateRequest request;
+  *request.mutable_certificate() = *certificate;
+  request.set_undo(context.line.Has("undo"));
+  request.set_wait(context.line.Has("wait"));
+  const auto response = Auth(context.options).RefuseCertificate(request);
+  if (!response.ok()) return context.Fail(response.status(), true);
+  const std::string& id = certificate->key_id();
+  return ReportChange(
+      context, response->change(),
+      absl::StrCat("key ", id, request.undo() ? " is accepted again" : " is refused"),
+      {{"key_id", id}});
+}
+
+int WhoAmI(const Context& context) {
+  const auto me = Auth(context.options).WhoAmI();
+  if (!me.ok()) return context.Fail(me.status(), false);
+  const std::vector<std::string> roles(me->roles().begin(), me->roles().end());
+  const std::vector<std::string> grants = GrantTexts(me->grants());
+  const std::string credential = CredentialName(me->credential());
+  const char* nobody = me->credential() == auth::v1::CREDENTIAL_NODE ? "(a node)" : "(anonymous)";
+  Rows rows = {{"user", me->user().empty() ? nobody : me->user()},
+               {"credential", absl::StrCat(credential, " ", me->credential_id())}};
+  if (me->expires_at_seconds() != 0) rows.push_back({"expires", DateOf(me->expires_at_seconds())});
+  rows.push_back({"roles", roles.empty() ? "-" : absl::StrJoin(roles, ",")});
+  rows.push_back({"grants", grants.empty() ? "-" : grants.front()});
+  for (size_t i = 1; i < grants.size(); ++i) rows.push_back({"", grants[i]});
+  context.Write({{"user", me->user()},
+                 {"credential", credential},
+                 {"credential_id", me->credential_id()},
+                 {"expires_at_seconds", me->expires_at_seconds()},
+                 {"roles", roles},
+                 {"grants", grants}},
+                AlignedTable(rows));
+  return kDone;
+}
+
+}  // namespace rasputin::client

@@ -1,0 +1,54 @@
+// See command_table.h.
+
+#include "client/cli/syntax/command_table.h"
+
+#include "client/cli/syntax/command_topics.h"
+
+namespace rasputin::client {
+namespace {
+
+CommandTable MakeTable() {
+  CommandTable table;
+  table.program = "rasputin";
+  table.sentence =
+      "Talks to a Rasputin cluster. Exit codes: 0 done, 1 the answer is no (a missing key, a "
+      "failed "
+      "cas),\n2 wrong usage, 3 the cluster could not be reached, 4 refused, 5 outcome unknown.";
+  table.flags = {
+      {"endpoints", "HOST:PORT,...", "127.0.0.1:8880",
+       "Client addresses of nodes; one is enough. RASPUTIN_ENDPOINTS changes the default."},
+      {"certs-dir", "PATH", "",
+       "Switches TLS on. The folder holds ca.crt, and your tls.crt and tls.key unless you use a "
+       "token. RASPUTIN_CERTS_DIR gives the default."},
+      {"token-file", "PATH", "",
+       "File that holds your token; it needs --certs-dir. RASPUTIN_TOKEN_FILE gives the default."},
+      {"timeout", "TIME", "10s",
+       "How long to try, for example 500ms or 1m. Unless it is given, nodes to which no connection "
+       "can be made are given up after 5 s, and commands that say so wait longer."},
+      {"output", "FORMAT", "table", "table, or json: one JSON value on standard output."},
+      {"version", "", "", "Shows the version, the commit and the formats that can be read."},
+  };
+  for (const auto& commands :
+       {KvCommands(), BulkCommands(), BackupCommands(), TxnCommands(), ChangeCommands(),
+        ClientLeaseCommands(), LogCommands(), ObjectCommands(), MetricsCommands(),
+        CollectionCommands(), AdminCommands(), LoadCommands(), StoreCommands(), WithdrawCommands(),
+        CertsCommands(), RoleCommands(), UserCommands(), CredentialCommands()}) {
+    table.commands.insert(table.commands.end(), commands.begin(), commands.end());
+  }
+  table.commands.push_back(BenchCommand());
+  table.commands.push_back(
+      {"completion bash",
+       "",
+       "Prints a completion script for bash. Use it with: source <(rasputin completion bash).",
+       {}});
+  return table;
+}
+
+}  // namespace
+
+const CommandTable& Commands() {
+  static const CommandTable* const table = new CommandTable(MakeTable());
+  return *table;
+}
+
+}  // namespace rasputin::client

@@ -1,0 +1,184 @@
+// The rows of the commands on the cluster, its ranges and its stores.
+
+#include <vector>
+
+#include "client/cli/syntax/command_topics.h"
+
+namespace rasputin::client {
+namespace {
+
+const FlagRow kWait = {"wait", "", "", "Waits until it is done; on a terminal that is so anyway."};
+
+}  // namespace
+
+std::vector<CommandRow> AdminCommands() {
+  return {
+      {"range ls",
+       "",
+       "Lists the ranges in key order, with their leaders, members, and what the 1,000 busiest "
+       "have "
+       "to do.",
+       {{"collection", "NAME", "", "Only the ranges of this collection."}, kHex}},
+      {"range describe",
+       "RANGE",
+       "Shows one range as its leader sees it; `explain KEY` says it in words.",
+       {kHex}},
+      {"range split",
+       "KEY",
+       "Splits the range that holds KEY, so that KEY begins the right half. Repeating it is safe.",
+       {kCollection, kHex}},
+      {"range merge",
+       "RANGE [RIGHT]",
+       "Merges a range, by its id, with its right neighbour, which must be on the same stores. "
+       "With "
+       "the neighbour's id, RIGHT, it may be repeated; without, a repetition absorbs the next one.",
+       {}},
+      {"range replicas",
+       "RANGE [CHANGE] [STORE] [NEW]",
+       "Shows the replicas of a range, or changes them: add STORE, remove STORE, or replace STORE "
+       "NEW. Repeating it is safe and goes on where it ended; waits ten minutes unless --timeout "
+       "is "
+       "given.",
+       {}},
+      {"lease transfer",
+       "RANGE STORE",
+       "Hands the leadership of a range to a store that holds a replica. RANGE and STORE are ids, "
+       "as "
+       "in `range ls` and `store ls`.",
+       {}},
+      {"cluster init",
+       "",
+       "Creates the cluster out of the nodes in the seed list. Repeating it is safe; waits a "
+       "minute "
+       "unless --timeout is given.",
+       {}},
+      {"cluster status",
+       "",
+       "Shows the state, version, load and disk of every store, as a node sees them. It warns of "
+       "plaintext, expiring certificates and an unfinished upgrade, and says how many problems "
+       "`doctor` finds. Exit code 1 if the cluster is not initialised.",
+       {}},
+      {"cluster upgrade",
+       "",
+       "Shows the cluster version, what each store knows, and when an upgrade finishes by itself.",
+       {{"hold", "", "",
+         "Keeps the way back open: no upgrade finishes by itself. Exit code 4 if no store saves "
+         "that."},
+        {"release", "", "", "Ends the hold. Exit code 1 if some store may still keep it."},
+        {"finish", "", "",
+         "Finishes the upgrade now, even if it is held. The older program cannot run "
+         "afterwards."}}},
+      {"doctor",
+       "",
+       "Lists what needs an operator, with advice and a command for each problem. Exit code 1 if "
+       "there is any. If no node answers, it says what is wrong with each of --endpoints; the exit "
+       "code is then 3, or 4 if a node is too old or refuses you.",
+       {}},
+  };
+}
+
+std::vector<CommandRow> LoadCommands() {
+  return {
+      {"explain",
+       "KEY",
+       "Says in words which range holds KEY, where it is and who leads it, what it has to do, when "
+       "it "
+       "would split, and what was decided about it lately and why.",
+       {kCollection, kHex}},
+      {"console",
+       "",
+       "Serves the console for a browser on this machine, with the keys that a node with TLS "
+       "hides. It needs the right `inspect`, and runs until Ctrl-C.",
+       {{"port", "PORT", "0", "Listens at this port of 127.0.0.1; 0: at any free one."}}},
+      {"top",
+       "",
+       "Shows the busiest ranges, the stores and the newest decisions, again each second on a "
+       "terminal, otherwise once. With --heatmap it draws the load of all keys over time instead.",
+       {{"once", "", "", "Shows them once, on a terminal too."},
+        {"rows", "COUNT", "20",
+         "At most so many ranges and decisions, up to 1000. A heat map has at most 128."},
+        {"heatmap", "", "", "Draws a heat map. Set NO_COLOR for one without colours."},
+        {"span", "TIME", "15m", "Heat map: how far it looks back, from 10s to 7d."},
+        {"measure", "NAME", "requests",
+         "Heat map: requests, reads, writes, read-bytes or written-bytes."},
+        {"collection", "NAME", "", "Heat map: only this collection."},
+        {"hex", "", "", "Heat map: keys are shown in hexadecimal."}}},
+  };
+}
+
+std::vector<CommandRow> StoreCommands() {
+  return {
+      {"store ls",
+       "",
+       "Lists the stores with the facts of `cluster status`. It needs the meta range.",
+       {}},
+      {"store replace",
+       "STORE NEW",
+       "Moves every replica of a store, dead or alive, to another one, a range after the other. "
+       "Ranges of which that one holds a replica already keep both, are named, and make the exit "
+       "code 4. Repeating it goes on where it ended; waits ten minutes for each range unless "
+       "--timeout is given.",
+       {}},
+      {"store drain",
+       "STORE",
+       "Has the cluster hand the store's leaderships to other stores, and give it neither "
+       "leaderships "
+       "nor replicas until `store undrain`. Its replicas stay.",
+       {kWait}},
+      {"store undrain",
+       "STORE",
+       "Makes the store one like any other again; also ends a decommissioning.",
+       {}},
+      {"store decommission",
+       "STORE",
+       "Has the cluster move everything off the store and take it off the list for good. "
+       "Repeating it is safe.",
+       {kWait}},
+      {"plan",
+       "[CHANGE]",
+       "Shows what the cluster moves by itself, what it will move and has moved, and why; "
+       "pause stops that until resume.",
+       {}},
+      {"store forget",
+       "STORE",
+       "Takes a store that holds no replica any more off the list, for good. Repeating it is safe.",
+       {}},
+      {"kubernetes stop",
+       "",
+       "Is the preStop hook of a pod. If the pod's StatefulSet was scaled below it, this has its "
+       "store decommissioned and waits for that. It reads POD_NAME, KUBERNETES_SERVICE_HOST and "
+       "KUBERNETES_SERVICE_PORT. --timeout limits only the first question.",
+       {{"storage-dir", "FOLDER", "/var/lib/rasputin/data", "The --storage-dir of the pod's node."},
+        {"account-dir", "FOLDER", "/var/run/secrets/kubernetes.io/serviceaccount",
+         "Holds the service account's files token, ca.crt and namespace."},
+        {"seeds", "COUNT", "3", "With fewer pods than this, no store is decommissioned."},
+        {"logfile", "FILE", "",
+         "Also appends the messages to this file; /proc/1/fd/1 is the container's log."}}},
+  };
+}
+
+// Those that act against the protocol's own judgement.
+std::vector<CommandRow> WithdrawCommands() {
+  return {
+      {"store withdraw",
+       "STORE",
+       "Has every store that is reached withdraw what it promised to a leader on STORE, which must "
+       "be "
+       "proved dead, so that others may lead at once. If STORE is NOT dead it may serve stale "
+       "reads "
+       "for about a lease; no write is lost. A store that was heard less than half a lease ago (1 "
+       "s) "
+       "is refused: so long is waited for first, which is enough after a kill. Every store keeps "
+       "a trace: store audit.",
+       {{"i-proved-that-this-store-is-dead", "STORE", "",
+         "Required: the id once more. Its process is known to be gone, or its machine to be off; "
+         "that it does not answer is no proof."}}},
+      {"store audit",
+       "",
+       "Shows what operators did against the protocol's own judgement: promises withdrawn, ranges "
+       "recovered from a survivor.",
+       {}},
+  };
+}
+
+}  // namespace rasputin::client

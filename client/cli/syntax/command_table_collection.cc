@@ -1,0 +1,188 @@
+// The rows of the commands on collections, and on logs, objects and time series.
+
+#include <vector>
+
+#include "client/cli/syntax/command_topics.h"
+
+namespace rasputin::client {
+namespace {
+
+std::vector<FlagRow> CollectionOptionFlags() {
+  return {
+      {"replicas", "COUNT", "0", "Voting replicas of each range: 1, 3, 5 or 7; 0: the default."},
+      {"split-size-bytes", "BYTES", "0", "Size at which a range splits; 0: the servers' flag."},
+      {"split-requests-per-second", "COUNT", "0", "Requests at which it splits; 0: as above."},
+      {"split-cpu-millicores", "COUNT", "0", "Thousandths of a core at which it splits."},
+      {"split-read-bytes-per-second", "BYTES", "0", "Bytes read a second at which it splits."},
+      {"split-written-bytes-per-second", "BYTES", "0", "Bytes written at which it splits."},
+      {"require", "NAME=VALUE,...", "none", "Labels of --locality that its stores must have."},
+      {"history", "TIME", "0", "Keeps replaced and deleted values readable, for example for 7d."},
+      {"real-time-order", "", "", "Waits out the distance between clocks before each answer."},
+      {"no-real-time-order", "", "", "Switches --real-time-order off."},
+      {"durability", "MODE", "quorum", "With async, writes are answered before a quorum has them."},
+      {"quota-bytes", "BYTES", "0", "Refuses more data beyond this size; 0: no limit."},
+      {"retention", "TIME", "0", "Log: trims records at this age, such as 7d; 0: never."},
+      {"retention-bytes", "BYTES", "0", "Log: trims each partition to this size; 0: never."},
+      {"keep", "TIME", "1h", "Object: readers of a replaced object get so long to finish."},
+      {"levels", "LEVEL,...", "10s:6h:1,5m:7d:2,1h:400d:4",
+       "Time series: INTERVAL:KEEP:BUCKETS_JOINED for each level; a KEEP of 0 is for ever."},
+  };
+}
+
+}  // namespace
+
+std::vector<CommandRow> LogCommands() {
+  const FlagRow collection = {"collection", "NAME", "default", "Collection of the type log."};
+  const FlagRow partition = {"partition", "NUMBER", "0", "Partition of the stream."};
+  return {
+      {"log append",
+       "STREAM [VALUE]",
+       "Appends one record, or one for each line of standard input, in order. Exit code 1 if "
+       "--expect fails or a line is wrong.",
+       {collection,
+        kHex,
+        {"key", "KEY", "", "Key of the records. It chooses their partition."},
+        {"key-separator", "TEXT", "", "Each line begins with a key and this, such as : or tab."},
+        {"partition", "NUMBER", "", "Partition; otherwise that of the key, or 0 without one."},
+        {"header", "NAME=VALUE", "", "Header of the records. It may be repeated."},
+        {"expect", "OFFSET", "", "Appends VALUE only if it gets this offset."},
+        {"encoding", "NAME", "", "Converts the input to UTF-8, as a byte order mark does."},
+        {"durability", "MODE", "", "quorum waits for the quorum even in an async collection."}}},
+      {"log read",
+       "STREAM",
+       "Shows the values of all partitions, one a line, from the oldest record on. With --output "
+       "json, each line is one object.",
+       {collection,
+        kHex,
+        kStale,
+        kAt,
+        {"partition", "NUMBER", "", "Reads only this partition."},
+        {"from", "OFFSET", "", "Begins at this offset of --partition, or else of partition 0."},
+        {"from-time", "TIME", "", "Begins at a time like 2026-03-01T12:00:00Z or -5m."},
+        {"from-end", "", "", "Begins behind the newest record."},
+        {"group", "NAME", "", "Reads as a member of this group, and stores how far it got."},
+        {"follow", "", "", "Waits for new records, for ever unless --timeout is given."},
+        {"limit", "COUNT", "0", "Ends after so many records; 0: no limit."},
+        {"skip-trimmed", "", "", "Goes on at the oldest record if the next one is trimmed."},
+        {"at-least", "VERSION", "", "Waits for this version, such as that of an early answer."},
+        {"details", "", "", "Shows partition, offset, time and key before each value."}}},
+      {"log trim",
+       "STREAM",
+       "Removes the oldest records of a partition. Repeating it is safe.",
+       {collection, partition, {"before", "OFFSET", "", "The records below this offset go."}}},
+      {"log describe",
+       "STREAM",
+       "Shows the partitions that are in use, and how far the groups have read them.",
+       {collection, kAt, {"group", "NAME", "", "Shows only this group."}}},
+      {"log ls", "[PREFIX]", "Lists the streams. In JSON, each line is one object.", {collection}},
+      {"log set-position",
+       "STREAM OFFSET",
+       "Lets a group read on at an offset; 0 removes its position. Exit code 1 while a member "
+       "reads the partition, or if it ends before that offset.",
+       {collection, partition, {"group", "NAME", "", "Group of readers."}}},
+  };
+}
+
+std::vector<CommandRow> ObjectCommands() {
+  const FlagRow collection = {"collection", "NAME", "", "Collection of the type object."};
+  const FlagRow hex = {"hex", "", "", "Names are given, and shown in tables, in hexadecimal."};
+  const FlagRow expect = {"expect-version", "VERSION", "", "The object must have this version."};
+  return {
+      {"object put",
+       "NAME FILE",
+       "Writes an object, which appears as a whole. FILE '-' is standard input. It goes on if a "
+       "node dies; --timeout applies to each piece. Exit code 1 if the condition fails.",
+       {collection,
+        hex,
+        expect,
+        {"absent", "", "", "The object must not exist."},
+        {"ttl", "TIME", "", "The object expires after this time, such as 30s or 7d."},
+        {"content-type", "TYPE", "", "Names the kind of content, such as image/png."},
+        {"meta", "KEY=VALUE", "", "Keeps a text with the object. It may be repeated."},
+        {"size", "BYTES", "", "Refuses an input of any other size, as from a broken pipe."}}},
+      {"object get",
+       "NAME [FILE]",
+       "Reads an object into FILE, which appears as a whole, or else to standard output. It checks "
+       "all bytes, and goes on if a node dies. Exit code 1 if there is no such object.",
+       {collection,
+        hex,
+        kAt,
+        {"offset", "BYTES", "0", "Skips so many bytes."},
+        {"length", "BYTES", "", "Reads at most so many bytes."},
+        {"of-version", "VERSION", "", "Reads only this version, to continue an earlier get."}}},
+      {"object stat",
+       "NAME",
+       "Shows the size, checksum and attributes of an object. Exit code 1 if there is none.",
+       {collection, hex, kAt}},
+      {"object rm",
+       "NAME",
+       "Removes an object. Exit code 1 if there is none, or if it has another version.",
+       {collection, hex, expect}},
+      {"object ls",
+       "[PREFIX]",
+       "Lists objects in order, with their sizes and the times of their writes. Columns are "
+       "separated by tabs.",
+       {collection, hex, kAt, {"limit", "COUNT", "0", "At most so many objects; 0: all."}}},
+  };
+}
+
+std::vector<CommandRow> MetricsCommands() {
+  const FlagRow collection = {"collection", "NAME", "metrics",
+                              "Collection of the type timeseries."};
+  return {
+      {"metrics record",
+       "METRIC VALUE",
+       "Records a value. With VALUE '-', it records one from each line of standard input. Write "
+       "'--' before a negative value.",
+       {collection,
+        {"label", "NAME=VALUE", "", "A label of the series; may be repeated."},
+        {"time", "TIME", "", "When it was measured, like 2026-03-01T12:00:00Z or -5m."},
+        {"encoding", "NAME", "", "Of input that is not UTF-8 and has no byte order mark."},
+        {"durability", "MODE", "", "With quorum, it waits even in a collection that is async."}}},
+      {"metrics query",
+       "METRIC",
+       "Adds up the values of a metric. Exit code 1 if there are none. It also takes --output "
+       "openmetrics.",
+       {collection,
+        {"label", "NAME=VALUE", "",
+         "Only series with this label, or with NAME!=VALUE without it; may be repeated."},
+        {"by", "NAME,...", "", "Shows a group for each value of these labels."},
+        {"quantile", "NUMBER,...", "", "Shows these quantiles, like 0.5,0.99."},
+        {"last", "TIME", "1h", "The length of the span."},
+        {"from", "TIME", "", "Its beginning instead, like 2026-03-01T12:00:00Z or -2d."},
+        {"to", "TIME", "", "Its end."},
+        {"step", "TIME", "", "Shows a row for each part of the span of this length."},
+        kAt,
+        {"at-least", "VERSION", "", "Waits for this version, such as that of an early answer."}}},
+      {"metrics series",
+       "[PREFIX]",
+       "Lists the metrics with most series, and their labels with most values.",
+       {collection}},
+  };
+}
+
+std::vector<CommandRow> CollectionCommands() {
+  std::vector<FlagRow> create = CollectionOptionFlags();
+  create.insert(
+      create.begin(),
+      {{"type", "TYPE", "kv", "What it holds: kv, log, object or timeseries."},
+       {"partitions", "COUNT", "1", "Log: partitions of each stream, for good; at most 1,024."}});
+  return {
+      {"collection create", "NAME",
+       "Creates a collection. Repeating it is safe, and leaves the options of one that is there as "
+       "they are.",
+       create},
+      {"collection ls", "", "Lists the collections.", {}},
+      {"collection describe", "NAME", "Shows a collection with its options.", {}},
+      {"collection update", "NAME",
+       "Changes options of a collection while it serves; those that are not given stay. Splits, "
+       "merges and moves of replicas follow by themselves.",
+       CollectionOptionFlags()},
+      {"collection drop",
+       "NAME",
+       "Removes a collection with all its keys, for good. If it breaks off, repeat it.",
+       {kYes}},
+  };
+}
+
+}  // namespace rasputin::client

@@ -1,0 +1,245 @@
+// The rows of the commands on keys, transactions, changes and backups.
+
+#include <vector>
+
+#include "client/cli/syntax/command_topics.h"
+
+namespace rasputin::client {
+namespace {
+
+const FlagRow kFile = {"file", "PATH", "",
+                       "Reads the value from a file, byte for byte, instead of the operand."};
+const FlagRow kPrefix = {"prefix", "PREFIX", "", "Only keys that begin with this; instead of END."};
+const FlagRow kSnapshot = {"snapshot", "", "",
+                           "Reads all rows at one version, which it names on standard error."};
+const FlagRow kTtl = {"ttl", "TIME", "", "The value expires after this time, such as 30s or 7d."};
+
+}  // namespace
+
+std::vector<CommandRow> KvCommands() {
+  return {
+      {"kv get",
+       "KEY",
+       "Shows the value of a key. Exit code 1 if there is none.",
+       {kCollection,
+        kHex,
+        {"raw", "", "", "Writes the bytes of the value alone, without a newline."},
+        kAt,
+        kStale,
+        kAtLeast,
+        {"read-index", "", "", "Asks a quorum instead of relying on the leader's lease."}}},
+      {"kv set",
+       "KEY [VALUE]",
+       "Writes a key, whatever was there. VALUE '-' is read from standard input.",
+       {kCollection,
+        kHex,
+        kFile,
+        kTtl,
+        {"durability", "MODE", "", "With quorum, it waits even in a collection that is async."},
+        {"lease", "ID", "", "The key is deleted when this client lease ends."}}},
+      {"kv cas",
+       "KEY [NEW]",
+       "Writes a key if it holds what is expected. NEW '-' is read from standard input; if the "
+       "condition fails, the current value is shown and the exit code is 1.",
+       {kCollection,
+        kHex,
+        kFile,
+        kTtl,
+        {"expect", "VALUE", "", "The key must hold this value."},
+        {"expect-version", "VERSION", "", "The key must have this version."},
+        {"absent", "", "", "The key must not exist."}}},
+      {"kv del",
+       "[KEY]",
+       "Removes a key and shows the value it had; exit code 1 if there was none. With --prefix "
+       "instead of KEY it removes all keys that begin so: it counts them, asks on a terminal, and "
+       "may be repeated if it broke off.",
+       {kCollection,
+        kHex,
+        {"raw", "", "", "Writes the bytes of the value alone."},
+        {"prefix", "PREFIX", "", "Removes every key that begins with this."},
+        {"dry-run", "", "", "Only counts what --prefix would remove."},
+        kYes}},
+      {"kv scan",
+       "[START] [END]",
+       "Lists keys in order from START (inclusive) to END (exclusive). Columns are separated by "
+       "tabs; bytes that cannot be shown are escaped, and values cut after 200 bytes: use --output "
+       "json for all of them. It goes on as long as rows arrive, unless --timeout is given. If it "
+       "breaks off, the last line says so, or the JSON has no end.",
+       {kCollection,
+        kHex,
+        kPrefix,
+        kSnapshot,
+        kAt,
+        kStale,
+        kAtLeast,
+        {"limit", "COUNT", "0", "At most so many keys; 0: all."},
+        {"keys-only", "", "", "Leaves the values out."}}},
+  };
+}
+
+std::vector<CommandRow> BulkCommands() {
+  return {
+      {"kv export",
+       "[START] [END]",
+       "Writes rows to standard output, one JSON object a line, with the fields of `kv scan "
+       "--output json`; bytes that are no text are in key_base64 and value_base64. It goes on as "
+       "long as rows arrive, unless --timeout is given. If it breaks off, the last line is not "
+       "valid JSON. The rows are of one moment only with --snapshot or --at.",
+       {kCollection,
+        kHex,
+        kPrefix,
+        kSnapshot,
+        kAt,
+        {"format", "FORMAT", "jsonl", "jsonl, or csv for spreadsheets (in UTF-8)."}}},
+      {"kv import",
+       "[FILE]",
+       "Writes the rows of a file, or of standard input, whatever was there: JSON Lines as `kv "
+       "export` writes them, or CSV whose first line names the columns. It names each line that "
+       "is wrong, and stops at the first one; exit code 1 if there was any. Run it again if it "
+       "broke off.",
+       {kCollection,
+        {"format", "FORMAT", "", "jsonl or csv; unless it is given, the first character tells."},
+        {"key-column", "NAME", "key", "Column or field that holds the key."},
+        {"value-column", "NAME", "value", "Column or field that holds the value."},
+        {"value", "json", "", "Stores each whole row, as a JSON object, instead of one column."},
+        {"separator", "CHARACTER", ",",
+         "What stands between columns of CSV, for example ; or "
+         "tab."},
+        {"encoding", "NAME", "",
+         "As `iconv --list` names it, for example windows-1252. Unless it is given: UTF-8, or what "
+         "a byte order mark says."},
+        {"keep-going", "", "", "Leaves wrong lines out and goes on."}}},
+  };
+}
+
+std::vector<CommandRow> BackupCommands() {
+  const FlagRow collections = {"collection", "NAME,...", "",
+                               "Only these collections instead of all."};
+  return {
+      {"backup",
+       "FOLDER",
+       "Saves all collections as of one moment in a new or empty folder, while the cluster serves. "
+       "A user with the right admin also saves users, roles and tokens.",
+       {collections,
+        {"follow", "", "",
+         "Goes on to save every change until Ctrl-C, and shows a line for each mark that is "
+         "durable. It continues a backup that the folder holds."},
+        {"keep", "COUNT", "",
+         "Saves into a new subfolder of FOLDER, checks it, and then deletes all but so many of "
+         "the newest backups there."},
+        {"mark-interval", "TIME", "1s", "How often --follow makes the changes durable."},
+        {"bytes-per-second", "BYTES", "0", "Copies the rows no faster than this; 0: no limit."},
+        {"hold", "TIME", "5m", "The copying survives an outage of this length; 1s to 10m."},
+        {"with-rights", "", "", "Saves the rights also with --collection, and fails if it cannot."},
+        {"without-rights", "", "", "Leaves out users, roles and tokens."}}},
+      {"verify-backup",
+       "FOLDER",
+       "Reads a whole backup, and shows its collections and the marks between which it can be "
+       "restored. It needs no cluster. Exit code 1 if it is damaged or incomplete.",
+       {}},
+      {"restore",
+       "FOLDER",
+       "Checks a backup, and loads it into collections that are empty or do not exist. If it "
+       "breaks off, repeat it.",
+       {collections,
+        {"at", "VERSION", "",
+         "Restores this mark or time, such as 2026-03-01T12:00:00Z, instead of the last mark."},
+        {"into", "NAME", "", "Gives the one collection that is restored another name."},
+        {"with-leased-keys", "", "",
+         "Also restores keys that had a client lease. They then stay for good."},
+        {"without-options", "", "", "Leaves the options of the collections as they are."},
+        {"without-retention", "", "",
+         "Keeps what has grown too old: nothing restored is trimmed, rolled up or expires."},
+        {"with-rights", "", "", "Also restores users, roles and tokens. It needs the right admin."},
+        {"only-rights", "", "", "Restores users, roles and tokens, and no collection."},
+        {"lost", "FILE", "",
+         "Fills only the ranges in this LOST.json of `rasputind recover`, in the live "
+         "collections."},
+        {"dry-run", "", "", "Checks everything and says what would age, but changes nothing."}}},
+  };
+}
+
+std::vector<CommandRow> TxnCommands() {
+  return {
+      {"txn",
+       "",
+       "Runs lines from standard input as one transaction. They have these forms:\n\n"
+       "  if KEY value VALUE | version VERSION | absent | present\n"
+       "  set KEY VALUE [--ttl TIME] [--lease ID]\n"
+       "  del KEY\n"
+       "  get KEY          shows the key as it was before the transaction\n"
+       "  else             what follows runs instead if a condition fails\n"
+       "  collection NAME  holds the keys of the lines that follow\n"
+       "  # a comment\n\n"
+       "Put a word with blanks in 'single quotes', or in \"double quotes\" with the escapes of C.\n"
+       "Exit code 1 if a condition fails.",
+       {kCollection,
+        kHex,
+        {"file", "PATH", "", "Reads the lines from this file."},
+        {"encoding", "NAME", "",
+         "Names the encoding of a text that is not UTF-8 and has no byte order mark."}}},
+      {"snapshot",
+       "[START] [END]",
+       "Takes a snapshot of the keys and shows its version. Use that with --at and --after. It "
+       "saves nothing; `backup` does.",
+       {kCollection,
+        kHex,
+        kPrefix,
+        {"hold", "TIME", "1m", "Keeps the version readable for this long, at most 10m."},
+        {"at", "VERSION", "", "Prolongs this snapshot instead of taking a new one."}}},
+  };
+}
+
+std::vector<CommandRow> ChangeCommands() {
+  const FlagRow after = {"after", "VERSION", "",
+                         "Begins after a version, a time like 2026-03-01T12:00:00Z, or one ago "
+                         "like -5m, instead of now."};
+  return {
+      {"watch",
+       "[KEY]",
+       "Waits until a key may have changed. It shows the version for the next --after. It waits "
+       "for ever unless --timeout is given; exit code 1 if that comes first.",
+       {kCollection,
+        kHex,
+        after,
+        {"prefix", "PREFIX", "", "Watches all keys that begin with this, instead of KEY."}}},
+      {"subscribe",
+       "[START] [END]",
+       "Shows every change of the keys, one a line. A line `mark` says that all changes up to its "
+       "version were shown; go on from there with --after. With --output json, each line is one "
+       "object. It runs for ever unless --timeout or --limit is given. Exit code 4 if the history "
+       "is gone.",
+       {kCollection,
+        kHex,
+        kPrefix,
+        after,
+        {"limit", "COUNT", "0", "Ends after at least so many changes; 0: never."},
+        {"keys-only", "", "", "Leaves the values out."},
+        {"by-key", "", "", "Orders only the changes of each key, so that no range waits."}}},
+  };
+}
+
+std::vector<CommandRow> ClientLeaseCommands() {
+  return {
+      {"client-lease grant",
+       "",
+       "Creates a client lease and shows its id. Keys of `kv set --lease` are deleted when it "
+       "ends.",
+       {{"ttl", "TIME", "1m", "It ends when it was not kept alive for this long."}}},
+      {"client-lease keep-alive",
+       "ID",
+       "Keeps a client lease alive. It runs for ever unless --timeout is given. Exit code 1 if the "
+       "lease has ended, and 3 shortly before it may end because no renewal was answered.",
+       {{"once", "", "", "Renews it once and ends."}}},
+      {"client-lease revoke",
+       "ID",
+       "Ends a client lease and deletes its keys. Repeating it is safe.",
+       {}},
+      {"client-lease get",
+       "ID",
+       "Shows the remaining time and the keys of a client lease. Exit code 1 if it has ended.",
+       {kHex}},
+  };
+}
+
+}  // namespace rasputin::client

@@ -1,0 +1,128 @@
+// The rows of the commands on certificates, roles, users and tokens.
+
+#include <vector>
+
+#include "client/cli/syntax/command_topics.h"
+
+namespace rasputin::client {
+namespace {
+
+const FlagRow kConfirmed = {
+    "wait", "", "",
+    "Waits up to 10 s until all stores enforce the change. Exit code 1 if some do not yet."};
+
+}  // namespace
+
+std::vector<CommandRow> CertsCommands() {
+  const FlagRow dir = {"dir", "FOLDER", "certs",
+                       "Holds the authority, and a folder for each node and user."};
+  const FlagRow days = {
+      "days", "COUNT", "",
+      "How long a certificate lasts. Without it: five years for a node, one for a user."};
+  const FlagRow renew = {"renew", "", "", "Replaces an existing certificate and its key."};
+  const FlagRow out = {"out", "FOLDER", "", "Writes this folder instead of one in --dir."};
+  return {
+      {"certs create",
+       "",
+       "Makes an authority, and certificates for the nodes and for root. It needs no server, and "
+       "never overwrites anything.",
+       {{"nodes", "HOST,...", "",
+         "Required: the names or IP addresses by which the nodes are called. Join several of one "
+         "node with +, as in node1+10.0.0.1."},
+        {"cluster", "NAME", "rasputin", "The name of the cluster in its certificates."},
+        dir,
+        days}},
+      {"certs node",
+       "HOST",
+       "Makes the certificate of one node. Join several names with +. With --renew and only its "
+       "first name, a node keeps its other names.",
+       {dir, days, renew, out}},
+      {"certs user",
+       "NAME",
+       "Makes the certificate of a user. The rights come from `user create`.",
+       {dir, days, renew, out}},
+      {"certs rotate",
+       "STEP",
+       "Changes the authority without downtime, in the steps add, switch and finish. Copy the "
+       "folders to their nodes and clients after each step.",
+       {dir}},
+      {"certs show",
+       "[PATH]",
+       "Shows and checks the certificates of a file or folder. Without PATH it takes --certs-dir, "
+       "or else ./certs. Exit code 1 if one cannot be used.",
+       {}},
+  };
+}
+
+std::vector<CommandRow> RoleCommands() {
+  const FlagRow allow = {"allow", "GRANT", "", "Adds this grant. It may be repeated."};
+  return {
+      {"role create",
+       "NAME",
+       "Creates a role, which is a list of grants. Grants have these forms:\n\n"
+       "  read:orders            all keys of the collection orders\n"
+       "  write:orders/eu/       the keys that begin with eu/\n"
+       "  read,write:orders=top  the single key top, with two actions\n"
+       "  read:orders@a..m       the keys from a up to, but without, m; either may be left out\n"
+       "  read:orders/%00%FF     any byte of a key may be written as %XX\n"
+       "  'read:logs-*'          all collections whose names begin so; * alone means all\n"
+       "  manage:orders          creating, updating and dropping the collection\n"
+       "  inspect                seeing ranges, stores, loads and plans\n"
+       "  operate                changing ranges, stores and placement\n"
+       "  admin                  changing users, roles and tokens\n\n"
+       "No action includes another one, and cas and del need both read and write.",
+       {allow, kConfirmed}},
+      {"role update",
+       "NAME",
+       "Adds and removes grants of a role. The others stay. `role create --help` explains grants.",
+       {allow,
+        {"remove", "GRANT", "", "Removes this grant, as `role ls` shows it. It may be repeated."},
+        kConfirmed}},
+      {"role delete", "NAME", "Deletes a role that no user has.", {kConfirmed}},
+      {"role ls", "[NAME]", "Lists all roles, or one, with their grants.", {}},
+  };
+}
+
+std::vector<CommandRow> UserCommands() {
+  const FlagRow role = {"role", "NAME,...", "", "Gives the user these roles. It may be repeated."};
+  return {
+      {"user create",
+       "NAME",
+       "Creates a user. To call the cluster he needs `token create NAME` or `certs user NAME`.",
+       {role, kConfirmed}},
+      {"user update",
+       "NAME",
+       "Adds and removes roles of a user. The others stay.",
+       {role,
+        {"remove", "NAME,...", "", "Takes these roles away. It may be repeated."},
+        kConfirmed}},
+      {"user delete", "NAME", "Deletes a user and his tokens.", {kConfirmed}},
+      {"user ls", "[NAME]", "Lists all users with their roles, or one with his grants too.", {}},
+      {"whoami", "", "Shows who you are to the cluster, and what you may do.", {}},
+  };
+}
+
+std::vector<CommandRow> CredentialCommands() {
+  return {
+      {"token create",
+       "[USER]",
+       "Makes a token for a user, or for yourself. It is shown only this once.",
+       {{"out", "PATH", "",
+         "Writes it to a file that only you can read, instead of standard output. A file that "
+         "holds an older token is replaced."},
+        {"days", "COUNT", "90", "How long it lasts."},
+        kConfirmed}},
+      {"token revoke", "ID", "Revokes a token, by the id that `token ls` shows.", {kConfirmed}},
+      {"token ls", "[USER]", "Lists the tokens that you may see, without their secrets.", {}},
+      {"certs refuse",
+       "[CERTIFICATE]",
+       "Has the cluster refuse all certificates of a stolen key. CERTIFICATE is a file, its "
+       "folder, "
+       "or the key id that `certs show` prints. Without it, the refused keys are listed.",
+       {{"note", "TEXT", "", "Says whose key it is. A file gives the name in its certificate."},
+        {"undo", "", "", "Accepts the key again."},
+        kConfirmed}},
+  };
+}
+
+}  // namespace rasputin::client
