@@ -13,7 +13,7 @@
 
 #include "absl/status/status.h"
 #include "kv/bulk/bulk_engine.h"
-#include "kv/bulk/memory_bulk_files.h"
+#include "kv/bulk/testing/memory_bulk_files.h"
 #include "kv/engine/bulk_values.h"
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"

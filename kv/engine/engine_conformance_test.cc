@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "kv/engine/engine.h"
-#include "kv/engine/memory_engine.h"
 #include "kv/engine/rocks_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 
 namespace rasputin::kv {
 namespace {

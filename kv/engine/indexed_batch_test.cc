@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 
 namespace rasputin::kv {
 namespace {

@@ -18,7 +18,7 @@
 #include <random>
 #include <thread>
 
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 
 namespace rasputin::kv {
 namespace {

@@ -7,7 +7,7 @@
 #include <cstdint>
 
 #include "kv/engine/indexed_batch.h"
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "kv/history/window.h"
 
 namespace rasputin::kv {

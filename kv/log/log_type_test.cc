@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "kv/log/log_keys.h"
 #include "kv/log/log_rows.h"
 #include "rasputin/log/v1/log.pb.h"

@@ -12,7 +12,7 @@
 #include "api/checksum/crc32c.h"
 #include "google/protobuf/text_format.h"
 #include "gtest/gtest.h"
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "kv/object/object_rows.h"
 #include "rasputin/storage/v1/object.pb.h"
 

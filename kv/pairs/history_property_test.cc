@@ -15,9 +15,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "kv/engine/memory_engine.h"
 #include "kv/engine/rocks_engine.h"
 #include "kv/engine/state_hash.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "kv/format/key.h"
 #include "kv/history/change_sink.h"
 #include "kv/history/close.h"

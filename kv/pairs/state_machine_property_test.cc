@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
-#include "kv/engine/memory_engine.h"
 #include "kv/engine/rocks_engine.h"
 #include "kv/engine/state_hash.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "kv/format/command.h"
 #include "kv/pairs/state_machine.h"
 #include "kv/range_state/range_rows.h"

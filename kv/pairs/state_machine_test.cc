@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "kv/format/key.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/v1/error.pb.h"

@@ -7,8 +7,8 @@
 #include <random>
 
 #include "kv/engine/indexed_batch.h"
-#include "kv/engine/memory_engine.h"
 #include "kv/engine/state_hash.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
 #include "kv/range_state/range_rows.h"

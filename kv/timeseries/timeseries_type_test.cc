@@ -16,7 +16,7 @@
 #include "api/timeseries/histogram.h"
 #include "api/timeseries/series.h"
 #include "gtest/gtest.h"
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "kv/format/item_key.h"
 #include "kv/format/key.h"
 #include "kv/range_state/range_rows.h"

@@ -21,7 +21,7 @@
 #include "kv/changes/change.h"
 #include "kv/collection_type.h"
 #include "kv/engine/indexed_batch.h"
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "kv/format/item_key.h"
 #include "kv/history/close.h"
 #include "kv/history/row_writer.h"

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "kv/client_leases/lease_keys.h"
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "kv/history/row_writer.h"
 #include "kv/locks/lock_table.h"
 #include "kv/range_state/range_scope.h"

@@ -14,7 +14,7 @@
 #include <string>
 #include <utility>
 
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "kv/format/key.h"
 #include "range/types/descriptor.h"
 

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "range/meta/access_rows.h"
 #include "range/meta/meta_version.h"
 #include "rasputin/storage/v1/storage.pb.h"

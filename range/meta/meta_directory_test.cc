@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "range/meta/meta_rows.h"
 #include "range/testing/directory_runs.h"
 

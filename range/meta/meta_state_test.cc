@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "range/types/descriptor.h"
 
 namespace rasputin::range {

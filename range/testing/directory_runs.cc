@@ -11,7 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kv/engine/indexed_batch.h"
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "range/meta/meta_rows.h"
 #include "range/meta/meta_state.h"
 #include "range/types/descriptor.h"

@@ -21,7 +21,7 @@
 #include "consensus/log/shared_log.h"
 #include "consensus/log/testing/memory_directory.h"
 #include "kv/engine/indexed_batch.h"
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "kv/range_state/range_rows.h"
 #include "range/load/load_book.h"
 #include "range/replica/replica.h"

@@ -8,7 +8,7 @@
 
 #include "absl/strings/cord.h"
 #include "kv/engine/indexed_batch.h"
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "kv/range_state/range_snapshot.h"
 #include "range/snapshot/snapshot_format.h"
 #include "range/snapshot/snapshot_sender.h"

@@ -16,7 +16,7 @@
 
 #include "absl/status/status.h"
 #include "consensus/log/testing/memory_directory.h"
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "range/store.h"
 
 namespace rasputin::range {

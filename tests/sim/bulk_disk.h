@@ -16,7 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "kv/bulk/memory_bulk_files.h"
+#include "kv/bulk/testing/memory_bulk_files.h"
 #include "kv/engine/engine.h"
 #include "tests/sim/random.h"
 

@@ -23,7 +23,7 @@
 #include "consensus/log/shared_log.h"
 #include "consensus/log/testing/memory_directory.h"
 #include "kv/bulk/bulk_engine.h"
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "range/store.h"
 #include "tests/sim/bulk_disk.h"
 #include "tests/sim/front_desk.h"

@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/v1/error.pb.h"
 #include "server/front/front_end.h"

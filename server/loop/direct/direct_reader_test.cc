@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "kv/format/key.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/calls/pipeline_message.h"

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "kv/engine/indexed_batch.h"
-#include "kv/engine/memory_engine.h"
 #include "kv/engine/state_hash.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "kv/format/command.h"
 #include "kv/pairs/batch_division.h"
 #include "kv/pairs/fields.h"

@@ -9,7 +9,7 @@
 
 #include "consensus/log/testing/memory_directory.h"
 #include "kv/engine/indexed_batch.h"
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "kv/format/key.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/state_machine.h"

@@ -5,8 +5,8 @@
 // deterministic: a flush finishes when the owner calls CompleteFlush. Unlike other engines, it must
 // be used by one thread only.
 
-#ifndef RASPUTIN_KV_ENGINE_MEMORY_ENGINE_H_
-#define RASPUTIN_KV_ENGINE_MEMORY_ENGINE_H_
+#ifndef RASPUTIN_KV_ENGINE_TESTING_MEMORY_ENGINE_H_
+#define RASPUTIN_KV_ENGINE_TESTING_MEMORY_ENGINE_H_
 
 #include <cstdint>
 #include <functional>
@@ -103,4 +103,4 @@ class MemoryEngine : public Engine {
 
 }  // namespace rasputin::kv
 
-#endif  // RASPUTIN_KV_ENGINE_MEMORY_ENGINE_H_
+#endif  // RASPUTIN_KV_ENGINE_TESTING_MEMORY_ENGINE_H_

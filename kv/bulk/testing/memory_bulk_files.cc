@@ -1,6 +1,6 @@
 // See memory_bulk_files.h.
 
-#include "kv/bulk/memory_bulk_files.h"
+#include "kv/bulk/testing/memory_bulk_files.h"
 
 #include <glog/logging.h>
 

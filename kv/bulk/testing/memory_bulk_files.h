@@ -3,8 +3,8 @@
 // Nothing happens in the background: the owner calls Sync when he likes. Holes and removals are
 // durable at once, which is the worst case. The class is deterministic and not thread-safe.
 
-#ifndef RASPUTIN_KV_BULK_MEMORY_BULK_FILES_H_
-#define RASPUTIN_KV_BULK_MEMORY_BULK_FILES_H_
+#ifndef RASPUTIN_KV_BULK_TESTING_MEMORY_BULK_FILES_H_
+#define RASPUTIN_KV_BULK_TESTING_MEMORY_BULK_FILES_H_
 
 #include <cstdint>
 #include <map>
@@ -73,4 +73,4 @@ class MemoryBulkFiles final : public BulkFiles {
 
 }  // namespace rasputin::kv
 
-#endif  // RASPUTIN_KV_BULK_MEMORY_BULK_FILES_H_
+#endif  // RASPUTIN_KV_BULK_TESTING_MEMORY_BULK_FILES_H_

@@ -1,6 +1,6 @@
 // Tests behaviour specific to the in-memory engine: manual flushes and injected failures.
 
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 
 #include <gtest/gtest.h>
 

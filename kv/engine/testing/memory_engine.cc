@@ -1,6 +1,6 @@
 // See memory_engine.h.
 
-#include "kv/engine/memory_engine.h"
+#include "kv/engine/testing/memory_engine.h"
 
 #include <glog/logging.h>
 
