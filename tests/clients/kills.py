@@ -1,6 +1,6 @@
 """Runs libraries against three real nodes, while nodes are killed and ranges split.
 
-All libraries work at the same time, each on keys of its own. The checker of tests/harness/linearizability
+All libraries work at the same time, each on keys of its own. The checker of linearizability
 judges their single calls, batches, pipelines and scans. Each also counts by compare-and-set, by
 transactions and by appends, and follows its counter with a subscription.
 """

@@ -43,9 +43,10 @@ _SIM = "{bin}/tests/sim/sim"
 _SEEDS = r"^(\d+) seeds, \d+ violations"
 _VIOLATED = r"^\d+ seeds, (\d+) violations"
 _CHECKED = (("operations", r" (\d+) checked for linearizability"),)
-_PARTITION = ["tests/system/partition/partition.py", "--systems", "rasputin", "--bin", "{bin}", "--folder",
-              "{folder}"]
-_PARTITION_TARGETS = ("//server:rasputind", "//client:rasputin", "//tests/system/partition:partition_load",
+_PARTITION = ["tests/system/partition/partition.py", "--systems", "rasputin", "--bin", "{bin}",
+              "--folder", "{folder}"]
+_PARTITION_TARGETS = ("//server:rasputind", "//client:rasputin",
+                      "//tests/system/partition:partition_load",
                       "//tests/system/partition:clock_shim.so")
 _RUNS = r"^(\d+) runs, \d+ findings"
 _FINDINGS = r"^\d+ runs, (\d+) findings"
@@ -55,7 +56,8 @@ _SKIPPED = 77
 def _fuzz(what, runs=1_000_000, alone=False):
     """A step of tests/system/fuzz: so many inputs for each of its tests."""
     name = what + "_fuzz_test"
-    return Step("fuzz-" + what, "fuzz-inputs", runs, ("//tests/system/fuzz:" + name, "//server:rasputind"),
+    return Step("fuzz-" + what, "fuzz-inputs", runs,
+                ("//tests/system/fuzz:" + name, "//server:rasputind"),
                 ["{bin}/tests/system/fuzz/" + name], alone=alone, seconds_max=3600,
                 amounts=r"^(\d+) inputs, ",
                 environment={"FUZZ_RUNS": "{amount}", "TEST_TMPDIR": "{folder}",
@@ -95,7 +97,8 @@ STEPS = (
          violations=r"^\d+ mutants hunted, (\d+) missed; \d+ controls, (\d+) found",
          seconds_max=3600),
     _fuzz("rpc", runs=5000, alone=True),
-    Step("kills-with-changes", "kills", 200, ("//server:rasputind", "//tests/system/process:kill_servers"),
+    Step("kills-with-changes", "kills", 200,
+         ("//server:rasputind", "//tests/system/process:kill_servers"),
          ["{bin}/tests/system/process/kill_servers", "--rasputind={bin}/server/rasputind",
           "--directory={folder}", "--changes", "--kills={amount}", "--kills_of_all=10",
           "--seed={first}"], alone=True,
@@ -103,12 +106,12 @@ STEPS = (
          violations=r"lost increments (\d+), with doubled ones (\d+)", weak_code=3,
          also=(("operations", r"^  history of (\d+) operations"),)),
     Step("kills-with-transactions", "kills", 300, ("//server:rasputind", "//client:rasputin"),
-         ["/usr/bin/python3", "-m", "tests.system.transactions.kills", "--bin={bin}", "--folder={folder}",
-          "--kills={amount}", "--elle={folder}/history.edn"], alone=True,
+         ["/usr/bin/python3", "-m", "tests.system.transactions.kills", "--bin={bin}",
+          "--folder={folder}", "--kills={amount}", "--elle={folder}/history.edn"], alone=True,
          amounts=r"^(\d+) kills, ", violations=r"^  (\d+) [a-z]"),
     Step("flips", "damages", 30, ("//server:rasputind", "//tests/system/process:flip_servers"),
-         ["{bin}/tests/system/process/flip_servers", "{bin}/server/rasputind", "{folder}", "{amount}",
-          "{first}"], alone=True, amounts=r"^damage: (\d+) rounds",
+         ["{bin}/tests/system/process/flip_servers", "{bin}/server/rasputind", "{folder}",
+          "{amount}", "{first}"], alone=True, amounts=r"^damage: (\d+) rounds",
          violations=r"lost increments (\d+), with doubled ones (\d+); other wrong answers (\d+)|"
                     r"not noticed, (\d+) not repaired",
          also=(("operations", r"^  history of (\d+) operations"),)),
@@ -131,13 +134,14 @@ STEPS = (
          ["tests/packaging/install/run.sh"], alone=True, amounts=r"^Ran (\d+) tests",
          seconds_max=3600, skip_code=_SKIPPED),
     Step("porcupine", "operations", 200_000, ("//server:rasputind",),
-         ["tests/system/porcupine/run.sh", "--rasputind={bin}/server/rasputind", "--folder={folder}",
-          "--operations={amount}", "--seed={first}"], alone=True,
+         ["tests/system/porcupine/run.sh", "--rasputind={bin}/server/rasputind",
+          "--folder={folder}", "--operations={amount}", "--seed={first}"], alone=True,
          amounts=r"^porcupine: (\d+) operations",
          violations=r"^  (\d+) histories not linearizable, \d+ undecided, (\d+) wrong answers",
          also=(("kills", r"^  (\d+) kills"),), skip_code=_SKIPPED, weak_code=3),
     Step("client-kills", "kills", 30,
-         ("//server:rasputind", "//client:rasputin", "//tests/harness/linearizability:judge_history"),
+         ("//server:rasputind", "//client:rasputin",
+          "//tests/harness/linearizability:judge_history"),
          ["env", "RASPUTIN_BIN={bin}", "client/test.sh", "--steps=kills", "--kills={amount}"],
          alone=True, violations=r"^clients: \d+ passed, (\d+) failed",
          also=(("operations", r": (\d+) operations linearizable"),), seconds_max=3600),

@@ -10,7 +10,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-HEADER = """// Lists all RPCs of the client port. server/front/access/list_rpcs.py has written this file.
+HEADER = """// Lists all RPCs of the client port. server/front/access/list_rpcs.py wrote it.
 
 #ifndef RASPUTIN_SERVER_ACCESS_RPC_H_
 #define RASPUTIN_SERVER_ACCESS_RPC_H_

@@ -22,9 +22,11 @@ def compile_rules(rpcs):
         header = folder / "server/front/access/rpc.h"
         header.parent.mkdir(parents=True)
         header.write_bytes(subprocess.check_output(
-            [sys.executable, "server/front/access/list_rpcs.py", *DESCRIPTOR_SETS, folder / "queue.set"]))
+            [sys.executable, "server/front/access/list_rpcs.py", *DESCRIPTOR_SETS,
+             folder / "queue.set"]))
         return subprocess.run(
-            ["g++", "-std=c++17", "-fsyntax-only", f"-I{folder}", "-I.", "server/front/access/rules.cc"],
+            ["g++", "-std=c++17", "-fsyntax-only", f"-I{folder}", "-I.",
+             "server/front/access/rules.cc"],
             capture_output=True, text=True)
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Compares the rendering of deploy/base with the one that was reviewed and committed.
 
-After a change that is meant: `tests/packaging/deploy/golden_test.py --update`, then read the difference.
+After a change that is meant: run this file with `--update`, then read the difference.
 """
 
 import difflib
@@ -32,7 +32,8 @@ class GoldenTest(unittest.TestCase):
             reviewed = golden.read()
         difference = "".join(difflib.unified_diff(
             reviewed.splitlines(True), rendered.splitlines(True), _GOLDEN, _BASE + " rendered"))
-        self.assertEqual(difference, "", "if it is meant: tests/packaging/deploy/golden_test.py --update")
+        self.assertEqual(difference, "",
+                         "if it is meant: tests/packaging/deploy/golden_test.py --update")
 
     def test_every_file_of_the_base_is_rendered_from(self):
         with open(os.path.join(_BASE, "kustomization.yaml"), encoding="utf-8") as opened:

@@ -34,7 +34,8 @@ class Scenario(harness.TestCase):
         self.api = api_server.ApiServer(self.folder, "shop", self.objects)
         programs = {os.path.basename(path): os.path.realpath(path) for path in (
             os.path.join(os.environ.get("RASPUTIN_BIN", ""), one)
-            for one in ("server/rasputind", "client/rasputin", "tests/packaging/kubernetes/witness"))}
+            for one in ("server/rasputind", "client/rasputin",
+                        "tests/packaging/kubernetes/witness"))}
         self.machine = kubelet.Machine(self.folder, programs, self.api)
         self.certs = "/etc/rasputin/certs" if secure else ""
         if secure:

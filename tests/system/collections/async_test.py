@@ -10,7 +10,8 @@ import tempfile
 import unittest
 
 from tests.system.collections import cluster as collections
-from tests.system.collections.async_loss import COLLECTION, DistantCluster, Trial, median_set_seconds
+from tests.system.collections.async_loss import (
+    COLLECTION, DistantCluster, Trial, median_set_seconds)
 from tests.system.transactions.cluster import until
 
 QUORUM = "DURABILITY_QUORUM"

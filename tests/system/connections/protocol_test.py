@@ -6,7 +6,8 @@ import struct
 import unittest
 
 from tests.system.connections import frames
-from tests.system.connections.raw_connection import RawConnection, header_frames, message, request_headers
+from tests.system.connections.raw_connection import (
+    RawConnection, header_frames, message, request_headers)
 from tests.system.security.callers import request_of
 from tests.system.security.cluster import Cluster, SecurityCase, grant, main
 

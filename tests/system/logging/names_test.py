@@ -31,7 +31,8 @@ def names_in_sources():
         for statement in STATEMENT.findall(text):
             names.update(re.findall(r'event=([a-z0-9-]+)"', statement))
     # These lines are not made by LOG.
-    for path in ("server/main.cc", "server/telemetry/logging/message_log.cc", "server/telemetry/logging/log_line.cc"):
+    for path in ("server/main.cc", "server/telemetry/logging/message_log.cc",
+                 "server/telemetry/logging/log_line.cc"):
         names.update(re.findall(
             r'(?:LogLevel::k\w+,|\blevel,|TellTerminal\(sentence,)\s+"([a-z-]+)"',
             (ROOT / path).read_text("utf-8")))

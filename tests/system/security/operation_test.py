@@ -20,7 +20,8 @@ class Load:
         self._output = cluster.home / (name + ".load")
         with open(self._output, "wb") as output:
             self.process = subprocess.Popen(
-                ["tests/system/security/steady_load", cluster.endpoints(), name, folder, token_file],
+                ["tests/system/security/steady_load", cluster.endpoints(), name, folder,
+                 token_file],
                 stdin=subprocess.PIPE, stdout=output)
 
     def lines(self, word):

@@ -6,7 +6,8 @@ import json
 import time
 
 from tests.system.security import certificates
-from tests.system.security.callers import DENIED, NO_CONNECTION, UNKNOWN_CALLER, read_stream, request_of
+from tests.system.security.callers import (
+    DENIED, NO_CONNECTION, UNKNOWN_CALLER, read_stream, request_of)
 from tests.system.security.cluster import Cluster, SecurityCase, await_true, grant, main
 
 HIDDEN = b"veiled-from-users"

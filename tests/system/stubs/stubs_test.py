@@ -128,8 +128,8 @@ class StubsTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         assert (TOOLS / "fetched").exists(), (
-            f"nothing was downloaded to {TOOLS}: run tests/system/stubs/fetch.sh, and pass the folder "
-            "that it prints as RASPUTIN_STUB_TOOLS")
+            f"nothing was downloaded to {TOOLS}: run tests/system/stubs/fetch.sh, and pass the "
+            "folder that it prints as RASPUTIN_STUB_TOOLS")
         cls.folder = pathlib.Path(cls.enterClassContext(
             tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR"))))
         cls.api = shutil.copytree("api", cls.folder / "the api")

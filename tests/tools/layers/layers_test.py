@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Bazel lets a layer depend on exactly what the table in tests/tools/tidy/layers.py lets it include.
+"""Bazel lets a layer depend on exactly what the table in tidy/layers.py lets it include.
 
 Compares answers of Bazel's own visibility query, made while this test is built; one target stands
 for each layer. It proves that the package groups work, not that every target uses the right one.
@@ -15,7 +15,7 @@ sys.path.insert(0, os.path.join(FOLDER, "..", "tidy"))
 import layers  # pylint: disable=wrong-import-position
 
 SYSTEM = ("grpc", "protobuf", "rocksdb")
-# Other projects need these, so Bazel shows them to everybody. Only tests/tools/tidy restricts their use.
+# Other projects need these, so Bazel shows them to everybody. Only tidy restricts their use.
 PUBLIC = {"api", "grpc", "protobuf"}
 # Layers that have no target yet which their users could depend on.
 EMPTY = ()

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Checks the source tree against what STYLE.md and ARCHITECTURE.md say and a test can measure.
 
-Usage: tests/tools/tidy/tidy.py [--fix] [PATH_PREFIX...], from anywhere; without prefixes, everything.
+Usage: tidy.py [--fix] [PATH_PREFIX...], from anywhere; without prefixes, everything.
 Prints one line for each finding, `path:line: [rule] message`, and exits with 1 if there was any;
 --fix lets clang-format rewrite C++ first. The rules are in the other files of this folder; this
 file only applies them.
