@@ -422,6 +422,18 @@ TEST_F(ProgramTest, AChangeOfReplicasGoesOnUntilItIsDoneOrItsTimeIsOver) {
   EXPECT_THAT(late.err, HasSubstr("made by the test"));
 }
 
+// The time ends while the call moves on. A change of replicas would give up on "no node".
+TEST_F(ProgramTest, ReportsTheLastAnswerIfNoTimeIsLeftForAnotherConnection) {
+  const SilentListener others[4];
+  std::string endpoints = server_.address();
+  for (const SilentListener& other : others) endpoints += "," + other.address();
+  server_.Fail("ChangeReplicas", Failure(4, v1::ERROR_REASON_DEADLINE_EXCEEDED), 1000);
+  const Outcome late =
+      RunWith(endpoints, {"range", "replicas", "7", "add", "3", "--timeout", "950ms"});
+  EXPECT_EQ(late.code, 3);
+  EXPECT_THAT(late.err, HasSubstr("made by the test"));
+}
+
 TEST_F(ProgramTest, ReplacesAStoreInAllItsRangesAndForgetsIt) {
   EXPECT_EQ(Rasputin({"store", "replace", "2", "2"}).code, 2);
   EXPECT_THAT(Rasputin({"store", "replace", "2", "3"}).out, HasSubstr("1 ranges"));

@@ -36,6 +36,9 @@ std::chrono::system_clock::time_point ToSystem(Clock::time_point time) {
 // definite refusal into an unknown outcome.
 constexpr std::chrono::nanoseconds kAttemptTimeMin = std::chrono::milliseconds(50);
 
+// A shorter wait for a connection does not show that the nodes are out of reach [L-1].
+constexpr auto kConnectTimeMin = std::chrono::seconds(1);
+
 class Attempts {
  public:
   Attempts(const AttemptOptions& options, Endpoints* endpoints, const AttemptHooks& hooks,
@@ -52,10 +55,14 @@ class Attempts {
     while (true) {
       const std::string address = hooks_.address();
       ReportWait(nullptr);
+      const bool hurried = options_.deadline - Clock::now() < kConnectTimeMin;
       const auto [channel, credentials, finding] =
           endpoints_->Reach(address, ConnectUntil(), wait.cancellation, options_.waiting);
       if (wait.IsCancelled()) return CancelledByCaller();
-      if (channel == nullptr) return judge_.Conclude(NotReached(finding));
+      if (channel == nullptr) {
+        const bool answer_stands = hurried && !last_answer_.ok() && finding.misfit.empty();
+        return judge_.Conclude(answer_stands ? last_answer_ : NotReached(finding));
+      }
       if (absl::Status used = judge_.UseToken(credentials->token); !used.ok()) return used;
       ReportWait(channel.get());
       grpc::ClientContext context;
@@ -78,6 +85,7 @@ class Attempts {
       const AttemptJudge::Next next = Failed(error, channel.get());
       if (MovesOn(error)) endpoints_->Leave(channel.get());
       if (!next.decision.retry) return judge_.Conclude(next.status);
+      last_answer_ = error.detail.has_value() ? next.status : absl::OkStatus();
       ReportRetry(error);
       wait.Pause(next.decision.wait);
     }
@@ -169,7 +177,8 @@ class Attempts {
   const Clock::duration time_min_;  // No attempt begins with less time left.
   AttemptJudge judge_;
   std::string retry_reason_;
-  bool renewed_ = false;  // A node has refused credentials that have since been replaced.
+  absl::Status last_answer_;  // The error of the last attempt, if it came from a node.
+  bool renewed_ = false;      // A node has refused credentials that have since been replaced.
 };
 
 }  // namespace
