@@ -24,7 +24,7 @@ import tempfile
 import time
 import urllib.error
 import urllib.request
-from typing import Any, Callable, Dict, List
+from typing import Any, Callable, Dict, List, Sequence
 
 sys.dont_write_bytecode = True
 # pylint: disable=wrong-import-position
@@ -43,11 +43,17 @@ _DONE, _WAITING = 6000, 3
 _READY_SECONDS = 120
 _SOON = ["--finish-upgrade-after-seconds=1"]
 _HELD_SECONDS = 25  # The meta range's leader looks at an unfinished upgrade every ten seconds.
+_REPEATS_MAX = 3
 
 
 def _version_of(programs: nodes.Programs) -> str:
     said = subprocess.check_output([programs.rasputind, "--version"], text=True)
     return re.findall(r"\d+\.\d+\.\d+", said)[0]
+
+
+def _gave_up_early(words: Sequence[str], done: subprocess.CompletedProcess) -> bool:
+    """Released commands may end so, though all nodes serve, if a change takes more than 5 s."""
+    return tuple(words[:2]) == ("range", "replicas") and b"no node could be reached" in done.stderr
 
 
 class Upgrade:
@@ -245,7 +251,13 @@ class Upgrade:
         """Runs a command by the versions in turn."""
         self._commands += 1
         programs = (self._released, self._today)[self._commands % 2]
-        done = self._cluster.run(programs, ["--timeout", "60s"] + list(words), endpoints)
+        arguments = ["--timeout", "60s"] + list(words)
+        done = self._cluster.run(programs, arguments, endpoints)
+        for _ in range(_REPEATS_MAX):
+            if programs is self._today or not _gave_up_early(words, done):
+                break
+            print("repeated, because the released command gave up: " + " ".join(words), flush=True)
+            done = self._cluster.run(programs, arguments, endpoints)
         if done.returncode != 0:
             self._fail("rasputin %s: exit code %d, %s" % (
                 " ".join(words), done.returncode, done.stderr.decode(errors="replace").strip()))
