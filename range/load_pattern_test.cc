@@ -230,8 +230,9 @@ TEST_F(LoadPattern, WhatGrowsIsHalvedBySize) {
   };
   RunSeconds(12, slowly);
   ASSERT_GE(splits_.size(), 1u);
-  EXPECT_THAT(splits_[0].split.reason,
-              ContainsRegex("it holds [0-9.]+ KiB, the threshold is 400 KiB: split in the middle"));
+  EXPECT_THAT(
+      splits_[0].split.reason,
+      ContainsRegex("it holds [0-9.]+ KiB, the threshold is 400.0 KiB: split in the middle"));
   EXPECT_GT(splits_[0].split.split_key, Full(UserKey(300'000)));
   EXPECT_LT(splits_[0].split.split_key, Full(UserKey(700'000)));
 }
@@ -260,7 +261,7 @@ TEST_F(LoadPattern, WhoOnlyAsksMakesNoAttempt) {
       Outcome::kOk);
   for (const bool briefly : {false, true}) {
     EXPECT_THAT(store().DescribeLoad(cluster_->Now(), RangeId(2), briefly)->split.reason,
-                HasSubstr("the threshold is 8 KiB"));
+                HasSubstr("the threshold is 8.0 KiB"));
     cluster_->RunFor(1000);
   }
   // One row: a search for a key is an attempt, and there was none.
@@ -286,7 +287,7 @@ TEST_F(LoadPattern, ARangeBeyondTwiceItsSizeTakesNoMore) {
   EXPECT_EQ(counting_.answers[Outcome::kOverloaded], 1);
   EXPECT_EQ(counting_.answers[Outcome::kOk], 2);
   Response refused = cluster_->CallLeader(2, kv::Operation::kSet, Full("x"), SetBody("x", "value"));
-  EXPECT_THAT(refused.message, HasSubstr("its limit is 200 KiB (2 times its size threshold)"));
+  EXPECT_THAT(refused.message, HasSubstr("its limit is 200.0 KiB (2 times its size threshold)"));
   EXPECT_EQ(refused.retry_after, std::chrono::seconds(1));
   // Where nobody looks after the ranges any more, they grow.
   cluster_->RunFor(10'000);
@@ -359,7 +360,7 @@ TEST_F(LoadPattern, WhatWasDeletedMayBeMerged) {
     return MergeVerdict();
   };
   decide();
-  EXPECT_THAT(decide().reason, HasSubstr("ranges are merged below 80 KiB"));
+  EXPECT_THAT(decide().reason, HasSubstr("ranges are merged below 80.0 KiB"));
   ranges_ = Ranges();
   for (uint64_t n = 0; n < kKeys; ++n) {
     Submit(Delete(n));

@@ -1,4 +1,4 @@
-// The checksum of objects, CRC-32C (Castagnoli), for both clients and servers.
+// CRC-32C (Castagnoli), the checksum of objects, of the log's frames and of large values.
 //
 // The checksum of no bytes is 0. The functions are pure.
 

@@ -7,10 +7,15 @@
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
+#include "api/wire/flat_fields.h"
 #include "client/bench/rows.h"
 
 namespace rasputin::client {
 namespace {
+
+using api::FindBytes;
+using api::FindNumber;
+using api::FlatFields;
 
 constexpr char kNotFound[] = "a key was not found; run once without --skip-load";
 constexpr char kCasFailed[] = "a cas did not find the value that was loaded";
@@ -68,10 +73,10 @@ absl::string_view CheckRows(const WorkloadOptions& options, const PlannedOperati
   const uint64_t end = operation.key + operation.rows;
   const uint64_t certain_end = std::clamp(options.keys, operation.key + 1, end);
   uint64_t key = operation.key;
-  for (WireReader rows(response); rows.Find(row_field); ++key) {
+  for (FlatFields rows(response); rows.Find(row_field); ++key) {
     if (key >= certain_end) continue;
     const absl::string_view error =
-        CheckValue(key, options.value_bytes, BytesField(rows.bytes(), value_field));
+        CheckValue(key, options.value_bytes, FindBytes(rows.bytes(), value_field));
     if (!error.empty()) return error;
   }
   if (key > end) return "a read brought more rows than it asked for";
@@ -81,9 +86,9 @@ absl::string_view CheckRows(const WorkloadOptions& options, const PlannedOperati
 // Returns the response to one get of a transaction. Both systems give it the same field numbers.
 absl::string_view GetResultAt(absl::string_view response, size_t index) {
   enum { kResults = 3, kGet = 1 };
-  WireReader results(response);
+  FlatFields results(response);
   for (size_t i = 0; i <= index; ++i) results.Find(kResults);
-  return BytesField(results.bytes(), kGet);
+  return FindBytes(results.bytes(), kGet);
 }
 
 absl::string_view CheckGets(const Protocol& protocol, const WorkloadOptions& options,
@@ -126,18 +131,18 @@ class Rasputin final : public Protocol {
     if (action == Action::kScan) return CheckRows(options_, operation, response, kRows, kValue);
     if (action == Action::kTransferRead) return CheckGets(*this, options_, operation, response);
     if (action == Action::kCas || IsTransaction(action)) {
-      return CheckSuccess(action, NumberField(response, kSuccess));
+      return CheckSuccess(action, FindNumber(response, kSuccess));
     }
-    if (IsWrite(action)) return NumberField(response, kVersion) != 0 ? "" : kNoVersion;
-    if (NumberField(response, kFound) == 0) return kNotFound;
-    return CheckValue(operation.key, options_.value_bytes, BytesField(response, kValue));
+    if (IsWrite(action)) return FindNumber(response, kVersion) != 0 ? "" : kNoVersion;
+    if (FindNumber(response, kFound) == 0) return kNotFound;
+    return CheckValue(operation.key, options_.value_bytes, FindBytes(response, kValue));
   }
 
   KeyVersions VersionsIn(absl::string_view response) const override {
     enum { kVersion = 2 };
     KeyVersions versions;
     for (size_t i = 0; i < kTransactionKeys; ++i) {
-      versions[i] = NumberField(GetResultAt(response, i), kVersion);
+      versions[i] = FindNumber(GetResultAt(response, i), kVersion);
     }
     return versions;
   }
@@ -156,20 +161,20 @@ class Rasputin final : public Protocol {
 
   void CheckBatch(const RequestBatch& batch, absl::string_view response,
                   Verdict verdict) const override {
-    for (WireReader results(response); results.Find(kEntries);) {
-      const uint64_t id = NumberField(results.bytes(), kId);
+    for (FlatFields results(response); results.Find(kEntries);) {
+      const uint64_t id = FindNumber(results.bytes(), kId);
       // The operation that lost its result in this way fails at its deadline.
       if (id >= batch.table.size()) continue;
       const PlannedOperation& operation = batch.table[id].operation;
-      WireReader result(results.bytes());
+      FlatFields result(results.bytes());
       if (result.Find(FieldOf(operation.action))) {
         verdict(static_cast<uint32_t>(id), Check(operation, result.bytes()));
         continue;
       }
       enum { kCode = 1, kMessage = 2 };
-      const absl::string_view error = BytesField(results.bytes(), kError);
-      verdict(static_cast<uint32_t>(id), absl::StrCat("gRPC code ", NumberField(error, kCode), ": ",
-                                                      BytesField(error, kMessage)));
+      const absl::string_view error = FindBytes(results.bytes(), kError);
+      verdict(static_cast<uint32_t>(id), absl::StrCat("gRPC code ", FindNumber(error, kCode), ": ",
+                                                      FindBytes(error, kMessage)));
     }
   }
 
@@ -184,8 +189,8 @@ class Rasputin final : public Protocol {
   void ReadStamps(absl::string_view response,
                   absl::FunctionRef<void(uint64_t)> take) const override {
     enum { kChanges = 1, kValue = 4 };
-    for (WireReader changes(response); changes.Find(kChanges);) {
-      take(StampOf(options_, BytesField(changes.bytes(), kValue)));
+    for (FlatFields changes(response); changes.Find(kChanges);) {
+      take(StampOf(options_, FindBytes(changes.bytes(), kValue)));
     }
   }
 
@@ -262,16 +267,16 @@ class Etcd final : public Protocol {
     if (action == Action::kTransferRead) return CheckGets(*this, options_, operation, response);
     if (!IsWrite(action)) return CheckRows(options_, operation, response, kRows, kValue);
     if (action == Action::kCas || IsTransaction(action)) {
-      return CheckSuccess(action, NumberField(response, kSucceeded));
+      return CheckSuccess(action, FindNumber(response, kSucceeded));
     }
-    return NumberField(BytesField(response, kHeader), kRevision) != 0 ? "" : kNoVersion;
+    return FindNumber(FindBytes(response, kHeader), kRevision) != 0 ? "" : kNoVersion;
   }
 
   KeyVersions VersionsIn(absl::string_view response) const override {
     enum { kRows = 2, kModRevision = 3 };
     KeyVersions versions;
     for (size_t i = 0; i < kTransactionKeys; ++i) {
-      versions[i] = NumberField(BytesField(GetResultAt(response, i), kRows), kModRevision);
+      versions[i] = FindNumber(FindBytes(GetResultAt(response, i), kRows), kModRevision);
     }
     return versions;
   }
@@ -291,13 +296,13 @@ class Etcd final : public Protocol {
 
   void CheckBatch(const RequestBatch& batch, absl::string_view response,
                   Verdict verdict) const override {
-    WireReader results(response);
+    FlatFields results(response);
     for (size_t i = 0; i < batch.places.size(); ++i) {
       absl::string_view error;
       if (!RepeatsAWrite(batch, i)) {
         const PlannedOperation& operation = batch.table[batch.places[i]].operation;
         results.Find(kResponses);
-        error = Check(operation, BytesField(results.bytes(), FieldOf(operation.action)));
+        error = Check(operation, FindBytes(results.bytes(), FieldOf(operation.action)));
       }
       verdict(batch.places[i], error);
     }
@@ -315,8 +320,8 @@ class Etcd final : public Protocol {
   void ReadStamps(absl::string_view response,
                   absl::FunctionRef<void(uint64_t)> take) const override {
     enum { kEvents = 11, kRow = 2, kValue = 5 };
-    for (WireReader events(response); events.Find(kEvents);) {
-      take(StampOf(options_, BytesField(BytesField(events.bytes(), kRow), kValue)));
+    for (FlatFields events(response); events.Find(kEvents);) {
+      take(StampOf(options_, FindBytes(FindBytes(events.bytes(), kRow), kValue)));
     }
   }
 

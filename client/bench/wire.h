@@ -1,7 +1,7 @@
-// Writes and reads the wire format of Protocol Buffers without building messages.
+// Writes the wire format of Protocol Buffers without building messages.
 //
 // Generated messages allocate for every key and value, which would cost more than all the rest of a
-// pipelined operation. The classes are not thread-safe.
+// pipelined operation. The class is not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_BENCH_WIRE_H_
 #define RASPUTIN_CLIENT_BENCH_WIRE_H_
@@ -64,76 +64,6 @@ class WireWriter {
   std::string buffer_;
   size_t begin_ = 0;
 };
-
-// Visits the fields of a message, whose bytes must outlive the reader.
-class WireReader {
- public:
-  explicit WireReader(absl::string_view message) : rest_(message) {}
-
-  // Moves to the next field. Returns false at the end, and where the bytes are no message.
-  [[gnu::always_inline]] bool Next() {
-    uint64_t tag = 0;
-    number_ = 0;
-    bytes_ = {};
-    if (!Varint(&tag)) return false;
-    field_ = tag >> 3;
-    const uint64_t type = tag & 7;
-    if (type == 0) return Varint(&number_);
-    if (type == 1 || type == 5) return Take(type == 1 ? 8 : 4);
-    uint64_t length = 0;
-    return type == 2 && Varint(&length) && Take(length);
-  }
-  // Moves to the next field with this number. If there is none, the values are empty.
-  bool Find(uint64_t field) {
-    while (Next()) {
-      if (field_ == field) return true;
-    }
-    return false;
-  }
-
-  uint64_t field() const { return field_; }
-  uint64_t number() const { return number_; }
-  absl::string_view bytes() const { return bytes_; }
-
- private:
-  bool Varint(uint64_t* out) {
-    if (!rest_.empty() && (rest_[0] & 0x80) == 0) {
-      *out = static_cast<uint8_t>(rest_[0]);
-      rest_.remove_prefix(1);
-      return true;
-    }
-    uint64_t value = 0;
-    for (size_t i = 0; i < rest_.size() && i < 10; ++i) {
-      value |= static_cast<uint64_t>(rest_[i] & 0x7f) << (7 * i);
-      if ((rest_[i] & 0x80) != 0) continue;
-      rest_.remove_prefix(i + 1);
-      *out = value;
-      return true;
-    }
-    return false;
-  }
-  bool Take(uint64_t length) {
-    if (length > rest_.size()) return false;
-    bytes_ = {rest_.data(), length};
-    rest_.remove_prefix(length);
-    return true;
-  }
-
-  absl::string_view rest_;
-  uint64_t field_ = 0;
-  uint64_t number_ = 0;
-  absl::string_view bytes_;
-};
-
-// These two return the first field with this number, or its default.
-inline uint64_t NumberField(absl::string_view message, uint64_t field) {
-  WireReader reader(message);
-  return reader.Find(field) ? reader.number() : 0;
-}
-inline absl::string_view BytesField(absl::string_view message, uint64_t field) {
-  WireReader reader(message);
-  return reader.Find(field) ? reader.bytes() : absl::string_view();
-}
 
 }  // namespace rasputin::client
 

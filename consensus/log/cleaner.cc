@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "api/checksum/crc32c.h"
 #include "consensus/log/frame.h"
 #include "consensus/log/segment_set.h"
 
@@ -88,7 +89,7 @@ absl::Status Cleaner::Step(uint32_t segment, const SegmentFile& file, const Limi
         rest = window;
       }
       const absl::string_view body = rest.substr(kFrameHeaderBytes, frame.body_bytes);
-      if (Crc32c(0, body) != frame.body_crc) return Damaged(segment_, offset_);
+      if (api::Crc32c(body) != frame.body_crc) return Damaged(segment_, offset_);
       bool finished = false;
       status = CopyFrame(body, limits, is_current, buffer, copied, &finished);
       if (!status.ok() || !finished) return status;

@@ -5,12 +5,12 @@
 
 #include <endian.h>
 #include <glog/logging.h>
-#include <isa-l/crc.h>
 
 #include <cstring>
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "api/checksum/crc32c.h"
 
 namespace rasputin::consensus::log {
 namespace {
@@ -41,14 +41,16 @@ uint64_t Get64(const char* in) {
 }
 
 uint32_t SegmentHeaderCrc(const char* bytes) {
-  return Crc32c(Crc32c(0, {bytes, 12}), {bytes + 16, kSegmentHeaderBytes - 16});
+  return api::Crc32c(absl::string_view(bytes + 16, kSegmentHeaderBytes - 16),
+                     api::Crc32c(absl::string_view(bytes, 12)));
 }
 
 uint32_t FrameHeaderCrc(uint64_t segment, uint64_t offset, const char* bytes) {
   char place[16];
   Put64(segment, place);
   Put64(offset, place + 8);
-  return Crc32c(Crc32c(0, {place, sizeof(place)}), {bytes + 4, kFrameHeaderBytes - 4});
+  return api::Crc32c(absl::string_view(bytes + 4, kFrameHeaderBytes - 4),
+                     api::Crc32c(absl::string_view(place, sizeof(place))));
 }
 
 // Appends the header of a record, its crc still missing; returns where the record begins.
@@ -66,7 +68,7 @@ size_t BeginRecord(RecordType type, uint64_t id, uint64_t sequence, uint32_t pay
 
 void EndRecord(size_t begin, std::string* out) {
   char* record = &(*out)[begin];
-  Put32(Crc32c(0, {record + 4, out->size() - begin - 4}), record);
+  Put32(api::Crc32c(absl::string_view(record + 4, out->size() - begin - 4)), record);
 }
 
 void Append64(uint64_t value, std::string* out) {
@@ -90,13 +92,6 @@ size_t BeginEntryRecord(RangeId range, uint64_t sequence, const Entry& entry, st
 }
 
 }  // namespace
-
-uint32_t Crc32c(uint32_t crc, absl::string_view bytes) {
-  CHECK_LE(bytes.size(), size_t{1} << 30);
-  // ISA-L leaves the inversions of the standard to the caller, and forgot a const.
-  return ~crc32_iscsi(reinterpret_cast<unsigned char*>(const_cast<char*>(bytes.data())),  // NOLINT
-                      static_cast<int>(bytes.size()), ~crc);
-}
 
 void EncodeSegmentHeader(SegmentHeader* header, char* out) {
   CHECK_GT(header->sequence, 0u);
@@ -167,8 +162,8 @@ void AppendEntryRecord(RangeId range, uint64_t sequence, const Entry& entry, std
 
 void AppendEntryRecordHead(RangeId range, uint64_t sequence, const Entry& entry, std::string* out) {
   const size_t begin = BeginEntryRecord(range, sequence, entry, out);
-  uint32_t crc = Crc32c(0, absl::string_view(*out).substr(begin + 4));
-  for (absl::string_view chunk : entry.payload.Chunks()) crc = Crc32c(crc, chunk);
+  uint32_t crc = api::Crc32c(absl::string_view(*out).substr(begin + 4));
+  for (absl::string_view chunk : entry.payload.Chunks()) crc = api::Crc32c(chunk, crc);
   Put32(crc, &(*out)[begin]);
 }
 
@@ -227,7 +222,7 @@ bool DecodeRecord(absl::string_view bytes, RecordView* record) {
     return false;
   }
   record->bytes = kRecordHeaderBytes + payload_bytes;
-  if (Crc32c(0, bytes.substr(4, record->bytes - 4)) != Get32(in)) return false;
+  if (api::Crc32c(bytes.substr(4, record->bytes - 4)) != Get32(in)) return false;
   record->type = static_cast<RecordType>(type);
   record->id = Get64(in + 8);
   record->sequence = Get64(in + 16);

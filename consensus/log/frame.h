@@ -26,9 +26,6 @@ inline constexpr uint32_t kRecordHeaderBytes = 25;
 inline constexpr uint32_t kEntryHeaderBytes = 17;  // Term, index and type before the payload.
 inline constexpr uint32_t kFrameAlignment = 8;     // Frames begin at multiples of it.
 
-// CRC-32C (Castagnoli) of `bytes`, continuing from `crc` (0 at first).
-uint32_t Crc32c(uint32_t crc, absl::string_view bytes);
-
 constexpr uint64_t AlignFrame(uint64_t offset) {
   return (offset + kFrameAlignment - 1) / kFrameAlignment * kFrameAlignment;
 }

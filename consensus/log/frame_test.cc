@@ -8,6 +8,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/escaping.h"
+#include "api/checksum/crc32c.h"
 
 namespace rasputin::consensus::log {
 namespace {
@@ -15,9 +16,9 @@ namespace {
 std::string Hex(absl::string_view bytes) { return absl::BytesToHexString(bytes); }
 
 TEST(Crc32c, IsTheCastagnoliChecksumOfTheLiterature) {
-  EXPECT_EQ(Crc32c(0, "123456789"), 0xe3069283u);  // RFC 3720, B.4 and the usual check value.
-  EXPECT_EQ(Crc32c(0, std::string(32, '\0')), 0x8a9136aau);
-  EXPECT_EQ(Crc32c(Crc32c(0, "1234"), "56789"), 0xe3069283u);
+  EXPECT_EQ(api::Crc32c("123456789"), 0xe3069283u);  // RFC 3720, B.4 and the usual check value.
+  EXPECT_EQ(api::Crc32c(std::string(32, '\0')), 0x8a9136aau);
+  EXPECT_EQ(api::Crc32c("56789", api::Crc32c("1234")), 0xe3069283u);
 }
 
 TEST(Frame, WorkedExampleOfTheReadme) {
@@ -54,7 +55,7 @@ TEST(Frame, WorkedExampleOfTheReadme) {
 
   FrameHeader frame;
   frame.body_bytes = static_cast<uint32_t>(body.size());
-  frame.body_crc = Crc32c(0, body);
+  frame.body_crc = api::Crc32c(body);
   frame.records = 1;
   frame.next_sequence = 22;
   frame.synced_segment = 2;
@@ -108,7 +109,7 @@ TEST(Frame, ANewerFormatIsRefusedWithBothNumbers) {
   std::string bytes(kSegmentHeaderBytes, '\0');
   EncodeSegmentHeader(&segment, &bytes[0]);
   bytes[8] = 2;
-  const uint32_t crc = Crc32c(Crc32c(0, bytes.substr(0, 12)), bytes.substr(16));
+  const uint32_t crc = api::Crc32c(bytes.substr(16), api::Crc32c(bytes.substr(0, 12)));
   for (int i = 0; i < 4; ++i) bytes[12 + i] = static_cast<char>(crc >> (8 * i));
   const absl::Status status = DecodeSegmentHeader(bytes).status();
   EXPECT_EQ(status.code(), absl::StatusCode::kFailedPrecondition);

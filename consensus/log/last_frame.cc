@@ -7,6 +7,7 @@
 #include <array>
 #include <string>
 
+#include "api/checksum/crc32c.h"
 #include "consensus/log/frame.h"
 
 namespace rasputin::consensus::log {
@@ -74,7 +75,7 @@ bool MayBeTorn(absl::string_view bytes, uint64_t begin, uint64_t end, uint64_t a
 bool HasWholeBody(absl::string_view bytes, uint64_t at, const FrameHeader& frame) {
   const absl::string_view rest = bytes.substr(at + kFrameHeaderBytes);
   return frame.body_bytes <= rest.size() &&
-         Crc32c(0, rest.substr(0, frame.body_bytes)) == frame.body_crc;
+         api::Crc32c(rest.substr(0, frame.body_bytes)) == frame.body_crc;
 }
 
 std::optional<uint64_t> FlippedInHeader(absl::string_view bytes, uint64_t sequence, uint64_t at,
@@ -104,7 +105,8 @@ std::optional<uint64_t> FlippedInBody(absl::string_view bytes, uint64_t at,
   std::string body(bytes.substr(begin, frame.body_bytes));
   uint64_t byte = 0;
   int bit = 0;
-  if (!LocateFlip(Crc32c(0, body) ^ frame.body_crc, body.size(), &byte, &bit)) return std::nullopt;
+  if (!LocateFlip(api::Crc32c(body) ^ frame.body_crc, body.size(), &byte, &bit))
+    return std::nullopt;
   body[byte] = WithBit(body[byte], bit);
   // In a large frame some bit often fits the one checksum; the records' own leave no doubt.
   if (!HoldsRecords(body, frame.records)) return std::nullopt;

@@ -4,6 +4,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "api/checksum/crc32c.h"
 #include "consensus/log/last_frame.h"
 
 namespace rasputin::consensus::log {
@@ -52,7 +53,7 @@ FrameState LookAt(absl::string_view bytes, uint64_t sequence, const SegmentScan&
   if (header->previous_crc != scan.chain) return FrameState::kNone;
   if (header->body_bytes > rest.size() - kFrameHeaderBytes) return FrameState::kTorn;
   const absl::string_view body = rest.substr(kFrameHeaderBytes, header->body_bytes);
-  return Crc32c(0, body) == header->body_crc ? FrameState::kWhole : FrameState::kTorn;
+  return api::Crc32c(body) == header->body_crc ? FrameState::kWhole : FrameState::kTorn;
 }
 
 }  // namespace

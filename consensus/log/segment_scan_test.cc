@@ -9,6 +9,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
+#include "api/checksum/crc32c.h"
 #include "consensus/log/last_frame.h"
 
 namespace rasputin::consensus::log {
@@ -39,7 +40,7 @@ struct Segment {
     }
     FrameHeader frame;
     frame.body_bytes = static_cast<uint32_t>(body.size());
-    frame.body_crc = Crc32c(0, body);
+    frame.body_crc = api::Crc32c(body);
     frame.records = static_cast<uint32_t>(entries);
     frame.next_sequence = next_sequence;
     frame.synced_segment = end == kSegmentHeaderBytes ? sequence - 1 : sequence;

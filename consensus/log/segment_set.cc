@@ -9,6 +9,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "api/checksum/crc32c.h"
 
 namespace rasputin::consensus::log {
 namespace {
@@ -69,7 +70,7 @@ absl::Status SegmentSet::WriteFrame(FrameBuffer* buffer, uint32_t records, uint6
   frame.body_bytes = static_cast<uint32_t>(buffer->size() - kBufferHeadBytes);
   CHECK_LE(buffer->size(), size_t{1} << 30);
   for (const absl::string_view part : buffer->Parts(kBufferHeadBytes)) {
-    frame.body_crc = Crc32c(frame.body_crc, part);
+    frame.body_crc = api::Crc32c(part, frame.body_crc);
   }
   frame.records = records;
   frame.next_sequence = next_sequence;

@@ -6,18 +6,56 @@
 #include <algorithm>
 #include <chrono>
 #include <limits>
+#include <string>
 #include <utility>
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "api/wire/cord_fields.h"
 #include "consensus/wire/frame.h"
-#include "consensus/wire/wire_reader.h"
 #include "consensus/wire/wire_writer.h"
 
 namespace rasputin::consensus::wire {
 namespace {
 
-using Field = WireReader::Field;
+struct Field {
+  uint32_t number = 0;
+  uint32_t type = 0;
+};
+
+// Walks a frame and the messages in it. After the first violation it visits no more fields.
+class FrameReader {
+ public:
+  explicit FrameReader(const absl::Cord& frame) : frame_(frame), bytes_(frame) {}
+
+  bool ok() const { return ok_; }
+  void Fail() { ok_ = false; }
+
+  // Calls `visit` for each field of the message in the current field, or at first of the frame.
+  template <typename Visit>
+  void ReadNested(const Visit& visit) {
+    api::CordFields fields = current_ != nullptr ? current_->Message() : api::CordFields(frame_);
+    const api::CordFields* const outer = std::exchange(current_, &fields);
+    while (ok_ && fields.Next()) visit(Field{fields.field(), static_cast<uint32_t>(fields.type())});
+    if (!fields.ok()) Fail();
+    current_ = outer;
+  }
+  uint64_t ReadVarint() const { return current_->number(); }
+  // Small values are copied, because a reference would keep the frame's memory alive.
+  absl::Cord ReadBytes() {
+    const api::ByteSpan span = current_->span();
+    if (span.size > kCopiedBytesMax) return bytes_.Sub(span);
+    return absl::Cord(bytes_.View(span, &scratch_));
+  }
+  std::string ReadString() { return std::string(bytes_.View(current_->span(), &scratch_)); }
+
+ private:
+  const absl::Cord& frame_;
+  const api::CordBytes bytes_;
+  const api::CordFields* current_ = nullptr;
+  std::string scratch_;
+  bool ok_ = true;
+};
 
 // What one frame may still hold.
 struct Budget {
@@ -25,7 +63,7 @@ struct Budget {
   size_t entries = kFrameEntriesMax;
 
   // False, and the reader fails, if nothing is left.
-  static bool Take(WireReader& reader, size_t* left) {
+  static bool Take(FrameReader& reader, size_t* left) {
     if (*left == 0) {
       reader.Fail();
       return false;
@@ -38,25 +76,25 @@ struct Budget {
 // Longest duration taken: about a century, so that it can be added to any instant.
 constexpr uint64_t kMicrosecondsMax = uint64_t{100} * 366 * 86400 * 1000000 / 2;
 
-Duration ReadMicroseconds(WireReader& reader) {
+Duration ReadMicroseconds(FrameReader& reader) {
   const uint64_t value = std::min(reader.ReadVarint(), kMicrosecondsMax);
   return std::chrono::microseconds(static_cast<int64_t>(value));
 }
 
-uint32_t ReadUint32(WireReader& reader) {
+uint32_t ReadUint32(FrameReader& reader) {
   const uint64_t value = reader.ReadVarint();
   if (value > std::numeric_limits<uint32_t>::max()) reader.Fail();
   return static_cast<uint32_t>(value);
 }
 
 template <typename Id>
-Id ReadId(WireReader& reader) {
+Id ReadId(FrameReader& reader) {
   return Id(reader.ReadVarint());
 }
 
 // An enumerator in [1, last]; anything else fails the reader.
 template <typename Enum>
-Enum ReadEnum(WireReader& reader, Enum last) {
+Enum ReadEnum(FrameReader& reader, Enum last) {
   const uint64_t value = reader.ReadVarint();
   if (value == 0 || value > static_cast<uint64_t>(last)) {
     reader.Fail();
@@ -65,7 +103,7 @@ Enum ReadEnum(WireReader& reader, Enum last) {
   return static_cast<Enum>(value);
 }
 
-Hello ReadHello(WireReader& reader) {
+Hello ReadHello(FrameReader& reader) {
   Hello hello;
   hello.format = 0;
   reader.ReadNested([&](Field field) {
@@ -73,7 +111,7 @@ Hello ReadHello(WireReader& reader) {
       hello.peer_address = reader.ReadString();
       return;
     }
-    if (field.type != kWireVarint) return reader.Skip(field.type);
+    if (field.type != kWireVarint) return;
     switch (field.number) {
       case 1:
         hello.cluster = ReadId<ClusterId>(reader);
@@ -99,35 +137,31 @@ Hello ReadHello(WireReader& reader) {
       case 9:
         hello.known_version = ReadUint32(reader);
         break;
-      default:
-        reader.Skip(field.type);
     }
   });
   return hello;
 }
 
-LogPosition ReadPosition(WireReader& reader) {
+LogPosition ReadPosition(FrameReader& reader) {
   LogPosition position;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireVarint && field.number == 1) {
       position.term = ReadId<Term>(reader);
     } else if (field.type == kWireVarint && field.number == 2) {
       position.index = ReadId<Index>(reader);
-    } else {
-      reader.Skip(field.type);
     }
   });
   return position;
 }
 
-Entry ReadEntry(WireReader& reader) {
+Entry ReadEntry(FrameReader& reader) {
   Entry entry;
   bool typed = false;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireBytes && field.number == 4) {
       entry.payload = reader.ReadBytes();
     } else if (field.type != kWireVarint) {
-      reader.Skip(field.type);
+      return;
     } else if (field.number == 1) {
       entry.term = ReadId<Term>(reader);
     } else if (field.number == 2) {
@@ -135,8 +169,6 @@ Entry ReadEntry(WireReader& reader) {
     } else if (field.number == 3) {
       entry.type = ReadEnum(reader, EntryType::kConfig);
       typed = true;
-    } else {
-      reader.Skip(field.type);
     }
   });
   // An entry that cannot be understood must not be skipped: the log would have a hole.
@@ -144,28 +176,26 @@ Entry ReadEntry(WireReader& reader) {
   return entry;
 }
 
-ProbeRequest ReadProbeRequest(WireReader& reader) {
+ProbeRequest ReadProbeRequest(FrameReader& reader) {
   ProbeRequest body;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireVarint && field.number == 1) {
       body.attempt = reader.ReadVarint();
     } else if (field.type == kWireBytes && field.number == 2) {
       body.last = ReadPosition(reader);
-    } else {
-      reader.Skip(field.type);
     }
   });
   return body;
 }
 
-ProbeReply ReadProbeReply(WireReader& reader) {
+ProbeReply ReadProbeReply(FrameReader& reader) {
   ProbeReply body;
   bool has_status = false;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireBytes && field.number == 4) {
       body.last = ReadPosition(reader);
     } else if (field.type != kWireVarint) {
-      reader.Skip(field.type);
+      return;
     } else if (field.number == 1) {
       body.attempt = reader.ReadVarint();
     } else if (field.number == 2) {
@@ -179,15 +209,13 @@ ProbeReply ReadProbeReply(WireReader& reader) {
       body.bound_to = ReadId<ReplicaId>(reader);
     } else if (field.number == 7) {
       body.bound_term = ReadId<Term>(reader);
-    } else {
-      reader.Skip(field.type);
     }
   });
   if (!has_status) reader.Fail();
   return body;
 }
 
-VoteRequest ReadVoteRequest(WireReader& reader) {
+VoteRequest ReadVoteRequest(FrameReader& reader) {
   VoteRequest body;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireBytes && field.number == 1) {
@@ -196,26 +224,22 @@ VoteRequest ReadVoteRequest(WireReader& reader) {
       body.nonce = ReadId<Nonce>(reader);
     } else if (field.type == kWireVarint && field.number == 3) {
       body.released_term = ReadId<Term>(reader);
-    } else {
-      reader.Skip(field.type);
     }
   });
   return body;
 }
 
-VoteReply ReadVoteReply(WireReader& reader) {
+VoteReply ReadVoteReply(FrameReader& reader) {
   VoteReply body;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireVarint && field.number == 1) {
       body.granted = reader.ReadVarint() != 0;
-    } else {
-      reader.Skip(field.type);
     }
   });
   return body;
 }
 
-AppendRequest ReadAppendRequest(WireReader& reader, Budget& budget) {
+AppendRequest ReadAppendRequest(FrameReader& reader, Budget& budget) {
   AppendRequest body;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireBytes && field.number == 1) {
@@ -223,7 +247,7 @@ AppendRequest ReadAppendRequest(WireReader& reader, Budget& budget) {
     } else if (field.type == kWireBytes && field.number == 2) {
       if (Budget::Take(reader, &budget.entries)) body.entries.push_back(ReadEntry(reader));
     } else if (field.type != kWireVarint) {
-      reader.Skip(field.type);
+      return;
     } else if (field.number == 3) {
       body.commit = ReadId<Index>(reader);
     } else if (field.number == 4) {
@@ -232,20 +256,18 @@ AppendRequest ReadAppendRequest(WireReader& reader, Budget& budget) {
       body.read_context = reader.ReadVarint();
     } else if (field.number == 6) {
       body.held_by_all = ReadId<Index>(reader);
-    } else {
-      reader.Skip(field.type);
     }
   });
   return body;
 }
 
-AppendReply ReadAppendReply(WireReader& reader) {
+AppendReply ReadAppendReply(FrameReader& reader) {
   AppendReply body;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireBytes && field.number == 3) {
       body.conflict_hint = ReadPosition(reader);
     } else if (field.type != kWireVarint) {
-      reader.Skip(field.type);
+      return;
     } else if (field.number == 1) {
       body.accepted = reader.ReadVarint() != 0;
     } else if (field.number == 2) {
@@ -254,28 +276,24 @@ AppendReply ReadAppendReply(WireReader& reader) {
       body.bound_epoch = ReadId<Epoch>(reader);
     } else if (field.number == 5) {
       body.read_context = reader.ReadVarint();
-    } else {
-      reader.Skip(field.type);
     }
   });
   return body;
 }
 
-PullRequest ReadPullRequest(WireReader& reader) {
+PullRequest ReadPullRequest(FrameReader& reader) {
   PullRequest body;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireVarint && field.number == 1) {
       body.attempt = reader.ReadVarint();
     } else if (field.type == kWireBytes && field.number == 2) {
       body.after = ReadPosition(reader);
-    } else {
-      reader.Skip(field.type);
     }
   });
   return body;
 }
 
-PullReply ReadPullReply(WireReader& reader, Budget& budget) {
+PullReply ReadPullReply(FrameReader& reader, Budget& budget) {
   PullReply body;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireVarint && field.number == 1) {
@@ -288,22 +306,18 @@ PullReply ReadPullReply(WireReader& reader, Budget& budget) {
       if (Budget::Take(reader, &budget.entries)) body.entries.push_back(ReadEntry(reader));
     } else if (field.type == kWireBytes && field.number == 5) {
       body.donor_last = ReadPosition(reader);
-    } else {
-      reader.Skip(field.type);
     }
   });
   return body;
 }
 
-Release ReadRelease(WireReader& reader) {
+Release ReadRelease(FrameReader& reader) {
   Release body;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireVarint && field.number == 1) {
       body.released_term = ReadId<Term>(reader);
     } else if (field.type == kWireVarint && field.number == 2) {
       body.target = ReadId<ReplicaId>(reader);
-    } else {
-      reader.Skip(field.type);
     }
   });
   return body;
@@ -311,19 +325,17 @@ Release ReadRelease(WireReader& reader) {
 
 // The number that is the only field of a ReleaseAck and a ReleaseQuery.
 template <typename Id>
-Id ReadOneId(WireReader& reader) {
+Id ReadOneId(FrameReader& reader) {
   Id id;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireVarint && field.number == 1) {
       id = ReadId<Id>(reader);
-    } else {
-      reader.Skip(field.type);
     }
   });
   return id;
 }
 
-SnapshotChunk ReadSnapshotChunk(WireReader& reader) {
+SnapshotChunk ReadSnapshotChunk(FrameReader& reader) {
   SnapshotChunk body;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireBytes && field.number == 3) {
@@ -331,7 +343,7 @@ SnapshotChunk ReadSnapshotChunk(WireReader& reader) {
     } else if (field.type == kWireBytes && field.number == 5) {
       body.data = reader.ReadBytes();
     } else if (field.type != kWireVarint) {
-      reader.Skip(field.type);
+      return;
     } else if (field.number == 1) {
       body.snapshot_id = reader.ReadVarint();
     } else if (field.number == 2) {
@@ -340,21 +352,19 @@ SnapshotChunk ReadSnapshotChunk(WireReader& reader) {
       body.crc32c = ReadUint32(reader);
     } else if (field.number == 6) {
       body.last = reader.ReadVarint() != 0;
-    } else {
-      reader.Skip(field.type);
     }
   });
   return body;
 }
 
-SnapshotAck ReadSnapshotAck(WireReader& reader) {
+SnapshotAck ReadSnapshotAck(FrameReader& reader) {
   SnapshotAck body;
   bool has_status = false;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireBytes && field.number == 4) {
       body.reply = reader.ReadBytes();
     } else if (field.type != kWireVarint) {
-      reader.Skip(field.type);
+      return;
     } else if (field.number == 1) {
       body.snapshot_id = reader.ReadVarint();
     } else if (field.number == 2) {
@@ -362,39 +372,35 @@ SnapshotAck ReadSnapshotAck(WireReader& reader) {
     } else if (field.number == 3) {
       body.status = ReadEnum(reader, SnapshotStatus::kLost);
       has_status = true;
-    } else {
-      reader.Skip(field.type);
     }
   });
   if (!has_status) reader.Fail();
   return body;
 }
 
-Removed ReadRemoved(WireReader& reader) {
+Removed ReadRemoved(FrameReader& reader) {
   Removed body;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireVarint && field.number == 1) {
       body.generation = ReadId<Generation>(reader);
     } else if (field.type == kWireBytes && field.number == 2) {
       body.absorbed = reader.ReadBytes();
-    } else {
-      reader.Skip(field.type);
     }
   });
   return body;
 }
 
-Repair ReadRepair(WireReader& reader) {
+Repair ReadRepair(FrameReader& reader) {
   Repair body;
   reader.ReadNested([&](Field field) {
-    if (field.type != kWireBytes || field.number != 1) return reader.Skip(field.type);
+    if (field.type != kWireBytes || field.number != 1) return;
     body.data = reader.ReadBytes();
   });
   return body;
 }
 
 // Returns whether the field was a body.
-bool ReadBody(WireReader& reader, uint32_t number, Budget& budget, MessageBody* body) {
+bool ReadBody(FrameReader& reader, uint32_t number, Budget& budget, MessageBody* body) {
   switch (number) {
     case 16:
       *body = ReadProbeRequest(reader);
@@ -447,7 +453,7 @@ bool ReadBody(WireReader& reader, uint32_t number, Budget& budget, MessageBody* 
 }
 
 // Reads a number of GroupMessage's header; returns whether the field was one.
-bool ReadHeader(WireReader& reader, uint32_t number, Message* message) {
+bool ReadHeader(FrameReader& reader, uint32_t number, Message* message) {
   switch (number) {
     case 1:
       message->range = ReadId<RangeId>(reader);
@@ -476,25 +482,23 @@ bool ReadHeader(WireReader& reader, uint32_t number, Message* message) {
 }
 
 // Nothing if the message says something unknown.
-std::optional<Message> ReadMessage(WireReader& reader, Budget& budget) {
+std::optional<Message> ReadMessage(FrameReader& reader, Budget& budget) {
   Message message;
   bool has_body = false;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireVarint && ReadHeader(reader, field.number, &message)) return;
     if (field.type == kWireBytes && ReadBody(reader, field.number, budget, &message.body)) {
       has_body = true;
-      return;
     }
-    reader.Skip(field.type);
   });
   if (!has_body) return std::nullopt;
   return message;
 }
 
-ForwardRequestId ReadRequestId(WireReader& reader) {
+ForwardRequestId ReadRequestId(FrameReader& reader) {
   ForwardRequestId id;
   reader.ReadNested([&](Field field) {
-    if (field.type != kWireVarint || field.number > 4) return reader.Skip(field.type);
+    if (field.type != kWireVarint || field.number > 4) return;
     const uint64_t value = reader.ReadVarint();
     if (field.number == 1) id.client_id = value;
     if (field.number == 2) id.sequence = value;
@@ -505,7 +509,7 @@ ForwardRequestId ReadRequestId(WireReader& reader) {
 }
 
 // Reads a number of ForwardRequest; returns whether the field was one.
-bool ReadRequestNumber(WireReader& reader, uint32_t number, ForwardRequest* request) {
+bool ReadRequestNumber(FrameReader& reader, uint32_t number, ForwardRequest* request) {
   switch (number) {
     case 1:
       request->id = reader.ReadVarint();
@@ -542,7 +546,7 @@ bool ReadRequestNumber(WireReader& reader, uint32_t number, ForwardRequest* requ
   }
 }
 
-ForwardRequest ReadRequest(WireReader& reader) {
+ForwardRequest ReadRequest(FrameReader& reader) {
   ForwardRequest request;
   bool has_kind = false;
   reader.ReadNested([&](Field field) {
@@ -556,15 +560,13 @@ ForwardRequest ReadRequest(WireReader& reader) {
       request.payload.first_key = reader.ReadString();
     } else if (field.type == kWireBytes && field.number == 10) {
       request.payload.last_key = reader.ReadString();
-    } else {
-      reader.Skip(field.type);
     }
   });
   if (!has_kind) reader.Fail();
   return request;
 }
 
-ForwardReply ReadReply(WireReader& reader, Budget& budget) {
+ForwardReply ReadReply(FrameReader& reader, Budget& budget) {
   ForwardReply reply;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireVarint && field.number == 1) {
@@ -582,17 +584,15 @@ ForwardReply ReadReply(WireReader& reader, Budget& budget) {
       reply.leader_store = ReadId<StoreId>(reader);
     } else if (field.type == kWireVarint && field.number == 7) {
       reply.retry_after = ReadMicroseconds(reader);
-    } else {
-      reader.Skip(field.type);
     }
   });
   return reply;
 }
 
-lease::SupportRequest ReadSupportRequest(WireReader& reader) {
+lease::SupportRequest ReadSupportRequest(FrameReader& reader) {
   lease::SupportRequest request;
   reader.ReadNested([&](Field field) {
-    if (field.type != kWireVarint || field.number > 3) return reader.Skip(field.type);
+    if (field.type != kWireVarint || field.number > 3) return;
     const uint64_t value = reader.ReadVarint();
     if (field.number == 1) request.epoch = Epoch(value);
     if (field.number == 2) request.round = Round(value);
@@ -601,10 +601,10 @@ lease::SupportRequest ReadSupportRequest(WireReader& reader) {
   return request;
 }
 
-lease::SupportReply ReadSupportReply(WireReader& reader) {
+lease::SupportReply ReadSupportReply(FrameReader& reader) {
   lease::SupportReply reply;
   reader.ReadNested([&](Field field) {
-    if (field.type != kWireVarint || field.number > 5) return reader.Skip(field.type);
+    if (field.type != kWireVarint || field.number > 5) return;
     const uint64_t value = reader.ReadVarint();
     if (field.number == 1) reply.epoch = Epoch(value);
     if (field.number == 2) reply.round = Round(value);
@@ -616,7 +616,7 @@ lease::SupportReply ReadSupportReply(WireReader& reader) {
 }
 
 // Nothing if the message says something unknown.
-std::optional<lease::LeaseMessage> ReadLeaseMessage(WireReader& reader) {
+std::optional<lease::LeaseMessage> ReadLeaseMessage(FrameReader& reader) {
   lease::LeaseMessage message;
   bool has_body = false;
   reader.ReadNested([&](Field field) {
@@ -630,8 +630,6 @@ std::optional<lease::LeaseMessage> ReadLeaseMessage(WireReader& reader) {
     } else if (field.type == kWireBytes && field.number == 4) {
       message.body = ReadSupportReply(reader);
       has_body = true;
-    } else {
-      reader.Skip(field.type);
     }
   });
   if (!has_body) return std::nullopt;
@@ -650,17 +648,13 @@ absl::StatusOr<Frame> DecodeFrame(const absl::Cord& bytes) {
     return absl::InvalidArgumentError(absl::StrCat(
         "a frame of ", bytes.size(), " bytes from another store; the limit is ", kFrameBytesMax));
   }
-  WireReader reader(bytes, kCopiedBytesMax);
+  FrameReader reader(bytes);
   Budget budget;
   Frame frame;
-  while (!reader.AtEnd()) {
-    const Field field = reader.ReadField();
-    if (!reader.ok()) break;
-    if (field.type != kWireBytes || field.number > 4) {
-      reader.Skip(field.type);
-    } else if (!Budget::Take(reader, &budget.elements)) {
-      break;
-    } else if (field.number == 1) {
+  reader.ReadNested([&](Field field) {
+    if (field.type != kWireBytes || field.number > 4) return;
+    if (!Budget::Take(reader, &budget.elements)) return;
+    if (field.number == 1) {
       frame.hello = ReadHello(reader);
     } else if (field.number == 2) {
       std::optional<Message> message = ReadMessage(reader, budget);
@@ -670,28 +664,24 @@ absl::StatusOr<Frame> DecodeFrame(const absl::Cord& bytes) {
     } else {
       frame.replies.push_back(ReadReply(reader, budget));
     }
-  }
+  });
   if (!reader.ok()) return Malformed("messages", bytes.size());
   return frame;
 }
 
 absl::StatusOr<LeaseFrame> DecodeLeaseFrame(const absl::Cord& bytes) {
-  WireReader reader(bytes, kCopiedBytesMax);
+  FrameReader reader(bytes);
   size_t left = kLeaseMessagesMax;
   LeaseFrame frame;
-  while (!reader.AtEnd()) {
-    const Field field = reader.ReadField();
-    if (!reader.ok()) break;
+  reader.ReadNested([&](Field field) {
     if (field.type == kWireBytes && field.number == 1) {
       frame.hello = ReadHello(reader);
     } else if (field.type == kWireBytes && field.number == 2) {
-      if (!Budget::Take(reader, &left)) break;
+      if (!Budget::Take(reader, &left)) return;
       std::optional<lease::LeaseMessage> message = ReadLeaseMessage(reader);
       if (message.has_value()) frame.messages.push_back(*std::move(message));
-    } else {
-      reader.Skip(field.type);
     }
-  }
+  });
   if (!reader.ok()) return Malformed("lease messages", bytes.size());
   return frame;
 }

@@ -11,6 +11,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "api/checksum/crc32c.h"
 
 namespace rasputin::kv {
 namespace {
@@ -88,7 +89,7 @@ std::string EncodeFileHeader(uint64_t store_id, BulkFileId file) {
   AppendFixed32(kFormat, &header);
   std::string ids;
   for (const uint64_t id : {store_id, file.collection_id, file.number}) AppendFixed64(id, &ids);
-  AppendFixed32(ValueChecksum(header + ids), &header);
+  AppendFixed32(api::Crc32c(header + ids), &header);
   return header + ids;
 }
 
@@ -101,7 +102,7 @@ std::string EncodeValueHeader(absl::string_view key, const Place& place) {
   AppendFixed32(static_cast<uint32_t>(key.size()), &checked);
   absl::StrAppend(&checked, key);
   std::string checksum;
-  AppendFixed32(ValueChecksum(checked), &checksum);
+  AppendFixed32(api::Crc32c(checked), &checksum);
   checked.replace(0, position_bytes, checksum);
   return checked;
 }

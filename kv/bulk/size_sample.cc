@@ -8,6 +8,7 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
+#include "api/checksum/crc32c.h"
 #include "kv/bulk/place.h"
 #include "kv/engine/engine.h"
 
@@ -18,7 +19,7 @@ constexpr uint64_t kEntryBytes = 64;
 
 // The checksum alone is linear, which would show in keys that count up.
 uint64_t HashOf(absl::string_view key) {
-  uint64_t hash = ValueChecksum(key) * uint64_t{0x9e3779b97f4a7c15};
+  uint64_t hash = api::Crc32c(key) * uint64_t{0x9e3779b97f4a7c15};
   hash = (hash ^ hash >> 32) * uint64_t{0xbf58476d1ce4e5b9};
   return hash ^ hash >> 32;
 }

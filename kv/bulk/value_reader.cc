@@ -16,6 +16,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "api/checksum/crc32c.h"
 #include "kv/engine/value_watch.h"
 
 namespace rasputin::kv {
@@ -130,7 +131,7 @@ absl::StatusOr<std::string> ValueReader::ReadFrom(BulkFiles::Source source, absl
   absl::StatusOr<std::string> value =
       place.location.file == 0 ? absl::DataLossError("no member had it when the replica came here")
                                : files_->Read(payload, source);
-  if (value.ok() && ValueChecksum(*value) != place.name.checksum) {
+  if (value.ok() && api::Crc32c(*value) != place.name.checksum) {
     value = absl::DataLossError("its checksum is wrong");
   }
   if (!absl::IsDataLoss(value.status())) return value;

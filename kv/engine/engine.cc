@@ -3,17 +3,12 @@
 #include "kv/engine/engine.h"
 
 #include <glog/logging.h>
-#include <isa-l/crc.h>
 
 #include <utility>
 
-namespace rasputin::kv {
+#include "api/checksum/crc32c.h"
 
-uint32_t ValueChecksum(absl::string_view value) {
-  CHECK_LT(value.size(), size_t{1} << 31);
-  auto* const bytes = reinterpret_cast<unsigned char*>(const_cast<char*>(value.data()));
-  return ~crc32_iscsi(bytes, static_cast<int>(value.size()), ~uint32_t{0});
-}
+namespace rasputin::kv {
 
 ValueHead HeadOf(absl::string_view value) {
   return {std::string(value.substr(0, kValueHeadBytes)), value.size(), std::nullopt};
@@ -21,7 +16,7 @@ ValueHead HeadOf(absl::string_view value) {
 
 ValueHead NameOf(absl::string_view value) {
   ValueHead name = HeadOf(value);
-  name.checksum = ValueChecksum(value);
+  name.checksum = api::Crc32c(value);
   return name;
 }
 

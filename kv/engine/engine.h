@@ -39,8 +39,6 @@ struct ValueHead {
   }
 };
 
-// Returns the CRC-32C of the bytes.
-uint32_t ValueChecksum(absl::string_view value);
 // Returns the head without a checksum.
 ValueHead HeadOf(absl::string_view value);
 // Returns the head with its checksum. Together with the key, this names a value among replicas.

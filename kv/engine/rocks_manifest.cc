@@ -11,6 +11,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "api/checksum/crc32c.h"
 #include "kv/engine/engine.h"
 
 namespace rasputin::kv {
@@ -34,7 +35,7 @@ size_t ValidBytesOf(absl::string_view block) {
   while (block.size() - at >= kRecordHeaderBytes) {
     const size_t length = LittleEndianOf(block.substr(at + 4, 2));
     if (length > block.size() - at - kRecordHeaderBytes) return at;
-    const uint32_t crc = ValueChecksum(block.substr(at + kRecordHeaderBytes - 1, length + 1));
+    const uint32_t crc = api::Crc32c(block.substr(at + kRecordHeaderBytes - 1, length + 1));
     if (LittleEndianOf(block.substr(at, 4)) != (crc >> 15 | crc << 17) + 0xa282ead8) return at;
     at += kRecordHeaderBytes + length;
   }
@@ -85,7 +86,7 @@ std::string SealPathOf(const std::string& manifest_path) {
 
 std::string EncodeSeal(uint64_t synced_bytes) {
   const std::string digits = absl::StrCat(absl::Dec(synced_bytes, absl::kZeroPad16));
-  return absl::StrCat(digits, " ", absl::Hex(ValueChecksum(digits), absl::kZeroPad8), "\n");
+  return absl::StrCat(digits, " ", absl::Hex(api::Crc32c(digits), absl::kZeroPad8), "\n");
 }
 
 rocksdb::IOStatus OpenManifest(rocksdb::FileSystem* files, const std::string& path,

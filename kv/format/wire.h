@@ -1,8 +1,6 @@
-// Reads protobuf's wire format from a Cord without copying, and writes it to a string.
+// Writes protobuf's wire format to a string, and names the parts of api/wire that read it.
 //
-// This code knows tags, varints and lengths, but no message types. Any input is safe: a reader
-// stops at malformed bytes and reports them. A reader is not thread-safe and must not outlive its
-// Cord.
+// This code knows tags, varints and lengths, but no message types. The functions are pure.
 
 #ifndef RASPUTIN_KV_FORMAT_WIRE_H_
 #define RASPUTIN_KV_FORMAT_WIRE_H_
@@ -10,88 +8,16 @@
 #include <cstdint>
 #include <string>
 
-#include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
+#include "api/wire/cord_fields.h"
+#include "api/wire/field_head.h"
 
 namespace rasputin::kv {
 
-enum class WireType : uint8_t { kVarint = 0, kFixed64 = 1, kBytes = 2, kFixed32 = 5 };
-
-// A part of a Cord.
-struct ByteSpan {
-  uint64_t offset = 0;
-  uint64_t size = 0;
-};
-
-// Gives access to parts of a Cord. It remembers the chunk that it used last, so that reading
-// neighbouring parts is cheap. Even its const methods are therefore not thread-safe.
-class CordBytes {
- public:
-  explicit CordBytes(const absl::Cord& cord)
-      : cord_(&cord), chunk_(cord.TryFlat().value_or(absl::string_view())) {}
-
-  // Returns the bytes from `offset` to the end of their chunk. `offset` must lie within the Cord.
-  absl::string_view ChunkAt(uint64_t offset) const {
-    if (offset - chunk_offset_ >= chunk_.size()) FindChunk(offset);
-    const uint64_t skipped = offset - chunk_offset_;
-    return {chunk_.data() + skipped, chunk_.size() - skipped};
-  }
-  // Returns the bytes of `span`, copying them to `scratch` only if they lie in several chunks. The
-  // result is valid as long as both the Cord and `scratch` are.
-  absl::string_view View(ByteSpan span, std::string* scratch) const;
-  void AppendTo(ByteSpan span, std::string* out) const;
-  bool Equals(ByteSpan span, absl::string_view other) const;
-  // Returns a Cord that shares the bytes of `span`.
-  absl::Cord Sub(ByteSpan span) const { return cord_->Subcord(span.offset, span.size); }
-
- private:
-  void FindChunk(uint64_t offset) const;
-
-  const absl::Cord* cord_;
-  mutable absl::string_view chunk_;
-  mutable uint64_t chunk_offset_ = 0;  // Where `chunk_` begins in the Cord.
-};
-
-// Walks the fields of one message.
-class WireReader {
- public:
-  explicit WireReader(const absl::Cord& cord) : bytes_(cord), end_(cord.size()) {}
-
-  // Moves to the next field. Returns false at the end or at malformed bytes; ok() tells which.
-  bool Next() { return ok_ && next_ < end_ && ReadField(); }
-  bool ok() const { return ok_; }
-
-  uint32_t field() const { return field_; }
-  WireType type() const { return type_; }
-  uint64_t number() const { return number_; }  // The value of a field that is not kBytes.
-  ByteSpan span() const { return span_; }      // Locates a kBytes payload in the whole Cord.
-  // Returns a reader for the message in the current kBytes field. Call it before the next Next().
-  WireReader Message() const { return At(span_); }
-  // Returns a reader for the message in `span`, which must not begin before the current field.
-  WireReader At(ByteSpan span) const {
-    WireReader inner = *this;
-    inner.end_ = span.offset + span.size;
-    inner.next_ = span.offset;
-    return inner;
-  }
-
- private:
-  bool ReadField();
-  bool ReadByte(uint8_t* byte);
-  bool ReadVarint(int bytes_max, uint64_t* value);  // Fails if it is longer than `bytes_max`.
-  bool ReadFixed(int bytes, uint64_t* value);
-  bool Fail();
-
-  CordBytes bytes_;
-  uint64_t position_ = 0;
-  uint64_t end_ = 0;   // Where the message ends.
-  uint64_t next_ = 0;  // Where the field after the current one begins.
-  bool ok_ = true;
-  uint32_t field_ = 0;
-  WireType type_ = WireType::kVarint;
-  uint64_t number_ = 0;
-  ByteSpan span_;
-};
+using api::ByteSpan;
+using api::CordBytes;
+using api::WireType;
+using WireReader = api::CordFields;
 
 size_t VarintSize(uint64_t value);
 void AppendVarint(uint64_t value, std::string* out);

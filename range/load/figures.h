@@ -10,8 +10,6 @@
 
 namespace rasputin::range {
 
-// "1.5 MiB": at most one digit behind the point, none where it is 0; below 1 KiB in bytes.
-std::string FormatBytes(uint64_t bytes);
 // "2,500/s" style of a count: digits grouped by three, rounded to a whole number.
 std::string FormatCount(double count);
 // "0.52": of a core, two digits.

@@ -7,17 +7,6 @@
 namespace rasputin::range {
 namespace {
 
-TEST(Figures, Bytes) {
-  EXPECT_EQ(FormatBytes(0), "0 bytes");
-  EXPECT_EQ(FormatBytes(1023), "1023 bytes");
-  EXPECT_EQ(FormatBytes(1024), "1 KiB");
-  EXPECT_EQ(FormatBytes(1536), "1.5 KiB");
-  EXPECT_EQ(FormatBytes(256 << 20), "256 MiB");
-  EXPECT_EQ(FormatBytes((uint64_t{1} << 30) - 1), "1 GiB");
-  EXPECT_EQ(FormatBytes(uint64_t{5} << 40), "5 TiB");
-  EXPECT_EQ(FormatBytes(uint64_t{5000} << 40), "5000 TiB");
-}
-
 TEST(Figures, Counts) {
   EXPECT_EQ(FormatCount(0.2), "0");
   EXPECT_EQ(FormatCount(999.6), "1,000");

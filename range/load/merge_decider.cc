@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/amounts.h"
 #include "range/load/figures.h"
 #include "range/load/load_window.h"
 #include "range/types/descriptor.h"
@@ -45,8 +46,8 @@ std::string Busy(const RangeDescriptor& range) {
 std::string TooLarge(const RangeDescriptor& range, const char* which, uint64_t size_bytes,
                      uint64_t limit) {
   if (range.dropped() || size_bytes < limit) return "";
-  return absl::StrCat("the ", which, " range holds ", FormatBytes(size_bytes),
-                      ", ranges are merged below ", FormatBytes(limit));
+  return absl::StrCat("the ", which, " range holds ", api::SizeText(size_bytes),
+                      ", ranges are merged below ", api::SizeText(limit));
 }
 
 std::string TooYoung(const RangeDescriptor& range, const char* which, const RangeLoad& load,
@@ -103,17 +104,15 @@ std::string TooBusy(const LoadPeaks& both, const SplitThresholds& thresholds,
   }
   const double read_max = part * static_cast<double>(thresholds.read_bytes_per_second());
   if (read_max > 0 && both.read_bytes >= read_max) {
-    return absl::StrCat("together they returned up to ",
-                        FormatBytes(static_cast<uint64_t>(both.read_bytes)),
-                        "/s in five minutes, ranges are merged below ",
-                        FormatBytes(static_cast<uint64_t>(read_max)), "/s");
+    return absl::StrCat("together they returned up to ", api::SizeText(both.read_bytes),
+                        "/s in five minutes, ranges are merged below ", api::SizeText(read_max),
+                        "/s");
   }
   const double written_max = part * static_cast<double>(thresholds.written_bytes_per_second());
   if (written_max > 0 && both.written_bytes >= written_max) {
-    return absl::StrCat("together they were written up to ",
-                        FormatBytes(static_cast<uint64_t>(both.written_bytes)),
-                        "/s in five minutes, ranges are merged below ",
-                        FormatBytes(static_cast<uint64_t>(written_max)), "/s");
+    return absl::StrCat("together they were written up to ", api::SizeText(both.written_bytes),
+                        "/s in five minutes, ranges are merged below ", api::SizeText(written_max),
+                        "/s");
   }
   return "";
 }
@@ -208,10 +207,10 @@ MergeVerdict DecideMerge(const RangeReview& left, const RangeDescriptor& right,
     std::string young = TooYoung(side.range, side.which, side.load, ages);
     if (!young.empty()) return refuse(std::move(young));
   }
-  std::string reason = absl::StrCat("the ranges hold ", FormatBytes(left.load.size_bytes()),
-                                    " and ", FormatBytes(right_load.size_bytes()), ", each below ",
-                                    FormatBytes(size_limit), ", and together had at most ",
-                                    FormatCount(peaks.requests), " requests/s in five minutes");
+  std::string reason = absl::StrCat(
+      "the ranges hold ", api::SizeText(left.load.size_bytes()), " and ",
+      api::SizeText(right_load.size_bytes()), ", each below ", api::SizeText(size_limit),
+      ", and together had at most ", FormatCount(peaks.requests), " requests/s in five minutes");
   if (context.split_for_relief) reason += "; their split relieves no store any more";
   const bool together = StoresObstacle(left.descriptor, right).empty();
   return {together, !together, std::move(reason)};

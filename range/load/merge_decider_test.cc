@@ -67,9 +67,10 @@ MergeVerdict Decide(const Pair& pair) {
 TEST(MergeDecider, MergesSmallQuietOldNeighbours) {
   const MergeVerdict verdict = Decide(Quiet());
   EXPECT_TRUE(verdict.merge);
-  EXPECT_EQ(verdict.reason,
-            "the ranges hold 10 MiB and 20 MiB, each below 51.2 MiB, and together had at most 200 "
-            "requests/s in five minutes");
+  EXPECT_EQ(
+      verdict.reason,
+      "the ranges hold 10.0 MiB and 20.0 MiB, each below 51.2 MiB, and together had at most 200 "
+      "requests/s in five minutes");
 }
 
 TEST(MergeDecider, SaysWhatStandsAgainstIt) {
@@ -78,9 +79,9 @@ TEST(MergeDecider, SaysWhatStandsAgainstIt) {
     const char* reason;
   } cases[] = {
       {[](Pair* p) { p->left.load.set_size_bytes(52 * kMiB); },
-       "the left range holds 52 MiB, ranges are merged below 51.2 MiB"},
+       "the left range holds 52.0 MiB, ranges are merged below 51.2 MiB"},
       {[](Pair* p) { p->right_load.set_size_bytes(300 * kMiB); },
-       "the right range holds 300 MiB, ranges are merged below 51.2 MiB"},
+       "the right range holds 300.0 MiB, ranges are merged below 51.2 MiB"},
       {[](Pair* p) { p->right_load.set_peak_requests_per_second(1150); },
        "together they had up to 1,250 requests/s in five minutes, ranges are merged below 1,250/s"},
       {[](Pair* p) { p->left.load.set_cpu_cores(0.25); },
@@ -91,16 +92,20 @@ TEST(MergeDecider, SaysWhatStandsAgainstIt) {
        },
        "together they took up to 0.30 cores in five minutes, ranges are merged below 0.25"},
       {[](Pair* p) { p->left.load.set_read_bytes_per_second(15 * kMiB); },
-       "together they returned up to 15 MiB/s in five minutes, ranges are merged below 15 MiB/s"},
+       "together they returned up to 15.0 MiB/s in five minutes, ranges are merged below 15.0 "
+       "MiB/s"},
       {[](Pair* p) { p->right_load.set_peak_read_bytes_per_second(31 * kMiB); },
-       "together they returned up to 31 MiB/s in five minutes, ranges are merged below 15 MiB/s"},
+       "together they returned up to 31.0 MiB/s in five minutes, ranges are merged below 15.0 "
+       "MiB/s"},
       {[](Pair* p) { p->left.load.set_written_bytes_per_second(5 * kMiB); },
-       "together they were written up to 5 MiB/s in five minutes, ranges are merged below 4 MiB/s"},
+       "together they were written up to 5.0 MiB/s in five minutes, ranges are merged below 4.0 "
+       "MiB/s"},
       {[](Pair* p) {
          p->left.load.set_peak_written_bytes_per_second(2 * kMiB);
          p->right_load.set_written_bytes_per_second(2 * kMiB);
        },
-       "together they were written up to 4 MiB/s in five minutes, ranges are merged below 4 MiB/s"},
+       "together they were written up to 4.0 MiB/s in five minutes, ranges are merged below 4.0 "
+       "MiB/s"},
       {[](Pair* p) { p->left.load.set_age_seconds(599); },
        "the left range is 9 min old, ranges are merged from 10 min on"},
       {[](Pair* p) { p->right_load.set_age_seconds(61); },

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/amounts.h"
 #include "range/load/figures.h"
 #include "range/types/descriptor.h"
 
@@ -29,8 +30,8 @@ constexpr double kReliefHotShareMax = 0.7;
 
 std::string SizeCause(uint64_t size_bytes, const SplitThresholds& thresholds) {
   if (size_bytes < thresholds.size_bytes()) return "";
-  return absl::StrCat("it holds ", FormatBytes(size_bytes), ", the threshold is ",
-                      FormatBytes(thresholds.size_bytes()));
+  return absl::StrCat("it holds ", api::SizeText(size_bytes), ", the threshold is ",
+                      api::SizeText(thresholds.size_bytes()));
 }
 
 // The first load threshold that is exceeded, in words; empty: none.
@@ -53,12 +54,12 @@ std::string LoadCause(const std::optional<LoadRates>& rates, const SplitThreshol
                         FormatCores(static_cast<double>(thresholds.cpu_millicores()) / 1000));
   }
   if (exceeds(rates->read_bytes, thresholds.read_bytes_per_second())) {
-    return absl::StrCat("it returns ", FormatBytes(static_cast<uint64_t>(rates->read_bytes)), "/s",
-                        lasted(), FormatBytes(thresholds.read_bytes_per_second()), "/s");
+    return absl::StrCat("it returns ", api::SizeText(rates->read_bytes), "/s", lasted(),
+                        api::SizeText(thresholds.read_bytes_per_second()), "/s");
   }
   if (exceeds(rates->written_bytes, thresholds.written_bytes_per_second())) {
-    return absl::StrCat("it is written ", FormatBytes(static_cast<uint64_t>(rates->written_bytes)),
-                        "/s", lasted(), FormatBytes(thresholds.written_bytes_per_second()), "/s");
+    return absl::StrCat("it is written ", api::SizeText(rates->written_bytes), "/s", lasted(),
+                        api::SizeText(thresholds.written_bytes_per_second()), "/s");
   }
   return "";
 }
@@ -129,8 +130,8 @@ Place FollowTail(const RangeDescriptor& range, const LoadDivision& division, uin
   const uint64_t enough = thresholds.size_bytes() / 100 * kTailSizePercent +
                           thresholds.size_bytes() % 100 * kTailSizePercent / 100;
   if (size_bytes < enough) {
-    return {"", absl::StrCat(moves, ": a split would follow them with ", FormatBytes(size_bytes),
-                             " left behind, less than ", FormatBytes(enough),
+    return {"", absl::StrCat(moves, ": a split would follow them with ", api::SizeText(size_bytes),
+                             " left behind, less than ", api::SizeText(enough),
                              "; keys that do not grow in order would spread them")};
   }
   if (!Legal(range, division.key)) {

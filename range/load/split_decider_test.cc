@@ -100,9 +100,9 @@ TEST(SplitDecider, EachMeasureOfLoadHasItsThreshold) {
        "it serves 2,600 requests/s for 10 s, the threshold is 2,500/s"},
       {&LoadRates::cpu_cores, 0.5, 0.62, "it takes 0.62 cores for 10 s, the threshold is 0.50"},
       {&LoadRates::read_bytes, 30.0 * kMiB, 31.0 * kMiB,
-       "it returns 31 MiB/s for 10 s, the threshold is 30 MiB/s"},
+       "it returns 31.0 MiB/s for 10 s, the threshold is 30.0 MiB/s"},
       {&LoadRates::written_bytes, 8.0 * kMiB, 8.5 * kMiB,
-       "it is written 8.5 MiB/s for 10 s, the threshold is 8 MiB/s"},
+       "it is written 8.5 MiB/s for 10 s, the threshold is 8.0 MiB/s"},
   };
   for (const auto& measure : cases) {
     Case c;
@@ -165,11 +165,12 @@ TEST(SplitDecider, SplitsATailThatLeavesEnoughBehind) {
                   ": 94% of the requests move on beyond the highest keys: the range is split "
                   "there; keys that do not grow in order would spread them");
   c.input.size_bytes = 51 * kMiB;
-  ExpectNone(c.Decide(),
-             std::string(kBusy) +
-                 ", but 94% of the requests move on beyond the highest keys: a split would follow "
-                 "them with 51 MiB left behind, less than 51.2 MiB; keys that do not grow in order "
-                 "would spread them");
+  ExpectNone(
+      c.Decide(),
+      std::string(kBusy) +
+          ", but 94% of the requests move on beyond the highest keys: a split would follow "
+          "them with 51.0 MiB left behind, less than 51.2 MiB; keys that do not grow in order "
+          "would spread them");
 }
 
 TEST(SplitDecider, SplitsAHeadAlike) {
@@ -186,11 +187,13 @@ TEST(SplitDecider, SplitsBySizeInTheMiddle) {
   Case c;
   c.input.size_bytes = 256 * kMiB;
   ExpectSplit(c.Decide(), "k",
-              "it holds 256 MiB, the threshold is 256 MiB: split in the middle of its data");
+              "it holds 256.0 MiB, the threshold is 256.0 MiB: split in the middle of its data");
   c.middle = std::nullopt;
-  ExpectNone(c.Decide(), "it holds 256 MiB, the threshold is 256 MiB, but no key divides its data");
+  ExpectNone(c.Decide(),
+             "it holds 256.0 MiB, the threshold is 256.0 MiB, but no key divides its data");
   c.middle = Key("z");
-  ExpectNone(c.Decide(), "it holds 256 MiB, the threshold is 256 MiB, but no key divides its data");
+  ExpectNone(c.Decide(),
+             "it holds 256.0 MiB, the threshold is 256.0 MiB, but no key divides its data");
 }
 
 TEST(SplitDecider, SplitsBySizeWhereTheLoadCannotBeDivided) {
@@ -199,7 +202,7 @@ TEST(SplitDecider, SplitsBySizeWhereTheLoadCannotBeDivided) {
   c.input.size_bytes = 300 * kMiB;
   c.samples = {Sample("m", 300, 300, 400)};
   ExpectSplit(c.Decide(), "k",
-              "it holds 300 MiB, the threshold is 256 MiB: split in the middle of its data");
+              "it holds 300.0 MiB, the threshold is 256.0 MiB: split in the middle of its data");
 }
 
 TEST(SplitDecider, TriesOnceAMinute) {
@@ -220,16 +223,17 @@ TEST(SplitDecider, SearchesForNoKeyWhereARangeHasToWait) {
     ADD_FAILURE() << "a search costs a hundred questions";
     return std::nullopt;
   };
-  ExpectNone(c.Decide(),
-             "it holds 256 MiB, the threshold is 256 MiB, but it waits: as many splits are under "
-             "way on this store as may be at a time");
+  ExpectNone(
+      c.Decide(),
+      "it holds 256.0 MiB, the threshold is 256.0 MiB, but it waits: as many splits are under "
+      "way on this store as may be at a time");
 }
 
 TEST(SplitDecider, SaysThatTheSizeIsExceededWithoutASearchForAKey) {
   Case c;
   c.input.size_bytes = 256 * kMiB;
   c.input.middle = nullptr;
-  ExpectNone(c.Decide(), "it holds 256 MiB, the threshold is 256 MiB");
+  ExpectNone(c.Decide(), "it holds 256.0 MiB, the threshold is 256.0 MiB");
 }
 
 TEST(SplitDecider, LeavesRangesAloneWithWhichSomethingIsUnderWay) {

@@ -353,7 +353,7 @@ TEST(PlacementPlanner, GivesReasonsWithFigures) {
       PlacementRules());
   ASSERT_EQ(plan.moves.size(), 1u);
   EXPECT_EQ(plan.moves[0].reason,
-            "store 3 has not answered for 312 s; store 4 holds 0 replicas, 0 MiB");
+            "store 3 has not answered for 312 s; store 4 holds 0 replicas, 0 B");
 }
 
 TEST(PlacementPlanner, SaysForWhichMergeARangeIsMoved) {
@@ -365,7 +365,7 @@ TEST(PlacementPlanner, SaysForWhichMergeARangeIsMoved) {
   EXPECT_EQ(
       plan.moves[0].reason,
       "it is to be merged with range 7, which other stores hold: both are small; store 3 holds "
-      "1 replicas, 0 MiB");
+      "1 replicas, 0 B");
 }
 
 TEST(PlacementPlanner, AlignsAFewPairsAtATime) {

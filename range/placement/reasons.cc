@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "api/text/amounts.h"
 #include "range/placement/relief.h"
 
 namespace rasputin::range {
@@ -39,8 +40,8 @@ std::string CauseOfStore(const Store& store, MoveCause cause) {
 
 std::string HeldBy(const PlacementModel& model, uint32_t store) {
   const Store& one = model.stores()[store];
-  return absl::StrFormat("store %d holds %.0f replicas, %.0f MiB", one.id.value(), one.replicas,
-                         one.bytes / (1 << 20));
+  return absl::StrFormat("store %d holds %.0f replicas, %s", one.id.value(), one.replicas,
+                         api::SizeText(one.bytes));
 }
 
 std::string LedBy(const PlacementModel& model, uint32_t store) {

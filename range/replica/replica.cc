@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/amounts.h"
 #include "kv/engine/bulk_values.h"
 #include "kv/pairs/fields.h"
 #include "kv/range_state/session_table.h"
@@ -422,8 +423,8 @@ std::optional<Response> Replica::RefuseBySize(const ClockReading& now, const Req
   const SizeCap& cap = load.meter->cap;
   Response response = Refuse(
       Outcome::kOverloaded,
-      absl::StrCat("range ", range().value(), " holds ", FormatBytes(load.size_bytes),
-                   ", its limit is ", FormatBytes(cap.bytes()), " (", SizeCap::kFactor, " times ",
+      absl::StrCat("range ", range().value(), " holds ", api::SizeText(load.size_bytes),
+                   ", its limit is ", api::SizeText(cap.bytes()), " (", SizeCap::kFactor, " times ",
                    cap.is_of_size() ? "what it held when that was set" : "its size threshold",
                    "): it takes no more data until it is split, which happens by itself; "
                    "deletions and reads go on; not executed"));

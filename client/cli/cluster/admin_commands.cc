@@ -10,6 +10,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/amounts.h"
 #include "client/admin.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/load_text.h"
@@ -77,7 +78,7 @@ int RangeLs(const Context& context) {
          start.empty() ? "-" : Show(start, context.hex()),
          end.empty() ? "-" : Show(end, context.hex()), absl::StrCat(range.generation()),
          OrDash(route.leader_store_id()), StoresOf(range),
-         size != sizes.end() ? SizeText(static_cast<double>(size->second)) : "-",
+         size != sizes.end() ? api::SizeText(size->second) : "-",
          busy ? RateText(load->second.reads_per_second() + load->second.writes_per_second()) : "-",
          busy ? TimeText(load->second.age_seconds()) : "-"});
   }

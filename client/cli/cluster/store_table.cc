@@ -7,6 +7,7 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/amounts.h"
 #include "client/cli/context/load_text.h"
 #include "client/cli/context/records.h"
 
@@ -50,9 +51,9 @@ StoreCells CellsOf(const StoreStatus& status) {
   if (status.reachable()) cells["LEADERS"] = absl::StrCat(status.leaders());
   if (KnowsLoad(status)) {
     cells["REQUESTS/S"] = RateText(load.requests_per_second());
-    cells["USED"] = SizeText(static_cast<double>(load.used_bytes()));
+    cells["USED"] = api::SizeText(load.used_bytes());
   }
-  if (KnowsDisk(status)) cells["FREE"] = SizeText(static_cast<double>(load.available_bytes()));
+  if (KnowsDisk(status)) cells["FREE"] = api::SizeText(load.available_bytes());
   return cells;
 }
 

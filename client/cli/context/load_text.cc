@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "api/text/amounts.h"
 #include "client/cli/context/records.h"
 
 namespace rasputin::client {
@@ -54,18 +55,18 @@ double RequestsOf(const RangeLoad& load) {
 }
 
 std::string ThresholdsText(const type::v1::SplitThresholds& thresholds) {
-  std::string text = "above " + SizeText(static_cast<double>(thresholds.size_bytes()));
+  std::string text = "above " + api::SizeText(thresholds.size_bytes());
   if (const uint64_t requests = thresholds.requests_per_second(); requests != 0) {
-    absl::StrAppend(&text, ", ", CountText(requests), " requests/s");
+    absl::StrAppend(&text, ", ", api::CountText(requests), " requests/s");
   }
   if (const uint64_t millicores = thresholds.cpu_millicores(); millicores != 0) {
     absl::StrAppendFormat(&text, ", %.2f cores", static_cast<double>(millicores) / 1000);
   }
   if (const uint64_t bytes = thresholds.read_bytes_per_second(); bytes != 0) {
-    absl::StrAppend(&text, ", ", SizeText(static_cast<double>(bytes)), "/s read");
+    absl::StrAppend(&text, ", ", api::SizeText(bytes), "/s read");
   }
   if (const uint64_t bytes = thresholds.written_bytes_per_second(); bytes != 0) {
-    absl::StrAppend(&text, ", ", SizeText(static_cast<double>(bytes)), "/s written");
+    absl::StrAppend(&text, ", ", api::SizeText(bytes), "/s written");
   }
   if (thresholds.cpu_millicores() == 0) {
     absl::StrAppend(&text, ", or when its store is near its limit and another has room");
@@ -74,12 +75,13 @@ std::string ThresholdsText(const type::v1::SplitThresholds& thresholds) {
 }
 
 std::string LoadText(const RangeLoad& load) {
-  return absl::StrCat(
-      RateText(load.reads_per_second()), " reads/s (", SizeText(load.read_bytes_per_second()),
-      "/s), ", RateText(load.writes_per_second()), " writes/s (",
-      SizeText(load.written_bytes_per_second()), "/s), ", absl::StrFormat("%.3f", load.cpu_cores()),
-      " cores; at most ", RateText(load.peak_requests_per_second()), " requests/s in ",
-      TimeText(load.observed_seconds()));
+  return absl::StrCat(RateText(load.reads_per_second()), " reads/s (",
+                      api::SizeText(load.read_bytes_per_second()), "/s), ",
+                      RateText(load.writes_per_second()), " writes/s (",
+                      api::SizeText(load.written_bytes_per_second()), "/s), ",
+                      absl::StrFormat("%.3f", load.cpu_cores()), " cores; at most ",
+                      RateText(load.peak_requests_per_second()), " requests/s in ",
+                      TimeText(load.observed_seconds()));
 }
 
 std::string KeyText(const std::string& full_key, uint64_t collection, bool hex,
@@ -90,30 +92,10 @@ std::string KeyText(const std::string& full_key, uint64_t collection, bool hex,
 
 }  // namespace
 
-std::string SizeText(double bytes) {
-  const char* const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
-  size_t unit = 0;
-  while (bytes >= 1024 && unit + 1 < std::size(units)) {
-    bytes /= 1024;
-    ++unit;
-  }
-  return unit == 0 ? absl::StrFormat("%.0f B", bytes)
-                   : absl::StrFormat("%.1f %s", bytes, units[unit]);
-}
-
-std::string CountText(uint64_t number) {
-  std::string digits = absl::StrCat(number);
-  for (size_t at = digits.size(); at > 3;) {
-    at -= 3;
-    digits.insert(at, ",");
-  }
-  return digits;
-}
-
 std::string RateText(double per_second) {
   if (per_second < 0.05) return "0";
   if (per_second < 100) return absl::StrFormat("%.1f", per_second);
-  return CountText(static_cast<uint64_t>(per_second + 0.5));
+  return api::CountText(static_cast<uint64_t>(per_second + 0.5));
 }
 
 std::string TimeText(uint64_t seconds) {
@@ -238,8 +220,7 @@ std::string ExplainText(const std::string& shown_key, const std::string& collect
                     " absorbs it; requests wait.\n");
   }
   if (range.dropped()) absl::StrAppend(&text, "Its collection was dropped: it is empty.\n");
-  absl::StrAppend(&text, "Size: about ", SizeText(static_cast<double>(report.approximate_bytes())),
-                  ".\n");
+  absl::StrAppend(&text, "Size: about ", api::SizeText(report.approximate_bytes()), ".\n");
   if (report.locks() > 0) absl::StrAppend(&text, "Locks: ", LocksText(report, now_ms), ".\n");
   if (report.keeps_history()) absl::StrAppend(&text, "History: ", HistoryText(report), ".\n");
   if (report.has_load()) {
@@ -268,7 +249,7 @@ std::string TopText(const ListLoadsResponse& loads, size_t rows, uint64_t now_ms
                       known ? absl::StrCat(one.load().replicas()) : "-",
                       known ? RateText(one.load().requests_per_second()) : "-",
                       known ? absl::StrFormat("%.2f", one.load().cpu_cores()) : "-",
-                      known ? SizeText(static_cast<double>(one.load().used_bytes())) : "-"});
+                      known ? api::SizeText(one.load().used_bytes()) : "-"});
   }
   Rows ranges = {{"RANGE", "LEADER", "READS/S", "WRITES/S", "CORES", "SIZE", "AGE", "LAST"}};
   for (const admin::v1::RangeActivity& one : loads.ranges()) {
@@ -277,8 +258,8 @@ std::string TopText(const ListLoadsResponse& loads, size_t rows, uint64_t now_ms
     ranges.push_back(
         {absl::StrCat(one.load().range_id()), absl::StrCat(one.route().leader_store_id()),
          RateText(one.load().reads_per_second()), RateText(one.load().writes_per_second()),
-         absl::StrFormat("%.3f", one.load().cpu_cores()),
-         SizeText(static_cast<double>(one.load().size_bytes())), TimeText(one.load().age_seconds()),
+         absl::StrFormat("%.3f", one.load().cpu_cores()), api::SizeText(one.load().size_bytes()),
+         TimeText(one.load().age_seconds()),
          last.at_ms() == 0
              ? "-"
              : absl::StrCat(KindName(last.kind()), ", ", OutcomeName(last.outcome()))});

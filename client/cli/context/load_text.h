@@ -16,10 +16,6 @@
 
 namespace rasputin::client {
 
-// "0 B", "17.3 MiB".
-std::string SizeText(double bytes);
-// "3,100".
-std::string CountText(uint64_t number);
 // "0", "12.5", "3,100".
 std::string RateText(double per_second);
 // "42 s", "17 min", "3 h", "5 d".

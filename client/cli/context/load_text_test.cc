@@ -15,10 +15,6 @@ namespace {
 using testing::HasSubstr;
 
 TEST(LoadText, WritesFiguresAsPeopleReadThem) {
-  EXPECT_EQ(SizeText(0), "0 B");
-  EXPECT_EQ(SizeText(1023), "1023 B");
-  EXPECT_EQ(SizeText(17.25 * 1024 * 1024), "17.2 MiB");
-  EXPECT_EQ(SizeText(5e15), "4547.5 TiB");
   EXPECT_EQ(RateText(0.01), "0");
   EXPECT_EQ(RateText(12.54), "12.5");
   EXPECT_EQ(RateText(3099.6), "3,100");

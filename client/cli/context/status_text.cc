@@ -6,6 +6,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/amounts.h"
 #include "client/cli/context/load_text.h"
 
 namespace rasputin::client {
@@ -13,7 +14,7 @@ namespace {
 
 std::string AmountText(const AmountFacts& amount) {
   const auto text = [&](uint64_t count) {
-    return amount.in_bytes ? SizeText(static_cast<double>(count)) : CountText(count);
+    return amount.in_bytes ? api::SizeText(count) : api::CountText(count);
   };
   const auto done = static_cast<double>(amount.done);
   std::string line = text(amount.done);
@@ -23,8 +24,8 @@ std::string AmountText(const AmountFacts& amount) {
     share = done / static_cast<double>(amount.total);
   }
   const double rate = amount.seconds > 0 ? done / amount.seconds : 0;
-  absl::StrAppend(&line, " ", amount.what, ", ", amount.in_bytes ? SizeText(rate) : RateText(rate),
-                  "/s");
+  absl::StrAppend(&line, " ", amount.what, ", ",
+                  amount.in_bytes ? api::SizeText(rate) : RateText(rate), "/s");
   if (share.has_value()) {
     absl::StrAppend(&line, ", ", static_cast<int>(100 * std::min(*share, 1.0)), "%");
   }

@@ -17,6 +17,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/time.h"
+#include "api/text/amounts.h"
 #include "client/cli/context/load_text.h"
 #include "client/cli/context/time_flags.h"
 #include "client/cli/monitoring/problem_text.h"
@@ -108,8 +109,7 @@ class HeatDrawing {
   }
   bool IsIncomplete(int column) const { return !map_.columns(column).unknown_store_ids().empty(); }
   std::string ValueText(uint64_t value) const {
-    return absl::EndsWith(style_.measure, "bytes") ? SizeText(static_cast<double>(value))
-                                                   : CountText(value);
+    return absl::EndsWith(style_.measure, "bytes") ? api::SizeText(value) : api::CountText(value);
   }
   std::string Painted(const std::string& text, const std::string& code) const {
     return style_.colours && !code.empty() ? absl::StrCat("\x1b[", code, "m", text, "\x1b[0m")

@@ -12,7 +12,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "server/front/calls/flat_fields.h"
+#include "api/wire/flat_fields.h"
 
 namespace rasputin::server {
 
@@ -22,12 +22,12 @@ inline absl::Status ForEachPayload(absl::string_view message, uint32_t field,
   const auto malformed = [] {
     return absl::InvalidArgumentError("the request is malformed: send it with a generated stub");
   };
-  FlatFields fields(message);
+  api::FlatFields fields(message);
   while (fields.Next()) {
     // Protobuf's own parser drops the bits of a tag beyond 32.
     if (fields.tag() > UINT32_MAX) return malformed();
     if (fields.tag() >> 3 != field) continue;
-    if (fields.tag() != BytesTag(field)) return malformed();
+    if (fields.tag() != api::BytesTag(field)) return malformed();
     if (absl::Status status = visit(fields.bytes()); !status.ok()) return status;
   }
   return fields.ok() ? absl::OkStatus() : malformed();

@@ -286,7 +286,7 @@ TEST(Autopilot, SaysWhyARangeIsNotMergedThoughNobodyHasLookedAtIt) {
   const auto report = Describe(&cluster, 2);
   ASSERT_EQ(report.decisions_size(), 1);
   EXPECT_EQ(report.decisions(0).outcome(), DECISION_OUTCOME_NOT_TAKEN);
-  EXPECT_NE(report.decisions(0).reason().find("holds 200 MiB"), std::string::npos);
+  EXPECT_NE(report.decisions(0).reason().find("holds 200.0 MiB"), std::string::npos);
 }
 
 TEST(Autopilot, ARangeThatIsTooLargeItselfCostsNoQuestion) {

@@ -8,10 +8,10 @@
 #include <string>
 #include <utility>
 
+#include "api/wire/flat_fields.h"
 #include "client/route/full_key.h"
 #include "server/front/calls/call_deadline.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/calls/flat_fields.h"
 #include "server/front/calls/pipeline_message.h"
 #include "server/front/calls/pipeline_results.h"
 #include "server/front/calls/result_budget.h"
@@ -198,11 +198,11 @@ void KvPipelineCalls::Remove(Message* message) {
 }
 
 uint64_t KvPipelineCalls::RangeOf(absl::string_view request) const {
-  const absl::string_view name = FindBytes(request, 1);
+  const absl::string_view name = api::FindBytes(request, 1);
   const type::v1::Collection* collection = router_->FindCollection(name.empty() ? "default" : name);
   if (collection == nullptr) return 0;
   const range::RangeDescriptor* range =
-      router_->Locate(client::FullKey(collection->id(), FindBytes(request, 2)));
+      router_->Locate(client::FullKey(collection->id(), api::FindBytes(request, 2)));
   return range == nullptr ? 0 : range->range_id();
 }
 

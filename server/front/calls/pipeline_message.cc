@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "api/wire/flat_fields.h"
+
 namespace rasputin::server {
 namespace {
 
@@ -22,16 +24,16 @@ constexpr size_t kSharedBytesMin = 4 << 10;
 // Returns false if the bytes are malformed.
 bool ReadOperation(absl::string_view operation, PipelineEntry* entry) {
   int others = 0;  // Counts all fields but the id.
-  FlatFields fields(operation);
+  api::FlatFields fields(operation);
   while (fields.Next()) {
     switch (fields.tag()) {
-      case NumberTag(1):
+      case api::NumberTag(1):
         entry->id = fields.number();
         continue;
-      case BytesTag(2):
-      case BytesTag(3):
-      case BytesTag(4):
-      case BytesTag(5):
+      case api::BytesTag(2):
+      case api::BytesTag(3):
+      case api::BytesTag(4):
+      case api::BytesTag(5):
         entry->kind = static_cast<PipelineKind>(fields.tag() >> 3);
         entry->request = fields.bytes();
         break;
@@ -48,13 +50,13 @@ bool ReadOperation(absl::string_view operation, PipelineEntry* entry) {
 
 bool PipelineReader::Next(PipelineEntry* entry) {
   while (ok() && fields_.Next()) {
-    if (fields_.tag() == BytesTag(1)) {
+    if (fields_.tag() == api::BytesTag(1)) {
       if (++operations_ > kPipelineOperationsMax) return Fail(kTooMany);
       *entry = PipelineEntry();
       entry->field = fields_.encoded();
       return ReadOperation(fields_.bytes(), entry) || Fail(kMalformed);
     }
-    if (fields_.tag() != NumberTag(2)) return Fail(kUnknownField);
+    if (fields_.tag() != api::NumberTag(2)) return Fail(kUnknownField);
     timeout_ms_ = static_cast<uint32_t>(fields_.number());
     timeout_field_ = fields_.encoded();
   }
@@ -68,10 +70,11 @@ bool PipelineReader::Fail(const char* problem) {
 
 std::string* PipelineWriter::Begin(uint64_t id, PipelineKind kind, size_t body_bytes) {
   char head[kHeadBytesMax];
-  const size_t result_bytes = FieldHeadBytes(id) + FieldHeadBytes(body_bytes) + body_bytes;
-  char* end = PutField(BytesTag(1), result_bytes, head);
-  end = PutField(NumberTag(1), id, end);
-  end = PutField(BytesTag(static_cast<uint32_t>(kind)), body_bytes, end);
+  const size_t result_bytes =
+      api::FieldHeadBytes(id) + api::FieldHeadBytes(body_bytes) + body_bytes;
+  char* end = api::PutField(api::BytesTag(1), result_bytes, head);
+  end = api::PutField(api::NumberTag(1), id, end);
+  end = api::PutField(api::BytesTag(static_cast<uint32_t>(kind)), body_bytes, end);
   tail_.append(head, static_cast<size_t>(end - head));
   return &tail_;
 }
@@ -96,14 +99,14 @@ absl::Cord PipelineWriter::Take() {
 }
 
 std::string EncodeOperationError(int code, absl::string_view message, absl::string_view details) {
-  char head[kFieldHeadBytesMax];
-  std::string error(head, PutField(NumberTag(1), static_cast<uint64_t>(code), head));
-  error.append(head, PutField(BytesTag(2), message.size(), head));
+  char head[api::kFieldHeadBytesMax];
+  std::string error(head, api::PutField(api::NumberTag(1), static_cast<uint64_t>(code), head));
+  error.append(head, api::PutField(api::BytesTag(2), message.size(), head));
   // A name or a path that is not UTF-8 would make the whole page unreadable for the client.
   for (const char c : message) error.push_back(static_cast<uint8_t>(c) < 0x80 ? c : '?');
   // The ErrorDetail is the `value` of the Any in the `details` of a google.rpc.Status.
-  const absl::string_view detail = FindBytes(FindBytes(details, 3), 2);
-  error.append(head, PutField(BytesTag(3), detail.size(), head));
+  const absl::string_view detail = api::FindBytes(api::FindBytes(details, 3), 2);
+  error.append(head, api::PutField(api::BytesTag(3), detail.size(), head));
   error.append(detail.begin(), detail.end());
   return error;
 }

@@ -12,7 +12,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
-#include "server/front/calls/flat_fields.h"
+#include "api/wire/flat_fields.h"
 
 namespace rasputin::server {
 
@@ -68,7 +68,7 @@ class PipelineReader {
  private:
   bool Fail(const char* problem);
 
-  FlatFields fields_;
+  api::FlatFields fields_;
   const char* problem_ = nullptr;
   uint32_t operations_ = 0;
   uint32_t timeout_ms_ = 0;
@@ -95,7 +95,7 @@ class PipelineWriter {
   absl::Cord Take();
 
  private:
-  static constexpr size_t kHeadBytesMax = 3 * kFieldHeadBytesMax;
+  static constexpr size_t kHeadBytesMax = 3 * api::kFieldHeadBytesMax;
 
   absl::Cord page_;
   std::string tail_;  // These bytes follow `page_`.

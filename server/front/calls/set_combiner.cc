@@ -8,6 +8,7 @@
 #include <tuple>
 #include <utility>
 
+#include "api/wire/flat_fields.h"
 #include "client/route/full_key.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/request_parser.h"
@@ -15,7 +16,6 @@
 #include "range/types/formats.h"
 #include "server/front/admission/admission.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/calls/flat_fields.h"
 #include "server/front/calls/kv_ordered_answer.h"
 
 namespace rasputin::server {
@@ -41,23 +41,24 @@ uint64_t BatchLimit(uint64_t own, uint64_t range, uint64_t collection, uint64_t 
 // Appends a BatchOperation with a set to a BatchRequest.
 void AppendSet(absl::string_view key, absl::string_view value, uint64_t expires_after_ms,
                uint64_t position, std::string* batch) {
-  const size_t expiry_bytes = expires_after_ms == 0 ? 0 : FieldHeadBytes(expires_after_ms);
-  const size_t set_bytes = FieldHeadBytes(key.size()) + key.size() + FieldHeadBytes(value.size()) +
-                           value.size() + expiry_bytes;
-  const size_t position_bytes = position == 0 ? 0 : FieldHeadBytes(position);
-  char head[3 * kFieldHeadBytesMax];
+  const size_t expiry_bytes = expires_after_ms == 0 ? 0 : api::FieldHeadBytes(expires_after_ms);
+  const size_t set_bytes = api::FieldHeadBytes(key.size()) + key.size() +
+                           api::FieldHeadBytes(value.size()) + value.size() + expiry_bytes;
+  const size_t position_bytes = position == 0 ? 0 : api::FieldHeadBytes(position);
+  char head[3 * api::kFieldHeadBytesMax];
   const auto append_head = [&](const char* end) {
     batch->append(head, static_cast<size_t>(end - head));
   };
-  char* end = PutField(BytesTag(4), FieldHeadBytes(set_bytes) + set_bytes + position_bytes, head);
-  end = PutField(BytesTag(2), set_bytes, end);
-  append_head(PutField(BytesTag(2), key.size(), end));
+  char* end = api::PutField(api::BytesTag(4),
+                            api::FieldHeadBytes(set_bytes) + set_bytes + position_bytes, head);
+  end = api::PutField(api::BytesTag(2), set_bytes, end);
+  append_head(api::PutField(api::BytesTag(2), key.size(), end));
   batch->append(key.data(), key.size());
-  append_head(PutField(BytesTag(4), value.size(), head));
+  append_head(api::PutField(api::BytesTag(4), value.size(), head));
   batch->append(value.data(), value.size());
-  if (expires_after_ms != 0) append_head(PutField(NumberTag(5), expires_after_ms, head));
+  if (expires_after_ms != 0) append_head(api::PutField(api::NumberTag(5), expires_after_ms, head));
   // The position comes last, because kv::CountOperations takes the first field for the kind.
-  if (position != 0) append_head(PutField(NumberTag(5), position, head));
+  if (position != 0) append_head(api::PutField(api::NumberTag(5), position, head));
 }
 
 // A lock holds up only the set of its key, and a session has surely expired only for the oldest
@@ -312,7 +313,7 @@ absl::Cord SetCombiner::EncodeBatch(const std::vector<Set>& sets, const kv::Requ
   size_t bytes = kHeadBytesMax;
   for (const Set& set : sets) {
     bytes += kOperationHeadBytesMax + set.key_span.size + set.value_span.size;
-    if (set.expires_after_ms != 0) bytes += kFieldHeadBytesMax;
+    if (set.expires_after_ms != 0) bytes += api::kFieldHeadBytesMax;
   }
   std::string batch(kCombinedSetsMark);
   batch.reserve(bytes);
@@ -347,16 +348,16 @@ void SetCombiner::OnBatchAnswer(const ClockReading& now, std::vector<Set> sets,
 
 void SetCombiner::OnBatchResults(const ClockReading& now, const std::vector<Set>& sets,
                                  RangeAnswer answer) {
-  FlatFields results(answer.response.body.Flatten());
+  api::FlatFields results(answer.response.body.Flatten());
   absl::string_view response;
   for (const Set& set : sets) {
     const absl::string_view result = results.Next() ? results.bytes() : absl::string_view();
-    response = FindBytes(result, 2);
+    response = api::FindBytes(result, 2);
     if (!response.empty()) {
       CallResult done;
       done.body = response;
       calls_->Finish(set.call, std::move(done));
-    } else if (set.has_id() && !FindBytes(result, 5).empty()) {
+    } else if (set.has_id() && !api::FindBytes(result, 5).empty()) {
       // The session table has refused the set, perhaps only for the age of another one.
       SendAlone(now, set);
     } else {
@@ -370,8 +371,8 @@ void SetCombiner::OnBatchResults(const ClockReading& now, const std::vector<Set>
 }
 
 void SetCombiner::LearnTime(RangeId range, absl::string_view response) {
-  FlatFields version(response);
-  if (!version.Next() || version.tag() != NumberTag(1)) return;
+  api::FlatFields version(response);
+  if (!version.Next() || version.tag() != api::NumberTag(1)) return;
   if (range_time_ms_.size() >= kRangeTimesMax) range_time_ms_.clear();
   uint64_t& time_ms = range_time_ms_[range.value()];
   time_ms = std::max(time_ms, version.number() >> 16);

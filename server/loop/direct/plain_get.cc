@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <cstddef>
 
+#include "api/wire/flat_fields.h"
 #include "kv/format/wire.h"
-#include "server/front/calls/flat_fields.h"
 
 namespace rasputin::server {
 namespace {
@@ -45,12 +45,13 @@ std::optional<PlainGet> ParsePlainGet(absl::string_view request) {
 
 void AppendGetResponse(const kv::RowView* row, uint64_t floor, std::string* out) {
   if (row == nullptr) return kv::AppendNumberField(4, floor, out);
-  char fields[3 * kFieldHeadBytesMax];
-  char* end = PutField(NumberTag(2), row->version, PutField(NumberTag(1), 1, fields));
-  if (!row->payload.empty()) end = PutField(BytesTag(3), row->payload.size(), end);
+  char fields[3 * api::kFieldHeadBytesMax];
+  char* end =
+      api::PutField(api::NumberTag(2), row->version, api::PutField(api::NumberTag(1), 1, fields));
+  if (!row->payload.empty()) end = api::PutField(api::BytesTag(3), row->payload.size(), end);
   out->append(fields, static_cast<size_t>(end - fields));
   out->append(row->payload.data(), row->payload.size());
-  end = PutField(NumberTag(4), std::max(floor, row->version), fields);
+  end = api::PutField(api::NumberTag(4), std::max(floor, row->version), fields);
   out->append(fields, static_cast<size_t>(end - fields));
   if (row->expires != 0) kv::AppendNumberField(5, row->expires, out);
   if (row->lease_id != 0) kv::AppendNumberField(6, row->lease_id, out);

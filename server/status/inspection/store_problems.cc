@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "api/text/amounts.h"
 
 namespace rasputin::server {
 namespace {
@@ -16,11 +17,6 @@ using inspection::v1::Health;
 using inspection::v1::StoreHealth;
 
 constexpr uint64_t kGibibyte = uint64_t{1} << 30;
-
-std::string SizeText(uint64_t bytes) {
-  return bytes >= kGibibyte ? absl::StrFormat("%.1f GiB", static_cast<double>(bytes) / kGibibyte)
-                            : absl::StrCat(bytes >> 20, " MiB");
-}
 
 // A store refuses large writes below 1 GiB or a tenth of its disk, so the warning must come sooner.
 bool IsNearlyFull(const StoreHealth& store) {
@@ -60,8 +56,8 @@ void FindDiskProblems(uint64_t id, const Health& health, Problems* problems) {
   } else if (IsNearlyFull(store)) {
     problems->push_back(MakeProblem(
         "disk-nearly-full", id,
-        absl::StrCat("The disk of store ", id, " has only ", SizeText(store.disk_free_bytes()),
-                     " of ", SizeText(store.disk_bytes()), " free."),
+        absl::StrCat("The disk of store ", id, " has only ", api::SizeText(store.disk_free_bytes()),
+                     " of ", api::SizeText(store.disk_bytes()), " free."),
         "Enlarge the disk, add a node, or delete data. Writes are refused when the disk is full.",
         "rasputin cluster status"));
   }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/wire/flat_fields.h"
 #include "client/bench/http2_link.h"
 #include "client/bench/wire.h"
 #include "rasputin/timeseries/v1/timeseries.pb.h"
@@ -19,9 +20,9 @@
 namespace rasputin::bench {
 namespace {
 
-using client::BytesField;
-using client::NumberField;
-using client::WireReader;
+using api::FindBytes;
+using api::FindNumber;
+using api::FlatFields;
 
 // All callers share one connection.
 class GrpcLoad : public Load, private client::Link::Listener {
@@ -88,8 +89,8 @@ struct Append final : GrpcLoad {
     out_.Bytes(2, "bench");
   }
   bool Check(uint64_t, absl::string_view response) override {
-    OnOffset(NumberField(response, 2) / settings_.records);
-    return NumberField(response, 1) == 1;
+    OnOffset(FindNumber(response, 2) / settings_.records);
+    return FindNumber(response, 1) == 1;
   }
 };
 
@@ -103,10 +104,10 @@ struct Read final : GrpcLoad {
     out_.Bytes(2, "bench");
   }
   bool Check(uint64_t, absl::string_view response) override {
-    for (WireReader batches(response); batches.Find(1);) {
-      Expect(NumberField(batches.bytes(), 1) == offset, "the records are out of order");
-      for (WireReader records(batches.bytes()); records.Find(5); ++offset) {
-        const absl::string_view value = BytesField(records.bytes(), 2);
+    for (FlatFields batches(response); batches.Find(1);) {
+      Expect(FindNumber(batches.bytes(), 1) == offset, "the records are out of order");
+      for (FlatFields records(batches.bytes()); records.Find(5); ++offset) {
+        const absl::string_view value = FindBytes(records.bytes(), 2);
         Expect(value.size() * settings_.records == settings_.bytes, "a record has another size");
         if (offset % settings_.records == 0) OnStored(value);
       }
@@ -127,7 +128,7 @@ struct Put final : GrpcLoad {
     out_.Bytes(2, absl::StrCat(number));
   }
   bool Check(uint64_t, absl::string_view response) override {
-    return NumberField(response, 1) == 1 && NumberField(response, 3) == settings_.bytes;
+    return FindNumber(response, 1) == 1 && FindNumber(response, 3) == settings_.bytes;
   }
 };
 
@@ -137,7 +138,7 @@ struct Get final : GrpcLoad {
 
   void Encode(uint64_t number) override { out_.Bytes(2, absl::StrCat(Chosen(number))); }
   bool Check(uint64_t number, absl::string_view response) override {
-    return BytesField(response, 4) == Payload(Chosen(number));
+    return FindBytes(response, 4) == Payload(Chosen(number));
   }
 };
 
@@ -186,8 +187,8 @@ struct Record final : GrpcLoad {
   }
   bool Check(uint64_t number, absl::string_view response) override {
     open.erase(number);
-    Expect(!WireReader(response).Find(2),
-           "cells were refused:", BytesField(BytesField(response, 2), 3));
+    Expect(!FlatFields(response).Find(2),
+           "cells were refused:", FindBytes(FindBytes(response, 2), 3));
     return true;
   }
 

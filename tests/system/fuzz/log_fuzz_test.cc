@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/strings/cord.h"
+#include "api/checksum/crc32c.h"
 #include "consensus/log/frame.h"
 #include "consensus/log/testing/fuzz_input.h"
 #include "tests/system/fuzz/inputs.h"
@@ -57,7 +58,7 @@ std::string MakeSegment(Random* random, std::vector<uint64_t>* frames, int* reco
     }
     *records += static_cast<int>(frame.records);
     frame.body_bytes = static_cast<uint32_t>(body.size());
-    frame.body_crc = Crc32c(0, body);
+    frame.body_crc = api::Crc32c(body);
     frame.next_sequence = sequence;
     frame.synced_segment = 5;
     frame.synced_offset = static_cast<uint32_t>(bytes.size());
@@ -83,12 +84,12 @@ void Forge(uint64_t at, std::string* bytes) {
   for (int i = 3; i >= 0; --i) {
     body_bytes = body_bytes << 8 | static_cast<uint8_t>((*bytes)[at + 4 + i]);
   }
-  put(at + 8, Crc32c(0, absl::string_view(*bytes).substr(at + kFrameHeaderBytes, body_bytes)));
+  put(at + 8, api::Crc32c(absl::string_view(*bytes).substr(at + kFrameHeaderBytes, body_bytes)));
   std::string place(16, '\0');
   place[0] = 5;
   for (int i = 0; i < 8; ++i) place[8 + i] = static_cast<char>(at >> (8 * i));
-  put(at,
-      Crc32c(Crc32c(0, place), absl::string_view(*bytes).substr(at + 4, kFrameHeaderBytes - 4)));
+  put(at, api::Crc32c(absl::string_view(*bytes).substr(at + 4, kFrameHeaderBytes - 4),
+                      api::Crc32c(place)));
 }
 
 TEST(FuzzLog, MutatedSegmentsAreSurvivedAndInventNoRecord) {

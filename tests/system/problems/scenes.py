@@ -87,7 +87,7 @@ def _fill(stage: Stage, node: int, left_bytes: int) -> None:
 @scene("disk-nearly-full")
 def _disk_nearly_full(stage: Stage, watch: Watch) -> None:
     _fill(stage, 1, left_bytes=10 << 20)
-    watch.see("disk-nearly-full", r"store 2 has only \d+ MiB of 64 MiB free", store=2)
+    watch.see("disk-nearly-full", r"store 2 has only [\d.]+ \w+ of 64.0 MiB free", store=2)
     stage.resize_disk(1, DISK_MIB)
     watch.see_end("disk-nearly-full")
 

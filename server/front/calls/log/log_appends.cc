@@ -12,13 +12,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "api/wire/flat_fields.h"
 #include "kv/format/wire.h"
 #include "kv/log/log_keys.h"
 #include "kv/pairs/request_parser.h"
 #include "rasputin/log/v1/log.pb.h"
 #include "rasputin/storage/v1/log.pb.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/calls/flat_fields.h"
 #include "server/front/transactions/log_positions.h"
 
 namespace rasputin::server {
@@ -60,13 +60,14 @@ bool IsFirst(uint64_t tag, uint32_t* seen) {
 // are, so a malformed record would stop them all.
 bool IsWellFormed(absl::string_view message, bool is_record, uint64_t* content_bytes) {
   uint32_t seen = 0;
-  FlatFields fields(message);
+  api::FlatFields fields(message);
   while (fields.Next()) {
     const uint64_t tag = fields.tag();
-    if (tag == BytesTag(Record::kKeyFieldNumber) || tag == BytesTag(Record::kValueFieldNumber)) {
+    if (tag == api::BytesTag(Record::kKeyFieldNumber) ||
+        tag == api::BytesTag(Record::kValueFieldNumber)) {
       if (!IsFirst(tag, &seen)) return false;
       if (is_record) *content_bytes += fields.bytes().size();
-    } else if (is_record && tag == BytesTag(Record::kHeadersFieldNumber) &&
+    } else if (is_record && tag == api::BytesTag(Record::kHeadersFieldNumber) &&
                IsWellFormed(fields.bytes(), /*is_record=*/false, content_bytes)) {
       *content_bytes += fields.encoded().size();
     } else {
@@ -107,9 +108,9 @@ class LogAppends::Parser {
   absl::string_view collection() const { return collection_; }
 
   absl::Status Parse() {
-    FlatFields fields(bytes_);
+    api::FlatFields fields(bytes_);
     while (fields.Next()) {
-      const bool is_record = fields.tag() == BytesTag(AppendRequest::kRecordsFieldNumber);
+      const bool is_record = fields.tag() == api::BytesTag(AppendRequest::kRecordsFieldNumber);
       if (absl::Status status = is_record ? TakeRecord(fields) : TakeField(fields); !status.ok())
         return status;
     }
@@ -140,7 +141,7 @@ class LogAppends::Parser {
     return {static_cast<uint64_t>(part.data() - bytes_.data()), part.size()};
   }
 
-  absl::Status TakeRecord(const FlatFields& field) {
+  absl::Status TakeRecord(const api::FlatFields& field) {
     if (!IsWellFormed(field.bytes(), /*is_record=*/true, &content_bytes_)) {
       return Invalid(
           "records[", append_->count,
@@ -158,35 +159,35 @@ class LogAppends::Parser {
 
   void EndRun() { append_->records.Append(request_.Subcord(run_.offset, run_.size)); }
 
-  absl::Status TakeField(const FlatFields& field) {
+  absl::Status TakeField(const api::FlatFields& field) {
     absl::Status status;
     switch (field.tag()) {
-      case BytesTag(AppendRequest::kCollectionFieldNumber):
+      case api::BytesTag(AppendRequest::kCollectionFieldNumber):
         collection_ = field.bytes();
         break;
-      case BytesTag(AppendRequest::kStreamFieldNumber):
+      case api::BytesTag(AppendRequest::kStreamFieldNumber):
         stream_ = field.bytes();
         break;
-      case BytesTag(AppendRequest::kRequestIdFieldNumber):
+      case api::BytesTag(AppendRequest::kRequestIdFieldNumber):
         status = kv::ParseRequestId(kv::WireReader(request_).At(SpanOf(field.bytes())),
                                     &append_->id.emplace());
         break;
-      case NumberTag(AppendRequest::kPartitionFieldNumber):
+      case api::NumberTag(AppendRequest::kPartitionFieldNumber):
         append_->partition =
             static_cast<uint32_t>(std::min<uint64_t>(field.number(), ~uint32_t{0}));
         break;
-      case NumberTag(AppendRequest::kExpectedOffsetFieldNumber):
+      case api::NumberTag(AppendRequest::kExpectedOffsetFieldNumber):
         append_->expected_successor = std::min(field.number(), kv::kLogTailOffset - 1) + 1;
         append_->early = false;
         break;
-      case NumberTag(AppendRequest::kDurabilityFieldNumber):
+      case api::NumberTag(AppendRequest::kDurabilityFieldNumber):
         if (field.number() > type::v1::Durability_MAX) {
           status = Invalid("durability ", field.number(),
                            " is unknown to this server: is the client newer?");
         }
         append_->early &= field.number() != type::v1::DURABILITY_QUORUM;
         break;
-      case NumberTag(AppendRequest::kTimeMsFieldNumber):
+      case api::NumberTag(AppendRequest::kTimeMsFieldNumber):
         append_->time_ms = field.number();
         break;
       default:
@@ -289,7 +290,7 @@ RangeCall LogAppends::NewCall(absl::Span<const Append> appends) const {
   const bool alone = appends.size() == 1;
   const bool copies = first.records.size() <= kCombinedBytesMax;
   Instant deadline = first.deadline;
-  size_t bytes = first.partition_key.size() + 2 * kFieldHeadBytesMax;
+  size_t bytes = first.partition_key.size() + 2 * api::kFieldHeadBytesMax;
   for (const Append& append : appends) {
     deadline = std::min(deadline, append.deadline);
     bytes += kAppendHeadBytesMax + (copies ? append.records.size() : 0);
@@ -342,7 +343,7 @@ void LogAppends::SendTogether(const ClockReading& now, std::vector<Append> appen
   counters_->appends_combined += appends.size();
   RangeCall call = NewCall(appends);
   auto done = [this, appends = std::move(appends)](const ClockReading& when, RangeAnswer answer) {
-    FlatFields responses(answer.response.body.Flatten());
+    api::FlatFields responses(answer.response.body.Flatten());
     for (const Append& append : appends) {
       if (answer.response.outcome == range::Outcome::kOk && !responses.Next()) {
         answer.response.outcome = range::Outcome::kOutcomeUnknown;
@@ -360,8 +361,8 @@ void LogAppends::SendTogether(const ClockReading& now, std::vector<Append> appen
 }
 
 void LogAppends::Answer(CallId id, uint64_t records, uint64_t bytes, absl::Cord response) {
-  if (FlatFields first(response.Flatten());
-      first.Next() && first.tag() == NumberTag(log::v1::AppendResponse::kSuccessFieldNumber)) {
+  if (api::FlatFields first(response.Flatten());
+      first.Next() && first.tag() == api::NumberTag(log::v1::AppendResponse::kSuccessFieldNumber)) {
     counters_->records_appended += records;
     counters_->bytes_appended += bytes;
   }

@@ -1,18 +1,19 @@
 // Reads and writes protobuf's wire format in contiguous memory, without allocating.
 //
-// This is for code that runs once for each operation, where kv::WireReader's support for fragmented
+// This is for code that runs once for each operation, where CordFields' support for fragmented
 // bytes costs too much. Any input is safe. A reader is not thread-safe and must not outlive its
 // bytes.
 
-#ifndef RASPUTIN_SERVER_FRONT_CALLS_FLAT_FIELDS_H_
-#define RASPUTIN_SERVER_FRONT_CALLS_FLAT_FIELDS_H_
+#ifndef RASPUTIN_API_WIRE_FLAT_FIELDS_H_
+#define RASPUTIN_API_WIRE_FLAT_FIELDS_H_
 
 #include <cstddef>
 #include <cstdint>
 
 #include "absl/strings/string_view.h"
+#include "api/wire/field_head.h"
 
-namespace rasputin::server {
+namespace rasputin::api {
 
 // These return the tag of a varint field and of a field with a length.
 constexpr uint64_t NumberTag(uint32_t field) { return uint64_t{field} << 3; }
@@ -25,50 +26,34 @@ class FlatFields {
       : at_(message.data()), end_(message.data() + message.size()) {}
 
   // Moves to the next field. Returns false at the end or at malformed bytes; ok() tells which.
-  bool Next() {
+  [[gnu::always_inline]] bool Next() {
+    bytes_ = {};
     if (at_ == end_) return false;
     field_ = at_;
-    if (!ReadVarint(5, &tag_) || tag_ < NumberTag(1)) return Fail();
-    switch (tag_ & 7) {
-      case 0:
-        return ReadVarint(10, &number_) || Fail();
-      case 1:
-        return ReadBytes(8);
-      case 2:
-        return ReadVarint(5, &number_) ? ReadBytes(number_) : Fail();
-      case 5:
-        return ReadBytes(4);
-      default:
-        return Fail();
+    at_ = DecodeFieldHead(at_, end_, &head_);
+    if (at_ == nullptr) return Fail();
+    if (head_.type() != WireType::kBytes) return true;
+    if (head_.number > static_cast<uint64_t>(end_ - at_)) return Fail();
+    bytes_ = absl::string_view(at_, head_.number);
+    at_ += head_.number;
+    return true;
+  }
+  // Moves to the next field with this number. Returns false if there is none.
+  bool Find(uint32_t field) {
+    while (Next()) {
+      if (head_.field() == field) return true;
     }
+    return false;
   }
   bool ok() const { return ok_; }
 
-  uint64_t tag() const { return tag_; }
-  uint64_t number() const { return number_; }         // The value of a varint field.
-  absl::string_view bytes() const { return bytes_; }  // The payload of any other field.
+  uint64_t tag() const { return head_.tag; }
+  uint64_t number() const { return head_.number; }    // The value of a field that is not kBytes.
+  absl::string_view bytes() const { return bytes_; }  // The payload of a kBytes field, or nothing.
   // Returns the whole field, with its tag.
   absl::string_view encoded() const { return {field_, static_cast<size_t>(at_ - field_)}; }
 
  private:
-  bool ReadVarint(int bytes_max, uint64_t* value) {
-    uint64_t sum = 0;
-    for (int i = 0; i < bytes_max && at_ != end_; ++i) {
-      const auto byte = static_cast<uint8_t>(*at_++);
-      sum |= uint64_t{byte & 0x7fu} << (7 * i);
-      if (byte < 0x80) {
-        *value = sum;
-        return i < 9 || byte <= 1;
-      }
-    }
-    return false;
-  }
-  bool ReadBytes(uint64_t size) {
-    if (size > static_cast<uint64_t>(end_ - at_)) return Fail();
-    bytes_ = absl::string_view(at_, size);
-    at_ += size;
-    return true;
-  }
   bool Fail() {
     at_ = end_;
     ok_ = false;
@@ -79,12 +64,17 @@ class FlatFields {
   const char* end_;
   const char* field_ = nullptr;
   bool ok_ = true;
-  uint64_t tag_ = 0;
-  uint64_t number_ = 0;
+  FieldHead head_;
   absl::string_view bytes_;
 };
 
-// Returns the payload of the first field with this number and a length, or nothing.
+// These two return the first field with this number and type, or its default.
+inline uint64_t FindNumber(absl::string_view message, uint32_t field) {
+  for (FlatFields fields(message); fields.Next();) {
+    if (fields.tag() == NumberTag(field)) return fields.number();
+  }
+  return 0;
+}
 inline absl::string_view FindBytes(absl::string_view message, uint32_t field) {
   for (FlatFields fields(message); fields.Next();) {
     if (fields.tag() == BytesTag(field)) return fields.bytes();
@@ -111,6 +101,6 @@ inline char* PutField(uint64_t tag, uint64_t number, char* out) {
   return out;
 }
 
-}  // namespace rasputin::server
+}  // namespace rasputin::api
 
-#endif  // RASPUTIN_SERVER_FRONT_CALLS_FLAT_FIELDS_H_
+#endif  // RASPUTIN_API_WIRE_FLAT_FIELDS_H_
