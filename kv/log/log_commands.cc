@@ -2,6 +2,8 @@
 
 #include "kv/log/log_commands.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <cstdint>
 #include <optional>
@@ -122,6 +124,7 @@ class Appender {
         std::max(end.time_ms(), append.time_ms == 0 ? now_ms : std::min(append.time_ms, now_ms)));
     if (empty()) summary_.first_time_ms = end.time_ms();
     if (head_->oldest().offset() == end.offset()) *head_->mutable_oldest() = end;
+    CHECK(append.count > 0 && end.time_ms() >= summary_.first_time_ms) << "[C-10]";
     BeginLogBatch({end.offset(), version_, end.time_ms()}, append.records.size, &row_);
     body_.AppendTo(append.records, &row_);
     end.set_offset(end.offset() + append.count);
@@ -156,6 +159,8 @@ class Appender {
 
   // The row must not be empty.
   absl::Status WriteRow() {
+    CHECK(!empty() && head_->end().offset() != summary_.first_offset) << "[C-10] a row has records";
+    CHECK_EQ(head_->end().size_bytes() - summary_.bytes_before, row_.size() - kLogBatchesAt);
     summary_.last_time_ms = head_->end().time_ms();
     summary_.bytes_after = head_->end().size_bytes();
     SealLogRow(version_, summary_, &row_);
@@ -214,6 +219,7 @@ class Appender {
     summary->bytes_after = summary_.bytes_after;
     SealLogRow(version_, *summary, &packed);
     packed.append(row_, kLogBatchesAt);
+    CHECK(!keys.empty() && packed.size() >= row_.size()) << "[C-11] packing loses nothing";
     if (keys.size() > kSingleDeletionsMax) {
       edits_->DeleteRange(begin, end);
     } else {
@@ -247,6 +253,8 @@ bool MoveOldest(const LogPoint& point, LogHead* head) {
     head->mutable_end()->set_offset(point.offset());
     *head->mutable_oldest() = head->end();
   }
+  CHECK_EQ(head->oldest().offset(), point.offset()) << "[C-12] a trim is exact to the record";
+  CHECK_LE(head->oldest().offset(), head->end().offset()) << "[C-12]";
   return true;
 }
 

@@ -2,6 +2,8 @@
 
 #include "kv/log/log_rows.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -43,6 +45,7 @@ void SealLogRow(uint64_t version, const LogRowSummary& summary, std::string* row
                                 summary.bytes_before, summary.bytes_after}) {
     AppendFixed64(number, &start);
   }
+  CHECK(start.size() == kLogBatchesAt && row->size() >= kLogBatchesAt);
   row->replace(0, kLogBatchesAt, start);
 }
 

@@ -2,6 +2,8 @@
 
 #include "kv/txn/voter.h"
 
+#include <glog/logging.h>
+
 #include <list>
 #include <utility>
 
@@ -87,6 +89,8 @@ TxnVotes Voter::Recall(uint32_t participant) {
 }
 
 void Voter::Remember(uint32_t participant, const TxnVotes& vote) {
+  CHECK(vote.verdict() == TxnVotes::VERDICT_YES || vote.verdict() == TxnVotes::VERDICT_NO)
+      << "[T-9] a remembered vote is final";
   Admit(participant);
   sessions_.Remember(id_.first_sequence + participant, Operation::kPrepare,
                      vote.SerializeAsString());
@@ -131,6 +135,7 @@ Outcome Voter::Prepare(const TxnPart& part, bool blocked) {
     status_.Update(judge.status());
   }
   if (votes.verdict() == TxnVotes::VERDICT_YES) {
+    CHECK_EQ(votes.rows_size(), part.participants_size()) << "[T-9] all votes are yes";
     TakeLocks(part, &votes);
   } else {
     for (const TxnParticipant& participant : part.participants())

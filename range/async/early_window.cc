@@ -2,6 +2,8 @@
 
 #include "range/async/early_window.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <bitset>
 
@@ -85,6 +87,8 @@ void EarlyWindow::OnProposed(Instant now, Index index, const kv::Command& comman
     ++ledger_->counters().waited;
     return;
   }
+  CHECK(!MayRefuseLaterCommands(command.operation)) << "[C-16]";
+  CHECK(open_.empty() || open_.back().index < index) << "[C-18] never proposed again";
   marked_ += answer->writes;
   ledger_->counters().window_bytes += command.body.size();
   open_.push_back({index, now, command.version, command.body.size(), answer->writes, marked_,
@@ -103,6 +107,7 @@ void EarlyWindow::Answer(Instant now, Index committed, Index durable,
   for (; passed_ < open_.size() && open_[passed_].index <= durable; ++passed_) {
     Open& open = open_[passed_];
     if (open.index <= committed) continue;
+    CHECK_GE(open.writes_in_term, answered_) << "[C-18] answers keep the order of the log";
     answered_ = open.writes_in_term;
     answered_version_ = open.version;
     ledger_->counters().answered += open.writes;
@@ -114,6 +119,7 @@ void EarlyWindow::OnApplied(Index applied) {
   applied_ = applied;
   for (; !open_.empty() && open_.front().index <= applied; open_.pop_front()) {
     safe_ = open_.front().writes_in_term;
+    CHECK_GE(ledger_->counters().window_bytes, open_.front().bytes) << "[C-17]";
     ledger_->counters().window_bytes -= open_.front().bytes;
     if (passed_ > 0) --passed_;
   }

@@ -2,6 +2,8 @@
 
 #include "server/front/transactions/attempt.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -97,6 +99,9 @@ class VotedAttempt : public std::enable_shared_from_this<VotedAttempt> {
         cleaned_(std::move(cleaned)) {}
 
   void Start(const ClockReading& now) {
+    const auto has_home = [](const Plan::Part& part) { return part.has_home; };
+    CHECK_EQ(std::count_if(plan_.parts.begin(), plan_.parts.end(), has_home), 1) << "[T-11]";
+    CHECK_EQ(order_.kind == VoteOrder::Kind::kByRank, order_.rank != 0) << "[T-15]";
     const kv::AttemptId id = context_.numbers->Begin(plan_.outline.keys_size());
     const uint64_t clock_ms = context_.store->ClockVersion(now) >> 16;
     attempt_.set_client_id(id.client_id);
@@ -125,6 +130,10 @@ class VotedAttempt : public std::enable_shared_from_this<VotedAttempt> {
 
   void PrepareNext(const ClockReading& now) {
     Plan::Part* part = &plan_.parts[sent_++];
+    if (order_.kind == VoteOrder::Kind::kByKey && sent_ > 1) {
+      CHECK_EQ(answered_ + 1, sent_) << "[T-15] one range is asked after the other";
+      CHECK(part[-1].extent.first_key < part->extent.first_key) << "[T-15] by ascending keys";
+    }
     reads_ += HasGets(*part) ? 1 : 0;
     *part->body.mutable_attempt() = attempt_;
     part->body.set_home(plan_.outline.keys(0));
@@ -143,6 +152,7 @@ class VotedAttempt : public std::enable_shared_from_this<VotedAttempt> {
   }
 
   void OnVotes(const ClockReading& now, const Plan::Part& part, RangeAnswer answer) {
+    CHECK_LT(answered_, sent_) << "[T-9] a range votes once";
     const bool sent_before = answer.maybe_executed || answer.response.outcome == Outcome::kDataLoss;
     AttemptResult one = Interpret(part, std::move(answer));
     if (one.votes.verdict() == TxnVotes::VERDICT_FORGOTTEN) ++context_.counters->votes_forgotten;
@@ -177,6 +187,7 @@ class VotedAttempt : public std::enable_shared_from_this<VotedAttempt> {
   }
 
   void Decide(const ClockReading& now) {
+    CHECK_EQ(answered_, sent_) << "[T-12] a prepare under way could take a lock that stays";
     const uint64_t version = result_.kind == Kind::kDone ? kv::CommitVersionOf(result_.votes) : 0;
     if (result_.kind == Kind::kDone && version == 0) {
       result_.kind = Kind::kStale;
@@ -202,6 +213,8 @@ class VotedAttempt : public std::enable_shared_from_this<VotedAttempt> {
           },
           std::move(cleaned));
     }
+    CHECK_EQ(answered_, plan_.parts.size()) << "[T-10] all ranges have voted";
+    CHECK_EQ(locked_.size(), static_cast<size_t>(plan_.outline.keys_size())) << "[T-10] with yes";
     resolve.mutable_outcome()->set_committed_at(version);
     if (plan_.outline.has_request_id()) {
       resolve.mutable_outcome()->set_answer(
@@ -214,6 +227,7 @@ class VotedAttempt : public std::enable_shared_from_this<VotedAttempt> {
   }
 
   void OnOutcome(const ClockReading& now, const TxnOutcome& stands) {
+    CHECK(result_.kind != Kind::kDone) << "[T-10] only a decision to commit reports success";
     if (stands.committed_at() == 0 && !stands.unknown()) {
       ++context_.counters->aborted;
       result_.aborted = attempt_;
@@ -358,6 +372,7 @@ void CommitByVotes(const ClockReading& now, const AttemptContext* context, Plan 
 
 void ReadWithoutLocks(const ClockReading& now, const AttemptContext* context, Plan plan, bool once,
                       Instant deadline, AttemptDone done) {
+  CHECK(!plan.writes && !plan.parts.empty()) << "[T-16]";
   std::make_shared<LockFreeRead>(context, std::move(plan), once, deadline, std::move(done))
       ->ReadAll(now);
 }

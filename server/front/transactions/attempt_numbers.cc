@@ -2,6 +2,8 @@
 
 #include "server/front/transactions/attempt_numbers.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 
 #include "kv/range_state/session_table.h"
@@ -29,10 +31,11 @@ kv::AttemptId* AttemptNumbers::Choose(uint64_t participants) {
 }
 
 kv::AttemptId AttemptNumbers::Begin(uint64_t participants) {
+  CHECK_GT(participants, 0u);
   kv::AttemptId* next = Choose(participants);
   const kv::AttemptId attempt = *next;
   next->first_sequence += std::max<uint64_t>(participants, crowded_sequences_);
-  at_work_.insert(attempt);
+  CHECK(at_work_.insert(attempt).second) << "[T-9] each attempt has numbers of its own";
   return attempt;
 }
 

@@ -2,6 +2,8 @@
 
 #include "server/front/transactions/finisher.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <chrono>
 #include <optional>
@@ -91,6 +93,7 @@ void Finisher::CheckHome(const ClockReading& now, Task* task) {
 }
 
 void Finisher::CheckAll(const ClockReading& now, Task* task, const TxnOutline& outline) {
+  CHECK_EQ(task->resolve.outcome().committed_at(), 0u) << "[T-13] the home is undecided";
   auto on_all = [this, task, outline](const ClockReading& when,
                                       const std::optional<TxnCheckResult>& all) {
     if (!all.has_value()) return Drop(task);
@@ -116,6 +119,8 @@ void Finisher::Resolve(const ClockReading& now, Task* task, const TxnOutline& ou
       [this, task](const ClockReading&, bool) { Drop(task); });
 }
 
-void Finisher::Drop(Task* task) { tasks_.erase(kv::IdOf(task->resolve.attempt())); }
+void Finisher::Drop(Task* task) {
+  CHECK_EQ(tasks_.erase(kv::IdOf(task->resolve.attempt())), 1u) << "[T-13] one task for an attempt";
+}
 
 }  // namespace rasputin::server

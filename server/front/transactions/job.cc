@@ -2,6 +2,8 @@
 
 #include "server/front/transactions/job.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <chrono>
 #include <map>
@@ -212,6 +214,8 @@ void Job::Vote(const ClockReading& now, Plan plan) {
     id->set_sequence(call_.id->sequence);
     id->set_issued_at_ms(call_.id->issued_at_ms);
   }
+  CHECK(!undecided_) << "[T-17] the attempt before may still commit";
+  CHECK(!plan.writes || has_keys_ || shuns_queue_) << "jobs that write one key take turns";
   undecided_ = plan.writes;
   ++unclean_attempts_;
   const VoteOrder order = OrderFor(plan);
@@ -229,6 +233,7 @@ void Job::Vote(const ClockReading& now, Plan plan) {
         OnResult(when, voted, std::move(result));
       },
       [this, self = shared_from_this()] {
+        CHECK(unclean_attempts_ > 0) << "[T-12] an attempt is cleaned up once";
         --unclean_attempts_;
         Release();
       });
@@ -272,6 +277,7 @@ void Job::OnDone(const ClockReading& now, const Plan& plan, const TxnVotes& seen
   if (std::exchange(doubts_, false)) return Next(now);
   if (guard_failed_) return Conclude(now, "", "");
   std::string answer = kv::EncodeAnswer(plan.outline, seen, seen.version());
+  CHECK_EQ(plan.outline.otherwise(), failed_.has_value()) << "[T-28] the branch that was chosen";
   if (plan.writes) return Answer(now, AnswerOf(std::move(answer)));
   Conclude(now, std::move(answer), kv::EncodeRememberedAnswer(plan.outline, seen, seen.version()));
 }

@@ -2,6 +2,8 @@
 
 #include "server/front/transactions/plan.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <deque>
 #include <map>
@@ -53,6 +55,7 @@ class Planner {
     }
     if (ready()) Divide();
     if (ready()) ShareBytes();
+    if (ready() && plan_.writes) CHECK(plan_.outline.keys(0) == *HomeOf(transaction)) << "[T-11]";
     return std::move(plan_);
   }
 

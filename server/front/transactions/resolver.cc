@@ -2,6 +2,8 @@
 
 #include "server/front/transactions/resolver.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -66,6 +68,7 @@ std::vector<LockSite> SitesOf(const storage::v1::TxnOutline& outline) {
 
 void Resolver::Resolve(const ClockReading& now, TxnResolve resolve, std::vector<LockSite> sites,
                        Decided decided, Done done) {
+  CHECK(!resolve.home().empty()) << "[T-12] the home is resolved first";
   RangeCall call = CallOf(kv::Operation::kResolve, resolve.SerializeAsString(), resolve.home(),
                           now.boot + options_->attempt_duration);
   call.wants_descriptor = true;
@@ -105,6 +108,7 @@ void Resolver::Undo(const ClockReading& now, const TxnAttempt& attempt, std::vec
 
 void Resolver::Carry(const ClockReading& now, const TxnResolve& resolve,
                      std::vector<LockSite> sites, Done done) {
+  CHECK(resolve.home().empty()) << "[T-12] only the home decides";
   const auto round = NewRound(now, kv::Operation::kResolve, std::move(done));
   round->encode = [body = resolve.SerializeAsString()](const std::vector<LockSite>&) {
     return body;
@@ -147,6 +151,7 @@ void Resolver::Check(const ClockReading& now, const TxnAttempt& attempt,
 }
 
 void Resolver::EndLater(const ClockReading& now, const TxnResolve& resolve) {
+  CHECK_NE(resolve.outcome().committed_at(), 0u) << "[T-12] an abort has no outcome row";
   if (ending_.empty()) {
     dispatcher_->After(now, options_->end_delay,
                        [this](const ClockReading& when) { EndAll(when); });
@@ -202,6 +207,7 @@ void Resolver::Send(const ClockReading& now, const std::shared_ptr<Round>& round
   ++round->under_way;
   auto on_answer = [this, round, has_intervals, sites = std::move(sites)](
                        const ClockReading& when, const RangeAnswer& answer) mutable {
+    CHECK_GT(round->under_way, 0u);
     --round->under_way;
     if (answer.must_split) return Spread(when, round, std::move(sites));
     const bool ok = answer.response.outcome == range::Outcome::kOk &&
