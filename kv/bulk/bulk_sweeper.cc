@@ -19,7 +19,7 @@
 namespace rasputin::kv {
 namespace {
 
-constexpr absl::string_view kMarkKey = kLedgerBegin;
+constexpr absl::string_view kMarkKey(kLedgerBegin, sizeof(kLedgerBegin) - 1);
 constexpr int kIntervalsUntilFlush = 5;
 // An interval has so many slices of a search, or so many looks at a running flush.
 constexpr int kSlicesPerInterval = 100;
