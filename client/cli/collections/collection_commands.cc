@@ -159,7 +159,7 @@ absl::Status ReadOptions(const CommandLine& line, CollectionOptions* options) {
   return absl::OkStatus();
 }
 
-int Show(const Context& context, const Collection& collection) {
+int ShowCollection(const Context& context, const Collection& collection) {
   context.Write(CollectionJson(collection), Description(collection));
   return kDone;
 }
@@ -228,7 +228,7 @@ int CollectionLs(const Context& context) {
 int CollectionDescribe(const Context& context) {
   const auto response = Admin(context.options).GetCollection(context.line.Operand(0));
   if (!response.ok()) return context.Fail(response.status(), false);
-  return Show(context, response->collection());
+  return ShowCollection(context, response->collection());
 }
 
 int CollectionUpdate(const Context& context) {
@@ -244,7 +244,7 @@ int CollectionUpdate(const Context& context) {
   if (!fits.ok()) return context.Fail(fits, false);
   const auto response = admin.UpdateCollection(request);
   if (!response.ok()) return context.Fail(response.status(), true);
-  return Show(context, response->collection());
+  return ShowCollection(context, response->collection());
 }
 
 int CollectionDrop(const Context& context) {
