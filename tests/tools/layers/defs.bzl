@@ -4,6 +4,7 @@
 REPRESENTATIVES = {
     "api": "//api/rasputin/type/v1:type",
     "client": "//client/internal:session",
+    "client/console": "//client/console/http:http_server",
     "client/identity": "//client/identity:identity",
     "client/route": "//client/route:host_port",
     "consensus": "//consensus/log:segment_file",
@@ -12,7 +13,8 @@ REPRESENTATIVES = {
     "consensus/wire": "//consensus/wire:frame",
     "kv": "//kv/format:command",
     "range": "//range/types:request",
-    "server": "//server/front/ports:ports",
+    "server": "//server/os/clock:clock",
+    "server/front": "//server/front/ports:ports",
     "grpc": "@grpc//:grpc++",
     "protobuf": "@protobuf//:protobuf",
     "rocksdb": "@rocksdb//:rocksdb",

@@ -17,8 +17,6 @@ import layers  # pylint: disable=wrong-import-position
 SYSTEM = ("grpc", "protobuf", "rocksdb")
 # Other projects need these, so Bazel shows them to everybody. Only tidy restricts their use.
 PUBLIC = {"api", "grpc", "protobuf"}
-# Layers that have no target yet which their users could depend on.
-EMPTY = ()
 
 
 def read_lines(name):
@@ -43,28 +41,27 @@ class LayersTest(unittest.TestCase):
 
     def test_every_layer_of_the_table_is_represented(self):
         folders = set(layer.folder for layer in layers.LAYERS) - {"third_party"}
-        folders -= set(EMPTY)
         self.assertEqual(set(self.layer_of.values()) - set(SYSTEM), folders)
 
     def test_visibility_is_the_table(self):
         for layer in layers.LAYERS:
-            if layer.folder in ("third_party",) + EMPTY:
+            if layer.folder == "third_party":
                 continue
-            allowed = set(layer.may_include + layer.system) - {layer.folder} - set(EMPTY)
+            allowed = set(layer.may_include + layer.system) - {layer.folder}
             if layer.folder == "kv":
                 allowed.add("rocksdb")  # Only its engine files; tidy looks at those.
             self.assertEqual(self.visible(layer.folder), (allowed | PUBLIC) - {layer.folder},
                              layer.folder)
 
-    def test_the_client_takes_nothing_of_the_server_but_the_console(self):
+    def test_the_client_takes_nothing_of_the_server(self):
         def server_packages(name):
             return {package for package in read_lines(name)
                     if package.split("/")[0] in ("server", "range", "kv", "consensus")}
         self.assertIn("client/internal", read_lines("packages_of_library"))
         self.assertEqual(server_packages("packages_of_library"), set())
+        self.assertNotIn("client/console", read_lines("packages_of_library"))
         self.assertIn("client/cli", read_lines("packages_of_command_line"))
-        self.assertLessEqual(server_packages("packages_of_command_line"),
-                             set(layers.CONSOLE_FOLDERS))
+        self.assertEqual(server_packages("packages_of_command_line"), set())
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ import re
 
 import cpp_text
 
-_PURE_FOLDERS = ("consensus/core/", "consensus/lease/", "kv/", "range/")
+_PURE_FOLDERS = ("consensus/core/", "consensus/lease/", "kv/", "range/", "server/front/")
 
 _IMPURE = (
     ("clock", re.compile(
@@ -33,14 +33,20 @@ _IMPURE = (
     ("environment", re.compile(r"\b(?:std::)?getenv\s*\(|/proc/")),
 )
 
-# RocksDB calls back on threads of its own; the port's implementation must hold a lock there.
-# Any thread may read an engine, so the one for bulk files needs locks too.
-_MAY_USE = {"thread": re.compile(
-    r"^kv/(?:(?:\w+/)*\w*rocks\w*|bulk/\w+|engine/value_watch)\.(?:h|cc)$")}
+_MAY_USE = {
+    "thread": re.compile(
+        # RocksDB calls back on threads of its own, and any thread may read an engine.
+        r"^kv/(?:(?:\w+/)*\w*rocks\w*|bulk/\w+|engine/value_watch)\.(?:h|cc)$"
+        # The executors read the rights, and release the answers that they have sent.
+        r"|^server/front/(?:access/rights_holder|admission/answer_gauge)\.(?:h|cc)$"),
+    # Its generator gets its seed as an argument.
+    "randomness": re.compile(r"^server/front/transactions/attempt_numbers\.h$"),
+}
 
 
 def _is_pure(source):
-    return source.language == "c++" and source.path.startswith(_PURE_FOLDERS) and not source.is_test
+    return (source.language == "c++" and source.path.startswith(_PURE_FOLDERS)
+            and not source.is_test and not source.name.endswith("_benchmark.cc"))
 
 
 def check_purity(source):

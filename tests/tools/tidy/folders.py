@@ -1,72 +1,115 @@
-"""Checks the product's C++ against the tables of folders in ARCHITECTURE.md.
+"""Checks that includes within a top folder of the product have one direction.
 
-A row names the folders of the same top folder that its code may include. These must stand above it,
-so that includes have one direction. A row may also name single headers of the top folder itself.
-layers.py checks the includes between top folders.
+ORDER is the only list of the product's folders. layers.py checks the includes between top folders.
+The functions are pure.
 """
 
 import os
 import re
+from typing import Optional
 
 from source_file import Finding, SourceFile
 
-_DOCUMENT = "ARCHITECTURE.md"
-_TOP_FOLDERS = ("consensus/", "kv/", "range/", "server/", "client/")
-_ROW = re.compile(r"\| \[`([\w/]+)`\]\(\1\) \|[^|]+\|([^|]*)\|$")
+# The parts of each folder, from the lowest to the highest. A part may include itself and earlier
+# parts. Parts that are joined by "|" do not include each other. "." stands for the folder's own
+# files, which come last unless they are listed.
+ORDER = {
+    "consensus": "core lease log|wire driver",
+    "kv": "format|engine bulk|range_state|locks history|. "
+          "pairs|txn|changes|client_leases|log|object|timeseries types",
+    "range": "types|client_leases placement|load|meta|changes|async replica state review|leases "
+             "lifecycle startup|snapshot repair|turn garbage . offline",
+    "server": "front|os telemetry net loop status node",
+    "server/front": "ports admission|heat routing directory history|transactions|client_leases "
+                    "changes|range_changes calls access|autopilot",
+    "server/front/calls": ". log|object|timeseries",
+    "server/os": "clock|disk|processor|flags|background",
+    "server/telemetry": "metrics logging|audit",
+    "server/net": "accept|transport tls rpc services|peer",
+    "server/loop": "direct shard runtime|intake",
+    "server/status": "health|inspection",
+    "server/node": "storage|rights bootstrap|recovery membership|repair",
+    "client": "route|identity|output tls internal streams . compat|recipes|console "
+              "c|examples|bench|backup|kubernetes cli",
+    "client/c": "include src",
+    "client/c/include": "rasputin",
+    "client/console": "http",
+    "client/cli": "syntax context backup|collections|keys|monitoring|security cluster",
+}
+
+# The public headers of the C++ library that its inner folders need.
+_HEADERS_ABOVE = {
+    "client/internal": "call_options cancellation client_options endpoint_text limits reader "
+                       "status",
+    "client/streams": "cancellation client status",
+}
+
+_TABLE = "ORDER in tests/tools/tidy/folders.py"
 _INCLUDE = re.compile(r'#include "(.*)"')
 _TEST_CODE = re.compile(r"/testing/|^consensus/model/|/fake_|_(test|benchmark)\.cc$")
 
 
 def is_product(path: str) -> bool:
     """Tells whether the path is that of a C++ file that ships."""
-    return (path.startswith(_TOP_FOLDERS) and path.endswith((".h", ".cc"))
+    return (path.split("/")[0] in ORDER and path.endswith((".h", ".cc"))
             and not _TEST_CODE.search(path))
 
 
-def _read_table(document: SourceFile, findings: list[Finding]) -> dict[str, set[str]]:
-    """Returns for each folder what it may include."""
-    table: dict[str, set[str]] = {}
-    for number, line in enumerate(document.lines, 1):
-        row = _ROW.match(line)
-        if not row:
-            continue
-        top = row[1].split("/")[0]
-        allowed = {name if name == top else f"{top}/{name}"
-                   for name in re.findall(r"`([\w/]+)`", row[2])}
-        findings += [Finding(_DOCUMENT, number, "folder", f"{folder} must stand above {row[1]}")
-                     for folder in sorted(allowed - set(table))]
-        allowed |= {f"{top}/{name}" for name in re.findall(r"`(\w+\.h)`", row[2])}
-        table[row[1]] = allowed | {row[1]} | (set(table) if "all above" in row[2] else set())
-    return table
+def _place(folder: str) -> Optional[list[tuple[int, str]]]:
+    """Returns level and name for each step from the top folder down, or None if one is unlisted."""
+    parent, *names = folder.split("/")
+    steps = []
+    for name in names + ["."]:
+        levels = [level.split("|") for level in ORDER.get(parent, "").split()] + [["."]]
+        found = [number for number, level in enumerate(levels) if name in level]
+        if not found:
+            return None
+        steps.append((found[0], name))
+        parent += "/" + name
+    return steps
 
 
-def _check_source(source: SourceFile, allowed: set[str]) -> list[Finding]:
+def _may_include(folder: str, header: str) -> bool:
+    """Tells whether code in a listed folder may include a header of the same top folder."""
+    if header in [f"client/{name}.h" for name in _HEADERS_ABOVE.get(folder, "").split()]:
+        return True
+    own, other = _place(folder), _place(os.path.dirname(header))
+    if own is None or other is None:
+        return False
+    for own_step, other_step in zip(own, other):
+        if own_step != other_step:
+            return other_step[0] < own_step[0]
+    return True
+
+
+def _check_source(source: SourceFile) -> list[Finding]:
+    if _place(source.folder) is None:
+        return [source.finding(0, "folder", f"give {source.folder} a place in {_TABLE}")]
     findings = []
     top = source.path.split("/")[0] + "/"
     for number, line in enumerate(source.lines, 1):
         include = _INCLUDE.match(line)
         header = include[1] if include else ""
-        listed = header in allowed or os.path.dirname(header) in allowed
-        if _TEST_CODE.search(header) or (header.startswith(top) and not listed):
-            findings.append(Finding(source.path, number, "folder",
-                                    f"{_DOCUMENT} does not let this folder include {header}"))
+        if _TEST_CODE.search(header):
+            findings.append(source.finding(number, "folder", f"{header} is only for tests"))
+        elif header.startswith(top) and not _may_include(source.folder, header):
+            findings.append(source.finding(number, "folder",
+                                           f"{_TABLE} does not let this folder include {header}"))
         if "mutant" in line.lower():
-            findings.append(Finding(source.path, number, "mutant",
-                                    "deliberate faults belong in tests/mutants/patches"))
+            findings.append(source.finding(number, "mutant",
+                                           "deliberate faults belong in tests/mutants/patches"))
     return findings
 
 
 def check_folders(sources: list[SourceFile]) -> list[Finding]:
-    """Finds folders without a row, includes against the table, and test code in the product."""
-    findings: list[Finding] = []
-    document = next((source for source in sources if source.path == _DOCUMENT), None)
-    table = _read_table(document, findings) if document else {}
-    for source in sources:
-        if not is_product(source.path):
-            continue
-        if source.folder in table:
-            findings += _check_source(source, table[source.folder])
-        else:
-            findings.append(Finding(source.path, 0, "folder",
-                                    f"give {source.folder} a row in {_DOCUMENT}"))
-    return findings
+    """Finds unlisted folders, includes against the order, and test code in the product."""
+    return [finding for source in sources if is_product(source.path)
+            for finding in _check_source(source)]
+
+
+def check_order(sources: list[SourceFile]) -> list[Finding]:
+    """Finds names in ORDER to which no folder belongs."""
+    listed = [f"{parent}/{name}/" for parent, levels in ORDER.items()
+              for name in re.findall(r"\w+", levels)]
+    return [Finding("tests/tools/tidy/folders.py", 0, "folder", f"there is no folder {folder}")
+            for folder in listed if not any(source.path.startswith(folder) for source in sources)]

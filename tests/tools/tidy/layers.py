@@ -1,4 +1,4 @@
-"""The layer table of ARCHITECTURE.md, checked against #include lines and BUILD files.
+"""The table of layers, checked against #include lines and BUILD files.
 
 Bazel's visibility refuses the same dependencies when the build is analysed; this check also sees
 system headers, which the compiler would find without any dependency, and keeps the package groups
@@ -15,7 +15,9 @@ Layer = collections.namedtuple("Layer", ["folder", "may_include", "system"])
 
 _CORE = ("consensus/core", "consensus/lease")
 _CONSENSUS = _CORE + ("consensus",)
-_BELOW_SERVER = _CONSENSUS + ("consensus/wire", "kv", "range", "api")
+_RANGE = _CONSENSUS + ("consensus/wire", "kv", "range", "api")
+_PURE_CLIENT = ("client/route", "client/identity")
+_FRONT = _RANGE + _PURE_CLIENT + ("server/front",)
 
 # The most specific folder wins. `api` stands for messages and stubs generated from protos.
 LAYERS = (
@@ -25,23 +27,18 @@ LAYERS = (
     Layer("consensus/wire", _CONSENSUS + ("consensus/wire", "api"), ("protobuf",)),
     Layer("consensus", _CONSENSUS + ("consensus/wire",), ()),
     Layer("kv", ("kv", "api"), ("protobuf",)),
-    Layer("range", _CONSENSUS + ("consensus/wire", "kv", "range", "api"), ("protobuf",)),
-    Layer("server", _BELOW_SERVER + ("server", "client/route", "client/identity"),
-          ("protobuf", "grpc", "rocksdb")),
+    Layer("range", _RANGE, ("protobuf",)),
+    Layer("server/front", _FRONT, ("protobuf",)),
+    Layer("server", _FRONT + ("server", "client/console"), ("protobuf", "grpc", "rocksdb")),
     Layer("client/route", ("client/route", "api"), ("protobuf",)),
     Layer("client/identity", ("client/identity",), ()),
-    Layer("client", ("client/route", "client/identity", "client", "api"), ("protobuf", "grpc")),
+    Layer("client/console", ("client/console", "api"), ("protobuf",)),
+    Layer("client", _PURE_CLIENT + ("client/console", "client", "api"), ("protobuf", "grpc")),
     Layer("third_party", ("api", "third_party"), ("protobuf", "grpc", "rocksdb")),
 )
 # May depend on everything, and nothing else depends on it.
 TESTS = Layer("tests", tuple(layer.folder for layer in LAYERS) + ("tests",),
               ("protobuf", "grpc", "rocksdb"))
-
-# `rasputin console` serves the same page as a node, so the command line may use these folders of
-# the server. They may use only each other and `api`, so they bring no more of the server along.
-CONSOLE_FOLDERS = ("client/console/http", "client/console")
-_CONSOLE_USER = "client/cli"
-_TEST_OR_BUILD = re.compile(r"(_test\.cc|/BUILD\.bazel)$")
 
 # Only these files of kv know RocksDB: the engine port's implementation.
 _ROCKSDB_FILE = re.compile(r"(^|/)kv/(?:\w+/)*\w*rocks\w*\.(h|cc)$")
@@ -64,7 +61,9 @@ GROUPS = {
     "consensus_users": "consensus",
     "kv_users": "kv",
     "range_users": "range",
-    "server_users": "server",
+    "server_users": "server/front",
+    "threaded_server_users": "server",
+    "console_users": "client/console",
     "client_route_users": "client/route",
     "client_identity_users": "client/identity",
     "client_users": "client",
@@ -89,18 +88,15 @@ def system_library(header):
     return None
 
 
-def _lies_in(path, *folders):
-    return any((path + "/").startswith(folder + "/") for folder in folders)
+def _own_layer(source, is_test):
+    """The layer whose rules a file follows. Tests of the front end may use the whole server."""
+    own = layer_of(source.path)
+    return layer_of("server") if is_test and own and own.folder == "server/front" else own
 
 
-def _refusal(source, folder):
-    """The layer of `folder` if the file `source` must not use it, else None."""
-    own, target = layer_of(source.path), layer_of(folder)
-    may_use_console = _lies_in(source.path, _CONSOLE_USER, *CONSOLE_FOLDERS)
-    if may_use_console and _lies_in(folder, *CONSOLE_FOLDERS):
-        return None
-    if _lies_in(source.path, *CONSOLE_FOLDERS) and not _TEST_OR_BUILD.search(source.path):
-        own = own._replace(may_include=("api",))
+def _refusal(own, folder):
+    """The layer of `folder` if the layer `own` must not use it, else None."""
+    target = layer_of(folder)
     if target is None or target.folder in own.may_include + ("third_party",):
         return None
     return target
@@ -110,10 +106,10 @@ def check_includes(source):
     """Every #include of a C++ file against the table."""
     if source.language != "c++":
         return []
-    own = layer_of(source.path)
+    own = _own_layer(source, source.is_test)
     if own is None:
         return [source.finding(0, "layer", "folder '%s' is in no layer; extend the table in "
-                               "tests/tools/tidy/layers.py and ARCHITECTURE.md" % source.folder)]
+                               "tests/tools/tidy/layers.py" % source.folder)]
     findings = []
     code = cpp_text.without_comments(source.text, keep_strings=True)
     for number, line in enumerate(code.splitlines(), 1):
@@ -121,13 +117,12 @@ def check_includes(source):
         if not match:
             continue
         header = match.group(1)
-        target = _refusal(source, "api/x" if _GENERATED.match(header) else header)
+        target = _refusal(own, "api/x" if _GENERATED.match(header) else header)
         library = system_library(header)
         allowed = own.system + (("rocksdb",) if _ROCKSDB_FILE.search(source.path) else ())
         if target is not None:
-            name = source.folder if _lies_in(source.path, *CONSOLE_FOLDERS) else own.folder
             findings.append(source.finding(number, "layer", "%s must not include %s: '%s'" %
-                                           (name, target.folder, header)))
+                                           (own.folder, target.folder, header)))
         elif library is not None and library not in allowed:
             findings.append(source.finding(number, "layer", "%s must not include %s: '%s'" %
                                            (source.path, library, header)))
@@ -142,6 +137,8 @@ def check_build_file(source):
     findings = []
     for number, line in enumerate(source.lines, 1):
         code = line.split("#")[0]
+        if code[:1].isalpha():
+            own = _own_layer(source, is_test=code.startswith("cc_test("))
         if "//visibility:public" in code and not _MAY_BE_PUBLIC.match(source.folder):
             findings.append(source.finding(number, "visibility", "use a package group of the root "
                                            "BUILD.bazel instead of //visibility:public"))
@@ -155,7 +152,7 @@ def check_build_file(source):
                                                        (own.folder, label)))
                 continue
             package = label[2:].split(":")[0]
-            target = _refusal(source, package)
+            target = _refusal(own, package)
             if target is not None and not label.endswith(("__pkg__", "__subpackages__")):
                 findings.append(source.finding(number, "layer", "%s must not depend on %s: '%s'" %
                                                (own.folder, target.folder, label)))

@@ -12,7 +12,7 @@ from source_file import Finding, SourceFile
 _EXEMPT = re.compile(r"tests/(tools/tidy|tools/lint|released/[0-9a-f]{7})/|third_party/")
 _FILE = re.compile(r"(?<![\w/*.}<$-])(?:\.\./)*((?:[a-z]\w*/)*(?:[a-z]\w+\.(?:h|cc)|\w+\.md))\b")
 _RULE = re.compile(r"\[([A-Z]-\d+)\]")
-_RULE_DEFINITION = re.compile(r"\*\*" + _RULE.pattern)
+RULE_DEFINITION = re.compile(r"\*\*" + _RULE.pattern)
 _HEADING_LINK = re.compile(r"\]\(([\w./-]*)#([^)\s]+)\)")
 
 
@@ -41,7 +41,7 @@ def check_references(sources: list[SourceFile]) -> list[Finding]:
     # The build offers the headers of client/compat under client/, and a test writes table.md.
     names |= {name.replace("client/compat/", "client/") for name in names} | {"table.md"}
     documents = [source for source in sources if source.language == "markdown"]
-    rules = {rule for document in documents for rule in _RULE_DEFINITION.findall(document.text)}
+    rules = {rule for document in documents for rule in RULE_DEFINITION.findall(document.text)}
     anchors = {document.path: _anchors(document) for document in documents}
     findings = []
     for source in sources:

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Checks the source tree against what STYLE.md and ARCHITECTURE.md say and a test can measure.
+"""Checks the source tree against those rules of STYLE.md that a test can measure.
 
 Usage: tidy.py [--fix] [PATH_PREFIX...], from anywhere; without prefixes, everything.
 Prints one line for each finding, `path:line: [rule] message`, and exits with 1 if there was any;
@@ -15,6 +15,7 @@ import sys
 sys.dont_write_bytecode = True
 # pylint: disable=wrong-import-position
 import determinism
+import documents
 import folders
 import formatting
 import layers
@@ -74,7 +75,8 @@ def main(arguments):
     sources = source_file.read_tree(root)
     chosen = [source for source in sources if source.path.startswith(prefixes or "")]
     findings = check(sources) + formatting.check_formatting(root, chosen)
-    findings += folders.check_folders(sources) + references.check_references(sources)
+    findings += folders.check_folders(sources) + folders.check_order(sources)
+    findings += references.check_references(sources) + documents.check_documents(sources)
     if prefixes:
         findings = [finding for finding in findings if finding.path.startswith(prefixes)]
     for finding in sorted(findings):

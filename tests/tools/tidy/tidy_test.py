@@ -157,7 +157,11 @@ class LayersTest(unittest.TestCase):
                              ("range/a.cc", "<rocksdb/db.h>"), ("kv/turn.cc", "<rocksdb/db.h>"),
                              ("server/a.cc", '"client/client.h"'), ("server/a.cc", '"tests/sim.h"'),
                              ("client/a.cc", '"range/store.h"'),
-                             ("client/a.cc", '"client/console/http/http_server.h"'),
+                             ("server/front/a.cc", '"client/console/console.h"'),
+                             ("server/front/a.cc", '"server/os/clock/clock.h"'),
+                             ("server/front/a.cc", "<grpcpp/grpcpp.h>"),
+                             ("client/console/a.cc", '"client/client.h"'),
+                             ("client/console/a_test.cc", '"server/net/accept/listen.h"'),
                              ("client/cli/a.cc", '"server/os/clock/clock.h"'),
                              ("client/console/http/a.cc", '"server/os/clock/clock.h"'),
                              ("client/console/a.cc", '"range/store.h"'),
@@ -181,6 +185,8 @@ class LayersTest(unittest.TestCase):
                              ("server/a.cc", '"client/identity/token.h"'),
                              ("server/a.cc", '"google/rpc/status.pb.h"'),
                              ("client/a.cc", "<grpcpp/grpcpp.h>"),
+                             ("server/front/a_test.cc", '"server/net/services/catalog.h"'),
+                             ("server/a.cc", '"client/console/http/http_server.h"'),
                              ("client/cli/a.cc", '"client/console/console.h"'),
                              ("client/console/a.cc", '"client/console/http/http_server.h"'),
                              ("client/console/a.cc", '"rasputin/admin/v1/admin.pb.h"'),
@@ -208,6 +214,11 @@ class LayersTest(unittest.TestCase):
             source = SourceFile(package + "/BUILD.bazel", '    deps = ["%s"],\n' % label)
             self.assertEqual(layers.check_build_file(source), [], (package, label))
 
+    def test_lets_only_the_tests_of_the_front_end_depend_on_threaded_parts(self):
+        rule = '%s(\n    deps = ["//server/os/clock"],\n)\n'
+        source = SourceFile("server/front/BUILD.bazel", rule % "cc_test" + rule % "cc_library")
+        self.assertEqual(lines_of(layers.check_build_file(source)), [(5, "layer")])
+
     def test_flags_a_package_group_that_contradicts_the_table(self):
         text = ('package_group(\n    name = "kv_users",\n    packages = [\n        "//kv/...",\n'
                 '        "//range/...",\n        "//server/...",\n        "//tests/...",\n'
@@ -218,10 +229,9 @@ class LayersTest(unittest.TestCase):
             if "kv_users" in finding.message]
         self.assertEqual(messages(""), [])
         self.assertEqual(messages('        "//client/...",\n'),
-                         ["package group 'kv_users' and the table disagree about 'client/route'",
-                          "package group 'kv_users' and the table disagree about 'client/identity'",
-                          "package group 'kv_users' and the table disagree about 'client'"])
-
+                         ["package group 'kv_users' and the table disagree about '%s'" % layer
+                          for layer in ("client/route", "client/identity", "client/console",
+                                        "client")])
 
     def test_every_layer_but_api_has_a_package_group_of_its_users(self):
         # consensus/lease and consensus/wire share the groups of their neighbours.
@@ -237,11 +247,11 @@ class DeterminismTest(unittest.TestCase):
                      "clock_gettime(CLOCK_BOOTTIME, &t);", "time(nullptr);", "#include <thread>",
                      "std::mutex m;", "#include <random>", "std::random_device d;", "rand();",
                      "LOG(INFO) << 1;", "std::cerr << 1;", 'printf("x");', 'getenv("X");'):
-            for folder in ("consensus/core", "consensus/lease", "kv", "range"):
+            for folder in ("consensus/core", "consensus/lease", "kv", "range", "server/front"):
                 source = SourceFile(folder + "/a.cc", "\n" + text + "\n")
                 self.assertEqual(lines_of(determinism.check_purity(source)), [(2, "determinism")],
                                  text)
-            for path in ("server/a.cc", "kv/a_test.cc", "consensus/log/a.cc"):
+            for path in ("server/a.cc", "kv/a_test.cc", "kv/a_benchmark.cc", "consensus/log/a.cc"):
                 self.assertEqual(determinism.check_purity(SourceFile(path, text)), [], path)
 
     def test_allows_pure_code_that_looks_similar(self):

@@ -1,41 +1,81 @@
 #!/usr/bin/python3
-"""Tests the rules that compare files with each other: folders.py and references.py."""
+"""Tests the rules that look at the whole tree: folders.py, references.py and documents.py."""
 
 import unittest
 
+import documents
 import folders
 import references
 from source_file import SourceFile
 
-TABLE = """| [`kv/a`](kv/a) | A job. | nothing |
-| [`kv/b`](kv/b) | A job. | `a` |
-| [`kv/c`](kv/c) | A job. | all above |
-| [`kv/d`](kv/d) | A job. | `b` |
-"""
-
 
 class FoldersTest(unittest.TestCase):
 
-    def rules(self, path, text, table=TABLE):
-        sources = [SourceFile("ARCHITECTURE.md", table), SourceFile(path, text)]
-        return [finding.rule for finding in folders.check_folders(sources)]
+    def rules(self, path, text):
+        return [finding.rule for finding in folders.check_folders([SourceFile(path, text)])]
 
-    def test_allows_the_includes_of_the_table_and_any_of_a_test(self):
-        for path, header in (("kv/a/x.cc", "kv/a/x.h"), ("kv/b/x.h", "kv/a/x.h"),
-                             ("kv/c/x.h", "kv/b/x.h"), ("kv/a/x_test.cc", "kv/d/testing/x.h")):
+    def test_allows_includes_of_earlier_parts_and_any_of_a_test(self):
+        for path, header in (("kv/format/x.cc", "kv/format/x.h"), ("kv/log/x.h", "kv/x.h"),
+                             ("server/net/rpc/x.h", "server/front/calls/log/x.h"),
+                             ("server/node/x.h", "server/node/repair/x.h"),
+                             ("server/front/calls/log/x.h", "server/front/calls/x.h"),
+                             ("client/internal/x.h", "client/status.h"),
+                             ("kv/format/x_test.cc", "kv/engine/testing/x.h")):
             self.assertEqual(self.rules(path, f'#include "{header}"'), [], path)
 
-    def test_flags_other_includes_and_folders_without_a_row(self):
-        for path, header in (("kv/a/x.cc", "kv/b/x.h"), ("kv/c/x.h", "kv/d/x.h"),
-                             ("kv/d/x.h", "kv/a/x.h"), ("kv/c/x.h", "range/testing/x.h"),
-                             ("kv/e/x.cc", "kv/e/x.h")):
+    def test_flags_later_parts_parts_of_one_level_and_fakes(self):
+        for path, header in (("kv/format/x.cc", "kv/log/x.h"), ("kv/log/x.h", "kv/object/x.h"),
+                             ("server/front/x.h", "server/os/clock/x.h"),
+                             ("server/net/peer/x.h", "server/loop/direct/x.h"),
+                             ("server/node/repair/x.h", "server/node/x.h"),
+                             ("server/front/calls/x.h", "server/front/calls/log/x.h"),
+                             ("client/internal/x.h", "client/client.h"),
+                             ("client/x.h", "client/console/x.h"),
+                             ("kv/types/x.h", "kv/new/x.h"),
+                             ("range/x.h", "kv/engine/testing/x.h")):
             self.assertEqual(self.rules(path, f'#include "{header}"'), ["folder"], path)
 
-    def test_flags_a_table_with_a_cycle(self):
-        self.assertEqual(self.rules("kv/a/x.h", "", TABLE.replace("nothing", "`b`")), ["folder"])
+    def test_flags_a_folder_without_a_place(self):
+        for path in ("kv/new/x.cc", "kv/log/new/x.cc", "server/net/new/x.h"):
+            self.assertEqual(self.rules(path, ""), ["folder"], path)
+
+    def test_flags_a_place_without_a_folder(self):
+        messages = [finding.message
+                    for finding in folders.check_order([SourceFile("kv/log/x.h", "")])]
+        self.assertIn("there is no folder kv/object/", messages)
+        self.assertNotIn("there is no folder kv/log/", messages)
 
     def test_flags_a_deliberate_fault_in_the_product(self):
-        self.assertEqual(self.rules("kv/a/x.cc", "if (mutants::IsOn(1)) return;"), ["mutant"])
+        self.assertEqual(self.rules("kv/log/x.cc", "if (mutants::IsOn(1)) return;"), ["mutant"])
+
+
+class DocumentsTest(unittest.TestCase):
+
+    def rules(self, texts):
+        sources = [SourceFile(path, text) for path, text in texts.items()]
+        return [finding.rule for finding in documents.check_documents(sources)]
+
+    def test_limits_the_words_of_all_markdown_together(self):
+        texts = {"a.md": "word " * (documents.WORDS_MAX - 1), "b/c.md": "one", "d.cc": "no text"}
+        self.assertEqual(self.rules(texts), [])
+        self.assertEqual(self.rules({**texts, "e.md": "more"}), ["words"])
+
+    def test_flags_links_from_the_manual_into_the_insides(self):
+        for text in ("[a](../../server/README.md#threads)", "[a](../../kv/log)",
+                     "[a](/range/README.md)", "[a]: ../../consensus/log/README.md"):
+            self.assertEqual(self.rules({"docs/guide/a.md": text}), ["manual"], text)
+            self.assertEqual(self.rules({"tests/sim/a.md": text}), [], text)
+        text = "[a](../../client/go/README.md) [b](../../ARCHITECTURE.md) [c](kv/README.md)"
+        self.assertEqual(self.rules({"docs/guide/a.md": text}), [])
+
+    def test_wants_each_rule_in_the_index_beside_its_page(self):
+        def rules(index):
+            return self.rules({"kv/README.md": "**[T-1] A rule.** See [T-2].",
+                               "ARCHITECTURE.md": "## Index of rules\n" + index})
+        self.assertEqual(rules("| [kv](kv/README.md#rules) | T-1 a rule |"), [])
+        for index in ("| [kv](kv/README.md) | T-10 |", "| [range](range/README.md) | T-1 |",
+                      "## Next\n| [kv](kv/README.md) | T-1 |"):
+            self.assertEqual(rules(index), ["index"], index)
 
 
 class ReferencesTest(unittest.TestCase):

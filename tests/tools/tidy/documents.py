@@ -1,0 +1,60 @@
+"""Checks the documents as a whole: their size, their index of rules, and the manual's links.
+
+The functions are pure.
+"""
+
+import os
+import re
+
+from references import RULE_DEFINITION
+from source_file import Finding, SourceFile
+
+WORDS_MAX = 95_000
+
+_INDEX_PAGE = "ARCHITECTURE.md"
+_INDEX = re.compile(r"^## Index of rules$(.*?)(?=^## |\Z)", re.DOTALL | re.MULTILINE)
+_INDEXED_RULE = re.compile(r"\b[A-Z]-\d+\b")
+_LINK = re.compile(r"(?:\]\(|^\[[^\]]+\]: +)([^)\s#]+)")
+# A link to a folder shows its README too.
+_INSIDES = re.compile(r"(consensus|kv|range|server)(/\w+)*(/README\.md)?$")
+
+
+def _check_size(documents: list[SourceFile]) -> list[Finding]:
+    words = sum(len(document.text.split()) for document in documents)
+    if words <= WORDS_MAX:
+        return []
+    return [Finding("README.md", 0, "words",
+                    f"the Markdown files have {words} words together, and may have {WORDS_MAX}")]
+
+
+def _link_target(document: SourceFile, link: str) -> str:
+    return os.path.normpath(os.path.join(document.folder, link)).lstrip("/")
+
+
+def _check_manual(document: SourceFile) -> list[Finding]:
+    return [document.finding(number, "manual", f"'{link}' sends a user into the server's insides")
+            for number, line in enumerate(document.lines, 1) for link in _LINK.findall(line)
+            if _INSIDES.match(_link_target(document, link))]
+
+
+def _check_index(documents: list[SourceFile]) -> list[Finding]:
+    """Each rule must stand in a row of the index that links to the page which defines it."""
+    indexed = set()
+    for document in documents:
+        index = _INDEX.search(document.text) if document.path == _INDEX_PAGE else None
+        for row in index[1].splitlines() if index else []:
+            indexed |= {(rule, _link_target(document, link))
+                        for rule in _INDEXED_RULE.findall(row) for link in _LINK.findall(row)}
+    return [document.finding(number, "index", f"list {rule} with this page in {_INDEX_PAGE}")
+            for document in documents for number, line in enumerate(document.lines, 1)
+            for rule in RULE_DEFINITION.findall(line) if (rule, document.path) not in indexed]
+
+
+def check_documents(sources: list[SourceFile]) -> list[Finding]:
+    """Finds too many words, rules that the index lacks, and links from docs/ into the insides."""
+    documents = [source for source in sources if source.language == "markdown"]
+    findings = _check_size(documents) + _check_index(documents)
+    for document in documents:
+        if document.path.startswith("docs/"):
+            findings += _check_manual(document)
+    return findings
