@@ -25,7 +25,7 @@ LAYERS = (
     Layer("consensus/core", _CORE, ()),
     Layer("consensus/lease", _CORE, ()),
     Layer("consensus/wire", _CONSENSUS + ("consensus/wire", "api"), ("protobuf",)),
-    Layer("consensus", _CONSENSUS + ("consensus/wire",), ()),
+    Layer("consensus", _CONSENSUS + ("consensus/wire", "api"), ()),
     Layer("kv", ("kv", "api"), ("protobuf",)),
     Layer("range", _RANGE, ("protobuf",)),
     Layer("server/front", _FRONT, ("protobuf",)),

@@ -178,6 +178,7 @@ class LayersTest(unittest.TestCase):
         for path, header in (("consensus/core/a.cc", '"consensus/lease/b.h"'),
                              ("consensus/core/a.cc", '"absl/status/status.h"'),
                              ("consensus/wire/a.cc", '"rasputin/peer/v1/peer.pb.h"'),
+                             ("consensus/log/a.cc", '"api/checksum/crc32c.h"'),
                              ("kv/a.cc", '"rasputin/kv/v1/kv.pb.h"'),
                              ("kv/rocks_engine.cc", "<rocksdb/db.h>"),
                              ("range/a.cc", '"consensus/log/shared_log.h"'),
