@@ -16,9 +16,9 @@
 #include "client/client.h"
 #include "tests/bench/growth/observer.h"
 #include "tests/bench/growth/watchers.h"
+#include "tests/harness/cluster/server_cluster.h"
 #include "tests/harness/linearizability/checker.h"
 #include "tests/system/process/cpu_limits.h"
-#include "tests/system/process/server_cluster.h"
 
 namespace rasputin::growth {
 namespace {

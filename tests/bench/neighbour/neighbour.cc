@@ -29,7 +29,7 @@
 #include "client/bench/workload.h"
 #include "client/client.h"
 #include "rasputin/kv/v1/kv.pb.h"
-#include "tests/system/process/server_cluster.h"
+#include "tests/harness/cluster/server_cluster.h"
 
 namespace rasputin::neighbour {
 namespace {

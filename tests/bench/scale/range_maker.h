@@ -7,7 +7,7 @@
 
 #include <string>
 
-#include "tests/system/process/server_cluster.h"
+#include "tests/harness/cluster/server_cluster.h"
 
 namespace rasputin::scale {
 

@@ -18,7 +18,7 @@
 #include "client/client.h"
 #include "tests/bench/scale/process_meter.h"
 #include "tests/bench/scale/range_maker.h"
-#include "tests/system/process/server_cluster.h"
+#include "tests/harness/cluster/server_cluster.h"
 
 namespace rasputin::scale {
 namespace {

@@ -26,7 +26,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
-#include "tests/system/process/server_cluster.h"
+#include "tests/harness/cluster/server_cluster.h"
 
 extern char** environ;
 

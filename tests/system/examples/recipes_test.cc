@@ -23,7 +23,7 @@
 #include "client/recipes/lock.h"
 #include "client/status.h"
 #include "client/transaction.h"
-#include "tests/system/process/server_cluster.h"
+#include "tests/harness/cluster/server_cluster.h"
 
 namespace rasputin::client {
 namespace {

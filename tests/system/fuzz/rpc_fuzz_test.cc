@@ -26,9 +26,9 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
+#include "tests/harness/cluster/server_cluster.h"
 #include "tests/system/fuzz/inputs.h"
 #include "tests/system/fuzz/trial.h"
-#include "tests/system/process/server_cluster.h"
 
 namespace rasputin::fuzz {
 namespace {

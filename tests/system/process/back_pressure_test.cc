@@ -15,7 +15,7 @@
 #include "client/internal/grpc_error.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
-#include "tests/system/process/server_cluster.h"
+#include "tests/harness/cluster/server_cluster.h"
 
 namespace rasputin::process {
 namespace {

@@ -37,7 +37,8 @@
 #include "client/internal/grpc_error.h"
 #include "gtest/gtest.h"
 #include "rasputin/peer/v1/peer.pb.h"
-#include "tests/system/process/server_cluster.h"
+#include "tests/harness/cluster/run_program.h"
+#include "tests/harness/cluster/server_cluster.h"
 #include "tests/system/process/small_disk.h"
 
 namespace rasputin::process {
@@ -423,16 +424,9 @@ TEST_F(BadInputTest, GarbageOnAnyPortClosesItsConnectionAlone) {
 
 // What rasputind says before it ends, and its exit code; killed if it does not end.
 std::pair<int, std::string> RunToEnd(const std::string& arguments) {
-  FILE* const out =
-      popen(absl::StrCat("timeout 20 ", kBinary, " --advertise-host=127.0.0.1 ", arguments, " 2>&1")
-                .c_str(),
-            "r");
-  PCHECK(out != nullptr);
-  std::string said;
-  char buffer[1024];
-  for (size_t n; (n = fread(buffer, 1, sizeof(buffer), out)) > 0;) said.append(buffer, n);
-  const int status = pclose(out);
-  return {WEXITSTATUS(status), said};
+  const ProgramResult result =
+      RunProgram(absl::StrCat("timeout 20 ", kBinary, " --advertise-host=127.0.0.1 ", arguments));
+  return {result.code, result.output};
 }
 
 class BadStartTest : public ::testing::Test {

@@ -15,8 +15,8 @@
 #include "absl/strings/str_cat.h"
 #include "client/client.h"
 #include "client/status.h"
+#include "tests/harness/cluster/server_cluster.h"
 #include "tests/system/process/faulty_disk.h"
-#include "tests/system/process/server_cluster.h"
 
 namespace rasputin::process {
 namespace {

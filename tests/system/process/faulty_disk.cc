@@ -12,7 +12,7 @@
 
 #include <utility>
 
-#include "tests/system/process/run_program.h"
+#include "tests/harness/cluster/run_program.h"
 #include "tests/system/process/small_disk.h"
 
 namespace rasputin::process {

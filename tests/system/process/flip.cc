@@ -20,10 +20,11 @@
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
 #include "client/client.h"
+#include "tests/harness/cluster/run_program.h"
+#include "tests/harness/cluster/server_cluster.h"
 #include "tests/harness/linearizability/checker.h"
 #include "tests/system/process/file_damage.h"
 #include "tests/system/process/load.h"
-#include "tests/system/process/server_cluster.h"
 
 namespace rasputin::process {
 namespace {
@@ -58,14 +59,7 @@ std::string FillerValue(int i, size_t bytes) {
 
 // Released servers do not know every flag.
 bool Knows(const std::string& binary, const std::string& flag) {
-  FILE* const help = popen((binary + " --help").c_str(), "re");
-  PCHECK(help != nullptr);
-  std::string text;
-  for (int byte = fgetc(help); byte != EOF; byte = fgetc(help)) {
-    text.push_back(static_cast<char>(byte));
-  }
-  pclose(help);
-  return absl::StrContains(text, flag);
+  return absl::StrContains(RunProgram(binary + " --help").output, flag);
 }
 
 ServerClusterOptions ClusterOf(const FlipOptions& options) {

@@ -22,7 +22,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
 #include "client/client.h"
-#include "tests/system/process/server_cluster.h"
+#include "tests/harness/cluster/server_cluster.h"
 #include "tests/system/process/small_disk.h"
 
 namespace rasputin::process {

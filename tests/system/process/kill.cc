@@ -17,8 +17,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
+#include "tests/harness/cluster/server_cluster.h"
 #include "tests/harness/linearizability/checker.h"
-#include "tests/system/process/server_cluster.h"
 
 namespace rasputin::process {
 namespace {

@@ -18,10 +18,10 @@
 #include "absl/strings/str_join.h"
 #include "client/admin.h"
 #include "rasputin/admin/v1/admin.pb.h"
+#include "tests/harness/cluster/run_program.h"
+#include "tests/harness/cluster/server_cluster.h"
 #include "tests/harness/linearizability/checker.h"
 #include "tests/system/process/load.h"
-#include "tests/system/process/run_program.h"
-#include "tests/system/process/server_cluster.h"
 
 namespace rasputin::process {
 namespace {

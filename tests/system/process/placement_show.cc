@@ -19,8 +19,8 @@
 #include "absl/strings/str_format.h"
 #include "client/admin.h"
 #include "rasputin/admin/v1/admin.pb.h"
+#include "tests/harness/cluster/server_cluster.h"
 #include "tests/harness/linearizability/checker.h"
-#include "tests/system/process/server_cluster.h"
 
 namespace rasputin::process {
 namespace {

@@ -18,8 +18,8 @@
 #include "absl/strings/str_cat.h"
 #include "client/client.h"
 #include "rasputin/kv/v1/kv.pb.h"
-#include "tests/system/process/run_program.h"
-#include "tests/system/process/server_cluster.h"
+#include "tests/harness/cluster/run_program.h"
+#include "tests/harness/cluster/server_cluster.h"
 
 namespace rasputin::process {
 namespace {

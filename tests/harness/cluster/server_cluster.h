@@ -3,13 +3,15 @@
 // Ports are chosen free at the start. Not thread-safe, except where noted. Failing to start is
 // fatal (CHECK): a test without servers means nothing.
 
-#ifndef RASPUTIN_TESTS_SYSTEM_PROCESS_SERVER_CLUSTER_H_
-#define RASPUTIN_TESTS_SYSTEM_PROCESS_SERVER_CLUSTER_H_
+#ifndef RASPUTIN_TESTS_HARNESS_CLUSTER_SERVER_CLUSTER_H_
+#define RASPUTIN_TESTS_HARNESS_CLUSTER_SERVER_CLUSTER_H_
 
 #include <sys/types.h>
 
 #include <string>
 #include <vector>
+
+#include "tests/harness/cluster/child_process.h"
 
 namespace rasputin::process {
 
@@ -25,7 +27,6 @@ struct ServerClusterOptions {
 class ServerCluster {
  public:
   explicit ServerCluster(ServerClusterOptions options);
-  ~ServerCluster();  // SIGKILLs what still runs and waits for it.
   ServerCluster(const ServerCluster&) = delete;
   ServerCluster& operator=(const ServerCluster&) = delete;
 
@@ -36,12 +37,12 @@ class ServerCluster {
   // SIGTERM; returns the exit status, 128 + signal if it was killed.
   int Stop(int node);
   void Signal(int node, int signal);
-  // Waits until the process has ended by itself, at most 60 s (CHECK); returns as Stop.
+  // Waits until the process has ended by itself, at most two minutes (CHECK); returns as Stop.
   int AwaitExit(int node);
-  bool Running(int node) const { return pids_.at(static_cast<size_t>(node)) != 0; }
+  bool Running(int node) const { return pid(node) != 0; }
   // The process has ended, and not by Kill or Stop; it counts as not running then.
   bool ExitedByItself(int node);
-  pid_t pid(int node) const { return pids_.at(static_cast<size_t>(node)); }
+  pid_t pid(int node) const { return processes_.at(node).pid(); }
 
   // Initialises the cluster through node 0; repeats until it answers, at most 30 s (CHECK).
   void Init();
@@ -70,9 +71,9 @@ class ServerCluster {
   const ServerClusterOptions options_;
   std::string home_;
   std::vector<Ports> ports_;
-  std::vector<pid_t> pids_;
+  std::vector<ChildProcess> processes_;
 };
 
 }  // namespace rasputin::process
 
-#endif  // RASPUTIN_TESTS_SYSTEM_PROCESS_SERVER_CLUSTER_H_
+#endif  // RASPUTIN_TESTS_HARNESS_CLUSTER_SERVER_CLUSTER_H_

@@ -1,6 +1,6 @@
 // By popen; see run_program.h.
 
-#include "tests/system/process/run_program.h"
+#include "tests/harness/cluster/run_program.h"
 
 #include <glog/logging.h>
 #include <sys/wait.h>

@@ -5,12 +5,11 @@
 // times.
 
 #include <arpa/inet.h>
-#include <fcntl.h>
 #include <netinet/in.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -34,10 +33,14 @@
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
 #include "rasputin/v1/error.pb.h"
+#include "tests/harness/cluster/child_process.h"
+#include "tests/harness/cluster/free_port.h"
 
 namespace rasputin::server {
 namespace {
 
+using process::ChildProcess;
+using process::FreePort;
 using ::testing::HasSubstr;
 using ::testing::StartsWith;
 
@@ -63,19 +66,6 @@ int BindFreePort(int* port) {
   EXPECT_EQ(getsockname(fd, reinterpret_cast<sockaddr*>(&address), &length), 0);
   *port = ntohs(address.sin_port);
   return fd;
-}
-
-int FreePort() {
-  // Held for a moment so that the ports of one test differ.
-  static std::vector<int> held;
-  static std::set<int> given;
-  int port = 0;
-  do {
-    held.push_back(BindFreePort(&port));
-  } while (!given.insert(port).second);
-  for (const int fd : held) close(fd);
-  held.clear();
-  return port;
 }
 
 int Connect(int port) {
@@ -122,48 +112,21 @@ std::string AwaitHttp(int port, const std::string& path, const std::string& text
 }
 
 // A rasputind; killed, if it still runs, when this goes.
-class Process {
+class Process : public ChildProcess {
  public:
   explicit Process(std::vector<std::string> arguments) {
-    error_file_ = TestDirectory() + "/stderr";
     arguments.insert(arguments.begin(), kBinary);
-    std::vector<char*> argv;
-    for (std::string& argument : arguments) argv.push_back(argument.data());
-    argv.push_back(nullptr);
-    pid_ = fork();
-    if (pid_ == 0) {
-      const int out = open(error_file_.c_str(), O_WRONLY | O_CREAT | O_TRUNC, 0600);
-      dup2(out, STDERR_FILENO);
-      execv(kBinary, argv.data());
-      _exit(127);
-    }
-  }
-  ~Process() {
-    if (pid_ > 0) Kill(SIGKILL);
+    Start(std::move(arguments), output_file_);
   }
 
-  void Send(int signal_number) const { kill(pid_, signal_number); }
-  // Sends a signal and waits for the end.
-  int Kill(int signal_number) {
-    kill(pid_, signal_number);
-    return AwaitExit();
-  }
-  // The exit code; 128 and the signal if one ended it.
-  int AwaitExit() {
-    int status = 0;
-    waitpid(pid_, &status, 0);
-    pid_ = -1;
-    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-  }
   std::string Errors() const {
     std::stringstream text;
-    text << std::ifstream(error_file_).rdbuf();
+    text << std::ifstream(output_file_).rdbuf();
     return text.str();
   }
 
  private:
-  pid_t pid_ = -1;
-  std::string error_file_;
+  const std::string output_file_ = TestDirectory() + "/output";
 };
 
 struct Node {

@@ -1,7 +1,7 @@
 // Runs a program to its end and keeps what it wrote. Thread-safe.
 
-#ifndef RASPUTIN_TESTS_SYSTEM_PROCESS_RUN_PROGRAM_H_
-#define RASPUTIN_TESTS_SYSTEM_PROCESS_RUN_PROGRAM_H_
+#ifndef RASPUTIN_TESTS_HARNESS_CLUSTER_RUN_PROGRAM_H_
+#define RASPUTIN_TESTS_HARNESS_CLUSTER_RUN_PROGRAM_H_
 
 #include <string>
 
@@ -17,4 +17,4 @@ ProgramResult RunProgram(const std::string& command);
 
 }  // namespace rasputin::process
 
-#endif  // RASPUTIN_TESTS_SYSTEM_PROCESS_RUN_PROGRAM_H_
+#endif  // RASPUTIN_TESTS_HARNESS_CLUSTER_RUN_PROGRAM_H_
