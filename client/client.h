@@ -31,7 +31,7 @@
 
 namespace rasputin::client {
 
-// Errors of all calls: the code and sentence of the server (api/README.md lists them), UNAVAILABLE
+// Errors of all calls: the code and sentence of the server (docs/reference/errors.md), UNAVAILABLE
 // when no node could be reached, or UNKNOWN / DEADLINE_EXCEEDED when one was asked and did not
 // answer; OutcomeIsUnknown (status.h) tells whether a mutation may have been executed.
 class Client {

@@ -1,4 +1,4 @@
-// The calls for collections of the type `log`; LOGS.md is the manual.
+// The calls for collections of the type `log`; docs/guide/logs.md is the manual.
 //
 // Like Client, it goes straight to leaders, and repeats a mutation under one request id, which
 // replaces the caller's. It has the same errors. log_producer.h and log_group_member.h build on it.

@@ -1,6 +1,6 @@
 // The C++ client of ObjectService. Its transfers take little memory and survive the death of nodes.
 //
-// OBJECTS.md is the manual, object.proto describes the messages, and client.h the errors. The
+// See docs/guide/objects.md, object.proto for the messages, and client.h for the errors. The
 // deadline of the options applies to each step of a transfer, and `ends_at` to all of it. Calls
 // block, and run their callbacks on the calling thread. Thread-safe.
 

@@ -2,7 +2,7 @@
 //
 // Pure, and without gRPC, so that the simulator's callers judge by the same. An error without an
 // ErrorDetail was raised by gRPC or the network: a mutation's outcome is then unknown
-// (api/README.md).
+// (docs/reference/errors.md).
 
 #ifndef RASPUTIN_CLIENT_STATUS_H_
 #define RASPUTIN_CLIENT_STATUS_H_

@@ -1,4 +1,4 @@
-// Shows transactions, a lock, an election and a cache. TRANSACTIONS.md explains them.
+// Shows transactions, a lock, an election and a cache. docs/guide explains them.
 //
 // Any number of these programs may run at once. kUsage lists what they do.
 

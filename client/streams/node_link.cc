@@ -276,7 +276,7 @@ void NodeLink::OnStreamEnded(Clock::time_point now) {
     for (Attempt& attempt : unanswered) shared_.listener->OnNotSent(std::move(attempt.operation));
     return;
   }
-  // A node that does not admit the caller has first answered all that it took (api/README.md).
+  // A node that does not admit the caller first answers all it took (docs/reference/grpc.md).
   const CallError error = stream_->status.ok() ? CallError() : ErrorOf(stream_->status);
   if (code == grpc::StatusCode::UNAUTHENTICATED &&
       (error.detail.has_value() || !stream_->last_heard.has_value())) {

@@ -1,6 +1,6 @@
 // Translates outcomes into what clients see: a gRPC code, an ErrorDetail and a message.
 //
-// api/README.md has the table. The functions are pure and thread-safe.
+// docs/reference/errors.md has the table. The functions are pure and thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_CALL_STATUS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_CALL_STATUS_H_

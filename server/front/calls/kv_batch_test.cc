@@ -15,7 +15,7 @@ using range::Outcome;
 
 constexpr size_t kValueBytes = 3 << 20;
 constexpr uint64_t kAnswerBytesMax = 16 << 20;
-// api/README.md tells clients to accept this much.
+// docs/reference/grpc.md tells clients to accept this much.
 constexpr uint64_t kClientBytesMax = 20 << 20;
 
 // Three ranges with different leaders hold the keys a to i, with values of 3 MiB.

@@ -1,4 +1,4 @@
-// Errors of calls that a node answers by itself carry the reasons that api/README.md names.
+// Errors of calls that a node answers by itself carry the reasons of docs/reference/errors.md.
 
 #include "server/loop/intake/call_result.h"
 

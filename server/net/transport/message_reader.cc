@@ -15,7 +15,7 @@ namespace {
 constexpr size_t kCordChunkBytes = 4000;
 constexpr size_t kMessageOverheadBytes = 64;
 
-// Clients recognise this refusal by gRPC's own words (api/README.md).
+// Clients recognise this refusal by gRPC's own words (docs/reference/errors.md).
 absl::Status TooLarge(size_t bytes, size_t bytes_max) {
   return absl::ResourceExhaustedError(
       absl::StrCat("Received message larger than max (", bytes, " vs. ", bytes_max, ")"));

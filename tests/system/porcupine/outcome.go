@@ -1,4 +1,4 @@
-// What became of a call, judged as api/README.md says and by nothing else.
+// What became of a call, judged as docs/reference/errors.md says and by nothing else.
 package main
 
 import (

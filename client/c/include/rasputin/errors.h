@@ -31,7 +31,7 @@ typedef enum rasputin_code {
   RASPUTIN_CODE_UNAUTHENTICATED = 16
 } rasputin_code;
 
-// Why a call failed; api/README.md says what to do about each. Later versions may add reasons.
+// Why a call failed; docs/reference/errors.md says what to do. Later versions may add reasons.
 typedef enum rasputin_reason {
   RASPUTIN_REASON_NONE = 0,  // gRPC raised the error, or this library does not know the reason.
   RASPUTIN_REASON_NOT_LEADER = 1,

@@ -1,4 +1,4 @@
-// Declares the calls for collections of the type `log`; LOGS.md is their manual.
+// Declares the calls for collections of the type `log`; see docs/guide/logs.md.
 //
 // A stream needs no creation. The names of groups are UTF-8. The calls are thread-safe, but only
 // one thread at a time may use an iterator.

@@ -1,4 +1,4 @@
-// Declares the calls for collections of the type `object`; OBJECTS.md is their manual.
+// Declares the calls for collections of the type `object`; see docs/guide/objects.md.
 //
 // Transfers check CRC-32C, survive the death of nodes, and run their callbacks on the calling
 // thread. The calls are thread-safe, but only one thread at a time may use a list.

@@ -1,4 +1,4 @@
-// Declares the calls for collections of the type `timeseries`; TIMESERIES.md is their manual.
+// Declares the calls for collections of the type `timeseries`; see docs/guide/time-series.md.
 //
 // Metrics and labels are UTF-8, and times count from 1970. The calls are thread-safe, but only one
 // thread at a time may use a scan.
@@ -12,7 +12,7 @@
 extern "C" {
 #endif
 
-// Describes a set of values. TIMESERIES.md defines the buckets.
+// Describes a set of values. docs/guide/time-series.md defines the buckets.
 typedef struct rasputin_histogram {
   uint64_t count;
   double sum;

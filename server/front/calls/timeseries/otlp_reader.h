@@ -1,7 +1,7 @@
 // Turns the points of an OTLP export into cells, one portion at a time.
 //
 // The cells and their portions depend only on the bytes, so a repeated export gives the same ones
-// at any node. TIMESERIES.md says what becomes of each kind of point. The class is not thread-safe.
+// at any node. docs/guide/time-series.md maps each kind of point. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_TIMESERIES_OTLP_READER_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_TIMESERIES_OTLP_READER_H_

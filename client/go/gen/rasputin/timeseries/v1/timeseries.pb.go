@@ -1,4 +1,4 @@
-// Metrics in collections of the type `timeseries`. TIMESERIES.md is the manual.
+// Metrics in collections of the type `timeseries`. docs/guide/time-series.md is the manual.
 //
 // A series is the name of a metric with its labels. A cell holds what was recorded for a series in
 // one interval. All times are milliseconds since 1970-01-01 UTC.
