@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Early answers of real nodes, through plain stubs and the commands of ASYNC.md."""
+"""Early answers of real nodes, through plain stubs and the commands of docs/guide/async.md."""
 
 import json
 import os
@@ -96,7 +96,7 @@ class AsyncTest(unittest.TestCase):
         self.assertFalse(early("--durability", "Quorum"))
 
     def test_the_manual_shows_what_its_commands_print(self):
-        manual = pathlib.Path("ASYNC.md").read_text("utf-8")
+        manual = pathlib.Path("docs/guide/async.md").read_text("utf-8")
         lines = "".join(re.findall(r"(?ms)^```console\n(.*?)^```$", manual)).splitlines()
         programs = os.path.abspath(os.path.dirname(self.cluster.programs.rasputin))
         printed = subprocess.run(

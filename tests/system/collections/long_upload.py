@@ -20,7 +20,7 @@ from tests.released import nodes
 from tests.system.transactions.cluster import until
 
 MIB = 1 << 20
-# OBJECTS.md states these limits.
+# docs/reference/limits.md states these limits.
 NODE_MIB_MAX = 1024
 CLIENT_MIB_MAX = 96
 COLLECTION = ("--collection", "long")

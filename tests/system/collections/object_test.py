@@ -263,7 +263,7 @@ class ObjectTest(ObjectCase):
         self.assertEqual(self.cli("ls"), b"")
 
     def test_the_manual_shows_what_happens(self):
-        manual = pathlib.Path("OBJECTS.md").read_text("utf-8")
+        manual = pathlib.Path("docs/guide/objects.md").read_text("utf-8")
 
         def blocks(language):
             return "".join(re.findall(rf"^```{language}\n(.*?)^```$", manual, re.M | re.S))
@@ -287,7 +287,9 @@ class ObjectTest(ObjectCase):
                      for name in ("PutRequest", "GetRequest")}
             stub = types.SimpleNamespace(Put=methods["Put"][0], Get=methods["Get"][0])
             target = io.BytesIO()
-            exec(blocks("python"), dict(names, stub=stub, source=io.BytesIO(DATA), target=target))
+            reference = pathlib.Path("docs/reference/grpc.md").read_text("utf-8")
+            sample = re.search(r"## Streaming an object\s+```python\n(.*?)```", reference, re.S)[1]
+            exec(sample, dict(names, stub=stub, source=io.BytesIO(DATA), target=target))
         self.assertTrue(target.getvalue() == DATA)
 
 

@@ -83,7 +83,7 @@ class TimeseriesTest(collections.ClusterCase):
         self.assertIn(words, answer.message)
 
     def test_the_manual_shows_what_its_commands_print(self):
-        manual = pathlib.Path("TIMESERIES.md").read_text("utf-8")
+        manual = pathlib.Path("docs/guide/time-series.md").read_text("utf-8")
         lines = "".join(re.findall(r"(?ms)^```console\n(.*?)^```$", manual)).splitlines()
         programs = os.path.abspath(os.path.dirname(self.cluster.programs.rasputin))
         printed = subprocess.run(

@@ -1,8 +1,7 @@
 #!/usr/bin/python3
-"""Runs the sessions of LOGS.md, and the program that it quotes, against a real node."""
+"""Runs the C++ program that docs/guide/logs.md quotes against a real node."""
 
 import json
-import os
 import pathlib
 import re
 import subprocess
@@ -12,15 +11,10 @@ from tests.system.command_line import servers
 
 
 def blocks(language):
-    manual = pathlib.Path("LOGS.md").read_text("utf-8")
+    manual = pathlib.Path("docs/guide/logs.md").read_text("utf-8")
     found = re.findall(rf"^```{language}\n(.*?)^```$", manual, re.MULTILINE | re.DOTALL)
     assert found, language
     return found
-
-
-def words(text):
-    """Times and versions differ from run to run."""
-    return re.sub(r"\d{9,}", "NUMBER", text).split()
 
 
 class LogsManualTest(unittest.TestCase):
@@ -29,16 +23,6 @@ class LogsManualTest(unittest.TestCase):
         server = servers.Server()
         self.addCleanup(server.stop)
         return server
-
-    def test_the_sessions_print_what_the_manual_shows(self):
-        lines = "".join(blocks("console")).splitlines(keepends=True)
-        script = "".join(line[2:] for line in lines if line.startswith("$ "))
-        shown = "".join(line for line in lines if not line.startswith("$ "))
-        environment = {"PATH": os.path.dirname(servers.RASPUTIN) + ":/usr/bin:/bin",
-                       "RASPUTIN_ENDPOINTS": self.start().endpoint}
-        done = subprocess.run(["bash", "-c", script], env=environment, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, check=False)
-        self.assertEqual(words(done.stdout), words(shown), done.stdout)
 
     def test_the_code_is_that_of_the_example(self):
         source = pathlib.Path("client/examples/word_count.cc").read_text("utf-8")

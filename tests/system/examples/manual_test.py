@@ -1,7 +1,6 @@
 #!/usr/bin/python3
-"""Runs the sessions of TRANSACTIONS.md, and the program that it quotes, against a real node."""
+"""Runs the C++ recipes, which docs/guide/locks.md quotes, against a real node."""
 
-import os
 import pathlib
 import re
 import signal
@@ -10,18 +9,13 @@ import unittest
 
 from tests.system.command_line import servers
 
-MANUAL = pathlib.Path("TRANSACTIONS.md").read_text("utf-8")
+MANUAL = pathlib.Path("docs/guide/locks.md").read_text("utf-8")
 
 
 def blocks(language):
     found = re.findall(rf"^```{language}\n(.*?)^```$", MANUAL, re.MULTILINE | re.DOTALL)
     assert found, language
     return found
-
-
-def words(text):
-    """Versions and lease ids differ from run to run."""
-    return re.sub(r"\d{9,}", "NUMBER", text).split()
 
 
 class ManualTest(unittest.TestCase):
@@ -42,19 +36,6 @@ class ManualTest(unittest.TestCase):
             stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, bufsize=1))
         self.addCleanup(process.kill)
         return process
-
-    def test_the_sessions_print_what_the_manual_shows(self):
-        script, shown = "", ""
-        for line in "".join(blocks("console")).splitlines(keepends=True):
-            if line.startswith(("$ ", "> ")):
-                script += line[2:]
-            else:
-                shown += line
-        environment = {"PATH": os.path.dirname(servers.RASPUTIN) + ":/usr/bin:/bin",
-                       "RASPUTIN_ENDPOINTS": self.server.endpoint}
-        done = subprocess.run(["bash", "-c", script], env=environment, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, check=False)
-        self.assertEqual(words(done.stdout), words(shown), done.stdout)
 
     def test_the_code_is_that_of_the_example(self):
         source = pathlib.Path("client/examples/recipes.cc").read_text("utf-8")

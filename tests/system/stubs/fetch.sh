@@ -1,11 +1,11 @@
 #!/bin/bash
-# Downloads the Go modules and npm packages that api/README.md names, so that stubs_test needs no
+# Downloads the Go modules and npm packages of docs/reference/grpc.md, so that stubs_test needs no
 # network. Prints the folder that holds them, which lies in the user's cache.
 #
 # It needs Go and npm (third_party/install.sh test stubs go). A second run downloads nothing.
 set -euo pipefail
 
-readme="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../../../api/README.md"
+readme="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../../../docs/reference/grpc.md"
 export HOME="${HOME:-$(getent passwd "$(id -u)" | cut -d: -f6)}"
 folder="${XDG_CACHE_HOME:-$HOME/.cache}/rasputin-tools/stubs"
 

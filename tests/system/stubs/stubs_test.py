@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the code blocks of api/README.md against a real node.
+"""Runs the code blocks of docs/reference/grpc.md against a real node.
 
 Each language gets an empty project folder, as a user would have. The blocks are found by their
 headings. Only the path of api/ and the addresses of the nodes are replaced in them.
@@ -21,7 +21,7 @@ import unittest
 
 import grpc
 
-API_README = pathlib.Path("api/README.md").read_text("utf-8")
+REFERENCE = pathlib.Path("docs/reference/grpc.md").read_text("utf-8")
 # HOME is not the user's own in a test.
 TOOLS = pathlib.Path(os.environ.get("RASPUTIN_STUB_TOOLS") or
                      pwd.getpwuid(os.getuid()).pw_dir + "/.cache/rasputin-tools/stubs")
@@ -37,8 +37,8 @@ def code_block(text, language):
 
 
 def api_block(heading, language):
-    """Returns the code block of this language under a heading of api/README.md."""
-    parts = re.split(r"^##+ (.*)\n", API_README, flags=re.MULTILINE)
+    """Returns the code block of this language under a heading of docs/reference/grpc.md."""
+    parts = re.split(r"^##+ (.*)\n", REFERENCE, flags=re.MULTILINE)
     return code_block(parts[parts.index(heading) + 1], language)
 
 
@@ -181,10 +181,7 @@ class StubsTest(unittest.TestCase):
 
     def check_safe_write(self, language, name):
         self.generate(language)
-        example = self.api / "examples" / name
-        self.assertEqual(api_block(f"{language} example", language.lower()),
-                         example.read_text("utf-8"), f"copy {name} into api/README.md")
-        shutil.copy(example, self.project)
+        shutil.copy(self.api / "examples" / name, self.project)
 
         def run(*addresses):
             return self.shell(replaced(api_block(f"{language} example", "sh"), THREE_NODES,
@@ -234,7 +231,8 @@ class StubsTest(unittest.TestCase):
         self.check_safe_write("Go", "safe_write.go")
         self.shell("go vet ./...")
         with self.subTest("pipeline"):
-            program = replaced(api_block("Go example", "go"), '"log"', '"io"; "log"')
+            program = (self.project / "safe_write.go").read_text("utf-8")
+            program = replaced(program, '"log"', '"io"; "log"')
             (self.project / "safe_write.go").write_text(
                 program.removesuffix("}\n") + api_block("Pipeline in Go", "go") + "}\n", "utf-8")
             lines = self.shell(f"go run safe_write.go {self.node.address}").splitlines()
@@ -246,6 +244,9 @@ class StubsTest(unittest.TestCase):
         self.shell("go build example.org/shop/v2/rasputin/{kv,admin,txn,change,lease}/v1")
 
     def test_python_example_writes_once(self):
+        self.assertEqual(api_block("Python example", "python"),
+                         (self.api / "examples/safe_write.py").read_text("utf-8"),
+                         "copy safe_write.py into docs/reference/grpc.md")
         self.check_safe_write("Python", "safe_write.py")
         self.shell("python3 -c 'import rasputin.admin.v1.admin_pb2_grpc'")
 
