@@ -11,6 +11,9 @@
 #
 # Runs on Debian 12 and installs the tools that are missing.
 set -euo pipefail
+# The file VERSION gives programs and packages their version. After changing it, use `git grep` to
+# change it in deploy/base, docs/operate and the client libraries, which install without a build
+# step of ours. Then run `tests/packaging/deploy/golden_test.py --update`, and client/tag.sh.
 umask 022
 self="$(realpath "${BASH_SOURCE[0]}")"
 here="$(dirname "$self")"
@@ -77,7 +80,7 @@ stage() {
     "$here/manual_page.py" "$staged/bin/$name" "$(build_date +%F)" >"$staged/share/man/man1/$name.1"
   done
   "$staged/bin/rasputin" completion bash >"$staged/share/bash-completion/completions/rasputin"
-  install -m 0644 "$here"/*.md "$staged/share/doc/rasputin"
+  "$here/copy_manual.py" "$staged/share/doc/rasputin"
 }
 
 build_debs() {

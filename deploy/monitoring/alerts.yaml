@@ -1,4 +1,4 @@
-# Alerts for Prometheus. README.md explains them, and tests/system/monitoring tests each one.
+# Alerts for Prometheus. docs/operate/monitoring.md explains them. tests/system/monitoring tests each.
 #
 # A job is one cluster, and its name must contain "rasputin".
 groups:
@@ -14,7 +14,7 @@ groups:
           summary: A range of {{ $labels.job }} has no leader, so its calls fail.
           description: >-
             Run `rasputin doctor` to see the ranges, and start the nodes that hold their replicas.
-          runbook: deploy/PROBLEMS.md#range-without-leader
+          runbook: docs/operate/troubleshooting.md#range-without-leader
 
       - alert: RasputinDiskFull
         expr: max by (job) (rasputin_problem{id="disk-full"} or rasputin_disk_full) > 0
@@ -26,7 +26,7 @@ groups:
             Run `rasputin doctor` to see the store. Move its leaderships away with `rasputin store
             drain STORE`, then free space or enlarge the disk. Never delete files in the storage
             directory.
-          runbook: deploy/PROBLEMS.md#disk-full
+          runbook: docs/operate/troubleshooting.md#disk-full
 
       - alert: RasputinDiskStalled
         expr: max by (job) (rasputin_problem{id="disk-stalled"} or rasputin_disk_stalled) > 0
@@ -37,7 +37,7 @@ groups:
           description: >-
             Run `rasputin doctor` to see the store, and check its disk. If stalls recur, remove the
             node.
-          runbook: deploy/PROBLEMS.md#disk-stalled
+          runbook: docs/operate/troubleshooting.md#disk-stalled
 
       - alert: RasputinShardHung
         expr: max by (job) (rasputin_problem{id="shard-hung"} or rasputin_shard_hung) > 0
@@ -48,7 +48,7 @@ groups:
           description: >-
             Run `rasputin doctor` to see the store, and check its disk. If the disk works, restart
             the node.
-          runbook: deploy/PROBLEMS.md#shard-hung
+          runbook: docs/operate/troubleshooting.md#shard-hung
 
       - alert: RasputinReplicaDamaged
         expr: max by (job) (rasputin_problem{id="replica-damaged"} or rasputin_store_damaged) > 0
@@ -59,7 +59,7 @@ groups:
           description: >-
             Run `rasputin doctor` to see the store and the damage. Start the nodes that are down, so
             that it can copy their data, and check its disk. Write lost values anew.
-          runbook: deploy/PROBLEMS.md#replica-damaged
+          runbook: docs/operate/troubleshooting.md#replica-damaged
 
       # The wait covers the reboot of a machine.
       - alert: RasputinStoreSilent
@@ -70,8 +70,8 @@ groups:
           summary: A store of {{ $labels.job }} does not answer.
           description: >-
             Run `rasputin doctor` to see the store. Start its node or mend its network. If it is
-            lost for good, follow "Replacing a dead node" in deploy/OPERATIONS.md.
-          runbook: deploy/PROBLEMS.md#store-silent
+            lost for good, follow "Replacing a dead node" in docs/operate/disasters.md.
+          runbook: docs/operate/troubleshooting.md#store-silent
 
       # The cluster begins to repair after five minutes, and needs time to copy.
       - alert: RasputinRangeShortOfReplicas
@@ -83,7 +83,7 @@ groups:
           description: >-
             Run `rasputin doctor` to see the ranges, and `rasputin plan` to see why they are not
             repaired. Start the nodes that are down, or add one.
-          runbook: deploy/PROBLEMS.md#range-short-of-replicas
+          runbook: docs/operate/troubleshooting.md#range-short-of-replicas
 
       - alert: RasputinDiskNearlyFull
         expr: max by (job) (rasputin_problem{id="disk-nearly-full"}) > 0
@@ -93,7 +93,7 @@ groups:
           summary: A disk of {{ $labels.job }} is nearly full.
           description: >-
             Run `rasputin doctor` to see the store. Enlarge its disk, add a node, or delete data.
-          runbook: deploy/PROBLEMS.md#disk-nearly-full
+          runbook: docs/operate/troubleshooting.md#disk-nearly-full
 
       - alert: RasputinStoreQuarantined
         expr: |
@@ -105,7 +105,7 @@ groups:
           description: >-
             Run `rasputin doctor` to see the node and its folder `quarantined-*`. Check that disk,
             and delete the folder when the cluster is healthy.
-          runbook: deploy/PROBLEMS.md#store-quarantined
+          runbook: docs/operate/troubleshooting.md#store-quarantined
 
       # Flags differ while a rolling restart changes them.
       - alert: RasputinFlagsDiffer
@@ -115,7 +115,7 @@ groups:
         annotations:
           summary: The nodes of {{ $labels.job }} differ in flags that must agree.
           description: Run `rasputin doctor` to see the flags, and give all nodes the same values.
-          runbook: deploy/PROBLEMS.md#flags-differ
+          runbook: docs/operate/troubleshooting.md#flags-differ
 
       - alert: RasputinClockUnconfirmed
         expr: max by (job) (rasputin_problem{id="clock-unconfirmed"}) > 0
@@ -124,7 +124,7 @@ groups:
         annotations:
           summary: A clock of {{ $labels.job }} has jumped, and its node keeps the former time.
           description: Run `rasputin doctor` to see the store. Set its clock, or confirm it.
-          runbook: deploy/PROBLEMS.md#clock-unconfirmed
+          runbook: docs/operate/troubleshooting.md#clock-unconfirmed
 
       - alert: RasputinRangeInTheFuture
         expr: max by (job) (rasputin_problem{id="range-in-the-future"}) > 0
@@ -133,7 +133,7 @@ groups:
         annotations:
           summary: The versions of a range of {{ $labels.job }} lie in the future, so calls fail.
           description: Run `rasputin doctor` to see the ranges. Set all clocks, then take them back.
-          runbook: deploy/PROBLEMS.md#range-in-the-future
+          runbook: docs/operate/troubleshooting.md#range-in-the-future
 
       - alert: RasputinClockDiffers
         expr: max by (job) (rasputin_problem{id="clock-differs"}) > 0
@@ -142,7 +142,7 @@ groups:
         annotations:
           summary: The clocks of {{ $labels.job }} differ.
           description: Run `rasputin doctor` to see the store, and check NTP on its machine.
-          runbook: deploy/PROBLEMS.md#clock-differs
+          runbook: docs/operate/troubleshooting.md#clock-differs
 
       - alert: RasputinOpenToNetwork
         expr: max by (job) (rasputin_problem{id="open-to-network"}) > 0
@@ -151,9 +151,10 @@ groups:
         annotations:
           summary: A node of {{ $labels.job }} serves the network without TLS.
           description: >-
-            Run `rasputin doctor` to see the store. Switch TLS on with --certs-dir, as SECURITY.md
+            Run `rasputin doctor` to see the store. Switch TLS on with --certs-dir, as
+            docs/operate/security.md
             describes, or start the node with --tls=off if its network is trusted.
-          runbook: deploy/PROBLEMS.md#open-to-network
+          runbook: docs/operate/troubleshooting.md#open-to-network
 
       - alert: RasputinTooFewFiles
         expr: max by (job) (rasputin_problem{id="too-few-files"}) > 0
@@ -164,7 +165,7 @@ groups:
           description: >-
             Run `rasputin doctor` to see the store. Raise its hard limit of open files (`ulimit
             -Hn`, or LimitNOFILE in systemd) or --connections-max, and restart it.
-          runbook: deploy/PROBLEMS.md#too-few-files
+          runbook: docs/operate/troubleshooting.md#too-few-files
 
       - alert: RasputinCertificateExpires
         expr: |
@@ -176,7 +177,7 @@ groups:
           description: >-
             Run `rasputin doctor` to see the file, and replace it. The node reads the new one
             without a restart.
-          runbook: deploy/PROBLEMS.md#certificate-expires
+          runbook: docs/operate/troubleshooting.md#certificate-expires
 
       - alert: RasputinCollectionOverQuota
         expr: max by (job) (rasputin_problem{id="collection-over-quota"}) > 0
@@ -185,7 +186,7 @@ groups:
         annotations:
           summary: A collection of {{ $labels.job }} is over its quota, and refuses new data.
           description: Run `rasputin collection ls` to find it. Delete data, or raise its quota.
-          runbook: deploy/PROBLEMS.md#collection-over-quota
+          runbook: docs/operate/troubleshooting.md#collection-over-quota
 
       # Operators pause placement for maintenance.
       - alert: RasputinPlacementPaused
@@ -195,7 +196,7 @@ groups:
         annotations:
           summary: Placement in {{ $labels.job }} is paused, so nothing is repaired.
           description: Run `rasputin plan resume` when the maintenance is over.
-          runbook: deploy/PROBLEMS.md#placement-paused
+          runbook: docs/operate/troubleshooting.md#placement-paused
 
       # Versions differ during a rolling upgrade, and while one node tries a release.
       - alert: RasputinVersionsDiffer
@@ -207,7 +208,7 @@ groups:
           description: >-
             Run `rasputin doctor` to see the versions. Upgrade the other nodes, or take the upgrade
             back.
-          runbook: deploy/PROBLEMS.md#versions-differ
+          runbook: docs/operate/troubleshooting.md#versions-differ
 
       # An upgrade finishes by itself after 24 hours.
       - alert: RasputinUpgradeNotFinished
@@ -219,7 +220,7 @@ groups:
           description: >-
             Run `rasputin cluster upgrade` to see why. When you no longer need the way back, run
             `rasputin cluster upgrade --finish`.
-          runbook: deploy/PROBLEMS.md#upgrade-not-finished
+          runbook: docs/operate/troubleshooting.md#upgrade-not-finished
 
   - name: rasputin-nodes
     rules:
@@ -238,7 +239,7 @@ groups:
           description: >-
             No other alert can fire for this cluster. Run `rasputin doctor`. If the cluster answers,
             check the targets of Prometheus and the way to the nodes' HTTP port.
-          runbook: deploy/monitoring/README.md#scraping
+          runbook: docs/operate/monitoring.md#scraping
 
       - alert: RasputinNodeUnreachable
         expr: up{job=~".*rasputin.*"} == 0 and on (job) up == 1
@@ -249,7 +250,7 @@ groups:
           description: >-
             Run `rasputin doctor`. If it names a silent store, start that node. Otherwise check the
             way from Prometheus to the node's HTTP port.
-          runbook: deploy/monitoring/README.md#scraping
+          runbook: docs/operate/monitoring.md#scraping
 
       # Each short life of such a node starts the wait of the other alerts anew.
       - alert: RasputinNodeKeepsRestarting
@@ -261,7 +262,7 @@ groups:
           description: >-
             Read the end of its log before each start, and check whether the kernel kills it for
             lack of memory.
-          runbook: deploy/OPERATIONS.md#a-node-does-not-start
+          runbook: docs/operate/troubleshooting.md#a-node-does-not-start
 
       - alert: RasputinTlsFolderRefused
         expr: rasputin_tls_folder_refused > 0
@@ -273,7 +274,7 @@ groups:
           description: >-
             The node goes on with the old ones, but a restart would fail. Run `rasputin certs show
             FOLDER` on its --certs-dir, and mend the files.
-          runbook: server/net/tls/README.md#metrics
+          runbook: docs/operate/security.md#renewal
 
       - alert: RasputinAccessLogFailing
         expr: rasputin_access_log_failing > 0
@@ -285,7 +286,7 @@ groups:
           description: >-
             Free space on its disk, or mend the rights of access.log. The node keeps 2 MiB of lines
             in memory meanwhile.
-          runbook: server/telemetry/audit/README.md
+          runbook: docs/operate/security.md#audit-log
 
   # These alerts report events, and end an hour after the last one. increase() alone misses a series
   # that is not 0 when Prometheus first sees it, so each rule has a second condition for that case.
@@ -306,7 +307,7 @@ groups:
           description: >-
             Run `rasputin doctor`, and read the logs of the nodes to find the damaged replica or
             value.
-          runbook: deploy/OPERATIONS.md#a-damaged-disk
+          runbook: docs/operate/troubleshooting.md#replica-damaged
 
       # This counter and the next survive restarts. A store counts its loss when it is back, so the
       # rule compares with the last value before the outage.
@@ -322,7 +323,7 @@ groups:
           description: >-
             Search its log for `async-lost` to see the range and the versions, and write the data
             again if you can.
-          runbook: ASYNC.md#what-is-counted
+          runbook: docs/guide/async.md
 
       - alert: RasputinEarlyWritesUnknown
         expr: |
@@ -337,7 +338,7 @@ groups:
           description: >-
             The store left their range before it learned their fate. Check the data that was written
             shortly before it lost the leadership.
-          runbook: ASYNC.md#what-is-counted
+          runbook: docs/guide/async.md
 
       - alert: RasputinAccessLogLostLines
         expr: |
@@ -354,7 +355,7 @@ groups:
           description: >-
             Free space on its disk, or mend the rights of access.log. The lost lines cannot be
             recovered.
-          runbook: server/telemetry/audit/README.md
+          runbook: docs/operate/security.md#audit-log
 
   # A burst leaves the window of five minutes before the wait of ten is over.
   - name: rasputin-calls
@@ -377,7 +378,7 @@ groups:
           description: >-
             Run `rasputin doctor`. The dashboard shows the codes and the nodes. If the code is 4,
             also check whether the clients' deadlines are too short.
-          runbook: deploy/monitoring/README.md#calls
+          runbook: docs/operate/troubleshooting.md#calls-fail-or-are-slow
 
       # Only calls that should be short count. Each method is judged alone, so that many fast reads
       # do not hide slow writes.
@@ -396,7 +397,7 @@ groups:
           description: >-
             The dashboard shows the method. Run `rasputin doctor`, and `rasputin top` to find a busy
             range. Check the disks and the processors of the nodes.
-          runbook: deploy/monitoring/README.md#calls
+          runbook: docs/operate/troubleshooting.md#calls-fail-or-are-slow
 
       - alert: RasputinOverloaded
         expr: |
@@ -411,4 +412,4 @@ groups:
           description: >-
             The dashboard and the clients' errors name the limit. Run `rasputin top` to find the
             busy range. Slow the client down, raise the limit, or add a node.
-          runbook: deploy/OPERATIONS.md#overload
+          runbook: docs/operate/troubleshooting.md#overload

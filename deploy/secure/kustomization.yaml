@@ -1,5 +1,5 @@
 # Adds TLS, authentication and a network policy to deploy/base. It needs the Secrets rasputin-node,
-# rasputin-root and rasputin-backup; deploy/KUBERNETES.md says how to make them.
+# rasputin-root and rasputin-backup; docs/operate/kubernetes.md says how to make them.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -17,7 +17,7 @@ import manifests
 from harness import run
 
 PODS = [f"rasputin-{number}" for number in range(3)]
-MANUAL = pathlib.Path("deploy/KUBERNETES.md").read_text().replace("\\\n", "")
+MANUAL = pathlib.Path("docs/operate/kubernetes.md").read_text().replace("\\\n", "")
 CREATE = shlex.split(re.search(r"(?m)^rasputin (certs create .*svc.*)", MANUAL)[1])
 SECRETS = dict(re.findall(r"create secret generic (\S+) --from-file=(\S+)", MANUAL))
 

@@ -9,6 +9,7 @@ import tarfile
 
 import harness
 from harness import run
+from manual_test import dead_links
 
 
 class PackagesTest(harness.TestCase):
@@ -52,6 +53,11 @@ class PackagesTest(harness.TestCase):
             self.assertGreater(len(flags), 5)
             self.assertEqual([flag for flag in flags if "\\fB\\&" + flag not in page], [])
             self.assertNotIn("Flags:", page)
+
+    def test_no_link_of_the_manual_is_dead(self):
+        run("tar", "-xf", self.tarball, "--strip-components=1", "-C", self.folder)
+        self.assertEqual(dead_links(self.folder / "share/doc/rasputin"), [])
+        self.assertEqual(dead_links(self.root / "usr/share/doc/rasputin-server"), [])
 
     def test_every_commented_setting_is_valid(self):
         text = re.sub(r"(?m)^#(?=\w)|^single-node.*", "", self.settings)

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Another Bazel workspace uses @rasputin//client, with the very files that deploy/README.md shows.
+"""Another Bazel workspace uses @rasputin//client, with the very files that the manual shows.
 
 QuickTest only analyses the program and compiles a few files. FullTest builds and runs it.
 """
@@ -22,7 +22,7 @@ class Workspace(harness.TestCase):
         self.address = (harness.ROOT / "ADDRESS").read_text().strip()
         self.shop = self.folder / "shop"
         self.shop.mkdir()
-        readme = (harness.ROOT / "deploy/README.md").read_text()
+        readme = (harness.ROOT / "docs/operate/install.md").read_text()
         for name, text in re.findall(r"```\w+\n(?:#|//) ([\w.]+)\n(.*?)```", readme, re.DOTALL):
             text = text.replace("https://" + self.address, self.origin.as_uri())
             (self.shop / name).write_text(text.replace("COMMIT", commit))

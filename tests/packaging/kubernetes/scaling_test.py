@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Scales, updates and backs up a cluster from the rendered manifests; see deploy/KUBERNETES.md.
+"""Scales, updates and backs up a cluster from the rendered manifests, as the manual says.
 
 Without arguments, all scenarios run at the same time, because they mostly wait. $RASPUTIN_BIN names
 the folder bazel-bin outside of Bazel. With $RASPUTIN_PATIENT, updates honour minReadySeconds, and

@@ -190,6 +190,6 @@ class Scenario(harness.TestCase):
 
 
 def manual_commands(pattern):
-    """Returns the words that the pattern's group matches in lines of deploy/KUBERNETES.md."""
-    text = pathlib.Path("deploy/KUBERNETES.md").read_text()
+    """Returns the words that the pattern's group matches in lines of the manual."""
+    text = pathlib.Path("docs/operate/kubernetes.md").read_text()
     return [shlex.split(line) for line in re.findall(f"(?m)^{pattern}$", text)]

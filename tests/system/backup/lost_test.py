@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Loses all replicas of some ranges, and follows "When a zone is lost" in deploy/OPERATIONS.md."""
+"""Loses all replicas of some ranges, and follows "When a zone is lost" in the manual."""
 
 import json
 import os

@@ -12,7 +12,7 @@ from tests.system.drills.manual import Section
 from tests.system.drills.shop import ACCOUNTS, COLLECTIONS, Connection, Shop
 from tests.system.transactions.cluster import until
 
-OPERATIONS, BACKUP = "deploy/OPERATIONS.md", "deploy/BACKUP.md"
+OPERATIONS, BACKUP = "docs/operate/*.md", "docs/operate/backup.md"
 FIRST_NODES = ("node1", "node2", "node3")
 
 

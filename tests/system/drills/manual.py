@@ -5,14 +5,15 @@ import re
 
 
 class Section:
-    """The text below one heading, up to the next heading."""
+    """The text below one heading, up to the next heading. `page` may be a pattern of pages."""
 
     def __init__(self, page, heading):
-        text = pathlib.Path(page).read_text("utf-8")
-        found = re.search(rf"^##+ {re.escape(heading)}\n(.*?)(?=^##+ |\Z)", text, re.M | re.S)
-        assert found, f"{page} has no heading '{heading}'"
+        pattern = re.compile(rf"^##+ {re.escape(heading)}\n(.*?)(?=^##+ |\Z)", re.M | re.S)
+        found = [text for path in pathlib.Path().glob(page)
+                 for text in pattern.findall(path.read_text("utf-8"))]
+        assert len(found) == 1, f"{page} must have the heading '{heading}' once"
         self._name = f"{page}, '{heading}'"
-        joined = re.sub(r" *\\\n *", " ", found[1])
+        joined = re.sub(r" *\\\n *", " ", found[0])
         lines = re.findall(r"^ *(?:\$ )?((?:rasputind?|export) .*?)(?: +#.*)?$", joined, re.M)
         inline = re.findall(r"`((?:rasputind? |--)[^`]*)`", joined)
         self._commands = lines + [" ".join(command.split()) for command in inline]

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Checks that each LOG statement of the server has a name, and that deploy/LOGGING.md lists it."""
+"""Checks that each LOG statement of the server has a name, and that the manual lists it."""
 
 import pathlib
 import re
@@ -45,7 +45,7 @@ def names_in_sources():
 
 
 def names_in_document():
-    tables = (ROOT / "deploy/LOGGING.md").read_text("utf-8").split("\n## Events\n")[1]
+    tables = (ROOT / "docs/operate/monitoring.md").read_text("utf-8").split("\n## Events\n")[1]
     return {name for cell in re.findall(r"(?m)^\| (`[^|]*) \|", tables)
             for name in re.findall("`([^`]*)`", cell)}
 
@@ -67,7 +67,7 @@ class NamesTest(unittest.TestCase):
 
     def test_the_document_lists_every_name(self):
         self.assertEqual(sorted(names_in_sources() - names_in_document()), [],
-                         "Add these to deploy/LOGGING.md.")
+                         "Add these to docs/operate/monitoring.md.")
 
     def test_every_listed_or_limited_name_is_logged(self):
         topics = (ROOT / "server/telemetry/logging/repeat_limit.cc").read_text("utf-8")

@@ -258,15 +258,15 @@ class AlertsTest(unittest.TestCase):
             {id_: "critical" if id_ in CRITICAL_IDS else "warning" for id_ in PROBLEM_IDS})
 
     def test_each_alert_says_what_to_do_and_is_documented(self):
-        manual = (MONITORING / "README.md").read_text()
+        manual = pathlib.Path("docs/operate/monitoring.md").read_text()
         for name, rule in RULES.items():
             with self.subTest(name):
                 self.assertEqual(set(rule["annotations"]), {"summary", "description", "runbook"})
                 # tests/tools/tidy checks the links of the manual, and so the runbooks.
-                runbook = os.path.relpath(rule["annotations"]["runbook"], MONITORING)
+                runbook = os.path.relpath(rule["annotations"]["runbook"], "docs/operate")
                 link = f"[`{rule['labels'].get('id', rule['alert'])}`]({runbook})"
                 row = f"| {link} | {rule['labels']['severity']} | {rule.get('for', '-')} |"
-                self.assertIn(row.replace("(README.md", "("), manual)
+                self.assertIn(row.replace("(monitoring.md", "("), manual)
 
     def test_sample_configurations_are_valid(self):
         run = promtool("check", "config", *MONITORING.glob("prometheus*.yaml"))

@@ -5,6 +5,7 @@ import itertools
 import json
 import math
 import os
+import pathlib
 import re
 import subprocess
 import tempfile
@@ -159,14 +160,14 @@ class DataTest(unittest.TestCase):
                     self.assertEqual(labels.get("instance", self.targets[0]), self.targets[0])
 
     def check_pages(self):
-        manual = (MONITORING / "README.md").read_text()
+        manual = pathlib.Path("docs/reference/metrics.md").read_text()
         for node in range(3):
             self.assertEqual(complaints_about(read_page(self.cluster, node)), "")
             families = families_of(read_page(self.cluster, node, "metrics/all"))
             self.assertGreater(len(families), 100)
             self.assertEqual([name for name in families
                               if f"`{name.removeprefix('rasputin_')}`" not in manual], [],
-                             "deploy/monitoring/README.md must list every metric")
+                             "docs/reference/metrics.md must list every metric")
 
 
 if __name__ == "__main__":

@@ -68,9 +68,9 @@ class ProblemsTest(unittest.TestCase):
     is_isolated = False
 
     def test_every_problem_of_the_manual_and_the_alerts_has_a_scene(self):
-        manual = pathlib.Path("deploy/PROBLEMS.md").read_text()
+        manual = pathlib.Path("docs/operate/troubleshooting.md").read_text()
         played = [name for play in scenes.PLAYS.values() for name in play.ids]
-        self.assertCountEqual(re.findall(r"^## ([a-z-]+)$", manual, re.MULTILINE), played)
+        self.assertCountEqual(re.findall(r"^### ([a-z-]+)$", manual, re.MULTILINE), played)
         self.assertCountEqual(PROBLEM_IDS, played)
         self.assertCountEqual(scenes.SCENES, played)
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Follows the procedures of SECURITY.md while the project's own client keeps calling."""
+"""Follows the procedures of docs/operate/security.md while our client keeps calling."""
 
 import shutil
 import subprocess

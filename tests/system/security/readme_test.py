@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Types the commands of "Switching on security" in README.md into a shell, as they stand.
+"""Types the commands of "Switching on security" in the manual into a shell, as they stand.
 
 The test has a network of its own. A machine is a loopback address, a host name and a private /etc.
 Shell functions stand in for what separate machines would do: `scp` copies into that /etc, and
@@ -26,7 +26,7 @@ END = "exit code "
 
 
 def readme_blocks():
-    text = pathlib.Path("README.md").read_text("utf-8")
+    text = pathlib.Path("docs/operate/security.md").read_text("utf-8")
     section = text.split("\n## Switching on security\n")[1].split("\n## ")[0]
     return re.findall(r"^```sh\n(.*?)\n```$", section, re.MULTILINE | re.DOTALL)
 

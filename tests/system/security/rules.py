@@ -1,4 +1,4 @@
-"""Says for each RPC who may call it, as the table of rights in SECURITY.md does.
+"""Says for each RPC who may call it, as docs/operate/security.md does.
 
 This file shares nothing with the server's code. A rule is a function of a principal.
 """

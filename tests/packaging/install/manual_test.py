@@ -1,0 +1,82 @@
+#!/usr/bin/python3
+"""The manual as the packages ship it: its links work, and its generated pages are current."""
+
+import os
+import pathlib
+import re
+import subprocess
+import tempfile
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+# The alerts, the dashboard and the server of version 0.2.0 cite these places.
+RELEASED_LINKS = {
+    "ASYNC.md": "what-is-counted",
+    "SECURITY.md": "security",
+    "deploy/OPERATIONS.md": "a-damaged-disk a-node-does-not-start overload replacing-a-dead-node",
+    "deploy/PROBLEMS.md": """certificate-expires clock-differs collection-over-quota disk-full
+        disk-nearly-full disk-stalled flags-differ open-to-network placement-paused
+        range-short-of-replicas range-without-leader replica-damaged shard-hung store-quarantined
+        store-silent too-few-files upgrade-not-finished versions-differ""",
+    "deploy/monitoring/README.md": "calls scraping",
+    "server/audit/README.md": "the-access-log",
+    "server/tls/README.md": "metrics",
+}
+
+
+def prose(page):
+    return re.sub(r"(?ms)^ *```.*?^ *```", "", page.read_text("utf-8"))
+
+
+def leads_somewhere(page, link):
+    path, _, anchor = link.partition("#")
+    target = page.parent / (path or page.name)
+    if not target.exists() or not anchor or target.suffix != ".md":
+        return target.exists()
+    return anchor in {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
+                      for heading in re.findall(r"(?m)^#+ (.*)", prose(target))}
+
+
+def dead_links(folder):
+    assert (folder / "docs/operate/install.md").exists(), f"{folder} has no manual"
+    return [f"{page.relative_to(folder)}: {link}" for page in sorted(folder.rglob("*.md"))
+            for link in re.findall(r"\]\(([^):\s]+)\)", re.sub(r"`[^`\n]*`", "", prose(page)))
+            if not leads_somewhere(page, link)]
+
+
+class ManualTest(unittest.TestCase):
+    maxDiff = None
+
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        subprocess.run([ROOT / "deploy/copy_manual.py", self.folder], check=True)
+
+    def test_no_link_is_dead(self):
+        self.assertEqual(dead_links(self.folder), [])
+
+    def test_the_check_finds_a_missing_file_and_a_missing_heading(self):
+        (self.folder / "a.md").write_text("# A b\n[1](#a-b) [2](#c) [3](b.md) [4](README.md)\n")
+        self.assertEqual([link for link in dead_links(self.folder) if link.startswith("a.md")],
+                         ["a.md: #c", "a.md: b.md"])
+
+    def test_the_links_of_todays_and_of_released_alerts_work(self):
+        links = re.findall(r"[\w/]+\.md[#\w-]*",
+                           (self.folder / "deploy/monitoring/alerts.yaml").read_text("utf-8"))
+        self.assertGreater(len(links), 30)
+        links += [f"{page}#{anchor}" for page, anchors in RELEASED_LINKS.items()
+                  for anchor in anchors.split()]
+        self.assertEqual([link for link in links
+                          if not leads_somewhere(self.folder / "README.md", link)], [])
+
+    def test_flags_and_metrics_are_those_of_the_code(self):
+        subprocess.run([ROOT / "deploy/reference_pages.py", os.path.abspath("server/rasputind"),
+                        self.folder], check=True)
+        for name, sample in (("flags.md", "`--storage-dir=DIR`"), ("metrics.md", "`disk_full`")):
+            fresh = (self.folder / name).read_text("utf-8")
+            self.assertIn(sample, fresh)
+            self.assertEqual((ROOT / "docs/reference" / name).read_text("utf-8"), fresh,
+                             "Run: deploy/reference_pages.py bazel-bin/server/rasputind")
+
+
+if __name__ == "__main__":
+    unittest.main()
