@@ -1,7 +1,7 @@
 // The command `kubernetes stop`, which a pod runs as its preStop hook.
 //
 // It takes the pod's name and the API server's address from the environment, and returns the exit
-// code. client/kubernetes has the logic, and deploy/KUBERNETES.md describes the whole.
+// code. client/kubernetes has the logic, and docs/operate/kubernetes.md describes the whole.
 
 #ifndef RASPUTIN_CLIENT_CLI_CLUSTER_KUBERNETES_COMMANDS_H_
 #define RASPUTIN_CLIENT_CLI_CLUSTER_KUBERNETES_COMMANDS_H_

@@ -1,6 +1,6 @@
 // Runs the console: follows the node's answers, shows each as it comes, and handles input.
 //
-// The page only reads. deploy/CONSOLE.md describes what it shows.
+// The page only reads. docs/operate/monitoring.md describes what it shows.
 
 import {Cluster} from './cluster.js';
 import {byId, html, quiet, show} from './dom.js';

@@ -409,7 +409,7 @@ std::vector<Flag> HistoryFlags() {
       ConfirmDate(),
       Switch("rewind-versions", &Flags::rewind_versions,
              "Takes ranges that were written under a wrong clock back from the future. It needs "
-             "--confirm-date; follow \"Clocks\" in OPERATIONS.md."),
+             "--confirm-date; follow docs/operate/disasters.md."),
   };
 }
 

@@ -53,7 +53,7 @@ admin::v1::Problem RangesInFuture(const std::set<uint64_t>& ranges, uint64_t ahe
             "passed. This command shows a machine's clock:"
           : "A clock was ahead, or is behind now. Set all clocks. If the problem stays, restart "
             "each node with --rewind-versions --confirm-date=YYYY-MM-DD and today's date, as "
-            "\"Clocks\" in OPERATIONS.md describes. This command shows a machine's clock:",
+            "docs/operate/disasters.md describes. This command shows a machine's clock:",
       "timedatectl");
   for (const uint64_t range : ranges) {
     if (problem.range_ids_size() < kAheadRangesListed) problem.add_range_ids(range);

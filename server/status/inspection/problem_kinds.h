@@ -1,7 +1,7 @@
 // Lists the kinds of problems, and builds a problem of a kind.
 //
-// The ids are fixed, because alerts and scripts name them. deploy/PROBLEMS.md explains each one.
-// The functions are pure.
+// The ids are fixed, because alerts and scripts name them. docs/operate/troubleshooting.md explains
+// each one. The functions are pure.
 
 #ifndef RASPUTIN_SERVER_STATUS_INSPECTION_PROBLEM_KINDS_H_
 #define RASPUTIN_SERVER_STATUS_INSPECTION_PROBLEM_KINDS_H_

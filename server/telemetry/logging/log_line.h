@@ -1,4 +1,4 @@
-// One line of the node's log of messages, and its two formats; deploy/LOGGING.md describes them.
+// One line of the node's log of messages, and its two formats; see docs/operate/monitoring.md.
 //
 // Whatever bytes a message holds, the result is one line of valid UTF-8 that names one event.
 // Nothing here allocates or locks, so the handler of a crash may use it. It is thread-safe.

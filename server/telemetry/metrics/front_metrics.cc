@@ -95,8 +95,8 @@ FrontMetrics::FrontMetrics(MetricsRegistry* registry)
   };
   gauge("rasputin_requests_waiting", "Requests of clients that wait for their turn at this store.",
         &waiting_);
-  gauge("rasputin_requests_held", "The same, and those under way.", &held_);
-  gauge("rasputin_requests_held_bytes", "Bytes of these.", &held_bytes_);
+  gauge("rasputin_requests_held", "Requests that wait or run here.", &held_);
+  gauge("rasputin_requests_held_bytes", "Bytes of held requests.", &held_bytes_);
   for (const auto& metric : kObjectMetrics) {
     objects_.push_back(registry->AddCounter(metric.name, metric.help));
   }

@@ -53,13 +53,14 @@ void RenderRanges(const std::vector<RangeLoad>& ranges, std::string* out) {
       {"rasputin_range_requests_per_second",
        "Requests a second of the 20 busiest ranges that this store leads.",
        [](const RangeLoad& load) { return load.reads_per_second() + load.writes_per_second(); }},
-      {"rasputin_range_bytes_per_second", "Bytes a second, read and written, of the same ranges.",
+      {"rasputin_range_bytes_per_second",
+       "Bytes a second, read and written, of the busiest ranges.",
        [](const RangeLoad& load) {
          return load.read_bytes_per_second() + load.written_bytes_per_second();
        }},
-      {"rasputin_range_cpu_cores", "Processor time of the same ranges, in cores.",
+      {"rasputin_range_cpu_cores", "Processor time of the busiest ranges, in cores.",
        [](const RangeLoad& load) { return load.cpu_cores(); }},
-      {"rasputin_range_size_bytes", "Approximate size of the same ranges.",
+      {"rasputin_range_size_bytes", "Approximate size of the busiest ranges.",
        [](const RangeLoad& load) { return static_cast<double>(load.size_bytes()); }},
   };
   const size_t shown = std::min(ranges.size(), kRangesShown);

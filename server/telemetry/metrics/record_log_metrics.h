@@ -41,13 +41,14 @@ class RecordLogMetrics {
   static constexpr Total kTotals[] = {
       {"rasputin_records_appended_total", "Records whose append this node has answered.",
        &RecordLogCounters::records_appended},
-      {"rasputin_records_appended_bytes_total", "Bytes of these.",
+      {"rasputin_records_appended_bytes_total", "Bytes of appended records.",
        &RecordLogCounters::bytes_appended},
       {"rasputin_records_combined_appends_total",
        "Appends that shared their log entry with others.", &RecordLogCounters::appends_combined},
       {"rasputin_records_read_total", "Records that this node has sent to readers.",
        &RecordLogCounters::records_read},
-      {"rasputin_records_read_bytes_total", "Bytes of these.", &RecordLogCounters::bytes_read},
+      {"rasputin_records_read_bytes_total", "Bytes sent to readers.",
+       &RecordLogCounters::bytes_read},
       {"rasputin_records_retention_trims_total", "Trims that this node has begun for age or size.",
        &RecordLogCounters::retention_trims},
   };

@@ -1,4 +1,4 @@
-// Says which series form a group. deploy/monitoring/README.md describes the same for operators.
+// Says which series form a group. Operators read docs/operate/monitoring.md.
 
 #include "server/telemetry/metrics/used_series.h"
 

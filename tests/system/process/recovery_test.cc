@@ -1,5 +1,5 @@
 // A cluster that lost its majority for good, on real servers: recovered from the survivor by the
-// commands of the runbook in deploy/OPERATIONS.md, and grown back to three replicas.
+// commands of the runbook in docs/operate/disasters.md, and grown back to three replicas.
 //
 // What the survivor had is there again; a store that was declared lost is refused.
 

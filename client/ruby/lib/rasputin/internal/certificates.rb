@@ -4,7 +4,7 @@
 
 module Rasputin
   module Internal
-    # The holder is named by a URI, as SECURITY.md says.
+    # The holder is named by a URI, as docs/operate/security.md says.
     module Certificates
       URI_TAG = 6
       NODE = %r{\Aspiffe://[^/]+/node\z}
