@@ -165,6 +165,15 @@ class LostRangesTest(harness.Test):
         until(lambda: len(doctor().get("ranges_without_replicas", [])) == 7)
         self.assertIn("No working store has a replica of ranges", str(doctor()["problems"]))
 
+    def assert_readers_are_refused(self, cluster, reads):
+        for stream, read in reads.items():
+            answers = []
+            until(lambda: answers.append(cluster.caller(2).call(
+                "LogService/Read", collection="events", stream=stream, history=read.history,
+                from_offset=read.next_offset)) or answers[-1].code not in harness.PASSING)
+            self.assertEqual(answers[-1].code, "OUT_OF_RANGE", answers[-1])
+            self.assertIn("lost all its replicas", answers[-1].message)
+
     def test_ranges_of_all_types_with_one_replica(self):
         cluster = Cluster(self, 3)
         self.fill_all_types(cluster)
@@ -177,6 +186,8 @@ class LostRangesTest(harness.Test):
         cluster.set(b"a", b"after the backup", collection="users")
         cluster.call("KvService/Delete", collection="users", key=b"z")
         cells = cluster.cells()
+        reads = {stream: cluster.call("LogService/Read", collection="events", stream=stream)[-1]
+                 for stream in (b"tail", b"used")}
         self.lose_store_3(cluster)
 
         cluster.kill([1, 2])
@@ -200,6 +211,7 @@ class LostRangesTest(harness.Test):
         cluster.set(b"m-rewritten", b"since", collection="users")
         self.assertEqual(cluster.append(b"used", b"since"), 0)
         self.assertEqual(cluster.records(b"tail"), [b"0"])
+        self.assert_readers_are_refused(cluster, reads)
         fill = ["restore", self.backup, "--lost", cluster.directory(2) / "LOST.json"]
         process = cluster.start("--timeout=60s", *fill)
         self.ends(process, 1, "'gap' of events keeps a gap")
@@ -213,6 +225,10 @@ class LostRangesTest(harness.Test):
         self.assertEqual(cluster.records(b"whole", from_group="g"), [b"2", b"3"])
         self.assertEqual(cluster.records(b"used"), [b"since"])
         self.assertEqual(cluster.records(b"gap", from_offset=2), [b"2"])
+        # The old offsets exist again, and the new range has had a split.
+        cluster.append(b"used", b"1", b"2", b"3")
+        cluster.split("events", offset_key(b"used", 0))
+        self.assert_readers_are_refused(cluster, reads)
         self.assertEqual(cluster.object(b"large"), self.large)
         self.assertEqual(cluster.object(b"small"), b"bytes")
         self.assertEqual(cluster.cells(), cells)
