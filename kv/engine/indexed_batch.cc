@@ -1,4 +1,9 @@
 // See indexed_batch.h.
+//
+// Behind the byte kDeadSpace, with which no engine key begins, the cache of empty spans also holds
+// *dead* spans. No row lives there for this or any later command. Unlike the spans of scans, they
+// include the pending edits. Walks note long runs of deleted entries there, and kv/txn/judge.cc
+// notes expired rows and skips both.
 
 #include "kv/engine/indexed_batch.h"
 
@@ -12,6 +17,13 @@ using Edit = EngineBatch::Edit;
 
 // After this many calls of ForEach, the batch builds its sorted index.
 constexpr int kWalksMax = 4;
+constexpr char kDeadSpace = '\xff';
+// A shorter run of deleted entries is not worth a place in the cache.
+constexpr uint64_t kDeadPassesMin = 1024;
+
+std::string InDeadSpace(absl::string_view key) {
+  return std::string(1, kDeadSpace).append(key.data(), key.size());
+}
 
 bool InRange(absl::string_view key, absl::string_view begin, absl::string_view end) {
   return key >= begin && (end.empty() || key < end);
@@ -99,6 +111,7 @@ absl::StatusOr<std::optional<ValueHead>> IndexedBatch::GetHead(absl::string_view
 }
 
 void IndexedBatch::RollBack(size_t count) {
+  empty_spans_.Clear();  // Dead spans may rest on these edits.
   latest_.clear();
   indexed_ = 0;
   ordered_.clear();
@@ -118,6 +131,7 @@ void IndexedBatch::IndexNewEdits() const {
 }
 
 void IndexedBatch::Put(std::string key, std::string value) {
+  if (empty_spans_.size() > 0) empty_spans_.OnPut(InDeadSpace(key));
   batch_.Put(std::move(key), std::move(value));
   if (walks_ > kWalksMax) ordered_.insert(static_cast<uint32_t>(batch_.edits().size() - 1));
 }
@@ -161,14 +175,25 @@ absl::Status IndexedBatch::Walk(absl::string_view begin, absl::string_view end, 
     }
   }
   PendingKeys pending(*this, begin, end);
+  const std::unique_ptr<EngineIterator> rows = engine_->NewIterator(begin, end);
+  std::string gap = InDeadSpace(begin);  // It begins behind the last row that was visited.
+  uint64_t passed = 0;
+  const auto reach = [&](absl::string_view key) {
+    if (rows->passed() >= passed + kDeadPassesMin) {
+      // Like the indexes, the cache changes no result.
+      const_cast<EmptySpans&>(empty_spans_).Add(gap, InDeadSpace(key));
+    }
+    passed = rows->passed();
+    gap.replace(1, std::string::npos, key.data(), key.size()).push_back('\0');
+  };
   const auto visit_pending = [&] {
     const Edit* edit = Find(pending.key());
     pending.Next();
     const absl::string_view value = edit->value;
-    return edit->kind != Edit::Kind::kPut ||
-           visit(edit->key, whole ? value : value.substr(0, kValueHeadBytes), value.size());
+    if (edit->kind != Edit::Kind::kPut) return true;
+    reach(edit->key);
+    return visit(edit->key, whole ? value : value.substr(0, kValueHeadBytes), value.size());
   };
-  const std::unique_ptr<EngineIterator> rows = engine_->NewIterator(begin, end);
   for (rows->Seek(begin); rows->Valid(); rows->Next()) {
     while (!pending.AtEnd() && pending.key() < rows->key()) {
       if (!visit_pending()) return absl::OkStatus();
@@ -179,6 +204,7 @@ absl::Status IndexedBatch::Walk(absl::string_view begin, absl::string_view end, 
     } else if (Find(rows->key()) == nullptr) {
       const absl::string_view bytes = whole ? rows->value() : rows->value_head();
       if (!rows->Valid()) break;  // A separated value could not be read.
+      reach(rows->key());
       go_on = visit(rows->key(), bytes, rows->value_size());
     }
     if (!go_on) return absl::OkStatus();
@@ -187,6 +213,7 @@ absl::Status IndexedBatch::Walk(absl::string_view begin, absl::string_view end, 
   while (!pending.AtEnd()) {
     if (!visit_pending()) return absl::OkStatus();
   }
+  reach(end);
   return absl::OkStatus();
 }
 

@@ -60,6 +60,7 @@ absl::Status RewindRows(const RangeScope& scope, const Rewind& rewind, RowFilter
                         PayloadRewinder rewind_payload, IndexedBatch* batch) {
   CHECK(scope.locks == nullptr && scope.window != nullptr);
   CHECK_LT(rewind.to, rewind.from);
+  batch->ForgetRows();  // The cache relies on a floor that only rises.
   std::vector<std::string> keys;
   uint64_t expiring_until = 0;
   absl::Status status;

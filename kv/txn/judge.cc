@@ -6,6 +6,8 @@
 #include <string>
 #include <utility>
 
+#include "kv/engine/empty_spans.h"
+#include "kv/locks/lock_table.h"
 #include "kv/txn/answer.h"
 
 namespace rasputin::kv {
@@ -17,7 +19,44 @@ using storage::v1::TxnParticipant;
 using storage::v1::TxnRow;
 using storage::v1::TxnVotes;
 
-constexpr uint64_t kPassesPerScan = 1 << 16;
+// A shorter run of dead rows is not worth a place in the cache.
+constexpr uint64_t kDeadRowsMin = 1024;
+
+// Follows one walk over full keys with the cache of dead spans (kv/engine/indexed_batch.cc). A row
+// is dead if it is deleted, or has expired at the floor.
+class DeadSpans {
+ public:
+  // Nothing is skipped or noted if `cache` is null.
+  DeadSpans(EmptySpans* cache, std::string start) : cache_(cache), begin_(std::move(start)) {}
+
+  bool Covers(absl::string_view key) const {
+    if (cache_ == nullptr || cache_->size() == 0) return false;
+    const std::string cached = CacheKey(key);
+    return cache_->Skip(cached) != cached;
+  }
+  // Returns the first key from `key` on where a row may live, or else `end`.
+  std::string Skip(const std::string& key, const std::string& end) {
+    if (!Covers(key)) return key;
+    Pass(kDeadRowsMin);
+    const std::string cached = CacheKey(key);
+    const absl::string_view behind = cache_->Skip(cached);
+    return behind >= CacheKey(end) ? end : std::string(behind.substr(cached.size() - key.size()));
+  }
+  void Pass(uint64_t rows) { passed_ += rows; }
+  // Ends the present run of dead rows before `key`. The next one begins behind it.
+  void Interrupt(const std::string& key) {
+    if (cache_ != nullptr && passed_ >= kDeadRowsMin) cache_->Add(CacheKey(begin_), CacheKey(key));
+    passed_ = 0;
+    begin_.assign(key).push_back('\0');
+  }
+
+ private:
+  static std::string CacheKey(absl::string_view key) { return '\xff' + DataKeyOfFull(key); }
+
+  EmptySpans* const cache_;
+  std::string begin_;
+  uint64_t passed_ = 0;
+};
 
 bool Matches(const TxnComparison& comparison, const std::optional<OwnedRow>& row) {
   switch (comparison.expected_case()) {
@@ -63,21 +102,55 @@ std::optional<OwnedRow> Judge::Read(absl::string_view key) {
   return std::move(read->row);
 }
 
-void Judge::ReadRows(absl::string_view start, absl::string_view end, RowVisitor visit) {
-  if (batch_ != nullptr) {
-    status_.Update(ForEachRow(scope_, UserPart(start), UserPart(end), version_, *batch_, visit));
-    return;
-  }
+EmptySpans* Judge::CacheFor(absl::string_view start, absl::string_view end) const {
+  if (batch_ != nullptr) return version_ >= scope_.floor ? batch_->empty_spans() : nullptr;
+  // A read must meet a lock even if its key has no row.
+  const bool locked =
+      scope_.locks != nullptr &&
+      scope_.locks->BlocksScan(UserPart(start), UserPart(end), /*at=*/0, scope_.floor) != nullptr;
+  return locked ? nullptr : scope_.empty_spans;
+}
+
+void Judge::ReadRows(const std::string& start, const std::string& end, RowVisitor visit) {
+  DeadSpans dead(CacheFor(start, end), start);
   bool goes_on = true;
-  std::optional<std::string> from(UserPart(start));
-  while (goes_on && from.has_value() && !refusal_.has_value()) {
-    absl::StatusOr<RowScanEnd> scan = ScanRowsAt(
-        scope_, {*from, UserPart(end), /*at=*/0, kPassesPerScan}, *engine_,
-        [&](absl::string_view key, const RowView& row) { return goes_on = visit(key, row); });
-    status_.Update(scan.status());
-    if (!scan.ok()) return;
-    refusal_ = std::move(scan->refusal);
-    from = std::move(scan->resume_key);
+  bool jumps = false;  // The walk has reached a known span, which begins at `next`.
+  std::string next = start;
+  const auto step = [&](absl::string_view key, const RowView& row) {
+    std::string full = FullKey(scope_.collection_id, key);
+    if (row.ExpiredAt(scope_.floor) && row.ExpiredAt(version_)) {
+      dead.Pass(1);
+    } else {
+      dead.Interrupt(full);
+      goes_on = row.ExpiredAt(version_) || visit(key, row);
+    }
+    full.push_back('\0');
+    jumps = dead.Covers(full);
+    if (!jumps) return goes_on;
+    next = std::move(full);
+    return false;
+  };
+  while (goes_on) {
+    const std::string from = dead.Skip(next, end);
+    if (from >= end) return dead.Interrupt(end);
+    // A write leaves a hole of one key in a span, even if that key is deleted again.
+    const std::string to = dead.Covers(from + '\0') ? from + '\0' : end;
+    next = to;
+    jumps = false;
+    if (batch_ != nullptr) {
+      status_.Update(
+          ForEachRow(scope_, UserPart(from), UserPart(to), /*version=*/0, *batch_, step));
+    } else if (absl::StatusOr<RowScanEnd> scan = ScanRowsAt(
+                   scope_, {UserPart(from), UserPart(to), /*at=*/0, kDeadRowsMin}, *engine_, step);
+               !scan.ok()) {
+      status_.Update(scan.status());
+    } else if (scan->refusal.has_value()) {
+      refusal_ = std::move(scan->refusal);
+    } else if (scan->resume_key.has_value() && !jumps) {
+      next = FullKey(scope_.collection_id, *scan->resume_key);
+      dead.Pass(kDeadRowsMin);
+    }
+    goes_on &= status_.ok() && !refusal_.has_value();
   }
 }
 

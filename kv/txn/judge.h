@@ -36,7 +36,7 @@ bool IsShown(const storage::v1::TxnParticipant& participant);
 class Judge {
  public:
   // Judges for the command with this version.
-  Judge(const RangeScope& scope, uint64_t version, const IndexedBatch& batch)
+  Judge(const RangeScope& scope, uint64_t version, IndexedBatch& batch)
       : scope_(scope), version_(version), batch_(&batch) {}
   // Judges for a read of the newest state.
   Judge(const RangeScope& scope, const Engine& engine)
@@ -59,14 +59,18 @@ class Judge {
   // Visits the rows in [start, end). Each span is read from the engine only once, or overlapping
   // intervals could cross the same deleted rows thousands of times in one turn.
   void Walk(const std::string& start, const std::string& end, Visitor visit);
-  void ReadRows(absl::string_view start, absl::string_view end, RowVisitor visit);
+  // Skips the spans in which earlier transactions have found only expired or deleted rows, and
+  // notes new ones. Which of them a replica knows does not change the result.
+  void ReadRows(const std::string& start, const std::string& end, RowVisitor visit);
+  // Returns the cache of those spans, or null if it must not be used for [start, end).
+  EmptySpans* CacheFor(absl::string_view start, absl::string_view end) const;
   // Notes the highest version and the first expiry of the rows that it visits in `seen`.
   bool HasContent(const std::string& start, const storage::v1::TxnInterval& content,
                   storage::v1::TxnRow* seen);
 
   const RangeScope& scope_;
   const uint64_t version_;
-  const IndexedBatch* const batch_ = nullptr;
+  IndexedBatch* const batch_ = nullptr;
   const Engine* const engine_ = nullptr;
   absl::Status status_;
   std::optional<Outcome> refusal_;
