@@ -6,6 +6,7 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <cstring>
@@ -13,19 +14,30 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
 #include "client/identity/identity.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {
 namespace {
 
-constexpr consensus::Duration kTimeMax = std::chrono::seconds(5);
+constexpr std::chrono::seconds kNodeTimeMax(5);
+// gRPC's C core looks at a channel without calls only every 5 s, so each step of such a client
+// takes that long. By default it gives up after 20 s. The places of the port and the limit of
+// running handshakes bound what slow connections hold meanwhile.
+constexpr std::chrono::seconds kClientTimeMax(20);
+// A longer wait for the port's budget would only make the line of a flood longer.
+constexpr consensus::Duration kLineTimeMax = std::chrono::milliseconds(4500);
 // With less time left, a handshake would only waste the port's budget.
 constexpr consensus::Duration kTimeNeeded = std::chrono::milliseconds(500);
 
 constexpr uint8_t kHandshakeRecord = 0x16;
 constexpr int kRecordHeaderBytes = 5;
 constexpr int kRecordBytesMax = 16 << 10;
+
+std::chrono::seconds HandshakeTimeOf(const Session::Options& options) {
+  return options.proof == Session::Proof::kNode ? kNodeTimeMax : kClientTimeMax;
+}
 
 }  // namespace
 
@@ -35,7 +47,7 @@ Handshake::Handshake(Socket socket, const Trust* trust, Session::Options options
       trust_(trust),
       options_(std::move(options)),
       hooks_(std::move(hooks)),
-      deadline_(Now() + kTimeMax) {}
+      deadline_(Now() + HandshakeTimeOf(options_)) {}
 
 void Handshake::OnAdded() {
   if (!Watch(socket_.fd(), EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET)) {
@@ -56,8 +68,9 @@ void Handshake::OnTimer(consensus::Instant now) {
         "too many handshakes are waiting; let clients keep their connections"));
   }
   if (now < deadline_) return WakeAt(deadline_);
-  End(absl::DeadlineExceededError(
-      "the handshake did not end within 5 s; check the network and the other side"));
+  End(absl::DeadlineExceededError(absl::StrCat("the handshake did not end within ",
+                                               HandshakeTimeOf(options_).count(),
+                                               " s; check the network and the other side")));
 }
 
 void Handshake::LookAtFirstRecord(bool hung_up) {
@@ -78,6 +91,7 @@ void Handshake::LookAtFirstRecord(bool hung_up) {
   int arrived = 0;
   if (ioctl(socket_.fd(), FIONREAD, &arrived) == 0 && arrived < kRecordHeaderBytes + length) return;
   waits_ = true;
+  WakeAt(std::min(Now() + kLineTimeMax, deadline_ - kTimeNeeded));
   hooks_.waits(id(), socket_.remote().address);
 }
 

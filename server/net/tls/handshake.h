@@ -1,4 +1,4 @@
-// Takes one connection from its first byte to the end of its TLS handshake, within five seconds.
+// Takes one connection from its first byte to the end of its TLS handshake, within a time limit.
 //
 // A connection that was accepted has no state in OpenSSL until its first record has arrived and
 // Begin is called. The class belongs to the socket side of its queue, and removes itself.

@@ -23,7 +23,9 @@ namespace {
 using consensus::Duration;
 using consensus::Instant;
 
-constexpr Duration kHandshakeTime = std::chrono::seconds(5);
+constexpr Duration kNodeGreetingTime = std::chrono::seconds(5);
+// A client on gRPC's C core looks at a channel without calls only every 5 s.
+constexpr Duration kClientGreetingTime = std::chrono::seconds(20);
 constexpr Duration kPingAfter = std::chrono::seconds(10);
 constexpr Duration kPingTimeout = std::chrono::seconds(5);
 constexpr Duration kReassureInterval = std::chrono::seconds(3);
@@ -238,7 +240,7 @@ Connection::Connection(Socket socket, const Options& options)
       session_(Callbacks::NewSession(this)),
       heard_at_(Now()),
       reassured_at_(heard_at_),
-      gives_up_at_(heard_at_ + kHandshakeTime) {
+      gives_up_at_(heard_at_ + (options.between_nodes ? kNodeGreetingTime : kClientGreetingTime)) {
   const nghttp2_settings_entry settings[] = {
       {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, options.streams_max},
       {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,

@@ -124,11 +124,12 @@ class Trial:
 
     def _send(self, send, port, as_root, connections, seconds):
         workers = min(floods.WORKERS, connections)
+        slow = send is floods.slow_handshakes  # The port for clients waits longer than this flood.
         return sum(self._workers.map(send, [
             floods.Order(worker, self.cluster.target.ports[port],
                          floods.GET if port == "clients" else floods.PROBE, self.cluster.tls,
                          str(self.cluster.root) if as_root else None, connections // workers,
-                         seconds, awaits_an_end=port == "clients" and seconds == 0)
+                         seconds, awaits_an_end=port == "clients" and (seconds == 0 or slow))
             for worker in range(workers)], chunksize=1))
 
     def _flood(self, flood, port, as_root):

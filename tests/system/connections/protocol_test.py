@@ -2,13 +2,15 @@
 """Holds a real node to the rules of RFC 9113 and of gRPC's documents, with raw frames."""
 
 import gzip
+import socket
+import ssl
 import struct
 import unittest
 
 from tests.system.connections import frames
 from tests.system.connections.raw_connection import (
     RawConnection, header_frames, message, request_headers)
-from tests.system.security.callers import request_of
+from tests.system.security.callers import PATIENCE_SECONDS, request_of
 from tests.system.security.cluster import Cluster, SecurityCase, grant, main
 
 SET, GET, SCAN, PIPELINE = (b"/rasputin.kv.v1.KvService/" + name
@@ -157,6 +159,35 @@ class SharedConnectionTest(SecurityCase):
                                  (status, []), f"call {number} with {size} bytes")
         proxy.data(bystander, message(set_of(b"key")))
         self.assertEqual(proxy.await_end(bystander).status(), OK)
+
+
+class SlowClientTest(SecurityCase):
+
+    def test_a_client_has_longer_for_each_step_than_a_node(self):
+        """gRPC's C core looks at a channel without calls only every 5 s."""
+        cluster = self.new_cluster(1)
+        cluster.launch(0)
+        context = ssl.create_default_context(cafile=cluster.public / "ca.crt")
+
+        def dial(endpoint):
+            host, port = endpoint.split(":")
+            return self.enterContext(socket.create_connection((host, int(port)), PATIENCE_SECONDS))
+
+        def secure(connection):
+            return self.enterContext(
+                context.wrap_socket(connection, server_hostname=cluster.host(0)))
+
+        before_hello = dial(cluster.endpoint(0))
+        before_greeting = secure(dial(cluster.endpoint(0)))
+        self.assertEqual(dial(cluster.peer_endpoint(0)).recv(1), b"")
+        cluster.await_log(0, "peers refused .* did not end within 5 s")
+        ping = frames.frame(frames.PING, payload=b"answered")
+        for connection in (secure(before_hello), before_greeting):
+            connection.sendall(frames.GREETING + ping)
+            received = b""
+            while b"answered" not in received:
+                self.assertTrue(more := connection.recv(4096), "the node has closed")
+                received += more
 
 
 if __name__ == "__main__":
