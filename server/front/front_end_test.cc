@@ -214,6 +214,40 @@ TEST(FrontEnd, SaysNotExecutedWhenNobodyLedUntilTheDeadline) {
   EXPECT_EQ(call.Detail().range().range_id(), kDefaultRange);
 }
 
+TEST(FrontEnd, RepeatsNothingOnceItsOwnStoreHasGone) {
+  FakeCluster cluster;
+  cluster.SetLeader(kDefaultRange, 0);
+  FakeCall early;
+  FakeCall late;
+  cluster.Start(1, Method::kSet, Set("k", "v").SerializeAsString(), &early);
+  cluster.Advance(seconds(2));
+  cluster.front(1).OnPeerBroken(cluster.now, StoreId(1), {});
+  cluster.Start(1, Method::kSet, Set("k", "v").SerializeAsString(), &late);
+  cluster.Settle();
+  cluster.Advance(milliseconds(5));
+  for (const FakeCall* call : {&early, &late}) {
+    ASSERT_TRUE(call->result.has_value());
+    EXPECT_EQ(call->Detail().reason(), rasputin::v1::ERROR_REASON_NOT_LEADER);
+  }
+}
+
+TEST(FrontEnd, AStopDoesNotHideThatACallMayHaveBeenExecuted) {
+  FakeCluster cluster;
+  cluster.intercept = [](StoreId, const range::Request& request) {
+    std::optional<range::Response> answer;
+    if (request.operation == kv::Operation::kSet)
+      answer.emplace().outcome = Outcome::kOutcomeUnknown;
+    return answer;
+  };
+  FakeCall call;
+  cluster.Start(1, Method::kSet, SetWithId("k", "v").SerializeAsString(), &call);
+  cluster.Advance(seconds(2));
+  cluster.front(1).OnPeerBroken(cluster.now, StoreId(1), {});
+  cluster.Advance(milliseconds(5));
+  ASSERT_TRUE(call.result.has_value());
+  EXPECT_EQ(call.Detail().reason(), rasputin::v1::ERROR_REASON_OUTCOME_UNKNOWN);
+}
+
 TEST(FrontEnd, AnswersBeforeTheDeadlineCutsTheCallOff) {
   for (const int timeout_ms : {10, 1000}) {
     FakeCluster cluster;

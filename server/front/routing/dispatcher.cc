@@ -375,7 +375,8 @@ void Dispatcher::OnMismatch(const ClockReading& now, PendingCall* pending, Respo
 void Dispatcher::OnHeldUp(const ClockReading& now, PendingCall* pending, Response response) {
   pending->unreachable = false;
   const Duration pause = std::max(response.retry_after, kHeldUpPauseMin);
-  if (pending->call.waits_once || pause >= pending->call.deadline - now.boot - kAttemptTimeMin) {
+  if (pending->call.waits_once || timers_.count(kStoppingMark) > 0 ||
+      pause >= pending->call.deadline - now.boot - kAttemptTimeMin) {
     return Finish(pending, std::move(response));
   }
   ++counters_->retries;
@@ -402,7 +403,10 @@ void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failur
   ++counters_->retries;
   pending->last_failure = std::move(response);
   pending->state = PendingCall::State::kBackingOff;
-  SetTimer(pending, now.boot + decision.wait);
+  if (timers_.count(kStoppingMark) == 0) return SetTimer(pending, now.boot + decision.wait);
+  // The call ends with this failure. The pause keeps a caller that sends it again from spinning.
+  pending->call.deadline = std::min(pending->call.deadline, now.boot + kHeldUpPauseMin);
+  SetTimer(pending, pending->call.deadline);
 }
 
 bool Dispatcher::Park(PendingCall* pending) {
