@@ -19,6 +19,13 @@
 
 namespace rasputin::kv {
 
+// Behind a byte with which no engine key begins, the cache also holds *dead* spans, in which no row
+// lives for this or any later command. Unlike the spans of scans, they include a batch's pending
+// edits. IndexedBatch notes deleted rows there, and kv/txn/judge.cc notes expired ones.
+inline std::string DeadSpanKey(absl::string_view key) {
+  return std::string(1, '\xff').append(key.data(), key.size());
+}
+
 class EmptySpans {
  public:
   // The cache is cleared when it would grow beyond this many spans.

@@ -1,9 +1,4 @@
 // See indexed_batch.h.
-//
-// Behind the byte kDeadSpace, with which no engine key begins, the cache of empty spans also holds
-// *dead* spans. No row lives there for this or any later command. Unlike the spans of scans, they
-// include the pending edits. Walks note long runs of deleted entries there, and kv/txn/judge.cc
-// notes expired rows and skips both.
 
 #include "kv/engine/indexed_batch.h"
 
@@ -17,13 +12,8 @@ using Edit = EngineBatch::Edit;
 
 // After this many calls of ForEach, the batch builds its sorted index.
 constexpr int kWalksMax = 4;
-constexpr char kDeadSpace = '\xff';
 // A shorter run of deleted entries is not worth a place in the cache.
 constexpr uint64_t kDeadPassesMin = 1024;
-
-std::string InDeadSpace(absl::string_view key) {
-  return std::string(1, kDeadSpace).append(key.data(), key.size());
-}
 
 bool InRange(absl::string_view key, absl::string_view begin, absl::string_view end) {
   return key >= begin && (end.empty() || key < end);
@@ -131,7 +121,7 @@ void IndexedBatch::IndexNewEdits() const {
 }
 
 void IndexedBatch::Put(std::string key, std::string value) {
-  if (empty_spans_.size() > 0) empty_spans_.OnPut(InDeadSpace(key));
+  if (empty_spans_.size() > 0) empty_spans_.OnPut(DeadSpanKey(key));
   batch_.Put(std::move(key), std::move(value));
   if (walks_ > kWalksMax) ordered_.insert(static_cast<uint32_t>(batch_.edits().size() - 1));
 }
@@ -176,12 +166,11 @@ absl::Status IndexedBatch::Walk(absl::string_view begin, absl::string_view end, 
   }
   PendingKeys pending(*this, begin, end);
   const std::unique_ptr<EngineIterator> rows = engine_->NewIterator(begin, end);
-  std::string gap = InDeadSpace(begin);  // It begins behind the last row that was visited.
+  std::string gap = DeadSpanKey(begin);  // It begins behind the last row that was visited.
   uint64_t passed = 0;
   const auto reach = [&](absl::string_view key) {
     if (rows->passed() >= passed + kDeadPassesMin) {
-      // Like the indexes, the cache changes no result.
-      const_cast<EmptySpans&>(empty_spans_).Add(gap, InDeadSpace(key));
+      empty_spans_.Add(gap, DeadSpanKey(key));
     }
     passed = rows->passed();
     gap.replace(1, std::string::npos, key.data(), key.size()).push_back('\0');

@@ -120,7 +120,7 @@ class IndexedBatch {
   // would take quadratic time without this index.
   mutable std::set<uint32_t, EditLess> ordered_;
   mutable int walks_ = 0;
-  EmptySpans empty_spans_;
+  mutable EmptySpans empty_spans_;  // Like the indexes, it changes no result.
 };
 
 }  // namespace rasputin::kv

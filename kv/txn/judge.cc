@@ -22,7 +22,7 @@ using storage::v1::TxnVotes;
 // A shorter run of dead rows is not worth a place in the cache.
 constexpr uint64_t kDeadRowsMin = 1024;
 
-// Follows one walk over full keys with the cache of dead spans (kv/engine/indexed_batch.cc). A row
+// Follows one walk over full keys with the cache of dead spans (kv/engine/empty_spans.h). A row
 // is dead if it is deleted, or has expired at the floor.
 class DeadSpans {
  public:
@@ -51,7 +51,7 @@ class DeadSpans {
   }
 
  private:
-  static std::string CacheKey(absl::string_view key) { return '\xff' + DataKeyOfFull(key); }
+  static std::string CacheKey(absl::string_view key) { return DeadSpanKey(DataKeyOfFull(key)); }
 
   EmptySpans* const cache_;
   std::string begin_;

@@ -408,6 +408,8 @@ void FrontEnd::OnPeerBroken(const ClockReading& now, StoreId peer,
   impl_->dispatcher.OnPeerBroken(now, peer, not_sent);
 }
 
+void FrontEnd::StopRepeating(const ClockReading& now) { impl_->dispatcher.StopRepeating(now); }
+
 void FrontEnd::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads) {
   impl_->heat.OnDescriptor(descriptor, leads);
   impl_->router.Learn(descriptor);

@@ -56,6 +56,8 @@ class FrontEnd {
   // requests may or may not have arrived. `not_sent` holds the ids of those that certainly did not.
   void OnPeerBroken(const ClockReading& now, StoreId peer,
                     const std::vector<uint64_t>& not_sent = {});
+  // Ends the calls that wait for another attempt, and repeats no later ones. It is for a stop.
+  void StopRepeating(const ClockReading& now);
 
   // These three pass on the events of range::Observer. They may be called within the store's turn.
   void OnDescriptor(const range::RangeDescriptor& descriptor, bool leads);

@@ -214,14 +214,14 @@ TEST(FrontEnd, SaysNotExecutedWhenNobodyLedUntilTheDeadline) {
   EXPECT_EQ(call.Detail().range().range_id(), kDefaultRange);
 }
 
-TEST(FrontEnd, RepeatsNothingOnceItsOwnStoreHasGone) {
+TEST(FrontEnd, RepeatsNothingAtAStop) {
   FakeCluster cluster;
   cluster.SetLeader(kDefaultRange, 0);
   FakeCall early;
   FakeCall late;
   cluster.Start(1, Method::kSet, Set("k", "v").SerializeAsString(), &early);
   cluster.Advance(seconds(2));
-  cluster.front(1).OnPeerBroken(cluster.now, StoreId(1), {});
+  cluster.front(1).StopRepeating(cluster.now);
   cluster.Start(1, Method::kSet, Set("k", "v").SerializeAsString(), &late);
   cluster.Settle();
   cluster.Advance(milliseconds(5));
@@ -242,7 +242,7 @@ TEST(FrontEnd, AStopDoesNotHideThatACallMayHaveBeenExecuted) {
   FakeCall call;
   cluster.Start(1, Method::kSet, SetWithId("k", "v").SerializeAsString(), &call);
   cluster.Advance(seconds(2));
-  cluster.front(1).OnPeerBroken(cluster.now, StoreId(1), {});
+  cluster.front(1).StopRepeating(cluster.now);
   cluster.Advance(milliseconds(5));
   ASSERT_TRUE(call.result.has_value());
   EXPECT_EQ(call.Detail().reason(), rasputin::v1::ERROR_REASON_OUTCOME_UNKNOWN);

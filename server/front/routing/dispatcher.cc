@@ -375,7 +375,7 @@ void Dispatcher::OnMismatch(const ClockReading& now, PendingCall* pending, Respo
 void Dispatcher::OnHeldUp(const ClockReading& now, PendingCall* pending, Response response) {
   pending->unreachable = false;
   const Duration pause = std::max(response.retry_after, kHeldUpPauseMin);
-  if (pending->call.waits_once || timers_.count(kStoppingMark) > 0 ||
+  if (pending->call.waits_once || stopping_ ||
       pause >= pending->call.deadline - now.boot - kAttemptTimeMin) {
     return Finish(pending, std::move(response));
   }
@@ -403,7 +403,7 @@ void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failur
   ++counters_->retries;
   pending->last_failure = std::move(response);
   pending->state = PendingCall::State::kBackingOff;
-  if (timers_.count(kStoppingMark) == 0) return SetTimer(pending, now.boot + decision.wait);
+  if (!stopping_) return SetTimer(pending, now.boot + decision.wait);
   // The call ends with this failure. The pause keeps a caller that sends it again from spinning.
   pending->call.deadline = std::min(pending->call.deadline, now.boot + kHeldUpPauseMin);
   SetTimer(pending, pending->call.deadline);

@@ -114,6 +114,8 @@ class Dispatcher {
   void OnForward(const ClockReading& now, StoreId from, ForwardRequest request);
   void OnForwardReply(const ClockReading& now, StoreId from, ForwardReply reply);
   void OnPeerBroken(const ClockReading& now, StoreId peer, const std::vector<uint64_t>& not_sent);
+  // Ends the calls that wait for another attempt, and repeats no later ones. It is for a stop.
+  void StopRepeating(const ClockReading& now);
 
   // Processes answers and due timers. Returns true if there were any.
   bool Run(const ClockReading& now);
@@ -218,6 +220,7 @@ class Dispatcher {
   std::vector<std::pair<uint64_t, range::Response>>
       local_answers_;  // The local store's answers with their attempt ids, in order of arrival.
   std::vector<Finished> finished_;
+  bool stopping_ = false;
 };
 
 }  // namespace rasputin::server

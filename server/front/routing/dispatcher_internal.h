@@ -14,10 +14,6 @@
 
 namespace rasputin::server {
 
-// Nothing else has this id. It is in `timers_`, and never due, once the own store has stopped
-// taking requests.
-inline constexpr uint64_t kStoppingMark = 0;
-
 // One request with all its attempts.
 struct Dispatcher::PendingCall {
   enum class State : uint8_t {

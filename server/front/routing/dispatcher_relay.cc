@@ -156,22 +156,22 @@ void Dispatcher::OnForwardReply(const ClockReading& now, StoreId from, ForwardRe
   OnAnswer(now, pending, from, std::move(reply.response));
 }
 
+// A call that still waited for its next attempt would be cut off by the client port, which cannot
+// know that it was not executed.
+void Dispatcher::StopRepeating(const ClockReading& now) {
+  stopping_ = true;
+  for (const auto& [at, id] : std::vector(due_.begin(), due_.end())) {
+    PendingCall* pending = Find(id);
+    if (pending == nullptr || pending->state == PendingCall::State::kSent) continue;
+    pending->last_failure = Unreachable(self_);
+    pending->last_failure->message = "the node is stopping: try another one; not executed";
+    pending->call.deadline = now.boot;
+    SetTimer(pending, now.boot);
+  }
+}
+
 void Dispatcher::OnPeerBroken(const ClockReading& now, StoreId peer,
                               const std::vector<uint64_t>& not_sent) {
-  // The own store goes only at a stop. A call that still waited for its next attempt then would be
-  // cut off by the client port, which cannot know that it was not executed.
-  if (peer == self_) {
-    timers_[kStoppingMark] = nullptr;
-    for (const auto& [at, id] : std::vector(due_.begin(), due_.end())) {
-      PendingCall* pending = Find(id);
-      if (pending == nullptr || pending->state == PendingCall::State::kSent) continue;
-      pending->last_failure = Unreachable(self_);
-      pending->last_failure->message = "the node is stopping: try another one; not executed";
-      pending->call.deadline = now.boot;
-      SetTimer(pending, now.boot);
-    }
-    return;
-  }
   router_->ForgetLeadersOn(peer.value());
   const std::set<uint64_t> unsent(not_sent.begin(), not_sent.end());
   std::vector<std::pair<uint64_t, RemoteAttempt>> broken;

@@ -310,9 +310,7 @@ void Shard::CancelCall(ServerCall* call) {
 
 void Shard::OnPeerBroken(StoreId peer, const std::vector<uint64_t>& not_sent) {
   look_for_stores_ = true;  // It may come back elsewhere.
-  // The front end would take this store's own id for a stop.
-  if (front_ == nullptr || peer.value() == store_->manifest().store_id()) return;
-  front_->OnPeerBroken(ReadClocks(), peer, not_sent);
+  if (front_ != nullptr) front_->OnPeerBroken(ReadClocks(), peer, not_sent);
 }
 
 void Shard::BeginShutdown() {
@@ -327,10 +325,7 @@ void Shard::RefuseRequests() {
   if (!shutting_down_) BeginShutdown();  // The node got its store after the stop had begun.
   hands_over_.store(true);
   store_->RefuseRequests();
-  // The front end then repeats nothing, so its calls end before the client port cuts them off.
-  if (front_ != nullptr) {
-    front_->OnPeerBroken(ReadClocks(), StoreId(store_->manifest().store_id()), {});
-  }
+  if (front_ != nullptr) front_->StopRepeating(ReadClocks());
 }
 
 ReplicateLink* Shard::LinkTo(StoreId store) {
