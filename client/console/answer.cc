@@ -11,7 +11,7 @@
 #include "client/console/shortening.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 namespace {
 
 constexpr size_t kErrorBytesMax = 2000;
@@ -100,4 +100,4 @@ HttpResponse RenderConsoleError(absl::StatusCode code, absl::string_view sentenc
       absl::StrCat("{\"error\":", QuoteForJson(sentence.substr(0, kErrorBytesMax)), "}"), keys);
 }
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client

@@ -14,7 +14,7 @@
 #include "client/console/http/http_server.h"
 #include "client/console/question.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 
 enum class ConsoleKeys { kShown, kHidden };
 
@@ -29,6 +29,6 @@ HttpResponse RenderConsoleAnswer(ConsoleTopic topic, const absl::StatusOr<std::s
 HttpResponse RenderConsoleError(absl::StatusCode code, absl::string_view sentence,
                                 ConsoleKeys keys);
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client
 
 #endif  // RASPUTIN_CLIENT_CONSOLE_ANSWER_H_

@@ -8,7 +8,7 @@
 #include "google/protobuf/util/json_util.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 namespace {
 
 // The arguments are the numbers of rows and columns.
@@ -48,6 +48,6 @@ void ProtobufPrinter(benchmark::State& state) {
 BENCHMARK(ProtobufPrinter)->Args({32, 120})->Args({128, 360})->Unit(benchmark::kMillisecond);
 
 }  // namespace
-}  // namespace rasputin::server
+}  // namespace rasputin::client
 
 BENCHMARK_MAIN();

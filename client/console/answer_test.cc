@@ -12,7 +12,7 @@
 #include "gtest/gtest.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 namespace {
 
 using namespace admin::v1;
@@ -142,4 +142,4 @@ TEST(ConsoleAnswer, ARangeKeepsItsLongestBoundsAndIsRefusedBeyondTheLimit) {
 }
 
 }  // namespace
-}  // namespace rasputin::server
+}  // namespace rasputin::client

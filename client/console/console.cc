@@ -12,7 +12,7 @@
 #include "absl/strings/strip.h"
 #include "client/console/page_files.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 namespace {
 
 constexpr char kConsoleFolder[] = "/console/";
@@ -153,4 +153,4 @@ bool Console::MakeRoom(ConsoleTopic topic, Time now) {
   return questions < (topic == ConsoleTopic::kHeat ? kHeatQuestionsMax : kRangeQuestionsMax);
 }
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client

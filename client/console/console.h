@@ -21,7 +21,7 @@
 #include "client/console/http/http_server.h"
 #include "client/console/question.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 
 class Console {
  public:
@@ -68,6 +68,6 @@ class Console {
   std::map<ConsoleQuestion, std::shared_ptr<SharedCall>> calls_;
 };
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client
 
 #endif  // RASPUTIN_CLIENT_CONSOLE_CONSOLE_H_

@@ -12,7 +12,7 @@
 #include "gtest/gtest.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 namespace {
 
 using ::testing::HasSubstr;
@@ -174,4 +174,4 @@ TEST_F(ConsoleTest, NobodySeesNamesWhereKeysAreHidden) {
 }
 
 }  // namespace
-}  // namespace rasputin::server
+}  // namespace rasputin::client

@@ -3,7 +3,7 @@
 set -eu
 
 echo '#include "client/console/page_files.h"'
-echo 'std::vector<rasputin::server::PageFile> rasputin::server::PageFiles() { return {'
+echo 'std::vector<rasputin::client::PageFile> rasputin::client::PageFiles() { return {'
 for file in "$@"; do
   echo "{\"${file##*/}\", {\"\""
   od -An -v -tx1 "$file" | sed 's/ /\\x/g; s/.*/"&"/'

@@ -9,7 +9,7 @@
 
 #include "absl/strings/string_view.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 
 struct PageFile {
   absl::string_view name;  // It has no folder.
@@ -18,6 +18,6 @@ struct PageFile {
 
 std::vector<PageFile> PageFiles();
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client
 
 #endif  // RASPUTIN_CLIENT_CONSOLE_PAGE_FILES_H_

@@ -17,7 +17,7 @@
 #include "google/protobuf/io/coded_stream.h"
 #include "google/protobuf/wire_format_lite.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 namespace {
 
 using google::protobuf::Descriptor;
@@ -247,4 +247,4 @@ bool ParseRepairingText(std::string encoded, Message* message) {
   return message->ParseFromString(encoded);
 }
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client

@@ -13,7 +13,7 @@
 #include "absl/strings/string_view.h"
 #include "google/protobuf/message.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 
 // Says whether a field is written.
 using FieldFilter = bool (*)(const google::protobuf::FieldDescriptor& field);
@@ -30,6 +30,6 @@ std::string QuoteForJson(absl::string_view text);
 // while this function repairs the string as QuoteForJson does.
 bool ParseRepairingText(std::string encoded, google::protobuf::Message* message);
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client
 
 #endif  // RASPUTIN_CLIENT_CONSOLE_PROTO_JSON_H_

@@ -13,7 +13,7 @@
 #include "gtest/gtest.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 namespace {
 
 void ExpectAsProtobufPrints(const google::protobuf::Message& message) {
@@ -90,4 +90,4 @@ TEST(ProtoJson, ParsesAMessageWithBrokenTextAndLeavesItsBytesAlone) {
 }
 
 }  // namespace
-}  // namespace rasputin::server
+}  // namespace rasputin::client

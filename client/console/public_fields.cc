@@ -8,7 +8,7 @@
 #include "absl/strings/str_split.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 namespace {
 
 using FieldSet = std::unordered_set<const google::protobuf::FieldDescriptor*>;
@@ -96,4 +96,4 @@ bool IsPublicField(const google::protobuf::FieldDescriptor& field) {
   return kPublic->count(&field) != 0;
 }
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client

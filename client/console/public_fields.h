@@ -9,10 +9,10 @@
 
 #include "google/protobuf/descriptor.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 
 bool IsPublicField(const google::protobuf::FieldDescriptor& field);
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client
 
 #endif  // RASPUTIN_CLIENT_CONSOLE_PUBLIC_FIELDS_H_

@@ -12,7 +12,7 @@
 #include "absl/strings/str_split.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 namespace {
 
 class QueryParameters {
@@ -102,4 +102,4 @@ const char* RpcPathOf(ConsoleTopic topic) {
   return "";
 }
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client

@@ -12,7 +12,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 
 enum class ConsoleTopic { kProblems, kOverview, kHeat, kCollections, kRange };
 
@@ -34,6 +34,6 @@ absl::StatusOr<ConsoleQuestion> ParseConsoleQuestion(absl::string_view name,
 // Returns the gRPC path of the topic's call.
 const char* RpcPathOf(ConsoleTopic topic);
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client
 
 #endif  // RASPUTIN_CLIENT_CONSOLE_QUESTION_H_

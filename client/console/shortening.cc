@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <utility>
 
-namespace rasputin::server {
+namespace rasputin::client {
 namespace {
 
 using google::protobuf::RepeatedPtrField;
@@ -88,4 +88,4 @@ bool Shorten(admin::v1::DescribeRangeResponse* answer) {
   return KeepFirst(0, answer->mutable_operations()) || KeepFirstHalf(answer->mutable_decisions());
 }
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client

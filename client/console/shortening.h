@@ -8,7 +8,7 @@
 
 #include "rasputin/admin/v1/admin.pb.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 
 // The critical problems stay longest.
 bool Shorten(admin::v1::ListProblemsResponse* answer);
@@ -21,6 +21,6 @@ bool Shorten(admin::v1::ListCollectionsResponse* answer);
 // The histograms and decisions go.
 bool Shorten(admin::v1::DescribeRangeResponse* answer);
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client
 
 #endif  // RASPUTIN_CLIENT_CONSOLE_SHORTENING_H_

@@ -434,7 +434,7 @@ Listeners::Handlers Node::PortHandlers() {
     return links_.hosts()->Check(node, path, message);
   };
   handlers.pages["/healthz"] = [] {
-    return HttpResponse{200, "text/plain; charset=utf-8", "ok\n"};
+    return client::HttpResponse{200, "text/plain; charset=utf-8", "ok\n"};
   };
   handlers.pages["/readyz"] = [this] { return readiness_.Page(); };
   handlers.pages["/metrics"] = [this] {

@@ -136,8 +136,8 @@ class Node {
                         [this](const auto& path, const auto& request, const auto& finish) {
                           return inspector_.StartClientCall(path, request, finish);
                         }};
-  Console console_{{/*shows_keys=*/flags_.certs_dir.empty(), info_.peer_address},
-                   page_calls_.port()};
+  client::Console console_{{/*shows_keys=*/flags_.certs_dir.empty(), info_.peer_address},
+                           page_calls_.port()};
 };
 
 }  // namespace rasputin::server

@@ -30,8 +30,6 @@ absl::StatusOr<std::string> EncodedAnswer(const absl::StatusOr<Response>& answer
 
 absl::StatusOr<std::string> AskCluster(Admin* admin, const std::string& path,
                                        const std::string& request) {
-  using server::ConsoleTopic;
-  using server::RpcPathOf;
   if (path == RpcPathOf(ConsoleTopic::kProblems)) return EncodedAnswer(admin->ListProblems());
   if (path == RpcPathOf(ConsoleTopic::kOverview)) return EncodedAnswer(admin->GetOverview());
   if (path == RpcPathOf(ConsoleTopic::kCollections)) return EncodedAnswer(admin->ListCollections());
@@ -93,8 +91,7 @@ ConsoleCalls::~ConsoleCalls() {
   lanes_.clear();
 }
 
-void ConsoleCalls::Start(const std::string& rpc_path, std::string request,
-                         server::Console::Done done) {
+void ConsoleCalls::Start(const std::string& rpc_path, std::string request, Console::Done done) {
   std::unique_ptr<Lane>& lane = lanes_[rpc_path];
   if (lane == nullptr) lane = std::make_unique<Lane>();
   lane->Add([this, rpc_path, request = std::move(request), done = std::move(done)] {

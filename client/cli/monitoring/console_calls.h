@@ -23,7 +23,7 @@ class ConsoleCalls {
   ~ConsoleCalls();
 
   // This is a Console::Call. Its errors say what to do.
-  void Start(const std::string& rpc_path, std::string request, server::Console::Done done);
+  void Start(const std::string& rpc_path, std::string request, Console::Done done);
 
  private:
   class Lane;

@@ -87,18 +87,18 @@ int ServeConsole(const Context& context) {
   if (!listener.ok()) return context.FailUsage(listener.status());
 
   ConsoleCalls calls(admin);
-  server::Console::Options shown;
+  Console::Options shown;
   shown.shows_keys = true;
-  server::Console console(shown, [&calls](const auto& path, auto request, auto done) {
+  Console console(shown, [&calls](const auto& path, auto request, auto done) {
     calls.Start(path, std::move(request), std::move(done));
   });
-  server::HttpServer::Options options;
+  HttpServer::Options options;
   options.connections_max = kConsoleConnectionsMax;
   options.other_pages = BehindSecret(*secret, [&console](const auto& request, const auto& reply) {
     console.Handle(request, reply);
   });
   const Interrupt interrupt;
-  const auto http = server::HttpServer::Start({listener->fd}, std::move(options));
+  const auto http = HttpServer::Start({listener->fd}, std::move(options));
   if (!http.ok()) return context.FailUsage(http.status());
 
   const std::string url = absl::StrCat("http://127.0.0.1:", listener->port, "/", *secret, "/");

@@ -15,7 +15,7 @@
 namespace rasputin::client {
 namespace {
 
-server::HttpResponse TextPage(int code, const char* sentence) {
+HttpResponse TextPage(int code, const char* sentence) {
   return {code, "text/plain; charset=utf-8", absl::StrCat(sentence, "\n")};
 }
 
@@ -37,25 +37,24 @@ absl::StatusOr<std::string> NewConsoleSecret() {
   return absl::BytesToHexString(bytes);
 }
 
-server::HttpServer::LateHandler BehindSecret(std::string secret,
-                                             server::HttpServer::LateHandler inner) {
-  return [prefix = "/" + std::move(secret), inner = std::move(inner)](
-             server::HttpRequest request, const server::HttpReply& reply) {
-    if (!server::IsAddressOrLocalhost(request.host)) {
-      return server::ReplyWith(reply, TextPage(403, "Open the console as 127.0.0.1 or localhost."));
+HttpServer::LateHandler BehindSecret(std::string secret, HttpServer::LateHandler inner) {
+  return [prefix = "/" + std::move(secret), inner = std::move(inner)](HttpRequest request,
+                                                                      const HttpReply& reply) {
+    if (!IsAddressOrLocalhost(request.host)) {
+      return ReplyWith(reply, TextPage(403, "Open the console as 127.0.0.1 or localhost."));
     }
     if (!BeginsWithSecret(request.path, prefix)) {
-      return server::ReplyWith(
-          reply, TextPage(404,
-                          "Open the whole address that `rasputin console` has printed. It "
-                          "changes with each start."));
+      return ReplyWith(reply,
+                       TextPage(404,
+                                "Open the whole address that `rasputin console` has printed. It "
+                                "changes with each start."));
     }
     request.path.erase(0, prefix.size());
     if (!request.path.empty()) return inner(request, reply);
     // The page names its files relative to its own address, so that must end with a slash.
-    server::HttpResponse moved = TextPage(302, "Add a slash to the address.");
+    HttpResponse moved = TextPage(302, "Add a slash to the address.");
     moved.headers.emplace_back("Location", prefix + "/");
-    server::ReplyWith(reply, std::move(moved));
+    ReplyWith(reply, std::move(moved));
   };
 }
 

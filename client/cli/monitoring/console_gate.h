@@ -17,8 +17,7 @@ namespace rasputin::client {
 absl::StatusOr<std::string> NewConsoleSecret();
 
 // Returns a handler that passes "/SECRET/PATH" on to `inner` as "/PATH", and refuses all else.
-server::HttpServer::LateHandler BehindSecret(std::string secret,
-                                             server::HttpServer::LateHandler inner);
+HttpServer::LateHandler BehindSecret(std::string secret, HttpServer::LateHandler inner);
 
 }  // namespace rasputin::client
 

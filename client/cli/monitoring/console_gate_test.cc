@@ -17,11 +17,11 @@ using ::testing::Not;
 using ::testing::Pair;
 
 // The page behind the gate repeats the path that it got.
-server::HttpResponse Get(const std::string& path, const std::string& host = "127.0.0.1") {
+HttpResponse Get(const std::string& path, const std::string& host = "127.0.0.1") {
   const auto gate = BehindSecret("5ec2e7", [](const auto& request, const auto& reply) {
-    server::ReplyWith(reply, server::HttpResponse{200, "text/plain", request.path});
+    ReplyWith(reply, HttpResponse{200, "text/plain", request.path});
   });
-  server::HttpResponse response{0, "", ""};
+  HttpResponse response{0, "", ""};
   gate({path, "", host, false}, [&response](const auto& make) { response = *make(); });
   return response;
 }
@@ -32,7 +32,7 @@ TEST(ConsoleGate, PassesOnWhatFollowsTheSecret) {
 }
 
 TEST(ConsoleGate, AddsTheMissingSlash) {
-  const server::HttpResponse response = Get("/5ec2e7");
+  const HttpResponse response = Get("/5ec2e7");
   EXPECT_EQ(response.code, 302);
   EXPECT_THAT(response.headers, ElementsAre(Pair("Location", "/5ec2e7/")));
 }

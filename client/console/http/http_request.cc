@@ -13,7 +13,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 namespace {
 
 std::string HostOfHeader(absl::string_view value) {
@@ -95,4 +95,4 @@ bool IsAddressOrLocalhost(const std::string& host) {
          inet_pton(AF_INET6, host.c_str(), &address) == 1;
 }
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client

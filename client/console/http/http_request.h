@@ -11,7 +11,7 @@
 
 #include "absl/strings/string_view.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 
 // No part is percent-decoded.
 struct HttpRequest {
@@ -53,6 +53,6 @@ class RequestReader {
 // this machine by changing a DNS record.
 bool IsAddressOrLocalhost(const std::string& host);
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client
 
 #endif  // RASPUTIN_CLIENT_CONSOLE_HTTP_HTTP_REQUEST_H_

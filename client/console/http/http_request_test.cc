@@ -7,7 +7,7 @@
 
 #include "gtest/gtest.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 namespace {
 
 RequestReader Read(const std::string& bytes) {
@@ -71,4 +71,4 @@ TEST(IsAddressOrLocalhost, HoldsForNoNameThatDnsDecides) {
 }
 
 }  // namespace
-}  // namespace rasputin::server
+}  // namespace rasputin::client

@@ -18,7 +18,7 @@
 
 #include "absl/strings/str_cat.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 namespace {
 
 using SteadyClock = std::chrono::steady_clock;
@@ -347,4 +347,4 @@ HttpServer::~HttpServer() {
   thread_.join();
 }
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client

@@ -24,7 +24,7 @@
 #include "absl/status/statusor.h"
 #include "client/console/http/http_request.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 
 struct HttpResponse {
   int code = 200;
@@ -74,6 +74,6 @@ class HttpServer {
   std::thread thread_;
 };
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client
 
 #endif  // RASPUTIN_CLIENT_CONSOLE_HTTP_HTTP_SERVER_H_

@@ -16,15 +16,22 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "server/net/accept/listen.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 namespace {
 
 using ::testing::AllOf;
 using ::testing::EndsWith;
 using ::testing::HasSubstr;
 using ::testing::StartsWith;
+
+sockaddr_in Loopback(int port) {
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_port = htons(static_cast<uint16_t>(port));
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  return address;
+}
 
 class HttpServerTest : public ::testing::Test {
  protected:
@@ -33,12 +40,21 @@ class HttpServerTest : public ::testing::Test {
   void Start(HttpServer::Options options) {
     options.pages["/healthz"] = [] { return HttpResponse{200, "text/plain", "ok\n"}; };
     options.pages["/readyz"] = [] { return HttpResponse{503, "text/plain", "not initialised\n"}; };
-    const auto sockets = ListenOn("127.0.0.1", 0, "--http-port");
-    ASSERT_TRUE(sockets.ok()) << sockets.status();
+    server_ = *HttpServer::Start({Listen()}, std::move(options));
+  }
+
+  // Returns a socket that listens on a free port, to which Connect then leads.
+  int Listen() {
+    const int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
     const int buffer_bytes = 64 << 10;  // A long answer must not fit into the kernel's buffers.
-    setsockopt(sockets->front(), SOL_SOCKET, SO_SNDBUF, &buffer_bytes, sizeof(buffer_bytes));
-    port_ = PortOf(sockets->front());
-    server_ = *HttpServer::Start(*sockets, std::move(options));
+    setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &buffer_bytes, sizeof(buffer_bytes));
+    sockaddr_in address = Loopback(0);
+    socklen_t size = sizeof(address);
+    EXPECT_EQ(bind(fd, reinterpret_cast<sockaddr*>(&address), size), 0);
+    EXPECT_EQ(listen(fd, SOMAXCONN), 0);
+    EXPECT_EQ(getsockname(fd, reinterpret_cast<sockaddr*>(&address), &size), 0);
+    port_ = ntohs(address.sin_port);
+    return fd;
   }
 
   // Starts a server whose other pages wait until the test replies.
@@ -59,10 +75,7 @@ class HttpServerTest : public ::testing::Test {
 
   int Connect() {
     const int fd = socket(AF_INET, SOCK_STREAM, 0);
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_port = htons(static_cast<uint16_t>(port_));
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    sockaddr_in address = Loopback(port_);
     EXPECT_EQ(connect(fd, reinterpret_cast<sockaddr*>(&address), sizeof(address)), 0);
     return fd;
   }
@@ -125,36 +138,12 @@ TEST_F(HttpServerTest, AProbeIsAnsweredHoweverManyConnectionsAreIdle) {
   for (const int fd : idle) close(fd);
 }
 
-TEST_F(HttpServerTest, AnswersAtBothFamiliesWhereverItListensEverywhere) {
-  for (const char* host : {"0.0.0.0", "::", "[::]"}) {
-    const auto sockets = ListenOn(host, 0, "--http-port");
-    ASSERT_TRUE(sockets.ok()) << sockets.status();
-    const auto server = HttpServer::Start(*sockets, {});
-    for (const int family : {AF_INET, AF_INET6}) {
-      const int fd = socket(family, SOCK_STREAM, 0);
-      sockaddr_in four{};
-      four.sin_family = AF_INET;
-      four.sin_port = htons(static_cast<uint16_t>(PortOf(sockets->front())));
-      four.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-      sockaddr_in6 six{};
-      six.sin6_family = AF_INET6;
-      six.sin6_port = four.sin_port;
-      six.sin6_addr = in6addr_loopback;
-      const bool is_four = family == AF_INET;
-      const auto* address =
-          is_four ? reinterpret_cast<sockaddr*>(&four) : reinterpret_cast<sockaddr*>(&six);
-      const socklen_t size = is_four ? sizeof(four) : sizeof(six);
-      EXPECT_EQ(connect(fd, address, size), 0) << host << (is_four ? " by IPv4" : " by IPv6");
-      close(fd);
-    }
-  }
-}
-
-TEST_F(HttpServerTest, APortInUseIsNamedInTheError) {
-  const auto second = ListenOn("127.0.0.1", port_, "--http-port");
-  ASSERT_FALSE(second.ok());
-  EXPECT_THAT(std::string(second.status().message()),
-              HasSubstr("127.0.0.1:" + std::to_string(port_)));
+TEST_F(HttpServerTest, AnswersOnEachSocketThatItIsGiven) {
+  const int first = Listen();
+  const int to_first = Send("GET / HTTP/1.0\r\n\r\n");
+  const auto server = HttpServer::Start({first, Listen()}, {});
+  EXPECT_THAT(Receive(to_first), StartsWith("HTTP/1.1 404 "));
+  EXPECT_THAT(Exchange("GET / HTTP/1.0\r\n\r\n"), StartsWith("HTTP/1.1 404 "));
 }
 
 TEST_F(HttpServerTest, TakesAllTheCookiesThatABrowserSends) {
@@ -245,4 +234,4 @@ TEST_F(HttpServerTest, AnswersForAHandlerThatDoesNotAndIgnoresItsLateReplies) {
 }
 
 }  // namespace
-}  // namespace rasputin::server
+}  // namespace rasputin::client

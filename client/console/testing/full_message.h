@@ -10,7 +10,7 @@
 #include "google/protobuf/descriptor.h"
 #include "google/protobuf/message.h"
 
-namespace rasputin::server {
+namespace rasputin::client {
 
 // A repeated field gets one more element.
 inline void FillEveryField(google::protobuf::Message* message) {
@@ -65,6 +65,6 @@ MessageType FullMessage() {
   return message;
 }
 
-}  // namespace rasputin::server
+}  // namespace rasputin::client
 
 #endif  // RASPUTIN_CLIENT_CONSOLE_TESTING_FULL_MESSAGE_H_

@@ -88,9 +88,9 @@ absl::Status Listeners::Listen(const Flags& flags, Handlers handlers) {
   absl::StatusOr<std::vector<int>> sockets =
       ListenOn(flags.http_host, flags.http_port, "--http-port");
   if (!sockets.ok()) return sockets.status();
-  absl::StatusOr<std::unique_ptr<HttpServer>> http =
-      HttpServer::Start(*std::move(sockets),
-                        {std::move(handlers.pages), std::move(handlers.other_pages), shares.http});
+  absl::StatusOr<std::unique_ptr<client::HttpServer>> http = client::HttpServer::Start(
+      *std::move(sockets),
+      {std::move(handlers.pages), std::move(handlers.other_pages), shares.http});
   if (!http.ok()) return http.status();
   http_server_ = *std::move(http);
   return absl::OkStatus();

@@ -44,8 +44,8 @@ class Listeners {
     std::vector<InboundCallMethod> peer_calls;
     Handshaker* handshaker = nullptr;  // With null, the ports take only plaintext.
     ClaimCheck peer_claims;
-    std::map<std::string, HttpServer::Handler> pages;
-    HttpServer::LateHandler other_pages;  // It may be empty.
+    std::map<std::string, client::HttpServer::Handler> pages;
+    client::HttpServer::LateHandler other_pages;  // It may be empty.
   };
 
   // The registry and the shard must outlive this object.
@@ -74,7 +74,7 @@ class Listeners {
   AcceptLoop accept_loop_;
   std::unique_ptr<ClientPort> client_port_;
   std::unique_ptr<PeerListener> peer_listener_;
-  std::unique_ptr<HttpServer> http_server_;
+  std::unique_ptr<client::HttpServer> http_server_;
 };
 
 }  // namespace rasputin::server

@@ -24,8 +24,8 @@ CallResult PageCallFailure(absl::StatusCode code, const char* sentence) {
 
 }  // namespace
 
-Console::Call PageCalls::port() {
-  return [this](const std::string& path, std::string request, const Console::Done& done) {
+client::Console::Call PageCalls::port() {
+  return [this](const std::string& path, std::string request, const client::Console::Done& done) {
     Start(path, absl::Cord(std::move(request)), [done](const CallResult& result) {
       if (result.code != absl::StatusCode::kOk) {
         return done(absl::Status(result.code, result.message));
@@ -36,8 +36,8 @@ Console::Call PageCalls::port() {
 }
 
 void PageCalls::Start(const std::string& path, const absl::Cord& request, const Finish& finish) {
-  const bool is_range = path == RpcPathOf(ConsoleTopic::kRange);
-  if (!is_range && path != RpcPathOf(ConsoleTopic::kCollections)) {
+  const bool is_range = path == client::RpcPathOf(client::ConsoleTopic::kRange);
+  if (!is_range && path != client::RpcPathOf(client::ConsoleTopic::kCollections)) {
     if (inspect_(path, request, finish)) return;
     return finish(PageCallFailure(absl::StatusCode::kResourceExhausted,
                                   "This node has too many questions to answer. Ask again."));

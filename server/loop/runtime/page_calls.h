@@ -32,7 +32,7 @@ class PageCalls {
       : shard_(shard), background_(background), inspect_(std::move(inspect)) {}
 
   // Returns the console's port. It refers to this object.
-  Console::Call port();
+  client::Console::Call port();
 
  private:
   struct Waiting {

@@ -17,9 +17,10 @@ namespace {
 
 class PageCallsTest : public ::testing::Test {
  protected:
-  std::future<absl::StatusOr<std::string>> Ask(ConsoleTopic topic) {
+  std::future<absl::StatusOr<std::string>> Ask(client::ConsoleTopic topic) {
     const auto answer = std::make_shared<std::promise<absl::StatusOr<std::string>>>();
-    calls_.port()(RpcPathOf(topic), "", [answer](auto result) { answer->set_value(result); });
+    calls_.port()(client::RpcPathOf(topic), "",
+                  [answer](auto result) { answer->set_value(result); });
     return answer->get_future();
   }
 
@@ -36,9 +37,9 @@ class PageCallsTest : public ::testing::Test {
 TEST_F(PageCallsTest, AShardThatHangsFailsOnlyTheCallsThatNeedIt) {
   node_.access().Run([this] {
     std::thread([this] {
-      auto range = Ask(ConsoleTopic::kRange);
-      auto collections = Ask(ConsoleTopic::kCollections);
-      EXPECT_TRUE(Ask(ConsoleTopic::kProblems).get().ok());
+      auto range = Ask(client::ConsoleTopic::kRange);
+      auto collections = Ask(client::ConsoleTopic::kCollections);
+      EXPECT_TRUE(Ask(client::ConsoleTopic::kProblems).get().ok());
       background_.Advance();
       EXPECT_TRUE(absl::IsUnavailable(range.get().status()));
       EXPECT_TRUE(absl::IsUnavailable(collections.get().status()));
@@ -48,12 +49,12 @@ TEST_F(PageCallsTest, AShardThatHangsFailsOnlyTheCallsThatNeedIt) {
 
 TEST_F(PageCallsTest, EveryCallEndsWithoutAStoreAndWithoutRoom) {
   for (int round = 0; round < 2; ++round) {
-    auto collections = Ask(ConsoleTopic::kCollections);
+    auto collections = Ask(client::ConsoleTopic::kCollections);
     background_.Advance();
     EXPECT_TRUE(absl::IsUnavailable(collections.get().status()));
   }
   inspector_has_room_ = false;
-  EXPECT_TRUE(absl::IsResourceExhausted(Ask(ConsoleTopic::kHeat).get().status()));
+  EXPECT_TRUE(absl::IsResourceExhausted(Ask(client::ConsoleTopic::kHeat).get().status()));
 }
 
 }  // namespace

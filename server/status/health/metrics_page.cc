@@ -94,13 +94,13 @@ void MetricsPage::AddReplicaCounters() {
                               [this] { return static_cast<double>(follower_reads_.load()); });
 }
 
-HttpResponse MetricsPage::Render() {
-  HttpResponse page = RenderAll();
+client::HttpResponse MetricsPage::Render() {
+  client::HttpResponse page = RenderAll();
   page.body = used_series_.Filter(page.body);
   return page;
 }
 
-HttpResponse MetricsPage::RenderAll() {
+client::HttpResponse MetricsPage::RenderAll() {
   runtime_->access()->RunWithin(ShardAccess::kPageWaitMax, [this] { Sample(); });
   // The counts of lost writes survive restarts. A 0 before their first sample would make an old
   // loss look like a new one.

@@ -33,9 +33,9 @@ class MetricsPage {
   // the registry must not be rendered after the runtime has stopped.
   void AddStoreMetrics();
   // Leaves out the methods and features that nobody has used; see UsedSeries.
-  HttpResponse Render();
+  client::HttpResponse Render();
   // Shows those too, at 0.
-  HttpResponse RenderAll();
+  client::HttpResponse RenderAll();
 
  private:
   void AddDiskSpace();

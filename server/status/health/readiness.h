@@ -45,7 +45,7 @@ class Readiness {
   // The node is never ready again. Any thread may call this.
   void MarkStopping() { stopping_ = true; }
 
-  HttpResponse Page() const;
+  client::HttpResponse Page() const;
   // Returns what the page says, or an empty string if the node is ready.
   std::string NotReadyText() const;
   // Returns why the node refuses calls, or an empty string if it takes them. A node that is not

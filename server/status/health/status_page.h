@@ -24,7 +24,7 @@ struct NodeStatus {
   std::string out_of_service;  // See Readiness::OutOfServiceText.
 };
 
-HttpResponse RenderStatusPage(const NodeStatus& status);
+client::HttpResponse RenderStatusPage(const NodeStatus& status);
 
 }  // namespace rasputin::server
 
