@@ -68,7 +68,9 @@ class JsonRows : public RowInput {
     if (absl::StartsWith(line, kIncomplete)) return BrokeOffError();
     if (array_ == Array::kOpen && absl::EndsWith(line, ",")) line.remove_suffix(1);
     if (!IsUtf8(std::string(line))) return NotUtf8Error();
-    const Json json = Json::parse(line.begin(), line.end(), nullptr, /*allow_exceptions=*/false);
+    // Nested values are checked but not kept. Copying deeply nested ones would overflow the stack.
+    const auto keep = [](int depth, Json::parse_event_t, Json&) { return depth <= 1; };
+    const Json json = Json::parse(line.begin(), line.end(), keep, /*allow_exceptions=*/false);
     if (!json.is_object()) {
       return absl::InvalidArgumentError(
           "it is not a JSON object that begins and ends in this line; `jq -c` writes such lines, "

@@ -71,6 +71,14 @@ TEST(RowInput, TakesOtherFieldsNumbersAndWholeRowsOfJson) {
               ElementsAre(R"(17={"id":17,"price":1.10})"));
 }
 
+TEST(RowInput, OtherFieldsOfJsonMayBeNestedToAnyDepth) {
+  const std::string deep = std::string(200000, '[') + std::string(200000, ']');
+  EXPECT_THAT(Read(R"({"a":)" + deep + R"(,"key":"k","b":{"key":"inner"},"value":"v"})"),
+              ElementsAre("k=v"));
+  EXPECT_THAT(Read(R"({"key":"k","value":{"value":"v"}})"), ElementsAre(HasSubstr("not a text")));
+  EXPECT_THAT(Read(R"({"key":"k","value":"v","a":[[x]]})"), ElementsAre(HasSubstr("not a JSON")));
+}
+
 TEST(RowInput, NamesWrongLinesOfJsonAndGoesOn) {
   const std::vector<std::string> read = Read(
       "{\"key\":\"a\",\"value\":\"1\"}\n{\"key\":\"b\"\n{\"key\":\"c\",\"value\":\"\xE4\"}\n"
