@@ -5,81 +5,130 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 
+#include <algorithm>
+#include <optional>
 #include <utility>
-#include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
-#include "absl/strings/strip.h"
 
 namespace rasputin::client {
 namespace {
 
-std::string HostOfHeader(absl::string_view value) {
-  value = absl::StripAsciiWhitespace(value);
-  const size_t last = value.find_last_not_of("0123456789");
-  if (last != absl::string_view::npos && value[last] == ':') value = value.substr(0, last);
-  if (absl::StartsWith(value, "[") && absl::EndsWith(value, "]")) {
-    value = value.substr(1, value.size() - 2);
-  }
-  return absl::AsciiStrToLower(value);
+constexpr char kNoHttp[] = "This is not an HTTP/1.1 request. The port has neither TLS nor gRPC.";
+constexpr char kOtherMethod[] = "Use GET or HEAD.";
+
+// Returns the host of `HOST[:PORT]`, or no value if the text has another form (RFC 9110, 7.2).
+std::optional<std::string> HostOfAuthority(absl::string_view text) {
+  const size_t last = text.find_last_not_of("0123456789");
+  if (last != absl::string_view::npos && text[last] == ':') text = text.substr(0, last);
+  const bool bracketed = absl::StartsWith(text, "[") && absl::EndsWith(text, "]");
+  if (bracketed) text = text.substr(1, text.size() - 2);
+  const bool valid = std::all_of(text.begin(), text.end(), [&](char letter) {
+    return absl::ascii_isalnum(letter) || absl::StrContains("-._~%!$&'()*+,;=", letter) ||
+           (bracketed && letter == ':');
+  });
+  if (!valid) return std::nullopt;
+  return absl::AsciiStrToLower(text);
+}
+
+RequestReader& ReaderOf(llhttp_t* parser) { return *static_cast<RequestReader*>(parser->data); }
+
+// Lets the text grow to one byte more than the limit, which shows that it is too long.
+int AppendUpTo(size_t bytes_max, const char* piece, size_t size, std::string* text) {
+  text->append(piece, std::min(size, bytes_max + 1 - text->size()));
+  return HPE_OK;
 }
 
 }  // namespace
 
+RequestReader::RequestReader() {
+  static const llhttp_settings_t kCallbacks = Callbacks();
+  llhttp_init(&parser_, HTTP_REQUEST, &kCallbacks);
+  parser_.lenient_flags = LENIENT_VERSION;  // HTTP/1.2 is to be read as 1.1 (RFC 9110, 2.5).
+}
+
+llhttp_settings_t RequestReader::Callbacks() {
+  static constexpr absl::string_view kHost = "host";
+  llhttp_settings_t callbacks{};
+  callbacks.on_url = [](llhttp_t* parser, const char* piece, size_t size) {
+    ReaderOf(parser).request_.head_only = parser->method == HTTP_HEAD;
+    return AppendUpTo(kTargetBytesMax, piece, size, &ReaderOf(parser).target_);
+  };
+  callbacks.on_header_field = [](llhttp_t* parser, const char* piece, size_t size) {
+    return AppendUpTo(kHost.size(), piece, size, &ReaderOf(parser).header_name_);
+  };
+  callbacks.on_header_field_complete = [](llhttp_t* parser) -> int {
+    RequestReader& reader = ReaderOf(parser);
+    if (reader.header_name_.empty()) reader.Refuse(400, "A header has no name.");
+    reader.in_host_ = absl::EqualsIgnoreCase(std::exchange(reader.header_name_, {}), kHost);
+    if (reader.in_host_) ++reader.host_headers_;
+    return HPE_OK;
+  };
+  callbacks.on_header_value = [](llhttp_t* parser, const char* piece, size_t size) -> int {
+    RequestReader& reader = ReaderOf(parser);
+    if (!reader.in_host_) return HPE_OK;
+    return AppendUpTo(kTargetBytesMax, piece, size, &reader.host_header_);
+  };
+  callbacks.on_headers_complete = [](llhttp_t*) -> int { return HPE_PAUSED; };
+  return callbacks;
+}
+
 bool RequestReader::Add(absl::string_view bytes) {
+  if (ended_) return true;
   size_bytes_ += bytes.size();
-  while (!ended_ && !bytes.empty()) {
-    const size_t end = bytes.find('\n');
-    const absl::string_view kept =
-        bytes.substr(0, end).substr(0, kRequestLineBytesMax + 1 - line_.size());
-    line_.append(kept.data(), kept.size());
-    if (!has_request_line_ && line_.size() > kRequestLineBytesMax) {
-      Refuse(414, "The address is longer than 8 KiB. Shorten it.");
-    }
-    if (ended_ || end == absl::string_view::npos) break;
-    bytes.remove_prefix(end + 1);
-    const absl::string_view line = absl::StripSuffix(line_, "\r");
-    if (has_request_line_) {
-      TakeHeader(line);
-    } else {
-      TakeRequestLine(line);
-    }
-    line_.clear();
-  }
-  if (!ended_ && size_bytes_ > kHeadBytesMax) {
+  parser_.data = this;  // The reader may have been moved.
+  const llhttp_errno_t result = llhttp_execute(&parser_, bytes.data(), bytes.size());
+  if (ended_) return true;
+  if (target_.size() > kTargetBytesMax) {
+    Refuse(414, "The address is longer than 8 KiB. Shorten it.");
+  } else if (result == HPE_PAUSED) {
+    TakeHead();
+  } else if (result == HPE_INVALID_METHOD && absl::ascii_isupper(*llhttp_get_error_pos(&parser_))) {
+    Refuse(501, kOtherMethod);
+  } else if (result != HPE_OK) {
+    Refuse(400, parser_.http_major == 1 ? llhttp_get_error_reason(&parser_) : kNoHttp);
+  } else if (size_bytes_ > kHeadBytesMax) {
     Refuse(431, "The headers are longer than 1 MiB. Delete the cookies of this host.");
   }
   return ended_;
 }
 
-void RequestReader::TakeRequestLine(absl::string_view line) {
-  has_request_line_ = true;
-  const std::vector<absl::string_view> words = absl::StrSplit(line, ' ');
-  if (words.size() != 3 || !absl::StartsWith(words[2], "HTTP/1.")) {
-    return Refuse(400, "This is not an HTTP/1.1 request. The port has neither TLS nor gRPC.");
+void RequestReader::TakeHead() {
+  ended_ = true;
+  if (parser_.http_major != 1) return Refuse(400, kNoHttp);
+  // llhttp would check this only when it goes on to the body (RFC 9112, 6.3).
+  if ((parser_.flags & (F_TRANSFER_ENCODING | F_CHUNKED)) == F_TRANSFER_ENCODING) {
+    return Refuse(400, "The header Transfer-Encoding must end with `chunked`.");
   }
-  request_.head_only = words[0] == "HEAD";
-  if (words[0] != "GET" && !request_.head_only) {
-    // The headers are still read, because closing with unread bytes may destroy the answer.
-    refusal_code_ = 405;
-    refusal_ = "Use GET or HEAD.";
+  if (host_headers_ > 1 || (host_headers_ == 0 && parser_.http_minor > 0)) {
+    return Refuse(400, "Send the header Host exactly once.");
   }
-  std::pair<std::string, std::string> target = absl::StrSplit(words[1], absl::MaxSplits('?', 1));
-  request_.path = std::move(target.first);
-  request_.query = std::move(target.second);
+  const auto host = HostOfAuthority(absl::StripAsciiWhitespace(host_header_));
+  if (!host.has_value() || host_header_.size() > kTargetBytesMax) {
+    return Refuse(400, "The header Host must have the form HOST or HOST:PORT.");
+  }
+  request_.host = *host;
+  if (parser_.method != HTTP_GET && parser_.method != HTTP_HEAD) return Refuse(405, kOtherMethod);
+  TakeTarget();
 }
 
-void RequestReader::TakeHeader(absl::string_view line) {
-  constexpr absl::string_view kHost = "host:";
-  if (line.empty()) {
-    ended_ = true;
-  } else if (absl::StartsWithIgnoreCase(line, kHost)) {
-    if (has_host_) return Refuse(400, "Send the header Host only once.");
-    has_host_ = true;
-    request_.host = HostOfHeader(line.substr(kHost.size()));
+void RequestReader::TakeTarget() {
+  const std::pair<absl::string_view, absl::string_view> parts =
+      absl::StrSplit(target_, absl::MaxSplits('?', 1));
+  absl::string_view path = parts.first;
+  if (absl::StartsWithIgnoreCase(path, "http://")) {
+    // The host of an absolute target overrides the header (RFC 9112, 3.2.2).
+    path.remove_prefix(path.find("//") + 2);
+    const absl::string_view authority = path.substr(0, path.find('/'));
+    request_.host = HostOfAuthority(authority).value_or("");
+    if (request_.host.empty()) return Refuse(400, "The address names no valid host.");
+    path = authority == path ? "/" : path.substr(authority.size());
   }
+  if (!absl::StartsWith(path, "/")) return Refuse(400, "Begin the address with / or http://.");
+  request_.path = std::string(path);
+  request_.query = std::string(parts.second);
 }
 
 void RequestReader::Refuse(int code, const char* sentence) {

@@ -1,10 +1,12 @@
-// Reads the head of an HTTP/1.1 request, piece by piece.
+// Reads the head of an HTTP/1.1 request, piece by piece. llhttp checks the syntax of RFC 9112.
 //
-// The reader keeps only the request line and the header Host. So its memory stays small although
-// browsers send all cookies of `localhost` to every port there. It is not thread-safe.
+// The reader keeps only the target and the header Host. So its memory stays small although browsers
+// send all cookies of `localhost` to every port there. It reads no body, and is not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_CONSOLE_HTTP_HTTP_REQUEST_H_
 #define RASPUTIN_CLIENT_CONSOLE_HTTP_HTTP_REQUEST_H_
+
+#include <llhttp.h>
 
 #include <cstddef>
 #include <string>
@@ -17,14 +19,18 @@ namespace rasputin::client {
 struct HttpRequest {
   std::string path;
   std::string query;  // This is what follows the question mark.
-  std::string host;   // The header Host is given in lower case, without port and brackets.
+  // It comes from an absolute target or else from the header Host, and is given in lower case,
+  // without port and brackets.
+  std::string host;
   bool head_only = false;
 };
 
 class RequestReader {
  public:
-  static constexpr size_t kRequestLineBytesMax = 8 << 10;
+  static constexpr size_t kTargetBytesMax = 8 << 10;  // It also limits the header Host.
   static constexpr size_t kHeadBytesMax = 1 << 20;
+
+  RequestReader();
 
   // Takes the next bytes. Returns true once the request is complete or refused.
   bool Add(absl::string_view bytes);
@@ -35,15 +41,19 @@ class RequestReader {
   const HttpRequest& request() const { return request_; }
 
  private:
-  void TakeRequestLine(absl::string_view line);
-  void TakeHeader(absl::string_view line);
+  static llhttp_settings_t Callbacks();
+  void TakeHead();
+  void TakeTarget();
   void Refuse(int code, const char* sentence);
 
+  llhttp_t parser_;
   HttpRequest request_;
-  std::string line_;  // This is the beginning of the line that is being read.
+  std::string target_;
+  std::string header_name_;  // This is the beginning of the name that is being read.
+  bool in_host_ = false;
+  int host_headers_ = 0;
+  std::string host_header_;
   size_t size_bytes_ = 0;
-  bool has_request_line_ = false;
-  bool has_host_ = false;
   bool ended_ = false;
   int refusal_code_ = 0;
   const char* refusal_ = "";

@@ -17,6 +17,8 @@
 #include <mutex>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "absl/time/time.h"
 
 namespace rasputin::client {
 namespace {
@@ -57,9 +59,12 @@ const char* ReasonOf(int code) {
 }
 
 std::string EncodeHead(const HttpResponse& response) {
+  const std::string date =
+      absl::FormatTime("%a, %d %b %Y %H:%M:%S GMT", absl::Now(), absl::UTCTimeZone());
   std::string head = absl::StrCat("HTTP/1.1 ", response.code, " ", ReasonOf(response.code),
-                                  "\r\nContent-Type: ", response.content_type,
+                                  "\r\nDate: ", date, "\r\nContent-Type: ", response.content_type,
                                   "\r\nContent-Length: ", response.body.size(), "\r\n");
+  if (response.code == 405) absl::StrAppend(&head, "Allow: GET, HEAD\r\n");
   for (const auto& [name, value] : response.headers)
     absl::StrAppend(&head, name, ": ", value, "\r\n");
   absl::StrAppend(&head, kFixedHeaders, "\r\n");
@@ -138,7 +143,9 @@ class HttpServer::Loop {
   }
 
  private:
-  enum class Phase { kReading, kWaiting, kSending, kDone };
+  // A refused client may still be sending. Closing then would reset the connection and could
+  // destroy the answer (RFC 9112, 9.6), so kDraining discards its bytes until it closes.
+  enum class Phase { kReading, kWaiting, kSending, kDraining, kDone };
 
   struct Connection {
     int fd = -1;
@@ -149,6 +156,8 @@ class HttpServer::Loop {
     std::string head;
     SharedResponse response;
     size_t sent_bytes = 0;
+
+    bool awaits_bytes() const { return phase == Phase::kReading || phase == Phase::kDraining; }
   };
   using Connections = std::map<uint64_t, Connection>;
 
@@ -195,7 +204,7 @@ std::vector<pollfd> HttpServer::Loop::PollSet() {
   for (const int fd : listen_fds_) fds.push_back({fd, POLLIN, 0});
   for (const auto& [id, connection] : connections_) {
     int16_t wanted = 0;
-    if (connection.phase == Phase::kReading) wanted = POLLIN;
+    if (connection.awaits_bytes()) wanted = POLLIN;
     if (connection.phase == Phase::kSending) wanted = POLLOUT;
     fds.push_back({connection.fd, wanted, 0});
   }
@@ -226,7 +235,7 @@ void HttpServer::Loop::DeliverReplies() {
 }
 
 bool HttpServer::Loop::MakeRoom() {
-  const auto is_idle = [](const auto& entry) { return entry.second.phase == Phase::kReading; };
+  const auto is_idle = [](const auto& entry) { return entry.second.awaits_bytes(); };
   // A few idle connections may all be new. Then somebody who does not read his page must go.
   const bool many_idle =
       std::count_if(connections_.begin(), connections_.end(), is_idle) > kAcceptedPerRound;
@@ -268,7 +277,8 @@ void HttpServer::Loop::Read(uint64_t id, Connection* connection) {
   if (n < 0 && (errno == EAGAIN || errno == EINTR)) return;
   if (n <= 0) {
     connection->phase = Phase::kDone;
-  } else if (connection->reader.Add({buffer, static_cast<size_t>(n)})) {
+  } else if (connection->phase == Phase::kReading &&
+             connection->reader.Add({buffer, static_cast<size_t>(n)})) {
     Dispatch(id, connection);
   }
 }
@@ -319,7 +329,7 @@ void HttpServer::Loop::Send(Connection* connection) {
     return;
   }
   shutdown(connection->fd, SHUT_WR);
-  connection->phase = Phase::kDone;
+  connection->phase = connection->reader.refusal_code() != 0 ? Phase::kDraining : Phase::kDone;
 }
 
 absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Start(std::vector<int> listen_fds,

@@ -14,6 +14,8 @@
 #include <utility>
 #include <vector>
 
+#include "absl/time/clock.h"
+#include "absl/time/time.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
@@ -21,6 +23,7 @@ namespace rasputin::client {
 namespace {
 
 using ::testing::AllOf;
+using ::testing::ContainsRegex;
 using ::testing::EndsWith;
 using ::testing::HasSubstr;
 using ::testing::StartsWith;
@@ -108,30 +111,68 @@ TEST_F(HttpServerTest, ServesAPageWithItsCode) {
   const std::string answer = Exchange("GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n");
   EXPECT_THAT(answer, StartsWith("HTTP/1.1 200 OK\r\n"));
   EXPECT_THAT(answer, EndsWith("\r\n\r\nok\n"));
-  EXPECT_THAT(Exchange("GET /readyz?verbose HTTP/1.1\r\n\r\n"), StartsWith("HTTP/1.1 503 "));
+  EXPECT_THAT(Exchange("GET /readyz?verbose HTTP/1.0\r\n\r\n"), StartsWith("HTTP/1.1 503 "));
 }
 
 TEST_F(HttpServerTest, HeadHasNoBody) {
-  EXPECT_THAT(Exchange("HEAD /healthz HTTP/1.1\r\n\r\n"), EndsWith("\r\n\r\n"));
+  EXPECT_THAT(Exchange("HEAD /healthz HTTP/1.0\r\n\r\n"), EndsWith("\r\n\r\n"));
 }
 
 TEST_F(HttpServerTest, RefusesWhatItDoesNotKnow) {
-  EXPECT_THAT(Exchange("GET /secret HTTP/1.1\r\n\r\n"), StartsWith("HTTP/1.1 404 "));
-  EXPECT_THAT(Exchange("POST /healthz HTTP/1.1\r\n\r\n"), StartsWith("HTTP/1.1 405 "));
+  EXPECT_THAT(Exchange("GET /secret HTTP/1.0\r\n\r\n"), StartsWith("HTTP/1.1 404 "));
+  EXPECT_THAT(Exchange("POST /healthz HTTP/1.0\r\n\r\n"), StartsWith("HTTP/1.1 405 "));
   EXPECT_THAT(Exchange("\x01\x02garbage\r\n\r\n"), StartsWith("HTTP/1.1 400 "));
+}
+
+// RFC 9110, 6.6.1 and 5.6.7.
+TEST_F(HttpServerTest, EachAnswerHasTheDate) {
+  for (const char* request : {"GET /healthz HTTP/1.0\r\n\r\n", "GET /healthz HTTP/1.1\r\n\r\n"}) {
+    const absl::Time before = absl::FromUnixSeconds(absl::ToUnixSeconds(absl::Now()));
+    const std::string answer = Exchange(request);
+    ASSERT_THAT(answer,
+                ContainsRegex("\r\nDate: \\w{3}, [0-9]{2} \\w{3} [0-9]{4} [0-9:]{8} GMT\r\n"));
+    absl::Time date;
+    ASSERT_TRUE(absl::ParseTime("Date: %a, %d %b %Y %H:%M:%S",
+                                answer.substr(answer.find("Date"), 31), &date, nullptr));
+    EXPECT_GE(date, before);
+    EXPECT_LE(date, absl::Now());
+  }
+}
+
+// RFC 9110, 15.5.6.
+TEST_F(HttpServerTest, ARefusedMethodIsToldTheAllowedOnes) {
+  EXPECT_THAT(Exchange("DELETE /healthz HTTP/1.0\r\n\r\n"), HasSubstr("\r\nAllow: GET, HEAD\r\n"));
+}
+
+// RFC 9112, 9.6. The body is larger than the kernel's buffers.
+TEST_F(HttpServerTest, ARefusedClientCanFinishSendingAndReadTheAnswer) {
+  EXPECT_THAT(
+      Exchange("POST / HTTP/1.0\r\nContent-Length: 16777216\r\n\r\n" + std::string(16 << 20, 'x')),
+      AllOf(StartsWith("HTTP/1.1 405 "), EndsWith("Use GET or HEAD.\n")));
+}
+
+TEST_F(HttpServerTest, RefusedClientsThatStayMakeRoomForAProbe) {
+  std::vector<int> refused;
+  for (int i = 0; i < 100; ++i) {
+    refused.push_back(Send("POST / HTTP/1.0\r\n\r\n"));
+    char byte = 0;
+    ASSERT_EQ(recv(refused.back(), &byte, 1, 0), 1);
+  }
+  EXPECT_THAT(Exchange("GET /healthz HTTP/1.0\r\n\r\n"), HasSubstr("200 OK"));
+  for (const int fd : refused) close(fd);
 }
 
 TEST_F(HttpServerTest, IdleConnectionsBeyondTheLimitDoNotEndTheServer) {
   std::vector<int> idle;
   for (int i = 0; i < 63; ++i) idle.push_back(Connect());
-  EXPECT_THAT(Exchange("GET /healthz HTTP/1.1\r\n\r\n"), HasSubstr("200 OK"));
+  EXPECT_THAT(Exchange("GET /healthz HTTP/1.0\r\n\r\n"), HasSubstr("200 OK"));
   for (const int fd : idle) close(fd);
 }
 
 TEST_F(HttpServerTest, AProbeIsAnsweredHoweverManyConnectionsAreIdle) {
   std::vector<int> idle;
   for (int i = 0; i < 200; ++i) idle.push_back(Connect());
-  EXPECT_THAT(Exchange("GET /healthz HTTP/1.1\r\n\r\n"), HasSubstr("200 OK"));
+  EXPECT_THAT(Exchange("GET /healthz HTTP/1.0\r\n\r\n"), HasSubstr("200 OK"));
   char byte = 0;
   EXPECT_EQ(recv(idle.front(), &byte, 1, 0), 0) << "the oldest made room";
   EXPECT_EQ(recv(idle.back(), &byte, 1, MSG_DONTWAIT), -1) << "the newest was not touched";
@@ -148,7 +189,7 @@ TEST_F(HttpServerTest, AnswersOnEachSocketThatItIsGiven) {
 
 TEST_F(HttpServerTest, TakesAllTheCookiesThatABrowserSends) {
   EXPECT_THAT(
-      Exchange("GET /healthz HTTP/1.1\r\nCookie: " + std::string(256 << 10, 'c') + "\r\n\r\n"),
+      Exchange("GET /healthz HTTP/1.0\r\nCookie: " + std::string(256 << 10, 'c') + "\r\n\r\n"),
       StartsWith("HTTP/1.1 200 "));
 }
 
@@ -165,7 +206,7 @@ TEST_F(HttpServerTest, AnotherThreadAnswersLaterWithHeadersAndALongBody) {
   shutdown(fd, SHUT_WR);
   const auto [request, reply] = AwaitRequest(0);
   EXPECT_EQ(request.path + " " + request.query + " " + request.host, "/late a=1 node1");
-  EXPECT_THAT(Exchange("GET /healthz HTTP/1.1\r\n\r\n"), HasSubstr("200 OK"));
+  EXPECT_THAT(Exchange("GET /healthz HTTP/1.0\r\n\r\n"), HasSubstr("200 OK"));
 
   std::string body;
   for (int i = 0; body.size() < (8 << 20); ++i) body += std::to_string(i);
@@ -183,19 +224,19 @@ TEST_F(HttpServerTest, WaitingRequestsLeaveRoomForProbesAndAreNotPushedOut) {
   StartWithLatePages(options);
   std::vector<int> waiting;
   for (int i = 0; i < 32; ++i) {
-    waiting.push_back(Send("GET /late HTTP/1.1\r\n\r\n"));
+    waiting.push_back(Send("GET /late HTTP/1.0\r\n\r\n"));
     AwaitRequest(i);
   }
   std::vector<int> idle;
   for (int i = 0; i < 200; ++i) idle.push_back(Connect());
-  EXPECT_THAT(Exchange("GET /late HTTP/1.1\r\n\r\n"),
+  EXPECT_THAT(Exchange("GET /late HTTP/1.0\r\n\r\n"),
               AllOf(StartsWith("HTTP/1.1 503 "), HasSubstr("{\"error\":")));
-  EXPECT_THAT(Exchange("GET /healthz HTTP/1.1\r\n\r\n"), HasSubstr("200 OK"));
+  EXPECT_THAT(Exchange("GET /healthz HTTP/1.0\r\n\r\n"), HasSubstr("200 OK"));
   for (int i = 0; i < 32; ++i) {
     ReplyWith(AwaitRequest(i).second, HttpResponse{200, "text/plain", "late"});
     EXPECT_THAT(Receive(waiting[i]), EndsWith("late"));
   }
-  idle.push_back(Send("GET /again HTTP/1.1\r\n\r\n"));
+  idle.push_back(Send("GET /again HTTP/1.0\r\n\r\n"));
   EXPECT_EQ(AwaitRequest(32).first.path, "/again");
   for (const int fd : idle) close(fd);
 }
@@ -208,11 +249,11 @@ TEST_F(HttpServerTest, ClientsThatDoNotReadMakeRoomForAProbe) {
   Start(options);
   std::vector<int> stalled;
   for (int i = 0; i < 64; ++i) {
-    stalled.push_back(Send("GET /long HTTP/1.1\r\n\r\n"));
+    stalled.push_back(Send("GET /long HTTP/1.0\r\n\r\n"));
     char byte = 0;
     ASSERT_EQ(recv(stalled.back(), &byte, 1, 0), 1);
   }
-  EXPECT_THAT(Exchange("GET /healthz HTTP/1.1\r\n\r\n"), HasSubstr("200 OK"));
+  EXPECT_THAT(Exchange("GET /healthz HTTP/1.0\r\n\r\n"), HasSubstr("200 OK"));
   EXPECT_GT(Receive(stalled.back()).size(), 1u << 20) << "the newest was not touched";
   EXPECT_LT(Receive(stalled.front()).size(), 1u << 20) << "the oldest made room";
   for (size_t i = 1; i + 1 < stalled.size(); ++i) close(stalled[i]);
@@ -222,13 +263,13 @@ TEST_F(HttpServerTest, AnswersForAHandlerThatDoesNotAndIgnoresItsLateReplies) {
   HttpServer::Options options;
   options.reply_time_max = std::chrono::milliseconds(1);
   StartWithLatePages(options);
-  EXPECT_THAT(Exchange("GET /late HTTP/1.1\r\n\r\n"), StartsWith("HTTP/1.1 504 "));
+  EXPECT_THAT(Exchange("GET /late HTTP/1.0\r\n\r\n"), StartsWith("HTTP/1.1 504 "));
   const auto unwanted = [] {
     ADD_FAILURE() << "nobody waits for this answer";
     return std::make_shared<const HttpResponse>();
   };
   AwaitRequest(0).second(unwanted);
-  EXPECT_THAT(Exchange("GET /healthz HTTP/1.1\r\n\r\n"), HasSubstr("200 OK"));
+  EXPECT_THAT(Exchange("GET /healthz HTTP/1.0\r\n\r\n"), HasSubstr("200 OK"));
   server_.reset();
   AwaitRequest(0).second(unwanted);
 }

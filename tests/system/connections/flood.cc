@@ -190,7 +190,7 @@ std::string AskReady(int port) {
   address.sin_family = AF_INET;
   address.sin_port = htons(static_cast<uint16_t>(port));
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  const std::string request = "GET /readyz HTTP/1.1\r\n\r\n";
+  const std::string request = "GET /readyz HTTP/1.1\r\nHost: x\r\n\r\n";
   std::string answer;
   if (connect(fd, reinterpret_cast<sockaddr*>(&address), sizeof(address)) == 0 &&
       send(fd, request.data(), request.size(), MSG_NOSIGNAL) > 0) {

@@ -69,6 +69,7 @@ def _batches(units: list[str]) -> list[list[str]]:
 def _check_together(root: pathlib.Path, units: list[str], paths: list[str], generated: str) -> str:
     flags = ["-xc++", "-std=c++17", "-DNDEBUG", "-w", "-I.", "-isystem", generated]
     flags.append("-Iclient/c/include")  # Users of librasputin include its headers as installed.
+    flags += ["-isystem", "/usr/share/include/llhttp"]
     flags += [word for unit in units[:-1] for word in ("-include", unit)]
     # These options keep the comments, since a NOLINT changes the result. They do not work with the
     # way in which Google Benchmark uses __COUNTER__.
