@@ -1,4 +1,5 @@
-// Implements https_get.h with OpenSSL, which the programs have anyway.
+// Implements https_get.h with OpenSSL, which the programs have anyway. libcurl would load 26 more
+// libraries at each start of `rasputin`.
 
 #include "client/kubernetes/https_get.h"
 
