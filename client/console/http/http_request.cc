@@ -79,7 +79,13 @@ bool RequestReader::Add(absl::string_view bytes) {
   if (ended_) return true;
   size_bytes_ += bytes.size();
   parser_.data = this;  // The reader may have been moved.
-  const llhttp_errno_t result = llhttp_execute(&parser_, bytes.data(), bytes.size());
+  // Scripts end lines with LF alone. RFC 9112, 2.2 lets a server accept that, but llhttp does not.
+  std::string lines;
+  for (const char byte : bytes) {
+    if (std::exchange(last_byte_, byte) != '\r' && byte == '\n') lines.push_back('\r');
+    lines.push_back(byte);
+  }
+  const llhttp_errno_t result = llhttp_execute(&parser_, lines.data(), lines.size());
   if (ended_) return true;
   if (target_.size() > kTargetBytesMax) {
     Refuse(414, "The address is longer than 8 KiB. Shorten it.");

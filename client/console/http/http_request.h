@@ -54,6 +54,7 @@ class RequestReader {
   int host_headers_ = 0;
   std::string host_header_;
   size_t size_bytes_ = 0;
+  char last_byte_ = '\0';
   bool ended_ = false;
   int refusal_code_ = 0;
   const char* refusal_ = "";

@@ -42,6 +42,12 @@ TEST(RequestReader, TakesARequestByteByByte) {
   EXPECT_TRUE(reader.request().head_only);
 }
 
+TEST(RequestReader, TakesLinesThatEndWithoutACarriageReturn) {
+  const RequestReader reader = Read("GET /healthz HTTP/1.1\nAccept: */*\nHost: a\n\n");
+  EXPECT_EQ(reader.refusal_code(), 0);
+  EXPECT_EQ(reader.request().host, "a");
+}
+
 TEST(RequestReader, TakesThePortAndBracketsOffTheHost) {
   for (const auto& [header, host] : {std::pair{"10.0.0.1:9990", "10.0.0.1"},
                                      {"10.0.0.1", "10.0.0.1"},
