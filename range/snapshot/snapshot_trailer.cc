@@ -5,7 +5,7 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
-#include "consensus/log/frame.h"
+#include "api/checksum/crc32c.h"
 
 namespace rasputin::range {
 namespace {
@@ -43,7 +43,7 @@ std::optional<SnapshotTrailer> DecodeTrailer(const absl::Cord& data) {
 }
 
 uint32_t ChecksumOf(const absl::Cord& data, uint32_t crc) {
-  for (const absl::string_view piece : data.Chunks()) crc = consensus::log::Crc32c(crc, piece);
+  for (const absl::string_view piece : data.Chunks()) crc = api::Crc32c(piece, crc);
   return crc;
 }
 

@@ -22,7 +22,7 @@
 namespace rasputin::sim {
 namespace {
 
-namespace api = auth::v1;
+namespace auth_v1 = auth::v1;
 using Code = absl::StatusCode;
 using server::Method;
 
@@ -161,12 +161,12 @@ void RightsLoad::Change(Method method, const Message& message, const std::string
     if (result.code != Code::kOk) return OnRefused(key, result.code);
     const auto response = Decode<Response>(result.body);
     std::string changed = key;  // NOLINT(performance-unnecessary-copy-*): tokens change it.
-    if constexpr (std::is_same_v<Response, api::CreateTokenResponse>) {
+    if constexpr (std::is_same_v<Response, auth_v1::CreateTokenResponse>) {
       tokens_.push_back({response.token().user(), response.token().id(), response.text()});
       changed = "t" + response.token().id();
       ++possible_changes_[changed];
     }
-    const api::Change& change = response.change();
+    const auth_v1::Change& change = response.change();
     if (truth_.ChangesOf(changed).count(change.revision()) == 0) {
       cluster_->checkers().Report("True Rights",
                                   "a change of " + changed + " was falsely acknowledged");
@@ -202,11 +202,11 @@ void RightsLoad::ChangeRole() {
   const std::string name = absl::StrCat("role", random_.Below(2));
   const Credential root = CertificateOf(client::kRootUser);
   if (random_.Chance(0.15)) {
-    api::DeleteRoleRequest request;
+    auth_v1::DeleteRoleRequest request;
     request.set_name(name);
-    return Change<api::DeleteRoleResponse>(Method::kDeleteRole, request, "r" + name, root);
+    return Change<auth_v1::DeleteRoleResponse>(Method::kDeleteRole, request, "r" + name, root);
   }
-  api::PutRoleRequest request;
+  auth_v1::PutRoleRequest request;
   request.mutable_role()->set_name(name);
   for (const char* key : kKeys) {
     if (random_.Chance(0.25)) continue;
@@ -216,23 +216,23 @@ void RightsLoad::ChangeRole() {
     grant->set_start(key);
     grant->set_end(absl::StrCat(key, "z"));
   }
-  Change<api::PutRoleResponse>(Method::kPutRole, request, "r" + name, root);
+  Change<auth_v1::PutRoleResponse>(Method::kPutRole, request, "r" + name, root);
 }
 
 void RightsLoad::ChangeUser() {
   const std::string name = SomeUser();
   const Credential root = CertificateOf(client::kRootUser);
   if (random_.Chance(0.2)) {
-    api::DeleteUserRequest request;
+    auth_v1::DeleteUserRequest request;
     request.set_name(name);
     request.set_wait(true);
-    return Change<api::DeleteUserResponse>(Method::kDeleteUser, request, "u" + name, root);
+    return Change<auth_v1::DeleteUserResponse>(Method::kDeleteUser, request, "u" + name, root);
   }
-  api::PutUserRequest request;
+  auth_v1::PutUserRequest request;
   request.mutable_user()->set_name(name);
   request.mutable_user()->add_roles(absl::StrCat("role", random_.Below(2)));
   if (random_.Chance(0.3)) request.set_expected_revision(0);
-  Change<api::PutUserResponse>(Method::kPutUser, request, "u" + name, root);
+  Change<auth_v1::PutUserResponse>(Method::kPutUser, request, "u" + name, root);
 }
 
 void RightsLoad::ChangeToken() {
@@ -240,22 +240,22 @@ void RightsLoad::ChangeToken() {
   const Credential by = random_.Chance(0.5) ? own : CertificateOf(client::kRootUser);
   const Credential victim = SomeCredential();
   if (!victim.token.empty() && random_.Chance(0.5)) {
-    api::DeleteTokenRequest request;
+    auth_v1::DeleteTokenRequest request;
     request.set_id(victim.id);
-    return Change<api::DeleteTokenResponse>(Method::kDeleteToken, request, "t" + victim.id, by);
+    return Change<auth_v1::DeleteTokenResponse>(Method::kDeleteToken, request, "t" + victim.id, by);
   }
-  api::CreateTokenRequest request;
+  auth_v1::CreateTokenRequest request;
   request.set_user(own.user);
-  Change<api::CreateTokenResponse>(Method::kCreateToken, request, "", by);
+  Change<auth_v1::CreateTokenResponse>(Method::kCreateToken, request, "", by);
 }
 
 void RightsLoad::ChangeRefusal() {
   const std::string key_id = CertificateOf(SomeUser()).id;
-  api::RefuseCertificateRequest request;
+  auth_v1::RefuseCertificateRequest request;
   request.mutable_certificate()->set_key_id(key_id);
   request.set_undo(random_.Chance(0.6));
-  Change<api::RefuseCertificateResponse>(Method::kRefuseCertificate, request, "k" + key_id,
-                                         CertificateOf(client::kRootUser));
+  Change<auth_v1::RefuseCertificateResponse>(Method::kRefuseCertificate, request, "k" + key_id,
+                                             CertificateOf(client::kRootUser));
 }
 
 // All users write one key under one request id during each second. Two who get the same version

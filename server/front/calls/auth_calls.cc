@@ -23,7 +23,7 @@
 namespace rasputin::server {
 namespace {
 
-namespace api = auth::v1;
+namespace auth_v1 = auth::v1;
 using range::Outcome;
 using storage::v1::AccessEntry;
 
@@ -72,7 +72,7 @@ absl::Status CheckCall(const ClientCall& call) {
 template <typename Request, typename Response>
 void BeginList(const Request& request, const storage::v1::AccessHead& head, uint64_t cluster_id,
                Response* list) {
-  if constexpr (std::is_same_v<Request, api::ListTokensRequest>) {
+  if constexpr (std::is_same_v<Request, auth_v1::ListTokensRequest>) {
     if (!request.for_backup()) return;
     list->mutable_state()->set_cluster_id(cluster_id);
     list->mutable_state()->set_history(head.position().history());
@@ -80,23 +80,23 @@ void BeginList(const Request& request, const storage::v1::AccessHead& head, uint
   }
 }
 
-void Add(const AccessEntry& entry, api::ListRolesResponse* list) {
+void Add(const AccessEntry& entry, auth_v1::ListRolesResponse* list) {
   *list->add_roles() = entry.role();
 }
-void Add(const AccessEntry& entry, api::ListUsersResponse* list) {
+void Add(const AccessEntry& entry, auth_v1::ListUsersResponse* list) {
   *list->add_users() = entry.user().user();
 }
-void Add(const AccessEntry& entry, api::ListTokensResponse* list) {
+void Add(const AccessEntry& entry, auth_v1::ListTokensResponse* list) {
   if (!list->has_state()) {
     *list->add_tokens() = entry.token().token();
     return;
   }
-  api::SavedToken* saved = list->add_saved();
+  auth_v1::SavedToken* saved = list->add_saved();
   *saved->mutable_token() = entry.token().token();
   saved->set_secret_hash(entry.token().secret_hash());
   saved->set_parent_id(entry.token().parent_id());
 }
-void Add(const AccessEntry& entry, api::ListRefusedCertificatesResponse* list) {
+void Add(const AccessEntry& entry, auth_v1::ListRefusedCertificatesResponse* list) {
   *list->add_certificates() = entry.refused();
 }
 
@@ -130,7 +130,7 @@ void AuthCalls::Change(const ClockReading& now, CallId id, const ClientCall& cal
     return calls_->Finish(id, TooManyChanges());
   ++running;
   Response response;
-  if constexpr (std::is_same_v<Response, api::CreateTokenResponse>) {
+  if constexpr (std::is_same_v<Response, auth_v1::CreateTokenResponse>) {
     response.set_text(change->token_text);
     *response.mutable_token() = change->command.entry().token().token();
   }
@@ -147,7 +147,7 @@ void AuthCalls::Change(const ClockReading& now, CallId id, const ClientCall& cal
     if (answer.response.outcome != Outcome::kOk) {
       return calls_->Finish(id, ToCallResult(answer, *router_));
     }
-    api::Change* made = response.mutable_change();
+    auth_v1::Change* made = response.mutable_change();
     made->set_revision(revision);
     for (const uint64_t store : unconfirmed) made->add_unconfirmed_store_ids(store);
     calls_->Finish(id, OkResult(response));
@@ -187,29 +187,33 @@ void AuthCalls::Start(const ClockReading& now, CallId id, const ClientCall& call
   }
   switch (call.method) {
     case Method::kPutRole:
-      return Change<api::PutRoleRequest, api::PutRoleResponse>(now, id, call, deadline);
+      return Change<auth_v1::PutRoleRequest, auth_v1::PutRoleResponse>(now, id, call, deadline);
     case Method::kDeleteRole:
-      return Change<api::DeleteRoleRequest, api::DeleteRoleResponse>(now, id, call, deadline);
+      return Change<auth_v1::DeleteRoleRequest, auth_v1::DeleteRoleResponse>(now, id, call,
+                                                                             deadline);
     case Method::kListRoles:
-      return List<api::ListRolesRequest, api::ListRolesResponse>(now, id, call, deadline);
+      return List<auth_v1::ListRolesRequest, auth_v1::ListRolesResponse>(now, id, call, deadline);
     case Method::kPutUser:
-      return Change<api::PutUserRequest, api::PutUserResponse>(now, id, call, deadline);
+      return Change<auth_v1::PutUserRequest, auth_v1::PutUserResponse>(now, id, call, deadline);
     case Method::kDeleteUser:
-      return Change<api::DeleteUserRequest, api::DeleteUserResponse>(now, id, call, deadline);
+      return Change<auth_v1::DeleteUserRequest, auth_v1::DeleteUserResponse>(now, id, call,
+                                                                             deadline);
     case Method::kListUsers:
-      return List<api::ListUsersRequest, api::ListUsersResponse>(now, id, call, deadline);
+      return List<auth_v1::ListUsersRequest, auth_v1::ListUsersResponse>(now, id, call, deadline);
     case Method::kCreateToken:
-      return Change<api::CreateTokenRequest, api::CreateTokenResponse>(now, id, call, deadline);
+      return Change<auth_v1::CreateTokenRequest, auth_v1::CreateTokenResponse>(now, id, call,
+                                                                               deadline);
     case Method::kDeleteToken:
-      return Change<api::DeleteTokenRequest, api::DeleteTokenResponse>(now, id, call, deadline);
+      return Change<auth_v1::DeleteTokenRequest, auth_v1::DeleteTokenResponse>(now, id, call,
+                                                                               deadline);
     case Method::kListTokens:
-      return List<api::ListTokensRequest, api::ListTokensResponse>(now, id, call, deadline);
+      return List<auth_v1::ListTokensRequest, auth_v1::ListTokensResponse>(now, id, call, deadline);
     case Method::kRefuseCertificate:
-      return Change<api::RefuseCertificateRequest, api::RefuseCertificateResponse>(now, id, call,
-                                                                                   deadline);
-    case Method::kListRefusedCertificates:
-      return List<api::ListRefusedCertificatesRequest, api::ListRefusedCertificatesResponse>(
+      return Change<auth_v1::RefuseCertificateRequest, auth_v1::RefuseCertificateResponse>(
           now, id, call, deadline);
+    case Method::kListRefusedCertificates:
+      return List<auth_v1::ListRefusedCertificatesRequest,
+                  auth_v1::ListRefusedCertificatesResponse>(now, id, call, deadline);
     default:
       LOG(FATAL) << "no method of AuthService: " << static_cast<int>(call.method);
   }

@@ -22,7 +22,7 @@
 namespace rasputin::server {
 namespace {
 
-namespace api = auth::v1;
+namespace auth_v1 = auth::v1;
 using Code = absl::StatusCode;
 using std::chrono::seconds;
 
@@ -45,9 +45,9 @@ struct Copy final : RightsPort {
 };
 
 // Makes a call at store 2, whose request is given in the text format.
-#define CALL(name, ...) Call<api::name##Request>(Method::k##name, absl::StrCat(__VA_ARGS__))
+#define CALL(name, ...) Call<auth_v1::name##Request>(Method::k##name, absl::StrCat(__VA_ARGS__))
 #define CODE(name, ...) CALL(name, __VA_ARGS__).result->code
-#define BODY(name, ...) CALL(name, __VA_ARGS__).Body<api::name##Response>()
+#define BODY(name, ...) CALL(name, __VA_ARGS__).Body<auth_v1::name##Response>()
 
 class OldClusterTest : public ::testing::Test {
  protected:
@@ -197,7 +197,7 @@ TEST_F(AuthCallsTest, MalformedRequestsAreRefused) {
   EXPECT_FALSE(absl::StrContains(pasted.message, "SECRET"));
   // DeleteUser does not know the third field of this request.
   EXPECT_EQ(
-      Call<api::CreateTokenRequest>(Method::kDeleteUser, "user: 'web' wait: true").result->code,
+      Call<auth_v1::CreateTokenRequest>(Method::kDeleteUser, "user: 'web' wait: true").result->code,
       Code::kInvalidArgument);
 }
 
@@ -279,7 +279,7 @@ TEST_F(AuthCallsTest, AnAdministratorWhomAnOldCopyAdmitsChangesNothing) {
 
 TEST_F(AuthCallsTest, AConcurrentCallCannotUndoTheRefusalOfItsOwnKey) {
   const Caller thief{"root", std::string(64, 'a'), 1000, 0, true};
-  api::RefuseCertificateRequest request;
+  auth_v1::RefuseCertificateRequest request;
   request.mutable_certificate()->set_key_id(thief.credential_id);
   FakeCall refusal;
   FakeCall undoing;
@@ -317,7 +317,7 @@ TEST_F(AuthCallsTest, ALostAnswerCausesNoFalseFailure) {
 }
 
 TEST_F(AuthCallsTest, ConcurrentChangesOfOneEntryAllSucceed) {
-  api::PutRoleRequest request;
+  auth_v1::PutRoleRequest request;
   request.mutable_role()->set_name("shop");
   FakeCall calls[5];
   for (FakeCall& call : calls)

@@ -15,7 +15,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "consensus/log/frame.h"
+#include "api/checksum/crc32c.h"
 
 namespace rasputin::server {
 namespace {
@@ -26,7 +26,7 @@ constexpr char kOutdated[] = "/ACCESS.outdated";
 constexpr size_t kChecksumBytes = 4;
 
 std::string ChecksumOf(absl::string_view bytes) {
-  const uint32_t crc = consensus::log::Crc32c(0, bytes);
+  const uint32_t crc = api::Crc32c(bytes);
   std::string encoded;
   for (size_t i = 0; i < kChecksumBytes; ++i) encoded += static_cast<char>(crc >> (8 * i));
   return encoded;

@@ -31,7 +31,7 @@
 namespace rasputin::server {
 namespace {
 
-namespace api = log::v1;
+namespace log_v1 = log::v1;
 using storage::v1::LogHead;
 using storage::v1::LogRead;
 
@@ -59,7 +59,7 @@ absl::Status CheckLease(uint64_t lease_id) {
   return Require(lease_id != 0, "lease_id is 0: get a client lease from LeaseService.Grant");
 }
 
-absl::Status Check(const api::ReadRequest& read, uint32_t partitions) {
+absl::Status Check(const log_v1::ReadRequest& read, uint32_t partitions) {
   const int states =
       (read.at() != 0) + (read.staleness_max_ms() != 0) + (read.at_least_version() != 0);
   return FirstError({
@@ -71,14 +71,14 @@ absl::Status Check(const api::ReadRequest& read, uint32_t partitions) {
   });
 }
 
-absl::Status Check(const api::TrimRequest& trim, uint32_t partitions) {
+absl::Status Check(const log_v1::TrimRequest& trim, uint32_t partitions) {
   return FirstError(
       {CheckPlace(trim, partitions),
        Require(!trim.beyond_end() || trim.before() <= kLogOffsetMax,
                absl::StrCat("before is ", trim.before(), "; the limit is ", kLogOffsetMax))});
 }
 
-absl::Status Check(const api::DescribeRequest& describe, uint32_t partitions) {
+absl::Status Check(const log_v1::DescribeRequest& describe, uint32_t partitions) {
   const kv::LogKeyParts token = kv::ParseLogPosition(describe.page_token());
   const bool is_token = token.offset == kv::kLogTailOffset && token.partition < partitions;
   return FirstError({
@@ -89,27 +89,27 @@ absl::Status Check(const api::DescribeRequest& describe, uint32_t partitions) {
   });
 }
 
-absl::Status Check(const api::ListRequest& list, uint32_t /*partitions*/) {
+absl::Status Check(const log_v1::ListRequest& list, uint32_t /*partitions*/) {
   const std::string& longer =
       list.prefix().size() > list.after().size() ? list.prefix() : list.after();
   return longer.empty() ? absl::OkStatus() : CheckItemName("stream", longer);
 }
 
-absl::Status Check(const api::SetPositionRequest& set, uint32_t partitions) {
+absl::Status Check(const log_v1::SetPositionRequest& set, uint32_t partitions) {
   return FirstError({CheckPlace(set, partitions), CheckGroupName(set.group())});
 }
 
-absl::Status Check(const api::JoinRequest& join, uint32_t /*partitions*/) {
+absl::Status Check(const log_v1::JoinRequest& join, uint32_t /*partitions*/) {
   return FirstError({CheckItemName("stream", join.stream()), CheckGroupName(join.group()),
                      CheckLease(join.lease_id())});
 }
 
-absl::Status Check(const api::ClaimRequest& claim, uint32_t partitions) {
+absl::Status Check(const log_v1::ClaimRequest& claim, uint32_t partitions) {
   return FirstError(
       {CheckPlace(claim, partitions), CheckGroupName(claim.group()), CheckLease(claim.lease_id())});
 }
 
-absl::Status Check(const api::ReleaseRequest& release, uint32_t partitions) {
+absl::Status Check(const log_v1::ReleaseRequest& release, uint32_t partitions) {
   return FirstError(
       {CheckPlace(release, partitions), CheckGroupName(release.group()),
        Require(release.claim() != 0, "claim is 0: give the number that Claim has answered")});
@@ -190,7 +190,7 @@ class LogCalls::Impl {
     groups_.Start(now, change, request);
   }
 
-  void Serve(const ClockReading& now, const Call& call, const api::ReadRequest& request) {
+  void Serve(const ClockReading& now, const Call& call, const log_v1::ReadRequest& request) {
     const absl::StatusOr<HistoryName> origin = HistoryName::Parse(request.history());
     if (Refuses(call.id, origin.status())) return;
     HistoryName present = holds_->NameOf(call.collection);
@@ -209,7 +209,7 @@ class LogCalls::Impl {
 
   // The end is checked here and not by the command. A late copy of a refused command could
   // otherwise trim records that were appended after the refusal.
-  void Serve(const ClockReading& now, const Call& call, const api::TrimRequest& request) {
+  void Serve(const ClockReading& now, const Call& call, const log_v1::TrimRequest& request) {
     const LogPartition partition{call.collection,
                                  kv::LogPartitionKey(request.stream(), request.partition())};
     const auto on_found = [this, call, partition](const ClockReading& when,
@@ -243,12 +243,12 @@ class LogCalls::Impl {
   }
 
   void AnswerTrim(CallId id, const LogHead& head) {
-    api::TrimResponse response;
+    log_v1::TrimResponse response;
     response.set_oldest_offset(head.oldest().offset());
     Answer(id, response);
   }
 
-  void Serve(const ClockReading& now, const Call& call, const api::DescribeRequest& request) {
+  void Serve(const ClockReading& now, const Call& call, const log_v1::DescribeRequest& request) {
     if (Refuses(call.id, holds_->CheckNotAhead(now, request.at()))) return;
     LogRead read;
     read.set_kind(LogRead::KIND_DESCRIBE);
@@ -270,7 +270,7 @@ class LogCalls::Impl {
       const std::optional<kv::ItemKeyParts> rest = kv::ParseItemKey(read.key());
       if (rest.has_value() && page.size() < read.size_bytes())
         return Describe(when, call, read, page);
-      api::DescribeResponse response;
+      log_v1::DescribeResponse response;
       response.set_partition_count(call.partitions);
       if (rest.has_value()) response.set_next_page_token(std::string(rest->position));
       Answer(call.id, response, page);
@@ -278,18 +278,18 @@ class LogCalls::Impl {
     ranges_.Read(now, call.collection, read, call.deadline, IfOk(call, then));
   }
 
-  void Serve(const ClockReading& now, const Call& call, const api::ListRequest& request) {
+  void Serve(const ClockReading& now, const Call& call, const log_v1::ListRequest& request) {
     LogRead read;
     read.set_kind(LogRead::KIND_LIST);
     read.set_key(kv::ItemKey(std::max(request.prefix(), request.after() + '\0')));
     read.set_prefix(request.prefix());
     const uint32_t limit =
         request.limit() == 0 ? kListedMax : std::min(request.limit(), kListedMax);
-    List(now, call, read, limit, std::make_shared<api::ListResponse>());
+    List(now, call, read, limit, std::make_shared<log_v1::ListResponse>());
   }
 
   void List(const ClockReading& now, const Call& call, LogRead read, uint32_t left,
-            const std::shared_ptr<api::ListResponse>& page) {
+            const std::shared_ptr<log_v1::ListResponse>& page) {
     read.set_steps_max(std::min(left, items_->options().logs.steps_max));
     const auto then = [this, call, read, left, page](const ClockReading& when,
                                                      const LogAnswer& answer) mutable {
@@ -325,21 +325,21 @@ void LogCalls::Start(const ClockReading& now, CallId id, Method method, absl::Co
     case Method::kLogAppend:
       return impl_->appends().Start(now, id, std::move(request), deadline);
     case Method::kLogRead:
-      return impl_->Start<api::ReadRequest>(now, id, request, deadline);
+      return impl_->Start<log_v1::ReadRequest>(now, id, request, deadline);
     case Method::kLogTrim:
-      return impl_->Start<api::TrimRequest>(now, id, request, deadline);
+      return impl_->Start<log_v1::TrimRequest>(now, id, request, deadline);
     case Method::kLogDescribe:
-      return impl_->Start<api::DescribeRequest>(now, id, request, deadline);
+      return impl_->Start<log_v1::DescribeRequest>(now, id, request, deadline);
     case Method::kLogList:
-      return impl_->Start<api::ListRequest>(now, id, request, deadline);
+      return impl_->Start<log_v1::ListRequest>(now, id, request, deadline);
     case Method::kLogSetPosition:
-      return impl_->Start<api::SetPositionRequest>(now, id, request, deadline);
+      return impl_->Start<log_v1::SetPositionRequest>(now, id, request, deadline);
     case Method::kLogJoin:
-      return impl_->Start<api::JoinRequest>(now, id, request, deadline);
+      return impl_->Start<log_v1::JoinRequest>(now, id, request, deadline);
     case Method::kLogClaim:
-      return impl_->Start<api::ClaimRequest>(now, id, request, deadline);
+      return impl_->Start<log_v1::ClaimRequest>(now, id, request, deadline);
     case Method::kLogRelease:
-      return impl_->Start<api::ReleaseRequest>(now, id, request, deadline);
+      return impl_->Start<log_v1::ReleaseRequest>(now, id, request, deadline);
     default:
       LOG(FATAL) << "not a method of LogService: " << static_cast<int>(method);
   }
