@@ -91,6 +91,7 @@ STEPS = (
          ["{bin}/tests/sim/compare/compare", "--protocols=harpoon", "--seeds={amount}",
           "--topologies=1", "--first_seed={first}"]),
     _fuzz("log"), _fuzz("frame"), _fuzz("request"), _fuzz("row"), _fuzz("call"),
+    _fuzz("otlp", runs=100_000),
     # Both cores.
     Step("mutants", "mutants", 1, ("//tests/mutants:mutants_test",),
          ["{bin}/tests/mutants/mutants_test"], alone=True, amounts=r"^(\d+) mutants hunted",

@@ -27,7 +27,7 @@ admin::v1::ChangeReplicasRequest Change(uint64_t range, uint64_t add, uint64_t r
 }
 
 // Returns the members' stores in the form "1 2 4(learner)".
-std::string Members(const range::RangeDescriptor& range) {
+std::string MembersOf(const range::RangeDescriptor& range) {
   std::string text;
   for (const auto& replica : range.replicas()) {
     if (!text.empty()) text += " ";
@@ -41,10 +41,10 @@ std::string Members(const range::RangeDescriptor& range) {
 class ChangeReplicasTest : public ::testing::Test {
  protected:
   std::string Members(uint64_t range) {
-    return server::Members(*cluster_.RangeOf(client::KeyPrefix(range)));
+    return MembersOf(*cluster_.RangeOf(client::KeyPrefix(range)));
   }
   std::string InDirectory(uint64_t range) {
-    return server::Members(cluster_.InDirectory(client::KeyPrefix(range)));
+    return MembersOf(cluster_.InDirectory(client::KeyPrefix(range)));
   }
 
   // Starts a change of range 2 whose learner on store 4 does not catch up for now.
@@ -66,7 +66,7 @@ TEST_F(ChangeReplicasTest, ReplacesAStoreFromAnyNodeAndTheDirectorySaysSo) {
   EXPECT_EQ(Members(2), "1 2 4");
   EXPECT_EQ(InDirectory(2), "1 2 4");
   EXPECT_EQ(cluster_.steps_taken, 2);
-  EXPECT_EQ(server::Members(call.Body<admin::v1::ChangeReplicasResponse>().range()), "1 2 4");
+  EXPECT_EQ(MembersOf(call.Body<admin::v1::ChangeReplicasResponse>().range()), "1 2 4");
 }
 
 TEST_F(ChangeReplicasTest, AlsoOfTheMetaRangeAndOfTheLeadersOwnStore) {
@@ -191,12 +191,12 @@ TEST(ChangeReplicasOfFive, TwoStoresThatReplaceTheSameOneLeaveAsManyVotersAsTher
   cluster.Start(1, Method::kChangeReplicas, Change(2, 4, 3).SerializeAsString(), &first);
   cluster.Start(2, Method::kChangeReplicas, Change(2, 5, 3).SerializeAsString(), &second);
   for (int i = 0; i < 20; ++i) cluster.Advance(milliseconds(50));
-  ASSERT_EQ(Members(*cluster.RangeOf(client::KeyPrefix(2))), "1 2 3 4(learner) 5(learner)");
+  ASSERT_EQ(MembersOf(*cluster.RangeOf(client::KeyPrefix(2))), "1 2 3 4(learner) 5(learner)");
   cluster.copies_catch_up = true;
   cluster.RunUntilDone(first);
   cluster.RunUntilDone(second);
   EXPECT_NE(first.ok(), second.ok());
-  const std::string members = Members(*cluster.RangeOf(client::KeyPrefix(2)));
+  const std::string members = MembersOf(*cluster.RangeOf(client::KeyPrefix(2)));
   EXPECT_EQ(members, first.ok() ? "1 2 4" : "1 2 5");
 }
 
