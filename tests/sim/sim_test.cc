@@ -106,18 +106,18 @@ TEST(Simulation, TransactionsHoldInEverySituation) {
   EXPECT_GT(acknowledged, 3000u);
 }
 
-TEST(Simulation, CollectionsHoldInEverySituation) {
+// Runs 40 seeds, and more up to `seeds_max` while a situation is unmet. Returns the unmet ones.
+std::set<std::string> SimulateCollections(uint64_t seeds_max) {
   constexpr uint64_t kSeedsMin = 40;
-  constexpr uint64_t kSeedsMax = 1000;
   std::map<std::string, uint64_t> met;
   std::set<std::string> unmet;
   SimulationOptions options;
   options.collections = true;
   options.length = kTransactionsLength;
   uint64_t acknowledged = 0;
-  for (; options.seed <= (unmet.empty() ? kSeedsMin : kSeedsMax); ++options.seed) {
+  for (; options.seed <= (unmet.empty() ? kSeedsMin : seeds_max); ++options.seed) {
     const Report report = Simulate(options);
-    ASSERT_FALSE(report.violation.has_value()) << Describe(options, report);
+    EXPECT_FALSE(report.violation.has_value()) << Describe(options, report);
     if (options.seed <= 5) {
       EXPECT_EQ(Simulate(options).hash, report.hash) << Describe(options, report);
     }
@@ -127,8 +127,14 @@ TEST(Simulation, CollectionsHoldInEverySituation) {
       if ((met[name] += times) == 0) unmet.insert(name);
     }
   }
-  EXPECT_EQ(unmet, std::set<std::string>());
   EXPECT_GT(acknowledged, 2000u);
+  return unmet;
+}
+
+TEST(Simulation, CollectionsHoldUnderAnyFaults) { SimulateCollections(/*seeds_max=*/40); }
+
+TEST(LongSimulation, CollectionsHoldInEverySituation) {
+  EXPECT_EQ(SimulateCollections(/*seeds_max=*/1000), std::set<std::string>());
 }
 
 TEST(Simulation, MakesProgressInFrozenTopologies) {
