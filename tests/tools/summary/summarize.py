@@ -7,8 +7,10 @@ and NAME.status (bazel's exit code); and NAME.steps, whose lines begin with `pas
 
 Invariant: the exit code is 0 if and only if every bazel run succeeded and no case failed; a failure
 that has no test case of its own (a target that does not build, a crash, a timeout) counts as one.
+So does a target that passes without a single case.
 """
 
+import collections
 import glob
 import json
 import os
@@ -51,37 +53,41 @@ def count_cases(xml_path):
 
 
 def add_test_result(tally, label, result):
-    """Adds one attempt of one shard of a test to the tally."""
+    """Adds one attempt of one shard of a test to the tally. Returns how many cases it added."""
     xml_path = None
     for output in result.get("testActionOutput", []):
         if output.get("name") == "test.xml":
             xml_path = local_path(output.get("uri", ""))
-    passed, failed, skipped = 0, [], []
+    succeeded = result.get("status") in ("PASSED", "FLAKY")
+    passed, failed, skipped = int(succeeded), [], []  # A test without a report is one case.
     if xml_path and os.path.exists(xml_path):
         try:
             passed, failed, skipped = count_cases(xml_path)
         except xml.etree.ElementTree.ParseError:
-            failed = ["(unreadable test.xml)"]
-    succeeded = result.get("status") in ("PASSED", "FLAKY")
-    tally.passed += max(passed, 1) if succeeded and not failed and not skipped else passed
+            passed, failed = 0, ["(unreadable test.xml)"]
+    tally.passed += passed
     tally.skipped += ["%s %s" % (label, text) for text in skipped]
     if not succeeded and not failed:
         failed = ["(%s)" % result.get("status", "no status").lower()]
     tally.failures += ["%s %s" % (label, name) for name in failed]
+    return passed + len(failed) + len(skipped)
 
 
 def summarize_run(tally, events, status):
     """Adds one bazel run (an iterable of build events and bazel's exit code) to the tally."""
     failures_before = len(tally.failures)
+    cases = collections.Counter()  # A shard may be empty, but not all shards of a target.
     for event in events:
         identity = event.get("id", {})
         if "testResult" in identity and "testResult" in event:
-            add_test_result(tally, identity["testResult"]["label"], event["testResult"])
+            label = identity["testResult"]["label"]
+            cases[label] += add_test_result(tally, label, event["testResult"])
         elif "targetCompleted" in identity:
             # An aborted target has no `completed` payload at all.
             if not event.get("completed", {}).get("success", False):
                 label = identity["targetCompleted"]["label"]
                 tally.failures.append("%s (does not build)" % label)
+    tally.failures += ["%s (ran no case)" % label for label, count in cases.items() if count == 0]
     if status != 0 and len(tally.failures) == failures_before:
         tally.failures.append("bazel (exit code %d)" % status)
 
@@ -106,24 +112,38 @@ def read_events(path):
                 yield json.loads(line)
 
 
-def main(folder):
+def read_run(path):
+    """Returns the tally of one file NAME.status or NAME.steps."""
     tally = Tally()
-    for status_path in sorted(glob.glob(os.path.join(folder, "*.status"))):
-        with open(status_path, encoding="utf-8") as status_file:
-            status = int(status_file.read())
-        events_path = status_path[: -len(".status")] + ".json"
-        events = read_events(events_path) if os.path.exists(events_path) else []
-        summarize_run(tally, events, status)
-    for steps_path in sorted(glob.glob(os.path.join(folder, "*.steps"))):
-        with open(steps_path, encoding="utf-8") as lines:
+    stem, extension = os.path.splitext(path)
+    with open(path, encoding="utf-8") as lines:
+        if extension == ".steps":
             add_steps(tally, lines)
-    for failure in tally.failures:
-        print("FAILED: " + failure)
-    for skipped in tally.skipped:
+        else:
+            events = read_events(stem + ".json") if os.path.exists(stem + ".json") else []
+            summarize_run(tally, events, int(lines.read()))
+    return tally
+
+
+def describe(tally):
+    return ("%d passed, %d failed" % (tally.passed, len(tally.failures)) +
+            (", %d skipped" % len(tally.skipped) if tally.skipped else ""))
+
+
+def main(folder):
+    total = Tally()
+    for path in sorted(glob.glob(folder + "/*.status") + glob.glob(folder + "/*.steps")):
+        name, run = os.path.splitext(os.path.basename(path))[0], read_run(path)
+        print("CASES: %s: %s" % (name, describe(run)))
+        total.passed += run.passed
+        total.failures += ["%s: %s" % (name, text) for text in run.failures]
+        total.skipped += ["%s: %s" % (name, text) for text in run.skipped]
+    for skipped in total.skipped:
         print("SKIPPED: " + skipped)
-    print("%d passed, %d failed" % (tally.passed, len(tally.failures)) +
-          (", %d skipped" % len(tally.skipped) if tally.skipped else ""))
-    return 1 if tally.failures or tally.passed == 0 else 0
+    for failure in total.failures:
+        print("FAILED: " + failure)
+    print(describe(total))
+    return 1 if total.failures or total.passed == 0 else 0
 
 
 if __name__ == "__main__":

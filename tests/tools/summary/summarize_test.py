@@ -47,6 +47,18 @@ class SummarizeTest(unittest.TestCase):
         self.assertEqual((self.tally.passed, self.tally.failures), (0, []))
         self.assertEqual(self.tally.skipped, ["//x:x_test T.a: no right"])
 
+    def test_a_target_without_a_case_is_a_failure(self):
+        event = test_result("//x:x_test", "PASSED", "<testsuites tests='0'/>", self.folder)
+        summarize.summarize_run(self.tally, [event], 0)
+        self.assertEqual((self.tally.passed, self.tally.failures),
+                         (0, ["//x:x_test (ran no case)"]))
+
+    def test_an_empty_shard_beside_a_full_one_is_no_failure(self):
+        reports = ("<testsuites/>", "<testsuites><testcase name='a'/></testsuites>")
+        events = (test_result("//x:x_test", "PASSED", xml, self.folder) for xml in reports)
+        summarize.summarize_run(self.tally, events, 0)
+        self.assertEqual((self.tally.passed, self.tally.failures), (1, []))
+
     def test_names_each_failed_case(self):
         xml = ("<testsuites><testsuite><testcase name='a' classname='T'><failure/></testcase>"
                "<testcase name='b' classname='T'/></testsuite></testsuites>")
