@@ -1,49 +1,85 @@
 #!/bin/bash
-# Installs what is missing, builds everything and runs every test. Without a TARGET it also runs
-# the linters of tests/tools/lint and, with the plain compiler, the suite of the client libraries.
+# Installs what is missing, builds and runs one of three tiers of tests.
 #
-#   ./test.sh [--asan | --tsan | --clang] [--long [--ledger FILE]] [TARGET...]
+#   ./test.sh [--quick | --long [--ledger FILE]] [--asan | --tsan | --clang] [TARGET...]
 #
-#   --asan   under the address and undefined behaviour sanitizers
-#   --tsan   the targets without gRPC, under the thread sanitizer
-#   --clang  with clang, which refuses headers that are only reached transitively
-#   --long   then also the long suite (tests/long), an hour or more; its steps are appended to FILE
-#            (default: tests/long/ledger/ledger.jsonl). Without a sanitizer, whatever the options
+#   --quick  the tests of size "small", tidy, and the linters on changed files
+#   default  what CI runs: all tests without the tag "long", the linters, the client libraries, the
+#            address sanitizer on the parsers, and clang's check of the public client's includes
+#   --long   everything, for hours: also the tests with the tag "long", the long tier of the client
+#            libraries, and tests/long, which appends its steps to FILE (default:
+#            tests/long/ledger/ledger.jsonl) and never uses a sanitizer
+#   --asan   builds everything with the address and undefined behaviour sanitizers
+#   --tsan   builds the targets without gRPC with the thread sanitizer
+#   --clang  builds each file alone with clang, which refuses missing and undeclared includes
+#   TARGET   runs only these tests of Bazel, even those with the tag "long"
 #
-# Last line: "N passed, N failed", counting test cases; a target that does not build or that dies
-# counts as one failed. ", N skipped" follows if cases could not run here, for want of rights for
-# example; each is named above. Exit code 0 only if nothing failed. Needs no input and leaves
-# nothing running.
+# At the end it prints the time of each phase and what it left out. The last line is "N passed,
+# N failed", counting test cases; a target that does not build, dies or has no case counts as one
+# failed. ", N skipped" follows if cases could not run here, for want of rights for example; each is
+# named above. Exit code 0 only if nothing failed. Needs no input and leaves nothing running.
 set -euo pipefail
 self="$(realpath "${BASH_SOURCE[0]}")"
 here="$PWD"
 cd "$(dirname "$self")"
 
-groups=(test watch deploy lint stubs go clients)
-options=()
-long=false
+# These feed bytes from the network to the code that --config=parsers instruments (.bazelrc). The
+# second Bazel cannot take //..., since it would follow the links to the outputs of the first.
+parser_tests=(
+  //client/console/http/... //consensus/wire/... //kv/format/... //server/net/rpc/...
+  //server/net/transport/... //tests/system/fuzz/...
+)
+# Only these need the tools that are slow to install.
+users_of_long_tools="//tests/system/stubs/... //tests/system/connections:h2spec_test"
+public_client='attr(visibility, "//visibility:public", kind(cc_library, //client/...))'
+
+usage_error() { echo "test.sh: $1 (see --help)" >&2; exit 2; }
+
+tier=default
+configs=()
 long_options=()
 targets=()
 while [[ $# -gt 0 ]]; do
-  argument="$1"
-  shift
-  case "$argument" in
-    --asan) options+=(--config=asan) ;;
-    --tsan) options+=(--config=tsan) ;;
-    --clang) options+=(--config=clang); groups+=(clang) ;;
-    --long) long=true ;;
+  case "$1" in
+    --asan | --tsan | --clang) configs+=("--config=${1#--}") ;;
+    --quick | --long)
+      [[ "$tier" == default || "$tier" == "${1#--}" ]] || usage_error "give --quick or --long"
+      tier="${1#--}"
+      ;;
     --ledger)
-      [[ $# -gt 0 ]] || { echo "test.sh: --ledger needs a file" >&2; exit 2; }
-      long_options+=(--ledger "$(cd "$here" && realpath -m "$1")")
+      [[ $# -gt 1 ]] || usage_error "--ledger needs a file"
+      long_options+=(--ledger "$(cd "$here" && realpath -m "$2")")
       shift
       ;;
     -h | --help) sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$self"; exit 0 ;;
-    -*) echo "test.sh: unknown option $argument (see --help)" >&2; exit 2 ;;
-    *) targets+=("$argument") ;;
+    -*) usage_error "unknown option $1" ;;
+    *) targets+=("$1") ;;
   esac
+  shift
 done
-lint=false
-[[ ${#targets[@]} -gt 0 ]] || { targets=(//...); lint=true; }
+whole=false  # No TARGET was given.
+[[ ${#targets[@]} -gt 0 ]] || { targets=(//...); whole=true; }
+full=false  # The client libraries, the parsers and the includes are checked too.
+if $whole && [[ "$tier" != quick && ${#configs[@]} -eq 0 ]]; then full=true; fi
+
+events="$(mktemp -d)"  # Holds what tests/tools/summary reads, and the outputs of background jobs.
+second_base=""         # The output base of a second Bazel, which builds while the first one tests.
+cleanup() {
+  local job
+  for job in $(jobs -p); do kill -- "-$job" 2>/dev/null || true; done
+  rm -rf "$events"
+  [[ -z "$second_base" ]] || second_bazel shutdown >/dev/null 2>&1 || true
+  # The build server is of no use to anyone else; RASPUTIN_KEEP_BAZEL=1 keeps it for the next run.
+  [[ -n "${RASPUTIN_KEEP_BAZEL:-}" ]] || first_bazel shutdown >/dev/null 2>&1 || true
+}
+trap cleanup EXIT
+trap 'exit 130' INT  # Otherwise bash would go on with the next phase.
+
+first_bazel() { third_party/bazel.sh "$@"; }
+second_bazel() { RASPUTIN_OUTPUT_BASE="$second_base" third_party/bazel.sh "$@"; }
+query() { first_bazel query --noshow_progress "$1" | sort; }
+leave_out() { echo "LEFT OUT: $*" | fold -sw 100 | sed '2,$s/^/  /; s/ $//' >>"$events/left_out"; }
+note_time() { printf 'TIME: %3d:%02d  %s\n' $(($1 / 60)) $(($1 % 60)) "$2" >>"$events/times"; }
 
 fail_early() {
   echo "test.sh: $1" >&2
@@ -51,53 +87,196 @@ fail_early() {
   exit 1
 }
 
-third_party/install.sh "${groups[@]}" || fail_early "the packages could not be installed"
-# Without one of these, the test that needs it fails by itself and says so; the others still run.
-buf="$(third_party/buf.sh)" || buf=""
-axe="$(third_party/axe.sh)" || axe=""
-h2spec="$(third_party/h2spec.sh)" || h2spec=""
-kubernetes_types="$(third_party/kubernetes_types.sh)" || kubernetes_types=""
-stub_tools="$(tests/system/stubs/fetch.sh)" || stub_tools=""
-
-events="$(mktemp -d)"
-cleanup() {
-  jobs -p | xargs -r kill 2>/dev/null || true
-  rm -rf "$events"
-  # The build server is of no use to anyone else; RASPUTIN_KEEP_BAZEL=1 keeps it for the next run.
-  [[ -n "${RASPUTIN_KEEP_BAZEL:-}" ]] || third_party/bazel.sh shutdown >/dev/null 2>&1 || true
-}
-trap cleanup EXIT
-
-run() {  # NAME BAZEL_ARGUMENT...
-  local name="$1" status=0
-  shift
-  third_party/bazel.sh test --keep_going --test_env=RASPUTIN_BUF="$buf" \
-    --test_env=RASPUTIN_H2SPEC="$h2spec" \
-    --test_env=RASPUTIN_KUBERNETES_TYPES="$kubernetes_types" \
-    --test_env=RASPUTIN_STUB_TOOLS="$stub_tools" --test_env=RASPUTIN_AXE="$axe" \
-    --build_event_json_file="$events/$name.json" "${options[@]}" "$@" || status=$?
-  # 4: everything built, but there was no test to run.
-  [[ $status -eq 4 ]] && status=0
-  echo "$status" >"$events/$name.status"
+phase() {  # TITLE COMMAND...
+  local began=$SECONDS status=0
+  echo "test.sh: $1"
+  "${@:2}" || status=$?
+  note_time $((SECONDS - began)) "$1"
+  return "$status"
 }
 
-run suite -- "${targets[@]}"
-if $lint; then
-  # The linters use the time in which the scenarios of the clients wait.
-  nice -n 19 tests/tools/lint/lint.py --events "$events/lint.steps" >"$events/lint.output" 2>&1 &
-  linters=$!
-  if [[ ${#options[@]} -eq 0 ]]; then
-    RASPUTIN_BIN=bazel-bin client/test.sh --events "$events/clients.steps" ||
-      [[ -s "$events/clients.steps" ]] || echo "failed tests/clients" >"$events/clients.steps"
+# Starts a job in a process group of its own. Its output is shown when it has ended.
+in_background() {  # NICENESS COMMAND...
+  set -m
+  { renice --priority "$1" --pid "$BASHPID" >/dev/null || true; "${@:2}"; } \
+    </dev/null >"$events/$2.output" 2>&1 &
+  set +m
+  background+=("$!:$2")
+}
+background=()
+
+await_background() {
+  local job status=0
+  for job in "${background[@]}"; do
+    wait "${job%%:*}" || status=$?
+    cat "$events/${job#*:}.output"
+  done
+  background=()
+  return "$status"
+}
+
+# Runs Bazel, and keeps its events and its exit code for the summary.
+record() {  # NAME BAZEL COMMAND ARGUMENT...
+  local status=0
+  "$2" "$3" --keep_going --build_event_json_file="$events/$1.json" "${@:4}" || status=$?
+  [[ $status -ne 4 ]] || status=0  # Everything built, but there was no test to run.
+  echo "$status" >"$events/$1.status"
+}
+
+# Runs a program that writes a line for each of its cases. If it fails, one line at least says so.
+steps() {  # NAME COMMAND...
+  "${@:2}" --events "$events/$1.steps" || grep -qs ^failed "$events/$1.steps" ||
+    echo "failed $1 ended with an error" >>"$events/$1.steps"
+}
+
+one_step() {  # NAME COMMAND...
+  local outcome=passed
+  "${@:2}" || outcome=failed
+  echo "$outcome $1" >"$events/$1.steps"
+}
+
+install_tools() {
+  local groups=(test go)
+  [[ "$tier" == quick ]] || groups+=(watch deploy)
+  ! $whole || groups+=(lint)
+  ! $full || groups+=(clients)
+  if $full || [[ "${configs[*]}" == *clang* ]]; then groups+=(clang); fi
+  ! $with_long_tools || groups+=(stubs)
+  third_party/install.sh "${groups[@]}" || return
+  # Without one of these, the test that needs it fails by itself and says so; the others still run.
+  printf -- '--test_env=%s\n' "RASPUTIN_BUF=$(third_party/buf.sh)" \
+    "RASPUTIN_AXE=$(third_party/axe.sh)" "RASPUTIN_KUSTOMIZE=$(third_party/kustomize.sh)" \
+    "RASPUTIN_KUBERNETES_TYPES=$(third_party/kubernetes_types.sh)" >"$events/tools"
+  if $with_long_tools; then
+    printf -- '--test_env=%s\n' "RASPUTIN_H2SPEC=$(third_party/h2spec.sh)" \
+      "RASPUTIN_STUB_TOOLS=$(tests/system/stubs/fetch.sh)"
+  fi >"$events/long_tools"
+}
+
+installation() { phase "installing the tools of the tests" install_tools; }
+
+linters() {
+  if [[ "$tier" == quick ]]; then
+    phase "tidy (in the background)" one_step tidy tests/tools/tidy/tidy.py
+    phase "linters (in the background)" steps linters tests/tools/lint/lint.py --changed
+  else
+    phase "linters (in the background)" steps linters tests/tools/lint/lint.py
   fi
-  wait "$linters" ||
-    [[ -s "$events/lint.steps" ]] || echo "failed the linters did not run" >"$events/lint.steps"
-  cat "$events/lint.output"
+}
+
+check_includes() {
+  local libraries
+  libraries="$(second_bazel query --noshow_progress "$public_client")" || return
+  mapfile -t libraries <<<"$libraries"
+  second_bazel build --keep_going --config=includes "${beside[@]}" -- "${libraries[@]}"
+}
+
+# Bazel starts each action in a session of its own, and between sessions Linux may ignore niceness.
+# So only one action runs at a time, and the linters come afterwards.
+other_checks() {
+  RASPUTIN_JOBS=1 phase "clang on the public client (in the background)" \
+    one_step includes check_includes
+  # The run of these tests reports what does not build.
+  RASPUTIN_JOBS=1 phase "compiling with the sanitizer (in the background)" \
+    second_bazel build --keep_going --build_tests_only "${sanitized[@]}" || true
+  linters
+}
+
+name_what_is_left_out() {
+  local all="tests(set(${targets[*]}))" long others
+  all="($all except attr(tags, '\bmanual\b', $all))"
+  long="attr(tags, '\blong\b', $all)"
+  if [[ "$tier" == quick ]]; then
+    others="$(query "$all except $long except attr(size, small, $all)" | xargs -r)"
+    [[ -z "$others" ]] || leave_out "(./test.sh runs them) tests that are not small: $others"
+  fi
+  if [[ "$tier" == quick ]] || { $whole && [[ "$tier" == default ]]; }; then
+    long="$(query "$long" | xargs -r)"
+    [[ -z "$long" ]] || leave_out "(./test.sh --long runs them) tests with the tag long: $long"
+  fi
+  [[ "${configs[*]}" != *tsan* ]] ||
+    leave_out "(./test.sh runs them) tests with the tags grpc and no-tsan"
+  $whole || leave_out "(./test.sh runs them) all other tests, and the linters"
+  if $whole && [[ "$tier" == quick ]]; then
+    leave_out "(./test.sh runs them) the linters on unchanged files"
+  fi
+  $full || leave_out "(./test.sh runs them) the client libraries, the address sanitizer on the" \
+    "parsers, clang on the public client"
+  [[ "$tier" == long ]] || leave_out "(./test.sh --long runs them) the long tier of the client" \
+    "libraries, tests/long, and the build of programs that no test needs"
+}
+
+phase "installing the compiler" third_party/install.sh build ||
+  fail_early "the packages could not be installed"
+with_long_tools=false
+if $whole; then
+  [[ "$tier" != long ]] || with_long_tools=true
+elif [[ -n "$(query "tests(set(${targets[*]})) intersect set($users_of_long_tools)")" ]]; then
+  with_long_tools=true
 fi
-if $long; then
-  # A step that does not begin or end is a failure as much as one with violations.
-  tests/long/run.sh --events "$events/long.steps" "${long_options[@]}" ||
-    [[ -s "$events/long.steps" ]] || echo "failed the long suite did not run" >"$events/long.steps"
+if [[ $EUID -eq 0 ]]; then
+  in_background 0 installation
+else
+  installation || fail_early "the packages could not be installed"  # sudo may ask for a password.
 fi
 
+tags=""
+[[ "${configs[*]}" != *tsan* ]] || tags="-grpc,-no-tsan"
+choice=(--build_tests_only "--test_tag_filters=$tags")
+if $whole || [[ "$tier" == quick ]]; then choice[1]+="${tags:+,}-long"; fi
+[[ "$tier" != quick ]] || choice+=(--test_size_filters=small)
+# Like `bazel test`, the builds leave the commit out of the programs.
+building=(--keep_going --workspace_status_command=/bin/true "${configs[@]}")
+progress=(--show_progress)
+[[ -t 2 ]] || progress+=(--show_progress_rate_limit=60 --progress_report_interval=60)
+
+# Compiling comes first, because a test that waits would keep one of Bazel's jobs idle. The run of
+# the tests reports what does not build.
+if $full; then
+  phase "compiling the product" first_bazel build "${building[@]}" "${progress[@]}" \
+    //server:rasputind //client:rasputin || true
+fi
+await_background || fail_early "the packages could not be installed"
+# A change of a variable would run all tests again, so the long tools are named only where needed.
+mapfile -t tools <"$events/tools"
+mapfile -t long_tools <"$events/long_tools"
+$whole || tools+=("${long_tools[@]}")
+if $whole && ! $full; then in_background 19 linters; fi
+phase "compiling the tests" first_bazel build "${building[@]}" "${progress[@]}" "${tools[@]}" \
+  "${choice[@]}" -- "${targets[@]}" || true
+
+# The system tests and the scenarios of the clients mostly wait, which leaves time for other work.
+if $full; then
+  second_base="$(first_bazel info output_base)/second"
+  beside=(--workspace_status_command=/bin/true --experimental_convenience_symlinks=ignore)
+  sanitized=(--config=parsers "${beside[@]}" --test_tag_filters=-long -- "${parser_tests[@]}")
+  in_background 19 other_checks
+fi
+
+phase "running the tests" record tests first_bazel test "${configs[@]}" "${tools[@]}" \
+  "${choice[@]}" -- "${targets[@]}"
+
+clients=(env RASPUTIN_BIN=bazel-bin client/test.sh)
+if $whole && [[ "$tier" == long ]]; then
+  phase "compiling all other programs" record programs first_bazel build "${building[@]}" \
+    "${progress[@]}" //...
+  phase "running the long tests" record long-tests first_bazel test "${configs[@]}" "${tools[@]}" \
+    "${long_tools[@]}" --build_tests_only "--test_tag_filters=long${tags:+,}$tags" //...
+  clients+=(--long)
+fi
+! $full || phase "client libraries" steps clients "${clients[@]}"
+phase "waiting for the background" await_background ||
+  echo "failed a job ended with an error" >"$events/background.steps"
+if $full; then
+  phase "running the parsers under the sanitizer" record sanitizer second_bazel test \
+    "${sanitized[@]}"
+  second_bazel shutdown >/dev/null 2>&1 || true
+fi
+name_what_is_left_out || leave_out "Bazel could not list the tests"
+if [[ "$tier" == long ]]; then
+  phase "tests/long" steps long-suite tests/long/run.sh "${long_options[@]}"
+fi
+
+note_time "$SECONDS" "in all"
+cat "$events/left_out" "$events/times" 2>/dev/null || true
 python3 tests/tools/summary/summarize.py "$events"

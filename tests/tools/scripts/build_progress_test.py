@@ -1,0 +1,57 @@
+#!/usr/bin/python3
+"""./run.sh shows the progress of its build on a pipe, while that build is still running."""
+
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+# The real Bazel builds this in place of the product. It ends only when the test lets it.
+_RULES = """
+def _program(ctx):
+    out = ctx.actions.declare_file(ctx.label.name)
+    ctx.actions.run_shell(
+        outputs = [out],
+        command = "for i in $(seq 1200); do [ -e %s ] && break; sleep 0.1; done; exit 1",
+        progress_message = "Compiling " + ctx.label.name,
+    )
+    return [DefaultInfo(files = depset([out]))]
+
+program = rule(_program)
+"""
+
+
+class BuildProgressTest(unittest.TestCase):
+    def test_a_pipe_sees_the_count_of_actions_before_the_build_ends(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        root, seen = folder / "checkout", folder / "seen"
+        files = {"WORKSPACE": "", "BUILD": "", "rules.bzl": _RULES % seen,
+                 "third_party/install.sh": "#!/bin/sh\n"}
+        for package, name in (("server", "rasputind"), ("client", "rasputin")):
+            files[f"{package}/BUILD"] = f'load("//:rules.bzl", "program")\nprogram(name = "{name}")'
+        files["api/version/workspace_status.sh"] = "#!/bin/sh\n"
+        for path, text in files.items():
+            (root / path).parent.mkdir(parents=True, exist_ok=True)
+            (root / path).write_text(text)
+            (root / path).chmod(0o755)
+        for path in (".bazelrc", "run.sh", "third_party/bazel.sh"):
+            shutil.copy(path, root / path)
+        environment = {"PATH": os.environ["PATH"], "HOME": str(folder),
+                       "RASPUTIN_OUTPUT_BASE": str(folder / "base")}
+        output = ""
+        with subprocess.Popen([root / "run.sh"], env=environment, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as script:
+            for line in script.stdout:
+                output += line
+                if re.match(r"\[\d+ / \d+\] Compiling rasputin", line):
+                    seen.touch()
+        self.assertTrue(seen.exists(), output)
+        self.assertNotIn("\x1b", output)
+        self.assertIn("run.sh: the build failed", output)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,103 @@
+#!/usr/bin/python3
+"""What ./test.sh starts in each tier and what it reports, with stand-ins for all that it starts."""
+
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import tempfile
+import unittest
+
+# Notes its call, reports one case if it is asked to, and fails if its call matches $FAIL.
+_STAND_IN = """#!/bin/bash
+call="$0 $*"
+echo "$call" >>calls
+[[ "$1" != query ]] || echo //some:test
+[[ "$call" != *"${HANG:-never}"* ]] || { echo $$ >hanging; exec sleep 600; }
+[[ "${*: -2:1}" != --events ]] || echo "passed $0" >"${*: -1}"
+[[ "$call" != *"${FAIL:-never}"* ]]
+"""
+_STARTED = ("client/test.sh", "tests/long/run.sh", "tests/system/stubs/fetch.sh",
+            "tests/tools/lint/lint.py", "tests/tools/tidy/tidy.py",
+            *(f"third_party/{name}.sh" for name in
+              ("axe", "bazel", "buf", "h2spec", "install", "kubernetes_types", "kustomize")))
+
+
+class TiersTest(unittest.TestCase):
+    def setUp(self):
+        self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for path in (*_STARTED, "tests/tools/summary/summarize.py"):
+            (self.root / path).parent.mkdir(parents=True, exist_ok=True)
+        for path in _STARTED:
+            (self.root / path).write_text(_STAND_IN)
+            (self.root / path).chmod(0o755)
+        for path in ("test.sh", "tests/tools/summary/summarize.py"):
+            shutil.copy(path, self.root / path)
+
+    def run_script(self, *arguments, code=0, **variables):
+        """Returns what the script printed, and the calls that it made."""
+        (self.root / "calls").write_text("")
+        run = subprocess.run([self.root / "test.sh", *arguments], env={**os.environ, **variables},
+                             capture_output=True, text=True, check=False)
+        self.assertEqual(run.returncode, code, run.stdout + run.stderr)
+        self.assertRegex(run.stdout, r"(^|\n)\d+ passed, %d failed\n$" % code)
+        return run.stdout, (self.root / "calls").read_text()
+
+    def assert_calls(self, calls, made, not_made):
+        for pattern in made:
+            self.assertRegex(calls, pattern)
+        for pattern in not_made:
+            self.assertNotRegex(calls, pattern)
+
+    def test_quick_runs_small_tests_tidy_and_the_linters_on_changed_files(self):
+        output, calls = self.run_script("--quick")
+        self.assert_calls(calls, ["sh test .*=-long --test_size_filters=small", "tidy.py",
+                                  "lint.py --changed"], ["client/test.sh", "config=", "tests/long"])
+        self.assertIn("tests that are not small: //some:test", output)
+
+    def test_the_default_leaves_out_only_the_long_tier_and_says_so(self):
+        output, calls = self.run_script()
+        self.assert_calls(calls, ["sh test .*=-long -- //...", "client/test.sh --events",
+                                  "lint.py --events", "sh test .*config=parsers",
+                                  "config=includes"],
+                          ["fetch.sh", "h2spec", "tests/long", "size_filters"])
+        self.assertIn("(./test.sh --long runs them) tests with the tag long: //some:test", output)
+        self.assertNotIn("(./test.sh runs them)", output)
+        self.assertRegex(output, r"TIME: +\d+:\d\d  running the tests\n")
+
+    def test_long_leaves_out_nothing(self):
+        output, calls = self.run_script("--long", "--ledger", "/some/file")
+        self.assert_calls(calls, ["sh test .*=-long -- //...", "sh test .*filters=long //...",
+                                  "client/test.sh --long", "run.sh --ledger /some/file", "fetch.sh",
+                                  "sh test .*config=parsers", "config=includes"], [])
+        self.assertNotIn("LEFT OUT", output)
+
+    def test_a_named_target_runs_whatever_its_tags(self):
+        _, calls = self.run_script("--long", "--asan", "//a:b")
+        self.assert_calls(calls, ["sh test .*config=asan .*filters= -- //a:b"], ["lint.py"])
+
+    def test_the_thread_sanitizer_keeps_its_own_filter(self):
+        _, calls = self.run_script("--tsan")
+        self.assert_calls(calls, ["sh test .*filters=-grpc,-no-tsan,-long"], ["config=parsers"])
+
+    def test_each_part_fails_the_run_even_if_it_reported_only_passes(self):
+        for part in ("/tests.json", "sanitizer.json", "programs.json", "config=includes",
+                     "lint.py", "client/test.sh", "long/run.sh", "install.sh test"):
+            with self.subTest(part):
+                self.run_script("--long", code=1, FAIL=part)
+
+    def test_an_interrupt_ends_the_jobs_in_the_background(self):
+        os.mkfifo(self.root / "hanging")
+        reader, writer = os.pipe()
+        with subprocess.Popen([self.root / "test.sh"], env={**os.environ, "HANG": "lint.py"},
+                              stdout=subprocess.DEVNULL, pass_fds=[writer]) as script:
+            os.close(writer)
+            (self.root / "hanging").read_text()
+            script.send_signal(signal.SIGTERM)
+        with open(reader, "rb") as pipe:
+            self.assertEqual(pipe.read(), b"")  # It ends when no process has the other end.
+
+
+if __name__ == "__main__":
+    unittest.main()
