@@ -88,7 +88,8 @@ function showRange(cluster) {
 
 // Answers that come together are shown together. A fault in one part leaves the others working.
 function showAll() {
-  frame ||= requestAnimationFrame(() => {
+  if (frame !== 0) return;
+  frame = requestAnimationFrame(() => {
     frame = 0;
     const cluster = new Cluster(feeds);
     for (const part of [showSummary, showChoices, showMap, showTables, showRange]) {

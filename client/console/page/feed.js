@@ -46,7 +46,8 @@ export class Feed {
   async #ask() {
     clearTimeout(this.#timer);
     if (this.#request !== null || this.#path === '' || document.hidden) return;
-    const request = this.#request = new AbortController();
+    const request = new AbortController();
+    this.#request = request;
     const deadline = setTimeout(() => request.abort(), PATIENCE_MS);
     const outcome = await read(this.#path, request.signal);
     clearTimeout(deadline);

@@ -36,7 +36,7 @@ export class HeatPicture {
     this.#heat = heat;
     this.#width = width;
     this.#top = Math.max(heat.peak, heat.bytes ? 1 << 20 : 1000);
-    heat.rows.forEach((row, index) => {
+    heat.rows.forEach((_, index) => {
       if (this.#beginsCollection(index)) this.#height += HEADING_HEIGHT;
       this.#tops.push(this.#height);
       this.#height += ROW_HEIGHT;
