@@ -1,18 +1,25 @@
 #!/bin/bash
 # Tests the client libraries. See tests/clients/README.md, or pass --help.
 #
-# It installs the tools and builds the servers, unless RASPUTIN_BIN names a folder that has
-# server/rasputind and client/rasputin.
+# It installs the tools. It builds the servers too, unless RASPUTIN_BIN names a folder that has
+# server/rasputind and client/rasputin, and for the kills also judge_history.
 set -euo pipefail
 [[ -z "${RASPUTIN_BIN:-}" ]] || RASPUTIN_BIN="$(realpath "$RASPUTIN_BIN")"
 cd "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/.."
 
-if [[ -z "${RASPUTIN_BIN:-}" && " $* " != *" --help "* ]]; then
-  third_party/install.sh test deploy stubs go clients
-  third_party/bazel.sh build //server:rasputind //client:rasputin \
-    //tests/harness/linearizability:judge_history
-  RASPUTIN_BIN="$PWD/bazel-bin"
-  [[ -n "${RASPUTIN_KEEP_BAZEL:-}" ]] || trap 'third_party/bazel.sh shutdown' EXIT
+groups=(test go clients)
+targets=(//server:rasputind //client:rasputin)
+if [[ " $* " =~ \ --long\ |--steps[=\ ][a-z,]*(kills|bench) ]]; then
+  groups+=(clients-long)
+  targets+=(//tests/harness/linearizability:judge_history)
+fi
+if [[ " $* " != *" --help "* ]]; then
+  third_party/install.sh "${groups[@]}"
+  if [[ -z "${RASPUTIN_BIN:-}" ]]; then
+    third_party/bazel.sh build "${targets[@]}"
+    RASPUTIN_BIN="$PWD/bazel-bin"
+    [[ -n "${RASPUTIN_KEEP_BAZEL:-}" ]] || trap 'third_party/bazel.sh shutdown' EXIT
+  fi
 fi
 export RASPUTIN_BIN
 PYTHONPATH=tests/bench /usr/bin/python3 -B -m tests.clients.suite "$@"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Builds librasputin0.deb and librasputin-dev.deb for Debian 12: client/c/package.sh FOLDER.
 #
-# It needs the groups build, deploy and clients of third_party/install.sh.
+# It needs the groups build and clients-long of third_party/install.sh.
 set -euo pipefail
 umask 022
 if [[ $# -ne 1 || "$1" == -* ]]; then

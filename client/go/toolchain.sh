@@ -23,7 +23,10 @@ use_go() {
   export GOMODCACHE="$cache/modules" GOCACHE="$cache/build" GOWORK=off GOTOOLCHAIN=local
   # All builds have the same flags, so that they share what is compiled. With -trimpath, that also
   # holds for a project with a module cache of its own.
-  export GOFLAGS="-trimpath -modcacherw -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-w"
+  local compiler="-dwarf=false"
+  # Only the long tier, which has the benchmark, pays for optimisation and inlining.
+  "${RASPUTIN_CLIENT_LONG:-false}" || compiler+=" -N -l"
+  export GOFLAGS="-trimpath -modcacherw -buildvcs=false '-gcflags=all=$compiler' -ldflags=-w"
   export CGO_ENABLED=0
   export GOGC=400 # The compiler and the linter then spend much less time collecting garbage.
 

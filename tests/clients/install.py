@@ -36,10 +36,13 @@ def _samples(page, heading):
 class Site:
     """A folder with a released copy of the working tree. Threads may share it."""
 
+    def __init__(self, with_git):
+        self._with_git = with_git
+
     def __enter__(self):
         with contextlib.ExitStack() as stack:
             self._folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-            self._git = self._release()
+            self._git = self._release() if self._with_git else {}
             self._stack = stack.pop_all()
         return self
 

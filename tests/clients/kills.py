@@ -3,6 +3,8 @@
 All libraries work at the same time, each on keys of its own. The checker of linearizability
 judges their single calls, batches, pipelines and scans. Each also counts by compare-and-set, by
 transactions and by appends, and follows its counter with a subscription.
+
+A kill rarely falls between a write and its answer, so each library first loses one answer for sure.
 """
 
 import collections
@@ -17,7 +19,7 @@ import time
 
 import clusters
 
-from tests.clients import servers
+from tests.clients import faults, proxy, servers
 from tests.clients.driver import Driver, result_of
 from tests.clients.scene import same, until
 
@@ -26,6 +28,7 @@ _WORKERS = 2
 # With this timeout every call outlasts a change of leader, so that counters can be exact.
 _OPTIONS = dict(timeout_ms=45000, routing=True)
 _PAUSE_SECONDS = 0.02  # It keeps the drivers from starving the nodes.
+MISCOUNTED = "the counters are not exact"
 
 
 class Subject:
@@ -66,6 +69,21 @@ class Worker:
     def step(self):
         random.choice((self._single, self._single, self._several, self._scan, self._count_by_cas,
                        self._count_by_transaction, self._append))()
+
+    def lose_an_answer(self, cluster):
+        """Appends through a proxy that drops the first answer, and connects to the nodes again."""
+        script = proxy.Script()
+        script.queued["Log/Append"].append(faults.lose_answer)
+        with proxy.connect(cluster.endpoints[0]) as upstream:
+            node = proxy.Node(upstream, script)
+            try:
+                self._driver.call("connect", endpoints=[node.address],
+                                  timeout_ms=_OPTIONS["timeout_ms"], attempt_timeout_ms=15000)
+                self._append()
+                self._driver.call("connect", endpoints=cluster.endpoints, **_OPTIONS)
+            finally:
+                node.stop()
+        assert not script.queued["Log/Append"], "the proxy has lost no answer"
 
     def _command(self, key):
         op = random.choice(("get", "get", "set", "cas", "cas", "delete"))
@@ -179,7 +197,8 @@ def _judge(subject, driver, folder):
               for name in ("cas", "transaction")}
     driver.call("log_read", collection="log", stream=subject.prefix)
     values = [record.value for record in driver.call("next", count=10 ** 6)["items"]]
-    same({**stored, "append": len(values)}, dict(counts))
+    stored["append"] = len(values)
+    assert stored == dict(counts), f"{MISCOUNTED}: stored {stored}, acknowledged {dict(counts)}"
     same(len(set(values)), len(values))
     same(subject.followed, list(range(1, counts["transaction"] + 1)))
     file = folder / f"{subject.name}.history"
@@ -209,6 +228,7 @@ def run(drivers, kills):
             for driver in started:
                 driver.call("connect", endpoints=cluster.endpoints, **_OPTIONS)
             first[subject] = started[0]
+            Worker(subject, 0, started[1]).lose_an_answer(cluster)
             started[0].call("set", key=subject.prefix + b"count/cas", value=b"0")
             started[0].call("subscribe", prefix=subject.prefix + b"twin")
             result_of(started[0].ask("next", count=1))

@@ -1,12 +1,13 @@
 """The languages of the suite, each reached through its run.sh."""
 
-import functools
 import os
 import pathlib
 import subprocess
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 NAMES = ("python", "go", "java", "node", "ruby", "c", "cpp")
+CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache",
+                     "rasputin-tools/clients")
 
 # The suite's own import path must not reach the libraries.
 os.environ.pop("PYTHONPATH", None)
@@ -42,20 +43,21 @@ class Language:
         self.name = name
         self.script = ROOT / "tests/clients" / name / "run.sh"
         self.library = ROOT / "client" / name
-        base = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
-        cache = base / "rasputin-tools/clients" / name
+        cache = CACHE / name
         cache.mkdir(parents=True, exist_ok=True)
         self.environment = {"RASPUTIN_CLIENT_CACHE": str(cache)}
+        # `prepare` fills these in: the drivers' names, the programs that it has built from more
+        # than the library's folder, and texts that say what only the long tier has.
+        self.drivers, self.built, self.left_out = [], [], []
 
     def run(self, *words, environment=None, **options):
         return run(self.script, *words, environment={**self.environment, **(environment or {})},
                    **options)
 
-    @functools.cached_property
-    def drivers(self):
-        """Prepares the language, and returns the names of its drivers."""
-        names = [line.split()[1] for line in self.run("prepare").splitlines()
-                 if line.startswith("driver ")]
-        if not names:
+    def prepare(self):
+        lines = [line.partition(" ") for line in self.run("prepare").splitlines()]
+        self.drivers, self.built, self.left_out = (
+            [text for word, _, text in lines if word == kind]
+            for kind in ("driver", "input", "long"))
+        if not self.drivers:
             raise StepFailed(f"{self.script} prepare names no driver")
-        return names

@@ -1,6 +1,9 @@
 #!/bin/bash
 # Builds, checks and installs librasputin, and runs its driver. See ../README.md for the verbs.
 #
+# The long tier builds the library with CMake, as it is shipped. Otherwise the C interface is linked
+# with the objects of the C++ client that Bazel has compiled already.
+#
 # The further verb `baseline` rewrites client/c/librasputin.abi, after the interface has grown.
 set -euo pipefail
 here="$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
@@ -9,8 +12,28 @@ library="$root/client/c"
 caches="${XDG_CACHE_HOME:-$HOME/.cache}/rasputin-tools/clients"
 cache="${RASPUTIN_CLIENT_CACHE:-$caches/c}"
 warnings=(-Wall -Wextra -Wpedantic -Werror)
+# own_protos_test is not among these, since only the shared library hides its messages.
+unit_tests=({arguments,cpp_header,lifetime,vectors}_test)
+long="${RASPUTIN_CLIENT_LONG:-false}"
+if $long; then
+  driver="$cache/programs/driver" shared="$cache/library/librasputin.so"
+else
+  driver="$cache/linked/driver" shared="$cache/linked/interface.so"
+fi
 
-prepare() {
+# Copies stay usable while Bazel builds something else.
+prepare_with_bazel() {
+  local programs=(driver "${unit_tests[@]}") built="bazel-bin/tests/clients/c"
+  cd "$root"
+  third_party/bazel.sh build //tests/clients/c:interface "${programs[@]/#///tests/clients/c:}"
+  install -D -t "$cache/linked" "${programs[@]/#/$built/}"
+  # This object is only inspected, so the symbols of the C++ client may stay undefined.
+  g++ -shared -o "$shared" -Wl,-soname,librasputin.so.0 \
+    "-Wl,--version-script=$library/src/exports.map" \
+    -Wl,--whole-archive "$built/libinterface.a" -Wl,--no-whole-archive
+} >&2
+
+prepare_with_cmake() {
   local build
   build="$("$library/build.sh")"
   # The programs find an installation through its CMake package, as a user's would.
@@ -24,7 +47,7 @@ prepare() {
 describe_interface() {
   abidw --headers-dir "$library/include" --drop-private-types --exported-interfaces-only \
     --drop-undefined-syms --no-architecture --no-comp-dir-path --no-corpus-path --no-elf-needed \
-    --no-show-locs --short-locs --type-id-style hash "$cache/library/librasputin.so"
+    --no-show-locs --short-locs --type-id-style hash "$shared"
 }
 
 lint() {
@@ -37,7 +60,7 @@ lint() {
   find "$library" "$here" \( -name '*.c' -o -name '*.hpp' \) \
     -exec clang-format --dry-run --Werror {} +
   # The library exports what the headers declare, and nothing else.
-  diff <(nm -D --defined-only "$cache/library/librasputin.so" |
+  diff <(nm -D --defined-only "$shared" |
     sed '/ A /d; s/.* //; s/@.*//' | sort) \
     <(grep -hv -e '^ *//' -e '^static' -e '^  return' "$library"/include/rasputin/*.h |
       grep -oP '\brasputin_\w+(?=\()' | sort)
@@ -46,6 +69,19 @@ lint() {
     echo "The interface has changed. If older programs keep working, run: $0 baseline" >&2
     exit 1
   fi
+}
+
+unit() {
+  if $long; then exec ctest --test-dir "$cache/library" --output-on-failure --no-tests=error; fi
+  local name printed
+  cd "$root/client/spec/vectors"
+  for name in "${unit_tests[@]}"; do
+    # The tests print only what fails, so any output of the library fails them too.
+    if ! printed="$(timeout 120 "$cache/linked/$name" 2>&1)" || [[ -n "$printed" ]]; then
+      echo "$name failed: $printed" >&2
+      exit 1
+    fi
+  done
 }
 
 install_file() {  # PROJECT PACKAGES
@@ -91,21 +127,29 @@ run_cpp() { RASPUTIN_CLIENT_CACHE="$(dirname "$cache")/cpp" "$here/../cpp/run.sh
 
 case "${1:-} ${2:-}" in
   "prepare ")
-    prepare
+    if $long; then
+      prepare_with_cmake
+      printf 'input %s\n' "$driver" "$shared"
+    else
+      prepare_with_bazel
+      printf 'input %s\n' "$cache"/linked/*
+      echo "long the build of librasputin.so with CMake, and its own_protos_test"
+    fi
     echo "driver c"
     ;;
-  "driver c") exec "$cache/programs/driver" ;;
+  "driver c") exec "$driver" ;;
   "lint ") lint ;;
   "baseline ")
-    prepare
+    shared="$cache/library/librasputin.so"
+    prepare_with_cmake
     describe_interface >"$library/librasputin.abi"
     ;;
-  "unit ") ctest --test-dir "$cache/library" --output-on-failure --no-tests=error ;;
+  "unit ") unit ;;
   "install file") install_file "${@:3}" ;;
   "install git") install_git "${@:3}" ;;
   "sample "*) sample "${@:2}" ;;
   "bench prepare")
-    prepare
+    prepare_with_cmake
     run_cpp bench prepare
     ;;
   "bench rasputin") exec "$cache/programs/benchmark" "${@:3}" ;;

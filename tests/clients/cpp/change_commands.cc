@@ -68,7 +68,7 @@ Result Abandon(const Invocation& call) {
   return Json();
 }
 
-Result Describe(const Invocation& call) {
+Result DescribeLease(const Invocation& call) {
   const auto lease = call.clients->keys.GetLease(NumberIn(call.command, "lease"));
   if (!lease.ok()) return lease.status();
   Json result = Pick(*lease, {"ttl_ms", "remaining_ms"});
@@ -88,7 +88,7 @@ DriverCommands ChangeCommands() {
           {"lease_lost", {kReads, Lost}},
           {"lease_revoke", {DriverCommand::kWrites, Revoke}},
           {"lease_abandon", {kReads, Abandon}},
-          {"lease_describe", {kReads, Describe}}};
+          {"lease_describe", {kReads, DescribeLease}}};
 }
 
 }  // namespace rasputin::tests

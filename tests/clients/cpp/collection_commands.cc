@@ -70,7 +70,7 @@ Result Trim(const Invocation& call) {
   return Pick(call.clients->log.Trim(call.As<log::v1::TrimRequest>()), {"oldest_offset"});
 }
 
-Result Describe(const Invocation& call) {
+Result DescribeLog(const Invocation& call) {
   const auto stream = call.clients->log.Describe(call.As<log::v1::DescribeRequest>());
   if (!stream.ok()) return stream.status();
   return Json{
@@ -232,7 +232,7 @@ DriverCommands CollectionCommands() {
           {"log_append", {kWrites, Append}},
           {"log_read", {kReads, Read}},
           {"log_trim", {kWrites, Trim}},
-          {"log_describe", {kReads, Describe}},
+          {"log_describe", {kReads, DescribeLog}},
           {"log_list", {kReads, ListStreams}},
           {"log_set_position", {kWrites, SetPosition}},
           {"log_join", {kWrites, Join}},

@@ -16,7 +16,7 @@ build() {
 case "${1:-} ${2:-}" in
   "prepare ")
     build driver
-    echo "driver c++"
+    printf '%s\n' "driver c++" "input $cache/driver"
     ;;
   "driver c++") exec "$cache/driver" ;;
   "bench prepare") build benchmark ;;

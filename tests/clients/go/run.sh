@@ -3,21 +3,28 @@
 #
 # gRPC is compiled in three versions. The driver go-oldest has that of oldest.mod. The driver
 # go-newest and the linters have that of go.mod. The unit tests and both installs have the one that
-# the library requires. With RASPUTIN_GO_RACE=true the unit tests run under the race detector, for
-# which Go compiles everything once more.
+# the library requires. Outside of the long tier only that of go.mod is compiled, and the unit tests
+# use it too. With RASPUTIN_GO_RACE=true the unit tests run under the race detector, for which Go
+# compiles everything once more.
 set -euo pipefail
 here="$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
 root="$(realpath "$here/../../..")"
 library="$root/client/go"
 module="$(<"$root/ADDRESS")/client/go"
+long="${RASPUTIN_CLIENT_LONG:-false}"
 # shellcheck source=client/go/toolchain.sh
 source "$library/toolchain.sh"
 
 prepare() {
   cd "$here"
-  go build -modfile=oldest.mod -o "$cache/bin/go-oldest" ./driver
   go build -o "$cache/bin/go-newest" ./driver
-  printf 'driver %s\n' go-oldest go-newest
+  echo "driver go-newest"
+  if $long; then
+    go build -modfile=oldest.mod -o "$cache/bin/go-oldest" ./driver
+    echo "driver go-oldest"
+  else
+    echo "long the driver go-oldest"
+  fi
 }
 
 # Building the linter takes longer than all else, so a built one of the same release is preferred.
@@ -47,11 +54,11 @@ lint() {
 }
 
 unit() {
-  cd "$library"
+  if $long; then cd "$library"; else cd "$here"; fi
   if [[ "${RASPUTIN_GO_RACE:-}" == true ]]; then
-    CGO_ENABLED=1 go test -vet=off -race .
+    CGO_ENABLED=1 go test -vet=off -race "$module"
   else
-    go test -vet=off .
+    go test -vet=off "$module"
   fi
 }
 

@@ -10,6 +10,9 @@ version="$(<"$root/VERSION")"
 build="$cache/build-$(cksum <<<"$library" | cut -d' ' -f1)"
 jar="$build/rasputin-client-$version.jar"
 jars="$build/jars"
+long="${RASPUTIN_CLIENT_LONG:-false}"
+runtimes=(newest)
+if $long; then runtimes+=(oldest); fi
 
 quick=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xshare:auto)
 export MAVEN_OPTS="${quick[*]} -Dmaven.repo.local=$cache/repository ${MAVEN_OPTS:-}"
@@ -82,7 +85,7 @@ unit() {
   compile -d "$build/unit" -cp "$jar:$jars/gson/*:$jars/oldest/*:$jars/junit/*" \
     "$library"/src/test/java/rasputin/client/*.java
   cd "$library"
-  for runtime in oldest newest; do
+  for runtime in "${runtimes[@]}"; do
     java "${quick[@]}" -Xmx128m -cp "$build/unit:$jar:$jars/gson/*:$jars/$runtime/*:$jars/junit/*" \
       org.junit.platform.console.ConsoleLauncher execute --scan-classpath "$build/unit" \
       --fail-if-no-tests --disable-banner --disable-ansi-colors --details=summary
@@ -98,7 +101,13 @@ install() {
 case "$1 ${2:-}" in
   "prepare ")
     prepare
-    printf 'driver java-%s\n' oldest newest
+    # This driver calls the blocking interface, and through it the one with futures.
+    echo "driver java-oldest"
+    if $long; then
+      echo "driver java-newest"
+    else
+      echo "long the driver java-newest, and the unit tests of Java's oldest runtime"
+    fi
     ;;
   "driver java-oldest" | "driver java-newest")
     [[ "$2" == java-oldest ]] && interface=blocking || interface=async

@@ -4,21 +4,34 @@
 # Each folder of runtimes/ pins a set of packages. The cache has a project for each, with copies of
 # the library and the driver. After a change of a package.json there, renew its lock file with
 # `npm install --package-lock-only --omit-lockfile-registry-resolved`.
+#
+# The further verb `tools` prints the folder of the linter, which tests/tools/lint uses too.
 set -euo pipefail
 here="$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
 library="$(realpath "$here/../../../client/node")"
 cache="${RASPUTIN_CLIENT_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/rasputin-tools/clients/node}"
 export npm_config_audit=false npm_config_fund=false npm_config_update_notifier=false
+long="${RASPUTIN_CLIENT_LONG:-false}"
+runtimes=(newest)
+if $long; then runtimes+=(oldest); fi
 
-# Installs the packages of a runtime unless they are there, and copies the present sources.
-prepare() {
+# Installs the packages of a runtime unless they are there.
+fetch() (
   local pins="$here/runtimes/$1" project="$cache/$1"
   mkdir -p "$project"
+  exec 9>"$project/lock"
+  flock 9
   if ! cmp -s "$pins/package-lock.json" "$project/installed.json"; then
     cp "$pins"/package{,-lock}.json "$project"
     (cd "$project" && npm ci --ignore-scripts --prefer-offline >&2)
     cp "$pins/package-lock.json" "$project/installed.json"
   fi
+)
+
+# Copies the present sources into the project of a runtime. No driver of it may be running.
+prepare() {
+  local project="$cache/$1"
+  fetch "$1"
   rm -rf "$project"/{library,driver,node_modules/rasputin-client}
   mkdir "$project/library"
   tar -C "$library" --exclude=./node_modules -c . | tar -C "$project/library" -x
@@ -27,18 +40,18 @@ prepare() {
 }
 
 lint() {
-  prepare newest
-  cd "$cache/newest/library"
+  # The unit tests may be running in the first copy.
+  rm -rf "$cache/newest/linted"
+  cp -r "$cache/newest"/{library,linted}
+  cd "$cache/newest/linted"
   PATH="$cache/newest/node_modules/.bin:$PATH"
   npm run --silent lint
   cp -r ../{driver,bench.js} test
   biome ci --error-on-warnings test
-  rm -r test/{driver,bench.js}
 }
 
 unit() {
-  for runtime in oldest newest; do
-    prepare "$runtime"
+  for runtime in "${runtimes[@]}"; do
     (cd "$cache/$runtime/library" && RASPUTIN_VECTORS="$library/../spec/vectors" npm test --silent)
   done
 }
@@ -58,10 +71,15 @@ install() {
 
 case "${1:-}" in
   prepare)
-    for runtime in oldest newest; do
+    for runtime in "${runtimes[@]}"; do
       prepare "$runtime"
       echo "driver node-$runtime"
     done
+    $long || echo "long the driver and the unit tests of Node's oldest runtime"
+    ;;
+  tools)
+    fetch newest
+    echo "$cache/newest/node_modules/.bin"
     ;;
   driver) exec node "$cache/${2#node-}/driver/main.js" ;;
   lint) lint ;;
@@ -82,7 +100,7 @@ case "${1:-}" in
     fi
     ;;
   *)
-    echo "usage: run.sh prepare|driver|lint|unit|install|sample|bench ..." >&2
+    echo "usage: run.sh prepare|driver|lint|unit|install|sample|bench|tools ..." >&2
     exit 2
     ;;
 esac

@@ -12,6 +12,9 @@ cache="${RASPUTIN_CLIENT_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/rasputin-tools/c
 export PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_ACTION=ignore
 export PYTHONPYCACHEPREFIX="$cache/bytecode"
 unset PYTHONDONTWRITEBYTECODE
+long="${RASPUTIN_CLIENT_LONG:-false}"
+runtimes=(newest)
+if $long; then runtimes+=(oldest); fi
 
 # Runs pip for an environment that has none. Debian's python3-venv brings it as a wheel.
 pip_in() {
@@ -58,7 +61,7 @@ lint() {
 
 unit() {
   cd "$library"
-  for runtime in oldest newest; do
+  for runtime in "${runtimes[@]}"; do
     "$runtime"
     "$cache/$runtime/bin/python" -m pytest --quiet -p no:cacheprovider
   done
@@ -77,9 +80,14 @@ install() {
 
 case "${1:-}" in
   prepare)
-    oldest
     newest
-    printf 'driver python-%s\n' {,aio-}{oldest,newest}
+    echo "driver python-newest"
+    if $long; then
+      oldest
+      printf 'driver python-%s\n' oldest aio-{oldest,newest}
+    else
+      echo "long both drivers of asyncio, and the driver and unit tests of Python's oldest runtime"
+    fi
     ;;
   driver) driver "$2" ;;
   lint | unit | install) "$@" ;;
