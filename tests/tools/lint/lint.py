@@ -22,7 +22,7 @@ _FROZEN = re.compile(r"tests/released/[0-9a-f]{7}/")
 # These folders below tests/ hold tools, which count as source code.
 _TOOLS = ("tests/tools/lint/", "tests/mutants/", "tests/tools/tidy/")
 # These libraries check their types with their own dependencies, in a step of tests/clients.
-_LIBRARIES = ("client/go/", "client/python/", "tests/clients/")
+_LIBRARIES = ("client/go/", "client/node/", "client/python/", "tests/clients/")
 
 Check = Callable[[str, list[str]], str]
 
@@ -50,6 +50,17 @@ def _go_vet(root: str, modules: list[str]) -> str:
     return "".join(f"{run.args[0]}: {run.stdout}{run.stderr}" for run in runs if run.returncode)
 
 
+def _biome(root: str, paths: list[str]) -> str:
+    """Lints with the linter and the rules of the Node library, which its run.sh installs."""
+    run = subprocess.run([os.path.join(root, "tests/clients/node/run.sh"), "tools"], check=False,
+                         capture_output=True, text=True)
+    if run.returncode == 0:
+        run = subprocess.run([os.path.join(run.stdout.strip(), "biome"), "lint", "--colors=off",
+                              "--error-on-warnings", "--config-path=client/node/biome.json",
+                              *paths], cwd=root, check=False, capture_output=True, text=True)
+    return f"{run.args[0]} failed:\n{run.stdout}{run.stderr}" if run.returncode else ""
+
+
 LINTERS = (
     Linter("shellcheck", (".sh", ".bash"), _command("shellcheck", "--format=gcc", "-x")),
     # E402 is off because tests extend sys.path before they import from other folders.
@@ -62,7 +73,8 @@ LINTERS = (
     Linter("gofmt", (".go",), _command("gofmt", "-d")),
     # The modules of third_party only pin versions, and have no code to vet.
     Linter("go vet", (".mod",), _go_vet, exempt=(*_LIBRARIES, "third_party/")),
-    Linter("clang-tidy", (".h", ".cc"), clang_tidy.check),
+    Linter("biome", (".js",), _biome, exempt=_LIBRARIES),
+    Linter("clang-tidy", (".h", ".hpp", ".cc"), clang_tidy.check),
 )
 
 
@@ -98,13 +110,19 @@ def lint(root: str, paths: list[str]) -> list[str]:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("prefix", nargs="*", help="check only the paths that begin like this")
+    parser.add_argument("--changed", action="store_true", help="check only the files that differ "
+                        "from the upstream branch, or from HEAD if there is none")
     parser.add_argument("--events", type=pathlib.Path, help="also write the results to this file")
     options = parser.parse_args()
     root = str(pathlib.Path(__file__).resolve().parents[3])
     if new_files.has_commit(root, _FIRST_RELEASE):
-        results = lint(root, [path for path in new_files.new_files(root, _FIRST_RELEASE)
-                              if path.startswith(tuple(options.prefix) or "")
-                              and not _FROZEN.match(path)])
+        paths = [path for path in new_files.new_files(root, _FIRST_RELEASE)
+                 if path.startswith(tuple(options.prefix) or "") and not _FROZEN.match(path)]
+        if options.changed:
+            changed = sorted(new_files.changed_files(root).intersection(paths))
+            print(f"left out: the linters on {len(paths) - len(changed)} unchanged files")
+            paths = changed
+        results = lint(root, paths)
     else:
         results = [f"skipped the linters need commit {_FIRST_RELEASE}: run git fetch --unshallow"]
     for result in results:

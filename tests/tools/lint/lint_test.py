@@ -3,15 +3,51 @@
 
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
 import unittest
 
+import clang_tidy
+import cpp_sources
 import lint
 import new_files
 
 FAULTY_FUNCTION = "inline double Half(int n) { return 1.0 + n / 2; }\n"
+# This file has one fault for each check. Most are seen only through the libraries' declarations.
+ALL_FAULTS = """#include <algorithm>
+#include <memory>
+#include <numeric>
+#include <string>
+#include <vector>
+#include "absl/strings/string_view.h"
+#include "faults.h"
+namespace {
+struct Guard { explicit Guard(int); ~Guard(); };
+struct Base { virtual void Run(); };
+struct Derived : Base { virtual void Run(); };
+const char* kWords[] = {"a", "b", "c" "d", "e", "f", "g", "h"};
+const std::vector<std::string> kTexts;
+std::string Make();
+void Take(std::string);
+long Faults(std::vector<std::string>& texts, const std::vector<double>& parts, int n) {
+  absl::string_view view(Make());
+  std::accumulate(parts.begin(), parts.end(), 0);
+  texts.erase(std::remove(texts.begin(), texts.end(), ""));
+  for (short i = 0; i < n; ++i) continue;
+  Guard(2);
+  for (auto text : texts) n += text.size();
+  const std::string& first = texts[0];
+  const std::string copy = kTexts.front();
+  Take(std::move(first));
+  auto owner = std::make_unique<int>(1);
+  auto other = std::move(owner);
+  n += *owner + 1.0 * (n / 2) + copy.size();
+  return static_cast<long>(n * n);
+}
+}  // namespace
+"""
 
 
 class LintTest(unittest.TestCase):
@@ -59,7 +95,8 @@ class LintTest(unittest.TestCase):
                                     ("a_test.py", "import os\n", ["flake8"]),
                                     ("b_test.py", "def f(a):\n    return a\n", []),
                                     ("b.py", "def f(a):\n    return a\n", ["mypy"]),
-                                    ("alone.h", FAULTY_FUNCTION, ["clang-tidy"])):
+                                    ("alone.h", FAULTY_FUNCTION, ["clang-tidy"]),
+                                    ("alone.hpp", FAULTY_FUNCTION, ["clang-tidy"])):
             self.write(path, text)
             self.assertEqual(self.failed(path), linters, path)
 
@@ -78,6 +115,51 @@ class LintTest(unittest.TestCase):
         self.assertEqual(self.failed("f/b.cc", "f/c.cc"), [])
         self.assertEqual(self.failed("f/a.cc", "f/b.cc"), ["clang-tidy"])
         self.assertEqual(self.failed("f/a.cc", "f/b.cc", "f/c.cc"), ["clang-tidy"])
+
+    def test_each_check_finds_its_fault_in_a_batch_with_precompiled_libraries(self):
+        self.write("faults.h", "int defined_here = 0;\n")
+        self.write("a.cc", ALL_FAULTS)
+        self.write("b.cc", ALL_FAULTS.replace('#include "faults.h"', ""))
+        self.commit()
+        findings = clang_tidy.check(self.root, ["a.cc", "b.cc", "faults.h"])
+        checks = re.findall(r"^  ([a-z-]+),?$", pathlib.Path(".clang-tidy").read_text(), re.M)
+        for name in ("a.cc", "b.cc"):
+            found = re.findall(rf"^(?:{name}|faults.h):.*\[([a-z-]+),", findings, re.M)
+            self.assertEqual(set(found), set(checks), findings)
+
+    def test_a_file_that_does_not_compile_fails_and_hides_no_fault_of_its_neighbour(self):
+        self.write("a.cc", '#include "missing.h"\n')
+        self.write("b.cc", '#include "b.h"\n')
+        self.write("b.h", "int defined_here = 0;\n")
+        findings = clang_tidy.check(self.root, ["a.cc", "b.cc", "b.h"])
+        self.assertRegex(findings, r"(?s)a.cc:1:.*missing.h.*b.h:1:.*definitions-in-headers")
+
+    def test_only_local_names_are_renamed(self):
+        text = ("namespace pb@ = kv::pb;\nnamespace {\nusing std::vector;\nstruct Row@ {};\n"
+                "constexpr int kMax@ = 1;\nstd::function<void(Row@)> Make@(pb@::Key key);\n"
+                "int Size(Key key) { return key.Size(); }\nTEST(Rows, Grow) {}\n}  // namespace\n"
+                "void Table::Add() { Make@(kMax@); }\nint main@() {}\n")
+        self.assertEqual(cpp_sources.rename_locals(text.replace("@", ""), "@"), text)
+
+    def test_changed_files_differ_from_the_upstream_branch_or_else_from_head(self):
+        for name in ("same", "edited"):
+            self.write(name, "old\n")
+        self.commit()
+        self.git("branch", "upstream")
+        self.write("committed", "")
+        self.commit()
+        self.write("edited", "new\n")
+        self.write("untracked", "")
+        self.assertEqual(new_files.changed_files(self.root), {"edited", "untracked"})
+        self.git("branch", "--set-upstream-to=upstream")
+        self.assertEqual(new_files.changed_files(self.root), {"committed", "edited", "untracked"})
+
+    def test_a_clean_result_is_forgotten_when_a_header_changes(self):
+        self.write("a.h", "inline double Two() { return 2; }\n")
+        self.write("a.cc", '#include "a.h"\ndouble Half(int n) { return 1.0 + n / Two(); }\n')
+        self.assertEqual(self.failed("a.cc"), [])
+        self.write("a.h", "inline int Two() { return 2; }\n")
+        self.assertEqual(self.failed("a.cc"), ["clang-tidy"])
 
     def test_a_clean_result_is_forgotten_when_a_comment_changes(self):
         self.write("a.cc", "// NOLINTNEXTLINE\n" + FAULTY_FUNCTION)

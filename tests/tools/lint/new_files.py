@@ -23,6 +23,16 @@ def has_commit(root: str, commit: str) -> bool:
     return True
 
 
+def changed_files(root: str) -> set[str]:
+    """Returns the files that differ from where the upstream branch was left, or else from HEAD."""
+    try:
+        base = _git(root, "merge-base", "HEAD", "@{upstream}")[0].strip()
+    except subprocess.CalledProcessError:
+        base = "HEAD"
+    return {*_git(root, "diff", "-z", "--name-only", base),
+            *_git(root, "ls-files", "-z", "--others", "--exclude-standard")}
+
+
 def new_files(root: str, commit: str) -> list[str]:
     """Returns the new files of the working tree, also those that are not committed yet."""
     old = set(_git(root, "ls-tree", "-rz", "--name-only", commit))
