@@ -77,7 +77,7 @@ def weed() -> pathlib.Path:
     program = pathlib.Path(shutil.which("weed") or folder / "bin/weed")
     if not program.exists():
         if not shutil.which("micromamba"):
-            raise Failure("row O2 needs SeaweedFS: put `weed` or `micromamba` on the PATH")
+            raise Failure("the row objects needs SeaweedFS: put `weed` or `micromamba` on the PATH")
         shutil.rmtree(folder)
         _build(ROOT, "micromamba", "create", "--yes", "--prefix", str(folder), "--channel",
                "conda-forge", "--override-channels", f"seaweedfs={SEAWEEDFS_VERSION}")

@@ -1,4 +1,4 @@
-"""Measures the rows L1 to F1. COLLECTIONS.md describes the method."""
+"""Measures logs, objects, time series and async writes. README.md describes the method."""
 
 import concurrent.futures
 import contextlib
@@ -125,7 +125,7 @@ def _old_records(runner: Runner) -> None:
         machine.drop_from_page_cache(system.folder)
         return _scaled(load(system, "read", stored=batches, end=1), MEGABYTES,
                        batches * _BATCH["bytes"] / 1e6)
-    _on_filled(runner, "L3", _sides(runner, _LOG, systems.JetStream),
+    _on_filled(runner, "log-reads", _sides(runner, _LOG, systems.JetStream),
                lambda system: load(system, "append", callers=16, end=batches), read)
 
 
@@ -169,12 +169,12 @@ def _copy_thrice(path: str, folder: pathlib.Path) -> Json:
 
 def _large_object(runner: Runner) -> None:
     def ours() -> None:
-        with runner.attempt("O1"), _ours(runner, "--type object") as system:
-            _measure(runner, "O1 rasputin", system, lambda: _put_file(system, path))
+        with runner.attempt("upload"), _ours(runner, "--type object") as system:
+            _measure(runner, "upload rasputin", system, lambda: _put_file(system, path))
             _check_file(system, path)
 
     def files() -> None:
-        runner.measure("O1 files", _copy_thrice, path, runner.folder)
+        runner.measure("upload files", _copy_thrice, path, runner.folder)
     with _large_file(runner) as path:
         for _ in runner.rounds():
             for side in runner.in_turn([ours, files]):
@@ -184,10 +184,11 @@ def _large_object(runner: Runner) -> None:
 def _small_objects(runner: Runner) -> None:
     def put_and_get(system: System) -> None:
         load = functools.partial(_loop, runner, system, bytes=16 << 10, callers=64)
-        _measure(runner, f"O2 put {system.name}", system, lambda: load("put"))
+        _measure(runner, f"objects put {system.name}", system, lambda: load("put"))
         if stored := runner.results.records[-1].get("end"):
-            _measure(runner, f"O2 get {system.name}", system, lambda: load("get", stored=stored))
-    _on_fresh(runner, "O2", _sides(runner, "--type object", systems.SeaweedFs), put_and_get)
+            _measure(runner, f"objects get {system.name}", system,
+                     lambda: load("get", stored=stored))
+    _on_fresh(runner, "objects", _sides(runner, "--type object", systems.SeaweedFs), put_and_get)
 
 
 def _cells(runner: Runner) -> None:
@@ -196,9 +197,9 @@ def _cells(runner: Runner) -> None:
         flags = {"series": 4000, "callers": 4, "from_ms": minutes_ago(300)}
         generate(runner.options.programs, system, "record", end=12, **flags)
         runner.await_quiet(3)  # The new series are being indexed.
-        _measure(runner, f"M1 {system.name}", system, lambda: _scaled(
+        _measure(runner, f"cells {system.name}", system, lambda: _scaled(
             _loop(runner, system, "record", first=12, end=7200, **flags), CELLS, 1000))
-    _on_fresh(runner, "M1", _sides(runner, "--type timeseries", systems.VictoriaMetrics), record)
+    _on_fresh(runner, "cells", _sides(runner, "--type timeseries", systems.VictoriaMetrics), record)
 
 
 def _quantile(runner: Runner) -> None:
@@ -209,7 +210,8 @@ def _quantile(runner: Runner) -> None:
         generate(runner.options.programs, system, "record", end=intervals, from_ms=from_ms)
         if isinstance(system, systems.VictoriaMetrics):
             system.await_values(intervals * _VALUES_IN_AN_INTERVAL)
-    _on_filled(runner, "M2", _sides(runner, "--type timeseries", systems.VictoriaMetrics), fill,
+    _on_filled(runner, "quantile", _sides(runner, "--type timeseries", systems.VictoriaMetrics),
+               fill,
                lambda system: _loop(runner, system, "query", stored=intervals, from_ms=from_ms))
 
 
@@ -223,7 +225,7 @@ def _early_answers(runner: Runner) -> None:
                                  "--durability async") as system:
         for _ in runner.rounds():
             for side, collection in runner.in_turn([("rasputin", "bench"), ("quorum", "default")]):
-                _measure(runner, f"A1 {side}", system, functools.partial(sets, collection))
+                _measure(runner, f"async {side}", system, functools.partial(sets, collection))
 
 
 def _sets_beside_uploads(runner: Runner) -> None:
@@ -252,23 +254,24 @@ def _sets_beside_uploads(runner: Runner) -> None:
     def both(system: System) -> None:
         alone(system)  # The stalls of a new cluster would flatter the ratio.
         # The order is fixed, since an upload leaves work behind that would slow the sets alone.
-        _measure(runner, "F1 alone", system, lambda: alone(system))
-        _measure(runner, "F1 rasputin", system, lambda: beside(system))
+        _measure(runner, "beside-upload alone", system, lambda: alone(system))
+        _measure(runner, "beside-upload rasputin", system, lambda: beside(system))
     with _large_file(runner) as path:
-        _on_fresh(runner, "F1", _sides(runner, "--type object"), both)
+        _on_fresh(runner, "beside-upload", _sides(runner, "--type object"), both)
 
 
 _ROWS: dict[str, Callable[[Runner], None]] = {
-    "L1": functools.partial(_appends, "L1", [systems.JetStream], {"bytes": 256, "callers": 256}),
-    "L2": functools.partial(_appends, "L2", [systems.JetStream, systems.Redis],
-                            {**_BATCH, "callers": 16}),
-    "L3": _old_records,
-    "O1": _large_object,
-    "O2": _small_objects,
-    "M1": _cells,
-    "M2": _quantile,
-    "A1": _early_answers,
-    "F1": _sets_beside_uploads,
+    "appends": functools.partial(_appends, "appends", [systems.JetStream],
+                                 {"bytes": 256, "callers": 256}),
+    "batches": functools.partial(_appends, "batches", [systems.JetStream, systems.Redis],
+                                 {**_BATCH, "callers": 16}),
+    "log-reads": _old_records,
+    "upload": _large_object,
+    "objects": _small_objects,
+    "cells": _cells,
+    "quantile": _quantile,
+    "async": _early_answers,
+    "beside-upload": _sets_beside_uploads,
 }
 
 

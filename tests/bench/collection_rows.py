@@ -1,4 +1,4 @@
-"""Defines the rows L1 to F1 by the measurements that they compare, and how the sides differ."""
+"""Defines the rows of collections by the measurements that they compare, and names the rivals."""
 
 from results import RATE, Results, cell, table
 from target_rows import COLUMNS, Figure, Row, judge
@@ -17,23 +17,25 @@ _RIVALS = {
 }
 
 
-def _row(load: str, title: str, rival: str, field: str, reach: str, beyond: str) -> Row:
-    return Row(load[:2], title, Figure(f"{load} rasputin", field), Figure(f"{load} {rival}", field),
-               reach, beyond)
+def _row(load: str, title: str, rival: str, field: str, goal: str, stretch: str) -> Row:
+    return Row(load.split()[0], title, Figure(f"{load} rasputin", field),
+               Figure(f"{load} {rival}", field), goal, stretch)
 
 
 ROWS = (
-    _row("L1", "appends/s of 256 B, 256 callers", "jetstream", RATE, ">= 3", ">= 5"),
-    _row("L2", "MB/s appended in batches of 64 KiB", "jetstream", MEGABYTES, ">= 2", ">= 4"),
-    _row("L2", "the same", "redis", MEGABYTES, ">= 1", ">= 2"),
-    _row("L3", "MB/s of reading old records", "jetstream", MEGABYTES, ">= 1", ">= 2"),
-    _row("O1", "MB/s of putting a large object", "files", MEGABYTES, ">= 0.4", ">= 0.8"),
-    _row("O2 put", "objects of 16 KiB put a second", "seaweedfs", RATE, ">= 1", ">= 2"),
-    _row("O2 get", "objects of 16 KiB got a second", "seaweedfs", RATE, ">= 1", ">= 2"),
-    _row("M1", "cells recorded a second", "victoriametrics", CELLS, ">= 1", ">= 3"),
-    _row("M2", "a quantile over 1,000 series, ms", "victoriametrics", "p50_ms", "<= 1", "<= 0.5"),
-    _row("A1", "async set, 20 ms between nodes, p50, ms", "quorum", "p50_ms", "<= 0.05", "<= 0.03"),
-    _row("F1", "kv set beside O1, p99, ms", "alone", "p99_ms", "<= 3", "<= 1.5"),
+    _row("appends", "appends/s of 256 B, 256 callers", "jetstream", RATE, ">= 3", ">= 5"),
+    _row("batches", "MB/s appended in batches of 64 KiB", "jetstream", MEGABYTES, ">= 2", ">= 4"),
+    _row("batches", "the same", "redis", MEGABYTES, ">= 1", ">= 2"),
+    _row("log-reads", "MB/s of reading old records", "jetstream", MEGABYTES, ">= 1", ">= 2"),
+    _row("upload", "MB/s of putting a large object", "files", MEGABYTES, ">= 0.4", ">= 0.8"),
+    _row("objects put", "objects of 16 KiB put a second", "seaweedfs", RATE, ">= 1", ">= 2"),
+    _row("objects get", "objects of 16 KiB got a second", "seaweedfs", RATE, ">= 1", ">= 2"),
+    _row("cells", "cells recorded a second", "victoriametrics", CELLS, ">= 1", ">= 3"),
+    _row("quantile", "a quantile over 1,000 series, ms", "victoriametrics", "p50_ms",
+         "<= 1", "<= 0.5"),
+    _row("async", "async set, 20 ms between nodes, p50, ms", "quorum", "p50_ms",
+         "<= 0.05", "<= 0.03"),
+    _row("beside-upload", "kv set beside an upload, p99, ms", "alone", "p99_ms", "<= 3", "<= 1.5"),
 )
 NAMES = tuple(dict.fromkeys(row.name for row in ROWS))
 

@@ -26,7 +26,7 @@ import costs
 import machine
 import plain
 import recovery
-from results import Results, table
+from results import Results, current_name, table
 from runner import QUIET_IDLE_SHARE, Runner
 import security
 import sweeps
@@ -54,9 +54,10 @@ _SECTIONS: dict[str, tuple[Callable[[Runner], None], Callable[[Results], str]]] 
 
 def _list_of(choices: Sequence[str]) -> Callable[[str], list[str]]:
     def parse(text: str) -> list[str]:
-        if not set(text.split(",")) <= set(choices):
+        names = [current_name(name) for name in text.split(",")]
+        if not set(names) <= set(choices):
             raise argparse.ArgumentTypeError(f"choose from {','.join(choices)}")
-        return text.split(",")
+        return names
     return parse
 
 
@@ -76,8 +77,8 @@ def _options() -> tuple[argparse.Namespace, list[str]]:
             ("--keys", int, 100_000, "the number of keys"),
             ("--quiet-patience", float, 1, "the seconds that a loop waits for an idle machine"),
             ("--fill-seconds", float, 600, "how long splitting and loading one cluster may take"),
-            ("--bulk-mib", int, 1024, "the size of the log in L3 and of the object in O1"),
-            ("--query-minutes", int, 60, "the span of the query in M2"),
+            ("--bulk-mib", int, 1024, "the size in the rows log-reads and upload"),
+            ("--query-minutes", int, 60, "the span of the query in the row quantile"),
             ("--state-gib", float, 10, "the size of the state for the recovery"),
             ("--log-gib", float, 1, "the size of the log for the recovery")):
         add(flag, type=kind, default=default, metavar="N", help=f"{sentence} (default: {default})")

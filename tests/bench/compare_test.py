@@ -10,6 +10,7 @@ import unittest
 
 import clusters
 import collection_loads
+import collection_rows
 from results import Results
 import systems
 import target_rows
@@ -20,11 +21,11 @@ class CompareTest(unittest.TestCase):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
 
     def judge(self, ours, etcd, errors=0):
-        """Returns the row T8 for these latencies, from results that were saved and read again."""
+        """Returns the row set-p99 for these latencies, from results that were saved and read."""
         path = self.folder / "results.jsonl"
         path.unlink(missing_ok=True)
         results = Results(path)
-        results.add("options", 0, {"rounds": len(ours), "rows": ["T8"]})
+        results.add("options", 0, {"rounds": len(ours), "rows": ["set-p99"]})
         for system, latencies in (("rasputin", ours), ("etcd", etcd)):
             for index, latency in enumerate(latencies):
                 results.add(f"{system} paced set", index,
@@ -32,15 +33,24 @@ class CompareTest(unittest.TestCase):
         return target_rows.report(Results(path)).splitlines()[-1]
 
     def test_a_row_is_judged_by_the_median_of_the_ratios_of_its_rounds(self):
-        self.assertIn("| 0.1 (150%) | <= 1/8 | <= 1/20 | reached |",
+        self.assertIn("| 0.1 (150%) | <= 1/8 | <= 1/20 | goal met |",
                       self.judge([1, 4, 2], [10, 20, 40]))
-        self.assertIn("| beyond |", self.judge([1], [20]))
-        self.assertIn("short", self.judge([1], [7]))
+        self.assertIn("| stretch goal met |", self.judge([1], [20]))
+        self.assertIn("**goal missed**", self.judge([1], [7]))
 
     def test_errors_and_failed_rounds_are_not_hidden(self):
         self.assertIn("| not counted: 2 errors |", self.judge([1], [100], errors=1))
-        self.assertIn("| reached, 1 of 3 rounds |", self.judge([1, None, 1], [None, 99, 10]))
+        self.assertIn("| goal met, 1 of 3 rounds |", self.judge([1, None, 1], [None, 99, 10]))
         self.assertIn("| 0 of 1 rounds |", self.judge([None], [10]))
+
+    def test_results_with_the_former_names_of_rows_are_still_reported(self):
+        path = self.folder / "results.jsonl"
+        results = Results(path)
+        results.add("options", 0, {"rounds": 1, "rows": ["O2"]})
+        for system, rate in (("rasputin", 3), ("seaweedfs", 2)):
+            results.add(f"O2 get {system}", 0, {"operations_per_second": rate})
+        self.assertRegex(collection_rows.report(Results(path)),
+                         r"\| objects \|.* got .*\| 1.5 .*\| goal met \|")
 
     def test_a_section_that_fails_does_not_lose_the_next(self):
         done = subprocess.run(

@@ -13,6 +13,22 @@ Series = dict[int, float]
 RATE = "operations_per_second"
 SERVERS_US = "servers_us_per_operation"
 
+# Command lines and saved results of earlier versions call the rows by these names.
+_FORMER_ROWS = {
+    "T1": "sets", "T2": "pipelined-sets", "T4": "gets", "T5": "pipelined-gets", "T6": "set-latency",
+    "T7": "get-latency", "T8": "set-p99", "T9": "get-p99", "T10": "set-cpu", "T11": "get-cpu",
+    "T12": "idle", "T13": "many-ranges", "T14": "echo", "T15": "db-bench", "T16": "sync-latency",
+    "T17": "large-values", "T18": "splits", "L1": "appends", "L2": "batches", "L3": "log-reads",
+    "O1": "upload", "O2": "objects", "M1": "cells", "M2": "quantile", "A1": "async",
+    "F1": "beside-upload",
+}
+
+
+def current_name(name: str) -> str:
+    """Translates the name of a row, or of a measurement that begins with one."""
+    row, space, rest = name.partition(" ")
+    return _FORMER_ROWS.get(row, row) + space + rest
+
 
 class Results:
     """Appends to a file with one JSON object a line. It first reads what the file holds."""
@@ -21,6 +37,10 @@ class Results:
         self._path = path
         lines = path.read_text().splitlines() if path.exists() else []
         self.records: list[Json] = [json.loads(line) for line in lines]
+        for record in self.records:
+            record["name"] = current_name(record["name"])
+            if record["name"] == "options":
+                record["rows"] = [current_name(row) for row in record["rows"]]
 
     def add(self, name: str, round_number: int, values: Json) -> None:
         self.records.append({"name": name, "round": round_number, **values})

@@ -1,4 +1,4 @@
-"""Makes the measurements behind the rows T1 to T18. Rows that need the same one share it."""
+"""Makes the measurements behind target_rows.py. Rows that need the same one share it."""
 
 import contextlib
 import functools

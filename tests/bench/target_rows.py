@@ -1,4 +1,4 @@
-"""Defines the rows T1 to T18 by the measurements that they compare, and judges them."""
+"""Defines the rows of gets and sets by the measurements that they compare, and judges them."""
 
 import fractions
 import statistics
@@ -18,52 +18,57 @@ class Row(NamedTuple):
     title: str
     ours: Figure
     base: Optional[Figure] = None
-    reach: str = ""
-    beyond: str = ""
+    goal: str = ""
+    stretch_goal: str = ""
 
 
-def _beside_etcd(name: str, title: str, load: str, field: str, reach: str, beyond: str) -> Row:
+def _beside_etcd(name: str, title: str, load: str, field: str, goal: str, stretch: str) -> Row:
     return Row(name, title, Figure(f"rasputin {load}", field), Figure(f"etcd {load}", field),
-               reach, beyond)
+               goal, stretch)
 
 
 ROWS = (
-    _beside_etcd("T1", "unary sets/s", "set", RATE, ">= 3", ">= 5"),
-    _beside_etcd("T1", "the same, lean client", "lean set", RATE, ">= 3", ">= 5"),
-    _beside_etcd("T2", "pipelined sets/s", "pipelined set", RATE, ">= 3", ">= 10"),
+    _beside_etcd("sets", "unary sets/s", "set", RATE, ">= 3", ">= 5"),
+    _beside_etcd("sets", "the same, lean client", "lean set", RATE, ">= 3", ">= 5"),
+    _beside_etcd("pipelined-sets", "pipelined sets/s", "pipelined set", RATE, ">= 3", ">= 10"),
     Row("ids", "the same with RequestIds", Figure("rasputin set with ids"),
         Figure("etcd pipelined set")),
-    _beside_etcd("T4", "unary gets/s", "get", RATE, ">= 6", ">= 8"),
-    _beside_etcd("T4", "the same, lean client", "lean get", RATE, ">= 6", ">= 8"),
-    _beside_etcd("T5", "pipelined gets/s", "pipelined get", RATE, ">= 2", ">= 5"),
-    _beside_etcd("T6", "set p50, one client, ms", "lone set", "p50_ms", "<= 0.6", "<= 0.45"),
-    _beside_etcd("T7", "get p50, one client, ms", "lone get", "p50_ms", "<= 0.33", "<= 0.25"),
-    _beside_etcd("T8", "set p99 at 6,000/s, ms", "paced set", "p99_ms", "<= 1/8", "<= 1/20"),
-    _beside_etcd("T9", "get p99 at 6,000/s, ms", "paced get", "p99_ms", "<= 1/15", "<= 1/40"),
-    _beside_etcd("T10", "servers' us per unary set", "set", SERVERS_US, "<= 1/3", "<= 1/4"),
-    _beside_etcd("T10", "the same, pipelined", "pipelined set", SERVERS_US, "<= 1/4", "<= 1/12"),
-    _beside_etcd("T11", "servers' us per unary get", "get", SERVERS_US, "<= 1/10", "<= 1/14"),
-    _beside_etcd("T11", "the same, pipelined", "pipelined get", SERVERS_US, "<= 1/2", "<= 1/10"),
-    Row("T12", "idle node, 10,000 ranges, % of a core", Figure("10000 ranges idle", "core_percent"),
-        None, "<= 1"),
-    *(Row("T13", f"unary {load}s/s, {ranges:,} ranges", Figure(f"{ranges} ranges {load}"),
-          Figure(f"1 range {load}"), reach, beyond)
-      for ranges, reach, beyond in ((1000, ">= 0.8", ""), (10000, "", ">= 0.9"))
+    _beside_etcd("gets", "unary gets/s", "get", RATE, ">= 6", ">= 8"),
+    _beside_etcd("gets", "the same, lean client", "lean get", RATE, ">= 6", ">= 8"),
+    _beside_etcd("pipelined-gets", "pipelined gets/s", "pipelined get", RATE, ">= 2", ">= 5"),
+    _beside_etcd("set-latency", "set p50, one client, ms", "lone set", "p50_ms",
+                 "<= 0.6", "<= 0.45"),
+    _beside_etcd("get-latency", "get p50, one client, ms", "lone get", "p50_ms",
+                 "<= 0.33", "<= 0.25"),
+    _beside_etcd("set-p99", "set p99 at 6,000/s, ms", "paced set", "p99_ms", "<= 1/8", "<= 1/20"),
+    _beside_etcd("get-p99", "get p99 at 6,000/s, ms", "paced get", "p99_ms", "<= 1/15", "<= 1/40"),
+    _beside_etcd("set-cpu", "servers' us per unary set", "set", SERVERS_US, "<= 1/3", "<= 1/4"),
+    _beside_etcd("set-cpu", "the same, pipelined", "pipelined set", SERVERS_US,
+                 "<= 1/4", "<= 1/12"),
+    _beside_etcd("get-cpu", "servers' us per unary get", "get", SERVERS_US, "<= 1/10", "<= 1/14"),
+    _beside_etcd("get-cpu", "the same, pipelined", "pipelined get", SERVERS_US,
+                 "<= 1/2", "<= 1/10"),
+    Row("idle", "idle node, 10,000 ranges, % of a core",
+        Figure("10000 ranges idle", "core_percent"), None, "<= 1"),
+    *(Row("many-ranges", f"unary {load}s/s, {ranges:,} ranges", Figure(f"{ranges} ranges {load}"),
+          Figure(f"1 range {load}"), goal, stretch)
+      for ranges, goal, stretch in ((1000, ">= 0.8", ""), (10000, "", ">= 0.9"))
       for load in ("set", "get")),
-    Row("T14", "unary gets/s", Figure("rasputin get"), Figure("echo get"), ">= 0.8", ">= 0.95"),
-    Row("T14", "unary sets/s", Figure("rasputin set"), Figure("echo set"), ">= 0.5", ">= 0.75"),
-    Row("T15", "pipelined sets/s", Figure("rasputin pipelined set"),
+    Row("echo", "unary gets/s", Figure("rasputin get"), Figure("echo get"), ">= 0.8", ">= 0.95"),
+    Row("echo", "unary sets/s", Figure("rasputin set"), Figure("echo set"), ">= 0.5", ">= 0.75"),
+    Row("db-bench", "pipelined sets/s", Figure("rasputin pipelined set"),
         Figure("db_bench", "replicated_per_second"), ">= 0.7", ">= 2"),
-    Row("T15", "pipelined gets/s", Figure("rasputin pipelined get"), Figure("db_bench"),
+    Row("db-bench", "pipelined gets/s", Figure("rasputin pipelined get"), Figure("db_bench"),
         ">= 0.7", ">= 1.5"),
-    Row("T16", "set p50, one client, ms", Figure("rasputin lone set", "p50_ms"),
+    Row("sync-latency", "set p50, one client, ms", Figure("rasputin lone set", "p50_ms"),
         Figure("sync and round trips", "p50_ms"), "<= 1.25", "<= 1"),
-    Row("T17", "1 MiB values, MB/s of three replicas", Figure("large set", "megabytes_per_second"),
+    Row("large-values", "1 MiB values, MB/s of three replicas",
+        Figure("large set", "megabytes_per_second"),
         Figure("disk", "megabytes_per_second"), ">= 0.4", ">= 0.7"),
-    Row("T18", "stall of a split, p99, ms", Figure("splits", "stall_p99_ms"), None,
+    Row("splits", "stall of a split, p99, ms", Figure("splits", "stall_p99_ms"), None,
         "<= 20", "<= 5"),
-    Row("T18", "the same, p50", Figure("splits", "stall_p50_ms")),
-    Row("T18", "slowest set of that load without splits, ms",
+    Row("splits", "the same, p50", Figure("splits", "stall_p50_ms")),
+    Row("splits", "slowest set of that load without splits, ms",
         Figure("rasputin paced set", "max_ms")),
     *(Row("python", f"pipelined {load}s/s from Python stubs", Figure(f"python pipeline {load}"),
           Figure(f"python unary {load}")) for load in ("set", "get")),
@@ -78,7 +83,7 @@ ROWS = (
           Figure(f"rasputin {load}", "client_us_per_operation"))
       for load in ("get", "lean get", "pipelined get")),
 )
-COLUMNS = ("row", "figure", "measured", "beside", "its figure", "ratio", "reach", "beyond",
+COLUMNS = ("row", "figure", "measured", "beside", "its figure", "ratio", "goal", "stretch goal",
            "result")
 NAMES = tuple(dict.fromkeys(row.name for row in ROWS))
 
@@ -108,16 +113,16 @@ def judge(row: Row, results: Results, rounds: int) -> list[str]:
     notes = []
     if errors := results.errors(*_measurements(row)):
         notes.append(f"not counted: {errors:,} errors")
-    elif judged and (row.reach or row.beyond):
+    elif judged and (row.goal or row.stretch_goal):
         median = statistics.median(judged.values())
-        notes.append("beyond" if _meets(median, row.beyond) else
-                     "reached" if _meets(median, row.reach) else
-                     "**short**" if row.reach else "not beyond")
+        notes.append("stretch goal met" if _meets(median, row.stretch_goal) else
+                     "goal met" if _meets(median, row.goal) else
+                     "**goal missed**" if row.goal else "stretch goal missed")
     if len(judged) < rounds:
         notes.append(f"{len(judged)} of {rounds} rounds")
     beside = row.base.measurement if row.base else ""
     return [row.name, row.title, cell(ours), "etcd" if beside.startswith("etcd") else beside,
-            cell(base), cell(ratio(ours, base)), row.reach, row.beyond, ", ".join(notes)]
+            cell(base), cell(ratio(ours, base)), row.goal, row.stretch_goal, ", ".join(notes)]
 
 
 def report(results: Results) -> str:
