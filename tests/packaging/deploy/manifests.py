@@ -1,16 +1,18 @@
 """What `kubectl kustomize` makes of a folder of deploy/, as objects and as canonical text.
 
 Old and new kubectl order objects and fields differently; the canonical text does not depend on
-that. Knows no rule about what the objects should say. Needs kubectl on the PATH and PyYAML.
+that. Knows no rule about what the objects should say. Needs PyYAML, and either the program in
+$RASPUTIN_KUSTOMIZE (third_party/kustomize.sh prints it) or kubectl 1.21 or later on the PATH.
 """
 
 import os
 import shutil
 import subprocess
 import tempfile
-import unittest
 
 import yaml
+
+_ADVICE = "set RASPUTIN_KUSTOMIZE to the path that third_party/kustomize.sh prints"
 
 
 def render(folder):
@@ -18,18 +20,20 @@ def render(folder):
 
     Raises RuntimeError with what is missing or what kubectl said.
     """
-    kubectl = shutil.which("kubectl")
-    if kubectl is None:
-        raise RuntimeError("no kubectl: run third_party/install.sh test")
+    program = os.environ.get("RASPUTIN_KUSTOMIZE") or shutil.which("kubectl")
+    if program is None:
+        raise RuntimeError(_ADVICE)
+    verb = "kustomize" if os.path.basename(program) == "kubectl" else "build"
     with tempfile.TemporaryDirectory() as scratch:
         # Under bazel the files are links, which kustomize does not follow out of its folder.
         copy = os.path.join(scratch, "copy")
         shutil.copytree(folder, copy, symlinks=False)
-        run = subprocess.run([kubectl, "kustomize", copy], check=False, text=True,
+        run = subprocess.run([program, verb, copy], check=False, text=True,
                              env={"PATH": os.environ["PATH"], "HOME": scratch},
                              stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     if run.returncode != 0:
-        raise RuntimeError("kubectl kustomize %s failed: %s" % (folder, run.stderr.strip()))
+        raise RuntimeError("%s %s %s failed: %s\nIf it is too old, %s" % (
+            program, verb, folder, run.stderr.strip(), _ADVICE))
     return sorted(yaml.safe_load_all(run.stdout), key=name_of)
 
 
@@ -41,12 +45,7 @@ def render_secure():
         with open(os.path.join(overlay, "kustomization.yaml"), "w", encoding="utf-8") as output:
             yaml.dump({"resources": ["base"], "components": ["secure"], "namespace": "shop"},
                       output)
-        try:
-            return render(overlay)
-        except RuntimeError as error:
-            if 'unknown field "components"' in str(error):
-                raise unittest.SkipTest("components need kubectl 1.21 or later") from error
-            raise
+        return render(overlay)
 
 
 def name_of(thing):
