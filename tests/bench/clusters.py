@@ -10,23 +10,24 @@ removed, while their output stays.
 import abc
 import contextlib
 import functools
-import http.client
 import json
-import os
 import pathlib
-import random
 import shutil
-import socket
 import subprocess
+import sys
 import tempfile
 import time
 from typing import Any, Callable, Mapping, Optional, Sequence, TypeVar
 
 import processor_limit
 
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2]))
+from tests.harness import network
+from tests.harness.nodes import Nodes
+
 Json = dict[str, Any]
 _Self = TypeVar("_Self", bound="Cluster")
-HOST = "127.0.0.1"
+HOST = network.LOOPBACK
 
 # etcd takes snapshots rarely and has room for all revisions.
 ETCD_FLAGS = ("--snapshot-count=100000", "--quota-backend-bytes=8589934592", "--log-level=error")
@@ -58,30 +59,10 @@ def run(*words: object, timeout: Optional[float] = 600) -> str:
     return done.stdout
 
 
-def _free_ports(count: int) -> list[int]:
-    """Finds ports below those of outgoing connections, which could otherwise take them first."""
-    ports: set[int] = set()
-    while len(ports) < count:
-        with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.bind((HOST, random.randrange(10_000, 20_000)))
-            ports.add(probe.getsockname()[1])
-    return list(ports)
-
-
-def _listens(port: int) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex((HOST, port)) == 0
-
-
 def read_page(port: int, path: str) -> Optional[str]:
     """Returns the text of a page, or None unless its status is 200."""
-    try:
-        with contextlib.closing(http.client.HTTPConnection(HOST, port, timeout=5)) as connection:
-            connection.request("GET", path)
-            response = connection.getresponse()
-            return response.read().decode() if response.status == 200 else None
-    except (OSError, http.client.HTTPException):
-        return None
+    status, body = network.http_get(f"http://{HOST}:{port}{path}", seconds=5)
+    return body.decode() if status == 200 else None
 
 
 class Cluster(abc.ABC):
@@ -95,10 +76,10 @@ class Cluster(abc.ABC):
         self.nodes = range(nodes)
         self.cores: Optional[float] = None
         self.environment: Mapping[str, str] = {}
-        ports = _free_ports(3 * nodes)
-        self.client_ports, self.peer_ports, self.http_ports = ports[::3], ports[1::3], ports[2::3]
-        self.endpoints = [f"{HOST}:{port}" for port in self.client_ports]
-        self._processes: dict[int, subprocess.Popen[bytes]] = {}
+        self._servers = servers = Nodes(self.folder, count=nodes, flags=())
+        self.client_ports, self.peer_ports = servers.client_ports, servers.peer_ports
+        self.http_ports = servers.http_ports
+        self.endpoints = [servers.endpoint(node) for node in self.nodes]
         self._fixtures = contextlib.ExitStack()
 
     @abc.abstractmethod
@@ -122,32 +103,26 @@ class Cluster(abc.ABC):
         return self
 
     def __exit__(self, *_: object) -> None:
-        for node in list(self._processes):
-            self.kill(node)
+        self._servers.__exit__()
         self._fixtures.close()
         for node in self.nodes:
             shutil.rmtree(self.data(node), ignore_errors=True)
 
     @property
     def pids(self) -> list[int]:
-        return [process.pid for _, process in sorted(self._processes.items())]
+        return [self._servers.pid(node) for node in self._servers.running()]
 
     def data(self, node: int) -> pathlib.Path:
-        return self.folder / f"data{node}"
+        return self._servers.storage(node)
 
     def start(self, node: int) -> None:
-        with open(self.folder / f"output{node}", "ab") as output:
-            self._processes[node] = subprocess.Popen(
-                self._command(node), stdin=subprocess.DEVNULL, stdout=output, stderr=output,
-                env={**os.environ, **self.environment})
+        variables = (f"{name}={value}" for name, value in self.environment.items())
+        process = self._servers.spawn(node, ["env", *variables, *self._command(node)])
         if self.cores is not None:
-            limit = processor_limit.limit(self._processes[node].pid, self.cores)
-            self._fixtures.enter_context(limit)
+            self._fixtures.enter_context(processor_limit.limit(process.pid, self.cores))
 
     def kill(self, node: int) -> None:
-        process = self._processes.pop(node)
-        process.kill()
-        process.wait()
+        self._servers.kill(node)
 
     def wait_until(self, what: str, condition: Callable[[], object], seconds: float = 60) -> None:
         deadline = time.monotonic() + seconds
@@ -159,13 +134,12 @@ class Cluster(abc.ABC):
 
     def await_ports(self) -> None:
         for port in self.client_ports:
-            self.wait_until(f"port {port}", functools.partial(_listens, port))
+            self.wait_until(f"port {port}", functools.partial(network.listens, port))
 
     def _check_alive(self) -> None:
-        for node, process in self._processes.items():
-            if process.poll() is not None:
-                raise Failure(f"a server ended with {process.returncode}; "
-                              f"see {self.folder}/output{node}")
+        for node in self.nodes:
+            if (code := self._servers.ended(node)) is not None:
+                raise Failure(f"a server ended with {code}; see {self._servers.log(node)}")
 
     def cli(self, *words: object, timeout: Optional[float] = 600) -> Any:
         """Runs a command of `rasputin` against this cluster, and returns its JSON."""
@@ -175,7 +149,8 @@ class Cluster(abc.ABC):
 
     def bench(self, *flags: object, timeout: Optional[float] = 600) -> Json:
         """Runs `rasputin bench`, and returns its JSON with "settings" and "results"."""
-        pids = ",".join(f"{self.name}{node}={one.pid}" for node, one in self._processes.items())
+        pids = ",".join(f"{self.name}{node}={self._servers.pid(node)}"
+                        for node in self._servers.running())
         return dict(self.cli("bench", "--pids", pids, *self._bench_flags(), *flags,
                              timeout=timeout))
 
@@ -196,13 +171,12 @@ class Rasputin(Cluster):
         self.cores = cores
         self.flags = flags
         self._server = find_program(programs, "rasputind")
+        self._servers.advertised = [self.advertised] * nodes
+        if nodes == 1:
+            self._servers.seeds, self._servers.flags = range(0), ["--single-node"]
 
     def _command(self, node: int) -> list[str]:
-        seeds = ",".join(f"{self.advertised}:{port}" for port in self.peer_ports)
-        return [str(self._server), f"--listen-host={HOST}", f"--advertise-host={self.advertised}",
-                f"--peer-port={self.peer_ports[node]}", f"--cli-port={self.client_ports[node]}",
-                f"--http-port={self.http_ports[node]}", f"--storage-dir={self.data(node)}",
-                f"--seed-peers={seeds}" if len(self.nodes) > 1 else "--single-node",
+        return [str(self._server), *self._servers.command(node),
                 *(flag.replace("{node}", str(node)) for flag in self.flags)]
 
     def _initialise(self) -> None:
@@ -214,16 +188,12 @@ class Rasputin(Cluster):
     def metrics(self, nodes: Sequence[int] = ()) -> dict[str, float]:
         """Returns each metric as its sum over all labels and `nodes`, by default all that run."""
         sums: dict[str, float] = {}
-        for node in nodes or list(self._processes):
-            port = self.http_ports[node]
-            # Older programs have only the second page.
-            page = read_page(port, "/metrics/all") or read_page(port, "/metrics")
-            if page is None:
-                raise Failure(f"a node shows no metrics; see {self.folder}/output{node}")
-            for line in page.splitlines():
-                if line.startswith("rasputin_"):
-                    name = line.split()[0].partition("{")[0]
-                    sums[name] = sums.get(name, 0) + float(line.split()[-1])
+        for node in nodes or self._servers.running():
+            if not (values := self._servers.metrics(node)):
+                raise Failure(f"a node shows no metrics; see {self._servers.log(node)}")
+            for series, value in values.items():
+                if (name := series.partition("{")[0]).startswith("rasputin_"):
+                    sums[name] = sums.get(name, 0) + value
         return sums
 
 

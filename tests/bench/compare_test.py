@@ -61,7 +61,7 @@ class CompareTest(unittest.TestCase):
         self.assertEqual(done.returncode, 1)
         self.assertIn("lower --state-gib", done.stdout)
         self.assertRegex(done.stdout, r"--executors=2 \| [1-9].* executor-\d")
-        self.assertEqual(list(self.folder.glob("*/*/data*")), [])
+        self.assertEqual(list(self.folder.glob("*/*/n[0-9]")), [])
 
     def test_the_generator_reads_what_it_wrote_and_notices_what_is_missing(self):
         programs = pathlib.Path(".")

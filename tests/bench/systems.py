@@ -168,7 +168,7 @@ class SeaweedFs(System):
                         lambda: (read_page(master, "/dir/status") or "").count('"Url"') == 3)
         page = read_page(master, "/dir/assign?replication=002&count=100000000")
         if page is None:
-            raise Failure(f"SeaweedFS assigns no file ids; see {self.folder}/output0")
+            raise Failure(f"SeaweedFS assigns no file ids; see {self.folder}/log0")
         self._assigned = json.loads(page)
 
     def target(self, operation: str) -> Json:
@@ -202,4 +202,4 @@ class VictoriaMetrics(System):
         self.wait_until("the recorded values", has_all)
         read_page(port, "/internal/force_merge")
         self.wait_until("the merge", lambda: "forced merge for partition_prefix=\"\" has been succ"
-                        in (self.folder / "output0").read_text())
+                        in (self.folder / "log0").read_text())

@@ -5,7 +5,7 @@ import itertools
 import grpc
 
 from tests.clients.proxy import Call, Refusal
-from tests.system.security.callers import PROTOS
+from tests.harness.callers import PROTOS
 
 MESSAGE = "the scenario refuses: größer als 100% ✓"
 _CODES = {

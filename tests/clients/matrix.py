@@ -12,7 +12,7 @@ from tests.clients import proxy
 from tests.clients.driver import Driver
 from tests.clients.languages import Language
 from tests.clients.scene import SCENARIOS, NotApplicable, NotPermitted, Scene
-from tests.system.security.callers import Caller
+from tests.harness.callers import Caller
 
 for _file in sorted(pathlib.Path(__file__).with_name("scenarios").glob("*.py")):
     importlib.import_module(f"tests.clients.scenarios.{_file.stem}")

@@ -12,7 +12,7 @@ import time
 import grpc
 
 from tests.clients.relay import Relay
-from tests.system.security.callers import PROTOS, RPCS
+from tests.harness.callers import PROTOS, RPCS
 
 _METHODS = {f"/{rpc.service}/{rpc.method.name}": (name.replace("Service/", "/"), rpc.method)
             for name, rpc in RPCS.items()}

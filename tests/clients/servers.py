@@ -1,18 +1,18 @@
 """The real servers behind the scenarios: one node in plaintext, and one with TLS and users."""
 
 import contextlib
-import os
 import pathlib
 import tempfile
 from typing import NamedTuple
 
 import clusters
+from tests.harness.programs import RASPUTIN, bin_folder
 
 PARTITIONS = 4
 
 
 def programs():
-    return pathlib.Path(os.environ["RASPUTIN_BIN"])
+    return pathlib.Path(bin_folder())
 
 
 class Servers(NamedTuple):
@@ -25,20 +25,19 @@ class Servers(NamedTuple):
 
     def as_root(self, *words):
         """Runs the command line against the node with TLS."""
-        return clusters.run(clusters.find_program(programs(), "rasputin"), "--endpoints",
-                            self.secure, "--certs-dir", self.certs / "root", *words)
+        return clusters.run(RASPUTIN, "--endpoints", self.secure, "--certs-dir",
+                            self.certs / "root", *words)
 
 
 @contextlib.contextmanager
 def start():
-    rasputin = clusters.find_program(programs(), "rasputin")
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
         certs, foreign = folder / "certs", folder / "foreign"
         for one in (certs, foreign):
-            clusters.run(rasputin, "certs", "create", "--dir", one,
+            clusters.run(RASPUTIN, "certs", "create", "--dir", one,
                          "--nodes=localhost+127.0.0.1+nodes.test+127.0.0.8")
-        clusters.run(rasputin, "certs", "user", "web", "--dir", certs)
+        clusters.run(RASPUTIN, "certs", "user", "web", "--dir", certs)
         plain = stack.enter_context(clusters.Rasputin(programs(), folder, nodes=1, flags=[
             "--object-upload-seconds=12", "--autopilot=false"]))
         secure = stack.enter_context(clusters.Rasputin(

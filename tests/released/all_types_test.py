@@ -13,7 +13,7 @@ import tempfile
 import time
 import unittest
 
-from tests.released import nodes
+from tests.harness import nodes
 
 RECORDINGS = sorted(pathlib.Path("tests/released").absolute().glob("*/types"))
 TODAY = nodes.Programs(os.path.abspath("server/rasputind"), os.path.abspath("client/rasputin"))

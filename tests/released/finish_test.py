@@ -18,7 +18,8 @@ import tempfile
 import time
 import unittest
 
-import nodes
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
+from tests.harness import nodes
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PARSER = argparse.ArgumentParser()

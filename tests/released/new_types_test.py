@@ -8,10 +8,12 @@ import os
 import tempfile
 import unittest
 
+from tests.harness import nodes
+from tests.harness.network import main
+from tests.harness.programs import bin_folder
+from tests.harness.waiting import until
 from tests.system.collections import writes
-from tests.system.collections.cluster import Cluster, bin_folder, main
-from tests.released import nodes
-from tests.system.transactions.cluster import until
+from tests.system.collections.cluster import Cluster
 
 
 class RecordedCluster(Cluster):

@@ -19,8 +19,9 @@ import tempfile
 from typing import Any, Dict, List
 
 sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
 # pylint: disable=wrong-import-position
-import nodes
+from tests.harness import nodes
 import session
 
 _GOOGLEAPIS = os.path.join(os.path.dirname(os.path.abspath(__file__)),

@@ -17,7 +17,7 @@ import unittest
 
 sys.dont_write_bytecode = True
 # pylint: disable=wrong-import-position
-import nodes
+from tests.harness import nodes
 OWN_NETWORK = nodes.enter_own_network()  # Before anything starts a thread.
 import session
 import stubs

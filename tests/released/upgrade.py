@@ -27,8 +27,9 @@ import urllib.request
 from typing import Any, Callable, Dict, List, Sequence
 
 sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
 # pylint: disable=wrong-import-position
-import nodes
+from tests.harness import nodes
 
 nodes.enter_own_network()  # Before anything starts a thread.
 import stubs

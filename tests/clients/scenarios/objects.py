@@ -7,7 +7,7 @@ from tests.clients import faults
 from tests.clients.driver import result_of
 from tests.clients.faults import after, broken, forward, lose_answer
 from tests.clients.scene import same, scenario, until
-from tests.system.security.callers import request_of
+from tests.harness.callers import request_of
 
 MIB = 1 << 20
 

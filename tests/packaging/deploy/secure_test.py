@@ -12,9 +12,9 @@ import unittest
 
 import yaml
 
-import harness
-import manifests
-from harness import run
+from tests.packaging.deploy import manifests
+from tests.packaging.install import harness
+from tests.packaging.install.harness import run
 
 PODS = [f"rasputin-{number}" for number in range(3)]
 MANUAL = pathlib.Path("docs/operate/kubernetes.md").read_text().replace("\\\n", "")

@@ -77,7 +77,8 @@ def own_network():
     """Gives the caller a network with only a loopback, where the default ports are free."""
     libc = ctypes.CDLL(None)
     with open("/proc/self/ns/net", "rb") as outer:
-        assert libc.unshare(_CLONE_NEWNET) == 0, "this test needs a network namespace: run as root"
+        if libc.unshare(_CLONE_NEWNET) != 0:
+            raise unittest.SkipTest("there is no right to make a network namespace")
         try:
             run("ip", "link", "set", "lo", "up")
             yield
@@ -136,14 +137,7 @@ class TestCase(unittest.TestCase):
 
 def main():
     """Runs the tests of the main module. A user other than root gets a user namespace for that."""
-    as_root = [] if os.getuid() == 0 else ["--map-root-user"]
-    if subprocess.run(["unshare", *as_root, "--net", "true"], check=False).returncode != 0:
-        reason = "no rights to make a network namespace: run as root outside of a container"
-        if "XML_OUTPUT_FILE" not in os.environ:
-            sys.exit(reason)
-        pathlib.Path(os.environ["XML_OUTPUT_FILE"]).write_text(
-            f'<testsuite><testcase name="all"><skipped message="{reason}"/></testcase></testsuite>')
-        return
-    if as_root:
-        os.execvp("unshare", ["unshare", "--map-root-user", sys.executable, "-B", *sys.argv])
+    as_root = ["unshare", "--map-root-user"]
+    if os.getuid() != 0 and subprocess.run([*as_root, "true"], check=False).returncode == 0:
+        os.execvp("unshare", [*as_root, sys.executable, "-B", *sys.orig_argv[1:]])
     unittest.main(verbosity=2)

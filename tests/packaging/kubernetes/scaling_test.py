@@ -1,14 +1,13 @@
 #!/usr/bin/python3
 """Scales, updates and backs up a cluster from the rendered manifests, as the manual says.
 
-Without arguments, all scenarios run at the same time, because they mostly wait. $RASPUTIN_BIN names
-the folder bazel-bin outside of Bazel. With $RASPUTIN_PATIENT, updates honour minReadySeconds, and
-new stores get all their replicas from the cluster's own balancing, which takes minutes.
+$RASPUTIN_BIN names the folder bazel-bin outside of Bazel. With $RASPUTIN_PATIENT, updates honour
+minReadySeconds, and new stores get all their replicas from the cluster's own balancing, which takes
+minutes.
 """
 
 import os
 import shutil
-import subprocess
 import sys
 
 sys.dont_write_bytecode = True
@@ -203,9 +202,4 @@ class Secure(Scenario):
 
 if __name__ == "__main__":
     os.umask(0o022)
-    if sys.argv[1:]:
-        harness.main()
-    else:
-        runs = [subprocess.Popen([sys.executable, sys.argv[0], scenario.__name__])
-                for scenario in Scenario.__subclasses__()]
-        sys.exit(any([run.wait() for run in runs]))
+    harness.main()

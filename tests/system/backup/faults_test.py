@@ -9,7 +9,10 @@ import time
 import unittest
 import zlib
 
-from tests.system.backup.harness import Cluster, Test, await_mark, until
+from tests.harness import network
+from tests.harness.programs import RASPUTIN
+from tests.harness.waiting import until
+from tests.system.backup.harness import Cluster, Test, await_mark
 from tests.system.security import cluster as secure
 
 UNFINISHED = b"!rasputin-restore-unfinished"
@@ -249,7 +252,7 @@ class RightsTest(Test):
         cluster.found()
         cluster.rasputin("collection", "create", "orders")
         cluster.add_user("saver", secure.grant("read", "orders"))
-        follower = self.spawn([secure.RASPUTIN, "--endpoints", cluster.endpoints(), "--certs-dir",
+        follower = self.spawn([RASPUTIN, "--endpoints", cluster.endpoints(), "--certs-dir",
                                cluster.user_folder("saver"), "--output=json", "backup",
                                self.backup, "--follow", "--mark-interval=50ms"])
         root = cluster.caller()
@@ -260,4 +263,4 @@ class RightsTest(Test):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    network.main()

@@ -6,22 +6,12 @@ The tests read and write through plain gRPC, so they share no code with the back
 import json
 import os
 import pathlib
-import random
-import subprocess
 import tempfile
-import time
 import unittest
 
-from tests.system.command_line import servers
-from tests.released import nodes
-from tests.system.security.callers import Caller
-
-PATIENCE_SECONDS = 120
-PASSING = ("UNAVAILABLE", "UNKNOWN", "DEADLINE_EXCEEDED", "ABORTED", "RESOURCE_EXHAUSTED")
-
-
-def until(condition):
-    servers.await_true(condition, PATIENCE_SECONDS)
+from tests.harness import nodes
+from tests.harness.callers import Caller, insist
+from tests.harness.waiting import PATIENCE_SECONDS, until
 
 
 class Test(unittest.TestCase):
@@ -36,8 +26,7 @@ class Test(unittest.TestCase):
         """Returns the process, with the paths of its output in `out` and `err`."""
         folder = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
         with open(folder / "out", "wb") as out, open(folder / "err", "wb") as err:
-            process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *map(str, command)],
-                                       stdin=subprocess.DEVNULL, stdout=out, stderr=err)
+            process = nodes.spawn(map(str, command), stdout=out, stderr=err)
         process.out, process.err = folder / "out", folder / "err"
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
@@ -66,35 +55,28 @@ class Cluster:
 
     def __init__(self, test, size=1, flags=()):
         self._test = test
-        ports = servers.free_ports(3 * size)
-        seeds = ",".join(f"127.0.0.1:{port}" for port in ports[::3])
-        self.endpoints = [f"127.0.0.1:{port}" for port in ports[1::3]]
-        self._commands = [
-            [servers.RASPUTIND, "--listen-host=127.0.0.1", "--advertise-host=127.0.0.1",
-             f"--peer-port={peer}", f"--cli-port={client}", f"--http-port={http}",
-             f"--seed-peers={seeds}", f"--storage-dir={tempfile.mkdtemp(dir=test.folder)}",
-             "--autopilot=false", *nodes.FLAGS, *flags]
-            for peer, client, http in zip(ports[::3], ports[1::3], ports[2::3])]
-        self.nodes = [test.spawn(command) for command in self._commands]
-        until(lambda: self.start("cluster", "init").wait() == 0)
+        self.nodes = test.enterContext(nodes.Nodes(
+            tempfile.mkdtemp(dir=test.folder), count=size,
+            flags=["--autopilot=false", *nodes.FLAGS, *flags]))
+        self.nodes.start_cluster()
+        self.endpoints = self.nodes.endpoints().split(",")
         self._callers = [Caller(endpoint) for endpoint in self.endpoints]
 
     def stop(self, node):
-        self.nodes[node].kill()
-        self.nodes[node].wait()
+        self.nodes.kill(node)
 
     def restart(self, node, *flags, before=()):
         self.stop(node)
-        self.nodes[node] = self._test.spawn([*before, *self._commands[node], *flags])
+        self.nodes.start(node, flags=flags, prefix=before)
 
     def storage(self, node):
         """Returns the flag that names the node's directory."""
-        return next(flag for flag in self._commands[node] if flag.startswith("--storage-dir"))
+        return f"--storage-dir={self.nodes.storage(node)}"
 
     def start(self, *arguments, before=()):
         """Starts the command line, behind the program `before`."""
-        return self._test.spawn([*before, servers.RASPUTIN, "--output=json",
-                                 "--endpoints", ",".join(self.endpoints), *arguments])
+        return self._test.spawn([*before, *self.nodes.command_line(
+            "--output=json", *arguments, endpoints=",".join(self.endpoints))])
 
     def run(self, *arguments):
         process = self.start("--timeout=60s", *arguments)
@@ -106,11 +88,7 @@ class Cluster:
 
     def call(self, rpc, **fields):
         """Repeats the call until it is answered, and returns all responses."""
-        end = time.monotonic() + PATIENCE_SECONDS
-        while (answer := random.choice(self._callers).call(rpc, 20, **fields)).code != "OK":
-            assert answer.code in PASSING and time.monotonic() < end, f"{rpc}: {answer}"
-            time.sleep(0.02)
-        return answer.responses
+        return insist(self._callers, rpc, 20, **fields)
 
     def set(self, key, value=b"v", **fields):
         return self.call("KvService/Set", key=key, value=value, **fields)[0].version

@@ -4,13 +4,14 @@
 import os
 import re
 import struct
-import unittest
 import zlib
 
-from tests.system.backup.harness import Cluster, Test, await_mark, until
-from tests.system.command_line import servers
+from tests.harness import network
+from tests.harness.callers import Caller
+from tests.harness.programs import RASPUTIN, RASPUTIND
+from tests.harness.waiting import until
+from tests.system.backup.harness import Cluster, Test, await_mark
 from tests.system.security import cluster as secure
-from tests.system.security.callers import Caller
 
 PLACE = dict(collection="events", stream=b"s")
 
@@ -141,10 +142,10 @@ class HistoryTest(Test):
         mark = await_mark(follower, lost)
         for node in (1, 2):
             cluster.stop(node)
-        inspected = self.spawn([servers.RASPUTIND, "recover", "inspect", cluster.storage(0)])
+        inspected = self.spawn([RASPUTIND, "recover", "inspect", cluster.storage(0)])
         self.ends(inspected)
         survivor = re.search(r"store (\d) of cluster", inspected.out.read_text())[1]
-        self.ends(self.spawn([servers.RASPUTIND, "recover", "lost-majority", cluster.storage(0),
+        self.ends(self.spawn([RASPUTIND, "recover", "lost-majority", cluster.storage(0),
                               "--lost-stores=" + ",".join("123".replace(survivor, "")),
                               "--accept-loss-of-acknowledged-writes"]))
         cluster.restart(0)
@@ -197,11 +198,11 @@ class HistoryTest(Test):
         self.addCleanup(cluster.close)
         cluster.found()
         cluster.add_user("saver", secure.grant("read", "default"))
-        self.ends(self.spawn([secure.RASPUTIN, "--endpoints", cluster.endpoints(), "--certs-dir",
+        self.ends(self.spawn([RASPUTIN, "--endpoints", cluster.endpoints(), "--certs-dir",
                               cluster.user_folder("saver"), "backup", self.backup]))
         cluster_id = cluster.caller().ok("ClusterService/GetStatus").cluster_id
         self.assertIn(f"\ncluster {cluster_id}\n", (self.backup / "MANIFEST").read_text())
 
 
 if __name__ == "__main__":
-    unittest.main()
+    network.main()

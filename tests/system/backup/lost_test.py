@@ -3,16 +3,14 @@
 
 import json
 import os
-import pathlib
 import signal
 import struct
 import time
-import unittest
 
+from tests.harness import network
+from tests.harness.programs import RASPUTIND
+from tests.harness.waiting import PATIENCE_SECONDS, until
 from tests.system.backup import harness
-from tests.system.backup.harness import until
-from tests.system.command_line import servers
-from tests.released import nodes
 
 ACCEPT = "--accept-loss-of-acknowledged-writes"
 PIECE = 64 << 10
@@ -33,12 +31,13 @@ class Cluster(harness.Cluster):
         self._all_endpoints = list(self.endpoints)
 
     def directory(self, store):
-        command = self._commands[self._node_of[store]]
-        (flag,) = [one for one in command if one.startswith("--storage-dir")]
-        return pathlib.Path(flag.split("=")[1])
+        return self.nodes.storage(self._node_of[store])
 
     def process(self, store):
-        return self.nodes[self._node_of[store]]
+        return self.nodes.process(self._node_of[store])
+
+    def said(self, store):
+        return self.nodes.said(self._node_of[store])
 
     def caller(self, store):
         return self._all_callers[self._node_of[store]]
@@ -49,8 +48,7 @@ class Cluster(harness.Cluster):
 
     def kill(self, stores):
         for store in stores:
-            self.process(store).kill()
-            self.process(store).wait()
+            self.stop(self._node_of[store])
 
     def launch(self, stores, *flags):
         for store in stores:
@@ -68,9 +66,17 @@ class Cluster(harness.Cluster):
         for verb, changed in (("add", stores - present), ("remove", present - stores)):
             for store in changed:
                 self.run("range", "replicas", descriptor.range_id, verb, store)
+        # A recovery would go on from a replica whose store has not yet noticed the removal.
+        for store in present - stores:
+            until(lambda: self._has_only_listed_replicas(store), f"store {store} to let go")
+
+    def _has_only_listed_replicas(self, store):
+        listed = sum(replica.store_id == store
+                     for one in self.ranges("") for replica in one.replicas)
+        return self.nodes.metrics(self._node_of[store]).get("rasputin_replicas") == listed
 
     def recover(self, store, *arguments, code=0, message=""):
-        process = self._test.spawn([servers.RASPUTIND, "recover", *arguments,
+        process = self._test.spawn([RASPUTIND, "recover", *arguments,
                                     f"--storage-dir={self.directory(store)}"])
         self._test.ends(process, code, message)
         return process.out.read_text()
@@ -260,9 +266,10 @@ class LostRangesTest(harness.Test):
         cluster.run("restore", self.backup, "--lost", cluster.directory(5) / "LOST.json")
 
         cluster.launch([2])
-        self.ends(cluster.process(2), 1, "declared lost for good")
+        self.assertEqual(cluster.process(2).wait(PATIENCE_SECONDS), 1)
+        self.assertIn("declared lost for good", cluster.said(2))
         cluster.process(4).send_signal(signal.SIGCONT)
-        until(lambda: "event=store-retired" in cluster.process(4).err.read_text())
+        until(lambda: "event=store-retired" in cluster.said(4))
         until(lambda: all(sorted(replica.store_id for replica in one.replicas) == survivors
                           for one in cluster.ranges("")))
         cluster.run("store", "decommission", 2, "--wait")
@@ -278,5 +285,4 @@ class LostRangesTest(harness.Test):
 
 
 if __name__ == "__main__":
-    nodes.enter_own_network()
-    unittest.main()
+    network.main()

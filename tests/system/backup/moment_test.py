@@ -7,9 +7,10 @@ import os
 import random
 import threading
 import time
-import unittest
 
-from tests.system.backup.harness import Cluster, Test, await_mark, marks_of, until
+from tests.harness import network
+from tests.harness.waiting import until
+from tests.system.backup.harness import Cluster, Test, await_mark, marks_of
 
 COLLECTIONS = ("default", "checking", "savings")
 ACCOUNTS = [(name, b"%03d" % number) for name in COLLECTIONS for number in range(90)]
@@ -147,4 +148,4 @@ class MomentTest(Test):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    network.main()

@@ -3,12 +3,11 @@
 
 import json
 import time
-import unittest
 
+from tests.harness import network
+from tests.harness.programs import RASPUTIN
+from tests.harness.waiting import until
 from tests.system.backup import harness
-from tests.system.backup.harness import until
-from tests.system.command_line import servers
-from tests.released import nodes
 from tests.system.security import cluster as secure
 
 HOUR_MS = 3_600_000
@@ -29,7 +28,7 @@ class RightsTest(harness.Test):
         child = old.caller(token=token).ok("AuthService/CreateToken").text
         revoked = root.ok("AuthService/CreateToken", user="web")
         root.ok("AuthService/RefuseCertificate", certificate=dict(key_id="a" * 64))
-        follower = self.spawn([servers.RASPUTIN, "--endpoints", old.endpoints(), "--certs-dir",
+        follower = self.spawn([RASPUTIN, "--endpoints", old.endpoints(), "--certs-dir",
                                old.root, "--output=json", "backup", self.backup, "--follow"])
         harness.await_mark(follower)
         before = (self.backup / "RIGHTS").read_bytes()
@@ -125,5 +124,4 @@ class RetentionTest(harness.Test):
 
 
 if __name__ == "__main__":
-    nodes.enter_own_network()
-    unittest.main()
+    network.main()

@@ -4,8 +4,9 @@
 import concurrent.futures
 import time
 
-from tests.system.security.callers import DENIED, request_of
-from tests.system.security.cluster import Cluster, SecurityCase, await_true, grant, main
+from tests.harness.callers import DENIED, request_of
+from tests.harness.waiting import until
+from tests.system.security.cluster import Cluster, SecurityCase, grant, main
 
 LEASES = "@client-leases"
 HOUR_MS = 3_600_000
@@ -96,15 +97,15 @@ class ClientLeasesTest(SecurityCase):
             answer = root.call("KvService/Set", key=b"c", lease_id=new_lease(root, 1000))
             return answer.code == "OK" and sent
 
-        sent = await_true(attach, "a key with a short lease")
+        sent = until(attach, "a key with a short lease")
         root.ok("ClusterService/MergeRanges", range_id=halves.left.range_id)
         for node in (1, 2):
             self.cluster.rasputin("lease", "transfer", halves.left.range_id,
                                   self.cluster.store_id(node))
-        await_true(lambda: not self.exists(b"c"), "the end of the lease")
+        until(lambda: not self.exists(b"c"), "the end of the lease")
         self.assertGreaterEqual(time.monotonic() - sent, 1)
-        await_true(lambda: any(self.cluster.metric(node, "client_lease_keys_deleted_total")
-                               for node in self.cluster.seeds), "the metric")
+        until(lambda: any(self.cluster.metric(node, "client_lease_keys_deleted_total")
+                          for node in self.cluster.seeds), "the metric")
 
     def test_transactions_that_keep_comparing_a_key_do_not_keep_it_from_ending(self):
         lease = new_lease(self.root)
@@ -119,7 +120,7 @@ class ClientLeasesTest(SecurityCase):
 
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             writers = pool.map(write_while_it_exists, range(8))
-            await_true(lambda: len(commits) > 30, "commits")
+            until(lambda: len(commits) > 30, "commits")
             answer = self.root.call("LeaseService/Revoke", lease_id=lease)
             remained = self.root.ok("KvService/Delete", key=b"z").ByteSize() > 0
             list(writers)

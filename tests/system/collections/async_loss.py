@@ -14,11 +14,12 @@ import threading
 import time
 from typing import NamedTuple
 
-from tests.system.collections import cluster as collections
-from tests.system.collections import delay_relay
-from tests.released import nodes
-from tests.system.security.callers import request_of
-from tests.system.transactions.cluster import Loops, until
+from tests.harness import network
+from tests.harness.callers import request_of
+from tests.harness.programs import bin_folder
+from tests.harness.waiting import until
+from tests.system.collections import cluster as collections, delay_relay
+from tests.system.transactions.cluster import Loops
 
 COLLECTION = "early"
 WRITERS = 4
@@ -41,13 +42,9 @@ class DistantCluster(collections.Cluster):
         super().__exit__(*error)
         self._end_relay()
 
-    def command(self, node):
-        return [word.replace(delay_relay.BACK, delay_relay.FRONT)
-                if word.startswith(("--advertise-host", "--seed-peers")) else word
-                for word in super().command(node)]
-
-    def start(self, node, programs, flags=()):
+    def start(self, node, programs=None, flags=()):
         if self._relay is None:
+            self.advertised = [delay_relay.FRONT] * self.count
             self._start_relay()
         super().start(node, programs, flags)
 
@@ -83,8 +80,8 @@ class DistantCluster(collections.Cluster):
         return total("rasputin_async_lost_total")
 
     def _start_relay(self):
-        peers = [f"{self._base + node}:{self._delay}" for node in range(self.count)]
-        clients = [self.endpoint(node).split(":")[1] + ":0" for node in range(self.count)]
+        peers = [f"{port}:{self._delay}" for port in self.peer_ports]
+        clients = [f"{port}:0" for port in self.client_ports]
         self._relay = subprocess.Popen(
             [sys.executable, "-m", delay_relay.__name__, *peers, *clients],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE)
@@ -202,9 +199,9 @@ def main():
     parser.add_argument("--seconds", type=float, default=10, help="of measuring the latency")
     parser.add_argument("--trials", type=int, default=5, help="of each kind")
     flags = parser.parse_args()
-    nodes.enter_own_network()
+    network.enter_own_network()
     with tempfile.TemporaryDirectory() as folder, DistantCluster(
-            collections.bin_folder(), folder, round_trip_ms=flags.round_trip_ms) as cluster:
+            bin_folder(), folder, round_trip_ms=flags.round_trip_ms) as cluster:
         early, quorum = median_set_seconds(cluster, flags.seconds)
         print(f"median set: async {early * 1000:.2f} ms, quorum {quorum * 1000:.2f} ms, "
               f"{early / quorum:.3f}x", flush=True)

@@ -9,10 +9,11 @@ import subprocess
 import tempfile
 import unittest
 
-from tests.system.collections import cluster as collections
+from tests.harness import network
+from tests.harness.programs import bin_folder
+from tests.harness.waiting import until
 from tests.system.collections.async_loss import (
     COLLECTION, DistantCluster, Trial, median_set_seconds)
-from tests.system.transactions.cluster import until
 
 QUORUM = "DURABILITY_QUORUM"
 
@@ -24,7 +25,7 @@ class AsyncTest(unittest.TestCase):
     def setUpClass(cls):
         folder = cls.enterClassContext(
             tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")))
-        cls.cluster = cls.enterClassContext(DistantCluster(collections.bin_folder(), folder))
+        cls.cluster = cls.enterClassContext(DistantCluster(bin_folder(), folder))
 
     def call(self, method, collection=COLLECTION, **fields):
         return self.cluster.call("KvService/" + method, collection=collection, **fields)[0]
@@ -117,4 +118,4 @@ class AsyncTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    collections.main()
+    network.main()

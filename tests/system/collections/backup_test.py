@@ -11,8 +11,9 @@ import subprocess
 import time
 import zlib
 
+from tests.harness import network
+from tests.harness.waiting import until
 from tests.system.collections import cluster
-from tests.system.transactions.cluster import until
 
 REFUSED = 4
 OBJECT_MIB = int(os.environ.get("BACKUP_OBJECT_MIB", "6"))
@@ -218,4 +219,4 @@ class BackupTest(cluster.ClusterCase):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    network.main()

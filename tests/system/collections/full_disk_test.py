@@ -5,7 +5,6 @@ RASPUTIN_KINDS names the kinds of writes.py to try, or is `all`.
 """
 
 import contextlib
-import ctypes
 import itertools
 import os
 import pathlib
@@ -14,12 +13,12 @@ import subprocess
 import tempfile
 import unittest
 
+from tests.harness import network
+from tests.harness.programs import bin_folder
+from tests.harness.waiting import until
 from tests.system.collections import writes
-from tests.system.collections.cluster import Cluster, bin_folder
-from tests.released import nodes
-from tests.system.transactions.cluster import until
+from tests.system.collections.cluster import Cluster
 
-CLONE_NEWNS = 0x20000
 FLAGS = ("--log-segment-bytes=4194304", "--log-reserve-bytes=8388608", "--flush-bytes=4194304")
 DISK_MIB = 96
 # Small sets can fill a whole memtable between two flushes, and the reserve must have room for it.
@@ -44,11 +43,8 @@ def free_mib(cluster):
 
 
 class FullDiskTest(unittest.TestCase):
-    may_mount = False
-
     def test_refusals_are_clear_nothing_is_lost_and_deletions_make_room(self):
-        if not self.may_mount:
-            self.skipTest("this system does not permit mounts")
+        network.require_own_mounts()
         kinds = os.environ.get("RASPUTIN_KINDS", "large-append,upload")
         for kind in writes.KINDS if kinds == "all" else kinds.split(","):
             mib = SMALL_SETS_DISK_MIB if kind in ("small-set", "async-set") else DISK_MIB
@@ -92,7 +88,4 @@ class FullDiskTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    FullDiskTest.may_mount = (
-        nodes.enter_own_network() and ctypes.CDLL(None).unshare(CLONE_NEWNS) == 0 and
-        subprocess.run(["mount", "--make-rprivate", "/"], check=False).returncode == 0)
-    unittest.main()
+    network.main()

@@ -9,9 +9,10 @@ import subprocess
 import time
 import zlib
 
+from tests.harness import network
+from tests.harness.callers import PROTOS, request_of
+from tests.harness.waiting import until
 from tests.system.collections import cluster, long_log
-from tests.system.security.callers import PROTOS, request_of
-from tests.system.transactions.cluster import until
 
 PARTITIONS = 4
 
@@ -286,4 +287,4 @@ class LogTest(cluster.ClusterCase):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    network.main()

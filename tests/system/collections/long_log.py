@@ -15,8 +15,9 @@ import tempfile
 import time
 from typing import Any, Iterator
 
+from tests.harness import network
+from tests.harness.programs import bin_folder
 from tests.system.collections import cluster as harness
-from tests.released import nodes
 
 COLLECTION = "long"
 STREAM = b"numbers"
@@ -107,9 +108,9 @@ def main() -> None:
     parser.add_argument("--record-bytes", type=int, default=40)
     parser.add_argument("--splits", type=int, default=50)
     flags = parser.parse_args()
-    nodes.enter_own_network()
+    network.enter_own_network()
     with tempfile.TemporaryDirectory() as folder:
-        with harness.Cluster(harness.bin_folder(), folder) as cluster:
+        with harness.Cluster(bin_folder(), folder) as cluster:
             print(LongLog(cluster, flags.records, flags.record_bytes).run(flags.splits))
 
 

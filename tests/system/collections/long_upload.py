@@ -15,9 +15,10 @@ import tempfile
 import time
 from typing import Any, Callable
 
-from tests.system.collections.cluster import Cluster, bin_folder
-from tests.released import nodes
-from tests.system.transactions.cluster import until
+from tests.harness import network
+from tests.harness.programs import bin_folder
+from tests.harness.waiting import until
+from tests.system.collections.cluster import Cluster
 
 MIB = 1 << 20
 # docs/reference/limits.md states these limits.
@@ -52,7 +53,7 @@ class Trial:
             stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
     def _measure_nodes(self) -> None:
-        peaks = [self._cluster.peak_resident_bytes(node) // MIB for node in range(3)]
+        peaks = [self._cluster.memory_bytes(node, "VmHWM") // MIB for node in range(3)]
         self.node_peak_mib = max(self.node_peak_mib, *peaks)
 
     def _measure_client(self, client: Any) -> None:
@@ -121,7 +122,7 @@ def main() -> None:
     parser.add_argument("--folder", default=os.environ.get("TEST_TMPDIR"),
                         help="place with room for three copies and three logs")
     arguments = parser.parse_args()
-    nodes.enter_own_network()
+    network.enter_own_network()
     flags = ["--autopilot=true", "--object-upload-seconds=60"]
     with tempfile.TemporaryDirectory(dir=arguments.folder) as folder:
         with Cluster(bin_folder(), folder, flags) as cluster:

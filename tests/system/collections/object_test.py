@@ -15,10 +15,11 @@ import types
 
 import grpc
 
+from tests.harness import network
+from tests.harness.callers import PROTOS, read_stream, request_of
+from tests.harness.waiting import until
 from tests.system.collections import long_upload
-from tests.system.collections.cluster import ClusterCase, main
-from tests.system.security.callers import PROTOS, read_stream, request_of
-from tests.system.transactions.cluster import until
+from tests.system.collections.cluster import ClusterCase
 
 MIB = 1 << 20
 DATA = random.Random(1).randbytes(2 * MIB + 5)
@@ -324,4 +325,4 @@ class FailureTest(ObjectCase):
 
 
 if __name__ == "__main__":
-    main()
+    network.main()

@@ -9,8 +9,9 @@ import os
 import random
 import time
 
-from tests.system.collections.cluster import ClusterCase, main
-from tests.system.security.callers import RPCS, request_of
+from tests.harness import network
+from tests.harness.callers import RPCS, request_of
+from tests.system.collections.cluster import ClusterCase
 
 TYPES = ("log", "object", "timeseries")
 NAMES = ("a", "a", "a", "b", "a\0", "a\0\1", "\0", "\u00ff\n", "x" * 1024, "x" * 40_000)
@@ -78,4 +79,4 @@ class OddInputTest(ClusterCase):
 
 
 if __name__ == "__main__":
-    main()
+    network.main()

@@ -4,8 +4,9 @@
 import os
 import random
 
+from tests.harness import network
+from tests.harness.waiting import until
 from tests.system.collections import cluster
-from tests.system.transactions.cluster import until
 
 VALUES = 12
 VALUE_BYTES = 100_000
@@ -135,4 +136,4 @@ class ScrubberTest(DamageCase):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    network.main()

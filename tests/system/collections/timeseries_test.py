@@ -12,9 +12,11 @@ import time
 
 import grpc
 
+from tests.harness import network
+from tests.harness.callers import request_of
+from tests.harness.programs import bin_folder
+from tests.harness.waiting import until
 from tests.system.collections import cluster as collections
-from tests.system.security.callers import request_of
-from tests.system.transactions.cluster import until
 
 RECORD, QUERY, SCAN = ("TimeseriesService/" + name for name in ("Record", "Query", "Scan"))
 EXPORT = "opentelemetry.proto.collector.metrics.v1.MetricsService/Export"
@@ -289,7 +291,7 @@ class TimeseriesTest(collections.ClusterCase):
 
     def test_the_recorder_keeps_values_while_its_node_hangs_and_counts_those_it_loses(self):
         recorder = self.enterContext(subprocess.Popen(
-            [os.path.join(collections.bin_folder(), "client/examples/record_values"),
+            [os.path.join(bin_folder(), "client/examples/record_values"),
              self.cluster.endpoint(0), self._testMethodName],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1))
 
@@ -314,4 +316,4 @@ class TimeseriesTest(collections.ClusterCase):
 
 
 if __name__ == "__main__":
-    collections.main()
+    network.main()

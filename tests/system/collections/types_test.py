@@ -6,8 +6,9 @@ import os
 import struct
 import time
 
+from tests.harness import network
+from tests.harness.waiting import until
 from tests.system.collections import cluster
-from tests.system.transactions.cluster import until
 
 TYPES = ("kv", "log", "object", "timeseries")
 USAGE, REFUSED = 2, 4
@@ -171,4 +172,4 @@ class TypesTest(cluster.ClusterCase):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    network.main()

@@ -8,12 +8,9 @@ import subprocess
 import tempfile
 import unittest
 
-from tests.system.command_line import servers
+from tests.harness import network, nodes
+from tests.harness.waiting import until
 from tests.system.command_line.terminal import Terminal
-from tests.released import nodes
-
-OWN_NETWORK = nodes.enter_own_network()
-PROGRAMS = nodes.Programs("server/rasputind", "client/rasputin")
 
 
 def rows_of(table):
@@ -22,17 +19,16 @@ def rows_of(table):
     return [dict(zip(titles, row)) for row in rows]
 
 
-@unittest.skipUnless(OWN_NETWORK, "the nodes have fixed ports, which needs a network of their own")
 class ClusterViewTest(unittest.TestCase):
     def setUp(self):
         folder = self.enterContext(tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")))
-        self.cluster = self.enterContext(nodes.Nodes(folder, 26000))
+        self.cluster = self.enterContext(nodes.Nodes(folder))
         for node in range(3):
-            self.cluster.start(node, PROGRAMS, [f"--locality=zone=z{node}"])
+            self.cluster.start(node, flags=[f"--locality=zone=z{node}"])
         self.do("cluster", "init")
 
     def command(self, *words):
-        return [PROGRAMS.rasputin, "--endpoints", self.cluster.endpoints(), "--timeout=90s", *words]
+        return self.cluster.command_line("--timeout=90s", *words)
 
     def do(self, *words):
         done = subprocess.run(self.command(*words), capture_output=True, text=True, check=False)
@@ -44,7 +40,7 @@ class ClusterViewTest(unittest.TestCase):
 
     def test_one_table_has_the_state_of_the_stores(self):
         version = self.do("--version").stdout.split()[1]
-        servers.await_true(lambda: all(row["FREE"] != "-" for row in self.status()))
+        until(lambda: all(row["FREE"] != "-" for row in self.status()))
         for number, row in enumerate(self.status()):
             self.assertEqual(
                 [row[title] for title in ("REACHABLE", "WANTED", "VERSION", "CLIENTS", "LOCALITY")],
@@ -65,7 +61,7 @@ class ClusterViewTest(unittest.TestCase):
         self.cluster.kill(2)
         self.assertEqual([self.status()[2][title] for title in ("REACHABLE", "VERSION", "FREE")],
                          ["no", "-", "-"])
-        servers.await_true(lambda: "`rasputin doctor` says" in self.do("cluster", "status").stderr)
+        until(lambda: "`rasputin doctor` says" in self.do("cluster", "status").stderr)
 
     def draw(self, columns, **variables):
         environment = {"TERM": "xterm", "LANG": "C.UTF-8", **variables}
@@ -81,7 +77,7 @@ class ClusterViewTest(unittest.TestCase):
             self.do("kv", "set", "z", "v")
             rows = json.loads(self.do("top", "--heatmap", "--output=json").stdout)["rows"]
             return any(row["start_key"] == "\x1b[2Jk" and any(row["per_second"]) for row in rows)
-        servers.await_true(is_on_the_map, 60)
+        until(is_on_the_map)
 
         self.assertIn("\x1b[31m\u2588", self.draw(100))
         self.assertRegex(self.draw(100, NO_COLOR="1"), r"\A[^\x1b]*\u2588[^\x1b]*\Z")
@@ -100,4 +96,4 @@ class ClusterViewTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    network.main()

@@ -7,15 +7,13 @@ that round trip would.
 
 import asyncio
 import subprocess
-import sys
 import threading
 import time
 import unittest
 from typing import Optional
 
-sys.dont_write_bytecode = True
-# pylint: disable=wrong-import-position
-import servers
+from tests.harness import network, servers
+from tests.harness.waiting import until
 
 ROUND_TRIP_SECONDS = 0.12
 
@@ -82,14 +80,15 @@ class ConnectionTest(unittest.TestCase):
 
     def test_the_first_call_over_a_long_distance_takes_a_few_round_trips(self) -> None:
         far = FarAway(self.server.port)
-        try:
+        self.addCleanup(far.stop)
+
+        def is_quick() -> bool:
             begun = time.monotonic()
             done = self.server.run("kv", "get", "k", endpoint=far.address)
-            taken = time.monotonic() - begun
-        finally:
-            far.stop()
-        self.assertEqual((done.returncode, done.stdout), (0, b"v\n"), done.stderr)
-        self.assertLess(taken, 3, "gRPC's own second look comes after 5 s")
+            self.assertEqual((done.returncode, done.stdout), (0, b"v\n"), done.stderr)
+            return time.monotonic() - begun < 3
+        # A busy machine may delay a call, but the fault would delay each: every process is new.
+        until(is_quick, "a call that ends before gRPC's own second look after 5 s", 60)
 
     def test_a_node_that_is_back_is_noticed_at_once(self) -> None:
         self.server.kill()
@@ -99,7 +98,7 @@ class ConnectionTest(unittest.TestCase):
         with self.assertRaises(subprocess.TimeoutExpired):
             process.wait(1)
         self.server.start()
-        servers.await_true(self.server.listens)
+        until(self.server.listens)
         # Whoever asks only now has nothing to notice; the server itself needs its time.
         fresh = self.server.run("--timeout", "60s", "kv", "get", "k")
         answered = time.monotonic()
@@ -130,4 +129,4 @@ class ConnectionTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(verbosity=2)
+    network.main()

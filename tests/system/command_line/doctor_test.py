@@ -9,21 +9,17 @@ import os
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import unittest
 
-sys.dont_write_bytecode = True
-import servers
+from tests.harness import network, servers
+from tests.harness.programs import RASPUTIN
+from tests.harness.waiting import until
 
 
 def doctor(endpoints, *flags):
-    return subprocess.run([servers.RASPUTIN, "doctor", "--endpoints", ",".join(endpoints), *flags],
+    return subprocess.run([RASPUTIN, "doctor", "--endpoints", ",".join(endpoints), *flags],
                           capture_output=True, text=True, check=False)
-
-
-def address_of(server, flag):
-    return "127.0.0.1:" + next(word for word in server.command if word.startswith(flag))[len(flag):]
 
 
 class DoctorTest(unittest.TestCase):
@@ -31,7 +27,7 @@ class DoctorTest(unittest.TestCase):
     def setUpClass(cls):
         cls.folder = cls.enterClassContext(
             tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")))
-        subprocess.run([servers.RASPUTIN, "certs", "create", "--dir", cls.folder + "/certs",
+        subprocess.run([RASPUTIN, "certs", "create", "--dir", cls.folder + "/certs",
                         "--nodes=127.0.0.1"], check=True, capture_output=True)
         cls.as_root = f"--certs-dir={cls.folder}/certs/root"
         cls.plain = servers.Server()
@@ -63,7 +59,7 @@ class DoctorTest(unittest.TestCase):
     def test_each_endpoint_gets_its_own_diagnosis(self):
         new = servers.Server(initialize=False)
         self.addCleanup(new.stop)
-        servers.await_true(new.listens)
+        until(new.listens)
         # Linux drops attempts to connect once the backlog is full.
         full = self.bound(backlog=0)
         self.enterContext(socket.create_connection(full))
@@ -73,15 +69,15 @@ class DoctorTest(unittest.TestCase):
             ("%s:%d" % self.bound(), "endpoint-refused", "Nothing listens"),
             ("%s:%d" % full, "endpoint-timeout", "timed out"),
             ("%s:%d" % self.bound(backlog=100), "endpoint-hangs", "says nothing"),
-            (address_of(self.plain, "--http-port="), "endpoint-wrong-port", "HTTP port"),
-            (address_of(self.plain, "--peer-port="), "endpoint-wrong-port", "peer port"),
+            (self.plain.nodes.http_address(0), "endpoint-wrong-port", "HTTP port"),
+            (self.plain.nodes.peer_endpoint(0), "endpoint-wrong-port", "peer port"),
             (self.secure.endpoint, "endpoint-tls", "takes only TLS"),
             (new.endpoint, "endpoint-not-initialized", "no cluster yet")])
 
     def test_a_client_with_tls_gets_a_diagnosis_too(self):
         self.expect([(self.plain.endpoint, "endpoint-tls", "speaks plaintext"),
-                     (address_of(self.secure, "--http-port="), "endpoint-wrong-port", "HTTP port"),
-                     (address_of(self.secure, "--peer-port="), "endpoint-tls", "refuses")],
+                     (self.secure.nodes.http_address(0), "endpoint-wrong-port", "HTTP port"),
+                     (self.secure.nodes.peer_endpoint(0), "endpoint-tls", "refuses")],
                     self.as_root)
 
     def test_a_user_without_the_right_is_told_which_one_he_needs(self):
@@ -100,14 +96,14 @@ class DoctorTest(unittest.TestCase):
 
     def test_the_command_that_it_prints_ends_the_problem(self):
         self.assertEqual(self.plain.run("plan", "pause").returncode, 0)
-        servers.await_true(lambda: "placement-paused" in doctor([self.plain.endpoint]).stdout)
+        until(lambda: "placement-paused" in doctor([self.plain.endpoint]).stdout)
         done = doctor([self.plain.endpoint])
         self.assertEqual(done.returncode, 1)
         words = next(line for line in done.stdout.splitlines() if "plan resume" in line).split()
         self.assertEqual(words[-2:], ["--endpoints", self.plain.endpoint])
-        subprocess.run([servers.RASPUTIN, *words[1:]], check=True, capture_output=True)
-        servers.await_true(lambda: "placement-paused" not in doctor([self.plain.endpoint]).stdout)
+        subprocess.run([RASPUTIN, *words[1:]], check=True, capture_output=True)
+        until(lambda: "placement-paused" not in doctor([self.plain.endpoint]).stdout)
 
 
 if __name__ == "__main__":
-    unittest.main(verbosity=2)
+    network.main()

@@ -11,13 +11,10 @@ import io
 import json
 import os
 import random
-import sys
 import unittest
 from typing import Dict, List, Tuple
 
-sys.dont_write_bytecode = True
-# pylint: disable=wrong-import-position
-import servers
+from tests.harness import network, servers
 
 TESTDATA = os.path.join(os.path.dirname(os.path.abspath(__file__)), "testdata")
 # The sheet: texts with separators, quotes, line ends and letters that all five encodings have.
@@ -123,4 +120,4 @@ class FilesTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(verbosity=2)
+    network.main()

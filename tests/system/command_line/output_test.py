@@ -9,12 +9,9 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import unittest
 
-sys.dont_write_bytecode = True
-# pylint: disable=wrong-import-position
-import servers
+from tests.harness import network, servers
 
 ROWS = 20000
 VALUE_BYTES = 500
@@ -66,7 +63,7 @@ class OutputTest(unittest.TestCase):
             self.assertEqual(done.stdout.count(b"row-"), ROWS, form)
 
     def test_no_server_is_an_error_in_every_form(self) -> None:
-        dead = "127.0.0.1:%d" % servers.free_ports(1)[0]
+        dead = "127.0.0.1:%d" % network.free_ports(1)[0]
         for form, arguments in FORMS.items():
             done = self.server.run("--timeout", "300ms", *arguments, endpoint=dead)
             self.assertEqual(done.returncode, 3, form)
@@ -140,4 +137,4 @@ class OutputTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(verbosity=2)
+    network.main()

@@ -11,15 +11,12 @@ import pathlib
 import shlex
 import signal
 import subprocess
-import sys
 import tempfile
 import unittest
 
-sys.dont_write_bytecode = True
-import servers
-from terminal import Terminal
+from tests.harness import network, servers
+from tests.system.command_line.terminal import Terminal
 
-LONG = "--long" in sys.argv
 ROWS = 8000
 RATE = r"[\d,.]+( \w+)?/s"
 
@@ -83,7 +80,7 @@ class ProgressTest(unittest.TestCase):
         self.assertIn("v", job.screen())
 
     def test_an_error_replaces_the_line(self):
-        lonely = servers.free_ports(1)[0]
+        lonely = network.free_ports(1)[0]
         terminal = self.enterContext(Terminal(
             self.server.command_line("cluster", "init", "--timeout=4s",
                                      endpoint=f"127.0.0.1:{lonely}"), columns=400))
@@ -136,8 +133,8 @@ class ProgressTest(unittest.TestCase):
         slow = self.start(f"backup {self.folder}/slow --collection default --bytes-per-second 9000")
         slow.expect(rf"[\d,]+ rows saved, {RATE}")
 
-    @unittest.skipUnless(LONG, "only a large backup keeps these commands busy; pass --long")
     def test_verification_and_restore_know_their_totals(self):
+        """Only a large backup keeps these commands busy."""
         self.do("collection create large")
         rows = "".join(f"{i},v\n" for i in range(8_000_000))
         self.server.run("kv", "import", "--collection=large", data=b"key,value\n" + rows.encode())
@@ -154,4 +151,4 @@ class ProgressTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=[word for word in sys.argv if word != "--long"], verbosity=2)
+    network.main()

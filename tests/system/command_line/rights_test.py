@@ -11,12 +11,11 @@ import shlex
 import shutil
 import ssl
 import subprocess
-import sys
 import tempfile
 import unittest
 
-sys.dont_write_bytecode = True
-import servers
+from tests.harness import network, servers
+from tests.harness.programs import RASPUTIN
 
 
 class RightsTest(unittest.TestCase):
@@ -29,7 +28,7 @@ class RightsTest(unittest.TestCase):
         os.chdir(cls.folder)
         os.environ["RASPUTIN_CERTS_DIR"] = "certs/root"
         for name in ("certs", "foreign"):
-            subprocess.run([servers.RASPUTIN, "certs", "create", "--dir", name,
+            subprocess.run([RASPUTIN, "certs", "create", "--dir", name,
                             "--nodes=node+127.0.0.1"],
                            check=True, capture_output=True)
         cls.server = servers.Server("--certs-dir=certs/node")
@@ -199,4 +198,4 @@ class RightsTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(verbosity=2)
+    network.main()

@@ -7,26 +7,21 @@ import tempfile
 import time
 import unittest
 
-from tests.released import nodes
-
-OWN_NETWORK = nodes.enter_own_network()
-PROGRAMS = nodes.Programs("server/rasputind", "client/rasputin")
+from tests.harness import network, nodes
 
 
-@unittest.skipUnless(OWN_NETWORK, "nodes listen on 0.0.0.0, which needs a network of their own")
 class StatusTest(unittest.TestCase):
     def rasputin(self, *words):
-        done = self.cluster.run(PROGRAMS, ["--timeout=60s", *words], self.cluster.endpoint(2))
-        self.assertEqual(done.returncode, 0, done.stderr)
-        return done
+        return self.cluster.check(*words, endpoints=self.cluster.endpoint(2))
 
     def test_each_store_is_reported_by_its_own_settings(self):
+        network.require_own_network()  # The nodes listen on 0.0.0.0.
         folder = self.enterContext(tempfile.TemporaryDirectory())
         self.cluster = self.enterContext(nodes.Nodes(folder, 26000))
         self.rasputin("certs", "create", "--nodes=127.0.0.1", "--days=10", f"--dir={folder}/certs")
-        self.cluster.start(0, PROGRAMS, ["--listen-host=0.0.0.0"])
-        self.cluster.start(1, PROGRAMS, ["--listen-host=0.0.0.0", "--tls=off"])
-        self.cluster.start(2, PROGRAMS, ["--tls=optional", f"--certs-dir={folder}/certs/127.0.0.1"])
+        self.cluster.start(0, flags=["--listen-host=0.0.0.0"])
+        self.cluster.start(1, flags=["--listen-host=0.0.0.0", "--tls=off"])
+        self.cluster.start(2, flags=["--tls=optional", f"--certs-dir={folder}/certs/127.0.0.1"])
         self.rasputin("cluster", "init")
         for _ in range(300):
             status = json.loads(self.rasputin("cluster", "status", "--output=json").stdout)
@@ -54,4 +49,4 @@ class StatusTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    network.main()

@@ -8,7 +8,8 @@ import signal
 import subprocess
 import unittest
 
-import servers
+from tests.harness import network, servers
+from tests.harness.waiting import until
 
 
 class TransactionsTest(unittest.TestCase):
@@ -153,7 +154,7 @@ class TransactionsTest(unittest.TestCase):
     def test_values_expire(self):
         self.cli("kv set brief 1 --ttl 1ms")
         self.cli("kv cas brief2 1 --absent --ttl 1ms")
-        servers.await_true(lambda: not self.json("kv scan --prefix brief"))
+        until(lambda: not self.json("kv scan --prefix brief"))
         for ttl in ("0", "10", "-1s", "1,5s", "1M", "", "100us", "99999d"):
             self.cli(f"kv set brief 1 --ttl '{ttl}'", 2)
 
@@ -173,4 +174,4 @@ class TransactionsTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    network.main()

@@ -9,6 +9,7 @@ import collections
 import contextlib
 import dataclasses
 import multiprocessing
+import os
 import re
 import resource
 import sys
@@ -18,6 +19,7 @@ import time
 import grpc
 
 sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../.."))
 import floods  # noqa: E402
 from watched_cluster import Cluster, RunningClients  # noqa: E402
 
@@ -111,7 +113,7 @@ class Trial:
         self._scale = scale
         cluster.start([f"--client-memory-bytes={scale.memory_mib}MiB",
                        f"--connections-max={scale.places}"])
-        cluster.as_root("collection", "create", floods.LARGE_COLLECTION)
+        cluster.servers.check("collection", "create", floods.LARGE_COLLECTION)
         cluster.serve_newcomer()
         cluster.serve_newcomer(floods.LARGE_KEY, bytes(8000))
         self._clients = RunningClients(cluster)

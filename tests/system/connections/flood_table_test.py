@@ -4,13 +4,12 @@
 import os
 import re
 import signal
-import sys
 import tempfile
-import time
 import unittest
 
-sys.dont_write_bytecode = True
-import flood_table  # noqa: E402
+import flood_table
+from tests.harness import network
+from tests.harness.waiting import until
 
 SCALE = flood_table.Scale(memory_mib=40, places=100, connections_divisor=8, seconds_max=0)
 
@@ -36,17 +35,16 @@ class FloodTableTest(unittest.TestCase):
         with flood_table.start_trial(".", self.workers, False, SCALE) as trial:
             self.check_floods(trial)
             # The nodes were started with a umask of 0.
-            for name, mode in (("node0", 0o700), ("node0.log", 0o600), ("node0/state", 0o700),
-                               ("node0/state/CURRENT", 0o600)):
+            for name, mode in (("n0", 0o700), ("n0.log", 0o600), ("n0/state", 0o700),
+                               ("n0/state/CURRENT", 0o600)):
                 self.assertEqual((trial.cluster.folder / name).stat().st_mode & 0o777, mode, name)
-            log = trial.cluster.folder / "node0.log"
+            log = trial.cluster.folder / "n0.log"
             for mode in (0o600, 0o640):
                 log.rename(log.with_suffix(".old")).chmod(mode)
-                trial.cluster.nodes[0].process.send_signal(signal.SIGHUP)
-                while not log.exists() or "opened again" not in log.read_text():
-                    time.sleep(0.01)
+                trial.cluster.servers.process(0).send_signal(signal.SIGHUP)
+                until(lambda: log.exists() and "opened again" in log.read_text())
                 self.assertEqual(log.stat().st_mode & 0o777, mode)
 
 
 if __name__ == "__main__":
-    unittest.main()
+    network.main()

@@ -9,7 +9,7 @@ import os
 import re
 import subprocess
 
-from tests.system.security.callers import PATIENCE_SECONDS
+from tests.harness.callers import PATIENCE_SECONDS
 from tests.system.security.cluster import SecurityCase, main
 
 CASES = 146

@@ -5,9 +5,12 @@ import os
 import signal
 import subprocess
 
+from tests.harness import network
+from tests.harness.callers import UNKNOWN_CALLER, request_of
+from tests.harness.programs import TODAY
+from tests.harness.waiting import until
 from tests.system.connections.raw_connection import RawConnection, message, request_headers
-from tests.system.security.callers import UNKNOWN_CALLER, request_of
-from tests.system.security.cluster import PROGRAMS, SecurityCase, await_true, main
+from tests.system.security.cluster import SecurityCase, main
 
 CHECK, LIST, WATCH = ("grpc.health.v1.Health/" + name for name in ("Check", "List", "Watch"))
 SERVING, NOT_SERVING = 1, 2
@@ -43,7 +46,7 @@ class HealthTest(SecurityCase):
         cluster.kill(0)
         os.kill(cluster.pid(1), signal.SIGSTOP)
         cluster.launch(0, tls=False)
-        await_true(lambda: b"not reached yet" in cluster.http(0, "readyz")[1], "the open store")
+        until(lambda: b"not reached yet" in cluster.http(0, "readyz")[1], "the open store")
         self.expect_state(cluster, 0, NOT_SERVING)
         states = self.watch(cluster.connect(cluster.endpoint(0)))
         self.assertEqual(next(states), NOT_SERVING)
@@ -91,12 +94,12 @@ class HealthTest(SecurityCase):
         self.assertEqual(raw.goaways[0][1], b"too_many_refusals")
 
     def test_a_node_that_is_cut_off_is_not_ready_but_a_last_survivor_is(self):
-        if not (self.has_own_network and nft("table ip cut {}") and
+        if not (network.enter_own_network() and nft("table ip cut {}") and
                 subprocess.run([*IN_GROUP, "true"], check=False).returncode == 0):
             self.skipTest("there are no rights to filter a network of the test's own")
         cluster = self.new_cluster(3)
         for node in cluster.seeds:
-            cluster.start(node, PROGRAMS, prefix=IN_GROUP if node == 0 else ())
+            cluster.start(node, TODAY, prefix=IN_GROUP if node == 0 else ())
         cluster.rasputin("cluster", "init", folder="")
         for node in cluster.seeds:
             cluster.await_page(node, "readyz")
@@ -123,7 +126,7 @@ class HealthTest(SecurityCase):
         self.assertEqual(next(states), SERVING)
 
         # The machines of the others vanish after their nodes, as deleted pods do.
-        await_true(lambda: cluster.connect(cluster.endpoint(0)).get(b"key").code == "OK", "a get")
+        until(lambda: cluster.connect(cluster.endpoint(0)).get(b"key").code == "OK", "a get")
         for node in (1, 2):
             cluster.kill(node)
         self.assertIn("does not answer", self.doctor(cluster))

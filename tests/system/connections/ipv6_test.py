@@ -1,48 +1,41 @@
 #!/usr/bin/python3
 """A cluster on a host that has IPv6 only, however its addresses are written."""
 
-import sys
+import subprocess
+import tempfile
 import unittest
 
-sys.dont_write_bytecode = True
-# pylint: disable=wrong-import-position
-import inside
-from nodes import Node, rasputin
+from tests.harness import network, nodes
 
-SEEDS = ["[::1]"] * 3
 # With brackets or without, listening where it is advertised, everywhere, or at a name.
-HOSTS = [("::1", []), ("[::1]", ["--listen-host=0.0.0.0"]), ("::1", ["--listen-host=localhost"])]
+FLAGS = [["--advertise-host=::1"], ["--advertise-host=[::1]", "--listen-host=0.0.0.0"],
+         ["--advertise-host=::1", "--listen-host=localhost"]]
+
+
+class Cluster(nodes.Nodes):
+    def command(self, node):
+        return [flag for flag in super().command(node) if "-host=" not in flag] + FLAGS[node]
 
 
 class Ipv6Test(unittest.TestCase):
-    """Three nodes."""
-
-    def setUp(self):
-        self.nodes = [Node(number, host, SEEDS, flags)
-                      for number, (host, flags) in enumerate(HOSTS)]
-        for node in self.nodes:
-            node.start()
-
-    def tearDown(self):
-        for node in self.nodes:
-            node.kill()
-
     def test_nodes_probes_and_clients_reach_it(self):
-        rasputin("[::1]:8880", "cluster", "init")
-        for node in self.nodes:
-            code, text = node.await_ready(200, "ok", host="[::1]")
-            self.assertEqual(code, 200, text)
-        rasputin("[::1]:8881,[::1]:8882", "kv", "set", "greeting", "hello")
-        self.assertIn("hello", rasputin("[::1]:8882", "kv", "get", "greeting"))
-        listed = rasputin("[::1]:8880", "store", "ls")
-        for number in range(3):
-            self.assertIn("[::1]:%d" % (8880 + number), listed)
+        network.require_own_names()
+        subprocess.run(["ip", "address", "delete", "127.0.0.1/8", "dev", "lo"], check=True)
+        cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory())))
+        cluster.hosts = ["[::1]"] * 3
+        cluster.start_cluster()
+        endpoints = cluster.endpoints().split(",")
+        cluster.check("kv", "set", "greeting", "hello", endpoints=",".join(endpoints[1:]))
+        self.assertIn(b"hello", cluster.check("kv", "get", "greeting",
+                                              endpoints=endpoints[2]).stdout)
+        listed = cluster.check("store", "ls", endpoints=endpoints[0]).stdout.decode()
+        for endpoint in endpoints:
+            self.assertIn(endpoint, listed)
         # By the list of stores that it has saved.
-        self.nodes[1].kill()
-        self.nodes[1].start()
-        code, text = self.nodes[1].await_ready(200, "ok", host="[::1]")
-        self.assertEqual(code, 200, text)
+        cluster.kill(1)
+        cluster.start(1)
+        cluster.await_page(1, "readyz")
 
 
 if __name__ == "__main__":
-    sys.exit(inside.main(Ipv6Test, setup="ip address delete 127.0.0.1/8 dev lo"))
+    network.main()

@@ -7,10 +7,10 @@ import ssl
 import struct
 import unittest
 
+from tests.harness.callers import PATIENCE_SECONDS, request_of
 from tests.system.connections import frames
 from tests.system.connections.raw_connection import (
     RawConnection, header_frames, message, request_headers)
-from tests.system.security.callers import PATIENCE_SECONDS, request_of
 from tests.system.security.cluster import Cluster, SecurityCase, grant, main
 
 SET, GET, SCAN, PIPELINE = (b"/rasputin.kv.v1.KvService/" + name

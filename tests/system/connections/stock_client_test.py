@@ -3,16 +3,13 @@
 
 import concurrent.futures
 import os
-import sys
+import tempfile
 import unittest
 
 import grpc
 
-sys.dont_write_bytecode = True
-import inside  # noqa: E402
-from nodes import Node, PATIENCE_SECONDS, ports, rasputin  # noqa: E402
-
-HOST = "127.0.0.1"
+from tests.harness import network, nodes
+from tests.harness.waiting import PATIENCE_SECONDS
 
 
 def field(number, value):
@@ -23,13 +20,6 @@ def field(number, value):
         head.append(size & 0x7f | 0x80)
         size >>= 7
     return bytes(head + [size]) + value
-
-
-def connect(number):
-    """Opens a connection of its own to a node."""
-    return grpc.insecure_channel("%s:%d" % (HOST, ports(number)[1]),
-                                 [("grpc.use_local_subchannel_pool", 1),
-                                  ("grpc.enable_http_proxy", 0)])
 
 
 def call(channel, method, request, **options):
@@ -43,13 +33,14 @@ class StockClientTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        nodes = [Node(number, HOST, [HOST] * 3, ["--executors=3"]) for number in range(3)]
-        for node in nodes:
-            node.start()
-            cls.addClassCleanup(node.kill)
-        rasputin("%s:%d" % (HOST, ports(0)[1]), "cluster", "init")
-        for node in nodes:
-            node.await_ready(200, "ok")
+        folder = cls.enterClassContext(tempfile.TemporaryDirectory())
+        cls.cluster = cls.enterClassContext(nodes.Nodes(folder, flags=["--executors=3"]))
+        cls.cluster.start_cluster()
+
+    def connect(self, node):
+        """Opens a connection of its own to a node."""
+        return grpc.insecure_channel(self.cluster.endpoint(node), [
+            ("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0)])
 
     def check_round_trip(self, channel, key, value, **options):
         call(channel, "Set", field(2, key) + field(4, value), **options)
@@ -57,7 +48,7 @@ class StockClientTest(unittest.TestCase):
 
     def test_clients_of_all_executors_read_their_own_writes(self):
         def work(number):
-            with connect(number % 3) as channel:
+            with self.connect(number % 3) as channel:
                 for size in [16, 5000, 70000] * 10 + [1 << 20]:
                     self.check_round_trip(channel, b"key%d" % number, os.urandom(size))
 
@@ -65,13 +56,13 @@ class StockClientTest(unittest.TestCase):
             list(pool.map(work, range(9)))
 
     def test_compressed_requests_are_understood(self):
-        with connect(0) as channel:
+        with self.connect(0) as channel:
             for compression in (grpc.Compression.Gzip, grpc.Compression.Deflate):
                 self.check_round_trip(channel, b"packed", os.urandom(10) * 10000,
                                       compression=compression)
 
     def test_calls_beyond_the_limit_of_streams_wait_and_may_be_cancelled(self):
-        with connect(0) as channel:
+        with self.connect(0) as channel:
             watch = channel.unary_stream("/grpc.health.v1.Health/Watch")
             streams = [watch(b"", timeout=PATIENCE_SECONDS) for _ in range(1200)]
             for stream in streams:
@@ -79,7 +70,7 @@ class StockClientTest(unittest.TestCase):
                 stream.cancel()
 
     def test_too_large_requests_and_metadata_are_refused(self):
-        with connect(0) as channel:
+        with self.connect(0) as channel:
             for request, options, text in (
                     (bytes(21 << 20), {}, "larger than max (22020096 vs. 20971520)"),
                     (bytes(21 << 20), {"compression": grpc.Compression.Gzip}, "vs. 20971520"),
@@ -91,4 +82,4 @@ class StockClientTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    sys.exit(inside.main(StockClientTest))
+    network.main()

@@ -5,59 +5,41 @@ import contextlib
 import multiprocessing
 import os
 import pathlib
-import re
-import socket
-import subprocess
 import sys
 import threading
 import time
-import urllib.request
 
 import grpc
 
 from floods import PATIENCE_SECONDS
 from frames import proto_field
+from tests.harness import nodes
+from tests.harness.programs import Programs
 
 MEMORY_CAP_MIB = 3072  # It applies to each node.
 TIME_CAP_SECONDS = 280  # It applies to each cluster.
 
 
 class Node:
-    """One rasputind. Its ports stay bound here, so that no other program is given them."""
+    """One of the nodes."""
 
-    def __init__(self, stack):
-        self.ports = {}
-        for name in ("peers", "clients", "http"):
-            holder = stack.enter_context(socket.socket())
-            holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            holder.bind(("127.0.0.1", 0))
-            self.ports[name] = holder.getsockname()[1]
-        self.process = None
-
-    def address(self, port):
-        return f"127.0.0.1:{self.ports[port]}"
-
-    def page(self, path):
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(f"http://{self.address('http')}{path}", timeout=PATIENCE_SECONDS) as page:
-            return page.read().decode()
-
-    def await_page(self, path):
-        while True:
-            with contextlib.suppress(OSError):
-                return self.page(path)
-            time.sleep(0.05)
+    def __init__(self, servers, number):
+        self._servers = servers
+        self._number = number
+        self.ports = dict(peers=servers.peer_ports[number], clients=servers.client_ports[number])
+        self.endpoint = servers.endpoint(number)
 
     def metrics(self):
-        lines = re.findall(r"^rasputin_(.+) (\S+)$", self.page("/metrics/all"), re.MULTILINE)
-        return collections.Counter({name: float(value) for name, value in lines})
+        found = self._servers.metrics(self._number)
+        assert found, f"node {self._number} shows no metrics"
+        return collections.Counter({series.removeprefix("rasputin_"): value
+                                    for series, value in found.items()})
 
     def proc(self, name):
-        return pathlib.Path(f"/proc/{self.process.pid}/{name}")
+        return pathlib.Path(f"/proc/{self._servers.pid(self._number)}/{name}")
 
     def memory_mib(self, field="VmRSS"):
-        found = re.search(field + r":\s*(\d+)", self.proc("status").read_text())
-        return int(found[1]) / 1024 if found else 0
+        return self._servers.memory_bytes(self._number, field) / (1 << 20)
 
     def forget_peak(self):
         self.proc("clear_refs").write_text("5")
@@ -71,49 +53,34 @@ class Cluster(contextlib.ExitStack):
         self.tls = tls
         self.folder = pathlib.Path(folder)
         self.root = self.folder / "certs/root"
-        self.nodes = [Node(self) for _ in range(3)]
+        # Without placement and splits, no lease ends on purpose.
+        self.servers = self.enter_context(nodes.Nodes(
+            folder, flags=["--placement=false", "--autopilot=false"],
+            programs=Programs.of(programs)))
+        self.nodes = [Node(self.servers, number) for number in range(3)]
         self.target = None
-        self._programs = programs
 
     def start(self, flags):
         if self.tls:
-            self._command("certs", "create", f"--dir={self.folder}/certs", "--nodes=127.0.0.1")
-            flags = [*flags, f"--certs-dir={self.folder}/certs/127.0.0.1", "--tls=required"]
-        for number, node in enumerate(self.nodes):
-            # Without placement and splits, no lease ends on purpose.
-            node.process = self.enter_context(subprocess.Popen([
-                self._programs + "/server/rasputind", "--advertise-host=127.0.0.1",
-                "--seed-peers=" + ",".join(seed.address("peers") for seed in self.nodes),
-                f"--peer-port={node.ports['peers']}", f"--cli-port={node.ports['clients']}",
-                f"--http-port={node.ports['http']}", f"--storage-dir={self.folder}/node{number}",
-                f"--logfile={self.folder}/node{number}.log", "--placement=false",
-                "--autopilot=false", *flags], umask=0))
-            self.callback(node.process.kill)
+            self.servers.use_tls()
+            flags = [*flags, "--tls=required"]
+        for number in range(3):
+            self.servers.start(number, flags=[f"--logfile={self.folder}/n{number}.log", *flags],
+                               prefix=["sh", "-c", 'umask 0; exec "$@"', "sh"])
         stopping = threading.Event()
         watcher = threading.Thread(target=self._enforce_caps, args=[stopping], name="caps")
         watcher.start()
         self.callback(watcher.join)
         self.callback(stopping.set)
-        for node in self.nodes:
-            node.await_page("/healthz")
-        self.as_root("cluster", "init")
-        for node in self.nodes:
-            node.await_page("/readyz")
+        self.servers.initialize()
+        for number in range(3):
+            self.servers.await_page(number, "readyz")
         self.target = max(self.nodes, key=lambda node: node.metrics()["ranges_led"])
-
-    def as_root(self, *words):
-        self._command("--endpoints", self.nodes[0].address("clients"), "--timeout=60s",
-                      *([f"--certs-dir={self.root}"] if self.tls else []), *words)
-
-    def _command(self, *words):
-        own = {name: value for name, value in os.environ.items() if "RASPUTIN_" not in name}
-        subprocess.run([self._programs + "/client/rasputin", *words], check=True, env=own,
-                       stdout=subprocess.DEVNULL)
 
     def _enforce_caps(self, stopping):
         end = time.monotonic() + TIME_CAP_SECONDS
         while not stopping.wait(0.1):
-            if any(node.process.poll() is not None for node in self.nodes):
+            if any(self.servers.ended(number) is not None for number in range(3)):
                 self._abort("a node has ended")
             if any(node.memory_mib() > MEMORY_CAP_MIB for node in self.nodes):
                 self._abort(f"a node took more than {MEMORY_CAP_MIB} MiB")
@@ -122,7 +89,7 @@ class Cluster(contextlib.ExitStack):
 
     def _abort(self, reason):
         print(f"{reason}; see the logs in {self.folder}", file=sys.stderr, flush=True)
-        for process in multiprocessing.active_children() + [node.process for node in self.nodes]:
+        for process in multiprocessing.active_children():  # The nodes end with this process.
             process.kill()
         os._exit(1)
 
@@ -137,10 +104,9 @@ class Cluster(contextlib.ExitStack):
         options = [("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0),
                    ("grpc.enable_retries", 0)]
         if not self.tls:
-            return grpc.insecure_channel(node.address("clients"), options)
+            return grpc.insecure_channel(node.endpoint, options)
         files = [(self.root / name).read_bytes() for name in ("ca.crt", "tls.key", "tls.crt")]
-        return grpc.secure_channel(node.address("clients"), grpc.ssl_channel_credentials(*files),
-                                   options)
+        return grpc.secure_channel(node.endpoint, grpc.ssl_channel_credentials(*files), options)
 
     def serve_newcomer(self, key=proto_field(2, b"newcomer"), value=b"value"):
         """Returns the seconds until a new client of the target has written the encoded key."""

@@ -13,9 +13,9 @@ import pathlib
 import statistics
 import time
 
+from tests.harness import network
 from tests.system.console.browser import Browser
 from tests.system.console.stage import Client, Load
-from tests.released import nodes
 from tests.system.security.cluster import Cluster
 
 # The page is complete when the frame that holds all its parts has been drawn.
@@ -104,7 +104,7 @@ def main():
     parser.add_argument("--seconds", type=float, default=40, help="of each half of a turn")
     parser.add_argument("--screenshot", help="saves the page in this file")
     options = parser.parse_args()
-    nodes.enter_own_network()
+    network.enter_own_network()
     with contextlib.closing(Cluster(3)) as cluster, Browser() as browser:
         cluster.found("--log-segment-bytes=16777216", "--log-reserve-bytes=67108864", tls=False)
         with contextlib.closing(Client(cluster.endpoint(0))) as client:

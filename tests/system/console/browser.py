@@ -7,11 +7,12 @@ import pathlib
 import re
 import shutil
 import tempfile
-import time
 
 from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
+
+from tests.harness.waiting import until
 
 PATIENCE_SECONDS = 90
 WIDE, NARROW = 1280, 390
@@ -86,13 +87,8 @@ class Browser:
         return " | ".join(self.texts(selector))
 
     def wait(self, condition, what):
-        end = time.monotonic() + PATIENCE_SECONDS
-        while not (result := condition()):
-            assert time.monotonic() < end, (
-                f"waited in vain for {what}; the page says: {self.text('main, dialog')}\n"
-                f"{self.complaints()}")
-            time.sleep(0.2)
-        return result
+        return until(condition, lambda: f"{what}; the page says: {self.text('main, dialog')}\n"
+                                        f"{self.complaints()}")
 
     def await_text(self, selector, pattern):
         """Returns the first match of a regular expression in the text of the elements."""

@@ -5,14 +5,13 @@ import os
 import pathlib
 import re
 import subprocess
-import unittest
 
 import grpc
 from selenium.webdriver.common.action_chains import ActionChains
 
+from tests.harness import network
+from tests.harness.programs import TODAY
 from tests.system.console.stage import Load, PageCase
-from tests.released import nodes
-from tests.system.security.cluster import PROGRAMS
 
 # Each key begins a range, whose details must show it as given here.
 KEYS = {
@@ -77,7 +76,7 @@ class Keys(PageCase):
 
     def run_in_shell(self, line):
         """Runs a command of the page as its reader would, and returns the output."""
-        environment = {"PATH": f"{os.path.dirname(PROGRAMS.rasputin)}:/usr/bin:/bin",
+        environment = {"PATH": f"{os.path.dirname(TODAY.rasputin)}:/usr/bin:/bin",
                        "RASPUTIN_ENDPOINTS": self.cluster.endpoint(0)}
         run = subprocess.run(["bash", "-c", line], cwd=self.cluster.home, env=environment,
                              capture_output=True, check=False)
@@ -104,7 +103,7 @@ class Keys(PageCase):
     def test_with_tls_only_the_command_shows_keys(self):
         self.start(tls=True)
         console = self.enterContext(subprocess.Popen(
-            [PROGRAMS.rasputin, "console", "--endpoints", self.cluster.endpoint(0), "--certs-dir",
+            [TODAY.rasputin, "console", "--endpoints", self.cluster.endpoint(0), "--certs-dir",
              self.cluster.root], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True))
         self.addCleanup(console.kill)
         url = next(found[0] for line in console.stdout if (found := re.search(r"http:\S+/", line)))
@@ -123,5 +122,4 @@ class Keys(PageCase):
 
 
 if __name__ == "__main__":
-    nodes.enter_own_network()
-    unittest.main()
+    network.main()

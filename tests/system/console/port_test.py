@@ -17,9 +17,10 @@ import threading
 import urllib.parse
 from typing import NamedTuple
 
-from tests.system.command_line.servers import RASPUTIN
-from tests.system.security.callers import PATIENCE_SECONDS
-from tests.system.security.cluster import SecurityCase, await_true, grant, main
+from tests.harness.callers import PATIENCE_SECONDS
+from tests.harness.programs import RASPUTIN
+from tests.harness.waiting import until
+from tests.system.security.cluster import SecurityCase, grant, main
 
 COLLECTION = "zebrafinch"
 USER = "narwhalkeeper"
@@ -76,7 +77,7 @@ class PortCase(SecurityCase):
                 caller.ok("KvService/Set", collection=COLLECTION, key=key, value=b"v")
             rows = caller.ok("ClusterService/GetHeatMap").rows
             return {row.start_key for row in rows} >= {key[:64] for key in KEYS}
-        await_true(map_has_all_keys, "the keys in the heat map")
+        until(map_has_all_keys, "the keys in the heat map")
         caller.ok("CollectionService/UpdateCollection", name=COLLECTION,
                   options=dict(placement=dict(required_labels={LABEL: LABEL})))
         return [*POLLED, *(f"console/range?range_id={one}" for one in ranges)]
@@ -132,7 +133,7 @@ class WithTls(PortCase):
         self.assertRegex(url, r"^http://127\.0\.0\.1:\d+/[0-9a-f]{32}/$")
         pages = self.assert_shown(url, paths)
         self.assertIn(COLLECTION.encode(), pages["console/collections"].body)
-        await_true(lambda: USER.encode() in get(url + "console/overview").body, "the user's name")
+        until(lambda: USER.encode() in get(url + "console/overview").body, "the user's name")
         self.check_gate(cluster, url)
         process.send_signal(signal.SIGINT)
         self.assertEqual(process.wait(PATIENCE_SECONDS), 0)
@@ -165,7 +166,7 @@ class WithTls(PortCase):
         self.assertEqual(self.assert_shown(url, paths)["console/collections"].json()["collections"],
                          [])
         cluster.rasputin("role", "update", "inspector", "--remove", "inspect", "--wait")
-        await_true(lambda: get(url + "console/heat").status == 403, "the loss of the right")
+        until(lambda: get(url + "console/heat").status == 403, "the loss of the right")
 
 
 class WithoutTls(PortCase):
@@ -201,7 +202,7 @@ class WithoutTls(PortCase):
         cluster = self.new_cluster(3)
         cluster.found(tls=False)
         base = cluster.page(2, "")
-        await_true(lambda: len(get(base + "console/overview").json()["stores"]) == 3, "3 stores")
+        until(lambda: len(get(base + "console/overview").json()["stores"]) == 3, "3 stores")
         _, started_before = self.start_console(cluster)
         os.kill(cluster.pid(0), signal.SIGSTOP)
         pollers = Pollers(base)
@@ -211,7 +212,7 @@ class WithoutTls(PortCase):
         def each_was_answered_twice():
             probes.update(get(base + path).status for path in ("healthz", "readyz"))
             return pollers.fewest_answers() >= 2
-        await_true(each_was_answered_twice, "two answers for each page")
+        until(each_was_answered_twice, "two answers for each page")
         self.assertEqual(pollers.stop(), [])
         self.show("statuses of the probes", dict(probes))
         self.assertEqual(set(probes), {200})
@@ -220,9 +221,9 @@ class WithoutTls(PortCase):
         os.kill(cluster.pid(1), signal.SIGSTOP)
         _, started_after = self.start_console(cluster, "--timeout", "60s")
         for place in (base, started_before, started_after):
-            await_true(lambda: b"store-silent" in get(place + "console/problems").body, "a problem")
-            await_true(lambda: get(place + "console/overview").body.count(SILENT) == 2,
-                       "two stores that do not answer")
+            until(lambda: b"store-silent" in get(place + "console/problems").body, "a problem")
+            until(lambda: get(place + "console/overview").body.count(SILENT) == 2,
+                  "two stores that do not answer")
         self.assertEqual(get(base + "healthz").status, 200)
 
 

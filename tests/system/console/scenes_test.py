@@ -19,10 +19,10 @@ from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.support.select import Select
 
+from tests.harness import network
+from tests.harness.callers import request_of
+from tests.harness.waiting import until
 from tests.system.console.stage import Load, PageCase
-from tests.released import nodes
-from tests.system.security.callers import request_of
-from tests.system.security.cluster import await_true
 
 FLAGS = ("--autopilot=true", "--autopilot-merges-max=0", "--placement=true",
          "--split-sustained-seconds=3")
@@ -146,8 +146,8 @@ class Scenes(PageCase):
     def split(self):
         hot = self.ranges["n"]
         self.rasputin("collection", "update", "default", "--split-requests-per-second=200")
-        await_true(lambda: self.client.ok("DirectoryService/LookupRange", key=b"user/n99")
-                   .route.range.range_id != hot, "a split")
+        until(lambda: self.client.ok("DirectoryService/LookupRange", key=b"user/n99")
+              .route.range.range_id != hot, "a split")
         self.rasputin("collection", "update", "default", "--split-requests-per-second=0")
         self.browser.await_text("#story", r"Range \d+ has just split in two.*threshold is 200")
         self.browser.await_text("#plot text.label", r"Range \d+ split into|\b[2-6] splits")
@@ -163,7 +163,9 @@ class Scenes(PageCase):
         browser.await_text("#heat-table", rf"default: user/n to user/n\S+ range {hot} .*\d")
         row = browser.find(f".keys button[data-key='{hot}']")
         row.send_keys(Keys.ENTER)
-        browser.await_text("#range", r"From user/n up to user/n\S+ .*Store \d leads.*Split done")
+        # A range shows the splits of its present leader only, and the placement may change that.
+        browser.await_text(
+            "#range", r"From user/n up to user/n\S+ .*Store \d leads.*(Split|New leader) done")
         self.assertIn("rasputin explain --collection=default user/n", browser.texts("#range code"))
         browser.find("#range [data-copy]").send_keys(Keys.ENTER)
         browser.await_text("#copied", "Copied")
@@ -240,5 +242,5 @@ if __name__ == "__main__":
                         default=os.environ.get("TEST_UNDECLARED_OUTPUTS_DIR"))
     parser.add_argument("--linger", type=float, default=0)
     Scenes.options, rest = parser.parse_known_args()
-    nodes.enter_own_network()
+    network.enter_own_network()
     unittest.main(argv=[sys.argv[0], *rest])

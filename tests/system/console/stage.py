@@ -4,8 +4,8 @@ import threading
 import unittest
 import urllib.parse
 
+from tests.harness import callers
 from tests.system.console.browser import NARROW, WIDE, Browser
-from tests.system.security import callers
 from tests.system.security.cluster import Cluster
 
 _ROUND_SECONDS = 0.25

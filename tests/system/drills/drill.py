@@ -7,10 +7,10 @@ import tempfile
 import time
 import unittest
 
+from tests.harness.waiting import until
 from tests.system.drills import machines
 from tests.system.drills.manual import Section
 from tests.system.drills.shop import ACCOUNTS, COLLECTIONS, Connection, Shop
-from tests.system.transactions.cluster import until
 
 OPERATIONS, BACKUP = "docs/operate/*.md", "docs/operate/backup.md"
 FIRST_NODES = ("node1", "node2", "node3")

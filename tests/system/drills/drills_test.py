@@ -1,14 +1,14 @@
 #!/usr/bin/python3
 """Makes each disaster of the manual happen, and types its steps. README.md says what must hold."""
 
-import sys
 import time
 
-from tests.system.connections import inside
+from tests.harness import network
+from tests.harness.waiting import until
 from tests.system.drills.drill import FIRST_NODES, OPERATIONS, Drill
 from tests.system.drills.manual import Section
 from tests.system.drills.shop import Connection
-from tests.system.transactions.cluster import Loops, until
+from tests.system.transactions.cluster import Loops
 
 
 class DrillsTest(Drill):
@@ -181,4 +181,4 @@ class DrillsTest(Drill):
 
 
 if __name__ == "__main__":
-    sys.exit(inside.main(DrillsTest))
+    network.main()

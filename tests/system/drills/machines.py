@@ -1,36 +1,29 @@
 """Machines node1, node2, ... and an operator's shell, on which the manual's commands run unchanged.
 
 A machine is a loopback address with a host name. It has a disk of its own in the place of
-/var/lib/rasputin, a clock of its own, and the flags that its configuration file would hold. The
-process must be inside of tests/system/connections/inside.py.
+/var/lib/rasputin, a clock of its own, and the flags that its configuration file would hold.
 """
 
 import json
-import os
 import pathlib
 import shlex
 import shutil
 import struct
-import subprocess
 import time
-import urllib.error
-import urllib.request
 
-from tests.system.connections import inside
-from tests.released import nodes
-from tests.system.transactions.cluster import until
+from tests.harness import network, nodes
+from tests.harness.programs import bin_folder
+from tests.harness.waiting import until
 
 MACHINES_MAX = 9
-_BIN = pathlib.Path(os.environ.get("RASPUTIN_BIN", ".")).absolute()
+_BIN = pathlib.Path(bin_folder())
 _SHIM = _BIN / "tests/system/problems/fault_shim.so"
 
 
 def name_machines():
-    inside.NameServer()  # It knows no name, and saves gRPC from waiting for an answer.
-    with open("/etc/hosts", "a", encoding="ascii") as hosts:
-        for number in range(1, MACHINES_MAX + 1):
-            hosts.write(f"127.0.0.{10 + number} node{number}\n")
-        hosts.write(f"127.0.0.{10 + MACHINES_MAX} new1\n")
+    hosts = {f"node{number}": f"127.0.0.{10 + number}" for number in range(1, MACHINES_MAX + 1)}
+    network.require_own_names([*hosts.items(), ("new1", f"127.0.0.{10 + MACHINES_MAX}")])
+    network.NameServer()
 
 
 class Process:
@@ -39,9 +32,8 @@ class Process:
     def __init__(self, line, folder, name, environment):
         self._out, self._err = folder / f"{name}.out", folder / f"{name}.err"
         with open(self._out, "wb") as out, open(self._err, "wb") as err:
-            self.popen = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", "bash", "-c", "exec " + line], cwd=folder,
-                env=environment, stdin=subprocess.DEVNULL, stdout=out, stderr=err)
+            self.popen = nodes.spawn(["bash", "-c", "exec " + line], cwd=folder, env=environment,
+                                     stdout=out, stderr=err)
 
     def code(self):
         return self.popen.poll()
@@ -146,15 +138,9 @@ class Site:
             ASAN_OPTIONS="verify_asan_link_order=0")
 
     def await_ready(self, *hosts):
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-
         def ready(host):
             assert self._nodes[host].code() is None, self._nodes[host].complaints()
-            try:
-                with opener.open(f"http://{host}:9090/readyz", timeout=10):
-                    return True
-            except (urllib.error.URLError, OSError):
-                return False
+            return network.http_get(f"http://{host}:9090/readyz")[0] == 200
         for host in hosts:
             until(lambda: ready(host), f"{host} to be ready")
 

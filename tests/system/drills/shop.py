@@ -8,8 +8,8 @@ import random
 import time
 from typing import NamedTuple
 
-from tests.system.security.callers import Caller
-from tests.system.transactions.cluster import PASSING, PATIENCE_SECONDS
+from tests.harness.callers import PASSING, Caller
+from tests.harness.waiting import PATIENCE_SECONDS
 
 COLLECTIONS = {"accounts": "", "events": "--type log --retention 30d", "files": "--type object",
                "metrics": "--type timeseries"}

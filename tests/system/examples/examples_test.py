@@ -17,15 +17,11 @@ import tempfile
 import threading
 import unittest
 
+from tests.harness import network, nodes
+from tests.harness.waiting import until
+
 NODE_HOST = "127.0.0.1"
 PROXY_HOST = "127.0.0.2"
-
-
-def free_ports(count):
-    """Returns distinct ports that are free on the loopback."""
-    with contextlib.ExitStack() as stack:
-        sockets = [stack.enter_context(socket.create_server((NODE_HOST, 0))) for _ in range(count)]
-        return [one.getsockname()[1] for one in sockets]
 
 
 class Proxy(socketserver.ThreadingTCPServer):
@@ -68,30 +64,24 @@ class ExamplesTest(unittest.TestCase):
 
     def setUp(self):
         folder = self.enterContext(tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")))
-        port, peer_port, http_port = free_ports(3)
-        node = self.start([
-            "server/rasputind", "--dev", f"--storage-dir={folder}/node",
-            f"--listen-host={NODE_HOST}", f"--advertise-host={PROXY_HOST}", f"--cli-port={port}",
-            f"--peer-port={peer_port}", f"--http-port={http_port}"])
-        self.endpoint = f"{PROXY_HOST}:{port}"
-        self.assertIn("serves clients at " + self.endpoint, node.stdout.readline())
-        self.proxy = self.enterContext(Proxy(port))
+        node = self.enterContext(nodes.Nodes(folder, count=1, flags=["--dev"]))
+        node.seeds, node.advertised = range(0), [PROXY_HOST]
+        node.start(0)
+        self.endpoint = f"{PROXY_HOST}:{node.client_ports[0]}"
+        until(lambda: "serves clients at " + self.endpoint in node.said(0), node.log_tails)
+        self.proxy = self.enterContext(Proxy(node.client_ports[0]))
         thread = threading.Thread(target=self.proxy.serve_forever, args=(0.05,), name="proxy")
         thread.start()
         self.addCleanup(thread.join)
         self.addCleanup(self.proxy.shutdown)
 
-    def start(self, command, stderr=None):
-        """Starts a process that ends with the test at the latest."""
+    def example(self, name, stderr=None):
+        """Starts an example against the node. It ends with the test at the latest."""
         process = self.enterContext(subprocess.Popen(
-            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=stderr, text=True,
-            bufsize=1))
+            ["client/examples/" + name, self.endpoint], stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE, stderr=stderr, text=True, bufsize=1))
         self.addCleanup(process.kill)
         return process
-
-    def example(self, name, stderr=None):
-        """Starts an example against the node."""
-        return self.start(["client/examples/" + name, self.endpoint], stderr)
 
     def finish(self, process):
         """Ends the input of a process, expects success, and returns its remaining lines."""
@@ -131,4 +121,4 @@ class ExamplesTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    network.main()

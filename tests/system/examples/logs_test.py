@@ -7,7 +7,8 @@ import re
 import subprocess
 import unittest
 
-from tests.system.command_line import servers
+from tests.harness import network, servers
+from tests.harness.waiting import until
 
 
 def blocks(language):
@@ -46,14 +47,14 @@ class LogsManualTest(unittest.TestCase):
         text = " ".join(str(i % 300) for i in range(2100))
         subprocess.run(example + ["produce"], input=text.encode(), check=True)
         first = consume()
-        servers.await_true(lambda: any(one["position"] for one in groups()))
+        until(lambda: any(one["position"] for one in groups()))
         first.kill()
         server.run("client-lease", "revoke", str(groups()[0]["lease_id"]))
         consume()
-        servers.await_true(lambda: sum(one["position"] for one in groups()) == 2100)
+        until(lambda: sum(one["position"] for one in groups()) == 2100)
         rows = server.run("kv", "export", "--prefix=count/").stdout.splitlines()
         self.assertEqual([json.loads(row)["value"] for row in rows], ["7"] * 300)
 
 
 if __name__ == "__main__":
-    unittest.main()
+    network.main()

@@ -7,7 +7,8 @@ import signal
 import subprocess
 import unittest
 
-from tests.system.command_line import servers
+from tests.harness import network, servers
+from tests.harness.waiting import until
 
 MANUAL = pathlib.Path("docs/guide/locks.md").read_text("utf-8")
 
@@ -83,11 +84,11 @@ class ManualTest(unittest.TestCase):
 
         self.assertEqual(cached(), "old")
         self.cli("kv", "set", "config/mode", "new")
-        servers.await_true(lambda: cached() == "new")
+        until(lambda: cached() == "new")
         self.cli("kv", "del", "config/mode")
-        servers.await_true(lambda: cached() == "(missing)")
+        until(lambda: cached() == "(missing)")
         self.assertEqual(cache.communicate(), ("", ""))
 
 
 if __name__ == "__main__":
-    unittest.main()
+    network.main()

@@ -3,8 +3,9 @@
 
 import time
 
+from tests.harness import network
+from tests.harness.waiting import until
 from tests.system.collections import cluster as collections
-from tests.system.transactions.cluster import until
 
 SPLIT, MERGE, LEADER = 1, 2, 3
 READS, WRITES = 1, 2
@@ -98,4 +99,4 @@ class HeatTest(collections.ClusterCase):
 
 
 if __name__ == "__main__":
-    collections.main()
+    network.main()

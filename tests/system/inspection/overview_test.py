@@ -3,9 +3,9 @@
 
 import concurrent.futures
 
+from tests.harness import callers, network
+from tests.harness.waiting import until
 from tests.system.collections import cluster as collections
-from tests.system.security import callers
-from tests.system.transactions.cluster import until
 
 TRANSACTION, REQUEST, SUBSCRIPTION, WATCH, LOG_READER = 1, 2, 3, 4, 5
 
@@ -75,4 +75,4 @@ class OverviewTest(collections.ClusterCase):
 
 
 if __name__ == "__main__":
-    collections.main()
+    network.main()

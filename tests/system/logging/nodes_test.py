@@ -8,15 +8,15 @@ import os
 import pathlib
 import re
 import signal
-import subprocess
 import sys
 import tempfile
 import time
 import unittest
-import urllib.request
 
-from tests.released import nodes
-from tests.system.transactions.cluster import Cluster, until
+from tests.harness import network, nodes
+from tests.harness.programs import Programs, bin_folder
+from tests.harness.waiting import until
+from tests.system.transactions.cluster import Cluster
 
 LINES_MAX = 20
 ALL = (0, 1, 2)
@@ -38,16 +38,6 @@ def lines_of(path):
     """Returns the complete lines. Bytes that are not UTF-8 are an error."""
     data = pathlib.Path(path).read_bytes()
     return data[:data.rfind(b"\n") + 1].decode("utf-8").splitlines()
-
-
-def page_at(address):
-    """Returns an empty text if the page is not there, or reports an error."""
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    try:
-        with opener.open(address, timeout=5) as page:
-            return page.read().decode()
-    except OSError:
-        return ""
 
 
 class LogCase(unittest.TestCase):
@@ -112,14 +102,11 @@ class ClusterTest(LogCase):
             time.sleep(2)  # Older programs do not say when the changes have come to rest.
             return counts == [self.leaderships(node) for node in running]
         for node in running:
-            until(lambda: page_at(self.cluster.page(node, "readyz")), f"node {node} to be ready")
+            self.cluster.await_page(node, "readyz")
         until(lambda: is_settled() or time.sleep(0.3), "the leaderships to be logged")
 
     def leaderships(self, node):
-        # Cluster.metric asks for a page that older programs lack.
-        found = re.search(r"(?m)^rasputin_ranges_led (\d+)$",
-                          page_at(self.cluster.page(node, "metrics")))
-        return int(found[1]) if found else 0
+        return int(self.cluster.metrics(node).get("rasputin_ranges_led", 0))
 
     def logged_leaderships(self, node):
         text = "\n".join(lines_of(self.cluster.log(node)))
@@ -188,15 +175,11 @@ class SingleNodeTest(LogCase):
 
     def launch(self, *flags):
         """Starts a node whose standard output and error go to self.output."""
-        self.output = os.path.join(self.folder, "output")
-        with open(self.output, "wb") as output:
-            process = subprocess.Popen(
-                [os.path.join(OPTIONS.bin, "server/rasputind"), "--dev", "--peer-port=26600",
-                 "--cli-port=26610", "--http-port=26620", *flags], stdout=output, stderr=output,
-                env=dict(os.environ, TZ="XYZ-9", TMPDIR=self.folder))
-        self.addCleanup(process.wait)
-        self.addCleanup(process.kill)
-        return process
+        self.node = self.enterContext(nodes.Nodes(tempfile.mkdtemp(dir=self.folder), count=1))
+        self.output = self.node.log(0)
+        return self.node.spawn(
+            0, [Programs.of(OPTIONS.bin).rasputind, "--dev", *self.node.port_flags(0), *flags],
+            env=dict(os.environ, TZ="XYZ-9", TMPDIR=self.folder))
 
     def serve(self, *flags):
         process = self.launch(*flags)
@@ -222,7 +205,7 @@ class SingleNodeTest(LogCase):
 
     def test_a_development_node_takes_few_lines(self):
         process = self.serve()
-        until(lambda: page_at("http://127.0.0.1:26620/readyz"), "the node to be ready")
+        self.node.await_page(0, "readyz")
         process.terminate()
         self.assertEqual(process.wait(), 0)
         self.expect_short_and_plain("--dev starts and stops", [lines_of(self.output)])
@@ -255,7 +238,7 @@ class SingleNodeTest(LogCase):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--bin", default="." if "TEST_TMPDIR" in os.environ else "bazel-bin",
+    parser.add_argument("--bin", default=bin_folder(),
                         help="folder with server/rasputind and client/rasputin")
     parser.add_argument("--ranges", type=int, default=200)
     parser.add_argument("--count-only", action="store_true",
@@ -264,7 +247,7 @@ def main():
     _, rest = parser.parse_known_args(namespace=OPTIONS)
     if OPTIONS.count_only:
         rest += ["-k", "few_lines", "-k", "does_not_grow"]
-    nodes.enter_own_network()
+    network.enter_own_network()
     unittest.main(argv=[sys.argv[0], *rest])
 
 

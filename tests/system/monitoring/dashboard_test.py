@@ -11,8 +11,10 @@ import subprocess
 import tempfile
 import unittest
 
-from tests.system.collections.cluster import Cluster, bin_folder, main
-from tests.system.monitoring.pages import complaints_about, families_of, read_page
+from tests.harness import network
+from tests.harness.programs import bin_folder
+from tests.system.collections.cluster import Cluster
+from tests.system.monitoring.pages import complaints_about, families_of
 from tests.system.monitoring.prometheus import MONITORING, Prometheus
 
 DASHBOARD = json.loads((MONITORING / "dashboard.json").read_text())
@@ -162,8 +164,8 @@ class DataTest(unittest.TestCase):
     def check_pages(self):
         manual = pathlib.Path("docs/reference/metrics.md").read_text()
         for node in range(3):
-            self.assertEqual(complaints_about(read_page(self.cluster, node)), "")
-            families = families_of(read_page(self.cluster, node, "metrics/all"))
+            self.assertEqual(complaints_about(self.cluster.read_page(node, "metrics")), "")
+            families = families_of(self.cluster.read_page(node, "metrics/all"))
             self.assertGreater(len(families), 100)
             self.assertEqual([name for name in families
                               if f"`{name.removeprefix('rasputin_')}`" not in manual], [],
@@ -171,4 +173,4 @@ class DataTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    main()
+    network.main()

@@ -12,15 +12,12 @@ import tempfile
 import time
 import unittest
 
-from tests.system.collections.cluster import bin_folder, main
-from tests.system.monitoring.pages import complaints_about, families_of, read_page, values_of
+from tests.harness import network, nodes
+from tests.harness.programs import RASPUTIND
+from tests.harness.waiting import until
+from tests.system.monitoring.pages import complaints_about, families_of, values_of
 from tests.system.monitoring.prometheus import PROBLEM_IDS, read_rules
-from tests.released import nodes
-from tests.system.transactions.cluster import until
 
-PROGRAMS = nodes.Programs(os.path.join(bin_folder(), "server/rasputind"),
-                          os.path.join(bin_folder(), "client/rasputin"))
-BASE_PORT = 26700
 LINES_MAX = 250  # Comments count too.
 LINES_OF_A_METHOD = 31
 LINES_OF_A_LEADER = 30  # The meta range is never idle, so its leader shows it as busy.
@@ -33,22 +30,16 @@ class IdleTest(unittest.TestCase):
 
     def await_ready(self, cluster):
         for node in range(cluster.count):
-            until(lambda: read_page(cluster, node, "readyz"), f"node {node}")
-            until(lambda: "\nrasputin_replicas 2\n" in read_page(cluster, node), "two replicas")
-
-    def start_one(self, *flags):
-        cluster = self.enterContext(nodes.Nodes(self.folder, BASE_PORT, count=1))
-        cluster.start(0, PROGRAMS, flags)
-        return cluster
+            cluster.await_page(node, "readyz")
+            cluster.await_page(node, "metrics", text="\nrasputin_replicas 2\n")
 
     def test_node_of_an_idle_cluster_exports_few_lines(self):
-        cluster = self.enterContext(nodes.Nodes(self.folder, BASE_PORT))
+        cluster = self.enterContext(nodes.Nodes(self.folder))
         for node in range(3):
-            cluster.start(node, PROGRAMS)
-        until(lambda: cluster.run(PROGRAMS, ["cluster", "init"],
-                                  cluster.endpoint(0)).returncode == 0, "a cluster")
+            cluster.start(node)
+        until(lambda: cluster.cli("cluster", "init", endpoints=cluster.endpoint(0)).returncode == 0)
         self.await_ready(cluster)
-        pages = [read_page(cluster, node) for node in range(3)]
+        pages = [cluster.read_page(node, "metrics") for node in range(3)]
         methods = [len(set(re.findall(r'^rasputin_requests_total{method="(.*?)".* [1-9]', page,
                                       re.MULTILINE))) for page in pages]
         for node, page in enumerate(pages):
@@ -61,14 +52,11 @@ class IdleTest(unittest.TestCase):
             self.assertEqual(complaints_about(page), "")
 
     def test_all_that_alerts_watch_is_there_before_anything_happens(self):
-        certs = os.path.join(self.folder, "certs")
-        subprocess.run([PROGRAMS.rasputin, "certs", "create", "--nodes", "127.0.0.1", "--dir",
-                        certs], check=True, stdout=subprocess.DEVNULL)
-        cluster = self.start_one(f"--certs-dir={certs}/127.0.0.1")
-        until(lambda: cluster.run(PROGRAMS, ["cluster", "init", "--certs-dir",
-                                             f"{certs}/root"]).returncode == 0, "a cluster")
+        cluster = self.enterContext(nodes.Nodes(self.folder, count=1))
+        cluster.use_tls()
+        cluster.start_cluster()
         self.await_ready(cluster)
-        page, full_page = read_page(cluster, 0), read_page(cluster, 0, "metrics/all")
+        page, full_page = cluster.read_page(0, "metrics"), cluster.read_page(0, "metrics/all")
         self.assertEqual(complaints_about(page), "")
         self.assertEqual(complaints_about(full_page), "")
 
@@ -87,21 +75,22 @@ class IdleTest(unittest.TestCase):
 
     def test_node_describes_its_program_process_and_disk(self):
         before = time.time()
-        cluster = self.start_one()
+        cluster = self.enterContext(nodes.Nodes(self.folder, count=1))
+        cluster.start(0)
         # A node that waits for its cluster has no store, but it is a process already.
-        values = values_of(until(lambda: read_page(cluster, 0), "the node"))
-        said = subprocess.check_output([PROGRAMS.rasputind, "--version"], text=True)
+        values = values_of(until(lambda: cluster.read_page(0, "metrics"), "the node"))
+        said = subprocess.check_output([RASPUTIND, "--version"], text=True)
         version, commit = re.match(r"rasputind (\S+) \(commit ([\w-]+)", said).groups()
         self.assertEqual(values[f'rasputin_build_info{{version="{version}",commit="{commit}"}}'], 1)
         self.assertTrue(before <= values["process_start_time_seconds"] <= time.time())
         self.assertTrue(3 < values["process_open_fds"] < values["process_max_fds"])
 
-        until(lambda: cluster.run(PROGRAMS, ["cluster", "init"]).returncode == 0, "a cluster")
+        cluster.initialize()
         self.await_ready(cluster)
-        values = values_of(read_page(cluster, 0))
+        values = values_of(cluster.read_page(0, "metrics"))
         self.assertEqual(values["rasputin_disk_size_bytes"], shutil.disk_usage(self.folder).total)
         self.assertTrue(0 < values["rasputin_disk_free_bytes"] < values["rasputin_disk_size_bytes"])
 
 
 if __name__ == "__main__":
-    main()
+    network.main()

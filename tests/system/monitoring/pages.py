@@ -1,20 +1,7 @@
-"""Reads the pages of metrics of real nodes, and has promtool judge them."""
+"""Takes pages of metrics apart, and has promtool judge them."""
 
 import re
 import subprocess
-import urllib.request
-
-from tests.system.monitoring.prometheus import PATIENCE_SECONDS
-
-
-def read_page(nodes, node, name="metrics"):
-    """Returns "" while the page does not answer with 200."""
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    try:
-        with opener.open(nodes.page(node, name), timeout=PATIENCE_SECONDS) as page:
-            return page.read().decode()
-    except OSError:
-        return ""
 
 
 def families_of(page):

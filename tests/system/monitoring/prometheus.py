@@ -8,17 +8,14 @@ It ends with this process at the latest. Threads may share it.
 
 import json
 import pathlib
-import socket
-import subprocess
-import time
-import urllib.error
 import urllib.parse
-import urllib.request
 
 import yaml
 
+from tests.harness import network, nodes
+from tests.harness.waiting import until
+
 MONITORING = pathlib.Path("deploy/monitoring")
-PATIENCE_SECONDS = 120
 
 
 def read_rules():
@@ -45,17 +42,15 @@ class Prometheus:
         config["global"] = {"scrape_interval": "1s", "evaluation_interval": "1s"}
         config["scrape_configs"][0]["static_configs"] = [{"targets": list(targets)}]
         (self._folder / "prometheus.yaml").write_text(json.dumps(config))
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            self.address = "127.0.0.1:%d" % free.getsockname()[1]
-        self._opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        self.address = f"127.0.0.1:{network.free_ports(1)[0]}"
         with open(self._folder / "log", "wb") as log:
-            self._process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", "prometheus",
-                 f"--config.file={self._folder}/prometheus.yaml",
+            self._process = nodes.spawn(
+                ["prometheus", f"--config.file={self._folder}/prometheus.yaml",
                  f"--storage.tsdb.path={self._folder}/data",
                  f"--web.listen-address={self.address}"],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT)
-        self.until(self._ready, "Prometheus")
+                stdout=log, stderr=log)
+        self.until(lambda: network.http_get(f"http://{self.address}/-/ready")[0] == 200,
+                   "Prometheus")
 
     def __enter__(self):
         return self
@@ -64,30 +59,19 @@ class Prometheus:
         self._process.kill()
         self._process.wait()
 
-    def _ready(self):
-        try:
-            self._opener.open(f"http://{self.address}/-/ready", timeout=PATIENCE_SECONDS).close()
-        except OSError:
-            return False
-        return True
-
     def until(self, condition, what):
         """Returns the first true result of `condition`."""
-        end = time.monotonic() + PATIENCE_SECONDS
-        while not (result := condition()):
+        def holds():
             assert self._process.poll() is None, (self._folder / "log").read_text()
-            assert time.monotonic() < end, f"waited in vain for {what}"
-            time.sleep(0.25)
-        return result
+            return condition()
+        return until(holds, what)
 
     def api(self, path, **parameters):
         """Returns the field `data` of an answer of the HTTP API."""
         url = f"http://{self.address}/api/v1/{path}?{urllib.parse.urlencode(parameters)}"
-        try:
-            with self._opener.open(url, timeout=PATIENCE_SECONDS) as answer:
-                return json.load(answer)["data"]
-        except urllib.error.HTTPError as error:
-            raise AssertionError(f"{path} {parameters}: {error.read().decode()}") from None
+        status, body = network.http_get(url)
+        assert status == 200, f"{path} {parameters}: {body.decode()}"
+        return json.loads(body)["data"]
 
     def query(self, expression):
         """Returns the labels and the present value of each series."""

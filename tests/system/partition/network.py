@@ -9,12 +9,10 @@ thread-safe; must be made before the process has threads.
 import ctypes
 import os
 import shutil
-import signal
 import subprocess
 
 _CLONE_NEWNS = 0x00020000
 _CLONE_NEWNET = 0x40000000
-_PR_SET_PDEATHSIG = 1
 _MS_REC_PRIVATE = 0x4000 | 0x40000
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -106,16 +104,9 @@ class Network:
                         ("link", "set", "eth0", "up")):
             run("ip", *command, preexec_fn=lambda: _call("setns", namespace, _CLONE_NEWNET))
 
-    def start(self, node, command, output, environment=None):
-        """Starts a process in a node's namespace, or in this one (None); it dies with this one."""
-
-        def enter():
-            if node is not None:
-                _call("setns", self._namespaces[node], _CLONE_NEWNET)
-            _call("prctl", _PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
-
-        return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output,
-                                stderr=subprocess.STDOUT, preexec_fn=enter, env=environment)
+    def entry(self, node):
+        """The words before a command that runs in a node's namespace."""
+        return ["nsenter", "--net=/proc/%d/fd/%d" % (os.getpid(), self._namespaces[node])]
 
     @staticmethod
     def cut(packets=(), data=()):

@@ -18,6 +18,7 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../.."))
 # pylint: disable=wrong-import-position
 import clocks
 import disks

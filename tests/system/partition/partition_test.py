@@ -7,12 +7,8 @@ right to make network namespaces every case is reported as skipped.
 """
 
 import os
-import sys
 import unittest
-import xml.sax.saxutils
 
-sys.dont_write_bytecode = True
-# pylint: disable=wrong-import-position
 import network
 import partition
 import scenarios
@@ -24,6 +20,13 @@ FOLDER = os.path.join(os.path.abspath(os.environ.get("TEST_TMPDIR", "_rasputin_p
 PATIENCE_SECONDS = 60
 # Longer than by default: a busy machine must not cost a leader its lease.
 LEASE_MS = 5000
+
+
+def setUpModule():
+    try:
+        partition.prepare(FOLDER)
+    except network.NoRight as error:
+        raise unittest.SkipTest(str(error)) from error
 
 
 def cut(pairs, served):
@@ -66,25 +69,5 @@ class PartitionTest(unittest.TestCase):
         self.check("isolation", 3, scenarios.alone(A, 3), (B, C))
 
 
-def report_skipped(reason):
-    """Tells bazel's reader of results that no case was run, and why."""
-    path = os.environ.get("XML_OUTPUT_FILE")
-    if path is None:
-        return
-    cases = "".join(
-        "<testcase name=%s classname=\"PartitionTest\"><skipped message=%s/></testcase>" %
-        (xml.sax.saxutils.quoteattr(name), xml.sax.saxutils.quoteattr(reason))
-        for name in unittest.defaultTestLoader.getTestCaseNames(PartitionTest))
-    with open(path, "w", encoding="utf-8") as out:
-        out.write("<testsuites><testsuite name=\"partition_test\">%s</testsuite></testsuites>" %
-                  cases)
-
-
 if __name__ == "__main__":
-    try:
-        partition.prepare(FOLDER)
-    except network.NoRight as error:
-        print("SKIPPED: %s" % error)
-        report_skipped(str(error))
-        sys.exit(0)
     unittest.main(verbosity=2)

@@ -11,15 +11,33 @@ import os
 import re
 import subprocess
 import time
-import urllib.error
-import urllib.request
 
 from network import address
+from tests.harness import nodes
+from tests.harness.network import http_get
 
 _CLIENT_PORT = 8880
 _PEER_PORT = 7770
 _HTTP_PORT = 9090
 _START_SECONDS = 60
+
+
+class _Nodes(nodes.Nodes):
+    """The processes of one system, each at the default ports of its own address."""
+
+    def __init__(self, name, folder, data_folders):
+        super().__init__(folder, count=len(data_folders), flags=())
+        self._name = name
+        self._data = data_folders
+        self.hosts = [address(node) for node in range(self.count)]
+        self.peer_ports, self.client_ports, self.http_ports = (
+            [port] * self.count for port in (_PEER_PORT, _CLIENT_PORT, _HTTP_PORT))
+
+    def storage(self, node):
+        return os.path.join(self._data[node], "data")
+
+    def log(self, node):
+        return os.path.join(self.folder, "%s-node%d.log" % (self._name, node))
 
 
 class System:
@@ -31,58 +49,29 @@ class System:
     def __init__(self, stage, network, data_folders):
         self._network = network
         self._programs = stage.programs
-        self._folder = stage.folder
         self._lease_ms = stage.lease_ms
-        self._data = data_folders
-        self._processes = [None] * network.nodes
+        self._nodes = _Nodes(self.name, stage.folder, data_folders)
         self._marks = [0] * network.nodes
         self._clocks = stage.clocks
-
-    def endpoint(self, node):
-        """HOST:PORT of a node's client port."""
-        return "%s:%d" % (address(node), _CLIENT_PORT)
-
-    def endpoints(self):
-        """All client ports, separated by commas."""
-        return ",".join(self.endpoint(node) for node in range(self._network.nodes))
-
-    def log(self, node):
-        """Where the output of a node goes."""
-        return os.path.join(self._folder, "%s-node%d.log" % (self.name, node))
+        self.endpoint, self.endpoints = self._nodes.endpoint, self._nodes.endpoints
+        self.log, self.kill, self.stop = self._nodes.log, self._nodes.kill, self._nodes.__exit__
 
     def start(self, node):
         """Starts a node that does not run."""
-        with open(self.log(node), "ab") as output:
-            self._processes[node] = self._network.start(node, self._command(node), output,
-                                                        self._environment(node))
-
-    def _environment(self, node):
-        if node not in self._clocks:
-            return None
-        return dict(os.environ, LD_PRELOAD=self._programs["clock_shim"],
-                    RASPUTIN_TEST_CLOCK=self._clocks[node].path)
+        self.kill(node)  # It may have ended by itself.
+        clock = [] if node not in self._clocks else [
+            "env", "LD_PRELOAD=" + self._programs["clock_shim"],
+            "RASPUTIN_TEST_CLOCK=" + self._clocks[node].path]
+        self._nodes.spawn(node, [*self._network.entry(node), *clock, *self._command(node)])
 
     def signal(self, node, number):
         """Sends a signal to a node."""
-        self._processes[node].send_signal(number)
+        if not self.exited(node):
+            self._nodes.process(node).send_signal(number)
 
     def exited(self, node):
         """Whether the process of a node has ended."""
-        return self._processes[node].poll() is not None
-
-    def kill(self, node):
-        """Ends a node at once."""
-        self._processes[node].kill()
-        self._processes[node].wait()
-
-    def stop(self):
-        """Ends all nodes, whatever they do."""
-        for process in self._processes:
-            if process is not None and process.poll() is None:
-                process.kill()
-        for process in self._processes:
-            if process is not None:
-                process.wait()
+        return node not in self._nodes.running() or self._nodes.ended(node) is not None
 
     def begin(self):
         """Starts all nodes and waits until they are a cluster with a leader."""
@@ -183,18 +172,13 @@ class Rasputin(System):
         self._range = 0
 
     def _command(self, node):
-        peers = ",".join("%s:%d" % (address(other), _PEER_PORT)
-                         for other in range(self._network.nodes))
-        return [self._programs["rasputind"], "--listen-host=" + address(node),
-                "--advertise-host=" + address(node), "--peer-port=%d" % _PEER_PORT,
+        return [self._programs["rasputind"], *self._nodes.command(node),
                 # Who leads is up to the scenarios.
                 "--placement=false",
                 # The log tells when each leadership began and ended.
                 "--verbose",
-                "--cli-port=%d" % _CLIENT_PORT, "--http-port=%d" % _HTTP_PORT,
                 "--first-replicas=%d" % self._network.nodes,
-                "--lease-duration-ms=%d" % self._lease_ms,
-                "--seed-peers=" + peers, "--storage-dir=" + os.path.join(self._data[node], "data")]
+                "--lease-duration-ms=%d" % self._lease_ms]
 
     def _cli(self, *arguments):
         text = self._ask(self._programs["rasputin"], "--endpoints", self.endpoints(), "--output",
@@ -259,14 +243,8 @@ class Rasputin(System):
                 "%ds" % seconds, "kv", "set", "asked", "in vain"]
 
     def health(self, node):
-        url = "http://%s:%d/readyz" % (address(node), _HTTP_PORT)
-        try:
-            with urllib.request.urlopen(url, timeout=2) as answer:
-                return "%d %s" % (answer.status, answer.read().decode().strip())
-        except urllib.error.HTTPError as error:
-            return "%d %s" % (error.code, error.read().decode().strip())
-        except OSError as error:
-            return "no answer (%s)" % error
+        status, body = http_get(self._nodes.page(node, "readyz"), seconds=2)
+        return "%d %s" % (status, body.decode().strip()) if status else "no answer"
 
 
 class Etcd(System):
@@ -281,7 +259,7 @@ class Etcd(System):
         peers = ["http://%s:%d" % (address(other), _PEER_PORT)
                  for other in range(self._network.nodes)]
         return ["etcd", "--name", "node%d" % node,
-                "--data-dir", os.path.join(self._data[node], "data"),
+                "--data-dir", self._nodes.storage(node),
                 "--logger", "zap", "--log-level", "info", "--log-outputs", "stderr",
                 "--listen-client-urls", client, "--advertise-client-urls", client,
                 "--listen-peer-urls", peers[node], "--initial-advertise-peer-urls", peers[node],
@@ -302,7 +280,7 @@ class Etcd(System):
             except RuntimeError:
                 pass
             if time.monotonic() > deadline:
-                raise RuntimeError("etcd has no leader; see " + self._folder)
+                raise RuntimeError("etcd has no leader; see " + self._nodes.folder)
             time.sleep(0.2)
 
     def _transfer(self, node):

@@ -6,7 +6,6 @@ Usage: clocks_test.py [--bin DIR] [--stories NAME,...]
 
 import argparse
 import concurrent.futures
-import ctypes
 import json
 import os
 import pathlib
@@ -18,12 +17,12 @@ import sys
 import tempfile
 import time
 import unittest
-import urllib.request
 
-from tests.system.problems.stage import YEAR_SECONDS, Stage, confirm_date, until
-from tests.released import nodes
+from tests.harness import network
+from tests.harness.programs import bin_folder
+from tests.harness.waiting import until
+from tests.system.problems.stage import YEAR_SECONDS, Stage, confirm_date
 
-CLONE_NEWNS = 0x20000
 # It takes three pieces.
 OBJECT = random.Random(1).randbytes(150_000)
 FLAGS = ("--placement=false", "--object-piece-bytes=65536", "--object-upload-seconds=15")
@@ -89,9 +88,7 @@ def expect(stage, *names, metrics=None):
 
 
 def has_removed_pieces(stage, node):
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    with opener.open(stage.page(node, "metrics"), timeout=60) as page:
-        return b"\nrasputin_object_uploads_collected_total 1" in page.read()
+    return "\nrasputin_object_uploads_collected_total 1" in stage.read_page(node, "metrics")
 
 
 def lead_all(stage, store):
@@ -105,7 +102,7 @@ def replaced_twice(stage):
     stage.set_faults(2, clock_ahead_seconds=YEAR_SECONDS)
     for new_store in (4, 5):
         stage.stop(2)
-        (stage.disk(2) / "DAMAGED").touch()
+        (stage.storage(2) / "DAMAGED").touch()
         stage.restart(2)
         until(lambda: {one["store_id"] for one in stage.do("store ls")} == {1, 2, new_store},
               lambda: f"store {new_store}")
@@ -125,12 +122,12 @@ def ahead_beside_a_stopped_node(stage):
     stage.restart(0)  # A step under a running node would cost it its leases.
     await_problems(stage, "clock-differs")
     lead_all(stage, 1)
-    stage.signal(2, signal.SIGSTOP)
+    stage.process(2).send_signal(signal.SIGSTOP)
     time.sleep(7)  # A peer counts as silent after five seconds.
     version = int(stage.do("kv set key value")["version"])
     ahead_seconds = (version >> 16) / 1000 - time.time()
     assert ahead_seconds < 2, f"the version is {ahead_seconds:.0f} s ahead"
-    stage.signal(2, signal.SIGCONT)
+    stage.process(2).send_signal(signal.SIGCONT)
     stage.set_faults(0)
     await_problems(stage)
     write(stage, "after")
@@ -211,8 +208,7 @@ STORIES = {story.__name__: (story, count) for story, count in (
     (replaced_twice, 3), (ahead_beside_a_stopped_node, 3), (restarted_a_year_ahead, 1),
     (taken_back, 3))}
 PARSER = argparse.ArgumentParser()
-PARSER.add_argument("--bin", type=pathlib.Path,
-                    default="." if "TEST_TMPDIR" in os.environ else "bazel-bin")
+PARSER.add_argument("--bin", type=pathlib.Path, default=bin_folder())
 PARSER.add_argument("--stories", default=",".join(STORIES))
 ARGUMENTS, REST = PARSER.parse_known_args()
 
@@ -230,11 +226,8 @@ def tell(name):
 
 
 class ClocksTest(unittest.TestCase):
-    is_isolated = False
-
     def test_no_wrong_clock_costs_data_or_service_for_good(self):
-        if not self.is_isolated:
-            self.skipTest("this system permits no network and mounts of one's own")
+        network.require_own_mounts()
         with concurrent.futures.ThreadPoolExecutor(len(STORIES)) as threads:
             told = {name: threads.submit(tell, name) for name in ARGUMENTS.stories.split(",")}
         for name, story in told.items():
@@ -243,7 +236,4 @@ class ClocksTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    ClocksTest.is_isolated = (
-        nodes.enter_own_network() and ctypes.CDLL(None).unshare(CLONE_NEWNS) == 0 and
-        subprocess.run(["mount", "--make-rprivate", "/"], check=False).returncode == 0)
     unittest.main(argv=sys.argv[:1] + REST, verbosity=2)

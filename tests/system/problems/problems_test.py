@@ -7,26 +7,23 @@ Usage: problems_test.py [--bin DIR] [--plays NAME,...] [--page] [--texts]
 import argparse
 import concurrent.futures
 import contextlib
-import ctypes
 import os
 import pathlib
 import re
-import subprocess
 import sys
 import tempfile
 import time
 import unittest
 
+from tests.harness import network
+from tests.harness.programs import bin_folder
 from tests.system.monitoring.prometheus import PROBLEM_IDS, Prometheus
 from tests.system.problems import scenes
 from tests.system.problems.stage import Stage
 from tests.system.problems.watch import VIEWS, Watch
-from tests.released import nodes
 
-CLONE_NEWNS = 0x20000
 PARSER = argparse.ArgumentParser()
-PARSER.add_argument("--bin", type=pathlib.Path,
-                    default="." if "TEST_TMPDIR" in os.environ else "bazel-bin")
+PARSER.add_argument("--bin", type=pathlib.Path, default=bin_folder())
 PARSER.add_argument("--plays", default=",".join(scenes.PLAYS), help="see scenes.py")
 PARSER.add_argument("--page", action="store_true", help="also looks with a browser")
 PARSER.add_argument("--texts", action="store_true", help="prints what the doctor says")
@@ -65,8 +62,6 @@ def print_table(seen):
 
 
 class ProblemsTest(unittest.TestCase):
-    is_isolated = False
-
     def test_every_problem_of_the_manual_and_the_alerts_has_a_scene(self):
         manual = pathlib.Path("docs/operate/troubleshooting.md").read_text()
         played = [name for play in scenes.PLAYS.values() for name in play.ids]
@@ -75,8 +70,7 @@ class ProblemsTest(unittest.TestCase):
         self.assertCountEqual(scenes.SCENES, played)
 
     def test_each_problem_begins_and_ends_in_all_views(self):
-        if not self.is_isolated:
-            self.skipTest("this system permits no network and mounts of one's own")
+        network.require_own_mounts()
         names, seen = ARGUMENTS.plays.split(","), {}
         with contextlib.ExitStack() as stack:
             page = None
@@ -95,7 +89,4 @@ class ProblemsTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    ProblemsTest.is_isolated = (
-        nodes.enter_own_network() and ctypes.CDLL(None).unshare(CLONE_NEWNS) == 0 and
-        subprocess.run(["mount", "--make-rprivate", "/"], check=False).returncode == 0)
     unittest.main(argv=sys.argv[:1] + REST, verbosity=2)

@@ -13,9 +13,10 @@ import subprocess
 import threading
 from typing import Callable, Dict, List, NamedTuple, Sequence
 
-from tests.system.problems.stage import DISK_MIB, YEAR_SECONDS, Stage, confirm_date, until
+from tests.harness import nodes
+from tests.harness.waiting import until
+from tests.system.problems.stage import DISK_MIB, YEAR_SECONDS, Stage, confirm_date
 from tests.system.problems.watch import Problem, Watch
-from tests.released import nodes
 
 Scene = Callable[[Stage, Watch], None]
 
@@ -38,9 +39,9 @@ def _lead(stage: Stage, collection: str, store: int) -> None:
 
 @scene("store-silent")
 def _store_silent(stage: Stage, watch: Watch) -> None:
-    stage.signal(2, signal.SIGSTOP)
+    stage.process(2).send_signal(signal.SIGSTOP)
     watch.see("store-silent", "Store 3 at .* does not answer", store=3, also=[SHORT])
-    stage.signal(2, signal.SIGCONT)
+    stage.process(2).send_signal(signal.SIGCONT)
     watch.see_end("store-silent")
 
 
@@ -76,8 +77,8 @@ def _range_short_of_replicas(stage: Stage, watch: Watch) -> None:
 def _fill(stage: Stage, node: int, left_bytes: int) -> None:
     """Takes the space as the file of another program would."""
     stage.resize_disk(node, 64)
-    with open(stage.disk(node) / "filler", "ab") as filler:
-        if (more := shutil.disk_usage(stage.disk(node)).free - left_bytes) > 0:
+    with open(stage.storage(node) / "filler", "ab") as filler:
+        if (more := shutil.disk_usage(stage.storage(node)).free - left_bytes) > 0:
             try:
                 os.posix_fallocate(filler.fileno(), filler.tell(), more)
             except OSError:
@@ -142,11 +143,11 @@ def _shard_hung(stage: Stage, watch: Watch) -> None:
 @scene("replica-damaged")
 def _replica_damaged(stage: Stage, watch: Watch) -> None:
     stage.stop(2)
-    for table in stage.disk(2).glob("state/*.sst"):
+    for table in stage.storage(2).glob("state/*.sst"):
         with open(table, "r+b") as damaged:
             damaged.write(os.urandom(16))
     stage.restart(2, "--quarantine-rejoin=false")
-    until((stage.disk(2) / "DAMAGED").exists, lambda: "the node to find the damage")
+    until((stage.storage(2) / "DAMAGED").exists, lambda: "the node to find the damage")
     stage.kill(2)  # It may have ended by itself, and its supervisor would start it again.
     stage.restart(2, "--quarantine-rejoin=false")
     watch.see("replica-damaged", "Store 3 is damaged", store=3, also=[SHORT])
@@ -157,7 +158,7 @@ def _replica_damaged(stage: Stage, watch: Watch) -> None:
 @scene("store-quarantined")
 def _store_quarantined(stage: Stage, watch: Watch) -> None:
     """This scene goes on where that of replica-damaged ends."""
-    (folder,) = stage.disk(2).glob("quarantined-3-*")
+    (folder,) = stage.storage(2).glob("quarantined-3-*")
     watch.see("store-quarantined", re.escape(folder.name), store=4)
     shutil.rmtree(folder)
     watch.see_end("store-quarantined")
@@ -223,7 +224,7 @@ def _certificate_expires(stage: Stage, watch: Watch) -> None:
     def renew(days: int) -> None:
         stage.do(f"certs node 127.0.0.1 --renew --days {days} --dir {stage.folder}/certs "
                  f"--out {stage.folder}/own")
-        stage.signal(2, signal.SIGUSR1)
+        stage.process(2).send_signal(signal.SIGUSR1)
     renew(days=3)
     watch.see("certificate-expires", "Store 3 .* expires in [23] days", store=3)
     renew(days=400)

@@ -10,26 +10,16 @@ import pathlib
 import struct
 import subprocess
 import time
-from typing import Any, Callable, Dict, List, Optional, Sequence, TypeVar
+from typing import Any, Dict, List, Optional, Sequence
 
-from tests.released import nodes
+from tests.harness import nodes
+from tests.harness.waiting import until
 
-PATIENCE_SECONDS = 120
 DISK_MIB = 2048
 YEAR_SECONDS = 365 * 86400
 
 _FLAGS = (*nodes.FLAGS, "--bulk-reserve-bytes=4194304", "--connections-max=512")
 _FAULTS = struct.Struct("3q")
-_Result = TypeVar("_Result")
-
-
-def until(condition: Callable[[], Optional[_Result]], describe: Callable[[], str]) -> _Result:
-    """Returns the first true result of `condition`."""
-    end = time.monotonic() + PATIENCE_SECONDS
-    while not (result := condition()):
-        assert time.monotonic() < end, f"waited in vain for {describe()}"
-        time.sleep(0.3)
-    return result
 
 
 def confirm_date(clock_ahead_seconds: int = 0) -> str:
@@ -41,31 +31,20 @@ class Stage(nodes.Nodes):
     """Node N has store N + 1, unless its store was replaced."""
 
     def __init__(self, bin_folder: pathlib.Path, folder: pathlib.Path, base: int, count: int):
-        super().__init__(str(folder), base, count, _FLAGS)
-        self.programs = nodes.Programs(str(bin_folder / "server/rasputind"),
-                                       str(bin_folder / "client/rasputin"))
-        self.flags: List[str] = []  # Every node is started with these.
-        self.client_flags: List[str] = []
+        super().__init__(folder, base, count, _FLAGS, nodes.Programs.of(bin_folder))
         self._shim = (bin_folder / "tests/system/problems/fault_shim.so").resolve()
         self._mounts = contextlib.ExitStack()
         for node in range(count):
-            self.disk(node).mkdir()
+            self.storage(node).mkdir()
             subprocess.run(["mount", "-t", "tmpfs", f"-osize={DISK_MIB}m,mode=700", "tmpfs",
-                            self.disk(node)], check=True)
-            self._mounts.callback(subprocess.run, ["umount", "--lazy", self.disk(node)], check=True)
+                            self.storage(node)], check=True)
+            self._mounts.callback(subprocess.run, ["umount", "--lazy", self.storage(node)],
+                                  check=True)
             self._faults(node).write_bytes(bytes(_FAULTS.size))
 
     def __exit__(self, *_: object) -> None:
         super().__exit__()
         self._mounts.close()
-
-    def disk(self, node: int) -> pathlib.Path:
-        """Returns the node's storage folder."""
-        return pathlib.Path(self.folder, f"n{node}")
-
-    def http_address(self, node: int) -> str:
-        """Returns HOST:PORT."""
-        return self.page(node, "").split("/")[2]
 
     def _faults(self, node: int) -> pathlib.Path:
         return pathlib.Path(self.folder, f"faults{node}")
@@ -78,15 +57,15 @@ class Stage(nodes.Nodes):
 
     def resize_disk(self, node: int, mib: int) -> None:
         """Changes the size of the disk under the running node."""
-        subprocess.run(["mount", f"-oremount,size={mib}m", self.disk(node)], check=True)
+        subprocess.run(["mount", f"-oremount,size={mib}m", self.storage(node)], check=True)
 
     def restart(self, node: int, *flags: str, prefix: Sequence[str] = (),
                 programs: Optional[nodes.Programs] = None) -> None:
         """Starts the node, after an orderly stop if it runs. `flags` win over the usual ones."""
-        if self._processes[node] is not None:
+        if node in self.running():
             self.stop(node)
         shim = ["env", f"LD_PRELOAD={self._shim}", f"RASPUTIN_TEST_FAULTS={self._faults(node)}"]
-        self.start(node, programs or self.programs, [*self.flags, *flags], [*prefix, *shim])
+        self.start(node, programs, flags, [*prefix, *shim])
 
     def start_all(self, *flags: str) -> None:
         """Starts all nodes with flags that they keep, and makes a cluster of them."""
@@ -95,17 +74,10 @@ class Stage(nodes.Nodes):
             self.restart(node)
         self.do("cluster init")
 
-    def signal(self, node: int, number: int) -> None:
-        """Sends a signal to the running node."""
-        process = self._processes[node]
-        assert process is not None
-        process.send_signal(number)
-
     def attempt(self, command: str, node: int = 0,
                 timeout: str = "60s") -> "subprocess.CompletedProcess[bytes]":
         """Runs the command line against one node."""
-        return self.run(self.programs, [*self.client_flags, "--timeout", timeout, *command.split()],
-                        self.endpoint(node))
+        return self.cli("--timeout", timeout, *command.split(), endpoints=self.endpoint(node))
 
     def do(self, command: str, node: int = 0) -> Any:
         """Repeats a command until it succeeds, and returns its output as JSON."""
@@ -121,9 +93,3 @@ class Stage(nodes.Nodes):
     def ranges(self, collection: str = "default") -> List[Dict[str, Any]]:
         """Returns the ranges of a collection in key order."""
         return list(self.do(f"range ls --collection {collection}"))
-
-    def log_tails(self) -> str:
-        """Returns the last lines of all nodes."""
-        logs = [pathlib.Path(self.log(node)) for node in range(self.count)]
-        return "\n".join(f"{log.name}:\n{log.read_text(errors='replace')[-2000:]}"
-                         for log in logs if log.exists())

@@ -2,18 +2,17 @@
 
 import json
 import re
-import urllib.request
 from typing import Any, Callable, Dict, Iterable, List, Optional, Set
 
+from tests.harness.waiting import until
 from tests.system.monitoring.prometheus import Prometheus
-from tests.system.problems.stage import Stage, until
+from tests.system.problems.stage import Stage
 
 Problem = Dict[str, Any]
 ReadPage = Callable[[str], str]  # It returns the text of the console at an address.
 
 VIEWS = ("doctor", "console", "page", "alert", "ended")
 
-_OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 # These commands change the cluster, so only the scenes run them.
 _CHANGES = re.compile(r"decommission|drain|resume|--finish")
 
@@ -38,11 +37,8 @@ class Watch:
         return problems
 
     def _console(self) -> Optional[List[Problem]]:
-        try:
-            with _OPENER.open(self._stage.page(0, "console/problems"), timeout=60) as answer:
-                return list(json.load(answer)["problems"])
-        except OSError:
-            return None
+        page = self._stage.read_page(0, "console/problems")
+        return list(json.loads(page)["problems"]) if page else None
 
     def _alerts(self) -> List[Problem]:
         return [alert["labels"] for alert in self._prometheus.firing() if "id" in alert["labels"]]

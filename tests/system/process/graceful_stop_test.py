@@ -6,13 +6,11 @@ import os
 import tempfile
 import unittest
 
-from tests.released import nodes
-from tests.system.security.callers import Caller
-from tests.system.transactions.cluster import Loops, until
+from tests.harness import network, nodes
+from tests.harness.callers import Caller
+from tests.harness.waiting import until
+from tests.system.transactions.cluster import Loops
 
-BIN = os.environ.get("RASPUTIN_BIN", ".")
-PROGRAMS = nodes.Programs(os.path.join(BIN, "server/rasputind"),
-                          os.path.join(BIN, "client/rasputin"))
 STOPS = 3
 WRITERS = 16
 
@@ -46,10 +44,8 @@ class GracefulStop(unittest.TestCase):
         """The first node holds all ranges, and the last one gets the calls."""
         folder = self.enterContext(tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")))
         flags = [*nodes.FLAGS, "--autopilot=false", "--first-replicas=1"]
-        cluster = self.enterContext(nodes.Nodes(folder, 26700, count, flags))
-        for node in range(count):
-            cluster.start(node, PROGRAMS)
-        until(lambda: cluster.run(PROGRAMS, ["cluster", "init"]).returncode == 0, "a cluster")
+        cluster = self.enterContext(nodes.Nodes(folder, count=count, flags=flags))
+        cluster.start_cluster()
         for stop in range(STOPS):
             prefix = b"%d/" % stop
             writes = Writes(self.connect(cluster, count - 1), prefix)
@@ -58,7 +54,7 @@ class GracefulStop(unittest.TestCase):
                     loops.add(writes.until_one_fails, loops)
                 until(lambda: len(writes.answered) > 100, "writes")
                 self.assertEqual(cluster.stop(0), 0)
-                cluster.start(0, PROGRAMS)
+                cluster.start(0)
             scan = self.connect(cluster, 0).call("KvService/Scan", start=prefix)
             self.assertEqual(scan.code, "OK")
             stored = {row.key for page in scan.responses for row in page.rows}
@@ -73,5 +69,4 @@ class GracefulStop(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    nodes.enter_own_network()
-    unittest.main()
+    network.main()

@@ -3,8 +3,8 @@
 
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519
 
+from tests.harness.callers import NO_CONNECTION
 from tests.system.security import certificates
-from tests.system.security.callers import NO_CONNECTION
 from tests.system.security.cluster import SecurityCase, main
 
 

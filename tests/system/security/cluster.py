@@ -10,27 +10,14 @@ import re
 import shutil
 import signal
 import tempfile
-import time
 import unittest
-import urllib.error
-import urllib.request
 
-from tests.system.command_line.servers import RASPUTIN, RASPUTIND, free_ports
-from tests.released import nodes
-from tests.system.security.callers import Caller, PATIENCE_SECONDS
+from tests.harness import network, nodes
+from tests.harness.callers import Caller
+from tests.harness.waiting import until
 from tests.system.security.certificates import Certificate
 
-PROGRAMS = nodes.Programs(RASPUTIND, RASPUTIN)
 META_RANGE = 1
-
-
-def await_true(condition, what):
-    """Returns the first true result of `condition`."""
-    end = time.monotonic() + PATIENCE_SECONDS
-    while not (result := condition()):
-        assert time.monotonic() < end, "waited in vain for " + what
-        time.sleep(0.05)
-    return result
 
 
 def grant(action, collection="", start=b"", end=b""):
@@ -42,15 +29,16 @@ class Cluster(nodes.Nodes):
 
     def __init__(self, seeds):
         self.home = pathlib.Path(tempfile.mkdtemp(dir=os.environ.get("TEST_TMPDIR")))
-        super().__init__(str(self.home), base=0, count=seeds + 1)
+        super().__init__(self.home, count=seeds + 1,
+                         flags=["--autopilot=false", "--placement=false", *nodes.FLAGS])
         self.seeds = range(seeds)
-        self._peer_port, self._client_port, self._http_port = free_ports(3)
+        self.hosts = [f"127.0.0.{11 + node}" for node in range(self.count)]
+        self.peer_ports, self.client_ports, self.http_ports = (
+            [port] * self.count for port in network.free_ports(3))
         self._callers = []
-        self.certs = self.home / "certs"  # This is the folder on the operator's machine.
         self.root = self.certs / "root"
         self.public = self.certs / "public"
-        self.make_certs("create", "--nodes", ",".join(
-            f"node{node}+{self.host(node)}" for node in range(self.count)))
+        self.create_certificates()
         self.authority = Certificate.read(self.certs / "authority", "ca")
         for node in range(self.count):
             self.copy_certs(node)
@@ -61,43 +49,16 @@ class Cluster(nodes.Nodes):
         self.__exit__()
         shutil.rmtree(self.home)
 
-    @staticmethod
-    def host(node):
-        return f"127.0.0.{11 + node}"
-
-    def endpoint(self, node):
-        return f"{self.host(node)}:{self._client_port}"
-
-    def endpoints(self):
-        return ",".join(map(self.endpoint, self.seeds))
-
-    def peer_endpoint(self, node):
-        return f"{self.host(node)}:{self._peer_port}"
-
-    def page(self, node, name):
-        return f"http://{self.host(node)}:{self._http_port}/{name}"
-
-    def storage(self, node):
-        return self.home / f"n{node}"
-
     def certs_of(self, node):
-        """Returns the folder that the node itself reads."""
+        """Returns the node's copy of its folder in `certs`, which is on the operator's machine."""
         return self.home / f"certs{node}"
 
-    def pid(self, node):
-        return self._processes[node].pid
-
     def command(self, node):
-        return [f"--listen-host={self.host(node)}", f"--advertise-host={self.host(node)}",
-                f"--peer-port={self._peer_port}", f"--cli-port={self._client_port}",
-                f"--http-port={self._http_port}", f"--storage-dir={self.storage(node)}",
-                "--seed-peers=" + ",".join(map(self.peer_endpoint, self.seeds)),
-                "--autopilot=false", "--placement=false", f"--executors={2 - node % 2}",
-                *nodes.FLAGS]
+        return [*super().command(node), f"--executors={2 - node % 2}"]
 
     def launch(self, node, *flags, tls=True):
         """Starts a node and waits until it listens."""
-        self.start(node, PROGRAMS, [f"--certs-dir={self.certs_of(node)}", *flags] if tls else flags)
+        self.start(node, flags=[f"--certs-dir={self.certs_of(node)}", *flags] if tls else flags)
         self.await_page(node, "healthz")
 
     def found(self, *flags, tls=True):
@@ -115,10 +76,8 @@ class Cluster(nodes.Nodes):
     def rasputin(self, *words, folder=None, code=0, endpoints=""):
         """Returns all that a command prints. It runs as root, or in plaintext with folder=""."""
         flags = [] if folder == "" else ["--certs-dir", folder or self.root]
-        run = self.run(PROGRAMS, ["--timeout", "60s", *flags, *map(str, words)], endpoints)
-        output = (run.stdout + run.stderr).decode(errors="replace").strip()
-        assert code in (None, run.returncode), f"{words}: exit code {run.returncode}, {output}"
-        return output
+        run = self.check(*flags, *words, code=code, endpoints=endpoints)
+        return (run.stdout + run.stderr).decode(errors="replace").strip()
 
     def make_certs(self, *words):
         return self.rasputin("certs", *words, "--dir", self.certs, folder="")
@@ -161,38 +120,17 @@ class Cluster(nodes.Nodes):
         for route in self.caller(node).ok("DirectoryService/ListRanges").routes:
             self.rasputin("lease", "transfer", route.range.range_id, store)
 
-    def http(self, node, name, headers=()):
-        """Returns the status and the body of a page. The status is 0 without a connection."""
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        opener.addheaders = list(headers)
-        try:
-            with opener.open(self.page(node, name), timeout=PATIENCE_SECONDS) as answer:
-                return answer.status, answer.read()
-        except urllib.error.HTTPError as error:
-            return error.code, error.read()
-        except OSError:
-            return 0, b""
-
-    def await_page(self, node, name):
-        def answers():
-            assert self.ended(node) is None, self.said(node)
-            return self.http(node, name)[0] == 200
-        await_true(answers, f"/{name} of node {node}")
-
     def metric(self, node, name):
         """Returns the sum over all labels."""
-        values = re.findall(rf"^rasputin_{name}(?:{{.*}})? (\S+)$",
-                            self.http(node, "metrics/all")[1].decode(), re.MULTILINE)
+        values = [value for series, value in self.metrics(node).items()
+                  if series.partition("{")[0] == "rasputin_" + name]
         assert values, "there is no metric " + name
-        return sum(map(float, values))
-
-    def said(self, node):
-        return pathlib.Path(self.log(node)).read_text(errors="replace")
+        return sum(values)
 
     def await_log(self, node, pattern, since=0):
         """Returns the first matching line behind `since` characters, without its prefix."""
-        found = await_true(lambda: re.search(f"^.*{pattern}.*$", self.said(node)[since:], re.M),
-                           f"'{pattern}' in the log of node {node}")
+        found = until(lambda: re.search(f"^.*{pattern}.*$", self.said(node)[since:], re.M),
+                      f"'{pattern}' in the log of node {node}")
         return re.sub(r"^\S+Z [A-Z]+ +", "", found[0]).replace(f"{self.home}/", "")
 
     def reload(self, node, change, pattern="uses the new certificates", hurry=True):
@@ -206,8 +144,6 @@ class Cluster(nodes.Nodes):
 
 class SecurityCase(unittest.TestCase):
     """Prints what it checks."""
-
-    has_own_network = False
 
     def setUp(self):
         print(f"\n{self._testMethodName}", flush=True)
@@ -230,5 +166,4 @@ class SecurityCase(unittest.TestCase):
 def main():
     # The client's own complaints about refused handshakes would bury what the tests print.
     os.environ["GRPC_VERBOSITY"] = "NONE"
-    SecurityCase.has_own_network = nodes.enter_own_network()
-    unittest.main(module="__main__", verbosity=0)
+    network.main(verbosity=0)

@@ -3,7 +3,7 @@
 
 import time
 
-from tests.system.security.callers import DENIED, read_stream, request_of
+from tests.harness.callers import DENIED, read_stream, request_of
 from tests.system.security.cluster import Cluster, SecurityCase, grant, main
 
 OWN, HIDDEN = b"m.own", (b"a.hidden", b"z.hidden")

@@ -8,9 +8,11 @@ import ssl
 
 from cryptography.hazmat.primitives.asymmetric import rsa
 
+from tests.harness import network
+from tests.harness.callers import DENIED, NO_CONNECTION, PATIENCE_SECONDS, UNKNOWN_CALLER
+from tests.harness.waiting import until
 from tests.system.security import certificates
-from tests.system.security.callers import DENIED, NO_CONNECTION, PATIENCE_SECONDS, UNKNOWN_CALLER
-from tests.system.security.cluster import META_RANGE, SecurityCase, await_true, grant, main
+from tests.system.security.cluster import META_RANGE, SecurityCase, grant, main
 
 EMPTY_SETTINGS_FRAME = bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])
 
@@ -59,11 +61,11 @@ class NodesTest(SecurityCase):
         cluster.launch(0, "--rights-age-max-seconds=5")
         web = cluster.caller(token=token)
         self.expect("root, with --rights-age-max-seconds=5", cluster.caller().get(b"m"), "OK")
-        await_true(lambda: web.get(b"m").code != "OK", "the copy to grow old")
+        until(lambda: web.get(b"m").code != "OK", "the copy to grow old")
         self.expect("web, with an old copy", web.get(b"m"), "UNAVAILABLE")
         self.expect("root, with an old copy", cluster.caller().get(b"m"), "OK")
         cluster.launch(1)
-        await_true(lambda: web.get(b"m").code == "OK", "a fresh copy")
+        until(lambda: web.get(b"m").code == "OK", "a fresh copy")
         self.show("web, when the meta range is back", "OK")
 
     def test_errors_hide_the_bounds_of_a_range_without_a_leader(self):
@@ -82,7 +84,7 @@ class NodesTest(SecurityCase):
                 """Returns nothing if the client's own deadline came before the node's answer."""
                 answer = caller.call("KvService/" + rpc, seconds=0.5, **fields)
                 return (answer.details or answer.responses) and answer.all_bytes()
-            seen = [b"hidden" in await_true(lambda: error_of(one), "an error")
+            seen = [b"hidden" in until(lambda: error_of(one), "an error")
                     for one in (root, web)]
             self.show(f"the error of {rpc} shows the bounds to root, to web", seen)
             self.assertEqual(seen, [True, False])
@@ -112,7 +114,7 @@ class NodesTest(SecurityCase):
             self.assertEqual(cluster.caller(node, token=token).get(b"m").code, UNKNOWN_CALLER)
         cluster.launch(2)
         web = cluster.caller(2, token=token)
-        await_true(lambda: web.get(b"m").code == UNKNOWN_CALLER, "the store to catch up")
+        until(lambda: web.get(b"m").code == UNKNOWN_CALLER, "the store to catch up")
 
     def test_a_node_checks_whom_it_has_called_consul_cve_2019_9764(self):
         cluster = self.founded(2)
@@ -156,7 +158,7 @@ class NodesTest(SecurityCase):
         old = cluster.connect(cluster.peer_endpoint(0), cluster.certs_of(2))
         old.ok("PeerService/Probe")
         cluster.rasputin("certs", "refuse", cluster.certs_of(2), endpoints=cluster.endpoint(0))
-        await_true(lambda: not is_reached(), "the refused node to be cut off")
+        until(lambda: not is_reached(), "the refused node to be cut off")
         self.expect("its open connection", old.call("PeerService/Probe"), NO_CONNECTION,
                     UNKNOWN_CALLER, DENIED)
         self.expect("the client port", cluster.caller(0, cluster.certs_of(2)).call(
@@ -165,7 +167,7 @@ class NodesTest(SecurityCase):
         root.ok("KvService/Set", key=b"meanwhile")
         cluster.make_certs("node", "node2", "--renew")
         self.show("log", cluster.reload(2, lambda: cluster.copy_certs(2)))
-        await_true(is_reached, "the node to come back")
+        until(is_reached, "the node to come back")
         self.assertTrue(cluster.caller(2).ok("KvService/Get", key=b"meanwhile").found)
 
     def test_a_shared_key_without_a_subject_as_from_cert_manager_is_renewed_then_refused(self):
@@ -194,8 +196,7 @@ class NodesTest(SecurityCase):
         self.assertNotIn("warning", cluster.rasputin("whoami"))
 
     def test_an_open_port_without_certificates_brings_a_warning(self):
-        if not self.has_own_network:
-            self.skipTest("the port would be open to others")
+        network.require_own_network()  # Elsewhere, the port would be open to others.
         cluster, warning = self.new_cluster(1), "anybody who reaches 0.0.0.0"
         flags = ["--listen-host=0.0.0.0", f"--http-host={cluster.host(0)}"]
         cluster.found(*flags, tls=False)

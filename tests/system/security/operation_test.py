@@ -5,9 +5,11 @@ import shutil
 import subprocess
 import time
 
+from tests.harness.callers import DENIED, NO_CONNECTION, PATIENCE_SECONDS, UNKNOWN_CALLER
+from tests.harness.programs import TODAY
+from tests.harness.waiting import until
 from tests.system.security import certificates
-from tests.system.security.callers import DENIED, NO_CONNECTION, PATIENCE_SECONDS, UNKNOWN_CALLER
-from tests.system.security.cluster import PROGRAMS, SecurityCase, await_true, grant, main
+from tests.system.security.cluster import SecurityCase, grant, main
 
 KEEPS = "keeps the old certificates"
 
@@ -31,8 +33,8 @@ class Load:
     def await_progress(self):
         for kind in (b"/single/", b"/pipeline/"):
             goal = self._output.read_bytes().count(kind) + 5
-            await_true(lambda: self._output.read_bytes().count(kind) >= goal or
-                       self.lines(b"failed"), "writes of " + self.name)
+            until(lambda: self._output.read_bytes().count(kind) >= goal or
+                  self.lines(b"failed"), "writes of " + self.name)
         assert not self.lines(b"failed"), (self.name, self.lines(b"failed")[:3])
 
     def stop(self):
@@ -128,7 +130,7 @@ class OperationTest(SecurityCase):
             self.show(f"log after `certs rotate {step}`", line)
         self.expect("root of the old authority", cluster.caller(0, old_root).get(b"k"),
                     NO_CONNECTION)
-        await_true(lambda: connected.get(b"k").code != "OK", "his open connection to end")
+        until(lambda: connected.get(b"k").code != "OK", "his open connection to end")
         self.roll()  # All connections are now made with the new files.
         self.judge(cluster.caller())
 
@@ -156,8 +158,8 @@ class OperationTest(SecurityCase):
             self.await_progress()
         self.assertEqual(cluster.metric(0, "tls_folder_refused"), 1)
         shutil.copy(cluster.certs_of(1) / "tls.key", cluster.certs_of(3))
-        cluster.start(3, PROGRAMS, [f"--certs-dir={cluster.certs_of(3)}"])
-        await_true(lambda: cluster.ended(3), "a node with a wrong key to give up")
+        cluster.start(3, TODAY, [f"--certs-dir={cluster.certs_of(3)}"])
+        until(lambda: cluster.ended(3), "a node with a wrong key to give up")
         self.show("a start with a key that does not fit", cluster.await_log(3, "tls.key"))
         self.judge(cluster.caller())
 

@@ -11,13 +11,12 @@ import pathlib
 import re
 import shutil
 import subprocess
-import sys
 import time
 import unittest
 
-from tests.system.connections import inside
+from tests.harness import network
 
-HOME = pathlib.Path(inside.FOLDER)
+HOME = pathlib.Path(os.environ["TEST_TMPDIR"])
 MACHINES = {f"node{number}": f"127.0.0.{10 + number}" for number in (1, 2, 3)}
 ENVIRONMENT = {"PATH": f"{os.path.abspath('client')}:{os.path.abspath('server')}:/usr/bin:/bin"}
 SCP = 'scp() { cp "$1" "$2" "../${3/:/}"; }'
@@ -34,9 +33,8 @@ def readme_blocks():
 class ReadmeTest(unittest.TestCase):
 
     def setUp(self):
-        inside.NameServer()  # It knows no name, and saves gRPC from waiting for an answer.
-        with open(HOME / "hosts", "a", encoding="ascii") as hosts:
-            hosts.writelines(f"{address} {name}\n" for name, address in MACHINES.items())
+        network.require_own_names(MACHINES.items())
+        network.NameServer()
         for name in MACHINES:
             (HOME / name / "etc/rasputin").mkdir(parents=True)
             for file in ("hosts", "resolv.conf", "nsswitch.conf", "ld.so.cache"):
@@ -85,4 +83,4 @@ class ReadmeTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    sys.exit(inside.main(ReadmeTest))
+    network.main()

@@ -5,10 +5,10 @@ import base64
 import json
 import time
 
+from tests.harness.callers import DENIED, NO_CONNECTION, UNKNOWN_CALLER, read_stream, request_of
+from tests.harness.waiting import until
 from tests.system.security import certificates
-from tests.system.security.callers import (
-    DENIED, NO_CONNECTION, UNKNOWN_CALLER, read_stream, request_of)
-from tests.system.security.cluster import Cluster, SecurityCase, await_true, grant, main
+from tests.system.security.cluster import Cluster, SecurityCase, grant, main
 
 HIDDEN = b"veiled-from-users"
 BULK_ROWS = 96
@@ -180,7 +180,7 @@ class RightsTest(SecurityCase):
             user, root = cluster.caller(node, token=token), cluster.caller(node)
             for rpc, fields in (("LookupRange", place), ("FollowRanges", {})):
                 rpc = "DirectoryService/" + rpc
-                await_true(lambda: b"x" + HIDDEN in root.call(rpc, **fields).all_bytes(), "bounds")
+                until(lambda: b"x" + HIDDEN in root.call(rpc, **fields).all_bytes(), "bounds")
                 routes = [route for page in user.call(rpc, **fields).responses
                           for route in ([page.route] if fields else page.routes)]
                 self.assertEqual([(route.range.start_key[8:], route.range.end_key[8:])

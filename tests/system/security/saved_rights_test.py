@@ -4,9 +4,10 @@
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.system.command_line.servers import RASPUTIND
-from tests.system.security.callers import PATIENCE_SECONDS, UNKNOWN_CALLER
-from tests.system.security.cluster import META_RANGE, SecurityCase, await_true, grant, main
+from tests.harness.callers import PATIENCE_SECONDS, UNKNOWN_CALLER
+from tests.harness.programs import RASPUTIND
+from tests.harness.waiting import until
+from tests.system.security.cluster import META_RANGE, SecurityCase, grant, main
 
 READ = grant("read", "default")
 
@@ -80,7 +81,7 @@ class SavedRightsTest(SecurityCase):
         lost_stores = f"--lost-stores={cluster.store_id(1)},{cluster.store_id(2)}"
         cluster.stop(0)
         lost = cluster.caller(3).ok("AuthService/CreateToken", user="web").text
-        await_true(lambda: cluster.caller(3, token=lost).get(b"k").code == "OK", "the new token")
+        until(lambda: cluster.caller(3, token=lost).get(b"k").code == "OK", "the new token")
         cluster.kill(1)
         cluster.kill(2)
         subprocess.run([RASPUTIND, "recover", "lost-majority", lost_stores,
@@ -90,7 +91,7 @@ class SavedRightsTest(SecurityCase):
         cluster.launch(0)
         self.show("the log", cluster.await_log(3, "may have lost changes of the rights"))
         new = cluster.caller().ok("AuthService/CreateToken", user="web").text
-        await_true(lambda: cluster.caller(3, token=new).get(b"k").code == "OK", "a later token")
+        until(lambda: cluster.caller(3, token=new).get(b"k").code == "OK", "a later token")
         self.expect("the lost token", cluster.caller(3, token=lost).get(b"k"), UNKNOWN_CALLER)
         self.expect("an older token", cluster.caller(3, token=kept).get(b"k"), "OK")
 

@@ -12,13 +12,15 @@ import subprocess
 import sys
 from unittest import mock
 
+from tests.harness.callers import UNKNOWN_CALLER
+from tests.harness.programs import RASPUTIN
+from tests.harness.waiting import until
 from tests.system.security import certificates
-from tests.system.security.callers import UNKNOWN_CALLER
-from tests.system.security.cluster import RASPUTIN, SecurityCase, await_true, grant, main
+from tests.system.security.cluster import SecurityCase, grant, main
 
 VERBOSE = dict(GRPC_TRACE="all", GRPC_VERBOSITY="DEBUG", GLOG_v="9")
 # A stock client leaves tracing on, and so prints the token that it sends.
-STOCK_CLIENT = ("import sys; from tests.system.security.callers import Caller; "
+STOCK_CLIENT = ("import sys; from tests.harness.callers import Caller; "
                 "Caller(sys.argv[1], token=input()).get(b'k')")
 
 
@@ -119,7 +121,7 @@ class SecretsTest(SecurityCase):
                 [RASPUTIN, "--endpoints", self.cluster.endpoints(), "--certs-dir",
                  self.cluster.public, "--token-file", token_file, "kv", "import"],
                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as client:
-            self.places.append(("process of a client", await_true(
+            self.places.append(("process of a client", until(
                 lambda: process_entry(client.pid), "the client to start")))
             self.places.append(("kv import", client.communicate(b'{"key":"k","value":"v"}\n')[0]))
         self.assertEqual(client.returncode, 0)
@@ -145,7 +147,7 @@ class SecretsTest(SecurityCase):
         self.command("token", "create", "web", "--out", token_file, "--wait")
         self.command("certs", "user", "web", "--dir", cluster.certs)
         token, late = token_file.read_text().strip(), cluster.caller(token=expired)
-        await_true(lambda: late.get(b"k").code == UNKNOWN_CALLER, "the token to expire")
+        until(lambda: late.get(b"k").code == UNKNOWN_CALLER, "the token to expire")
         keys = list(cluster.certs.rglob("*.key"))
         forms = set().union(*map(forms_of_token, (token, revoked, expired)),
                             *map(forms_of_key, keys))

@@ -6,8 +6,8 @@ import time
 
 import grpc
 
+from tests.harness.callers import DENIED, NO_CONNECTION, RPCS, UNKNOWN_CALLER, request_of
 from tests.system.security import certificates, rules
-from tests.system.security.callers import DENIED, NO_CONNECTION, RPCS, UNKNOWN_CALLER, request_of
 from tests.system.security.cluster import SecurityCase, grant, main
 
 LEADER, FOLLOWER = 0, 1

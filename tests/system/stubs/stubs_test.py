@@ -14,12 +14,13 @@ import pwd
 import re
 import shlex
 import shutil
-import socket
 import subprocess
 import tempfile
 import unittest
 
 import grpc
+
+from tests.harness import network, nodes
 
 REFERENCE = pathlib.Path("docs/reference/grpc.md").read_text("utf-8")
 # HOME is not the user's own in a test.
@@ -47,39 +48,26 @@ def replaced(text, old, new):
     return text.replace(old, new)
 
 
-def reserve_port():
-    """Returns a socket that holds a port of the loopback and refuses connections to it."""
-    holder = socket.socket()
-    holder.bind(("127.0.0.1", 0))
-    return holder
-
-
 class Node:
-    """A real server on free ports of the loopback."""
+    """A node for development, at `address`."""
 
     def __init__(self, folder, certs=None):
-        with reserve_port() as client, reserve_port() as peer, reserve_port() as http:
-            ports = [holder.getsockname()[1] for holder in (client, peer, http)]
-        self.address = f"127.0.0.1:{ports[0]}"
-        self._client_flags = [f"--certs-dir={certs}/root"] if certs else []
-        self._process = subprocess.Popen(
-            ["server/rasputind", "--dev", f"--cli-port={ports[0]}", f"--peer-port={ports[1]}",
-             f"--http-port={ports[2]}", f"--storage-dir={folder}/data", f"--logfile={folder}/log",
-             *([f"--certs-dir={certs}/localhost"] if certs else [])],
-            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+        flags = ["--dev", *([f"--certs-dir={certs}/localhost"] if certs else [])]
+        self._nodes = nodes.Nodes(tempfile.mkdtemp(dir=folder), count=1, flags=flags)
+        self._nodes.seeds = range(0)
+        self._nodes.client_flags = [f"--certs-dir={certs}/root"] if certs else []
+        self._nodes.start(0)
+        self.address = self._nodes.endpoint(0)
 
     def cli(self, *words):
         """Runs a command of `rasputin` and returns its answer."""
-        return json.loads(subprocess.check_output(
-            ["client/rasputin", "--endpoints", self.address, "--timeout", "60s", "--output", "json",
-             *self._client_flags, *words]))
+        return json.loads(self._nodes.check("--output=json", *words).stdout)
 
     def kv(self, *words):
         return self.cli("kv", *words)
 
     def stop(self):
-        self._process.kill()
-        self._process.wait()
+        self._nodes.kill(0)
 
 
 class AnswerLosingProxy(grpc.GenericRpcHandler):
@@ -133,7 +121,7 @@ class StubsTest(unittest.TestCase):
         cls.folder = pathlib.Path(cls.enterClassContext(
             tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR"))))
         cls.api = shutil.copytree("api", cls.folder / "the api")
-        cls.dead_address = "%s:%d" % cls.enterClassContext(reserve_port()).getsockname()
+        cls.dead_address = f"127.0.0.1:{network.free_ports(1)[0]}"
         cls.node = Node(cls.folder)
         cls.addClassCleanup(cls.node.stop)
 

@@ -2,47 +2,34 @@
 
 import concurrent.futures
 import itertools
-import os
 import random
 import time
-import urllib.request
 
-from tests.released import nodes
-from tests.system.security.callers import Caller
-
-PATIENCE_SECONDS = 120
-# After these codes, a read or a write with a request id may be sent again.
-PASSING = ("UNAVAILABLE", "UNKNOWN", "DEADLINE_EXCEEDED", "ABORTED", "RESOURCE_EXHAUSTED")
-
-
-def until(condition, what):
-    end = time.monotonic() + PATIENCE_SECONDS
-    while not (result := condition()):
-        assert time.monotonic() < end, f"waited in vain for {what}"
-        time.sleep(0.05)
-    return result
+from tests.harness import nodes
+from tests.harness.callers import Caller, insist
+from tests.harness.programs import Programs
+from tests.harness.waiting import until
 
 
 class Cluster(nodes.Nodes):
     """Starts and initialises the nodes. Threads may share it."""
 
-    BASE_PORT = 26500
+    BASE_PORT = None  # Only recorded directories need one.
 
     def __init__(self, bin_folder, folder, flags=()):
-        super().__init__(folder, self.BASE_PORT, flags=["--autopilot=false", *flags])
-        self.programs = nodes.Programs(os.path.join(bin_folder, "server/rasputind"),
-                                       os.path.join(bin_folder, "client/rasputin"))
+        super().__init__(folder, self.BASE_PORT, flags=["--autopilot=false", *flags],
+                         programs=Programs.of(bin_folder))
         self.callers = [None] * self.count
         self.restart(range(self.count))
-        until(lambda: self.run(self.programs, ["cluster", "init"]).returncode == 0, "a cluster")
+        self.initialize()
 
     def restart(self, which):
         """Kills the nodes, starts them again and waits until they listen."""
         for node in which:
-            assert self.ended(node) is None, f"node {node} ended by itself; see {self.log(node)}"
+            self.expect_alive(node)
             self.kill(node)
         for node in which:
-            self.start(node, self.programs)
+            self.start(node)
         for node in which:
             self.callers[node] = until(lambda: self._connect(node), f"node {node}")
 
@@ -53,21 +40,10 @@ class Cluster(nodes.Nodes):
 
     def call(self, rpc, **fields):
         """Returns all responses. Each attempt goes to a random node."""
-        end = time.monotonic() + PATIENCE_SECONDS
-        while (answer := random.choice(self.callers).call(rpc, 10, **fields)).code != "OK":
-            assert answer.code in PASSING and time.monotonic() < end, f"{rpc}: {answer}"
-            time.sleep(0.03)
-        return answer.responses
-
-    def resident_bytes(self, node):
-        with open(f"/proc/{self._processes[node].pid}/statm", encoding="ascii") as pages:
-            return int(pages.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
+        return insist(self.callers, rpc, 10, **fields)
 
     def metric(self, node, name):
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(self.page(node, "metrics/all"), timeout=PATIENCE_SECONDS) as page:
-            lines = [line.rsplit(" ", 1) for line in page.read().decode().splitlines()]
-        return float(dict(lines)[name])
+        return self.metrics(node)[name]
 
 
 class Session:

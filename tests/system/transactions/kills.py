@@ -12,9 +12,10 @@ import time
 
 import grpc
 
-from tests.released import nodes
-from tests.system.security.callers import request_of
-from tests.system.transactions.cluster import PASSING, Cluster, Loops, Session, until
+from tests.harness import network
+from tests.harness.callers import PASSING, request_of
+from tests.harness.waiting import until
+from tests.system.transactions.cluster import Cluster, Loops, Session
 from tests.system.transactions.record import Record
 
 ACCOUNTS = [b"account/%02d" % number for number in range(30)]
@@ -161,7 +162,7 @@ def main():
     parser.add_argument("--kills", type=int, default=300)
     parser.add_argument("--elle", metavar="FILE", help="writes the history of the lists to FILE")
     arguments = parser.parse_args()
-    nodes.enter_own_network()
+    network.enter_own_network()
     folder = tempfile.mkdtemp(prefix="kills-", dir=arguments.folder)
     record = run(arguments.bin, folder, arguments.kills)
     if arguments.elle:

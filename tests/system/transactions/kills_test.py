@@ -5,7 +5,7 @@ import os
 import pathlib
 import unittest
 
-from tests.released import nodes
+from tests.harness import network
 from tests.system.transactions import kills
 from tests.system.transactions.record import Record
 
@@ -41,5 +41,4 @@ class KillsTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    nodes.enter_own_network()
-    unittest.main()
+    network.main()

@@ -11,9 +11,10 @@ import subprocess
 import tempfile
 import time
 
-from tests.released import nodes
-from tests.system.security.callers import Caller, read_stream, request_of
-from tests.system.transactions.cluster import Cluster, Loops, until
+from tests.harness import network
+from tests.harness.callers import Caller, read_stream, request_of
+from tests.harness.waiting import until
+from tests.system.transactions.cluster import Cluster, Loops
 
 SUBSCRIBE, SNAPSHOT = "ChangeService/Subscribe", "TxnService/Snapshot"
 VALUE_BYTES = 64 << 10
@@ -67,7 +68,7 @@ def measure(cluster):
                            os.path.join(cluster.folder, "n0/state")],
                           capture_output=True, check=False).stdout.split()[0]
     return [int(size) // MIB for size in (
-        cluster.metric(0, "rasputin_history_bytes"), disk, cluster.resident_bytes(0))]
+        cluster.metric(0, "rasputin_history_bytes"), disk, cluster.memory_bytes(0))]
 
 
 def run(cluster, hour):
@@ -100,7 +101,7 @@ def main():
     parser.add_argument("--bin", default="bazel-bin", help="Bazel's output folder")
     parser.add_argument("--hour", type=int, default=60, help="the seconds that stand for an hour")
     arguments = parser.parse_args()
-    nodes.enter_own_network()
+    network.enter_own_network()
     flags = [f"--subscription-hold-seconds={arguments.hour // 6}", "--block-cache-bytes=32MiB",
              f"--history-age-max-seconds={arguments.hour + 1}"]
     with tempfile.TemporaryDirectory() as folder, Cluster(arguments.bin, folder, flags) as cluster:

@@ -67,7 +67,8 @@ def _generate_headers(root: pathlib.Path, folder: pathlib.Path) -> None:
 
 
 def _flags(generated: pathlib.Path) -> list[str]:
-    return ["-std=c++17", "-DNDEBUG", "-w", "-isystem", str(generated)]
+    return ["-std=c++17", "-DNDEBUG", "-w", "-isystem", str(generated),
+            "-isystem", "/usr/share/include/llhttp"]
 
 
 def _batches(units: list[str]) -> list[list[str]]:

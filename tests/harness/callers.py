@@ -4,18 +4,22 @@ import functools
 import glob
 import os
 import queue
+import random
 import subprocess
 import tempfile
+import time
 from typing import NamedTuple
 
 import grpc
 from google.protobuf import descriptor_pb2
 
-from tests.released import stubs
+from tests.harness.protos import Protos
 
 DENIED = "PERMISSION_DENIED"
 UNKNOWN_CALLER = "UNAUTHENTICATED"
 NO_CONNECTION = "UNAVAILABLE"  # A stock client reports a failed handshake with this code.
+# After these codes, a read or a write with a request id may be sent again.
+PASSING = ("UNAVAILABLE", "UNKNOWN", "DEADLINE_EXCEEDED", "ABORTED", "RESOURCE_EXHAUSTED")
 PATIENCE_SECONDS = 60
 
 
@@ -38,7 +42,7 @@ def _read_protos():
                 full = f"{file.package}.{service.name}"
                 short = service.name if full.startswith("rasputin.") else full
                 rpcs.update({f"{short}/{one.name}": Rpc(full, one) for one in service.method})
-        return stubs.Protos(out.name), rpcs
+        return Protos(out.name), rpcs
 
 
 PROTOS, RPCS = _read_protos()
@@ -147,3 +151,12 @@ class Caller:
         stream.add_callback(lambda: requests.put(None))
         assert next(stream).results[0].HasField("get")
         return stream
+
+
+def insist(callers, rpc, seconds, /, **fields):
+    """Repeats a call through random callers until it is answered, and returns all responses."""
+    end = time.monotonic() + 2 * PATIENCE_SECONDS
+    while (answer := random.choice(callers).call(rpc, seconds, **fields)).code != "OK":
+        assert answer.code in PASSING and time.monotonic() < end, f"{rpc}: {answer}"
+        time.sleep(0.03)
+    return answer.responses

@@ -1,0 +1,34 @@
+"""Finds rasputind and rasputin.
+
+Today's programs are in $RASPUTIN_BIN, or else in the runfiles of a test, or else in bazel-bin.
+"""
+
+import os
+from typing import NamedTuple, Union
+
+Path = Union[str, "os.PathLike[str]"]
+
+
+class Programs(NamedTuple):
+    """The two programs of one version."""
+
+    rasputind: str
+    rasputin: str
+
+    @staticmethod
+    def of(folder: Path) -> "Programs":
+        """Returns those of a folder that holds both, or that is laid out like bazel-bin."""
+        folder = os.path.abspath(folder)
+        if os.path.isfile(f"{folder}/rasputind"):
+            return Programs(f"{folder}/rasputind", f"{folder}/rasputin")
+        return Programs(f"{folder}/server/rasputind", f"{folder}/client/rasputin")
+
+
+def bin_folder() -> str:
+    """Returns the folder in which today's programs lie as in bazel-bin."""
+    return os.path.abspath(os.environ.get("RASPUTIN_BIN") or
+                           ("." if "TEST_TMPDIR" in os.environ else "bazel-bin"))
+
+
+TODAY = Programs.of(bin_folder())
+RASPUTIND, RASPUTIN = TODAY
