@@ -14,7 +14,7 @@ import sys
 import tempfile
 import unittest
 
-from tests.system.command_line import servers
+from tests.harness import network, servers
 
 HERE = pathlib.Path("tests/system/examples").absolute()
 LIBRARY = pathlib.Path("client/python/src").absolute()
@@ -92,4 +92,4 @@ class GuideTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    network.main()
