@@ -355,7 +355,7 @@ class ManyRequestsHandler final : public CallHandler {
     const size_t calls_max = method_.shape == CallShape::kPipeline ? kPipelineMessagesMax : 1;
     return !failed() && !refused() && stream_->input().HasMessage() && !stream_->draining() &&
            unanswered_.size() < calls_max && unanswered_bytes_ < kPipelineRequestBytesMax &&
-           unanswered_operations_ < kPipelineOperationsMax &&
+           unanswered_operations_ < kUnansweredOperationsMax &&
            stream_->unsent_bytes() < kPipelineUnsentBytesMax;
   }
   void ResumeIfPossible() {

@@ -27,7 +27,7 @@ inline constexpr size_t kPipelineMessagesMax = 256;
 inline constexpr size_t kPipelineRequestBytesMax = 8 << 20;
 inline constexpr size_t kPipelineUnsentBytesMax = 4 << 20;
 // With one more message of 1,024 operations, this stays within the default of --range-requests-max.
-inline constexpr size_t kPipelineOperationsMax = 3072;
+inline constexpr size_t kUnansweredOperationsMax = 3072;
 
 // See ClientPort::Methods.
 struct MethodTraits {

@@ -425,7 +425,7 @@ TEST_F(ClientPortTest, AFullPipelineKeepsItsWindowShutUntilItIsAnswered) {
 TEST_F(ClientPortTest, APipelineTakesMoreOperationsAsResultsLeave) {
   const std::string entry = "\n\x81\x01" + std::string(129, '\n');
   std::string request = "hold";  // These bytes are two fields of numbers.
-  for (size_t i = 0; i <= kPipelineOperationsMax; ++i) request += entry;
+  for (size_t i = 0; i <= kUnansweredOperationsMax; ++i) request += entry;
   RawClient client(port());
   client.Data(client.Open("/pipe"), RawClient::Message(request) + RawClient::Message("hold"));
   for (int results = 0; results < 2; ++results) {
