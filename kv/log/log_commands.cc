@@ -77,6 +77,7 @@ bool ParseAppends(const absl::Cord& body, Appends* appends) {
   WireReader fields(body);
   while (fields.Next()) {
     if (fields.field() == LogAppendCommand::kPackBytesFieldNumber) {
+      if (fields.type() == WireType::kBytes) return false;
       appends->pack_bytes = fields.number();
     } else if (fields.type() != WireType::kBytes) {
       return false;

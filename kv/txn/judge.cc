@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "kv/engine/empty_spans.h"
-#include "kv/locks/lock_table.h"
 #include "kv/txn/answer.h"
 
 namespace rasputin::kv {
@@ -19,6 +18,7 @@ using storage::v1::TxnParticipant;
 using storage::v1::TxnRow;
 using storage::v1::TxnVotes;
 
+constexpr uint64_t kPassesPerScan = 1 << 16;
 // A shorter run of dead rows is not worth a place in the cache.
 constexpr uint64_t kDeadRowsMin = 1024;
 
@@ -102,19 +102,24 @@ std::optional<OwnedRow> Judge::Read(absl::string_view key) {
   return std::move(read->row);
 }
 
-EmptySpans* Judge::CacheFor(absl::string_view start, absl::string_view end) const {
-  if (batch_ != nullptr) return version_ >= scope_.floor ? batch_->empty_spans() : nullptr;
-  // A read must meet a lock even if its key has no row.
-  const bool locked =
-      scope_.locks != nullptr &&
-      scope_.locks->BlocksScan(UserPart(start), UserPart(end), /*at=*/0, scope_.floor) != nullptr;
-  return locked ? nullptr : scope_.empty_spans;
+void Judge::ReadRows(const std::string& start, const std::string& end, RowVisitor visit) {
+  if (batch_ != nullptr) return ReadRowsOfCommand(start, end, visit);
+  bool goes_on = true;
+  std::optional<std::string> from(UserPart(start));
+  while (goes_on && from.has_value() && !refusal_.has_value()) {
+    absl::StatusOr<RowScanEnd> scan = ScanRowsAt(
+        scope_, {*from, UserPart(end), /*at=*/0, kPassesPerScan}, *engine_,
+        [&](absl::string_view key, const RowView& row) { return goes_on = visit(key, row); });
+    status_.Update(scan.status());
+    if (!scan.ok()) return;
+    refusal_ = std::move(scan->refusal);
+    from = std::move(scan->resume_key);
+  }
 }
 
-void Judge::ReadRows(const std::string& start, const std::string& end, RowVisitor visit) {
-  DeadSpans dead(CacheFor(start, end), start);
+void Judge::ReadRowsOfCommand(const std::string& start, const std::string& end, RowVisitor visit) {
+  DeadSpans dead(version_ >= scope_.floor ? batch_->empty_spans() : nullptr, start);
   bool goes_on = true;
-  bool jumps = false;  // The walk has reached a known span, which begins at `next`.
   std::string next = start;
   const auto step = [&](absl::string_view key, const RowView& row) {
     std::string full = FullKey(scope_.collection_id, key);
@@ -125,8 +130,7 @@ void Judge::ReadRows(const std::string& start, const std::string& end, RowVisito
       goes_on = row.ExpiredAt(version_) || visit(key, row);
     }
     full.push_back('\0');
-    jumps = dead.Covers(full);
-    if (!jumps) return goes_on;
+    if (!dead.Covers(full)) return goes_on;
     next = std::move(full);
     return false;
   };
@@ -136,21 +140,8 @@ void Judge::ReadRows(const std::string& start, const std::string& end, RowVisito
     // A write leaves a hole of one key in a span, even if that key is deleted again.
     const std::string to = dead.Covers(from + '\0') ? from + '\0' : end;
     next = to;
-    jumps = false;
-    if (batch_ != nullptr) {
-      status_.Update(
-          ForEachRow(scope_, UserPart(from), UserPart(to), /*version=*/0, *batch_, step));
-    } else if (absl::StatusOr<RowScanEnd> scan = ScanRowsAt(
-                   scope_, {UserPart(from), UserPart(to), /*at=*/0, kDeadRowsMin}, *engine_, step);
-               !scan.ok()) {
-      status_.Update(scan.status());
-    } else if (scan->refusal.has_value()) {
-      refusal_ = std::move(scan->refusal);
-    } else if (scan->resume_key.has_value() && !jumps) {
-      next = FullKey(scope_.collection_id, *scan->resume_key);
-      dead.Pass(kDeadRowsMin);
-    }
-    goes_on &= status_.ok() && !refusal_.has_value();
+    status_.Update(ForEachRow(scope_, UserPart(from), UserPart(to), /*version=*/0, *batch_, step));
+    goes_on &= status_.ok();
   }
 }
 

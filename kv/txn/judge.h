@@ -59,11 +59,11 @@ class Judge {
   // Visits the rows in [start, end). Each span is read from the engine only once, or overlapping
   // intervals could cross the same deleted rows thousands of times in one turn.
   void Walk(const std::string& start, const std::string& end, Visitor visit);
-  // Skips the spans in which earlier transactions have found only expired or deleted rows, and
-  // notes new ones. Which of them a replica knows does not change the result.
   void ReadRows(const std::string& start, const std::string& end, RowVisitor visit);
-  // Returns the cache of those spans, or null if it must not be used for [start, end).
-  EmptySpans* CacheFor(absl::string_view start, absl::string_view end) const;
+  // Skips the spans in which earlier commands have found only expired or deleted rows, and notes
+  // new ones. Which of them a replica knows does not change the result. Reads must note none: a
+  // read of a frozen range may see another floor and other rows than the commands after its merge.
+  void ReadRowsOfCommand(const std::string& start, const std::string& end, RowVisitor visit);
   // Notes the highest version and the first expiry of the rows that it visits in `seen`.
   bool HasContent(const std::string& start, const storage::v1::TxnInterval& content,
                   storage::v1::TxnRow* seen);

@@ -17,8 +17,7 @@ constexpr int kRows = 5000;
 
 std::string NameOf(int number) { return "k" + std::to_string(10000 + number); }
 
-// The parameter says whether a command judges, or a read.
-class Intervals : public testing::TestWithParam<bool> {
+class Intervals : public testing::Test {
  protected:
   Intervals() {
     scope_.collection_id = 7;
@@ -55,7 +54,7 @@ class Intervals : public testing::TestWithParam<bool> {
     EXPECT_TRUE(judge.status().ok() && !judge.refusal().has_value());
     return holds;
   }
-  bool Agrees() { return Agrees(0, kRows, GetParam()); }
+  bool Agrees() { return Agrees(0, kRows, /*as_command=*/true); }
 
   // Writes a row behind the back of the cache, so only a walk that does not skip it can see it.
   bool Skips(int number) {
@@ -71,12 +70,17 @@ class Intervals : public testing::TestWithParam<bool> {
   std::map<int, RowHeader> rows_;
 };
 
-TEST_P(Intervals, ExpiredRowsAreCrossedOnce) {
+TEST_F(Intervals, ExpiredRowsAreCrossedOnce) {
   EXPECT_TRUE(Agrees());
   EXPECT_TRUE(Skips(2000));
 }
 
-TEST_P(Intervals, DeletedRowsAreCrossedOnce) {
+TEST_F(Intervals, AReadLeavesNothingThatACommandWouldSkip) {
+  EXPECT_TRUE(Agrees(0, kRows, /*as_command=*/false));
+  EXPECT_FALSE(Skips(2000));
+}
+
+TEST_F(Intervals, DeletedRowsAreCrossedOnce) {
   ASSERT_TRUE(engine_.StartFlush().ok());
   engine_.CompleteFlush();  // The engine keeps the deletions of flushed rows.
   for (int i = 0; i < kRows; ++i) Delete(i);
@@ -85,7 +89,7 @@ TEST_P(Intervals, DeletedRowsAreCrossedOnce) {
   EXPECT_TRUE(Skips(2000));
 }
 
-TEST_P(Intervals, WritesAmongThemAreSeenAndCostNoNewCrossing) {
+TEST_F(Intervals, WritesAmongThemAreSeenAndCostNoNewCrossing) {
   EXPECT_TRUE(Agrees());
   Put(1000, /*expires=*/0);
   Put(2000, /*expires=*/0);
@@ -93,7 +97,7 @@ TEST_P(Intervals, WritesAmongThemAreSeenAndCostNoNewCrossing) {
   EXPECT_TRUE(Skips(3000));
 }
 
-TEST_P(Intervals, ARowWhoseDeletionWasTakenBackIsSeen) {
+TEST_F(Intervals, ARowWhoseDeletionWasTakenBackIsSeen) {
   Put(2000, /*expires=*/0);
   ASSERT_TRUE(batch_.Commit().ok());
   Delete(2000);
@@ -103,8 +107,8 @@ TEST_P(Intervals, ARowWhoseDeletionWasTakenBackIsSeen) {
   EXPECT_TRUE(Agrees());
 }
 
-TEST_P(Intervals, TheCacheNeverChangesAResult) {
-  std::mt19937 random(GetParam());
+TEST_F(Intervals, TheCacheNeverChangesAResult) {
+  std::mt19937 random(1);
   const auto below = [&random](int end) { return static_cast<int>(random() % end); };
   for (int step = 0; step < 600; ++step) {
     const int number = below(kRows);
@@ -118,8 +122,6 @@ TEST_P(Intervals, TheCacheNeverChangesAResult) {
     scope_.floor += below(2);
   }
 }
-
-INSTANTIATE_TEST_SUITE_P(ByReadAndCommand, Intervals, testing::Bool());
 
 }  // namespace
 }  // namespace rasputin::kv

@@ -24,8 +24,6 @@ inline absl::Status ForEachPayload(absl::string_view message, uint32_t field,
   };
   api::FlatFields fields(message);
   while (fields.Next()) {
-    // Protobuf's own parser drops the bits of a tag beyond 32.
-    if (fields.tag() > UINT32_MAX) return malformed();
     if (fields.tag() >> 3 != field) continue;
     if (fields.tag() != api::BytesTag(field)) return malformed();
     if (absl::Status status = visit(fields.bytes()); !status.ok()) return status;
