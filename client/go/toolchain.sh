@@ -3,9 +3,9 @@
 # Programs that use the library do not need it.
 
 cache="${RASPUTIN_CLIENT_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/rasputin-tools/clients/go}"
-# The newest gRPC needs this Go. Debian 12 has 1.19, which cannot fetch another one by itself.
+# The newest gRPC needs this Go. Debian 12 has 1.19, which cannot switch to another one by itself.
 go_needed=1.26
-go_package=go-nocgo=1.26.3
+go_release=1.26.8
 
 # Prints the folder that has the programs of a package of conda-forge, which it installs once.
 from_conda() {
@@ -19,6 +19,18 @@ from_conda() {
   echo "$prefix/bin"
 }
 
+# Prints the root of the Go release. Go's makers publish it as a module, which any Go can download.
+fetch_go() {
+  local module root
+  module="golang.org/toolchain@v0.0.1-go$go_release.linux-$(go env GOARCH)"
+  root="$GOMODCACHE/$module"
+  (cd / && GOFLAGS=-modcacherw go mod download "$module") >&2 || return
+  # A module has no executable files, and no go.mod below its top.
+  chmod +x "$root"/bin/* "$root"/pkg/tool/*/*
+  find "$root" -name _go.mod -execdir cp --no-clobber _go.mod go.mod ';'
+  echo "$root"
+}
+
 use_go() {
   export GOMODCACHE="$cache/modules" GOCACHE="$cache/build" GOWORK=off GOTOOLCHAIN=local
   # All builds have the same flags, so that they share what is compiled. With -trimpath, that also
@@ -30,18 +42,9 @@ use_go() {
   export CGO_ENABLED=0
   export GOGC=400 # The compiler and the linter then spend much less time collecting garbage.
 
-  local found programs
-  found="$(go env GOVERSION 2>/dev/null || true)"
-  if [[ -n "$found" ]] && printf 'go%s\n%s\n' "$go_needed" "$found" | sort -CV; then
-    return
-  elif command -v micromamba >/dev/null; then
-    programs="$(from_conda "$go_package")" || exit 1
-    unset GOROOT
-    PATH="$programs:$PATH"
-  else
-    echo "The tests and generate.sh of the Go library need Go $go_needed, but PATH has" \
-      "${found:-no Go}. Install a later one from https://go.dev/dl/, or install micromamba," \
-      "with which they take it from conda-forge." >&2
-    exit 77 # The suite reports the language as skipped.
-  fi
+  local found
+  found="$(go env GOVERSION)"
+  printf 'go%s\n%s\n' "$go_needed" "$found" | sort -CV && return
+  GOROOT="$(fetch_go)" || { echo "Install Go $go_needed from https://go.dev/dl/." >&2; exit 1; }
+  export GOROOT PATH="$GOROOT/bin:$PATH"
 }
