@@ -331,7 +331,7 @@ int Main() {
 }  // namespace rasputin::sim
 
 int main(int argc, char** argv) {
-  absl::SetProgramUsageMessage("Runs the simulator; see tests/README.md.");
+  absl::SetProgramUsageMessage("Runs the simulator; see tests/sim/README.md.");
   absl::ParseCommandLine(argc, argv);
   return rasputin::sim::Main();
 }

@@ -39,8 +39,8 @@ struct SimulationOptions {
   bool damage = false;        // Disks of a minority are damaged as well.
   bool placement = false;     // Placement controllers act in every seed, not just in some.
   bool contest = false;       // Every seed is a contest (contest_draw.h), not just some.
-  bool transactions = false;  // See transactions/README.md.
-  bool collections = false;   // See collections/README.md.
+  bool transactions = false;  // See README.md.
+  bool collections = false;   // See README.md.
   bool trace = false;
   // Changes what a seed of the safety mode drew, for hunts that need a situation; may be null.
   void (*adjust)(ClusterOptions*, WorkloadOptions*, FaultPlan*) = nullptr;

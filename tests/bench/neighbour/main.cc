@@ -38,7 +38,7 @@ int main(int argc, char** argv) {
   google::InitGoogleLogging(argv[0]);
   FLAGS_logtostderr = true;
   absl::SetProgramUsageMessage(
-      "measures a neighbour's latency; see tests/bench/neighbour/README.md");
+      "measures a neighbour's latency; see tests/bench/README.md");
   if (argc > 1 && std::string(argv[1]) == "drive") {
     return rasputin::neighbour::DriveHot({argv + 2, argv + argc});
   }

@@ -23,7 +23,7 @@ ABSL_FLAG(int, callers, 48, "splits that are under way at once");
 ABSL_FLAG(std::vector<std::string>, server_flags, {}, "for every server, separated by commas");
 
 int main(int argc, char** argv) {
-  absl::SetProgramUsageMessage("measures what idle ranges cost; see tests/bench/scale/README.md");
+  absl::SetProgramUsageMessage("measures what idle ranges cost; see tests/bench/README.md");
   absl::ParseCommandLine(argc, argv);
   rasputin::scale::ScaleOptions options;
   options.binary = absl::GetFlag(FLAGS_rasputind);

@@ -20,7 +20,7 @@ ABSL_FLAG(int, nodes, 1, "servers; the first gets the connections");
 ABSL_FLAG(uint64_t, descriptors, 1024, "soft limit under which the servers are started");
 
 int main(int argc, char** argv) {
-  absl::SetProgramUsageMessage("idle connections against a server; see tests/README.md");
+  absl::SetProgramUsageMessage("idle connections against a server; see tests/system/README.md");
   absl::ParseCommandLine(argc, argv);
   rasputin::connections::FloodOptions options;
   options.rasputind = absl::GetFlag(FLAGS_rasputind);

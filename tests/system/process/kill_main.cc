@@ -24,7 +24,7 @@ ABSL_FLAG(int, nodes, 0, "servers; 0: 3, with --changes 5");
 ABSL_FLAG(int, ranges, 0, "ranges of the load's keys; 0: 1, with --changes 4");
 
 int main(int argc, char** argv) {
-  absl::SetProgramUsageMessage("kills servers under load; see tests/README.md");
+  absl::SetProgramUsageMessage("kills servers under load; see tests/system/README.md");
   absl::ParseCommandLine(argc, argv);
   rasputin::process::KillOptions options;
   options.binary = absl::GetFlag(FLAGS_rasputind);
