@@ -1,5 +1,5 @@
 // neighbour --directory=FOLDER [...]: what a neighbour notices of a range driven beyond its
-// capacity; see neighbour.h and README.md.
+// capacity; see neighbour.h and ../README.md.
 //
 // Exit code: 0 it was measured; 1 a leader changed meanwhile, or a call to the near range failed; 2
 // wrong usage.

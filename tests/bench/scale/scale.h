@@ -3,7 +3,7 @@
 // One run starts a cluster, measures it with its first two ranges, splits until there are R, and
 // measures: memory, processor, wire and disk while nobody asks anything; a restart of one node;
 // the loss of a store; a restart of all. The clocks are those of the machine: the figures say
-// something only if it has nothing else to do. See README.md for what each figure is.
+// something only if it has nothing else to do. See ../README.md for what each figure is.
 
 #ifndef RASPUTIN_TESTS_BENCH_SCALE_SCALE_H_
 #define RASPUTIN_TESTS_BENCH_SCALE_SCALE_H_

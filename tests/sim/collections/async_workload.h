@@ -1,6 +1,6 @@
 // Sets in a kv collection with early answers, and the checker of their rules [C-15] to [C-19].
 //
-// README.md lists what it checks. Not thread-safe.
+// ../README.md lists what it checks. Not thread-safe.
 
 #ifndef RASPUTIN_TESTS_SIM_COLLECTIONS_ASYNC_WORKLOAD_H_
 #define RASPUTIN_TESTS_SIM_COLLECTIONS_ASYNC_WORKLOAD_H_

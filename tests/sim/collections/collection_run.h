@@ -1,6 +1,6 @@
 // One run of large values, logs, objects, time series and early answers under faults.
 //
-// README.md says what is checked. A run is a function of its options.
+// ../README.md says what is checked. A run is a function of its options.
 
 #ifndef RASPUTIN_TESTS_SIM_COLLECTIONS_COLLECTION_RUN_H_
 #define RASPUTIN_TESTS_SIM_COLLECTIONS_COLLECTION_RUN_H_

@@ -1,6 +1,6 @@
 // Decides whether a correct store could have given all answers of a journal.
 //
-// README.md explains the method. The function knows nothing of the cluster, and keeps no state.
+// ../README.md explains the method. The function knows nothing of the cluster, and keeps no state.
 
 #ifndef RASPUTIN_TESTS_SIM_TRANSACTIONS_JUDGE_H_
 #define RASPUTIN_TESTS_SIM_TRANSACTIONS_JUDGE_H_

@@ -1,6 +1,6 @@
 // One run of transactions, snapshots, change streams, expiry and client leases under faults.
 //
-// README.md says what is checked. A run is a function of its options.
+// ../README.md says what is checked. A run is a function of its options.
 
 #ifndef RASPUTIN_TESTS_SIM_TRANSACTIONS_TRANSACTION_RUN_H_
 #define RASPUTIN_TESTS_SIM_TRANSACTIONS_TRANSACTION_RUN_H_

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Starts three nodes on the loopback, floods one, and prints what its other clients noticed.
 
-README.md explains the tables. The exit code is 1 if a row misses its aim.
+../README.md explains the tables. The exit code is 1 if a row misses its aim.
 """
 
 import argparse

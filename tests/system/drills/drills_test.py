@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Makes each disaster of the manual happen, and types its steps. README.md says what must hold."""
+"""Makes each disaster of the manual happen, and types its steps. See ../README.md."""
 
 import time
 

@@ -1,5 +1,5 @@
 // An outside judge of linearizability: drives real servers through ordinary gRPC clients and has
-// porcupine judge what they answered; see README.md.
+// porcupine judge what they answered; see ../README.md.
 package main
 
 import (

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Makes Go stubs of api, builds the checker and runs it with the given arguments (README.md).
+# Makes Go stubs of api, builds the checker and runs it with the given arguments (../README.md).
 #
 # Needs protoc and Go 1.19 or newer. Modules come through Go's own proxy and are kept in its cache.
 # Exit code 77, and a line that says what is missing, where that cannot be had; else the checker's.
