@@ -57,8 +57,7 @@ bool ParseStages(const std::string& text, std::vector<rasputin::growth::Stage>* 
 }  // namespace
 
 int main(int argc, char** argv) {
-  absl::SetProgramUsageMessage(
-      "how ranges look after themselves; see tests/bench/README.md");
+  absl::SetProgramUsageMessage("how ranges look after themselves; see tests/bench/README.md");
   absl::ParseCommandLine(argc, argv);
   rasputin::growth::GrowthOptions options;
   options.binary = absl::GetFlag(FLAGS_rasputind);

@@ -37,8 +37,7 @@ ABSL_FLAG(int, seconds, 8, "counted, of each phase");
 int main(int argc, char** argv) {
   google::InitGoogleLogging(argv[0]);
   FLAGS_logtostderr = true;
-  absl::SetProgramUsageMessage(
-      "measures a neighbour's latency; see tests/bench/README.md");
+  absl::SetProgramUsageMessage("measures a neighbour's latency; see tests/bench/README.md");
   if (argc > 1 && std::string(argv[1]) == "drive") {
     return rasputin::neighbour::DriveHot({argv + 2, argv + argc});
   }
