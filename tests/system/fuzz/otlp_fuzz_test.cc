@@ -19,10 +19,14 @@ namespace otlp = opentelemetry::proto::collector::metrics::v1;
 // Most points would be left out for their resource or their name, before their values are read.
 void MakeLikely(Random* random, otlp::ExportMetricsServiceRequest* request) {
   for (auto& resource : *request->mutable_resource_metrics()) {
-    if ((*random)() % 4 == 0) continue;
-    resource.clear_resource();
+    const bool plain = (*random)() % 4 != 0;
+    if (plain) resource.clear_resource();
     for (auto& scope : *resource.mutable_scope_metrics()) {
-      for (auto& metric : *scope.mutable_metrics()) metric.set_name("requests");
+      for (auto& metric : *scope.mutable_metrics()) {
+        if (plain) metric.set_name("requests");
+        // Our copy of the schema has bytes where OTLP has a message. This one has an empty point.
+        if (metric.has_summary()) metric.set_summary(std::string("\x0a\x00", 2));
+      }
     }
   }
 }
