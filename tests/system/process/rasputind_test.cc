@@ -563,12 +563,16 @@ TEST_F(RasputindTest, ACallThatNobodyCanAnswerDoesNotKeepAStoppedNode) {
   AwaitHttp(nodes_[0].http_port, "/metrics", "rasputin_calls_under_way 1\n");
   EXPECT_EQ(nodes_[0].process->Kill(SIGTERM), 0);
   caller.join();
-  // As if the connection had broken: the outcome is not known.
   EXPECT_EQ(status.error_code(), grpc::StatusCode::UNAVAILABLE) << status.error_message();
-  EXPECT_EQ(status.error_details(), "");
   std::stringstream log;
   log << std::ifstream(nodes_[0].directory + "/log").rdbuf();
-  EXPECT_THAT(log.str(), HasSubstr("cut off 1 calls"));
+  if (status.error_details().empty()) {
+    // The node had proposed the write. As if the connection had broken, the outcome is not known.
+    EXPECT_THAT(log.str(), HasSubstr("cut off 1 calls"));
+  } else {
+    EXPECT_THAT(status.error_message(), HasSubstr("not executed"));
+    EXPECT_THAT(log.str(), ::testing::Not(HasSubstr("cut off")));
+  }
 }
 
 TEST_F(RasputindTest, InitialisingWithASeedDownIsRefusedAndLeavesNothing) {
