@@ -4,15 +4,15 @@
 #   ./test.sh [--quick | --long [--ledger FILE]] [--asan | --tsan | --clang] [TARGET...]
 #
 #   --quick  the tests of size "small", tidy, and the linters on changed files
-#   default  what CI runs: all tests without the tag "long", the linters, the client libraries, the
-#            address sanitizer on the parsers, and clang's check of the public client's includes
-#   --long   everything, for hours: also the tests with the tag "long", the long tier of the client
-#            libraries, and tests/long, which appends its steps to FILE (default:
+#   default  what CI runs: all tests without the tag "long_tier", the linters, the client libraries,
+#            the address sanitizer on the parsers, and clang's check of the public client's includes
+#   --long   everything, for hours: also the tests with the tag "long_tier", the long tier of the
+#            client libraries, and tests/long, which appends its steps to FILE (default:
 #            tests/long/ledger/ledger.jsonl) and never uses a sanitizer
 #   --asan   builds everything with the address and undefined behaviour sanitizers
 #   --tsan   builds the targets without gRPC with the thread sanitizer
 #   --clang  builds each file alone with clang, which refuses missing and undeclared includes
-#   TARGET   runs only these tests of Bazel, even those with the tag "long"
+#   TARGET   runs only these tests of Bazel, even those with the tag "long_tier"
 #
 # At the end it prints the time of each phase and what it left out. The last line is "N passed,
 # N failed", counting test cases; a target that does not build, dies or has no case counts as one
@@ -185,14 +185,14 @@ other_checks() {
 name_what_is_left_out() {
   local all="tests(set(${targets[*]}))" long others
   all="($all except attr(tags, '\bmanual\b', $all))"
-  long="attr(tags, '\blong\b', $all)"
+  long="attr(tags, '\blong_tier\b', $all)"
   if [[ "$tier" == quick ]]; then
     others="$(query "$all except $long except attr(size, small, $all)" | xargs -r)"
     [[ -z "$others" ]] || leave_out "(./test.sh runs them) tests that are not small: $others"
   fi
   if [[ "$tier" == quick ]] || { $whole && [[ "$tier" == default ]]; }; then
     long="$(query "$long" | xargs -r)"
-    [[ -z "$long" ]] || leave_out "(./test.sh --long runs them) tests with the tag long: $long"
+    [[ -z "$long" ]] || leave_out "(./test.sh --long runs them) tests tagged long_tier: $long"
   fi
   [[ "${configs[*]}" != *tsan* ]] ||
     leave_out "(./test.sh runs them) tests with the tags grpc and no-tsan"
@@ -222,8 +222,9 @@ fi
 
 tags=""
 [[ "${configs[*]}" != *tsan* ]] || tags="-grpc,-no-tsan"
+# The tag is not "long", because Bazel's filters would also match the timeout of large tests.
 choice=(--build_tests_only "--test_tag_filters=$tags")
-if $whole || [[ "$tier" == quick ]]; then choice[1]+="${tags:+,}-long"; fi
+if $whole || [[ "$tier" == quick ]]; then choice[1]+="${tags:+,}-long_tier"; fi
 [[ "$tier" != quick ]] || choice+=(--test_size_filters=small)
 # Like `bazel test`, the builds leave the commit out of the programs.
 building=(--keep_going --workspace_status_command=/bin/true "${configs[@]}")
@@ -249,7 +250,7 @@ phase "compiling the tests" first_bazel build "${building[@]}" "${progress[@]}" 
 if $full; then
   second_base="$(first_bazel info output_base)/second"
   beside=(--workspace_status_command=/bin/true --experimental_convenience_symlinks=ignore)
-  sanitized=(--config=parsers "${beside[@]}" --test_tag_filters=-long -- "${parser_tests[@]}")
+  sanitized=(--config=parsers "${beside[@]}" --test_tag_filters=-long_tier -- "${parser_tests[@]}")
   in_background 19 other_checks
 fi
 
@@ -261,7 +262,7 @@ if $whole && [[ "$tier" == long ]]; then
   phase "compiling all other programs" record programs first_bazel build "${building[@]}" \
     "${progress[@]}" //...
   phase "running the long tests" record long-tests first_bazel test "${configs[@]}" "${tools[@]}" \
-    "${long_tools[@]}" --build_tests_only "--test_tag_filters=long${tags:+,}$tags" //...
+    "${long_tools[@]}" --build_tests_only "--test_tag_filters=long_tier${tags:+,}$tags" //...
   clients+=(--long)
 fi
 ! $full || phase "client libraries" steps clients "${clients[@]}"

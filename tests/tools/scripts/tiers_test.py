@@ -52,23 +52,23 @@ class TiersTest(unittest.TestCase):
 
     def test_quick_runs_small_tests_tidy_and_the_linters_on_changed_files(self):
         output, calls = self.run_script("--quick")
-        self.assert_calls(calls, ["sh test .*=-long --test_size_filters=small", "tidy.py",
+        self.assert_calls(calls, ["sh test .*=-long_tier --test_size_filters=small", "tidy.py",
                                   "lint.py --changed"], ["client/test.sh", "config=", "tests/long"])
         self.assertIn("tests that are not small: //some:test", output)
 
     def test_the_default_leaves_out_only_the_long_tier_and_says_so(self):
         output, calls = self.run_script()
-        self.assert_calls(calls, ["sh test .*=-long -- //...", "client/test.sh --events",
+        self.assert_calls(calls, ["sh test .*=-long_tier -- //...", "client/test.sh --events",
                                   "lint.py --events", "sh test .*config=parsers",
                                   "config=includes"],
                           ["fetch.sh", "h2spec", "tests/long", "size_filters"])
-        self.assertIn("(./test.sh --long runs them) tests with the tag long: //some:test", output)
+        self.assertIn("(./test.sh --long runs them) tests tagged long_tier: //some:test", output)
         self.assertNotIn("(./test.sh runs them)", output)
         self.assertRegex(output, r"TIME: +\d+:\d\d  running the tests\n")
 
     def test_long_leaves_out_nothing(self):
         output, calls = self.run_script("--long", "--ledger", "/some/file")
-        self.assert_calls(calls, ["sh test .*=-long -- //...", "sh test .*filters=long //...",
+        self.assert_calls(calls, ["sh test .*=-long_tier -- //...", "sh test .*filters=long_tier //...",
                                   "client/test.sh --long", "run.sh --ledger /some/file", "fetch.sh",
                                   "sh test .*config=parsers", "config=includes"], [])
         self.assertNotIn("LEFT OUT", output)
@@ -79,7 +79,7 @@ class TiersTest(unittest.TestCase):
 
     def test_the_thread_sanitizer_keeps_its_own_filter(self):
         _, calls = self.run_script("--tsan")
-        self.assert_calls(calls, ["sh test .*filters=-grpc,-no-tsan,-long"], ["config=parsers"])
+        self.assert_calls(calls, ["sh test .*filters=-grpc,-no-tsan,-long_tier"], ["config=parsers"])
 
     def test_each_part_fails_the_run_even_if_it_reported_only_passes(self):
         for part in ("/tests.json", "sanitizer.json", "programs.json", "config=includes",
