@@ -68,7 +68,8 @@ class TiersTest(unittest.TestCase):
 
     def test_long_leaves_out_nothing(self):
         output, calls = self.run_script("--long", "--ledger", "/some/file")
-        self.assert_calls(calls, ["sh test .*=-long_tier -- //...", "sh test .*filters=long_tier //...",
+        self.assert_calls(calls, ["sh test .*=-long_tier -- //...",
+                                  "sh test .*filters=long_tier //...",
                                   "client/test.sh --long", "run.sh --ledger /some/file", "fetch.sh",
                                   "sh test .*config=parsers", "config=includes"], [])
         self.assertNotIn("LEFT OUT", output)
@@ -79,7 +80,8 @@ class TiersTest(unittest.TestCase):
 
     def test_the_thread_sanitizer_keeps_its_own_filter(self):
         _, calls = self.run_script("--tsan")
-        self.assert_calls(calls, ["sh test .*filters=-grpc,-no-tsan,-long_tier"], ["config=parsers"])
+        self.assert_calls(calls, ["sh test .*filters=-grpc,-no-tsan,-long_tier"],
+                          ["config=parsers"])
 
     def test_each_part_fails_the_run_even_if_it_reported_only_passes(self):
         for part in ("/tests.json", "sanitizer.json", "programs.json", "config=includes",
