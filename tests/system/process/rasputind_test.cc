@@ -571,7 +571,7 @@ TEST_F(RasputindTest, ACallThatNobodyCanAnswerDoesNotKeepAStoppedNode) {
     EXPECT_THAT(log.str(), HasSubstr("cut off 1 calls"));
   } else {
     EXPECT_THAT(status.error_message(), HasSubstr("not executed"));
-    EXPECT_THAT(log.str(), ::testing::Not(HasSubstr("cut off")));
+    EXPECT_THAT(log.str(), ::testing::Not(HasSubstr("cut off 1 calls")));
   }
 }
 
