@@ -8,6 +8,7 @@ import struct
 import time
 
 from tests.harness import network
+from tests.harness.callers import PASSING
 from tests.harness.programs import RASPUTIND
 from tests.harness.waiting import PATIENCE_SECONDS, until
 from tests.system.backup import harness
@@ -176,7 +177,7 @@ class LostRangesTest(harness.Test):
             answers = []
             until(lambda: answers.append(cluster.caller(2).call(
                 "LogService/Read", collection="events", stream=stream, history=read.history,
-                from_offset=read.next_offset)) or answers[-1].code not in harness.PASSING)
+                from_offset=read.next_offset)) or answers[-1].code not in PASSING)
             self.assertEqual(answers[-1].code, "OUT_OF_RANGE", answers[-1])
             self.assertIn("lost all its replicas", answers[-1].message)
 
