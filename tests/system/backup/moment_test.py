@@ -144,7 +144,7 @@ class MomentTest(Test):
                  for name in COLLECTIONS for key, value in empty.rows(name).items()}
         self.assertEqual(state, bank.state_at(mark))
         self.assertEqual(sum(state.values()), BALANCE * len(ACCOUNTS))
-        empty.nodes[0].kill()
+        empty.nodes.kill(0)
 
 
 if __name__ == "__main__":
