@@ -33,6 +33,10 @@ CoreCluster::CoreCluster(const ClusterOptions& options)
     node.rate = 1 + options_.rate_error * (static_cast<double>(Random(2001)) / 1000 - 1);
     node.base = std::chrono::seconds(1000 * (i + 1));
     node.leases = std::make_unique<FakeStoreLeases>(node.store, options_.lease_duration, stores);
+    if (options_.child_of_split && node.replica.IsSet()) {
+      node.durable.term = Term(1);
+      node.durable.vote = ReplicaAt(0);
+    }
     if (node.replica.IsSet()) Start(i);
     LeaseRound(i);
   }
@@ -178,6 +182,7 @@ void CoreCluster::Start(int replica) {
   initial.hard_state = node.durable;
   initial.configuration = node.durable_configuration;
   initial.applied = node.durable_start.index;
+  initial.leads_first_term = options_.child_of_split && replica == 0 && node.incarnation == 0;
   node.core =
       std::make_unique<Core>(options, initial, node.log.get(), node.leases.get(), Now(replica));
   node.invariants = std::make_unique<CoreInvariants>(node.core.get(), &violations_);

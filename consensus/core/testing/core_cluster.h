@@ -31,6 +31,7 @@ struct ClusterOptions {
   int replicas = 3;  // The initial replicas are placed on the first stores.
   int stores = 0;    // 0 means one per replica. Further stores are spares for new members.
   uint64_t seed = 1;
+  bool child_of_split = false;  // The first replica leads term 1 without a campaign [H-15].
   Duration lease_duration = std::chrono::milliseconds(2000);
   double loss = 0;       // The probability that a message is lost.
   double duplicate = 0;  // The probability that a message arrives twice.
@@ -119,6 +120,8 @@ class CoreCluster {
   uint64_t Random(uint64_t below);
   // This is called for each message between cores. If it returns true, the message is lost.
   std::function<bool(const Message&)> drop;
+  // Hands a message to the network. A test delays a message by dropping it and sending it later.
+  void Deliver(Message message);
 
   int stores() const { return static_cast<int>(nodes_.size()); }
   void CheckLogs();
@@ -182,7 +185,6 @@ class CoreCluster {
   void Start(int replica);
   void TakeReadies(int replica);
   void ProcessReady(int replica, Ready ready);
-  void Deliver(Message message);
   void StartSync(int replica);
   void FinishSync(int replica);
   void ScheduleWake(int replica);

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -25,6 +26,13 @@ constexpr std::pair<CoreRun, const char*> kNames[] = {
     {CoreRun::kLateVote, "late-vote"},
     {CoreRun::kLostAppend, "lost-append"},
     {CoreRun::kLateSnapshot, "late-snapshot"},
+    {CoreRun::kStranded, "stranded"},
+    {CoreRun::kStrandedQuery, "stranded-query"},
+    {CoreRun::kOvertakenVote, "overtaken-vote"},
+    {CoreRun::kLateAppend, "late-append"},
+    {CoreRun::kLatePull, "late-pull"},
+    {CoreRun::kNewEpoch, "new-epoch"},
+    {CoreRun::kSplitChild, "split-child"},
 };
 constexpr int kSteps = 200;
 constexpr Duration kTimeout = seconds(20);
@@ -47,6 +55,8 @@ ClusterOptions OptionsOf(CoreRun run, uint64_t seed) {
       options.append_bytes_max = 1;
       break;
     case CoreRun::kReboundFollower:
+    case CoreRun::kStranded:
+    case CoreRun::kStrandedQuery:
       options.replicas = 5;
       break;
     case CoreRun::kLearnersGo:
@@ -56,8 +66,15 @@ ClusterOptions OptionsOf(CoreRun run, uint64_t seed) {
     case CoreRun::kLateSnapshot:
       options.stores = 4;
       break;
+    case CoreRun::kSplitChild:
+      options.child_of_split = true;
+      break;
     case CoreRun::kLateVote:
     case CoreRun::kLostAppend:
+    case CoreRun::kOvertakenVote:
+    case CoreRun::kLateAppend:
+    case CoreRun::kLatePull:
+    case CoreRun::kNewEpoch:
       break;
   }
   if (run == CoreRun::kChanges) {
@@ -68,9 +85,21 @@ ClusterOptions OptionsOf(CoreRun run, uint64_t seed) {
   return options;
 }
 
+int Sender(const Message& message) { return static_cast<int>(message.from_store.value()) - 101; }
+int Receiver(const Message& message) { return static_cast<int>(message.to_store.value()) - 101; }
+
+template <typename Body>
+bool Is(const Message& message) {
+  return std::holds_alternative<Body>(message.body);
+}
+
+bool Leads(CoreCluster* cluster, int replica) {
+  return cluster->up(replica) && cluster->core(replica).role() == Role::kLeader;
+}
+
 int AnyLeader(CoreCluster* cluster) {
   for (int i = 0; i < cluster->stores(); ++i) {
-    if (cluster->up(i) && cluster->core(i).role() == Role::kLeader) return i;
+    if (Leads(cluster, i)) return i;
   }
   return -1;
 }
@@ -271,7 +300,236 @@ std::string RunLostAppend(CoreCluster* cluster) {
   return CheckConvergence(cluster, /*clients=*/false);
 }
 
+// Raises the term of the replica after `leader` above the leader's, and lets the two meet.
+void Strand(CoreCluster* cluster, int leader) {
+  const int stranded = (leader + 1) % cluster->stores();
+  cluster->Isolate(stranded);
+  cluster->RunFor(seconds(5));
+  cluster->RaiseTermAlone(stranded, 1 + cluster->Random(3));
+  cluster->HealAll();
+  cluster->Propose(leader);
+}
+
+void RunStranded(CoreCluster* cluster, uint64_t seed) {
+  const int leader = AwaitLeader(cluster);
+  if (leader < 0) return;
+  // Without two of the votes, the quorum needs the stranded replica, which is not bound.
+  cluster->drop = [leader, seed](const Message& message) {
+    return seed % 2 == 1 && Is<VoteReply>(message) && (Sender(message) + 5 - leader) % 5 > 2;
+  };
+  Strand(cluster, leader);
+  cluster->RunUntil(kTimeout, [&] {
+    return cluster->core(leader).term() > cluster->core((leader + 2) % 5).term();
+  });
+  for (int step = 0; step < 40; ++step) {
+    cluster->TryRead(leader);
+    cluster->RunFor(milliseconds(step));
+  }
+  cluster->drop = nullptr;
+  ProposeSome(cluster, leader);
+  cluster->TryRead(leader);
+  cluster->RunFor(seconds(1));
+}
+
+// No append of the new term arrives, so the lease rests on the bindings of the old term alone.
+void RunStrandedQuery(CoreCluster* cluster) {
+  const int leader = AwaitLeader(cluster);
+  if (leader < 0) return;
+  const Term old_term = cluster->core(leader).term();
+  cluster->drop = [leader, old_term](const Message& message) {
+    return Sender(message) == leader && Is<AppendRequest>(message) && message.term > old_term;
+  };
+  Strand(cluster, leader);
+  if (!cluster->RunUntil(kTimeout, [&] { return cluster->counts().reelections > 0; })) return;
+  // The others do not talk to the leader's replica about their campaigns.
+  cluster->drop = [leader](const Message& message) {
+    return Sender(message) == leader ? !Is<Release>(message)
+                                     : Receiver(message) == leader && !Is<ReleaseQuery>(message);
+  };
+  cluster->QueryBindings();
+  cluster->RunFor(seconds(5));
+}
+
+// Cuts the leader off while it appends, and waits until it has given up. Returns it, or -1.
+int LeaveUncommittedEntries(CoreCluster* cluster) {
+  const int leader = AwaitLeader(cluster);
+  if (leader < 0) return -1;
+  cluster->RunFor(seconds(1));
+  cluster->Isolate(leader);
+  ProposeSome(cluster, leader);
+  cluster->drop = [](const Message&) { return true; };
+  cluster->RunFor(seconds(4));
+  cluster->HealAll();
+  return leader;
+}
+
+// The replica `longer` has the longest log. While its request for a vote is under way, `voter`
+// helps `newer` to commit an entry of a higher term, and is released again.
+void RunOvertakenVote(CoreCluster* cluster) {
+  const int longer = LeaveUncommittedEntries(cluster);
+  if (longer < 0) return;
+  const int newer = (longer + 1) % 3;
+  const int voter = (longer + 2) % 3;
+  std::optional<Message> append;
+  std::optional<Message> request;
+  cluster->drop = [&](const Message& message) {
+    if (Sender(message) == longer && !Leads(cluster, newer)) return true;
+    if (Is<AppendRequest>(message) && Receiver(message) == voter && !append) append = message;
+    if (Is<VoteRequest>(message) && Sender(message) == longer) request = message;
+    return Is<AppendRequest>(message) || (Is<ProbeRequest>(message) && Sender(message) == voter) ||
+           (Is<VoteRequest>(message) && Sender(message) == longer);
+  };
+  const bool staged = cluster->RunUntil(kTimeout, [&] { return append && request; });
+  cluster->drop = nullptr;
+  if (!staged) return;
+  cluster->CutBoth(longer, newer);
+  cluster->Deliver(*append);
+  cluster->RunFor(milliseconds(30));
+  cluster->AbdicateLeader(newer);
+  cluster->RunFor(milliseconds(10));
+  cluster->Deliver(*request);
+  cluster->RunFor(seconds(3));
+}
+
+std::string RunLateAppend(CoreCluster* cluster) {
+  std::optional<Message> append;
+  cluster->drop = [&append](const Message& message) {
+    if (!Is<AppendRequest>(message)) return false;
+    if (!append.has_value()) append = message;
+    return message.to == append->to;
+  };
+  const int leader = AwaitLeader(cluster);
+  cluster->drop = nullptr;
+  if (leader < 0 || !append.has_value()) return "";
+  const Core& follower = cluster->core(Receiver(*append));
+  cluster->AbdicateLeader(leader);
+  cluster->RunUntil(kTimeout, [&] { return follower.hard_state().released_term >= append->term; });
+  const Term bound_before = follower.hard_state().bound_term;
+  cluster->Deliver(*append);
+  cluster->RunFor(milliseconds(10));
+  if (bound_before < append->term && follower.hard_state().bound_term == append->term) {
+    return "Promise Durability: a released term binds again";
+  }
+  return CheckConvergence(cluster, /*clients=*/true);
+}
+
+// The answer to a pull arrives when the puller has acknowledged the first entry of a new leader,
+// and does not know yet that this entry is committed.
+void RunLatePull(CoreCluster* cluster) {
+  const int donor = LeaveUncommittedEntries(cluster);
+  if (donor < 0) return;
+  const int puller = (donor + 1) % 3;
+  const int successor = (donor + 2) % 3;
+  const Index shared = cluster->core(puller).last_index();
+  std::optional<Message> answer;
+  cluster->drop = [&](const Message& message) {
+    if (!answer.has_value() && Is<PullReply>(message)) answer = message;
+    const int idle = answer.has_value() ? donor : successor;
+    const int campaigner = answer.has_value() ? successor : puller;
+    return Sender(message) == idle || Receiver(message) == idle ||
+           (Is<ProbeRequest>(message) && Sender(message) != campaigner);
+  };
+  const bool staged =
+      cluster->RunUntil(kTimeout, [&] { return cluster->core(puller).last_index() > shared; });
+  cluster->drop = nullptr;
+  if (!staged || !answer.has_value()) return;
+  cluster->Cut(successor, puller);
+  cluster->Deliver(*answer);
+  cluster->RunFor(milliseconds(50));
+  cluster->Isolate(successor);
+  cluster->RunFor(seconds(6));
+}
+
+// The store of `free` withdraws its support and then supports a new epoch. When the leader loses
+// the other follower, it has no lease, and the two followers may elect one of themselves.
+void RunNewEpoch(CoreCluster* cluster) {
+  const int leader = AwaitLeader(cluster);
+  if (leader < 0) return;
+  const int free = (leader + 1) % 3;
+  cluster->RunFor(seconds(1));
+  cluster->CutBoth(leader, free);
+  cluster->RunFor(seconds(4));
+  cluster->drop = [leader, free](const Message& message) {
+    return Sender(message) == leader && Receiver(message) == free;
+  };
+  cluster->HealAll();
+  cluster->RunFor(seconds(2));
+  cluster->CutBoth(leader, (leader + 2) % 3);
+  for (int step = 0; step < 20; ++step) {
+    cluster->RunFor(milliseconds(400));
+    cluster->TryRead(leader);
+  }
+}
+
+// With even seeds the first leader is cut off before it has bound anybody, and with odd ones after
+// it has served.
+std::string RunSplitChild(CoreCluster* cluster, uint64_t seed) {
+  if (seed % 2 == 1 && AwaitLeader(cluster) == 0) ProposeSome(cluster, 0);
+  cluster->Isolate(0);
+  for (int step = 0; step < 30; ++step) cluster->RandomStep(/*fault_rate=*/0);
+  return CheckConvergence(cluster, /*clients=*/true);
+}
+
+// Returns what the run's own checks found. The cluster keeps the violations that it found itself.
+std::string Play(CoreRun run, uint64_t seed, CoreCluster* cluster) {
+  switch (run) {
+    case CoreRun::kRandom:
+    case CoreRun::kChanges:
+      for (int step = 0; step < kSteps && cluster->violations().empty(); ++step) {
+        cluster->RandomStep(run == CoreRun::kChanges ? 0.2 : 0.4);
+        if (run == CoreRun::kChanges) cluster->RandomChange();
+      }
+      return cluster->violations().empty() ? CheckConvergence(cluster, /*clients=*/true) : "";
+    case CoreRun::kLostAppend:
+      return RunLostAppend(cluster);
+    case CoreRun::kLateAppend:
+      return RunLateAppend(cluster);
+    case CoreRun::kSplitChild:
+      return RunSplitChild(cluster, seed);
+    case CoreRun::kUnlucky:
+      RunUnlucky(cluster);
+      break;
+    case CoreRun::kReboundFollower:
+      RunReboundFollower(cluster);
+      break;
+    case CoreRun::kLearnersGo:
+      RunLearnersGo(cluster);
+      break;
+    case CoreRun::kHalves:
+      RunHalves(cluster, seed);
+      break;
+    case CoreRun::kLateVote:
+      RunLateVote(cluster);
+      break;
+    case CoreRun::kLateSnapshot:
+      RunLateSnapshot(cluster);
+      break;
+    case CoreRun::kStranded:
+      RunStranded(cluster, seed);
+      break;
+    case CoreRun::kStrandedQuery:
+      RunStrandedQuery(cluster);
+      break;
+    case CoreRun::kOvertakenVote:
+      RunOvertakenVote(cluster);
+      break;
+    case CoreRun::kLatePull:
+      RunLatePull(cluster);
+      break;
+    case CoreRun::kNewEpoch:
+      RunNewEpoch(cluster);
+      break;
+  }
+  return "";
+}
+
 }  // namespace
+
+std::vector<CoreRun> AllCoreRuns() {
+  std::vector<CoreRun> runs;
+  for (const auto& [run, name] : kNames) runs.push_back(run);
+  return runs;
+}
 
 const char* ToString(CoreRun run) {
   for (const auto& [known, name] : kNames) {
@@ -287,40 +545,12 @@ std::optional<CoreRun> CoreRunOf(const std::string& name) {
   return std::nullopt;
 }
 
-CoreRunResult RunCores(CoreRun run, uint64_t seed) {
-  CoreCluster cluster(OptionsOf(run, seed));
-  std::string end;
-  switch (run) {
-    case CoreRun::kRandom:
-    case CoreRun::kChanges:
-      for (int step = 0; step < kSteps && cluster.violations().empty(); ++step) {
-        cluster.RandomStep(run == CoreRun::kChanges ? 0.2 : 0.4);
-        if (run == CoreRun::kChanges) cluster.RandomChange();
-      }
-      if (cluster.violations().empty()) end = CheckConvergence(&cluster, /*clients=*/true);
-      break;
-    case CoreRun::kUnlucky:
-      RunUnlucky(&cluster);
-      break;
-    case CoreRun::kReboundFollower:
-      RunReboundFollower(&cluster);
-      break;
-    case CoreRun::kLearnersGo:
-      RunLearnersGo(&cluster);
-      break;
-    case CoreRun::kHalves:
-      RunHalves(&cluster, seed);
-      break;
-    case CoreRun::kLateVote:
-      RunLateVote(&cluster);
-      break;
-    case CoreRun::kLateSnapshot:
-      RunLateSnapshot(&cluster);
-      break;
-    case CoreRun::kLostAppend:
-      end = RunLostAppend(&cluster);
-      break;
-  }
+CoreRunResult RunCores(CoreRun run, uint64_t seed,
+                       const std::function<void(ClusterOptions*)>& adjust) {
+  ClusterOptions options = OptionsOf(run, seed);
+  if (adjust) adjust(&options);
+  CoreCluster cluster(options);
+  const std::string end = Play(run, seed, &cluster);
   cluster.CheckLogs();
   CoreRunResult result;
   result.counts = cluster.counts();

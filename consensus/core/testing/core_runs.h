@@ -8,8 +8,10 @@
 #define RASPUTIN_CONSENSUS_CORE_TESTING_CORE_RUNS_H_
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "consensus/core/testing/core_cluster.h"
 
@@ -27,7 +29,18 @@ enum class CoreRun : uint8_t {
   kLateSnapshot,  // A snapshot arrives once more after its receiver was removed [H-14].
   kLateVote,      // A vote arrives during the candidate's next campaign [H-2].
   kLostAppend,    // The last appends before the group goes idle are lost [H-9].
+  // A leader of five voters meets a higher term. It keeps its lease with even seeds. With odd ones
+  // it lacks the votes for that [H-12].
+  kStranded,
+  kStrandedQuery,  // Followers ask about their old bindings after such a re-election [H-11].
+  kOvertakenVote,  // A request for a vote arrives after the entries of a newer leader [H-3].
+  kLateAppend,     // The first append of a term arrives after the term's release [H-11].
+  kLatePull,       // Pulled entries arrive after those of a new leader [H-13].
+  kNewEpoch,       // A follower's store supports the leader again, but no append binds it [H-6].
+  kSplitChild,     // The group is the child of a split, and its first leader is cut off [H-15].
 };
+
+std::vector<CoreRun> AllCoreRuns();
 
 // These convert between a run and the name under which it is printed.
 const char* ToString(CoreRun run);
@@ -38,7 +51,9 @@ struct CoreRunResult {
   ClusterCounts counts;
 };
 
-CoreRunResult RunCores(CoreRun run, uint64_t seed);
+// If `adjust` is given, it may change the options that the run has chosen for its cluster.
+CoreRunResult RunCores(CoreRun run, uint64_t seed,
+                       const std::function<void(ClusterOptions*)>& adjust = nullptr);
 
 }  // namespace rasputin::consensus
 
