@@ -22,6 +22,10 @@ CoreCluster::CoreCluster(const ClusterOptions& options)
   const auto n = static_cast<size_t>(std::max(options_.replicas, options_.stores));
   cut_.assign(n, std::vector<bool>(n, false));
   nodes_.resize(n);
+  if (trace_ != nullptr) {
+    trace_->Begin(MakeConfiguration());
+    if (options_.child_of_split) trace_->OnFirstVotesGiven(MakeConfiguration(), ReplicaAt(0));
+  }
   std::vector<StoreId> stores;
   for (int i = 0; i < this->stores(); ++i) stores.push_back(StoreAt(i));
   for (int i = 0; i < this->stores(); ++i) {
@@ -37,7 +41,10 @@ CoreCluster::CoreCluster(const ClusterOptions& options)
       node.durable.term = Term(1);
       node.durable.vote = ReplicaAt(0);
     }
-    if (node.replica.IsSet()) Start(i);
+    if (node.replica.IsSet()) {
+      if (trace_ != nullptr) trace_->OnCreated({node.replica, node.store}, node.leases.get());
+      Start(i);
+    }
     LeaseRound(i);
   }
 }
@@ -136,6 +143,7 @@ bool CoreCluster::Lost(int from, int to) {
 void CoreCluster::Deliver(Message message) {
   ++counts_.messages;
   ++counts_.group_messages;
+  if (trace_ != nullptr) trace_->OnSent(message);
   const int from = IndexOf(message.from_store);
   const int to = IndexOf(message.to_store);
   if (Lost(from, to) || (drop && drop(message))) return;
@@ -144,6 +152,7 @@ void CoreCluster::Deliver(Message message) {
     AtProcess(to, NetworkDelay(), [this, to, message] {
       if (!nodes_[to].running || cut_[IndexOf(message.from_store)][to]) return;
       if (HandleNonMemberMessage(to, message)) return;
+      if (trace_ != nullptr) trace_->OnStep(message);
       nodes_[to].core->Step(Now(to), message);
       TakeReadies(to);
     });
@@ -186,7 +195,15 @@ void CoreCluster::Start(int replica) {
   node.core =
       std::make_unique<Core>(options, initial, node.log.get(), node.leases.get(), Now(replica));
   node.invariants = std::make_unique<CoreInvariants>(node.core.get(), &violations_);
+  if (trace_ != nullptr) trace_->OnStarted(*node.core, *node.log);
   TakeReadies(replica);
+}
+
+void CoreCluster::Persist(int replica, const PendingWrite& write) {
+  Node& node = nodes_[replica];
+  if (write.hard_state.has_value()) node.durable = *write.hard_state;
+  VectorLog::Continue(&node.durable_entries, node.durable_start, write.entries);
+  if (trace_ != nullptr) trace_->OnDurable(node.replica);
 }
 
 void CoreCluster::Crash(int replica) {
@@ -196,11 +213,8 @@ void CoreCluster::Crash(int replica) {
   node.running = false;
   // Any prefix of the pending writes may have reached the disk.
   const size_t written = Random(node.persisting.size() + 1);
-  for (size_t i = 0; i < written; ++i) {
-    const PendingWrite& persist = node.persisting[i];
-    if (persist.hard_state.has_value()) node.durable = *persist.hard_state;
-    VectorLog::Continue(&node.durable_entries, node.durable_start, persist.entries);
-  }
+  for (size_t i = 0; i < written; ++i) Persist(replica, node.persisting[i]);
+  if (trace_ != nullptr && up(replica)) trace_->OnCrashed(node.replica, node.durable_start.index);
   node.persisting.clear();
   node.transfers.clear();
   node.sync_running = false;
@@ -230,8 +244,10 @@ void CoreCluster::StartSync(int replica) {
   Node& node = nodes_[replica];
   if (node.sync_running || node.disk_stalled || node.persisting.empty()) return;
   node.sync_running = true;
+  const bool slow = options_.slow_sync > 0 && Random(10000) < options_.slow_sync * 10000;
+  const Duration longest = slow ? options_.slow_sync_max : options_.sync_max;
   const Duration time =
-      Duration(static_cast<int64_t>(Random(static_cast<uint64_t>(options_.sync_max.count()) + 1)));
+      Duration(static_cast<int64_t>(Random(static_cast<uint64_t>(longest.count()) + 1)));
   AtProcess(replica, time, [this, replica, incarnation = node.incarnation] {
     if (nodes_[replica].incarnation == incarnation) FinishSync(replica);
   });
@@ -242,8 +258,7 @@ void CoreCluster::FinishSync(int replica) {
   node.sync_running = false;
   const std::vector<PendingWrite> done = std::exchange(node.persisting, {});
   for (const PendingWrite& persist : done) {
-    if (persist.hard_state.has_value()) node.durable = *persist.hard_state;
-    VectorLog::Continue(&node.durable_entries, node.durable_start, persist.entries);
+    Persist(replica, persist);
     for (const Message& message : persist.send_after) Deliver(message);
   }
   node.core->OnPersisted(Now(replica), done.back().sequence);
@@ -266,6 +281,7 @@ void CoreCluster::TakeReadies(int replica) {
 
 void CoreCluster::ProcessReady(int replica, Ready ready) {
   Node& node = nodes_[replica];
+  if (trace_ != nullptr) trace_->OnReady(*node.core, ready);
   node.invariants->CheckReady(ready);
   for (const Message& message : ready.send_now) Deliver(message);
   if (ready.persist_sequence != 0) {
@@ -369,11 +385,17 @@ void CoreCluster::ScheduleWake(int replica) {
 
 // ---- Store leases.
 
+bool CoreCluster::AdvanceLeases(int replica) {
+  const bool withdrew = nodes_[replica].leases->Advance(Now(replica));
+  if (withdrew && trace_ != nullptr) trace_->OnLeasesChanged(StoreAt(replica));
+  return withdrew;
+}
+
 void CoreCluster::LeaseRound(int replica) {
   Node& node = nodes_[replica];
   AtProcess(replica, options_.lease_duration / 10, [this, replica] { LeaseRound(replica); });
   if (!node.running) return;
-  if (node.leases->Advance(Now(replica)) && node.core != nullptr) {
+  if (AdvanceLeases(replica) && node.core != nullptr) {
     node.core->Tick(Now(replica));
     TakeReadies(replica);
   }
@@ -384,15 +406,16 @@ void CoreCluster::LeaseRound(int replica) {
 
 void CoreCluster::SendLeaseRequest(int from, int to) {
   ++counts_.messages;
-  nodes_[from].leases->Advance(Now(from));
+  AdvanceLeases(from);
   const FakeLeaseRequest request = nodes_[from].leases->MakeRequest(StoreAt(to));
   if (Lost(from, to)) return;
   AtProcess(to, NetworkDelay(), [this, from, to, request, incarnation = nodes_[from].incarnation] {
     if (!nodes_[to].running || cut_[from][to]) return;
-    bool wake = nodes_[to].leases->Advance(Now(to));
+    bool wake = AdvanceLeases(to);
     const Epoch before = nodes_[to].leases->LowestAccepted(StoreAt(from));
     const FakeLeaseReply reply = nodes_[to].leases->Answer(StoreAt(from), request);
     wake = wake || nodes_[to].leases->LowestAccepted(StoreAt(from)) != before;
+    if (wake && trace_ != nullptr) trace_->OnLeasesChanged(StoreAt(to));
     if (wake && nodes_[to].core != nullptr) {
       nodes_[to].core->Tick(Now(to));
       TakeReadies(to);
@@ -402,7 +425,7 @@ void CoreCluster::SendLeaseRequest(int from, int to) {
       if (!nodes_[from].running || cut_[to][from] || nodes_[from].incarnation != incarnation)
         return;
       bool again = false;
-      nodes_[from].leases->Advance(Now(from));
+      AdvanceLeases(from);
       const bool wake_holder = nodes_[from].leases->OnReply(StoreAt(to), reply, &again);
       if (wake_holder && nodes_[from].core != nullptr) {
         nodes_[from].core->Tick(Now(from));
@@ -453,6 +476,7 @@ void CoreCluster::AbdicateLeader(int replica) {
 void CoreCluster::TryRead(int replica) {
   if (!up(replica) || nodes_[replica].paused_until > now_) return;
   Core& core = *nodes_[replica].core;
+  if (trace_ != nullptr) trace_->ReadByLease(core, Now(replica));
   if (core.MayServeRead(Now(replica)) && core.applied_index() >= core.commit_index()) {
     ++counts_.reads;
     if (core.applied_index() < acknowledged_) {
@@ -462,6 +486,7 @@ void CoreCluster::TryRead(int replica) {
   const uint64_t context = ++next_payload_;
   if (core.RequestReadIndex(Now(replica), context)) {
     nodes_[replica].read_index_floor[context] = acknowledged_;
+    if (trace_ != nullptr) trace_->OnReadIndexRequested(core.self(), context);
     TakeReadies(replica);
   }
 }
@@ -539,6 +564,7 @@ void CoreCluster::CheckAll() {
     if (up(i) && nodes_[i].core->role() == Role::kLeader &&
         !nodes_[i].core->LeaseEnd().EndedForHolder(Now(i))) {
       ++serving;
+      if (trace_ != nullptr) trace_->ObserveLease(*nodes_[i].core, Now(i));
     }
   }
   if (serving > 1) Violation("Lease Disjointness: two valid leader leases");

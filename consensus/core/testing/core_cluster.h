@@ -22,6 +22,7 @@
 
 #include "consensus/core/core.h"
 #include "consensus/core/testing/core_invariants.h"
+#include "consensus/core/testing/core_trace.h"
 #include "consensus/core/testing/fake_store_leases.h"
 #include "consensus/core/testing/vector_log.h"
 
@@ -39,10 +40,13 @@ struct ClusterOptions {
   Duration delay_max = std::chrono::milliseconds(5);  // This is added to delay_min.
   double long_delay = 0;  // The share of messages that are delayed by up to the lease duration.
   Duration sync_max = std::chrono::milliseconds(5);
+  double slow_sync = 0;  // The share of syncs that take up to slow_sync_max instead.
+  Duration slow_sync_max = std::chrono::milliseconds(300);
   double rate_error = 0.01;           // Clocks run at 1 +- this.
   double partition_at_change = 0.15;  // The share of membership changes with a partition.
   size_t payload_bytes = 8;
   size_t append_bytes_max = 32;  // The payload limit of one append message.
+  CoreTrace* trace = nullptr;    // If set, the cluster begins and feeds it. The caller ends it.
 };
 
 struct ClusterCounts {
@@ -183,11 +187,15 @@ class CoreCluster {
   Duration NetworkDelay();
   bool Lost(int from, int to);
   void Start(int replica);
+  // Makes the oldest waiting write durable.
+  void Persist(int replica, const PendingWrite& write);
   void TakeReadies(int replica);
   void ProcessReady(int replica, Ready ready);
   void StartSync(int replica);
   void FinishSync(int replica);
   void ScheduleWake(int replica);
+  // Returns whether the core must be ticked.
+  bool AdvanceLeases(int replica);
   void LeaseRound(int replica);
   void SendLeaseRequest(int from, int to);
   struct Snapshot {
@@ -220,6 +228,7 @@ class CoreCluster {
   void AddToHash(uint64_t value);
 
   const ClusterOptions options_;
+  CoreTrace* const trace_ = options_.trace;
   std::vector<Node> nodes_;
   std::priority_queue<Event, std::vector<Event>, Later> events_;
   uint64_t order_ = 0;

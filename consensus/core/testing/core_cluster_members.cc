@@ -93,7 +93,9 @@ bool CoreCluster::InstallSnapshot(int at, const Snapshot& snapshot) {
     node.durable = HardState();
     node.durable.term = snapshot.term;
     ++counts_.created;
+    if (trace_ != nullptr) trace_->OnCreated({node.replica, node.store}, node.leases.get());
   }
+  if (trace_ != nullptr) trace_->OnInstalled(node.replica, node.durable, snapshot.position);
   ++counts_.snapshots;
   node.persisting.clear();
   node.sync_running = false;
@@ -129,6 +131,7 @@ void CoreCluster::ApplyConfiguration(int replica, const Entry& entry) {
 void CoreCluster::RemoveReplica(int replica) {
   Node& node = nodes_[replica];
   ++counts_.removals;
+  if (trace_ != nullptr) trace_->OnCrashed(node.replica, Index());
   node.removed = false;
   node.tombstone = std::max(node.tombstone, node.replica);
   node.replica = ReplicaId();
@@ -278,20 +281,29 @@ void CoreCluster::RandomChange() {
 bool CoreCluster::RaiseTermAlone(int replica, uint64_t terms) {
   Node& node = nodes_[replica];
   if (!up(replica) || node.paused_until > now_ || node.core->role() == Role::kLeader) return false;
-  const HardState& hs = node.core->hard_state();
-  if (hs.bound_leader.IsSet() && hs.bound_term > hs.released_term &&
-      hs.bound_epoch >= node.leases->LowestAccepted(hs.bound_store)) {
-    return false;
-  }
-  const Term term = hs.term.Plus(terms);
+  const auto bound = [&node](const HardState& hs) {
+    return hs.bound_leader.IsSet() && hs.bound_term > hs.released_term &&
+           hs.bound_epoch >= node.leases->LowestAccepted(hs.bound_store);
+  };
+  if (bound(node.core->hard_state())) return false;
+  const Term term = node.core->term().Plus(terms);
   Crash(replica);
   node.running = true;
+  if (bound(node.durable)) {  // The crash has lost the write that ended the binding.
+    Start(replica);
+    return false;
+  }
   node.durable.term = term;
   node.durable.vote = node.replica;
   node.durable.bound_leader = ReplicaId();
   node.durable.bound_store = StoreId();
   node.durable.bound_term = Term();
   node.durable.bound_epoch = Epoch();
+  if (trace_ != nullptr) {
+    const Index start = node.durable_start.index;
+    trace_->OnStoodAlone(node.replica, node.durable, start.Plus(node.durable_entries.size()),
+                         start);
+  }
   Start(replica);
   return true;
 }

@@ -135,8 +135,7 @@ std::vector<std::string> CoreScript::Run(const std::string& line) {
   } else if (verb == "support") {
     SetSupport(words);
   } else if (verb == "withdraw") {
-    At(words[1]).leases->lowest[StoreId(100 + Number(words[2]))] = Epoch(Number(words[3]) + 1);
-    At(words[1]).core->Tick(now_);
+    Withdraw(words);
   } else if (verb == "wait") {
     Wait(words);
   } else if (verb == "campaign") {
@@ -156,9 +155,9 @@ std::vector<std::string> CoreScript::Run(const std::string& line) {
   } else if (verb == "propose") {
     At(words[1]).core->Propose(now_, absl::Cord(words[2]));
   } else if (verb == "read") {
-    Print(At(words[1]).core->MayServeRead(now_) ? "  may serve" : "  may not serve");
+    Read(words);
   } else if (verb == "read-index") {
-    At(words[1]).core->RequestReadIndex(now_, Number(words[2]));
+    ReadIndex(words);
   } else if (verb == "transfer") {
     At(words[1]).core->TransferLeadership(now_, ReplicaId(Number(words[2])));
   } else if (verb == "abdicate") {
@@ -170,10 +169,9 @@ std::vector<std::string> CoreScript::Run(const std::string& line) {
   } else if (verb == "snapshot") {
     SendSnapshot(words);
   } else if (verb == "strand") {
-    At(words[1]).durable.term = Term(Number(words[2]));
-    At(words[1]).durable.vote = ReplicaId(Number(words[1]));
-    Start(Number(words[1]));
+    Strand(words);
   } else if (verb == "restart") {
+    Crash(Number(words[1]));
     Start(Number(words[1]));
   } else if (verb == "status") {
     Status();
@@ -193,13 +191,26 @@ void CoreScript::Cluster(const Words& words) {
   for (uint64_t id = 1; id <= replicas_; ++id) {
     all.voters.push_back({ReplicaId(id), StoreId(100 + id)});
   }
+  if (trace_ != nullptr) trace_->Begin(all);
   for (uint64_t id = 1; id <= replicas_; ++id) {
-    Node& node = nodes_[id];
-    node.start_configuration = all;
-    node.leases = std::make_unique<ManualLeases>();
-    node.leases->support[StoreId(100 + id)] = {Epoch(1), {Instant::max(), Instant::max()}};
+    Create(id);
+    nodes_[id].start_configuration = all;
     Start(id);
   }
+}
+
+void CoreScript::Create(uint64_t id) {
+  Node& node = nodes_[id];
+  node.leases = std::make_unique<ManualLeases>();
+  node.leases->support[StoreId(100 + id)] = {Epoch(1), {Instant::max(), Instant::max()}};
+  if (trace_ != nullptr) trace_->OnCreated({ReplicaId(id), StoreId(100 + id)}, node.leases.get());
+}
+
+void CoreScript::Crash(uint64_t id) {
+  Node& node = nodes_[id];
+  node.invariants.reset();
+  node.core.reset();
+  if (trace_ != nullptr) trace_->OnCrashed(ReplicaId(id), node.start.index);
 }
 
 void CoreScript::Start(uint64_t id) {
@@ -221,6 +232,48 @@ void CoreScript::Start(uint64_t id) {
   initial.applied = node.start.index;
   node.core = std::make_unique<Core>(options, initial, node.log.get(), node.leases.get(), now_);
   node.invariants = std::make_unique<CoreInvariants>(node.core.get(), &violations_);
+  if (trace_ != nullptr) trace_->OnStarted(*node.core, *node.log);
+}
+
+void CoreScript::Step(const Message& message) {
+  if (trace_ != nullptr) trace_->OnStep(message);
+  At(absl::StrCat(message.to.value())).core->Step(now_, message);
+}
+
+// strand R T: the replica restarts as if it had stood for election in the term T.
+void CoreScript::Strand(const Words& words) {
+  Node& node = At(words[1]);
+  const ReplicaId id = node.core->self();
+  Crash(id.value());
+  node.durable.term = Term(Number(words[2]));
+  node.durable.vote = id;
+  if (trace_ != nullptr) {
+    const Index start = node.start.index;
+    trace_->OnStoodAlone(id, node.durable, start.Plus(node.durable_entries.size()), start);
+  }
+  Start(id.value());
+}
+
+// withdraw B A E: store B withdraws the epochs of store A up to E.
+void CoreScript::Withdraw(const Words& words) {
+  Node& node = At(words[1]);
+  node.leases->lowest[StoreId(100 + Number(words[2]))] = Epoch(Number(words[3]) + 1);
+  if (trace_ != nullptr) trace_->OnLeasesChanged(StoreId(100 + Number(words[1])));
+  node.core->Tick(now_);
+}
+
+void CoreScript::Read(const Words& words) {
+  const Core& core = *At(words[1]).core;
+  if (trace_ != nullptr) trace_->ReadByLease(core, now_);
+  Print(core.MayServeRead(now_) ? "  may serve" : "  may not serve");
+}
+
+void CoreScript::ReadIndex(const Words& words) {
+  Core& core = *At(words[1]).core;
+  const uint64_t context = Number(words[2]);
+  if (core.RequestReadIndex(now_, context) && trace_ != nullptr) {
+    trace_->OnReadIndexRequested(core.self(), context);
+  }
 }
 
 // log R 1,1,2: the replica restarts with entries of these terms.
@@ -276,7 +329,7 @@ void CoreScript::Deliver(const Words& words, bool drop) {
       if (which != "" && which != "all" && which != link) {
         rest.push_back(m);
       } else if (!drop && nodes_[m.to.value()].core != nullptr) {
-        nodes_[m.to.value()].core->Step(now_, m);
+        Step(m);
         Settle(m.to.value());
       }
     }
@@ -288,12 +341,13 @@ void CoreScript::DeliverLast() {
   CHECK(!network_.empty()) << "no message is in the network";
   const Message m = std::move(network_.back());
   network_.pop_back();
-  At(absl::StrCat(m.to.value())).core->Step(now_, m);
+  Step(m);
 }
 
 void CoreScript::Queue(const std::vector<Message>& messages) {
   for (const Message& m : messages) {
     Print(ToString(m));
+    if (trace_ != nullptr) trace_->OnSent(m);
     network_.push_back(m);
   }
 }
@@ -303,6 +357,7 @@ void CoreScript::Persist(uint64_t id, const Ready& ready) {
   if (ready.hard_state.has_value()) node.durable = *ready.hard_state;
   VectorLog::Continue(&node.durable_entries, node.start, ready.entries);
   if (ready.persist_sequence != 0) {
+    if (trace_ != nullptr) trace_->OnDurable(ReplicaId(id));
     Print(absl::StrCat("  ", id, " synced", ready.entries.empty() ? "" : " ",
                        ready.entries.empty() ? "" : Text(ready.entries)));
   }
@@ -314,6 +369,7 @@ void CoreScript::Settle(uint64_t id) {
   Node& node = nodes_[id];
   while (node.core->HasReady()) {
     const Ready ready = node.core->TakeReady();
+    if (trace_ != nullptr) trace_->OnReady(*node.core, ready);
     node.invariants->CheckReady(ready);
     for (const Event& event : ready.events) Print(EventText(event));
     Queue(ready.send_now);
@@ -333,6 +389,7 @@ void CoreScript::Settle(uint64_t id) {
     }
     node.invariants->Check();
   }
+  if (trace_ != nullptr) trace_->ObserveLease(*node.core, now_);
 }
 
 void CoreScript::Apply(uint64_t id, std::vector<Entry> entries) {
@@ -385,8 +442,7 @@ void CoreScript::SendSnapshot(const Words& words) {
   if (!lost) {
     Node& node = nodes_[to];
     if (node.leases == nullptr) {
-      node.leases = std::make_unique<ManualLeases>();
-      node.leases->support[StoreId(100 + to)] = {Epoch(1), {Instant::max(), Instant::max()}};
+      Create(to);
       node.durable.term = from.core->term();
     } else {
       Message complete;
@@ -401,6 +457,7 @@ void CoreScript::SendSnapshot(const Words& words) {
     node.start = {from.log->TermAt(applied), applied};
     node.start_configuration = from.configuration;
     node.durable_entries.clear();
+    if (trace_ != nullptr) trace_->OnInstalled(ReplicaId(to), node.durable, node.start);
     Start(to);
   }
   from.core->OnSnapshotSent(now_, ReplicaId(to), !lost);

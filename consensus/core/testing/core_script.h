@@ -14,6 +14,7 @@
 
 #include "consensus/core/core.h"
 #include "consensus/core/testing/core_invariants.h"
+#include "consensus/core/testing/core_trace.h"
 #include "consensus/core/testing/lone_core.h"
 #include "consensus/core/testing/vector_log.h"
 
@@ -21,6 +22,10 @@ namespace rasputin::consensus {
 
 class CoreScript {
  public:
+  // The script begins and feeds `trace`, if there is one. The caller ends it. The checker rejects a
+  // script that forges a state to which no steps lead, with `log` or by stranding a bound replica.
+  explicit CoreScript(CoreTrace* trace = nullptr) : trace_(trace) {}
+
   // Runs one line of words separated by spaces. Returns one line for each effect.
   std::vector<std::string> Run(const std::string& line);
   const std::vector<std::string>& violations() const { return violations_; }
@@ -44,7 +49,10 @@ class CoreScript {
   using Words = std::vector<std::string>;
 
   Node& At(const std::string& word);
+  void Create(uint64_t id);
   void Start(uint64_t id);
+  void Crash(uint64_t id);
+  void Step(const Message& message);
   void Settle(uint64_t id);
   void Persist(uint64_t id, const Ready& ready);
   void Queue(const std::vector<Message>& messages);
@@ -52,6 +60,10 @@ class CoreScript {
 
   void Cluster(const Words& words);
   void SetLog(const Words& words);
+  void Strand(const Words& words);
+  void Withdraw(const Words& words);
+  void Read(const Words& words);
+  void ReadIndex(const Words& words);
   void Wait(const Words& words);
   void Campaign(const Words& words);
   void Deliver(const Words& words, bool drop);
@@ -63,6 +75,7 @@ class CoreScript {
   void Apply(uint64_t id, std::vector<Entry> entries);
   void Status();
 
+  CoreTrace* const trace_;
   uint64_t replicas_ = 0;
   std::map<uint64_t, Node> nodes_;
   ClockReading now_;
