@@ -16,6 +16,7 @@
 
 #include "consensus/lease/lease_table.h"
 #include "consensus/lease/store_leases.h"
+#include "consensus/lease/testing/lease_trace.h"
 
 namespace rasputin::consensus::lease {
 namespace {
@@ -26,6 +27,9 @@ constexpr RealTime kD = 400'000'000;
 constexpr RealTime kFaultyTime = 14 * kD;
 constexpr RealTime kLongest = 1'000'000 * kD;
 constexpr RealTime kNever = -kLongest;
+// Events happen at multiples of this, and rates are whole percents. No reading is rounded then, so
+// a clock at the bound never exceeds it, not even by a nanosecond.
+constexpr RealTime kGrain = 100;
 
 }  // namespace
 
@@ -38,9 +42,9 @@ class LeaseModel::Impl {
  private:
   // A clock's reading is a linear function of real time. The offset changes when a machine sleeps.
   struct Clock {
-    double rate = 1;
+    int64_t rate_percent = 100;
     RealTime offset = 0;
-    RealTime At(RealTime t) const { return offset + static_cast<RealTime>(rate * t); }
+    RealTime At(RealTime t) const { return offset + t * rate_percent / 100; }
   };
 
   struct Write {
@@ -95,7 +99,9 @@ class LeaseModel::Impl {
   size_t AnyStore() { return static_cast<size_t>(Between(0, options_.stores - 1)); }
 
   ClockReading Read(const Node& node) const;
-  void At(RealTime at, std::function<void()> run) { events_.push({at, ++order_, std::move(run)}); }
+  void At(RealTime at, std::function<void()> run) {
+    events_.push({(at + kGrain - 1) / kGrain * kGrain, ++order_, std::move(run)});
+  }
   // Runs `run` in the node's process and then carries out the effects. A pause defers the call, and
   // a crash cancels it.
   void InProcess(Node* node, RealTime at, std::function<void()> run);
@@ -105,6 +111,7 @@ class LeaseModel::Impl {
   void ApplyUpdates(Node* node, size_t count);
   void ScheduleWake(Node* node);
   void BeginWrite(Node* node);
+  void ReachDisk(Node* node, const Write& write);
   void FinishWrite(Node* node);
   void Deliver(const LeaseMessage& message, RealTime sent);
   void InjectFault();
@@ -120,6 +127,8 @@ class LeaseModel::Impl {
   bool HoldsSupport(const Node& holder, const Node& grantor, Epoch* epoch) const;
   void Violation(const std::string& what, const Node& holder, const Node& grantor, Epoch epoch);
   void RunUntil(RealTime end);
+  void MakeNodes();
+  void RunWithoutFaults();
   LeaseOptions Options(const Node& node) const;
 
   const LeaseModelOptions options_;
@@ -135,6 +144,7 @@ class LeaseModel::Impl {
   std::map<std::pair<StoreId, StoreId>, Epoch> withdrawn_below_;
   // For each (receiver, sender), when the newest delivered message was sent.
   std::map<std::pair<StoreId, StoreId>, RealTime> heard_;
+  std::optional<LeaseTrace> trace_;
   LeaseModelResult result_;
 };
 
@@ -174,6 +184,7 @@ void LeaseModel::Impl::Start(Node* node) {
   durable.was_member = node->was_member;
   for (const auto& [peer, state] : node->durable) durable.pairs.push_back(state);
   node->was_member = true;
+  if (trace_.has_value()) trace_->OnStart(node->id);
   node->leases = std::make_unique<StoreLeases>(Options(*node), durable, Read(*node));
   node->table = std::make_unique<LeaseTable>(node->id);
   node->lagging.clear();
@@ -188,10 +199,7 @@ void LeaseModel::Impl::Crash(Node* node) {
   if (node->leases == nullptr) return;
   ++result_.crashes;
   // A write under way may have reached the disk without anybody being told.
-  if (node->writing.has_value() && Chance(0.5)) {
-    for (const PairState& state : node->writing->pairs) node->durable[state.peer] = state;
-    if (node->writing->counter.IsSet()) node->durable_counter = node->writing->counter;
-  }
+  if (node->writing.has_value() && Chance(0.5)) ReachDisk(node, *node->writing);
   node->writing.reset();
   node->queued.clear();
   node->leases.reset();
@@ -204,6 +212,7 @@ void LeaseModel::Impl::Crash(Node* node) {
 
 void LeaseModel::Impl::ProcessEffects(Node* node) {
   LeaseEffects effects = node->leases->TakeEffects();
+  if (trace_.has_value()) trace_->OnEffects(node->id, effects);
   for (LeaseMessage& message : effects.send) {
     const int copies = faults_ && Chance(0.1) ? 2 : 1;
     for (int i = 0; i < copies; ++i) {
@@ -222,6 +231,7 @@ void LeaseModel::Impl::ProcessEffects(Node* node) {
   for (LeaseUpdate& update : effects.updates) node->lagging.push_back(update);
   const size_t lag = faults_ && Chance(0.2) ? node->lagging.size() / 2 : 0;
   ApplyUpdates(node, node->lagging.size() - lag);
+  if (trace_.has_value()) trace_->OnTable(node->id, *node->table);
   if (effects.persist_sequence != 0) {
     node->queued.push_back({effects.persist, effects.persist_counter, effects.persist_sequence});
   }
@@ -263,6 +273,14 @@ void LeaseModel::Impl::BeginWrite(Node* node) {
   InProcess(node, std::max(done, node->stalled_until), [this, node] { FinishWrite(node); });
 }
 
+void LeaseModel::Impl::ReachDisk(Node* node, const Write& write) {
+  for (const PairState& state : write.pairs) {
+    node->durable[state.peer] = state;
+    if (trace_.has_value()) trace_->OnDurable(node->id, state);
+  }
+  if (write.counter.IsSet()) node->durable_counter = write.counter;
+}
+
 void LeaseModel::Impl::FinishWrite(Node* node) {
   if (now_ < node->stalled_until) {
     InProcess(node, node->stalled_until, [this, node] { FinishWrite(node); });
@@ -270,8 +288,7 @@ void LeaseModel::Impl::FinishWrite(Node* node) {
   }
   const Write done = *node->writing;
   node->writing.reset();
-  for (const PairState& state : done.pairs) node->durable[state.peer] = state;
-  if (done.counter.IsSet()) node->durable_counter = done.counter;
+  ReachDisk(node, done);
   node->last_write_begun = node->real_write_begun;
   node->last_write_done = now_;
   node->leases->OnLogWriteCompleted(Read(*node), node->write_started);
@@ -284,6 +301,7 @@ void LeaseModel::Impl::Deliver(const LeaseMessage& message, RealTime sent) {
   InProcess(to, now_, [this, to, message, sent] {
     RealTime& heard = heard_.emplace(std::make_pair(to->id, message.from), kNever).first->second;
     heard = std::max(heard, sent);
+    if (trace_.has_value()) trace_->OnDelivery(message);
     to->leases->Step(Read(*to), message);
   });
 }
@@ -306,9 +324,7 @@ void LeaseModel::Impl::InjectFault() {
       // The machine sleeps: MONOTONIC_RAW stands still, BOOTTIME does not.
       const RealTime sleep = Between(0, 2 * kD);
       node->paused_until = now_ + sleep;
-      At(now_ + sleep, [node, sleep] {
-        node->raw.offset -= static_cast<RealTime>(node->raw.rate * static_cast<double>(sleep));
-      });
+      At(now_ + sleep, [node, sleep] { node->raw.offset -= sleep * node->raw.rate_percent / 100; });
       break;
     }
     case 4:
@@ -438,25 +454,40 @@ void LeaseModel::Impl::RunUntil(RealTime end) {
   now_ = std::max(now_, end);
 }
 
-LeaseModelResult LeaseModel::Impl::Run() {
-  rate_error_max_ = Chance(0.5) ? 0.01 : 0.05;
+void LeaseModel::Impl::MakeNodes() {
+  const int64_t error_percent = Chance(0.5) ? 1 : 5;
+  rate_error_max_ = static_cast<double>(error_percent) / 100;
+  std::vector<StoreId> stores;
   nodes_.resize(static_cast<size_t>(options_.stores));
   for (size_t i = 0; i < nodes_.size(); ++i) {
     Node& node = nodes_[i];
     node.id = StoreId(i + 1);
+    stores.push_back(node.id);
     for (Clock* clock : {&node.boot, &node.raw}) {
       // The rate is exact or at one of its bounds.
-      clock->rate = 1 + (Between(0, 2) - 1) * rate_error_max_;
+      clock->rate_percent = 100 + (Between(0, 2) - 1) * error_percent;
       clock->offset = Between(kD, kLongest);
     }
   }
+  if (options_.traces == nullptr) return;
+  trace_.emplace(Options(nodes_.front()), stores,
+                 [this](StoreId store) { return Read(nodes_[store.value() - 1]).boot; });
+}
+
+LeaseModelResult LeaseModel::Impl::Run() {
+  MakeNodes();
   for (Node& node : nodes_) Start(&node);
   At(0, [this] { InjectFault(); });
   if (options_.operator_action != LeaseModelOptions::Operator::kNone) {
     At(0, [this] { WithdrawByOperator(); });
   }
   RunUntil(kFaultyTime);
-  if (!result_.violation.empty()) return result_;
+  if (result_.violation.empty()) RunWithoutFaults();
+  if (trace_.has_value()) trace_->Print("seed" + std::to_string(options_.seed), options_.traces);
+  return result_;
+}
+
+void LeaseModel::Impl::RunWithoutFaults() {
   StopFaults();
   // Earlier delays, stalls and crashes last up to 3 D and pauses up to 2 D. A restarted store then
   // waits for the promise duration.
@@ -465,7 +496,6 @@ LeaseModelResult LeaseModel::Impl::Run() {
     CheckEnd();
     RunUntil(now_ + kD / 10);
   }
-  return result_;
 }
 
 LeaseModel::LeaseModel(const LeaseModelOptions& options) : impl_(std::make_unique<Impl>(options)) {}

@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <ostream>
 #include <string>
 
 namespace rasputin::consensus::lease {
@@ -21,6 +22,8 @@ struct LeaseModelOptions {
   // also withdraws them from live stores, which the rule forbids.
   enum class Operator { kNone, kWithdrawsFromDead, kWithdrawsFromAnybody };
   Operator operator_action = Operator::kNone;
+  // If it is set, the run ends by printing its traces there (lease_trace.h). It is not owned.
+  std::ostream* traces = nullptr;
 };
 
 struct LeaseModelResult {
