@@ -23,7 +23,6 @@ namespace {
 // How the process of a hunt ends, but for SIGABRT, which is a CHECK.
 constexpr int kNothingFound = 0;
 constexpr int kFound = 10;
-constexpr uint64_t kMillion = 1'000'000;
 
 using Clock = std::chrono::steady_clock;
 
@@ -67,11 +66,7 @@ __attribute__((noreturn)) void OnCheckFailure() {
   CHECK_EQ(setrlimit(RLIMIT_CPU, &limit), 0);
   began = Clock::now();
   std::string found;
-  if (order.hunt.instrument == Instrument::kModel) {
-    found = Explore(order.hunt, order.mutant, order.hunt.tries_max * kMillion, &current.tried);
-  }
-  const bool by_seeds = order.hunt.instrument != Instrument::kModel;
-  while (by_seeds && found.empty() && current.tried < order.hunt.tries_max) {
+  while (found.empty() && current.tried < order.hunt.tries_max) {
     found = Try(order.hunt, order.mutant, order.first_seed + current.tried++);
   }
   SetBy(found);

@@ -25,7 +25,7 @@ struct Order {
 
 struct Catch {
   enum class End : uint8_t { kNothing, kCaught, kBroken } end = End::kNothing;
-  uint64_t tried = 0;  // Seeds, or states of the model.
+  uint64_t tried = 0;  // The number of seeds.
   double seconds = 0;
   char by[200] = {};
 };

@@ -5,7 +5,6 @@
 #include <glog/logging.h>
 
 #include <memory>
-#include <optional>
 
 #include "consensus/core/testing/core_runs.h"
 #include "consensus/lease/testing/lease_model.h"
@@ -15,7 +14,6 @@
 #include "range/testing/directory_runs.h"
 #include "tests/mutants/collection_focuses.h"
 #include "tests/mutants/focuses.h"
-#include "tests/mutants/model_faults.h"
 #include "tests/mutants/profiles.h"
 #include "tests/mutants/store_runs.h"
 #include "tests/mutants/switch.h"
@@ -107,13 +105,6 @@ std::string Compared(const Hunt& hunt, uint64_t seed) {
   return why.empty() ? "" : "Liveness: " + why;
 }
 
-std::optional<consensus::model::ModelOptions> FindModel(const std::string& name) {
-  for (const consensus::model::NamedFault& fault : consensus::model::FaultsFound()) {
-    if (fault.name == name) return fault.options;
-  }
-  return std::nullopt;
-}
-
 }  // namespace
 
 std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
@@ -147,21 +138,8 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
       return LogDamage(seed);
     case Instrument::kComparison:
       return Compared(hunt, seed);
-    case Instrument::kModel:
-      break;
   }
-  LOG(FATAL) << "explored, not tried";
-}
-
-std::string Explore(const Hunt& hunt, int mutant, uint64_t states_max, uint64_t* states) {
-  consensus::model::ModelOptions options = *FindModel(hunt.with);
-  const ScopedMutant switched_on(mutant);
-  options.bounds.states_max = states_max;
-  options.on_depth = [states](uint64_t, uint64_t seen, uint64_t) { *states = seen; };
-  consensus::model::Explorer explorer(options);
-  const consensus::model::ModelResult result = explorer.Run();
-  *states = result.states;
-  return result.violation;
+  LOG(FATAL) << "a hunt names an unknown instrument";
 }
 
 bool Knows(const Hunt& hunt) {
@@ -176,8 +154,6 @@ bool Knows(const Hunt& hunt) {
       return consensus::CoreRunOf(hunt.with).has_value();
     case Instrument::kStores:
       return FindStoreRun(hunt.with) != nullptr;
-    case Instrument::kModel:
-      return FindModel(hunt.with).has_value();
     case Instrument::kComparison:
       return FindScenario(hunt.with) != nullptr;
     case Instrument::kUpgrades:

@@ -12,12 +12,8 @@
 
 namespace rasputin::mutants {
 
-// What was found with this seed; empty: nothing. Not for Instrument::kModel.
+// What was found with this seed; empty: nothing.
 std::string Try(const Hunt& hunt, int mutant, uint64_t seed);
-
-// Explores until something is found or `states_max` states were seen, and keeps `*states` up to
-// date meanwhile. Without a mutant the same exploration of the code as it is.
-std::string Explore(const Hunt& hunt, int mutant, uint64_t states_max, uint64_t* states);
 
 // Whether the instrument knows what it is to be run with.
 bool Knows(const Hunt& hunt);

@@ -13,7 +13,6 @@ constexpr auto kTypes = Instrument::kCollections;
 constexpr auto kCores = Instrument::kCores;
 constexpr auto kStores = Instrument::kStores;
 constexpr auto kLeases = Instrument::kLeases;
-constexpr auto kModel = Instrument::kModel;
 constexpr auto kCompare = Instrument::kComparison;
 
 constexpr MutantInfo kMutants[] = {
@@ -23,24 +22,22 @@ constexpr MutantInfo kMutants[] = {
     {4, "a lease is counted from the answer's arrival", {kSim, "", 600, false}},
     {5, "role checked instead of lease", {kCores, "random", 1000, true}},
     {6, "promises are kept by the wall clock", {kSim, "wall-steps", 600, false}},
-    {7, "term or vote not durable", {kModel, "Mutant7VoteNotDurable", 1, true}},
+    {7, "term or vote not durable", {kCores, "random", 1000, true}},
     {8, "a restarted member counts twice", {kCores, "rebound-follower", 100, true}},
     {9, "votes counted per connection", {kCores, "random", 1000, false}},
-    {10,
-     "the vote rule ignores the last term",
-     {kModel, "Mutant10VoteIgnoresTheLastTerm", 1, false}},
-    {11, "two votes in one term", {kModel, "Mutant11TwoVotesInATerm", 1, true}},
-    {12, "log matching not checked", {kModel, "Mutant12LogMatchingUnchecked", 1, true}},
+    {10, "the vote rule ignores the last term", {kCores, "overtaken-vote", 100, true}},
+    {11, "two votes in one term", {kCores, "random", 1000, true}},
+    {12, "log matching not checked", {kCores, "random", 1000, true}},
     {13, "entries applied under the leader's commit index", {kCores, "random", 1000, true}},
     {14, "gaps accepted", {kCores, "random", 1000, true}},
     {15, "commit of an earlier term by counting", {kCores, "unlucky", 1000, true}},
     {16, "waiters keyed by index only", {kSim, "", 600, false}},
     {17, "a storage error at apply ignored", {kSim, "engine-failures", 600, true}},
     {18, "no retransmission", {kCores, "lost-append", 100, true}},
-    {19, "a candidate's grants bind", {kModel, "Mutant19VoteBinds", 1, true}},
+    {19, "a candidate's grants bind", {kCores, "random", 1000, true}},
     {20, "lease renewed without progress", {kCompare, "stalled-disk", 5, true}},
     {21, "promise forgotten at restart", {kLeases, "", 1000, true}},
-    {22, "release before giving up", {kModel, "Mutant22ReleaseBeforeGivingUp", 1, true}},
+    {22, "release before giving up", {kCores, "abdication", 100, true}},
     {23, "check the lease, then read", {kSim, "pauses", 600, false}},
     {24, "no echo", {kLeases, "", 1000, true}},
     {25, "no catch-up", {kCompare, "constrained", 5, true}},
@@ -71,15 +68,13 @@ constexpr MutantInfo kMutants[] = {
     {46, "async answers before the leader's sync", {kTypes, "early-crashes", 300, true}},
     {47, "a subscription skips a change at a split", {kTxn, "splits", 200, false}},
     {48, "a version goes backwards at a leader change", {kSim, "wall-steps", 600, false}},
-    {49, "a released term binds again", {kModel, "Mutant49ReleasedTermBinds", 1, true}},
-    {50,
-     "\"released\" said while leading a higher term",
-     {kModel, "Mutant50ReleasedWhileLeadingAHigherTerm", 1, true}},
+    {49, "a released term binds again", {kCores, "late-append", 100, true}},
+    {50, "\"released\" said while leading a higher term", {kCores, "stranded-query", 100, true}},
     {51,
      "a binding counted at another epoch than the supported one",
-     {kModel, "Mutant51BindingAtAnotherEpoch", 1, true}},
+     {kCores, "new-epoch", 100, true}},
     {52, "expired treated as withdrawn", {kLeases, "", 1000, true}},
-    {53, "a late pull installed", {kCores, "random", 3000, false}},
+    {53, "a late pull installed", {kCores, "late-pull", 100, true}},
     {54, "a child leads term 1 after a restart", {kSim, "splits-kills", 1000, false}},
     {55, "a child starts in term 0", {kSim, "splits", 600, false}},
     {56, "epochs per store", {kCompare, "comes-back", 5, true}},
@@ -271,8 +266,6 @@ const char* ToString(Instrument instrument) {
       return "stores";
     case Instrument::kLeases:
       return "store leases";
-    case Instrument::kModel:
-      return "model";
     case Instrument::kDirectory:
       return "directory";
     case Instrument::kLogCrashes:

@@ -23,7 +23,6 @@ enum class Instrument : uint8_t {
   kCores,         // A cluster of cores; `with`: the run (consensus/core/testing/core_runs.h).
   kStores,        // Whole stores; `with`: the situation (store_runs.h).
   kLeases,        // Store leases under faults (consensus/lease/testing/lease_model.h).
-  kModel,         // All states of three replicas; `with`: the exploration (model_faults.h).
   kDirectory,     // Random histories told to the directory (range/testing/directory_runs.h).
   kLogCrashes,    // The shared log on a disk that crashes (consensus/log/testing/crash_run.h).
   kLogDamage,     // The shared log on a disk that changes a byte.
@@ -34,7 +33,7 @@ const char* ToString(Instrument instrument);
 struct Hunt {
   Instrument instrument;
   const char* with;
-  uint64_t tries_max;  // Seeds; of the model: millions of states.
+  uint64_t tries_max;  // The number of seeds.
   bool quick;          // Caught within a second or two: hunted in every run of the suite.
 };
 

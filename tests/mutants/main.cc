@@ -34,7 +34,6 @@ namespace {
 
 constexpr uint64_t kControlTriesMin = 20;
 constexpr size_t kOutcomeLength = 100;  // Of what was found: the guarantee, and how it was seen.
-constexpr uint64_t kMillion = 1'000'000;
 
 bool Chosen(const MutantInfo& mutant) {
   const std::vector<std::string> wanted = absl::GetFlag(FLAGS_mutants);
@@ -62,10 +61,8 @@ std::string Outcome(const Catch& found) {
 }
 
 void PrintRow(const std::string& first, const Order& order, const Catch& found) {
-  const bool model = order.hunt.instrument == Instrument::kModel;
-  std::printf("| %s | %s | %s | %" PRIu64 "%s | %.1f |\n", first.c_str(),
-              NameOf(order.hunt).c_str(), Outcome(found).c_str(), found.tried,
-              model ? " states" : "", found.seconds);
+  std::printf("| %s | %s | %s | %" PRIu64 " | %.1f |\n", first.c_str(), NameOf(order.hunt).c_str(),
+              Outcome(found).c_str(), found.tried, found.seconds);
   std::fflush(stdout);
 }
 
@@ -95,16 +92,13 @@ int Main() {
   std::printf("| mutant | instrument | caught by | tries | s |\n|---|---|---|---|---|\n");
   const int at_a_time = std::max(1, absl::GetFlag(FLAGS_at_a_time));
   HuntAll(orders, at_a_time, [&](const Order& order, const Catch& found) {
-    const bool model = order.hunt.instrument == Instrument::kModel;
     PrintRow(std::to_string(order.mutant) + " " + infos[order.mutant]->breaks, order, found);
     if (found.end != Catch::End::kCaught) ++missed;
     Order& control = controls.emplace(std::make_pair(order.hunt.instrument, order.hunt.with), order)
                          .first->second;
     if (control.mutant != 0) control.hunt.tries_max = 1;
     control.mutant = 0;
-    const uint64_t tries =
-        model ? found.tried / kMillion + 1 : std::max(found.tried, kControlTriesMin);
-    control.hunt.tries_max = std::max(control.hunt.tries_max, tries);
+    control.hunt.tries_max = std::max({control.hunt.tries_max, found.tried, kControlTriesMin});
   });
   std::vector<Order> all_controls;
   for (const auto& [name, control] : controls) all_controls.push_back(control);

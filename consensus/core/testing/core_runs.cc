@@ -30,6 +30,7 @@ constexpr std::pair<CoreRun, const char*> kNames[] = {
     {CoreRun::kStrandedQuery, "stranded-query"},
     {CoreRun::kOvertakenVote, "overtaken-vote"},
     {CoreRun::kLateAppend, "late-append"},
+    {CoreRun::kAbdication, "abdication"},
     {CoreRun::kLatePull, "late-pull"},
     {CoreRun::kNewEpoch, "new-epoch"},
     {CoreRun::kSplitChild, "split-child"},
@@ -73,6 +74,7 @@ ClusterOptions OptionsOf(CoreRun run, uint64_t seed) {
     case CoreRun::kLostAppend:
     case CoreRun::kOvertakenVote:
     case CoreRun::kLateAppend:
+    case CoreRun::kAbdication:
     case CoreRun::kLatePull:
     case CoreRun::kNewEpoch:
       break;
@@ -413,6 +415,18 @@ std::string RunLateAppend(CoreCluster* cluster) {
   return CheckConvergence(cluster, /*clients=*/true);
 }
 
+void RunAbdication(CoreCluster* cluster) {
+  const int leader = AwaitLeader(cluster);
+  if (leader < 0) return;
+  ProposeSome(cluster, leader);
+  cluster->AbdicateLeader(leader);
+  cluster->RunFor(milliseconds(10));
+  cluster->Isolate(leader);
+  for (int step = 0; step < 20 && cluster->violations().empty(); ++step) {
+    cluster->RandomStep(/*fault_rate=*/0);
+  }
+}
+
 // The answer to a pull arrives when the puller has acknowledged the first entry of a new leader,
 // and does not know yet that this entry is committed.
 void RunLatePull(CoreCluster* cluster) {
@@ -512,6 +526,9 @@ std::string Play(CoreRun run, uint64_t seed, CoreCluster* cluster) {
       break;
     case CoreRun::kOvertakenVote:
       RunOvertakenVote(cluster);
+      break;
+    case CoreRun::kAbdication:
+      RunAbdication(cluster);
       break;
     case CoreRun::kLatePull:
       RunLatePull(cluster);

@@ -35,6 +35,7 @@ enum class CoreRun : uint8_t {
   kStrandedQuery,  // Followers ask about their old bindings after such a re-election [H-11].
   kOvertakenVote,  // A request for a vote arrives after the entries of a newer leader [H-3].
   kLateAppend,     // The first append of a term arrives after the term's release [H-11].
+  kAbdication,     // A leader abdicates, and is cut off as soon as its releases have arrived [H-7].
   kLatePull,       // Pulled entries arrive after those of a new leader [H-13].
   kNewEpoch,       // A follower's store supports the leader again, but no append binds it [H-6].
   kSplitChild,     // The group is the child of a split, and its first leader is cut off [H-15].

@@ -368,9 +368,13 @@ void CoreScript::Persist(uint64_t id, const Ready& ready) {
 void CoreScript::Settle(uint64_t id) {
   Node& node = nodes_[id];
   while (node.core->HasReady()) {
-    const Ready ready = node.core->TakeReady();
-    if (trace_ != nullptr) trace_->OnReady(*node.core, ready);
+    Ready ready = node.core->TakeReady();
     node.invariants->CheckReady(ready);
+    // Entries beyond apply-until are never applied, so the trace must not show them either.
+    while (!ready.committed.empty() && ready.committed.back().index > node.apply_until) {
+      ready.committed.pop_back();
+    }
+    if (trace_ != nullptr) trace_->OnReady(*node.core, ready);
     for (const Event& event : ready.events) Print(EventText(event));
     Queue(ready.send_now);
     node.log->Append(ready.entries);
@@ -392,8 +396,7 @@ void CoreScript::Settle(uint64_t id) {
   if (trace_ != nullptr) trace_->ObserveLease(*node.core, now_);
 }
 
-void CoreScript::Apply(uint64_t id, std::vector<Entry> entries) {
-  while (!entries.empty() && entries.back().index > nodes_[id].apply_until) entries.pop_back();
+void CoreScript::Apply(uint64_t id, const std::vector<Entry>& entries) {
   if (entries.empty()) return;
   Print(absl::StrCat("  ", id, " applies ", Text(entries)));
   for (const Entry& entry : entries) {

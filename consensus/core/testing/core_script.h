@@ -72,7 +72,7 @@ class CoreScript {
   void Change(const Words& words);
   void CutLog(const Words& words);
   void SendSnapshot(const Words& words);
-  void Apply(uint64_t id, std::vector<Entry> entries);
+  void Apply(uint64_t id, const std::vector<Entry>& entries);
   void Status();
 
   CoreTrace* const trace_;
