@@ -137,7 +137,7 @@ one_step() {  # NAME COMMAND...
 
 install_tools() {
   local groups=(test go)
-  [[ "$tier" == quick ]] || groups+=(watch deploy)
+  [[ "$tier" == quick ]] || groups+=(watch deploy proof)
   ! $whole || groups+=(lint)
   ! $full || groups+=(clients)
   if $full || [[ "${configs[*]}" == *clang* ]]; then groups+=(clang); fi

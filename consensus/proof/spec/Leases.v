@@ -11,7 +11,7 @@ Inductive lease_action :=
 | Log (e : action)           (* A step of the log. A bound replica votes for nobody else [H-4]. *)
 | Win (keep : bool)          (* The replica is elected, and may keep its lease [H-12]. *)
 | Resign                     (* It becomes unable to serve [H-7]. *)
-| Bind (a : node)            (* It is bound by the leader a, at the epoch it supports [H-4] [H-8]. *)
+| Bind (a : node)            (* The leader a binds it at the epoch that it supports [H-4] [H-8]. *)
 | Unbind                     (* It forgets a binding that has ended, or accepts another leader. *)
 | Release (t : nat)          (* It hears that the leader of t has resigned [H-11]. *)
 | Withdraw (a : node) (e : nat).  (* Its store withdraws the epochs of a below e [S-4] [S-5]. *)
@@ -30,7 +30,7 @@ Definition may_vote s z c := match bound_to s z with Some a => a =? c | None => 
 Definition reigns s n := if reign s n then true else false.
 Definition won s t f := existsb (fun '(u, c, _) => (u =? t) && f c) (elected (past (base s))).
 
-(* [H-1] [H-6] A leader counts itself, and durable bindings of its reign whose epoch is supported. *)
+(* [H-1] [H-6] A leader counts itself, and durable bindings of its reign at a supported epoch. *)
 Definition counted (on : support) s a t0 t z := (z =? a) || existsb (fun x =>
   match binding (oath x) with
   | Some (a', u, e) => (a' =? a) && (t0 <=? u) && (u <=? t) && on z a e

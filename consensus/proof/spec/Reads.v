@@ -5,7 +5,7 @@ Record read := Read {
   asked_in : nat; index : nat;       (* The replica's term and commit index at the arrival. *)
   before : list (nat * node * log);  (* All commits at that instant. No guard looks at them. *)
   confirmed : list node;             (* Who has since been seen in no higher term. *)
-  floor : option nat }.              (* Once it is cleared: an entry of this term must be applied. *)
+  floor : option nat }.              (* Once cleared, it needs an applied entry of this term. *)
 Record read_state := ReadState {
   leases : lease_state; reads : node -> nat -> option read; answers : list (read * log) }.
 

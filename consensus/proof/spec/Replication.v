@@ -15,7 +15,7 @@ Record replica := Replica { written : list stored; is : role }.
 (* The log up to the commit index, the term in which it learnt that, and the applied log. *)
 Record machine := Machine { known : log; known_in : nat; applied : log }.
 Record history := History {
-  elected : list (nat * node * log);  (* Each election: its term, the winner and the winner's log. *)
+  elected : list (nat * node * log);  (* The term, winner and winner's log of each election. *)
   led : nat -> log;                   (* The longest log that the leader of a term has had. *)
   durable : node -> list stored }.    (* The written states that have reached the disk. *)
 Record state := State {

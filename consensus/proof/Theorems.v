@@ -1,0 +1,60 @@
+(* What is proved. The definitions are in spec/, the proofs in lemmas/, and examples/ has runs that
+   meet the premises. `first` is any configuration with which a group begins. *)
+Require Import SystemSafety.
+
+(* These four hold whatever leases and clocks do. *)
+Section WithoutClocks.
+Variables (first : config) (s : state).
+Hypothesis Reached : reachable start (step first) s.
+
+Theorem election_safety : forall t c l c' l',  (* 1. A term is won at most once. *)
+  In (t, c, l) (elected (past s)) -> In (t, c', l') (elected (past s)) -> c = c' /\ l = l'.
+Proof. exact (one_winner_per_term first s Reached). Qed.
+
+Theorem log_matching : forall n m p q,  (* 2. Logs with the same position are equal up to it. *)
+  prefix p (entries (current s n)) -> prefix q (entries (current s m)) ->
+  length p = length q -> last_term p = last_term q -> p = q.
+Proof. exact (logs_match first s Reached). Qed.
+
+Theorem leader_completeness : forall t p u c l,  (* 3. A winner has all commits of lower terms. *)
+  committed s t p -> In (u, c, l) (elected (past s)) -> t < u -> prefix p l.
+Proof. exact (leaders_are_complete first s Reached). Qed.
+
+Theorem state_machine_safety :  (* 4. There is one committed log, and all apply it [H-19]. *)
+  (forall t p u q, committed s t p -> committed s u q -> prefix p q \/ prefix q p) /\
+  forall n, committed s (term (newest (durable (past s) n))) (applied (machines s n)).
+Proof. exact (machines_agree first s Reached). Qed.
+End WithoutClocks.
+
+Theorem promises_outlast_leases : forall c p e,  (* 5. Nobody counts on a withdrawn epoch. *)
+  sound c -> reachable pair_start (pair_step c) p -> counts c p e = true -> lowest_epoch p <= e.
+Proof. exact ClockSafety.promises_outlast_leases. Qed.
+
+Section WithClocks.
+Variables (first : config) (c : timing) (s : system).
+Hypothesis Reached : reachable system_start (system_step first c) s.
+Let b := base (leases (group s)).
+Let leased a := has_lease first (by_clocks c s) (leases (group s)) a = true.
+Let reigns_since a t0 t := reign (leases (group s)) a = Some (t0, t).
+
+Theorem system_obeys_the_log : reachable start (step first) b.  (* So 1 to 4 apply to it. *)
+Proof. exact (system_runs_the_log first c s Reached). Qed.
+
+Hypothesis Sound : sound c.
+Theorem no_preemption : forall a t0 t u n l,  (* 6. Nobody else has won since the reign began. *)
+  reigns_since a t0 t -> leased a -> In (u, n, l) (elected (past b)) -> t0 <= u -> n = a.
+Proof. exact (nobody_preempts first c Sound s Reached). Qed.
+
+Theorem lease_disjointness : forall a n, leased a -> leased n -> a = n.  (* 7. *)
+Proof. exact (one_lease first c Sound s Reached). Qed.
+
+Theorem linearizable_reads : forall x p,  (* 8. An answer is committed, and misses no commit. *)
+  In (x, p) (answers (group s)) ->
+  (exists t, committed b t p) /\ forall t n q, In (t, n, q) (before x) -> prefix q p.
+Proof. exact (answers_are_fresh first c Sound s Reached). Qed.
+
+Theorem leader_applies_first : forall a t0 t n,  (* 9. Nobody is ahead of who may serve [H-15]. *)
+  reigns_since a t0 t -> leased a -> t0 <= last_term (applied (machines b a)) ->
+  prefix (applied (machines b n)) (applied (machines b a)).
+Proof. exact (holder_is_ahead first c Sound s Reached). Qed.
+End WithClocks.

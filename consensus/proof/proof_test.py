@@ -1,0 +1,93 @@
+#!/usr/bin/python3
+"""Coq checks every file of the proof, and no theorem or example rests on an axiom."""
+
+import pathlib
+import re
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+HERE = pathlib.Path("consensus/proof")
+CLOSED = "Closed under the global context"
+DEFINITION_LINES_MAX = 600
+# What the definitions state. README.md says why the other rules are left out.
+RULES = ("S-2 S-3 S-4 S-5 S-6 H-1 H-2 H-3 H-4 H-6 H-7 H-8 H-9 H-10 H-11 H-12 H-13 H-14 H-15 H-19 "
+         "R-1 R-3 R-4 R-6").split()
+
+
+def code(path):
+    return re.sub(r"\(\*.*?\*\)", "", path.read_text(), flags=re.DOTALL)
+
+
+def claims(path):
+    return re.findall(r"^(?:Theorem|Example) (\w+)", code(path), flags=re.MULTILINE)
+
+
+class ProofTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.work = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.sources = sorted(path for path in HERE.rglob("*.v") if path.parent.name != "checker")
+        for path in cls.sources:
+            shutil.copy(path, cls.work)
+        for name in cls.coq("coqdep", "-sort", *(path.name for path in cls.sources)).split():
+            cls.coq("coqc", name)
+        cls.examples = [path for path in cls.sources if path.parent.name == "examples"]
+        cls.definitions = [HERE / "Theorems.v", *sorted(HERE.glob("spec/*.v"))]
+
+    @classmethod
+    def coq(cls, tool, *arguments):
+        done = subprocess.run([tool, "-R", ".", "Harpoon", *arguments], cwd=cls.work,
+                              capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
+
+    def assumptions(self, text, names):
+        """Returns what Print Assumptions says of each name, after the text."""
+        questions = [f'Goal True. idtac "@@". Abort. Print Assumptions {name}.' for name in names]
+        (self.work / "Questions.v").write_text("\n".join([text, *questions, ""]))
+        answers = [answer.strip() for answer in self.coq("coqc", "Questions.v").split("@@")[1:]]
+        self.assertEqual(len(answers), len(names))
+        return answers
+
+    def test_no_theorem_or_example_has_assumptions(self):
+        files = [HERE / "Theorems.v", *self.examples]
+        names = [f"{path.stem}.{name}" for path in files for name in claims(path)]
+        answers = self.assumptions(f"Require {' '.join(path.stem for path in files)}.", names)
+        for name, answer in zip(names, answers):
+            print(f"{name}: {answer}")
+        self.assertEqual(set(answers), {CLOSED})
+
+    def test_an_admitted_lemma_would_show(self):
+        text = "Lemma gap : False. Admitted. Theorem on_gap : 0 = 1. destruct gap. Qed."
+        self.assertIn("gap : False", self.assumptions(text, ["on_gap"])[0])
+
+    def test_nothing_is_admitted_and_no_check_is_switched_off(self):
+        for path in self.sources:
+            self.assertNotRegex(code(path), r"\b(Admitted|admit|Axioms?|Parameters?|Conjecture|"
+                                r"Unset|bypass_check)\b", path)
+
+    def test_each_theorem_has_an_example_that_meets_its_premises(self):
+        theorems = claims(HERE / "Theorems.v")
+        examples = {name for path in self.examples for name in claims(path)}
+        self.assertGreaterEqual(len(theorems), 11)
+        self.assertEqual([name for name in theorems if f"{name}_premises" not in examples], [])
+
+    def test_the_definitions_are_short_and_cite_their_rules(self):
+        text = "".join(path.read_text() for path in self.definitions)
+        print(f"The definitions and theorems have {len(text.splitlines())} lines.")
+        self.assertLessEqual(len(text.splitlines()), DEFINITION_LINES_MAX)
+        self.assertEqual([rule for rule in RULES if f"[{rule}]" not in text], [])
+
+    def test_the_definitions_need_no_other_file_and_no_line_is_long(self):
+        others = {path.stem for path in self.sources if path.parent.name != "spec"}
+        for path in HERE.glob("spec/*.v"):
+            required = " ".join(re.findall(r"Require (.*?)\.\s", code(path))).split()
+            self.assertEqual(others.intersection(required), set(), path)
+        for path in self.sources:
+            self.assertLessEqual(max(map(len, path.read_text().splitlines())), 100, path)
+
+
+if __name__ == "__main__":
+    unittest.main()
