@@ -123,13 +123,17 @@ void CoreTrace::OnCrashed(ReplicaId id, Index applied) {
 void CoreTrace::OnInstalled(ReplicaId id, const HardState& hard_state, LogPosition position) {
   Replica& replica = replicas_.at(id);
   Raise(&replica, hard_state.term);
-  Line("install", id, position.index);
+  // A leader that has just restarted may have applied nothing. Its snapshot brings only a term.
+  const bool empty = !position.index.IsSet();
+  if (!empty) Line("install", id, position.index);
   replica.written = hard_state;
   replica.written_last = position.index;
   ShowWrite(&replica, {});
   while (replica.waiting_writes > 0) OnDurable(id);
-  Line("learn", id, position.index);
-  Line("restore", id, position.term, position.index);
+  if (!empty) {
+    Line("learn", id, position.index);
+    Line("restore", id, position.term, position.index);
+  }
   OnCrashed(id, position.index);
 }
 

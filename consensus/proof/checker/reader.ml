@@ -7,7 +7,8 @@ let need condition = if not condition then raise Rejected
 
 (* Reads a decimal number of at most nine digits. *)
 let number word =
-  need (word <> "" && String.length word <= 9 && String.for_all (fun c -> '0' <= c && c <= '9') word);
+  need (word <> "" && String.length word <= 9);
+  need (String.for_all (fun c -> '0' <= c && c <= '9') word);
   int_of_string word
 
 type t = {
