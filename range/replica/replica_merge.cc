@@ -10,6 +10,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "kv/history/row_reader.h"
+#include "kv/range_state/range_rows.h"
 #include "kv/range_state/session_table.h"
 #include "range/async/early_ledger.h"
 #include "range/replica/future_versions.h"
@@ -70,6 +71,16 @@ std::optional<Response> Replica::RefuseClosed(const Request& request) const {
 absl::Status Replica::CheckMergeStep(const ClockReading& now, const Request& request) {
   const absl::StatusOr<RangeDescriptor> after = AfterStep(request.operation, request.body);
   if (!after.ok()) return after.status();
+  if (request.operation == Operation::kMergeBegin) {
+    // After a split at the former bound, an old route shows an absorbed range as the neighbour.
+    const uint64_t right = after->merge().right_range_id();
+    const auto record = context_->ports->engine->Get(kv::AbsorbedKey(right));
+    if (!record.ok()) return record.status();
+    if (record->has_value()) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("range ", right, " was absorbed already: look at the ranges again"));
+    }
+  }
   if (request.operation == Operation::kMerge) {
     // The version of the merge lies above all that the right range gave, and so do later ones.
     const uint64_t floor = Parse<MergeRanges>(request.body).frozen().version_floor();
@@ -137,7 +148,9 @@ void Replica::CheckFreezes(const ClockReading& now, std::vector<Answer>* answers
     } else if (!IsFrozen(descriptor_)) {
       answers->push_back({freeze.completion,
                           Refuse(Outcome::kFailedPrecondition, "the range was thawed meanwhile")});
-    } else if (core.applied_index() >= freeze.position.index && IsHeldByAll(freeze.position)) {
+    } else if (core.applied_index() >= freeze.position.index && IsHeldByAll(freeze.position) &&
+               core.MayServeRead(now)) {
+      // The answer is a read. A new leader may have a thaw in its log that it has yet to apply.
       storage::v1::FreezeResult result;
       *result.mutable_right() = descriptor_;
       result.set_index(freeze.position.index.value());

@@ -351,7 +351,10 @@ void RangeMerger::Abandon(const ClockReading& now, std::shared_ptr<MergeState> s
           return Publish(when, state);
         }
         state->failure = absl::StrCat("the merge was given up: ", why);
-        if (answer.response.outcome == Outcome::kOk) return Thaw(when, state);
+        // If the left range was absorbed, the note was its absorber's, whose leader rolls it back.
+        if (answer.response.outcome == Outcome::kOk && answer.range == RangeId(state->left_id)) {
+          return Thaw(when, state);
+        }
         Finish(when, state, Refusal(state->failure));  // Somebody else has ended the merge.
       });
 }
