@@ -59,7 +59,8 @@ INSTANTIATE_TEST_SUITE_P(Scripts, Golden,
                          ::testing::Values("election", "replication", "abdication", "handover",
                                            "catch_up", "restart", "membership", "snapshot",
                                            "stranded", "stale_read", "snapshot_false_ack",
-                                           "snapshot_abort", "durable_term", "announcement"));
+                                           "snapshot_abort", "durable_term", "overwritten_read",
+                                           "announcement"));
 
 }  // namespace
 }  // namespace rasputin::consensus

@@ -1,6 +1,7 @@
 (* What is proved. The definitions are in spec/, the proofs in lemmas/, and examples/ has runs that
    meet the premises. `first` is any configuration with which a group begins. *)
 Require Import SystemSafety.
+Require RangeSafety.
 
 (* These four hold whatever leases and clocks do. *)
 Section WithoutClocks.
@@ -53,8 +54,40 @@ Theorem linearizable_reads : forall x p,  (* 8. An answer is committed, and miss
   (exists t, committed b t p) /\ forall t n q, In (t, n, q) (before x) -> prefix q p.
 Proof. exact (answers_are_fresh first c Sound s Reached). Qed.
 
-Theorem leader_applies_first : forall a t0 t n,  (* 9. Nobody is ahead of who may serve [H-15]. *)
+Theorem leader_applies_first : forall a t0 t u p,  (* 9. Nobody was ever ahead of it [H-15]. *)
   reigns_since a t0 t -> leased a -> t0 <= last_term (applied (machines b a)) ->
-  prefix (applied (machines b n)) (applied (machines b a)).
+  In (u, p) (published b) -> prefix p (applied (machines b a)).
 Proof. exact (holder_is_ahead first c Sound s Reached). Qed.
 End WithClocks.
+
+(* The trace checker runs this step function, without clocks. Theorems 7 and 8 hold for it too. *)
+Theorem checked_traces_are_safe : forall first s,
+  reachable read_start (fun s => read_step first (not_withdrawn (leases s)) s) s ->
+  (forall a n, let leased := has_lease first (not_withdrawn (leases s)) (leases s) in
+               leased a = true -> leased n = true -> a = n) /\
+  forall x p t n q, In (x, p) (answers s) -> In (t, n, q) (before x) -> prefix q p.
+Proof. exact accepted_traces_are_fresh. Qed.
+
+Import Ranges Ranges.Ranges RangeSafety.
+Section SplitsAndMerges.
+Variables (top : nat) (s : state).
+Hypothesis Reached : reachable (start top) step s.
+
+Theorem one_range_per_key : forall n r m q k,  (* 10. At most one range serves a key. *)
+  serves s n r k = true -> serves s m q k = true -> q = r.
+Proof. exact (one_range_serves top s Reached). Qed.
+
+Theorem no_write_is_missed : forall n r k m y q,  (* 11. It sees all that any store ever applied. *)
+  serves s n r k = true -> In y (images s m) -> keeps s y q k = true ->
+  prefix (rows y k) (rows (now s n) k).
+Proof. exact (server_sees_all top s Reached). Qed.
+
+Theorem all_committed_writes : forall n r k,  (* 12. Once current, it has all commits of a key. *)
+  serves s n r k = true -> applied (now s n) r = size s r -> rows (now s n) k = written s k.
+Proof. exact (current_has_all top s Reached). Qed.
+
+Theorem same_rows_everywhere : forall n x r k,  (* 13. Rows depend on the applied index alone. *)
+  In x (images s n) -> keeps s x r k = true ->
+  rows x k = history (logs s r (applied x r)) k /\ prefix (rows x k) (written s k).
+Proof. exact (rows_are_history top s Reached). Qed.
+End SplitsAndMerges.

@@ -71,7 +71,7 @@ class ProofTest(unittest.TestCase):
     def test_each_theorem_has_an_example_that_meets_its_premises(self):
         theorems = claims(HERE / "Theorems.v")
         examples = {name for path in self.examples for name in claims(path)}
-        self.assertGreaterEqual(len(theorems), 11)
+        self.assertGreaterEqual(len(theorems), 15)
         self.assertEqual([name for name in theorems if f"{name}_premises" not in examples], [])
 
     def test_the_definitions_are_short_and_cite_their_rules(self):

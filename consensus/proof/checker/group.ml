@@ -53,12 +53,12 @@ let need_stored x = function
   | t :: v :: a :: u :: e :: r :: k :: entries ->
       let binding = ((number a, number u), number e) in
       need (x.term = number t && Option.fold ~none:0 ~some:fst x.vote = number v);
-      need (Option.value x.oath.binding ~default:((0, 0), 0) = binding);
-      need (x.oath.released = number r);
+      need (Option.value x.promised.binding ~default:((0, 0), 0) = binding);
+      need (x.promised.released = number r);
       need_entries x.entries (number k) entries
   | _ -> raise Rejected
 
-(* The names under which a step counts. Elect and Swear occur only within steps of Leases.v. *)
+(* The names under which a step counts. Elect and Rebind occur only within steps of Leases.v. *)
 let names = function
   | Lease (Log e) -> (
       match e with
@@ -69,19 +69,19 @@ let names = function
       | Accept _ -> [ "Accept" ] | Pull _ -> [ "Pull" ] | Install _ -> [ "Install" ]
       | Commit _ -> [ "Commit" ] | Learn _ -> [ "Learn" ] | Apply _ -> [ "Apply" ]
       | Sync -> [ "Sync" ] | Abdicate -> [ "Abdicate" ] | Crash _ -> [ "Crash" ]
-      | Elect -> [ "Elect" ] | Swear _ -> [ "Swear" ])
+      | Elect -> [ "Elect" ] | Rebind _ -> [ "Rebind" ])
   | Lease (Win keep) -> [ "Elect"; (if keep then "WinTrue" else "WinFalse") ]
   | Lease Resign -> [ "Resign" ]
-  | Lease (Bind _) -> [ "Swear"; "Bind" ]
-  | Lease Unbind -> [ "Swear"; "Unbind" ]
-  | Lease (Release _) -> [ "Swear"; "Release" ]
+  | Lease (Bind _) -> [ "Rebind"; "Bind" ]
+  | Lease Unbind -> [ "Rebind"; "Unbind" ]
+  | Lease (Release _) -> [ "Rebind"; "Release" ]
   | Lease (Withdraw _) -> [ "Withdraw" ]
   | Arrive _ -> [ "Arrive" ] | Confirm _ -> [ "Confirm" ] | Answer _ -> [ "Answer" ]
   | ClearByLease _ -> [ "ClearByLease" ] | ClearByRound _ -> [ "ClearByRound" ]
 
 let steps =
   [ "Raise"; "Stand"; "Vote"; "Elect"; "ProposeCommand"; "ProposeMembers"; "ProposeJoint";
-    "Accept"; "Pull"; "Install"; "Commit"; "Learn"; "Apply"; "Swear"; "Sync"; "Abdicate"; "Crash";
+    "Accept"; "Pull"; "Install"; "Commit"; "Learn"; "Apply"; "Rebind"; "Sync"; "Abdicate"; "Crash";
     "WinTrue"; "WinFalse"; "Resign"; "Bind"; "Unbind"; "Release"; "Withdraw";
     "Arrive"; "Confirm"; "ClearByLease"; "ClearByRound"; "Answer" ]
 

@@ -67,5 +67,15 @@ Example linearizable_reads_premises : timed /\
 Proof. split; [exact is_timed|now vm_compute]. Qed.
 
 Example leader_applies_first_premises : timed /\
-  reign l 3 = Some (2, 4) /\ leased 3 /\ 2 <= last_term (applied (machines b 3)).
-Proof. split; [exact is_timed|vm_compute; auto]. Qed.
+  reign l 3 = Some (2, 4) /\ leased 3 /\ 2 <= last_term (applied (machines b 3)) /\
+  In (1, first_entry) (published b).
+Proof. split; [exact is_timed|vm_compute; auto 12]. Qed.
+
+(* The same story without its clocks is a trace that the checker accepts. *)
+Definition checker s := read_step three (not_withdrawn (leases s)) s.
+Definition checked := ending checker read_start
+  (flat_map (fun e => match e with InGroup n x => [(n, x)] | _ => [] end) story).
+Example checked_traces_are_safe_premises : reachable read_start checker checked /\
+  has_lease three (not_withdrawn (leases checked)) (leases checked) 3 = true /\
+  length (answers checked) = 2.
+Proof. split; [apply ending_is_reachable|now vm_compute]. Qed.

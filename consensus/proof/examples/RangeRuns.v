@@ -19,11 +19,6 @@ Proof.
   induction actions as [|a rest IH]; simpl; intros s t R H; [congruence|].
   destruct (step s a) as [u|] eqn:S; [|discriminate]. eauto using by_step.
 Qed.
-Lemma ends_reachable actions P :
-  ends (map Plain actions) P -> ends (map Plain actions) (fun s => reachable (start 10) step s).
-Proof.
-  unfold ends. destruct (run _ _) eqn:H; auto. intros _. eauto using plain_reachable, at_start.
-Qed.
 
 Definition applies n r count := repeat (Apply n r) count.
 (* The range 0 splits at 5. Its child 1 takes a write, and is frozen for a merge. *)
@@ -48,14 +43,32 @@ Example after_giving_up : ends (map Plain given_up) (fun s =>
   step s (Commit 0 4 (Merge 1 3)) = None /\ step s (Commit 1 2 (Freeze 0)) = None).
 Proof. vm_compute. auto. Qed.
 
-(* These are the premises of all four theorems. The store 1 has the key in the absorbed range. *)
+(* The merged range serves. The store 1 still has the key in the absorbed range. *)
 Example after_the_merge : ends (map Plain merged) (fun s =>
   serves s 0 0 7 = true /\ serves s 2 0 7 = true /\ applied (now s 0) 0 = size s 0 /\
   rows (now s 0) 7 = [4; 3; 2; 1] /\ keeps s (now s 1) 1 7 = true /\ rows (now s 1) 7 = [2; 1] /\
   length (images s 1) = 8).
 Proof. vm_compute. repeat split. Qed.
-Example merged_is_reachable : ends (map Plain merged) (fun s => reachable (start 10) step s).
-Proof. exact (ends_reachable _ _ after_the_merge). Qed.
+
+(* Ending in a reachable state with a property proves that such a state exists. *)
+Definition possible (P : state -> Prop) := exists s, reachable (start 10) step s /\ P s.
+Lemma after_merged P : ends (map Plain merged) P -> possible P.
+Proof.
+  generalize merged. intros story. unfold ends. destruct (run _ _) as [s|] eqn:Run; [|easy].
+  exists s. eauto using plain_reachable, at_start.
+Qed.
+Example one_range_per_key_premises :
+  possible (fun s => serves s 0 0 7 = true /\ serves s 2 0 7 = true).
+Proof. apply after_merged. now vm_compute. Qed.
+Example no_write_is_missed_premises : possible (fun s =>
+  serves s 0 0 7 = true /\ existsb (fun y => keeps s y 1 7) (images s 1) = true).
+Proof. apply after_merged. now vm_compute. Qed.
+Example all_committed_writes_premises : possible (fun s =>
+  serves s 0 0 7 = true /\ applied (now s 0) 0 = size s 0 /\ written s 7 = [4; 3; 2; 1]).
+Proof. apply after_merged. now vm_compute. Qed.
+Example same_rows_everywhere_premises :
+  possible (fun s => existsb (fun x => keeps s x 0 7) (images s 2) = true).
+Proof. apply after_merged. now vm_compute. Qed.
 
 Definition forcing before a after := map Plain before ++ Forced a :: map Plain after.
 (* The store 0 serves the key in the range 0, and the store 1 in the range q. *)

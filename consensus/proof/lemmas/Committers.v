@@ -139,17 +139,17 @@ Proof.
   split; [eapply lease_is_not_preempted; eauto|lia].
 Qed.
 
-Lemma holder_has_applied_all n : CommitInv (base s) (resigned s) ->
+Lemma holder_has_applied_all u p : CommitInv (base s) (resigned s) ->
   t0 <= last_term (applied (machines (base s) a)) ->
-  prefix (applied (machines (base s) n)) (applied (machines (base s) a)).
+  In (u, p) (published (base s)) -> prefix p (applied (machines (base s) a)).
 Proof.
-  intros C Floor. pose proof (base_ok _ _ I) as B.
-  pose proof (fun z => applied_committed _ _ _ _ (machine_ok _ _ B z)) as Applied.
-  destruct (committed_agree _ _ B _ _ _ _ (Applied n) (Applied a)) as [|Back]; [easy|].
+  intros C Floor P. pose proof (base_ok _ _ I) as B.
+  pose proof (applied_committed _ _ _ _ (machine_ok _ _ B a)) as Applied.
+  destruct (committed_agree _ _ B _ _ _ _ (published_ok _ _ B _ _ P) Applied) as [|Back]; [easy|].
   rewrite (prefix_full _ _ Back); [auto|].
-  destruct (applied_vouched _ _ C n) as [|(w & c & q & Q & ? & ?)]; [lia|].
+  destruct (published_vouched _ _ C _ _ P) as [|(w & c & q & Q & ? & ?)]; [lia|].
   destruct (commits_under_lease _ _ _ Q) as [|[-> ?]]; [|lia].
-  apply (covers _ _ _ _ _ _ B (Applied a)), prefix_length in Q; lia.
+  apply (covers _ _ _ _ _ _ B Applied), prefix_length in Q; lia.
 Qed.
 End Holder.
 End Committers.

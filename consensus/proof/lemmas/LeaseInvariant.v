@@ -68,10 +68,10 @@ Definition Ended s z a t e := e < lowest s z a \/ Over s a t.
 Definition Upholds s z p a t e :=
   Ended s z a t e \/ exists t' e', binding p = Some (a, t', e') /\ t <= t' /\ e <= e'.
 (* The newest of the states w releases only what is over, and upholds all earlier bindings. *)
-Definition Faithful s z w := let p := oath (newest w) in
+Definition Faithful s z w := let p := promised (newest w) in
   (forall a t, t <= released p -> Over s a t) /\
   (forall a t e, binding p = Some (a, t, e) -> t <= term (newest w)) /\
-  forall x a t e, In x w -> binding (oath x) = Some (a, t, e) -> Upholds s z p a t e.
+  forall x a t e, In x w -> binding (promised x) = Some (a, t, e) -> Upholds s z p a t e.
 
 Record Reign s a t0 t := {
   reign_order : resigned s a < t0 <= t;
@@ -119,11 +119,11 @@ Proof.
 Qed.
 
 (* A binding that no longer binds the replica has ended. *)
-Lemma unbound_ended z a t e : binding (oath (current (base s) z)) = Some (a, t, e) ->
+Lemma unbound_ended z a t e : binding (promised (current (base s) z)) = Some (a, t, e) ->
   bound_to s z = Some a \/ Ended s z a t e.
 Proof.
   intros B. unfold bound_to. rewrite B.
-  destruct (Nat.ltb_spec (released (oath (current (base s) z))) t).
+  destruct (Nat.ltb_spec (released (promised (current (base s) z))) t).
   - destruct (Nat.leb_spec (lowest s z a) e); [now left|right; now left].
   - right. right. now apply (line_faithful _ I z _ (prefix_refl _)).
 Qed.

@@ -21,10 +21,10 @@ Proof.
 Qed.
 
 (* The replica n may replace its promise by p. *)
-Definition MaySwear s n p := let x := current (base s) n in
+Definition MayPromise s n p := let x := current (base s) n in
   (forall a t, t <= released p -> Over s a t) /\
-  (forall a t e, binding (oath x) = Some (a, t, e) -> Upholds s n p a t e) /\
-  forall a t e, binding p = Some (a, t, e) -> binding (oath x) = Some (a, t, e) \/
+  (forall a t e, binding (promised x) = Some (a, t, e) -> Upholds s n p a t e) /\
+  forall a t e, binding p = Some (a, t, e) -> binding (promised x) = Some (a, t, e) \/
     t = term x /\ e = lowest s n a /\ exists l, In (t, a, l) (E (base s)).
 
 (* ---- Steps that move the log layer. *)
@@ -33,15 +33,15 @@ Section LogStep.
 Variables (s : lease_state) (n : node) (e : action) (b : state).
 Hypothesis I : LeaseInv s.
 Hypothesis S : step first (base s) (n, e) = Some b.
-Hypothesis Swears : forall p, e = Swear p -> MaySwear s n p.
+Hypothesis Promises : forall p, e = Rebind p -> MayPromise s n p.
 Let B := base_ok _ _ I.
 Let B' := inv_step _ _ _ _ B S.
 
 Lemma new_binding z a t x : Bound b z a t x -> Bound (base s) z a t x \/
-  (exists p, e = Swear p) /\ t = term (current (base s) z) /\ x = lowest s z a /\
+  (exists p, e = Rebind p) /\ t = term (current (base s) z) /\ x = lowest s z a /\
   exists l, In (t, a, l) (E (base s)).
 Proof.
-  intros [|(-> & p & Eq & [|]%(Swears _ Eq))]%(Bound_step _ _ _ _ _ _ _ _ _ B S);
+  intros [|(-> & p & Eq & [|]%(Promises _ Eq))]%(Bound_step _ _ _ _ _ _ _ _ _ B S);
     eauto using Bound_current.
 Qed.
 Lemma new_election u c l : In (u, c, l) (E b) ->
@@ -91,7 +91,7 @@ Proof.
   rewrite Eq in P. apply prefix_inv in P as [->|]; [|now apply I].
   destruct (line_faithful _ _ I n _ (prefix_refl _)) as (Rel & Term & Up).
   change (newest (line (base s) n)) with (current (base s) n) in *.
-  assert (May : MaySwear s n (oath y)).
+  assert (May : MayPromise s n (promised y)).
   { rewrite O. destruct e; auto; (split; [easy|split; [right|]; eauto]). }
   destruct May as (? & Keep & New). split; [easy|split]; simpl.
   - intros a t x [?%Term|]%New; lia.
@@ -125,10 +125,10 @@ Proof.
 Qed.
 End LogStep.
 
-Lemma inv_swear s n p b : LeaseInv s -> step first (base s) (n, Swear p) = Some b ->
-  MaySwear s n p -> LeaseInv (moved s b (reign s)).
+Lemma inv_promise s n p b : LeaseInv s -> step first (base s) (n, Rebind p) = Some b ->
+  MayPromise s n p -> LeaseInv (moved s b (reign s)).
 Proof.
-  intros I S May. assert (forall q, Swear p = Swear q -> MaySwear s n q) by now intros ? [= <-].
+  intros I S May. assert (forall q, Rebind p = Rebind q -> MayPromise s n q) by now intros ? [= <-].
   eapply inv_log_step; eauto; [now intros ? ? [|[]]| |easy].
   intros a t0 t ?%I. eapply reign_stays; eauto. easy.
 Qed.
@@ -220,7 +220,7 @@ Proof.
   destruct e as [e|keep| |a| |u|a e]; cbv beta iota zeta in S.
   - (* Log *) destruct (match e with Elect => false | _ => _ end) eqn:G; [|easy].
     destruct (step _ _ _) as [b|] eqn:St; [|easy]. injection S as <-.
-    assert (forall p, e = Swear p -> MaySwear s n p) by now intros ? ->.
+    assert (forall p, e = Rebind p -> MayPromise s n p) by now intros ? ->.
     apply (inv_log_step s n e); auto.
     + intros c u [->|[-> ->]]; now guards.
     + intros a t0 t R. eapply reign_stays; eauto; [now apply I|].
@@ -232,16 +232,16 @@ Proof.
     pose proof (reign_order _ _ _ _ _ (reign_ok _ _ I _ _ _ R)).
     apply inv_later; auto; intros a; same_key a n; eauto. lia.
   - (* Bind *) passed S. guards. apply won_true in H as (c & l & U & <-%Nat.eqb_eq).
-    eapply inv_swear; eauto. split; [easy|split]; simpl; [|intros ? ? ? [= <- <- <-]; eauto].
+    eapply inv_promise; eauto. split; [easy|split]; simpl; [|intros ? ? ? [= <- <- <-]; eauto].
     intros a' t e Old. pose proof (Term _ _ _ Old).
     apply Bound_current, (bound_ok _ _ I) in Old as [].
     destruct (Nat.eq_dec a a') as [<-|]; [right; simpl; eauto|]. left. right. right. red. eauto 6.
   - (* Unbind *) destruct (match bound_to s n with Some _ => _ | _ => _ end) eqn:G; passed S.
-    eapply inv_swear; eauto. split; [easy|split; [|easy]]. intros a t e Old. left.
+    eapply inv_promise; eauto. split; [easy|split; [|easy]]. intros a t e Old. left.
     pose proof (Term _ _ _ Old). apply (unbound_ended _ _ I) in Old as [To|]; [|easy].
     rewrite To in G. apply won_true in G as (c & l & ? & ?). guards. right. right. red. eauto 6.
   - (* Release *) passed S. apply won_true in Heqb as (c & l & U & ?). guards.
-    eapply inv_swear; eauto. split; [|split; [right|]; simpl; eauto]. simpl. intros a t ?.
+    eapply inv_promise; eauto. split; [|split; [right|]; simpl; eauto]. simpl. intros a t ?.
     destruct (Nat.eq_dec c a) as [->|]; [left; lia|right; exists u, c, l; auto].
   - (* Withdraw *) passed S. guards. apply inv_later; auto.
     intros z x. same_key z n; [same_key x a|]; easy.

@@ -59,23 +59,3 @@ Proof.
   destruct (merged_last _ s l i r j M L C) as (<- & _ & F). unfold desc_at in T. congruence.
 Qed.
 End Reachable.
-
-(* [R-1] [R-3] [R-4] [R-6] At most one range serves a key. *)
-Theorem one_range_per_key : forall top s, reachable (start top) step s ->
-  forall n r m q k, serves s n r k = true -> serves s m q k = true -> q = r.
-Proof. exact one_range_serves. Qed.
-(* [H-15] Whoever serves a key sees every write to it that any store has ever applied. *)
-Theorem no_write_is_missed : forall top s, reachable (start top) step s ->
-  forall n r k m y q, serves s n r k = true -> In y (images s m) -> keeps s y q k = true ->
-  prefix (rows y k) (rows (now s n) k).
-Proof. exact server_sees_all. Qed.
-(* Once it has applied its own log, it has all writes that any range has committed to the key. *)
-Theorem all_committed_writes : forall top s, reachable (start top) step s ->
-  forall n r k, serves s n r k = true -> applied (now s n) r = size s r ->
-  rows (now s n) k = written s k.
-Proof. exact current_has_all. Qed.
-(* At an entry, such as a birth or a merge, every store has just the writes committed up to it. *)
-Theorem same_rows_everywhere : forall top s, reachable (start top) step s ->
-  forall n x r k, In x (images s n) -> keeps s x r k = true ->
-  rows x k = history (logs s r (applied x r)) k /\ prefix (rows x k) (written s k).
-Proof. exact rows_are_history. Qed.

@@ -80,7 +80,12 @@ Proof.
     split; try apply I. simpl. intros ? ? [[= <- <-]|]; [|now apply I].
     pose proof (committed_less _ _ _ _ _ (applied_committed _ _ _ _ (machine_ok _ _ B n))
                                (le_n _) (upto_prefix k _)).
-    split; [eauto|]. intros w c q C. eapply covers; eauto. apply (Cleared _ _ _ _ F) in C. lia.
+    split; [eauto|]. intros w c q C. eapply covers; eauto.
+    destruct (Cleared _ _ _ _ F C) as [Earlier|]; [|lia].
+    match goal with G : _ || _ = true |- _ =>
+      apply orb_prop in G as [|([[u a] l] & Won & ?)%existsb_exists] end; guards; [lia|subst u].
+    destruct (commits_ok _ _ B _ _ _ (Before _ C)) as [Q _].
+    assert (prefix q l) as ?%prefix_length by (eapply later_leader_holds; eauto). lia.
 Qed.
 
 Lemma read_inv_start : ReadInv read_start.
@@ -92,5 +97,13 @@ Definition checker_step s := read_step first (not_withdrawn (leases s)) s.
 Lemma accepted_traces_are_safe s : reachable read_start checker_step s -> ReadInv s.
 Proof.
   induction 1; [apply read_inv_start|]. eapply read_inv_step; eauto. now intros z a k ?%Nat.leb_le.
+Qed.
+Lemma accepted_traces_are_fresh s : reachable read_start checker_step s ->
+  (forall a n, let leased := has_lease first (not_withdrawn (leases s)) (leases s) in
+               leased a = true -> leased n = true -> a = n) /\
+  forall x p t n q, In (x, p) (answers s) -> In (t, n, q) (before x) -> prefix q p.
+Proof.
+  intros I%accepted_traces_are_safe. split; [|intros x p t n q [_ F]%I; apply F].
+  intros a n. apply leases_are_disjoint; [apply I|now intros z y k ?%Nat.leb_le].
 Qed.
 End Safety.

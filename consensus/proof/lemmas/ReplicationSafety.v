@@ -47,7 +47,7 @@ Qed.
 Lemma inv_relog s n l (a := current s n) :
   Inv s -> Keeps (elected (past s)) (entries a) l -> Formed (past s) l -> last_term l <= term a ->
   prefix (known (machines s n)) l ->
-  Inv (changed s (past s) n (Stored (term a) (vote a) l (oath a) :: written
+  Inv (changed s (past s) n (Stored (term a) (vote a) l (promised a) :: written
       (replicas s n)) Follower).
 Proof. intros. apply inv_write; try easy. repeat split; auto. Qed.
 
@@ -103,7 +103,7 @@ Lemma inv_propose s n b (h := past s) (a := current s n) (t := term a) (l := (t,
   (forall c, b = Members c -> follows (config_of first (entries a)) c = true /\
      length (configs (entries a)) <= length (configs (applied (machines s n)))) ->
   Inv (changed s (History (elected h) (set (led h) t l) (durable h))
-               n (Stored t (vote a) l (oath a) :: written (replicas s n)) Leader).
+               n (Stored t (vote a) l (promised a) :: written (replicas s n)) Leader).
 Proof.
   intros I C May. pose proof (history_ok _ _ I) as H. pose proof (machine_ok _ _ I n) as M.
   destruct (replica_ok _ _ I n) as [? ? O], (current_sane _ _ I n) as [Wl Lt].
@@ -234,7 +234,7 @@ Proof.
     apply inv_advance; auto using incl_refl.
     + intros ? ? [[= <- <-]|]; eauto using committed_less.
     + intros Stay. split; simpl; eauto using committed_less.
-  - (* Swear *) passed S. apply inv_write; try easy. repeat split; auto using Keeps_prefix.
+  - (* Rebind *) passed S. apply inv_write; try easy. repeat split; auto using Keeps_prefix.
   - (* Sync *) passed S. guards.
     edestruct (upto_next (durable (past s) n)) as (a & -> & ?); [apply I|easy|now apply inv_sync].
   - (* Abdicate *) passed S. now apply inv_follower.

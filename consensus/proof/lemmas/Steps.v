@@ -8,11 +8,11 @@ Definition line s n := written (replicas s n).
 (* The replica z has voted for c in the term u, durably or not. *)
 Definition Cast s z u c := exists a l, In a (line s z) /\ term a = u /\ vote a = Some (c, l).
 (* The replica z has been bound to a in the term t at the epoch e, durably or not. *)
-Definition Bound s z a t e := exists x, In x (line s z) /\ binding (oath x) = Some (a, t, e).
+Definition Bound s z a t e := exists x, In x (line s z) /\ binding (promised x) = Some (a, t, e).
 
 (* The action e of the replica n writes the state b after the state a. *)
 Definition Writes n e a b :=
-  oath b = match e with Swear p => p | _ => oath a end /\ term a <= term b /\
+  promised b = match e with Rebind p => p | _ => promised a end /\ term a <= term b /\
   forall c l, vote b = Some (c, l) ->
     term b = term a /\ vote a = Some (c, l) \/ e = Vote c \/ e = Stand (term b) /\ c = n.
 
@@ -82,9 +82,9 @@ Proof.
     split; [|easy]. revert Old. unfold current, line. destruct (written _); [easy|now left].
 Qed.
 
-(* A new binding comes from a step Swear. *)
+(* A new binding comes from a step Rebind. *)
 Lemma Bound_step s n e s' z a t x : Inv first s -> step first s (n, e) = Some s' ->
-  Bound s' z a t x -> Bound s z a t x \/ z = n /\ exists p, e = Swear p /\
+  Bound s' z a t x -> Bound s z a t x \/ z = n /\ exists p, e = Rebind p /\
     binding p = Some (a, t, x).
 Proof.
   intros I S (y & Y & B). destruct (step_line _ _ _ _ z I S) as [|(-> & b & Eq & O & _)].
@@ -93,7 +93,8 @@ Proof.
     destruct e; eauto; left; exists (current s n); (split; [|easy]); revert B;
       unfold current, line; (destruct (written _); [easy|now left]).
 Qed.
-Lemma Bound_current s z a t e : binding (oath (current s z)) = Some (a, t, e) -> Bound s z a t e.
+Lemma Bound_current s z a t e :
+  binding (promised (current s z)) = Some (a, t, e) -> Bound s z a t e.
 Proof.
   intros B. exists (current s z). split; [|easy]. revert B. unfold current, line.
   destruct (written _); [easy|now left].

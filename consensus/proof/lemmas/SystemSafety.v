@@ -69,8 +69,8 @@ Lemma answers_are_fresh x p : In (x, p) (answers (group s)) ->
   (exists t, committed (base l) t p) /\ forall t n q, In (t, n, q) (before x) -> prefix q p.
 Proof. apply I. Qed.
 
-Lemma holder_is_ahead a t0 t n : reign l a = Some (t0, t) ->
+Lemma holder_is_ahead a t0 t u p : reign l a = Some (t0, t) ->
   has_lease first (by_clocks c s) l a = true -> t0 <= last_term (applied (machines (base l) a)) ->
-  prefix (applied (machines (base l) n)) (applied (machines (base l) a)).
+  In (u, p) (published (base l)) -> prefix p (applied (machines (base l) a)).
 Proof. intros R Has. apply (holder_has_applied_all _ _ _ _ _ _ (leases_ok _ _ I) On R Has), I. Qed.
 End Safety.

@@ -21,7 +21,7 @@ Inductive lease_action :=
 Definition support := node -> node -> nat -> bool.
 Definition not_withdrawn s : support := fun z a e => lowest s z a <=? e.
 
-Definition bound_to s z := let p := oath (current (base s) z) in
+Definition bound_to s z := let p := promised (current (base s) z) in
   match binding p with
   | Some (a, t, e) => need (released p <? t) && (lowest s z a <=? e); Some a
   | None => None
@@ -32,7 +32,7 @@ Definition won s t f := existsb (fun '(u, c, _) => (u =? t) && f c) (elected (pa
 
 (* [H-1] [H-6] A leader counts itself, and durable bindings of its reign at a supported epoch. *)
 Definition counted (on : support) s a t0 t z := (z =? a) || existsb (fun x =>
-  match binding (oath x) with
+  match binding (promised x) with
   | Some (a', u, e) => (a' =? a) && (t0 <=? u) && (u <=? t) && on z a e
   | None => false
   end) (durable (past (base s)) z).
@@ -46,11 +46,11 @@ Definition lease_step first on s '((n, e) : node * lease_action) : option lease_
   let x := current (base s) n in let t := term x in
   let log_step e r := option_map (fun b => LeaseState b r (resigned s) (lowest s))
                                  (step first (base s) (n, e)) in
-  let swear b r := log_step (Swear (Promise b r)) (reign s) in
+  let record b r := log_step (Rebind (Promise b r)) (reign s) in
   match e, reign s n with
   | Log e, _ =>
       need match e with
-           | Elect | Swear _ => false
+           | Elect | Rebind _ => false
            | Stand _ => may_vote s n n
            | Vote c => may_vote s n c && negb (reigns s n)
            | Crash _ => negb (reigns s n)
@@ -65,12 +65,12 @@ Definition lease_step first on s '((n, e) : node * lease_action) : option lease_
       log_step Elect (set (reign s) n (Some (t0, t)))
   | Resign, Some (_, t1) =>
       Some (LeaseState (base s) (set (reign s) n None) (set (resigned s) n t1) (lowest s))
-  | Bind a, _ => need won s t (Nat.eqb a) && (released (oath x) <? t);
-      swear (Some (a, t, lowest s n a)) (released (oath x))
+  | Bind a, _ => need won s t (Nat.eqb a) && (released (promised x) <? t);
+      record (Some (a, t, lowest s n a)) (released (promised x))
   | Unbind, _ =>
       need match bound_to s n with Some a => won s t (fun c => negb (c =? a)) | None => true end;
-      swear None (released (oath x))
-  | Release u, _ => need won s u (fun c => u <=? resigned s c); swear (binding (oath x)) u
+      record None (released (promised x))
+  | Release u, _ => need won s u (fun c => u <=? resigned s c); record (binding (promised x)) u
   | Withdraw a e, _ => need lowest s n a <=? e;
       Some (LeaseState (base s) (reign s) (resigned s) (set (lowest s) n (set (lowest s n) a e)))
   | _, _ => None

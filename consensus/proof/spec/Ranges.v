@@ -1,7 +1,7 @@
-(* Splits and merges. Each range is a group, of which this file takes what the theorems on groups
-   give: one committed log that only grows, of which each replica has applied a prefix (4), and a
-   lease holder that has applied all that any replica has (9). A command that changes nothing is
-   left out of its log. Entries count from 1, and the keys are the numbers below `top`. *)
+(* Splits and merges. Each range is a group, of which this file assumes what Theorems.v proves of
+   one. It has one committed log, of which each replica has applied a prefix (state_machine_safety).
+   Only a replica that has applied all that any replica ever has may serve (leader_applies_first).
+   A command that changes nothing is left out. Entries count from 1, and keys are below `top`. *)
 Require Export Logs.
 
 Module Ranges.
@@ -21,7 +21,7 @@ Record entry := Entry { cmd : command; desc : descriptor; history : nat -> list 
 Record store := Store { applied : nat -> nat; rows : nat -> list nat }.
 Record state := State {
   size : nat -> nat; logs : nat -> nat -> entry; written : nat -> list nat;
-  vouched : list (list nat);      (* The answers to freezes that drivers have received. *)
+  vouched : list (list nat);      (* Answered freezes: left range, generation, right, index. *)
   reached : nat -> nat;           (* The highest index of each range that was ever applied. *)
   images : nat -> list store }.   (* All states that each store has had. *)
 
@@ -120,7 +120,7 @@ Definition start top := let first := set (fun _ => 0) 0 1 in
 
 (* The store's replica of r has the key k by its own descriptor, which may lag. *)
 Definition keeps s x r k := (0 <? applied x r) && owns (desc_at s r (applied x r)) k.
-(* [R-1] [R-6] [H-15] It may answer for k by lease or permit. All that counts of the lease is 9. *)
+(* [R-1] [R-6] [H-15] It may answer for k. A lease or permit implies the last condition. *)
 Definition serves s n r k := let i := applied (now s n) r in
   keeps s (now s n) r k && thawed (desc_at s r i) && (reached s r <=? i).
 End Ranges.

@@ -37,8 +37,9 @@ Definition read_step first on s '((n, e) : node * read_action) : option read_sta
                                        (fun z => existsb (Nat.eqb z) (confirmed x));
       clear r x t)
   | Answer r k, _ => with_read r (fun x => let p := upto k (applied (machines b n)) in
-      need match floor x with Some t => t <=? last_term p | None => false end &&
-           (index x <=? length p);
+      let reaches t := (t <=? last_term p) ||
+        existsb (fun '(u, _, l) => (u =? t) && (length l <? length p)) (elected (past b)) in
+      need match floor x with Some t => reaches t | None => false end && (index x <=? length p);
       Some (ReadState (leases s) (reads s) ((x, p) :: answers s)))
   | _, _ => None
   end.

@@ -6,7 +6,8 @@ Require Export Logs.
 (* What a replica writes to its disk. A vote remembers the candidate's log. A binding names a
    leader, a term and an epoch [H-4]. Only Leases.v gives a meaning to the promise. *)
 Record promise := Promise { binding : option (node * nat * nat); released : nat }.
-Record stored := Stored { term : nat; vote : option (node * log); entries : log; oath : promise }.
+Record stored :=
+  Stored { term : nat; vote : option (node * log); entries : log; promised : promise }.
 Definition newest := hd (Stored 0 None [] (Promise None 0)).
 
 Inductive role := Follower | Candidate | Leader.
@@ -35,7 +36,7 @@ Inductive action :=
 | Commit (k : nat)   (* It commits an entry of its term that a quorum holds durably [H-9]. *)
 | Learn (k : nat)    (* It hears of a commit that another replica has applied [H-15] [H-19]. *)
 | Apply (k : nat)    (* It applies up to k, once the term of that knowledge is durable [H-19]. *)
-| Swear (p : promise)(* It writes another promise. *)
+| Rebind (p : promise)  (* It writes another binding or released term. *)
 | Sync               (* Its oldest waiting write becomes durable. *)
 | Abdicate           (* It stops leading or campaigning [H-7]. *)
 | Crash (k : nat).   (* It loses all waiting writes, and restarts with the applied index k. *)
@@ -53,7 +54,7 @@ Definition step first (s : state) '((n, e) : node * action) : option state :=
   let a := current s n in let t := term a in let l := entries a in
   let become h w role :=
     Some (State (set (replicas s) n (Replica w role)) h (machines s) (commits s) (published s)) in
-  let write t v l := become h (Stored t v l (oath a) :: written r) in
+  let write t v l := become h (Stored t v l (promised a) :: written r) in
   let advance m cs ps := Some (State (replicas s) h (set (machines s) n m) cs ps) in
   match e, is r with
   | Raise u, _ => need t <? u; write u None l Follower
@@ -70,7 +71,7 @@ Definition step first (s : state) '((n, e) : node * action) : option state :=
       need match b with Command _ => true | Members c =>
         follows (config_of first l) c && (length (configs l) <=? length (configs (applied m))) end;
       become (History (elected h) (set (led h) t ((t, b) :: l)) (durable h))
-             (Stored t (vote a) ((t, b) :: l) (oath a) :: written r) Leader
+             (Stored t (vote a) ((t, b) :: l) (promised a) :: written r) Leader
   | Accept k, _ => let p := upto k (led h t) in
       if holds l p then become h (written r) Follower else write t (vote a) p Follower
   | Pull u k, _ => let p := upto k (led h u) in
@@ -92,7 +93,7 @@ Definition step first (s : state) '((n, e) : node * action) : option state :=
       need (length (applied m) <? length p) && (length p <=? length (known m)) &&
            (known_in m <=? term (newest (durable h n)));
       advance (Machine (known m) (known_in m) p) (commits s) ((known_in m, p) :: published s)
-  | Swear p, role => become h (Stored t (vote a) l p :: written r) role
+  | Rebind p, role => become h (Stored t (vote a) l p :: written r) role
   | Sync, role => let k := length (durable h n) in
       need k <? length (written r);
       become (History (elected h) (led h) (set (durable h) n (upto (S k) (written r))))
