@@ -222,61 +222,19 @@ TEST_F(Merges, AMergeThatWasAbandonedIsNotCarriedOut) {
   EXPECT_EQ(Value(11, "z"), "still here");
 }
 
-// A driver with an old route notes a merge that has ended, and asks for its freeze again. The new
-// leader of the right range has the thaw in its log, and has yet to apply it.
 TEST_F(Merges, ANewLeaderDoesNotVouchForAFreezeThatWasThawed) {
   Begin();
-  storage::v1::MergeBegin begin;
-  *begin.mutable_right() = Of(kRight);
-  ASSERT_EQ(Note().outcome, Outcome::kOk);
-  const uint64_t generation = Frozen(Freeze()).right().generation();
-  cluster_->RunFor(100);
-  FlushAll();
-  GiveUp();
-  ASSERT_EQ(Set(kRight, "z", "after the thaw").outcome, Outcome::kOk);
-  ASSERT_EQ(Step(kLeft, Operation::kMergeBegin, begin.SerializeAsString()).outcome, Outcome::kOk);
-  CrashAll();
-
-  storage::v1::FreezeRange freeze;
-  freeze.set_left_range_id(kLeft);
-  std::vector<std::unique_ptr<Waiting>> waiting;
-  cluster_->before_turn = [&](int id) {
-    Request request;
-    request.range = RangeId(kRight);
-    request.generation = Generation(generation);
-    request.operation = Operation::kFreeze;
-    request.first_key = DefaultKey("m");
-    request.body = absl::Cord(freeze.SerializeAsString());
-    request.completion = waiting.emplace_back(std::make_unique<Waiting>()).get();
-    cluster_->store(id).Submit(cluster_->NowAt(id), std::move(request));
-  };
-  EXPECT_EQ(Value(kRight, "z"), "after the thaw");
-  cluster_->before_turn = nullptr;
-  cluster_->RunFor(100);
-  for (const auto& call : waiting) {
-    ASSERT_TRUE(call->got.has_value());
-    if (call->got->outcome != Outcome::kOk) continue;
-    ADD_FAILURE() << "a range that serves was said to be frozen";
-    ASSERT_NE(Absorb(Frozen(*call->got)).outcome, Outcome::kOk);
-  }
+  EXPECT_EQ(steps_->FreezeAfterAThaw(kLeft, kRight), "");
 }
 
-// The left range has split where it had merged, and a driver with an old route takes the absorbed
-// range for its neighbour. A leftover would vouch for the freeze, and the merge would wait forever.
 TEST_F(Merges, ARangeIsNotAbsorbedTwice) {
   Begin();
-  ASSERT_TRUE(Lead(kLeft, 1));
-  ASSERT_TRUE(Lead(kRight, 2));
-  storage::v1::MergeBegin begin;
-  *begin.mutable_right() = Of(kRight);
-  CutOff(kLeft, 2);
-  Merge();
-  Divide(kLeft, "m", kRight + 1);
-  const Response noted = Step(kLeft, Operation::kMergeBegin, begin.SerializeAsString());
-  EXPECT_EQ(noted.outcome, Outcome::kFailedPrecondition);
-  if (noted.outcome == Outcome::kOk) Absorb(Frozen(Freeze()));
-  cluster_->drop = nullptr;
-  EXPECT_EQ(Set(kLeft, "a", "goes on").outcome, Outcome::kOk);
+  EXPECT_EQ(steps_->AbsorbTwice(kLeft, kRight, /*by_snapshot=*/false), "");
+}
+
+TEST_F(Merges, ARangeIsNotAbsorbedTwiceByALeaderThatSkippedTheMerge) {
+  Begin(Small());
+  EXPECT_EQ(steps_->AbsorbTwice(kLeft, kRight, /*by_snapshot=*/true), "");
 }
 
 TEST_F(Merges, ARangeThatMergesIsNotSplitNorMergedOtherwise) {

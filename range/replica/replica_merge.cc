@@ -80,6 +80,14 @@ absl::Status Replica::CheckMergeStep(const ClockReading& now, const Request& req
       return absl::FailedPreconditionError(
           absl::StrCat("range ", right, " was absorbed already: look at the ranges again"));
     }
+    // A store that skipped the merge by a snapshot may have a leftover in place of the record. No
+    // freeze comes before its note, so a new note for an earlier generation is out of date.
+    const Replica* local = context_->find(RangeId(right));
+    if (!descriptor_.has_merge() && local != nullptr && IsFrozen(local->descriptor_) &&
+        local->descriptor_.generation() > after->merge().right_generation()) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("range ", right, " is frozen already: look at the ranges again"));
+    }
   }
   if (request.operation == Operation::kMerge) {
     // The version of the merge lies above all that the right range gave, and so do later ones.

@@ -4,6 +4,10 @@
 
 #include <glog/logging.h>
 
+#include <deque>
+#include <optional>
+#include <utility>
+
 #include "range/types/descriptor.h"
 
 namespace rasputin::range {
@@ -11,6 +15,11 @@ namespace {
 
 using kv::Operation;
 using storage::v1::FreezeResult;
+
+struct KeptAnswer final : public Completion {
+  void Done(Response response) override { got = std::move(response); }
+  std::optional<Response> got;
+};
 
 template <typename Body>
 std::string Noted(const RangeDescriptor& left) {
@@ -97,6 +106,83 @@ Response MergeSteps::Merge(uint64_t left, uint64_t right) {
   response = Freeze(left, right);
   if (response.outcome != Outcome::kOk) return response;
   return Absorb(left, Frozen(response));
+}
+
+std::string MergeSteps::FreezeAfterAThaw(uint64_t left, uint64_t right) {
+  storage::v1::MergeBegin begin;
+  *begin.mutable_right() = Of(right);
+  CHECK(Note(left, right).outcome == Outcome::kOk);
+  const uint64_t generation = Frozen(Freeze(left, right)).right().generation();
+  cluster_->RunFor(100);
+  for (int id = 1; id <= 3; ++id) {
+    CHECK(cluster_->engine(id).StartFlush().ok());
+    cluster_->engine(id).CompleteFlush();
+  }
+  CHECK(GiveUp(left).outcome == Outcome::kOk);
+  CHECK(Set(right, "z", "after the thaw").outcome == Outcome::kOk);
+  CHECK(Step(left, Operation::kMergeBegin, begin.SerializeAsString()).outcome == Outcome::kOk);
+  for (int id = 1; id <= 3; ++id) cluster_->Crash(id);
+  for (int id = 1; id <= 3; ++id) cluster_->Restart(id);
+
+  storage::v1::FreezeRange freeze;
+  freeze.set_left_range_id(left);
+  std::deque<KeptAnswer> answers;
+  cluster_->before_turn = [&](int id) {
+    Request request;
+    request.range = RangeId(right);
+    request.generation = Generation(generation);
+    request.operation = Operation::kFreeze;
+    request.first_key = DefaultKey("m");
+    request.body = absl::Cord(freeze.SerializeAsString());
+    request.completion = &answers.emplace_back();
+    cluster_->store(id).Submit(cluster_->NowAt(id), std::move(request));
+  };
+  CHECK_EQ(Value(right, "z"), "after the thaw");
+  cluster_->before_turn = nullptr;
+  cluster_->RunFor(100);
+  for (const KeptAnswer& answer : answers) {
+    CHECK(answer.got.has_value());
+    if (answer.got->outcome == Outcome::kOk &&
+        Absorb(left, Frozen(*answer.got)).outcome == Outcome::kOk) {
+      return "One Serving Range: a range that serves was absorbed";
+    }
+    if (answer.got->outcome == Outcome::kOk) return "One Serving Range: a thaw was overlooked";
+  }
+  return "";
+}
+
+std::string MergeSteps::AbsorbTwice(uint64_t left, uint64_t right, bool by_snapshot) {
+  CHECK(Lead(left, 1));
+  CHECK(Lead(right, 2));
+  storage::v1::MergeBegin begin;
+  *begin.mutable_right() = Of(right);
+  CutOff(left, 2);
+  CHECK(Merge(left, right).outcome == Outcome::kOk);
+  CHECK(Split(left, "m", right + 1).outcome == Outcome::kOk);
+  Of(right + 1);
+  if (by_snapshot) {
+    // Store 2 hears nothing of the keys from "m" on, so it keeps its leftover.
+    bool cut_off = true;
+    cluster_->drop = [&](const consensus::Message& message) {
+      return message.to_store == StoreId(2) && (cut_off || message.range != RangeId(left));
+    };
+    for (int i = 0; i < 60; ++i) {
+      CHECK(Set(left, "b" + std::to_string(i), std::string(100, 'v')).outcome == Outcome::kOk);
+    }
+    cluster_->RunFor(1500);  // The others cut their logs.
+    cut_off = false;
+    CHECK(cluster_->Converges(left));
+    CHECK(Lead(left, 2));
+    CHECK(!IsGone(2, right));
+    CutOff(right, 2);
+  }
+  const Response noted = Step(left, Operation::kMergeBegin, begin.SerializeAsString());
+  if (noted.outcome == Outcome::kOk) Absorb(left, Frozen(Freeze(left, right)));
+  cluster_->drop = nullptr;
+  if (Set(left, "a", "goes on").outcome != Outcome::kOk || !cluster_->Converges(left)) {
+    return "Convergence: a member waits for ever to absorb a range again";
+  }
+  return noted.outcome == Outcome::kFailedPrecondition ? "" : "an absorbed range was not refused";
 }
 
 bool MergeSteps::Lead(uint64_t range, int store) {

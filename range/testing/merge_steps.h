@@ -38,6 +38,17 @@ class MergeSteps {
   // Takes all steps. Returns the first answer that is not OK, or else the last one.
   Response Merge(uint64_t left, uint64_t right);
 
+  // These two stage a situation on three stores, for ranges that meet at "m". They return what was
+  // violated, or an empty string.
+  //
+  // A driver with an old route notes a merge that has ended, and asks for its freeze again. The new
+  // leader of the right range has the thaw in its log, and has yet to apply it.
+  std::string FreezeAfterAThaw(uint64_t left, uint64_t right);
+  // The left range splits where it has merged, and a driver with an old route takes the absorbed
+  // range for its neighbour. With `by_snapshot`, which needs short logs, the left range's leader
+  // has skipped the merge and has no record of it.
+  std::string AbsorbTwice(uint64_t left, uint64_t right, bool by_snapshot);
+
   // Makes the store the leader of the range.
   bool Lead(uint64_t range, int store);
   bool IsGone(int store, uint64_t range) const {

@@ -240,6 +240,10 @@ constexpr MutantInfo kMutants[] = {
     {230, "the clocks of replaced stores still vote", {Instrument::kClocks, "", 100, true}},
     {231, "a wrong clock is followed while a store is away", {Instrument::kClocks, "", 100, true}},
     {232, "a leader logs writes behind a rewind", {Instrument::kClocks, "", 100, true}},
+    {240, "a new leader vouches for a thawed freeze", {kStores, "freezes-after-thaw", 10, true}},
+    {241, "an absorbed range is noted for a merge", {kStores, "absorbs-twice", 10, true}},
+    {242, "a late rollback thaws for an absorbed range", {kStores, "late-rollback", 1, true}},
+    {243, "a leftover is noted for a merge", {kStores, "absorbs-leftover", 10, true}},
 };
 
 }  // namespace

@@ -12,6 +12,7 @@
 #include "range/testing/merge_steps.h"
 #include "range/testing/test_cluster.h"
 #include "rasputin/kv/v1/kv.pb.h"
+#include "server/front/testing/late_rollback.h"
 
 namespace rasputin::mutants {
 namespace {
@@ -67,8 +68,8 @@ std::string LeaderLeaves(uint64_t seed) {
 constexpr uint64_t kRight = 10;
 
 struct MergeRun {
-  explicit MergeRun(uint64_t seed, int stores = 0)
-      : cluster(Options(seed, stores)), steps(&cluster) {
+  explicit MergeRun(uint64_t seed, int stores = 0) : MergeRun(Options(seed, stores)) {}
+  explicit MergeRun(const range::TestClusterOptions& options) : cluster(options), steps(&cluster) {
     CHECK(steps.Set(kRange, "z", "old").outcome == range::Outcome::kOk);
     CHECK(steps.Split(kRange, "m", kRight).outcome == range::Outcome::kOk);
     CHECK(steps.Lead(kRange, 1));
@@ -211,6 +212,23 @@ std::string LeavesAMergedRange(uint64_t seed) {
   return gone ? "" : "Convergence: a replica of a range that is no more stays for ever";
 }
 
+std::string FreezesAfterAThaw(uint64_t seed) {
+  return MergeRun(seed).steps.FreezeAfterAThaw(kRange, kRight);
+}
+
+std::string AbsorbsTwice(uint64_t seed) {
+  return MergeRun(seed).steps.AbsorbTwice(kRange, kRight, /*by_snapshot=*/false);
+}
+
+std::string AbsorbsALeftover(uint64_t seed) {
+  range::TestClusterOptions options = MergeRun::Options(seed, 0);
+  options.store.flush_bytes = 1000;
+  options.store.log_retain_bytes = 2000;
+  options.store.log_retain_dead_bytes = 1000;
+  options.complete_flushes = true;
+  return MergeRun(options).steps.AbsorbTwice(kRange, kRight, /*by_snapshot=*/true);
+}
+
 constexpr StoreRun kRuns[] = {
     {"leader-leaves", LeaderLeaves},
     {"asks-frozen", AsksTheFrozenRange},
@@ -221,6 +239,10 @@ constexpr StoreRun kRuns[] = {
     {"merges-wrong-clock", MergesWithAWrongClock},
     {"lags-behind-merge", LagsBehindAMerge},
     {"leaves-merged-range", LeavesAMergedRange},
+    {"freezes-after-thaw", FreezesAfterAThaw},
+    {"absorbs-twice", AbsorbsTwice},
+    {"absorbs-leftover", AbsorbsALeftover},
+    {"late-rollback", [](uint64_t) { return server::RollsBackLate(); }},
 };
 
 }  // namespace

@@ -11,6 +11,7 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/testing/fake_cluster.h"
+#include "server/front/testing/late_rollback.h"
 
 namespace rasputin::server {
 namespace {
@@ -113,60 +114,8 @@ TEST_F(RangeMergerTest, ARightRangeThatChangedMeanwhileIsNotFrozen) {
   EXPECT_TRUE(Set(2, "n"));
 }
 
-// A rollback goes by key. Here its left range was absorbed, and the absorber merges with the same
-// neighbour. A thaw in the name of the absorbed range would leave that neighbour frozen for good.
-TEST_F(RangeMergerTest, ALateRollbackDoesNotEndTheMergeOfAnotherLeftRange) {
-  admin::v1::SplitRangeRequest split;
-  split.set_split_key("t");
-  ASSERT_TRUE(cluster_.Call(1, Method::kSplitRange, split).ok());
-  const auto execute = [&](const std::string& key, Operation operation, const auto& body) {
-    range::Request request;
-    request.range = RangeId(cluster_.RangeOf(Full(key))->range_id());
-    request.generation = range::Generation(cluster_.RangeOf(Full(key))->generation());
-    request.operation = operation;
-    request.first_key = Full(key);
-    request.body = absl::Cord(body.SerializeAsString());
-    range::Response response;
-    for (uint64_t store = 1; store <= 3; ++store) {
-      response = cluster_.Execute(StoreId(store), request);
-      if (response.outcome != Outcome::kNotLeader) break;
-    }
-    EXPECT_EQ(response.outcome, Outcome::kOk) << response.message;
-    return std::string(response.body);
-  };
-  const auto begin_and_freeze = [&](const std::string& key) {
-    storage::v1::MergeBegin begin;
-    *begin.mutable_right() = *cluster_.RangeOf(Full(key));
-    execute("a", Operation::kMergeBegin, begin);
-    storage::v1::FreezeRange freeze;
-    freeze.set_left_range_id(kLeft);
-    for (uint64_t store = 1; store <= 3; ++store) freeze.add_store_ids(store);
-    return execute(key, Operation::kFreeze, freeze);
-  };
-  bool overtaken = false;
-  cluster_.intercept = [&](StoreId,
-                           const range::Request& request) -> std::optional<range::Response> {
-    if (overtaken) return std::nullopt;
-    if (request.operation == Operation::kMergeBegin) {
-      range::Response lost;
-      lost.outcome = Outcome::kOutcomeUnknown;
-      return lost;
-    }
-    if (request.operation != Operation::kMergeAbandon) return std::nullopt;
-    overtaken = true;
-    storage::v1::MergeRanges merge;
-    EXPECT_TRUE(merge.mutable_frozen()->ParseFromString(begin_and_freeze("m")));
-    execute("a", Operation::kMerge, merge);
-    begin_and_freeze("t");
-    return std::nullopt;
-  };
-  FakeCall call;
-  admin::v1::MergeRangesRequest request;
-  request.set_range_id(right_);
-  cluster_.Start(3, Method::kMergeRanges, request.SerializeAsString(), &call);
-  for (int i = 0; i < 600; ++i) cluster_.Advance(milliseconds(100));
-  ASSERT_TRUE(overtaken);
-  ExpectAsBefore();
+TEST(RangeMergerRollback, ALateOneDoesNotEndTheMergeOfAnotherLeftRange) {
+  EXPECT_EQ(RollsBackLate(), "");
 }
 
 // One step is executed, but its answer is lost.
