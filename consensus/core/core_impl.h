@@ -63,7 +63,6 @@ class Core::Impl {
 
  private:
   friend class Core;
-  friend class CoreAccess;
   friend class CoreInvariants;
 
   // A follower's answer to our probe [H-5].

@@ -104,7 +104,6 @@ struct Progress {
   }
 
  private:
-  friend class CoreAccess;
 
   struct InFlight {
     Index last;

@@ -189,8 +189,6 @@ void Replica::Submit(const ClockReading& now, Request request, std::vector<Answe
     answers->push_back({request.completion, Refuse(Outcome::kInvalidArgument,
                                                    "the collection has another type than this call "
                                                    "needs: see `rasputin collection ls`")});
-  } else if (request.operation == kv::Operation::kFreeze && IsFrozen(descriptor_)) {
-    SubmitFreezeAgain(now, request, answers);
   } else if (now.boot >= request.deadline) {
     answers->push_back(
         {request.completion, Refuse(Outcome::kDeadlineExceeded,

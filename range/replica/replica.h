@@ -288,8 +288,6 @@ class Replica final : public ChangeSource {
   absl::Status CheckMergeStep(const ClockReading& now, const Request& request);
   // Returns whether a step of a merge was proposed here and is not applied yet.
   bool ProposedMergeStep() const;
-  void SubmitFreezeAgain(const ClockReading& now, const Request& request,
-                         std::vector<Answer>* answers);
   consensus::Instant FreezeDeadline(const ClockReading& now, const Request& request) const;
   bool IsHeldByAll(const consensus::LogPosition& position) const;
   std::optional<AwaitedRange> Awaits(const kv::Command& command) const;

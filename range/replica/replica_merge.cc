@@ -118,21 +118,9 @@ bool Replica::ProposedMergeStep() const {
                      [](const Waiter& waiter) { return IsMergeStep(waiter.operation); });
 }
 
-// A freeze is answered only when all members hold it.
-
-void Replica::SubmitFreezeAgain(const ClockReading& now, const Request& request,
-                                std::vector<Answer>* answers) {
-  const absl::StatusOr<RangeDescriptor> after =
-      AfterMergeStep(descriptor_, request.operation, std::string(request.body));
-  if (!after.ok()) {
-    answers->push_back({request.completion, Refuse(Outcome::kFailedPrecondition,
-                                                   std::string(after.status().message()))});
-  } else if (!group_->core().IsServingLeader(now)) {
-    answers->push_back({request.completion, NotLeader()});
-  } else {
-    freezes_.push_back({applied_position(), FreezeDeadline(now, request), request.completion});
-  }
-}
+// A freeze is answered only when all members hold it. A repeated freeze goes through the log like
+// the first. If a leader answered it from its applied state, it could overlook a thaw, or vouch for
+// members that have absorbed the range since they last answered.
 
 Instant Replica::FreezeDeadline(const ClockReading& now, const Request& request) const {
   return std::min(request.deadline, now.boot + 2 * context_->lease_duration);
@@ -156,9 +144,7 @@ void Replica::CheckFreezes(const ClockReading& now, std::vector<Answer>* answers
     } else if (!IsFrozen(descriptor_)) {
       answers->push_back({freeze.completion,
                           Refuse(Outcome::kFailedPrecondition, "the range was thawed meanwhile")});
-    } else if (core.applied_index() >= freeze.position.index && IsHeldByAll(freeze.position) &&
-               core.MayServeRead(now)) {
-      // The answer is a read. A new leader may have a thaw in its log that it has yet to apply.
+    } else if (core.applied_index() >= freeze.position.index && IsHeldByAll(freeze.position)) {
       storage::v1::FreezeResult result;
       *result.mutable_right() = descriptor_;
       result.set_index(freeze.position.index.value());
