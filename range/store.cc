@@ -93,7 +93,7 @@ class Store::Impl {
   StoreManifest manifest;  // Only Recover changes it.
   const std::unique_ptr<SharedLog> log;
 
-  // This is the whole lease side. Everything after it belongs to the shard side.
+  // This is the whole lease side. Everything after it belongs to the event loop side.
   LeaseDriver lease_driver;
 
   consensus::lease::LeaseTable leases{StoreId(manifest.store_id())};
@@ -461,8 +461,8 @@ void Store::LeaseTick(const ClockReading& now) { impl_->lease_driver.Tick(now); 
 void Store::LeaseStep(const ClockReading& now, const consensus::lease::LeaseMessage& message) {
   impl_->lease_driver.Step(now, message);
 }
-void Store::SetLeaseShardBusySince(std::optional<Instant> since) {
-  impl_->lease_driver.SetShardBusySince(since);
+void Store::SetLeaseLoopBusySince(std::optional<Instant> since) {
+  impl_->lease_driver.SetLoopBusySince(since);
 }
 Store::LeaseWithdrawal Store::LeaseWithdraw(const ClockReading& now, StoreId peer) {
   return impl_->lease_driver.Withdraw(now, peer);

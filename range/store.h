@@ -1,7 +1,7 @@
 // A Store holds all replicas of one storage directory. The server and the simulator both run it.
 //
 // It is deterministic: events come in with `now`, and effects leave through ports. It has two sets
-// of entry points: the *shard* side (requests, group messages, turns) and the *lease* side (store
+// of entry points: the *loop* side (requests, group messages, turns) and the *lease* side (store
 // leases). Two threads may call the two sides at once, if the caller locks each side. The sides
 // share only the thread-safe log and the values that the caller carries between them. Routing by
 // key (server/front/routing), threads and sockets are the caller's job.
@@ -78,7 +78,7 @@ class Store {
                                                      const Ports& ports, const ClockReading& now);
   ~Store();
 
-  // ---- Shard side.
+  // ---- Loop side.
   void Step(const ClockReading& now, std::vector<consensus::Message> messages);
   // The answer may come during this call (reads, refusals) or any later turn.
   void Submit(const ClockReading& now, Request request);
@@ -191,8 +191,8 @@ class Store {
   // A write job began at `started` and everything up to `durable` is synced.
   void LeaseLogDurable(const ClockReading& now, const consensus::DualInstant& started,
                        consensus::log::Lsn durable);
-  // See StoreLeases::SetShardBusySince.
-  void SetLeaseShardBusySince(std::optional<consensus::Instant> since);
+  // See StoreLeases::SetLoopBusySince.
+  void SetLeaseLoopBusySince(std::optional<consensus::Instant> since);
   // Withdraws the promise to `peer` [S-9]; see StoreLeases::Withdraw. Repeat the call until the
   // outcome is kNothing, which means that the withdrawal is durable.
   LeaseWithdrawal LeaseWithdraw(const ClockReading& now, StoreId peer);

@@ -26,7 +26,7 @@ namespace rasputin::client {
 class Console {
  public:
   using Time = std::chrono::steady_clock::time_point;
-  // Takes the encoded response. It does little work, so it may be called inside the shard. Any
+  // Takes the encoded response. It does little work, so it may be called inside the event loop. Any
   // thread may call it, also after the console has been destroyed.
   using Done = std::function<void(absl::StatusOr<std::string>)>;
   // Starts a call of the API without waiting. It must call `done` once, unless the process ends.

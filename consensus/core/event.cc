@@ -60,9 +60,9 @@ const char* ToString(EventType type) {
       return "disk-stalled";
     case EventType::kDiskRecovered:
       return "disk-recovered";
-    case EventType::kShardHung:
+    case EventType::kLoopHung:
       return "shard-hung";
-    case EventType::kShardRecovered:
+    case EventType::kLoopRecovered:
       return "shard-recovered";
     case EventType::kValueDamaged:
       return "value-damaged";

@@ -40,8 +40,8 @@ enum class EventType : uint8_t {
   kClockSuspect = 37,      // [S-8] self-check. detail: milliseconds of the jump.
   kDiskStalled = 38,       // [S-7].
   kDiskRecovered = 39,
-  kShardHung = 40,  // [S-7].
-  kShardRecovered = 41,
+  kLoopHung = 40,  // [S-7].
+  kLoopRecovered = 41,
   // Values in bulk files [C-6]. detail: their size in bytes.
   kValueDamaged = 56,
   kValueRepaired = 57,  // peer_store: who had it.

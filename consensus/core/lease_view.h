@@ -2,7 +2,7 @@
 //
 // The implementation is `lease::LeaseTable` (consensus/lease), a copy that is fed by queued updates
 // and may therefore lag; every lag is on the safe side (a lease looks shorter to its holder, a
-// promise looks longer to its grantor). Not thread-safe; used within a shard's turn.
+// promise looks longer to its grantor). Not thread-safe; used within an event loop's turn.
 
 #ifndef RASPUTIN_CONSENSUS_CORE_LEASE_VIEW_H_
 #define RASPUTIN_CONSENSUS_CORE_LEASE_VIEW_H_

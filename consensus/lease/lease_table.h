@@ -1,7 +1,9 @@
-// What a shard knows of the store leases: a copy fed by queued LeaseUpdates, read by its groups.
+// What an event loop knows of the store leases: a copy fed by queued LeaseUpdates, read by its
+// groups.
 //
 // Not responsible for any rule of the protocol; it only answers by the latest update. It may lag
-// behind StoreLeases, always on the safe side. Not thread-safe: one per shard, used in its turn.
+// behind StoreLeases, always on the safe side. Not thread-safe: one per event loop, used in its
+// turn.
 
 #ifndef RASPUTIN_CONSENSUS_LEASE_LEASE_TABLE_H_
 #define RASPUTIN_CONSENSUS_LEASE_LEASE_TABLE_H_

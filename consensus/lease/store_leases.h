@@ -53,7 +53,7 @@ struct DurableLeases {
   Duration longest_promise{};
 };
 
-// A change of what groups may know, to be queued to each shard's LeaseTable, in order.
+// A change of what groups may know, to be queued to each event loop's LeaseTable, in order.
 struct LeaseUpdate {
   StoreId peer;            // Self: the own epoch of this process, and the store-wide part.
   Support support;         // Support from `peer` for us; unused for self.
@@ -104,10 +104,11 @@ class StoreLeases {
   // (was synced) by `now` [S-3], [S-7].
   void OnLogWriteCompleted(const ClockReading& now, const DualInstant& started);
 
-  // What the owner knows of its shard, to be said before each Tick: since when it has been in one
-  // turn, or has had work waiting without a turn; nullopt: neither. Longer than D/2 is a shard that
-  // hangs: nothing is asked for nor granted [S-7]. No input: takes effect at the next one.
-  void SetShardBusySince(std::optional<Instant> since);
+  // What the owner knows of its event loop, to be said before each Tick: since when it has been in
+  // one turn, or has had work waiting without a turn; nullopt: neither. Longer than D/2 is an event
+  // loop that hangs: nothing is asked for nor granted [S-7]. No input: takes effect at the next
+  // one.
+  void SetLoopBusySince(std::optional<Instant> since);
 
   // [S-9]: withdraws at once whatever is promised to `peer`, which an operator has proved dead: the
   // rule by which an epoch ends is that of [S-4], only its instant is another one. If `peer` was

@@ -62,8 +62,8 @@ void LeaseDriver::OnLogDurable(const ClockReading& now, const consensus::DualIns
   CollectEffects();
 }
 
-void LeaseDriver::SetShardBusySince(std::optional<Instant> since) {
-  store_leases_->SetShardBusySince(since);
+void LeaseDriver::SetLoopBusySince(std::optional<Instant> since) {
+  store_leases_->SetLoopBusySince(since);
 }
 
 LeaseWithdrawal LeaseDriver::Withdraw(const ClockReading& now, StoreId peer) {

@@ -40,7 +40,7 @@ class LeaseDriver {
   void Step(const ClockReading& now, const consensus::lease::LeaseMessage& message);
   void OnLogDurable(const ClockReading& now, const consensus::DualInstant& started,
                     consensus::log::Lsn durable);
-  void SetShardBusySince(std::optional<consensus::Instant> since);
+  void SetLoopBusySince(std::optional<consensus::Instant> since);
   LeaseWithdrawal Withdraw(const ClockReading& now, StoreId peer);
   LeaseOutput TakeOutput();
   consensus::Instant NextDeadline() const;

@@ -1,6 +1,6 @@
 // Tracks the stores that share a range with this one. Store leases are exchanged only with them.
 //
-// The class belongs to the shard side of the store. It is not thread-safe.
+// The class belongs to the event loop side of the store. It is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_LEASES_LEASE_PEERS_H_
 #define RASPUTIN_RANGE_LEASES_LEASE_PEERS_H_

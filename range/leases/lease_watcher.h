@@ -1,5 +1,5 @@
-// Keeps the shard side's copy of the store leases current, and wakes the replicas that a change
-// affects.
+// Keeps the event loop side's copy of the store leases current, and wakes the replicas that a
+// change affects.
 //
 // Idle groups have no timers. Time alone can only end the support that a leader counts on, or
 // withdraw the epoch that a follower is bound to. This class watches both for all groups. It is not
@@ -29,8 +29,8 @@ class LeaseWatcher {
   void OnUpdates(const ClockReading& now,
                  const std::vector<consensus::lease::LeaseUpdate>& updates);
   // Suspends the peers' support if the wall clock has jumped ahead. A pause of the whole machine
-  // may show only there [S-8]. The lease thread notices it within its period, and the shard must
-  // not serve from a lease until then.
+  // may show only there [S-8]. The lease thread notices it within its period, and the event loop
+  // must not serve from a lease until then.
   void WatchWallClock(const ClockReading& now);
   // Wakes the leaders if the support of some store has ended. On each clock a leader lease is the
   // median of these ends, so leaders need no timers (CoreOptions::watches_lease_end).

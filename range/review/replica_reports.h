@@ -1,6 +1,6 @@
 // Describes the replicas of a store for operators and for placement.
 //
-// The functions change nothing. They belong to the shard side of the store.
+// The functions change nothing. They belong to the event loop side of the store.
 
 #ifndef RASPUTIN_RANGE_REVIEW_REPLICA_REPORTS_H_
 #define RASPUTIN_RANGE_REVIEW_REPLICA_REPORTS_H_

@@ -6,8 +6,8 @@
 // not responsible for sockets, peer frames or the meaning of operations (kv/, range/).
 //
 // The front end is deterministic: time is an argument, randomness comes from a seed, and effects
-// leave through ports. It is not thread-safe and runs under the lock of its shard. The owner must
-// call Run after any input and after each turn of the store.
+// leave through ports. It is not thread-safe and runs under the lock of its event loop. The owner
+// must call Run after any input and after each turn of the store.
 
 #ifndef RASPUTIN_SERVER_FRONT_FRONT_END_H_
 #define RASPUTIN_SERVER_FRONT_FRONT_END_H_

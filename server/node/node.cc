@@ -27,7 +27,7 @@
 #include "server/loop/direct/direct_metrics.h"
 #include "server/loop/direct/direct_reader.h"
 #include "server/loop/runtime/flag_options.h"
-#include "server/loop/shard/shard.h"
+#include "server/loop/turn/event_loop.h"
 #include "server/net/peer/peer_listener.h"
 #include "server/node/bootstrap/random_id.h"
 #include "server/os/clock/clock.h"
@@ -70,9 +70,9 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
       store_(flags.storage_dir, StorePorts()),
       runtime_(flags, &registry_, fatal_),
       listeners_(&registry_, runtime_.access()),
-      links_(info_.peer_address, LeaseRulesOf(flags), &registry_, runtime_.shard(),
+      links_(info_.peer_address, LeaseRulesOf(flags), &registry_, runtime_.loop(),
              runtime_.lease_thread(), tls_.handshaker()),
-      dispatch_(&catalog_, &registry_, runtime_.shard(), [this] { return bootstrap_.StartInit(); }),
+      dispatch_(&catalog_, &registry_, runtime_.loop(), [this] { return bootstrap_.StartInit(); }),
       bootstrap_(info_, static_cast<int>(flags.first_replicas), &store_, &slow_work_,
                  BootstrapPorts()),
       join_loop_(info_, &store_, bootstrap_.cluster_init(), &slow_work_, JoinPorts()),
@@ -201,7 +201,7 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   reporter_.OnStores({front.book.stores().begin(), front.book.stores().end()});
   PeerLinks::Initial peers =
       links_.MakeInitial(manifest, store_list_.Addresses(), listeners_.client_queues().front());
-  Shard::Hooks hooks;
+  EventLoop::Hooks hooks;
   versions_.Open(manifest, log);
   hooks.versions = &versions_;
   hooks.stores = [this](const auto& stores, const auto& meta_range) {
@@ -294,7 +294,7 @@ MembershipWatch::Ports Node::MembershipPorts() {
   MembershipWatch::Ports ports;
   ports.call_peer = tls_.caller();
   ports.now = Now;
-  ports.run_in_shard = [this](const std::function<void()>& work) { runtime_.access()->Run(work); };
+  ports.run_in_loop = [this](const std::function<void()>& work) { runtime_.access()->Run(work); };
   ports.found = [this](StoreId id, const auto& address) { store_list_.OnAnnounced(id, address); };
   ports.retired_changed = [this](const std::string& text) { dispatch_.SetRetired(text); };
   return ports;
@@ -353,11 +353,11 @@ Readiness::Ports Node::ReadinessPorts() {
 
 Isolation::Ports Node::IsolationPorts() {
   Isolation::Ports ports;
-  ports.view = [this, shard = runtime_.shard()] {
+  ports.view = [this, loop = runtime_.loop()] {
     std::optional<Isolation::View> view;
-    runtime_.access()->RunWithin(ShardAccess::kPageWaitMax, [&] {
-      if (!shard->attached()) return;
-      view = Isolation::View{shard->Contacts(), shard->store()->ListSupporting(ReadClocks())};
+    runtime_.access()->RunWithin(LoopAccess::kPageWaitMax, [&] {
+      if (!loop->attached()) return;
+      view = Isolation::View{loop->Contacts(), loop->store()->ListSupporting(ReadClocks())};
     });
     return view;
   };
@@ -403,7 +403,7 @@ bool Node::StartSlowCall(uint64_t number, const std::string& path, const absl::C
     runtime_.access()->Run([&] { dispatch_.FinishSlow(number, result); });
   };
   if (!Inspector::Serves(path)) return operator_service_.StartClientCall(path, request, finish);
-  // The inspector's threads must not wait for a shard that hangs.
+  // The inspector's threads must not wait for an event loop that hangs.
   return inspector_.StartClientCall(path, request, [this, finish](const CallResult& result) {
     slow_work_.AddAfter({}, [finish, result] { finish(result); });
   });
@@ -413,8 +413,8 @@ Listeners::Handlers Node::PortHandlers() {
   Listeners::Handlers handlers;
   handlers.catalog = &catalog_;
   handlers.client_calls = &dispatch_;
-  handlers.direct_servers = [this, shard = runtime_.shard()] {
-    return std::make_unique<DirectReader>(kv::Limits(), shard->permits()->AddTable(), shard,
+  handlers.direct_servers = [this, loop = runtime_.loop()] {
+    return std::make_unique<DirectReader>(kv::Limits(), loop->permits()->AddTable(), loop,
                                           ReportToMetrics(&registry_));
   };
   if (!flags_.certs_dir.empty()) {
@@ -422,7 +422,7 @@ Listeners::Handlers Node::PortHandlers() {
                       /*admits_plaintext=*/flags_.tls == TlsMode::kOptional,
                       flags_.rights_age_max_seconds};
   }
-  handlers.replication = runtime_.shard();
+  handlers.replication = runtime_.loop();
   handlers.leases = runtime_.lease_thread();
   handlers.peer_calls = bootstrap_.PeerMethods();
   for (InboundCallMethod& method : operator_service_.PeerMethods()) {

@@ -91,7 +91,7 @@ class Node {
   Listeners::Handlers PortHandlers();
   // See CallDispatch::SetStartSlow.
   bool StartSlowCall(uint64_t number, const std::string& path, const absl::Cord& request);
-  // Tells probes at once that the node stops. It is called inside the shard.
+  // Tells probes at once that the node stops. It is called inside the event loop.
   void MarkStopping();
   // Keeps those who watch gRPC's health up to date, until the node stops.
   void PollHealth();
@@ -132,7 +132,7 @@ class Node {
   MetricsPage metrics_page_;
   NodeReporter reporter_;
   Inspector inspector_;
-  PageCalls page_calls_{runtime_.shard(), &slow_work_,
+  PageCalls page_calls_{runtime_.loop(), &slow_work_,
                         [this](const auto& path, const auto& request, const auto& finish) {
                           return inspector_.StartClientCall(path, request, finish);
                         }};

@@ -93,11 +93,11 @@ void Permits(ClusterOptions* cluster, WorkloadOptions* load, FaultPlan* plan) {
   plan->operator_interval_mean = 150 * kMillisecond;
 }
 
-// A shard that hangs cannot revoke its permits, while other executors go on reading.
+// An event loop that hangs cannot revoke its permits, while other executors go on reading.
 void PermitsWithHangs(ClusterOptions* cluster, WorkloadOptions* load, FaultPlan* plan) {
   FrontEnds(cluster, load, plan);
   plan->cuts = plan->one_way_cuts = plan->isolations = plan->transfers = false;
-  plan->shard_hangs = true;
+  plan->loop_hangs = true;
 }
 
 // Over ranges that are often empty.

@@ -42,7 +42,7 @@ enum class Situation : uint8_t {
   kBoundMemberAsked,
   kLeaderSuspended,
   kDiskStalledAtLeader,
-  kShardHungAtLeader,
+  kLoopHungAtLeader,
   kDiskFullAtLeader,
   kTailOverwritten,
   kHandoverDone,

@@ -53,7 +53,7 @@ constexpr Switch kSwitches[] = {
     {"splits", &FaultPlan::splits},
     {"changes", &FaultPlan::changes},
     {"candidate_cuts", &FaultPlan::candidate_cuts, 1},
-    {"shard_hangs", &FaultPlan::shard_hangs, 2},
+    {"loop_hangs", &FaultPlan::loop_hangs, 2},
     {"dying_disks", &FaultPlan::dying_disks, 0, false},
     {"lease_lapses", &FaultPlan::lease_lapses, 0, false},
     {"late_votes", &FaultPlan::late_votes, 0, false},
@@ -136,7 +136,7 @@ Nemesis::Nemesis(Cluster* cluster, const FaultPlan& plan, std::vector<std::strin
       {plan.slow_machines, &Nemesis::SlowMachine},
       {plan.shutdowns, &Nemesis::ShutDown},
       {plan.slow_replies, &Nemesis::SlowReplies},
-      {plan.shard_hangs, &Nemesis::HangShard},
+      {plan.loop_hangs, &Nemesis::HangLoop},
   };
   for (const auto& [on, action] : all) {
     if (on) actions_.push_back(action);
@@ -255,7 +255,7 @@ void Nemesis::StopAndHeal() {
     node.StallEngine(false);
     node.SpareNextWrite();
     if (node.paused()) node.Resume();
-    if (node.shard_hangs()) node.ReleaseShard();
+    if (node.loop_hangs()) node.ReleaseLoop();
     if (!node.alive()) node.Start();
   }
 }
@@ -311,7 +311,7 @@ void Nemesis::KillAll() {
   }
 }
 
-void Nemesis::HangShard() { cluster_->node(SomeStore()).HangShard(Length()); }
+void Nemesis::HangLoop() { cluster_->node(SomeStore()).HangLoop(Length()); }
 
 void Nemesis::PauseOne() { cluster_->node(SomeStore()).Pause(Length(), false); }
 

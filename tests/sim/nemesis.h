@@ -53,7 +53,7 @@ struct FaultPlan {
   bool changes = false;         // Of the members of ranges.
   bool candidate_cuts = false;  // A candidate that asks for votes is not heard.
   bool merges = false;          // Of neighbours.
-  bool shard_hangs = false;     // A turn does not end, while disk and lease thread go on.
+  bool loop_hangs = false;      // A turn does not end, while disk and lease thread go on.
   // Only in contests (contest_draw.h). stragglers.h explains the last three.
   bool dying_disks = false;  // The log's disk stalls until the power fails, and the engine goes on.
   bool lease_lapses = false;
@@ -121,7 +121,7 @@ class Nemesis {
   void LosePower();
   void KillAll();
   void PauseOne();
-  void HangShard();
+  void HangLoop();
   void SuspendOne();
   void CutPairs();
   void CutOneWay();

@@ -289,7 +289,7 @@ void Node::End(CrashKind crash) {
   completed_writes_.clear();
   new_peers_.reset();
   shutdown_requested_ = turn_requested_ = lease_turn_requested_ = write_due_ = flushing_ = false;
-  shard_timer_ = lease_timer_ = 0;
+  loop_timer_ = lease_timer_ = 0;
   paused_until_ = 0;
   waiting_.clear();
   clock_.Wake(scheduler_->now());
@@ -334,20 +334,20 @@ void Node::Resume() {
 }
 
 // In the middle of a turn, after it has read its clock, or before it begins.
-void Node::HangShard(RealTime length) {
-  if (!alive() || paused() || shard_hangs()) return;
+void Node::HangLoop(RealTime length) {
+  if (!alive() || paused() || loop_hangs()) return;
   if (random_.Chance(0.5)) stale_now_ = Now();
   hangs_since_ = Now().boot;
   RequestTurn();
   const uint64_t incarnation = incarnation_;
   const uint64_t hang = ++hang_;
-  scheduler_->After(length, "shard goes on", static_cast<uint64_t>(options_.number),
+  scheduler_->After(length, "event loop goes on", static_cast<uint64_t>(options_.number),
                     [this, incarnation, hang] {
-                      if (incarnation == incarnation_ && hang == hang_) ReleaseShard();
+                      if (incarnation == incarnation_ && hang == hang_) ReleaseLoop();
                     });
 }
 
-void Node::ReleaseShard() {
+void Node::ReleaseLoop() {
   hangs_since_.reset();
   if (!turn_waits_) return;
   turn_waits_ = false;
@@ -429,7 +429,7 @@ void Node::ChangePending(const ClockReading& now) {
 }
 
 void Node::Turn() {
-  if (shard_hangs()) {
+  if (loop_hangs()) {
     turn_waits_ = true;
     return;
   }
@@ -488,7 +488,7 @@ void Node::RequestLeaseTurn() {
 void Node::LeaseTurn() {
   lease_turn_requested_ = false;
   const ClockReading now = Now();
-  store_->SetLeaseShardBusySince(hangs_since_);
+  store_->SetLeaseLoopBusySince(hangs_since_);
   for (const CompletedWrite& write : completed_writes_) {
     store_->LeaseLogDurable(now, write.started, write.durable);
   }
@@ -517,10 +517,10 @@ void Node::ArmTimers() {
   const RealTime soonest = scheduler_->now() + kTimerGrain;
   consensus::Instant due = store_->NextDeadline();
   if (front_desk_ != nullptr) due = std::min(due, front_desk_->NextDeadline());
-  const RealTime shard = std::max(clock_.RealAt(due), soonest);
-  if (shard_timer_ == 0 || shard < shard_timer_) {
-    shard_timer_ = shard;
-    Schedule(shard - scheduler_->now(), "timer", &Node::ShardTimer);
+  const RealTime loop = std::max(clock_.RealAt(due), soonest);
+  if (loop_timer_ == 0 || loop < loop_timer_) {
+    loop_timer_ = loop;
+    Schedule(loop - scheduler_->now(), "timer", &Node::LoopTimer);
   }
   const RealTime lease = std::max(clock_.RealAt(store_->NextLeaseDeadline()), soonest);
   if (lease_timer_ == 0 || lease < lease_timer_) {
@@ -530,9 +530,9 @@ void Node::ArmTimers() {
 }
 
 // A timer that was overtaken by an earlier one fires too, and finds nothing due.
-void Node::ShardTimer() {
-  if (shard_timer_ == 0 || scheduler_->now() < shard_timer_) return;
-  shard_timer_ = 0;
+void Node::LoopTimer() {
+  if (loop_timer_ == 0 || scheduler_->now() < loop_timer_) return;
+  loop_timer_ = 0;
   RequestTurn();
 }
 
@@ -666,7 +666,7 @@ void Node::Call(server::Method method, absl::Cord request, RealTime time_left,
                 FrontDesk::Answered answered, FrontDesk::Admitted caller,
                 std::shared_ptr<FrontStream> stream) {
   if (!alive()) return;
-  // Other executors go on while the shard hangs. Some gets take a turn, as large ones would.
+  // Other executors go on while the event loop hangs. Some gets take a turn, as large ones would.
   const bool direct = !paused() && random_.Chance(0.8);
   if (front_desk_->Call(method, std::move(request), Now().boot + consensus::Duration(time_left),
                         direct, std::move(answered), std::move(caller), std::move(stream))) {

@@ -158,10 +158,10 @@ class Node : private range::Transport, private range::Observer, private range::C
   // Ends a pause early.
   void Resume();
   // The executor hangs in its turn for `length`; the log writer and the lease thread go on.
-  void HangShard(RealTime length);
-  bool shard_hangs() const { return hangs_since_.has_value(); }
+  void HangLoop(RealTime length);
+  bool loop_hangs() const { return hangs_since_.has_value(); }
   // Ends that early.
-  void ReleaseShard();
+  void ReleaseLoop();
 
   // Disk faults. A stalled disk completes nothing until it is released.
   void StallDisk(bool stalled);
@@ -274,7 +274,7 @@ class Node : private range::Transport, private range::Observer, private range::C
   void RequestLeaseTurn();
   void LeaseTurn();
   void ArmTimers();
-  void ShardTimer();
+  void LoopTimer();
   void LeaseTimer();
   void StartWrite();
   void CompleteWrite();
@@ -315,7 +315,7 @@ class Node : private range::Transport, private range::Observer, private range::C
   std::vector<Waiting> waiting_;                   // For the end of the pause.
   std::optional<consensus::Instant> hangs_since_;  // By the process's clock.
   uint64_t hang_ = 0;                              // The last one.
-  bool turn_waits_ = false;                        // For the shard that hangs.
+  bool turn_waits_ = false;                        // For the event loop that hangs.
   // The executor read its clock before the pause and uses it for what came in meanwhile.
   std::optional<consensus::ClockReading> stale_now_;
   bool disk_stalled_ = false;
@@ -343,7 +343,7 @@ class Node : private range::Transport, private range::Observer, private range::C
   std::vector<PendingChange> changes_;
   bool shutdown_requested_ = false;
   bool turn_requested_ = false;
-  RealTime shard_timer_ = 0;  // 0: not armed.
+  RealTime loop_timer_ = 0;  // 0: not armed.
 
   // Inputs of the lease thread.
   std::vector<consensus::lease::LeaseMessage> lease_messages_;

@@ -1,7 +1,7 @@
 // Whoever makes a call, with the grants that he had when he was authenticated.
 //
 // A principal never changes, and does not refer to the table of rights. So an executor and the
-// shard may read it at the same time, for as long as a call lasts.
+// event loop may read it at the same time, for as long as a call lasts.
 
 #ifndef RASPUTIN_SERVER_FRONT_ACCESS_PRINCIPAL_H_
 #define RASPUTIN_SERVER_FRONT_ACCESS_PRINCIPAL_H_

@@ -17,7 +17,7 @@ namespace rasputin::server {
 namespace {
 
 // Cutting this much takes a few milliseconds. It then pauses, so that many new subscribers cannot
-// keep the shard from its other work.
+// keep the event loop from its other work.
 constexpr size_t kCutBytesMax = 256 << 10;
 constexpr Duration kCutPause = std::chrono::milliseconds(10);
 

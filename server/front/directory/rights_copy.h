@@ -1,6 +1,6 @@
 // A node's copy of the rights, to which the updates of rights_follower.h are applied.
 //
-// It is a deterministic value and is not thread-safe. The server keeps it outside the shard,
+// It is a deterministic value and is not thread-safe. The server keeps it outside the event loop,
 // because ToBook takes time in proportion to all rights.
 
 #ifndef RASPUTIN_SERVER_FRONT_DIRECTORY_RIGHTS_COPY_H_

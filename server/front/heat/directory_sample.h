@@ -1,7 +1,7 @@
 // The ranges of today, as far as a heat map needs them.
 //
 // They give idle keys their rows, say how load that several ranges share is divided, and name the
-// rows. SampleDirectory reads the router, so it runs in the shard. The rest runs anywhere.
+// rows. SampleDirectory reads the router, so it runs in the event loop. The rest runs anywhere.
 
 #ifndef RASPUTIN_SERVER_FRONT_HEAT_DIRECTORY_SAMPLE_H_
 #define RASPUTIN_SERVER_FRONT_HEAT_DIRECTORY_SAMPLE_H_

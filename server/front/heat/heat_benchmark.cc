@@ -98,14 +98,14 @@ void MeasureAnswer(benchmark::State& state, const Step& step) {
   state.counters["report_bytes"] = static_cast<double>(reports.at(1)->ByteSizeLong());
 }
 
-// This runs in the shard of each store.
+// This runs in the event loop of each store.
 void Report(benchmark::State& state) {
   MeasureAnswer(state, [](HeatBench* bench, const auto& request, const auto&, const auto&) {
     return bench->Reports(request);
   });
 }
 
-// This runs in the shard of the node that is asked.
+// This runs in the event loop of the node that is asked.
 void Sample(benchmark::State& state) {
   MeasureAnswer(state, [](HeatBench* bench, const auto& request, const auto&, const auto&) {
     return SampleDirectory(bench->router(), request);

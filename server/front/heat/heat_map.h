@@ -1,6 +1,6 @@
 // Makes one heat map from the reports of all stores.
 //
-// The node that is asked calls SampleDirectory in its shard, and then MergeHeat outside of it.
+// The node that is asked calls SampleDirectory in its event loop, and then MergeHeat outside of it.
 // README.md describes the whole. The two functions of this file are pure.
 
 #ifndef RASPUTIN_SERVER_FRONT_HEAT_HEAT_MAP_H_

@@ -1,8 +1,8 @@
 // Records what one store serves as a leader, by keys and time, and reports it for heat maps.
 //
-// The front end owns it and runs it in the shard. It takes at most 4 MB. It reads and clears only
-// the store's tallies, so it has no effect on load measurements or decisions. README.md describes
-// the whole. The class is not thread-safe.
+// The front end owns it and runs it in the event loop. It takes at most 4 MB. It reads and clears
+// only the store's tallies, so it has no effect on load measurements or decisions. README.md
+// describes the whole. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_HEAT_HEAT_RECORDER_H_
 #define RASPUTIN_SERVER_FRONT_HEAT_HEAT_RECORDER_H_

@@ -1,7 +1,7 @@
 // Implements StorePort with a real range::Store.
 //
 // It only passes calls on and converts their results. The server and the simulator both use it. It
-// is not thread-safe: the caller holds the lock of the store's shard.
+// is not thread-safe: the caller holds the lock of the store's event loop.
 
 #ifndef RASPUTIN_SERVER_FRONT_PORTS_RANGE_STORE_PORT_H_
 #define RASPUTIN_SERVER_FRONT_PORTS_RANGE_STORE_PORT_H_

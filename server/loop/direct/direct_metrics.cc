@@ -30,8 +30,9 @@ struct MethodMetrics {
 DirectReader::Report ReportToMetrics(MetricsRegistry* registry) {
   const MethodMetrics gets(registry, "KvService/Get");
   const MethodMetrics messages(registry, "KvService/Pipeline");
-  Counter* const direct = registry->AddCounter(
-      "rasputin_direct_gets_total", "Gets that an executor answered without entering the shard.");
+  Counter* const direct =
+      registry->AddCounter("rasputin_direct_gets_total",
+                           "Gets that an executor answered without entering the event loop.");
   return [gets, messages, direct](const DirectReader::Round& round) {
     gets.Record(round.gets);
     messages.Record(round.messages);

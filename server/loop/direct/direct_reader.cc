@@ -22,7 +22,7 @@ namespace {
 // slow read proves nothing, because the thread may have been preempted.
 constexpr consensus::Duration kSlowRead = std::chrono::microseconds(25);
 constexpr int kSlowReadsMax = 8;
-// The shard reads a large value again. Skipping gets in proportion keeps that waste small.
+// The event loop reads a large value again. Skipping gets in proportion keeps that waste small.
 constexpr size_t kBytesPerSkippedGet = 1 << 10;
 // A larger message mostly holds values to write, and is not worth copying.
 constexpr size_t kMessageBytesMax = 320 << 10;
@@ -126,7 +126,7 @@ bool DirectReader::Get(absl::string_view request) {
   if (!permit.Holds(now_)) return false;
   if (now_.boot - began >= kSlowRead) ++slow_reads_[permit.collection_id];
 
-  // The shard meets an error again, and stops the store [H-18].
+  // The event loop meets an error again, and stops the store [H-18].
   if (!read.ok()) return false;
   answer_.clear();
   if (const std::optional<std::string>& stored = *read; stored.has_value()) {

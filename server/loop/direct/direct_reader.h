@@ -1,7 +1,7 @@
 // Answers the gets of one executor straight from the engine, under read permits.
 //
-// It only ever gives successful answers, and leaves all other requests to the shard. A get of a
-// small, cached row costs less than queueing or refusing it would, so it skips admission. Large
+// It only ever gives successful answers, and leaves all other requests to the event loop. A get of
+// a small, cached row costs less than queueing or refusing it would, so it skips admission. Large
 // values and reads that wait for the disk are left to admission, which shares them out fairly. The
 // class is deterministic apart from its clock. It is not thread-safe.
 
@@ -39,7 +39,7 @@ class DirectReader final : public DirectServer {
   // Counts what one round has answered.
   struct Round {
     Answered gets;      // These are single or pipelined.
-    Answered messages;  // No operation of these pipeline messages was left to the shard.
+    Answered messages;  // No operation of these pipeline messages was left to the event loop.
   };
   using Report = std::function<void(const Round&)>;
 

@@ -19,7 +19,7 @@
 namespace rasputin::server {
 namespace {
 
-constexpr char kShard[] = "(left to the shard)";
+constexpr char kLoop[] = "(left to the event loop)";
 
 class WatchedEngine : public kv::MemoryEngine {
  public:
@@ -62,14 +62,14 @@ class DirectReaderTest : public testing::Test, public range::Clock {
   std::string Serve(const std::string& bytes) {
     absl::Cord request(bytes);
     absl::Cord answer;
-    if (!reader.Serve(DirectReader::kGetPath, &request, &answer)) return kShard;
+    if (!reader.Serve(DirectReader::kGetPath, &request, &answer)) return kLoop;
     kv::v1::GetResponse response;
     EXPECT_TRUE(response.ParseFromString(std::string(answer)));
     EXPECT_EQ(response.version(), response.found() ? 7u : 0u);
     return response.found() ? response.value() : "(absent)";
   }
   std::string Get(const std::string& key) { return Serve(Request(key)); }
-  // Leaves in `message` what the shard would get.
+  // Leaves in `message` what the event loop would get.
   kv::v1::PipelineResponse Pipeline(kv::v1::PipelineRequest* message) {
     absl::Cord request(message->SerializeAsString());
     absl::Cord page;
@@ -89,20 +89,20 @@ class DirectReaderTest : public testing::Test, public range::Clock {
 };
 
 TEST_F(DirectReaderTest, AnswersOnlyWithinThePermit) {
-  EXPECT_EQ(Get("a"), kShard);
+  EXPECT_EQ(Get("a"), kLoop);
   EXPECT_EQ(Get("b"), "(absent)");
   EXPECT_EQ(Get("c"), "value");
   EXPECT_EQ(Get(std::string(8192, 'c')), "(absent)");
-  EXPECT_EQ(Get("m"), kShard);
+  EXPECT_EQ(Get("m"), kLoop);
   EXPECT_EQ(Serve(Request("c", "default")), "value");
-  EXPECT_EQ(Serve(Request("c", "other")), kShard);
+  EXPECT_EQ(Serve(Request("c", "other")), kLoop);
 }
 
 TEST_F(DirectReaderTest, ReadsNothingWhileTheRangeHasLocks) {
   permit->floor = range::ReadPermit::kSuspended;
   engine.on_get = [this] { permit->floor = 9; };
-  EXPECT_EQ(Get("c"), kShard);
-  EXPECT_EQ(Get("d"), kShard);
+  EXPECT_EQ(Get("c"), kLoop);
+  EXPECT_EQ(Get("d"), kLoop);
   permit->floor = 9;
   EXPECT_EQ(Get("c"), "value");
 }
@@ -123,31 +123,31 @@ TEST_F(DirectReaderTest, ShowsAnExpiringRowOnlyWhileClockAndCommandsAreBeforeIts
   EXPECT_EQ(response.expires(), expires);
   EXPECT_EQ(response.lease_id(), 5u);
   permit->ceiling = expires;
-  EXPECT_EQ(Get("e"), kShard);
+  EXPECT_EQ(Get("e"), kLoop);
   permit->ceiling = 9;
   now.boot += std::chrono::milliseconds(450);
-  EXPECT_EQ(Get("e"), kShard);
+  EXPECT_EQ(Get("e"), kLoop);
   EXPECT_EQ(Get("c"), "value");
 }
 
-TEST_F(DirectReaderTest, LeavesUnusualRequestsToTheShard) {
+TEST_F(DirectReaderTest, LeavesUnusualRequestsToTheLoop) {
   const std::string plain = Request("cc");
   for (const std::string& bytes :
        {std::string(), plain + "\x18\x02", plain + "\x20\x01", plain + plain, plain.substr(0, 3),
         Request(std::string(8193, 'c'))}) {
-    EXPECT_EQ(Serve(bytes), kShard) << testing::PrintToString(bytes);
+    EXPECT_EQ(Serve(bytes), kLoop) << testing::PrintToString(bytes);
   }
   EXPECT_EQ(Serve(plain + "\x18\x01"), "(absent)");
 }
 
 TEST_F(DirectReaderTest, WithholdsARowIfThePermitWasRevokedDuringTheRead) {
   engine.on_get = [this] { permit->revoked = true; };
-  EXPECT_EQ(Get("c"), kShard);
+  EXPECT_EQ(Get("c"), kLoop);
 }
 
 TEST_F(DirectReaderTest, WithholdsARowIfTheLeaseEndedDuringTheRead) {
   engine.on_get = [this] { now.raw = permit->until.raw; };
-  EXPECT_EQ(Get("c"), kShard);
+  EXPECT_EQ(Get("c"), kLoop);
   table.RemoveEnded(now);
   EXPECT_EQ(table.Find("", "c"), nullptr);
 }
@@ -158,20 +158,20 @@ TEST_F(DirectReaderTest, ThePermitOfAMergedRangeReplacesThoseOfItsParts) {
   EXPECT_EQ(Get("c"), "value");
 }
 
-TEST_F(DirectReaderTest, LeavesLargeAndDamagedRowsToTheShard) {
+TEST_F(DirectReaderTest, LeavesLargeAndDamagedRowsToTheLoop) {
   ASSERT_TRUE(engine.StartFlush().ok());
   engine.CompleteFlush();
   ASSERT_EQ(engine.Damage(0, 1), 1u);
-  EXPECT_EQ(Get("c"), kShard);
+  EXPECT_EQ(Get("c"), kLoop);
   Put("d", std::string(16 << 10, 'v'));
-  EXPECT_EQ(Get("d"), kShard);
+  EXPECT_EQ(Get("d"), kLoop);
 }
 
 TEST_F(DirectReaderTest, ACollectionWithSlowReadsQueuesForTheRestOfTheRound) {
   Grant("", "", "other", 3);
   engine.on_get = [this] { now.boot += std::chrono::milliseconds(1); };
   for (int i = 0; i < 8; ++i) EXPECT_EQ(Get("c"), "value");
-  EXPECT_EQ(Get("c"), kShard);
+  EXPECT_EQ(Get("c"), kLoop);
   EXPECT_EQ(Serve(Request("c", "other")), "(absent)");
   reader.BeginRound();
   EXPECT_EQ(Get("c"), "value");

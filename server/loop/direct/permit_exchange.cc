@@ -11,7 +11,7 @@
 namespace rasputin::server {
 namespace {
 
-// Pausing in proportion keeps the counting to a few percent of the shard's time.
+// Pausing in proportion keeps the counting to a few percent of the event loop's time.
 constexpr consensus::Duration kPausePerLoad = std::chrono::microseconds(20);
 constexpr consensus::Duration kSweepInterval = std::chrono::seconds(1);
 

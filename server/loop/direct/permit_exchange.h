@@ -1,7 +1,7 @@
 // Connects a store with the permit tables of all executors.
 //
 // It gives each new permit to every table, and brings the load that the executors have served back
-// to the store. It belongs to the shard and is not thread-safe.
+// to the store. It belongs to the event loop and is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_LOOP_DIRECT_PERMIT_EXCHANGE_H_
 #define RASPUTIN_SERVER_LOOP_DIRECT_PERMIT_EXCHANGE_H_

@@ -1,6 +1,6 @@
 // Holds the read permits of one executor, and counts the gets that it has served under them.
 //
-// The executor finds permits and counts, and the shard adds permits and takes the counts. Each
+// The executor finds permits and counts, and the event loop adds permits and takes the counts. Each
 // executor has its own table, so executors never wait for each other. The class is thread-safe.
 
 #ifndef RASPUTIN_SERVER_LOOP_DIRECT_PERMIT_TABLE_H_
@@ -23,7 +23,7 @@ class PermitTable {
  public:
   struct Entry {
     std::shared_ptr<const range::ReadPermit> permit;
-    // The executor leaves this many gets to the shard. No other thread uses the field.
+    // The executor leaves this many gets to the event loop. No other thread uses the field.
     uint64_t gets_to_skip = 0;
 
    private:

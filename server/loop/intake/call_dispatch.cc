@@ -178,11 +178,11 @@ uint64_t WeightOf(const ServerCall* call) {
 
 }  // namespace
 
-CallDispatch::CallDispatch(const Catalog* catalog, MetricsRegistry* registry, Shard* shard,
+CallDispatch::CallDispatch(const Catalog* catalog, MetricsRegistry* registry, EventLoop* loop,
                            StartInit start_init)
     : catalog_(catalog),
       registry_(registry),
-      shard_(shard),
+      loop_(loop),
       start_init_(std::move(start_init)),
       refused_calls_(AddRefusedCounter(registry, "calls")),
       refused_followers_(AddRefusedCounter(registry, "followers")),
@@ -271,7 +271,7 @@ bool CallDispatch::RefuseCaller(ServerCall* call, const Route& route) {
 }
 
 bool CallDispatch::IsReadyFor(const ServerCall* call) const {
-  if (!shard_->attached()) return false;
+  if (!loop_->attached()) return false;
   if (call->principal == nullptr || !call->principal->provisional()) return true;
   // An operator needs the status to find out why the rights do not come.
   if (routes_[call->method].method == Method::kGetStatus) return true;
@@ -320,7 +320,7 @@ void CallDispatch::ToFront(ServerCall* call, const Route& route) {
   } else if (!retired_.empty()) {
     call->Done(NoMember(retired_));
   } else if (IsReadyFor(call)) {
-    if (const uint64_t own = shard_->store()->manifest().cluster_id();
+    if (const uint64_t own = loop_->store()->manifest().cluster_id();
         call->cluster_id != 0 && call->cluster_id != own) {
       return call->Done(Refuse(absl::StatusCode::kOutOfRange,
                                rasputin::v1::ERROR_REASON_HISTORY_GONE,
@@ -330,7 +330,7 @@ void CallDispatch::ToFront(ServerCall* call, const Route& route) {
     call->at_front = true;
     call->front_bytes = call->request_bytes();
     bounds_.Enter(Follows(call), call->front_bytes, WeightOf(call));
-    shard_->StartCall(call, route.method);
+    loop_->StartCall(call, route.method);
   } else if (route.method == Method::kGetStatus && !store_expected_ && lost_.empty()) {
     call->Done(Answer(admin::v1::GetStatusResponse()));
   } else {
@@ -339,7 +339,7 @@ void CallDispatch::ToFront(ServerCall* call, const Route& route) {
 }
 
 CallResult CallDispatch::WhyNoStore() const {
-  if (shard_->attached()) return ToRefusal(NoCopyOfRights());
+  if (loop_->attached()) return ToRefusal(NoCopyOfRights());
   if (store_expected_) return Starting(lost_);
   return NoMember(lost_.empty() ? awaited_ : lost_);
 }
@@ -347,7 +347,7 @@ CallResult CallDispatch::WhyNoStore() const {
 void CallDispatch::HoldOrRefuse(ServerCall* call) {
   const consensus::Instant until = HeldCalls::Until(*call, alone_);
   const bool worth_waiting =
-      shard_->attached() || (lost_.empty() && (store_expected_ || awaited_soon_));
+      loop_->attached() || (lost_.empty() && (store_expected_ || awaited_soon_));
   if (!worth_waiting || until <= Now() || wake_for_held_ == nullptr)
     return call->Done(WhyNoStore());
   if (RefuseIfTooMany(call)) return;
@@ -451,7 +451,7 @@ CallResult CallDispatch::Overloaded(CallBounds::Breach breach, uint64_t calls) {
 void CallDispatch::ToSlow(ServerCall* call) {
   if (!retired_.empty()) return call->Done(NoMember(retired_));
   // A node whose store is damaged can still say so.
-  const bool explains_damage = !shard_->attached() && store_expected_ && !lost_.empty() &&
+  const bool explains_damage = !loop_->attached() && store_expected_ && !lost_.empty() &&
                                call->path() == "/rasputin.admin.v1.ClusterService/ListProblems";
   if (!explains_damage && !IsReadyFor(call)) return HoldOrRefuse(call);
   slow_calls_[++last_slow_] = call;
@@ -469,14 +469,14 @@ void CallDispatch::FinishSlow(uint64_t number, const CallResult& result) {
 }
 
 void CallDispatch::OnPageWritten(ServerCall* call) {
-  if (call->at_front) shard_->ResumeCall(call);
+  if (call->at_front) loop_->ResumeCall(call);
 }
 
 void CallDispatch::OnGone(ServerCall* call) {
   const std::unique_ptr<PipelineCall> stand_in = TakeStandIn(call);
   if (stand_in != nullptr) call = stand_in.get();
   if (held_.Remove(call)) ReleaseHeld(call);
-  if (call->at_front) shard_->CancelCall(call);
+  if (call->at_front) loop_->CancelCall(call);
   LeaveFront(call);
   init_calls_.erase(call);
   for (auto it = slow_calls_.begin(); it != slow_calls_.end();) {

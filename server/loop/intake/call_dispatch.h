@@ -3,7 +3,7 @@
 //
 // If the node has no store but will soon have one, calls are held within their deadlines and
 // limits. Otherwise they are refused with a message that says what to do about the node. Once the
-// executor runs, all methods must be called inside the shard, like everything that touches a
+// executor runs, all methods must be called inside the event loop, like everything that touches a
 // ServerCall.
 
 #ifndef RASPUTIN_SERVER_LOOP_INTAKE_CALL_DISPATCH_H_
@@ -27,7 +27,7 @@
 #include "server/loop/intake/health_service.h"
 #include "server/loop/intake/held_calls.h"
 #include "server/loop/intake/pipeline_call.h"
-#include "server/loop/shard/shard.h"
+#include "server/loop/turn/event_loop.h"
 #include "server/net/rpc/server_call.h"
 #include "server/net/services/catalog.h"
 #include "server/telemetry/metrics/metrics.h"
@@ -39,7 +39,7 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   // Starts an initialisation, which must end with FinishInit. Returns false if it cannot start.
   using StartInit = std::function<bool()>;
 
-  CallDispatch(const Catalog* catalog, MetricsRegistry* registry, Shard* shard,
+  CallDispatch(const Catalog* catalog, MetricsRegistry* registry, EventLoop* loop,
                StartInit start_init);
 
   // Makes calls wait for a store that is being opened. `alone` means that the cluster has no other
@@ -72,8 +72,8 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   // Sets the limits of call_bounds.h, before the first call. Calls beyond them are refused unread.
   // The limits for one range or collection are far lower (server/front/admission/fair_queue.h).
   void SetLimits(uint64_t calls_max, uint64_t bytes_max) { bounds_.Set(calls_max, bytes_max); }
-  // Starts a call that the node answers outside the shard, such as ListAudit. The call must end
-  // with FinishSlow under the same number. Returns false if it cannot start.
+  // Starts a call that the node answers outside the event loop, such as ListAudit. The call must
+  // end with FinishSlow under the same number. Returns false if it cannot start.
   using StartSlow =
       std::function<bool(uint64_t number, const std::string& path, const absl::Cord& request)>;
   // Set it before the first call.
@@ -134,7 +134,7 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
 
   const Catalog* const catalog_;
   MetricsRegistry* const registry_;
-  Shard* const shard_;
+  EventLoop* const loop_;
   const StartInit start_init_;
   const Principal anonymous_;
   const RightsHolder* rights_ = nullptr;

@@ -37,10 +37,10 @@ class CallDispatchTest : public ::testing::Test {
   MetricsRegistry registry_;
   EventRecorder recorder_{&registry_};
   Catalog catalog_;
-  Shard shard_{&registry_, &recorder_, [](const absl::Status&) {}};
+  EventLoop loop_{&registry_, &recorder_, [](const absl::Status&) {}};
   int started_ = 0;
   bool accepts_ = true;
-  CallDispatch dispatch_{&catalog_, &registry_, &shard_, [this] {
+  CallDispatch dispatch_{&catalog_, &registry_, &loop_, [this] {
                            ++started_;
                            return accepts_;
                          }};

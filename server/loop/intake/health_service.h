@@ -1,7 +1,7 @@
 // Answers gRPC's health service from the same source as /readyz.
 //
 // All services of a node have the same state. Like everything that touches a ServerCall, the
-// methods must be called inside the shard. Only NeedsReview is for any thread.
+// methods must be called inside the event loop. Only NeedsReview is for any thread.
 
 #ifndef RASPUTIN_SERVER_LOOP_INTAKE_HEALTH_SERVICE_H_
 #define RASPUTIN_SERVER_LOOP_INTAKE_HEALTH_SERVICE_H_
@@ -27,7 +27,8 @@ class HealthService {
   // `services` are the full names of what the port offers.
   explicit HealthService(const std::vector<std::string>& services);
 
-  // `is_ready` must be thread-safe and must not wait for the shard. Set it before the first call.
+  // `is_ready` must be thread-safe and must not wait for the event loop. Set it before the first
+  // call.
   void SetSource(std::function<bool()> is_ready) { is_ready_ = std::move(is_ready); }
   // Takes a call of one of kPaths.
   void Serve(ServerCall* call);

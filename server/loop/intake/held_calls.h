@@ -1,6 +1,7 @@
 // Keeps the calls that wait for the node's store, each with the time at which its wait ends.
 //
-// The class is not thread-safe. Use it inside the shard, like everything that touches a ServerCall.
+// The class is not thread-safe. Use it inside the event loop, like everything that touches a
+// ServerCall.
 
 #ifndef RASPUTIN_SERVER_LOOP_INTAKE_HELD_CALLS_H_
 #define RASPUTIN_SERVER_LOOP_INTAKE_HELD_CALLS_H_

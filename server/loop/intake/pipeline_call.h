@@ -2,7 +2,7 @@
 //
 // The node can hold or refuse it like any call. But an error would end the whole stream, so this
 // class turns it into a result for each operation. Its deadline includes the message's timeout. It
-// is not thread-safe. Use it inside the shard, like everything that touches a ServerCall.
+// is not thread-safe. Use it inside the event loop, like everything that touches a ServerCall.
 
 #ifndef RASPUTIN_SERVER_LOOP_INTAKE_PIPELINE_CALL_H_
 #define RASPUTIN_SERVER_LOOP_INTAKE_PIPELINE_CALL_H_

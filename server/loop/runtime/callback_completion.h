@@ -1,7 +1,7 @@
 // Passes the result of a front-end call to a function. It serves calls that come from this node or
 // from a peer instead of a client.
 //
-// The object deletes itself after Done, which runs in the thread that is inside the shard.
+// The object deletes itself after Done, which runs in the thread that is inside the event loop.
 
 #ifndef RASPUTIN_SERVER_LOOP_RUNTIME_CALLBACK_COMPLETION_H_
 #define RASPUTIN_SERVER_LOOP_RUNTIME_CALLBACK_COMPLETION_H_

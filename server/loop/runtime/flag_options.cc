@@ -89,7 +89,7 @@ void SetPlacement(const Flags& flags, FrontOptions* front) {
   rules.transfers_max = static_cast<uint32_t>(flags.transfers_max);
 }
 
-// The kernel answers from memory, so this may be called inside the shard.
+// The kernel answers from memory, so this may be called inside the event loop.
 DiskSpace ReadDiskSpace(const std::string& path) {
   struct statvfs about;
   DiskSpace space;

@@ -12,7 +12,7 @@
 #include "kv/engine/rocks_engine.h"
 #include "range/store.h"
 #include "server/front/routing/front_options.h"
-#include "server/loop/shard/lease_rules.h"
+#include "server/loop/turn/lease_rules.h"
 #include "server/os/flags/flags.h"
 
 namespace rasputin::server {

@@ -108,7 +108,7 @@ void Listeners::Stop(const std::function<void()>& finish_writes) {
   finish_writes();
   if (!drained) {
     size_t cut = 0;
-    shard_->Run([this, &cut] { cut = client_port_->CutOff(); });
+    loop_->Run([this, &cut] { cut = client_port_->CutOff(); });
     client_port_->BeginShutdown(kGraceForCutOff);
     LOG(WARNING) << "The node cut off " << cut << " calls that had no answer "
                  << kGraceForCalls.count() / 1000000

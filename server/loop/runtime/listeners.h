@@ -16,7 +16,7 @@
 
 #include "absl/status/status.h"
 #include "client/console/http/http_server.h"
-#include "server/loop/runtime/shard_access.h"
+#include "server/loop/runtime/loop_access.h"
 #include "server/net/accept/accept_loop.h"
 #include "server/net/peer/peer_listener.h"
 #include "server/net/rpc/client_port.h"
@@ -48,9 +48,8 @@ class Listeners {
     client::HttpServer::LateHandler other_pages;  // It may be empty.
   };
 
-  // The registry and the shard must outlive this object.
-  Listeners(MetricsRegistry* registry, ShardAccess* shard)
-      : shard_(shard), accept_loop_(registry) {}
+  // The registry and the event loop must outlive this object.
+  Listeners(MetricsRegistry* registry, LoopAccess* loop) : loop_(loop), accept_loop_(registry) {}
 
   // Binds all ports. Pages are served at once, while gRPC calls wait for Serve.
   absl::Status Listen(const Flags& flags, Handlers handlers);
@@ -70,7 +69,7 @@ class Listeners {
   std::string Trouble() const;
 
  private:
-  ShardAccess* const shard_;
+  LoopAccess* const loop_;
   AcceptLoop accept_loop_;
   std::unique_ptr<ClientPort> client_port_;
   std::unique_ptr<PeerListener> peer_listener_;

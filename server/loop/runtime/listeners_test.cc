@@ -97,7 +97,7 @@ class HangingServer final : public DirectServer {
   std::promise<void>* const released_;
 };
 
-TEST(Listeners, AnExecutorThatHangsOutsideTheShardIsNoticedAndHoldsUpNoOther) {
+TEST(Listeners, AnExecutorThatHangsOutsideTheLoopIsNoticedAndHoldsUpNoOther) {
   std::promise<void> entered;
   std::promise<void> released;
   TestRuntime node;

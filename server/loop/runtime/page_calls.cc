@@ -12,7 +12,7 @@
 namespace rasputin::server {
 namespace {
 
-constexpr std::chrono::seconds kPageShardWaitMax(1);
+constexpr std::chrono::seconds kPageLoopWaitMax(1);
 constexpr std::chrono::seconds kPageCallTimeout(4);
 
 CallResult PageCallFailure(absl::StatusCode code, const char* sentence) {
@@ -43,18 +43,18 @@ void PageCalls::Start(const std::string& path, const absl::Cord& request, const 
                                   "This node has too many questions to answer. Ask again."));
   }
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (waiting_.empty()) background_->AddAfter({}, [this] { EnterShard(); });
+  if (waiting_.empty()) background_->AddAfter({}, [this] { EnterLoop(); });
   waiting_.push_back(
       {is_range ? Method::kDescribeRange : Method::kListCollections, request, finish});
 }
 
-void PageCalls::EnterShard() {
+void PageCalls::EnterLoop() {
   const auto take = [this] {
     const std::lock_guard<std::mutex> lock(mutex_);
     return std::exchange(waiting_, {});
   };
-  const bool entered = shard_->RunWithin(kPageShardWaitMax, [&] {
-    for (const Waiting& call : take()) StartInShard(call);
+  const bool entered = loop_->RunWithin(kPageLoopWaitMax, [&] {
+    for (const Waiting& call : take()) StartInLoop(call);
   });
   if (entered) return;
   for (const Waiting& call : take()) {
@@ -63,8 +63,8 @@ void PageCalls::EnterShard() {
   }
 }
 
-void PageCalls::StartInShard(const Waiting& call) {
-  if (!shard_->attached()) {
+void PageCalls::StartInLoop(const Waiting& call) {
+  if (!loop_->attached()) {
     return call.finish(PageCallFailure(absl::StatusCode::kUnavailable,
                                        "This node has no open store. Its page /readyz says why."));
   }
@@ -74,7 +74,7 @@ void PageCalls::StartInShard(const Waiting& call) {
   started.request = call.request;
   started.deadline = now.boot + kPageCallTimeout;
   started.completion = new CallbackCompletion(call.finish);
-  shard_->front()->Start(now, std::move(started));
+  loop_->front()->Start(now, std::move(started));
 }
 
 }  // namespace rasputin::server

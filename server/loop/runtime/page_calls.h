@@ -1,8 +1,9 @@
 // Makes the calls of the console at its own node, so that the HTTP thread never waits for the
-// shard.
+// event loop.
 //
-// The inspector takes the calls that need no shard. The others enter the shard from the background,
-// all in one task, so a shard that hangs holds up only one thread. The class is thread-safe.
+// The inspector takes the calls that need no event loop. The others enter the event loop from the
+// background, all in one task, so an event loop that hangs holds up only one thread. The class is
+// thread-safe.
 
 #ifndef RASPUTIN_SERVER_LOOP_RUNTIME_PAGE_CALLS_H_
 #define RASPUTIN_SERVER_LOOP_RUNTIME_PAGE_CALLS_H_
@@ -16,7 +17,7 @@
 #include "absl/strings/cord.h"
 #include "client/console/console.h"
 #include "server/front/ports/ports.h"
-#include "server/loop/shard/shard.h"
+#include "server/loop/turn/event_loop.h"
 #include "server/os/background/scheduler.h"
 
 namespace rasputin::server {
@@ -27,9 +28,9 @@ class PageCalls {
   // Starts a call without waiting. Returns false, and never finishes it, if there is no room.
   using Inspect = std::function<bool(const std::string& path, const absl::Cord& request, Finish)>;
 
-  // The shard and this object must live as long as the scheduler runs tasks.
-  PageCalls(Shard* shard, Scheduler* background, Inspect inspect)
-      : shard_(shard), background_(background), inspect_(std::move(inspect)) {}
+  // The event loop and this object must live as long as the scheduler runs tasks.
+  PageCalls(EventLoop* loop, Scheduler* background, Inspect inspect)
+      : loop_(loop), background_(background), inspect_(std::move(inspect)) {}
 
   // Returns the console's port. It refers to this object.
   client::Console::Call port();
@@ -42,10 +43,10 @@ class PageCalls {
   };
 
   void Start(const std::string& path, const absl::Cord& request, const Finish& finish);
-  void EnterShard();
-  void StartInShard(const Waiting& call);
+  void EnterLoop();
+  void StartInLoop(const Waiting& call);
 
-  Shard* const shard_;
+  EventLoop* const loop_;
   Scheduler* const background_;
   const Inspect inspect_;
 

@@ -1,4 +1,4 @@
-// Tests that the console's calls never wait for the shard.
+// Tests that the console's calls never wait for the event loop.
 
 #include "server/loop/runtime/page_calls.h"
 
@@ -27,14 +27,14 @@ class PageCallsTest : public ::testing::Test {
   TestRuntime node_;
   ManualScheduler background_;
   bool inspector_has_room_ = true;
-  PageCalls calls_{node_.runtime().shard(), &background_,
+  PageCalls calls_{node_.runtime().loop(), &background_,
                    [this](const auto&, const auto&, const PageCalls::Finish& finish) {
                      if (inspector_has_room_) finish(CallResult());
                      return inspector_has_room_;
                    }};
 };
 
-TEST_F(PageCallsTest, AShardThatHangsFailsOnlyTheCallsThatNeedIt) {
+TEST_F(PageCallsTest, ALoopThatHangsFailsOnlyTheCallsThatNeedIt) {
   node_.access().Run([this] {
     std::thread([this] {
       auto range = Ask(client::ConsoleTopic::kRange);

@@ -25,10 +25,10 @@ ReplicateLink::Dropped AddDroppedCounters(MetricsRegistry* registry) {
 }  // namespace
 
 PeerLinks::PeerLinks(std::string own_address, const LeaseRules& rules, MetricsRegistry* registry,
-                     Shard* shard, LeaseThread* lease_thread, Handshaker* handshaker)
+                     EventLoop* loop, LeaseThread* lease_thread, Handshaker* handshaker)
     : own_address_(std::move(own_address)),
       registry_(registry),
-      shard_(shard),
+      loop_(loop),
       lease_thread_(lease_thread),
       handshaker_(handshaker) {
   hello_.lease_duration = rules.lease_duration;
@@ -52,12 +52,12 @@ PeerLinks::Initial PeerLinks::MakeInitial(const storage::v1::StoreManifest& mani
 }
 
 void PeerLinks::Connect(StoreId store, const std::string& address) {
-  shard_->SetLink(store, MakeLink(store, address));
+  loop_->SetLink(store, MakeLink(store, address));
   lease_thread_->SetPeer({HelloTo(store), address, handshaker_});
 }
 
 void PeerLinks::Disconnect(StoreId store) {
-  shard_->DropLink(store);
+  loop_->DropLink(store);
   lease_thread_->DropPeer(store);
   hosts_.Remove(store);
 }
@@ -73,11 +73,11 @@ std::unique_ptr<ReplicateLink> PeerLinks::MakeLink(StoreId store, const std::str
   if (!dropped_.has_value()) dropped_ = AddDroppedCounters(registry_);
   consensus::wire::Hello hello = HelloTo(store);
   hello.peer_address = own_address_;
-  auto link = std::make_unique<ReplicateLink>(
-      hello, *dropped_, ReplicateLink::Sent(registry_),
-      [shard = shard_, store](const std::vector<uint64_t>& not_sent) {
-        shard->OnPeerBroken(store, not_sent);
-      });
+  auto link =
+      std::make_unique<ReplicateLink>(hello, *dropped_, ReplicateLink::Sent(registry_),
+                                      [loop = loop_, store](const std::vector<uint64_t>& not_sent) {
+                                        loop->OnPeerBroken(store, not_sent);
+                                      });
   link->SetStream(OutboundStream::Make(address, kReplicatePath, queue_, link.get(), handshaker_));
   return link;
 }

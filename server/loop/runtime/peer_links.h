@@ -1,9 +1,9 @@
-// Opens and closes the two streams that go to each other store: the shard's for replication, and
-// the lease thread's for leases.
+// Opens and closes the two streams that go to each other store: the event loop's for replication,
+// and the lease thread's for leases.
 //
 // server/node/membership/store_list.h decides which stores and addresses these are. The class is
-// not thread-safe. MakeInitial is called before the store is attached to the shard, and the other
-// methods are called inside the shard.
+// not thread-safe. MakeInitial is called before the store is attached to the event loop, and the
+// other methods are called inside the event loop.
 
 #ifndef RASPUTIN_SERVER_LOOP_RUNTIME_PEER_LINKS_H_
 #define RASPUTIN_SERVER_LOOP_RUNTIME_PEER_LINKS_H_
@@ -17,10 +17,10 @@
 
 #include "consensus/wire/frame.h"
 #include "rasputin/storage/v1/storage.pb.h"
-#include "server/loop/shard/lease_rules.h"
-#include "server/loop/shard/lease_thread.h"
-#include "server/loop/shard/replicate_link.h"
-#include "server/loop/shard/shard.h"
+#include "server/loop/turn/event_loop.h"
+#include "server/loop/turn/lease_rules.h"
+#include "server/loop/turn/lease_thread.h"
+#include "server/loop/turn/replicate_link.h"
 #include "server/net/peer/store_hosts.h"
 #include "server/telemetry/metrics/metrics.h"
 
@@ -31,7 +31,7 @@ class Handshaker;
 
 class PeerLinks {
  public:
-  // These are the arguments of Shard::Attach and LeaseThread::Attach.
+  // These are the arguments of EventLoop::Attach and LeaseThread::Attach.
   struct Initial {
     std::map<StoreId, std::unique_ptr<ReplicateLink>> links;
     std::vector<LeaseThread::Peer> lease_peers;
@@ -39,7 +39,7 @@ class PeerLinks {
 
   // The objects that are passed by pointer must outlive this one.
   PeerLinks(std::string own_address, const LeaseRules& rules, MetricsRegistry* registry,
-            Shard* shard, LeaseThread* lease_thread, Handshaker* handshaker = nullptr);
+            EventLoop* loop, LeaseThread* lease_thread, Handshaker* handshaker = nullptr);
 
   // Makes the links from the store of `manifest` to `addresses`, which are keyed by store id. These
   // and all later links use `queue`, which must be the first executor's.
@@ -57,7 +57,7 @@ class PeerLinks {
 
   const std::string own_address_;
   MetricsRegistry* const registry_;
-  Shard* const shard_;
+  EventLoop* const loop_;
   LeaseThread* const lease_thread_;
   Handshaker* const handshaker_;  // It is null without TLS.
   StoreHosts hosts_;

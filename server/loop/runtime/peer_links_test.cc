@@ -1,4 +1,5 @@
-// Tests the greetings and the bookkeeping of links. The shard has no store, so no stream is opened.
+// Tests the greetings and the bookkeeping of links. The event loop has no store, so no stream is
+// opened.
 
 #include "server/loop/runtime/peer_links.h"
 
@@ -19,7 +20,7 @@ class PeerLinksTest : public ::testing::Test {
  protected:
   MetricsRegistry registry_;
   StoreRuntime runtime_{Flags(), &registry_, [](const absl::Status&) {}};
-  PeerLinks links_{"n1:1", LeaseRulesOf(Flags()), &registry_, runtime_.shard(),
+  PeerLinks links_{"n1:1", LeaseRulesOf(Flags()), &registry_, runtime_.loop(),
                    runtime_.lease_thread()};
 };
 
@@ -37,14 +38,14 @@ TEST_F(PeerLinksTest, TheGreetingsNameBothStoresAndTheLeaseRules) {
   }
 }
 
-TEST_F(PeerLinksTest, TheShardHasOneLinkForEachConnectedStore) {
+TEST_F(PeerLinksTest, TheLoopHasOneLinkForEachConnectedStore) {
   links_.MakeInitial(TestManifest(), {}, nullptr);
   links_.Connect(StoreId(2), "n2:1");
   links_.Connect(StoreId(2), "moved:1");
   links_.Connect(StoreId(3), "n3:1");
   links_.Disconnect(StoreId(3));
-  ASSERT_EQ(runtime_.shard()->Contacts().size(), 1u);
-  EXPECT_EQ(runtime_.shard()->Contacts()[0].store, StoreId(2));
+  ASSERT_EQ(runtime_.loop()->Contacts().size(), 1u);
+  EXPECT_EQ(runtime_.loop()->Contacts()[0].store, StoreId(2));
 }
 
 }  // namespace

@@ -17,29 +17,29 @@
 
 namespace rasputin::server {
 
-StoreRuntime::StoreRuntime(const Flags& flags, MetricsRegistry* registry, Shard::Fatal fatal)
+StoreRuntime::StoreRuntime(const Flags& flags, MetricsRegistry* registry, EventLoop::Fatal fatal)
     : storage_dir_(flags.storage_dir),
       fatal_(std::move(fatal)),
       recorder_(registry),
       disk_watch_(flags.storage_dir, std::chrono::milliseconds(flags.lease_duration_ms) / 2),
       turn_watch_(flags.storage_dir, std::chrono::milliseconds(flags.lease_duration_ms) / 2),
-      shard_(registry, &recorder_, fatal_),
-      executor_(&shard_),
-      access_(&shard_),
+      loop_(registry, &recorder_, fatal_),
+      executor_(&loop_),
+      access_(&loop_),
       lease_thread_(LeasePorts(), LeaseRulesOf(flags)) {}
 
 LeaseThread::Ports StoreRuntime::LeasePorts() {
   LeaseThread::Ports ports;
   ports.recorder = &recorder_;
   ports.updates = [this](std::vector<consensus::lease::LeaseUpdate> updates) {
-    shard_.PostLeaseUpdates(std::move(updates));
+    loop_.PostLeaseUpdates(std::move(updates));
     executor_.Wake();
   };
   ports.peer_clock = [this](StoreId peer, consensus::Instant received, uint64_t wall_us) {
-    shard_.PostPeerClock(peer, received, wall_us);
+    loop_.PostPeerClock(peer, received, wall_us);
   };
   ports.wake_log_writer = [this] { log_writer_->Wake(); };
-  ports.shard_busy_since = [this](consensus::Instant now) { return executor_.BusySince(now); };
+  ports.loop_busy_since = [this](consensus::Instant now) { return executor_.BusySince(now); };
   ports.every_period = [this] {
     const consensus::Instant now = Now();
     disk_watch_.Look(now);
@@ -64,9 +64,9 @@ absl::StatusOr<std::unique_ptr<range::Store>> StoreRuntime::Open(
   range::Ports ports;
   ports.directory = log;
   ports.engine = engine();
-  ports.transport = &shard_;
-  ports.observer = &shard_;
-  ports.clock = &shard_;
+  ports.transport = &loop_;
+  ports.observer = &loop_;
+  ports.clock = &loop_;
   absl::StatusOr<std::unique_ptr<range::Store>> opened =
       range::Store::Open(options, ports, ReadClocks());
   if (opened.ok()) return opened;
@@ -84,7 +84,7 @@ absl::StatusOr<std::unique_ptr<range::Store>> StoreRuntime::Open(
 }
 
 void StoreRuntime::Attach(std::unique_ptr<range::Store> store, const FrontOptions& front,
-                          PeerLinks::Initial peers, Shard::Hooks hooks,
+                          PeerLinks::Initial peers, EventLoop::Hooks hooks,
                           const std::function<void()>& attached) {
   range::Store* const lease_side = store.get();
   const VersionPort* const versions = hooks.versions;
@@ -99,20 +99,20 @@ void StoreRuntime::Attach(std::unique_ptr<range::Store> store, const FrontOption
     lease_thread_.SetLeasePeers(stores);
   };
   access_.Run([&] {
-    shard_.Attach(std::move(store), front, std::move(peers.links), std::move(hooks));
+    loop_.Attach(std::move(store), front, std::move(peers.links), std::move(hooks));
     attached();
   });
-  disk_->files->OnLoaded([this] { shard_.RunIfFree(); });
+  disk_->files->OnLoaded([this] { loop_.RunIfFree(); });
   lease_thread_.Attach(lease_side, peers.lease_peers, versions);
 }
 
-// If the shard is free, the log writer runs the turn after a sync and writes its output, which
-// saves a switch to an executor. Otherwise the thread that is inside the shard runs it.
+// If the event loop is free, the log writer runs the turn after a sync and writes its output, which
+// saves a switch to an executor. Otherwise the thread that is inside the event loop runs it.
 void StoreRuntime::OnLogDurable(const consensus::DualInstant& started,
                                 consensus::log::Lsn durable) {
   lease_thread_.OnLogDurable(started, durable);
-  shard_.PostDurable(durable);
-  shard_.RunIfFree();
+  loop_.PostDurable(durable);
+  loop_.RunIfFree();
 }
 
 void StoreRuntime::HandOverLeaderships(consensus::Duration timeout,
@@ -120,7 +120,7 @@ void StoreRuntime::HandOverLeaderships(consensus::Duration timeout,
   const consensus::Instant deadline = Now() + timeout;
   access_.Run([&] {
     before();
-    shard_.BeginShutdown();
+    loop_.BeginShutdown();
   });
   if (AwaitHandover(deadline)) return;
   LOG(WARNING) << "No other store took over in time, so this one gives its leaderships up. "
@@ -129,7 +129,7 @@ void StoreRuntime::HandOverLeaderships(consensus::Duration timeout,
 
 void StoreRuntime::FinishWrites(consensus::Duration timeout) {
   const consensus::Instant deadline = Now() + timeout;
-  access_.Run([this] { shard_.RefuseRequests(); });
+  access_.Run([this] { loop_.RefuseRequests(); });
   // Answers reach other nodes over other connections than those that close next. A node that saw
   // the close first would call the outcome unknown.
   constexpr auto kAnswerHeadStart = std::chrono::milliseconds(100);
@@ -140,11 +140,11 @@ void StoreRuntime::FinishWrites(consensus::Duration timeout) {
 }
 
 bool StoreRuntime::AwaitHandover(consensus::Instant deadline) {
-  while (shard_.hands_over() && Now() < deadline) {
+  while (loop_.hands_over() && Now() < deadline) {
     std::this_thread::sleep_for(std::chrono::milliseconds(5));
     access_.Run([] {});
   }
-  return !shard_.hands_over();
+  return !loop_.hands_over();
 }
 
 void StoreRuntime::Stop() {
@@ -152,7 +152,7 @@ void StoreRuntime::Stop() {
   lease_thread_.Stop();
   executor_.Stop();
   if (log_writer_ != nullptr) log_writer_->Stop();
-  shard_.Run([this] { shard_.Detach(); });
+  loop_.Run([this] { loop_.Detach(); });
 }
 
 std::string StoreRuntime::Trouble() const {

@@ -1,4 +1,4 @@
-// Owns the engine, the shard and the threads that drive a store, and connects them. The
+// Owns the engine, the event loop and the threads that drive a store, and connects them. The
 // threads are the executors, the lease thread and the log writer.
 //
 // The methods that change state are called one at a time, in the order in which they are declared.
@@ -22,14 +22,14 @@
 #include "kv/engine/rocks_engine.h"
 #include "range/store.h"
 #include "server/front/routing/front_options.h"
+#include "server/loop/runtime/loop_access.h"
 #include "server/loop/runtime/peer_links.h"
-#include "server/loop/runtime/shard_access.h"
-#include "server/loop/shard/disk_watch.h"
-#include "server/loop/shard/executor.h"
-#include "server/loop/shard/lease_thread.h"
-#include "server/loop/shard/log_writer.h"
-#include "server/loop/shard/shard.h"
-#include "server/loop/shard/turn_watch.h"
+#include "server/loop/turn/disk_watch.h"
+#include "server/loop/turn/event_loop.h"
+#include "server/loop/turn/executor.h"
+#include "server/loop/turn/lease_thread.h"
+#include "server/loop/turn/log_writer.h"
+#include "server/loop/turn/turn_watch.h"
 #include "server/os/disk/disk_engine.h"
 #include "server/os/flags/flags.h"
 #include "server/telemetry/logging/event_recorder.h"
@@ -43,7 +43,7 @@ class StoreRuntime {
  public:
   // `fatal` must end the process [H-18], and is called on any thread. The registry must outlive
   // this object.
-  StoreRuntime(const Flags& flags, MetricsRegistry* registry, Shard::Fatal fatal);
+  StoreRuntime(const Flags& flags, MetricsRegistry* registry, EventLoop::Fatal fatal);
 
   // Starts the executors and the lease thread, which poll these queues even without a store.
   void StartThreads(const std::vector<EventQueue*>& client_queues, EventQueue* peer_queue);
@@ -53,10 +53,11 @@ class StoreRuntime {
                                                      const range::StoreOptions& options,
                                                      consensus::log::SegmentDirectory* log);
   // Starts to drive the store that Open returned. The caller sets `hooks.stores` and
-  // `hooks.greeted`. `attached` runs inside the shard before the store's first turn.
+  // `hooks.greeted`. `attached` runs inside the event loop before the store's first turn.
   void Attach(std::unique_ptr<range::Store> store, const FrontOptions& front,
-              PeerLinks::Initial peers, Shard::Hooks hooks, const std::function<void()>& attached);
-  // Runs `before` inside the shard, and then hands leaderships to other stores. Waits at most
+              PeerLinks::Initial peers, EventLoop::Hooks hooks,
+              const std::function<void()>& attached);
+  // Runs `before` inside the event loop, and then hands leaderships to other stores. Waits at most
   // `timeout` for them to take over. Ranges with one replica go on serving.
   void HandOverLeaderships(consensus::Duration timeout, const std::function<void()>& before);
   // Makes the store refuse new requests. Waits at most `timeout` until the ranges with one replica
@@ -67,11 +68,11 @@ class StoreRuntime {
   // Closes the engine. Nobody may use engine() any more.
   void CloseEngine() { disk_.reset(); }
 
-  // Returns a sentence if the disk or the shard hangs, and an empty string otherwise.
+  // Returns a sentence if the disk or the event loop hangs, and an empty string otherwise.
   std::string Trouble() const;
 
-  Shard* shard() { return &shard_; }
-  ShardAccess* access() { return &access_; }
+  EventLoop* loop() { return &loop_; }
+  LoopAccess* access() { return &access_; }
   Executor* executor() { return &executor_; }
   LeaseThread* lease_thread() { return &lease_thread_; }
   // The engine exists from a successful Open until CloseEngine.
@@ -87,14 +88,14 @@ class StoreRuntime {
   void OnLogDurable(const consensus::DualInstant& started, consensus::log::Lsn durable);
 
   const std::string storage_dir_;
-  const Shard::Fatal fatal_;
+  const EventLoop::Fatal fatal_;
   EventRecorder recorder_;
   DiskWatch disk_watch_;
   TurnWatch turn_watch_;
   std::unique_ptr<DiskEngine> disk_;
-  Shard shard_;
+  EventLoop loop_;
   Executor executor_;
-  ShardAccess access_;
+  LoopAccess access_;
   LeaseThread lease_thread_;
   std::unique_ptr<LogWriter> log_writer_;
 };

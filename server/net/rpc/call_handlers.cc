@@ -123,7 +123,7 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
     if (!results.empty()) stream_->SendJoinable(std::move(results));
     return !refused();
   }
-  // Ends a stream of which the shard has no call.
+  // Ends a stream of which the event loop has no call.
   void Refuse() {
     NewCall()->ReportRefusal(refusal_.code());
     Finish(ToRefusal(refusal_));
@@ -133,7 +133,7 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
     call->cluster_id = stream_->headers().cluster_id;
     call->Start(std::move(request), stream_->deadline(), this);
   }
-  // Ends the stream without waiting for the shard.
+  // Ends the stream without waiting for the event loop.
   void CutOff(CallResult result) {
     OnGone();
     Finish(std::move(result));

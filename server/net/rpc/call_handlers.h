@@ -1,8 +1,8 @@
 // Turns the messages of a client's stream into calls, according to the shape of its method.
 //
 // A request passes the guard, if the port has one. Then it is offered to the executor's
-// DirectServer, and otherwise relayed into the shard. The handlers belong to the socket side of the
-// stream's queue.
+// DirectServer, and otherwise relayed into the event loop. The handlers belong to the socket side
+// of the stream's queue.
 
 #ifndef RASPUTIN_SERVER_NET_RPC_CALL_HANDLERS_H_
 #define RASPUTIN_SERVER_NET_RPC_CALL_HANDLERS_H_

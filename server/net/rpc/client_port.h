@@ -1,7 +1,8 @@
 // The port for clients. It takes gRPC calls as bytes and hands them to a sink.
 //
 // The port has one event queue for each executor, and no thread. The deliveries of all its queues
-// must run, and calls must be answered, inside one shard. The queues must be flushed afterwards.
+// must run, and calls must be answered, inside one event loop. The queues must be flushed
+// afterwards.
 
 #ifndef RASPUTIN_SERVER_NET_RPC_CLIENT_PORT_H_
 #define RASPUTIN_SERVER_NET_RPC_CLIENT_PORT_H_
@@ -58,7 +59,7 @@ class ClientPort {
   // Waits at most `wait`, and returns whether every connection has ended.
   virtual bool AwaitShutdown(consensus::Duration wait) = 0;
   // Ends the calls that the sink has, and all later ones, with UNAVAILABLE and no ErrorDetail.
-  // Returns how many it had. It must be called inside the shard.
+  // Returns how many it had. It must be called inside the event loop.
   virtual size_t CutOff() = 0;
 };
 

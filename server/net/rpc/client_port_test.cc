@@ -1,4 +1,5 @@
-// Tests the client port with raw HTTP/2 frames, two threads for its queues, and a mutex as shard.
+// Tests the client port with raw HTTP/2 frames, two threads for its queues, and a mutex as event
+// loop.
 
 #include "server/net/rpc/client_port.h"
 
@@ -92,10 +93,10 @@ class ClientPortTest : public ::testing::Test, public CallSink {
     while (!stopping_) {
       queue->Wait(2 * kPatience);
       queue->RunRound();
-      if (queue->TakeNews()) InShard([] {});
+      if (queue->TakeNews()) InLoop([] {});
     }
   }
-  void InShard(const std::function<void()>& work) {
+  void InLoop(const std::function<void()>& work) {
     {
       const std::lock_guard<std::mutex> lock(mutex_);
       for (EventQueue* queue : port_->queues()) queue->RunDeliveries();
@@ -116,7 +117,7 @@ class ClientPortTest : public ::testing::Test, public CallSink {
     Await([&] { return std::all_of(held_.begin(), held_.end(), piped); });
   }
   void FinishHeld() {
-    InShard([this] {
+    InLoop([this] {
       while (!held_.empty()) held_.back()->Done({});
     });
   }
@@ -165,8 +166,8 @@ TEST_F(ClientPortTest, MessagesOfAllSizesComeBackUnchanged) {
   }
 }
 
-TEST_F(ClientPortTest, ConnectionsAreDividedAndServedDirectlyWhileTheShardIsTaken) {
-  const std::lock_guard<std::mutex> shard(mutex_);
+TEST_F(ClientPortTest, ConnectionsAreDividedAndServedDirectlyWhileTheLoopIsTaken) {
+  const std::lock_guard<std::mutex> loop(mutex_);
   RawClient first(port());
   RawClient second(port());
   EXPECT_TRUE(accept_loop_.HasStrangers(0));
@@ -264,7 +265,7 @@ TEST_F(ClientPortTest, APageCountsAsWrittenAndIsReleasedOnlyWhenTheClientTakesIt
   RawClient client(port(), /*window=*/100);
   const uint32_t id = client.Call("/scan", "hold");
   AwaitHeld(1);
-  InShard([&] { held_[0]->Page(absl::MakeCordFromExternal(page, [&] { released = true; })); });
+  InLoop([&] { held_[0]->Page(absl::MakeCordFromExternal(page, [&] { released = true; })); });
   Sync(&client);
   EXPECT_FALSE(released || written_ > 0);
   client.Frame(NGHTTP2_WINDOW_UPDATE, 0, id, RawClient::Number(kMebibyte));
@@ -280,7 +281,7 @@ TEST_F(ClientPortTest, APipelineAnswersOutOfOrderAndEndsWhenAllAreDone) {
   client.ReadUntil([&] {
     return got == Messages{"half|", "rest"} || got == Messages{"half|rest"};
   });
-  InShard([this] { held_.at(0)->Page(absl::Cord("late")); });
+  InLoop([this] { held_.at(0)->Page(absl::Cord("late")); });
   FinishHeld();
   EXPECT_EQ(client.AwaitStatus(id), "0");
   EXPECT_EQ(got.back(), "late");
@@ -291,7 +292,7 @@ TEST_F(ClientPortTest, WaitingPagesAreJoinedAndAnErrorEndsThePipelineAfterThem) 
   const uint32_t id = client.Open("/pipe");
   client.Data(id, RawClient::Message("hold") + RawClient::Message("hold"));
   AwaitHeld(2);
-  InShard([this] {
+  InLoop([this] {
     for (int i = 0; i < 5; ++i) held_[i % 2]->Page(absl::Cord(std::string(64 << 10, 'p')));
     held_[0]->Done({absl::StatusCode::kAborted, "100%", {}, "\xff"});
   });
@@ -311,12 +312,12 @@ TEST_F(ClientPortTest, ARefusalWaitsForTheOtherMessagesAndYieldsToAnUnknownOutco
     const uint32_t id = client.Open("/pipe");
     client.Data(id, RawClient::Message("hold") + RawClient::Message("hold"));
     AwaitHeld(2);
-    InShard([this] { held_[1]->Done({absl::StatusCode::kInvalidArgument, "bad", {}, "detail"}); });
+    InLoop([this] { held_[1]->Done({absl::StatusCode::kInvalidArgument, "bad", {}, "detail"}); });
     Sync(&client);
     client.Data(id, RawClient::Message("not taken"));
     Sync(&client);
     ASSERT_FALSE(client.streams[id].ended);
-    InShard([&] {
+    InLoop([&] {
       held_.at(0)->Page(absl::Cord("result"));
       if (cut_off) port_->CutOff();
     });
@@ -335,7 +336,7 @@ TEST_F(ClientPortTest, MessagesNameTheirStreamAndStayWithTheSinkWhenItIsCancelle
   client.Frame(NGHTTP2_RST_STREAM, 0, id, RawClient::Number(NGHTTP2_CANCEL));
   client.Call("/pipe", "hold");
   Sync(&client);
-  InShard([this] {
+  InLoop([this] {
     ASSERT_EQ(held_.size(), 3u);
     EXPECT_EQ(held_[0]->stream_number(), held_[1]->stream_number());
     EXPECT_NE(held_[0]->stream_number(), held_[2]->stream_number());
@@ -430,7 +431,7 @@ TEST_F(ClientPortTest, APipelineTakesMoreOperationsAsResultsLeave) {
   client.Data(client.Open("/pipe"), RawClient::Message(request) + RawClient::Message("hold"));
   for (int results = 0; results < 2; ++results) {
     Sync(&client);
-    InShard([&] {
+    InLoop([&] {
       ASSERT_EQ(held_.size(), 1u);
       held_[0]->Page(absl::Cord(entry));
     });
@@ -483,7 +484,7 @@ TEST_F(ClientPortTest, AShutdownEndsIdleStreamsAndWaitsForCallsUntilTheyAreCutOf
   EXPECT_EQ(client.goaways.at(0).last_stream, 0x7fffffffu);
   EXPECT_EQ(client.goaways.at(1).last_stream, unanswered);
   EXPECT_FALSE(port_->AwaitShutdown({}));
-  InShard([this] {
+  InLoop([this] {
     held_.at(0)->Done({});
     EXPECT_EQ(port_->CutOff(), 1u);
   });

@@ -1,4 +1,5 @@
-// Carries a client's request from the socket side of a queue into the shard, and its answers back.
+// Carries a client's request from the socket side of a queue into the event loop, and its answers
+// back.
 //
 // Both sides share the call, because either may give it up while a task of the other is on its way.
 // Each member belongs to one side, so no lock is needed.
@@ -25,7 +26,7 @@ namespace rasputin::server {
 
 class RelayedCall;
 
-// The calls of one port that its sink has. It is used inside the shard only.
+// The calls of one port that its sink has. It is used inside the event loop only.
 class OpenCalls {
  public:
   explicit OpenCalls(CallSink* sink) : sink_(sink) {}
@@ -64,7 +65,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
 
   // The following methods belong to the socket side.
   // Names a function that learns how the call ends, even if its client has gone. It runs inside the
-  // shard. Call this before Start.
+  // event loop. Call this before Start.
   void SetWitness(std::function<void(const CallResult&)> witness) { witness_ = std::move(witness); }
   void Start(absl::Cord request, consensus::Instant deadline, Receiver* receiver);
   // Replaces Start for a call that the port has refused, so that the sink counts it.
@@ -78,7 +79,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   // The receiver gets nothing more. With `cancel`, the sink is told to forget the call.
   void Abandon(bool cancel);
 
-  // These are called inside the shard.
+  // These are called inside the event loop.
   CallInput TakeInput() override;
   bool Page(absl::Cord page) override;
   void Done(CallResult result) override;
@@ -91,7 +92,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   EventQueue* const queue_;
   const uint64_t stream_number_;
   Receiver* receiver_ = nullptr;  // It belongs to the socket side.
-  // These belong to the shard. Done hands `result_` to the socket side.
+  // These belong to the event loop. Done hands `result_` to the socket side.
   bool open_ = false;
   size_t index_ = 0;  // The place in OpenCalls, while the call is open.
   CallResult result_;

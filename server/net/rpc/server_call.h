@@ -2,7 +2,7 @@
 //
 // A call is made and owned by the port that took it (client_port.h). The sink answers it by
 // CallCompletion: Page any number of times, then Done once; after OnGone, nothing more. Not
-// thread-safe: everything happens inside the shard that the port belongs to.
+// thread-safe: everything happens inside the event loop that the port belongs to.
 
 #ifndef RASPUTIN_SERVER_NET_RPC_SERVER_CALL_H_
 #define RASPUTIN_SERVER_NET_RPC_SERVER_CALL_H_
@@ -82,7 +82,8 @@ class CallSink {
   virtual void OnFinished(ServerCall* call, int code) = 0;
 };
 
-// Answers requests on an executor's thread without entering the shard. Each executor has its own.
+// Answers requests on an executor's thread without entering the event loop. Each executor has its
+// own.
 class DirectServer {
  public:
   virtual ~DirectServer() = default;
@@ -92,7 +93,7 @@ class DirectServer {
   // successful answer. Otherwise `request` goes to the sink. A kPipeline request may be answered in
   // part: `response` is then a page unless it is empty, and `request` is replaced by the rest.
   virtual bool Serve(absl::string_view path, absl::Cord* request, absl::Cord* response) = 0;
-  // Ends the round. The executor is outside the shard.
+  // Ends the round. The executor is outside the event loop.
   virtual void EndRound() = 0;
 };
 

@@ -66,7 +66,7 @@ class StreamGuardTest : public ::testing::Test, ServerPort::Service, CallSink, D
       while (!stopping_) {
         port_->queue(0)->Wait(std::chrono::seconds(60));
         port_->queue(0)->RunRound();
-        InShard([] {});
+        InLoop([] {});
       }
     });
     client_ = std::make_unique<RawClient>(accept_loop_.PortNumber(0));
@@ -77,7 +77,7 @@ class StreamGuardTest : public ::testing::Test, ServerPort::Service, CallSink, D
     thread_.join();
   }
 
-  void InShard(const std::function<void()>& work) {
+  void InLoop(const std::function<void()>& work) {
     {
       const std::lock_guard<std::recursive_mutex> lock(mutex_);
       port_->queue(0)->RunDeliveries();
@@ -99,7 +99,7 @@ class StreamGuardTest : public ::testing::Test, ServerPort::Service, CallSink, D
   }
   void Expect(const Lines& lines, const Lines& expected) {
     Await([&] { return lines.size() >= expected.size(); });
-    InShard([&] { EXPECT_EQ(lines, expected); });
+    InLoop([&] { EXPECT_EQ(lines, expected); });
   }
   uint32_t Begin(Rpc rpc) {
     return client_->Open(PathOf(rpc), {{"authorization", "Bearer " + TokenOf("web").text}});
@@ -172,7 +172,7 @@ TEST_F(StreamGuardTest, NothingRefusedReachesTheDirectServerOrTheSink) {
   EXPECT_EQ(client_->AwaitStatus(Send(Rpc::kKvPipeline, Sets({"n"}) + "\xff")), "3");
   const uint32_t pipeline = Send(Rpc::kKvPipeline, Sets({"a", "n", "b"}));
   AwaitCalls(1);
-  InShard([this] {
+  InLoop([this] {
     EXPECT_EQ(calls_[0]->caller->user, "web");
     EXPECT_EQ(calls_[0]->TakeRequest(), Sets({"n"}));
     calls_[0]->Done({});
@@ -190,14 +190,14 @@ TEST_F(StreamGuardTest, AClientStreamIsReadOnDemandAndOnlyAnOrderlyEndReachesThe
     const uint32_t id = Begin(Rpc::kObjectPut);
     client_->Data(id, RawClient::Message(Keyed("n")) + RawClient::Message("second"));
     AwaitCalls(1);
-    InShard([this] { EXPECT_TRUE(calls_[0]->TakeInput().messages.empty()); });
+    InLoop([this] { EXPECT_TRUE(calls_[0]->TakeInput().messages.empty()); });
     Await([this] { return calls_[0]->TakeInput().messages.size() == 1; });
-    InShard([this] { EXPECT_FALSE(calls_[0]->TakeInput().ended); });
+    InLoop([this] { EXPECT_FALSE(calls_[0]->TakeInput().ended); });
     return id;
   };
   client_->Data(open(), "", true);
   Await([this] { return calls_[0]->TakeInput().ended; });
-  InShard([this] { calls_[0]->Done({}); });
+  InLoop([this] { calls_[0]->Done({}); });
 
   const uint32_t torn = open();
   client_->Data(torn, RawClient::Message("third").substr(0, 7), true);
@@ -229,14 +229,14 @@ TEST_F(StreamGuardTest, AfterARevocationEachCallEndsWithWhatIsKnownOfIt) {
   client_->Data(quick, RawClient::Message(Sets({"too late"})));
   for (const auto& [id, code] : expected) EXPECT_EQ(client_->AwaitStatus(id), code) << id;
   EXPECT_EQ(client_->streams[quick].messages, Lines{"result"});
-  InShard([this] { calls_[0]->Done({}); });
+  InLoop([this] { calls_[0]->Done({}); });
   EXPECT_EQ(client_->AwaitStatus(own_revocation), "0");
 }
 
 TEST_F(StreamGuardTest, NoPageFollowsTheLossOfARight) {
   const uint32_t scan = Send(Rpc::kKvScan, Keyed("n"));
   AwaitCalls(1);
-  InShard([this] {
+  InLoop([this] {
     rights_.Set(BookOf({}));
     calls_[0]->Page(absl::Cord("rows"));
   });
@@ -249,7 +249,7 @@ TEST_F(StreamGuardTest, AChangeIsReportedEvenIfItsClientHasGone) {
   Send(Rpc::kClusterSetPlacement, "");
   Send(Rpc::kClusterSetPlacement, "");
   AwaitCalls(2);
-  InShard([this] { calls_[0]->Done({}); });
+  InLoop([this] { calls_[0]->Done({}); });
   client_.reset();
   Expect(audit_, {"web changed: 0", "web changed: 2"});
 }
@@ -259,7 +259,7 @@ TEST_F(StreamGuardTest, APlaintextCallerIsReportedAndMayNotChangeRights) {
   EXPECT_EQ(client_->AwaitStatus(client_->Call(PathOf(Rpc::kAuthPutUser), "")), "7");
   client_->Call(PathOf(Rpc::kKvSet), Keyed("a"));
   AwaitCalls(1);
-  InShard([this] {
+  InLoop([this] {
     EXPECT_EQ(calls_[0]->caller, nullptr);
     EXPECT_EQ(audit_.at(0), "127.0.0.1");
   });

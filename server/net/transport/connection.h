@@ -54,7 +54,7 @@ struct StreamState {
   bool bad_trailers = false;  // A request's trailers break the rules of HTTP/2.
   bool watched = false;       // See WatchRelease.
 
-  // The shard counts a large answer until its bytes are released
+  // The event loop counts a large answer until its bytes are released
   // (server/front/admission/answer_gauge.h), and notices that only in a turn. So an empty delivery
   // follows when such a message is written.
   void WatchRelease(const absl::Cord& message) { watched |= message.size() >= (16 << 10); }

@@ -4,8 +4,8 @@
 // that calls Wait and RunRound is the queue's *owner*, and only the owner reads from sockets.
 //
 // The *user side* consists of the delivered tasks. They run wherever RunDeliveries is called, which
-// for an executor is inside the shard. The two sides share no state and never wait for each other.
-// Tasks keep their order in both directions.
+// for an executor is inside the event loop. The two sides share no state and never wait for each
+// other. Tasks keep their order in both directions.
 
 #ifndef RASPUTIN_SERVER_NET_TRANSPORT_EVENT_QUEUE_H_
 #define RASPUTIN_SERVER_NET_TRANSPORT_EVENT_QUEUE_H_

@@ -7,7 +7,7 @@
 #include "absl/status/status.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "server/loop/shard/log_lines.h"
+#include "server/loop/turn/log_lines.h"
 #include "server/net/peer/testing/fake_peers.h"
 #include "server/node/bootstrap/bootstrap_service.h"
 #include "server/node/bootstrap/node_info.h"

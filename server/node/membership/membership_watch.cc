@@ -70,7 +70,7 @@ void MembershipWatch::SetRetired(bool retired) {
 void MembershipWatch::Poll() {
   if (scheduler_->shutting_down()) return;
   bool fresh = false;
-  ports_.run_in_shard([this, &fresh] { fresh = ports_.now() < list_fresh_until_; });
+  ports_.run_in_loop([this, &fresh] { fresh = ports_.now() < list_fresh_until_; });
   if (!fresh) AskOtherNodes();
   scheduler_->AddAfter(kPollPeriod, [this] { Poll(); });
 }
@@ -90,10 +90,10 @@ void MembershipWatch::AskOtherNodes() {
   for (const auto& [address, probe] : members) {
     const auto& lost = probe.forgotten_store_ids();
     if (std::find(lost.begin(), lost.end(), manifest.store_id()) == lost.end()) continue;
-    return ports_.run_in_shard([this] { SetRetired(true); });
+    return ports_.run_in_loop([this] { SetRetired(true); });
   }
   // If all nodes have moved, they have to connect in this way before they can update the list.
-  ports_.run_in_shard([&] {
+  ports_.run_in_loop([&] {
     for (const auto& [address, probe] : members) {
       if (!IsListed(book.stores(), probe.store_id())) continue;
       ports_.found(consensus::StoreId(probe.store_id()), probe.peer_address());
@@ -107,7 +107,7 @@ void MembershipWatch::AskOtherNodes() {
                        admin::v1::ListStoresRequest(), &list, kListTimeout);
   if (!answered.ok() || list.stores_size() == 0) return;
   const bool listed = IsListed(list.stores(), manifest.store_id());
-  ports_.run_in_shard([this, listed] { SetRetired(!listed); });
+  ports_.run_in_loop([this, listed] { SetRetired(!listed); });
 }
 
 Probes MembershipWatch::ProbeMembers(const storage::v1::StoreManifest& manifest,

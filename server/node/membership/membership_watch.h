@@ -4,8 +4,8 @@
 // same holds if all other nodes have moved. When no list has arrived for a while, this class
 // therefore probes other nodes, reports where it finds them, and asks one of them for the list.
 //
-// The polling runs on the scheduler. OnStoreList is called inside the shard, and any thread may
-// call RetiredText.
+// The polling runs on the scheduler. OnStoreList is called inside the event loop, and any thread
+// may call RetiredText.
 
 #ifndef RASPUTIN_SERVER_NODE_MEMBERSHIP_MEMBERSHIP_WATCH_H_
 #define RASPUTIN_SERVER_NODE_MEMBERSHIP_MEMBERSHIP_WATCH_H_
@@ -32,11 +32,11 @@ class MembershipWatch {
   struct Ports {
     PeerCaller call_peer;
     std::function<consensus::Instant()> now;
-    // Runs a function inside the shard and waits for it.
-    std::function<void(const std::function<void()>&)> run_in_shard;
-    // Reports, inside the shard, the address at which a listed store has answered.
+    // Runs a function inside the event loop and waits for it.
+    std::function<void(const std::function<void()>&)> run_in_loop;
+    // Reports, inside the event loop, the address at which a listed store has answered.
     std::function<void(consensus::StoreId, const std::string& address)> found;
-    // Reports, inside the shard, that RetiredText() has changed.
+    // Reports, inside the event loop, that RetiredText() has changed.
     std::function<void(const std::string& text)> retired_changed;
   };
 
@@ -64,7 +64,7 @@ class MembershipWatch {
   Scheduler* const scheduler_;
   const Ports ports_;
   std::atomic<bool> retired_{false};
-  // This is used only inside the shard.
+  // This is used only inside the event loop.
   consensus::Instant list_fresh_until_ = consensus::Instant::min();
   // These are used only by Poll.
   size_t rounds_ = 0;

@@ -12,7 +12,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "rasputin/type/v1/range.pb.h"
-#include "server/loop/shard/log_lines.h"
+#include "server/loop/turn/log_lines.h"
 #include "server/net/peer/testing/fake_peers.h"
 #include "server/node/bootstrap/testing/test_node.h"
 #include "server/node/storage/testing/temp_store.h"
@@ -40,7 +40,7 @@ class MembershipWatchTest : public ::testing::Test, protected TempStore {
     MembershipWatch::Ports ports;
     ports.call_peer = peers_.Caller();
     ports.now = [this] { return consensus::Instant(scheduler_.elapsed()); };
-    ports.run_in_shard = [](const auto& work) { work(); };
+    ports.run_in_loop = [](const auto& work) { work(); };
     ports.found = [this](auto id, const std::string& address) { found_[id.value()] = address; };
     ports.retired_changed = [this](const std::string& text) { changes_.push_back(text); };
     return ports;

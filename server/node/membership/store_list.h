@@ -4,8 +4,8 @@
 // on disk as a StoreBook, so that a restarted node finds the others without seeds. Stores that an
 // operator declared lost are never connected.
 //
-// The class is not thread-safe. Load is called before the store is attached to the shard, and all
-// other methods are called inside the shard.
+// The class is not thread-safe. Load is called before the store is attached to the event loop, and
+// all other methods are called inside the event loop.
 
 #ifndef RASPUTIN_SERVER_NODE_MEMBERSHIP_STORE_LIST_H_
 #define RASPUTIN_SERVER_NODE_MEMBERSHIP_STORE_LIST_H_

@@ -15,7 +15,7 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
 #include "server/front/ports/ports.h"
-#include "server/loop/shard/log_lines.h"
+#include "server/loop/turn/log_lines.h"
 #include "server/net/peer/testing/fake_peers.h"
 #include "server/node/recovery/audit_file.h"
 #include "server/node/storage/testing/temp_store.h"

@@ -165,7 +165,7 @@ void Rejoiner::Report(const std::string& state) {
     damage_text_ = text;
   }
   LOG(WARNING) << "Clients must wait: " << text << ". event=rejoin-waits";
-  // The lock is released first, because this enters the shard, where damage_text() is called.
+  // The lock is released first, because this enters the event loop, where damage_text() is called.
   ports_.set_lost(text);
 }
 

@@ -7,7 +7,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "server/front/ports/ports.h"
-#include "server/loop/shard/log_lines.h"
+#include "server/loop/turn/log_lines.h"
 #include "server/node/storage/quarantine.h"
 #include "server/node/storage/testing/temp_store.h"
 #include "server/os/background/testing/manual_scheduler.h"

@@ -1,8 +1,8 @@
 // Puts the rights that the front end reads in force, and saves them in the file ACCESS.
 //
-// One thread builds the table for RightsHolder, and another writes the file. So the shard waits for
-// neither, and a full or stalled disk delays only the confirmation. Both skip to the newest state
-// if changes come faster than they work. The class is thread-safe, except for loading.
+// One thread builds the table for RightsHolder, and another writes the file. So the event loop
+// waits for neither, and a full or stalled disk delays only the confirmation. Both skip to the
+// newest state if changes come faster than they work. The class is thread-safe, except for loading.
 
 #ifndef RASPUTIN_SERVER_NODE_RIGHTS_RIGHTS_KEEPER_H_
 #define RASPUTIN_SERVER_NODE_RIGHTS_RIGHTS_KEEPER_H_

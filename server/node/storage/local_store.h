@@ -95,7 +95,8 @@ class LocalStore {
   const Quarantine quarantine_;
   std::unique_ptr<StorageDir> storage_dir_;
 
-  std::mutex adopt_mutex_;  // It is taken before `manifest_mutex_` and before entering the shard.
+  std::mutex
+      adopt_mutex_;  // It is taken before `manifest_mutex_` and before entering the event loop.
   std::unique_ptr<PosixDirectory> log_directory_;
   std::atomic<bool> open_{false};
   std::atomic<bool> blocked_{false};

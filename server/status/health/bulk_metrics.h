@@ -1,6 +1,6 @@
 // Adds the figures of the bulk files to the metrics.
 //
-// They are read without entering the shard.
+// They are read without entering the event loop.
 
 #ifndef RASPUTIN_SERVER_STATUS_HEALTH_BULK_METRICS_H_
 #define RASPUTIN_SERVER_STATUS_HEALTH_BULK_METRICS_H_

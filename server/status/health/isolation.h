@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "consensus/core/types.h"
-#include "server/loop/shard/arrival.h"
+#include "server/loop/turn/arrival.h"
 
 namespace rasputin::server {
 

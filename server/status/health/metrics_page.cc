@@ -10,8 +10,8 @@
 #include "kv/engine/bulk_values.h"
 #include "kv/format/key.h"
 #include "range/store.h"
-#include "server/loop/runtime/shard_access.h"
-#include "server/loop/shard/shard.h"
+#include "server/loop/runtime/loop_access.h"
+#include "server/loop/turn/event_loop.h"
 #include "server/os/clock/clock.h"
 #include "server/status/health/bulk_metrics.h"
 #include "server/telemetry/metrics/load_text.h"
@@ -26,7 +26,7 @@ void MetricsPage::AddStoreMetrics() {
   client_leases_.AddTo(registry_);
   logs_.AddTo(registry_);
   timeseries_.AddTo(registry_);
-  consensus::log::SharedLog* log = runtime_->shard()->store()->log();
+  consensus::log::SharedLog* log = runtime_->loop()->store()->log();
   registry_->AddCounterSource("rasputin_log_syncs_total", "Syncs of the shared log.",
                               [log] { return static_cast<double>(log->stats().syncs); });
   registry_->AddCounterSource("rasputin_log_written_bytes_total",
@@ -50,7 +50,7 @@ void MetricsPage::AddStoreMetrics() {
                       [this] { return runtime_->disk_watch().Trouble(Now()).empty() ? 0.0 : 1.0; });
   registry_->AddGauge(
       "rasputin_shard_hung",
-      "1 while no turn of the shard has ended for half a lease although one was due.",
+      "1 while no turn of the event loop has ended for half a lease although one was due.",
       [this] { return runtime_->turn_watch().Trouble(Now()).empty() ? 0.0 : 1.0; });
   registry_->AddGauge("rasputin_replicas", "Replicas of this store.",
                       [this] { return static_cast<double>(replicas_.load()); });
@@ -101,7 +101,7 @@ client::HttpResponse MetricsPage::Render() {
 }
 
 client::HttpResponse MetricsPage::RenderAll() {
-  runtime_->access()->RunWithin(ShardAccess::kPageWaitMax, [this] { Sample(); });
+  runtime_->access()->RunWithin(LoopAccess::kPageWaitMax, [this] { Sample(); });
   // The counts of lost writes survive restarts. A 0 before their first sample would make an old
   // loss look like a new one.
   if (sampled_) std::call_once(async_added_, [this] { async_.AddTo(registry_); });
@@ -111,9 +111,9 @@ client::HttpResponse MetricsPage::RenderAll() {
 }
 
 void MetricsPage::Sample() {
-  Shard* shard = runtime_->shard();
-  if (!shard->attached()) return;
-  range::Store* store = shard->store();
+  EventLoop* loop = runtime_->loop();
+  if (!loop->attached()) return;
+  range::Store* store = loop->store();
   const range::ReplicaCounts counts = store->CountReplicas(ReadClocks());
   replicas_ = counts.replicas;
   ranges_led_ = counts.serving;
@@ -123,11 +123,11 @@ void MetricsPage::Sample() {
   lock_waits_ = counters.lock_waits;
   closes_on_demand_ = counters.closes_on_demand;
   follower_reads_ = counters.follower_reads;
-  directory_reads_ = shard->front()->counters().directory_reads;
-  logs_.Update(shard->front()->counters());
-  client_leases_.Update(shard->front()->counters());
-  timeseries_.Update(shard->front()->counters());
-  changes_.Update(shard->front()->counters().subscriptions, counters.changes);
+  directory_reads_ = loop->front()->counters().directory_reads;
+  logs_.Update(loop->front()->counters());
+  client_leases_.Update(loop->front()->counters());
+  timeseries_.Update(loop->front()->counters());
+  changes_.Update(loop->front()->counters().subscriptions, counters.changes);
   StoreActivity activity;
   activity.total = store->TotalLoad(ReadClocks());
   activity.ranges = store->ListLoads(ReadClocks(), kRangesShown);

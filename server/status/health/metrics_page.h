@@ -1,7 +1,7 @@
 // Serves /metrics, and adds the metrics of an open store to the registry.
 //
-// Some figures can be read only inside the shard. If the shard is busy, the page shows their
-// previous values instead of waiting. The class is thread-safe.
+// Some figures can be read only inside the event loop. If the event loop is busy, the page shows
+// their previous values instead of waiting. The class is thread-safe.
 
 #ifndef RASPUTIN_SERVER_STATUS_HEALTH_METRICS_PAGE_H_
 #define RASPUTIN_SERVER_STATUS_HEALTH_METRICS_PAGE_H_
@@ -40,7 +40,7 @@ class MetricsPage {
  private:
   void AddDiskSpace();
   void AddReplicaCounters();
-  // Updates the fields below. It runs inside the shard.
+  // Updates the fields below. It runs inside the event loop.
   void Sample();
 
   MetricsRegistry* const registry_;

@@ -17,14 +17,14 @@ namespace {
 using ::testing::HasSubstr;
 using ::testing::Not;
 
-TEST(MetricsPage, ShowsTheStoreOnceItIsOpenAndDoesNotWaitForABusyShard) {
+TEST(MetricsPage, ShowsTheStoreOnceItIsOpenAndDoesNotWaitForABusyLoop) {
   TestRuntime node;
   MetricsPage page(&node.registry(), &node.runtime());
   ASSERT_TRUE(node.Start().ok());
   EXPECT_THAT(page.Render().body, Not(HasSubstr("rasputin_replicas ")));
   ASSERT_EQ(node.OpenStore(), absl::OkStatus());
   page.AddStoreMetrics();
-  // On a slow machine the shard may be busy at first.
+  // On a slow machine the event loop may be busy at first.
   std::string body;
   for (int i = 0; i < 100 && !absl::StrContains(body, "rasputin_replicas 2\n"); ++i) {
     body = page.Render().body;

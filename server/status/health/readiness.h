@@ -2,9 +2,9 @@
 // health service report this.
 //
 // A node is ready when it does not stop, and its store is open, is still a member, has no current
-// fault, has caught up with the others (server/loop/shard/arrival.h) and is not cut off from them
-// (isolation.h). Any thread may call the const methods at any time. They never wait for the shard,
-// which may hang.
+// fault, has caught up with the others (server/loop/turn/arrival.h) and is not cut off from them
+// (isolation.h). Any thread may call the const methods at any time. They never wait for the event
+// loop, which may hang.
 
 #ifndef RASPUTIN_SERVER_STATUS_HEALTH_READINESS_H_
 #define RASPUTIN_SERVER_STATUS_HEALTH_READINESS_H_
@@ -16,7 +16,7 @@
 
 #include "client/console/http/http_server.h"
 #include "consensus/core/types.h"
-#include "server/loop/shard/arrival.h"
+#include "server/loop/turn/arrival.h"
 #include "server/os/background/scheduler.h"
 #include "server/status/health/isolation.h"
 
@@ -31,7 +31,7 @@ class Readiness {
     Reason lost;     // The node had a store, which is damaged or gone.
     Reason waiting;  // The node waits for its first store.
     Reason retired;  // The store was taken off the list of stores.
-    Reason fault;    // The disk or the shard hangs, or connections are not accepted.
+    Reason fault;    // The disk or the event loop hangs, or connections are not accepted.
     Arrival::Ports arrival;
     Isolation::Ports isolation;
   };

@@ -6,7 +6,7 @@
 
 #include "consensus/core/types.h"
 #include "gtest/gtest.h"
-#include "server/loop/shard/arrival.h"
+#include "server/loop/turn/arrival.h"
 #include "server/os/background/testing/manual_scheduler.h"
 #include "server/status/health/isolation.h"
 

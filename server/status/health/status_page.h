@@ -18,7 +18,7 @@ namespace rasputin::server {
 struct NodeStatus {
   std::string peer_address;
   std::string client_address;
-  // The replicas are absent if the shard was too busy to list them.
+  // The replicas are absent if the event loop was too busy to list them.
   std::optional<std::vector<range::ReplicaStatus>> replicas;
   std::optional<storage::v1::StoreManifest> manifest;
   std::string out_of_service;  // See Readiness::OutOfServiceText.

@@ -39,7 +39,7 @@ TEST(StatusPage, ShowsTheEscapedReasonInsteadOfTheTable) {
   EXPECT_THAT(page.body, Not(HasSubstr("<table")));
 }
 
-TEST(StatusPage, IsUnavailableWhileTheShardIsBusy) { EXPECT_EQ(RenderStatusPage({}).code, 503); }
+TEST(StatusPage, IsUnavailableWhileTheLoopIsBusy) { EXPECT_EQ(RenderStatusPage({}).code, 503); }
 
 }  // namespace
 }  // namespace rasputin::server

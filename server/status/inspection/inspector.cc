@@ -89,8 +89,8 @@ CallResult Inspector::MapHeat(const absl::Cord& request) {
     if (!report.emplace().ParseFromString(store.answer.heat())) report.reset();
   }
   DirectorySample directory;
-  reporter_->ReadShard([&](const ClockReading&, Shard* shard) {
-    directory = SampleDirectory(shard->front()->router(), wanted);
+  reporter_->ReadLoop([&](const ClockReading&, EventLoop* loop) {
+    directory = SampleDirectory(loop->front()->router(), wanted);
   });
   return ToResult(MergeHeat(wanted, survey.now_ms, reports, directory));
 }

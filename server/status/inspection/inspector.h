@@ -1,8 +1,8 @@
 // Serves ListProblems, GetOverview and GetHeatMap, and answers the surveys of other nodes.
 //
-// It has threads of its own and needs neither a quorum nor a working shard, so it still answers
-// when the cluster or this node is in trouble. The class is thread-safe, and never blocks its
-// caller. Like the node, it is never destroyed.
+// It has threads of its own and needs neither a quorum nor a working event loop, so it still
+// answers when the cluster or this node is in trouble. The class is thread-safe, and never blocks
+// its caller. Like the node, it is never destroyed.
 
 #ifndef RASPUTIN_SERVER_STATUS_INSPECTION_INSPECTOR_H_
 #define RASPUTIN_SERVER_STATUS_INSPECTION_INSPECTOR_H_

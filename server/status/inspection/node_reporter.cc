@@ -27,7 +27,7 @@
 namespace rasputin::server {
 namespace {
 
-constexpr Duration kShardWaitMax = std::chrono::milliseconds(400);
+constexpr Duration kLoopWaitMax = std::chrono::milliseconds(400);
 constexpr Duration kExecutorWaitMax = std::chrono::milliseconds(200);
 constexpr size_t kBusyRangesSummed = 2000;
 constexpr size_t kLaggingListed = 10'000;
@@ -134,20 +134,21 @@ void NodeReporter::OnStores(std::vector<type::v1::StoreDescriptor> stores) {
   stores_ = std::move(stores);
 }
 
-bool NodeReporter::ReadShard(const std::function<void(const ClockReading&, Shard*)>& read) {
+bool NodeReporter::ReadLoop(const std::function<void(const ClockReading&, EventLoop*)>& read) {
   if (!runtime_->turn_watch().Trouble(Now()).empty()) return false;
   bool attached = false;
-  runtime_->access()->RunWithin(kShardWaitMax, [&] {
-    attached = runtime_->shard()->attached();
-    if (attached) read(ReadClocks(), runtime_->shard());
+  runtime_->access()->RunWithin(kLoopWaitMax, [&] {
+    attached = runtime_->loop()->attached();
+    if (attached) read(ReadClocks(), runtime_->loop());
   });
   return attached;
 }
 
 int64_t NodeReporter::StoreTimeUs() {
   uint64_t version = 0;
-  ReadShard(
-      [&](const ClockReading& now, Shard* shard) { version = shard->store()->ClockVersion(now); });
+  ReadLoop([&](const ClockReading& now, EventLoop* loop) {
+    version = loop->store()->ClockVersion(now);
+  });
   return static_cast<int64_t>(version >> 16) * 1000;
 }
 
@@ -160,8 +161,8 @@ Survey NodeReporter::BeginSurvey(bool with_ranges) {
     survey.own_store_id = manifest->store_id();
     lost.insert(manifest->forgotten_store_ids().begin(), manifest->forgotten_store_ids().end());
     std::map<uint64_t, std::string> addresses;
-    ReadShard([&](const ClockReading&, Shard* shard) {
-      const client::Router& router = shard->front()->router();
+    ReadLoop([&](const ClockReading&, EventLoop* loop) {
+      const client::Router& router = loop->front()->router();
       addresses = ports_.addresses();
       // A single node is meant to have one replica of each range.
       const bool single = addresses.empty() && lost.empty();
@@ -200,8 +201,8 @@ inspection::v1::InspectResponse NodeReporter::Report(
   if (request.has_activity()) *response.mutable_activity() = DescribeActivity();
   if (request.has_heat() && CheckHeatRequest(request.heat()).ok()) {
     std::optional<heat::v1::HeatReport> report;
-    ReadShard([&](const ClockReading& now, Shard* shard) {
-      report = shard->front()->heat().Report(now, request.heat(), request.now_ms());
+    ReadLoop([&](const ClockReading& now, EventLoop* loop) {
+      report = loop->front()->heat().Report(now, request.heat(), request.now_ms());
     });
     if (report.has_value()) response.set_heat(report->SerializeAsString());
   }
@@ -210,14 +211,14 @@ inspection::v1::InspectResponse NodeReporter::Report(
 
 inspection::v1::Health NodeReporter::DescribeHealth() {
   inspection::v1::Health health;
-  const bool shard_runs = ReadShard([&](const ClockReading& now, Shard* shard) {
-    *health.mutable_store() = DescribeStoreHealth(now, shard);
+  const bool loop_runs = ReadLoop([&](const ClockReading& now, EventLoop* loop) {
+    *health.mutable_store() = DescribeStoreHealth(now, loop);
   });
   health.set_damage(ToUtf8(ports_.damage()));
   health.set_disk_stalled(!runtime_->disk_watch().Trouble(Now()).empty());
   health.set_shard_hung(!runtime_->turn_watch().Trouble(Now()).empty());
   // Reading the folder would hang with the disk.
-  if (shard_runs && !health.disk_stalled()) {
+  if (loop_runs && !health.disk_stalled()) {
     for (const std::string& folder : ports_.quarantined_folders()) {
       health.add_quarantined_folders(ToUtf8(folder));
     }
@@ -236,9 +237,9 @@ inspection::v1::Health NodeReporter::DescribeHealth() {
 }
 
 inspection::v1::StoreHealth NodeReporter::DescribeStoreHealth(const ClockReading& now,
-                                                              Shard* shard) {
+                                                              EventLoop* loop) {
   inspection::v1::StoreHealth health;
-  range::Store* store = shard->store();
+  range::Store* store = loop->store();
   range::Census census = store->TakeCensus(now);
   health.mutable_led_range_ids()->Add(census.led_range_ids.begin(), census.led_range_ids.end());
   health.mutable_other_range_ids()->Add(census.other_range_ids.begin(),
@@ -263,8 +264,8 @@ inspection::v1::StoreHealth NodeReporter::DescribeStoreHealth(const ClockReading
   const DiskSpace disk = disk_space_();
   health.set_disk_bytes(disk.capacity_bytes);
   health.set_disk_free_bytes(disk.available_bytes);
-  *health.mutable_version() = shard->front()->DescribeVersion(now);
-  health.set_placement_paused(shard->front()->IsPlacementPaused(now));
+  *health.mutable_version() = loop->front()->DescribeVersion(now);
+  health.set_placement_paused(loop->front()->IsPlacementPaused(now));
   return health;
 }
 
@@ -274,8 +275,8 @@ inspection::v1::Activity NodeReporter::DescribeActivity() {
   shown->set_uptime_seconds(WholeSeconds(Now() - started_));
   ListClientGroups(ports_.clients(kExecutorWaitMax), shown);
   WaitTally waits;
-  ReadShard([&](const ClockReading& now, Shard* shard) {
-    range::Store* store = shard->store();
+  ReadLoop([&](const ClockReading& now, EventLoop* loop) {
+    range::Store* store = loop->store();
     const range::Census census = store->TakeCensus(now);
     shown->set_leaders(census.led_range_ids.size());
     shown->set_replicas(census.led_range_ids.size() + census.other_range_ids.size());
@@ -283,7 +284,7 @@ inspection::v1::Activity NodeReporter::DescribeActivity() {
     const DiskSpace disk = disk_space_();
     shown->set_disk_bytes(disk.capacity_bytes);
     shown->set_disk_free_bytes(disk.available_bytes);
-    const FrontEnd& front = *shard->front();
+    const FrontEnd& front = *loop->front();
     SumUpCollections(census, store->ListLoads(now, kBusyRangesSummed), front.router(), &activity);
     for (auto& decision : front.NewestDecisions(kOverviewEntriesMax)) {
       *activity.add_decisions() = std::move(decision);

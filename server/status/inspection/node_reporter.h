@@ -1,7 +1,7 @@
 // Describes this node to whoever inspects the cluster, and tells a survey whom to ask.
 //
-// It never waits long for the shard, and not at all for one that hangs. What only the shard knows
-// is then left out. The class is thread-safe.
+// It never waits long for the event loop, and not at all for one that hangs. What only the event
+// loop knows is then left out. The class is thread-safe.
 
 #ifndef RASPUTIN_SERVER_STATUS_INSPECTION_NODE_REPORTER_H_
 #define RASPUTIN_SERVER_STATUS_INSPECTION_NODE_REPORTER_H_
@@ -35,7 +35,7 @@ class NodeReporter {
     std::function<std::vector<std::string>()> quarantined_folders;
     std::function<admin::v1::StoreSecurity()> security;
     std::function<std::vector<ClientTally::Group>(Duration wait)> clients;
-    // See StoreList::Addresses. It is called inside the shard.
+    // See StoreList::Addresses. It is called inside the event loop.
     std::function<std::map<uint64_t, std::string>()> addresses;
   };
 
@@ -44,20 +44,21 @@ class NodeReporter {
                StoreRuntime* runtime, Ports ports);
 
   const std::string& program() const { return program_; }
-  // Notes the listed stores, so that they can be asked even while the shard hangs.
+  // Notes the listed stores, so that they can be asked even while the event loop hangs.
   void OnStores(std::vector<type::v1::StoreDescriptor> stores);
 
   inspection::v1::InspectResponse Report(const inspection::v1::InspectRequest& request);
   // Returns a survey that lists the stores, but has no answers yet.
   Survey BeginSurvey(bool with_ranges);
-  // Runs `read` inside the shard. Returns false instead if no store is open or the shard is stuck.
-  bool ReadShard(const std::function<void(const ClockReading& now, Shard* shard)>& read);
-  // Returns the time by which the store gives versions, or 0 if its shard is not free.
+  // Runs `read` inside the event loop. Returns false instead if no store is open or the event loop
+  // is stuck.
+  bool ReadLoop(const std::function<void(const ClockReading& now, EventLoop* loop)>& read);
+  // Returns the time by which the store gives versions, or 0 if its event loop is not free.
   int64_t StoreTimeUs();
 
  private:
   inspection::v1::Health DescribeHealth();
-  inspection::v1::StoreHealth DescribeStoreHealth(const ClockReading& now, Shard* shard);
+  inspection::v1::StoreHealth DescribeStoreHealth(const ClockReading& now, EventLoop* loop);
   inspection::v1::Activity DescribeActivity();
 
   const Flags& flags_;

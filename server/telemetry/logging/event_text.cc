@@ -62,11 +62,10 @@ constexpr Wording kWordings[] = {
      "This store stops renewing leases, because no write to its disk has ended in time. Unless the "
      "node stood still, check the disk."},
     {EventType::kDiskRecovered, kNews, "This store renews leases again, because its disk answers."},
-    {EventType::kShardHung, kWarning,
+    {EventType::kLoopHung, kWarning,
      "This store stops renewing leases, because its work is stuck. Check the disk and the load of "
      "the machine."},
-    {EventType::kShardRecovered, kNews,
-     "This store renews leases again, because its work goes on."},
+    {EventType::kLoopRecovered, kNews, "This store renews leases again, because its work goes on."},
     {EventType::kValueDamaged, kWarning,
      "A value of $detail bytes in range $range is damaged on this disk. If no repair follows, "
      "start the members of the range that are down."},

@@ -40,7 +40,7 @@ TEST(EventText, EveryTypeHasASentenceWithItsSubjectAndWithoutTermsOrIndexes) {
 TEST(EventText, TroubleAndDamageAreWarnings) {
   for (const EventType type :
        {EventType::kSupportLost, EventType::kLeasesSuspended, EventType::kClockSuspect,
-        EventType::kDiskStalled, EventType::kShardHung, EventType::kValueDamaged,
+        EventType::kDiskStalled, EventType::kLoopHung, EventType::kValueDamaged,
         EventType::kValueLost}) {
     EXPECT_EQ(WeightOf(type), EventWeight::kWarning) << ToString(type);
   }

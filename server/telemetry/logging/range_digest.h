@@ -2,7 +2,7 @@
 //
 // It counts changes of leadership and snapshots. It logs the sums once they have rested for a
 // second, and every ten seconds while they go on. Counting takes constant time and no lock.
-// The class is not thread-safe: it lives inside the shard.
+// The class is not thread-safe: it lives inside the event loop.
 
 #ifndef RASPUTIN_SERVER_TELEMETRY_LOGGING_RANGE_DIGEST_H_
 #define RASPUTIN_SERVER_TELEMETRY_LOGGING_RANGE_DIGEST_H_

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/loop/shard/log_lines.h"
+#include "server/loop/turn/log_lines.h"
 
 namespace rasputin::server {
 namespace {

@@ -40,7 +40,7 @@ void RenderTotal(const RangeLoad& total, std::string* out) {
   Line(kBytes, Label("kind", "read"), total.read_bytes_per_second(), out);
   Line(kBytes, Label("kind", "write"), total.written_bytes_per_second(), out);
   constexpr char kCpu[] = "rasputin_shard_cpu_cores";
-  Head(kCpu, "gauge", "Processor time of the shard's turns, in cores, over 10 seconds.", out);
+  Head(kCpu, "gauge", "Processor time of the event loop's turns, in cores, over 10 seconds.", out);
   Line(kCpu, "", total.cpu_cores(), out);
 }
 

@@ -1,4 +1,4 @@
-// Defines the metrics of clients' requests, which both the shard and the executors count.
+// Defines the metrics of clients' requests, which both the event loop and the executors count.
 //
 // A method is named like "KvService/Get". The functions are thread-safe.
 

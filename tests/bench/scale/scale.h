@@ -33,7 +33,7 @@ struct IdleCost {
   double wire_packets = 0;   // Likewise.
   double written_bytes = 0;  // Per second, mean of the nodes.
   double log_records = 0;    // Likewise: appended to the shared log.
-  double turns = 0;          // Likewise: turns of the shard.
+  double turns = 0;          // Likewise: turns of the event loop.
 };
 
 // Times in seconds.

@@ -147,7 +147,7 @@ void Troupe::Strike() {
   if (number < 0 || random_.Chance(0.4)) number = stage_->SomeNode();
   Node* node = &stage_->cluster.node(number);
   const RealTime length = 1 + random_.ExponentialNs(plan_.length_mean);
-  if (random_.Chance(0.25)) return node->HangShard(length);
+  if (random_.Chance(0.25)) return node->HangLoop(length);
   node->Kill(random_.Chance(0.5) ? KillKind::kProcess : KillKind::kPowerLoss);
   stage_->After(length, [node] {
     if (!node->alive()) node->Start();

@@ -55,7 +55,7 @@ void Meddler::OnPrepared(range::RangeId range, int coordinator) {
 void Meddler::Strike(int number) {
   Node* node = &stage_->cluster.node(number);
   const RealTime length = 1 + random_.ExponentialNs(plan_.length_mean);
-  if (random_.Chance(0.5)) return node->HangShard(length);
+  if (random_.Chance(0.5)) return node->HangLoop(length);
   node->Kill(KillKind::kProcess);
   stage_->After(length, [node] {
     if (!node->alive()) node->Start();

@@ -31,7 +31,7 @@ class HeatTest(collections.ClusterCase):
         return until(attempt, "a new column")
 
     def get_at(self, store):
-        """Gets a key at its leader's node, which answers most such gets outside of its shard."""
+        """Gets a key at its leader's node, which answers most such gets outside of its loop."""
         caller = next(self.cluster.callers[n] for n in range(3) if self.store_of(n) == store)
         for _ in range(GETS):
             until(lambda: caller.call("KvService/Get", 60, key=b"melon").code == "OK", "a get")

@@ -26,7 +26,7 @@ ORDER = {
     "server/os": "clock|disk|processor|flags|background",
     "server/telemetry": "metrics logging|audit",
     "server/net": "accept|transport tls rpc services|peer",
-    "server/loop": "direct shard runtime|intake",
+    "server/loop": "direct turn runtime|intake",
     "server/status": "health|inspection",
     "server/node": "storage|rights bootstrap|recovery membership|repair",
     "client": "route|identity|output tls internal streams . compat|recipes|console "

@@ -19,9 +19,9 @@
 #include "server/loop/intake/call_dispatch.h"
 #include "server/loop/runtime/flag_options.h"
 #include "server/loop/runtime/listeners.h"
-#include "server/loop/runtime/shard_access.h"
+#include "server/loop/runtime/loop_access.h"
 #include "server/loop/runtime/store_runtime.h"
-#include "server/loop/shard/shard.h"
+#include "server/loop/turn/event_loop.h"
 #include "server/net/peer/peer_listener.h"
 #include "server/net/rpc/client_port.h"
 #include "server/net/services/catalog.h"
@@ -50,7 +50,7 @@ class TestRuntime {
     handlers.catalog = &parts_->catalog;
     handlers.client_calls = &parts_->dispatch;
     handlers.direct_servers = std::move(direct_servers);
-    handlers.replication = runtime().shard();
+    handlers.replication = runtime().loop();
     handlers.leases = runtime().lease_thread();
     handlers.peer_calls = std::move(peer_calls);
     absl::Status status = parts_->listeners.Listen(flags(), std::move(handlers));
@@ -73,7 +73,7 @@ class TestRuntime {
         runtime().Open(RocksOptionsOf(flags(), flags().storage_dir + "/state"),
                        BulkOptionsOf(flags()), StoreOptionsOf(flags(), 1), parts_->log.get());
     if (!store.ok()) return store.status();
-    Shard::Hooks hooks;
+    EventLoop::Hooks hooks;
     hooks.stores = [](const auto&, const auto&) {};
     hooks.greeted = [](StoreId, const auto&) {};
     runtime().Attach(*std::move(store), FrontOptionsOf(flags(), 1), {}, hooks, [] {});
@@ -92,7 +92,7 @@ class TestRuntime {
   Flags& flags() { return parts_->flags; }
   MetricsRegistry& registry() { return parts_->registry; }
   StoreRuntime& runtime() { return parts_->runtime; }
-  ShardAccess& access() { return *runtime().access(); }
+  LoopAccess& access() { return *runtime().access(); }
 
  private:
   static Flags SmallFlags() {
@@ -110,7 +110,7 @@ class TestRuntime {
     MetricsRegistry registry;
     std::unique_ptr<PosixDirectory> log;
     StoreRuntime runtime{flags, &registry, [](const absl::Status& error) { LOG(FATAL) << error; }};
-    CallDispatch dispatch{&catalog, &registry, runtime.shard(), [] { return false; }};
+    CallDispatch dispatch{&catalog, &registry, runtime.loop(), [] { return false; }};
     Listeners listeners{&registry, runtime.access()};
   };
 

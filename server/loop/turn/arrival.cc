@@ -1,0 +1,105 @@
+// See the header.
+
+#include "server/loop/turn/arrival.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+
+namespace rasputin::server {
+
+Arrival::Arrival(consensus::StoreId self, consensus::Instant opened, Ports ports)
+    : self_(self),
+      opened_(opened),
+      ports_(std::move(ports)),
+      text_("the store was opened a moment ago") {}
+
+bool Arrival::Look(consensus::Instant now) {
+  std::string text = now - opened_ >= kWaitMax ? "" : WaitsFor(now);
+  const std::lock_guard<std::mutex> lock(mutex_);
+  text_ = std::move(text);
+  return text_.empty();
+}
+
+std::string Arrival::Text() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return text_;
+}
+
+std::string Arrival::WaitsFor(consensus::Instant now) {
+  const std::optional<View> view = ports_.view();
+  if (!view.has_value()) return "the store is busy";
+  std::string text = WaitsForPeers(now, view->peers);
+  return text.empty() ? WaitsForRanges(*view) : text;
+}
+
+std::string Arrival::WaitsForPeers(consensus::Instant now, const std::vector<PeerContact>& peers) {
+  const auto there = static_cast<size_t>(std::count_if(
+      peers.begin(), peers.end(), [](const PeerContact& peer) { return peer.reaches_us; }));
+  const bool most_are_there = 2 * (there + 1) > peers.size() + 1;
+  std::vector<uint64_t> missing;
+  away_.clear();
+  for (const PeerContact& peer : peers) {
+    if (peer.reaches_us) continue;
+    const bool is_silent = !peer.is_reached && most_are_there && now - opened_ >= kSilenceMax;
+    if (is_silent || peer.is_known_down) {
+      away_.insert(peer.store.value());
+    } else {
+      missing.push_back(peer.store.value());
+    }
+  }
+  if (missing.empty()) return "";
+  return absl::StrCat("not reached yet by the stores ", absl::StrJoin(missing, ","),
+                      ": they look up this node's --advertise-host again every second");
+}
+
+std::string Arrival::WaitsForRanges(const View& view) {
+  size_t asked = 0;
+  size_t behind = 0;
+  for (const type::v1::RangeDescriptor& range : view.ranges) {
+    if (caught_up_.count(range.range_id()) > 0 || HasNoMajority(range)) continue;
+    if (asked == kRangesPerLook) {
+      ++behind;
+      continue;
+    }
+    ++asked;
+    const std::optional<admin::v1::DescribeRangeResponse> report =
+        ports_.describe(range.range_id());
+    // Each of the others may take as long to say nothing.
+    if (!report.has_value()) asked = kRangesPerLook;
+    if (!report.has_value() || !HasCaughtUp(range.range_id(), view, *report)) ++behind;
+  }
+  if (behind == 0) return "";
+  return absl::StrCat("catching up with the others: ", behind, " ranges are left");
+}
+
+bool Arrival::HasNoMajority(const type::v1::RangeDescriptor& range) const {
+  const auto& replicas = range.replicas();
+  const auto down = std::count_if(replicas.begin(), replicas.end(), [this](const auto& replica) {
+    return away_.count(replica.store_id()) > 0;
+  });
+  return 2 * (replicas.size() - down) <= replicas.size();
+}
+
+// By what its leader knows: under load the end moves on, so what counts is where it was.
+// The entries must be applied too. A split among them makes a range that the view lacks until then.
+bool Arrival::HasCaughtUp(uint64_t range_id, const View& view,
+                          const admin::v1::DescribeRangeResponse& report) {
+  if (!report.serving()) return false;
+  const uint64_t target = targets_.try_emplace(range_id, report.committed_index()).first->second;
+  const auto& members = report.members();
+  const auto own = std::find_if(members.begin(), members.end(), [this](const auto& member) {
+    return member.store_id() == self_.value();
+  });
+  const auto applied = view.applied.find(range_id);
+  const bool has_applied = applied != view.applied.end() && applied->second >= target;
+  // It leads the range by now, or is no member any more.
+  const bool done = own == members.end() || (own->supported() && !own->needs_snapshot() &&
+                                             own->match_index() >= target && has_applied);
+  if (done) caught_up_.insert(range_id);
+  return done;
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,89 @@
+// Whether a store that was opened has arrived: the others reach it, and it has what they have.
+//
+// Until then the node is not ready, so that whoever restarts one node after another does not take
+// the next one while this one is still away from the others' point of view. Once arrived it stays
+// so: what happens later is for clients and leases to notice, not for restarts. A cluster must be
+// able to form, so nothing here waits for ever: stores whose process is known to be down are not
+// waited for, nor those that are silent while most others are there, and after ten minutes nobody
+// is. Not responsible for asking (ports) nor for when. Look is for one thread at a time, Text for
+// any.
+
+#ifndef RASPUTIN_SERVER_LOOP_TURN_ARRIVAL_H_
+#define RASPUTIN_SERVER_LOOP_TURN_ARRIVAL_H_
+
+#include <functional>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "consensus/core/types.h"
+#include "rasputin/admin/v1/admin.pb.h"
+#include "rasputin/type/v1/range.pb.h"
+
+namespace rasputin::server {
+
+// Another store of the list, as this one knows it.
+struct PeerContact {
+  consensus::StoreId store;
+  bool reaches_us = false;     // Its stream to this store is open.
+  bool is_reached = false;     // And this store's to it.
+  bool is_known_down = false;  // Its machine says that nothing listens there.
+};
+
+class Arrival {
+ public:
+  // A silent store is waited for so long while most of the others are there.
+  static constexpr consensus::Duration kSilenceMax = std::chrono::seconds(15);
+  static constexpr consensus::Duration kWaitMax = std::chrono::minutes(10);
+  // Ranges asked for in one look: others want the thread, too.
+  static constexpr size_t kRangesPerLook = 64;
+
+  struct View {
+    std::vector<PeerContact> peers;
+    // Of the replicas that this store has and does not lead.
+    std::vector<type::v1::RangeDescriptor> ranges;
+    // By range: the index that this store's replica has applied.
+    std::map<uint64_t, uint64_t> applied;
+  };
+  struct Ports {
+    // nullopt: the store is busy.
+    std::function<std::optional<View>()> view;
+    // What the leader of the range says of it; nullopt: nobody answers for it. May block.
+    std::function<std::optional<admin::v1::DescribeRangeResponse>(uint64_t range_id)> describe;
+  };
+
+  // `self`: this store; it was opened at `opened`.
+  Arrival(consensus::StoreId self, consensus::Instant opened, Ports ports);
+
+  // True: it has arrived, and need not look again.
+  bool Look(consensus::Instant now);
+  // What it waits for, for people; empty: it has arrived.
+  std::string Text() const;
+
+ private:
+  std::string WaitsFor(consensus::Instant now);
+  std::string WaitsForPeers(consensus::Instant now, const std::vector<PeerContact>& peers);
+  std::string WaitsForRanges(const View& view);
+  // Whether too many of its members are down for it to have a leader.
+  bool HasNoMajority(const type::v1::RangeDescriptor& range) const;
+  bool HasCaughtUp(uint64_t range_id, const View& view,
+                   const admin::v1::DescribeRangeResponse& report);
+
+  const consensus::StoreId self_;
+  const consensus::Instant opened_;
+  const Ports ports_;
+  std::set<uint64_t> away_;  // Stores that are not waited for.
+  std::map<uint64_t, uint64_t>
+      targets_;                   // By range: the index that was committed when asked first.
+  std::set<uint64_t> caught_up_;  // Ranges.
+
+  mutable std::mutex mutex_;
+  std::string text_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_LOOP_TURN_ARRIVAL_H_

@@ -1,0 +1,122 @@
+// What a restarted store waits for, and what it does not wait for, in numbers.
+
+#include "server/loop/turn/arrival.h"
+
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+
+namespace rasputin::server {
+namespace {
+
+using consensus::StoreId;
+using std::chrono::seconds;
+using ::testing::HasSubstr;
+
+constexpr uint64_t kRange = 2;
+const consensus::Instant kOpened{std::chrono::hours(1)};
+
+type::v1::RangeDescriptor RangeOn(const std::vector<uint64_t>& stores) {
+  type::v1::RangeDescriptor range;
+  range.set_range_id(kRange);
+  for (const uint64_t store : stores) range.add_replicas()->set_store_id(store);
+  return range;
+}
+
+// Store 3 of three; its leader's answer has store 3 as a member.
+class ArrivalTest : public ::testing::Test {
+ protected:
+  ArrivalTest() {
+    view_.peers = {{StoreId(1), true, true, false}, {StoreId(2), true, true, false}};
+    view_.applied[kRange] = 100;
+    report_.set_serving(true);
+    report_.set_committed_index(100);
+    admin::v1::MemberStatus* member = report_.add_members();
+    member->set_store_id(3);
+    member->set_match_index(100);
+    member->set_supported(true);
+  }
+  bool Look(consensus::Duration after) { return arrival_.Look(kOpened + after); }
+
+  Arrival::View view_;
+  admin::v1::DescribeRangeResponse report_;
+  Arrival arrival_{StoreId(3),
+                   kOpened,
+                   {[this] { return view_; },
+                    [this](uint64_t) -> std::optional<admin::v1::DescribeRangeResponse> {
+                      if (!report_.serving()) return std::nullopt;
+                      return report_;
+                    }}};
+};
+
+TEST_F(ArrivalTest, AClusterOfOneHasArrivedAtOnce) {
+  EXPECT_THAT(arrival_.Text(), HasSubstr("a moment ago"));
+  view_ = {};
+  EXPECT_TRUE(Look(seconds(0)));
+  EXPECT_EQ(arrival_.Text(), "");
+}
+
+TEST_F(ArrivalTest, WaitsForEachStoreThatItReachesToReachIt) {
+  view_.peers[1].reaches_us = false;
+  EXPECT_FALSE(Look(seconds(1)));
+  EXPECT_THAT(arrival_.Text(), HasSubstr("by the stores 2"));
+  EXPECT_FALSE(Look(seconds(500))) << "it is there, so it is only a matter of time";
+  view_.peers[1].reaches_us = true;
+  EXPECT_TRUE(Look(seconds(501)));
+}
+
+TEST_F(ArrivalTest, ASilentStoreIsNotWaitedForForLongIfMostAreThere) {
+  view_.peers[1] = {StoreId(2), false, false, false};
+  EXPECT_FALSE(Look(seconds(14)));
+  EXPECT_TRUE(Look(seconds(15)));
+}
+
+TEST_F(ArrivalTest, WithoutAMajorityItIsPerhapsThisNodeThatIsCutOff) {
+  view_.peers = {{StoreId(1), false, false, false}, {StoreId(2), false, false, false}};
+  EXPECT_FALSE(Look(seconds(599)));
+  EXPECT_TRUE(Look(seconds(600)));
+}
+
+TEST_F(ArrivalTest, NodesThatAreStartedOneAfterAnotherDoNotWaitForTheNext) {
+  view_.peers = {{StoreId(1), false, false, true}, {StoreId(2), false, false, true}};
+  view_.ranges = {RangeOn({1, 2, 3})};
+  report_.set_serving(false);  // Two of three are down: nobody leads.
+  EXPECT_TRUE(Look(seconds(0)));
+}
+
+TEST_F(ArrivalTest, WaitsUntilItHasWhatWasCommittedWhenItAskedFirst) {
+  view_.ranges = {RangeOn({1, 2, 3})};
+  report_.mutable_members(0)->set_match_index(40);
+  EXPECT_FALSE(Look(seconds(1)));
+  EXPECT_THAT(arrival_.Text(), HasSubstr("1 ranges are left"));
+  report_.set_committed_index(5000);
+  report_.mutable_members(0)->set_match_index(99);
+  EXPECT_FALSE(Look(seconds(2)));
+  report_.mutable_members(0)->set_match_index(100);
+  EXPECT_TRUE(Look(seconds(3))) << "under load the end moves on";
+}
+
+TEST_F(ArrivalTest, WaitsUntilItHasAppliedThatAndForTheRangesThatSplitOffMeanwhile) {
+  view_.ranges = {RangeOn({1, 2, 3})};
+  view_.applied[kRange] = 99;
+  EXPECT_FALSE(Look(seconds(1)));
+  view_.applied[kRange] = 100;
+  view_.ranges.push_back(RangeOn({1, 2, 3}));
+  view_.ranges.back().set_range_id(kRange + 1);
+  EXPECT_FALSE(Look(seconds(2)));
+  view_.applied[kRange + 1] = 100;
+  EXPECT_TRUE(Look(seconds(3)));
+}
+
+TEST_F(ArrivalTest, WaitsForALeaderAndForTheLeaderToCountOnIt) {
+  view_.ranges = {RangeOn({1, 2, 3})};
+  report_.set_serving(false);
+  EXPECT_FALSE(Look(seconds(1)));
+  report_.set_serving(true);
+  report_.mutable_members(0)->set_supported(false);
+  EXPECT_FALSE(Look(seconds(2)));
+  report_.mutable_members(0)->set_supported(true);
+  EXPECT_TRUE(Look(seconds(3)));
+}
+
+}  // namespace
+}  // namespace rasputin::server

@@ -1,0 +1,484 @@
+// The turn, and what feeds it; see the header.
+
+#include "server/loop/turn/event_loop.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "server/front/routing/forward_frame.h"
+#include "server/os/clock/clock.h"
+
+namespace rasputin::server {
+namespace {
+
+// Rounds of store and front end in one turn; what is left is due at once in the next.
+constexpr int kRoundsMax = 4;
+// A thread runs at most so many turns in a row, because its own sockets or syncs wait meanwhile.
+constexpr int kTurnsInARowMax = 2;
+constexpr char kRetired[] = "the store was taken off the list of stores";
+
+}  // namespace
+
+namespace wire = consensus::wire;
+
+namespace {
+
+const char* KindName(type::v1::DecisionKind kind) {
+  return kind == type::v1::DECISION_KIND_SPLIT      ? "split"
+         : kind == type::v1::DECISION_KIND_MERGE    ? "merge"
+         : kind == type::v1::DECISION_KIND_REPLICAS ? "replicas"
+         : kind == type::v1::DECISION_KIND_LEASE    ? "lease"
+                                                    : "other";
+}
+
+const char* OutcomeName(type::v1::DecisionOutcome outcome) {
+  return outcome == type::v1::DECISION_OUTCOME_NOT_TAKEN ? "not-taken"
+         : outcome == type::v1::DECISION_OUTCOME_BEGUN   ? "begun"
+         : outcome == type::v1::DECISION_OUTCOME_DONE    ? "done"
+                                                         : "failed";
+}
+
+std::string SentenceOfDecision(const type::v1::Decision& decision) {
+  const type::v1::DecisionKind kind = decision.kind();
+  const type::v1::DecisionOutcome outcome = decision.outcome();
+  const char* change = kind == type::v1::DECISION_KIND_SPLIT      ? "A split"
+                       : kind == type::v1::DECISION_KIND_MERGE    ? "A merge"
+                       : kind == type::v1::DECISION_KIND_REPLICAS ? "A change of the replicas"
+                       : kind == type::v1::DECISION_KIND_LEASE    ? "A change of the leader"
+                                                                  : "A change";
+  const char* state = outcome == type::v1::DECISION_OUTCOME_NOT_TAKEN ? " is not made."
+                      : outcome == type::v1::DECISION_OUTCOME_BEGUN   ? " has begun."
+                      : outcome == type::v1::DECISION_OUTCOME_DONE    ? " is done."
+                                                                      : " has failed.";
+  if (decision.range_id() == 0) return absl::StrCat(change, state);
+  return absl::StrCat(change, " of range ", decision.range_id(), state);
+}
+
+}  // namespace
+
+EventLoop::EventLoop(MetricsRegistry* registry, EventRecorder* recorder, Fatal fatal)
+    : recorder_(recorder),
+      fatal_(std::move(fatal)),
+      turn_seconds_(registry->AddHistogram("rasputin_turn_seconds",
+                                           "Time that a turn of the event loop took.")),
+      turns_(registry->AddCounter("rasputin_turns_total", "Turns of the event loop.")),
+      snapshots_(registry->AddCounter("rasputin_snapshots_installed_total",
+                                      "Snapshots that replicas of this store have installed.")),
+      registry_(registry),
+      front_metrics_(registry) {}
+
+EventLoop::~EventLoop() = default;
+
+void EventLoop::SetExecutorHooks(std::function<void()> before_turn,
+                                 std::function<void()> after_leaving) {
+  before_turn_ = std::move(before_turn);
+  after_leaving_ = std::move(after_leaving);
+}
+
+void EventLoop::Run(const std::function<void()>& feed) {
+  turnstile_.Enter();
+  NoteBegin();
+  feed();
+  RunTurnsAndLeave();
+}
+
+bool EventLoop::RunWithin(consensus::Duration wait, const std::function<void()>& feed) {
+  if (!turnstile_.EnterWithin(wait)) return false;
+  NoteBegin();
+  feed();
+  RunTurnsAndLeave();
+  return true;
+}
+
+bool EventLoop::RunIfFree() {
+  if (!turnstile_.TryEnterOrMark()) return false;
+  NoteBegin();
+  RunTurnsAndLeave();
+  return true;
+}
+
+void EventLoop::NoteBegin() {
+  turn_began_ns_.store(server::Now().time_since_epoch().count());
+  turn_cpu_began_ = ThreadCpuTime();
+}
+
+void EventLoop::RunTurnsAndLeave() {
+  for (int turns = 1;; ++turns) {
+    before_turn_();
+    Turn();
+    turn_began_ns_.store(0);
+    if (turnstile_.Leave()) break;
+    if (turns == kTurnsInARowMax) {
+      // The first executor runs the turn that the mark asked for.
+      due_ns_.store(consensus::Instant::min().time_since_epoch().count());
+      turnstile_.LeaveDespiteMark();
+      break;
+    }
+    NoteBegin();
+  }
+  after_leaving_();
+}
+
+std::optional<consensus::Instant> EventLoop::BusySince() const {
+  const int64_t began_ns = turn_began_ns_.load();
+  if (began_ns == 0) return std::nullopt;
+  return consensus::Instant(consensus::Duration(began_ns));
+}
+
+void EventLoop::PostDurable(consensus::log::Lsn durable) {
+  std::lock_guard<std::mutex> lock(inbox_mutex_);
+  durable_ = durable;
+}
+
+void EventLoop::PostPeerClock(StoreId peer, consensus::Instant received, uint64_t wall_us) {
+  std::lock_guard<std::mutex> lock(inbox_mutex_);
+  peer_clocks_[peer] = {received, wall_us};
+}
+
+void EventLoop::PostLeaseUpdates(std::vector<consensus::lease::LeaseUpdate> updates) {
+  std::lock_guard<std::mutex> lock(inbox_mutex_);
+  std::move(updates.begin(), updates.end(), std::back_inserter(lease_updates_));
+}
+
+void EventLoop::DrainInbox(const ClockReading& now) {
+  consensus::log::Lsn durable;
+  std::vector<consensus::lease::LeaseUpdate> updates;
+  std::map<StoreId, PeerClock> clocks;
+  {
+    std::lock_guard<std::mutex> lock(inbox_mutex_);
+    std::swap(durable, durable_);
+    updates.swap(lease_updates_);
+    clocks.swap(peer_clocks_);
+  }
+  for (const auto& [peer, clock] : clocks) {
+    store_->OnPeerClock(peer, clock.received, clock.wall_us);
+  }
+  if (!updates.empty()) store_->OnLeaseUpdates(now, std::move(updates));
+  if (durable.IsSet()) store_->OnLogDurable(now, durable);
+}
+
+consensus::Instant EventLoop::CallsStartAt() const {
+  if (calls_.empty()) return consensus::Instant::max();
+  if (shutting_down_) return consensus::Instant::min();
+  return write_gate_.OpensAt(front_->load().held_requests, store_->log()->IsWriting());
+}
+
+void EventLoop::StartCalls(const ClockReading& now) {
+  if (now.boot < CallsStartAt()) return;
+  write_gate_.OnOpened(now.boot);
+  for (const auto& [call, method] : calls_) {
+    ClientCall client_call;
+    client_call.method = method;
+    client_call.request = call->TakeRequest();
+    client_call.deadline = call->deadline();
+    client_call.completion = call;
+    client_call.caller = call->caller;
+    call->tag = front_->Start(now, std::move(client_call));
+  }
+  calls_.clear();
+}
+
+void EventLoop::Turn() {
+  if (store_ == nullptr) {
+    due_ns_.store(consensus::Instant::max().time_since_epoch().count());
+    return;
+  }
+  const ClockReading now = ReadClocks();
+  DrainInbox(now);
+  if (!messages_.empty()) {
+    std::vector<consensus::Message> messages;
+    messages.swap(messages_);
+    store_->Step(now, std::move(messages));
+  }
+  permits_.Run(now, store_.get());
+  front_->BeginTurn();
+  StartCalls(now);
+  if (look_for_stores_) front_->LookForStores();
+  look_for_stores_ = false;
+  front_->Run(now);
+  for (int round = 0; round < kRoundsMax; ++round) {
+    const absl::Status status = store_->RunTurn(now);
+    if (!status.ok()) {
+      fatal_(status);
+      return;
+    }
+    if (store_->log()->HasPending()) hooks_.wake_log_writer();
+    front_->Run(now);
+    if (store_->NextDeadline() > now.boot && front_->NextDeadline() > now.boot) break;
+  }
+  if (const auto peers = store_->TakeLeasePeers()) hooks_.lease_peers(*peers);
+  for (const auto& [store, link] : links_) {
+    link->stream()->Tick(now.boot);
+    link->Flush();
+  }
+  ending_links_.erase(std::remove_if(ending_links_.begin(), ending_links_.end(),
+                                     [](const auto& link) { return link->stream()->Ended(); }),
+                      ending_links_.end());
+  if (shutting_down_) hands_over_.store(store_->IsHandingOver());
+  digest_.Tick(now.boot);
+  due_ns_.store(NextDeadline().time_since_epoch().count());
+  store_->OnTurnCpu(now, ThreadCpuTime() - turn_cpu_began_);
+  front_metrics_.Update(front_->counters(), front_->load());
+  turns_->Increment();
+  turn_seconds_->Record(server::Now() - now.boot);
+}
+
+consensus::Instant EventLoop::NextDeadline() const {
+  if (front_->WaitsForNextTurn()) return consensus::Instant::min();
+  consensus::Instant at = std::min(store_->NextDeadline(), front_->NextDeadline());
+  for (const auto& [store, link] : links_) at = std::min(at, link->stream()->NextDeadline());
+  return std::min({at, CallsStartAt(), digest_.NextDeadline()});
+}
+
+void EventLoop::Attach(std::unique_ptr<range::Store> store, const FrontOptions& front_options,
+                       std::map<StoreId, std::unique_ptr<ReplicateLink>> links, Hooks hooks) {
+  CHECK(store_ == nullptr);
+  store_ = std::move(store);
+  links_ = std::move(links);
+  hooks_ = std::move(hooks);
+  store_port_ = std::make_unique<RangeStorePort>(store_.get());
+  FrontPorts ports;
+  ports.store = store_port_.get();
+  ports.peers = this;
+  ports.versions = hooks_.versions;
+  ports.stores = this;
+  ports.decisions = this;
+  ports.rights = hooks_.rights;
+  front_ = std::make_unique<FrontEnd>(front_options, ports);
+  for (const range::RangeDescriptor& descriptor : early_descriptors_) {
+    front_->OnDescriptor(descriptor, false);
+  }
+  early_descriptors_.clear();
+}
+
+void EventLoop::SetLink(StoreId store, std::unique_ptr<ReplicateLink> link) {
+  DropLink(store);
+  links_.emplace(store, std::move(link));
+}
+
+void EventLoop::DropLink(StoreId store) {
+  const auto found = links_.find(store);
+  if (found == links_.end()) return;
+  found->second->stream()->Stop();
+  ending_links_.push_back(std::move(found->second));
+  links_.erase(found);
+}
+
+std::vector<PeerContact> EventLoop::Contacts() const {
+  std::vector<PeerContact> contacts;
+  for (const auto& [store, link] : links_) {
+    const auto newest = newest_inbound_.find(store);
+    PeerContact contact;
+    contact.store = store;
+    contact.reaches_us = newest != newest_inbound_.end() && inbound_.count(newest->second) > 0;
+    contact.is_reached = link->stream()->Up();
+    contact.is_known_down = !contact.is_reached && link->nobody_listens();
+    contacts.push_back(contact);
+  }
+  return contacts;
+}
+
+void EventLoop::Detach() {
+  digest_.Flush();
+  permits_.Clear();
+  front_.reset();
+  store_.reset();
+}
+
+void EventLoop::StartCall(ServerCall* call, Method method) {
+  call->tag = kNoCall;
+  calls_.emplace_back(call, method);
+  write_gate_.OnCall(method);
+}
+
+void EventLoop::ResumeCall(ServerCall* call) {
+  if (front_ != nullptr) front_->Resume(ReadClocks(), call->tag);
+}
+
+void EventLoop::CancelCall(ServerCall* call) {
+  const auto waiting = std::find_if(calls_.begin(), calls_.end(),
+                                    [call](const auto& entry) { return entry.first == call; });
+  if (waiting != calls_.end()) {
+    calls_.erase(waiting);
+  } else if (front_ != nullptr) {
+    front_->Cancel(call->tag);
+  }
+}
+
+void EventLoop::OnPeerBroken(StoreId peer, const std::vector<uint64_t>& not_sent) {
+  look_for_stores_ = true;  // It may come back elsewhere.
+  if (front_ != nullptr) front_->OnPeerBroken(ReadClocks(), peer, not_sent);
+}
+
+void EventLoop::BeginShutdown() {
+  if (store_ == nullptr) return;
+  shutting_down_ = true;
+  hands_over_.store(true);
+  store_->BeginShutdown(ReadClocks());
+}
+
+void EventLoop::RefuseRequests() {
+  if (store_ == nullptr) return;
+  if (!shutting_down_) BeginShutdown();  // The node got its store after the stop had begun.
+  hands_over_.store(true);
+  store_->RefuseRequests();
+  if (front_ != nullptr) front_->StopRepeating(ReadClocks());
+}
+
+ReplicateLink* EventLoop::LinkTo(StoreId store) {
+  const auto found = links_.find(store);
+  if (found != links_.end()) return found->second.get();
+  look_for_stores_ = true;
+  return nullptr;
+}
+
+void EventLoop::Send(StoreId to, std::vector<consensus::Message> messages) {
+  ReplicateLink* link = LinkTo(to);
+  if (link != nullptr) link->Send(std::move(messages));
+}
+
+void EventLoop::OnEvent(const consensus::Event& event) {
+  recorder_->Record(event);
+  digest_.OnEvent(event);
+}
+
+void EventLoop::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads) {
+  if (front_ == nullptr) {
+    early_descriptors_.push_back(descriptor);
+  } else {
+    front_->OnDescriptor(descriptor, leads);
+  }
+}
+
+void EventLoop::OnLeader(RangeId range, StoreId leader) {
+  if (front_ != nullptr) front_->OnLeader(range, leader);
+}
+
+void EventLoop::OnRemoved(RangeId range) {
+  digest_.OnRemoved(range);
+  if (front_ != nullptr) front_->OnRemoved(range);
+}
+
+void EventLoop::OnDecision(const type::v1::Decision& decision) {
+  const std::string kind = KindName(decision.kind());
+  const std::string outcome = OutcomeName(decision.outcome());
+  registry_
+      ->AddCounter("rasputin_autopilot_decisions_total",
+                   "What this store decided about ranges by itself.",
+                   absl::StrCat("kind=\"", kind, "\",outcome=\"", outcome, "\""))
+      ->Increment();
+  // A store that returns gets thousands of leaderships back, so only their failures have lines.
+  if (decision.kind() == type::v1::DECISION_KIND_LEASE) {
+    if (decision.outcome() == type::v1::DECISION_OUTCOME_DONE) digest_.OnLeadershipBalanced();
+    if (decision.outcome() != type::v1::DECISION_OUTCOME_FAILED && !VLOG_IS_ON(1)) return;
+  }
+  LOG(INFO) << SentenceOfDecision(decision) << " decision kind=" << kind << " outcome=" << outcome
+            << " range=" << decision.range_id() << " reason=\"" << decision.reason()
+            << "\" event=decision";
+}
+
+void EventLoop::OnInstalled(RangeId range, consensus::LogPosition position) {
+  snapshots_->Increment();
+  digest_.OnSnapshotInstalled();
+  VLOG(1) << "This store has received a full copy of range " << range.value()
+          << ". (snapshot-installed range=" << range.value() << " term=" << position.term.value()
+          << " index=" << position.index.value() << ") event=snapshot-installed";
+}
+
+void EventLoop::OnEarlyLoss(const range::EarlyLoss& loss) {
+  const std::string fields = absl::StrCat(
+      " range=", loss.range.value(), VLOG_IS_ON(1) ? absl::StrCat(" term=", loss.term.value()) : "",
+      " writes=", loss.writes, " after_version=", loss.after_version,
+      " last_version=", loss.last_version);
+  LOG_IF(WARNING, loss.certain) << "Writes that were answered early are lost. async-lost" << fields
+                                << " event=async-lost";
+  LOG_IF(WARNING, !loss.certain) << "Writes that were answered early may be lost. async-unknown"
+                                 << fields << " event=async-unknown";
+}
+
+void EventLoop::OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) {
+  if (front_->AllowsDirectGets(permit->collection_id)) permits_.OnPermit(permit);
+}
+
+ClockReading EventLoop::Now() { return ReadClocks(); }
+
+bool EventLoop::Forward(StoreId to, ForwardRequest request) {
+  ReplicateLink* link = LinkTo(to);
+  return link != nullptr && link->Send(std::move(request));
+}
+
+void EventLoop::Reply(StoreId to, ForwardReply reply) {
+  ReplicateLink* link = LinkTo(to);
+  if (link != nullptr) link->Send(reply);
+}
+
+void EventLoop::OnStores(const std::vector<type::v1::StoreDescriptor>& stores,
+                         const range::RangeDescriptor& meta_range) {
+  hooks_.stores(stores, meta_range);
+}
+
+absl::Status EventLoop::Greet(uint64_t stream, const wire::Hello& hello) {
+  // A range's configuration vouches for its members: the list of stores may be older, and is read
+  // through a range that perhaps nobody can lead while these two do not speak to each other.
+  const bool known = LinkTo(hello.store) != nullptr || store_->SharesRangeWith(hello.store);
+  const absl::Status status =
+      greetings_.Check(store_->manifest(), known, hello, server::Now(), hooks_.versions);
+  if (!status.ok()) return status;
+  inbound_[stream] = hello.store;
+  newest_inbound_[hello.store] = stream;
+  hooks_.greeted(hello.store, hello.peer_address);
+  if (ReplicateLink* link = LinkTo(hello.store)) link->stream()->RetrySoon();
+  return absl::OkStatus();
+}
+
+absl::Status EventLoop::OnFrame(uint64_t stream, bool first, const absl::Cord& frame) {
+  if (store_ == nullptr) {
+    return absl::FailedPreconditionError("this node does not belong to a cluster yet");
+  }
+  absl::StatusOr<wire::Frame> decoded = wire::DecodeFrame(frame);
+  if (!decoded.ok()) return decoded.status();
+  if (first) {
+    if (!decoded->hello.has_value()) return absl::InvalidArgumentError("no greeting");
+    const absl::Status status = Greet(stream, *decoded->hello);
+    if (!status.ok()) return status;
+  }
+  const StoreId from = inbound_.at(stream);
+  if (links_.count(from) == 0) return absl::FailedPreconditionError(kRetired);
+  if (messages_.empty()) messages_.reserve(decoded->messages.size());
+  for (consensus::Message& message : decoded->messages) {
+    if (message.from_store == from) messages_.push_back(std::move(message));
+  }
+  if (decoded->requests.empty() && decoded->replies.empty()) return absl::OkStatus();
+  const ClockReading now = ReadClocks();
+  for (const wire::ForwardReply& reply : decoded->replies) {
+    front_->OnForwardReply(now, from, FromFrame(reply));
+  }
+  for (wire::ForwardRequest& request : decoded->requests) {
+    const uint64_t id = request.id;
+    absl::StatusOr<ForwardRequest> converted = FromFrame(std::move(request));
+    if (converted.ok()) {
+      front_->OnForward(now, from, *std::move(converted));
+    } else {
+      ForwardReply refusal;
+      refusal.id = id;
+      refusal.response.outcome = range::Outcome::kInvalidArgument;
+      refusal.response.message = std::string(converted.status().message());
+      Reply(from, std::move(refusal));
+    }
+  }
+  return absl::OkStatus();
+}
+
+void EventLoop::OnEnd(uint64_t stream) {
+  const auto found = inbound_.find(stream);
+  if (found == inbound_.end()) return;
+  const StoreId store = found->second;
+  inbound_.erase(found);
+  // A stream that a newer one has replaced takes no replies with it that are still awaited.
+  if (newest_inbound_[store] == stream) OnPeerBroken(store, {});
+}
+
+}  // namespace rasputin::server
