@@ -72,7 +72,7 @@ class Store::Impl {
   Impl(const StoreOptions& options, const Ports& ports, StoreManifest manifest,
        std::unique_ptr<SharedLog> opened_log, const Recovered& recovered, const ClockReading& now)
       : options(options),
-        ports(ports),
+        ports(Complete(ports)),
         opened_at(now),
         manifest(std::move(manifest)),
         log(std::move(opened_log)),
@@ -80,6 +80,14 @@ class Store::Impl {
     replicas.OnDrop([this](Replica* replica) { changes.Forget(replica->range()); });
   }
 
+  ~Impl() { ports.readers->Drain(); }
+
+  // Supplies the ports that the caller has left out.
+  Ports Complete(Ports given) {
+    if (given.readers == nullptr) given.readers = &inline_readers;
+    if (given.workers == nullptr) given.workers = &inline_workers;
+    return given;
+  }
   ReplicaContext MakeContext();
   absl::Status Recover(const Recovered& recovered);
   // Saves what ended leaderships have answered early, before a turn can overwrite their entries.
@@ -88,6 +96,8 @@ class Store::Impl {
   absl::Status RunLifecycle(const ClockReading& now);
 
   const StoreOptions options;
+  InlineReaders inline_readers;
+  kv::InlineWorkers inline_workers;
   const Ports ports;
   const ClockReading opened_at;
   StoreManifest manifest;  // Only Recover changes it.
@@ -259,6 +269,9 @@ absl::Status Store::RunTurn(const ClockReading& now) {
   parts.watcher.WatchWallClock(now);
   parts.timers.WakeDue(now);
   parts.watcher.WakeEndedLeases(now);
+  for (const std::unique_ptr<Job>& job : parts.ports.readers->TakeDone()) {
+    if (absl::Status status = job->Finish(now); !status.ok()) return status;
+  }
   if (absl::Status status = parts.RunEarlyLedger(now); !status.ok()) return status;
   if (absl::Status status = parts.RunLifecycle(now); !status.ok()) return status;
   parts.handover.AbdicateIfDue(now);
@@ -292,6 +305,7 @@ absl::Status Store::RunTurn(const ClockReading& now) {
 Instant Store::NextDeadline() const {
   const Impl& parts = *impl_;
   if (parts.replicas.HasAwake() || parts.outbox.HasAnswers()) return Instant::min();
+  if (parts.inline_readers.HasDone()) return Instant::min();
   const kv::BulkValues* bulk = parts.ports.engine->bulk();
   const Instant at = std::min(
       {parts.timers.NextDeadline(), parts.reads.NextDeadline(), parts.changes.NextDeadline(),

@@ -104,7 +104,6 @@ struct Progress {
   }
 
  private:
-
   struct InFlight {
     Index last;
     uint64_t bytes;

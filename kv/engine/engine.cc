@@ -20,6 +20,14 @@ ValueHead NameOf(absl::string_view value) {
   return name;
 }
 
+std::vector<absl::StatusOr<std::optional<std::string>>> Engine::GetMany(
+    absl::Span<const absl::string_view> keys) const {
+  std::vector<absl::StatusOr<std::optional<std::string>>> rows;
+  rows.reserve(keys.size());
+  for (const absl::string_view key : keys) rows.push_back(Get(key));
+  return rows;
+}
+
 absl::StatusOr<std::optional<ValueHead>> Engine::GetHead(absl::string_view key) const {
   const absl::StatusOr<std::optional<std::string>> value = Get(key);
   if (!value.ok()) return value.status();

@@ -18,6 +18,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "absl/types/span.h"
 
 namespace rasputin::kv {
 
@@ -142,6 +143,12 @@ class Engine {
   // another thread: each sees the state after a whole batch, and no later one sees an earlier
   // state.
   virtual absl::StatusOr<std::optional<std::string>> Get(absl::string_view key) const = 0;
+  // Works like one Get for each key, but may cost less. The rows need not be of one state.
+  virtual std::vector<absl::StatusOr<std::optional<std::string>>> GetMany(
+      absl::Span<const absl::string_view> keys) const;
+  // Returns an engine that shows the present state for good, and is only for reading. It is cheap,
+  // may go to another thread, and must not outlive this engine. Call this from the writing thread.
+  virtual std::shared_ptr<const Engine> NewView() const { return nullptr; }
   // Works like Get, but reads no bulk file.
   virtual absl::StatusOr<std::optional<ValueHead>> GetHead(absl::string_view key) const;
   // Iterates [begin, end) of a snapshot taken now. An empty `end` is unbounded.

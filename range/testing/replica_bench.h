@@ -97,7 +97,9 @@ class ReplicaBench : public testing::Test,
   ClockReading now = opened_at;
   consensus::log::MemoryDirectory directory;
   kv::MemoryEngine engine;
-  const Ports ports{&directory, &engine, this, this, this};
+  InlineReaders readers;
+  kv::InlineWorkers workers;
+  const Ports ports{&directory, &engine, this, this, this, &readers, &workers};
   storage::v1::StoreManifest manifest = MakeManifest();
   consensus::log::Recovered recovered;
   const std::unique_ptr<consensus::log::SharedLog> log = MakeLog();

@@ -16,7 +16,9 @@
 #include "consensus/core/types.h"
 #include "consensus/log/segment_file.h"
 #include "kv/engine/engine.h"
+#include "kv/engine/workers.h"
 #include "range/types/read_permit.h"
+#include "range/types/readers.h"
 #include "range/types/request.h"
 
 namespace rasputin::range {
@@ -78,6 +80,9 @@ struct Ports {
   Transport* transport = nullptr;
   Observer* observer = nullptr;
   Clock* clock = nullptr;
+  // Without these two, the store does their work in its own thread.
+  Readers* readers = nullptr;
+  kv::Workers* workers = nullptr;
 };
 
 }  // namespace rasputin::range
