@@ -481,9 +481,9 @@ void Store::SetLeaseLoopBusySince(std::optional<Instant> since) {
 Store::LeaseWithdrawal Store::LeaseWithdraw(const ClockReading& now, StoreId peer) {
   return impl_->lease_driver.Withdraw(now, peer);
 }
-void Store::LeaseLogDurable(const ClockReading& now, const consensus::DualInstant& started,
+bool Store::LeaseLogDurable(const ClockReading& now, const consensus::DualInstant& started,
                             Lsn durable) {
-  impl_->lease_driver.OnLogDurable(now, started, durable);
+  return impl_->lease_driver.OnLogDurable(now, started, durable);
 }
 Store::LeaseOutput Store::TakeLeaseOutput() { return impl_->lease_driver.TakeOutput(); }
 Instant Store::NextLeaseDeadline() const { return impl_->lease_driver.NextDeadline(); }

@@ -189,7 +189,8 @@ class Store {
   void LeaseTick(const ClockReading& now);
   void LeaseStep(const ClockReading& now, const consensus::lease::LeaseMessage& message);
   // A write job began at `started` and everything up to `durable` is synced.
-  void LeaseLogDurable(const ClockReading& now, const consensus::DualInstant& started,
+  // Returns true if a lease record has become durable. Its output should then be taken at once.
+  bool LeaseLogDurable(const ClockReading& now, const consensus::DualInstant& started,
                        consensus::log::Lsn durable);
   // See StoreLeases::SetLoopBusySince.
   void SetLeaseLoopBusySince(std::optional<consensus::Instant> since);

@@ -114,6 +114,21 @@ TEST(StoreIdle, ALostStoresRangesAreElectedAFewAtATime) {
   EXPECT_GE(most, 2u);  // Else this test says nothing.
 }
 
+TEST(StoreIdle, ALostStoresRangesServeAgainSoonAfterItsLeaseThoughTheirCampaignsQueue) {
+  constexpr int kRanges = 60;
+  TestClusterOptions options;
+  options.store.campaigns_max = 16;
+  TestCluster cluster(options);
+  Split(&cluster, kRanges);
+  const int lost = cluster.Leader(2);
+  cluster.Crash(lost);
+  std::set<int> left = {1, 2, 3};
+  left.erase(lost);
+  const auto limit = options.store.lease_duration * 115 / 100 / std::chrono::milliseconds(1);
+  EXPECT_TRUE(cluster.RunUntil([&] { return Serving(&cluster, left) == kRanges + 2; },
+                               static_cast<int>(limit)));
+}
+
 // Who abdicates repeats its releases and stands for election at the same time.
 TEST(StoreIdle, AStoreThatLostItsLeasesIsLedAgainThoughItMayCampaignForOneRangeAtATime) {
   constexpr int kRanges = 40;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "consensus/core/core_impl.h"
+#include "consensus/core/prefetch.h"
 
 namespace rasputin::consensus {
 namespace {
@@ -77,14 +78,21 @@ void Core::Impl::Refresh() {
   }
 }
 
+bool Core::Impl::LeadsUndisturbed() const {
+  return role_ == Role::kLeader && had_lease_ && reelection_ == Reelection::kNone &&
+         ticked_revision_ == leases_->Revision() && LeaseValid(now_) && now_.boot < NextDeadline();
+}
+
 void Core::Impl::Tick(const ClockReading& now) {
   Advance(now);
-  if (damaged_) return;
+  if (damaged_ || LeadsUndisturbed()) return;
+  const bool was_bound = was_bound_;
   Refresh();
   if (role_ == Role::kLeader) {
     TickLeader();
   } else {
-    TickElection();
+    // The tick that ends a binding begins no campaign, so that the owner can still postpone it.
+    if (!was_bound) TickElection();
     if (asks_for_commit_) SendReleaseQuery();
   }
   TickReleases();
@@ -163,6 +171,11 @@ Duration Core::Impl::RandomBetween(Duration min, Duration max) {
   return min + Duration(static_cast<int64_t>(Random() % span));
 }
 
+bool Core::Impl::GoesBefore(ReplicaId a, ReplicaId b) const {
+  const uint64_t range = Mix(options_.range.value());
+  return Mix(range + a.value()) < Mix(range + b.value());
+}
+
 void Core::Impl::StopDamaged() {
   if (role_ == Role::kLeader) {
     StopLeading(AbdicationReason::kRequested, ReplicaId());
@@ -185,12 +198,16 @@ Index Core::Impl::ApplicableUntil() const {
 void Core::Impl::EmitCommitted() {
   const Index until = ApplicableUntil();
   while (handed_out_ < until && handed_out_bytes_ < options_.max_unapplied_bytes) {
-    auto read = log_.Read(handed_out_.Next(), until, options_.max_append_bytes);
+    auto read = log_.TakeCommitted(handed_out_.Next(), until, options_.max_append_bytes);
     if (!read.ok()) return StopDamaged();
     handed_out_ = read->back().index;
     for (const Entry& entry : *read) handed_out_bytes_ += entry.payload.size();
-    ready_.committed.insert(ready_.committed.end(), std::make_move_iterator(read->begin()),
-                            std::make_move_iterator(read->end()));
+    if (ready_.committed.empty()) {
+      ready_.committed = *std::move(read);
+    } else {
+      ready_.committed.insert(ready_.committed.end(), std::make_move_iterator(read->begin()),
+                              std::make_move_iterator(read->end()));
+    }
   }
 }
 
@@ -291,6 +308,17 @@ Instant Core::Impl::NextDeadline() const {
   return deadline;
 }
 
+void Core::Impl::PrefetchTables() const {
+  __builtin_prefetch(configuration_.voters.data());
+  __builtin_prefetch(others_.data());
+  __builtin_prefetch(&configurations_.back());
+  log_.Prefetch();
+  if (!progress_.empty()) {
+    PrefetchObject(&*progress_.begin());
+    PrefetchObject(&*progress_.rbegin());
+  }
+}
+
 // ---- The facade.
 
 Core::Core(const CoreOptions& options, const InitialState& initial, const LogView* log,
@@ -348,5 +376,8 @@ bool Core::releasing(bool alive) const { return impl_->IsReleasing(alive); }
 Instant Core::NextDeadline() const { return impl_->NextDeadline(); }
 bool Core::IsDueToCampaign(const ClockReading& now) const { return impl_->IsDueToCampaign(now); }
 void Core::PostponeCampaign(const ClockReading& now) { impl_->PostponeCampaign(now); }
+bool Core::ResumeCampaign(const ClockReading& now) { return impl_->ResumeCampaign(now); }
+void Core::PrefetchState() const { PrefetchObject(impl_.get()); }
+void Core::PrefetchTables() const { impl_->PrefetchTables(); }
 
 }  // namespace rasputin::consensus

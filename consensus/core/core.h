@@ -38,7 +38,8 @@ struct CoreOptions {
   ReplicaId self;
   StoreId self_store;
   Duration lease_duration = std::chrono::seconds(2);  // D.
-  // Election timer after it may campaign: uniform in [min, max); defaults D/8 and D/2.
+  // The election timer is uniform in [min, max); the defaults are D/8 and D/2. The first campaign
+  // after a binding has expired goes by turns instead [H-20].
   Duration election_delay_min = std::chrono::milliseconds(250);
   Duration election_delay_max = std::chrono::milliseconds(1000);
   // Retransmission of an append that was not answered, and back-off of a failed campaign's probe.
@@ -53,6 +54,8 @@ struct CoreOptions {
   // whenever support of a store begins or ends, by either clock, for SupportFrom or
   // HeldSupportFrom: one look at the stores instead of a timer for each of many groups.
   bool watches_lease_end = true;
+  // Whether each use of a cached value computes it again and CHECKs that the two agree.
+  bool verifies_caches = false;
 };
 
 struct InitialState {
@@ -218,6 +221,14 @@ class Core {
   // Draws a new election delay instead. For an owner of many groups: campaigns beyond what it can
   // finish in time would all fail.
   void PostponeCampaign(const ClockReading& now);
+  // Makes a postponed campaign due at once. Returns false if there is none, or if another replica's
+  // campaign or leadership has made it needless.
+  bool ResumeCampaign(const ClockReading& now);
+
+  // Asks the processor to load the core's state, or the tables that this state points to. The
+  // second call gains most some time after the first.
+  void PrefetchState() const;
+  void PrefetchTables() const;
 
  private:
   friend class CoreInvariants;  // Tests look at what is between calls.

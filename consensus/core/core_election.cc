@@ -42,14 +42,24 @@ void Core::Impl::ArmElectionWithin(Duration max) {
 }
 
 bool Core::Impl::IsDueToCampaign(const ClockReading& now) const {
-  return !damaged_ && role_ == Role::kFollower && AmVoter() && !IsBound() &&
-         now.boot >= election_at_;
+  return now.boot >= election_at_ && !damaged_ && role_ == Role::kFollower && AmVoter() &&
+         !IsBound() && leases_->MayVote(now);
 }
 
 void Core::Impl::PostponeCampaign(const ClockReading& now) {
   Advance(now);
   CHECK(role_ == Role::kFollower) << "there is a campaign, or no need of one";
   ArmElection();
+  postponed_ = true;
+}
+
+bool Core::Impl::ResumeCampaign(const ClockReading& now) {
+  Advance(now);
+  if (!postponed_ || damaged_) return false;
+  CHECK(role_ == Role::kFollower && !IsBound()) << "a postponement has outlived its reason";
+  postponed_ = false;
+  election_at_ = now_.boot;
+  return true;
 }
 
 void Core::Impl::TickElection() {
@@ -71,6 +81,8 @@ void Core::Impl::TickElection() {
   if (now_.boot >= attempt_ends_) return FailCampaign();
   if (now_.boot < attempt_resend_) return;
   attempt_resend_ = Instant::max();
+  if (role_ == Role::kProbing) RepeatProbes();
+  if (role_ != Role::kCandidate) return;
   for (const Member& member : others_) {
     if (votes_.count(member.replica) == 0) SendVoteRequest(member);
   }
@@ -79,6 +91,7 @@ void Core::Impl::TickElection() {
 void Core::Impl::StopCampaign() {
   if (role_ == Role::kLeader) return;
   role_ = Role::kFollower;
+  postponed_ = false;
   ++attempt_;
   attempt_ends_ = attempt_resend_ = Instant::max();
   probe_answers_.clear();
@@ -91,6 +104,7 @@ void Core::Impl::StopCampaign() {
 void Core::Impl::FailCampaign() {
   StopCampaign();
   ++failed_attempts_;
+  lost_leader_ = ReplicaId();
   ArmElection();
 }
 
@@ -162,6 +176,7 @@ void Core::Impl::OnProbeRequest(const Message& m, const ProbeRequest& request) {
     reply.bound_term = leads ? hs_.term : hs_.bound_term;
     if (!leads) SendReleaseQuery();  // [H-11]: does the binding still hold?
   }
+  if (reply.status == ProbeStatus::kOk) GiveWayTo(m.from);
   Reply(m, reply);
 }
 
@@ -175,6 +190,7 @@ void Core::Impl::OnProbeReply(const Message& m, const ProbeReply& reply) {
   if (reply.status == ProbeStatus::kBound && reply.bound_to != options_.self &&
       role_ != Role::kLeader) {
     leader_ = reply.bound_to;
+    OnProbeMetBinding(m.from, reply.bound_to);
   }
   if (!probing) {  // The quorum was complete already; one more voter is welcome.
     if (reply.status == ProbeStatus::kOk) SendVoteRequest({m.from, m.from_store});
@@ -218,7 +234,7 @@ void Core::Impl::StartVote(Term released_term) {
   hs_.bound_epoch = Epoch();
   hard_state_changed_ = true;
   was_bound_ = false;
-  leader_ = ReplicaId();
+  leader_ = lost_leader_ = ReplicaId();
   votes_.clear();
   own_vote_pending_ = true;  // Counts once durable [H-1]; see OnPersisted().
   campaign_released_ = released_term;

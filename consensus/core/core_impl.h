@@ -1,6 +1,7 @@
 // State and parts of Core, private to consensus/core: one class, one source file per concern.
 //   core.cc              construction, dispatch, Ready, deadlines
 //   core_election.cc     probe, vote, timers                       [H-2] [H-3] [H-5]
+//   core_succession.cc   turns after a binding has expired         [H-20]
 //   core_catch_up.cc     pulling a more up-to-date log             [H-13]
 //   core_lease.cc        binding, leader lease, release            [H-4] [H-6] [H-8] [H-11]
 //   core_leader.cc       becoming and ceasing to be leader         [H-7] [H-9], handover
@@ -59,6 +60,8 @@ class Core::Impl {
   Instant NextDeadline() const;
   bool IsDueToCampaign(const ClockReading& now) const;
   void PostponeCampaign(const ClockReading& now);
+  bool ResumeCampaign(const ClockReading& now);
+  void PrefetchTables() const;
   Index held_by_all() const;
 
  private:
@@ -101,6 +104,8 @@ class Core::Impl {
   void Advance(const ClockReading& now);
   // Notices ends of bindings and leases that passed since the last input.
   void Refresh();
+  // Returns whether this replica leads, and a tick would find nothing to do.
+  bool LeadsUndisturbed() const;
   void Send(const Member& to, MessageBody body);  // After what is pending is durable.
   void SendNow(const Member& to, MessageBody body);
   // To the sender of `m`, which need not be a member [H-14].
@@ -118,6 +123,8 @@ class Core::Impl {
   StoreId LeaderStoreHint() const;
   uint64_t Random();
   Duration RandomBetween(Duration min, Duration max);
+  // Orders the voters by a hash of the range, so that all replicas agree [H-20].
+  bool GoesBefore(ReplicaId a, ReplicaId b) const;
   void StopDamaged();  // [H-18]
 
   // ---- core_election.cc
@@ -142,6 +149,12 @@ class Core::Impl {
   bool NonceIsFresh(ReplicaId from, Nonce nonce) const;
   void SendVoteRequest(const Member& to);
   void CountVotes();
+
+  // ---- core_succession.cc
+  void BeginSuccession();
+  void GiveWayTo(ReplicaId prober);
+  void OnProbeMetBinding(ReplicaId from, ReplicaId bound_to);
+  void RepeatProbes();
 
   // ---- core_catch_up.cc
   void StartPull(ReplicaId donor);
@@ -268,6 +281,11 @@ class Core::Impl {
   uint64_t attempt_ = 0;     // Of the current campaign; answers to others are stale.
   int failed_attempts_ = 0;  // Since the last leader or granted vote.
   bool patient_ = false;     // Waits longer because no quorum of stores is in contact.
+  bool postponed_ = false;   // The owner has put off a campaign that is still wanted.
+  // [H-20] The leader whose binding has expired. It is set until a campaign fails or a leader is
+  // heard of. Probes that meet a binding to it are repeated until `repeats_until_`.
+  ReplicaId lost_leader_;
+  Instant repeats_until_;
   Instant attempt_ends_ = Instant::max();
   Instant attempt_resend_ = Instant::max();
   std::map<ReplicaId, ProbeAnswer> probe_answers_;
@@ -311,6 +329,11 @@ class Core::Impl {
   bool had_lease_ = false;
   Instant progress_at_;  // Last commit or progress of a follower, or when waiting began [H-7].
   bool flush_needed_ = false;
+  // LeaseEndBy(false), valid while `lease_revision_` equals LeaseView::Revision(). Whatever changes
+  // the configuration or a member's `bound_epoch` must set `lease_revision_` to 0 [H-6].
+  mutable DualInstant lease_end_;
+  mutable uint64_t lease_revision_ = 0;
+  uint64_t ticked_revision_ = 0;  // LeaseView::Revision() at the last TickLeader.
   uint64_t uncommitted_bytes_ = 0;
   ShortQueue<std::pair<Index, uint64_t>> uncommitted_;
   ReplicaId transfer_target_;

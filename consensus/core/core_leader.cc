@@ -45,6 +45,7 @@ void Core::Impl::BecomeLeader() {
     Progress& progress = progress_.emplace(member.replica, NewProgress(member)).first->second;
     progress.bound_epoch = bindings[member.replica];
   }
+  lease_revision_ = 0;
   leader_since_ = now_.boot;
   had_lease_ = keeps;
   if (!again) {
@@ -145,6 +146,7 @@ void Core::Impl::TickLeader() {
   if (role_ != Role::kLeader || reelection_ == Reelection::kVoting) return;
   if (now_.boot >= announce_at_) announce_at_ = Instant::max();
   for (const Member& member : others_) TickFollower(member, &progress_.at(member.replica));
+  ticked_revision_ = leases_->Revision();
   flush_needed_ = true;
 }
 

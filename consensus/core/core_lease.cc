@@ -15,7 +15,7 @@ namespace rasputin::consensus {
 namespace {
 
 // Returns, for each clock, the latest instant that the ends of a majority reach. Unlike two calls
-// of QuorumValue, it looks each voter up once, because every proposal and every tick comes here.
+// of QuorumValue, it looks each voter up once.
 template <typename EndOf>
 DualInstant MajorityEnd(const std::vector<Member>& voters, const EndOf& end_of) {
   CHECK(!voters.empty()) << "a configuration without voters has no quorum";
@@ -47,7 +47,7 @@ void Core::Impl::CheckBinding() {
   was_bound_ = false;
   Emit(EventType::kBindingEnded, hs_.bound_leader);
   leader_ = ReplicaId();
-  ArmElection();
+  BeginSuccession();
 }
 
 // The message is from the elected leader of the current term.
@@ -99,7 +99,16 @@ DualInstant Core::Impl::LeaseEndOver(const Configuration& configuration, bool he
   return {std::min(incoming.boot, outgoing.boot), std::min(incoming.raw, outgoing.raw)};
 }
 
-DualInstant Core::Impl::LeaseEnd() const { return LeaseEndBy(/*held=*/false); }
+DualInstant Core::Impl::LeaseEnd() const {
+  if (role_ != Role::kLeader) return {Instant::min(), Instant::min()};
+  if (const uint64_t revision = leases_->Revision(); revision != lease_revision_) {
+    lease_end_ = LeaseEndBy(/*held=*/false);
+    lease_revision_ = revision;
+  }
+  CHECK(!options_.verifies_caches || lease_end_ == LeaseEndBy(/*held=*/false))
+      << "[H-6] the cached end of the lease is stale; range " << options_.range;
+  return lease_end_;
+}
 
 bool Core::Impl::LeaseValid(const ClockReading& now) const {
   return role_ == Role::kLeader && !LeaseEnd().EndedForHolder(now);

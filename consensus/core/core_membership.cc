@@ -113,6 +113,7 @@ void Core::Impl::AdoptConfiguration() {
 
 // A leader's share: whom it replicates to.
 void Core::Impl::AdoptMembers() {
+  lease_revision_ = 0;
   for (auto progress = progress_.begin(); progress != progress_.end();) {
     if (configuration_.Find(progress->first) != nullptr) {
       ++progress;

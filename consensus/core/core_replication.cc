@@ -131,6 +131,7 @@ bool Core::Impl::SendAppend(const Member& member, Progress* progress, bool with_
     progress->probe_round = round_;
   }
   if (!request.entries.empty()) progress->Sent(reach, bytes, round_);
+  ready_.send_now.reserve(others_.size());  // The other members usually get an append too.
   SendNow(member, std::move(request));
   return true;
 }
@@ -216,6 +217,7 @@ void Core::Impl::AcceptLeader(const Message& m, const AppendRequest& request) {
   CheckBinding();
   leader_ = m.from;
   failed_attempts_ = 0;
+  lost_leader_ = ReplicaId();
   BindTo(m, request.epoch);
   if (!IsBound()) ArmElection();
 }
@@ -259,6 +261,7 @@ void Core::Impl::OnAppendReply(const Message& m, const AppendReply& reply) {
   if (m.term < hs_.term || reply.match > log_.Last().index) return;
   if (reelection_ == Reelection::kVoting) return;
   Progress* progress = &found->second;
+  if (reply.bound_epoch > progress->bound_epoch) lease_revision_ = 0;
   progress->absent = false;
   progress->failures = 0;
   progress->dormant = false;
@@ -281,7 +284,7 @@ void Core::Impl::OnAppendReply(const Message& m, const AppendReply& reply) {
       progress->probe_round = 0;
       progress->mode = Progress::Mode::kReplicate;
     }
-    AdvanceCommit();
+    if (commit_ < log_.Last().index) AdvanceCommit();
   } else {
     OnAppendRefused(progress, reply);
   }

@@ -7,6 +7,8 @@
 #ifndef RASPUTIN_CONSENSUS_CORE_LEASE_VIEW_H_
 #define RASPUTIN_CONSENSUS_CORE_LEASE_VIEW_H_
 
+#include <cstdint>
+
 #include "consensus/core/types.h"
 
 namespace rasputin::consensus {
@@ -20,6 +22,10 @@ struct Support {
 class LeaseView {
  public:
   virtual ~LeaseView() = default;
+
+  // Returns a number above 0 that changes whenever an answer of SupportFrom, HeldSupportFrom or
+  // OwnEpoch changes. A leader keeps the end of its lease for as long as this stays the same.
+  virtual uint64_t Revision() const = 0;
 
   // Support of `peer` for this store. For the own store: epoch OwnEpoch(self), until as long as
   // [S-7] holds. Suspended support [S-8] reads as ended.

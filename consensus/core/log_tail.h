@@ -1,7 +1,9 @@
 // The log as the core sees it: the owner's LogView, continued by entries not handed out yet.
 //
-// Also knows up to where the log is durable on this store. Not responsible for deciding what may be
-// overwritten beyond the commit index, which its caller gives (CHECK). Not thread-safe.
+// Also knows up to where the log is durable on this store, and keeps its last few entries until
+// they are committed, so that a range with few writes reads nothing back. Not responsible for
+// deciding what may be overwritten beyond the commit index, which its caller gives (CHECK). Not
+// thread-safe.
 
 #ifndef RASPUTIN_CONSENSUS_CORE_LOG_TAIL_H_
 #define RASPUTIN_CONSENSUS_CORE_LOG_TAIL_H_
@@ -12,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "consensus/core/log_view.h"
 #include "consensus/core/message.h"
+#include "consensus/core/short_queue.h"
 #include "consensus/core/types.h"
 
 namespace rasputin::consensus {
@@ -29,6 +32,8 @@ class LogTail {
   bool Holds(LogPosition position) const;
   // Entries [first, last], as many as about `max_bytes` of payload allow, at least one.
   absl::StatusOr<std::vector<Entry>> Read(Index first, Index last, uint64_t max_bytes) const;
+  // Reads entries that are to be applied, and stops keeping them. It may return fewer than Read.
+  absl::StatusOr<std::vector<Entry>> TakeCommitted(Index first, Index last, uint64_t max_bytes);
 
   // The last position at or before `hint.index` whose term is at most `hint.term`: where two logs
   // that conflict may agree at best. Not below `floor` nor Start().
@@ -45,14 +50,21 @@ class LogTail {
   // Entries up to here are durable, those that later ones overwrite not counted.
   Index Persisted() const { return persisted_; }
 
+  void Prefetch() const;
+
  private:
   struct InFlight {
     uint64_t sequence;
     Index last;
   };
 
+  void KeepPending();
+
   const LogView* const log_;
   LogPosition last_;
+  Index last_term_from_;  // All entries from here on have the term of the last one.
+  // Copies of the entries just before `pending_`. An entry that is overwritten must leave it.
+  ShortQueue<Entry> kept_;
   std::vector<Entry> pending_;
   std::vector<InFlight> in_flight_;  // Handed out, not durable; in order.
   Index persisted_;

@@ -21,16 +21,27 @@ void MoveAppend(std::vector<T>* from, std::vector<T>* to) {
 
 }  // namespace
 
+LogPosition Group::View::Start() const {
+  if (const uint64_t revision = log_->StartsRevision(); revision != start_revision_) {
+    start_ = log_->Start(range_);
+    start_revision_ = revision;
+  }
+  CHECK(!verifies_ || start_ == log_->Start(range_))
+      << "the cached start of the log is stale; range " << range_;
+  return start_;
+}
+
 Group::Group(const CoreOptions& options, const InitialState& initial, log::SharedLog* log,
              const LeaseView* leases, const ClockReading& now)
     : range_(options.range),
-      view_(options.range, log),
+      view_(options, log),
       core_(options, initial, &view_, leases, now),
       durable_last_(view_.Last().index) {}
 
 bool Group::Collect(TurnEffects* effects) {
   CHECK(pending_.empty() || pending_.back().lsn.IsSet())
       << "Collect before OnAppended of the last append; range " << range_;
+  if (!core_.HasReady()) return false;
   Ready ready = core_.TakeReady();
   MoveAppend(&ready.send_now, &effects->messages);
   MoveAppend(&ready.events, &effects->events);

@@ -57,8 +57,9 @@ class Group {
  private:
   class View : public LogView {
    public:
-    View(RangeId range, log::SharedLog* log) : range_(range), log_(log) {}
-    LogPosition Start() const override { return log_->Start(range_); }
+    View(const CoreOptions& options, log::SharedLog* log)
+        : range_(options.range), log_(log), verifies_(options.verifies_caches) {}
+    LogPosition Start() const override;
     LogPosition Last() const override { return log_->Last(range_); }
     Term TermAt(Index index) const override { return log_->TermAt(range_, index); }
     absl::StatusOr<std::vector<Entry>> Read(Index first, Index last,
@@ -69,6 +70,10 @@ class Group {
    private:
     RangeId range_;
     log::SharedLog* log_;
+    bool verifies_;
+    // The core asks for the start several times for each entry, and the log would take its lock.
+    mutable LogPosition start_;
+    mutable uint64_t start_revision_ = 0;  // SharedLog::StartsRevision() when `start_` was read.
   };
 
   // An append that is not known to be durable yet.

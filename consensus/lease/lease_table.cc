@@ -13,10 +13,12 @@ void LeaseTable::Apply(const LeaseUpdate& update) {
   disk_works_until_ = update.disk_works_until;
   may_vote_from_ = update.may_vote_from;
   known_ = true;
+  ++revision_;
 }
 
 void LeaseTable::SuspendPeers() {
   for (auto& [peer, row] : rows_) row.suspended = row.suspended || peer != self_;
+  ++revision_;
 }
 
 Support LeaseTable::SupportFrom(StoreId peer) const {

@@ -8,6 +8,7 @@
 #ifndef RASPUTIN_CONSENSUS_LEASE_LEASE_TABLE_H_
 #define RASPUTIN_CONSENSUS_LEASE_LEASE_TABLE_H_
 
+#include <cstdint>
 #include <map>
 
 #include "consensus/core/lease_view.h"
@@ -26,6 +27,7 @@ class LeaseTable : public LeaseView {
   // peer is used before its next update.
   void SuspendPeers();
 
+  uint64_t Revision() const override { return revision_; }
   Support SupportFrom(StoreId peer) const override;
   Support HeldSupportFrom(StoreId peer) const override;
   Epoch OwnEpoch(StoreId peer) const override;
@@ -43,6 +45,7 @@ class LeaseTable : public LeaseView {
 
   const StoreId self_;
   std::map<StoreId, Row> rows_;
+  uint64_t revision_ = 1;
   bool known_ = false;
   DualInstant disk_works_until_;
   DualInstant may_vote_from_;

@@ -9,6 +9,7 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <atomic>
 #include <deque>
 #include <mutex>
 #include <utility>
@@ -102,6 +103,7 @@ class SharedLog::Impl {
   absl::StatusOr<std::vector<Entry>> ReadEntries(RangeId range, Index first, Index last,
                                                  uint64_t max_bytes) const;
   LogPosition Start(RangeId range) const;
+  uint64_t StartsRevision() const { return starts_revision_.load(); }
   LogPosition Last(RangeId range) const;
   Term TermAt(RangeId range, Index index) const;
   Stats stats() const;
@@ -161,6 +163,8 @@ class SharedLog::Impl {
 
   std::unique_ptr<SegmentSet> segments_;
   Cleaner cleaner_;
+
+  std::atomic<uint64_t> starts_revision_{1};  // Changed with the mutex held, and read without it.
 };
 
 absl::Status SharedLog::Impl::Open(Recovered* recovered) {
@@ -234,6 +238,7 @@ Lsn SharedLog::Impl::Close(bool urgent) {
 void SharedLog::Impl::AppendLogStart(RangeId range, const LogPosition& start) {
   const uint64_t sequence = NextSequence();
   const LogStartRecord record = index_.SetStart(range, start, sequence);
+  ++starts_revision_;
   AppendLogStartRecord(range, sequence, record, Room(kLogStartRecordBytes));
   Encoded(RecordType::kLogStart, range.value(), sequence, kLogStartRecordBytes);
 }
@@ -246,6 +251,7 @@ void SharedLog::Impl::AppendRange(const RangeAppend& append) {
         << "range " << range << ": a removal stands alone";
     const uint64_t sequence = NextSequence();
     index_.Remove(range);
+    ++starts_revision_;
     AppendRemovedRecord(range, sequence, Room(kRemovedRecordBytes));
     Encoded(RecordType::kRemoved, range.value(), sequence, kRemovedRecordBytes);
     return;
@@ -630,6 +636,7 @@ absl::StatusOr<std::vector<Entry>> SharedLog::ReadEntries(RangeId range, Index f
 absl::Status SharedLog::read_failure() const { return impl_->read_failure(); }
 Term SharedLog::TermAt(RangeId range, Index index) const { return impl_->TermAt(range, index); }
 LogPosition SharedLog::Start(RangeId range) const { return impl_->Start(range); }
+uint64_t SharedLog::StartsRevision() const { return impl_->StartsRevision(); }
 LogPosition SharedLog::Last(RangeId range) const { return impl_->Last(range); }
 Index SharedLog::KeepingBytes(RangeId range, Index last, uint64_t bytes) const {
   return impl_->KeepingBytes(range, last, bytes);

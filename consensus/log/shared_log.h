@@ -139,6 +139,8 @@ class SharedLog {
   Term TermAt(RangeId range, Index index) const;
   LogPosition Start(RangeId range) const;
   LogPosition Last(RangeId range) const;
+  // Returns a number above 0 that changes whenever the start of any range does. It takes no lock.
+  uint64_t StartsRevision() const;
 
   // The lowest index, not below the start, behind which the entries up to `last` (held, or the
   // start: CHECK) have at most `bytes`, some for each entry itself. Costs a look at each of them.

@@ -50,7 +50,7 @@ void LeaseDriver::Step(const ClockReading& now, const consensus::lease::LeaseMes
   CollectEffects();
 }
 
-void LeaseDriver::OnLogDurable(const ClockReading& now, const consensus::DualInstant& started,
+bool LeaseDriver::OnLogDurable(const ClockReading& now, const consensus::DualInstant& started,
                                consensus::log::Lsn durable) {
   store_leases_->OnLogWriteCompleted(now, started);
   uint64_t sequence = 0;
@@ -60,6 +60,7 @@ void LeaseDriver::OnLogDurable(const ClockReading& now, const consensus::DualIns
   }
   if (sequence != 0) store_leases_->OnPersisted(now, sequence);
   CollectEffects();
+  return sequence != 0;
 }
 
 void LeaseDriver::SetLoopBusySince(std::optional<Instant> since) {

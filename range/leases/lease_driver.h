@@ -38,7 +38,7 @@ class LeaseDriver {
   void SetPeers(const std::vector<StoreId>& peers) { store_leases_->SetPeers(peers); }
   void Tick(const ClockReading& now);
   void Step(const ClockReading& now, const consensus::lease::LeaseMessage& message);
-  void OnLogDurable(const ClockReading& now, const consensus::DualInstant& started,
+  bool OnLogDurable(const ClockReading& now, const consensus::DualInstant& started,
                     consensus::log::Lsn durable);
   void SetLoopBusySince(std::optional<consensus::Instant> since);
   LeaseWithdrawal Withdraw(const ClockReading& now, StoreId peer);

@@ -98,6 +98,7 @@ consensus::CoreOptions ReplicaStarter::GroupOptions() const {
   core.election_delay_max = options_->lease_duration / 2;
   core.retry_interval = options_->lease_duration / 10;
   core.max_append_bytes = options_->append_bytes_max;
+  core.verifies_caches = options_->verifies_group_caches;
   core.seed = options_->seed;
   core.watches_lease_end = false;  // See LeaseWatcher::WakeEndedLeases.
   return core;

@@ -58,6 +58,7 @@ struct StoreOptions {
   // it. An election takes about 10 ms and an attempt fails after D/10. The default allows about
   // 10,000 elections a second, which still finish in time on a busy processor.
   size_t campaigns_max = 128;
+  bool verifies_group_caches = false;  // See CoreOptions::verifies_caches.
   // Limits the entries of one range in one engine batch, so that a replica with a long replay does
   // not starve the others.
   size_t apply_entries_max = 512;

@@ -89,6 +89,7 @@ struct TestCluster::Node : public Transport, public Observer, public Clock {
     options.lease_duration = cluster->lease_duration_;
     options.log_segment_bytes = 1 << 20;
     options.log_reserve_bytes = 1 << 20;
+    options.verifies_group_caches = true;
     reported.clear();
     if (cluster->options_.wrap_engine) wrapper = cluster->options_.wrap_engine(id, &engine);
     Ports ports{&directory, outer_engine(), this, this, this};

@@ -15,6 +15,9 @@ namespace {
 
 using consensus::log::Lsn;
 
+// A turn is expected to be like the last one, but a burst must not hold memory for ever.
+constexpr size_t kReservedItemsMax = 256;
+
 }  // namespace
 
 GroupRunner::GroupRunner(consensus::Duration lease_duration, consensus::log::SharedLog* log,
@@ -37,11 +40,12 @@ GroupRunner::GroupRunner(consensus::Duration lease_duration, consensus::log::Sha
 absl::Status GroupRunner::RunAwake(const ClockReading& now) {
   const std::vector<Replica*> groups = replicas_->TakeAwake();
   consensus::TurnEffects& effects = *outbox_->effects();
-  std::vector<Replica*> appended;
+  appended_.clear();
   for (Replica* replica : groups) {
     replica->awake = false;
     if (!replica->started()) continue;
     consensus::Group& group = replica->group();
+    timers_->LimitCampaign(now, replica);
     group.core().Tick(now);
     if (group.core().log_damaged()) {
       // A read error may be temporary, so it is not reported as damage, which sets the store aside.
@@ -52,7 +56,7 @@ absl::Status GroupRunner::RunAwake(const ClockReading& now) {
     }
     replica->TendLocks(now, outbox_->answers());
     if (!replica->log_failure().ok()) return replica->log_failure();
-    if (group.Collect(&effects)) appended.push_back(replica);
+    if (group.Collect(&effects)) appended_.push_back(replica);
     RevokeReadPermitIfUncovered(replica);
     for (const consensus::ReadIndexResult& read : effects.reads) replica->OnReadIndex(read);
     effects.reads.clear();
@@ -73,7 +77,8 @@ absl::Status GroupRunner::RunAwake(const ClockReading& now) {
   if (!effects.appends.empty()) {
     const Lsn lsn = log_->Append(std::move(effects.appends));
     effects.appends.clear();
-    for (Replica* replica : appended) {
+    effects.appends.reserve(std::min(appended_.size(), kReservedItemsMax));
+    for (Replica* replica : appended_) {
       replica->group().OnAppended(lsn);
       undurable_.emplace_back(lsn, replica);
     }
@@ -104,9 +109,8 @@ void GroupRunner::ReportLeader(Replica* replica) {
 }
 
 void GroupRunner::ReportEvents() {
-  std::vector<consensus::Event> events;
-  events.swap(outbox_->effects()->events);
-  for (const consensus::Event& event : events) {
+  reported_.swap(outbox_->effects()->events);
+  for (const consensus::Event& event : reported_) {
     observer_->OnEvent(event);
     if (event.type != consensus::EventType::kBecameLeader) continue;
     const Replica* replica = replicas_->Find(event.range);
@@ -115,6 +119,8 @@ void GroupRunner::ReportEvents() {
     const bool unwritten = applier_->stalled() && applier_->HasUnwritten(replica);
     if (replica != nullptr && !unwritten) observer_->OnDescriptor(replica->descriptor(), true);
   }
+  reported_.clear();
+  if (reported_.capacity() > kReservedItemsMax) reported_.shrink_to_fit();
 }
 
 void GroupRunner::ForgetAppends(const Replica* replica) {

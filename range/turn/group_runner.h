@@ -8,6 +8,7 @@
 
 #include <deque>
 #include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "consensus/log/shared_log.h"
@@ -59,6 +60,9 @@ class GroupRunner {
   consensus::log::Lsn durable_;
   // Holds the appends that are not known to be durable, in order.
   std::deque<std::pair<consensus::log::Lsn, Replica*>> undurable_;
+  // These are members only to keep their memory. Their contents mean nothing between calls.
+  std::vector<Replica*> appended_;
+  std::vector<consensus::Event> reported_;
 };
 
 }  // namespace rasputin::range

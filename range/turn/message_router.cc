@@ -3,15 +3,20 @@
 #include "range/turn/message_router.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 #include <variant>
 
+#include "consensus/core/prefetch.h"
 #include "range/replica/replica.h"
 
 namespace rasputin::range {
 namespace {
 
 using consensus::Message;
+
+// The state of so many replicas fits into the processor's first cache.
+constexpr size_t kPrefetchedReplicas = 8;
 
 // On a full disk a follower takes no commands, so that the reserve lasts for votes, bindings and a
 // new leader's first entry. Accepting less than was offered is safe, because the answer vouches
@@ -43,11 +48,34 @@ MessageRouter::MessageRouter(const consensus::log::SharedLog* log, ReplicaTable*
       incoming_(incoming),
       outgoing_(outgoing) {}
 
+// Each pass follows one pointer, whose target the pass before it has asked for.
+void MessageRouter::Prefetch(const std::vector<Message>& messages, size_t first) const {
+  std::array<const Replica*, kPrefetchedReplicas> found{};
+  size_t count = 0;
+  for (size_t i = first; i < std::min(first + found.size(), messages.size()); ++i) {
+    if (i > 0 && messages[i].range == messages[i - 1].range) continue;
+    const Replica* replica = replicas_->Find(messages[i].range);
+    if (replica == nullptr) continue;
+    consensus::PrefetchObject(replica);
+    found[count++] = replica;
+  }
+  const auto for_each_group = [&found, count](const auto& visit) {
+    for (size_t i = 0; i < count; ++i) {
+      if (found[i]->started()) visit(found[i]->group());
+    }
+  };
+  for_each_group([](const consensus::Group& group) { consensus::PrefetchObject(&group); });
+  for_each_group([](const consensus::Group& group) { group.core().PrefetchState(); });
+  for_each_group([](const consensus::Group& group) { group.core().PrefetchTables(); });
+}
+
 void MessageRouter::Step(const ClockReading& now, std::vector<Message> messages) {
-  for (Message& message : messages) {
+  for (size_t i = 0; i < messages.size(); ++i) {
+    if (i % kPrefetchedReplicas == 0 && i + 1 < messages.size()) Prefetch(messages, i);
+    Message& message = messages[i];
     if (outbox_->IsForgotten(message.from_store)) continue;
-    if (Intercept(now, message)) continue;
     Replica* replica = replicas_->Find(message.range);
+    if (Intercept(now, message, replica)) continue;
     if (replica == nullptr || !replica->started()) {
       // A split may be about to create the replica. A message alone never creates one.
       early_.Keep(std::move(message));
@@ -61,14 +89,14 @@ void MessageRouter::Step(const ClockReading& now, std::vector<Message> messages)
   }
 }
 
-bool MessageRouter::Intercept(const ClockReading& now, const Message& message) {
-  if (replicas_->Find(message.range) == nullptr) unknown_->AnswerReleaseQuery(message);
+bool MessageRouter::Intercept(const ClockReading& now, const Message& message,
+                              const Replica* replica) {
+  if (replica == nullptr) unknown_->AnswerReleaseQuery(message);
   if (absorbed_->TellIfAbsorbed(message)) return true;
   // A question to an earlier replica of this store is answered by its successor. Otherwise a
   // replica whose peers all came back under new ids would have nobody to ask.
-  if (const Replica* successor = replicas_->Find(message.range);
-      successor != nullptr && message.to < successor->self() &&
-      checks_->TellIfRemoved(*successor, message)) {
+  if (replica != nullptr && message.to < replica->self() &&
+      checks_->TellIfRemoved(*replica, message)) {
     return true;
   }
   if (tombstones_->Covers(message.range, message.to)) return true;
@@ -84,7 +112,6 @@ bool MessageRouter::Intercept(const ClockReading& now, const Message& message) {
     removals_->OnNotice(now, message);
     return true;
   }
-  const Replica* replica = replicas_->Find(message.range);
   if (replica == nullptr) {
     if (!removals_->IsScheduled(message.range) && !incoming_->IsReceiving(now, message.range)) {
       unknown_->AskForSnapshot(now, message);

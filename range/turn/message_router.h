@@ -6,6 +6,7 @@
 #ifndef RASPUTIN_RANGE_TURN_MESSAGE_ROUTER_H_
 #define RASPUTIN_RANGE_TURN_MESSAGE_ROUTER_H_
 
+#include <cstddef>
 #include <vector>
 
 #include "consensus/core/message.h"
@@ -38,8 +39,12 @@ class MessageRouter {
   void DeliverEarly(const ClockReading& now, RangeId range) { Step(now, early_.Take(range)); }
 
  private:
-  // Returns true if the message is dealt with and must not reach a core.
-  bool Intercept(const ClockReading& now, const consensus::Message& message);
+  // Loads the replicas of the next messages, from `first` on, into the processor's cache.
+  void Prefetch(const std::vector<consensus::Message>& messages, size_t first) const;
+  // Returns true if the message is dealt with and must not reach a core. `replica` is that of the
+  // message's range, or null.
+  bool Intercept(const ClockReading& now, const consensus::Message& message,
+                 const Replica* replica);
 
   const consensus::log::SharedLog* const log_;
   ReplicaTable* const replicas_;

@@ -12,12 +12,19 @@ namespace {
 
 using consensus::Instant;
 
+bool IsCampaigning(const Replica* replica) {
+  if (replica == nullptr || !replica->started()) return false;
+  const consensus::Role role = replica->group().core().role();
+  return role != consensus::Role::kFollower && role != consensus::Role::kLeader;
+}
+
 }  // namespace
 
 ReplicaTimers::ReplicaTimers(const StoreOptions* options, ReplicaTable* replicas)
     : options_(options), replicas_(replicas) {}
 
 void ReplicaTimers::Reschedule(Replica* replica) {
+  if (!campaigners_.empty() && !IsCampaigning(replica)) campaigners_.erase(replica->range());
   const Instant at = std::min(replica->group().core().NextDeadline(),
                               replica->WaiterDeadline(2 * options_->lease_duration));
   if (at >= replica->scheduled) return;  // The earlier timer leads here again.
@@ -26,36 +33,45 @@ void ReplicaTimers::Reschedule(Replica* replica) {
 }
 
 void ReplicaTimers::WakeDue(const ClockReading& now) {
-  ForgetEndedCampaigns();
+  ResumeCampaigns(now);
   while (!timers_.empty() && timers_.top().at <= now.boot) {
     const Timer due = timers_.top();
     timers_.pop();
     Replica* replica = replicas_->Find(due.range);
     if (replica == nullptr || replica->scheduled != due.at) continue;
     replica->scheduled = Instant::max();
-    const bool campaigns = replica->started() && replica->group().core().IsDueToCampaign(now);
-    if (campaigns && !MayCampaign(due.range)) replica->group().core().PostponeCampaign(now);
-    replicas_->Wake(replica);  // Something else may be due as well.
+    replicas_->Wake(replica);
   }
 }
 
 // When a store dies, every range that it led needs an election. If all began at once, they would
 // take longer than an attempt waits for its answers. All would fail and begin again, perhaps for
 // ever.
-bool ReplicaTimers::MayCampaign(RangeId range) {
-  if (range.value() != kMetaRangeId && campaigners_.size() >= options_->campaigns_max) return false;
-  campaigners_.insert(range);
-  return true;
+void ReplicaTimers::LimitCampaign(const ClockReading& now, Replica* replica) {
+  consensus::Core& core = replica->group().core();
+  if (!core.IsDueToCampaign(now)) return;
+  const RangeId range = replica->range();
+  if (range.value() == kMetaRangeId || HasFreePlace() || campaigners_.count(range) != 0) {
+    campaigners_.insert(range);
+    return;
+  }
+  core.PostponeCampaign(now);
+  if (queued_.insert(range).second) postponed_.push_back(range);
 }
 
-void ReplicaTimers::ForgetEndedCampaigns() {
+void ReplicaTimers::ResumeCampaigns(const ClockReading& now) {
   for (auto it = campaigners_.begin(); it != campaigners_.end();) {
-    const Replica* replica = replicas_->Find(*it);
-    const consensus::Role role = replica == nullptr || !replica->started()
-                                     ? consensus::Role::kFollower
-                                     : replica->group().core().role();
-    const bool ended = role == consensus::Role::kFollower || role == consensus::Role::kLeader;
-    it = ended ? campaigners_.erase(it) : std::next(it);
+    it = IsCampaigning(replicas_->Find(*it)) ? std::next(it) : campaigners_.erase(it);
+  }
+  while (CanResume()) {
+    const RangeId range = postponed_.front();
+    postponed_.pop_front();
+    queued_.erase(range);
+    Replica* replica = replicas_->Find(range);
+    if (replica == nullptr || !replica->started()) continue;
+    if (!replica->group().core().ResumeCampaign(now)) continue;
+    campaigners_.insert(range);
+    replicas_->Wake(replica);
   }
 }
 

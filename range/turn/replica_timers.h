@@ -5,6 +5,7 @@
 #ifndef RASPUTIN_RANGE_TURN_REPLICA_TIMERS_H_
 #define RASPUTIN_RANGE_TURN_REPLICA_TIMERS_H_
 
+#include <deque>
 #include <functional>
 #include <queue>
 #include <set>
@@ -25,8 +26,12 @@ class ReplicaTimers {
 
   // Sets the timer of a started replica to its next deadline, unless an earlier one is set.
   void Reschedule(Replica* replica);
+  // Also wakes as many postponed campaigns as there are free places, the oldest first.
   void WakeDue(const ClockReading& now);
+  // Postpones the campaign that the replica's next tick would begin, unless a place is free.
+  void LimitCampaign(const ClockReading& now, Replica* replica);
   consensus::Instant NextDeadline() const {
+    if (CanResume()) return consensus::Instant::min();
     return timers_.empty() ? consensus::Instant::max() : timers_.top().at;
   }
 
@@ -39,15 +44,18 @@ class ReplicaTimers {
     }
   };
 
-  bool MayCampaign(RangeId range);
-  void ForgetEndedCampaigns();
+  bool HasFreePlace() const { return campaigners_.size() < options_->campaigns_max; }
+  bool CanResume() const { return !postponed_.empty() && HasFreePlace(); }
+  void ResumeCampaigns(const ClockReading& now);
 
   const StoreOptions* const options_;
   ReplicaTable* const replicas_;
 
   // An entry is stale, and is skipped, unless it equals its replica's `scheduled`.
   std::priority_queue<Timer, std::vector<Timer>, std::greater<Timer>> timers_;
-  std::set<RangeId> campaigners_;
+  std::set<RangeId> campaigners_;  // The ranges that hold a place.
+  std::deque<RangeId> postponed_;  // The ranges that wait for one.
+  std::set<RangeId> queued_;       // The same ranges, so that none is queued twice.
 };
 
 }  // namespace rasputin::range

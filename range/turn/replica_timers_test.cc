@@ -34,13 +34,31 @@ TEST_F(ReplicaTimersTest, WakesAReplicaAtItsDeadline) {
 
 TEST_F(ReplicaTimersTest, PostponesCampaignsBeyondTheLimitExceptForTheMetaRange) {
   options.campaigns_max = 0;
-  const Replica* meta = AddLeaderless(Range(kMetaRangeId, "a", "m"));
-  const Replica* other = AddLeaderless(Range(6, "m", "z"));
+  Replica* meta = AddLeaderless(Range(kMetaRangeId, "a", "m"));
+  Replica* other = AddLeaderless(Range(6, "m", "z"));
+  Advance(kLease);
+  leases.Apply(SupportBy(1));
+  timers.LimitCampaign(now, meta);
+  timers.LimitCampaign(now, other);
+  EXPECT_TRUE(meta->group().core().IsDueToCampaign(now));
+  EXPECT_FALSE(other->group().core().IsDueToCampaign(now));
+}
+
+TEST_F(ReplicaTimersTest, ResumesTheOldestPostponedCampaignAsSoonAsAPlaceIsFree) {
+  options.campaigns_max = 0;
+  Replica* later = AddLeaderless(Range(5, "a", "m"));
+  Replica* oldest = AddLeaderless(Range(6, "m", "z"));
   Advance(kLease);
   leases.Apply(SupportBy(1));
   timers.WakeDue(now);
-  EXPECT_TRUE(meta->group().core().IsDueToCampaign(now));
-  EXPECT_FALSE(other->group().core().IsDueToCampaign(now));
+  timers.LimitCampaign(now, oldest);
+  timers.LimitCampaign(now, later);
+  EXPECT_GT(timers.NextDeadline(), now.boot);
+  options.campaigns_max = 1;
+  EXPECT_LE(timers.NextDeadline(), now.boot);
+  timers.WakeDue(now);
+  EXPECT_TRUE(oldest->group().core().IsDueToCampaign(now));
+  EXPECT_FALSE(later->group().core().IsDueToCampaign(now));
 }
 
 }  // namespace

@@ -429,6 +429,7 @@ void FrontEnd::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads
 
 void FrontEnd::OnLeader(RangeId range, StoreId leader) {
   impl_->router.LearnLeader(range.value(), leader.value());
+  if (leader.IsSet()) impl_->dispatcher.OnNewLeader(range);
   impl_->heat.OnLeader(range, leader);
   impl_->publisher.OnLeader(range, leader);
   impl_->merger.OnLeader(range, leader);

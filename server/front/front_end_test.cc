@@ -396,6 +396,41 @@ TEST(FrontEnd, AReadLeavesASilentPeerAfterAWhile) {
   EXPECT_TRUE(call.ok());
 }
 
+TEST(FrontEnd, ANewLeaderEndsTheBackoffOfItsRangesCalls) {
+  FakeCluster cluster;
+  Value(&cluster, 1, "k");
+  cluster.SetLeader(kDefaultRange, 0);
+  FakeCall call;
+  cluster.Start(1, Method::kSet, Set("k", "v").SerializeAsString(), &call);
+  for (int step = 0; step < 200; ++step) cluster.Advance(milliseconds(10));
+  cluster.Settle();
+  ASSERT_FALSE(call.result.has_value());
+  cluster.SetLeader(kDefaultRange, 3);
+  cluster.front(1).OnLeader(RangeId(kDefaultRange), StoreId(3));
+  cluster.Settle();
+  EXPECT_TRUE(call.ok());
+}
+
+TEST(FrontEnd, ANewLeaderGetsOnlyTheRepeatableCallsThatWaitForASilentOne) {
+  FakeCluster cluster;
+  cluster.SetLeader(kDefaultRange, 2);
+  Value(&cluster, 1, "other");
+  cluster.held.insert({1, 2});
+  FakeCall with_id;
+  FakeCall without_id;
+  cluster.Start(1, Method::kSet, SetWithId("k", "v").SerializeAsString(), &with_id);
+  cluster.Settle();
+  cluster.Advance(milliseconds(100));
+  cluster.Start(1, Method::kSet, Set("l", "v").SerializeAsString(), &without_id);
+  cluster.Settle();
+  cluster.Advance(milliseconds(200));
+  cluster.SetLeader(kDefaultRange, 3);
+  cluster.front(1).OnLeader(RangeId(kDefaultRange), StoreId(3));
+  cluster.Settle();
+  EXPECT_TRUE(with_id.ok());
+  EXPECT_FALSE(without_id.result.has_value());
+}
+
 TEST(FrontEnd, ALeaderThatDoesNotAnswerThisNodeIsReachedThroughAnother) {
   FakeCluster cluster;
   cluster.SetLeader(kDefaultRange, 2);

@@ -244,6 +244,9 @@ constexpr MutantInfo kMutants[] = {
     {241, "an absorbed range is noted for a merge", {kStores, "absorbs-twice", 10, true}},
     {242, "a late rollback thaws for an absorbed range", {kStores, "late-rollback", 1, true}},
     {243, "a leftover is noted for a merge", {kStores, "absorbs-leftover", 10, true}},
+    {270, "the cached end of a lease outlasts a suspension", {kSim, "", 600, false}},
+    {271, "a kept entry is applied though it was overwritten", {kCores, "random", 1000, false}},
+    {272, "the cached start of a log misses a cut", {kSim, "", 600, false}},
 };
 
 }  // namespace

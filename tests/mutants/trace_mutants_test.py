@@ -59,6 +59,7 @@ REJECTED = (
     (201, "snapshot_false_ack.txt", "install"),
     (201, "snapshot_abort.txt", "install"),
     (202, "durable_term.txt", "apply"),
+    (271, "random", "apply"),
 )
 
 # The specification says nothing about progress. list.cc names the instruments that catch these.

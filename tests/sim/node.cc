@@ -129,7 +129,9 @@ absl::StatusOr<std::unique_ptr<range::Store>> Node::OpenStore() {
     ports.engine = bulk_engine_.get();
     Schedule(kScrubInterval, "scrub", &Node::ScrubBulkFiles);
   }
-  return range::Store::Open(options_.store, ports, Now());
+  range::StoreOptions verifying = options_.store;
+  verifying.verifies_group_caches = true;
+  return range::Store::Open(verifying, ports, Now());
 }
 
 absl::Status Node::AuditBulkFiles() const {

@@ -67,6 +67,8 @@ void CoreInvariants::CheckProgress() {
     Require(impl.progress_.empty(), "progress kept after the leadership ended");
     return;
   }
+  Require(core_->LeaseEnd() == impl.LeaseEndBy(/*held=*/false),
+          "[H-6] the cached end of the lease is not the computed one");
   const bool voting = impl.reelection_ == Core::Impl::Reelection::kVoting;
   Require(voting ? impl.led_term_ < impl.hs_.term : impl.led_term_ == impl.hs_.term,
           "[H-12] leads another term than its own without a campaign");

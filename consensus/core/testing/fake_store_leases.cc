@@ -76,12 +76,14 @@ bool FakeStoreLeases::OnReply(StoreId from, const FakeLeaseReply& reply, bool* a
     asked.support = {reply.epoch, {until, until}};
   }
   asked.supported_epoch = std::max(asked.supported_epoch, reply.epoch);
+  ++revision_;
   return !held;
 }
 
 void FakeStoreLeases::Restart(const ClockReading& now) {
   now_ = now;
   may_vote_from_ = now.boot + promise_;
+  ++revision_;
   counter_ = counter_.Next();
   for (auto& [peer, asked] : asked_) {
     asked = HolderState();

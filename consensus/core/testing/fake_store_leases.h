@@ -42,8 +42,12 @@ class FakeStoreLeases : public LeaseView {
   bool OnReply(StoreId from, const FakeLeaseReply& reply, bool* again);
   // Simulates a restart, which loses all state that is not durable [S-6].
   void Restart(const ClockReading& now);
-  void SetDiskWorks(bool works) { disk_works_ = works; }
+  void SetDiskWorks(bool works) {
+    disk_works_ = works;
+    ++revision_;
+  }
 
+  uint64_t Revision() const override { return revision_; }
   Support SupportFrom(StoreId peer) const override;
   Epoch OwnEpoch(StoreId peer) const override;
   Epoch LowestAccepted(StoreId leader_store) const override;
@@ -72,6 +76,7 @@ class FakeStoreLeases : public LeaseView {
   Epoch counter_{1};
   uint64_t nonce_ = 0;
   uint64_t round_ = 0;
+  uint64_t revision_ = 1;
   bool disk_works_ = true;
   std::map<StoreId, HolderState> asked_;
   std::map<StoreId, GrantorState> granted_;

@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -22,6 +23,16 @@ constexpr Duration kD = std::chrono::seconds(2);
 
 class ManualLeases : public LeaseView {
  public:
+  // Tests assign the fields directly, so a change is found by comparing.
+  uint64_t Revision() const override {
+    Answers answers{{}, own_epoch, suspended};
+    for (const auto& [peer, s] : support) {
+      std::get<0>(answers).emplace_back(peer, s.epoch, s.until.boot, s.until.raw);
+    }
+    if (answers != last_answers_) ++revision_;
+    last_answers_ = std::move(answers);
+    return revision_;
+  }
   Support SupportFrom(StoreId peer) const override {
     const auto found = support.find(peer);
     return found == support.end() || suspended ? Support{} : found->second;
@@ -45,6 +56,13 @@ class ManualLeases : public LeaseView {
   std::map<StoreId, Epoch> lowest;
   bool may_vote = true;
   bool suspended = false;
+
+ private:
+  using Answers = std::tuple<std::vector<std::tuple<StoreId, Epoch, Instant, Instant>>,
+                             std::map<StoreId, Epoch>, bool>;
+
+  mutable Answers last_answers_;
+  mutable uint64_t revision_ = 1;
 };
 
 // The core is replica 1 of a group in which replica n is on store 100 + n.

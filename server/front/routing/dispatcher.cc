@@ -26,6 +26,7 @@ namespace {
 // late, which would turn "not executed" into an unknown outcome.
 constexpr Duration kAttemptTimeMin = std::chrono::milliseconds(20);
 constexpr Duration kHeldUpPauseMin = std::chrono::milliseconds(1);
+constexpr Duration kLeaderPollMax = std::chrono::milliseconds(100);
 
 // Each process starts its ids at another random number. Otherwise a late reply to this store's
 // previous process could pass for the answer to a new request. With 62 bits, ids never overflow.
@@ -403,7 +404,13 @@ void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failur
   ++counters_->retries;
   pending->last_failure = std::move(response);
   pending->state = PendingCall::State::kBackingOff;
-  if (!stopping_) return SetTimer(pending, now.boot + decision.wait);
+  // Only a replica hears of a new leader (OnNewLeader). Other nodes have to ask more often.
+  const range::RangeDescriptor* range = router_->Find(pending->call.range.value());
+  const bool must_ask = failure != Failure::kOverloaded && range != nullptr &&
+                        !client::HasMember(*range, self_.value()) &&
+                        result.retry_after == Duration::zero();
+  const Duration wait = must_ask ? std::min(decision.wait, kLeaderPollMax) : decision.wait;
+  if (!stopping_) return SetTimer(pending, now.boot + wait);
   // The call ends with this failure. The pause keeps a caller that sends it again from spinning.
   pending->call.deadline = std::min(pending->call.deadline, now.boot + kHeldUpPauseMin);
   SetTimer(pending, pending->call.deadline);
@@ -439,6 +446,12 @@ void Dispatcher::OnCallTimer(const ClockReading& now, PendingCall* pending) {
   Unpark(pending);
   if (now.boot >= pending->call.deadline) return Expire(pending);
   SetTimer(pending, pending->call.deadline);
+  if (pending->attempt_id != 0 && pending->attempt_id == pending->outdated_attempt && !stopping_) {
+    remote_attempts_.erase(std::exchange(pending->attempt_id, 0));
+    pending->call.maybe_executed = true;
+    pending->state = PendingCall::State::kBackingOff;
+    ++counters_->retries;
+  }
   if (pending->state == PendingCall::State::kBackingOff) return TrySend(now, pending, nullptr);
   if (pending->state != PendingCall::State::kSent || !pending->call.repeatable) return;
   // The peer is silent although its connection has not broken. Another store may know more.
@@ -493,6 +506,7 @@ void Dispatcher::Finish(PendingCall* pending, Response response) {
 
 bool Dispatcher::Run(const ClockReading& now) {
   bool worked = false;
+  if (!newly_led_.empty()) WakeNewlyLed(now);
   while (true) {
     auto answered = std::exchange(local_answers_, {});
     for (auto& [attempt, response] : answered) OnLocalAnswer(now, attempt, std::move(response));
@@ -525,6 +539,7 @@ void Dispatcher::OnTimer(const ClockReading& now, uint64_t id) {
 
 Instant Dispatcher::NextDeadline() const {
   if (!local_answers_.empty() || !finished_.empty()) return Instant::min();
+  if (!newly_led_.empty()) return Instant::min();
   return due_.empty() ? Instant::max() : due_.begin()->first;
 }
 

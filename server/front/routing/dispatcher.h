@@ -114,6 +114,9 @@ class Dispatcher {
   void OnForward(const ClockReading& now, StoreId from, ForwardRequest request);
   void OnForwardReply(const ClockReading& now, StoreId from, ForwardReply reply);
   void OnPeerBroken(const ClockReading& now, StoreId peer, const std::vector<uint64_t>& not_sent);
+  // The local replica has heard of a new leader, which the router knows already. The next Run sends
+  // the calls again that wait for a leader of the range.
+  void OnNewLeader(RangeId range) { newly_led_.insert(range); }
   // Ends the calls that wait for another attempt, and repeats no later ones. It is for a stop.
   void StopRepeating(const ClockReading& now);
 
@@ -178,6 +181,7 @@ class Dispatcher {
   bool Park(PendingCall* pending);
   void Unpark(PendingCall* pending);
 
+  void WakeNewlyLed(const ClockReading& now);
   void OnLocalAnswer(const ClockReading& now, uint64_t attempt_id, range::Response response);
   void OnForwardedAnswer(const ClockReading& now, LocalAttempt* attempt, range::Response response);
   // Answers a forwarded store request at once, or relays it.
@@ -220,6 +224,7 @@ class Dispatcher {
   std::vector<std::pair<uint64_t, range::Response>>
       local_answers_;  // The local store's answers with their attempt ids, in order of arrival.
   std::vector<Finished> finished_;
+  std::set<RangeId> newly_led_;
   bool stopping_ = false;
 };
 

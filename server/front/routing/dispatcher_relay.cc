@@ -156,6 +156,29 @@ void Dispatcher::OnForwardReply(const ClockReading& now, StoreId from, ForwardRe
   OnAnswer(now, pending, from, std::move(reply.response));
 }
 
+// A machine that is lost breaks no connection, so an attempt may still wait for the old leader.
+// After a handover that leader does answer, and it gets a tenth of the usual time to do so.
+void Dispatcher::WakeNewlyLed(const ClockReading& now) {
+  const std::set<RangeId> ranges = std::exchange(newly_led_, {});
+  if (stopping_) return;
+  for (const auto& [at, id] : std::vector(due_.begin(), due_.end())) {
+    PendingCall* pending = Find(id);
+    if (pending == nullptr || pending->call.kind != ForwardKind::kRange) continue;
+    if (ranges.count(pending->call.range) == 0) continue;
+    if (pending->state == PendingCall::State::kBackingOff && pending->last_failure.has_value()) {
+      const Outcome failure = pending->last_failure->outcome;
+      if (failure != Outcome::kNotLeader && failure != Outcome::kOutcomeUnknown) continue;
+      SetTimer(pending, std::min(at, now.boot));
+    } else if (pending->state == PendingCall::State::kSent && pending->next_hop != self_ &&
+               pending->call.repeatable) {
+      pending->outdated_attempt = pending->attempt_id;
+      const Duration patience = options_.attempt_wait / 10 + pending->call.extra_wait;
+      SetTimer(pending, std::min(at, pending->sent_at + patience));
+    }
+    pending->backoff = client::Backoff(options_.retry, options_.seed ^ id);
+  }
+}
+
 // A call that still waited for its next attempt would be cut off by the client port, which cannot
 // know that it was not executed.
 void Dispatcher::StopRepeating(const ClockReading& now) {

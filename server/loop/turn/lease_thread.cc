@@ -110,7 +110,8 @@ std::optional<range::Store::LeaseWithdrawal> LeaseThread::Withdraw(consensus::St
 void LeaseThread::OnLogDurable(const consensus::DualInstant& started, consensus::log::Lsn durable) {
   std::lock_guard<std::mutex> lock(mutex_);
   if (store_ == nullptr) return;
-  store_->LeaseLogDurable(ReadClocks(), started, durable);
+  // Elections wait for a withdrawal to be durable [S-4], so it must not wait for the period.
+  if (store_->LeaseLogDurable(ReadClocks(), started, durable)) queue_->Interrupt();
   output_pending_ = true;
 }
 
@@ -129,7 +130,8 @@ void LeaseThread::Run() {
   pthread_setname_np(pthread_self(), "leases");
   consensus::Instant period_ends = Now();
   while (!stopping_) {
-    queue_->Wait(period_ends - Now());
+    const consensus::Instant now = Now();
+    queue_->Wait(std::min(period_ends, std::max(leases_due_, now + kPeriodMin)) - now);
     queue_->RunRound();
     ChangeLinks();
     if (queue_->RunDeliveries())
@@ -173,13 +175,14 @@ void LeaseThread::DriveLeases() {
   range::Store::LeaseOutput output;
   {
     std::lock_guard<std::mutex> lock(mutex_);
+    leases_due_ = consensus::Instant::max();
     if (store_ == nullptr) return;
     const consensus::ClockReading now = ReadClocks();
     if (ports_.loop_busy_since) {
       store_->SetLeaseLoopBusySince(ports_.loop_busy_since(now.boot));
     }
-    if (received_.empty() && !output_pending_ && now.boot < store_->NextLeaseDeadline() &&
-        now.boot < links_due_) {
+    leases_due_ = store_->NextLeaseDeadline();
+    if (received_.empty() && !output_pending_ && now.boot < std::min(leases_due_, links_due_)) {
       return;
     }
     output_pending_ = false;
@@ -187,6 +190,7 @@ void LeaseThread::DriveLeases() {
     received_.clear();
     store_->LeaseTick(now);
     output = store_->TakeLeaseOutput();
+    leases_due_ = store_->NextLeaseDeadline();
     if (store_->log()->HasPending()) ports_.wake_log_writer();
   }
   for (const consensus::lease::LeaseMessage& message : output.send) {

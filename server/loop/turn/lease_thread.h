@@ -126,7 +126,8 @@ class LeaseThread final : public FrameSink {
   // When a refusal for other rules was last logged; a refused store asks again and again.
   std::map<consensus::StoreId, consensus::Instant> refusals_logged_;
   std::set<consensus::StoreId> silent_;  // The log says that these do not answer.
-  consensus::Instant links_due_{};       // When a stream is to be opened.
+  consensus::Instant leases_due_ = consensus::Instant::max();  // At the latest, a promise's end.
+  consensus::Instant links_due_{};                             // When a stream is to be opened.
   std::vector<consensus::lease::LeaseMessage> received_;
   std::thread thread_;
 };
