@@ -28,6 +28,7 @@
 #include "kv/bulk/size_sample.h"
 #include "kv/bulk/value_reader.h"
 #include "kv/engine/bulk_values.h"
+#include "kv/engine/engine_view.h"
 
 namespace rasputin::kv {
 namespace {
@@ -50,14 +51,16 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   }
 
   absl::Status Write(const EngineBatch& batch) override;
-  Row Get(absl::string_view key) const override {
-    Row row = rows_->Get(key);
-    if (row.ok() && row->has_value() && IsPlace(key, **row)) {
-      row = reader_.Resolve(key, std::move(row), [&] { return rows_->Get(key); });
-    }
-    return row;
+  Row Get(absl::string_view key) const override { return Resolve(*rows_, key, rows_->Get(key)); }
+  std::vector<Row> GetMany(absl::Span<const absl::string_view> keys) const override {
+    std::vector<Row> rows = rows_->GetMany(keys);
+    for (size_t i = 0; i < keys.size(); ++i) rows[i] = Resolve(*rows_, keys[i], std::move(rows[i]));
+    return rows;
   }
-  absl::StatusOr<std::optional<ValueHead>> GetHead(absl::string_view key) const override;
+  std::shared_ptr<const Engine> NewView() const override;
+  absl::StatusOr<std::optional<ValueHead>> GetHead(absl::string_view key) const override {
+    return HeadIn(*rows_, key);
+  }
   Row GetPersisted(absl::string_view key) const override {
     const auto get = [&] { return rows_->GetPersisted(key); };
     return reader_.Resolve(key, get(), get);
@@ -97,6 +100,7 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
 
  private:
   class Staged;
+  class View;
   // The key is the position of an edit in its batch.
   using Separated = std::map<size_t, std::pair<std::string, Place>>;
 
@@ -117,6 +121,12 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
     return reader_.VerifyNext(last);
   }
 
+  // Turns what `rows` has returned for the key into its value.
+  Row Resolve(const Engine& rows, absl::string_view key, Row row) const {
+    if (!row.ok() || !row->has_value() || !IsPlace(key, **row)) return row;
+    return reader_.Resolve(key, std::move(row), [&] { return rows.Get(key); });
+  }
+  static absl::StatusOr<std::optional<ValueHead>> HeadIn(const Engine& rows, absl::string_view key);
   std::unique_ptr<EngineIterator> Iterate(absl::string_view begin, absl::string_view end,
                                           uint64_t passes_max) const;
   bool MaySeparate() const {
@@ -136,8 +146,8 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   Engine* const rows_;
   const std::shared_ptr<BulkFiles> files_;
   BulkValues* const bulk_ = this;
-  OpenViews views_;
-  mutable ValueReader reader_{&options_, rows_, files_.get(), &views_};
+  mutable OpenViews views_;
+  mutable ValueReader reader_{&options_, rows_, files_.get()};
   SizeSample sizes_{options_.sample_bytes_max};
   Ledger ledger_{&options_, rows_, files_.get()};
   BulkSweeper sweeper_{&options_, rows_, files_.get(), &views_, &ledger_, &sizes_};
@@ -227,6 +237,48 @@ class SeparatingEngine::Staged final : public EngineIngest {
   std::map<std::string, Place> held_;
   std::vector<std::pair<std::string, uint64_t>> sizes_;  // These places are not installed yet.
 };
+
+// It keeps the sweeper from freeing any value that its rows name [C-4].
+class SeparatingEngine::View final : public EngineView {
+ public:
+  explicit View(const SeparatingEngine* engine)
+      : engine_(engine),
+        kept_(engine->has_places_
+                  ? std::make_shared<OpenViews::View>(&engine->views_, KeySpan{"", kLedgerBegin})
+                  : nullptr),
+        rows_(engine->rows_->NewView()) {}
+
+  Row Get(absl::string_view key) const override {
+    return engine_->Resolve(*rows_, key, rows_->Get(key));
+  }
+  absl::StatusOr<std::optional<ValueHead>> GetHead(absl::string_view key) const override {
+    return HeadIn(*rows_, key);
+  }
+  std::unique_ptr<EngineIterator> NewIterator(absl::string_view begin,
+                                              absl::string_view end) const override {
+    return NewPausingIterator(begin, end, 0);
+  }
+  std::unique_ptr<EngineIterator> NewPausingIterator(absl::string_view begin, absl::string_view end,
+                                                     uint64_t passes_max) const override {
+    if (end.empty() || end > kLedgerBegin) end = kLedgerBegin;
+    std::unique_ptr<EngineIterator> rows = rows_->NewPausingIterator(begin, end, passes_max);
+    if (kept_ == nullptr) return rows;
+    return engine_->reader_.NewIterator(kept_, std::move(rows));
+  }
+  uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const override {
+    return engine_->ApproximateBytes(begin, end);
+  }
+  BulkValues* bulk() const override { return engine_->bulk(); }
+
+ private:
+  const SeparatingEngine* const engine_;
+  const std::shared_ptr<const OpenViews::View> kept_;  // It is null if no row is a place.
+  const std::shared_ptr<const Engine> rows_;
+};
+
+std::shared_ptr<const Engine> SeparatingEngine::NewView() const {
+  return std::make_shared<View>(this);
+}
 
 absl::Status SeparatingEngine::Load() {
   SetBeforeFlush(nullptr);
@@ -332,8 +384,8 @@ absl::StatusOr<bool> SeparatingEngine::Rewrite(absl::string_view key, absl::stri
   return true;
 }
 
-absl::StatusOr<std::optional<ValueHead>> SeparatingEngine::GetHead(absl::string_view key) const {
-  const Row row = rows_->Get(key);
+absl::StatusOr<std::optional<ValueHead>> SeparatingEngine::HeadIn(const Engine& rows, absl::string_view key) {
+  const Row row = rows.Get(key);
   if (!row.ok()) return row.status();
   if (!row->has_value()) return std::optional<ValueHead>();
   if (!IsPlace(key, **row)) return std::optional<ValueHead>(HeadOf(**row));
@@ -354,7 +406,8 @@ std::unique_ptr<EngineIterator> SeparatingEngine::Iterate(absl::string_view begi
     std::unique_ptr<EngineIterator> rows = iterate_rows();
     if (!has_places_) return rows;  // Another thread may just have written the first one.
   }
-  return reader_.NewIterator({std::string(begin), std::string(end)}, iterate_rows);
+  auto view = std::make_shared<OpenViews::View>(&views_, KeySpan{std::string(begin), std::string(end)});
+  return reader_.NewIterator(std::move(view), iterate_rows());
 }
 
 absl::StatusOr<std::unique_ptr<EngineIngest>> SeparatingEngine::NewIngest(

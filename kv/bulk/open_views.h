@@ -1,7 +1,7 @@
 // Lists the spans of keys whose former values somebody may still need [C-4].
 //
-// Each iterator is such a *view*, and so is each arriving snapshot. Views are numbered in the order
-// in which they were opened. The class is thread-safe.
+// Each iterator is such a *view*, and so are the engine's views and each arriving snapshot. Views
+// are numbered in the order in which they were opened. The class is thread-safe.
 
 #ifndef RASPUTIN_KV_BULK_OPEN_VIEWS_H_
 #define RASPUTIN_KV_BULK_OPEN_VIEWS_H_

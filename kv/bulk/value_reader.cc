@@ -28,9 +28,9 @@ constexpr size_t kDamagedMax = 1024;
 
 class ValueReader::Iterator final : public EngineIterator {
  public:
-  Iterator(ValueReader* reader, KeySpan span,
-           absl::FunctionRef<std::unique_ptr<EngineIterator>()> iterate_rows)
-      : reader_(reader), view_(reader->views_, std::move(span)), rows_(iterate_rows()) {}
+  Iterator(ValueReader* reader, std::shared_ptr<const OpenViews::View> view,
+           std::unique_ptr<EngineIterator> rows)
+      : reader_(reader), view_(std::move(view)), rows_(std::move(rows)) {}
 
   void Seek(absl::string_view key) override {
     failure_ = absl::OkStatus();
@@ -84,7 +84,7 @@ class ValueReader::Iterator final : public EngineIterator {
   }
 
   ValueReader* const reader_;
-  const OpenViews::View view_;
+  const std::shared_ptr<const OpenViews::View> view_;
   const std::unique_ptr<EngineIterator> rows_;
   bool on_row_ = false;
   bool separated_ = false;
@@ -95,8 +95,8 @@ class ValueReader::Iterator final : public EngineIterator {
 };
 
 std::unique_ptr<EngineIterator> ValueReader::NewIterator(
-    KeySpan span, absl::FunctionRef<std::unique_ptr<EngineIterator>()> iterate_rows) {
-  return std::make_unique<Iterator>(this, std::move(span), iterate_rows);
+    std::shared_ptr<const OpenViews::View> view, std::unique_ptr<EngineIterator> rows) {
+  return std::make_unique<Iterator>(this, std::move(view), std::move(rows));
 }
 
 // A get opens no view, so another thread may free the value meanwhile. Its space is never used

@@ -32,13 +32,14 @@ class ValueReader {
   using Row = absl::StatusOr<std::optional<std::string>>;
 
   // The arguments must outlive the object.
-  ValueReader(const BulkOptions* options, const Engine* rows, BulkFiles* files, OpenViews* views)
-      : options_(options), rows_(rows), files_(files), views_(views) {}
+  ValueReader(const BulkOptions* options, const Engine* rows, BulkFiles* files)
+      : options_(options), rows_(rows), files_(files) {}
 
   // Returns the value for the place `row`, which `get` has returned for the key.
   Row Resolve(absl::string_view key, Row row, absl::FunctionRef<Row()> get);
-  std::unique_ptr<EngineIterator> NewIterator(
-      KeySpan span, absl::FunctionRef<std::unique_ptr<EngineIterator>()> iterate_rows);
+  // `view` covers the keys of `rows`, and was opened before their state was taken.
+  std::unique_ptr<EngineIterator> NewIterator(std::shared_ptr<const OpenViews::View> view,
+                                              std::unique_ptr<EngineIterator> rows);
 
   absl::StatusOr<uint64_t> VerifyNext(std::string* last);
   bool IsDamaged(const std::string& key, const Location& location) const;
@@ -61,7 +62,6 @@ class ValueReader {
   const BulkOptions* const options_;
   const Engine* const rows_;
   BulkFiles* const files_;
-  OpenViews* const views_;
   std::atomic<bool> has_damage_{false};
   std::atomic<uint64_t> damaged_total_{0};
   mutable std::mutex mutex_;  // It guards `damaged_`.

@@ -148,7 +148,8 @@ class Engine {
       absl::Span<const absl::string_view> keys) const;
   // Returns an engine that shows the present state for good, and is only for reading. It is cheap,
   // may go to another thread, and must not outlive this engine. Call this from the writing thread.
-  virtual std::shared_ptr<const Engine> NewView() const { return nullptr; }
+  // Its iterators may outlive it. Its ApproximateBytes and its bulk() are those of this engine.
+  virtual std::shared_ptr<const Engine> NewView() const = 0;
   // Works like Get, but reads no bulk file.
   virtual absl::StatusOr<std::optional<ValueHead>> GetHead(absl::string_view key) const;
   // Iterates [begin, end) of a snapshot taken now. An empty `end` is unbounded.

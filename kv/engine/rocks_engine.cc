@@ -11,11 +11,13 @@
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/options.h>
 #include <rocksdb/rate_limiter.h>
+#include <rocksdb/snapshot.h>
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/table_properties_collectors.h>
 
 #include <algorithm>
+#include <atomic>
 #include <functional>
 #include <optional>
 #include <utility>
@@ -25,11 +27,13 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "kv/engine/engine_view.h"
 #include "kv/engine/rocks_files.h"
 #include "kv/engine/rocks_flush.h"
 #include "kv/engine/rocks_ingest.h"
 #include "kv/engine/rocks_iterator.h"
 #include "kv/engine/rocks_memtable.h"
+#include "kv/engine/rocks_overlay.h"
 #include "kv/engine/rocks_read_watch.h"
 #include "kv/engine/rocks_reclaim.h"
 #include "kv/engine/rocks_row_cache.h"
@@ -108,6 +112,7 @@ struct Parts {
         reclaim(db.get(), &write_back, options.reclaim_bytes_min) {}
 
   absl::Status Flush(const Memtable& memtable) {
+    ++table_changes;
     const std::string path = absl::StrCat(db->GetName(), kStagingDirectory, kFlushFile);
     absl::Status status = before_flush ? before_flush() : absl::OkStatus();
     if (status.ok()) status = FlushMemtable(memtable, path, db.get(), files.waits.get());
@@ -116,11 +121,80 @@ struct Parts {
   }
 
   std::function<absl::Status()> before_flush;
+  std::atomic<uint64_t> table_changes{0};  // It grows before each flush and each ingest.
   const Environments files;
   const std::unique_ptr<rocksdb::DB> db;
   const std::unique_ptr<RowCache> row_cache;
   WriteBack write_back;
   RocksReclaim reclaim;
+};
+
+RowCache::Result GetFromTables(rocksdb::DB* db, absl::string_view key,
+                               const rocksdb::Snapshot* snapshot) {
+  rocksdb::ReadOptions options;
+  options.snapshot = snapshot;
+  std::string value;
+  const ReadWatch watch;
+  const rocksdb::Status status = db->Get(options, ToSlice(key), &value);
+  if (!watch.failure().ok()) return ToReadStatus(watch.failure());
+  if (status.IsNotFound()) return std::optional<std::string>();
+  if (!status.ok()) return ToReadStatus(status);
+  return std::optional<std::string>(std::move(value));
+}
+
+// Lays views of the memtables over a snapshot of the tables. The class is thread-safe.
+class RocksView final : public EngineView {
+ public:
+  RocksView(const Engine* engine, const Parts* parts)
+      : engine_(engine), parts_(parts), table_changes_(parts->table_changes) {
+    memtables_ = parts->write_back.NewViews([this] { snapshot_.emplace(db_); });
+  }
+
+  RowCache::Result Get(absl::string_view key) const override {
+    const HashedKey hashed(key);
+    for (auto view = memtables_.rbegin(); view != memtables_.rend(); ++view) {
+      const RowIndex::Row* const row = (*view)->index().Find(hashed);
+      const Memtable::Entry entry = row == nullptr ? Memtable::Entry() : (*view)->Read(*row);
+      if (entry.value.has_value()) return std::optional<std::string>(*entry.value);
+      if (entry.known || (*view)->deleted().Find(key) != nullptr) {
+        return std::optional<std::string>();
+      }
+    }
+    // The row cache mirrors the newest tables. Those are the view's until the next change begins.
+    if (parts_->table_changes == table_changes_) {
+      RowCache::Result row =
+          parts_->row_cache->Get(hashed, [&] { return GetFromTables(db_, key, nullptr); });
+      if (parts_->table_changes == table_changes_) return row;
+    }
+    return GetFromTables(db_, key, snapshot_->snapshot());
+  }
+
+  std::unique_ptr<EngineIterator> NewIterator(absl::string_view begin,
+                                              absl::string_view end) const override {
+    return NewPausingIterator(begin, end, 0);
+  }
+
+  std::unique_ptr<EngineIterator> NewPausingIterator(absl::string_view begin, absl::string_view end,
+                                                     uint64_t passes_max) const override {
+    std::unique_ptr<EngineIterator> rows = std::make_unique<RocksIterator>(
+        db_, begin, end, passes_max, /*fill_cache=*/true, snapshot_->snapshot());
+    for (const std::shared_ptr<const Memtable::View>& view : memtables_) {
+      rows = std::make_unique<OverlayIterator>(view, std::move(rows), begin, end, passes_max);
+    }
+    return rows;
+  }
+
+  uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const override {
+    return engine_->ApproximateBytes(begin, end);
+  }
+
+ private:
+  const Engine* const engine_;
+  const Parts* const parts_;
+  rocksdb::DB* const db_ = parts_->db.get();
+  const uint64_t table_changes_;
+  mutable std::optional<rocksdb::ManagedSnapshot> snapshot_;  // Its accessor is not const.
+  std::vector<std::shared_ptr<const Memtable::View>> memtables_;
 };
 
 class RocksEngine : public Engine {
@@ -158,6 +232,10 @@ class RocksEngine : public Engine {
     return write_back_->Get(key, [&] { return GetPersisted(key); });
   }
 
+  std::shared_ptr<const Engine> NewView() const override {
+    return std::make_shared<RocksView>(this, parts_.get());
+  }
+
   std::unique_ptr<EngineIterator> NewIterator(absl::string_view begin,
                                               absl::string_view end) const override {
     return Iterate(begin, end, 0);
@@ -173,13 +251,7 @@ class RocksEngine : public Engine {
 
   // RocksDB's own memtable is never written, so all that RocksDB has is durable.
   absl::StatusOr<std::optional<std::string>> GetPersisted(absl::string_view key) const override {
-    std::string value;
-    const ReadWatch watch;
-    const rocksdb::Status status = db_->Get(rocksdb::ReadOptions(), ToSlice(key), &value);
-    if (!watch.failure().ok()) return ToReadStatus(watch.failure());
-    if (status.IsNotFound()) return std::optional<std::string>();
-    if (!status.ok()) return ToReadStatus(status);
-    return std::optional<std::string>(std::move(value));
+    return GetFromTables(db_, key, nullptr);
   }
 
   bool OutOfSpace() const override { return WaitsForSpace() || files_.waits->IsCramped(); }
@@ -213,6 +285,7 @@ class RocksEngine : public Engine {
       if (BytesInTables(span.begin, span.end) < reclaim_bytes_min_) continue;
       replaced.push_back(span);
     }
+    ++parts_->table_changes;
     absl::Status status = write_back_->Replace(ingest->spans(), [&] {
       return ToIngestStatus(IngestTables(ingest->tables(), db_), "putting rows in place");
     });

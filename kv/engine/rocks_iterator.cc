@@ -32,10 +32,11 @@ uint64_t PassedSoFar() {
 }  // namespace
 
 RocksIterator::RocksIterator(rocksdb::DB* db, absl::string_view begin, absl::string_view end,
-                             uint64_t passes_max, bool fill_cache)
+                             uint64_t passes_max, bool fill_cache, const rocksdb::Snapshot* snapshot)
     : begin_(begin), end_(end), begin_slice_(begin_), end_slice_(end_) {
   rocksdb::ReadOptions options;
   options.fill_cache = fill_cache;
+  options.snapshot = snapshot;
   if (passes_max > 0) options.max_skippable_internal_keys = std::max(passes_max, kPassesMin);
   if (!begin_.empty()) options.iterate_lower_bound = &begin_slice_;
   if (!end_.empty()) options.iterate_upper_bound = &end_slice_;

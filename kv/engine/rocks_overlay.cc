@@ -9,7 +9,7 @@
 
 namespace rasputin::kv {
 
-OverlayIterator::OverlayIterator(std::unique_ptr<Memtable::View> view,
+OverlayIterator::OverlayIterator(std::shared_ptr<const Memtable::View> view,
                                  std::unique_ptr<EngineIterator> older, absl::string_view begin,
                                  absl::string_view end, uint64_t passes_max)
     : view_(std::move(view)),

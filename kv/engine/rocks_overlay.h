@@ -22,7 +22,7 @@ class OverlayIterator : public EngineIterator {
  public:
   // `older` has the same bounds. See Engine::NewPausingIterator; if `passes_max` is 0, the iterator
   // does not pause by itself.
-  OverlayIterator(std::unique_ptr<Memtable::View> view, std::unique_ptr<EngineIterator> older,
+  OverlayIterator(std::shared_ptr<const Memtable::View> view, std::unique_ptr<EngineIterator> older,
                   absl::string_view begin, absl::string_view end, uint64_t passes_max);
 
   void Seek(absl::string_view key) override;
@@ -46,7 +46,7 @@ class OverlayIterator : public EngineIterator {
   // Finds the first live row from where the sources stand. The move began at `passed_before`.
   State Settle(uint64_t passed_before);
 
-  const std::unique_ptr<Memtable::View> view_;
+  const std::shared_ptr<const Memtable::View> view_;
   const std::unique_ptr<EngineIterator> older_;
   const std::string begin_;
   const std::string end_;

@@ -94,6 +94,20 @@ std::unique_ptr<EngineIterator> WriteBack::NewIterator(
   }
 }
 
+std::vector<std::shared_ptr<const Memtable::View>> WriteBack::NewViews(
+    absl::FunctionRef<void()> pin_tables) const {
+  while (true) {
+    std::vector<std::shared_ptr<const Memtable::View>> views;
+    std::shared_lock<ReaderLock> lock(readers_);
+    const uint64_t pinned_at = generation_;
+    if (frozen_ != nullptr) views.push_back(std::make_shared<Memtable::View>(frozen_));
+    if (!active_->Empty()) views.push_back(std::make_shared<Memtable::View>(active_));
+    lock.unlock();
+    pin_tables();
+    if (pinned_at == generation_) return views;
+  }
+}
+
 absl::Status WriteBack::StartFlush() {
   const std::lock_guard<std::mutex> lock(mutex_);
   RequestFlush();

@@ -45,6 +45,10 @@ class WriteBack {
   std::unique_ptr<EngineIterator> NewIterator(
       absl::string_view begin, absl::string_view end, uint64_t passes_max,
       absl::FunctionRef<std::unique_ptr<EngineIterator>()> iterate_tables) const;
+  // Returns views of the memtables, the older one first. They belong on top of the tables as the
+  // last call of `pin_tables` has found them.
+  std::vector<std::shared_ptr<const Memtable::View>> NewViews(
+      absl::FunctionRef<void()> pin_tables) const;
   absl::Status StartFlush();
   uint64_t UnflushedBytes() const;
   uint64_t BytesAwaitingFlush() const;

@@ -44,38 +44,47 @@ std::vector<Named> ListNamed(const kv::Engine& rows) {
 
 class BulkDisk::Iterator final : public kv::EngineIterator {
  public:
-  Iterator(const BulkDisk* disk, std::unique_ptr<kv::EngineIterator> rows)
-      : disk_(disk), rows_(std::move(rows)) {}
+  Iterator(kv::MemoryBulkFiles* files, std::unique_ptr<kv::EngineIterator> rows)
+      : files_(files), rows_(std::move(rows)) {}
 
   void Seek(absl::string_view key) override { rows_->Seek(key); }
   bool Valid() const override { return rows_->Valid(); }
   void Next() override { rows_->Next(); }
   absl::string_view key() const override { return rows_->key(); }
-  absl::string_view value() const override { return disk_->ValueOf(key(), rows_->value()); }
+  absl::string_view value() const override { return ValueOf(files_, key(), rows_->value()); }
   absl::Status status() const override { return rows_->status(); }
 
  private:
-  const BulkDisk* const disk_;
+  kv::MemoryBulkFiles* const files_;
   const std::unique_ptr<kv::EngineIterator> rows_;
 };
 
-absl::string_view BulkDisk::ValueOf(absl::string_view key, absl::string_view row) const {
+absl::string_view BulkDisk::ValueOf(kv::MemoryBulkFiles* files, absl::string_view key,
+                                    absl::string_view row) {
   if (!kv::IsPlace(key, row)) return row;
   const Named named = Decode(key, row);
-  const absl::string_view value = files_->Unflipped(named.payload);
+  const absl::string_view value = files->Unflipped(named.payload);
   return value.empty() ? row.substr(row.size() - named.name.bytes.size()) : value;
 }
 
 absl::StatusOr<std::optional<std::string>> BulkDisk::Get(absl::string_view key) const {
   absl::StatusOr<std::optional<std::string>> row = rows_->Get(key);
-  if (row.ok() && row->has_value()) **row = std::string(ValueOf(key, **row));
+  if (row.ok() && row->has_value()) **row = std::string(ValueOf(files_.get(), key, **row));
   return row;
 }
 
 std::unique_ptr<kv::EngineIterator> BulkDisk::NewIterator(absl::string_view begin,
                                                           absl::string_view end) const {
   return std::make_unique<Iterator>(
-      this, rows_->NewIterator(begin, end.empty() ? kv::kLedgerBegin : end));
+      files_.get(), rows_->NewIterator(begin, end.empty() ? kv::kLedgerBegin : end));
+}
+
+std::shared_ptr<const kv::Engine> BulkDisk::NewView() const {
+  std::shared_ptr<const kv::Engine> rows = rows_->NewView();
+  auto view = std::make_shared<BulkDisk>(rows.get());
+  view->view_ = std::move(rows);
+  view->files_ = files_;
+  return view;
 }
 
 uint64_t BulkDisk::ApproximateBytes(absl::string_view begin, absl::string_view end) const {

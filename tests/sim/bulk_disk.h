@@ -41,6 +41,8 @@ class BulkDisk final : public kv::Engine {
 
   // Of a value that is not there, only the head is seen.
   absl::StatusOr<std::optional<std::string>> Get(absl::string_view key) const override;
+  // It keeps the rows, but not their separated values, because that would change the run.
+  std::shared_ptr<const kv::Engine> NewView() const override;
   std::unique_ptr<kv::EngineIterator> NewIterator(absl::string_view begin,
                                                   absl::string_view end) const override;
   uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const override;
@@ -63,10 +65,12 @@ class BulkDisk final : public kv::Engine {
     return absl::InternalError("checkers only read the newest rows");
   }
 
-  absl::string_view ValueOf(absl::string_view key, absl::string_view row) const;
+  static absl::string_view ValueOf(kv::MemoryBulkFiles* files, absl::string_view key,
+                                   absl::string_view row);
 
   const kv::Engine* const rows_;
-  const std::shared_ptr<kv::MemoryBulkFiles> files_ = std::make_shared<kv::MemoryBulkFiles>();
+  std::shared_ptr<const kv::Engine> view_;  // In a view, it owns `rows_`.
+  std::shared_ptr<kv::MemoryBulkFiles> files_ = std::make_shared<kv::MemoryBulkFiles>();
 };
 
 }  // namespace rasputin::sim

@@ -7,8 +7,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/checksum/crc32c.h"
+#include "kv/engine/engine_view.h"
+#include "kv/engine/no_wait.h"
+
 namespace rasputin::kv {
 namespace {
+
+constexpr uint64_t kTriesWhileLoaded = 300;
 
 absl::Status DamageFound() { return absl::DataLossError("simulated: a block is damaged"); }
 
@@ -19,10 +25,10 @@ absl::Status DamageFound() { return absl::DataLossError("simulated: a block is d
 class MemoryEngine::Iterator : public EngineIterator {
  public:
   // If `passes_max` is 0, the iterator never pauses.
-  Iterator(const MemoryEngine* engine, absl::string_view begin, absl::string_view end,
+  Iterator(const MemoryEngine* engine, uint64_t snapshot, absl::string_view begin, absl::string_view end,
            uint64_t passes_max)
       : engine_(engine),
-        snapshot_(engine->sequence_),
+        snapshot_(snapshot),
         begin_(begin),
         end_(end),
         passes_max_(passes_max) {
@@ -33,7 +39,7 @@ class MemoryEngine::Iterator : public EngineIterator {
 
   void Seek(absl::string_view key) override {
     at_ = engine_->rows_.lower_bound(std::max(key, absl::string_view(begin_)));
-    SkipInvisible();
+    if (Load(key)) SkipInvisible();
   }
   bool Valid() const override { return valid_; }
   void Next() override {
@@ -48,6 +54,13 @@ class MemoryEngine::Iterator : public EngineIterator {
   std::string paused_at() const override { return absl::IsAborted(status_) ? at_->first : ""; }
 
  private:
+  // A refused iterator stays failed, as RocksIterator does.
+  bool Load(absl::string_view key) {
+    if (!absl::IsUnavailable(status_)) status_ = engine_->Load(key);
+    if (!status_.ok()) valid_ = false;
+    return status_.ok();
+  }
+
   // A write of the key moves its versions, and with them the bytes of a short string.
   void SetValue(const std::string& value) {
     value_ = value;
@@ -59,6 +72,7 @@ class MemoryEngine::Iterator : public EngineIterator {
     status_ = absl::OkStatus();
     for (uint64_t passes = 0; at_ != engine_->rows_.end(); ++at_) {
       if (!end_.empty() && at_->first >= end_) return;
+      if (!Load(at_->first)) return;
       const Version* version = Find(at_->second, snapshot_);
       if (version != nullptr && version->damaged) {
         status_ = DamageFound();
@@ -86,6 +100,33 @@ class MemoryEngine::Iterator : public EngineIterator {
   absl::string_view value_;
   std::string short_value_;
   absl::Status status_;
+};
+
+class MemoryEngine::View final : public EngineView {
+ public:
+  explicit View(const MemoryEngine* engine) : engine_(engine), snapshot_(engine->sequence_) {
+    engine_->snapshots_.insert(snapshot_);
+  }
+  ~View() override { engine_->Release(snapshot_); }
+
+  absl::StatusOr<std::optional<std::string>> Get(absl::string_view key) const override {
+    return engine_->GetAsOf(key, snapshot_);
+  }
+  std::unique_ptr<EngineIterator> NewIterator(absl::string_view begin,
+                                              absl::string_view end) const override {
+    return NewPausingIterator(begin, end, 0);
+  }
+  std::unique_ptr<EngineIterator> NewPausingIterator(absl::string_view begin, absl::string_view end,
+                                                     uint64_t passes_max) const override {
+    return std::make_unique<Iterator>(engine_, snapshot_, begin, end, passes_max);
+  }
+  uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const override {
+    return engine_->ApproximateBytes(begin, end);
+  }
+
+ private:
+  const MemoryEngine* const engine_;
+  const uint64_t snapshot_;
 };
 
 class MemoryEngine::Staged : public EngineIngest {
@@ -204,6 +245,7 @@ absl::Status MemoryEngine::Write(const EngineBatch& batch) {
 
 absl::StatusOr<std::optional<std::string>> MemoryEngine::GetAsOf(absl::string_view key,
                                                                  uint64_t as_of) const {
+  if (absl::Status status = Load(key); !status.ok()) return status;
   const auto row = rows_.find(key);
   const Version* version = row == rows_.end() ? nullptr : Find(row->second, as_of);
   if (version == nullptr) return std::optional<std::string>();
@@ -221,13 +263,34 @@ absl::StatusOr<std::optional<std::string>> MemoryEngine::GetPersisted(absl::stri
 
 std::unique_ptr<EngineIterator> MemoryEngine::NewIterator(absl::string_view begin,
                                                           absl::string_view end) const {
-  return std::make_unique<Iterator>(this, begin, end, 0);
+  return std::make_unique<Iterator>(this, sequence_, begin, end, 0);
 }
 
 std::unique_ptr<EngineIterator> MemoryEngine::NewPausingIterator(absl::string_view begin,
                                                                  absl::string_view end,
                                                                  uint64_t passes_max) const {
-  return std::make_unique<Iterator>(this, begin, end, passes_max);
+  return std::make_unique<Iterator>(this, sequence_, begin, end, passes_max);
+}
+
+std::shared_ptr<const Engine> MemoryEngine::NewView() const { return std::make_shared<View>(this); }
+
+void MemoryEngine::SetCold(uint64_t seed, uint32_t one_in) {
+  cold_seed_ = seed;
+  cold_one_in_ = one_in;
+  loaded_until_ = {};
+}
+
+absl::Status MemoryEngine::Load(absl::string_view key) const {
+  if (cold_one_in_ == 0) return absl::OkStatus();
+  if (NoWait::active()) ++tries_;
+  constexpr uint64_t kOddMixer = 0x9e3779b97f4a7c15;
+  const uint64_t hash = (api::Crc32c(key) ^ (cold_seed_ * kOddMixer)) * kOddMixer >> 32;
+  if (hash / loaded_until_.size() % cold_one_in_ != 0) return absl::OkStatus();
+  uint64_t& loaded_until = loaded_until_[hash % loaded_until_.size()];
+  if (!NoWait::active()) loaded_until = tries_ + kTriesWhileLoaded;
+  if (tries_ < loaded_until) return absl::OkStatus();
+  NoWait::Refuse();
+  return absl::UnavailableError("simulated: the row is not in memory");
 }
 
 void MemoryEngine::Release(uint64_t snapshot) const { snapshots_.erase(snapshots_.find(snapshot)); }
@@ -311,6 +374,7 @@ void MemoryEngine::Crash() {
     row = versions.empty() || !versions.back().value ? rows_.erase(row) : std::next(row);
   }
   sequence_ = flushed_;
+  loaded_until_ = {};
   removed_.clear();
   flushing_.reset();
   flush_again_ = false;

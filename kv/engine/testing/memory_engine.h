@@ -8,6 +8,7 @@
 #ifndef RASPUTIN_KV_ENGINE_TESTING_MEMORY_ENGINE_H_
 #define RASPUTIN_KV_ENGINE_TESTING_MEMORY_ENGINE_H_
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -28,10 +29,11 @@ namespace rasputin::kv {
 class MemoryEngine : public Engine {
  public:
   MemoryEngine();
-  ~MemoryEngine() override;  // All iterators must have been destroyed.
+  ~MemoryEngine() override;  // All iterators and views must have been destroyed.
 
   absl::Status Write(const EngineBatch& batch) override;
   absl::StatusOr<std::optional<std::string>> Get(absl::string_view key) const override;
+  std::shared_ptr<const Engine> NewView() const override;
   std::unique_ptr<EngineIterator> NewIterator(absl::string_view begin,
                                               absl::string_view end) const override;
   // Obeys even a very small `passes_max`, so that simulations with few rows see pauses.
@@ -55,7 +57,7 @@ class MemoryEngine : public Engine {
   void CompleteFlush();
   bool FlushUnderWay() const { return flushing_.has_value(); }
   // Returns to the flushed state, as a restarted process would find it. A running flush is lost.
-  // All iterators must have been destroyed.
+  // All iterators and views must have been destroyed.
   void Crash();
   // Makes every later Write fail with `status` and change nothing. An OK status ends the failures.
   void FailWrites(absl::Status status) { write_failure_ = std::move(status); }
@@ -67,9 +69,14 @@ class MemoryEngine : public Engine {
   size_t DamagedRows() const;
   // Sets the result of OutOfSpace. While it is true, staging and ingesting fail.
   void SetOutOfSpace(bool out_of_space) { out_of_space_ = out_of_space; }
+  // Makes one in `one_in` keys *cold*, as `seed` picks them, or none if that is 0. Under NoWait, a
+  // get of a cold key is refused, and so is an iterator that seeks it or comes to it. A read that
+  // may wait loads the key, which goes cold again after some hundred reads under NoWait.
+  void SetCold(uint64_t seed, uint32_t one_in);
 
  private:
   class Iterator;
+  class View;
   class Staged;
   struct Version {
     uint64_t sequence;  // The number of the batch that wrote this version.
@@ -81,6 +88,8 @@ class MemoryEngine : public Engine {
   // Returns the version that is visible at sequence `as_of`, or null if all are newer.
   static const Version* Find(const Versions& versions, uint64_t as_of);
   absl::StatusOr<std::optional<std::string>> GetAsOf(absl::string_view key, uint64_t as_of) const;
+  // Loads the key if it is cold, or refuses the read.
+  absl::Status Load(absl::string_view key) const;
   void Add(Versions* versions, std::optional<std::string> value);
   void Remove(const std::string& key, Versions* versions);
   void RemoveRange(absl::string_view begin, absl::string_view end);
@@ -95,10 +104,15 @@ class MemoryEngine : public Engine {
   bool flush_again_ = false;
   uint64_t flushing_bytes_ = 0;  // The part of `unflushed_bytes_` that is being flushed.
   uint64_t unflushed_bytes_ = 0;
-  mutable std::multiset<uint64_t> snapshots_;  // The sequences at which open iterators read.
+  mutable std::multiset<uint64_t> snapshots_;  // The sequences of open iterators and views.
   std::function<absl::Status()> before_flush_;
   absl::Status write_failure_;
   bool out_of_space_ = false;
+  uint64_t cold_seed_ = 0;
+  uint32_t cold_one_in_ = 0;
+  mutable uint64_t tries_ = 0;  // Counts the reads under NoWait.
+  // Keys share these places by their hash, as rows share a block. The values count tries.
+  mutable std::array<uint64_t, 256> loaded_until_{};
 };
 
 }  // namespace rasputin::kv
