@@ -111,9 +111,11 @@ class Store::Impl {
   LoadBook loads{opened_at.boot, options.seed};
   kv::IndexedBatch batch{ports.engine};
   StaleLocks stale_locks{options.lock_stale_if_awaited, options.lock_stale_after, ports.engine};
-  ChangeServer changes{options.changes, ports.engine, [this](Completion* to, Response response) {
+  ChangeServer changes{options.changes, ports.engine,
+                       [this](Completion* to, Response response) {
                          outbox.answers()->push_back({to, std::move(response)});
-                       }};
+                       },
+                       ports.readers};
   EarlyLedger early{StoreId(manifest.store_id()),
                     {options.async_window, options.async_window_bytes},
                     &ports,
@@ -198,6 +200,9 @@ ReplicaContext Store::Impl::MakeContext() {
   context.empty_spans = batch.empty_spans();
   context.changes = &changes;
   context.stale_locks = &stale_locks;
+  context.loader.SetWake([this](RangeId range) {
+    if (Replica* replica = replicas.Find(range)) replicas.Wake(replica);
+  });
   context.early = &early;
   context.lock_wait_max = options.lock_wait_max;
   context.clock_rate_error_max = options.clock_rate_error_max;
@@ -277,7 +282,7 @@ absl::Status Store::RunTurn(const ClockReading& now) {
   parts.handover.AbdicateIfDue(now);
   if (absl::Status status = parts.repairer.Run(now); !status.ok()) return status;
   if (!parts.applier.stalled()) {
-    if (absl::Status status = parts.sweeper.Run(now); !status.ok()) return status;
+    parts.sweeper.Run(now);
     parts.rewinder.Run(now);
   }
   for (int round = 0; round < kRoundsMax; ++round) {
@@ -332,6 +337,8 @@ StoreCounters Store::counters() const {
   counters.locks_met_when_applied = context.locks_met_when_applied;
   counters.closes_on_demand = context.closes_on_demand;
   counters.follower_reads = context.follower_reads;
+  counters.read_jobs = context.read_jobs.started_count();
+  counters.load_jobs = context.loader.started_count();
   counters.changes = impl_->changes.counters();
   counters.early = impl_->early.counters();
   if (counters.early.window_bytes > 0) {

@@ -51,6 +51,8 @@ struct StoreCounters {
   uint64_t locks_met_when_applied = 0;  // Counts own proposals that a lock made void.
   uint64_t closes_on_demand = 0;        // Counts closes that the store proposed for its readers.
   uint64_t follower_reads = 0;          // Counts gets and pages that were answered as a follower.
+  uint64_t read_jobs = 0;               // Counts the reads that needed the disk.
+  uint64_t load_jobs = 0;               // Counts the jobs that loaded rows for applying.
 };
 
 class Store {

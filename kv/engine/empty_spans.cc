@@ -10,6 +10,7 @@ namespace rasputin::kv {
 
 void EmptySpans::Add(absl::string_view begin, absl::string_view end) {
   if (begin >= end) return;
+  ++added_;
   std::string first(begin);
   std::string last(end);
   auto span = spans_.upper_bound(begin);

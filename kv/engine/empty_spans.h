@@ -40,10 +40,13 @@ class EmptySpans {
   void OnPut(absl::string_view key);
   void Clear() { spans_.clear(); }
   size_t size() const { return spans_.size(); }
+  // Counts the spans that were ever added.
+  size_t added() const { return added_; }
 
  private:
   // Maps the begin of each span to its end. The spans do not touch each other.
   std::map<std::string, std::string, std::less<>> spans_;
+  size_t added_ = 0;
 };
 
 }  // namespace rasputin::kv

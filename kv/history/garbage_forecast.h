@@ -39,6 +39,13 @@ class GarbageForecast {
   // Counts a row that never ends, but that a pass must step over.
   void AddLasting(uint64_t steps) { cost_ += steps; }
 
+  // Counts the rows that `other` has counted.
+  void Add(const GarbageForecast& other) {
+    for (const auto& [end, steps] : other.ending_) ending_[end] += steps;
+    ended_ += other.ended_;
+    cost_ += other.cost_;
+  }
+
   // Forgets all rows. A pass is then due until Complete is called.
   void Reset() { *this = GarbageForecast(); }
   // Notes that all rows were counted when the range had this floor.

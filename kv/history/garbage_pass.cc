@@ -36,11 +36,11 @@ bool IsDataDue(const WindowState& state, uint64_t horizon, uint64_t floor) {
 // Sorts the rows of one slice into garbage and forecast.
 class SliceReader {
  public:
-  SliceReader(const RangeScope& scope, storage::v1::Garbage* garbage)
-      : collection_id_(scope.collection_id),
-        horizon_(HorizonOf(scope)),
-        state_(StateOf(scope)),
-        garbage_(garbage) {}
+  explicit SliceReader(GarbagePass::Search* search)
+      : collection_id_(search->collection_id),
+        horizon_(search->horizon),
+        forecast_(&search->forecast),
+        garbage_(search->close.mutable_garbage()) {}
 
   // Removes the keys that it has read from the front of `left`.
   absl::Status Read(const Engine& engine, uint64_t steps_max, KeySpan* left) {
@@ -75,9 +75,9 @@ class SliceReader {
     if (row.ExpiredAt(horizon_)) {
       AddGarbage(rows->key());
     } else if (row.expires != 0) {
-      state_->data.AddEnding(row.expires, horizon_, steps);
+      forecast_->AddEnding(row.expires, horizon_, steps);
     } else {
-      state_->data.AddLasting(steps);
+      forecast_->AddLasting(steps);
     }
     rows->Next();
     return absl::OkStatus();
@@ -90,7 +90,7 @@ class SliceReader {
       return status;
     if (key_ != previous_key_) run_rows_ = 0;
     if (until > horizon_) {
-      state_->history.AddEnding(until, horizon_, steps);
+      forecast_->AddEnding(until, horizon_, steps);
     } else {
       AddGarbage(rows->key());
       if (++run_rows_ == kRunRowsMin) {
@@ -106,7 +106,7 @@ class SliceReader {
 
   const uint64_t collection_id_;
   const uint64_t horizon_;
-  WindowState* const state_;
+  GarbageForecast* const forecast_;
   storage::v1::Garbage* const garbage_;
   uint64_t bytes_ = 0;
   std::string key_;
@@ -157,17 +157,32 @@ void GarbagePass::Advance(const RangeScope& scope) {
   }
 }
 
+absl::Status GarbagePass::Search::Run(const Engine& engine) {
+  return SliceReader(this).Read(engine, steps_max, &left);
+}
+
 absl::StatusOr<GarbagePass::Slice> GarbagePass::Next(const RangeScope& scope, const Engine& engine,
                                                      uint64_t steps_max) {
-  const WindowState* const state = StateOf(scope);
-  if (state == nullptr) stage_ = Stage::kDone;
+  std::optional<Search> search = Begin(scope, steps_max);
+  if (!search.has_value()) return Slice();
+  if (absl::Status status = search->Run(engine); !status.ok()) return status;
+  return End(scope, *std::move(search));
+}
+
+std::optional<GarbagePass::Search> GarbagePass::Begin(const RangeScope& scope, uint64_t steps_max) {
+  if (StateOf(scope) == nullptr) stage_ = Stage::kDone;
   if (!done() && left_.begin >= left_.end) Advance(scope);
+  if (done()) return std::nullopt;
+  return Search{scope.collection_id, HorizonOf(scope), steps_max, left_, {}, {}};
+}
+
+GarbagePass::Slice GarbagePass::End(const RangeScope& scope, Search search) {
   Slice slice;
-  if (done()) return slice;
-  storage::v1::CloseCommand close;
-  storage::v1::Garbage& garbage = *close.mutable_garbage();
-  absl::Status status = SliceReader(scope, &garbage).Read(engine, steps_max, &left_);
-  if (!status.ok()) return status;
+  WindowState* const state = StateOf(scope);
+  if (state == nullptr) return slice;
+  left_ = std::move(search.left);
+  (stage_ == Stage::kData ? state->data : state->history).Add(search.forecast);
+  storage::v1::Garbage& garbage = *search.close.mutable_garbage();
   // If the bound were cleared at once, each single expiring row would cost a pass over all others.
   const uint64_t bound = VersionAfter(state->row.expiring_until(), state->data.WaitMs());
   if (stage_ == Stage::kData && left_.begin >= left_.end && bound <= first_horizon_) {
@@ -176,7 +191,7 @@ absl::StatusOr<GarbagePass::Slice> GarbagePass::Next(const RangeScope& scope, co
   slice.rows =
       static_cast<uint64_t>(garbage.rows_size()) + uint64_t{kRunRowsMin} * garbage.runs_size();
   if (slice.rows > 0 || garbage.expired_to() != 0)
-    slice.command = absl::Cord(close.SerializeAsString());
+    slice.command = absl::Cord(search.close.SerializeAsString());
   return slice;
 }
 

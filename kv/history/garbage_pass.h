@@ -8,12 +8,16 @@
 #define RASPUTIN_KV_HISTORY_GARBAGE_PASS_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
+#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
 #include "kv/engine/engine.h"
+#include "kv/history/garbage_forecast.h"
 #include "kv/range_state/range_scope.h"
+#include "rasputin/storage/v1/history.pb.h"
 
 namespace rasputin::kv {
 
@@ -29,9 +33,26 @@ class GarbagePass {
     uint64_t rows = 0;   // The command deletes at least this many rows, unless they were set again.
   };
 
+  // The part of a slice that may wait for the disk. It shares nothing with the pass or the range.
+  struct Search {
+    // Any thread may call this, once. An error means an engine failure or damage [H-18].
+    absl::Status Run(const Engine& engine);
+
+    uint64_t collection_id = 0;
+    uint64_t horizon = 0;
+    uint64_t steps_max = 0;
+    KeySpan left;
+    storage::v1::CloseCommand close;
+    GarbageForecast forecast;  // It counts the rows that are no garbage yet.
+  };
+
   // Reads about `steps_max` rows, and at least one. The command of the slice before must have been
   // applied. An error means an engine failure or damage [H-18].
   absl::StatusOr<Slice> Next(const RangeScope& scope, const Engine& engine, uint64_t steps_max);
+  // These are the halves of Next, between which the search runs and commands may be applied. Begin
+  // returns nullopt if the pass is done.
+  std::optional<Search> Begin(const RangeScope& scope, uint64_t steps_max);
+  Slice End(const RangeScope& scope, Search search);
   bool done() const { return stage_ == Stage::kDone; }
 
  private:

@@ -45,6 +45,13 @@ Window::Window(Window&&) noexcept = default;
 Window& Window::operator=(Window&&) noexcept = default;
 Window::~Window() = default;
 
+Window Window::Copy() const {
+  Window copy;
+  if (!empty()) copy.Edit().row = state_->row;
+  copy.start_ = start_;
+  return copy;
+}
+
 absl::Status Window::Load(uint64_t range_id, const Engine& engine) {
   state_.reset();
   const absl::StatusOr<HistoryStart> start = HistoryStart::Read(range_id, engine);

@@ -32,6 +32,9 @@ class Window {
   // Reads the range's window row. Fails with DATA_LOSS or an error of the engine.
   absl::Status Load(uint64_t range_id, const Engine& engine);
 
+  // Returns a window with the same row and start, but without the forecasts of garbage.
+  Window Copy() const;
+
   bool empty() const { return state_ == nullptr; }
   // Returns whether a command with this version keeps history.
   bool IsOpen(uint64_t version) const { return !empty() && IsHeld(version); }

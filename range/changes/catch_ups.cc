@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <iterator>
+#include <utility>
 
 namespace rasputin::range {
 namespace {
@@ -16,24 +17,30 @@ constexpr consensus::Duration kKeptFinishedFor = std::chrono::seconds(1);
 
 }  // namespace
 
-absl::StatusOr<kv::ChangePosition> CatchUps::Read(consensus::Instant now,
-                                                  const kv::RangeScope& scope,
-                                                  const std::string& start, const std::string& end,
-                                                  const kv::ChangePosition& from, uint64_t mark,
-                                                  kv::ChangePage* page, int64_t* steps) {
-  const Entries::key_type key(scope.range_id, start, end);
+std::optional<CatchUps::Loan> CatchUps::Lend(const kv::RangeScope& scope, const std::string& start,
+                                             const std::string& end, const kv::ChangePosition& from,
+                                             uint64_t mark) {
+  Key key(scope.range_id, start, end);
+  if (!lent_.emplace(key, true).second) return std::nullopt;
   auto [at, last] = entries_.equal_range(key);
   while (at != last && !at->second.catch_up.Covers(from)) ++at;
-  if (at == last) {
-    at = entries_.emplace(key, Entry{{scope, start, end, from, mark}, now});
-  }
-  kv::CatchUp& catch_up = at->second.catch_up;
-  bytes_ -= catch_up.bytes();
-  absl::StatusOr<kv::ChangePosition> next = catch_up.Read(*engine_, from, page, steps);
-  bytes_ += catch_up.bytes();
-  at->second.kept_until = now + (next.ok() && catch_up.Covers(*next) ? kKeptFor : kKeptFinishedFor);
+  if (at == last) return Loan{std::move(key), {scope, start, end, from, mark}, 0};
+  const uint64_t bytes = at->second.catch_up.bytes();
+  Loan loan{std::move(key), std::move(at->second.catch_up), bytes};
+  entries_.erase(at);
+  return loan;
+}
+
+void CatchUps::TakeBack(consensus::Instant now, Loan loan,
+                        const absl::StatusOr<kv::ChangePosition>& next) {
+  bytes_ -= loan.bytes;
+  const bool is_wanted = lent_.extract(loan.key).mapped();
+  if (!is_wanted || !next.ok()) return;
+  bytes_ += loan.catch_up.bytes();
+  const consensus::Instant until =
+      now + (loan.catch_up.Covers(*next) ? kKeptFor : kKeptFinishedFor);
+  entries_.emplace(std::move(loan.key), Entry{std::move(loan.catch_up), until});
   ShrinkLargest();
-  return next;
 }
 
 void CatchUps::ShrinkLargest() {
@@ -58,6 +65,7 @@ CatchUps::Entries::iterator CatchUps::Erase(Entries::iterator at) {
 void CatchUps::ForgetRange(uint64_t range_id) {
   auto at = entries_.lower_bound({range_id, "", ""});
   while (at != entries_.end() && std::get<0>(at->first) == range_id) at = Erase(at);
+  for (auto& [key, is_wanted] : lent_) is_wanted &= std::get<0>(key) != range_id;
 }
 
 void CatchUps::ForgetUnused(consensus::Instant now) {

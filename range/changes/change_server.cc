@@ -1,7 +1,7 @@
 // See change_server.h.
 //
-// Each request is a Waiter until it is answered. A waiter is either in one of two queues, or parked
-// at the Interest of its interval, where a change finds it.
+// Each request is a Waiter until it is answered. A waiter is either in one of two queues, or waits
+// for a job, or is parked at the Interest of its interval, where a change finds it.
 
 #include "range/changes/change_server.h"
 
@@ -9,6 +9,7 @@
 #include <chrono>
 #include <deque>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -19,6 +20,7 @@
 #include "kv/changes/row_slice.h"
 #include "kv/changes/watched_interval.h"
 #include "kv/collection_type.h"
+#include "kv/engine/no_wait.h"
 #include "kv/engine/value_watch.h"
 #include "kv/format/key.h"
 #include "kv/history/change_sink.h"
@@ -27,6 +29,7 @@
 #include "kv/locks/lock_table.h"
 #include "kv/types/table.h"
 #include "range/changes/catch_ups.h"
+#include "range/changes/change_jobs.h"
 #include "range/changes/change_ring.h"
 #include "range/changes/interval_map.h"
 #include "rasputin/storage/v1/changes.pb.h"
@@ -48,6 +51,8 @@ constexpr microseconds kLongestWait = std::chrono::seconds(30);
 // The requests that need no long search get this many steps in a turn (kv/changes/row_slice.h).
 constexpr int64_t kQuickSteps = 4000;
 constexpr int64_t kQuickWatchSteps = 32;
+// Each job holds at most one answer.
+constexpr int kChangeJobsMax = 16;
 constexpr uint64_t kNoNews = ~uint64_t{0};
 
 Response Refuse(Outcome outcome, std::string message) {
@@ -78,11 +83,12 @@ uint64_t MarkOf(const kv::RangeScope& scope, absl::string_view start, absl::stri
 
 class ChangeServer::Impl {
  public:
-  Impl(const ChangeOptions& options, const kv::Engine* engine, Reply reply)
+  Impl(const ChangeOptions& options, const kv::Engine* engine, Reply reply, Readers* readers)
       : options_(options),
         engine_(engine),
         reply_(std::move(reply)),
-        catch_ups_(engine, options.catch_up_bytes) {
+        readers_(readers != nullptr ? readers : &own_readers_),
+        catch_ups_(options.catch_up_bytes) {
     ring_memory_.bytes_max = options.ring_bytes;
   }
 
@@ -138,6 +144,11 @@ class ChangeServer::Impl {
     bool queued = false;  // It is in the quick queue.
     Instant until;
     uint64_t bytes = 0;
+    // It waits for its own job even beyond `until`, or a slow disk would let it never get on.
+    bool has_job = false;
+    bool behind_jobs = false;             // It is in `behind_jobs_`.
+    bool loaded = false;                  // A job has loaded the rows for its next update.
+    std::unique_ptr<CaughtUp> caught_up;  // A job has read this from `from` on.
   };
 
   struct Turn {
@@ -161,6 +172,18 @@ class ChangeServer::Impl {
   // These answer the waiter, park it, or queue it for a search.
   absl::Status ServeChanges(Waiter* waiter, Turn* turn);
   absl::Status ServeWatch(Waiter* waiter, Turn* turn);
+  // Starts a job for the waiter, and returns true unless that must wait for other jobs.
+  bool CatchUp(Waiter* waiter, uint64_t mark, const kv::ChangePage& page, Turn* turn);
+  // Returns false if the update needs the disk. The waiter then waits for a job.
+  absl::StatusOr<bool> UpdateWatch(Waiter* waiter, std::optional<kv::WatchedInterval>* watched,
+                                   Turn* turn);
+  void StartJob(Waiter* waiter, std::unique_ptr<Job> job);
+  void QueueBehindJobs(Waiter* waiter);
+  // Returns the job's waiter, or null if that was answered meanwhile.
+  Waiter* OnJobDone(uint64_t id);
+  int64_t SliceSteps() const {
+    return std::max<int64_t>(static_cast<int64_t>(options_.slice_rows), 1);
+  }
   template <typename Result>
   void Succeed(Waiter* waiter, Result* result);
   void Finish(Waiter* waiter, Response response);
@@ -168,6 +191,9 @@ class ChangeServer::Impl {
   const ChangeOptions options_;
   const kv::Engine* const engine_;
   const Reply reply_;
+  InlineReaders own_readers_;
+  Readers* const readers_;
+  int jobs_ = 0;
   ChangeRing::Memory ring_memory_;
   CatchUps catch_ups_;
   std::map<RangeId, RangeState> ranges_;
@@ -177,7 +203,8 @@ class ChangeServer::Impl {
   std::set<std::pair<Instant, uint64_t>> timeouts_;
   std::deque<uint64_t> quick_queue_;
   std::deque<uint64_t> search_queue_;
-  uint64_t waiting_bytes_ = 0;  // The memory of waiters and interests.
+  std::deque<uint64_t> behind_jobs_;  // These go on searching when any job is done.
+  uint64_t waiting_bytes_ = 0;        // The memory of waiters and interests.
   Instant sweep_at_ = Instant::max();
   bool stalled_ = false;
   ChangeCounters counters_;
@@ -402,8 +429,12 @@ absl::Status ChangeServer::Impl::Run(const ClockReading& now, uint64_t clock_ver
   Turn turn{now, clock_version, /*searches=*/false, kQuickSteps};
   if (absl::Status status = Drain(&quick_queue_, &turn); !status.ok()) return status;
   turn.searches = true;
-  turn.steps = std::max<int64_t>(static_cast<int64_t>(options_.slice_rows), 1);
-  return Drain(&search_queue_, &turn);
+  turn.steps = SliceSteps();
+  absl::Status status = Drain(&search_queue_, &turn);
+  if (!own_readers_.HasDone()) return status;
+  for (const std::unique_ptr<Job>& job : own_readers_.TakeDone()) status.Update(job->Finish(now));
+  turn = {now, clock_version, /*searches=*/false, kQuickSteps};
+  return status.ok() ? Drain(&quick_queue_, &turn) : status;
 }
 
 absl::Status ChangeServer::Impl::Drain(std::deque<uint64_t>* queue, Turn* turn) {
@@ -418,7 +449,7 @@ absl::Status ChangeServer::Impl::Drain(std::deque<uint64_t>* queue, Turn* turn) 
             waiter->range->source->RefuseChanges(turn->now, waiter->request, leader_only);
         refusal.has_value()) {
       Finish(waiter, *std::move(refusal));
-    } else {
+    } else if (!waiter->has_job) {
       kv::ValueWatch watch;
       absl::Status status =
           waiter->is_watch() ? ServeWatch(waiter, turn) : ServeChanges(waiter, turn);
@@ -453,20 +484,22 @@ absl::Status ChangeServer::Impl::ServeChanges(Waiter* waiter, Turn* turn) {
     Finish(waiter, HistoryGone(horizon));
     return absl::OkStatus();
   }
-  kv::ChangePage page(read.bytes_wanted(), options_.answer_bytes_max, read.keys_only(),
-                      scope.item_type != nullptr);
-  if (from.version <= mark && ring.has_value() && ring->Covers(from)) {
+  kv::ChangePage new_page(read.bytes_wanted(), options_.answer_bytes_max, read.keys_only(),
+                          scope.item_type != nullptr);
+  const std::unique_ptr<CaughtUp> caught_up = std::move(waiter->caught_up);
+  kv::ChangePage& page = caught_up != nullptr ? caught_up->page : new_page;
+  if (caught_up != nullptr) {
+    if (caught_up->unread.has_value()) caught_up->unread->Report();
+    if (!caught_up->next.ok()) return caught_up->next.status();
+    from = *caught_up->next;
+    counters_.history_reads += !page.bytes().empty();
+  } else if (from.version <= mark && ring.has_value() && ring->Covers(from)) {
     from = ring->Read(waiter->start, waiter->end, from, mark, &page, &turn->steps);
     turn->steps -= kv::StepsOfBytes(page.bytes().size());
     counters_.ring_reads += !page.bytes().empty();
   } else if (from.version <= mark && turn->searches) {
-    const int64_t steps = turn->steps;
-    absl::StatusOr<ChangePosition> next = catch_ups_.Read(
-        turn->now.boot, scope, waiter->start, waiter->end, from, mark, &page, &turn->steps);
-    if (!next.ok()) return next.status();
-    from = *std::move(next);
-    counters_.rows_searched += static_cast<uint64_t>(steps - turn->steps);
-    counters_.history_reads += !page.bytes().empty();
+    if (!CatchUp(waiter, mark, page, turn)) QueueBehindJobs(waiter);
+    if (waiter->has_job || turn->now.boot < waiter->until) return absl::OkStatus();
   }
   const bool more = from.version <= mark;
   const bool new_mark =
@@ -495,17 +528,92 @@ absl::Status ChangeServer::Impl::ServeChanges(Waiter* waiter, Turn* turn) {
   return absl::OkStatus();
 }
 
+bool ChangeServer::Impl::CatchUp(Waiter* waiter, uint64_t mark, const kv::ChangePage& page,
+                                 Turn* turn) {
+  if (jobs_ >= kChangeJobsMax) return false;
+  std::optional<CatchUps::Loan> lent = catch_ups_.Lend(
+      waiter->range->source->scope(), waiter->start, waiter->end, waiter->from, mark);
+  if (!lent.has_value()) return false;
+  const auto done = [this, id = waiter->id](Instant now, CatchUps::Loan loan, CaughtUp result) {
+    catch_ups_.TakeBack(now, std::move(loan), result.next);
+    counters_.rows_searched += result.steps;
+    if (Waiter* reader = OnJobDone(id))
+      reader->caught_up = std::make_unique<CaughtUp>(std::move(result));
+  };
+  StartJob(waiter, std::make_unique<CatchUpJob>(*engine_, *std::move(lent), waiter->from, page,
+                                                SliceSteps(), done));
+  // A turn starts one slice, so that catch-ups take no more of the processors than of a turn.
+  turn->steps = 0;
+  return true;
+}
+
+absl::StatusOr<bool> ChangeServer::Impl::UpdateWatch(Waiter* waiter,
+                                                     std::optional<kv::WatchedInterval>* watched,
+                                                     Turn* turn) {
+  const kv::RangeScope& scope = waiter->range->source->scope();
+  if (!(*watched)->searching() && (*watched)->next_expiry() > scope.floor) return true;
+  const int64_t allowed = turn->searches ? turn->steps : kQuickWatchSteps;
+  int64_t left = allowed;
+  const kv::WatchedInterval before = **watched;
+  // After a load the update may wait, so that it ends however small the cache is.
+  std::optional<kv::NoWait> no_wait;
+  if (!std::exchange(waiter->loaded, false)) no_wait.emplace();
+  const absl::Status status = (*watched)->Update(scope, *engine_, &left);
+  const bool refused = no_wait.has_value() && no_wait->refused();
+  no_wait.reset();
+  turn->steps -= allowed - left;
+  if (!refused) {
+    counters_.rows_searched += static_cast<uint64_t>(allowed - left);
+    if (!status.ok()) return status;
+    return true;
+  }
+  watched->emplace(before);
+  if (jobs_ >= kChangeJobsMax) {
+    QueueBehindJobs(waiter);
+    return false;
+  }
+  const auto done = [this, id = waiter->id] {
+    if (Waiter* watcher = OnJobDone(id)) watcher->loaded = true;
+  };
+  StartJob(waiter, std::make_unique<WatchLoadJob>(engine_, scope, before,
+                                                  std::max(SliceSteps(), kQuickWatchSteps), done));
+  return false;
+}
+
+void ChangeServer::Impl::StartJob(Waiter* waiter, std::unique_ptr<Job> job) {
+  ++jobs_;
+  waiter->has_job = true;
+  readers_->Start(waiter->range->source->scope().collection_id, std::move(job));
+}
+
+void ChangeServer::Impl::QueueBehindJobs(Waiter* waiter) {
+  if (!std::exchange(waiter->behind_jobs, true)) behind_jobs_.push_back(waiter->id);
+}
+
+ChangeServer::Impl::Waiter* ChangeServer::Impl::OnJobDone(uint64_t id) {
+  --jobs_;
+  for (const uint64_t behind : std::exchange(behind_jobs_, {})) {
+    const auto at = waiters_.find(behind);
+    if (at == waiters_.end()) continue;
+    at->second.behind_jobs = false;
+    search_queue_.push_back(behind);
+  }
+  const auto at = waiters_.find(id);
+  if (at == waiters_.end()) return nullptr;
+  at->second.has_job = false;
+  Wake(&at->second);
+  return &at->second;
+}
+
 absl::Status ChangeServer::Impl::ServeWatch(Waiter* waiter, Turn* turn) {
   Unpark(waiter);
   const kv::RangeScope scope = waiter->range->source->scope();
   Interest* interest = InterestOf(*turn, *waiter);
   if (!interest->watched.has_value()) interest->watched.emplace(scope, waiter->start, waiter->end);
-  kv::WatchedInterval& watched = *interest->watched;
-  const int64_t allowed = turn->searches ? turn->steps : kQuickWatchSteps;
-  int64_t left = allowed;
-  if (absl::Status status = watched.Update(scope, *engine_, &left); !status.ok()) return status;
-  turn->steps -= allowed - left;
-  counters_.rows_searched += static_cast<uint64_t>(allowed - left);
+  const absl::StatusOr<bool> updated = UpdateWatch(waiter, &interest->watched, turn);
+  if (!updated.ok()) return updated.status();
+  if (!*updated) return absl::OkStatus();
+  const kv::WatchedInterval& watched = *interest->watched;
 
   storage::v1::WatchResult result;
   if (waiter->watch.from_now()) {
@@ -574,8 +682,9 @@ ChangeCounters ChangeServer::Impl::counters() const {
   return counters;
 }
 
-ChangeServer::ChangeServer(const ChangeOptions& options, const kv::Engine* engine, Reply reply)
-    : impl_(std::make_unique<Impl>(options, engine, std::move(reply))) {}
+ChangeServer::ChangeServer(const ChangeOptions& options, const kv::Engine* engine, Reply reply,
+                           Readers* readers)
+    : impl_(std::make_unique<Impl>(options, engine, std::move(reply), readers)) {}
 ChangeServer::~ChangeServer() = default;
 
 void ChangeServer::Submit(const ClockReading& now, ChangeSource* source, Request request) {

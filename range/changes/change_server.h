@@ -1,7 +1,8 @@
 // Answers the reads kChanges [T-20] and kWatch [T-23] for all replicas of a store.
 //
 // It keeps the recent changes and the requests that wait for news. A range without an open window
-// and without such requests costs nothing. The class proposes no command, and is not thread-safe.
+// and without such requests costs nothing. Jobs read the catch-ups, and load the rows of watches.
+// The class proposes no command, and is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_CHANGES_CHANGE_SERVER_H_
 #define RASPUTIN_RANGE_CHANGES_CHANGE_SERVER_H_
@@ -14,6 +15,7 @@
 #include "kv/engine/engine.h"
 #include "range/changes/change_source.h"
 #include "range/types/change_options.h"
+#include "range/types/readers.h"
 #include "range/types/request.h"
 
 namespace rasputin::range {
@@ -23,8 +25,10 @@ class ChangeServer {
   // Queues an answer. It must not call back into the server.
   using Reply = std::function<void(Completion* completion, Response response)>;
 
-  // The engine must outlive the server.
-  ChangeServer(const ChangeOptions& options, const kv::Engine* engine, Reply reply);
+  // The engine must outlive the server, and the server its jobs. Without `readers`, Run finishes
+  // its jobs itself.
+  ChangeServer(const ChangeOptions& options, const kv::Engine* engine, Reply reply,
+               Readers* readers = nullptr);
   ~ChangeServer();
 
   // Takes a request whose range and first key were checked. Run answers it within its `wait_us`.

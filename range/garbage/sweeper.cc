@@ -5,13 +5,15 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <memory>
 #include <utility>
 
-#include "absl/status/statusor.h"
+#include "absl/status/status.h"
 #include "kv/engine/value_watch.h"
 #include "kv/history/window.h"
 #include "kv/range_state/range_scope.h"
 #include "range/replica/replica.h"
+#include "range/types/readers.h"
 
 namespace rasputin::range {
 namespace {
@@ -29,6 +31,33 @@ constexpr uint64_t kSliceGrowthMax = 32;
 
 }  // namespace
 
+// It needs no view: the command checks each row again, and the horizon only rises.
+class Sweeper::SliceJob final : public Job {
+ public:
+  SliceJob(Sweeper* owner, kv::GarbagePass::Search search)
+      : owner_(owner), engine_(owner->engine_), search_(std::move(search)) {}
+
+  void Run() override {
+    const kv::ValueWatch watch;
+    status_ = search_.Run(*engine_);
+    met_value_ = !watch.failure().ok();
+  }
+
+  absl::Status Finish(const ClockReading& /*now*/) override {
+    // A pass that meets a damaged value is begun again later.
+    owner_->slicing_->failed = met_value_;
+    owner_->found_ = std::move(search_);
+    return met_value_ ? absl::OkStatus() : status_;
+  }
+
+ private:
+  Sweeper* const owner_;
+  const kv::Engine* const engine_;
+  kv::GarbagePass::Search search_;
+  absl::Status status_;
+  bool met_value_ = false;
+};
+
 Sweeper::Sweeper(const StoreOptions* options, const kv::Engine* engine, ReplicaTable* replicas,
                  RequestIntake* intake, const ClockReading& now)
     : options_(options),
@@ -38,16 +67,17 @@ Sweeper::Sweeper(const StoreOptions* options, const kv::Engine* engine, ReplicaT
       looked_at_(now.boot),
       sliced_at_(now.boot) {}
 
-absl::Status Sweeper::Run(const ClockReading& now) {
+void Sweeper::Run(const ClockReading& now) {
+  if (found_.has_value()) EndSlice(now);
   if (now.boot >= looked_at_ + options_->sweep_interval) Look(now);
-  if (now.boot < NextDeadline()) return absl::OkStatus();
-  absl::Status status = RunSlice(now);
+  if (now.boot < NextDeadline()) return;
+  BeginSlice(now);
   sliced_at_ = now.boot;
   BeginSweeps(now);
-  return status;
 }
 
 Instant Sweeper::NextDeadline() const {
+  if (slicing_ != nullptr) return found_.has_value() ? Instant::min() : Instant::max();
   const bool has_work =
       (!due_.empty() && sweeps_.size() < kSweepsMax) ||
       std::any_of(sweeps_.begin(), sweeps_.end(), [](const Sweep& sweep) { return !sweep.waits; });
@@ -83,30 +113,45 @@ void Sweeper::BeginSweeps(const ClockReading& now) {
   }
 }
 
-absl::Status Sweeper::RunSlice(const ClockReading& now) {
+Replica* Sweeper::ReplicaOf(const Sweep& sweep) const {
+  if (sweep.failed || !replicas_->Leads(sweep.range)) return nullptr;
+  Replica* const replica = replicas_->Find(sweep.range);
+  return replica->descriptor().generation() == sweep.generation.value() ? replica : nullptr;
+}
+
+void Sweeper::BeginSlice(const ClockReading& now) {
   for (auto sweep = sweeps_.begin(); sweep != sweeps_.end();) {
     if (sweep->waits) {
       ++sweep;
       continue;
     }
-    Replica* const replica = replicas_->Find(sweep->range);
-    if (!sweep->failed && replicas_->Leads(sweep->range) &&
-        replica->descriptor().generation() == sweep->generation.value()) {
-      kv::ValueWatch watch;  // A pass that meets a damaged value is begun again later.
-      absl::StatusOr<kv::GarbagePass::Slice> slice =
-          sweep->pass.Next(replica->scope(), *engine_, SliceSteps(now));
-      if (!slice.ok() && watch.failure().ok()) return slice.status();
-      if (watch.failure().ok() && !sweep->pass.done()) {
-        rows_swept_ += slice->rows;
-        if (!slice->command.empty()) Close(now, std::move(slice->command), &*sweep);
-        sweeps_.splice(sweeps_.end(), sweeps_, sweep);
-        break;
-      }
+    std::optional<kv::GarbagePass::Search> search;
+    if (const Replica* replica = ReplicaOf(*sweep)) {
+      search = sweep->pass.Begin(replica->scope(), SliceSteps(now));
+    }
+    if (search.has_value()) {
+      sweep->waits = true;
+      slicing_ = &*sweep;
+      sweeps_.splice(sweeps_.end(), sweeps_, sweep);
+      const uint64_t queue = search->collection_id;
+      return replicas_->context().ports->readers->Start(
+          queue, std::make_unique<SliceJob>(this, *std::move(search)));
     }
     known_.erase(sweep->range);
     sweep = sweeps_.erase(sweep);
   }
-  return absl::OkStatus();
+}
+
+void Sweeper::EndSlice(const ClockReading& now) {
+  Sweep* const sweep = std::exchange(slicing_, nullptr);
+  kv::GarbagePass::Search search = *std::exchange(found_, std::nullopt);
+  const Replica* const replica = ReplicaOf(*sweep);
+  sweep->waits = false;
+  sweep->failed = replica == nullptr;
+  if (sweep->failed) return;
+  kv::GarbagePass::Slice slice = sweep->pass.End(replica->scope(), std::move(search));
+  rows_swept_ += slice.rows;
+  if (!slice.command.empty()) Close(now, std::move(slice.command), sweep);
 }
 
 // Slices grow with the rate of writes, which they slow down if nothing else does.

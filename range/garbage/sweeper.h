@@ -2,7 +2,8 @@
 //
 // It closes a range when enough garbage is due, because the horizon of an idle range stands still.
 // It then proposes what a kv::GarbagePass finds. A sweep that is refused or interrupted is given
-// up, and whoever leads then begins a new one. The class is not thread-safe.
+// up, and whoever leads then begins a new one. A job reads each slice, one at a time. The class is
+// not thread-safe.
 
 #ifndef RASPUTIN_RANGE_GARBAGE_SWEEPER_H_
 #define RASPUTIN_RANGE_GARBAGE_SWEEPER_H_
@@ -10,9 +11,9 @@
 #include <cstdint>
 #include <deque>
 #include <list>
+#include <optional>
 #include <set>
 
-#include "absl/status/status.h"
 #include "absl/strings/cord.h"
 #include "kv/engine/engine.h"
 #include "kv/history/garbage_pass.h"
@@ -28,8 +29,8 @@ class Sweeper {
   Sweeper(const StoreOptions* options, const kv::Engine* engine, ReplicaTable* replicas,
           RequestIntake* intake, const ClockReading& now);
 
-  // Call it in each turn, unless the engine lags behind the replicas. An error stops the store.
-  absl::Status Run(const ClockReading& now);
+  // Call it in each turn, unless the engine lags behind the replicas.
+  void Run(const ClockReading& now);
   // Only sweeps have a deadline. Looking for garbage uses turns that happen anyway, twice a second.
   consensus::Instant NextDeadline() const;
   uint64_t rows_swept() const { return rows_swept_; }
@@ -44,14 +45,19 @@ class Sweeper {
     RangeId range;
     Generation generation;
     kv::GarbagePass pass;
-    bool waits = false;  // A command is under way, and points to this object.
+    bool waits = false;  // A command or a job is under way, and points to this object.
     bool failed = false;
   };
 
+  class SliceJob;
+
   void Look(const ClockReading& now);
   void BeginSweeps(const ClockReading& now);
-  // Lets the sweep that has waited longest read one slice.
-  absl::Status RunSlice(const ClockReading& now);
+  // Returns the replica if the sweep may go on, and otherwise null.
+  Replica* ReplicaOf(const Sweep& sweep) const;
+  // Starts the job for one slice of the sweep that has waited longest.
+  void BeginSlice(const ClockReading& now);
+  void EndSlice(const ClockReading& now);
   uint64_t SliceSteps(const ClockReading& now) const;
   void Close(const ClockReading& now, absl::Cord body, Sweep* sweep);
 
@@ -61,7 +67,9 @@ class Sweeper {
   RequestIntake* const intake_;
   std::deque<RangeId> due_;
   std::list<Sweep> sweeps_;
-  std::set<RangeId> known_;  // The ranges of `due_` and `sweeps_`.
+  Sweep* slicing_ = nullptr;                      // The sweep whose slice has begun and not ended.
+  std::optional<kv::GarbagePass::Search> found_;  // The result of its job.
+  std::set<RangeId> known_;                       // The ranges of `due_` and `sweeps_`.
   consensus::Instant looked_at_;
   consensus::Instant sliced_at_;
   uint64_t steps_written_per_ms_ = 0;

@@ -6,11 +6,14 @@
 #define RASPUTIN_RANGE_REPLICA_PENDING_REQUEST_H_
 
 #include <cstdint>
+#include <memory>
 
 #include "consensus/core/types.h"
 #include "range/types/request.h"
 
 namespace rasputin::range {
+
+struct ColdRead;  // See read_jobs.h.
 
 // An answer that the store gives at the end of the turn.
 struct Answer {
@@ -42,7 +45,8 @@ struct PendingRequest {
   bool refused = false;      // The leadership that was to confirm it has ended.
   bool confirmed = false;    // A read index round has confirmed the leadership.
   bool any_replica = false;  // It names a version or allows staleness, so it needs no lease.
-  uint8_t loads = 0;         // So many times it has waited for a value to be loaded from the disk.
+  // This is set while the read waits for a job, because it needs the disk.
+  std::shared_ptr<ColdRead> cold;
 };
 
 }  // namespace rasputin::range

@@ -44,6 +44,21 @@ absl::Status RangeData::Load(kv::Engine* engine) {
   return window_.Load(scope_.range_id, *engine);
 }
 
+void RangeData::CopyVersions(const RangeData& original) {
+  window_ = original.window_.Copy();
+  removal_version_ = original.removal_version_;
+}
+
+void RangeData::CopyLocks(const RangeData& original) {
+  if (original.locks_ == nullptr) return;
+  SetLocks(std::make_unique<kv::LockTable>());
+  for (const auto& [attempt, rows] : original.locks_->attempts()) {
+    for (const kv::Lock& lock : rows) {
+      if (lock.kind != kv::LockKind::kOutcome) locks_->Add(lock);
+    }
+  }
+}
+
 void RangeData::SetLocks(std::unique_ptr<kv::LockTable> locks) {
   locks_ = std::move(locks);
   scope_.locks = locks_.get();

@@ -36,6 +36,11 @@ class RangeData {
   // Reads the window and the locks.
   absl::Status Load(kv::Engine* engine);
 
+  // These fill a new object for a RangeCopy. The first takes the window and the removal version.
+  void CopyVersions(const RangeData& original);
+  void CopyLocks(const RangeData& original);
+
+  const RangeDescriptor& descriptor() const { return *descriptor_; }
   // Its `locks` are null unless the range has locks or outcome rows.
   const kv::RangeScope& scope() const { return scope_; }
   const kv::Window& window() const { return window_; }

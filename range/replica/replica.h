@@ -29,6 +29,8 @@
 #include "range/load/load_book.h"
 #include "range/replica/pending_request.h"
 #include "range/replica/range_data.h"
+#include "range/replica/read_jobs.h"
+#include "range/replica/row_loader.h"
 #include "range/replica/version_clock.h"
 #include "range/types/ports.h"
 #include "range/types/request.h"
@@ -77,6 +79,8 @@ struct ReplicaContext {
   uint64_t locks_met_when_applied = 0;
   uint64_t closes_on_demand = 0;
   uint64_t follower_reads = 0;
+  ReadJobs read_jobs;
+  RowLoader loader;
 };
 
 // A child that an applied split asks the store to create [H-15].
@@ -190,6 +194,9 @@ class Replica final : public ChangeSource {
   // held back until the batch is written.
   absl::StatusOr<bool> ApplyCommitted(kv::IndexedBatch* batch, ApplyResults* results);
   bool HasApplicable() const { return !blocked && (!deferred_.empty() || group_->HasApplicable()); }
+  // Starts to load the rows of applicable entries. Returns false if the next one waits for that,
+  // and the replica is then woken later. Only the turn's own thread may call it.
+  bool LoadAhead();
   // This is set while the next entry is a merge that waits for the right neighbour.
   const std::optional<AwaitedRange>& awaited() const { return awaited_; }
   // Call this after the batch is written.
@@ -326,9 +333,13 @@ class Replica final : public ChangeSource {
   void SubmitRead(const ClockReading& now, Request request, std::vector<Answer>* answers);
   bool Servable(const ClockReading& now, const PendingRequest& read) const;
   absl::StatusOr<kv::Outcome> Execute(const PendingRequest& read);
-  // Executes a servable read. Returns false if it must wait for a close, and otherwise takes it.
+  // Returns nullopt while the read needs a job. That takes `*view`, and makes it if it is null.
+  std::optional<absl::StatusOr<kv::Outcome>> TryRead(const ClockReading& now, PendingRequest* read,
+                                                     std::shared_ptr<const RangeView>* view);
+  // Executes a servable read. Returns false if it waits for a close or a job, and else takes it.
   absl::StatusOr<bool> Serve(const ClockReading& now, PendingRequest* read,
-                             std::vector<ReadAnswer>* done, std::vector<Answer>* answers);
+                             std::shared_ptr<const RangeView>* view, std::vector<ReadAnswer>* done,
+                             std::vector<Answer>* answers);
   // Sees to what a read waits for, or returns why it cannot wait.
   std::optional<Response> KeepWaiting(const ClockReading& now, const PendingRequest& read,
                                       std::vector<Answer>* answers);
@@ -385,8 +396,9 @@ class Replica final : public ChangeSource {
   consensus::Instant followers_read_until_;  // Until then, followers may have readers [T-19].
   consensus::Instant drop_waits_until_;      // Until then, no prepare may get ahead of a drop.
   std::vector<PendingFreeze> freezes_;
-  // These committed entries wait for the next batch, or for the range in `awaited_`.
+  // These committed entries wait for the next batch, their rows, or the range in `awaited_`.
   std::vector<consensus::Entry> deferred_;
+  LoadProgress loading_;
   std::optional<AwaitedRange> awaited_;
   bool absorbed_ = false;  // The current batch absorbs this range, so it applies nothing more.
   uint64_t next_read_context_ = 1;

@@ -43,6 +43,7 @@ absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResul
   for (; next < entries.size(); ++next) {
     if (next > 0 && batch->SizeBytes() >= context_->batch_bytes_max) break;
     const consensus::Entry& entry = entries[next];
+    if (!loading_.Allows(entry.index)) break;
     if (is_behind && entry.payload.size() >= bulk->value_bytes_min()) break;
     CHECK_EQ(entry.index.value(), applied_.index + 1) << "range " << range();
     const absl::StatusOr<bool> applied = ApplyEntry(entry, batch, results);

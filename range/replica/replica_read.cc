@@ -4,11 +4,8 @@
 #include <chrono>
 #include <utility>
 
-#include "kv/engine/bulk_values.h"
-#include "kv/txn/txn_commands.h"
-#include "kv/types/survey.h"
+#include "kv/engine/no_wait.h"
 #include "kv/types/table.h"
-#include "range/meta/meta_state.h"
 #include "range/replica/lock_queue.h"
 #include "range/replica/refusals.h"
 #include "range/replica/replica.h"
@@ -28,9 +25,6 @@ constexpr uint64_t kEntriesBehindMax = 4096;
 // Reads that waited for a lock have left admission control. Beyond this many bytes of answers at
 // once, they are sent back through it.
 constexpr uint64_t kReleasedBytesMax = 4 << 20;
-// A read has at most so many values loaded in the background, and waits this long for each.
-constexpr uint8_t kLoadsMax = 4;
-constexpr consensus::Duration kLoadPatience = std::chrono::milliseconds(10);
 
 // Nobody waits for the answer to a close on demand, because the reads watch the floor.
 class Unawaited final : public Completion {
@@ -104,51 +98,78 @@ absl::StatusOr<kv::Outcome> Replica::Execute(const PendingRequest& read) {
   scope.clock = read.clock;
   scope.scan_passes_max = context_->scan_passes_max;
   scope.empty_spans = context_->empty_spans;
-  switch (read.request.operation) {
-    case Operation::kSurvey:
-      return kv::Survey(scope, body, context_->ports->engine);
-    case Operation::kMetaRead:
-      return AnswerMetaQuery(body, engine);
-    case Operation::kTxnRead:
-      return kv::TxnRead(scope, body, engine);
-    case Operation::kClientLeaseRead: {
-      ClientLeaseKeeper::Moment moment;
-      moment.now = context_->ports->clock->Now().boot;
-      moment.term = group_->core().term();
-      moment.generation = Generation(descriptor_.generation());
-      moment.settled = Leads() && applied_.term == moment.term.value();
-      moment.clock_rate_error_max = context_->clock_rate_error_max;
-      return data_.client_leases().Read(moment, scope, body, engine);
-    }
-    default:
-      return kv::TypeOf(scope).Read(scope, read.request.operation, body, engine);
+  if (read.request.operation != Operation::kClientLeaseRead) {
+    return ExecuteRead(scope, read.request.operation, body, engine);
   }
+  ClientLeaseKeeper::Moment moment;
+  moment.now = context_->ports->clock->Now().boot;
+  moment.term = group_->core().term();
+  moment.generation = Generation(descriptor_.generation());
+  moment.settled = Leads() && applied_.term == moment.term.value();
+  moment.clock_rate_error_max = context_->clock_rate_error_max;
+  return data_.client_leases().Read(moment, scope, body, engine);
+}
+
+std::optional<absl::StatusOr<kv::Outcome>> Replica::TryRead(
+    const ClockReading& now, PendingRequest* read, std::shared_ptr<const RangeView>* view) {
+  // This read moves the countdowns of client leases, so it can be neither repeated nor copied.
+  if (read->request.operation == Operation::kClientLeaseRead) return Execute(*read);
+  const consensus::Term term = group_->core().term();
+  if (read->cold != nullptr && read->cold->stage == ColdRead::Stage::kDone) {
+    const std::shared_ptr<ColdRead> cold = std::exchange(read->cold, nullptr);
+    // [H-10] A lease vouches only for views of its own term. A paused store may have taken the view
+    // after another leader's write, and may have been elected again since.
+    if (cold->term == term || read->confirmed || read->any_replica) {
+      // The lock may have gone since the view was taken, and then nothing would wake the read.
+      const bool met_lock = cold->outcome.ok() && cold->outcome->code == kv::OutcomeCode::kLocked;
+      if (cold->unread.has_value()) cold->unread->Report();
+      if (!met_lock || cold->applied == applied() || now.boot >= read->waits_until) {
+        return std::move(cold->outcome);
+      }
+    }
+  }
+  kv::EmptySpans* const spans = context_->empty_spans;
+  const size_t spans_added = spans == nullptr ? 0 : spans->added();
+  {
+    const kv::NoWait no_wait;
+    const kv::ValueWatch watch(kv::ValueWatch::Files::kIfInMemory);
+    absl::StatusOr<kv::Outcome> outcome = Execute(*read);
+    if (!no_wait.refused() && watch.failure().ok()) {
+      read->cold.reset();
+      return outcome;
+    }
+  }
+  // A refused scan may have missed rows.
+  if (spans != nullptr && spans->added() != spans_added) spans->Clear();
+  context_->loader.OnRefusal(now.boot, descriptor_.collection_id());
+  if (!context_->read_jobs.Admit(read)) return std::nullopt;
+  if (*view == nullptr) *view = std::make_shared<RangeView>(data_, *context_->ports->engine, spans);
+  read->cold->term = term;
+  read->cold->applied = applied();
+  context_->read_jobs.Start(*read, *view, context_->scan_passes_max, context_->ports->readers);
+  return std::nullopt;
 }
 
 absl::StatusOr<bool> Replica::Serve(const ClockReading& now, PendingRequest* read,
+                                    std::shared_ptr<const RangeView>* view,
                                     std::vector<ReadAnswer>* done, std::vector<Answer>* answers) {
+  if (read->cold != nullptr && (read->cold->stage == ColdRead::Stage::kQueued ||
+                                read->cold->stage == ColdRead::Stage::kRunning)) {
+    return false;
+  }
   const Request& request = read->request;
-  // Reads of many rows are timed, because their cost depends on deleted entries and on the disk.
+  // Reads of many rows are timed, because their cost depends on deleted entries.
   const bool timed = request.operation == Operation::kScan ||
                      request.operation == Operation::kTxnRead || kv::IsOfItems(request.operation);
   const Instant began = timed ? context_->ports->clock->Now().boot : Instant();
-  // Another thread loads large values from the disk, and the read is then executed again.
-  using Files = kv::ValueWatch::Files;
-  const bool may_wait = now.boot < read->waits_until;
-  if (may_wait && read->loads > 0 && now.boot < read->arrived + read->loads * kLoadPatience &&
-      context_->ports->engine->bulk()->IsLoading())
-    return false;
-  const bool may_load = may_wait && read->loads < kLoadsMax;
-  kv::ValueWatch watch(may_load ? Files::kIfInMemory : Files::kAlways);
-  const absl::StatusOr<kv::Outcome> outcome = Execute(*read);
+  const kv::ValueWatch watch;
+  const std::optional<absl::StatusOr<kv::Outcome>> result = TryRead(now, read, view);
+  if (!result.has_value()) return false;
   if (!watch.failure().ok()) {
-    if (may_load && absl::IsUnavailable(watch.failure())) {
-      ++read->loads;
-      return false;
-    }
     answers->push_back({request.completion, RefuseUnreadable(watch)});
     return true;
   }
+  const absl::StatusOr<kv::Outcome>& outcome = *result;
   if (!outcome.ok()) return outcome.status();
   if (outcome->code == kv::OutcomeCode::kNotClosed) {
     read->closed_at = outcome->version;
@@ -180,7 +201,11 @@ absl::StatusOr<bool> Replica::Serve(const ClockReading& now, PendingRequest* rea
 
 std::optional<Response> Replica::KeepWaiting(const ClockReading& now, const PendingRequest& read,
                                              std::vector<Answer>* answers) {
-  if (read.loads > 0 && now.boot < read.waits_until && Servable(now, read)) return std::nullopt;
+  if (read.cold != nullptr) {
+    if (now.boot < read.request.deadline) return std::nullopt;
+    return Refuse(Outcome::kDeadlineExceeded,
+                  "the deadline passed while the read waited for the disk");
+  }
   if (read.refused || (!Leads() && !read.confirmed)) return NotLeader();
   if (now.boot >= read.request.deadline) {
     return Refuse(Outcome::kDeadlineExceeded,
@@ -223,6 +248,7 @@ absl::Status Replica::ExecuteReads(const ClockReading& now, std::vector<ReadAnsw
                                    std::vector<Answer>* answers) {
   size_t kept = 0;
   uint64_t released_bytes = 0;
+  std::shared_ptr<const RangeView> view;
   for (PendingRequest& read : reads_) {
     const bool released = read.has_waited;
     if (released && released_bytes >= kReleasedBytesMax) {
@@ -231,12 +257,14 @@ absl::Status Replica::ExecuteReads(const ClockReading& now, std::vector<ReadAnsw
     }
     if (Servable(now, read)) {
       const size_t before = done->size();
-      const absl::StatusOr<bool> taken = Serve(now, &read, done, answers);
+      const absl::StatusOr<bool> taken = Serve(now, &read, &view, done, answers);
       if (!taken.ok()) return taken.status();
       if (released && done->size() > before) {
         released_bytes += done->back().answer.response.body.size();
       }
       if (*taken) continue;
+    } else {
+      read.cold.reset();  // The read begins anew, so that no result is kept without a limit.
     }
     if (std::optional<Response> refusal = KeepWaiting(now, read, answers); refusal.has_value()) {
       answers->push_back({read.request.completion, *std::move(refusal)});

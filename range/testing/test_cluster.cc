@@ -93,6 +93,7 @@ struct TestCluster::Node : public Transport, public Observer, public Clock {
     reported.clear();
     if (cluster->options_.wrap_engine) wrapper = cluster->options_.wrap_engine(id, &engine);
     Ports ports{&directory, outer_engine(), this, this, this};
+    if (cluster->options_.readers) ports.readers = cluster->options_.readers(id);
     absl::StatusOr<std::unique_ptr<Store>> opened = Store::Open(options, ports, Now());
     if (!opened.ok()) return opened.status();
     store = *std::move(opened);

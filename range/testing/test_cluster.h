@@ -29,6 +29,8 @@ struct TestClusterOptions {
   bool complete_flushes = false;
   // If set, it makes the engine that a starting store uses, on top of the one that holds its rows.
   std::function<std::unique_ptr<kv::Engine>(int id, kv::Engine* rows)> wrap_engine;
+  // If set, it returns the port for the jobs of a store, which must outlive the cluster.
+  std::function<Readers*(int id)> readers;
 };
 
 class TestCluster {

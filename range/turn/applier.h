@@ -35,7 +35,9 @@ class Applier {
   Applier& operator=(const Applier&) = delete;
 
   // Notes that the replica has committed entries that are durable on this store.
-  void Enqueue(Replica* replica) { applying_.push_back(replica); }
+  void Enqueue(Replica* replica) {
+    if (replica->LoadAhead()) applying_.push_back(replica);
+  }
   // Fills and writes one batch. An error must stop the store [H-18].
   absl::Status ApplyAll(const ClockReading& now);
   // Returns when to look again at the replicas that wait for a sync of the bulk files.

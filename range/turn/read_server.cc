@@ -26,6 +26,7 @@ ReadServer::ReadServer(Clock* clock, ReplicaTable* replicas, Outbox* outbox)
 }
 
 absl::Status ReadServer::Serve(const ClockReading& now) {
+  replicas_->context().read_jobs.AdmitQueued();
   if (reading_.empty()) return absl::OkStatus();
   std::sort(reading_.begin(), reading_.end(),
             [](const Replica* a, const Replica* b) { return a->range() < b->range(); });
@@ -66,6 +67,7 @@ absl::Status ReadServer::Serve(const ClockReading& now) {
 }
 
 Instant ReadServer::NextDeadline() const {
+  if (replicas_->context().read_jobs.CanAdmitQueued()) return Instant::min();
   return reading_.empty() ? Instant::max() : replicas_->context().turn_began + kRetryInterval;
 }
 

@@ -247,6 +247,8 @@ constexpr MutantInfo kMutants[] = {
     {270, "the cached end of a lease outlasts a suspension", {kSim, "", 600, false}},
     {271, "a kept entry is applied though it was overwritten", {kCores, "random", 1000, false}},
     {272, "the cached start of a log misses a cut", {kSim, "", 600, false}},
+    {255, "a job reads the engine instead of a view", {kStores, "scans-beside-write", 1, true}},
+    {256, "a job knows no locks", {kStores, "scans-up-to-lock", 1, true}},
 };
 
 }  // namespace

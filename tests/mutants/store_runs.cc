@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "range/testing/cold_cluster.h"
 #include "range/testing/merge_steps.h"
 #include "range/testing/test_cluster.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -231,6 +232,8 @@ std::string AbsorbsALeftover(uint64_t seed) {
 
 constexpr StoreRun kRuns[] = {
     {"leader-leaves", LeaderLeaves},
+    {"scans-beside-write", [](uint64_t s) { return range::ColdCluster(s).ScanBesideAWrite(); }},
+    {"scans-up-to-lock", [](uint64_t s) { return range::ColdCluster(s).ScanUpToALock(); }},
     {"asks-frozen", AsksTheFrozenRange},
     {"repeats-after-merge", RepeatsAfterAMerge},
     {"freezes-without-member", FreezesWithoutAMember},

@@ -1,0 +1,162 @@
+// See rows_read.h.
+
+#include "kv/types/rows_read.h"
+
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "absl/strings/string_view.h"
+#include "kv/format/key.h"
+#include "kv/format/wire.h"
+#include "kv/history/window.h"
+#include "kv/locks/lock_rows.h"
+#include "kv/locks/lock_table.h"
+#include "kv/pairs/request_parser.h"
+#include "kv/range_state/session_table.h"
+#include "rasputin/storage/v1/history.pb.h"
+#include "rasputin/storage/v1/txn.pb.h"
+
+namespace rasputin::kv {
+namespace {
+
+class RowLister {
+ public:
+  RowLister(const RangeScope& scope, const Command& command)
+      : scope_(scope),
+        command_(command),
+        keeps_history_(scope.window != nullptr && scope.window->IsOpen(command.version)) {}
+
+  RowsRead List() {
+    switch (command_.operation) {
+      case Operation::kSet:
+      case Operation::kCas:
+      case Operation::kDelete:
+      case Operation::kBatch:
+        AddPairs();
+        break;
+      case Operation::kCommit:
+        AddCommit();
+        break;
+      case Operation::kPrepare:
+        AddPrepare();
+        break;
+      case Operation::kResolve:
+        AddResolve();
+        break;
+      case Operation::kClose:
+        AddGarbage();
+        break;
+      case Operation::kClientLeaseGrant:
+      case Operation::kClientLeaseEnd:
+        read_.finds_more = true;
+        break;
+      default:
+        read_.finds_more = IsOfItems(command_.operation);
+    }
+    return std::move(read_);
+  }
+
+ private:
+  template <typename Message>
+  Message Parse() const {
+    Message message;
+    if (!message.ParseFromString(std::string(command_.body))) message.Clear();
+    return message;
+  }
+
+  void AddFull(const std::string& full_key) { read_.rows.push_back({kDataSpace + full_key}); }
+
+  void AddRequestId(uint64_t client_id, uint64_t sequence) {
+    if (client_id != last_client_id_) {
+      read_.rows.push_back({SessionClientKey(scope_.range_id, client_id)});
+      last_client_id_ = client_id;
+    }
+    read_.rows.push_back({SessionOutcomeKey(scope_.range_id, client_id, sequence)});
+  }
+
+  void AddPairs() {
+    ParsedRequest parsed;
+    if (!ParseRequest(command_.operation, command_.body, &parsed).ok()) return;
+    const CordBytes bytes(command_.body);
+    std::string scratch;
+    for (const ParsedOperation& operation : parsed.operations) {
+      if (operation.kind != Operation::kSet || keeps_history_) {
+        read_.rows.push_back({DataKey(scope_.collection_id, bytes.View(operation.key, &scratch))});
+      }
+      if (command_.session.has_value() && operation.kind != Operation::kGet) {
+        AddRequestId(command_.session->client_id, command_.session->sequence + operation.position);
+      }
+    }
+  }
+
+  void AddCommit() {
+    const auto transaction = Parse<storage::v1::Transaction>();
+    if (command_.session) AddRequestId(command_.session->client_id, command_.session->sequence);
+    for (const auto& comparison : transaction.comparisons()) {
+      read_.finds_more |= comparison.has_interval();
+      if (!comparison.has_interval()) AddFull(comparison.key());
+    }
+    for (const auto* branch : {&transaction.operations(), &transaction.otherwise()}) {
+      for (const auto& operation : *branch) {
+        if (!IsBlind(operation)) AddFull(operation.key());
+      }
+    }
+  }
+
+  // The list includes the rows that the resolve will read, because locks are held until then.
+  void AddPrepare() {
+    const auto part = Parse<storage::v1::TxnPart>();
+    if (part.outline().has_request_id()) {
+      AddRequestId(part.outline().request_id().client_id(), part.outline().request_id().sequence());
+    }
+    for (const auto& participant : part.participants()) {
+      AddRequestId(part.attempt().client_id() + participant.number() / kSessionSlots,
+                   part.attempt().first_sequence() + participant.number());
+      if (!participant.comparisons().empty() && participant.comparisons(0).has_interval()) {
+        read_.finds_more = true;
+      } else if (!participant.comparisons().empty() || !participant.guards().empty() ||
+                 participant.gets() > 0 || !IsBlind(participant.write())) {
+        AddFull(participant.key());
+      }
+    }
+  }
+
+  void AddResolve() {
+    if (scope_.locks == nullptr) return;
+    const auto locks =
+        scope_.locks->attempts().find(IdOf(Parse<storage::v1::TxnResolve>().attempt()));
+    if (locks == scope_.locks->attempts().end()) return;
+    for (const Lock& lock : locks->second) {
+      read_.rows.push_back({lock.row_key});
+      if (keeps_history_ && lock.kind == LockKind::kWrite) {
+        read_.rows.push_back({DataKey(scope_.collection_id, lock.key)});
+      }
+    }
+  }
+
+  void AddGarbage() {
+    const auto close = Parse<storage::v1::CloseCommand>();
+    for (const std::string& key : close.garbage().rows()) {
+      if (!key.empty() && key[0] == kDataSpace) read_.rows.push_back({key, /*whole=*/false});
+    }
+  }
+
+  bool IsBlind(const storage::v1::TxnOperation& operation) const {
+    return operation.kind() == storage::v1::TxnOperation::KIND_SET && !keeps_history_;
+  }
+
+  const RangeScope& scope_;
+  const Command& command_;
+  const bool keeps_history_;
+  uint64_t last_client_id_ = 0;
+  RowsRead read_;
+};
+
+}  // namespace
+
+RowsRead ListRowsRead(const RangeScope& scope, const Command& command) {
+  return RowLister(scope, command).List();
+}
+
+}  // namespace rasputin::kv

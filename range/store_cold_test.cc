@@ -1,0 +1,171 @@
+// Tests with whole stores that jobs wait for the disk instead of turns, and change no answer.
+
+#include <gtest/gtest.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "range/replica/read_jobs.h"
+#include "range/replica/row_loader.h"
+#include "range/testing/cold_cluster.h"
+#include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/storage/v1/changes.pb.h"
+#include "rasputin/storage/v1/history.pb.h"
+#include "rasputin/storage/v1/txn.pb.h"
+
+namespace rasputin::range {
+namespace {
+
+class StoreColdTest : public testing::Test, public ColdCluster {
+ protected:
+  const Reply& Get(const std::string& key) { return Send(kv::Operation::kGet, key, GetBody(key)); }
+  const Reply& Cas(const std::string& key, const std::string& from, const std::string& to) {
+    kv::v1::CasRequest cas;
+    cas.set_key(key);
+    cas.set_expected_value(from);
+    cas.set_value(to);
+    return Send(kv::Operation::kCas, key, cas.SerializeAsString());
+  }
+  template <typename Message>
+  Message AwaitAs(const Reply& reply) {
+    const Response& response = Await(reply);
+    EXPECT_EQ(response.outcome, Outcome::kOk) << response.message;
+    Message message;
+    EXPECT_TRUE(message.ParseFromString(std::string(response.body)));
+    return message;
+  }
+  // Checks that store 1 has started so many jobs, and does not answer without them.
+  void ExpectHeld(const Reply& reply, size_t jobs = 1) {
+    cluster.RunFor(20);
+    EXPECT_FALSE(reply.has_value());
+    EXPECT_EQ(readers(1).waiting(), jobs);
+  }
+};
+
+TEST_F(StoreColdTest, WarmRowsNeedNoJob) {
+  EXPECT_EQ(ValueOf(Await(Get("a"))), "old");
+  EXPECT_TRUE(AwaitAs<kv::v1::CasResponse>(Cas("a", "old", "new")).success());
+  EXPECT_EQ(cluster.store(1).counters().read_jobs, 0u);
+  EXPECT_EQ(cluster.store(1).counters().load_jobs, 0u);
+}
+
+TEST_F(StoreColdTest, ASetPassesAColdGet) {
+  Chill(1);
+  const Reply& get = Get("a");
+  ExpectHeld(get);
+  EXPECT_EQ(steps.Set(kRange, "a", "new").outcome, Outcome::kOk);
+  EXPECT_EQ(ValueOf(Await(get)), "old");
+  EXPECT_EQ(cluster.store(1).counters().read_jobs, 1u);
+}
+
+TEST_F(StoreColdTest, AJobReadsTheStateOfItsStart) { EXPECT_EQ(ScanBesideAWrite(), ""); }
+
+TEST_F(StoreColdTest, AJobKnowsTheLocks) { EXPECT_EQ(ScanUpToALock(), ""); }
+
+TEST_F(StoreColdTest, ASplitVoidsTheResultOfAJob) {
+  Chill(1);
+  const Reply& get = Get("b");
+  ExpectHeld(get);
+  ASSERT_EQ(steps.Split(kRange, "b", 10).outcome, Outcome::kOk);
+  EXPECT_EQ(Await(get).outcome, Outcome::kRangeMismatch);
+}
+
+TEST_F(StoreColdTest, ADeposedLeaderWithholdsTheResultOfAJob) {
+  Chill(1);
+  const Reply& get = Get("a");
+  ExpectHeld(get);
+  ASSERT_TRUE(steps.Lead(kRange, 2));
+  EXPECT_EQ(Await(get).outcome, Outcome::kNotLeader);
+}
+
+TEST_F(StoreColdTest, ReadsBeyondTheLimitWaitForAPlace) {
+  Chill(1);
+  std::vector<const Reply*> gets;
+  for (int i = 0; i < 3 * ReadJobs::kWeightMax; ++i) gets.push_back(&Get(absl::StrCat("k", i)));
+  ExpectHeld(*gets.front(), ReadJobs::kWeightMax);
+  for (const Reply* get : gets) EXPECT_EQ(Await(*get).outcome, Outcome::kOk);
+}
+
+TEST_F(StoreColdTest, OtherRangesApplyWhileOneLoads) {
+  ASSERT_EQ(steps.Split(kRange, "m", 10).outcome, Outcome::kOk);
+  ASSERT_TRUE(steps.Lead(10, 1));
+  cluster.RunFor(100);
+  Chill(1);
+  const Reply& first = Cas("a", "old", "mid");
+  const Reply& second = Cas("b", "old", "mid");
+  const Reply& set = Send(kv::Operation::kSet, "a", SetBody("a", "new"));
+  ExpectHeld(first, 2);
+  EXPECT_EQ(steps.Set(10, "z", "new").outcome, Outcome::kOk);
+  EXPECT_FALSE(set.has_value());
+  EXPECT_TRUE(AwaitAs<kv::v1::CasResponse>(first).success());
+  EXPECT_TRUE(AwaitAs<kv::v1::CasResponse>(second).success());
+  EXPECT_EQ(Await(set).outcome, Outcome::kOk);
+  EXPECT_EQ(steps.Value(kRange, "a"), "new");
+}
+
+TEST_F(StoreColdTest, AFollowerLoadsToo) {
+  Chill(2);
+  const Reply& cas = Cas("a", "old", "new");
+  ASSERT_TRUE(cluster.RunUntil([&] { return readers(2).waiting() == 1; }));
+  EXPECT_TRUE(AwaitAs<kv::v1::CasResponse>(cas).success());
+  EXPECT_TRUE(cluster.Converges(kRange));
+}
+
+TEST_F(StoreColdTest, LoadsBeyondTheLimitWaitForAPlace) {
+  Chill(1);
+  std::vector<const Reply*> writes;
+  for (size_t i = 0; i < 3 * RowLoader::kJobsMax; ++i) {
+    writes.push_back(&Cas(absl::StrCat("k", i), "old", "new"));
+  }
+  ExpectHeld(*writes.front(), RowLoader::kJobsMax);
+  for (const Reply* write : writes) EXPECT_EQ(Await(*write).outcome, Outcome::kOk);
+}
+
+TEST_F(StoreColdTest, ATrialLoadsTheIntervalOfATransaction) {
+  storage::v1::Transaction transaction;
+  storage::v1::TxnComparison& comparison = *transaction.add_comparisons();
+  comparison.set_key(DefaultKey("a"));
+  comparison.mutable_interval()->set_end(DefaultKey("c"));
+  Chill(1);
+  const Reply& commit = Send(kv::Operation::kCommit, "a", transaction.SerializeAsString());
+  ExpectHeld(commit);
+  EXPECT_EQ(Await(commit).outcome, Outcome::kOk);
+}
+
+TEST_F(StoreColdTest, AWatchWaitsForItsRows) {
+  storage::v1::WatchRead watch;
+  watch.set_start("a");
+  watch.set_end("c");
+  watch.set_after(1);
+  Chill(1);
+  const Reply& reply = Send(kv::Operation::kWatch, "a", watch.SerializeAsString());
+  ExpectHeld(reply);
+  EXPECT_TRUE(AwaitAs<storage::v1::WatchResult>(reply).changed());
+}
+
+TEST_F(StoreColdTest, ACatchUpOutlastsTheWaitOfItsRequest) {
+  storage::v1::CloseCommand close;
+  close.mutable_retention()->set_duration_ms(600'000);
+  const auto closed = AwaitAs<storage::v1::CloseResult>(
+      Send(kv::Operation::kClose, "a", close.SerializeAsString()));
+  ASSERT_EQ(steps.Set(kRange, "a", "new").outcome, Outcome::kOk);
+  // A restart empties the ring of recent changes.
+  cluster.engine(1).StartFlush().IgnoreError();
+  cluster.engine(1).CompleteFlush();
+  cluster.Crash(1);
+  cluster.Restart(1);
+  ASSERT_TRUE(steps.Lead(kRange, 1));
+  storage::v1::ChangesRead read;
+  read.set_from_version(closed.horizon() + 1);
+  read.set_wait_us(5000);
+  Chill(1);
+  const Reply& reply = Send(kv::Operation::kChanges, "a", read.SerializeAsString());
+  ExpectHeld(reply);
+  EXPECT_NE(AwaitAs<storage::v1::ChangesResult>(reply).changes().find("new"), std::string::npos);
+}
+
+}  // namespace
+}  // namespace rasputin::range
