@@ -27,6 +27,7 @@
 #include "kv/range_state/range_rows.h"
 #include "range/changes/change_source.h"
 #include "range/load/load_book.h"
+#include "range/replica/apply_effects.h"
 #include "range/replica/pending_request.h"
 #include "range/replica/range_data.h"
 #include "range/replica/read_jobs.h"
@@ -81,32 +82,6 @@ struct ReplicaContext {
   uint64_t follower_reads = 0;
   ReadJobs read_jobs;
   RowLoader loader;
-};
-
-// A child that an applied split asks the store to create [H-15].
-struct SplitEffect {
-  RangeDescriptor left;
-  RangeDescriptor right;
-  ReplicaId child_leader;
-  uint64_t version_floor = 0;
-  bool proposed_here = false;  // Only the proposing process may lead the child's first term.
-};
-
-// Members of a range changed by an applied configuration [H-14].
-struct MembershipEffect {
-  RangeDescriptor before;
-  RangeDescriptor after;
-};
-
-// The descriptor changed by a step of a merge or by a drop.
-struct DescriptorEffect {
-  RangeDescriptor after;
-};
-
-// The range has absorbed its right neighbour, whose replica goes.
-struct MergeEffect {
-  RangeDescriptor left;
-  storage::v1::AbsorbedRange absorbed;
 };
 
 // A merge cannot be applied before the right neighbour's replica here has applied its log up to
