@@ -204,6 +204,7 @@ ReplicaContext Store::Impl::MakeContext() {
     if (Replica* replica = replicas.Find(range)) replicas.Wake(replica);
   });
   context.early = &early;
+  context.verifies_sessions = options.verifies_sessions;
   context.lock_wait_max = options.lock_wait_max;
   context.clock_rate_error_max = options.clock_rate_error_max;
   return context;

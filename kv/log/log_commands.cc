@@ -186,8 +186,7 @@ class Appender {
   absl::StatusOr<std::optional<Outcome>> FindAnswer(const RequestId& id) {
     if (id.client_id != admitted_.client_id || id.issued_at_ms != admitted_.issued_at_ms) {
       admitted_ = {};
-      auto refusal =
-          AdmitSession(id, version_, &sessions_.emplace(scope_.range_id, version_, edits_));
+      auto refusal = AdmitSession(id, version_, &sessions_.emplace(scope_, version_, edits_));
       if (!refusal.ok() || refusal->has_value()) return refusal;
       admitted_ = id;
     }

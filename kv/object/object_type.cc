@@ -201,7 +201,7 @@ class Execution {
     if (note.state() != ObjectNote::STATE_OPEN) return UploadEnded();
     if (command_.session.has_value()) {
       // The range must not forget the client, or the id of a long Put would be too old to publish.
-      SessionTable sessions(scope_.range_id, version_, batch_);
+      SessionTable sessions(scope_, version_, batch_);
       const auto refusal = AdmitSession(*command_.session, version_, &sessions);
       if (!refusal.ok()) return refusal.status();
       if (refusal->has_value()) return **refusal;

@@ -97,7 +97,7 @@ class CommandApplier {
         command_(command),
         edits_(edits),
         bytes_(command.body),
-        sessions_(scope.range_id, command.version, edits),
+        sessions_(scope, command.version, edits),
         rows_(scope, command.version, edits) {}
 
   absl::StatusOr<Outcome> Run() {

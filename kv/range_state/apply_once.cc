@@ -60,7 +60,7 @@ absl::StatusOr<Outcome> ApplyOnce(const RangeScope& scope, uint64_t version, Ope
                                   const std::optional<RequestId>& id, IndexedBatch* batch,
                                   absl::FunctionRef<absl::StatusOr<Outcome>()> execute) {
   if (!id.has_value()) return execute();
-  SessionTable sessions(scope.range_id, version, batch);
+  SessionTable sessions(scope, version, batch);
   absl::StatusOr<std::optional<Outcome>> known = AdmitSession(*id, version, &sessions);
   if (known.ok() && !known->has_value()) known = AnswerRepeat(id->sequence, operation, &sessions);
   if (!known.ok()) return known.status();

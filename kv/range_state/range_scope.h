@@ -16,6 +16,7 @@ class ChangeSink;      // See kv/history/change_sink.h.
 class CollectionType;  // See kv/collection_type.h.
 class EmptySpans;      // See kv/engine/empty_spans.h.
 class LockTable;       // See kv/locks/lock_table.h.
+class SessionCache;    // See kv/range_state/session_cache.h.
 class Window;          // See kv/history/window.h.
 
 struct RangeScope {
@@ -41,6 +42,8 @@ struct RangeScope {
   // For a read, these are `passes_max` and `empty` of ScanPage.
   uint64_t scan_passes_max = 0;
   EmptySpans* empty_spans = nullptr;
+  // Commands keep this up to date, so their batch must not be discarded. It may be null.
+  SessionCache* sessions = nullptr;
 };
 
 }  // namespace rasputin::kv

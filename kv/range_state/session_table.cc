@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "kv/engine/no_wait.h"
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
 
@@ -19,6 +20,10 @@ namespace {
 constexpr char kFormat = 1;
 constexpr int kDropsPerCommandMax = 2;
 constexpr size_t kOutcomeHeaderBytes = 2 + 8;
+// A scan of a client's slots costs about as much as this many lookups that read.
+constexpr uint32_t kReadsPerScan = 32;
+
+static_assert(SequenceWindow::kWidth <= kSessionSlots);
 
 uint64_t Before(uint64_t now_ms, uint64_t duration_ms) {
   return now_ms > duration_ms ? now_ms - duration_ms : 0;
@@ -50,6 +55,20 @@ std::string OutcomesBegin(uint64_t range_id, uint64_t client_id) {
   return key;
 }
 
+std::string OutcomesEnd(const std::string& begin) { return begin + "\xff\xff\xff"; }
+
+std::string OutcomeKey(uint64_t range_id, uint64_t client_id, uint64_t sequence) {
+  const uint64_t slot = sequence % kSessionSlots;
+  std::string key = OutcomesBegin(range_id, client_id);
+  key.push_back(static_cast<char>(slot >> 8));
+  key.push_back(static_cast<char>(slot));
+  return key;
+}
+
+bool ProvesFresh(const SessionCache::Entry* entry, uint64_t sequence) {
+  return entry != nullptr && entry->is_complete && entry->sequences.IsFresh(sequence);
+}
+
 bool AreReceiptsOfOneRecord(absl::string_view one, absl::string_view other) {
   return static_cast<Operation>(one[1]) == Operation::kRecord &&
          one.substr(0, kOutcomeHeaderBytes) == other.substr(0, kOutcomeHeaderBytes);
@@ -65,7 +84,7 @@ void JoinReceipts(absl::string_view from, std::string* into) {
 // outcomes. So those are deleted singly.
 absl::Status DeleteOutcomes(std::string begin, IndexedBatch* batch) {
   constexpr size_t kSingleDeletionsMax = 8;
-  std::string end = begin + "\xff\xff\xff";  // This sorts after every slot.
+  std::string end = OutcomesEnd(begin);
   std::vector<std::string> keys;
   absl::Status status =
       batch->ForEachWhile(begin, end, [&keys](absl::string_view key, absl::string_view) {
@@ -157,15 +176,27 @@ struct SessionTable::Queue {
   }
 };
 
-SessionTable::SessionTable(uint64_t range_id, uint64_t version, IndexedBatch* batch)
-    : range_id_(range_id), now_ms_(version >> 16), batch_(batch) {}
+SessionTable::SessionTable(const RangeScope& scope, uint64_t version, IndexedBatch* batch)
+    : range_id_(scope.range_id), now_ms_(version >> 16), batch_(batch), cache_(scope.sessions) {}
+
+void SessionTable::ListReads(const RequestId& id, absl::Span<const uint32_t> positions,
+                             std::vector<std::string>* keys) const {
+  const SessionCache::Entry* const entry = Cached(id.client_id);
+  if (entry == nullptr) keys->push_back(ClientKey(range_id_, id.client_id));
+  if (entry == nullptr || now_ms_ >= entry->client.last_used_ms + kLastUsedGrainMs) {
+    keys->push_back(RangeRowKey(range_id_, kSessionQueueRow));
+  }
+  for (const uint32_t position : positions) {
+    const uint64_t sequence = id.sequence + position;
+    if (ProvesFresh(entry, sequence)) continue;
+    keys->push_back(OutcomeKey(range_id_, id.client_id, sequence));
+  }
+}
 
 absl::StatusOr<SessionTable::Admission> SessionTable::Admit(const RequestId& id, bool is_attempt) {
   id_ = id;
-  outcome_key_ = OutcomesBegin(range_id_, id.client_id);
-  outcome_key_.append(2, '\0');  // OutcomeKey fills in the slot.
   if (id.issued_at_ms > now_ms_ + kClockAheadMaxMs) return Admission::kClockAhead;
-  absl::StatusOr<bool> known = ReadClient(id.client_id, &client_);
+  absl::StatusOr<bool> known = FindClient();
   if (!known.ok()) return known.status();
   if (*known && now_ms_ < client_.last_used_ms + kLastUsedGrainMs) return Admission::kAdmitted;
   if (!*known) {
@@ -174,12 +205,35 @@ absl::StatusOr<SessionTable::Admission> SessionTable::Admit(const RequestId& id,
     client_.remembered_since_ms =
         std::max(Before(now_ms_, kIssuedAgeMaxMs), is_attempt ? 0 : queue.rewound_at_ms);
     if (id.issued_at_ms <= client_.remembered_since_ms) return Admission::kExpired;
+    SessionCache::Entry* const entry =
+        cache_ == nullptr ? nullptr : cache_->Add(id.client_id, client_, now_ms_);
+    // A client's outcomes are dropped with its row, so all slots of a new client are empty.
+    if (entry != nullptr) entry->is_complete = true;
   }
   client_.last_used_ms = now_ms_;
   WriteClient(id.client_id, client_);
   absl::Status status = Enqueue(/*is_new=*/!*known);
   if (!status.ok()) return status;
   return Admission::kAdmitted;
+}
+
+absl::StatusOr<bool> SessionTable::FindClient() {
+  SessionCache::Entry* const entry = Cached(id_.client_id);
+  if (entry != nullptr) {
+    entry->admitted_at_ms = now_ms_;
+    client_ = entry->client;
+    if (!cache_->verifies) return true;
+  }
+  absl::StatusOr<bool> known = ReadClient(id_.client_id, &client_);
+  if (!known.ok()) return known;
+  if (entry != nullptr) {
+    CHECK(*known && client_.remembered_since_ms == entry->client.remembered_since_ms &&
+          client_.last_used_ms == entry->client.last_used_ms)
+        << "[H-17] range " << range_id_ << " has cached a client's row that has changed";
+  } else if (*known && cache_ != nullptr) {
+    cache_->Add(id_.client_id, client_, now_ms_);
+  }
+  return known;
 }
 
 // Queues the client if it is new, and drops idle clients. A call adds at most one client and can
@@ -210,6 +264,7 @@ absl::Status SessionTable::DropIdleClients(Queue* queue) {
     const uint64_t idle_until = client.last_used_ms + kIdleDropMs;
     if (idle_until <= now_ms_) {
       batch_->Delete(ClientKey(range_id_, client_id));
+      if (cache_ != nullptr) cache_->Erase(client_id);
       status = DeleteOutcomes(OutcomesBegin(range_id_, client_id), batch_);
       if (!status.ok()) return status;
     } else {
@@ -237,34 +292,56 @@ void SessionTable::WriteClient(uint64_t client_id, const Client& client) {
   AppendFixed64(client.remembered_since_ms, &row);
   AppendFixed64(client.last_used_ms, &row);
   batch_->Put(ClientKey(range_id_, client_id), std::move(row));
-}
-
-const std::string& SessionTable::OutcomeKey(uint64_t sequence) {
-  const uint64_t slot = sequence % kSessionSlots;
-  outcome_key_[outcome_key_.size() - 2] = static_cast<char>(slot >> 8);
-  outcome_key_.back() = static_cast<char>(slot);
-  return outcome_key_;
+  if (SessionCache::Entry* entry = Cached(client_id)) entry->client = client;
 }
 
 absl::StatusOr<SessionTable::LookupResult> SessionTable::Lookup(uint64_t sequence, Operation kind,
                                                                 std::string* remembered) {
-  absl::StatusOr<std::optional<std::string>> row = batch_->Get(OutcomeKey(sequence));
-  if (!row.ok()) return row.status();
-  if (row->has_value()) {
-    const absl::string_view bytes = **row;
-    absl::Status status = CheckRow(bytes, kOutcomeHeaderBytes, "session outcome");
-    if (!status.ok()) return status;
-    const uint64_t held = ReadFixed64(bytes.substr(2));
-    if (held > sequence) return LookupResult::kForgotten;
-    if (held == sequence) {
-      if (static_cast<uint8_t>(bytes[1]) != static_cast<uint8_t>(kind))
-        return LookupResult::kMismatch;
-      *remembered = std::string(bytes.substr(kOutcomeHeaderBytes));
-      return LookupResult::kRepeat;
-    }
+  SessionCache::Entry* const entry = Cached(id_.client_id);
+  if (entry != nullptr && !entry->is_complete && ++entry->reads % kReadsPerScan == 0) {
+    ScanSlots(entry);
+  }
+  const bool is_fresh = ProvesFresh(entry, sequence);
+  if (!is_fresh || cache_->verifies) {
+    absl::StatusOr<LookupResult> found = ReadSlot(sequence, kind, remembered);
+    if (!found.ok()) return found;
+    CHECK(!is_fresh || *found == LookupResult::kNew)
+        << "[H-17] the cache of range " << range_id_ << " takes a used sequence for fresh";
+    if (*found != LookupResult::kNew) return found;
   }
   return id_.issued_at_ms <= client_.remembered_since_ms ? LookupResult::kForgotten
                                                          : LookupResult::kNew;
+}
+
+absl::StatusOr<SessionTable::LookupResult> SessionTable::ReadSlot(uint64_t sequence, Operation kind,
+                                                                  std::string* remembered) const {
+  const absl::StatusOr<std::optional<std::string>> row =
+      batch_->Get(OutcomeKey(range_id_, id_.client_id, sequence));
+  if (!row.ok()) return row.status();
+  if (!row->has_value()) return LookupResult::kNew;
+  const absl::string_view bytes = **row;
+  absl::Status status = CheckRow(bytes, kOutcomeHeaderBytes, "session outcome");
+  if (!status.ok()) return status;
+  const uint64_t held = ReadFixed64(bytes.substr(2));
+  if (held < sequence) return LookupResult::kNew;
+  if (held > sequence) return LookupResult::kForgotten;
+  if (static_cast<Operation>(bytes[1]) != kind) return LookupResult::kMismatch;
+  *remembered = std::string(bytes.substr(kOutcomeHeaderBytes));
+  return LookupResult::kRepeat;
+}
+
+// A failure only leaves the entry incomplete. The lookup that needs a damaged row reports it.
+void SessionTable::ScanSlots(SessionCache::Entry* entry) const {
+  const std::string begin = OutcomesBegin(range_id_, entry->client_id);
+  const NoWait no_wait;
+  bool is_intact = true;
+  const absl::Status status = batch_->ForEachHeadWhile(
+      begin, OutcomesEnd(begin), [&](absl::string_view, absl::string_view head, uint64_t) {
+        is_intact = CheckRow(head, kOutcomeHeaderBytes, "session outcome").ok();
+        if (is_intact) entry->sequences.Add(ReadFixed64(head.substr(2)));
+        return is_intact;
+      });
+  entry->is_complete = status.ok() && is_intact && !no_wait.refused();
 }
 
 void SessionTable::Remember(uint64_t sequence, Operation kind, absl::string_view outcome) {
@@ -274,7 +351,8 @@ void SessionTable::Remember(uint64_t sequence, Operation kind, absl::string_view
   row.push_back(static_cast<char>(kind));
   AppendFixed64(sequence, &row);
   row.append(outcome.data(), outcome.size());
-  batch_->Put(OutcomeKey(sequence), std::move(row));
+  batch_->Put(OutcomeKey(range_id_, id_.client_id, sequence), std::move(row));
+  if (SessionCache::Entry* entry = Cached(id_.client_id)) entry->sequences.Add(sequence);
 }
 
 absl::StatusOr<SessionTable::Clients> SessionTable::ListClients(uint64_t range_id,
@@ -349,7 +427,7 @@ absl::Status SessionTable::Merge(uint64_t from, uint64_t into, uint64_t version,
   const uint64_t unknown_since_ms = Before(now_ms, kIssuedAgeMaxMs);
   Queue queue;
   if (absl::Status status = queue.Read(into, *batch); !status.ok()) return status;
-  SessionTable table(into, version, batch);
+  SessionTable table(RangeScope{into}, version, batch);
   for (const auto& [id, client] : *ours) {
     Client merged = client;
     const auto other = theirs->find(id);
@@ -378,6 +456,7 @@ absl::Status SessionTable::Merge(uint64_t from, uint64_t into, uint64_t version,
 
 // Every client counts as used just now, and is queued anew.
 absl::Status SessionTable::Rewind() {
+  if (cache_ != nullptr) cache_->Clear();  // Its times lie in the future.
   const absl::StatusOr<Clients> clients = ListClients(range_id_, *batch_);
   if (!clients.ok()) return clients.status();
   batch_->DeleteRange(RangeRowKey(range_id_, kSessionQueueEntryRow),

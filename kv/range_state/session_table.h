@@ -14,12 +14,16 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "absl/types/span.h"
 #include "kv/engine/indexed_batch.h"
 #include "kv/format/command.h"
+#include "kv/range_state/range_scope.h"
+#include "kv/range_state/session_cache.h"
 
 namespace rasputin::kv {
 
@@ -46,7 +50,17 @@ std::string SessionOutcomeKey(uint64_t range_id, uint64_t client_id, uint64_t se
 class SessionTable {
  public:
   // Opens the range's table for one command with this `version`. `batch` must outlive the object.
-  SessionTable(uint64_t range_id, uint64_t version, IndexedBatch* batch);
+  SessionTable(const RangeScope& scope, uint64_t version, IndexedBatch* batch);
+  // Opens it without the replica's cache, for a batch that is never written.
+  static SessionTable ForTrial(uint64_t range_id, uint64_t version, IndexedBatch* scratch) {
+    return SessionTable(RangeScope{range_id}, version, scratch);
+  }
+
+  // Appends the engine keys that Admit(id), and a Lookup of `id.sequence` plus each position, would
+  // read now. It leaves out the rows of idle clients that Admit may drop. It reads and changes
+  // nothing, so the batch may be null.
+  void ListReads(const RequestId& id, absl::Span<const uint32_t> positions,
+                 std::vector<std::string>* keys) const;
 
   enum class Admission : uint8_t {
     kAdmitted = 1,
@@ -73,7 +87,7 @@ class SessionTable {
   // belongs to the merge command and exceeds all versions of both ranges. No request that either
   // range has executed can run again; the proof is at the definition. The rows of `from` are kept,
   // and pending edits are included. The cost is one pass over the session rows of `from`, the
-  // client rows of `into` and the pending edits.
+  // client rows of `into` and the pending edits. The caller must clear the cache of `into`.
   static absl::Status Merge(uint64_t from, uint64_t into, uint64_t version, IndexedBatch* batch);
 
   // Takes the table's times back to the version, which lies below earlier ones [T-60]. The wrong
@@ -81,10 +95,7 @@ class SessionTable {
   absl::Status Rewind();
 
  private:
-  struct Client {
-    uint64_t remembered_since_ms = 0;  // A request issued then or before may be forgotten.
-    uint64_t last_used_ms = 0;
-  };
+  using Client = SessionClient;
   struct Queue;
   using Clients = std::map<uint64_t, Client>;
 
@@ -95,15 +106,23 @@ class SessionTable {
   absl::Status DropIdleClients(Queue* queue);
   absl::StatusOr<bool> ReadClient(uint64_t client_id, Client* client) const;
   void WriteClient(uint64_t client_id, const Client& client);
-  // Returns the key of the admitted client's slot. It is valid until the next call.
-  const std::string& OutcomeKey(uint64_t sequence);
+  // Fills in `client_` from the cache or the row. Returns false if the client has no row.
+  absl::StatusOr<bool> FindClient();
+  // Returns kNew unless the slot holds the sequence or a higher one.
+  absl::StatusOr<LookupResult> ReadSlot(uint64_t sequence, Operation kind,
+                                        std::string* remembered) const;
+  // Completes the entry from all slots of its client, unless that would wait for the disk.
+  void ScanSlots(SessionCache::Entry* entry) const;
+  SessionCache::Entry* Cached(uint64_t client_id) const {
+    return cache_ == nullptr ? nullptr : cache_->Find(client_id);
+  }
 
   const uint64_t range_id_;
   const uint64_t now_ms_;  // The time in the command's version.
   IndexedBatch* const batch_;
+  SessionCache* const cache_;  // It may be null.
   RequestId id_;
   Client client_;
-  std::string outcome_key_;
 };
 
 }  // namespace rasputin::kv

@@ -34,7 +34,7 @@ class Sessions : public ::testing::Test {
 
   // Uses the table as a command would, and returns the result of the lookup.
   LookupResult Execute(const RequestId& id, uint64_t range = kRange) {
-    SessionTable table(range, ++version_ + (now_ms_ << 16), &batch_);
+    SessionTable table(RangeScope{range}, ++version_ + (now_ms_ << 16), &batch_);
     const Admission admission = table.Admit(id).value();
     if (admission != Admission::kAdmitted) return LookupResult::kForgotten;
     const LookupResult lookup = table.Lookup(id.sequence, Operation::kSet, &remembered_).value();
@@ -201,7 +201,7 @@ TEST_F(Sessions, ACopyDoesNotDependOnWhenTheBatchWasCommitted) {
     MemoryEngine engine;
     IndexedBatch batch(&engine);
     for (uint64_t n = 1; n <= 40; ++n) {
-      SessionTable table(kRange, (now_ms_ << 16) + n, &batch);
+      SessionTable table(RangeScope{kRange}, (now_ms_ << 16) + n, &batch);
       ASSERT_EQ(table.Admit(Id(n % 4 + 1, n)).value(), Admission::kAdmitted);
       table.Remember(n, Operation::kSet, "x");
       if (commit_between == 1 && n % 7 == 0) {
@@ -220,7 +220,7 @@ TEST_F(Sessions, ADamagedRowIsDataLoss) {
   std::string key = RangeRowKey(kRange, kSessionClientRow);
   AppendFixed64(1, &key);
   batch_.Put(key, "?");
-  SessionTable table(kRange, now_ms_ << 16, &batch_);
+  SessionTable table(RangeScope{kRange}, now_ms_ << 16, &batch_);
   EXPECT_EQ(table.Admit(Id(1, 2)).status().code(), absl::StatusCode::kDataLoss);
 }
 
@@ -231,7 +231,7 @@ TEST_F(Sessions, AQueueThatDoesNotFitItsClientsIsDataLoss) {
   AppendFixed64(1, &client);
   batch_.Delete(client);
   now_ms_ += kIdleDropMs;
-  SessionTable table(kRange, now_ms_ << 16, &batch_);
+  SessionTable table(RangeScope{kRange}, now_ms_ << 16, &batch_);
   EXPECT_EQ(table.Admit(Id(2, 1)).status().code(), absl::StatusCode::kDataLoss);
 
   std::string queue(1, 1);

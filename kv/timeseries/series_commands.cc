@@ -326,7 +326,7 @@ absl::StatusOr<Outcome> ApplyRecord(const RangeScope& scope, const Command& comm
       !IsValid(scope, record)) {
     return Malformed();
   }
-  SessionTable sessions(scope.range_id, command.version, batch);
+  SessionTable sessions(scope, command.version, batch);
   absl::StatusOr<Outcome> earlier = FindReceipt(command, record, &sessions);
   if (!earlier.ok() || earlier->code != OutcomeCode::kOk) return earlier;
   std::string receipt(earlier->response);

@@ -105,7 +105,7 @@ absl::Status WriteRow(absl::string_view key, const TxnOperation& operation, uint
 absl::StatusOr<Outcome> ApplyCommit(const RangeScope& scope, const Command& command,
                                     const storage::v1::Transaction& transaction,
                                     IndexedBatch* edits) {
-  SessionTable sessions(scope.range_id, command.version, edits);
+  SessionTable sessions(scope, command.version, edits);
   if (command.session.has_value()) {
     absl::StatusOr<std::optional<Outcome>> earlier = FindAnswer(*command.session, &sessions);
     if (!earlier.ok()) return earlier.status();

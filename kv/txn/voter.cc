@@ -56,7 +56,7 @@ Voter::Voter(const RangeScope& scope, uint64_t version, const storage::v1::TxnAt
       attempt_(attempt),
       id_(IdOf(attempt)),
       edits_(edits),
-      sessions_(scope.range_id, version, edits) {}
+      sessions_(scope, version, edits) {}
 
 // An attempt with more participants than a client has slots also uses the following client ids.
 SessionTable::Admission Voter::Admit(uint32_t participant) {
@@ -119,7 +119,7 @@ Outcome Voter::Prepare(const TxnPart& part, bool blocked) {
   }
   std::optional<Outcome> earlier;
   if (part.outline().has_request_id()) {
-    SessionTable requests(scope_.range_id, version_, edits_);
+    SessionTable requests(scope_, version_, edits_);
     absl::StatusOr<std::optional<Outcome>> found = FindAnswer(RequestOf(part.outline()), &requests);
     status_.Update(found.status());
     if (found.ok()) earlier = *std::move(found);
@@ -252,7 +252,7 @@ std::optional<TxnOutcome> Voter::DecideAtHome(const storage::v1::TxnResolve& res
   }
   if (commits && home.outline().has_request_id()) {
     const RequestId request = RequestOf(home.outline());
-    SessionTable requests(scope_.range_id, version_, edits_);
+    SessionTable requests(scope_, version_, edits_);
     const absl::StatusOr<std::optional<Outcome>> earlier = FindAnswer(request, &requests);
     status_.Update(earlier.status());
     if (earlier.ok() && !earlier->has_value()) {

@@ -108,7 +108,7 @@ absl::Status RewindRange(const RangeScope& scope, uint64_t version, IndexedBatch
     return absl::OkStatus();
   };
   absl::Status status = RewindRows(scope, rewind, is_piece, rewind_payload, batch);
-  return status.ok() ? SessionTable(scope.range_id, version, batch).Rewind() : status;
+  return status.ok() ? SessionTable(scope, version, batch).Rewind() : status;
 }
 
 }  // namespace rasputin::kv

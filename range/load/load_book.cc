@@ -13,6 +13,8 @@ namespace {
 
 // A store samples about so many keys a second at most, however many ranges share its load.
 constexpr double kSamplesPerSecond = 4096;
+// The histograms of a range take at least one of so many answers.
+constexpr uint32_t kAnswerStrideMax = 16;
 
 // The directory is served like any other range.
 bool IsLoad(kv::Operation operation) {
@@ -118,6 +120,13 @@ void LoadBook::AddAnswers(kv::Operation operation, consensus::Duration latency, 
   histograms_.AddBuckets(operation, latency_bucket, size_bucket, count);
   // Null: the range was idle for long, or the leadership ended, while the request waited.
   if (load->meter == nullptr) return;
+  if (load->meter->answers < kAnswersUnsampled) {
+    ++load->meter->answers;
+  } else if (count == 1) {
+    count = std::min(stride_min_, kAnswerStrideMax);
+    answer_draw_ += 0x9e3779b9u;
+    if (uint64_t{answer_draw_} * count >> 32 != 0) return;
+  }
   if (kv::IsOfItems(operation)) {
     operation = kv::IsWrite(operation) ? kv::Operation::kSet : kv::Operation::kGet;
   }

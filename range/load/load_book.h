@@ -50,6 +50,9 @@ class LoadBook {
  public:
   // A meter is given back after so long without a request.
   static constexpr consensus::Duration kIdleAfter = std::chrono::minutes(5);
+  // The histograms of a range take its first answers all. On a busy store they then take samples,
+  // each of which counts for several answers. Those of the store are always exact.
+  static constexpr uint32_t kAnswersUnsampled = 64;
 
   // `seed`: of the draws of keys.
   LoadBook(consensus::Instant start, uint64_t seed) : seed_(seed), total_(start), turns_(start) {}
@@ -106,6 +109,7 @@ class LoadBook {
   // Bounds the keys that all ranges together sample. It is computed anew at `stride_until_`.
   uint32_t stride_min_ = 1;
   consensus::Instant stride_until_ = consensus::Instant::min();
+  uint32_t answer_draw_ = 0;  // A Weyl sequence, which follows no period of the load.
   OperationHistograms histograms_{kSlots};
   std::set<consensus::RangeId> metered_;
   std::vector<RangeTally> tallies_;

@@ -106,6 +106,31 @@ TEST(LoadBook, SamplesKeysAndKeepsHistograms) {
   EXPECT_EQ(b.ranges[8].meter, nullptr);
 }
 
+TEST(LoadBook, TheHistogramsOfRangesTakeSamplesOnABusyStore) {
+  Book b;
+  RequestWork flood = Work(kv::Operation::kBatch, 50);
+  flood.operations = 10'000'000;
+  for (const int second : {0, 1, 2}) b.Request(second, 7, flood);
+  b.Request(2, 8, Work(kv::Operation::kSet, 50));
+  const auto answer = [&b](kv::Operation operation, int range) {
+    b.book.OnAnswer(operation, std::chrono::microseconds(99), 1000, &b.ranges[range]);
+  };
+  const auto count = [](const OperationHistograms& histograms, size_t operation) {
+    return static_cast<double>(histograms.Export().at(operation).latency_us().buckets(0).count());
+  };
+  for (int i = 0; i < 10'001; ++i) {
+    answer(kv::Operation::kGet, 7);
+    answer(kv::Operation::kSet, 7);
+  }
+  answer(kv::Operation::kSet, 8);
+  EXPECT_EQ(count(b.book.histograms(), 0), 10'001);
+  EXPECT_EQ(count(b.ranges[8].meter->histograms, 0), 1);
+  for (const size_t operation : {0, 1}) {
+    EXPECT_NEAR(count(b.ranges[7].meter->histograms, operation), 10'001, 200);
+    EXPECT_NE(count(b.ranges[7].meter->histograms, operation), 10'001);
+  }
+}
+
 TEST(LoadBook, AMeterIsSmall) {
   const size_t bytes = sizeof(RangeMeter) + KeySampler::kKeys * sizeof(KeySample) +
                        OperationHistograms::kSlotsOfRange * 6;

@@ -37,6 +37,7 @@ struct RangeMeter {
   OperationHistograms histograms;
   consensus::Instant last_request;
   bool active = true;        // Since the last review.
+  uint32_t answers = 0;      // Counts up to LoadBook::kAnswersUnsampled.
   uint64_t turn_cost = 0;    // In the turn that is under way; see LoadBook.
   uint64_t bytes_since = 0;  // Written since the engine was asked for the size.
   size_t tally_index = 0;    // Its place in LoadBook::tallies(), if the range is still there.

@@ -27,6 +27,7 @@ RangeData::RangeData(const RangeDescriptor* descriptor, uint64_t floor)
   scope_.collection_id = descriptor->collection_id();
   scope_.floor = floor;
   scope_.window = &window_;
+  scope_.sessions = &sessions_;
   scope_.removal_version = &removal_version_;
   if (const kv::TypeEntry* type = kv::FindType(descriptor->collection_type())) {
     scope_.item_type = &type->get();
@@ -111,6 +112,7 @@ absl::Status RangeData::Split(const RangeDescriptor& child, kv::IndexedBatch* ba
 }
 
 void RangeData::Absorb(RangeData* right, uint64_t right_floor, kv::IndexedBatch* batch) {
+  sessions_.Clear();  // The tables are joined even if the right range was dropped.
   if (right->descriptor_->dropped()) return;
   window_.Merge(scope_, right->window_, right_floor, batch);
   removal_version_ = std::max({removal_version_, scope_.floor, right_floor});
@@ -122,13 +124,14 @@ void RangeData::Absorb(RangeData* right, uint64_t right_floor, kv::IndexedBatch*
 
 void RangeData::Drop(kv::IndexedBatch* batch) {
   CHECK(locks_ == nullptr) << "range " << scope_.range_id << " is dropped with its locks";
+  sessions_.Clear();
   window_.Drop(scope_.range_id, batch);
 }
 
 absl::Status RangeData::Rewind(uint64_t version, kv::IndexedBatch* batch) {
   // The rows of the meta range have no versions, and a dropped range has none at all.
   absl::Status status = scope_.range_id == kMetaRangeId || descriptor_->dropped()
-                            ? kv::SessionTable(scope_.range_id, version, batch).Rewind()
+                            ? kv::SessionTable(scope_, version, batch).Rewind()
                             : kv::RewindRange(scope_, version, batch);
   if (status.ok()) removal_version_ = version;
   return status;

@@ -19,6 +19,7 @@
 #include "kv/history/history_start.h"
 #include "kv/history/window.h"
 #include "kv/range_state/range_scope.h"
+#include "kv/range_state/session_cache.h"
 #include "range/client_leases/client_lease_keeper.h"
 #include "range/types/request.h"
 #include "range/types/store_summary.h"
@@ -45,6 +46,8 @@ class RangeData {
   const kv::RangeScope& scope() const { return scope_; }
   const kv::Window& window() const { return window_; }
   ClientLeaseKeeper& client_leases() { return client_leases_; }
+  // Whoever rolls back the edits of a command must clear this.
+  kv::SessionCache& sessions() { return sessions_; }
   VersionSummary Summarize() const;
 
   void SetFloor(uint64_t floor) { scope_.floor = floor; }
@@ -80,6 +83,7 @@ class RangeData {
   std::unique_ptr<kv::LockTable> locks_;
   uint64_t removal_version_;  // No row was removed above this version [T-16].
   ClientLeaseKeeper client_leases_;
+  kv::SessionCache sessions_;
 };
 
 }  // namespace rasputin::range

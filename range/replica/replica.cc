@@ -100,6 +100,7 @@ Replica::Replica(ReplicaContext* context, RangeDescriptor descriptor,
       applied_(applied),
       highest_version_(applied.version_floor),
       log_failure_(data_.Load(context->ports->engine)) {
+  data_.sessions().verifies = context->verifies_sessions;
   TellChangeServer();
 }
 
@@ -287,7 +288,8 @@ std::optional<Response> Replica::RefuseByClock(const kv::Command& command) const
   // A known client may repeat an older request. The batch for this lookup is never committed.
   kv::IndexedBatch scratch(context_->ports->engine);
   const absl::StatusOr<kv::SessionTable::Admission> admission =
-      kv::SessionTable(range().value(), command.version, &scratch).Admit(*command.session);
+      kv::SessionTable::ForTrial(range().value(), command.version, &scratch)
+          .Admit(*command.session);
   if (!admission.ok() || *admission != kv::SessionTable::Admission::kExpired) return std::nullopt;
   return Refuse(
       Outcome::kSessionExpired,

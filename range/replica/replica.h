@@ -74,6 +74,7 @@ struct ReplicaContext {
   uint64_t item_bytes_applied = 0;  // Counts the commands of logs, objects and time series.
   EarlyLedger* early = nullptr;     // It may be null if no request is early.
   consensus::Duration lock_wait_max{};
+  bool verifies_sessions = false;  // See kv::SessionCache::verifies.
   double clock_rate_error_max = 0;
   // The replicas raise these; see StoreCounters.
   WaitTotals lock_waits;

@@ -77,6 +77,7 @@ std::optional<Response> Replica::RefuseByDamage(const kv::Command& command) {
 
 void Replica::Block(const kv::ValueWatch& watch, size_t edits, kv::IndexedBatch* batch) {
   batch->RollBack(edits);
+  data_.sessions().Clear();
   context_->changes->Forget(range());  // It may have been told of some of the command's changes.
   context_->damaged->Block(range(), watch);
   blocked = true;

@@ -33,7 +33,7 @@ bool IsNew(RangeId range, const kv::Command& command, const kv::EarlyAnswer& ans
   // An older request needs its client's row, which an earlier command may still drop.
   if (id.issued_at_ms + kv::kIssuedAgeMaxMs <= command.version >> 16) return false;
   kv::IndexedBatch scratch(engine);
-  kv::SessionTable sessions(range.value(), command.version, &scratch);
+  auto sessions = kv::SessionTable::ForTrial(range.value(), command.version, &scratch);
   const auto admission = sessions.Admit(id);
   if (!admission.ok() || *admission != kv::SessionTable::Admission::kAdmitted) return false;
   std::string remembered;

@@ -43,6 +43,8 @@ struct StoreOptions {
   size_t repairs_per_day_max = 64;
   // Limits the large writes of logs and objects that are under way beside writes of keys.
   uint64_t bulk_beside_keys_bytes = 1 << 20;
+  // Tests set this to compare each answer of a session cache with the rows.
+  bool verifies_sessions = false;
   SplitRules split;
   ChangeOptions changes;
   // [C-17] A range answers nothing early while an early write of this age is not applied. All such

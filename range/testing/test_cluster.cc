@@ -86,6 +86,7 @@ struct TestCluster::Node : public Transport, public Observer, public Clock {
   absl::Status Open() {
     StoreOptions options = cluster->options_.store;
     options.seed = static_cast<uint64_t>(id);
+    options.verifies_sessions = true;
     options.lease_duration = cluster->lease_duration_;
     options.log_segment_bytes = 1 << 20;
     options.log_reserve_bytes = 1 << 20;

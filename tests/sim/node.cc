@@ -44,6 +44,7 @@ Node::Node(const NodeOptions& options, Scheduler* scheduler, const Random& rando
       random_(random),
       listener_(listener),
       clock_(options.clock) {
+  options_.store.verifies_sessions = true;
   options_.store.seed = random_.Next();
   directory_.SetHook([this](DiskOperation operation, const std::string&) {
     if (operation == DiskOperation::kSync && fail_unfinished_sync_) {
