@@ -51,6 +51,7 @@ bool Router::Learn(const RangeDescriptor& descriptor) {
     if (it->second.range_id() != descriptor.range_id()) overlapped.push_back(it->second.range_id());
   }
   for (const uint64_t id : overlapped) Forget(id);
+  ++ranges_changed_;
   const auto old = start_of_.find(descriptor.range_id());
   if (old != start_of_.end()) by_start_.erase(old->second);
   start_of_[descriptor.range_id()] = descriptor.start_key();
@@ -62,6 +63,7 @@ bool Router::Learn(const RangeDescriptor& descriptor) {
 void Router::Forget(uint64_t range_id) {
   const auto it = start_of_.find(range_id);
   if (it != start_of_.end()) {
+    ++ranges_changed_;
     CHECK_EQ(by_start_.erase(it->second), 1u);
     start_of_.erase(it);
   }

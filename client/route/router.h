@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "absl/strings/string_view.h"
@@ -38,6 +39,8 @@ class Router {
   bool Learn(const RangeDescriptor& descriptor);
   // Drops the range; its leader hint too.
   void Forget(uint64_t range_id);
+  // While this stays the same, the results of Locate and Find stay valid.
+  uint64_t ranges_changed() const { return ranges_changed_; }
 
   // The store believed to lead the range; 0: unknown.
   uint64_t Leader(uint64_t range_id) const;
@@ -82,7 +85,8 @@ class Router {
 
   ByStart by_start_;
   std::map<uint64_t, std::string> start_of_;  // Range id to its key in `by_start_`.
-  std::map<uint64_t, uint64_t> leader_of_;    // Never holds a 0.
+  uint64_t ranges_changed_ = 0;
+  std::unordered_map<uint64_t, uint64_t> leader_of_;  // Never holds a 0.
   std::map<std::string, type::v1::Collection, std::less<>> collections_;
   std::map<uint64_t, std::string> collection_names_;  // By id.
   uint64_t collections_learnt_ = 0;

@@ -501,7 +501,7 @@ Instant FrontEnd::NextDeadline() const {
   return std::min({impl_->dispatcher.NextDeadline(), impl_->autopilot.NextDeadline(),
                    impl_->headroom.NextDeadline(), impl_->admission.NextDeadline(),
                    impl_->coordinator.NextDeadline(), impl_->finisher.NextDeadline(),
-                   impl_->rights_follower.NextDeadline()});
+                   impl_->rights_follower.NextDeadline(), impl_->combiner.NextDeadline()});
 }
 
 const FrontCounters& FrontEnd::counters() const { return impl_->counters; }

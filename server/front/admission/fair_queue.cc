@@ -33,6 +33,7 @@ constexpr consensus::Duration kTimePerUnit = std::chrono::microseconds(15);
 constexpr int64_t kTimeUnitsMax = 1024;
 constexpr int64_t kWriteUnits = 1;
 constexpr uint64_t kWriteBytesPerUnit = 2 << 10;
+constexpr size_t kSpareLanesMax = 512;
 
 void ToBack(std::deque<uint64_t>* round) {
   round->push_back(round->front());
@@ -243,7 +244,7 @@ std::optional<FairRefusal> FairQueue::Push(Instant now, const FairItem& item,
     return refusal;
   }
   debtors_.erase({PaidAt(tenant), item.collection});
-  Lane& lane = tenant.lanes[KeyOf(item)];
+  Lane& lane = LaneOf(&tenant, KeyOf(item));
   if (lane.waiting.empty()) {
     lane.measured_from.reset();
     lane.drained = 0;
@@ -258,6 +259,19 @@ std::optional<FairRefusal> FairQueue::Push(Instant now, const FairItem& item,
   UpdateHeaps(item, &tenant);
   if (!lane.active && CanDispatch(lane)) Activate(item.collection, &tenant, KeyOf(item), &lane);
   return std::nullopt;
+}
+
+FairQueue::Lane& FairQueue::LaneOf(Tenant* tenant, LaneKey key) {
+  const auto next = tenant->lanes.lower_bound(key);
+  if (spare_lanes_.empty() || (next != tenant->lanes.end() && next->first == key)) {
+    return tenant->lanes.try_emplace(next, key)->second;
+  }
+  spare_lanes_.back().key() = key;
+  Lane& lane = tenant->lanes.insert(next, std::move(spare_lanes_.back()))->second;
+  spare_lanes_.pop_back();
+  CHECK(lane.waiting.empty() && lane.running == 0 && !lane.visited);
+  lane.deficit = 0;
+  return lane;
 }
 
 bool FairQueue::CanDispatch(const Lane& lane) const {
@@ -423,7 +437,8 @@ void FairQueue::DecayDebt(Tenant* tenant) const {
 void FairQueue::ForgetIfIdle(uint64_t collection, Tenant* tenant, LaneKey key) {
   const auto lane = tenant->lanes.find(key);
   if (lane != tenant->lanes.end() && lane->second.held.requests == 0 && !lane->second.active) {
-    tenant->lanes.erase(lane);
+    auto idle = tenant->lanes.extract(lane);
+    if (spare_lanes_.size() < kSpareLanesMax) spare_lanes_.push_back(std::move(idle));
   }
   ForgetTenantIfIdle(collection, tenant);
 }

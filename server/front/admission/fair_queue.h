@@ -170,6 +170,8 @@ class FairQueue {
   static std::optional<ExceededLimit> FindExceededLimit(const Usage& held, const FairItem& item,
                                                         FairLimit requests, uint64_t requests_max,
                                                         FairLimit bytes, uint64_t bytes_max);
+  // Finds or makes the lane.
+  Lane& LaneOf(Tenant* tenant, LaneKey key);
   bool CanDispatch(const Lane& lane) const;
   void Activate(uint64_t collection, Tenant* tenant, LaneKey key, Lane* lane);
   static void MeasureDrainRate(consensus::Instant now, int64_t cost, Lane* lane);
@@ -202,6 +204,8 @@ class FairQueue {
   const FairOptions options_;
   std::map<uint64_t, Tenant> tenants_;  // The key is the collection id.
   std::deque<uint64_t> active_;         // The round of tenants that have an item to dispatch.
+  // Idle lanes are reused, since a new one costs three allocations.
+  std::vector<std::map<LaneKey, Lane>::node_type> spare_lanes_;
   // Idle collections with a debt, ordered by the virtual time at which it is paid.
   std::set<std::pair<int64_t, uint64_t>> debtors_;
   // The clock of start-time fair queueing: the average cost that each active tenant has spent.

@@ -50,7 +50,7 @@ void CallTable::Cancel(CallId call) {
 
 size_t CallTable::Deliver() {
   size_t delivered = 0;
-  auto finished = std::exchange(finished_, {});
+  auto finished = std::exchange(finished_, std::move(spare_));
   for (Finished& one : finished) {
     const auto it = calls_.find(one.call);
     if (it == calls_.end()) continue;
@@ -60,6 +60,8 @@ size_t CallTable::Deliver() {
     completion->Done(std::move(one.result));
     ++delivered;
   }
+  finished.clear();
+  spare_ = std::move(finished);
   return delivered;
 }
 

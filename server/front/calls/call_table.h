@@ -50,6 +50,7 @@ class CallTable {
   absl::flat_hash_map<CallId, CallCompletion*> calls_;  // This map is never iterated.
   absl::flat_hash_map<CallId, const Caller*> callers_;  // It leaves anonymous callers out.
   std::vector<Finished> finished_;
+  std::vector<Finished> spare_;  // It is empty, and keeps memory from one Deliver to the next.
 };
 
 }  // namespace rasputin::server

@@ -339,6 +339,40 @@ TEST_F(CombinedSetsTest, StayWithinTheSizeOfABatchAndCountSinglyInAdmission) {
   }
 }
 
+TEST_F(CombinedSetsTest, GatherBehindABatchOfTheirRangeForAMillisecond) {
+  cluster_.stores_that_hold.insert(2);
+  Message batch({Set("x1"), Set("x2")});
+  Message first({Set("a"), Set("y1")});
+  Message second({Set("b"), Set("y2")});
+  for (Message* message : {&batch, &first, &second}) Start(message);
+  second.Read();
+  EXPECT_EQ(second.results.size(), 1u) << "the other range does not wait";
+  EXPECT_EQ(cluster_.front(2).load().held_requests, 2u);
+  cluster_.Advance(milliseconds(1));
+  EXPECT_EQ(cluster_.front(2).load().held_requests, 4u);
+  Message alone({Set("z")});
+  Start(&alone);
+  EXPECT_EQ(cluster_.front(2).load().held_requests, 5u) << "a turn for one range does not wait";
+  cluster_.Release(2);
+  for (Message* message : {&batch, &first, &second, &alone}) Await(message);
+  EXPECT_EQ(first.Version(1), second.Version(1));
+  EXPECT_EQ(Batches(), 2u);
+}
+
+TEST_F(CombinedSetsTest, FollowASplitThatHappensWhileTheyGather) {
+  cluster_.stores_that_hold.insert(2);
+  Message batch({Set("n1"), Set("n2")});
+  Message held({Set("a"), Set("o"), Set("y")});
+  for (Message* message : {&batch, &held}) Start(message);
+  cluster_.SplitSilently(client::FullKey(2, "p"), 51);
+  cluster_.SetLeader(51, 1);
+  for (const uint64_t range : {kRight, uint64_t{51}}) cluster_.TellObservers(range);
+  cluster_.Release(2);
+  for (Message* message : {&batch, &held}) Await(message);
+  EXPECT_EQ(Get("o").version(), held.Version(1));
+  EXPECT_EQ(Get("y").version(), held.Version(2));
+}
+
 TEST_F(CombinedSetsTest, OfOneKeyGetVersionsOfTheirOwn) {
   const Message message = Send(Message({Set("a"), Set("a"), Set("b"), Set("b"), Set("a")}));
   EXPECT_LT(message.Version(0), message.Version(1));

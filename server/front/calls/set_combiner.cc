@@ -31,6 +31,7 @@ constexpr uint64_t kBatchBytesMax = 256 << 10;
 constexpr uint64_t kBatchesPerLimit = 4;
 // A set loses at most a hundredth of its time to the deadline of another, and at most this much.
 constexpr Duration kTimeLostMax = std::chrono::milliseconds(100);
+constexpr int kTimeLostDivisor = 100;
 // With more ranges than this, their times are forgotten and learnt again.
 constexpr size_t kRangeTimesMax = 1 << 16;
 
@@ -78,6 +79,7 @@ struct SetCombiner::Set {
     return request.TryFlat()->substr(span.offset, span.size);
   }
   bool has_id() const { return id.client_id != 0; }
+  RangeHold<Set>::Lane lane() const { return {range, id.client_id}; }
   // Only sets of one class may share a batch.
   auto Class() const {
     return std::tie(range, collection, id.client_id, exact_time_ms, maybe_executed, ordered, early);
@@ -103,6 +105,9 @@ struct SetCombiner::Set {
   kv::RequestId id;  // All fields are 0 if the request has none.
   uint64_t collection = 0;
   Instant deadline;
+  // The router gave this when its ranges_changed() was `located_at`.
+  const range::RangeDescriptor* route = nullptr;
+  uint64_t located_at = 0;
   uint64_t range = 0;          // This is 0 if the route is not cached.
   uint64_t exact_time_ms = 0;  // If not 0, the batch must have this `issued_at_ms`.
   uint32_t round = 0;          // Counts the earlier sets of the same class and key.
@@ -130,6 +135,8 @@ SetCombiner::SetCombiner(const FrontOptions& options, CallTable* calls, Dispatch
 SetCombiner::~SetCombiner() = default;
 
 bool SetCombiner::HasWork() const { return !added_.empty(); }
+
+Instant SetCombiner::NextDeadline() const { return hold_.due(); }
 
 bool SetCombiner::Add(CallId call, absl::Cord* request, Instant deadline) {
   if (request->size() > kRequestBytesMax || request->size() > limits_.request_bytes_max) {
@@ -172,8 +179,12 @@ bool SetCombiner::Add(CallId call, absl::Cord* request, Instant deadline) {
 
 // The dispatcher never answers from within Send, so `added_` does not change meanwhile.
 bool SetCombiner::Run(const ClockReading& now) {
+  if (!added_.empty()) {
+    Classify(&added_);
+    HoldSome(now);
+  }
+  hold_.Release(now.boot, &added_);
   if (added_.empty()) return false;
-  Classify(&added_);
   std::vector<Set*> sets;
   sets.reserve(added_.size());
   for (Set& set : added_) sets.push_back(&set);
@@ -211,10 +222,28 @@ void SetCombiner::Classify(std::vector<Set>* sets) const {
       const auto time = range_time_ms_.find(range == nullptr ? 0 : range->range_id());
       range_time_ms = time == range_time_ms_.end() ? 0 : time->second;
     }
+    set.route = range;
+    set.located_at = router_->ranges_changed();
     set.range = range == nullptr ? 0 : range->range_id();
     const bool may_be_ahead = set.id.issued_at_ms > range_time_ms + kv::kClockAheadMaxMs;
     set.exact_time_ms = may_be_ahead ? set.id.issued_at_ms : 0;
   }
+}
+
+// Sets that all go to one range have gathered at the event loop's gate, and do not wait again.
+void SetCombiner::HoldSome(const ClockReading& now) {
+  const bool is_spread = std::any_of(added_.begin(), added_.end(), [this](const Set& set) {
+    return set.range != added_.front().range;
+  });
+  const Instant deadline_min = now.boot + kTimeLostDivisor * RangeHold<Set>::kHeldMax;
+  size_t kept = 0;
+  for (Set& set : added_) {
+    const bool may_wait = is_spread && set.range != 0 && !set.early && set.deadline >= deadline_min;
+    if (hold_.Hold(now.boot, set.lane(), may_wait, &set)) continue;
+    if (&set != &added_[kept]) added_[kept] = std::move(set);
+    ++kept;
+  }
+  added_.resize(kept);
 }
 
 void SetCombiner::SendClass(const ClockReading& now, absl::Span<Set*> sets) {
@@ -254,7 +283,7 @@ size_t SetCombiner::CountFitting(const ClockReading& now, absl::Span<Set* const>
     if (set.round != first.round || bytes > batch_bytes_max_) break;
     earliest = std::min(earliest, set.deadline);
     latest = std::max(latest, set.deadline);
-    if (latest - earliest > std::min((latest - now.boot) / 100, kTimeLostMax)) break;
+    if (latest - earliest > std::min((latest - now.boot) / kTimeLostDivisor, kTimeLostMax)) break;
     // Only the first operation can have position 0, and two must not use one slot of the session.
     const uint64_t position = set.id.sequence - first.id.sequence;
     if (set.has_id() && (position == 0 || position >= kv::kSessionSlots)) break;
@@ -262,20 +291,26 @@ size_t SetCombiner::CountFitting(const ClockReading& now, absl::Span<Set* const>
   return count;
 }
 
-void SetCombiner::Send(const ClockReading& now, RangeCall&& call, bool ordered,
-                       Dispatcher::Done done) {
+const range::RangeDescriptor* SetCombiner::RouteOf(const Set& set) const {
+  return set.located_at == router_->ranges_changed() ? set.route : nullptr;
+}
+
+void SetCombiner::Send(const ClockReading& now, RangeCall&& call,
+                       const range::RangeDescriptor* route, bool ordered, Dispatcher::Done done) {
   if (ordered) done = InRealTimeOrder(order_, call.operation, std::move(done));
-  dispatcher_->Send(now, std::move(call), std::move(done));
+  dispatcher_->Send(now, std::move(call), std::move(done), route);
 }
 
 void SetCombiner::SendAlone(const ClockReading& now, const Set& set) {
   RangeCall call = set.NewCall();
   call.operation = kv::Operation::kSet;
   // Without this copy, the log entry could keep a whole message of a pipeline in memory.
-  call.body = std::string(set.request);
+  call.body = *set.request.TryFlat();
   call.first_key = call.last_key = client::FullKey(set.collection, set.key());
-  Send(now, std::move(call), set.ordered,
-       [this, id = set.call](const ClockReading&, RangeAnswer answer) {
+  hold_.OnBatchSent(set.lane());
+  Send(now, std::move(call), RouteOf(set), set.ordered,
+       [this, id = set.call, lane = set.lane()](const ClockReading&, RangeAnswer answer) {
+         hold_.OnBatchAnswered(lane);
          if (answer.response.outcome == Outcome::kOk) {
            LearnTime(answer.range, answer.response.body.Flatten());
          }
@@ -300,7 +335,9 @@ void SetCombiner::SendBatch(const ClockReading& now, std::vector<Set> sets) {
   call.first_key = client::FullKey(sets[0].collection, first_key);
   call.last_key = client::FullKey(sets[0].collection, last_key);
   const bool ordered = sets[0].ordered;
-  Send(now, std::move(call), ordered,
+  const range::RangeDescriptor* const route = RouteOf(sets[0]);
+  hold_.OnBatchSent(sets[0].lane());
+  Send(now, std::move(call), route, ordered,
        [this, sets = std::move(sets)](const ClockReading& when, RangeAnswer answer) mutable {
          OnBatchAnswer(when, std::move(sets), std::move(answer));
        });
@@ -332,6 +369,7 @@ absl::Cord SetCombiner::EncodeBatch(const std::vector<Set>& sets, const kv::Requ
 
 void SetCombiner::OnBatchAnswer(const ClockReading& now, std::vector<Set> sets,
                                 RangeAnswer answer) {
+  hold_.OnBatchAnswered(sets[0].lane());
   for (Set& set : sets) set.maybe_executed |= answer.maybe_executed;
   if (answer.must_split) {
     counters_->sets_regrouped += sets.size();

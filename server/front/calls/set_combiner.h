@@ -2,8 +2,8 @@
 //
 // Such sets share one dispatch, one admission and one log entry, but each keeps the guarantees and
 // errors of a single call. "Combined sets" in server/README.md gives the rules with their reasons.
-// No set waits for company. The class is not responsible for retries (server/front/routing), and it
-// is not thread-safe.
+// A set waits for company only behind a batch (range_hold.h). The class is not responsible for
+// retries (server/front/routing), and it is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_SET_COMBINER_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_SET_COMBINER_H_
@@ -17,6 +17,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/calls/range_hold.h"
 #include "server/front/directory/cluster_version.h"
 #include "server/front/history/real_time_order.h"
 #include "server/front/routing/dispatcher.h"
@@ -37,20 +38,26 @@ class SetCombiner {
   // Takes over a call of Set and moves from `request`. Returns false instead if the request is
   // large or invalid, names a client lease or needs an upgrade, or if its collection is not cached.
   bool Add(CallId call, absl::Cord* request, Instant deadline);
-  // Sends all sets that were added. Returns true if there were any.
+  // Sends the sets that need not wait any longer. Returns true if there were any.
   bool Run(const ClockReading& now);
   bool HasWork() const;
+  Instant NextDeadline() const;
 
  private:
   struct Set;
 
   // Finds the range of each set, and which others it may share a batch with.
   void Classify(std::vector<Set>* sets) const;
+  // Takes the sets that are to wait out of `added_`.
+  void HoldSome(const ClockReading& now);
   // Sends sets of one class in as few batches as the rules allow.
   void SendClass(const ClockReading& now, absl::Span<Set*> sets);
   // Returns how many sets from the front fit into one batch; at least one.
   size_t CountFitting(const ClockReading& now, absl::Span<Set* const> sets) const;
-  void Send(const ClockReading& now, RangeCall&& call, bool ordered, Dispatcher::Done done);
+  // Returns the set's range, or null if it must be located again.
+  const range::RangeDescriptor* RouteOf(const Set& set) const;
+  void Send(const ClockReading& now, RangeCall&& call, const range::RangeDescriptor* route,
+            bool ordered, Dispatcher::Done done);
   void SendAlone(const ClockReading& now, const Set& set);
   void SendBatch(const ClockReading& now, std::vector<Set> sets);
   static absl::Cord EncodeBatch(const std::vector<Set>& sets, const kv::RequestId& id);
@@ -69,6 +76,7 @@ class SetCombiner {
   const ClusterVersion* const cluster_version_;
   RealTimeOrder* const order_;
   std::vector<Set> added_;
+  RangeHold<Set> hold_;
   // The versions of each range have reached at least this time. This map is never iterated.
   absl::flat_hash_map<uint64_t, uint64_t> range_time_ms_;
 };

@@ -67,10 +67,11 @@ Dispatcher::LocalAttempt* Dispatcher::NewLocalAttempt() {
 }
 
 void Dispatcher::SetTimer(PendingCall* pending, Instant at) {
-  if (pending->timer == at) return;
-  due_.erase({pending->timer, pending->id});
-  pending->timer = at;
-  due_.insert({at, pending->id});
+  if (pending->timer.has_value()) {
+    if ((*pending->timer)->first == at) return;
+    due_.erase(*pending->timer);
+  }
+  pending->timer = due_.insert(due_.end(), {at, pending->id});  // Most are the latest so far.
 }
 
 void Dispatcher::After(const ClockReading& now, Duration delay, Timer timer) {
@@ -79,7 +80,8 @@ void Dispatcher::After(const ClockReading& now, Duration delay, Timer timer) {
   due_.insert({now.boot + delay, id});
 }
 
-void Dispatcher::Send(const ClockReading& now, RangeCall call, Done done) {
+void Dispatcher::Send(const ClockReading& now, RangeCall call, Done done,
+                      const range::RangeDescriptor* located) {
   CHECK(call.deadline < Instant::max()) << "every request ends";
   const uint64_t id = next_id_++;
   auto owned = std::make_unique<PendingCall>(id, std::move(call), std::move(done),
@@ -87,7 +89,10 @@ void Dispatcher::Send(const ClockReading& now, RangeCall call, Done done) {
   PendingCall* pending = pending_calls_.emplace(id, std::move(owned)).first->second.get();
   pending->began = now.boot;
   SetTimer(pending, pending->call.deadline);
-  if (pending->call.kind == ForwardKind::kRange) {
+  if (located != nullptr && now.boot < pending->call.deadline) {
+    CHECK(pending->call.kind == ForwardKind::kRange && !pending->call.pinned.has_value());
+    SendToRange(now, pending, located);
+  } else if (pending->call.kind == ForwardKind::kRange) {
     TrySend(now, pending, nullptr);
   } else {
     pending->destination = pending->call.store;
@@ -105,7 +110,11 @@ void Dispatcher::TrySend(const ClockReading& now, PendingCall* pending,
   // itself will say what is true.
   if (range == nullptr) range = found;
   if (range == nullptr) return LookUp(now, pending);
+  SendToRange(now, pending, range);
+}
 
+void Dispatcher::SendToRange(const ClockReading& now, PendingCall* pending,
+                             const range::RangeDescriptor* range) {
   pending->call.range = RangeId(range->range_id());
   pending->call.generation = consensus::Generation(range->generation());
   if (pending->call.collection != 0 && range->collection_id() != pending->call.collection) {
@@ -480,13 +489,15 @@ void Dispatcher::Expire(PendingCall* pending) {
 
 void Dispatcher::Finish(PendingCall* pending, Response response) {
   Unpark(pending);
-  RangeAnswer answer;
+  Finished& finished = finished_.emplace_back();
+  finished.done = std::move(pending->done);
+  RangeAnswer& answer = finished.answer;
   answer.maybe_executed = pending->call.maybe_executed;
   answer.must_split = pending->must_split;
   answer.wrong_collection = pending->wrong_collection;
   answer.unreachable = pending->unreachable && response.outcome != Outcome::kOk;
   answer.range = pending->call.range;
-  answer.descriptor = std::move(pending->descriptor);
+  if (pending->call.wants_descriptor) answer.descriptor = std::move(pending->descriptor);
   const bool not_executed =
       IsNotExecuted(response.outcome) || response.outcome == Outcome::kOutcomeUnknown;
   if (answer.maybe_executed && not_executed && !answer.must_split && !answer.wrong_collection) {
@@ -499,8 +510,7 @@ void Dispatcher::Finish(PendingCall* pending, Response response) {
     }
   }
   answer.response = std::move(response);
-  finished_.push_back({std::move(pending->done), std::move(answer)});
-  due_.erase({pending->timer, pending->id});
+  if (pending->timer.has_value()) due_.erase(*pending->timer);
   pending_calls_.erase(pending->id);
 }
 
@@ -508,7 +518,7 @@ bool Dispatcher::Run(const ClockReading& now) {
   bool worked = false;
   if (!newly_led_.empty()) WakeNewlyLed(now);
   while (true) {
-    auto answered = std::exchange(local_answers_, {});
+    auto answered = std::exchange(local_answers_, std::move(spare_answers_));
     for (auto& [attempt, response] : answered) OnLocalAnswer(now, attempt, std::move(response));
     while (!due_.empty() && due_.begin()->first <= now.boot) {
       const uint64_t id = due_.begin()->second;
@@ -516,16 +526,21 @@ bool Dispatcher::Run(const ClockReading& now) {
       OnTimer(now, id);
       worked = true;
     }
-    auto finished = std::exchange(finished_, {});
+    auto finished = std::exchange(finished_, std::move(spare_finished_));
     for (Finished& done : finished) done.done(now, std::move(done.answer));
-    if (answered.empty() && finished.empty()) return worked;
+    const bool is_idle = answered.empty() && finished.empty();
+    answered.clear();
+    finished.clear();
+    spare_answers_ = std::move(answered);
+    spare_finished_ = std::move(finished);
+    if (is_idle) return worked;
     worked = true;
   }
 }
 
 void Dispatcher::OnTimer(const ClockReading& now, uint64_t id) {
   if (PendingCall* pending = Find(id); pending != nullptr) {
-    pending->timer = Instant::max();
+    pending->timer.reset();
     return OnCallTimer(now, pending);
   }
   const auto timer = timers_.find(id);

@@ -106,8 +106,10 @@ class Dispatcher {
              Lookup lookup);
   ~Dispatcher();
 
-  // `done` is called exactly once, from Run, with the final outcome.
-  void Send(const ClockReading& now, RangeCall call, Done done);
+  // `done` is called exactly once, from Run, with the final outcome. A caller that has just
+  // located `call.first_key` in the router may pass the result as `located`.
+  void Send(const ClockReading& now, RangeCall call, Done done,
+            const range::RangeDescriptor* located = nullptr);
   // Calls `timer` from the first Run at or after now + delay.
   void After(const ClockReading& now, Duration delay, Timer timer);
 
@@ -143,6 +145,8 @@ class Dispatcher {
   };
 
   void TrySend(const ClockReading& now, PendingCall* pending, const range::RangeDescriptor* found);
+  void SendToRange(const ClockReading& now, PendingCall* pending,
+                   const range::RangeDescriptor* range);
   void SendTo(const ClockReading& now, PendingCall* pending, StoreId store);
   void SubmitLocally(const ClockReading& now, PendingCall* pending);
   void ForwardTo(const ClockReading& now, PendingCall* pending, StoreId store);
@@ -225,6 +229,9 @@ class Dispatcher {
       local_answers_;  // The local store's answers with their attempt ids, in order of arrival.
   std::vector<Finished> finished_;
   std::set<RangeId> newly_led_;
+  // These two are empty. They keep the memory of the two above from one Run to the next.
+  std::vector<std::pair<uint64_t, range::Response>> spare_answers_;
+  std::vector<Finished> spare_finished_;
   bool stopping_ = false;
 };
 

@@ -6,6 +6,7 @@
 #define RASPUTIN_SERVER_FRONT_ROUTING_DISPATCHER_INTERNAL_H_
 
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -30,11 +31,12 @@ struct Dispatcher::PendingCall {
   Done done;
   client::Backoff backoff;
   State state = State::kBackingOff;
-  Instant timer = Instant::max();  // The time of the call's entry in `due_`.
-  uint64_t admission_id = 0;       // What Admission::Submit returned for a local attempt.
-  uint64_t attempt_id = 0;         // Only the answer to this attempt counts.
-  StoreId next_hop;                // The store to which the last attempt was sent.
-  StoreId destination;             // It differs from `next_hop` if that store is a relay.
+  // The call's entry in `due_`. It has none only while its timer is being handled.
+  std::optional<std::set<std::pair<Instant, uint64_t>>::const_iterator> timer;
+  uint64_t admission_id = 0;  // What Admission::Submit returned for a local attempt.
+  uint64_t attempt_id = 0;    // Only the answer to this attempt counts.
+  StoreId next_hop;           // The store to which the last attempt was sent.
+  StoreId destination;        // It differs from `next_hop` if that store is a relay.
   Instant began;
   Instant sent_at;
   range::RangeDescriptor descriptor;
