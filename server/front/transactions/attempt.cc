@@ -90,12 +90,13 @@ bool HasGets(const Plan::Part& part) {
 class VotedAttempt : public std::enable_shared_from_this<VotedAttempt> {
  public:
   VotedAttempt(const AttemptContext* context, Plan plan, VoteOrder order, Instant deadline,
-               AttemptDone done, std::function<void()> cleaned)
+               AttemptDone done, std::function<void()> releasing, std::function<void()> cleaned)
       : context_(*context),
         plan_(std::move(plan)),
         order_(std::move(order)),
         deadline_(deadline),
         done_(std::move(done)),
+        releasing_(std::move(releasing)),
         cleaned_(std::move(cleaned)) {}
 
   void Start(const ClockReading& now) {
@@ -220,7 +221,10 @@ class VotedAttempt : public std::enable_shared_from_this<VotedAttempt> {
       resolve.mutable_outcome()->set_answer(
           kv::EncodeRememberedAnswer(plan_.outline, result_.votes, version));
     }
-    context_.resolver->Resolve(now, std::move(resolve), std::move(locked_), nullptr,
+    auto on_home = [self = shared_from_this()](const ClockReading&, const TxnOutcome& stands) {
+      if (!stands.unknown()) self->releasing_();
+    };
+    context_.resolver->Resolve(now, std::move(resolve), std::move(locked_), std::move(on_home),
                                std::move(cleaned));
     ++context_.counters->committed;
     Report(now);
@@ -252,6 +256,7 @@ class VotedAttempt : public std::enable_shared_from_this<VotedAttempt> {
   const VoteOrder order_;
   const Instant deadline_;
   const AttemptDone done_;
+  const std::function<void()> releasing_;
   const std::function<void()> cleaned_;
   storage::v1::TxnAttempt attempt_;
   bool first_goes_alone_ = false;
@@ -364,9 +369,9 @@ bool IsDivided(const KeyExtent& extent, const RangeAnswer& answer) {
 
 void CommitByVotes(const ClockReading& now, const AttemptContext* context, Plan plan,
                    VoteOrder order, Instant deadline, AttemptDone done,
-                   std::function<void()> cleaned) {
+                   std::function<void()> releasing, std::function<void()> cleaned) {
   std::make_shared<VotedAttempt>(context, std::move(plan), std::move(order), deadline,
-                                 std::move(done), std::move(cleaned))
+                                 std::move(done), std::move(releasing), std::move(cleaned))
       ->Start(now);
 }
 

@@ -70,10 +70,12 @@ using AttemptDone =
     std::function<void(const ClockReading& now, const Plan& plan, AttemptResult result)>;
 
 // Collects the votes until `deadline`. It calls `done` as soon as the result is certain, and
-// `cleaned` when the locks are gone or left to others.
+// `cleaned` when the locks are gone or left to others. If `done` has reported a commit, `releasing`
+// may come between them: the home is resolved, and the other resolves leave in this same call of
+// Dispatcher::Run.
 void CommitByVotes(const ClockReading& now, const AttemptContext* context, Plan plan,
                    VoteOrder order, Instant deadline, AttemptDone done,
-                   std::function<void()> cleaned);
+                   std::function<void()> releasing, std::function<void()> cleaned);
 
 // Runs a branch without writes and without locks [T-16]. With `once`, each range is read only once.
 // A failed comparison is then as certain as ever, but kDone is only a hint.

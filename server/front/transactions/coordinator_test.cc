@@ -578,6 +578,58 @@ TEST_F(Transactions, OnHotKeysWasteFewAttempts) {
   }
 }
 
+TEST_F(Transactions, KeepTheirPlaceIfTheirComparisonsHoldAfterTheCommitBefore) {
+  Commit(2, Txn("a=0 i=0 q=0"));
+  RunFor(80);
+  sent_.clear();
+  std::vector<FakeCall*> chain;
+  for (int i = 0; i < 20; ++i) {
+    const std::string steps = absl::StrCat("?a=", i, " ?q=", i, " a=", i + 1, " i=1 q=", i + 1);
+    chain.push_back(&Start(2, Txn(steps, calls_.size())));
+  }
+  FakeCall& loser = Start(2, Txn("?a=20 ?q=19 a=x q=x"));
+  for (FakeCall* call : chain) EXPECT_EQ(Show(Await(*call)), "ok");
+  EXPECT_EQ(sent_[Operation::kTxnRead], 0);
+  EXPECT_EQ(Show(Await(loser)), "else1");
+  EXPECT_EQ(sent_[Operation::kPrepare], 3 * 20);
+}
+
+TEST_F(Transactions, PassTheirKeysOnWhenTheHomeIsResolved) {
+  HoldReplies(Operation::kResolve, "a");
+  FakeCall& first = Start(2, Txn("a=1 i=1"));
+  FakeCall& second = Start(2, Txn("?i=1 a=2 i=2"));
+  EXPECT_EQ(Show(Await(first)), "ok");
+  RunFor(40);
+  EXPECT_EQ(sent_[Operation::kPrepare], 2);
+  HoldReplies(Operation::kResolve, "i");
+  RunFor(40);
+  EXPECT_EQ(Show(second), "ok");
+  EXPECT_EQ(sent_[Operation::kPrepare], 4);
+}
+
+TEST_F(Transactions, LoseNothingIfAPrepareOvertakesTheResolveBeforeIt) {
+  HoldRequests(Operation::kResolve, "i");
+  FakeCall& first = Start(2, Txn("a=1 i=1"));
+  FakeCall& second = Start(2, Txn("?i=1 a=2 i i=2"));
+  EXPECT_EQ(Show(Await(first)), "ok");
+  RunFor(40);
+  EXPECT_EQ(Show(second), "no answer");
+  EXPECT_EQ(Counters(2).aborted, 1u);
+  holds_ = nullptr;
+  EXPECT_EQ(Show(Await(second)), "ok 1");
+}
+
+TEST_F(Transactions, AreJudgedByTheRangesAlthoughTheyKeptTheirPlace) {
+  HoldReplies(Operation::kResolve, "a");
+  FakeCall& first = Start(2, Txn("a=1 i=1"));
+  FakeCall& second = Start(2, Txn("?a=1 a=2 i=2"));
+  EXPECT_EQ(Show(Await(first)), "ok");
+  EXPECT_EQ(Commit(3, Txn("a=3")), "ok");
+  holds_ = nullptr;
+  EXPECT_EQ(Show(Await(second)), "else0");
+  EXPECT_EQ(Commit(3, Txn("a i")), "ok 3 1");
+}
+
 TEST_F(Transactions, AreCleanedUpAfterACancelAndRefusedBeyondTheLimit) {
   options_.transactions.transactions_max = 2;
   Restart(2);
@@ -673,6 +725,17 @@ TEST(AttemptNumbers, OpenAnotherClientIdOnlyToSpareVotesThatAreNeeded) {
   EXPECT_NE(numbers.Begin(1).client_id, first.client_id);
   numbers.End(first);
   EXPECT_EQ(numbers.Begin(1), (kv::AttemptId{first.client_id, 1025}));
+}
+
+TEST(KeyQueue, CountsAKeyAsSharedForSomeTurnsAfterAConflict) {
+  KeyQueue queue;
+  for (uint64_t ticket = 1; ticket <= 40; ++ticket) queue.Enter(ticket, {{"a"}});
+  EXPECT_FALSE(queue.HoldsSharedKey(1));
+  queue.NoteConflict(1);
+  for (uint64_t ticket = 1; ticket <= 40; ++ticket) {
+    EXPECT_EQ(queue.HoldsSharedKey(ticket), ticket <= 32) << ticket;
+    queue.Leave(ticket);
+  }
 }
 
 TEST(KeyQueue, DoesNotStarveATransactionWhoseKeysAreNeverFreeTogether) {

@@ -162,15 +162,17 @@ void Job::OnUnready(const ClockReading& now, const Plan& plan) {
 
 bool Job::TakeKeys() {
   if (has_keys_ || shuns_queue_) return true;
-  std::map<absl::string_view, bool> written;
+  std::map<absl::string_view, const storage::v1::TxnComparison*> written;
   for (const auto* branch : {&call_.transaction->operations(), &call_.transaction->otherwise()}) {
     for (const auto& operation : *branch) {
-      if (kv::Writes(operation)) written[operation.key()] = false;
+      if (kv::Writes(operation)) written[operation.key()] = nullptr;
     }
   }
   for (const auto& comparison : call_.transaction->comparisons()) {
     const auto it = written.find(comparison.key());
-    if (it != written.end()) it->second = !failed_.has_value() && waits_ < kDoubtfulWaitsMax;
+    if (it != written.end() && !failed_.has_value() && waits_ < kDoubtfulWaitsMax) {
+      it->second = &comparison;
+    }
   }
   std::vector<KeyQueue::Wanted> keys;
   keys.reserve(written.size());
@@ -232,6 +234,7 @@ void Job::Vote(const ClockReading& now, Plan plan) {
         if (voted.writes) aborted_ = result.aborted;
         OnResult(when, voted, std::move(result));
       },
+      [self = shared_from_this()] { self->ReleaseEarly(); },
       [this, self = shared_from_this()] {
         CHECK(unclean_attempts_ > 0) << "[T-12] an attempt is cleaned up once";
         --unclean_attempts_;
@@ -260,6 +263,7 @@ void Job::OnResult(const ClockReading& now, const Plan& plan, AttemptResult resu
       return Answer(now, Failure(Outcome::kInvalidArgument, kv::kTxnTooLargeMessage));
     case Kind::kConflict:
       ++conflicts_;
+      context_.queue->NoteConflict(ticket_);
       NoteFailure(Conflict());
       doubts_ = plan.writes;
       return result.failure.has_value() ? NextAfterPause(now) : Next(now);
@@ -278,7 +282,10 @@ void Job::OnDone(const ClockReading& now, const Plan& plan, const TxnVotes& seen
   if (guard_failed_) return Conclude(now, "", "");
   std::string answer = kv::EncodeAnswer(plan.outline, seen, seen.version());
   CHECK_EQ(plan.outline.otherwise(), failed_.has_value()) << "[T-28] the branch that was chosen";
-  if (plan.writes) return Answer(now, AnswerOf(std::move(answer)));
+  if (plan.writes) {
+    committed_at_ = seen.version();
+    return Answer(now, AnswerOf(std::move(answer)));
+  }
   Conclude(now, std::move(answer), kv::EncodeRememberedAnswer(plan.outline, seen, seen.version()));
 }
 
@@ -348,9 +355,29 @@ void Job::Answer(const ClockReading& now, RangeAnswer answer) {
   done(now, std::move(answer));
 }
 
+// The next job wakes after Dispatcher::Run, so its prepares follow the resolves into the same
+// appends. They would vote no for a request that waits for the locks [T-14], so shared keys stay.
+void Job::ReleaseEarly() {
+  if (done_ != nullptr || unclean_attempts_ > 1 || context_.queue->HoldsSharedKey(ticket_)) return;
+  LeaveQueue();
+}
+
+void Job::LeaveQueue() {
+  KeyQueue::Committed committed;
+  committed.version = committed_at_;
+  if (committed_at_ != 0 && has_keys_) {
+    const storage::v1::Transaction& transaction = *call_.transaction;
+    for (const auto& operation : failed_ ? transaction.otherwise() : transaction.operations()) {
+      if (kv::Writes(operation)) committed.writes[operation.key()] = &operation;
+    }
+  }
+  if (done_ == nullptr) has_keys_ = false;
+  context_.queue->Leave(ticket_, committed);
+}
+
 void Job::Release() {
   if (unclean_attempts_ > 0) return;
-  if (done_ == nullptr || shuns_queue_) context_.queue->Leave(ticket_);
+  if (done_ == nullptr || shuns_queue_) LeaveQueue();
   if (done_ == nullptr) context_.on_end(ticket_);
 }
 

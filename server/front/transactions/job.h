@@ -73,6 +73,9 @@ class Job : public std::enable_shared_from_this<Job> {
   // answers mean that a guard has failed.
   void Conclude(const ClockReading& now, std::string answer, std::string remembered);
   void Answer(const ClockReading& now, RangeAnswer answer);
+  // Passes the keys on while the last resolves are under way, unless others want them too.
+  void ReleaseEarly();
+  void LeaveQueue();
   // Gives up the keys and ends the job, as far as they are not needed any more.
   void Release();
 
@@ -100,6 +103,7 @@ class Job : public std::enable_shared_from_this<Job> {
   bool shuns_queue_ = false;  // Other jobs must not wait for this one any more.
   uint32_t waits_ = 0;
   uint32_t unclean_attempts_ = 0;
+  uint64_t committed_at_ = 0;  // This is set once an attempt has written the chosen branch.
 
   bool maybe_executed_;
   bool undecided_ = false;  // An attempt that writes is running.

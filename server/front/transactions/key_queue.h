@@ -2,7 +2,8 @@
 //
 // This only saves work: without it, most attempts on a hot key would take some locks, meet others
 // and undo theirs. A transaction takes all its keys at once and holds none while it waits. Lower
-// tickets go first. The class is not thread-safe.
+// tickets go first. What the queue concludes from a commit is a hint, because the ranges still
+// vote. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_TRANSACTIONS_KEY_QUEUE_H_
 #define RASPUTIN_SERVER_FRONT_TRANSACTIONS_KEY_QUEUE_H_
@@ -14,18 +15,27 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/string_view.h"
+#include "rasputin/storage/v1/txn.pb.h"
+
 namespace rasputin::server {
 
 class KeyQueue {
  public:
   struct Wanted {
     std::string key;
-    // The transaction also compares the key, so it will probably fail after another has written it.
-    bool compared = false;
+    // With this the transaction also compares the key, so it may fail after another has written it.
+    // The comparison must live while the ticket is in the queue.
+    const storage::v1::TxnComparison* compared = nullptr;
+  };
+  // What the holder of keys has committed. It is empty if that is nothing, or not known.
+  struct Committed {
+    std::map<absl::string_view, const storage::v1::TxnOperation*> writes;
+    uint64_t version = 0;
   };
   struct Woken {
     uint64_t ticket = 0;
-    // If this is false, a compared key was released, and the ticket has left the queue. All such
+    // If this is false, a comparison is in doubt, and the ticket has left the queue. All such
     // transactions can then fail together, instead of taking a turn each.
     bool has_keys = false;
   };
@@ -33,7 +43,12 @@ class KeyQueue {
   // Returns true if the ticket has the keys now. Otherwise it waits, and is woken once.
   bool Enter(uint64_t ticket, std::vector<Wanted> keys);
   // Releases the ticket's keys or ends its wait. It does nothing if the ticket is not here.
-  void Leave(uint64_t ticket);
+  void Leave(uint64_t ticket, const Committed& committed);
+  void Leave(uint64_t ticket) { Leave(ticket, Committed()); }
+  // Notes that the holder has met others in the ranges. Its keys count as shared for some turns.
+  void NoteConflict(uint64_t ticket);
+  // Returns whether the ticket holds a key that counts as shared.
+  bool HoldsSharedKey(uint64_t ticket) const;
 
   bool IsWaiting(uint64_t ticket) const { return waiting_.count(ticket) != 0; }
   bool HasWoken() const { return !woken_.empty(); }
@@ -47,15 +62,13 @@ class KeyQueue {
   };
   struct Line {
     int holders = 0;
-    std::set<uint64_t> writers;
-    std::set<uint64_t> comparers;
-
-    std::set<uint64_t>& Of(const Wanted& wanted) { return wanted.compared ? comparers : writers; }
+    int shared_turns = 0;
+    std::set<uint64_t> waiters;
   };
 
   // Takes all keys, or joins the line of one that is taken.
   bool TryTake(uint64_t ticket, Member* member);
-  void PassOn(const std::string& key);
+  void PassOn(const std::string& key, const Committed& committed);
 
   std::map<uint64_t, Member> members_;
   std::set<uint64_t> waiting_;
