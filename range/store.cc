@@ -30,6 +30,7 @@
 #include "range/replica/version_clock.h"
 #include "range/review/load_reviewer.h"
 #include "range/review/replica_reports.h"
+#include "range/snapshot/copy_pace.h"
 #include "range/snapshot/incoming_snapshots.h"
 #include "range/snapshot/outgoing_snapshots.h"
 #include "range/snapshot/snapshot_admission.h"
@@ -94,6 +95,8 @@ class Store::Impl {
   absl::Status RunEarlyLedger(const ClockReading& now);
   // Removes, replaces and starts replicas, before the groups run.
   absl::Status RunLifecycle(const ClockReading& now);
+  // Tells the pace of snapshots how log and engine fare.
+  void TendPace(const ClockReading& now);
 
   const StoreOptions options;
   InlineReaders inline_readers;
@@ -144,12 +147,15 @@ class Store::Impl {
                     &starter,
                     &unknown};
 
-  OutgoingSnapshots outgoing{&options,  ports.engine, &batch,    log.get(),
-                             &replicas, &outbox,      &absorbed, opened_at};
+  CopyPace pace{options.snapshot_bytes_per_second, options.snapshot_bytes_per_second_max,
+                opened_at.boot};
+  OutgoingSnapshots outgoing{&options, ports.engine, &batch, log.get(), &replicas,
+                             &outbox,  &absorbed,    &pace,  opened_at};
   SnapshotAdmission admission{&replicas, &tombstones, &absorbed, &starter, &removals, &checks};
   SnapshotInstaller installer{&batch,  log.get(), ports.observer, &replicas,
                               &outbox, &peers,    &starter,       &removals};
-  IncomingSnapshots incoming{&options, ports.engine, &replicas, &outbox, &admission, &installer};
+  IncomingSnapshots incoming{&options,   ports.engine, &replicas, &outbox,
+                             &admission, &installer,   &pace};
   ValueRepairer repairer{&options,  ports.engine, &replicas, &outbox,
                          &absorbed, &incoming,    &outgoing};
 
@@ -251,6 +257,13 @@ absl::Status Store::Impl::RunLifecycle(const ClockReading& now) {
   return absl::OkStatus();
 }
 
+void Store::Impl::TendPace(const ClockReading& now) {
+  if (log->HasPending() || log->IsWriting()) pace.OnUnsynced(now.boot);
+  if (!pace.IsDue(now.boot)) return;
+  pace.Review(now.boot,
+              pace.IsCopying() && (applier.stalled() || ports.engine->DelayedBytesPerSecond() > 0));
+}
+
 Store::Store(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Store::~Store() = default;
 
@@ -295,6 +308,7 @@ absl::Status Store::RunTurn(const ClockReading& now) {
   if (absl::Status status = parts.reads.Serve(now); !status.ok()) return status;
   absl::Status served = parts.changes.Run(now, parts.versions.Now(), parts.applier.stalled());
   if (!served.ok()) return served;
+  parts.TendPace(now);
   if (!parts.applier.stalled()) parts.outgoing.BeginTransfers(now);
   if (absl::Status status = parts.outgoing.PumpTransfers(now); !status.ok()) return status;
   parts.outbox.SendMessages();
@@ -419,6 +433,7 @@ void Store::OnPeerClock(StoreId peer, Instant received, uint64_t wall_us) {
   impl_->versions.OnPeer(peer, received, wall_us);
 }
 void Store::OnLogDurable(const ClockReading& now, Lsn durable) {
+  impl_->pace.OnSynced(now.boot);
   impl_->groups.OnLogDurable(now, durable);
 }
 void Store::BeginShutdown(const ClockReading& now) {
@@ -462,6 +477,7 @@ std::vector<type::v1::OperationLoad> Store::ListOperations() const {
 }
 void Store::OnTurnCpu(const ClockReading& now, consensus::Duration cpu) {
   impl_->reviewer.OnTurnCpu(now, cpu);
+  impl_->pace.OnTurn(impl_->ports.clock->Now().boot - now.boot);
 }
 std::optional<std::vector<StoreId>> Store::TakeLeasePeers() { return impl_->peers.TakeIfChanged(); }
 bool Store::SharesRangeWith(StoreId store) const { return impl_->peers.SharesRangeWith(store); }

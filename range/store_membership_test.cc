@@ -447,7 +447,7 @@ TEST(StoreSnapshot, ACrashOfTheReceiverAtAnyMomentOfAnInstallIsHealed) {
 
 TEST(StoreSnapshot, ACrashOfTheSenderOnlyDelays) {
   TestClusterOptions options = Small(3, 4);
-  options.store.snapshot_bytes_per_second = 20000;
+  options.store.snapshot_bytes_per_second_max = 20000;
   TestCluster cluster(options);
   WriteMuch(&cluster, 2, "a", 200);
   const int leader = cluster.Leader(2);
@@ -465,7 +465,7 @@ TEST(StoreSnapshot, ACrashOfTheSenderOnlyDelays) {
 // through, which may be all that its range needs to have a leader again (simulator, seed 3052075).
 TEST(StoreSnapshot, ASmallOneArrivesWhileALargeOneIsOnItsWay) {
   TestClusterOptions options = Small(3, 4);
-  options.store.snapshot_bytes_per_second = 20000;
+  options.store.snapshot_bytes_per_second_max = 20000;
   TestCluster cluster(options);
   ASSERT_NO_FATAL_FAILURE(WriteMuch(&cluster, 2, "a"));
   ASSERT_NO_FATAL_FAILURE(WriteMuch(&cluster, 2, "n"));

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 
+#include "kv/engine/one_pass.h"
 #include "kv/engine/rocks_read_watch.h"
 #include "kv/engine/rocks_status.h"
 
@@ -40,6 +41,7 @@ RocksIterator::RocksIterator(rocksdb::DB* db, absl::string_view begin, absl::str
   if (passes_max > 0) options.max_skippable_internal_keys = std::max(passes_max, kPassesMin);
   if (!begin_.empty()) options.iterate_lower_bound = &begin_slice_;
   if (!end_.empty()) options.iterate_upper_bound = &end_slice_;
+  if (OnePass::active()) options.fill_cache = false;
   // RocksDB frees memory twice if it cannot open a level-0 table while an earlier table holds range
   // deletions. An iterator that ignores range deletions is safe. Such an iterator therefore opens
   // the tables first, and keeps them open until the real iterator has them.

@@ -9,6 +9,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kv/engine/bulk_values.h"
+#include "kv/engine/one_pass.h"
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
 
@@ -19,12 +21,12 @@ constexpr char kChunkFormat = 1;
 constexpr char kNamesFormat = 2;
 // This bit in the length of a value says that only its name follows.
 constexpr uint32_t kByName = uint32_t{1} << 31;
-// The writer looks up each name in the store's thread.
+// The writer looks up all names of a chunk before it replies.
 constexpr size_t kNamesMax = 256;
 constexpr size_t kCollectionBytes = 8;
 constexpr size_t kLengthBytes = 4;
-// A chunk ends after stepping over this many deleted entries, at about 0.3 us each. The store's
-// thread builds the chunks and must not be held up for long.
+// A chunk ends after stepping over this many deleted entries, at about 0.3 us each. The receiver
+// would give a silent transfer up.
 constexpr uint64_t kPassesMax = 4000;
 
 void AppendLength(size_t length, std::string* out) {
@@ -108,9 +110,10 @@ std::vector<KeySpan> SpansOf(const RangeBounds& bounds) {
 RangeSnapshotReader::RangeSnapshotReader(const Engine& engine, const RangeBounds& bounds,
                                          uint64_t chunk_bytes_max, MayOmit may_omit)
     : engine_(engine), may_omit_(std::move(may_omit)), chunk_bytes_max_(chunk_bytes_max) {
+  const OnePass one_pass;
   for (const KeySpan& span : SpansOf(bounds)) {
     rows_.push_back(engine.NewPausingIterator(span.begin, span.end, kPassesMax));
-    rows_.back()->Seek(span.begin);
+    begins_.push_back(span.begin);
     if (engine.bulk() == nullptr) continue;
     scouts_.push_back(engine.NewPausingIterator(span.begin, span.end, kPassesMax));
   }
@@ -118,6 +121,8 @@ RangeSnapshotReader::RangeSnapshotReader(const Engine& engine, const RangeBounds
 
 absl::StatusOr<std::string> RangeSnapshotReader::Next() {
   if (unanswered_names_ > 0) return absl::AbortedError("the snapshot waits for a reply");
+  for (size_t i = 0; i < begins_.size(); ++i) rows_[i]->Seek(begins_[i]);
+  begins_.clear();
   std::string chunk;
   uint64_t passed = 0;
   while (span_ < rows_.size()) {
@@ -289,6 +294,20 @@ absl::Status RangeSnapshotWriter::Add(absl::string_view chunk) {
     if (!status.ok()) return status;
   }
   return absl::OkStatus();
+}
+
+bool RangeSnapshotWriter::NeedsWritingThread(absl::string_view chunk) const {
+  const BulkValues* bulk = engine_->bulk();
+  if (bulk == nullptr || chunk.empty() || chunk[0] != kChunkFormat) return false;
+  const uint64_t separated_bytes = bulk->value_bytes_min();
+  chunk.remove_prefix(1);
+  uint32_t key_bytes = 0;
+  uint32_t value_bytes = 0;
+  while (ConsumeLength(&chunk, &key_bytes) && ConsumeLength(&chunk, &value_bytes)) {
+    if ((value_bytes & kByName) != 0 || value_bytes >= separated_bytes) return true;
+    chunk = absl::ClippedSubstr(chunk, size_t{key_bytes} + value_bytes);
+  }
+  return false;
 }
 
 absl::Status RangeSnapshotWriter::AddName(absl::string_view key, absl::string_view name) {

@@ -4,7 +4,7 @@
 // The reader produces the rows in key order, as they were when it was created. The writer stages
 // the rows and installs them atomically. "Formats" in kv/README.md gives the bytes of a chunk.
 // range/ sends the chunks and decides which snapshot may be installed. Neither class is
-// thread-safe, and the engine must outlive both.
+// thread-safe, and the engine must outlive both. Next and Add may run beside the engine's writes.
 //
 // Separated values are named first, and travel only if the writer replies that it lacks them [C-7].
 
@@ -78,6 +78,8 @@ class RangeSnapshotReader {
   // These see the same state, and run ahead to find separated values.
   std::vector<std::unique_ptr<EngineIterator>> scouts_;
   size_t span_ = 0;
+  // The first call of Next seeks to these keys, because a seek may wait for the disk.
+  std::vector<std::string> begins_;
   bool names_values_ = false;
   uint32_t name_chunks_ = 0;
   size_t unanswered_names_ = 0;
@@ -97,6 +99,9 @@ class RangeSnapshotWriter {
   // Stages the next chunk. Returns DATA_LOSS if it is not a valid chunk of this range, and
   // RESOURCE_EXHAUSTED if the disk is full (see EngineIngest).
   absl::Status Add(absl::string_view chunk);
+  // Returns whether Add must run in the engine's writing thread, because the chunk may add to the
+  // bulk files or their ledger.
+  bool NeedsWritingThread(absl::string_view chunk) const;
   // Says which values of the last chunk of names this store has. It is never empty.
   const std::string& reply() const { return reply_; }
   // Ends the staging after the last chunk. Returns RESOURCE_EXHAUSTED if the disk is full.

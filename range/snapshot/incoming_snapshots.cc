@@ -2,7 +2,10 @@
 
 #include "range/snapshot/incoming_snapshots.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <iterator>
 #include <memory>
@@ -20,7 +23,9 @@
 #include "range/replica/replica.h"
 #include "range/snapshot/snapshot_format.h"
 #include "range/snapshot/snapshot_receiver.h"
+#include "range/snapshot/snapshot_sender.h"
 #include "range/types/descriptor.h"
+#include "range/types/readers.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {
@@ -32,6 +37,40 @@ using consensus::SnapshotAck;
 using consensus::SnapshotChunk;
 using consensus::SnapshotStatus;
 using consensus::log::Lsn;
+
+// A job takes no further piece once it has this much, so that acknowledgements keep flowing.
+constexpr uint64_t kStagedAtOnceBytes = 512 << 10;
+// A turn may wait for a flush of this share of StoreOptions::flush_bytes.
+constexpr uint64_t kAwaitedFlushDivisor = 32;
+// Each flush ahead leaves what was written meanwhile. More of them would only add small tables.
+constexpr int kFlushesAheadMax = 3;
+constexpr consensus::Duration kFlushLookInterval = std::chrono::milliseconds(2);
+
+SnapshotStatus StatusAfter(const absl::Status& failure) {
+  return absl::IsDataLoss(failure) ? SnapshotStatus::kLost : SnapshotStatus::kBusy;
+}
+
+// Returns whether the transfer has something to stage, and no job.
+bool HasWorkToStage(const StagedSnapshot& staged) {
+  return !staged.is_staging && !staged.is_whole &&
+         (!staged.pieces.empty() || staged.receiver->complete());
+}
+
+// Checks a snapshot whose chunks are all staged, and ends its staging.
+absl::Status MakeWhole(StagedSnapshot* staged) {
+  const absl::StatusOr<kv::AppliedState> applied =
+      kv::DecodeAppliedState(staged->writer->applied_row());
+  const consensus::LogPosition& position = staged->receiver->position();
+  if (!applied.ok() || applied->index != position.index.value() ||
+      applied->term != position.term.value() ||
+      staged->writer->descriptor_row() != staged->header.range().SerializeAsString()) {
+    return absl::DataLossError("a snapshot is not of the position and the range that it names");
+  }
+  staged->applied = *applied;
+  staged->is_whole = true;
+  staged->ack.next_sequence = staged->receiver->Ack().next_sequence;
+  return staged->writer->Finish();
+}
 
 // Adds the rows to replace for each absorbed range, and sorts the spans. A leftover replica loses
 // all its own rows but the tombstone. For any other range only the record is replaced.
@@ -49,25 +88,54 @@ void AddSpans(const std::set<RangeId>& replicas,
 
 }  // namespace
 
+class IncomingSnapshots::StageJob final : public Job {
+ public:
+  StageJob(IncomingSnapshots* owner, const StagedSnapshot& staged)
+      : range(staged.envelope.range), writer(staged.writer), owner_(owner) {}
+
+  void Run() override {
+    for (absl::Cord& piece : pieces) {
+      if (status.ok()) status = writer->Add(piece.Flatten());
+    }
+  }
+
+  absl::Status Finish(const ClockReading& now) override {
+    if (owner_->OnStaged(*this)) owner_->Stage(now, range);
+    return absl::OkStatus();
+  }
+
+  const RangeId range;
+  const std::shared_ptr<kv::RangeSnapshotWriter> writer;
+  std::vector<absl::Cord> pieces;
+  absl::Status status;
+
+ private:
+  IncomingSnapshots* const owner_;
+};
+
 IncomingSnapshots::IncomingSnapshots(const StoreOptions* options, kv::Engine* engine,
                                      const ReplicaTable* replicas, Outbox* outbox,
-                                     SnapshotAdmission* admission, SnapshotInstaller* installer)
+                                     SnapshotAdmission* admission, SnapshotInstaller* installer,
+                                     CopyPace* pace)
     : options_(options),
       engine_(engine),
       replicas_(replicas),
       outbox_(outbox),
       admission_(admission),
-      installer_(installer) {}
+      installer_(installer),
+      pace_(pace) {}
 
 void IncomingSnapshots::OnChunk(const ClockReading& now, const Message& message) {
   outbox_->Post(outbox_->MakeReply(message, TakeChunk(now, message)));
+  Stage(now, message.range);
 }
 
 absl::Status IncomingSnapshots::InstallComplete(const ClockReading& now, Lsn durable) {
+  for (auto it = transfers_.begin(); it != transfers_.end();) Stage(now, (it++)->first);
   for (auto it = transfers_.begin(); it != transfers_.end();) {
     StagedSnapshot& staged = it->second;
     bool over = now.boot >= staged.receiver->heard_at() + Timeout();
-    if (staged.receiver->complete() && now.boot >= installer_->retry_at()) {
+    if (staged.is_whole && now.boot >= installer_->retry_at()) {
       absl::StatusOr<bool> done = TryInstall(now, durable, &staged);
       if (!done.ok()) return done.status();
       over = *done;
@@ -100,13 +168,9 @@ SnapshotAck IncomingSnapshots::TakeChunk(const ClockReading& now, const Message&
     found = transfers_.find(message.range);
   }
   absl::Status taken = TakePieces(now, chunk, &found->second);
-  if (taken.ok()) {
-    SnapshotAck ack = found->second.receiver->Ack();
-    ack.reply = found->second.writer->reply();
-    return ack;
-  }
+  if (taken.ok()) return found->second.ack;
   transfers_.erase(found);
-  return answer(absl::IsDataLoss(taken) ? SnapshotStatus::kLost : SnapshotStatus::kBusy);
+  return answer(StatusAfter(taken));
 }
 
 std::optional<SnapshotStatus> IncomingSnapshots::BeginReceiving(const ClockReading& now,
@@ -145,32 +209,97 @@ std::optional<SnapshotStatus> IncomingSnapshots::BeginReceiving(const ClockReadi
   staged.header = std::move(header);
   staged.receiver = std::make_unique<SnapshotReceiver>(chunk, now.boot);
   staged.writer = *std::move(writer);
+  staged.bucket = pace_->NewBucket(now.boot);
+  staged.ack = {chunk.snapshot_id, 0, SnapshotStatus::kReceiving,
+                absl::Cord(staged.writer->reply())};
   transfers_.emplace(message.range, std::move(staged));
   return std::nullopt;
 }
 
 absl::Status IncomingSnapshots::TakePieces(const ClockReading& now, const SnapshotChunk& chunk,
                                            StagedSnapshot* staged) {
+  if (chunk.sequence >= staged->ack.next_sequence + kSnapshotWindowChunks) return absl::OkStatus();
   std::vector<absl::Cord> pieces;
   absl::Status status = staged->receiver->Take(now.boot, chunk, &pieces);
   if (!status.ok()) return status;
-  // The header is the first piece, and was read when the transfer began.
-  const size_t first = chunk.sequence == 0 && !pieces.empty() ? 1 : 0;
-  for (size_t i = first; i < pieces.size(); ++i) {
-    status = staged->writer->Add(pieces[i].Flatten());
-    if (!status.ok()) return status;
+  for (absl::Cord& piece : pieces) {
+    if (staged->ack.next_sequence == 0) {
+      staged->ack.next_sequence = 1;  // The header was read when the transfer began.
+    } else {
+      staged->pieces.push_back(std::move(piece));
+    }
   }
-  if (!staged->receiver->complete()) return absl::OkStatus();
-  const absl::StatusOr<kv::AppliedState> applied =
-      kv::DecodeAppliedState(staged->writer->applied_row());
-  const consensus::LogPosition& position = staged->receiver->position();
-  if (!applied.ok() || applied->index != position.index.value() ||
-      applied->term != position.term.value() ||
-      staged->writer->descriptor_row() != staged->header.range().SerializeAsString()) {
-    return absl::DataLossError("a snapshot is not of the position and the range that it names");
+  return absl::OkStatus();
+}
+
+void IncomingSnapshots::Stage(const ClockReading& now, RangeId range) {
+  const auto found = transfers_.find(range);
+  if (found == transfers_.end()) return;
+  StagedSnapshot& staged = found->second;
+  staged.bucket->SetRate(now.boot, pace_->bytes_per_second());
+  while (HasWorkToStage(staged) && (staged.pieces.empty() || staged.bucket->MayTake(now.boot))) {
+    auto job = std::make_unique<StageJob>(this, staged);
+    // The turn itself appends separated values, as it does for commands, and takes a lone trailer.
+    bool in_turn = staged.pieces.empty();
+    uint64_t bytes = 0;
+    while (!in_turn && !staged.pieces.empty() && bytes < kStagedAtOnceBytes) {
+      in_turn = staged.writer->NeedsWritingThread(staged.pieces.front().Flatten());
+      if (in_turn && !job->pieces.empty()) {
+        in_turn = false;
+        break;
+      }
+      bytes += job->pieces.emplace_back(std::move(staged.pieces.front())).size();
+      staged.pieces.pop_front();
+    }
+    staged.bucket->Take(bytes);
+    pace_->OnCopied(bytes);
+    staged.is_staging = true;
+    if (!in_turn) {
+      return replicas_->context().ports->readers->Start(kSnapshotStageQueue, std::move(job));
+    }
+    job->Run();
+    if (!OnStaged(*job)) return;
   }
-  staged->applied = *applied;
-  return staged->writer->Finish();
+}
+
+bool IncomingSnapshots::OnStaged(const StageJob& job) {
+  const auto found = transfers_.find(job.range);
+  if (found == transfers_.end() || found->second.writer != job.writer) return false;
+  StagedSnapshot& staged = found->second;
+  CHECK(std::exchange(staged.is_staging, false)) << "one job stages at a time";
+  staged.ack.next_sequence += job.pieces.size();
+  staged.ack.reply = staged.writer->reply();
+  absl::Status status = job.status;
+  if (status.ok() && staged.pieces.empty() && staged.receiver->complete()) {
+    status = MakeWhole(&staged);
+  }
+  if (!status.ok()) staged.ack = {staged.ack.snapshot_id, 0, StatusAfter(status)};
+  outbox_->Post(outbox_->MakeReply(staged.envelope, staged.ack));
+  if (!status.ok()) transfers_.erase(found);
+  return status.ok();
+}
+
+// Ingest flushes all earlier writes, and the turn waits for that.
+absl::StatusOr<bool> IncomingSnapshots::AwaitsFlush(const ClockReading& now,
+                                                    StagedSnapshot* staged) {
+  if (!staged->flush_wait.has_value()) {
+    staged->flush_wait = {now.boot + options_->lease_duration / 4, now.boot, ~uint64_t{0}, 0};
+  }
+  StagedSnapshot::FlushWait& wait = *staged->flush_wait;
+  const uint64_t unflushed = engine_->UnflushedBytes();
+  // Only the end of a flush makes the number fall.
+  const bool none_runs = unflushed < std::exchange(wait.unflushed_bytes, unflushed);
+  if (now.boot >= wait.until || unflushed <= options_->flush_bytes / kAwaitedFlushDivisor ||
+      (none_runs && wait.flushes == kFlushesAheadMax)) {
+    wait.until = wait.look_at = now.boot;
+    return false;
+  }
+  wait.look_at = now.boot + kFlushLookInterval;
+  if (!none_runs) return true;
+  ++wait.flushes;
+  const absl::Status status = engine_->StartFlush();
+  if (!status.ok() && !absl::IsResourceExhausted(status)) return status;
+  return true;
 }
 
 bool IncomingSnapshots::IsSilent(const ClockReading& now, const StagedSnapshot& staged) const {
@@ -183,6 +312,10 @@ consensus::Duration IncomingSnapshots::Timeout() const {
 
 absl::StatusOr<bool> IncomingSnapshots::TryInstall(const ClockReading& now, Lsn durable,
                                                    StagedSnapshot* staged) {
+  const absl::StatusOr<bool> waits = AwaitsFlush(now, staged);
+  if (!waits.ok()) return waits.status();
+  if (*waits) return false;
+  CHECK(staged->is_whole && !staged->is_staging) << "[H-13] only a whole snapshot is installed";
   Superseded superseded;
   const std::optional<SnapshotStatus> refusal = admission_->Check(
       now, staged->envelope, staged->header, staged->receiver->position(), &superseded);
@@ -209,12 +342,14 @@ void IncomingSnapshots::OnLogRemoved(RangeId range) {
 Instant IncomingSnapshots::NextDeadline(Lsn durable) const {
   Instant at = Instant::max();
   for (const auto& [range, staged] : transfers_) {
-    if (!staged.receiver->complete()) {
+    if (!staged.is_whole) {
       at = std::min(at, staged.receiver->heard_at() + Timeout());
+      if (HasWorkToStage(staged)) at = std::min(at, staged.bucket->NextAt());
     } else if (!staged.hard_state_lsn.IsSet() || staged.hard_state_lsn <= durable) {
       // A snapshot that waits for the log sets no deadline, because the sync causes a turn. A
       // deadline in the past would keep the executor spinning while the disk stalls.
-      at = std::min(at, installer_->retry_at());
+      const Instant look_at = staged.flush_wait ? staged.flush_wait->look_at : Instant::min();
+      at = std::min(at, std::max(look_at, installer_->retry_at()));
     }
   }
   return at;

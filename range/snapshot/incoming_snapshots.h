@@ -1,7 +1,7 @@
 // Runs the snapshot transfers that arrive at a store [H-13], at most one for each range.
 //
-// It stages and acknowledges chunks, and passes complete snapshots to SnapshotInstaller. The class
-// is not thread-safe.
+// It has chunks staged by jobs, one job at a time for each transfer, and acknowledges what is
+// staged. Whole snapshots go to SnapshotInstaller. The class is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_SNAPSHOT_INCOMING_SNAPSHOTS_H_
 #define RASPUTIN_RANGE_SNAPSHOT_INCOMING_SNAPSHOTS_H_
@@ -14,6 +14,7 @@
 #include "consensus/core/message.h"
 #include "consensus/log/shared_log.h"
 #include "kv/engine/engine.h"
+#include "range/snapshot/copy_pace.h"
 #include "range/snapshot/snapshot_admission.h"
 #include "range/snapshot/snapshot_installer.h"
 #include "range/snapshot/staged_snapshot.h"
@@ -29,13 +30,14 @@ class IncomingSnapshots {
  public:
   // Arguments passed by pointer must outlive the object.
   IncomingSnapshots(const StoreOptions* options, kv::Engine* engine, const ReplicaTable* replicas,
-                    Outbox* outbox, SnapshotAdmission* admission, SnapshotInstaller* installer);
+                    Outbox* outbox, SnapshotAdmission* admission, SnapshotInstaller* installer,
+                    CopyPace* pace);
 
   void OnChunk(const ClockReading& now, const consensus::Message& message);
   // Returns whether a transfer of the range is under way and its sender was heard recently.
   bool IsReceiving(const ClockReading& now, RangeId range) const;
-  // Installs complete snapshots and discards transfers that timed out. The log is synced up to
-  // `durable`. Everything applied must have been written to the engine.
+  // Stages what is due, installs whole snapshots and discards transfers that timed out. The log is
+  // synced up to `durable`. Everything applied must have been written to the engine.
   absl::Status InstallComplete(const ClockReading& now, consensus::log::Lsn durable);
   consensus::Instant NextDeadline(consensus::log::Lsn durable) const;
 
@@ -45,12 +47,21 @@ class IncomingSnapshots {
   void OnLogRemoved(RangeId range);
 
  private:
+  class StageJob;
+
   consensus::SnapshotAck TakeChunk(const ClockReading& now, const consensus::Message& message);
   // Returns the refusal, or nullopt if the transfer has begun.
   std::optional<consensus::SnapshotStatus> BeginReceiving(const ClockReading& now,
                                                           const consensus::Message& message);
   absl::Status TakePieces(const ClockReading& now, const consensus::SnapshotChunk& chunk,
                           StagedSnapshot* staged);
+  // Stages the waiting pieces of the range's transfer, as far as the pace allows. A failure ends
+  // the transfer.
+  void Stage(const ClockReading& now, RangeId range);
+  // Acknowledges the job's work. Returns false if its transfer has ended.
+  bool OnStaged(const StageJob& job);
+  // Returns true while the snapshot had better wait for a flush.
+  absl::StatusOr<bool> AwaitsFlush(const ClockReading& now, StagedSnapshot* staged);
   // Returns true if the transfer is over, because the snapshot is installed or no longer admitted.
   absl::StatusOr<bool> TryInstall(const ClockReading& now, consensus::log::Lsn durable,
                                   StagedSnapshot* staged);
@@ -64,6 +75,7 @@ class IncomingSnapshots {
   Outbox* const outbox_;
   SnapshotAdmission* const admission_;
   SnapshotInstaller* const installer_;
+  CopyPace* const pace_;
 
   std::map<RangeId, StagedSnapshot> transfers_;
 };

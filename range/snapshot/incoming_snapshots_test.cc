@@ -5,6 +5,8 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <string>
+#include <variant>
 #include <vector>
 
 #include "range/testing/snapshot_bench.h"
@@ -21,7 +23,12 @@ class IncomingSnapshotsTest : public SnapshotBench {
  protected:
   SnapshotStatus Deliver(uint64_t sender, const SnapshotChunk& chunk) {
     incoming.OnChunk(now, From(sender, 5, chunk));
-    return TakeOnly<SnapshotAck>().status;
+    FinishJobs();
+    return LastAck().status;
+  }
+  SnapshotAck LastAck() {
+    const std::vector<consensus::Message> sent = TakeSent();
+    return std::get<SnapshotAck>(sent.at(sent.size() - 1).body);
   }
 
   const std::vector<SnapshotChunk> chunks = ChunksOf(Range(5, "a", "m"));
@@ -47,6 +54,38 @@ TEST_F(IncomingSnapshotsTest, WaitsForTheLogWithoutADeadlineAndAgainAfterARemova
   ASSERT_TRUE(incoming.InstallComplete(now, SyncLog()).ok());
   EXPECT_EQ(installer.installed_count(), 0u);
   ASSERT_TRUE(incoming.InstallComplete(now, SyncLog()).ok());
+  EXPECT_EQ(installer.installed_count(), 1u);
+}
+
+TEST_F(IncomingSnapshotsTest, AcknowledgesAndInstallsOnlyWhatItsJobsHaveStaged) {
+  for (const SnapshotChunk& chunk : chunks) incoming.OnChunk(now, From(2, 5, chunk));
+  EXPECT_EQ(LastAck().next_sequence, 1u);
+  for (int i = 0; i < 2; ++i) ASSERT_TRUE(incoming.InstallComplete(now, SyncLog()).ok());
+  EXPECT_EQ(installer.installed_count(), 0u);
+  FinishJobs();
+  EXPECT_EQ(LastAck().next_sequence, chunks.size());
+  for (int i = 0; i < 2; ++i) ASSERT_TRUE(incoming.InstallComplete(now, SyncLog()).ok());
+  EXPECT_EQ(installer.installed_count(), 1u);
+}
+
+TEST_F(IncomingSnapshotsTest, AJobOfAnEndedTransferDoesNotCountForTheNextOne) {
+  for (const SnapshotChunk& chunk : chunks) incoming.OnChunk(now, From(2, 5, chunk));
+  incoming.Cancel(RangeId(5));
+  incoming.OnChunk(now, From(3, 5, chunks[0]));
+  FinishJobs();
+  EXPECT_EQ(LastAck().next_sequence, 1u);
+}
+
+TEST_F(IncomingSnapshotsTest, WaitsForAFlushOutsideOfTheTurnButNotForEver) {
+  kv::EngineBatch rows;
+  rows.Put("z", std::string(2 << 20, 'v'));
+  ASSERT_TRUE(engine.Write(rows).ok());
+  for (const SnapshotChunk& chunk : chunks) Deliver(2, chunk);
+  for (int i = 0; i < 2; ++i) ASSERT_TRUE(incoming.InstallComplete(now, SyncLog()).ok());
+  EXPECT_EQ(installer.installed_count(), 0u);
+  EXPECT_GT(incoming.NextDeadline(log->durable()), now.boot);
+  Advance(kLease / 4);
+  for (int i = 0; i < 2; ++i) ASSERT_TRUE(incoming.InstallComplete(now, SyncLog()).ok());
   EXPECT_EQ(installer.installed_count(), 1u);
 }
 

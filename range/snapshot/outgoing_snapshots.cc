@@ -11,8 +11,7 @@
 #include <vector>
 
 #include "absl/strings/cord.h"
-#include "kv/engine/value_watch.h"
-#include "range/replica/damaged_values.h"
+#include "kv/range_state/range_snapshot.h"
 #include "range/replica/replica.h"
 #include "range/snapshot/snapshot_format.h"
 #include "rasputin/storage/v1/storage.pb.h"
@@ -30,11 +29,15 @@ using consensus::SnapshotChunk;
 // that exceeds the size travels alone.
 constexpr int kChunksPerLease = 8;
 constexpr uint64_t kChunkBytesMin = 1 << 10;
+// Chunks share their stream with appends, so only this much is in flight to a store while this one
+// proposes commands. Otherwise the window of chunks decides, unless its rows are very large.
+constexpr uint64_t kBytesAheadOfAppendsMax = 1 << 20;
+constexpr uint64_t kBytesInFlightMax = 8 << 20;
 
-uint64_t ChunkBytesMax(const StoreOptions& options) {
+uint64_t ChunkBytesMax(const StoreOptions& options, const CopyPace& pace) {
   const double lease_seconds = std::chrono::duration<double>(options.lease_duration).count();
   const double bytes =
-      static_cast<double>(options.snapshot_bytes_per_second) * lease_seconds / kChunksPerLease;
+      static_cast<double>(pace.bytes_per_second_min()) * lease_seconds / kChunksPerLease;
   return std::clamp(static_cast<uint64_t>(bytes), kChunkBytesMin, kv::kSnapshotChunkBytesMax);
 }
 
@@ -43,7 +46,7 @@ uint64_t ChunkBytesMax(const StoreOptions& options) {
 OutgoingSnapshots::OutgoingSnapshots(const StoreOptions* options, const kv::Engine* engine,
                                      const kv::IndexedBatch* batch,
                                      const consensus::log::SharedLog* log, ReplicaTable* replicas,
-                                     Outbox* outbox, const AbsorbedRanges* absorbed,
+                                     Outbox* outbox, const AbsorbedRanges* absorbed, CopyPace* pace,
                                      const ClockReading& now)
     : options_(options),
       engine_(engine),
@@ -52,9 +55,10 @@ OutgoingSnapshots::OutgoingSnapshots(const StoreOptions* options, const kv::Engi
       replicas_(replicas),
       outbox_(outbox),
       absorbed_(absorbed),
+      pace_(pace),
       next_snapshot_id_(static_cast<uint64_t>(std::max<int64_t>(now.wall_us, 1))),
-      bucket_(options->snapshot_bytes_per_second, options->snapshot_bytes_per_second / 4,
-              now.boot) {
+      bucket_(pace->NewBucket(now.boot)),
+      origin_sequence_(replicas->context().next_origin_sequence) {
   replicas_->OnDrop([this](Replica* replica) { Cancel(replica->range()); });
 }
 
@@ -70,6 +74,12 @@ void OutgoingSnapshots::BeginTransfers(const ClockReading& now) {
 // The transfers send in rotation. Otherwise a small snapshot, which its range may need to elect a
 // leader, would wait for the whole of a large one.
 absl::Status OutgoingSnapshots::PumpTransfers(const ClockReading& now) {
+  const uint64_t origin_sequence = replicas_->context().next_origin_sequence;
+  if (std::exchange(origin_sequence_, origin_sequence) != origin_sequence) {
+    writes_until_ = now.boot + options_->lease_duration / 2;
+  }
+  if (transfers_.empty()) return absl::OkStatus();
+  bucket_.SetRate(now.boot, pace_->bytes_per_second());
   std::vector<Transfer> order;
   order.reserve(transfers_.size());
   for (const auto& [transfer, outgoing] : transfers_) order.push_back(transfer);
@@ -86,7 +96,7 @@ void OutgoingSnapshots::OnAck(const ClockReading& now, const Message& message) {
   if (found == transfers_.end()) return;
   const auto& ack = std::get<SnapshotAck>(message.body);
   if (ack.snapshot_id != found->second.sender->snapshot_id()) return;
-  found->second.reader->OnReply(std::string(ack.reply));
+  found->second.source->OnReply(std::string(ack.reply));
   found->second.sender->OnAck(now.boot, ack);
 }
 
@@ -124,17 +134,15 @@ void OutgoingSnapshots::BeginTransfer(const ClockReading& now, const Transfer& t
   header.set_format(kSnapshotFormat);
   *header.mutable_range() = replica->descriptor();
   absorbed_->AddToHeader(replica->descriptor(), &header);
-  const auto may_omit = [this](const kv::ValueWatch& watch) {
-    const DamagedValues::Damage* damage = replicas_->context().damaged->Meet(watch);
-    return damage != nullptr && (damage->lost || damage->overdue);
-  };
+  const ReplicaContext& context = replicas_->context();
   Outgoing outgoing;
-  outgoing.reader = std::make_unique<kv::RangeSnapshotReader>(
-      *engine_, BoundsOf(replica->descriptor()), ChunkBytesMax(*options_), may_omit);
+  outgoing.source = std::make_shared<SnapshotSource>(engine_, BoundsOf(replica->descriptor()),
+                                                     ChunkBytesMax(*options_, *pace_),
+                                                     context.ports->readers, context.damaged);
   outgoing.to_store = member->store;
   outgoing.sender = std::make_unique<SnapshotSender>(
       options, absl::Cord(header.SerializeAsString()),
-      [reader = outgoing.reader.get()] { return reader->Next(); }, now.boot);
+      [source = outgoing.source.get()] { return source->Next(); }, now.boot);
   transfers_.emplace(transfer, std::move(outgoing));
   ++begun_count_;
 }
@@ -153,7 +161,10 @@ absl::Status OutgoingSnapshots::PumpTransfer(const ClockReading& now, const Tran
   message.term = replica->group().core().term();
   // If the log was truncated past a snapshot that is not accepted yet, a newer one is needed.
   if (!sender.wanted() && sender.position().index < log_->Start(range).index) sender.GiveUp();
+  if (found->second.source->TakeNews()) sender.OnSourceReady();
+  sender.LimitWindow(WindowBytes(now, message.to_store));
   for (SnapshotChunk& chunk : sender.Pump(now.boot, &bucket_)) {
+    pace_->OnCopied(chunk.data.size());
     bytes_sent_ += chunk.data.size();
     message.body = std::move(chunk);
     outbox_->Post(message);
@@ -167,6 +178,16 @@ absl::Status OutgoingSnapshots::PumpTransfer(const ClockReading& now, const Tran
   replicas_->Wake(replica);
   transfers_.erase(found);
   return absl::OkStatus();
+}
+
+// A chunk may begin just below the limit, so there is room left for one.
+uint64_t OutgoingSnapshots::WindowBytes(const ClockReading& now, StoreId to) const {
+  if (now.boot >= writes_until_) return kBytesInFlightMax;
+  uint64_t sharing = 0;
+  for (const auto& [transfer, outgoing] : transfers_) sharing += outgoing.to_store == to ? 1 : 0;
+  CHECK_GT(sharing, 0u);
+  const uint64_t share = std::max(kBytesAheadOfAppendsMax / sharing, kv::kSnapshotChunkBytesMax);
+  return share - kv::kSnapshotChunkBytesMax + 1;
 }
 
 void OutgoingSnapshots::Cancel(RangeId range) {

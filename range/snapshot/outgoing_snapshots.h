@@ -17,9 +17,10 @@
 #include "consensus/log/shared_log.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/indexed_batch.h"
-#include "kv/range_state/range_snapshot.h"
 #include "range/lifecycle/absorbed_ranges.h"
+#include "range/snapshot/copy_pace.h"
 #include "range/snapshot/snapshot_sender.h"
+#include "range/snapshot/snapshot_source.h"
 #include "range/snapshot/token_bucket.h"
 #include "range/state/outbox.h"
 #include "range/state/replica_table.h"
@@ -35,7 +36,7 @@ class OutgoingSnapshots {
   OutgoingSnapshots(const StoreOptions* options, const kv::Engine* engine,
                     const kv::IndexedBatch* batch, const consensus::log::SharedLog* log,
                     ReplicaTable* replicas, Outbox* outbox, const AbsorbedRanges* absorbed,
-                    const ClockReading& now);
+                    CopyPace* pace, const ClockReading& now);
   OutgoingSnapshots(const OutgoingSnapshots&) = delete;
   OutgoingSnapshots& operator=(const OutgoingSnapshots&) = delete;
 
@@ -60,12 +61,14 @@ class OutgoingSnapshots {
   using Transfer = std::pair<RangeId, ReplicaId>;  // Names the range and the receiving member.
   struct Outgoing {
     StoreId to_store;
-    std::unique_ptr<kv::RangeSnapshotReader> reader;
+    std::shared_ptr<SnapshotSource> source;
     std::unique_ptr<SnapshotSender> sender;
   };
 
   void BeginTransfer(const ClockReading& now, const Transfer& transfer);
   absl::Status PumpTransfer(const ClockReading& now, const Transfer& transfer);
+  // Returns the limit for SnapshotSender::LimitWindow of a transfer to this store.
+  uint64_t WindowBytes(const ClockReading& now, StoreId to) const;
   void Cancel(RangeId range);
 
   const StoreOptions* const options_;
@@ -75,6 +78,7 @@ class OutgoingSnapshots {
   ReplicaTable* const replicas_;
   Outbox* const outbox_;
   const AbsorbedRanges* const absorbed_;
+  CopyPace* const pace_;
 
   uint64_t
       next_snapshot_id_;  // Starts at the wall time, to lie above the ids of earlier processes.
@@ -82,6 +86,8 @@ class OutgoingSnapshots {
   std::set<Transfer> queued_;
   std::map<Transfer, Outgoing> transfers_;
   Transfer sent_last_;
+  uint64_t origin_sequence_;  // The context's, which each proposal advances, as it was last seen.
+  consensus::Instant writes_until_ = consensus::Instant::min();  // Appends are expected until then.
   uint64_t begun_count_ = 0;
   uint64_t sent_count_ = 0;
   uint64_t bytes_sent_ = 0;

@@ -45,6 +45,19 @@ TEST_F(OutgoingSnapshotsTest, OnlyAnAcceptedSnapshotHoldsTheLogBack) {
   EXPECT_EQ(outgoing.TruncationLimit(RangeId(5)), header.position.index);
 }
 
+TEST_F(OutgoingSnapshotsTest, RowsLeaveWhenTheirJobHasEnded) {
+  const uint64_t id = TakeOnly<SnapshotChunk>().snapshot_id;
+  EXPECT_FALSE(readers.HasDone()) << "rows were read before the header was accepted";
+  outgoing.OnAck(now, From(2, 5, SnapshotAck{id, 1, SnapshotStatus::kReceiving}));
+  ASSERT_TRUE(outgoing.PumpTransfers(now).ok());
+  EXPECT_TRUE(TakeSent().empty());
+  FinishJobs();
+  ASSERT_TRUE(outgoing.PumpTransfers(now).ok());
+  const auto sent = TakeSent();
+  ASSERT_EQ(sent.size(), 2u);
+  EXPECT_TRUE(std::get<SnapshotChunk>(sent[1].body).last);
+}
+
 TEST_F(OutgoingSnapshotsTest, DroppingAReplicaEndsItsTransfers) {
   Drop(5);
   EXPECT_EQ(outgoing.NextDeadline(), Instant::max());

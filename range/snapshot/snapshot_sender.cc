@@ -44,6 +44,7 @@ bool SnapshotSender::MakeChunk() {
   crc_ = ChecksumOf(chunk.data, crc_);
   chunk.crc32c = ChecksumOf(chunk.data);
   bytes_sent_ += chunk.data.size();
+  unacked_bytes_ += chunk.data.size();
   ++made_;
   unacked_.push_back(std::move(chunk));
   return true;
@@ -97,6 +98,7 @@ void SnapshotSender::OnAck(Instant now, const SnapshotAck& ack) {
       return;
   }
   while (acked_ < ack.next_sequence && !unacked_.empty() && !unacked_.front().last) {
+    unacked_bytes_ -= unacked_.front().data.size();
     unacked_.pop_front();
     ++acked_;
     retry_at_ = now + options_.retry_interval;

@@ -21,7 +21,9 @@
 
 namespace rasputin::range {
 
-inline constexpr size_t kSnapshotWindowChunks = 4;
+// A receiver keeps so many chunks that come early. Older programs keep four, and drop the others.
+// They need no smaller window: they take each chunk as it comes, so only a loss makes chunks early.
+inline constexpr size_t kSnapshotWindowChunks = 32;
 
 struct SnapshotSenderOptions {
   uint64_t snapshot_id = 0;
@@ -52,6 +54,11 @@ class SnapshotSender {
   std::vector<consensus::SnapshotChunk> Pump(consensus::Instant now, TokenBucket* bucket);
   void OnAck(consensus::Instant now, const consensus::SnapshotAck& ack);
 
+  // The source has more to give, so it need not be left alone any longer.
+  void OnSourceReady() { source_due_ = consensus::Instant::min(); }
+  // No new chunk leaves while at least this much is unacknowledged. `bytes` is positive.
+  void LimitWindow(uint64_t bytes) { window_bytes_ = bytes; }
+
   State state() const { return state_; }
   const absl::Status& failure() const { return failure_; }
   // Returns whether the receiver has accepted the header.
@@ -66,7 +73,9 @@ class SnapshotSender {
 
  private:
   size_t Window() const { return acked_ == 0 ? 1 : kSnapshotWindowChunks; }
-  bool MayMake() const { return !all_made_ && unacked_.size() < Window(); }
+  bool MayMake() const {
+    return !all_made_ && unacked_.size() < Window() && unacked_bytes_ < window_bytes_;
+  }
   // Returns false if the source gave nothing.
   bool MakeChunk();
 
@@ -78,6 +87,8 @@ class SnapshotSender {
   uint64_t made_ = 0;   // Counts the chunks made so far.
   bool all_made_ = false;
   std::deque<consensus::SnapshotChunk> unacked_;  // The first has sequence acked_.
+  uint64_t unacked_bytes_ = 0;
+  uint64_t window_bytes_ = ~uint64_t{0};
   absl::Cord header_;
   uint32_t crc_ = 0;  // Covers the data of all chunks so far.
   uint64_t bytes_sent_ = 0;

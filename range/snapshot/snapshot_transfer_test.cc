@@ -61,7 +61,9 @@ struct Transfer {
       receiver = std::make_unique<SnapshotReceiver>(chunk, now);
       data.clear();
     }
-    EXPECT_TRUE(receiver->Take(now, chunk, &data).ok());
+    if (chunk.sequence < receiver->Ack().next_sequence + receiver_window) {
+      EXPECT_TRUE(receiver->Take(now, chunk, &data).ok());
+    }
     SnapshotAck ack = receiver->Ack();
     if (receiver->complete()) ack.status = SnapshotStatus::kInstalled;
     acks.push_back(ack);
@@ -87,6 +89,7 @@ struct Transfer {
   }
 
   const int pieces;
+  uint64_t receiver_window = kSnapshotWindowChunks;
   uint64_t id = 1;
   Instant now = kStart;
   TokenBucket bucket = Unlimited();
@@ -109,7 +112,8 @@ void ExpectWhole(const Transfer& transfer) {
 TEST(SnapshotTransfer, ArrivesWholeThroughLossRepetitionAndReordering) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     std::mt19937_64 random(seed);
-    Transfer transfer(static_cast<int>(random() % 40));
+    Transfer transfer(static_cast<int>(random() % 80));
+    if (seed % 2 == 0) transfer.receiver_window = 4;  // Older programs keep so many.
     for (int i = 0; i < 100000; ++i) {
       transfer.Step(&random);
       if (transfer.sender->state() == SnapshotSender::State::kInstalled) break;
@@ -137,7 +141,7 @@ TEST(SnapshotTransfer, EndsThroughRestartsOfEitherSide) {
 }
 
 TEST(SnapshotSender, SendsTheHeaderAloneAndThenAWindow) {
-  auto sender = NewSender(1, 20);
+  auto sender = NewSender(1, 50);
   TokenBucket bucket = Unlimited();
   std::vector<SnapshotChunk> chunks = sender->Pump(kStart, &bucket);
   ASSERT_EQ(chunks.size(), 1u);
@@ -153,8 +157,20 @@ TEST(SnapshotSender, SendsTheHeaderAloneAndThenAWindow) {
   EXPECT_EQ(sender->Pump(kStart, &bucket).size(), 2u);
 }
 
+TEST(SnapshotSender, KeepsToALimitOfBytesInFlight) {
+  auto sender = NewSender(1, 50);
+  TokenBucket bucket = Unlimited();
+  sender->LimitWindow(2500);
+  sender->Pump(kStart, &bucket);
+  sender->OnAck(kStart, Acked(1, 1));
+  EXPECT_EQ(sender->Pump(kStart, &bucket).size(), 3u);
+  EXPECT_EQ(sender->NextDeadline(bucket), kStart + milliseconds(500));
+  sender->OnAck(kStart, Acked(1, 2));
+  EXPECT_EQ(sender->Pump(kStart, &bucket).size(), 1u);
+}
+
 TEST(SnapshotSender, RepeatsWhatWasNotAcknowledgedAfterAWhileOnly) {
-  auto sender = NewSender(1, 20);
+  auto sender = NewSender(1, 50);
   TokenBucket bucket = Unlimited();
   sender->Pump(kStart, &bucket);
   sender->OnAck(kStart, Acked(1, 1));
@@ -302,7 +318,7 @@ TEST(SnapshotReceiver, RefusesAnEndThatComesTooEarlyAndOtherPositions) {
 }
 
 TEST(SnapshotReceiver, KeepsNoMoreThanAWindowOfChunksThatCameTooEarly) {
-  std::vector<SnapshotChunk> chunks = AllChunks(20);
+  std::vector<SnapshotChunk> chunks = AllChunks(50);
   SnapshotReceiver receiver(chunks[0], kStart);
   std::vector<absl::Cord> data;
   for (size_t i = chunks.size() - 1; i > 0; --i) {

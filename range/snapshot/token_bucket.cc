@@ -20,6 +20,12 @@ TokenBucket::TokenBucket(uint64_t bytes_per_second, uint64_t burst_bytes, Instan
   CHECK_GT(bytes_per_second, 0u);
 }
 
+void TokenBucket::SetRate(Instant now, uint64_t bytes_per_second) {
+  CHECK_GT(bytes_per_second, 0u);
+  MayTake(now);
+  bytes_per_second_ = static_cast<double>(bytes_per_second);
+}
+
 bool TokenBucket::MayTake(Instant now) {
   if (now > filled_at_) {
     const double seconds = std::chrono::duration<double>(now - filled_at_).count();

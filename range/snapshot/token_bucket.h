@@ -17,14 +17,16 @@ class TokenBucket {
   // The bucket starts full. `bytes_per_second` must be positive (CHECK).
   TokenBucket(uint64_t bytes_per_second, uint64_t burst_bytes, consensus::Instant now);
 
+  // The new rate counts from `now` on, and must be positive (CHECK).
+  void SetRate(consensus::Instant now, uint64_t bytes_per_second);
   bool MayTake(consensus::Instant now);
   void Take(uint64_t bytes) { tokens_ -= static_cast<double>(bytes); }
   // Returns the instant from which MayTake is true, which may be in the past.
   consensus::Instant NextAt() const;
 
  private:
-  const double bytes_per_second_;
-  const double burst_bytes_;
+  double bytes_per_second_;
+  double burst_bytes_;
   double tokens_;
   consensus::Instant filled_at_;
 };

@@ -34,8 +34,11 @@ struct StoreOptions {
   uint64_t log_retain_bytes = 64 << 20;
   uint64_t log_retain_dead_bytes = 4 << 20;
   consensus::Duration dead_after = std::chrono::seconds(10);
-  uint64_t snapshot_bytes_per_second = 32 << 20;  // All outgoing snapshots share this rate.
-  size_t snapshots_max = 2;                       // Limits concurrent transfers in each direction.
+  // All outgoing snapshots share one rate. It starts at the first of these, and grows up to the
+  // second while the store fares well. If the second is lower, it is the rate.
+  uint64_t snapshot_bytes_per_second = 32 << 20;
+  uint64_t snapshot_bytes_per_second_max = 256 << 20;
+  size_t snapshots_max = 2;  // Limits concurrent transfers in each direction.
   // Leaders look for garbage this often, and read at least this many rows in one slice [T-7].
   consensus::Duration sweep_interval = std::chrono::seconds(5);
   uint64_t sweep_rows = 1000;

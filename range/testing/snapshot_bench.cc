@@ -25,6 +25,12 @@ using storage::v1::SnapshotHeader;
 
 }  // namespace
 
+void SnapshotBench::FinishJobs() {
+  while (readers.HasDone()) {
+    for (const auto& job : readers.TakeDone()) CHECK(job->Finish(now).ok());
+  }
+}
+
 std::vector<SnapshotChunk> SnapshotBench::ChunksOf(const RangeDescriptor& descriptor) const {
   kv::MemoryEngine source;
   kv::IndexedBatch rows(&source);

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "kv/range_state/range_rows.h"
+#include "range/snapshot/copy_pace.h"
 #include "range/snapshot/incoming_snapshots.h"
 #include "range/snapshot/outgoing_snapshots.h"
 #include "range/snapshot/snapshot_admission.h"
@@ -24,12 +25,18 @@ class SnapshotBench : public LifecycleBench {
   // Returns all chunks of a snapshot of the range at kSnapshotState, as another store sends them.
   std::vector<consensus::SnapshotChunk> ChunksOf(const RangeDescriptor& descriptor) const;
 
-  OutgoingSnapshots outgoing{&options,  ports.engine, &batch,    log.get(),
-                             &replicas, &outbox,      &absorbed, opened_at};
+  // Finishes the jobs that have run, and those that they start.
+  void FinishJobs();
+
+  CopyPace pace{options.snapshot_bytes_per_second, options.snapshot_bytes_per_second_max,
+                opened_at.boot};
+  OutgoingSnapshots outgoing{&options, ports.engine, &batch, log.get(), &replicas,
+                             &outbox,  &absorbed,    &pace,  opened_at};
   SnapshotAdmission admission{&replicas, &tombstones, &absorbed, &starter, &removals, &checks};
   SnapshotInstaller installer{&batch,  log.get(), ports.observer, &replicas,
                               &outbox, &peers,    &starter,       &removals};
-  IncomingSnapshots incoming{&options, ports.engine, &replicas, &outbox, &admission, &installer};
+  IncomingSnapshots incoming{&options,   ports.engine, &replicas, &outbox,
+                             &admission, &installer,   &pace};
 };
 
 }  // namespace rasputin::range

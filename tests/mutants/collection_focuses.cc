@@ -51,6 +51,7 @@ void BulkSnapshots(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) 
   cluster->speed.flush_mean = 5 * kMillisecond;
   cluster->store.log_retain_bytes = cluster->store.log_retain_dead_bytes = 256;
   cluster->store.snapshot_bytes_per_second = 16 << 10;
+  cluster->store.snapshot_bytes_per_second_max = 16 << 10;
   cluster->link.delay_min = 10 * kMillisecond;
   cluster->stores = 4;
   plan->changes = true;

@@ -40,6 +40,7 @@ void DrawLogLimits(ClusterOptions* cluster, Random* random) {
   cluster->store.log_retain_dead_bytes = cluster->store.log_retain_bytes / 4;
   cluster->store.dead_after = random->Between(1, 10) * cluster->store.lease_duration;
   cluster->store.snapshot_bytes_per_second = uint64_t{16 << 10} << random->Below(12);
+  cluster->store.snapshot_bytes_per_second_max = 2 * cluster->store.snapshot_bytes_per_second;
 }
 
 // Often so few that what is replayed after a start takes many turns, with others' words between
@@ -110,6 +111,7 @@ server::FairOptions DrawFair(uint64_t seed) {
 void DrawStore(range::StoreOptions* store, Random* random) {
   store->lease_duration = milliseconds(400);
   store->snapshot_bytes_per_second = 32 << 20;
+  store->snapshot_bytes_per_second_max = 256 << 20;
   store->log_segment_bytes = store->log_reserve_bytes = 32 << 10;
   store->lock_wait_max = milliseconds(random->Between(50, 300));
   store->lock_stale_if_awaited = milliseconds(1 << random->Below(8));

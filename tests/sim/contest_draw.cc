@@ -19,6 +19,7 @@ void DrawContest(ClusterOptions* cluster, WorkloadOptions* workload, FaultPlan* 
   cluster->sample_interval = 200 * kMillisecond;
   cluster->store.lease_duration = std::chrono::milliseconds(1000);
   cluster->store.snapshot_bytes_per_second = 32 << 20;
+  cluster->store.snapshot_bytes_per_second_max = 256 << 20;
   workload->clients = 2;
   workload->think_mean = 200 * kMillisecond;
   *plan = FaultPlan();
