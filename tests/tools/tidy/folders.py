@@ -23,7 +23,7 @@ ORDER = {
     "server/front": "ports admission|heat routing directory history|transactions|client_leases "
                     "changes|range_changes calls access|autopilot",
     "server/front/calls": ". log|object|timeseries",
-    "server/os": "clock|disk|processor|flags|background",
+    "server/os": "clock disk|processor|flags|background|memory",
     "server/telemetry": "metrics logging|audit",
     "server/net": "accept|transport tls rpc services|peer",
     "server/loop": "direct turn runtime|intake",
