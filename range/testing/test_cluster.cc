@@ -5,10 +5,12 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <random>
 
 #include "consensus/wire/frame.h"
 #include "kv/engine/state_hash.h"
 #include "kv/range_state/range_snapshot.h"
+#include "range/testing/seeded_ports.h"
 #include "range/types/descriptor.h"
 #include "rasputin/kv/v1/kv.pb.h"
 
@@ -61,6 +63,8 @@ storage::v1::StoreManifest Manifest(int store, int n) {
 }  // namespace
 
 struct TestCluster::Node : public Transport, public Observer, public Clock {
+  explicit Node(uint64_t seed) : delays(seed), workers(seed) {}
+
   // Messages are encoded and decoded, so that a field which the wire format lacks does not arrive.
   void Send(StoreId to, std::vector<consensus::Message> messages) override {
     absl::StatusOr<consensus::wire::Frame> frame =
@@ -93,7 +97,7 @@ struct TestCluster::Node : public Transport, public Observer, public Clock {
     options.verifies_group_caches = true;
     reported.clear();
     if (cluster->options_.wrap_engine) wrapper = cluster->options_.wrap_engine(id, &engine);
-    Ports ports{&directory, outer_engine(), this, this, this};
+    Ports ports{&directory, outer_engine(), this, this, this, &readers, &workers};
     if (cluster->options_.readers) ports.readers = cluster->options_.readers(id);
     absl::StatusOr<std::unique_ptr<Store>> opened = Store::Open(options, ports, Now());
     if (!opened.ok()) return opened.status();
@@ -106,6 +110,9 @@ struct TestCluster::Node : public Transport, public Observer, public Clock {
   consensus::log::MemoryDirectory directory;
   kv::MemoryEngine engine;
   std::unique_ptr<kv::Engine> wrapper;
+  std::mt19937_64 delays;
+  DelayedReaders readers{[this] { return cluster->now_ms_ + static_cast<int64_t>(delays() % 2); }};
+  ShuffledWorkers workers;
   std::unique_ptr<Store> store;
   std::map<uint64_t, Reported> reported;  // Holds the reports since the last start, by range.
 };
@@ -124,7 +131,7 @@ TestCluster::TestCluster(int n) : TestCluster(OptionsWithMembers(n)) {}
 
 TestCluster::TestCluster(const TestClusterOptions& options) : options_(options) {
   for (int id = 1; id <= std::max(options.members, options.stores); ++id) {
-    auto node = std::make_unique<Node>();
+    auto node = std::make_unique<Node>(options.seed * 100 + static_cast<uint64_t>(id));
     node->cluster = this;
     node->id = id;
     CHECK(Store::Bootstrap(&node->directory, Manifest(id, options.members)).ok());
@@ -191,6 +198,7 @@ void TestCluster::StepNode(Node* node) {
   CarryLeases(node);
   WriteLog(node);
   CarryLeases(node);
+  if (!jobs_stalled_[node->id]) node->readers.RunDue(now_ms_);
   if (before_turn != nullptr) before_turn(node->id);
   const absl::Status status = node->store->RunTurn(now);
   if (const auto peers = node->store->TakeLeasePeers()) node->store->SetLeasePeers(*peers);

@@ -1,7 +1,7 @@
 // A few real stores in one thread, over a perfect network and disks in memory, in virtual time.
 //
 // It serves tests that need whole stores; random faults belong to tests/sim. Time moves in steps of
-// one millisecond. A message and a log write each take one step.
+// one millisecond. A message and a log write each take one step, and a job one or two.
 
 #ifndef RASPUTIN_RANGE_TESTING_TEST_CLUSTER_H_
 #define RASPUTIN_RANGE_TESTING_TEST_CLUSTER_H_
@@ -31,6 +31,7 @@ struct TestClusterOptions {
   std::function<std::unique_ptr<kv::Engine>(int id, kv::Engine* rows)> wrap_engine;
   // If set, it returns the port for the jobs of a store, which must outlive the cluster.
   std::function<Readers*(int id)> readers;
+  uint64_t seed = 1;  // It decides the delays of jobs and the order of tasks.
 };
 
 class TestCluster {
@@ -86,6 +87,8 @@ class TestCluster {
   void HoldFlushes(int id, bool held) { flushes_held_[id] = held; }
   // Until undone, no write of this log is begun.
   void StallLog(int id, bool stalled) { logs_stalled_[id] = stalled; }
+  // Until undone, no job of this store runs or ends.
+  void StallJobs(int id, bool stalled) { jobs_stalled_[id] = stalled; }
   // Sets the lease duration D of stores that start from now on.
   void SetLeaseDuration(consensus::Duration duration) { lease_duration_ = duration; }
   // Until undone, nothing goes from or to the store.
@@ -131,6 +134,7 @@ class TestCluster {
   std::map<int, bool> isolated_;
   std::map<int, bool> flushes_held_;
   std::map<int, bool> logs_stalled_;
+  std::map<int, bool> jobs_stalled_;
   std::map<int, int64_t> wall_error_ms_;
   std::vector<Delivery> in_flight_;
   std::vector<consensus::Event> events_;

@@ -60,6 +60,8 @@ void Cluster::AddNode(const ClockErrors& clock) {
   node.store = options_.store;
   node.bulk = options_.bulk;
   node.speed = options_.speed;
+  node.cold_one_in = options_.cold_one_in;
+  node.task_order = options_.task_order;
   node.front_end = options_.front_ends;
   node.patient_connections = options_.patient_connections;
   node.front = options_.front;

@@ -50,6 +50,13 @@ void DrawTurns(uint64_t seed, ClusterOptions* cluster) {
   if (random.Chance(1.0 / 3)) cluster->store.apply_entries_max = size_t{1} << random.Below(8);
 }
 
+// In half of the seeds some keys or all are cold, and in some many turns pass during a job.
+void DrawJobs(uint64_t seed, ClusterOptions* cluster) {
+  Random random = Random(seed).Fork(34);
+  if (random.Chance(0.5)) cluster->cold_one_in = uint32_t{1} << random.Below(5);
+  if (random.Chance(0.25)) cluster->speed.job_wait_mean = random.Between(300, 4000) * kMicrosecond;
+}
+
 // So eager that ranges merge again within a run, and split again under its load.
 void DrawAutopilot(ClusterOptions* cluster, Random random) {
   cluster->autopilot.enabled = cluster->front_ends && random.Chance(0.5);
@@ -153,6 +160,8 @@ ClusterOptions DrawCluster(const SimulationOptions& options, Random* random) {
   ClusterOptions cluster;
   cluster.seed = options.seed;
   cluster.trace = options.trace;
+  cluster.task_order = options.task_order;
+  DrawJobs(options.seed, &cluster);
   int members = random->Chance(0.6) ? 3 : 5;
   if (options.stores_max != 0) members = std::min(members, options.stores_max);
   cluster.replicas = members == 5 && random->Chance(0.5) ? 5 : 3;

@@ -66,6 +66,7 @@ void JudgeTurns(Cluster* cluster) {
 void CountCluster(Cluster* cluster, Report* report) {
   const Checkers::Counters& counters = cluster->checkers().counters();
   report->violation = cluster->checkers().violation();
+  for (int i = 0; i < cluster->stores(); ++i) cluster->node(i).HashRows();
   report->hash = cluster->scheduler().hash();
   report->stores = cluster->stores();
   report->simulated = cluster->scheduler().now();
@@ -92,6 +93,11 @@ void CountCluster(Cluster* cluster, Report* report) {
     report->looks_for_space += node.looks_for_space;
     report->engine_stalls += node.engine_stalls;
     report->engine_failures += node.engine_failures;
+    const range::DelayedReaders::Counters& jobs = cluster->node(i).readers().counters();
+    cluster->coverage().Hit(Situation::kJobOvertaken, jobs.overtaken);
+    cluster->coverage().Hit(Situation::kJobStalled, node.jobs_stalled);
+    cluster->coverage().Hit(Situation::kDiedWithAJob, jobs.dropped);
+    cluster->coverage().Hit(Situation::kTasksReordered, cluster->node(i).workers().reordered());
     cluster->coverage().Hit(Situation::kTornTailAtARestart, node.torn_tails);
     cluster->coverage().Hit(Situation::kDiedWhileWriting, node.kills_during_write);
     cluster->coverage().Hit(Situation::kStoppedByItsDisk, node.disk_errors + node.engine_failures);

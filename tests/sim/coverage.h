@@ -116,6 +116,11 @@ enum class Situation : uint8_t {
   kTokenEndedWithItsParent,
   kRevokedTokenRefused,
   kUsersSharedARequestId,
+  // Jobs and tasks.
+  kJobOvertaken,
+  kJobStalled,
+  kDiedWithAJob,
+  kTasksReordered,
   // Processes.
   kTornTailAtARestart,
   kDiedWhileWriting,

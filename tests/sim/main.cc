@@ -40,6 +40,7 @@ ABSL_FLAG(bool, damage, false, "also damage the disks of a minority, which has t
 ABSL_FLAG(bool, placement, false, "placement controllers act in every seed, not just in some");
 ABSL_FLAG(bool, contest, false, "every seed has five voters that keep electing, not just some");
 ABSL_FLAG(bool, trace, false, "print every event to standard error");
+ABSL_FLAG(bool, task_orders, false, "run each seed with two orders of tasks and compare the bytes");
 ABSL_FLAG(bool, twice, false, "run each seed twice and compare the hashes");
 ABSL_FLAG(bool, keep_going, true, "go on after a failing seed");
 ABSL_FLAG(bool, verbose, false, "one line per seed");
@@ -119,6 +120,7 @@ std::string ReplayCommand(const SimulationOptions& options) {
   if (absl::GetFlag(FLAGS_mutant) != 0) {
     command += " --mutant=" + std::to_string(absl::GetFlag(FLAGS_mutant));
   }
+  if (options.compare_task_orders) command += " --task_orders";
   return command + " --trace";
 }
 
@@ -259,6 +261,7 @@ SimulationOptions OptionsFromFlags(uint64_t seed) {
   options.damage = absl::GetFlag(FLAGS_damage);
   options.placement = absl::GetFlag(FLAGS_placement);
   options.contest = absl::GetFlag(FLAGS_contest);
+  options.compare_task_orders = absl::GetFlag(FLAGS_task_orders);
   options.trace = absl::GetFlag(FLAGS_trace);
   for (const std::string& name : absl::GetFlag(FLAGS_without)) options.without.insert(name);
   options.stores_max = absl::GetFlag(FLAGS_stores);

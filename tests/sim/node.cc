@@ -6,7 +6,9 @@
 
 #include <algorithm>
 
+#include "consensus/wire/frame.h"
 #include "kv/engine/bulk_values.h"
+#include "kv/engine/state_hash.h"
 
 namespace rasputin::sim {
 namespace {
@@ -46,6 +48,7 @@ Node::Node(const NodeOptions& options, Scheduler* scheduler, const Random& rando
       clock_(options.clock) {
   options_.store.verifies_sessions = true;
   options_.store.seed = random_.Next();
+  engine_.SetCold(random_.Fork(3).Next(), options.cold_one_in);
   directory_.SetHook([this](DiskOperation operation, const std::string&) {
     if (operation == DiskOperation::kSync && fail_unfinished_sync_) {
       return absl::InternalError("simulated: the process ended before the sync did");
@@ -122,6 +125,8 @@ absl::StatusOr<std::unique_ptr<range::Store>> Node::OpenStore() {
   ports.transport = this;
   ports.observer = this;
   ports.clock = this;
+  ports.readers = &readers_;
+  ports.workers = &workers_;
   if (options_.bulk.has_value()) {
     auto opened = kv::BulkEngine::Open(*options_.bulk, &engine_, bulk_disk_.files());
     if (!opened.ok()) return opened.status();
@@ -292,6 +297,7 @@ void Node::End(CrashKind crash) {
   completed_writes_.clear();
   new_peers_.reset();
   shutdown_requested_ = turn_requested_ = lease_turn_requested_ = write_due_ = flushing_ = false;
+  jobs_due_ = false;
   loop_timer_ = lease_timer_ = 0;
   paused_until_ = 0;
   waiting_.clear();
@@ -359,6 +365,7 @@ void Node::ReleaseLoop() {
 
 void Node::StallDisk(bool stalled) {
   disk_stalled_ = stalled;
+  if (!stalled && std::exchange(jobs_due_, false)) Schedule(0, "jobs", &Node::RunJobs);
   if (stalled || !write_due_) return;
   write_due_ = false;
   Schedule(options_.speed.sync_min, "write", &Node::CompleteWrite);
@@ -480,6 +487,28 @@ void Node::Turn() {
   StartWrite();
   StartFlush();
   ArmTimers();
+}
+
+// Some jobs go to the disk, and are then as slow as its syncs.
+RealTime Node::DrawJobWait() {
+  const MachineSpeed& speed = options_.speed;
+  RealTime wait = job_random_.ExponentialNs(speed.job_wait_mean);
+  if (job_random_.Chance(0.25)) {
+    const bool tail = job_random_.Chance(speed.sync_tail_chance);
+    wait += job_random_.ExponentialNs(tail ? speed.sync_tail_mean : speed.sync_mean_extra);
+  }
+  Schedule(wait, "jobs", &Node::RunJobs);
+  return scheduler_->now() + wait;
+}
+
+void Node::RunJobs() {
+  counters_.jobs_stalled += disk_stalled_;
+  jobs_due_ |= disk_stalled_;
+  if (!disk_stalled_ && readers_.RunDue(scheduler_->now())) RequestTurn();
+}
+
+void Node::HashRows() {
+  if (options_.task_order) scheduler_->Hash(kv::StateHash(engine_, "", "").value_or(0));
 }
 
 void Node::RequestLeaseTurn() {
@@ -622,6 +651,7 @@ void Node::CompleteFlush() {
   flushing_ = false;
   ++counters_.flushes;
   engine_.CompleteFlush();
+  HashRows();
   // Now and then compactions follow, which read everything.
   if (engine_.DamagedRows() > 0 && random_.Chance(kCompactionChance)) {
     engine_.FailWrites(absl::DataLossError("simulated: a compaction met a damaged block"));
@@ -657,7 +687,10 @@ void Node::Submit(range::Request request, RealTime time_left, Reply reply) {
   if (!alive()) return;
   const uint64_t id = next_waiter_++;
   auto waiter = std::make_unique<Waiter>();
-  waiter->reply = std::move(reply);
+  waiter->reply = [this, reply = std::move(reply)](range::Response response) {
+    if (options_.task_order) scheduler_->Hash(std::string(response.body));
+    reply(std::move(response));
+  };
   request.completion = waiter.get();
   request.deadline = Now().boot + consensus::Duration(time_left);
   waiters_.emplace(id, std::move(waiter));
@@ -732,6 +765,7 @@ std::vector<range::ReplicaStatus> Node::ListReplicas() const {
 }
 
 void Node::Send(range::StoreId to, std::vector<consensus::Message> messages) {
+  if (options_.task_order) scheduler_->Hash(std::string(consensus::wire::EncodeFrame(messages)));
   listener_->SendGroupMessages(options_.number, static_cast<int>(to.value()) - 1,
                                std::move(messages));
 }

@@ -1,8 +1,9 @@
 // One simulated machine: a disk, an engine, clocks, and a process that runs the real Store.
 //
 // Plays the parts that threads play in the server: the executor (turns), the log writer (one job at
-// a time, each takes simulated time), the store lease thread. Every one of them may be paused, slow
-// or killed at any event. Not responsible for what connects machines (cluster.h). Not thread-safe.
+// a time, each takes simulated time), the store lease thread, the readers and the workers. Every
+// one of them may be paused, slow or killed at any event. Not responsible for what connects
+// machines (cluster.h). Not thread-safe.
 //
 // Invariant: while the process is dead, nothing of it runs: every scheduled event carries the
 // incarnation it belongs to.
@@ -25,6 +26,7 @@
 #include "kv/bulk/bulk_engine.h"
 #include "kv/engine/testing/memory_engine.h"
 #include "range/store.h"
+#include "range/testing/seeded_ports.h"
 #include "tests/sim/bulk_disk.h"
 #include "tests/sim/front_desk.h"
 #include "tests/sim/random.h"
@@ -41,7 +43,8 @@ struct MachineSpeed {
   RealTime sync_mean_extra = 300 * kMicrosecond;
   double sync_tail_chance = 0;  // Of a sync that takes far longer.
   RealTime sync_tail_mean = 100 * kMillisecond;
-  RealTime flush_mean = 50 * kMillisecond;  // Of an engine's flush.
+  RealTime flush_mean = 50 * kMillisecond;     // Of an engine's flush.
+  RealTime job_wait_mean = 30 * kMicrosecond;  // Before a job runs, and again before it is done.
 };
 
 struct NodeOptions {
@@ -50,6 +53,10 @@ struct NodeOptions {
   std::optional<kv::BulkOptions> bulk;  // Without these, no value is separated.
   ClockErrors clock;
   MachineSpeed speed;
+  uint32_t cold_one_in = 0;  // See MemoryEngine::SetCold.
+  // If this is set, it changes the order of tasks and nothing else, and the run's hash also covers
+  // the bytes of messages, answers and rows.
+  std::optional<uint64_t> task_order;
   bool front_end = false;      // The process has one, which takes calls and forwards.
   server::FrontOptions front;  // Seed and book are the node's own.
   // Connections are checked once a second, not for each request, so that long waits are normal.
@@ -116,6 +123,7 @@ class Node : private range::Transport, private range::Observer, private range::C
     uint64_t kills_with_dead_values = 0;
     uint64_t bulk_backlogs = 0;  // Large entries had to wait for a sync.
     uint64_t reserves_spent = 0;
+    uint64_t jobs_stalled = 0;  // Jobs were due while the disk was stalled.
   };
 
   Node(const NodeOptions& options, Scheduler* scheduler, const Random& random,
@@ -211,6 +219,10 @@ class Node : private range::Transport, private range::Observer, private range::C
   const FrontDesk* front_desk() const { return front_desk_.get(); }
   int number() const { return options_.number; }
   const Counters& counters() const { return counters_; }
+  const range::DelayedReaders& readers() const { return readers_; }
+  const range::ShuffledWorkers& workers() const { return workers_; }
+  // Adds the rows to the run's hash; see NodeOptions::task_order.
+  void HashRows();
   // Of all processes so far.
   range::StoreCounters store_counters() const;
   // Holds what all processes of the store have reported, by range and term.
@@ -271,6 +283,9 @@ class Node : private range::Transport, private range::Observer, private range::C
   void Turn();
   void SubmitPending(const consensus::ClockReading& now);
   void ChangePending(const consensus::ClockReading& now);
+  // Schedules the end of a job's wait, and returns its time.
+  RealTime DrawJobWait();
+  void RunJobs();
   void RequestLeaseTurn();
   void LeaseTurn();
   void ArmTimers();
@@ -297,6 +312,9 @@ class Node : private range::Transport, private range::Observer, private range::C
   BulkDisk bulk_disk_{&engine_};
   std::unique_ptr<kv::BulkEngine> bulk_engine_;
   std::string scrubbed_to_;
+  Random job_random_ = random_.Fork(1);
+  range::DelayedReaders readers_{[this] { return DrawJobWait(); }};
+  range::ShuffledWorkers workers_{random_.Fork(2).Next() ^ options_.task_order.value_or(0)};
   std::unique_ptr<range::Store> store_;
   std::unique_ptr<FrontDesk> front_desk_;
   server::VersionPort* versions_ = nullptr;
@@ -360,6 +378,7 @@ class Node : private range::Transport, private range::Observer, private range::C
   consensus::DualInstant write_started_;
   std::optional<KillKind> kill_at_next_write_;
   bool write_due_ = false;  // Would be complete, but the disk is stalled.
+  bool jobs_due_ = false;   // The same holds for jobs.
   bool flushing_ = false;
   bool syncing_bulk_ = false;
 

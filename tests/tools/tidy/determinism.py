@@ -39,8 +39,9 @@ _MAY_USE = {
         r"^kv/(?:(?:\w+/)*\w*rocks\w*|bulk/\w+|engine/(?:value_watch|no_wait))\.(?:h|cc)$"
         # The executors read the rights, and release the answers that they have sent.
         r"|^server/front/(?:access/rights_holder|admission/answer_gauge)\.(?:h|cc)$"),
-    # Its generator gets its seed as an argument.
-    "randomness": re.compile(r"^server/front/transactions/attempt_numbers\.h$"),
+    # Their generators get their seeds as arguments.
+    "randomness": re.compile(r"^server/front/transactions/attempt_numbers\.h$"
+                             r"|^range/testing/(?:seeded_ports\.h|test_cluster\.cc)$"),
 }
 
 

@@ -1,0 +1,49 @@
+// See seeded_ports.h.
+
+#include "range/testing/seeded_ports.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <numeric>
+
+namespace rasputin::range {
+
+void DelayedReaders::Start(uint64_t /*queue*/, std::unique_ptr<Job> job) {
+  waiting_.emplace(draw_end_(), Waiting{std::move(job), ++started_, false});
+}
+
+void DelayedReaders::Drain() {
+  counters_.dropped += waiting_.size() + done_.size();
+  waiting_.clear();
+  done_.clear();
+}
+
+bool DelayedReaders::RunDue(int64_t now) {
+  while (!waiting_.empty() && waiting_.begin()->first <= now) {
+    Waiting due = std::move(waiting_.begin()->second);
+    waiting_.erase(waiting_.begin());
+    if (std::exchange(due.has_run, true)) {
+      counters_.overtaken += due.number < highest_done_;
+      highest_done_ = std::max(highest_done_, due.number);
+      done_.push_back(std::move(due.job));
+    } else {
+      due.job->Run();
+      waiting_.emplace(draw_end_(), std::move(due));
+    }
+  }
+  return !done_.empty();
+}
+
+void ShuffledWorkers::ForEach(size_t count, absl::FunctionRef<void(size_t)> task) {
+  CHECK(!std::exchange(forked_, true)) << "a task has forked";
+  std::vector<size_t> order(count);
+  std::iota(order.begin(), order.end(), 0);
+  // std::shuffle differs between standard libraries.
+  for (size_t i = count; i > 1; --i) std::swap(order[i - 1], order[random_() % i]);
+  reordered_ += !std::is_sorted(order.begin(), order.end());
+  for (const size_t number : order) task(number);
+  forked_ = false;
+}
+
+}  // namespace rasputin::range
