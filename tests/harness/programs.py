@@ -1,6 +1,7 @@
 """Finds rasputind and rasputin.
 
 Today's programs are in $RASPUTIN_BIN, or else in the runfiles of a test, or else in bazel-bin.
+$RASPUTIN_SERVER replaces the server alone, for example by one with a sanitizer.
 """
 
 import os
@@ -31,4 +32,5 @@ def bin_folder() -> str:
 
 
 TODAY = Programs.of(bin_folder())
+TODAY = TODAY._replace(rasputind=os.environ.get("RASPUTIN_SERVER", TODAY.rasputind))
 RASPUTIND, RASPUTIN = TODAY

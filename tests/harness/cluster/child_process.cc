@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include <chrono>
+#include <cstdlib>
 #include <thread>
 
 namespace rasputin::process {
@@ -20,6 +21,8 @@ ChildProcess::~ChildProcess() {
 
 void ChildProcess::Start(std::vector<std::string> arguments, const std::string& output_file) {
   CHECK_EQ(pid_, 0) << arguments[0] << " runs already";
+  const char* other_server = getenv("RASPUTIN_SERVER");
+  if (other_server != nullptr && arguments[0] == "server/rasputind") arguments[0] = other_server;
   std::vector<char*> argv;
   for (std::string& argument : arguments) argv.push_back(argument.data());
   argv.push_back(nullptr);
