@@ -161,7 +161,7 @@ start_node() {  # NODE
   local command=("$rasputind" --listen-host=127.0.0.1 --advertise-host=127.0.0.1
     --peer-port="$(peer_port "$1")" --cli-port="$(client_port "$1")"
     --http-port="$(http_port "$1")" --storage-dir="$home/data" --logfile="$home/log"
-    --seed-peers="$(all_of peer_port "$seeds")")
+    --memory-percent=$((100 / nodes)) --seed-peers="$(all_of peer_port "$seeds")")
   printf '#!/bin/bash\n# Starts node %s again; Ctrl-C stops it.\nexec %s\n' "$1" \
     "$(printf '%q ' "${command[@]}")" >"$home/start.sh"
   chmod +x "$home/start.sh"

@@ -36,6 +36,7 @@
 #include "server/os/flags/flags.h"
 #include "server/os/flags/log_format.h"
 #include "server/os/flags/text.h"
+#include "server/os/processor/kernel_files.h"
 #include "server/telemetry/logging/log_line.h"
 #include "server/telemetry/logging/message_log.h"
 
@@ -188,7 +189,8 @@ void TakeProtobufLine(google::protobuf::LogLevel level, const char* file, int li
 
 Flags ReadFlags(int argc, char** argv) {
   const std::vector<std::string> arguments(argv + 1, argv + argc);
-  absl::StatusOr<Flags> flags = rasputin::server::ParseFlags(arguments);
+  absl::StatusOr<Flags> flags =
+      rasputin::server::ParseFlags(arguments, rasputin::server::KernelFiles("").ReadMemoryBytes());
   if (flags.ok() ? flags->log_as_json : rasputin::server::AsksForJsonLog(arguments)) {
     g_format = LogFormat::kJson;
   }

@@ -74,8 +74,6 @@ spec:
             - --http-port=9090
             - --storage-dir=/var/lib/rasputin/data
             - --locality=zone=$(ZONE)
-            - --client-memory-bytes=268435456
-            - --peer-memory-bytes=268435456
           env:
             - name: POD_NAME
               valueFrom:
@@ -138,6 +136,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 3
+          # The node fits its caches and buffers to the limit of memory; a quarter caches data.
           # No CPU limit: a throttled process does not renew its leases in time.
           resources:
             requests:

@@ -97,6 +97,8 @@ consensus::CoreOptions ReplicaStarter::GroupOptions() const {
   core.election_delay_min = options_->lease_duration / 8;
   core.election_delay_max = options_->lease_duration / 2;
   core.retry_interval = options_->lease_duration / 10;
+  core.max_inflight_bytes = options_->in_flight_bytes_max;
+  core.max_uncommitted_bytes = options_->uncommitted_bytes_max;
   core.max_append_bytes = options_->append_bytes_max;
   core.verifies_caches = options_->verifies_group_caches;
   core.seed = options_->seed;

@@ -23,6 +23,9 @@ struct StoreOptions {
   int64_t clock_start_us = 0;
   // An operator wants the ranges that this store leads taken back from the future [T-60].
   bool rewinds_versions = false;
+  // These limit a range's entries that one follower has not acknowledged, and that no quorum has.
+  uint64_t in_flight_bytes_max = 16 << 20;
+  uint64_t uncommitted_bytes_max = 64 << 20;
   uint64_t log_segment_bytes = 16 << 20;
   uint64_t log_reserve_bytes = 64 << 20;
   uint64_t log_cache_bytes = 64 << 20;

@@ -27,10 +27,12 @@
 #include "server/loop/direct/direct_metrics.h"
 #include "server/loop/direct/direct_reader.h"
 #include "server/loop/runtime/flag_options.h"
+#include "server/loop/runtime/memory_options.h"
 #include "server/loop/turn/event_loop.h"
 #include "server/net/peer/peer_listener.h"
 #include "server/node/bootstrap/random_id.h"
 #include "server/os/clock/clock.h"
+#include "server/os/memory/free_pages.h"
 #include "server/status/health/security_report.h"
 #include "server/status/health/status_page.h"
 #include "server/telemetry/metrics/process_metrics.h"
@@ -71,7 +73,7 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
       runtime_(flags, &registry_, fatal_),
       listeners_(&registry_, runtime_.access()),
       links_(info_.peer_address, LeaseRulesOf(flags), &registry_, runtime_.loop(),
-             runtime_.lease_thread(), tls_.handshaker()),
+             runtime_.lease_thread(), tls_.handshaker(), PeerQueueBytes(flags.memory_bytes)),
       dispatch_(&catalog_, &registry_, runtime_.loop(), [this] { return bootstrap_.StartInit(); }),
       bootstrap_(info_, static_cast<int>(flags.first_replicas), &store_, &slow_work_,
                  BootstrapPorts()),
@@ -143,6 +145,8 @@ absl::Status Node::Start() {
   if (store_.is_open()) identity_check_.WatchLateSeeds(*store_.manifest());
   tls_.Start();
   PollHealth();
+  TrimMemory();
+  LOG_IF(INFO, flags_.memory_bytes != 0) << DescribeMemory(flags_) << ". event=memory-planned";
   LOG(INFO) << "Node " << info_.peer_address << " serves clients at " << info_.client_address
             << (store_.is_open() ? "" : "; it waits to be initialised or to join")
             << ". event=node-started";
@@ -379,6 +383,12 @@ void Node::PollHealth() {
     runtime_.access()->RunWithin(kHealthPollPeriod, [this] { dispatch_.health()->Review(); });
   }
   slow_work_.AddAfter(kHealthPollPeriod, [this] { PollHealth(); });
+}
+
+void Node::TrimMemory() {
+  if (slow_work_.shutting_down()) return;
+  ReleaseFreePages(FreePageBytesMax(flags_.memory_bytes));
+  slow_work_.AddAfter(std::chrono::milliseconds(500), [this] { TrimMemory(); });
 }
 
 NodeReporter::Ports Node::ReporterPorts() {

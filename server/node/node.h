@@ -95,6 +95,8 @@ class Node {
   void MarkStopping();
   // Keeps those who watch gRPC's health up to date, until the node stops.
   void PollHealth();
+  // Keeps the allocator's free memory within its share, until the node stops.
+  void TrimMemory();
   // Returns why the store that this node once had is gone, or an empty string.
   std::string LostText();
 

@@ -11,6 +11,7 @@
 #include "client/identity/token.h"
 #include "consensus/core/types.h"
 #include "range/load/split_rules.h"
+#include "server/loop/runtime/memory_options.h"
 #include "server/os/processor/processor_gauge.h"
 
 namespace rasputin::server {
@@ -125,6 +126,7 @@ kv::RocksOptions RocksOptionsOf(const Flags& flags, const std::string& state_pat
   rocks.path = state_path;
   rocks.block_cache_bytes = flags.block_cache_bytes;
   rocks.table_bytes = flags.table_bytes;
+  FitToMemory(flags.memory_bytes, &rocks);
   return rocks;
 }
 
@@ -133,6 +135,7 @@ kv::BulkOptions BulkOptionsOf(const Flags& flags) {
   if (flags.bulk_free_bytes_min != Flags().bulk_free_bytes_min)
     bulk.free_bytes_min = flags.bulk_free_bytes_min;
   bulk.reserve_bytes_max = flags.bulk_reserve_bytes;
+  FitToMemory(flags.memory_bytes, &bulk);
   return bulk;
 }
 
@@ -151,6 +154,7 @@ range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed) {
   options.async_window_bytes = flags.async_window_bytes;
   options.log_live_bytes_max = flags.log_live_bytes_max;
   options.split = SplitRulesOf(flags);
+  FitToMemory(flags.memory_bytes, &options);
   return options;
 }
 
@@ -171,6 +175,7 @@ FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed) {
   front.autopilot = AutopilotOptionsOf(flags);
   SetPlacement(flags, &front);
   SetRights(flags, &front);
+  FitToMemory(flags.memory_bytes, &front);
   front.disk_space = [path = flags.storage_dir] { return ReadDiskSpace(path); };
   front.processor_load = [gauge = ProcessorGauge()](consensus::Instant now) mutable {
     return gauge.Measure(now);

@@ -25,12 +25,14 @@ ReplicateLink::Dropped AddDroppedCounters(MetricsRegistry* registry) {
 }  // namespace
 
 PeerLinks::PeerLinks(std::string own_address, const LeaseRules& rules, MetricsRegistry* registry,
-                     EventLoop* loop, LeaseThread* lease_thread, Handshaker* handshaker)
+                     EventLoop* loop, LeaseThread* lease_thread, Handshaker* handshaker,
+                     size_t queued_bytes_max)
     : own_address_(std::move(own_address)),
       registry_(registry),
       loop_(loop),
       lease_thread_(lease_thread),
-      handshaker_(handshaker) {
+      handshaker_(handshaker),
+      queued_bytes_max_(queued_bytes_max) {
   hello_.lease_duration = rules.lease_duration;
   hello_.clock_rate_error_max_ppb = rules.clock_rate_error_max_ppb;
   hello_.known_version = range::kNewestClusterVersion;
@@ -73,11 +75,12 @@ std::unique_ptr<ReplicateLink> PeerLinks::MakeLink(StoreId store, const std::str
   if (!dropped_.has_value()) dropped_ = AddDroppedCounters(registry_);
   consensus::wire::Hello hello = HelloTo(store);
   hello.peer_address = own_address_;
-  auto link =
-      std::make_unique<ReplicateLink>(hello, *dropped_, ReplicateLink::Sent(registry_),
-                                      [loop = loop_, store](const std::vector<uint64_t>& not_sent) {
-                                        loop->OnPeerBroken(store, not_sent);
-                                      });
+  auto link = std::make_unique<ReplicateLink>(
+      hello, *dropped_, ReplicateLink::Sent(registry_),
+      [loop = loop_, store](const std::vector<uint64_t>& not_sent) {
+        loop->OnPeerBroken(store, not_sent);
+      },
+      queued_bytes_max_);
   link->SetStream(OutboundStream::Make(address, kReplicatePath, queue_, link.get(), handshaker_));
   return link;
 }

@@ -39,7 +39,8 @@ class PeerLinks {
 
   // The objects that are passed by pointer must outlive this one.
   PeerLinks(std::string own_address, const LeaseRules& rules, MetricsRegistry* registry,
-            EventLoop* loop, LeaseThread* lease_thread, Handshaker* handshaker = nullptr);
+            EventLoop* loop, LeaseThread* lease_thread, Handshaker* handshaker = nullptr,
+            size_t queued_bytes_max = ReplicateLink::kQueuedBytesMax);
 
   // Makes the links from the store of `manifest` to `addresses`, which are keyed by store id. These
   // and all later links use `queue`, which must be the first executor's.
@@ -60,6 +61,7 @@ class PeerLinks {
   EventLoop* const loop_;
   LeaseThread* const lease_thread_;
   Handshaker* const handshaker_;  // It is null without TLS.
+  const size_t queued_bytes_max_;
   StoreHosts hosts_;
   consensus::wire::Hello hello_;  // It holds what the greetings to all stores have in common.
   EventQueue* queue_ = nullptr;

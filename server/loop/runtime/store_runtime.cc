@@ -5,6 +5,7 @@
 #include <glog/logging.h>
 
 #include <chrono>
+#include <cmath>
 #include <cstdint>
 #include <thread>
 #include <utility>
@@ -12,6 +13,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "server/loop/runtime/executor_count.h"
 #include "server/loop/runtime/flag_options.h"
 #include "server/os/clock/clock.h"
 
@@ -23,10 +25,31 @@ StoreRuntime::StoreRuntime(const Flags& flags, MetricsRegistry* registry, EventL
       recorder_(registry),
       disk_watch_(flags.storage_dir, std::chrono::milliseconds(flags.lease_duration_ms) / 2),
       turn_watch_(flags.storage_dir, std::chrono::milliseconds(flags.lease_duration_ms) / 2),
+      readers_(static_cast<size_t>(std::ceil(UsableCores())), [this] { executor_.Wake(); }),
+      workers_(flags.turn_threads != 0 ? flags.turn_threads : ExecutorsFor(UsableCores())),
       loop_(registry, &recorder_, fatal_),
       executor_(&loop_),
       access_(&loop_),
-      lease_thread_(LeasePorts(), LeaseRulesOf(flags)) {}
+      lease_thread_(LeasePorts(), LeaseRulesOf(flags)) {
+  AddPoolMetrics(registry);
+}
+
+void StoreRuntime::AddPoolMetrics(MetricsRegistry* registry) const {
+  registry->AddCounterSource("rasputin_jobs_total",
+                             "Jobs that have run beside the event loop, such as scans and reads "
+                             "from the disk.",
+                             [this] { return readers_.counts().ended; });
+  const char* const help = "Jobs that wait for a thread or are running.";
+  registry->AddGauge(
+      "rasputin_jobs_under_way", help, [this] { return readers_.counts().queued; },
+      "state=\"queued\"");
+  registry->AddGauge(
+      "rasputin_jobs_under_way", help, [this] { return readers_.counts().running; },
+      "state=\"running\"");
+  registry->AddCounterSource("rasputin_worker_tasks_total",
+                             "Tasks of turns that other threads took from the event loop.",
+                             [this] { return workers_.tasks_taken(); });
+}
 
 LeaseThread::Ports StoreRuntime::LeasePorts() {
   LeaseThread::Ports ports;
@@ -67,6 +90,8 @@ absl::StatusOr<std::unique_ptr<range::Store>> StoreRuntime::Open(
   ports.transport = &loop_;
   ports.observer = &loop_;
   ports.clock = &loop_;
+  ports.readers = &readers_;
+  ports.workers = &workers_;
   absl::StatusOr<std::unique_ptr<range::Store>> opened =
       range::Store::Open(options, ports, ReadClocks());
   if (opened.ok()) return opened;

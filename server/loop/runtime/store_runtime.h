@@ -1,5 +1,5 @@
 // Owns the engine, the event loop and the threads that drive a store, and connects them. The
-// threads are the executors, the lease thread and the log writer.
+// threads are the executors, the lease thread, the log writer, the readers and the workers.
 //
 // The methods that change state are called one at a time, in the order in which they are declared.
 // Open and Attach are left out if the node never gets a store. Any thread may call Trouble and the
@@ -30,6 +30,8 @@
 #include "server/loop/turn/lease_thread.h"
 #include "server/loop/turn/log_writer.h"
 #include "server/loop/turn/turn_watch.h"
+#include "server/os/background/reader_pool.h"
+#include "server/os/background/worker_pool.h"
 #include "server/os/disk/disk_engine.h"
 #include "server/os/flags/flags.h"
 #include "server/telemetry/logging/event_recorder.h"
@@ -82,6 +84,7 @@ class StoreRuntime {
   const TurnWatch& turn_watch() const { return turn_watch_; }
 
  private:
+  void AddPoolMetrics(MetricsRegistry* registry) const;
   LeaseThread::Ports LeasePorts();
   // Returns false if a step of the shutdown has not ended by the deadline.
   bool AwaitHandover(consensus::Instant deadline);
@@ -93,6 +96,8 @@ class StoreRuntime {
   DiskWatch disk_watch_;
   TurnWatch turn_watch_;
   std::unique_ptr<DiskEngine> disk_;
+  ReaderPool readers_;
+  WorkerPool workers_;
   EventLoop loop_;
   Executor executor_;
   LoopAccess access_;

@@ -58,8 +58,9 @@ ReplicateLink::Sent::Sent(MetricsRegistry* registry)
 }
 
 ReplicateLink::ReplicateLink(const wire::Hello& hello, const Dropped& dropped, const Sent& sent,
-                             OnBroken on_broken)
-    : hello_(hello),
+                             OnBroken on_broken, size_t queued_bytes_max)
+    : queued_bytes_max_(queued_bytes_max),
+      hello_(hello),
       dropped_(dropped),
       sent_(sent),
       on_broken_(std::move(on_broken)),
@@ -75,14 +76,14 @@ void ReplicateLink::Send(std::vector<consensus::Message> messages) {
     message_bytes_ += bytes;
     messages_.emplace_back(std::move(message), bytes);
   }
-  DropOldest(&messages_, kQueuedBytesMax, &message_bytes_, dropped_.messages);
+  DropOldest(&messages_, queued_bytes_max_, &message_bytes_, dropped_.messages);
 }
 
 bool ReplicateLink::Send(ForwardRequest request) {
   if (!stream_->Up()) return false;
   wire::ForwardRequest frame = ToFrame(std::move(request));
   const size_t bytes = wire::EncodedBytes(frame);
-  if (!requests_.empty() && request_bytes_ + bytes > kQueuedBytesMax) {
+  if (!requests_.empty() && request_bytes_ + bytes > queued_bytes_max_) {
     dropped_.requests->Increment();
     return false;
   }
@@ -98,7 +99,7 @@ void ReplicateLink::Send(const ForwardReply& reply) {
   const size_t bytes = wire::EncodedBytes(frame);
   reply_bytes_ += bytes;
   replies_.emplace_back(std::move(frame), bytes);
-  DropOldest(&replies_, kQueuedBytesMax, &reply_bytes_, dropped_.replies);
+  DropOldest(&replies_, queued_bytes_max_, &reply_bytes_, dropped_.replies);
 }
 
 void ReplicateLink::Flush() {

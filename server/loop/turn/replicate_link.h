@@ -28,8 +28,8 @@ namespace rasputin::server {
 
 class ReplicateLink final : public FrameSource {
  public:
-  // Bytes that wait at most, of each kind: sixteen full frames, so that a short stall of a loaded
-  // peer drops nothing.
+  // Bytes that wait at most, of each kind, unless memory is short: sixteen full frames, so that a
+  // short stall of a loaded peer drops nothing.
   static constexpr size_t kQueuedBytesMax = size_t{64} << 20;
   // Bytes from which a frame takes no further element.
   static constexpr size_t kFrameBytes = size_t{4} << 20;
@@ -51,7 +51,7 @@ class ReplicateLink final : public FrameSource {
   };
 
   ReplicateLink(const consensus::wire::Hello& hello, const Dropped& dropped, const Sent& sent,
-                OnBroken on_broken);
+                OnBroken on_broken, size_t queued_bytes_max = kQueuedBytesMax);
 
   // Must be called once before anything is sent.
   void SetStream(std::unique_ptr<OutboundStream> stream);
@@ -60,9 +60,9 @@ class ReplicateLink final : public FrameSource {
   bool nobody_listens() const { return nobody_listens_; }
 
   void Send(std::vector<consensus::Message> messages);
-  // False: the stream is not up, or kQueuedBytesMax wait; nothing was queued.
+  // False: the stream is not up, or its queue is full; nothing was queued.
   bool Send(ForwardRequest request);
-  // Waits until a stream is up; the oldest are dropped beyond kQueuedBytesMax.
+  // Waits until a stream is up; the oldest are dropped from a full queue.
   void Send(const ForwardReply& reply);
   // Gives what is queued to the stream if it is free.
   void Flush();
@@ -78,6 +78,7 @@ class ReplicateLink final : public FrameSource {
 
   bool Empty() const { return messages_.empty() && requests_.empty() && replies_.empty(); }
 
+  const size_t queued_bytes_max_;
   const consensus::wire::Hello hello_;
   const Dropped dropped_;
   const Sent sent_;

@@ -21,6 +21,7 @@
 #include "absl/time/civil_time.h"
 #include "client/route/host_port.h"
 #include "server/os/flags/config_file.h"
+#include "server/os/flags/memory_share.h"
 #include "server/os/flags/text.h"
 #include "server/os/flags/values.h"
 
@@ -37,6 +38,7 @@ struct Flag {
   // Empty: taken. Otherwise what is wrong, as "must be ...".
   std::function<std::string(const std::string&, Flags*)> set;
   bool is_path = false;  // May hold any bytes, and what would elsewhere be a quote or a comment.
+  uint64_t Flags::*number = nullptr;
 };
 
 Flag Path(const char* name, const char* value, std::string Flags::*field, const char* sentence) {
@@ -87,7 +89,10 @@ Unit UnitOf(absl::string_view placeholder) {
 Flag Number(const char* name, const char* unit, uint64_t Flags::*field, uint64_t min, uint64_t max,
             const char* sentence) {
   return {
-      name, unit, sentence, [field](const Flags& flags) { return absl::StrCat(flags.*field); },
+      name,
+      unit,
+      sentence,
+      [field](const Flags& flags) { return absl::StrCat(flags.*field); },
       [field, min, max, kind = UnitOf(unit)](const std::string& text, Flags* flags) -> std::string {
         const ParsedNumber number = ParseNumber(text, kind);
         if (!number.value.has_value() || *number.value < min || *number.value > max) {
@@ -96,7 +101,9 @@ Flag Number(const char* name, const char* unit, uint64_t Flags::*field, uint64_t
         }
         flags->*field = *number.value;
         return "";
-      }};
+      },
+      /*is_path=*/false,
+      field};
 }
 
 Flag Switch(const char* name, bool Flags::*field, const char* sentence) {
@@ -262,6 +269,11 @@ std::vector<Flag> MessageFlags() {
 
 std::vector<Flag> SizeFlags() {
   return {
+      Number("memory-bytes", "BYTES", &Flags::memory_bytes, 0, uint64_t{1} << 44,
+             "Memory to which the defaults of caches and buffers are fitted; 0: that of the "
+             "machine or the limit of the control group, whichever is less."),
+      Number("memory-percent", "COUNT", &Flags::memory_percent, 1, 100,
+             "The part of that memory which is this node's, if it shares the rest with others."),
       Number("log-segment-bytes", "BYTES", &Flags::log_segment_bytes, 1 << 20, 1 << 30,
              "Size of a segment file of the shared log."),
       Number("log-reserve-bytes", "BYTES", &Flags::log_reserve_bytes, 0, uint64_t{1} << 40,
@@ -489,6 +501,9 @@ std::vector<Flag> AllFlags() {
   flags.push_back(Number("executors", "COUNT", &Flags::executors, 0, 64,
                          "Threads that serve the connections of clients; 0: half of the usable "
                          "cores, at least 1 and at most 8."));
+  flags.push_back(Number("turn-threads", "COUNT", &Flags::turn_threads, 0, 64,
+                         "Threads that share the writes of many ranges; 0: half of the usable "
+                         "cores, at least 1 and at most 8."));
   flags.push_back(Number("shutdown-timeout-ms", "MS", &Flags::shutdown_timeout_ms, 0, 60000,
                          "How long a stop waits for leaderships to be handed over."));
   flags.push_back(Switch("help", &Flags::help, "Shows this text."));
@@ -675,13 +690,52 @@ absl::Status Complete(Flags* flags) {
   return CompleteSecurity(flags);
 }
 
+// A flag whose default follows the node's memory. Unless it grows, Flags has its largest default.
+struct ScaledFlag {
+  uint64_t Flags::*field;
+  MemoryShare share;
+  bool grows = false;
+};
+
+constexpr uint64_t kNotGiven = ~uint64_t{0};
+constexpr ScaledFlag kScaledFlags[] = {
+    {&Flags::block_cache_bytes, {4, 1}, /*grows=*/true},
+    {&Flags::log_cache_bytes, {32, 4}},
+    {&Flags::log_live_bytes_max, {3, 64}},  // The index of the log is in memory.
+    {&Flags::change_ring_bytes, {64, 2}},
+    {&Flags::client_memory_bytes, {16, 40}},  // A port has room for two of the largest messages.
+    {&Flags::peer_memory_bytes, {16, 40}},
+    {&Flags::call_bytes_max, {16, 32}},
+    {&Flags::node_request_bytes_max, {16, 32}},
+    {&Flags::object_memory_bytes, {16, 32}},
+};
+
+void FitDefaults(uint64_t usable_memory_bytes, Flags* flags) {
+  if (flags->memory_bytes == 0) flags->memory_bytes = usable_memory_bytes;
+  const uint64_t memory = (flags->memory_bytes * flags->memory_percent + 99) / 100;
+  flags->memory_bytes = memory;
+  for (const auto& [field, share, grows] : kScaledFlags) {
+    if (flags->*field != kNotGiven) continue;
+    flags->*field = share.Of(memory, grows && memory != 0 ? kNotGiven : Flags().*field);
+  }
+}
+
+std::string DescribeDefault(const ScaledFlag& scaled) {
+  const std::string share = absl::StrCat("the node's memory divided by ", scaled.share.one_in);
+  if (scaled.grows) return share;
+  return absl::StrCat(share, ", from ", scaled.share.min_mib, " to ", Flags().*scaled.field >> 20,
+                      " MiB");
+}
+
 }  // namespace
 
-absl::StatusOr<Flags> ParseFlags(const std::vector<std::string>& arguments) {
+absl::StatusOr<Flags> ParseFlags(const std::vector<std::string>& arguments,
+                                 uint64_t usable_memory_bytes) {
   const std::vector<Flag> table = AllFlags();
   absl::StatusOr<std::vector<Assignment>> given = SplitArguments(table, arguments);
   if (!given.ok()) return given.status();
   Flags flags;
+  for (const ScaledFlag& scaled : kScaledFlags) flags.*scaled.field = kNotGiven;
   const std::string unnamed = flags.storage_dir;
   flags.storage_dir.clear();
   for (const Assignment& assignment : *given) {
@@ -695,6 +749,7 @@ absl::StatusOr<Flags> ParseFlags(const std::vector<std::string>& arguments) {
   if (flags.storage_dir.empty() && !flags.dev) flags.storage_dir = unnamed;
   if (status.ok()) status = Complete(&flags);
   if (!status.ok()) return status;
+  FitDefaults(usable_memory_bytes, &flags);
   return flags;
 }
 
@@ -721,7 +776,10 @@ std::string DescribeFlags() {
       "\n\nFlags (--name=value or --name value):\n";
   const Flags defaults;
   for (const Flag& flag : AllFlags()) {
-    const std::string value = flag.get(defaults);
+    std::string value = flag.get(defaults);
+    for (const ScaledFlag& scaled : kScaledFlags) {
+      if (scaled.field == flag.number) value = DescribeDefault(scaled);
+    }
     absl::StrAppend(&text, "  --", flag.name, flag.value.empty() ? "" : "=" + flag.value,
                     "\n      ", flag.sentence,
                     value.empty() ? "" : absl::StrCat(" Default: ", value, "."), "\n");

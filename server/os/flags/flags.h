@@ -64,6 +64,11 @@ struct Flags {
   uint64_t object_memory_bytes = 256 << 20;
   uint64_t history_age_max_seconds = 6 * 3600;
 
+  // The memory with which the node plans. After parsing, `memory_bytes` is the result of both, or 0
+  // if it is unknown. If it is known, the defaults of caches and buffers follow it.
+  uint64_t memory_bytes = 0;
+  uint64_t memory_percent = 100;
+
   // Sizes in bytes.
   uint64_t change_ring_bytes = 32 << 20;
   uint64_t log_segment_bytes = 16 << 20;
@@ -96,7 +101,8 @@ struct Flags {
   uint64_t connection_streams_max = 1024;
   uint64_t connections_max = 16384;
   uint64_t range_series_max = 100'000;
-  uint64_t executors = 0;  // With 0, the number follows from the usable cores.
+  uint64_t executors = 0;     // With 0, the number follows from the usable cores.
+  uint64_t turn_threads = 0;  // The same holds here.
 
   // Back-pressure: what may wait, or be under way, at this node.
   uint64_t range_requests_max = 4096;
@@ -136,7 +142,9 @@ struct Flags {
 };
 
 // `arguments` without the program's name. INVALID_ARGUMENT names the flag and what it takes.
-absl::StatusOr<Flags> ParseFlags(const std::vector<std::string>& arguments);
+// `usable_memory_bytes` is what the machine and the control groups allow, or 0 if that is unknown.
+absl::StatusOr<Flags> ParseFlags(const std::vector<std::string>& arguments,
+                                 uint64_t usable_memory_bytes = 0);
 
 // Empty: others can reach a node by this name or address; otherwise what is wrong, as "must be
 // ...".

@@ -235,6 +235,21 @@ TEST(Flags, HelpListsEveryFlagWithItsDefault) {
   EXPECT_THAT(text, HasSubstr("--lease-duration-ms=MS"));
 }
 
+TEST(Flags, DefaultsFollowTheMemoryAndGivenValuesStay) {
+  constexpr uint64_t kGibibyte = 1 << 30;
+  EXPECT_EQ(ParseFlags({})->block_cache_bytes, Flags().block_cache_bytes);
+  EXPECT_EQ(ParseFlags({}, kGibibyte / 2)->block_cache_bytes, 128u << 20);
+  EXPECT_EQ(ParseFlags({}, 64 * kGibibyte)->block_cache_bytes, 16 * kGibibyte);
+  EXPECT_EQ(ParseFlags({}, 64 * kGibibyte)->log_cache_bytes, Flags().log_cache_bytes);
+  EXPECT_EQ(ParseFlags({}, kGibibyte / 4)->call_bytes_max, 32u << 20);
+  EXPECT_EQ(ParseFlags({"--memory-percent=25"}, 16 * kGibibyte)->block_cache_bytes, kGibibyte);
+  const Flags flags =
+      *ParseFlags({"--memory-bytes=1GiB", "--log-cache-bytes=64MiB"}, 9 * kGibibyte);
+  EXPECT_EQ(flags.block_cache_bytes, 256u << 20);
+  EXPECT_EQ(flags.log_cache_bytes, 64u << 20);
+  EXPECT_THAT(DescribeFlags(), HasSubstr("memory divided by 32, from 4 to 64 MiB."));
+}
+
 // Kubernetes before 1.35 gives a pod an empty zone.
 TEST(Flags, ALabelWithAnEmptyValueIsLeftOut) {
   const absl::StatusOr<Flags> flags = ParseFlags({"--locality=zone=,rack=b"});

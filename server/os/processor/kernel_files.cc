@@ -92,24 +92,25 @@ uint64_t Hash(absl::string_view text) {
   return hash;
 }
 
-bool NamesCpu(absl::string_view list) {
-  return absl::StrContains(absl::StrCat(",", list, ","), ",cpu,");
+bool Names(absl::string_view list, absl::string_view controller) {
+  return absl::StrContains(absl::StrCat(",", list, ","), absl::StrCat(",", controller, ","));
 }
 
 // Returns the folder of the process's group, and the visible folders above it.
-std::vector<std::string> FindGroupFolders(absl::string_view membership, absl::string_view mounts) {
+std::vector<std::string> FindGroupFolders(absl::string_view controller,
+                                          absl::string_view membership, absl::string_view mounts) {
   absl::string_view group;
   bool version_1 = false;
   for (const absl::string_view line : absl::StrSplit(membership, '\n')) {
     const Words parts = absl::StrSplit(line, absl::MaxSplits(':', 2));
     if (parts.size() != 3 || version_1) continue;
-    version_1 = NamesCpu(parts[1]);
+    version_1 = Names(parts[1], controller);
     if (version_1 || parts[1].empty()) group = parts[2];
   }
   for (const absl::string_view line : absl::StrSplit(mounts, '\n')) {
     const Words words = WordsOf(line);
     if (words.size() < 9 || WordAfter(line, "-") != (version_1 ? "cgroup" : "cgroup2")) continue;
-    if (version_1 && !NamesCpu(words.back())) continue;
+    if (version_1 && !Names(words.back(), controller)) continue;
     // A container mounts only a part of the hierarchy. The fourth word says which.
     absl::string_view below = absl::StripSuffix(group, "/");
     if (!absl::ConsumePrefix(&below, absl::StripSuffix(words[3], "/"))) continue;
@@ -163,7 +164,7 @@ std::optional<ProcessorCounters> KernelFiles::Read() {
   if (!boot_id_.empty()) counters.machine_id = Hash(absl::StrCat(boot_id_, allowed));
   if (std::string membership = ReadFile(root_ + "/proc/self/cgroup"); membership != membership_) {
     membership_ = std::move(membership);
-    group_folders_ = FindGroupFolders(membership_, ReadFile(root_ + "/proc/self/mountinfo"));
+    group_folders_ = FindGroupFolders("cpu", membership_, ReadFile(root_ + "/proc/self/mountinfo"));
   }
   for (const std::string& folder : group_folders_) {
     if (const auto quota = ReadQuota(root_ + folder)) counters.quotas[folder] = *quota;
@@ -184,6 +185,21 @@ std::map<std::string, double> KernelFiles::ReadExecutors() const {
   }
   closedir(threads);
   return executors;
+}
+
+// A group without a limit has "max" or a huge number in its place, or no such file.
+uint64_t KernelFiles::ReadMemoryBytes() const {
+  double bytes =
+      NumberOf(WordAfter(ReadFile(root_ + "/proc/meminfo"), "MemTotal:")).value_or(0) * 1024;
+  constexpr double kLimitBytesMax = 0x1p50;
+  for (const std::string& folder : FindGroupFolders("memory", ReadFile(root_ + "/proc/self/cgroup"),
+                                                    ReadFile(root_ + "/proc/self/mountinfo"))) {
+    for (const char* file : {"/memory.max", "/memory.high", "/memory.limit_in_bytes"}) {
+      const double limit = NumberOf(ReadFile(root_ + folder + file)).value_or(0);
+      if (limit > 0 && limit < (bytes == 0 ? kLimitBytesMax : bytes)) bytes = limit;
+    }
+  }
+  return static_cast<uint64_t>(bytes);
 }
 
 }  // namespace rasputin::server

@@ -1,4 +1,5 @@
-// Reads what Linux counts of processor time, from /proc and from control groups of version 1 or 2.
+// Reads what Linux counts of processor time and allows of memory, from /proc and from control
+// groups of version 1 or 2.
 //
 // The kernel answers from memory, so nothing here blocks. A missing or malformed file is no error:
 // its figures are left out. The class is not thread-safe.
@@ -37,6 +38,8 @@ class KernelFiles {
   std::optional<ProcessorCounters> Read();
   // Returns the seconds that each thread named executor-N has used, by its id.
   std::map<std::string, double> ReadExecutors() const;
+  // Returns the machine's memory or the lowest limit of a control group, whichever is less, or 0.
+  uint64_t ReadMemoryBytes() const;
 
  private:
   const std::string root_;

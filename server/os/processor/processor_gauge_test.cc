@@ -55,6 +55,27 @@ TEST_F(ProcessorGaugeTest, CountsAllowedProcessorsAndTheBusiestExecutor) {
   EXPECT_NEAR(load.serial_cores(), 0.2, 1e-9);
 }
 
+TEST_F(ProcessorGaugeTest, MemoryIsTheLeastOfTheMachineAndAllGroupsAbove) {
+  const KernelFiles files(root_);
+  EXPECT_EQ(files.ReadMemoryBytes(), 0u);
+  Put("/proc/meminfo", "MemTotal:   8000 kB\nMemFree: 10 kB");
+  Put("/proc/self/mountinfo",
+      "3 2 0:3 / /two rw - cgroup2 cgroup2 rw\n4 2 0:4 /pods /one rw - cgroup cgroup rw,memory");
+  Put("/proc/self/cgroup", "0::/a/b");
+  Put("/two/a/b/memory.max", "max");
+  EXPECT_EQ(files.ReadMemoryBytes(), 8000u * 1024);
+  Put("/two/a/memory.max", "5000");
+  EXPECT_EQ(files.ReadMemoryBytes(), 5000u);
+  Put("/two/a/b/memory.high", "4000");
+  EXPECT_EQ(files.ReadMemoryBytes(), 4000u);
+
+  Put("/proc/self/cgroup", "4:memory:/pods/c\n1:cpu:/\n0::/a/b");
+  Put("/one/memory.limit_in_bytes", "9223372036854771712");
+  EXPECT_EQ(files.ReadMemoryBytes(), 8000u * 1024);
+  Put("/one/c/memory.limit_in_bytes", "6000");
+  EXPECT_EQ(files.ReadMemoryBytes(), 6000u);
+}
+
 TEST_F(ProcessorGaugeTest, FindsTheQuotaOfVersion1InAContainerAfterTheStart) {
   Second();
   Put("/proc/self/cgroup", "3:cpuset:/\n2:cpu,cpuacct:/pods/a\n0::/");

@@ -268,8 +268,6 @@ spec:
         - --http-port=9090
         - --storage-dir=/var/lib/rasputin/data
         - --locality=zone=$(ZONE)
-        - --client-memory-bytes=268435456
-        - --peer-memory-bytes=268435456
         env:
         - name: POD_NAME
           valueFrom:

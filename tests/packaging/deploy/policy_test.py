@@ -16,8 +16,8 @@ import manifests
 _LABELS = "app.kubernetes.io/name", "app.kubernetes.io/component"
 _FLAGS_SOURCE = "server/os/flags/flags.h"
 _NAMESPACE = "shop"
-# What the process takes besides the buffers that its flags bound.
-_MEMORY_BYTES_RESERVED = 512 << 20
+# The least memory to which a node can fit its defaults.
+_MEMORY_BYTES_MIN = 512 << 20
 
 
 def arguments_of(container, pod_name):
@@ -216,14 +216,10 @@ class PolicyTest(unittest.TestCase):
         self.assertEqual(list(mounts), claims)
         self.assertTrue(self.flags()["storage-dir"].startswith(mounts[claims[0]] + "/"))
 
-    def test_memory_covers_what_the_flags_allow(self):
-        flags = self.flags()
-        needed = (int(flags["client-memory-bytes"]) + int(flags["peer-memory-bytes"])
-                  + sum(default_of(field) for field in
-                        ("log_cache_bytes", "block_cache_bytes", "flush_bytes")))
+    def test_caches_and_buffers_follow_the_limit_of_memory(self):
+        self.assertEqual([name for name in self.flags() if re.search("bytes|memory", name)], [])
         resources = self.server["resources"]
-        self.assertGreaterEqual(size_bytes(resources["limits"]["memory"]),
-                                needed + _MEMORY_BYTES_RESERVED)
+        self.assertGreaterEqual(size_bytes(resources["limits"]["memory"]), _MEMORY_BYTES_MIN)
         self.assertEqual(resources["requests"]["memory"], resources["limits"]["memory"])
         self.assertNotIn("cpu", resources["limits"])
 

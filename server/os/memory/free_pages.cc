@@ -1,0 +1,40 @@
+// Implements free_pages.h with the C interface of tcmalloc.
+
+#include "server/os/memory/free_pages.h"
+
+#include <algorithm>
+#include <cstddef>
+
+// They are weak, because tests and sanitized programs are linked without tcmalloc.
+extern "C" {
+[[gnu::weak]] int MallocExtension_GetNumericProperty(const char* property, size_t* value);
+[[gnu::weak]] void MallocExtension_ReleaseToSystem(size_t bytes);
+}
+
+namespace rasputin::server {
+namespace {
+
+// Other threads may wait for the allocator during a release, so each is small.
+constexpr uint64_t kReleaseBytesMax = 2 << 20;
+
+}  // namespace
+
+std::optional<uint64_t> FreePageBytes() {
+  size_t bytes = 0;
+  if (MallocExtension_GetNumericProperty == nullptr ||
+      MallocExtension_GetNumericProperty("tcmalloc.pageheap_free_bytes", &bytes) == 0) {
+    return std::nullopt;
+  }
+  return bytes;
+}
+
+// tcmalloc releases whole spans, and sets what was too much against the following calls.
+void ReleaseFreePages(uint64_t kept_bytes) {
+  for (uint64_t left = FreePageBytes().value_or(0); left > kept_bytes;) {
+    const uint64_t bytes = std::min(left - kept_bytes, kReleaseBytesMax);
+    MallocExtension_ReleaseToSystem(bytes);
+    left -= bytes;
+  }
+}
+
+}  // namespace rasputin::server
