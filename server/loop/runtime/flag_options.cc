@@ -153,6 +153,7 @@ range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed) {
   options.bulk_beside_keys_bytes = flags.object_piece_bytes;
   options.async_window_bytes = flags.async_window_bytes;
   options.log_live_bytes_max = flags.log_live_bytes_max;
+  options.snapshot_bytes_per_second_max = flags.copy_bytes_per_second_max;
   options.split = SplitRulesOf(flags);
   FitToMemory(flags.memory_bytes, &options);
   return options;

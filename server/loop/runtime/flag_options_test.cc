@@ -39,6 +39,13 @@ TEST(FlagOptions, ByDefaultNoLoadThresholdIsSetAndTheStoreIsScrubbed) {
   EXPECT_GT(Flags().scrub_bytes_per_second, 0u);
 }
 
+TEST(FlagOptions, CopiesGetTheirCeiling) {
+  EXPECT_EQ(StoreOptionsOf(Flags(), 1).snapshot_bytes_per_second_max,
+            range::StoreOptions().snapshot_bytes_per_second_max);
+  const Flags flags = *ParseFlags({"--copy-bytes-per-second-max=8MiB"});
+  EXPECT_EQ(StoreOptionsOf(flags, 1).snapshot_bytes_per_second_max, 8u << 20);
+}
+
 TEST(FlagOptions, DiskSpaceIsThatOfTheStorageDirectory) {
   Flags flags;
   flags.storage_dir = ::testing::TempDir();

@@ -372,6 +372,10 @@ std::vector<Flag> PlacementFlags() {
              "Replicas that are moved at once in the whole cluster."),
       Number("moves-per-store-max", "COUNT", &Flags::moves_per_store_max, 1, 100,
              "Replicas that are moved at once to a store, and from a store."),
+      Number("copy-bytes-per-second-max", "BYTES", &Flags::copy_bytes_per_second_max, 64 << 10,
+             uint64_t{1} << 36,
+             "Most that this store sends in full copies of ranges. The rate starts at 32 MiB a "
+             "second, and grows toward this while writes do not suffer."),
       Number("transfers-max", "COUNT", &Flags::transfers_max, 1, 1000,
              "Leaderships that are handed over at once in the whole cluster."),
   };

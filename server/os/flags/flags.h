@@ -129,6 +129,7 @@ struct Flags {
   uint64_t moves_max = 8;
   uint64_t moves_per_store_max = 2;
   uint64_t transfers_max = 16;
+  uint64_t copy_bytes_per_second_max = 256 << 20;
 
   bool placement = true;
   bool join_as_new_store = false;
