@@ -101,16 +101,6 @@ absl::Status DeleteOutcomes(std::string begin, IndexedBatch* batch) {
 
 }  // namespace
 
-std::string SessionClientKey(uint64_t range_id, uint64_t client_id) {
-  return ClientKey(range_id, client_id);
-}
-
-std::string SessionOutcomeKey(uint64_t range_id, uint64_t client_id, uint64_t sequence) {
-  const uint64_t slot = sequence % kSessionSlots;
-  return OutcomesBegin(range_id, client_id) + static_cast<char>(slot >> 8) +
-         static_cast<char>(slot);
-}
-
 // Lists the clients in the order in which they are checked for being idle. Every client with a row
 // has one entry, which holds the time of its next check. Entries are numbered [front, back).
 struct SessionTable::Queue {

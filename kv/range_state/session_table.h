@@ -43,10 +43,6 @@ inline constexpr uint64_t kIdleDropMs = kIssuedAgeMaxMs + kClockAheadMaxMs + kLa
 // Larger values are not stored in the table. The answer to a repeat then sets `value_omitted`.
 inline constexpr uint64_t kRememberedValueBytesMax = 4 << 10;
 
-// These return the keys of the two rows that a request id needs.
-std::string SessionClientKey(uint64_t range_id, uint64_t client_id);
-std::string SessionOutcomeKey(uint64_t range_id, uint64_t client_id, uint64_t sequence);
-
 class SessionTable {
  public:
   // Opens the range's table for one command with this `version`. `batch` must outlive the object.

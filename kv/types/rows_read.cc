@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/string_view.h"
 #include "kv/format/key.h"
@@ -67,12 +68,14 @@ class RowLister {
 
   void AddFull(const std::string& full_key) { read_.rows.push_back({kDataSpace + full_key}); }
 
-  void AddRequestId(uint64_t client_id, uint64_t sequence) {
-    if (client_id != last_client_id_) {
-      read_.rows.push_back({SessionClientKey(scope_.range_id, client_id)});
-      last_client_id_ = client_id;
-    }
-    read_.rows.push_back({SessionOutcomeKey(scope_.range_id, client_id, sequence)});
+  void AddRequestId(uint64_t client_id, uint64_t sequence,
+                    absl::Span<const uint32_t> positions = {0}) {
+    RequestId id;
+    id.client_id = client_id;
+    id.sequence = sequence;
+    std::vector<std::string> keys;
+    SessionTable(scope_, command_.version, nullptr).ListReads(id, positions, &keys);
+    for (std::string& key : keys) read_.rows.push_back({std::move(key)});
   }
 
   void AddPairs() {
@@ -80,13 +83,15 @@ class RowLister {
     if (!ParseRequest(command_.operation, command_.body, &parsed).ok()) return;
     const CordBytes bytes(command_.body);
     std::string scratch;
+    std::vector<uint32_t> positions;
     for (const ParsedOperation& operation : parsed.operations) {
       if (operation.kind != Operation::kSet || keeps_history_) {
         read_.rows.push_back({DataKey(scope_.collection_id, bytes.View(operation.key, &scratch))});
       }
-      if (command_.session.has_value() && operation.kind != Operation::kGet) {
-        AddRequestId(command_.session->client_id, command_.session->sequence + operation.position);
-      }
+      if (operation.kind != Operation::kGet) positions.push_back(operation.position);
+    }
+    if (command_.session) {
+      AddRequestId(command_.session->client_id, command_.session->sequence, positions);
     }
   }
 
@@ -149,7 +154,6 @@ class RowLister {
   const RangeScope& scope_;
   const Command& command_;
   const bool keeps_history_;
-  uint64_t last_client_id_ = 0;
   RowsRead read_;
 };
 
