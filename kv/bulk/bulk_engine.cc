@@ -384,7 +384,8 @@ absl::StatusOr<bool> SeparatingEngine::Rewrite(absl::string_view key, absl::stri
   return true;
 }
 
-absl::StatusOr<std::optional<ValueHead>> SeparatingEngine::HeadIn(const Engine& rows, absl::string_view key) {
+absl::StatusOr<std::optional<ValueHead>> SeparatingEngine::HeadIn(const Engine& rows,
+                                                                  absl::string_view key) {
   const Row row = rows.Get(key);
   if (!row.ok()) return row.status();
   if (!row->has_value()) return std::optional<ValueHead>();
@@ -406,7 +407,8 @@ std::unique_ptr<EngineIterator> SeparatingEngine::Iterate(absl::string_view begi
     std::unique_ptr<EngineIterator> rows = iterate_rows();
     if (!has_places_) return rows;  // Another thread may just have written the first one.
   }
-  auto view = std::make_shared<OpenViews::View>(&views_, KeySpan{std::string(begin), std::string(end)});
+  auto view =
+      std::make_shared<OpenViews::View>(&views_, KeySpan{std::string(begin), std::string(end)});
   return reader_.NewIterator(std::move(view), iterate_rows());
 }
 

@@ -44,4 +44,10 @@ void EmptySpans::OnPut(absl::string_view key) {
   if (after < end && spans_.size() < kSpansMax) spans_.emplace(std::move(after), end);
 }
 
+void EmptySpans::OnPendingPut(absl::string_view key) {
+  dead_key_.resize(1);
+  if (spans_.empty() || spans_.rbegin()->second < dead_key_) return;  // Dead spans come last.
+  OnPut(dead_key_.append(key.data(), key.size()));
+}
+
 }  // namespace rasputin::kv

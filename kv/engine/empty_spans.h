@@ -38,6 +38,8 @@ class EmptySpans {
   absl::string_view Skip(absl::string_view key) const;
   // Records that a row was written at `key`.
   void OnPut(absl::string_view key);
+  // Works like OnPut(DeadSpanKey(key)), but allocates nothing for a key outside of the dead spans.
+  void OnPendingPut(absl::string_view key);
   void Clear() { spans_.clear(); }
   size_t size() const { return spans_.size(); }
   // Counts the spans that were ever added.
@@ -47,6 +49,7 @@ class EmptySpans {
   // Maps the begin of each span to its end. The spans do not touch each other.
   std::map<std::string, std::string, std::less<>> spans_;
   size_t added_ = 0;
+  std::string dead_key_ = DeadSpanKey("");  // OnPendingPut uses its memory again.
 };
 
 }  // namespace rasputin::kv

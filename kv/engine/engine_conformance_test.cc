@@ -453,6 +453,35 @@ TEST_P(EngineConformance, BehavesLikeAMapUnderRandomEditsFlushesAndCrashes) {
   }
 }
 
+TEST_P(EngineConformance, AViewKeepsItsStateThroughWritesFlushesAndIngests) {
+  Put("a", "1");
+  Put("b", "1");
+  Flush();
+  Put("c", "1");
+  std::shared_ptr<const Engine> view = engine().NewView();
+  const auto expect_unchanged = [&] {
+    for (const char* key : {"a", "b", "c"}) {
+      EXPECT_TRUE(engine().Get(key).ok());  // This caches the newer row.
+      EXPECT_EQ(view->Get(key)->value_or("(none)"), "1");
+    }
+    EXPECT_FALSE(view->Get("d")->has_value());
+  };
+  Put("a", "2");
+  Put("d", "2");
+  Delete("c");
+  expect_unchanged();
+  Flush();
+  expect_unchanged();
+  Ingest({{"a", "e"}}, {{"b", "3"}});
+  expect_unchanged();
+  const std::unique_ptr<EngineIterator> rows = view->NewIterator("a", "z");
+  view = engine().NewView();
+  Ingest({{"a", "e"}}, {{"b", "4"}});
+  EXPECT_EQ(Get("b"), "4");
+  EXPECT_EQ(view->Get("b")->value_or("(none)"), "3");
+  EXPECT_EQ(Collect(rows.get(), "a"), (Rows{{"a", "1"}, {"b", "1"}, {"c", "1"}}));
+}
+
 INSTANTIATE_TEST_SUITE_P(
     Engines, EngineConformance,
     ::testing::Values(Kind{"Memory", [] { return std::make_unique<MemoryHost>(); }},

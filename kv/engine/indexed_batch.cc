@@ -121,7 +121,7 @@ void IndexedBatch::IndexNewEdits() const {
 }
 
 void IndexedBatch::Put(std::string key, std::string value) {
-  if (empty_spans_.size() > 0) empty_spans_.OnPut(DeadSpanKey(key));
+  if (empty_spans_.size() > 0) empty_spans_.OnPendingPut(key);
   batch_.Put(std::move(key), std::move(value));
   if (walks_ > kWalksMax) ordered_.insert(static_cast<uint32_t>(batch_.edits().size() - 1));
 }

@@ -3,6 +3,7 @@
 // While an object lives, a read that needs the disk fails with UNAVAILABLE instead. That is no
 // damage and no missing row. The caller asks `refused`, discards whatever it has computed, and has
 // the read repeated by a thread that may wait. Only the innermost object of a thread is told.
+// A get that succeeds is right, even if others were refused.
 
 #ifndef RASPUTIN_KV_ENGINE_NO_WAIT_H_
 #define RASPUTIN_KV_ENGINE_NO_WAIT_H_

@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <glog/logging.h>
-#include <rocksdb/cache.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/filter_policy.h>
@@ -27,11 +26,14 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "absl/types/span.h"
 #include "kv/engine/engine_view.h"
+#include "kv/engine/rocks_caches.h"
 #include "kv/engine/rocks_files.h"
 #include "kv/engine/rocks_flush.h"
 #include "kv/engine/rocks_ingest.h"
 #include "kv/engine/rocks_iterator.h"
+#include "kv/engine/rocks_lookup.h"
 #include "kv/engine/rocks_memtable.h"
 #include "kv/engine/rocks_overlay.h"
 #include "kv/engine/rocks_read_watch.h"
@@ -51,17 +53,12 @@ constexpr char kFlushFile[] = "/flush.sst";  // It lies in the staging directory
 constexpr char kFormatText[] = "rasputin engine, format 1\n";
 // In this format, rows may name values in bulk files.
 constexpr char kSeparatedFormatText[] = "rasputin engine, format 2\n";
-// The cache has only four shards: the row cache takes most lookups, and each shard must be large
-// enough for its hot blocks.
-constexpr int kCacheShardBits = 2;
 // With this many bloom filter bits per key, about 1% of lookups of missing keys read a block.
 constexpr double kBloomBits = 10;
 // Opening writes a few small files and cannot wait for space, so it needs this much to be free.
 constexpr uint64_t kFreeBytesToOpen = 1 << 20;
 // A flush on close or before an ingest needs this much free space beyond the unflushed bytes.
 constexpr uint64_t kFreeBytesToClose = 16 << 20;
-// Rows may take half of the cache, but no more than this, because an ingest looks at all of them.
-constexpr uint64_t kRowCacheBytesMax = 256 << 20;
 // Each table of level 0 may hold a version of every busy key, and scans step over all versions.
 constexpr int kLevel0TablesToCompact = 3;
 // Readers step over each deleted key until a compaction removes it. A table is therefore compacted
@@ -92,22 +89,14 @@ struct Environments {
       rocksdb::Env::Default()->GetFileSystem(), std::make_shared<FileWaits>()));
 };
 
-// The row cache takes its memory from the block cache as it grows.
-std::unique_ptr<RowCache> NewRowCache(const rocksdb::DB& db, uint64_t cache_bytes) {
-  const std::shared_ptr<rocksdb::Cache> blocks =
-      db.GetOptions().table_factory->GetOptions<rocksdb::BlockBasedTableOptions>()->block_cache;
-  return std::make_unique<RowCache>(
-      std::min(cache_bytes / 2, kRowCacheBytesMax),
-      [blocks, cache_bytes](uint64_t row_bytes) { blocks->SetCapacity(cache_bytes - row_bytes); });
-}
-
 // Everything that background threads use. Each part needs those before it.
 struct Parts {
-  Parts(Environments environments, std::unique_ptr<rocksdb::DB> opened, const RocksOptions& options)
+  Parts(Environments environments, std::shared_ptr<RocksCaches> shared_caches,
+        std::unique_ptr<rocksdb::DB> opened, const RocksOptions& options)
       : files(std::move(environments)),
+        caches(std::move(shared_caches)),
         db(std::move(opened)),
-        row_cache(NewRowCache(*db, options.block_cache_bytes)),
-        write_back(options.memtable_bytes, row_cache.get(),
+        write_back(options.memtable_bytes, caches->rows(),
                    [this](const Memtable& memtable) { return Flush(memtable); }),
         reclaim(db.get(), &write_back, options.reclaim_bytes_min) {}
 
@@ -123,24 +112,12 @@ struct Parts {
   std::function<absl::Status()> before_flush;
   std::atomic<uint64_t> table_changes{0};  // It grows before each flush and each ingest.
   const Environments files;
+  const std::shared_ptr<RocksCaches> caches;
   const std::unique_ptr<rocksdb::DB> db;
-  const std::unique_ptr<RowCache> row_cache;
+  const RocksLookup tables{db.get(), caches.get()};
   WriteBack write_back;
   RocksReclaim reclaim;
 };
-
-RowCache::Result GetFromTables(rocksdb::DB* db, absl::string_view key,
-                               const rocksdb::Snapshot* snapshot) {
-  rocksdb::ReadOptions options;
-  options.snapshot = snapshot;
-  std::string value;
-  const ReadWatch watch;
-  const rocksdb::Status status = db->Get(options, ToSlice(key), &value);
-  if (!watch.failure().ok()) return ToReadStatus(watch.failure());
-  if (status.IsNotFound()) return std::optional<std::string>();
-  if (!status.ok()) return ToReadStatus(status);
-  return std::optional<std::string>(std::move(value));
-}
 
 // Lays views of the memtables over a snapshot of the tables. The class is thread-safe.
 class RocksView final : public EngineView {
@@ -162,11 +139,12 @@ class RocksView final : public EngineView {
     }
     // The row cache mirrors the newest tables. Those are the view's until the next change begins.
     if (parts_->table_changes == table_changes_) {
-      RowCache::Result row =
-          parts_->row_cache->Get(hashed, [&] { return GetFromTables(db_, key, nullptr); });
-      if (parts_->table_changes == table_changes_) return row;
+      RowCache* const cache = parts_->caches->rows();
+      std::optional<RowCache::Result> row = cache->Find(hashed);
+      if (!row.has_value()) row = cache->Load(hashed, [&] { return parts_->tables.Get(key); });
+      if (parts_->table_changes == table_changes_) return *std::move(row);
     }
-    return GetFromTables(db_, key, snapshot_->snapshot());
+    return parts_->tables.Get(key, snapshot_->snapshot());
   }
 
   std::unique_ptr<EngineIterator> NewIterator(absl::string_view begin,
@@ -232,6 +210,30 @@ class RocksEngine : public Engine {
     return write_back_->Get(key, [&] { return GetPersisted(key); });
   }
 
+  std::vector<RowCache::Result> GetMany(absl::Span<const absl::string_view> keys) const override {
+    std::vector<RowCache::Result> rows;
+    rows.reserve(keys.size());
+    std::vector<absl::string_view> missed;
+    std::vector<size_t> places;
+    for (const absl::string_view key : keys) {
+      std::optional<RowCache::Result> known = write_back_->Find(HashedKey(key));
+      if (!known.has_value()) {
+        missed.push_back(key);
+        places.push_back(rows.size());
+      }
+      rows.push_back(std::move(known).value_or(std::optional<std::string>()));
+    }
+    if (missed.empty()) return rows;
+    RowCache* const cache = parts_->caches->rows();
+    const uint64_t generation = cache->generation();
+    std::vector<RowCache::Result> found = parts_->tables.GetMany(missed);
+    for (size_t i = 0; i < missed.size(); ++i) {
+      cache->Offer(HashedKey(missed[i]), found[i], generation);
+      rows[places[i]] = std::move(found[i]);
+    }
+    return rows;
+  }
+
   std::shared_ptr<const Engine> NewView() const override {
     return std::make_shared<RocksView>(this, parts_.get());
   }
@@ -251,7 +253,7 @@ class RocksEngine : public Engine {
 
   // RocksDB's own memtable is never written, so all that RocksDB has is durable.
   absl::StatusOr<std::optional<std::string>> GetPersisted(absl::string_view key) const override {
-    return GetFromTables(db_, key, nullptr);
+    return parts_->tables.Get(key);
   }
 
   bool OutOfSpace() const override { return WaitsForSpace() || files_.waits->IsCramped(); }
@@ -412,9 +414,8 @@ class RocksEngine : public Engine {
   uint64_t staged_ = 0;  // Numbers the staged files of this process.
 };
 
-rocksdb::Options RocksDbOptions(const RocksOptions& options) {
+rocksdb::BlockBasedTableOptions TableOptions() {
   rocksdb::BlockBasedTableOptions table;
-  table.block_cache = rocksdb::NewLRUCache(options.block_cache_bytes, kCacheShardBits);
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(kBloomBits));
   table.data_block_index_type = rocksdb::BlockBasedTableOptions::kDataBlockBinaryAndHash;
   // Indexes and filters are partitioned. A table of well compressed rows has an index of megabytes.
@@ -427,10 +428,12 @@ rocksdb::Options RocksDbOptions(const RocksOptions& options) {
   table.cache_index_and_filter_blocks_with_high_priority = true;
   table.pin_l0_filter_and_index_blocks_in_cache = true;
   table.format_version = 5;
+  return table;
+}
 
+rocksdb::Options RocksDbOptions(const RocksOptions& options) {
   rocksdb::Options db;
   db.create_if_missing = true;
-  db.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   db.max_background_jobs = options.background_jobs;
   db.level0_file_num_compaction_trigger = kLevel0TablesToCompact;
   db.level_compaction_dynamic_level_bytes = true;
@@ -572,6 +575,8 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& opti
   Environments files;
   rocksdb::Options db_options = RocksDbOptions(options);
   db_options.env = files.env.get();
+  const auto caches = std::make_shared<RocksCaches>(options.block_cache_bytes, TableOptions());
+  db_options.table_factory = caches;
   absl::Status claimed = ClaimDirectory(options, db_options.env);
   if (claimed.ok() && !CheckSpace(options, db_options.env).ok()) {
     ClearStaging(options, files.staging_env.get());
@@ -603,7 +608,8 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& opti
   if (!staging.ok()) return Unusable(options, staging);
   files.waits->may_wait = true;
   return std::unique_ptr<Engine>(std::make_unique<RocksEngine>(
-      std::make_unique<Parts>(std::move(files), std::move(opened), options), throttle, options));
+      std::make_unique<Parts>(std::move(files), caches, std::move(opened), options), throttle,
+      options));
 }
 
 absl::StatusOr<uint64_t> VerifyNextTable(const Engine& engine, std::string* last) {

@@ -18,6 +18,7 @@
 #include <random>
 #include <thread>
 
+#include "kv/engine/no_wait.h"
 #include "kv/engine/testing/memory_engine.h"
 
 namespace rasputin::kv {
@@ -455,7 +456,14 @@ EngineBatch RandomBatch(uint64_t keys, std::mt19937_64& random) {
   return batch;
 }
 
-// Flushes and compactions run meanwhile, and iterators are read long after their creation.
+void ExpectSameRows(const Engine& engine, const Engine& model, uint64_t first) {
+  std::vector<std::string> keys;
+  for (uint64_t i = 0; i < 40; ++i) keys.push_back(NumberedKey((first + i * i) % 400));
+  const auto rows = engine.GetMany(std::vector<absl::string_view>(keys.begin(), keys.end()));
+  for (size_t i = 0; i < keys.size(); ++i) ASSERT_EQ(rows.at(i), model.Get(keys[i])) << keys[i];
+}
+
+// Flushes and compactions run meanwhile, and views are read long after their creation.
 // --gtest_random_seed gives other runs.
 TEST_F(RocksEngineTest, AgreesWithTheMemoryEngineUnderRandomUse) {
   constexpr uint64_t kKeys = 400;
@@ -467,6 +475,7 @@ TEST_F(RocksEngineTest, AgreesWithTheMemoryEngineUnderRandomUse) {
   std::unique_ptr<Engine> engine = Open();
   std::unique_ptr<EngineIterator> views[16];
   std::string expected[16];
+  std::pair<std::shared_ptr<const Engine>, std::shared_ptr<const Engine>> pasts[64];
   for (int step = 1; step <= 4000; ++step) {
     const EngineBatch batch = RandomBatch(kKeys, random);
     const uint64_t n = random() % kKeys;
@@ -486,6 +495,15 @@ TEST_F(RocksEngineTest, AgreesWithTheMemoryEngineUnderRandomUse) {
       const std::string key = NumberedKey(random() % kKeys);
       ASSERT_EQ(engine->Get(key).value(), model.Get(key).value()) << key << " at step " << step;
     }
+    ASSERT_NO_FATAL_FAILURE(ExpectSameRows(*engine, model, n)) << "step " << step;
+    auto& [past, past_model] = pasts[random() % std::size(pasts)];
+    if (past != nullptr) {
+      ASSERT_NO_FATAL_FAILURE(ExpectSameRows(*past, *past_model, n)) << "step " << step;
+      ASSERT_EQ(Drain(past->NewPausingIterator(span.begin, span.end, 64).get()),
+                Drain(past_model->NewIterator(span.begin, span.end).get()));
+    }
+    past = engine->NewView();
+    past_model = model.NewView();
     const size_t slot = random() % std::size(views);
     if (views[slot] != nullptr) {
       ASSERT_EQ(Drain(views[slot].get()), expected[slot]) << "step " << step;
@@ -494,9 +512,57 @@ TEST_F(RocksEngineTest, AgreesWithTheMemoryEngineUnderRandomUse) {
     expected[slot] = Drain(model.NewIterator(span.begin, span.end).get());
     if (step % 1500 != 0) continue;
     for (std::unique_ptr<EngineIterator>& view : views) view.reset();
+    for (auto& each : pasts) each = {};
     engine.reset();
     engine = Open();
   }
+}
+
+// With the small cache, the partitions of indexes and filters are refused too.
+TEST_F(RocksEngineTest, AReadThatMustNotWaitIsRightOrRefusedAndLeavesNoTrace) {
+  constexpr uint64_t kKeys = 4000;
+  options_.table_bytes = 256 << 10;
+  options_.memtable_bytes = 1 << 20;
+  std::mt19937_64 random(1);
+  MemoryEngine model;
+  for (int round = 0; round < 4; ++round) {
+    EngineBatch batch;
+    for (uint64_t n = round; n < kKeys; n += 3)
+      batch.Put(NumberedKey(n), RandomValue(500, &random));
+    batch.DeleteRange(NumberedKey(round * 500), NumberedKey(round * 500 + 100));
+    MustWrite(batch, &model);
+    MustWrite(batch, Open().get());
+  }
+  int refusals = 0;
+  for (const uint64_t cache_bytes : {16 << 10, 16 << 20}) {
+    options_.block_cache_bytes = cache_bytes;
+    const std::unique_ptr<Engine> engine = Open();
+    for (int step = 0; step < 100; ++step) {
+      for (const auto& entry : std::filesystem::directory_iterator(options_.path)) {
+        const int file = open(entry.path().c_str(), O_RDONLY | O_CLOEXEC);
+        if (random() % 2 == 0) posix_fadvise(file, 0, 0, POSIX_FADV_DONTNEED);
+        close(file);
+      }
+      const std::vector<std::string> keys = {NumberedKey(random() % kKeys),
+                                             NumberedKey(random() % kKeys),
+                                             NumberedKey(random() % kKeys)};
+      {
+        const NoWait no_wait;
+        auto rows = engine->GetMany({keys[0], keys[1]});
+        rows.push_back(engine->Get(keys[2]));
+        for (size_t i = 0; i < keys.size(); ++i) {
+          if (no_wait.refused() && absl::IsUnavailable(rows[i].status())) continue;
+          ASSERT_EQ(rows[i], model.Get(keys[i]));
+        }
+        const std::unique_ptr<EngineIterator> at = engine->NewIterator("", "");
+        for (at->Seek(keys[0]); at->Valid();) at->Next();
+        ASSERT_TRUE(at->status().ok() || (no_wait.refused() && absl::IsUnavailable(at->status())));
+        refusals += no_wait.refused();
+      }
+      for (const std::string& key : keys) ASSERT_EQ(engine->Get(key), model.Get(key));
+    }
+  }
+  if (refusals == 0) GTEST_SKIP() << "SKIPPED: this file system keeps all files in memory";
 }
 
 // RocksDB itself takes ingested files however many wait for a compaction.

@@ -21,6 +21,7 @@
 #include "kv/engine/rocks_manifest.h"
 #include "kv/engine/rocks_read_watch.h"
 #include "kv/engine/rocks_status.h"
+#include "kv/engine/rocks_table_file.h"
 
 namespace rasputin::kv {
 namespace {
@@ -228,35 +229,6 @@ class GuardedFolder : public rocksdb::FSDirectoryWrapper {
   std::atomic<bool>* const in_doubt_;
 };
 
-// Reports failed and short reads to the ReadWatch. A read is short if a damaged table points beyond
-// its own end. In a healthy table, only page-aligned read-ahead of the last page is short.
-class ReportingFile : public rocksdb::FSRandomAccessFileOwnerWrapper {
- public:
-  ReportingFile(std::unique_ptr<FSRandomAccessFile> file, std::string path, uint64_t bytes)
-      : FSRandomAccessFileOwnerWrapper(std::move(file)), path_(std::move(path)), bytes_(bytes) {}
-
-  IOStatus Read(uint64_t offset, size_t size, const IOOptions& options, Slice* result,
-                char* scratch, IODebugContext* debug) const override {
-    IOStatus status = target()->Read(offset, size, options, result, scratch, debug);
-    if (!status.ok()) {
-      ReadWatch::ReportUnreadable(status);
-    } else if (result->size() < size && !IsRestOfLastPage(offset, size, result->size())) {
-      ReadWatch::ReportUnreadable(
-          rocksdb::Status::Corruption(path_, "a read beyond the end of the file"));
-    }
-    return status;
-  }
-
- private:
-  bool IsRestOfLastPage(uint64_t offset, size_t size, size_t got) const {
-    const uint64_t page = target()->GetRequiredBufferAlignment();
-    return offset % page == 0 && size % page == 0 && offset < bytes_ && offset + got == bytes_;
-  }
-
-  const std::string path_;
-  const uint64_t bytes_;  // The size of the file when it was opened.
-};
-
 class WaitingFileSystem : public rocksdb::FileSystemWrapper {
  public:
   WaitingFileSystem(const std::shared_ptr<rocksdb::FileSystem>& base,
@@ -327,21 +299,10 @@ class WaitingFileSystem : public rocksdb::FileSystemWrapper {
     return target()->DeleteFile(path, options, debug);
   }
 
-  IOStatus NewRandomAccessFile(const std::string& path, const FileOptions& options,
+  IOStatus NewRandomAccessFile(const std::string& path, const FileOptions& /*options*/,
                                std::unique_ptr<FSRandomAccessFile>* file,
-                               IODebugContext* debug) override {
-    std::unique_ptr<FSRandomAccessFile> opened;
-    IOStatus status = target()->NewRandomAccessFile(path, options, &opened, debug);
-    uint64_t bytes = 0;
-    if (status.ok()) status = target()->GetFileSize(path, options.io_options, &bytes, debug);
-    if (status.ok()) {
-      *file = std::make_unique<ReportingFile>(std::move(opened), path, bytes);
-      return status;
-    }
-    // RocksDB repeats a compaction after a retryable error. Any other error lasts until a restart.
-    if (LacksDescriptors(status)) status.SetRetryable(true);
-    ReadWatch::ReportUnreadable(status);
-    return status;
+                               IODebugContext* /*debug*/) override {
+    return OpenTableFile(path, file);
   }
 
  private:

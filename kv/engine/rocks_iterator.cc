@@ -33,7 +33,8 @@ uint64_t PassedSoFar() {
 }  // namespace
 
 RocksIterator::RocksIterator(rocksdb::DB* db, absl::string_view begin, absl::string_view end,
-                             uint64_t passes_max, bool fill_cache, const rocksdb::Snapshot* snapshot)
+                             uint64_t passes_max, bool fill_cache,
+                             const rocksdb::Snapshot* snapshot)
     : begin_(begin), end_(end), begin_slice_(begin_), end_slice_(end_) {
   rocksdb::ReadOptions options;
   options.fill_cache = fill_cache;

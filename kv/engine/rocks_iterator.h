@@ -27,7 +27,8 @@ class RocksIterator : public EngineIterator {
   // Without `fill_cache`, the blocks that it reads do not enter the block cache. Without a
   // `snapshot`, it shows the newest tables.
   RocksIterator(rocksdb::DB* db, absl::string_view begin, absl::string_view end,
-                uint64_t passes_max, bool fill_cache = true, const rocksdb::Snapshot* snapshot = nullptr);
+                uint64_t passes_max, bool fill_cache = true,
+                const rocksdb::Snapshot* snapshot = nullptr);
 
   void Seek(absl::string_view key) override;
   bool Valid() const override { return failure_.ok() && rows_->Valid(); }

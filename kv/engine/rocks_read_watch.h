@@ -7,8 +7,8 @@
 //
 // RocksDB builds every corruption error with one constructor of rocksdb::Status. This program
 // defines that constructor itself so that it reports to the watch, and the linker prefers it to the
-// library's. rocks_files.h reports the errors of the operating system. A watch only sees the thread
-// that created it.
+// library's. rocks_table_file.h reports the errors of the operating system. A watch only sees the
+// thread that created it.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_READ_WATCH_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_READ_WATCH_H_

@@ -5,98 +5,113 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
-
 namespace rasputin::kv {
 namespace {
 
-// A larger row has a block of its own, so the block cache serves it without waste.
-constexpr uint64_t kRowBytesMax = 8 << 10;
-// This is a row's share of the hash table and the queue, and what the allocator rounds up.
-constexpr uint64_t kRowOverheadBytes = 112;
-constexpr uint64_t kClaimBytes = 16 << 10;
+// A shard needs many segments to evict well, and must be small enough to rehash without a pause.
+// Between these sizes, there are kShardsWanted.
+constexpr uint64_t kShardBytesMin = 512 << 10;
+constexpr uint64_t kShardBytesMax = 8 << 20;
+constexpr uint64_t kShardsWanted = 256;
+// The cache remembers one miss for this much of its size.
+constexpr uint64_t kBytesPerMiss = 2 << 10;
+// Each Forget copies the list of forgotten spans.
+constexpr uint64_t kForgottenBytesMax = 1 << 20;
+
+uint64_t ShardsFor(uint64_t bytes) {
+  return std::max(std::clamp<uint64_t>(bytes / kShardBytesMin, 1, kShardsWanted),
+                  bytes / kShardBytesMax);
+}
 
 }  // namespace
 
 void RowCache::Change::Update(const HashedKey& key, std::optional<absl::string_view> value) {
   Shard& shard = cache_->ShardOf(key);
   const std::lock_guard<std::mutex> lock(shard.mutex);
-  if (shard.Find(key) != nullptr) cache_->Store(key, value, &shard);
+  if (shard.Find(key) == nullptr) return;
+  shard.rows.Put(key, value, shard.forgotten->epoch());
+  cache_->ReportSize(&shard);
 }
 
 void RowCache::Change::Forget(const DeletedSpans& spans) {
   if (spans.spans().empty()) return;
+  cache_->forgotten_ = cache_->forgotten_->With(spans, cache_->forgotten_bytes_max_);
   for (Shard& shard : cache_->shards_) {
     const std::lock_guard<std::mutex> lock(shard.mutex);
-    for (auto& [hash, row] : shard.rows) {  // Rows are independent, so any order will do.
-      if (spans.Find(row.key()) != nullptr) row.state = Row::State::kForgotten;
-    }
+    shard.forgotten = cache_->forgotten_;
   }
 }
 
-RowCache::RowCache(uint64_t bytes_max, std::function<void(uint64_t)> on_growth)
-    : shard_bytes_max_(bytes_max / kShards), on_growth_(std::move(on_growth)) {}
-
-RowCache::Row* RowCache::Shard::Find(const HashedKey& key) {
-  const auto found = rows.find(key.hash);
-  if (found == rows.end()) return nullptr;
-  Row& row = found->second;
-  return row.state != Row::State::kForgotten && row.key() == key.bytes ? &row : nullptr;
+RowCache::RowCache(uint64_t bytes_max, std::function<void(uint64_t)> on_resize)
+    : forgotten_bytes_max_(std::min(bytes_max / 64, kForgottenBytesMax)),
+      missed_per_shard_(bytes_max / ShardsFor(bytes_max) / kBytesPerMiss + 1),
+      on_resize_(std::move(on_resize)),
+      shards_(ShardsFor(bytes_max)) {
+  for (Shard& shard : shards_) shard.forgotten = forgotten_;
+  SetLimit(bytes_max);
 }
 
-RowCache::Result RowCache::Get(const HashedKey& key, absl::FunctionRef<Result()> look_up) {
-  Shard& shard = ShardOf(key);
-  std::unique_lock<std::mutex> lock(shard.mutex);
-  if (Row* const row = shard.Find(key)) {
-    if (!row->used) row->used = true;  // A needless store would take the line from other cores.
-    if (row->state == Row::State::kMissing) return std::optional<std::string>();
-    return std::optional<std::string>(std::in_place, row->bytes, row->key_bytes);
+RowRing::Row* RowCache::Shard::Find(const HashedKey& key) {
+  RowRing::Row* const row = rows.Find(key);
+  if (row == nullptr || row->epoch == forgotten->epoch()) return row;
+  if (forgotten->Covers(key.bytes, row->epoch)) {
+    rows.Erase(row);
+    return nullptr;
   }
-  lock.unlock();
-  const uint64_t generation = generation_;
+  row->epoch = forgotten->epoch();
+  return row;
+}
+
+bool RowCache::Shard::Admits(const HashedKey& key) {
+  const auto fingerprint = static_cast<uint16_t>(key.hash | 1);
+  uint16_t& noted = missed[(key.hash >> 16) % missed.size()];
+  return std::exchange(noted, fingerprint) == fingerprint;
+}
+
+RowCache::Result RowCache::Load(const HashedKey& key, absl::FunctionRef<Result()> look_up) {
+  const uint64_t before = generation();
   Result result = look_up();
-  lock.lock();
-  if (result.ok() && generation % 2 == 0 && generation == generation_) Store(key, *result, &shard);
+  Offer(key, result, before);
   return result;
 }
 
-void RowCache::Store(const HashedKey& key, std::optional<absl::string_view> value, Shard* shard) {
-  if (key.bytes.size() + value.value_or("").size() > kRowBytesMax) {
-    if (Row* const row = shard->Find(key)) row->state = Row::State::kForgotten;
-    return;
-  }
-  const auto [place, is_new] = shard->rows.try_emplace(key.hash);
-  if (is_new) {
-    shard->queue.push_back(key.hash);
-    shard->bytes += kRowOverheadBytes;
-  }
-  Row& row = place->second;
-  shard->bytes -= row.bytes.size();
-  absl::StrCat(key.bytes, value.value_or("")).swap(row.bytes);  // This frees the old bytes.
-  shard->bytes += row.bytes.size();
-  row.key_bytes = static_cast<uint32_t>(key.bytes.size());
-  row.state = value.has_value() ? Row::State::kFound : Row::State::kMissing;
-  MakeRoom(shard);
+std::optional<RowCache::Result> RowCache::Find(const HashedKey& key) {
+  Shard& shard = ShardOf(key);
+  const std::lock_guard<std::mutex> lock(shard.mutex);
+  RowRing::Row* const row = shard.Find(key);
+  if (row == nullptr) return std::nullopt;
+  if (!row->is_used) row->is_used = true;  // A needless store would take the line from other cores.
+  return Result(std::optional<std::string>(row->value()));
 }
 
-void RowCache::MakeRoom(Shard* shard) {
-  if (shard->bytes > shard->claimed_bytes && shard->claimed_bytes < shard_bytes_max_) {
-    const uint64_t step = std::min(kClaimBytes, shard_bytes_max_ - shard->claimed_bytes);
-    shard->claimed_bytes += step;
-    const std::lock_guard<std::mutex> lock(growth_mutex_);
-    claimed_bytes_ += step;
-    on_growth_(claimed_bytes_);
+void RowCache::Offer(const HashedKey& key, const Result& result, uint64_t generation) {
+  Shard& shard = ShardOf(key);
+  const std::lock_guard<std::mutex> lock(shard.mutex);
+  if (shard.rows.IsFull()) {
+    shard.missed.resize(missed_per_shard_);
+    if (!shard.Admits(key)) return;
   }
-  while (shard->bytes > shard->claimed_bytes) {
-    const auto oldest = shard->rows.find(shard->queue.front());
-    shard->queue.pop_front();
-    if (std::exchange(oldest->second.used, false)) {
-      shard->queue.push_back(oldest->first);
-    } else {
-      shard->bytes -= oldest->second.bytes.size() + kRowOverheadBytes;
-      shard->rows.erase(oldest);
-    }
+  if (!result.ok() || generation % 2 != 0 || generation != generation_) return;
+  shard.rows.Put(key, *result, shard.forgotten->epoch());
+  ReportSize(&shard);
+}
+
+void RowCache::SetLimit(uint64_t bytes_max) {
+  const uint64_t shard_bytes = sizeof(Shard) + missed_per_shard_ * sizeof(uint16_t);
+  const uint64_t fixed_bytes = forgotten_bytes_max_ + shards_.size() * shard_bytes;
+  for (Shard& shard : shards_) {
+    const std::lock_guard<std::mutex> lock(shard.mutex);
+    shard.rows.SetLimit((bytes_max - std::min(bytes_max, fixed_bytes)) / shards_.size());
+    ReportSize(&shard);
   }
+}
+
+void RowCache::ReportSize(Shard* shard) {
+  const uint64_t bytes = shard->rows.size_bytes() + shard->missed.size() * sizeof(uint16_t);
+  if (bytes == shard->reported_bytes) return;
+  const std::lock_guard<std::mutex> lock(size_mutex_);
+  size_bytes_ = size_bytes_ + bytes - std::exchange(shard->reported_bytes, bytes);
+  on_resize_(size_bytes_);
 }
 
 }  // namespace rasputin::kv

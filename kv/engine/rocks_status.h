@@ -42,8 +42,14 @@ inline bool LacksDescriptors(const rocksdb::Status& status) {
   return IsCausedBy(status, EMFILE) || IsCausedBy(status, ENFILE);
 }
 
+// This is the whole message of a read that NoWait has refused.
+inline constexpr char kNotInMemory[] = "the table is not in memory";
+
 // Converts the status of a read. A missing table counts as damage too.
 inline absl::Status ToReadStatus(const rocksdb::Status& status) {
+  if (status.IsIOError() && absl::NullSafeStringView(status.getState()) == kNotInMemory) {
+    return absl::UnavailableError(kNotInMemory);
+  }
   const absl::Status read = ToStatus(status, "reading the engine");
   if (status.IsPathNotFound()) return absl::DataLossError(read.message());
   if (!LacksDescriptors(status)) return read;

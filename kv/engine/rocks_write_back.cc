@@ -60,16 +60,21 @@ absl::Status WriteBack::Write(const EngineBatch& batch) {
 RowCache::Result WriteBack::Get(absl::string_view key,
                                 absl::FunctionRef<RowCache::Result()> look_up) const {
   const HashedKey hashed(key);
+  if (std::optional<RowCache::Result> known = Find(hashed)) return *std::move(known);
+  return cache_->Load(hashed, look_up);
+}
+
+std::optional<RowCache::Result> WriteBack::Find(const HashedKey& hashed) const {
   {
     const std::shared_lock<ReaderLock> lock(readers_);
     Memtable::Entry entry = active_->Get(hashed);
     if (!entry.known && frozen_ != nullptr) entry = frozen_->Get(hashed);
     if (entry.value.has_value()) {
-      return std::optional<std::string>(std::in_place, entry.value->data(), entry.value->size());
+      return RowCache::Result(std::optional<std::string>(*entry.value));
     }
-    if (entry.known) return std::optional<std::string>();
+    if (entry.known) return RowCache::Result(std::optional<std::string>());
   }
-  return cache_->Get(hashed, look_up);
+  return cache_->Find(hashed);
 }
 
 std::unique_ptr<EngineIterator> WriteBack::NewIterator(

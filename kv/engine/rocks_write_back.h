@@ -15,6 +15,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <thread>
 #include <vector>
 
@@ -41,6 +42,8 @@ class WriteBack {
   // These work as the methods of Engine. The functions that they take reach the tables.
   absl::Status Write(const EngineBatch& batch);
   RowCache::Result Get(absl::string_view key, absl::FunctionRef<RowCache::Result()> look_up) const;
+  // Works like Get, but returns nullopt where that would ask the tables.
+  std::optional<RowCache::Result> Find(const HashedKey& hashed) const;
   // If `passes_max` is 0, the iterator never pauses.
   std::unique_ptr<EngineIterator> NewIterator(
       absl::string_view begin, absl::string_view end, uint64_t passes_max,

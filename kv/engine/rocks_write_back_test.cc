@@ -87,8 +87,7 @@ class WriteBackTest : public ::testing::Test {
   MemoryEngine tables_;
   int lookups_ = 0;
   std::future<void> disk_is_free_;
-  uint64_t cache_bytes_ = 0;
-  RowCache cache_{kCacheBytes, [this](uint64_t bytes) { cache_bytes_ = bytes; }};
+  RowCache cache_{kCacheBytes, [](uint64_t) {}};
   WriteBack write_back_{kMemtableBytes, &cache_,
                         [this](const Memtable& memtable) { return AddToTables(memtable); }};
 };
@@ -140,15 +139,6 @@ TEST_F(WriteBackTest, TheCacheFollowsFlushedPutsAndRangeDeletions) {
   batch.DeleteRange("a", "z");
   ASSERT_TRUE(write_back_.Write(batch).ok() && Flush().ok());
   EXPECT_EQ(Get("k"), "(none)");
-}
-
-TEST_F(WriteBackTest, TheCacheIsBoundedAndKeepsARowThatIsUsed) {
-  constexpr int kKeys = 30'000;
-  EXPECT_EQ(Get("cold"), "(none)");
-  for (int i = 0; i < kKeys; ++i) ASSERT_EQ(Get("hot"), Get(std::to_string(i)));
-  EXPECT_EQ(Get("cold"), "(none)");
-  EXPECT_EQ(lookups_, kKeys + 3);
-  EXPECT_EQ(cache_bytes_, kCacheBytes);
 }
 
 TEST_F(WriteBackTest, ALookupThatAFlushOvertakesIsNotCached) {

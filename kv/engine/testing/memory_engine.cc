@@ -25,13 +25,9 @@ absl::Status DamageFound() { return absl::DataLossError("simulated: a block is d
 class MemoryEngine::Iterator : public EngineIterator {
  public:
   // If `passes_max` is 0, the iterator never pauses.
-  Iterator(const MemoryEngine* engine, uint64_t snapshot, absl::string_view begin, absl::string_view end,
-           uint64_t passes_max)
-      : engine_(engine),
-        snapshot_(snapshot),
-        begin_(begin),
-        end_(end),
-        passes_max_(passes_max) {
+  Iterator(const MemoryEngine* engine, uint64_t snapshot, absl::string_view begin,
+           absl::string_view end, uint64_t passes_max)
+      : engine_(engine), snapshot_(snapshot), begin_(begin), end_(end), passes_max_(passes_max) {
     engine_->snapshots_.insert(snapshot_);
     at_ = engine_->rows_.end();
   }

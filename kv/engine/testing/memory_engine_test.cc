@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "kv/engine/no_wait.h"
 #include "kv/engine/state_hash.h"
 
 namespace rasputin::kv {
@@ -161,6 +162,24 @@ TEST(MemoryEngine, ADamagedBlockAnswersDataLossUntilItIsWrittenAnew) {
   engine.CompleteFlush();
   Put(&engine, "b", "4");
   EXPECT_EQ(engine.DamagedRows(), 0u);
+}
+
+TEST(MemoryEngine, AColdKeyIsRefusedUntilItIsLoadedAndThenGoesColdAgain) {
+  MemoryEngine engine;
+  engine.SetCold(/*seed=*/7, /*one_in=*/1);
+  const auto is_refused = [&engine] {
+    const NoWait no_wait;
+    const std::unique_ptr<EngineIterator> rows = engine.NewIterator("", "");
+    EXPECT_EQ(absl::IsUnavailable(engine.Get("k").status()), no_wait.refused());
+    rows->Seek("k");
+    EXPECT_EQ(absl::IsUnavailable(rows->status()), no_wait.refused());
+    return no_wait.refused();
+  };
+  EXPECT_TRUE(is_refused());
+  EXPECT_TRUE(engine.NewView()->Get("k").ok());
+  EXPECT_FALSE(is_refused());
+  for (int i = 0; i < 1000; ++i) is_refused();
+  EXPECT_TRUE(is_refused());
 }
 
 }  // namespace

@@ -2,13 +2,17 @@
 
 #include "server/loop/direct/direct_reader.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
-#include <chrono>
+#include <array>
 #include <cstddef>
 #include <optional>
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "kv/engine/engine.h"
+#include "kv/engine/no_wait.h"
 #include "kv/engine/value_watch.h"
 #include "kv/format/key.h"
 #include "server/front/admission/answer_gauge.h"
@@ -18,10 +22,8 @@
 namespace rasputin::server {
 namespace {
 
-// After this many slow reads, a collection's gets go through admission until the round ends. One
-// slow read proves nothing, because the thread may have been preempted.
-constexpr consensus::Duration kSlowRead = std::chrono::microseconds(25);
-constexpr int kSlowReadsMax = 8;
+// RocksDB looks up this many keys together.
+constexpr size_t kBatchGets = 32;
 // The event loop reads a large value again. Skipping gets in proportion keeps that waste small.
 constexpr size_t kBytesPerSkippedGet = 1 << 10;
 // A larger message mostly holds values to write, and is not worth copying.
@@ -41,8 +43,6 @@ DirectReader::DirectReader(const kv::Limits& limits, PermitTable* permits, range
                            Report report)
     : limits_(limits), permits_(permits), clock_(clock), report_(std::move(report)) {}
 
-void DirectReader::BeginRound() { slow_reads_.clear(); }
-
 void DirectReader::EndRound() {
   if (round_.gets.count > 0) report_(std::exchange(round_, {}));
 }
@@ -51,6 +51,10 @@ bool DirectReader::Serve(absl::string_view path, absl::Cord* request, absl::Cord
   if (request->size() > kMessageBytesMax || request->size() > limits_.request_bytes_max) {
     return false;
   }
+  // A refused read fails, so its get goes to the event loop. A separated value is too large for
+  // this path, so its read may as well fail at once.
+  const kv::NoWait no_wait;
+  const kv::ValueWatch watch(kv::ValueWatch::Files::kNever);
   if (path == kGetPath) return ServeSingle(request->Flatten(), response);
   return path == kPipelinePath && ServePipeline(request, response);
 }
@@ -58,7 +62,12 @@ bool DirectReader::Serve(absl::string_view path, absl::Cord* request, absl::Cord
 bool DirectReader::ServeSingle(absl::string_view request, absl::Cord* response) {
   now_ = clock_->Now();
   const consensus::Instant began = now_.boot;
-  if (!Get(request)) return false;
+  const std::optional<Permitted> get = Permit(request);
+  if (!get.has_value()) return false;
+  const range::ReadPermit& permit = *get->entry->permit;
+  const Row read = permit.engine->Get(kv::DataKey(permit.collection_id, get->key));
+  now_ = clock_->Now();
+  if (!Answer(*get, read, now_.boot - began)) return false;
   *response = absl::string_view(answer_);
   round_.gets.Add(1, now_.boot - began);
   return true;
@@ -74,15 +83,24 @@ bool DirectReader::ServePipeline(absl::Cord* request, absl::Cord* response) {
   PipelineWriter results;
   std::string rest;
   int64_t gets = 0;
-  for (PipelineEntry entry; reader.Next(&entry);) {
-    if (entry.kind == PipelineKind::kGet && results.HasRoomFor(AnswerGauge::kBytesMin) &&
-        Get(entry.request)) {
+  for (bool more = true; more; batch_.clear()) {
+    const consensus::Instant batch_began = now_.boot;
+    const std::vector<Row> rows = ReadBatch(&reader, results.HasRoomFor(AnswerGauge::kBytesMin));
+    more = rows.size() == kBatchGets;
+    const consensus::Duration each =
+        (now_.boot - batch_began) / std::max<int64_t>(1, static_cast<int64_t>(rows.size()));
+    auto row = rows.begin();
+    for (const auto& [entry, get] : batch_) {
+      const Row* const read = get.has_value() ? &*row++ : nullptr;
+      if (read == nullptr || !results.HasRoomFor(AnswerGauge::kBytesMin) ||
+          !Answer(*get, *read, each)) {
+        rest.append(entry.field.data(), entry.field.size());
+        continue;
+      }
       std::string* page = results.Begin(entry.id, PipelineKind::kGet, answer_.size());
       page->append(answer_);
       // Results tend to be alike, so this saves copying a growing page.
       if (++gets == 1) page->reserve(std::min(asked * (page->size() + 2), kMessageBytesMax));
-    } else {
-      rest.append(entry.field.data(), entry.field.size());
     }
   }
   *response = results.Take();
@@ -96,54 +114,68 @@ bool DirectReader::ServePipeline(absl::Cord* request, absl::Cord* response) {
   return false;
 }
 
-bool DirectReader::ShouldRead(PermitTable::Entry* entry) const {
-  if (entry->gets_to_skip > 0) {
-    --entry->gets_to_skip;
-    return false;
+std::vector<DirectReader::Row> DirectReader::ReadBatch(PipelineReader* reader, bool has_room) {
+  const kv::Engine* engine = nullptr;
+  std::array<std::string, kBatchGets> data_keys;
+  std::array<absl::string_view, kBatchGets> keys;
+  size_t count = 0;
+  for (PipelineEntry entry; count < kBatchGets && reader->Next(&entry);) {
+    const bool wanted = has_room && entry.kind == PipelineKind::kGet;
+    batch_.push_back({entry, wanted ? Permit(entry.request) : std::nullopt});
+    const std::optional<Permitted>& get = batch_.back().get;
+    if (!get.has_value()) continue;
+    const range::ReadPermit& permit = *get->entry->permit;
+    CHECK(engine == nullptr || engine == permit.engine) << "the permits are of several stores";
+    engine = permit.engine;
+    data_keys[count] = kv::DataKey(permit.collection_id, get->key);
+    keys[count] = data_keys[count];
+    ++count;
   }
-  const auto slow = slow_reads_.find(entry->permit->collection_id);
-  if (slow != slow_reads_.end() && slow->second >= kSlowReadsMax) return false;
-  return entry->permit->Holds(now_);
+  if (count == 0) return {};
+  std::vector<Row> rows = engine->GetMany({keys.data(), count});
+  now_ = clock_->Now();
+  return rows;
 }
 
-bool DirectReader::Get(absl::string_view request) {
+std::optional<DirectReader::Permitted> DirectReader::Permit(absl::string_view request) {
   const std::optional<PlainGet> get = ParsePlainGet(request);
-  if (!get.has_value() || get->key.size() > limits_.key_bytes_max) return false;
-  const std::shared_ptr<PermitTable::Entry> entry = permits_->Find(get->collection, get->key);
-  if (entry == nullptr || !ShouldRead(entry.get())) return false;
-
-  const range::ReadPermit& permit = *entry->permit;
+  if (!get.has_value() || get->key.size() > limits_.key_bytes_max) return std::nullopt;
+  std::shared_ptr<PermitTable::Entry> entry = permits_->Find(get->collection, get->key);
+  if (entry == nullptr) return std::nullopt;
+  if (entry->gets_to_skip > 0) {
+    --entry->gets_to_skip;
+    return std::nullopt;
+  }
+  if (!entry->permit->Holds(now_)) return std::nullopt;
   // A lock that comes after this instant belongs to a transaction that the get may precede [T-14].
-  const uint64_t floor = permit.floor.load();
-  if (floor == range::ReadPermit::kSuspended) return false;
-  // A separated value is too large for this path, so its read may as well fail at once.
-  const kv::ValueWatch watch(kv::ValueWatch::Files::kNever);
-  const absl::StatusOr<std::optional<std::string>> read =
-      permit.engine->Get(kv::DataKey(permit.collection_id, get->key));
-  const consensus::Instant began = now_.boot;
-  now_ = clock_->Now();
+  const uint64_t floor = entry->permit->floor.load();
+  if (floor == range::ReadPermit::kSuspended) return std::nullopt;
+  return Permitted{std::move(entry), get->key, floor};
+}
+
+bool DirectReader::Answer(const Permitted& get, const Row& read, consensus::Duration took) {
+  const range::ReadPermit& permit = *get.entry->permit;
   // Only this check, after the read, makes the answer safe [H-10].
   if (!permit.Holds(now_)) return false;
-  if (now_.boot - began >= kSlowRead) ++slow_reads_[permit.collection_id];
 
   // The event loop meets an error again, and stops the store [H-18].
   if (!read.ok()) return false;
   answer_.clear();
   if (const std::optional<std::string>& stored = *read; stored.has_value()) {
     if (stored->size() >= AnswerGauge::kBytesMin) {
-      entry->gets_to_skip = stored->size() / kBytesPerSkippedGet;
+      get.entry->gets_to_skip += stored->size() / kBytesPerSkippedGet;
       return false;
     }
     kv::RowView row;
     if (!kv::DecodeRow(*stored, &row).ok()) return false;
     if (row.expires != 0 && !permit.IsBefore(row.expires, now_)) return false;
-    AppendGetResponse(&row, floor, &answer_);
+    AppendGetResponse(&row, get.floor, &answer_);
   } else {
     // A sweep may just have removed an expired row that a transaction has seen [T-10].
     if (permit.floor.load() == range::ReadPermit::kSuspended) return false;
-    AppendGetResponse(nullptr, floor, &answer_);
+    AppendGetResponse(nullptr, get.floor, &answer_);
   }
-  permits_->Count(entry, get->key, answer_.size(), now_.boot - began);
+  permits_->Count(get.entry, get.key, answer_.size(), took);
   return true;
 }
 

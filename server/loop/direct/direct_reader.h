@@ -1,8 +1,8 @@
 // Answers the gets of one executor straight from the engine, under read permits.
 //
 // It only ever gives successful answers, and leaves all other requests to the event loop. A get of
-// a small, cached row costs less than queueing or refusing it would, so it skips admission. Large
-// values and reads that wait for the disk are left to admission, which shares them out fairly. The
+// a small row in memory costs less than queueing or refusing it would, so it skips admission. Large
+// values and rows that need the disk are left to admission, which shares them out fairly. The
 // class is deterministic apart from its clock. It is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_LOOP_DIRECT_DIRECT_READER_H_
@@ -11,13 +11,16 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
+#include <vector>
 
-#include "absl/container/flat_hash_map.h"
+#include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
 #include "kv/pairs/limits.h"
 #include "range/types/ports.h"
+#include "server/front/calls/pipeline_message.h"
 #include "server/loop/direct/permit_table.h"
 #include "server/net/rpc/server_call.h"
 
@@ -46,16 +49,30 @@ class DirectReader final : public DirectServer {
   // The table and the clock must outlive the reader. `report` hears of each round with answers.
   DirectReader(const kv::Limits& limits, PermitTable* permits, range::Clock* clock, Report report);
 
-  void BeginRound() override;
+  void BeginRound() override {}
   bool Serve(absl::string_view path, absl::Cord* request, absl::Cord* response) override;
   void EndRound() override;
 
  private:
+  using Row = absl::StatusOr<std::optional<std::string>>;
+  // A get whose permit held before its row was read.
+  struct Permitted {
+    std::shared_ptr<PermitTable::Entry> entry;
+    absl::string_view key;
+    uint64_t floor = 0;
+  };
+  struct Operation {
+    PipelineEntry entry;
+    std::optional<Permitted> get;
+  };
+
   bool ServeSingle(absl::string_view request, absl::Cord* response);
   bool ServePipeline(absl::Cord* request, absl::Cord* response);
-  // Returns true if `answer_` is the response to this GetRequest.
-  bool Get(absl::string_view request);
-  bool ShouldRead(PermitTable::Entry* entry) const;
+  // Moves the next operations to `batch_`, and returns the rows of its permitted gets, in order.
+  std::vector<Row> ReadBatch(PipelineReader* reader, bool has_room);
+  std::optional<Permitted> Permit(absl::string_view request);
+  // Returns true if `answer_` is the response to the get. `now_` must have been read after `read`.
+  bool Answer(const Permitted& get, const Row& read, consensus::Duration took);
 
   const kv::Limits limits_;
   PermitTable* const permits_;
@@ -64,8 +81,7 @@ class DirectReader final : public DirectServer {
 
   consensus::ClockReading now_;  // The latest reading.
   Round round_;
-  // Counts this round's slow reads by collection id. The map is never iterated.
-  absl::flat_hash_map<uint64_t, int> slow_reads_;
+  std::vector<Operation> batch_;
   std::string answer_;
 };
 

@@ -167,14 +167,42 @@ TEST_F(DirectReaderTest, LeavesLargeAndDamagedRowsToTheLoop) {
   EXPECT_EQ(Get("d"), kLoop);
 }
 
-TEST_F(DirectReaderTest, ACollectionWithSlowReadsQueuesForTheRestOfTheRound) {
-  Grant("", "", "other", 3);
-  engine.on_get = [this] { now.boot += std::chrono::milliseconds(1); };
-  for (int i = 0; i < 8; ++i) EXPECT_EQ(Get("c"), "value");
+TEST_F(DirectReaderTest, LeavesAColdRowToTheLoopUntilItIsLoaded) {
+  engine.SetCold(/*seed=*/1, /*one_in=*/1);
   EXPECT_EQ(Get("c"), kLoop);
-  EXPECT_EQ(Serve(Request("c", "other")), "(absent)");
-  reader.BeginRound();
+  ASSERT_TRUE(engine.Get(kv::DataKey(2, "c")).ok());
   EXPECT_EQ(Get("c"), "value");
+  kv::v1::PipelineRequest message;
+  message.add_operations()->mutable_get()->set_key("d");
+  const std::string cold = message.SerializeAsString();
+  message.add_operations()->mutable_get()->set_key("c");
+  EXPECT_EQ(Pipeline(&message).results_size(), 1);
+  EXPECT_EQ(message.SerializeAsString(), cold);
+}
+
+TEST_F(DirectReaderTest, AnswersAWholeMessageHoweverLongItsReadsTake) {
+  engine.on_get = [this] { now.boot += std::chrono::milliseconds(1); };
+  kv::v1::PipelineRequest message;
+  for (int i = 0; i < 96; ++i) {
+    message.add_operations()->mutable_get()->set_key(i % 3 == 0 ? "c" : "d");
+    message.mutable_operations(i)->set_id(i);
+  }
+  const kv::v1::PipelineResponse response = Pipeline(&message);
+  EXPECT_EQ(response.results_size(), 96);
+  for (const auto& result : response.results()) {
+    EXPECT_EQ(result.get().found(), result.id() % 3 == 0);
+  }
+}
+
+TEST_F(DirectReaderTest, WithholdsAWholeBatchIfTheLeaseEndedDuringItsLastRead) {
+  int reads = 0;
+  engine.on_get = [&] {
+    if (++reads == 64) now.raw = permit->until.raw;
+  };
+  kv::v1::PipelineRequest message;
+  for (int i = 0; i < 70; ++i) message.add_operations()->mutable_get()->set_key("c");
+  EXPECT_EQ(Pipeline(&message).results_size(), 32);
+  EXPECT_EQ(message.operations_size(), 38);
 }
 
 TEST_F(DirectReaderTest, CountsEachGetOnce) {

@@ -1,0 +1,59 @@
+// Tests a table's file on a file system in memory, which need not know RWF_NOWAIT.
+
+#include "kv/engine/rocks_table_file.h"
+
+#include <gtest/gtest.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <memory>
+#include <string>
+
+#include "kv/engine/no_wait.h"
+#include "kv/engine/rocks_read_watch.h"
+#include "kv/engine/rocks_status.h"
+
+namespace rasputin::kv {
+namespace {
+
+class TableFileTest : public ::testing::Test {
+ protected:
+  TableFileTest() { EXPECT_EQ(write(descriptor_, "table", 5), 5); }
+  ~TableFileTest() override { close(descriptor_); }
+
+  const int descriptor_ = memfd_create("table", MFD_CLOEXEC);
+  const std::string path_ = "/proc/self/fd/" + std::to_string(descriptor_);
+  std::unique_ptr<rocksdb::FSRandomAccessFile> file_;
+  char scratch_[16];
+};
+
+TEST_F(TableFileTest, IsNotOpenedByAThreadThatMustNotWait) {
+  const NoWait no_wait;
+  const ReadWatch watch;
+  EXPECT_FALSE(OpenTableFile(path_, &file_).ok());
+  EXPECT_TRUE(no_wait.refused());
+  EXPECT_TRUE(absl::IsUnavailable(ToReadStatus(watch.failure())));
+}
+
+TEST_F(TableFileTest, ReadsWhatIsInMemoryWithoutARefusal) {
+  ASSERT_TRUE(OpenTableFile(path_, &file_).ok());
+  const NoWait no_wait;
+  rocksdb::Slice bytes;
+  ASSERT_TRUE(file_->Read(1, 4, {}, &bytes, scratch_, nullptr).ok());
+  EXPECT_EQ(bytes.ToString(), "able");
+  EXPECT_FALSE(no_wait.refused());
+}
+
+TEST_F(TableFileTest, ReportsAShortReadAmongMany) {
+  ASSERT_TRUE(OpenTableFile(path_, &file_).ok());
+  const ReadWatch watch;
+  rocksdb::FSReadRequest request;
+  request.offset = 1;
+  request.len = sizeof(scratch_);
+  request.scratch = scratch_;
+  EXPECT_TRUE(file_->MultiRead(&request, 1, {}, nullptr).ok());
+  EXPECT_TRUE(watch.failure().IsCorruption());
+}
+
+}  // namespace
+}  // namespace rasputin::kv
