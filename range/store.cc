@@ -202,6 +202,7 @@ ReplicaContext Store::Impl::MakeContext() {
   // for a new one.
   context.next_origin_sequence = static_cast<uint64_t>(std::max<int64_t>(opened_at.wall_us, 1));
   context.apply_entries_max = options.apply_entries_max;
+  context.task_cost_min = options.task_cost_min;
   context.scan_passes_max = options.scan_passes_max;
   context.empty_spans = batch.empty_spans();
   context.changes = &changes;

@@ -2,6 +2,8 @@
 
 #include "kv/engine/row_index.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <new>
 
@@ -10,6 +12,7 @@ namespace {
 
 // An estimate from this many rows is typically off by a tenth.
 constexpr uint64_t kSampleRowsMin = 64;
+constexpr size_t kCacheLineBytes = 64;
 
 size_t PowerOfTwoFrom(size_t least) {
   size_t power = 1;
@@ -19,12 +22,59 @@ size_t PowerOfTwoFrom(size_t least) {
 
 }  // namespace
 
-RowIndex::RowIndex(size_t rows_expected)
-    : buckets_(PowerOfTwoFrom(rows_expected)), head_(NewRow("", kLevels)) {}
+// A search of the skip list that can pause whenever it would wait for memory.
+class RowIndex::Search {
+ public:
+  void Begin(Row* head, absl::string_view key) {
+    key_ = key;
+    row_ = head;
+    level_ = kLevels - 1;
+    too_far_ = nullptr;
+    Descend();
+  }
 
-RowIndex::Row* RowIndex::NewRow(absl::string_view key, int levels) {
+  // Looks at one row, and starts to load the next. Returns false once the path is complete.
+  bool Step() {
+    if (next_ == nullptr) return false;
+    if (next_->key() < key_) {
+      row_ = next_;
+    } else {
+      too_far_ = next_;
+      path_[level_--] = row_;
+    }
+    Descend();
+    return next_ != nullptr;
+  }
+
+  const Path& path() const { return path_; }
+
+ private:
+  // Goes down to the first level on which an unknown row follows.
+  void Descend() {
+    for (; level_ >= 0; path_[level_--] = row_) {
+      next_ = row_->next(level_);
+      if (next_ == nullptr || next_ == too_far_) continue;
+      __builtin_prefetch(next_);
+      __builtin_prefetch(reinterpret_cast<const char*>(next_) + kCacheLineBytes);
+      return;
+    }
+    next_ = nullptr;
+  }
+
+  absl::string_view key_;
+  Row* row_;            // It lies before the key.
+  Row* next_;           // It follows `row_` on `level_`, and is null at the end of the search.
+  const Row* too_far_;  // This row ended the search on a level above.
+  int level_;
+  Path path_;
+};
+
+RowIndex::RowIndex(size_t rows_expected)
+    : buckets_(PowerOfTwoFrom(rows_expected)), head_(NewRow("", kLevels, &arena_)) {}
+
+RowIndex::Row* RowIndex::NewRow(absl::string_view key, int levels, RowArena* arena) {
   const size_t links_bytes = static_cast<size_t>(levels) * sizeof(std::atomic<Row*>);
-  Row* const row = new (arena_.Allocate(sizeof(Row) + links_bytes + key.size())) Row;
+  Row* const row = new (arena->Allocate(sizeof(Row) + links_bytes + key.size())) Row;
   row->key_bytes_ = static_cast<uint32_t>(key.size());
   row->levels_ = levels;
   for (int level = 0; level < levels; ++level)
@@ -39,36 +89,62 @@ RowIndex::Row* RowIndex::Find(const HashedKey& key) const {
   return row;
 }
 
-RowIndex::Row* RowIndex::Add(const HashedKey& key) {
+// The searches take turns, so each finds its next row loaded while the others made their steps.
+RowIndex::Group RowIndex::FindOrAdd(absl::Span<const HashedKey> keys, RowArena* arena) {
+  CHECK_LE(keys.size(), kGroupKeysMax);
+  Prefetch(keys);
+  Group rows{};
+  std::array<Search, kGroupKeysMax> searches;
+  std::array<Search*, kGroupKeysMax> open;
+  size_t open_count = 0;
+  for (size_t i = 0; i < keys.size(); ++i) {
+    rows[i] = Find(keys[i]);
+    if (rows[i] != nullptr) continue;
+    searches[i].Begin(head_, keys[i].bytes);
+    open[open_count++] = &searches[i];
+  }
+  while (open_count > 0) {
+    for (size_t i = 0; i < open_count;) {
+      if (open[i]->Step()) {
+        ++i;
+      } else {
+        open[i] = open[--open_count];
+      }
+    }
+  }
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (rows[i] == nullptr) rows[i] = Find(keys[i]);  // The group may have the key twice.
+    if (rows[i] == nullptr) rows[i] = Add(keys[i], searches[i].path(), arena);
+  }
+  return rows;
+}
+
+RowIndex::Row* RowIndex::Add(const HashedKey& key, const Path& before, RowArena* arena) {
   int levels = 1;
   for (uint64_t bits = key.hash >> 40; levels < kLevels && bits % 4 == 0; bits /= 4) ++levels;
-  Row* const row = NewRow(key.bytes, levels);
-  const std::array<Row*, kLevels> before = RowsBefore(key.bytes);
+  Row* const row = NewRow(key.bytes, levels, arena);
   // Lower levels come first, so that a reader who meets the row can descend from it.
   for (int level = 0; level < levels; ++level) {
-    row->links()[level].store(before[level]->next(level), std::memory_order_relaxed);
-    before[level]->links()[level].store(row, std::memory_order_release);
+    Row* left = before[level];
+    Row* right = left->next(level);
+    do {
+      for (; right != nullptr && right->key() < key.bytes; right = left->next(level)) left = right;
+      row->links()[level].store(right, std::memory_order_relaxed);
+    } while (!left->links()[level].compare_exchange_weak(right, row));
   }
   std::atomic<Row*>& bucket = buckets_[BucketOf(key)];
-  row->next_in_bucket_ = bucket.load(std::memory_order_relaxed);
-  bucket.store(row, std::memory_order_release);
+  row->next_in_bucket_ = bucket.load(std::memory_order_acquire);
+  while (!bucket.compare_exchange_weak(row->next_in_bucket_, row)) {
+  }
   return row;
 }
 
-std::array<RowIndex::Row*, RowIndex::kLevels> RowIndex::RowsBefore(absl::string_view key) const {
-  std::array<Row*, kLevels> before;
-  Row* row = head_;
-  const Row* too_far = nullptr;  // This row ended the search on the level above.
-  for (int level = kLevels - 1; level >= 0; --level) {
-    Row* next = row->next(level);
-    for (; next != nullptr && next != too_far && next->key() < key; next = row->next(level)) {
-      row = next;
-      if (level > 0) __builtin_prefetch(row->next(level - 1));
-    }
-    too_far = next;
-    before[level] = row;
+RowIndex::Path RowIndex::RowsBefore(absl::string_view key) const {
+  Search search;
+  search.Begin(head_, key);
+  while (search.Step()) {
   }
-  return before;
+  return search.path();
 }
 
 const RowIndex::Row* RowIndex::Seek(absl::string_view key) const {
@@ -82,7 +158,7 @@ const RowIndex::Row* RowIndex::Seek(absl::string_view key) const {
 // used.
 uint64_t RowIndex::EstimateSum(absl::string_view begin, absl::string_view end,
                                absl::FunctionRef<uint64_t(const Row&)> weight) const {
-  const std::array<Row*, kLevels> before = RowsBefore(begin);
+  const Path before = RowsBefore(begin);
   for (int level = kLevels - 1;; --level) {
     uint64_t rows = 0;
     uint64_t sum = 0;
@@ -96,7 +172,8 @@ uint64_t RowIndex::EstimateSum(absl::string_view begin, absl::string_view end,
 }
 
 // Each pass loads what the next one reads, so the cache misses of different keys overlap.
-void RowIndex::Prefetch(const std::vector<HashedKey>& keys) const {
+void RowIndex::Prefetch(absl::Span<const HashedKey> keys) const {
+  for (const HashedKey& key : keys) __builtin_prefetch(&buckets_[BucketOf(key)]);
   for (const HashedKey& key : keys) {
     __builtin_prefetch(buckets_[BucketOf(key)].load(std::memory_order_acquire));
   }

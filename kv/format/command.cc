@@ -105,6 +105,10 @@ absl::Cord EncodeCommand(const Command& command) {
   return encoded;
 }
 
+Operation PeekOperation(const absl::Cord& encoded) {
+  return encoded.size() < 2 ? Operation::kNone : static_cast<Operation>(encoded[1]);
+}
+
 absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded) {
   std::string scratch;
   absl::string_view in =

@@ -146,6 +146,8 @@ struct Command {
 absl::Cord EncodeCommand(const Command& command);
 // Returns INVALID_ARGUMENT if the bytes are malformed or have a newer format.
 absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded);
+// Returns the operation that DecodeCommand finds if it succeeds, and checks nothing.
+Operation PeekOperation(const absl::Cord& encoded);
 
 }  // namespace rasputin::kv
 

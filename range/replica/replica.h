@@ -14,7 +14,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -27,7 +26,7 @@
 #include "kv/range_state/range_rows.h"
 #include "range/changes/change_source.h"
 #include "range/load/load_book.h"
-#include "range/replica/apply_effects.h"
+#include "range/replica/apply_results.h"
 #include "range/replica/pending_request.h"
 #include "range/replica/range_data.h"
 #include "range/replica/read_jobs.h"
@@ -64,7 +63,7 @@ struct ReplicaContext {
   uint64_t next_origin_sequence = 1;            // Names proposals of this process.
   std::function<class Replica*(RangeId)> find;  // Finds a local replica, or returns null.
   size_t apply_entries_max = 512;
-  uint64_t batch_bytes_max = 0;           // Beyond this size, entries wait for the next batch.
+  uint64_t task_cost_min = 0;             // See StoreOptions.
   kv::EmptySpans* empty_spans = nullptr;  // Lets scans skip spans of deleted rows.
   uint64_t scan_passes_max = 0;           // See kv::ScanPage.
   ChangeServer* changes = nullptr;
@@ -83,22 +82,6 @@ struct ReplicaContext {
   uint64_t follower_reads = 0;
   ReadJobs read_jobs;
   RowLoader loader;
-};
-
-// A merge cannot be applied before the right neighbour's replica here has applied its log up to
-// `position`, which the merge vouches to be committed.
-struct AwaitedRange {
-  RangeId right;
-  consensus::LogPosition position;
-};
-
-using ApplyEffect = std::variant<SplitEffect, MembershipEffect, DescriptorEffect, MergeEffect>;
-
-// Holds the answers and effects that wait until the turn's batch is written.
-struct ApplyResults {
-  std::vector<Answer> answers;
-  // The effects are in the order of applying, which is how descriptors must be reported.
-  std::vector<ApplyEffect> effects;
 };
 
 // The result of a read that was executed and waits for the check of lease and generation [H-10].
@@ -167,8 +150,14 @@ class Replica final : public ChangeSource {
   const absl::Status& log_failure() const { return log_failure_; }
 
   // Applies committed entries to `batch`, and returns whether it applied any. `results` must be
-  // held back until the batch is written.
-  absl::StatusOr<bool> ApplyCommitted(kv::IndexedBatch* batch, ApplyResults* results);
+  // held back until the batch is written. Once the batch has `bytes_max`, further entries wait.
+  absl::StatusOr<bool> ApplyCommitted(kv::IndexedBatch* batch, ApplyResults* results,
+                                      uint64_t bytes_max);
+  // Sets aside the entries for the next ApplyCommitted. Returns their cost if a task may apply
+  // them, and otherwise 0. The unit is that of StoreOptions::task_cost_min.
+  uint64_t PrepareTask();
+  // Delivers and clears what a task has held back. `batch` is the task's.
+  static void DeliverReports(HeldReports* held, kv::IndexedBatch* batch);
   bool HasApplicable() const { return !blocked && (!deferred_.empty() || group_->HasApplicable()); }
   // Starts to load the rows of applicable entries. Returns false if the next one waits for that,
   // and the replica is then woken later. Only the turn's own thread may call it.
@@ -213,6 +202,7 @@ class Replica final : public ChangeSource {
   // The parts of the store keep these fields here, to save a lookup for each replica.
   bool awake = false;                                        // ReplicaTable has queued the replica.
   bool dirty = false;                                        // LogTruncator has queued the replica.
+  bool in_task = false;                                      // ApplyTasks has taken the replica.
   bool blocked = false;                                      // Its next command needs a repair.
   consensus::Instant scheduled = consensus::Instant::max();  // See ReplicaTimers.
   StoreId reported_leader;          // GroupRunner told the observer of this leader last.
@@ -302,7 +292,9 @@ class Replica final : public ChangeSource {
   bool HasWaiters() const { return waiters_head_ < waiters_.size() || change_.has_value(); }
   // Answers the waiters at or before the entry; `outcome` is null where the entry is not a command.
   void AnswerWaiters(const consensus::Entry& entry, const kv::Command* command,
-                     const kv::Outcome* outcome, bool mismatch, std::vector<Answer>* answers);
+                     const kv::Outcome* outcome, bool mismatch, ApplyResults* results);
+  void ReportApplied(const consensus::Entry& entry, kv::Operation operation);
+  bool IsWatched() const;  // Returns whether the change server follows the range.
   void TellChangeServer();
 
   // These are in replica_read.cc.

@@ -22,26 +22,74 @@
 namespace rasputin::range {
 namespace {
 
+// Applying an entry takes about as long as applying this many further bytes of its payload.
+constexpr uint64_t kEntryCost = 768;
+
+// Returns whether the operation changes only rows of its range, provided that the range has no
+// locks and no open window. A commit is left out, because it needs the store's cache of dead spans.
+bool ChangesOnlyOwnRows(kv::Operation operation) {
+  return (operation >= kv::Operation::kSet && operation <= kv::Operation::kBatch) ||
+         kv::IsOfItems(operation);
+}
+
 bool MayChangeLocks(kv::Operation operation) {
   return operation == kv::Operation::kPrepare || !kv::IsOfClients(operation);
 }
 
 }  // namespace
 
-absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResults* results) {
+// Changes go to the change server, and a command that meets a lock goes to the lock queue. Both are
+// shared, and so is the question whether the bulk files are behind.
+uint64_t Replica::PrepareTask() {
+  if (absorbed_ || blocked || scope().locks != nullptr || IsWatched()) return 0;
+  if (deferred_.empty()) deferred_ = group_->TakeApplicable(context_->apply_entries_max);
+  const kv::BulkValues* bulk = context_->ports->engine->bulk();
+  uint64_t cost = 0;
+  for (const consensus::Entry& entry : deferred_) {
+    if (entry.type != consensus::EntryType::kCommand) return 0;
+    if (bulk != nullptr && entry.payload.size() >= bulk->value_bytes_min()) return 0;
+    if (!ChangesOnlyOwnRows(kv::PeekOperation(entry.payload))) return 0;
+    cost += kEntryCost + entry.payload.size();
+  }
+  return cost;
+}
+
+bool Replica::IsWatched() const {
+  return scope().changes != nullptr || data_.window().IsOpen(scope().floor);
+}
+
+void Replica::DeliverReports(HeldReports* held, kv::IndexedBatch* batch) {
+  for (const auto& [replica, operation, latency, bytes] : held->answered) {
+    replica->context_->loads->OnAnswer(operation, latency, bytes, &replica->load);
+  }
+  for (const auto& [replica, entry, operation] : held->applied) {
+    replica->ReportApplied(entry, operation);
+  }
+  for (const auto& [replica, failure, key, name] : held->unread) {
+    const kv::ValueWatch watch;
+    kv::ValueWatch::Report(failure, key, name);
+    replica->Block(watch, batch->edit_count(), batch);
+  }
+  held->answered.clear();
+  held->applied.clear();
+  held->unread.clear();
+}
+
+absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResults* results,
+                                             uint64_t bytes_max) {
   if (absorbed_ || blocked) return false;
   std::vector<consensus::Entry> entries = std::move(deferred_);
   deferred_.clear();
   if (entries.empty()) entries = group_->TakeApplicable(context_->apply_entries_max);
   if (entries.empty()) return false;
   // Large entries wait while the bulk files are behind, or the kernel would hold up the whole turn.
-  const kv::BulkValues* bulk = context_->ports->engine->bulk();
+  const kv::BulkValues* bulk = results->held != nullptr ? nullptr : context_->ports->engine->bulk();
   const bool is_behind = bulk != nullptr && bulk->IsBehind();
   // A merge may now wait for the bulk files instead of its right range, which wakes nobody again.
   awaited_.reset();
   size_t next = 0;
   for (; next < entries.size(); ++next) {
-    if (next > 0 && batch->SizeBytes() >= context_->batch_bytes_max) break;
+    if (next > 0 && batch->SizeBytes() >= bytes_max) break;
     const consensus::Entry& entry = entries[next];
     if (!loading_.Allows(entry.index)) break;
     if (is_behind && entry.payload.size() >= bulk->value_bytes_min()) break;
@@ -54,7 +102,11 @@ absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResul
                    std::make_move_iterator(entries.end()));
   if (next == 0) return false;
   kv::WriteAppliedState(range().value(), applied_, batch);
-  if (!blocked) TellChangeServer();
+  if (results->held != nullptr) {
+    CHECK(scope().locks == nullptr && !IsWatched()) << "range " << range() << " in a task";
+  } else if (!blocked) {
+    TellChangeServer();
+  }
   return true;
 }
 
@@ -69,7 +121,7 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
   if (entry.type != consensus::EntryType::kCommand) {
     applied_.index = entry.index.value();
     applied_.term = entry.term.value();
-    AnswerWaiters(entry, nullptr, nullptr, false, &results->answers);
+    AnswerWaiters(entry, nullptr, nullptr, false, results);
     return true;
   }
   absl::StatusOr<kv::Command> command = kv::DecodeCommand(entry.payload);
@@ -84,7 +136,12 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
     const size_t edits = batch->edit_count();
     absl::StatusOr<kv::Outcome> applied = ApplyCommand(*command, entry, batch, results);
     if (!watch.failure().ok()) {
-      Block(watch, edits, batch);
+      if (results->held == nullptr) {
+        Block(watch, edits, batch);
+      } else {
+        batch->RollBack(edits);
+        results->held->unread.push_back({this, watch.failure(), watch.key(), watch.name()});
+      }
       return false;
     }
     if (!applied.ok()) return applied.status();
@@ -98,14 +155,20 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
   data_.SetFloor(applied_.version_floor);
   if (command->operation == kv::Operation::kClose) TellChangeServer();
   if (lock_queue_ != nullptr && MayChangeLocks(command->operation)) lock_queue_->OnChange();
-  AnswerWaiters(entry, &*command, &outcome, mismatch, &results->answers);
-  if (command->operation <= kv::Operation::kEnd) context_->keys_applied_at = context_->turn_began;
-  if (kv::IsOfItems(command->operation)) context_->item_bytes_applied += entry.payload.size();
-  context_->ports->observer->OnApplied(range(), entry.index, entry.term, entry.payload);
-  if (group_->core().role() != consensus::Role::kLeader) {
-    context_->loads->OnFollowed(entry.payload.size());
+  AnswerWaiters(entry, &*command, &outcome, mismatch, results);
+  if (results->held == nullptr) {
+    ReportApplied(entry, command->operation);
+  } else {
+    results->held->applied.push_back({this, entry, command->operation});
   }
   return true;
+}
+
+void Replica::ReportApplied(const consensus::Entry& entry, kv::Operation operation) {
+  if (operation <= kv::Operation::kEnd) context_->keys_applied_at = context_->turn_began;
+  if (kv::IsOfItems(operation)) context_->item_bytes_applied += entry.payload.size();
+  context_->ports->observer->OnApplied(range(), entry.index, entry.term, entry.payload);
+  if (!Leads()) context_->loads->OnFollowed(entry.payload.size());
 }
 
 // Compares term, index and origin [H-17], because another leader's entry may have the same index.
@@ -220,8 +283,8 @@ absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool
 }
 
 void Replica::AnswerWaiters(const consensus::Entry& entry, const kv::Command* command,
-                            const kv::Outcome* outcome, bool mismatch,
-                            std::vector<Answer>* answers) {
+                            const kv::Outcome* outcome, bool mismatch, ApplyResults* results) {
+  std::vector<Answer>* const answers = &results->answers;
   while (waiters_head_ < waiters_.size() && waiters_[waiters_head_].index <= entry.index) {
     const Waiter& waiter = waiters_[waiters_head_++];
     Response response;
@@ -237,8 +300,13 @@ void Replica::AnswerWaiters(const consensus::Entry& entry, const kv::Command* co
       continue;
     } else {
       response = ToResponse(*outcome);
-      context_->loads->OnAnswer(waiter.operation, context_->turn_began - waiter.arrived,
-                                waiter.request_bytes + response.body.size(), &load);
+      const consensus::Duration latency = context_->turn_began - waiter.arrived;
+      const uint64_t bytes = waiter.request_bytes + response.body.size();
+      if (results->held == nullptr) {
+        context_->loads->OnAnswer(waiter.operation, latency, bytes, &load);
+      } else {
+        results->held->answered.push_back({this, waiter.operation, latency, bytes});
+      }
     }
     answers->push_back({waiter.completion, std::move(response)});
   }

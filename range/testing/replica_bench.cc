@@ -156,7 +156,7 @@ void ReplicaBench::Replicate(Replica* replica) {
 
 void ReplicaBench::Apply(Replica* replica) {
   ApplyResults results;
-  if (!replica->ApplyCommitted(&batch, &results).value()) return;
+  if (!replica->ApplyCommitted(&batch, &results, /*bytes_max=*/1 << 20).value()) return;
   CHECK(batch.Commit().ok());
   replica->OnCommitted();
 }
@@ -225,7 +225,6 @@ ReplicaContext ReplicaBench::MakeContext() {
   context.loads = &loads;
   context.turn_began = now.boot;
   context.lease_duration = kLease;
-  context.batch_bytes_max = 1 << 20;
   return context;
 }
 

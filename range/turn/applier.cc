@@ -29,7 +29,8 @@ Applier::Applier(const kv::Engine* engine, kv::IndexedBatch* batch, Observer* ob
       outbox_(outbox),
       merge_waits_(merge_waits),
       truncator_(truncator),
-      effects_(effects) {
+      effects_(effects),
+      tasks_(&replicas->context()) {
   replicas_->OnDrop([this](Replica* replica) {
     CHECK(!HasUnwritten(replica)) << "what range " << replica->range() << " applied is not written";
     EraseReplica(replica, &applying_);
@@ -46,25 +47,7 @@ absl::Status Applier::ApplyAll(const ClockReading& now) {
   }
   std::vector<Replica*> applying;
   if (!pacer_.stalled()) applying.swap(applying_);
-  replicas_->context().batch_bytes_max = pacer_.bytes_max();
-  for (Replica* replica : applying) {
-    // Once the batch is written, the next one follows in this turn.
-    if (batch_->SizeBytes() >= replicas_->context().batch_bytes_max) {
-      applying_.push_back(replica);
-      continue;
-    }
-    const absl::StatusOr<bool> applied = replica->ApplyCommitted(batch_, &results_);
-    if (!applied.ok()) return applied.status();
-    RevokeReadPermitIfChanged(replica);
-    UpdateReadPermit(*replica);
-    if (*applied) in_batch_.push_back(replica);
-    if (replica->awaited().has_value()) {
-      merge_waits_->Await(now, *replica);
-    } else if (!*applied && engine_->bulk() != nullptr && replica->HasApplicable()) {
-      awaiting_sync_.insert(replica->range());
-      wake_at_ = std::min(wake_at_, now.boot + kSyncPollInterval);
-    }
-  }
+  if (absl::Status status = FillBatch(now, std::move(applying)); !status.ok()) return status;
   if (in_batch_.empty()) return absl::OkStatus();
   absl::Status committed = batch_->Commit();
   if (absl::IsResourceExhausted(committed)) {
@@ -75,6 +58,47 @@ absl::Status Applier::ApplyAll(const ClockReading& now) {
   pacer_.OnWritten();
   if (!committed.ok()) return committed;
   return OnBatchWritten(now, had_stalled);
+}
+
+absl::Status Applier::FillBatch(const ClockReading& now, std::vector<Replica*> applying) {
+  uint64_t bytes_max = pacer_.bytes_max();
+  if (batch_->Empty() && tasks_.Plan(&applying)) {
+    // The other replicas keep half of the batch, or busy tasks could hold up a split for good.
+    const uint64_t others_bytes = applying.empty() ? 0 : bytes_max / 2;
+    absl::Status status = tasks_.Run(bytes_max - others_bytes, batch_, &results_);
+    if (!status.ok()) return status;
+    for (const ApplyTasks::Member& member : tasks_.members()) {
+      if (member.reached) {
+        OnApplied(now, member.replica, member.applied);
+      } else {
+        applying_.push_back(member.replica);
+      }
+    }
+    bytes_max = std::max(bytes_max, batch_->SizeBytes() + others_bytes);
+  }
+  for (Replica* replica : applying) {
+    // Once the batch is written, the next one follows in this turn.
+    if (batch_->SizeBytes() >= bytes_max) {
+      applying_.push_back(replica);
+      continue;
+    }
+    const absl::StatusOr<bool> applied = replica->ApplyCommitted(batch_, &results_, bytes_max);
+    if (!applied.ok()) return applied.status();
+    OnApplied(now, replica, *applied);
+  }
+  return absl::OkStatus();
+}
+
+void Applier::OnApplied(const ClockReading& now, Replica* replica, bool applied_any) {
+  RevokeReadPermitIfChanged(replica);
+  UpdateReadPermit(*replica);
+  if (applied_any) in_batch_.push_back(replica);
+  if (replica->awaited().has_value()) {
+    merge_waits_->Await(now, *replica);
+  } else if (!applied_any && engine_->bulk() != nullptr && replica->HasApplicable()) {
+    awaiting_sync_.insert(replica->range());
+    wake_at_ = std::min(wake_at_, now.boot + kSyncPollInterval);
+  }
 }
 
 absl::Status Applier::OnBatchWritten(const ClockReading& now, bool had_stalled) {

@@ -18,6 +18,7 @@
 #include "range/replica/replica.h"
 #include "range/state/outbox.h"
 #include "range/state/replica_table.h"
+#include "range/turn/apply_tasks.h"
 #include "range/turn/effect_handler.h"
 #include "range/turn/log_truncator.h"
 #include "range/turn/write_pacer.h"
@@ -51,6 +52,10 @@ class Applier {
   }
 
  private:
+  // Applies in tasks what may be applied there, and then the rest.
+  absl::Status FillBatch(const ClockReading& now, std::vector<Replica*> applying);
+  // Follows each Replica::ApplyCommitted, before the batch is written.
+  void OnApplied(const ClockReading& now, Replica* replica, bool applied_any);
   absl::Status OnBatchWritten(const ClockReading& now, bool had_stalled);
 
   const kv::Engine* const engine_;
@@ -62,6 +67,7 @@ class Applier {
   LogTruncator* const truncator_;
   EffectHandler* const effects_;
 
+  ApplyTasks tasks_;
   WritePacer pacer_;
   std::vector<Replica*> applying_;
   std::vector<Replica*> in_batch_;

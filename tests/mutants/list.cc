@@ -252,6 +252,8 @@ constexpr MutantInfo kMutants[] = {
     {272, "the cached start of a log misses a cut", {kSim, "", 600, false}},
     {255, "a job reads the engine instead of a view", {kStores, "scans-beside-write", 1, true}},
     {256, "a job knows no locks", {kStores, "scans-up-to-lock", 1, true}},
+    {260, "a task applies commands that touch shared state", {kSim, "splits", 600, false}},
+    {261, "the entries of one range go to two tasks", {kSim, "splits", 1000, false}},
 };
 
 }  // namespace
