@@ -170,7 +170,8 @@ TEST(MemoryEngine, AColdKeyIsRefusedUntilItIsLoadedAndThenGoesColdAgain) {
   const auto is_refused = [&engine] {
     const NoWait no_wait;
     const std::unique_ptr<EngineIterator> rows = engine.NewIterator("", "");
-    EXPECT_EQ(absl::IsUnavailable(engine.Get("k").status()), no_wait.refused());
+    const absl::Status read = engine.Get("k").status();
+    EXPECT_EQ(absl::IsUnavailable(read), no_wait.refused());
     rows->Seek("k");
     EXPECT_EQ(absl::IsUnavailable(rows->status()), no_wait.refused());
     return no_wait.refused();
