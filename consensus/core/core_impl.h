@@ -1,7 +1,6 @@
 // State and parts of Core, private to consensus/core: one class, one source file per concern.
 //   core.cc              construction, dispatch, Ready, deadlines
-//   core_election.cc     probe, vote, timers                       [H-2] [H-3] [H-5]
-//   core_succession.cc   turns after a binding has expired         [H-20]
+//   core_election.cc     probe, vote, timers [H-2] [H-3] [H-5]; core_succession.cc: turns [H-20]
 //   core_catch_up.cc     pulling a more up-to-date log             [H-13]
 //   core_lease.cc        binding, leader lease, release            [H-4] [H-6] [H-8] [H-11]
 //   core_leader.cc       becoming and ceasing to be leader         [H-7] [H-9], handover
