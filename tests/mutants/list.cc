@@ -254,6 +254,8 @@ constexpr MutantInfo kMutants[] = {
     {256, "a job knows no locks", {kStores, "scans-up-to-lock", 1, true}},
     {260, "a task applies commands that touch shared state", {kSim, "splits", 600, false}},
     {261, "the entries of one range go to two tasks", {kSim, "splits", 1000, false}},
+    {275, "a job that has waited trusts the queue's hint", {kTxn, "locks", 200, false}},
+    {280, "two jobs stage one snapshot at a time", {kSim, "changes", 600, false}},
 };
 
 }  // namespace
