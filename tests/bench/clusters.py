@@ -19,7 +19,7 @@ import tempfile
 import time
 from typing import Any, Callable, Mapping, Optional, Sequence, TypeVar
 
-import processor_limit
+import control_groups
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2]))
 from tests.harness import network
@@ -119,7 +119,7 @@ class Cluster(abc.ABC):
         variables = (f"{name}={value}" for name, value in self.environment.items())
         process = self._servers.spawn(node, ["env", *variables, *self._command(node)])
         if self.cores is not None:
-            self._fixtures.enter_context(processor_limit.limit(process.pid, self.cores))
+            self._fixtures.enter_context(control_groups.limit(process.pid, self.cores))
 
     def kill(self, node: int) -> None:
         self._servers.kill(node)
