@@ -41,7 +41,7 @@ def rasputin() -> pathlib.Path:
     if not all(map(shutil.which, ("db_bench", "strace", "go"))):
         _build(ROOT, "third_party/install.sh", "test", "bench", "go")
     _build(ROOT, "third_party/bazel.sh", "build", "//server:rasputind", "//client:rasputin",
-           "//tests/bench/generator")
+           "//tests/bench/generator", "//tests/bench/turn:turn_benchmark")
     # The build server would take processor time and memory from what is measured.
     if not os.environ.get("RASPUTIN_KEEP_BAZEL"):
         subprocess.run(["third_party/bazel.sh", "shutdown"], cwd=ROOT, capture_output=True,
@@ -114,3 +114,7 @@ def echo_server() -> pathlib.Path:
 
 def call_counter() -> pathlib.Path:
     return _compile("call_counter", "-shared", "-fPIC")
+
+
+def slow_reads() -> pathlib.Path:
+    return _compile("slow_reads", "-shared", "-fPIC")

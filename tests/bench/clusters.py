@@ -40,7 +40,7 @@ class Failure(Exception):
 def find_program(programs: pathlib.Path, name: str) -> pathlib.Path:
     """Finds a program in a flat folder, or in one that is laid out like bazel-bin."""
     for folder in (programs, programs / "server", programs / "client",
-                   programs / "tests/bench/generator"):
+                   programs / "tests/bench/generator", programs / "tests/bench/turn"):
         if (folder / name).is_file():
             return (folder / name).resolve()
     raise Failure(f"{programs} has no {name}; name a folder that has it, such as bazel-bin")
@@ -75,6 +75,7 @@ class Cluster(abc.ABC):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix=f"{name}-", dir=folder))
         self.nodes = range(nodes)
         self.cores: Optional[float] = None
+        self.memory_bytes: Mapping[int, int] = {}  # These nodes have a limit.
         self.environment: Mapping[str, str] = {}
         self._servers = servers = Nodes(self.folder, count=nodes, flags=())
         self.client_ports, self.peer_ports = servers.client_ports, servers.peer_ports
@@ -117,9 +118,15 @@ class Cluster(abc.ABC):
 
     def start(self, node: int) -> None:
         variables = (f"{name}={value}" for name, value in self.environment.items())
-        process = self._servers.spawn(node, ["env", *variables, *self._command(node)])
-        if self.cores is not None:
-            self._fixtures.enter_context(control_groups.limit(process.pid, self.cores))
+        prefix = self._fixtures.enter_context(
+            control_groups.limit(self.cores, self.memory_bytes.get(node)))
+        self._servers.spawn(node, [*prefix, "env", *variables, *self._command(node)])
+
+    def ended(self, node: int) -> Optional[int]:
+        return self._servers.ended(node)
+
+    def peak_bytes(self, node: int) -> int:
+        return self._servers.memory_bytes(node, "VmHWM")
 
     def kill(self, node: int) -> None:
         self._servers.kill(node)
@@ -138,7 +145,7 @@ class Cluster(abc.ABC):
 
     def _check_alive(self) -> None:
         for node in self.nodes:
-            if (code := self._servers.ended(node)) is not None:
+            if (code := self.ended(node)) is not None:
                 raise Failure(f"a server ended with {code}; see {self._servers.log(node)}")
 
     def cli(self, *words: object, timeout: Optional[float] = 600) -> Any:
@@ -182,17 +189,25 @@ class Rasputin(Cluster):
     def _initialise(self) -> None:
         if len(self.nodes) > 1:
             self.cli("cluster", "init", "--timeout", "60s")
+        self.await_readiness()
+
+    def await_readiness(self) -> None:
         self.wait_until("readiness", lambda: all(
             read_page(port, "/readyz") is not None for port in self.http_ports))
 
+    def store_ids(self) -> list[int]:
+        """Returns the id of each node's store."""
+        ids = {store["client_address"]: store["store_id"] for store in self.cli("store", "ls")}
+        return [ids[endpoint] for endpoint in self.endpoints]
+
     def metrics(self, nodes: Sequence[int] = ()) -> dict[str, float]:
-        """Returns each metric as its sum over all labels and `nodes`, by default all that run."""
+        """Sums each series, and each metric over its labels, over `nodes` or all that run."""
         sums: dict[str, float] = {}
         for node in nodes or self._servers.running():
             if not (values := self._servers.metrics(node)):
                 raise Failure(f"a node shows no metrics; see {self._servers.log(node)}")
             for series, value in values.items():
-                if (name := series.partition("{")[0]).startswith("rasputin_"):
+                for name in {series, series.partition("{")[0]}:
                     sums[name] = sums.get(name, 0) + value
         return sums
 

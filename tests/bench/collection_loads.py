@@ -6,7 +6,6 @@ import functools
 import json
 import os
 import pathlib
-import signal
 import subprocess
 import tempfile
 import threading
@@ -53,28 +52,10 @@ def _sides(runner: Runner, collection: str, *rivals: _Rival) -> list[_Side]:
     return sides + [functools.partial(rival, runner.client, runner.folder) for rival in rivals]
 
 
-@contextlib.contextmanager
-def _profiled(runner: Runner, name: str, system: System) -> Iterator[None]:
-    if not (runner.options.profile and name.endswith("rasputin") and runner.round == 1):
-        yield
-        return
-    path = runner.folder / f"{name.replace(' ', '-')}.perf"
-    with subprocess.Popen(["perf", "record", "--quiet", "--freq=999", "-g", f"--output={path}",
-                           "--pid=" + ",".join(map(str, system.pids))], stdout=2) as recorder:
-        try:
-            time.sleep(0.5)
-            yield
-        finally:
-            recorder.send_signal(signal.SIGINT)
-    path.with_suffix(".txt").write_text("".join(
-        run("perf", "report", f"--input={path}", "--stdio", "--no-children", "--call-graph=none",
-            "--percent-limit=0.3", f"--sort={order}") for order in ("comm", "dso", "comm,symbol")))
-
-
 def _measure(runner: Runner, name: str, system: System, measurement: Callable[[], Json]) -> None:
     # Nobody pays for what an earlier measurement has left unwritten.
     run("sync", "--file-system", runner.folder)
-    with _profiled(runner, name, system):
+    with runner.profiled(name, system.pids if name.endswith("rasputin") else []):
         runner.measure(name, lambda: {**measurement(), "version": system.version()})
 
 

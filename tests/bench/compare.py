@@ -10,11 +10,8 @@ import functools
 import math
 import pathlib
 import platform
-import signal
 import statistics
 import sys
-import tempfile
-import time
 from typing import Callable, Sequence
 
 import builds
@@ -27,7 +24,9 @@ import machine
 import plain
 import recovery
 from results import Results, current_name, table
-from runner import QUIET_IDLE_SHARE, Runner
+from runner import QUIET_IDLE_SHARE, Runner, new_folder
+import scale_loads
+import scale_rows
 import security
 import sweeps
 import target_loads
@@ -36,6 +35,7 @@ import transactions
 
 _SECTIONS: dict[str, tuple[Callable[[Runner], None], Callable[[Results], str]]] = {
     "targets": (target_loads.measure, target_rows.report),
+    "scale": (scale_loads.measure, functools.partial(target_rows.report, rows=scale_rows.ROWS)),
     "costs": (costs.measure, costs.report),
     "values": (sweeps.values, functools.partial(sweeps.report_sweep, "values")),
     "ranges": (sweeps.ranges, functools.partial(sweeps.report_sweep, "ranges")),
@@ -66,11 +66,14 @@ def _options() -> tuple[argparse.Namespace, list[str]]:
     add = parser.add_argument
     add("--sections", type=_list_of(list(_SECTIONS)), default=["targets"], metavar="LIST",
         help=f"any of {', '.join(_SECTIONS)} (default: targets)")
-    rows = target_rows.NAMES + collection_rows.NAMES
+    rows = target_rows.NAMES + scale_rows.NAMES + collection_rows.NAMES
     add("--rows", type=_list_of(rows), default=rows, metavar="LIST",
-        help=f"the rows of targets and collections: any of {', '.join(rows)} (default: all)")
+        help=f"the rows of targets, scale and collections: {', '.join(rows)} (default: all)")
     add("--profile", action="store_true",
-        help="records a profile of Rasputin with perf for each row of the collections")
+        help="records a profile of Rasputin with perf in the first round of scale and "
+             "collections, which slows that round")
+    add("--no-request-ids", action="store_false", dest="request_ids",
+        help="sends writes without the request ids that the client libraries always send")
     for flag, kind, default, sentence in (
             ("--rounds", int, 5, "how often each figure is measured"),
             ("--seconds", float, 10, "how long each loop is counted"),
@@ -82,7 +85,7 @@ def _options() -> tuple[argparse.Namespace, list[str]]:
             ("--state-gib", float, 10, "the size of the state for the recovery"),
             ("--log-gib", float, 1, "the size of the log for the recovery")):
         add(flag, type=kind, default=default, metavar="N", help=f"{sentence} (default: {default})")
-    add("--warmup", type=float, metavar="N", help="the uncounted seconds (default: --seconds / 4)")
+    add("--warmup", type=float, metavar="N", help="the uncounted seconds (default: --seconds / 10)")
     for flag, sentence in (
             ("--programs", "a folder with rasputind and rasputin, which are then not built"),
             ("--before", "a folder with an older rasputind, for the sections costs and plain"),
@@ -104,7 +107,7 @@ def _options() -> tuple[argparse.Namespace, list[str]]:
     if "collections" in options.sections and bench_flags:
         parser.error(f"the section collections does not know {bench_flags[0]}")
     if options.warmup is None:
-        options.warmup = options.seconds / 4
+        options.warmup = options.seconds / 10
     return options, bench_flags
 
 
@@ -116,7 +119,7 @@ def _settings(runner: Runner) -> clusters.Json:
     settings["machine"] = f"{machine.CORES} cores, {platform.machine()}, Linux {platform.release()}"
     settings["file system"] = clusters.run("df", "--output=fstype", runner.folder).split()[-1]
     settings["rasputind"] = clusters.run(server, "--version").splitlines()[0]
-    if {"targets", "ycsb", "security", "transactions", "changes"} & set(options.sections):
+    if set(options.sections) & {"targets", "scale", "ycsb", "security", "transactions", "changes"}:
         version = clusters.run(options.etcd_program or builds.etcd(), "--version").splitlines()[0]
         settings["etcd"] = [version, *clusters.ETCD_FLAGS]
     if "targets" in options.sections:
@@ -162,7 +165,9 @@ def _compare_once(runner: Runner, flags: list[str]) -> None:
             runner.client, "--endpoints", ",".join(ours.endpoints), "bench", "--compare",
             "--etcd", ",".join(etcd.endpoints), "--operations", "set,get", "--keys", options.keys,
             "--rounds", options.rounds, "--seconds", options.seconds, "--warmup", options.warmup,
-            "--result", runner.folder.parent / "result.json", *flags, timeout=None), end="")
+            "--result", runner.folder.parent / "result.json", *flags,
+            *(["--request-ids"] if options.request_ids and "--request-ids" not in flags else []),
+            timeout=None), end="")
 
 
 def main() -> int:
@@ -170,12 +175,8 @@ def main() -> int:
     if options.report:
         print(_report(Results(options.report)), end="")
         return 0
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     options.programs = options.programs or builds.rasputin()
-    parent = (options.folder or builds.ROOT / "_rasputin_bench").resolve()
-    parent.mkdir(parents=True, exist_ok=True)
-    folder = pathlib.Path(tempfile.mkdtemp(prefix=time.strftime("%Y%m%d-%H%M%S-"), dir=parent))
-    print(f"Results and the output of servers go to {folder}", file=sys.stderr)
+    folder = new_folder(options.folder)
     results = Results(folder / "results.jsonl")
     runner = Runner(options, folder, results)
     if bench_flags:

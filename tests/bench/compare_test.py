@@ -11,7 +11,9 @@ import unittest
 import clusters
 import collection_loads
 import collection_rows
+import endurance
 from results import Results
+import scale_rows
 import systems
 import target_rows
 
@@ -51,6 +53,18 @@ class CompareTest(unittest.TestCase):
             results.add(f"O2 get {system}", 0, {"operations_per_second": rate})
         self.assertRegex(collection_rows.report(Results(path)),
                          r"\| objects \|.* got .*\| 1.5 .*\| goal met \|")
+
+    def test_refusals_in_one_round_of_three_do_not_meet_the_goal(self):
+        results = Results(self.folder / "results.jsonl")
+        results.add("options", 0, {"rounds": 3, "rows": ["refusals"]})
+        for index, errors in enumerate((0, 7, 0)):
+            results.add("rasputin larger/pipelined get", index, {"errors": errors})
+        self.assertIn("| <= 0 |  | not counted: 7 errors |",
+                      target_rows.report(results, scale_rows.ROWS))
+
+    def test_only_whole_seconds_between_answers_count_as_without_progress(self):
+        self.assertEqual(endurance.stalls([0, 0.75, 1.5]), (0, 0.75))
+        self.assertEqual(endurance.stalls([0, 2.5, 3, 4]), (3, 2.5))
 
     def test_a_section_that_fails_does_not_lose_the_next(self):
         done = subprocess.run(

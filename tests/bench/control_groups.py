@@ -1,29 +1,50 @@
-"""Limits a process to a share of one core with a control group of version 1 or 2. It needs root."""
+"""Makes control groups of version 1 or 2 that limit a server. It needs root."""
 
 import contextlib
 import pathlib
-from typing import Iterator
+import re
+import tempfile
+from typing import Iterator, Optional
 
 _ROOT = pathlib.Path("/sys/fs/cgroup")
 # A short period makes the process slow rather than stop it for long.
 _PERIOD_US = 10_000
 
 
+def _make(undo: contextlib.ExitStack, controller: str, version_1: dict[str, object],
+          version_2: dict[str, object]) -> list[str]:
+    # In version 2, a group that has processes cannot pass a controller on to its children.
+    parent, settings = _ROOT, version_2
+    if own := re.search(rf"[:,]{controller}(?:,.*)?:/(.*)",
+                        pathlib.Path("/proc/self/cgroup").read_text()):
+        parent, settings = _ROOT / controller / own[1], version_1
+    try:
+        group = pathlib.Path(tempfile.mkdtemp(prefix="rasputin-bench-", dir=parent))
+        undo.callback(group.rmdir)
+        for name, value in settings.items():
+            (group / name).write_text(str(value))
+    except OSError as error:
+        raise OSError(f"cannot set up a group in {parent}: {error}; a limit needs root and the "
+                      f"{controller} controller, and is at least 0.1 cores") from error
+    return ["sh", "-c", 'echo $$ > "$0" && exec "$@"', str(group / "cgroup.procs")]
+
+
 @contextlib.contextmanager
-def limit(pid: int, cores: float) -> Iterator[None]:
-    """Puts the process into a group of its own. It must have ended when the context does."""
-    unified = (_ROOT / "cgroup.controllers").exists()
-    group = (_ROOT if unified else _ROOT / "cpu") / f"rasputin-bench-{pid}"
-    quota_us = round(cores * _PERIOD_US)
-    settings = ({"cpu.max": f"{quota_us} {_PERIOD_US}"} if unified else
-                {"cpu.cfs_period_us": str(_PERIOD_US), "cpu.cfs_quota_us": str(quota_us)})
+def limit(cores: Optional[float], memory_bytes: Optional[int]) -> Iterator[list[str]]:
+    """Returns a prefix for a command, which then sees its limits from its start.
+
+    The command must have ended when the context does.
+    """
+    assert not (cores and memory_bytes), "a process has only one group of version 2"
     with contextlib.ExitStack() as undo:
-        try:
-            group.mkdir()
-            undo.callback(group.rmdir)
-            for name, value in {**settings, "cgroup.procs": str(pid)}.items():
-                (group / name).write_text(value)
-        except OSError as error:
-            raise OSError(f"cannot set up {group}: {error}; a processor limit needs root, the cpu "
-                          "controller of cgroups, and at least 0.1 cores") from error
-        yield
+        if cores:
+            quota_us = round(cores * _PERIOD_US)
+            yield _make(undo, "cpu",
+                        {"cpu.cfs_period_us": _PERIOD_US, "cpu.cfs_quota_us": quota_us},
+                        {"cpu.max": f"{quota_us} {_PERIOD_US}"})
+        elif memory_bytes:
+            yield _make(undo, "memory",
+                        {"memory.limit_in_bytes": memory_bytes, "memory.swappiness": 0},
+                        {"memory.max": memory_bytes, "memory.swap.max": 0})
+        else:
+            yield []

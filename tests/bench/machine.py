@@ -33,6 +33,24 @@ def idle_share(seconds: float) -> float:
     return passed[3] / max(sum(passed), 1)
 
 
+def compacts(pids: Sequence[int], seconds: float) -> bool:
+    """Watches the processes, and tells whether a thread of RocksDB works or waits for the disk."""
+    def threads() -> dict[pathlib.Path, list[str]]:
+        found = {}
+        for pid in pids:
+            with contextlib.suppress(OSError):  # The process has ended.
+                for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
+                    with contextlib.suppress(OSError):
+                        name, _, rest = (task / "stat").read_text().rpartition(")")
+                        if "(rocksdb:" in name:
+                            found[task] = [rest.split()[field] for field in (0, 11, 12)]
+        return found
+    if not (before := threads()):
+        return False
+    time.sleep(seconds)
+    return threads() != before or any(state != "S" for state, *_ in before.values())
+
+
 def _processor_clocks(pids: Sequence[int]) -> list[int]:
     return [~pid << 3 | 2 for pid in pids]  # This is clock_getcpuclockid on Linux.
 

@@ -3,7 +3,11 @@
 import argparse
 import contextlib
 import pathlib
+import re
+import signal
+import subprocess
 import sys
+import tempfile
 import time
 from typing import Callable, Iterator, Optional, Sequence, TypeVar
 
@@ -16,6 +20,7 @@ from results import RATE, Results, number
 _T = TypeVar("_T")
 QUIET_IDLE_SHARE = 0.9
 _QUIET_WINDOW_SECONDS = 0.2
+_COMPACTIONS_PATIENCE_SECONDS = 120
 
 # These flags of `rasputin bench` define the loads that several sections use.
 LOADS = {
@@ -26,6 +31,16 @@ LOADS = {
 }
 
 
+def new_folder(parent: Optional[pathlib.Path]) -> pathlib.Path:
+    """Makes the folder of a run, which from now on also cleans up after SIGTERM."""
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    parent = (parent or builds.ROOT / "_rasputin_bench").resolve()
+    parent.mkdir(parents=True, exist_ok=True)
+    folder = pathlib.Path(tempfile.mkdtemp(prefix=time.strftime("%Y%m%d-%H%M%S-"), dir=parent))
+    print(f"Results and the output of servers go to {folder}", file=sys.stderr)
+    return folder
+
+
 class Runner:
     def __init__(self, options: argparse.Namespace, folder: pathlib.Path, results: Results) -> None:
         self.options = options
@@ -34,11 +49,14 @@ class Runner:
         self.client = clusters.find_program(options.programs, "rasputin")
         self.round = 0
         self._began = time.monotonic()
+        self._clusters: list[clusters.Rasputin] = []
 
     def rasputin(self, *flags: str, nodes: int = 3,
                  programs: Optional[pathlib.Path] = None) -> clusters.Rasputin:
-        return clusters.Rasputin(programs or self.options.programs, self.folder, nodes=nodes,
-                                 flags=[*self.options.server_flag, *flags], client=self.client)
+        self._clusters.append(clusters.Rasputin(
+            programs or self.options.programs, self.folder, nodes=nodes,
+            flags=[*self.options.server_flag, *flags], client=self.client))
+        return self._clusters[-1]
 
     def etcd(self) -> clusters.Etcd:
         return clusters.Etcd(self.options.etcd_program or builds.etcd(), self.client, self.folder)
@@ -74,8 +92,35 @@ class Runner:
                 return True
         return False
 
+    def await_compactions(self) -> None:
+        deadline = time.monotonic() + _COMPACTIONS_PATIENCE_SECONDS
+        pids = [pid for cluster in self._clusters for pid in cluster.pids]
+        while machine.compacts(pids, _QUIET_WINDOW_SECONDS):
+            if time.monotonic() > deadline:
+                raise Failure(f"compactions did not settle in {_COMPACTIONS_PATIENCE_SECONDS} s")
+
+    @contextlib.contextmanager
+    def profiled(self, name: str, pids: Sequence[int]) -> Iterator[None]:
+        """With --profile, records the processes while its body runs in the first round."""
+        if not (self.options.profile and pids and self.round == 1):
+            yield
+            return
+        path = self.folder / f"{'-'.join(re.findall('[A-Za-z0-9]+', name))}.perf"
+        with subprocess.Popen(["perf", "record", "--quiet", "--freq=999", "-g", f"--output={path}",
+                               "--pid=" + ",".join(map(str, pids))], stdout=2) as recorder:
+            try:
+                time.sleep(0.5)
+                yield
+            finally:
+                recorder.send_signal(signal.SIGINT)
+        path.with_suffix(".txt").write_text("".join(
+            clusters.run("perf", "report", f"--input={path}", "--stdio", "--no-children",
+                         "--call-graph=none", "--percent-limit=0.3", f"--sort={order}")
+            for order in ("comm", "dso", "comm,symbol")))
+
     def measure(self, name: str, measurement: Callable[..., Json], *arguments: object) -> None:
         with self.attempt(name):
+            self.await_compactions()
             quiet = self.await_quiet(self.options.quiet_patience)
             self.record(name, {**measurement(*arguments), "quiet": quiet})
 
@@ -96,8 +141,9 @@ class Runner:
 
     def loop(self, cluster: Cluster, flags: str) -> Json:
         """Runs one loop on keys that are there, and returns its result."""
-        result = self._bench(cluster, f"{flags} --skip-load",
-                             self.options.warmup + self.options.seconds + 30)
+        ids = " --request-ids" if self.options.request_ids else ""
+        result = self._bench(cluster, f"{flags} --skip-load{ids}",
+                             self.options.warmup + 2 * self.options.seconds + 30)
         if result["operations"] == 0:
             raise Failure(f"nothing succeeded: {result['first_error'] or 'raise --seconds'}")
         return result

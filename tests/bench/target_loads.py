@@ -24,7 +24,6 @@ _LOADS = {
     "lean set": f"{LOADS['set']} --lean-client",
     "lean get": f"{LOADS['get']} --lean-client",
     **LOADS,
-    "set with ids": f"{LOADS['pipelined set']} --request-ids",
 }
 _SPLITS_PER_SECOND = 10
 _LARGE_BYTES = 1 << 20

@@ -31,8 +31,6 @@ ROWS = (
     _beside_etcd("sets", "unary sets/s", "set", RATE, ">= 3", ">= 5"),
     _beside_etcd("sets", "the same, lean client", "lean set", RATE, ">= 3", ">= 5"),
     _beside_etcd("pipelined-sets", "pipelined sets/s", "pipelined set", RATE, ">= 3", ">= 10"),
-    Row("ids", "the same with RequestIds", Figure("rasputin set with ids"),
-        Figure("etcd pipelined set")),
     _beside_etcd("gets", "unary gets/s", "get", RATE, ">= 6", ">= 8"),
     _beside_etcd("gets", "the same, lean client", "lean get", RATE, ">= 6", ">= 8"),
     _beside_etcd("pipelined-gets", "pipelined gets/s", "pipelined get", RATE, ">= 2", ">= 5"),
@@ -92,9 +90,9 @@ def _measurements(row: Row) -> list[str]:
     return [figure.measurement for figure in (row.ours, row.base) if figure]
 
 
-def measurements(names: Sequence[str]) -> set[str]:
+def measurements(names: Sequence[str], rows: Sequence[Row] = ROWS) -> set[str]:
     """Returns what must be measured for these rows."""
-    return {one for row in ROWS if row.name in names for one in _measurements(row)}
+    return {one for row in rows if row.name in names for one in _measurements(row)}
 
 
 def _meets(value: float, goal: str) -> bool:
@@ -125,7 +123,7 @@ def judge(row: Row, results: Results, rounds: int) -> list[str]:
             cell(base), cell(ratio(ours, base)), row.goal, row.stretch_goal, ", ".join(notes)]
 
 
-def report(results: Results) -> str:
+def report(results: Results, rows: Sequence[Row] = ROWS) -> str:
     options = results.named("options")[0]
-    return table(COLUMNS, (judge(row, results, options["rounds"]) for row in ROWS
+    return table(COLUMNS, (judge(row, results, options["rounds"]) for row in rows
                            if row.name in options["rows"]))

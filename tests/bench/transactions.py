@@ -6,9 +6,8 @@ from results import RATE, SERVERS_US, Results, cell, ratio, table
 from runner import Runner
 
 _SIDES = ("Rasputin, one range", "Rasputin, three ranges", "etcd")
-_ALONE = "txn, one at a time"
 _LOADS = {
-    _ALONE: "--operations txn --outstanding 1",
+    "txn, one at a time": "--operations txn --outstanding 1",
     "txn": "--operations txn --outstanding 128",
     "txn, contended": "--operations txn --outstanding 16 --distribution hot",
     "transfer": "--operations transfer --outstanding 128",
@@ -25,11 +24,9 @@ def measure(runner: Runner) -> None:
                                          f"--pipeline --ranges {ranges}")
         sides += runner.start_filled(stack, "etcd", runner.etcd())
         for load, flags in _LOADS.items():
-            seconds = runner.options.seconds / (4 if load == _ALONE else 1)
             for _ in runner.rounds():
                 for side, cluster in runner.in_turn(sides):
-                    runner.measure(f"{side}/{load}", runner.loop, cluster,
-                                   f"{flags} --lean-client --seconds {seconds}")
+                    runner.measure(f"{side}/{load}", runner.loop, cluster, f"{flags} --lean-client")
 
 
 def report(results: Results) -> str:
