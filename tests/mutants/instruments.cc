@@ -138,6 +138,8 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
       return LogDamage(seed);
     case Instrument::kComparison:
       return Compared(hunt, seed);
+    case Instrument::kOwnTest:
+      break;
   }
   LOG(FATAL) << "a hunt names an unknown instrument";
 }

@@ -14,6 +14,7 @@ constexpr auto kCores = Instrument::kCores;
 constexpr auto kStores = Instrument::kStores;
 constexpr auto kLeases = Instrument::kLeases;
 constexpr auto kCompare = Instrument::kComparison;
+constexpr Hunt kRowCacheTest = {Instrument::kOwnTest, "row_cache_mutants_test", 0, false};
 
 constexpr MutantInfo kMutants[] = {
     {1, "an ack is credited to the oldest pending entry", {kCores, "random", 1000, true}},
@@ -247,6 +248,9 @@ constexpr MutantInfo kMutants[] = {
     {241, "an absorbed range is noted for a merge", {kStores, "absorbs-twice", 10, true}},
     {242, "a late rollback thaws for an absorbed range", {kStores, "late-rollback", 1, true}},
     {243, "a leftover is noted for a merge", {kStores, "absorbs-leftover", 10, true}},
+    {250, "a cached row returns when its forgotten span is dropped", kRowCacheTest},
+    {251, "a lookup that a change has overtaken is cached", kRowCacheTest},
+    {252, "a refused lookup is cached as a missing key", kRowCacheTest},
     {270, "the cached end of a lease outlasts a suspension", {kSim, "", 600, false}},
     {271, "a kept entry is applied though it was overwritten", {kCores, "random", 1000, false}},
     {272, "the cached start of a log misses a cut", {kSim, "", 600, false}},
@@ -290,6 +294,8 @@ const char* ToString(Instrument instrument) {
       return "log, damage";
     case Instrument::kComparison:
       return "comparison";
+    case Instrument::kOwnTest:
+      return "own test";
   }
   return "";
 }

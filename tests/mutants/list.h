@@ -27,6 +27,7 @@ enum class Instrument : uint8_t {
   kLogCrashes,    // The shared log on a disk that crashes (consensus/log/testing/crash_run.h).
   kLogDamage,     // The shared log on a disk that changes a byte.
   kComparison,    // `with`: the scenario (tests/sim/compare/scenarios.h).
+  kOwnTest,       // It is not hunted; `with`: the test of this package that catches it.
 };
 const char* ToString(Instrument instrument);
 

@@ -74,6 +74,10 @@ int Main() {
   std::vector<Order> orders;
   std::map<int, const MutantInfo*> infos;
   for (const MutantInfo& mutant : AllMutants()) {
+    if (mutant.hunt.instrument == Instrument::kOwnTest) {
+      if (Chosen(mutant)) std::printf("%d is left to %s.\n", mutant.number, mutant.hunt.with);
+      continue;
+    }
     if (!Knows(mutant.hunt)) {
       std::fprintf(stderr, "the hunt of mutant %d names nothing known\n", mutant.number);
       return 2;
