@@ -79,6 +79,20 @@ rocksdb::Status WriteFormat(const std::string& folder, const char* text, rocksdb
   return status.ok() ? directory->Fsync() : status;
 }
 
+// A read under NoWait opens no table, and RocksDB opens only 16 at its start and new ones only
+// while it has few. This opens the others, if all can stay open. An estimate of a table's own span
+// needs its index and reads no row.
+void OpenTables(rocksdb::DB* db) {
+  std::vector<rocksdb::LiveFileMetaData> tables;
+  db->GetLiveFilesMetaData(&tables);
+  if (static_cast<int>(tables.size()) > db->GetDBOptions().max_open_files / 4 * 3) return;
+  for (const rocksdb::LiveFileMetaData& table : tables) {
+    const rocksdb::Range span(table.smallestkey, table.largestkey);
+    uint64_t bytes = 0;
+    db->GetApproximateSizes(&span, 1, &bytes).PermitUncheckedError();
+  }
+}
+
 // The environments through which one engine reaches its files (see rocks_files.h).
 struct Environments {
   std::shared_ptr<FileWaits> waits = std::make_shared<FileWaits>();
@@ -105,6 +119,7 @@ struct Parts {
     const std::string path = absl::StrCat(db->GetName(), kStagingDirectory, kFlushFile);
     absl::Status status = before_flush ? before_flush() : absl::OkStatus();
     if (status.ok()) status = FlushMemtable(memtable, path, db.get(), files.waits.get());
+    if (status.ok()) OpenTables(db.get());
     if (memtable.counts().deletions > kDeletionsPerWindowMax) reclaim.LookForDeletions();
     return status;
   }
@@ -443,6 +458,7 @@ rocksdb::Options RocksDbOptions(const RocksOptions& options) {
       rocksdb::NewCompactOnDeletionCollectorFactory(kDeletionWindowKeys, kDeletionsPerWindowMax));
   db.bytes_per_sync = 1 << 20;
   db.max_open_files = options.open_tables_max;
+  db.table_cache_numshardbits = 3;  // Smaller shards would close tables far below the limit.
   db.stats_dump_period_sec = 0;
   db.stats_persist_period_sec = 0;
   if (options.background_bytes_per_second_max > 0) {
@@ -606,6 +622,7 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& opti
   const rocksdb::Status staging =
       PrepareStaging(options.path + kStagingDirectory, files.staging_env.get());
   if (!staging.ok()) return Unusable(options, staging);
+  OpenTables(opened.get());
   files.waits->may_wait = true;
   return std::unique_ptr<Engine>(std::make_unique<RocksEngine>(
       std::make_unique<Parts>(std::move(files), caches, std::move(opened), options), throttle,
