@@ -26,7 +26,7 @@ struct RocksOptions {
   uint64_t block_cache_bytes = 64 << 20;
   // The size of one table (a sorted file). The base level holds four times as much.
   uint64_t table_bytes = 64 << 20;
-  // Each open table takes a file descriptor. The process needs further ones for other purposes.
+  // Each open table takes a file descriptor, and a second one once it is read under NoWait.
   int open_tables_max = 512;
   // The number of threads for flushes and compactions. All engines of a process share them.
   int background_jobs = 2;

@@ -299,10 +299,10 @@ class WaitingFileSystem : public rocksdb::FileSystemWrapper {
     return target()->DeleteFile(path, options, debug);
   }
 
-  IOStatus NewRandomAccessFile(const std::string& path, const FileOptions& /*options*/,
+  IOStatus NewRandomAccessFile(const std::string& path, const FileOptions& options,
                                std::unique_ptr<FSRandomAccessFile>* file,
                                IODebugContext* /*debug*/) override {
-    return OpenTableFile(path, file);
+    return OpenTableFile(path, options, target(), file);
   }
 
  private:

@@ -45,7 +45,7 @@ rocksdb::Status RepeatWhileLacking(FileWaits* waits,
                                    const std::function<rocksdb::Status()>& attempt);
 
 // Wraps `base`. Writable files wait if `waits` allows it, and report a failed append only when they
-// are synced or closed. Tables are read through rocks_table_file.h, not `base`. A failed read fails
+// are synced or closed. Tables are wrapped by rocks_table_file.h. A failed read fails
 // the ingest or compaction that runs under a ReadWatch. Manifests are sealed (rocks_manifest.h).
 std::shared_ptr<rocksdb::FileSystem> NewWaitingFileSystem(
     const std::shared_ptr<rocksdb::FileSystem>& base, std::shared_ptr<FileWaits> waits);

@@ -1,7 +1,7 @@
-// Opens a table for RocksDB to read, in a way that obeys NoWait and hides no failure.
+// Wraps RocksDB's readable file of a table, so that it obeys NoWait and hides no failure.
 //
-// Failed, short and refused reads are reported to the ReadWatch of the reading thread. RocksDB's
-// own file cannot be wrapped for this, because it keeps its descriptor to itself. Thread-safe.
+// Failed, short and refused reads are reported to the ReadWatch of the reading thread. A table
+// that has been read under NoWait holds a second descriptor. Thread-safe.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_TABLE_FILE_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_TABLE_FILE_H_
@@ -15,7 +15,8 @@ namespace rasputin::kv {
 
 // Under NoWait this is always refused. RocksDB overlooks some failed reads while it opens a table,
 // and would keep the incomplete result for later readers.
-rocksdb::IOStatus OpenTableFile(const std::string& path,
+rocksdb::IOStatus OpenTableFile(const std::string& path, const rocksdb::FileOptions& options,
+                                rocksdb::FileSystem* base,
                                 std::unique_ptr<rocksdb::FSRandomAccessFile>* file);
 
 }  // namespace rasputin::kv

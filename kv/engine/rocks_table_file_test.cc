@@ -8,6 +8,7 @@
 
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "kv/engine/no_wait.h"
 #include "kv/engine/rocks_read_watch.h"
@@ -21,7 +22,11 @@ class TableFileTest : public ::testing::Test {
   TableFileTest() { EXPECT_EQ(write(descriptor_, "table", 5), 5); }
   ~TableFileTest() override { close(descriptor_); }
 
-  const int descriptor_ = memfd_create("table", MFD_CLOEXEC);
+  rocksdb::IOStatus Open() {
+    return OpenTableFile(path_, {}, rocksdb::FileSystem::Default().get(), &file_);
+  }
+
+  int descriptor_ = memfd_create("table", MFD_CLOEXEC);
   const std::string path_ = "/proc/self/fd/" + std::to_string(descriptor_);
   std::unique_ptr<rocksdb::FSRandomAccessFile> file_;
   char scratch_[16];
@@ -30,13 +35,13 @@ class TableFileTest : public ::testing::Test {
 TEST_F(TableFileTest, IsNotOpenedByAThreadThatMustNotWait) {
   const NoWait no_wait;
   const ReadWatch watch;
-  EXPECT_FALSE(OpenTableFile(path_, &file_).ok());
+  EXPECT_FALSE(Open().ok());
   EXPECT_TRUE(no_wait.refused());
   EXPECT_TRUE(absl::IsUnavailable(ToReadStatus(watch.failure())));
 }
 
 TEST_F(TableFileTest, ReadsWhatIsInMemoryWithoutARefusal) {
-  ASSERT_TRUE(OpenTableFile(path_, &file_).ok());
+  ASSERT_TRUE(Open().ok());
   const NoWait no_wait;
   rocksdb::Slice bytes;
   ASSERT_TRUE(file_->Read(1, 4, {}, &bytes, scratch_, nullptr).ok());
@@ -44,8 +49,18 @@ TEST_F(TableFileTest, ReadsWhatIsInMemoryWithoutARefusal) {
   EXPECT_FALSE(no_wait.refused());
 }
 
+TEST_F(TableFileTest, OnlyAReadThatMustNotWaitOpensTheFileAgain) {
+  ASSERT_TRUE(Open().ok());
+  close(std::exchange(descriptor_, -1));  // The path now leads nowhere.
+  rocksdb::Slice bytes;
+  EXPECT_TRUE(file_->Read(1, 4, {}, &bytes, scratch_, nullptr).ok());
+  const NoWait no_wait;
+  EXPECT_FALSE(file_->Read(1, 4, {}, &bytes, scratch_, nullptr).ok());
+  EXPECT_TRUE(no_wait.refused());
+}
+
 TEST_F(TableFileTest, ReportsAShortReadAmongMany) {
-  ASSERT_TRUE(OpenTableFile(path_, &file_).ok());
+  ASSERT_TRUE(Open().ok());
   const ReadWatch watch;
   rocksdb::FSReadRequest request;
   request.offset = 1;

@@ -12,6 +12,7 @@
 #include "consensus/core/types.h"
 #include "range/load/split_rules.h"
 #include "server/loop/runtime/memory_options.h"
+#include "server/net/accept/descriptor_limit.h"
 #include "server/os/processor/processor_gauge.h"
 
 namespace rasputin::server {
@@ -126,6 +127,7 @@ kv::RocksOptions RocksOptionsOf(const Flags& flags, const std::string& state_pat
   rocks.path = state_path;
   rocks.block_cache_bytes = flags.block_cache_bytes;
   rocks.table_bytes = flags.table_bytes;
+  rocks.open_tables_max = OpenTablesMax(RaiseDescriptorLimit());
   FitToMemory(flags.memory_bytes, &rocks);
   return rocks;
 }

@@ -12,12 +12,14 @@
 namespace rasputin::server {
 namespace {
 
-// The engine keeps up to 512 tables open and the log some 70 segments; the HTTP port has 64
-// connections, and every other store is sent to through a few. More where there is plenty, for logs
-// that were allowed to grow. A third of that surplus is for the HTTP port, which then has up to
-// 512.
+// The engine keeps 256 tables open, with two descriptors each, and the log some 70 segments; the
+// HTTP port has 64 connections, and every other store is sent to through a few. Where there is
+// plenty, a third of the surplus is for the HTTP port, which then has up to 512. Up to half of it
+// is for more tables, and the rest for logs that were allowed to grow.
 constexpr uint64_t kReserveMin = 704;
 constexpr uint64_t kReserveMax = 2048;
+constexpr uint64_t kTablesMin = 256;
+constexpr uint64_t kTablesMax = 512;
 constexpr uint64_t kHttpMin = 64;
 constexpr uint64_t kPeersMin = 64;
 constexpr uint64_t kPeersMax = 1024;
@@ -46,6 +48,11 @@ ConnectionShares ShareDescriptors(uint64_t descriptors, uint64_t connections_max
   const uint64_t peers = std::min(left / 4, std::clamp(left / 8, kPeersMin, kPeersMax));
   const uint64_t http = kHttpMin + (std::max(reserve, kReserveMin) - kReserveMin) / 3;
   return {std::min(connections_max, PlacesIn(left - peers)), PlacesIn(peers), http};
+}
+
+int OpenTablesMax(uint64_t descriptors) {
+  const uint64_t surplus = std::max(descriptors / 8, kReserveMin) - kReserveMin;
+  return static_cast<int>(std::min({kTablesMin + surplus / 4, kTablesMax, descriptors / 4}));
 }
 
 std::string DescribeShortage(uint64_t descriptors, uint64_t connections_max) {

@@ -26,6 +26,9 @@ struct ConnectionShares {
 // `connections_max`: of clients, as the user wants it.
 ConnectionShares ShareDescriptors(uint64_t descriptors, uint64_t connections_max);
 
+// Returns how many tables the engine may keep open, if each takes two descriptors.
+int OpenTablesMax(uint64_t descriptors);
+
 // A sentence for the log; empty if all that was wanted is there.
 std::string DescribeShortage(uint64_t descriptors, uint64_t connections_max);
 

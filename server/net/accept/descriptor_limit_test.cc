@@ -24,7 +24,9 @@ TEST(DescriptorLimit, ConnectionsNeverTakeWhatTheStoreNeeds) {
     for (const uint64_t wanted : {16u, 16384u, 1000000u}) {
       const ConnectionShares shares = ShareDescriptors(descriptors, wanted);
       EXPECT_LE(TakenAtMost(shares) + 700, descriptors) << descriptors << " " << wanted;
-      EXPECT_LE(TakenAtMost(shares) + shares.http + 636, descriptors) << descriptors;
+      const uint64_t tables = OpenTablesMax(descriptors);
+      EXPECT_GE(tables, 256u);
+      EXPECT_LE(TakenAtMost(shares) + shares.http + 2 * tables + 124, descriptors) << descriptors;
       EXPECT_GE(shares.http, 64u);
       EXPECT_LE(shares.clients, wanted);
       EXPECT_GE(shares.peers, 60u);
