@@ -189,7 +189,6 @@ void Core::Impl::OnProbeReply(const Message& m, const ProbeReply& reply) {
   probe_answers_[m.from] = {reply.status, reply.last, reply.nonce};
   if (reply.status == ProbeStatus::kBound && reply.bound_to != options_.self &&
       role_ != Role::kLeader) {
-    leader_ = reply.bound_to;
     OnProbeMetBinding(m.from, reply.bound_to);
   }
   if (!probing) {  // The quorum was complete already; one more voter is welcome.

@@ -42,10 +42,16 @@ void Core::Impl::GiveWayTo(ReplicaId prober) {
   election_at_ = now_.boot + options_.lease_duration / kTurnsPerLease;
 }
 
+// While the other binding may be about to expire too, the lost leader is not named as a hint.
+// Otherwise the writes that wait for a leader would go to it, and their outcome would be unknown.
 void Core::Impl::OnProbeMetBinding(ReplicaId from, ReplicaId bound_to) {
   // The lost leader answers itself, or another one was elected.
   if (from == lost_leader_ || bound_to != lost_leader_) lost_leader_ = ReplicaId();
-  if (role_ != Role::kProbing || !lost_leader_.IsSet() || now_.boot >= repeats_until_) return;
+  if (role_ != Role::kProbing) return;  // A quorum has said that it is not bound.
+  if (!lost_leader_.IsSet() || now_.boot >= repeats_until_) {
+    leader_ = bound_to;
+    return;
+  }
   const Instant repeat_at = now_.boot + options_.lease_duration / kRepeatsPerLease;
   attempt_resend_ = std::min(attempt_resend_, repeat_at);
   attempt_ends_ = now_.boot + AttemptWait();
