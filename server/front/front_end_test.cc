@@ -431,6 +431,25 @@ TEST(FrontEnd, ANewLeaderGetsOnlyTheRepeatableCallsThatWaitForASilentOne) {
   EXPECT_FALSE(without_id.result.has_value());
 }
 
+TEST(FrontEnd, ACallThatHasGoneToTheNewLeaderAlreadyIsNotSentAgain) {
+  FakeCluster cluster;
+  cluster.SetLeader(kDefaultRange, 2);
+  Value(&cluster, 1, "other");
+  cluster.held.insert({1, 2});
+  FakeCall call;
+  cluster.Start(1, Method::kSet, SetWithId("k", "v").SerializeAsString(), &call);
+  cluster.Settle();
+  const uint64_t retries = cluster.front(1).counters().retries;
+  cluster.front(1).OnLeader(RangeId(kDefaultRange), StoreId(2));
+  cluster.Settle();
+  cluster.Advance(milliseconds(200));
+  cluster.Settle();
+  EXPECT_EQ(cluster.front(1).counters().retries, retries);
+  cluster.held.clear();
+  cluster.Settle();
+  EXPECT_TRUE(call.ok());
+}
+
 TEST(FrontEnd, ALeaderThatDoesNotAnswerThisNodeIsReachedThroughAnother) {
   FakeCluster cluster;
   cluster.SetLeader(kDefaultRange, 2);

@@ -455,7 +455,14 @@ void Dispatcher::OnCallTimer(const ClockReading& now, PendingCall* pending) {
   Unpark(pending);
   if (now.boot >= pending->call.deadline) return Expire(pending);
   SetTimer(pending, pending->call.deadline);
-  if (pending->attempt_id != 0 && pending->attempt_id == pending->outdated_attempt && !stopping_) {
+  const bool outdated =
+      pending->attempt_id != 0 && pending->attempt_id == pending->outdated_attempt && !silent;
+  if (outdated && stopping_) {
+    // No other attempt will follow, so this one gets its usual time.
+    const Instant silent_at = pending->sent_at + options_.attempt_wait + pending->call.extra_wait;
+    return SetTimer(pending, std::min(pending->call.deadline, silent_at));
+  }
+  if (outdated) {
     remote_attempts_.erase(std::exchange(pending->attempt_id, 0));
     pending->call.maybe_executed = true;
     pending->state = PendingCall::State::kBackingOff;

@@ -171,9 +171,14 @@ void Dispatcher::WakeNewlyLed(const ClockReading& now) {
       SetTimer(pending, std::min(at, now.boot));
     } else if (pending->state == PendingCall::State::kSent && pending->next_hop != self_ &&
                pending->call.repeatable) {
+      // Giving an attempt up loses its answer, so another one must have a better chance.
+      if (pending->destination.value() == router_->Leader(pending->call.range.value())) continue;
+      const Duration patience = options_.attempt_wait / 10;
+      const Instant repeat_at =
+          std::max(now.boot, pending->sent_at + patience + pending->call.extra_wait);
+      if (repeat_at + patience > pending->call.deadline) continue;
       pending->outdated_attempt = pending->attempt_id;
-      const Duration patience = options_.attempt_wait / 10 + pending->call.extra_wait;
-      SetTimer(pending, std::min(at, pending->sent_at + patience));
+      SetTimer(pending, std::min(at, repeat_at));
     }
     pending->backoff = client::Backoff(options_.retry, options_.seed ^ id);
   }
