@@ -39,12 +39,12 @@ void StoreRuntime::AddPoolMetrics(MetricsRegistry* registry) const {
                              "Jobs that have run beside the event loop, such as scans and reads "
                              "from the disk.",
                              [this] { return readers_.counts().ended; });
-  const char* const help = "Jobs that wait for a thread or are running.";
+  constexpr char kJobsHelp[] = "Jobs that wait for a thread or are running.";
   registry->AddGauge(
-      "rasputin_jobs_under_way", help, [this] { return readers_.counts().queued; },
+      "rasputin_jobs_under_way", kJobsHelp, [this] { return readers_.counts().queued; },
       "state=\"queued\"");
   registry->AddGauge(
-      "rasputin_jobs_under_way", help, [this] { return readers_.counts().running; },
+      "rasputin_jobs_under_way", kJobsHelp, [this] { return readers_.counts().running; },
       "state=\"running\"");
   registry->AddCounterSource("rasputin_worker_tasks_total",
                              "Tasks of turns that other threads took from the event loop.",
