@@ -54,7 +54,10 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   Row Get(absl::string_view key) const override { return Resolve(*rows_, key, rows_->Get(key)); }
   std::vector<Row> GetMany(absl::Span<const absl::string_view> keys) const override {
     std::vector<Row> rows = rows_->GetMany(keys);
-    for (size_t i = 0; i < keys.size(); ++i) rows[i] = Resolve(*rows_, keys[i], std::move(rows[i]));
+    for (size_t i = 0; i < keys.size(); ++i) {
+      if (!rows[i].ok() || !rows[i]->has_value() || !IsPlace(keys[i], **rows[i])) continue;
+      rows[i] = Get(keys[i]);
+    }
     return rows;
   }
   std::shared_ptr<const Engine> NewView() const override;
