@@ -146,6 +146,19 @@ TEST_F(StoreColdTest, AWatchWaitsForItsRows) {
   EXPECT_TRUE(AwaitAs<storage::v1::WatchResult>(reply).changed());
 }
 
+TEST_F(StoreColdTest, ADeposedLeaderRefusesAWatchThatWaitsForItsRows) {
+  storage::v1::WatchRead watch;
+  watch.set_start("a");
+  watch.set_end("c");
+  watch.set_after(1);
+  Chill(1);
+  const Reply& reply = Send(kv::Operation::kWatch, "a", watch.SerializeAsString());
+  ExpectHeld(reply);
+  ASSERT_TRUE(steps.Lead(kRange, 2));
+  ASSERT_TRUE(cluster.RunUntil([&reply] { return reply.has_value(); }));
+  EXPECT_EQ(Await(reply).outcome, Outcome::kNotLeader);
+}
+
 TEST_F(StoreColdTest, ACatchUpOutlastsTheWaitOfItsRequest) {
   storage::v1::CloseCommand close;
   close.mutable_retention()->set_duration_ms(600'000);

@@ -53,6 +53,8 @@ constexpr int64_t kQuickSteps = 4000;
 constexpr int64_t kQuickWatchSteps = 32;
 // Each job holds at most one answer.
 constexpr int kChangeJobsMax = 16;
+// A request that waits for the disk beyond its `wait_us` is looked at this often.
+constexpr Duration kOverduePeriod = std::chrono::milliseconds(100);
 constexpr uint64_t kNoNews = ~uint64_t{0};
 
 Response Refuse(Outcome outcome, std::string message) {
@@ -143,6 +145,7 @@ class ChangeServer::Impl {
     Interest* interest = nullptr;
     bool queued = false;  // It is in the quick queue.
     Instant until;
+    Instant timeout;  // Its place in `timeouts_`. This is `until`, unless that has passed.
     uint64_t bytes = 0;
     // It waits for its own job even beyond `until`, or a slow disk would let it never get on.
     bool has_job = false;
@@ -166,6 +169,7 @@ class ChangeServer::Impl {
   void Sweep(Instant now);
 
   void SetUntil(Waiter* waiter, Instant until);
+  void SetTimeout(Waiter* waiter, Instant timeout);
   void Wake(Waiter* waiter);
   void Unpark(Waiter* waiter);
   absl::Status Drain(std::deque<uint64_t>* queue, Turn* turn);
@@ -393,9 +397,14 @@ void ChangeServer::Impl::Submit(const ClockReading& now, ChangeSource* source, R
 }
 
 void ChangeServer::Impl::SetUntil(Waiter* waiter, Instant until) {
-  timeouts_.erase({waiter->until, waiter->id});
   waiter->until = until;
-  timeouts_.insert({until, waiter->id});
+  SetTimeout(waiter, until);
+}
+
+void ChangeServer::Impl::SetTimeout(Waiter* waiter, Instant timeout) {
+  timeouts_.erase({waiter->timeout, waiter->id});
+  waiter->timeout = timeout;
+  timeouts_.insert({timeout, waiter->id});
 }
 
 void ChangeServer::Impl::Wake(Waiter* waiter) {
@@ -415,11 +424,14 @@ absl::Status ChangeServer::Impl::Run(const ClockReading& now, uint64_t clock_ver
   stalled_ = stalled;
   while (!timeouts_.empty() && timeouts_.begin()->first <= now.boot) {
     Waiter* waiter = &waiters_.at(timeouts_.begin()->second);
-    timeouts_.erase(timeouts_.begin());
     if (stalled) {
       Finish(waiter, Refuse(Outcome::kOverloaded,
                             "the storage engine is stalled by compaction; retry later"));
+    } else if ((waiter->has_job || waiter->behind_jobs) && now.boot >= waiter->request.deadline) {
+      Finish(waiter, Refuse(Outcome::kDeadlineExceeded,
+                            "the deadline passed while the request waited for the disk"));
     } else {
+      SetTimeout(waiter, now.boot + kOverduePeriod);
       Wake(waiter);
     }
   }
@@ -664,7 +676,7 @@ void ChangeServer::Impl::Finish(Waiter* waiter, Response response) {
   Unpark(waiter);
   reply_(waiter->request.completion, std::move(response));
   waiting_bytes_ -= waiter->bytes;
-  timeouts_.erase({waiter->until, id});
+  timeouts_.erase({waiter->timeout, id});
   waiter->range->waiters.erase(id);
   waiters_.erase(id);
 }
