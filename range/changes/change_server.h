@@ -31,7 +31,8 @@ class ChangeServer {
                Readers* readers = nullptr);
   ~ChangeServer();
 
-  // Takes a request whose range and first key were checked. Run answers it within its `wait_us`.
+  // Takes a request whose range and first key were checked. Run answers it within its `wait_us`,
+  // unless it has to wait for the disk.
   void Submit(const consensus::ClockReading& now, ChangeSource* source, Request request);
 
   // Call this after a replica was made, after each close that it applies, and after each of its
