@@ -42,7 +42,7 @@ uint64_t PeerQueueBytes(uint64_t memory_bytes) {
 }
 
 uint64_t FreePageBytesMax(uint64_t memory_bytes) {
-  return MemoryShare{16, 16}.Of(memory_bytes, 512 << 20);
+  return MemoryShare{20, 16}.Of(memory_bytes, 512 << 20);
 }
 
 std::string DescribeMemory(const Flags& flags) {
