@@ -286,7 +286,9 @@ TEST_F(EarlyAnswers, AreCountedInAChildThatIsReplayedAndAbsorbed) {
   LoseThree();
   cluster_.Restart(1);
   ASSERT_TRUE(cluster_.Converges(3));
-  ASSERT_EQ(steps_.Merge(kRange, 3).outcome, Outcome::kOk);
+  cluster_.RunFor(1000);  // A merge needs the support of the restarted store.
+  const Response merged = steps_.Merge(kRange, 3);
+  ASSERT_EQ(merged.outcome, Outcome::kOk) << merged.message;
   EXPECT_EQ(Settled().lost, 3U);
 }
 
