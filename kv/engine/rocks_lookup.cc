@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "kv/engine/no_wait.h"
 #include "kv/engine/rocks_read_watch.h"
 #include "kv/engine/rocks_status.h"
 #include "kv/engine/row_ring.h"
@@ -17,6 +18,8 @@ namespace rasputin::kv {
 namespace {
 
 constexpr int kFillsAfterLargeRow = 16;
+// After so many refusals in a row, only one in so many lookups searches the tables.
+constexpr unsigned kRefusalsPerSearch = 16;
 
 }  // namespace
 
@@ -35,12 +38,31 @@ void RocksLookup::NoteFound(size_t row_bytes) const {
   fills_left_.store(kFillsAfterLargeRow, std::memory_order_relaxed);
 }
 
+// A search that ends in a refusal costs the event loop nearly as much as one that finds the row.
+bool RocksLookup::SkipsSearch() const {
+  const unsigned refusals = refusals_.load(std::memory_order_relaxed);
+  return refusals > kRefusalsPerSearch && refusals % kRefusalsPerSearch != 0;
+}
+
+void RocksLookup::NoteSearch(bool was_refused) const {
+  const unsigned refusals = refusals_.load(std::memory_order_relaxed);
+  if (was_refused || refusals != 0) {
+    refusals_.store(was_refused ? refusals + 1 : 0, std::memory_order_relaxed);
+  }
+}
+
 RowCache::Result RocksLookup::Get(absl::string_view key, const rocksdb::Snapshot* snapshot) const {
+  if (NoWait::active() && SkipsSearch()) {
+    NoteSearch(/*was_refused=*/true);
+    NoWait::Refuse();
+    return absl::UnavailableError(kNotInMemory);
+  }
   rocksdb::ReadOptions options = Options();
   options.snapshot = snapshot;
   std::string value;
   const ReadWatch watch;
   const rocksdb::Status status = db_->Get(options, {key.data(), key.size()}, &value);
+  if (NoWait::active()) NoteSearch(/*was_refused=*/!watch.failure().ok());
   if (!watch.failure().ok()) return ToReadStatus(watch.failure());
   if (status.IsNotFound()) return std::optional<std::string>();
   if (!status.ok()) return ToReadStatus(status);
@@ -50,6 +72,12 @@ RowCache::Result RocksLookup::Get(absl::string_view key, const rocksdb::Snapshot
 
 std::vector<RowCache::Result> RocksLookup::GetMany(
     const std::vector<absl::string_view>& keys) const {
+  std::vector<RowCache::Result> rows;
+  rows.reserve(keys.size());
+  if (NoWait::active() && SkipsSearch()) {
+    for (const absl::string_view key : keys) rows.push_back(Get(key));
+    return rows;
+  }
   std::vector<rocksdb::Slice> slices;
   slices.reserve(keys.size());
   for (const absl::string_view key : keys) slices.emplace_back(key.data(), key.size());
@@ -60,8 +88,7 @@ std::vector<RowCache::Result> RocksLookup::GetMany(
                 statuses.data());
   // The watch cannot tell which keys a failure has touched, so each is then looked up alone.
   const bool is_sound = watch.failure().ok();
-  std::vector<RowCache::Result> rows;
-  rows.reserve(keys.size());
+  if (NoWait::active() && is_sound) NoteSearch(/*was_refused=*/false);
   for (size_t i = 0; i < keys.size(); ++i) {
     if (is_sound && statuses[i].ok()) {
       NoteFound(keys[i].size() + values[i].size());

@@ -1,7 +1,8 @@
 // Looks keys up in RocksDB's tables, each time under a ReadWatch.
 //
 // It knows nothing of the memtables, and neither asks nor fills the row cache. A read that NoWait
-// has refused always fails, also where RocksDB went on without it. Thread-safe.
+// has refused always fails, also where RocksDB went on without it. After many refusals in a row,
+// most lookups under NoWait are refused without a search. The class is thread-safe.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_LOOKUP_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_LOOKUP_H_
@@ -29,12 +30,17 @@ class RocksLookup {
  private:
   rocksdb::ReadOptions Options() const;
   void NoteFound(size_t row_bytes) const;
+  // Returns whether a lookup under NoWait is so unlikely to succeed that it is not tried.
+  bool SkipsSearch() const;
+  void NoteSearch(bool was_refused) const;
 
   rocksdb::DB* const db_;
   const RocksCaches* const caches_;
   // So many further lookups fill the block cache, because a row was too large for the row cache.
   // Threads may lose each other's changes of it.
   mutable std::atomic<int> fills_left_{0};
+  // Counts the lookups under NoWait since the last one that succeeded, and is just as inexact.
+  mutable std::atomic<unsigned> refusals_{0};
 };
 
 }  // namespace rasputin::kv

@@ -2,7 +2,7 @@
 //
 // The writes that start together in a turn may belong to many ranges, so that each log entry gets
 // only one or two. Behind a batch they gather until all batches are answered, until they are many,
-// or for a millisecond. A write that meets no batch never waits, and none overtakes a held one of
+// or for 5 ms. A write that meets no batch never waits, and none overtakes a held one of
 // its lane. The class sends nothing. It is deterministic, and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_RANGE_HOLD_H_
@@ -28,7 +28,7 @@ class RangeHold {
   // A range id and a client id. Writes of different lanes cannot share a batch.
   using Lane = std::pair<uint64_t, uint64_t>;
 
-  static constexpr consensus::Duration kHeldMax = std::chrono::milliseconds(1);
+  static constexpr consensus::Duration kHeldMax = std::chrono::milliseconds(5);
   // So many writes are worth a log entry of their own.
   static constexpr size_t kWritesMax = 16;
 
