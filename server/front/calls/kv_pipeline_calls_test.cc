@@ -12,6 +12,7 @@
 #include "gtest/gtest.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/calls/pipeline_message.h"
+#include "server/front/calls/range_hold.h"
 #include "server/front/calls/result_budget.h"
 #include "server/front/testing/fake_cluster.h"
 
@@ -339,7 +340,7 @@ TEST_F(CombinedSetsTest, StayWithinTheSizeOfABatchAndCountSinglyInAdmission) {
   }
 }
 
-TEST_F(CombinedSetsTest, GatherBehindABatchOfTheirRangeForAMillisecond) {
+TEST_F(CombinedSetsTest, GatherBehindABatchOfTheirRangeForALimitedTime) {
   cluster_.stores_that_hold.insert(2);
   Message batch({Set("x1"), Set("x2")});
   Message first({Set("a"), Set("y1")});
@@ -348,7 +349,7 @@ TEST_F(CombinedSetsTest, GatherBehindABatchOfTheirRangeForAMillisecond) {
   second.Read();
   EXPECT_EQ(second.results.size(), 1u) << "the other range does not wait";
   EXPECT_EQ(cluster_.front(2).load().held_requests, 2u);
-  cluster_.Advance(milliseconds(1));
+  cluster_.Advance(RangeHold<int>::kHeldMax);
   EXPECT_EQ(cluster_.front(2).load().held_requests, 4u);
   Message alone({Set("z")});
   Start(&alone);

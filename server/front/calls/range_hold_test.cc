@@ -50,7 +50,7 @@ TEST_F(RangeHoldTest, WritesWaitForTheLastBatch) {
   EXPECT_FALSE(Hold(3));
 }
 
-TEST_F(RangeHoldTest, EachLaneWaitsAMillisecondFromItsFirstWrite) {
+TEST_F(RangeHoldTest, EachLaneWaitsTheLimitFromItsFirstWrite) {
   hold_.OnBatchSent({6, 7});
   EXPECT_TRUE(Hold(1));
   now_ += Holder::kHeldMax / 2;
