@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -64,6 +65,12 @@ ssize_t pread(int file, void* data, size_t size, off_t offset) {
 
 ssize_t pread64(int file, void* data, size_t size, off64_t offset) {
   return pread(file, data, size, offset);
+}
+
+// A read that must not wait hangs too, because a test needs a turn that is stuck.
+ssize_t preadv2(int file, const iovec* parts, int count, off_t offset, int flags) {
+  HangWhile(faults().reads_hang);
+  return syscall(SYS_preadv2, file, parts, count, offset, 0L, flags);
 }
 
 }  // extern "C"
