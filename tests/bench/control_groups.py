@@ -22,7 +22,9 @@ def _make(undo: contextlib.ExitStack, controller: str, version_1: dict[str, obje
         group = pathlib.Path(tempfile.mkdtemp(prefix="rasputin-bench-", dir=parent))
         undo.callback(group.rmdir)
         for name, value in settings.items():
-            (group / name).write_text(str(value))
+            # A kernel that does not account for swap lacks that file.
+            if name != "memory.swap.max" or (group / name).exists():
+                (group / name).write_text(str(value))
     except OSError as error:
         raise OSError(f"cannot set up a group in {parent}: {error}; a limit needs root and the "
                       f"{controller} controller, and is at least 0.1 cores") from error

@@ -57,6 +57,14 @@ class Trial:
             raise Failure(f"{needed / 1e9:.1f} GB must be free, but {free / 1e9:.1f} GB are; "
                           "change --folder or lower --scale")
 
+    def table_bytes(self) -> int:
+        """Returns the size of the first node's tables at the last sample."""
+        total = 0
+        for table in self._tables[0]:
+            with contextlib.suppress(FileNotFoundError):  # A compaction has removed it.
+                total += table.stat().st_size
+        return total
+
     def _sample(self) -> None:
         for node in self.cluster.nodes:
             with contextlib.suppress(Failure, OSError):  # The verdict names a dead node.
@@ -81,7 +89,8 @@ class Trial:
             return {}
         self.runner.results.add(name, 1, result)
         print(f"{name:>6}: {number(result[RATE]):>7}/s, p99 {number(result['p99_ms']):>5} ms, "
-              f"{result['ranges']} ranges, {result['errors']} errors",
+              f"{result['ranges']} ranges, {self.table_bytes() / _MIB:.0f} MiB of tables, "
+              f"{result['errors']} errors",
               result["first_error"][:120], flush=True)
         return result
 
@@ -94,6 +103,8 @@ class Trial:
                   + (f" of {limit // _MIB}." if limit else ", without a limit."))
             if code is not None:
                 self.faults.append(f"node {node} {fate}")
+            if limit and peak > limit:
+                self.faults.append(f"node {node} exceeded its memory")
 
 
 def _leaders(cluster: Rasputin) -> dict[int, int]:
@@ -114,7 +125,8 @@ def _cold(trial: Trial, scale: float) -> None:
     data = f"--keys {keys} --value-size {_COLD_VALUE_BYTES}"
     with cluster:
         try:
-            print(f"Each node gets {keys * _COLD_VALUE_BYTES / _MIB:.0f} MiB of data.", flush=True)
+            print(f"Each node gets {keys * _COLD_VALUE_BYTES / _MIB:.0f} MiB of data and "
+                  f"{_COLD_MEMORY_BYTES // _MIB} MiB of memory.", flush=True)
             runner.fill(cluster, f"--pipeline {data} --ranges {_COLD_RANGES}")
             cluster.cli("plan", "pause")  # From now on, no leader changes on purpose.
             runner.await_compactions()
@@ -158,7 +170,8 @@ def _growth(trial: Trial, scale: float) -> None:
                                 f"{LOADS['pipelined set']} --keys {keys}")
             ranges = result.get("ranges", ranges)
             if shutil.disk_usage(runner.folder).free < _GIB:
-                raise Failure("the disk is nearly full; change --folder or lower --scale")
+                trial.faults.append("the disk is nearly full; change --folder or lower --scale")
+                break
             if any(cluster.ended(node) is not None for node in cluster.nodes):
                 break
         seconds, longest = stalls([began, *trial.progress, time.monotonic()])

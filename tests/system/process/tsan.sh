@@ -1,13 +1,13 @@
 #!/bin/bash
 # Runs the process tests against a rasputind that is built with the thread sanitizer.
 #
-#   tests/system/process/tsan.sh [TARGET or option of Bazel...]   (default: all of this folder)
+#   tests/system/process/tsan.sh [//TARGET or option of Bazel...]   (default: all of this folder)
 #
 # The tests themselves are the ordinary programs, because the gRPC library of their clients is not
 # instrumented. The script fails if a test fails or if any node has reported anything.
 set -euo pipefail
 cd "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../.."
-[[ $# -gt 0 ]] || set -- //tests/system/process:all
+[[ " $*" == *" //"* ]] || set -- "$@" //tests/system/process:all
 
 folder="$(mktemp -d)"
 trap 'rm -rf "$folder"' EXIT
