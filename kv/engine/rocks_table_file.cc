@@ -18,6 +18,7 @@
 #include "kv/engine/no_wait.h"
 #include "kv/engine/rocks_read_watch.h"
 #include "kv/engine/rocks_status.h"
+#include "kv/engine/table_waits.h"
 
 namespace rasputin::kv {
 namespace {
@@ -105,6 +106,13 @@ class TableFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
   IOStatus Read(uint64_t offset, size_t size, const rocksdb::IOOptions& options,
                 rocksdb::Slice* result, char* scratch,
                 rocksdb::IODebugContext* debug) const override {
+    if (TableWaits::active() && !NoWait::active()) {
+      if (page_cache_.Read(offset, size, scratch)) {
+        *result = rocksdb::Slice(scratch, size);
+        return IOStatus::OK();
+      }
+      TableWaits::Add();
+    }
     IOStatus status = NoWait::active()
                           ? ReadWithoutWaiting(offset, size, result, scratch)
                           : target()->Read(offset, size, options, result, scratch, debug);

@@ -1,7 +1,7 @@
 // Wraps RocksDB's readable file of a table, so that it obeys NoWait and hides no failure.
 //
 // Failed, short and refused reads are reported to the ReadWatch of the reading thread. A table
-// that has been read under NoWait holds a second descriptor. Thread-safe.
+// that has been read under NoWait or TableWaits holds a second descriptor. Thread-safe.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_TABLE_FILE_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_TABLE_FILE_H_

@@ -13,6 +13,7 @@
 #include "kv/engine/no_wait.h"
 #include "kv/engine/rocks_read_watch.h"
 #include "kv/engine/rocks_status.h"
+#include "kv/engine/table_waits.h"
 
 namespace rasputin::kv {
 namespace {
@@ -57,6 +58,27 @@ TEST_F(TableFileTest, OnlyAReadThatMustNotWaitOpensTheFileAgain) {
   const NoWait no_wait;
   EXPECT_FALSE(file_->Read(1, 4, {}, &bytes, scratch_, nullptr).ok());
   EXPECT_TRUE(no_wait.refused());
+}
+
+TEST_F(TableFileTest, AReadFromMemoryIsNoWait) {
+  ASSERT_TRUE(Open().ok());
+  const TableWaits waits;
+  rocksdb::Slice bytes;
+  ASSERT_TRUE(file_->Read(1, 4, {}, &bytes, scratch_, nullptr).ok());
+  EXPECT_EQ(bytes.ToString(), "able");
+  EXPECT_EQ(waits.count(), 0u);
+}
+
+TEST_F(TableFileTest, AReadThatThePageCacheFailsIsAWaitUnlessItIsRefused) {
+  ASSERT_TRUE(Open().ok());
+  close(std::exchange(descriptor_, -1));  // The page cache can no longer be asked.
+  const TableWaits waits;
+  rocksdb::Slice bytes;
+  ASSERT_TRUE(file_->Read(1, 4, {}, &bytes, scratch_, nullptr).ok());
+  EXPECT_EQ(bytes.ToString(), "able");
+  const NoWait no_wait;
+  EXPECT_FALSE(file_->Read(1, 4, {}, &bytes, scratch_, nullptr).ok());
+  EXPECT_EQ(waits.count(), 1u);
 }
 
 TEST_F(TableFileTest, ReportsAShortReadAmongMany) {

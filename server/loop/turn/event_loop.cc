@@ -8,6 +8,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "kv/engine/table_waits.h"
 #include "server/front/routing/forward_frame.h"
 #include "server/os/clock/clock.h"
 
@@ -65,6 +66,8 @@ EventLoop::EventLoop(MetricsRegistry* registry, EventRecorder* recorder, Fatal f
       turn_seconds_(registry->AddHistogram("rasputin_turn_seconds",
                                            "Time that a turn of the event loop took.")),
       turns_(registry->AddCounter("rasputin_turns_total", "Turns of the event loop.")),
+      disk_waits_(registry->AddCounter("rasputin_turn_disk_waits_total",
+                                       "Reads of tables for which a turn waited for the disk.")),
       snapshots_(registry->AddCounter("rasputin_snapshots_installed_total",
                                       "Snapshots that replicas of this store have installed.")),
       registry_(registry),
@@ -187,6 +190,7 @@ void EventLoop::Turn() {
     return;
   }
   const ClockReading now = ReadClocks();
+  const kv::TableWaits waits;
   DrainInbox(now);
   if (!messages_.empty()) {
     std::vector<consensus::Message> messages;
@@ -223,6 +227,7 @@ void EventLoop::Turn() {
   store_->OnTurnCpu(now, ThreadCpuTime() - turn_cpu_began_);
   front_metrics_.Update(front_->counters(), front_->load());
   turns_->Increment();
+  disk_waits_->Add(waits.count());
   turn_seconds_->Record(server::Now() - now.boot);
 }
 

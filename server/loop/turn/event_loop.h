@@ -164,6 +164,7 @@ class EventLoop final : public range::Transport,
   const Fatal fatal_;
   Histogram* const turn_seconds_;
   Counter* const turns_;
+  Counter* const disk_waits_;
   Counter* const snapshots_;
   MetricsRegistry* const registry_;
   FrontMetrics front_metrics_;

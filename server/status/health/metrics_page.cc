@@ -92,6 +92,12 @@ void MetricsPage::AddReplicaCounters() {
   registry_->AddCounterSource("rasputin_follower_reads_total",
                               "Gets and pages of scans that this store answered as a follower.",
                               [this] { return static_cast<double>(follower_reads_.load()); });
+  registry_->AddCounterSource("rasputin_read_jobs_total",
+                              "Reads that became jobs because they needed the disk.",
+                              [this] { return static_cast<double>(read_jobs_.load()); });
+  registry_->AddCounterSource("rasputin_load_jobs_total",
+                              "Jobs that loaded rows from the disk before a write was applied.",
+                              [this] { return static_cast<double>(load_jobs_.load()); });
 }
 
 client::HttpResponse MetricsPage::Render() {
@@ -123,6 +129,8 @@ void MetricsPage::Sample() {
   lock_waits_ = counters.lock_waits;
   closes_on_demand_ = counters.closes_on_demand;
   follower_reads_ = counters.follower_reads;
+  read_jobs_ = counters.read_jobs;
+  load_jobs_ = counters.load_jobs;
   directory_reads_ = loop->front()->counters().directory_reads;
   logs_.Update(loop->front()->counters());
   client_leases_.Update(loop->front()->counters());

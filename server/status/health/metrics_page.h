@@ -50,6 +50,8 @@ class MetricsPage {
   std::atomic<uint64_t> lock_waits_{0};
   std::atomic<uint64_t> closes_on_demand_{0};
   std::atomic<uint64_t> follower_reads_{0};
+  std::atomic<uint64_t> read_jobs_{0};
+  std::atomic<uint64_t> load_jobs_{0};
   std::atomic<uint64_t> directory_reads_{0};
   std::mutex activity_mutex_;
   std::string activity_text_;  // It shows the load of the store and of its busiest ranges.
