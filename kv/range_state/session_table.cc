@@ -376,24 +376,38 @@ absl::Status SessionTable::MergeOutcomes(uint64_t from, uint64_t into, IndexedBa
       [&](absl::string_view key, absl::string_view row) {
         rows.emplace_back(absl::StrCat(own, key.substr(begin.size())), std::string(row));
       });
-  for (auto& [key, row] : rows) {
-    if (status.ok()) status = CheckRow(row, kOutcomeHeaderBytes, "session outcome");
+  if (!status.ok()) return status;
+  for (const auto& [key, row] : rows) {
+    status = CheckRow(row, kOutcomeHeaderBytes, "session outcome");
     if (!status.ok()) return status;
-    const absl::StatusOr<std::optional<std::string>> held = batch->Get(key);
-    if (!held.ok()) return held.status();
-    if (held->has_value()) {
-      status = CheckRow(**held, kOutcomeHeaderBytes, "session outcome");
-      if (!status.ok()) return status;
-      const uint64_t sequence = ReadFixed64(absl::string_view(**held).substr(2));
-      if (AreReceiptsOfOneRecord(**held, row)) {
-        JoinReceipts(**held, &row);
-      } else if (sequence >= ReadFixed64(absl::string_view(row).substr(2))) {
-        continue;
-      }
-    }
-    batch->Put(std::move(key), std::move(row));
   }
-  return status;
+  if (rows.empty()) return absl::OkStatus();
+  // The event loop waits for these reads. A scan reads each block once, while gets fill no blocks
+  // and would go to the disk for each row.
+  absl::Status damage;
+  auto next = rows.begin();
+  status = batch->ForEachWhile(
+      rows.front().first, RangeRowKey(into, kSessionOutcomeRow + 1),
+      [&](absl::string_view key, absl::string_view held) {
+        while (next != rows.end() && next->first < key) ++next;
+        if (next == rows.end()) return false;
+        if (next->first != key) return true;
+        damage = CheckRow(held, kOutcomeHeaderBytes, "session outcome");
+        if (!damage.ok()) return false;
+        std::string& row = next->second;
+        if (AreReceiptsOfOneRecord(held, row)) {
+          JoinReceipts(held, &row);
+        } else if (ReadFixed64(held.substr(2)) >= ReadFixed64(absl::string_view(row).substr(2))) {
+          row.clear();  // The held outcome stays.
+        }
+        return true;
+      });
+  if (!status.ok()) return status;
+  if (!damage.ok()) return damage;
+  for (auto& [key, row] : rows) {
+    if (!row.empty()) batch->Put(std::move(key), std::move(row));
+  }
+  return absl::OkStatus();
 }
 
 // No request runs again after a merge. Suppose that one of the two ranges has executed sequence s

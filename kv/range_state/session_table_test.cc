@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <random>
 #include <string>
 #include <utility>
@@ -25,6 +26,18 @@ using LookupResult = SessionTable::LookupResult;
 
 constexpr uint64_t kRange = 5;
 constexpr uint64_t kMinuteMs = 60 * 1000;
+
+class CountingEngine : public MemoryEngine {
+ public:
+  absl::StatusOr<std::optional<std::string>> Get(absl::string_view key) const override {
+    ++gets_;
+    return MemoryEngine::Get(key);
+  }
+  int gets() const { return gets_; }
+
+ private:
+  mutable int gets_ = 0;
+};
 
 class Sessions : public ::testing::Test {
  protected:
@@ -52,7 +65,7 @@ class Sessions : public ::testing::Test {
     return rows;
   }
 
-  MemoryEngine engine_;
+  CountingEngine engine_;
   IndexedBatch batch_;
   uint64_t now_ms_ = 1'700'000'000'000;
   uint64_t version_ = 0;
@@ -275,6 +288,23 @@ TEST_F(MergedSessions, TheHigherSequenceTakesTheSlotAndTheOtherIsForgotten) {
   MergeRight();
   EXPECT_EQ(Execute(high, kLeft), LookupResult::kRepeat);
   EXPECT_EQ(Execute(low, kLeft), LookupResult::kForgotten);
+}
+
+// Each get may cost a read of the disk, for which the event loop waits.
+TEST_F(MergedSessions, AMergeDoesNotGetEachOutcome) {
+  // A slot is used on the left, on the right, or on both sides with either sequence the higher.
+  for (uint64_t slot = 1; slot <= 400; ++slot) {
+    if (slot % 4 != 0) Execute(Id(1, slot % 4 == 2 ? slot + kSessionSlots : slot), kLeft);
+    if (slot % 4 != 1) Execute(Id(1, slot % 4 == 3 ? slot + kSessionSlots : slot), kRight);
+  }
+  ASSERT_TRUE(batch_.Commit().ok());
+  const int gets_before = engine_.gets();
+  MergeRight();
+  EXPECT_LT(engine_.gets() - gets_before, 10);
+  for (uint64_t slot = 1; slot <= 400; ++slot) {
+    const uint64_t highest = slot % 4 >= 2 ? slot + kSessionSlots : slot;
+    EXPECT_EQ(Execute(Id(1, highest), kLeft), LookupResult::kRepeat) << slot;
+  }
 }
 
 // This is the last case of the proof at SessionTable::Merge.
