@@ -83,6 +83,9 @@ std::vector<SnapshotChunk> SnapshotSender::Pump(Instant now, TokenBucket* bucket
 
 void SnapshotSender::OnAck(Instant now, const SnapshotAck& ack) {
   if (state_ != State::kSending || ack.snapshot_id != options_.snapshot_id) return;
+  // A receiver that has forgotten the transfer begins it anew at a late copy of the first chunk. It
+  // then waits for chunks that are gone here, so its answers must not put off the timeout.
+  if (ack.status == SnapshotStatus::kReceiving && ack.next_sequence < acked_) return;
   source_due_ = Instant::min();
   waits_since_ = now;
   switch (ack.status) {

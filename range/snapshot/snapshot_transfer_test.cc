@@ -215,6 +215,18 @@ TEST(SnapshotSender, GivesUpWhenItHearsNothingOrIsToldTo) {
   }
 }
 
+TEST(SnapshotSender, GivesUpOnAReceiverThatHasBegunAnew) {
+  TokenBucket bucket = Unlimited();
+  auto sender = NewSender(1, 2);
+  sender->Pump(kStart, &bucket);
+  sender->OnAck(kStart, Acked(1, 1));
+  sender->Pump(kStart, &bucket);
+  sender->OnAck(kStart, Acked(1, 2));
+  sender->OnAck(kStart + seconds(29), Acked(1, 1));
+  sender->Pump(kStart + seconds(30), &bucket);
+  EXPECT_EQ(sender->state(), SnapshotSender::State::kGivenUp);
+}
+
 TEST(SnapshotSender, ATimeInWhichNothingMayLeaveIsNoSilenceOfTheReceiver) {
   auto sender = NewSender(1, 5);
   TokenBucket bucket(1000, 100, kStart);
