@@ -14,8 +14,9 @@ trap 'rm -rf "$folder"' EXIT
 third_party/bazel.sh build --config=tsan --workspace_status_command=/bin/true //server:rasputind
 cp bazel-bin/server/rasputind "$folder"
 
-# A node ends without joining its threads.
-options="report_thread_leaks=0:log_path=$folder/report:suppressions=$PWD/tests/system/process/tsan.txt"
+# A node ends without joining its threads, and a test sends it the signals of a crash.
+options="report_thread_leaks=0:handle_segv=0:handle_sigbus=0:handle_sigfpe=0"
+options+=":log_path=$folder/report:suppressions=$PWD/tests/system/process/tsan.txt"
 status=0
 third_party/bazel.sh test --build_tests_only --keep_going --local_test_jobs=1 \
   --test_timeout=600,1800,3600,7200 --test_env=RASPUTIN_SERVER="$folder/rasputind" \
