@@ -61,12 +61,24 @@ constexpr uint64_t kFreeBytesToOpen = 1 << 20;
 constexpr uint64_t kFreeBytesToClose = 16 << 20;
 // Each table of level 0 may hold a version of every busy key, and scans step over all versions.
 constexpr int kLevel0TablesToCompact = 3;
+// A compaction of level 0 rewrites the whole base level, and RocksDB prefers it by the number of
+// tables. With few small ones the base level is never emptied, and each compaction takes longer.
+// So memtables from this size on wait for more tables, up to two thirds of the base level.
+constexpr uint64_t kGatheredMemtableBytesMin = 8 << 20;
+constexpr int kLevel0TablesToCompactMax = 10;
 // Readers step over each deleted key until a compaction removes it. A table is therefore compacted
 // at once if any kDeletionWindowKeys consecutive keys include kDeletionsPerWindowMax deletions.
 constexpr size_t kDeletionWindowKeys = 4096;
 constexpr size_t kDeletionsPerWindowMax = 3072;
 
 rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size()}; }
+
+int Level0TablesToCompact(const RocksOptions& options) {
+  if (options.memtable_bytes < kGatheredMemtableBytesMin) return kLevel0TablesToCompact;
+  const uint64_t gathered_bytes = options.table_bytes * 11 / 4;
+  return static_cast<int>(std::clamp<uint64_t>(gathered_bytes / options.memtable_bytes,
+                                               kLevel0TablesToCompact, kLevel0TablesToCompactMax));
+}
 
 // Replaces the file FORMAT atomically and durably.
 rocksdb::Status WriteFormat(const std::string& folder, const char* text, rocksdb::Env* env) {
@@ -450,7 +462,10 @@ rocksdb::Options RocksDbOptions(const RocksOptions& options) {
   rocksdb::Options db;
   db.create_if_missing = true;
   db.max_background_jobs = options.background_jobs;
-  db.level0_file_num_compaction_trigger = kLevel0TablesToCompact;
+  db.level0_file_num_compaction_trigger = Level0TablesToCompact(options);
+  const int further_tables = db.level0_file_num_compaction_trigger - kLevel0TablesToCompact;
+  db.level0_slowdown_writes_trigger += 2 * further_tables;
+  db.level0_stop_writes_trigger += 2 * further_tables;
   db.level_compaction_dynamic_level_bytes = true;
   db.target_file_size_base = options.table_bytes;
   db.max_bytes_for_level_base = 4 * options.table_bytes;
