@@ -100,7 +100,7 @@ absl::StatusOr<LoopResult> Load::Run(const LoopOptions& loop, const LoopEvents& 
   const uint32_t count = std::min(options_.threads, loop.outstanding);
   std::deque<Worker> workers;
   for (uint32_t i = 0; i < count; ++i) {
-    workers.emplace_back(&state, protocol_, links_[i].get(), i, count);
+    workers.emplace_back(&state, protocol_, links_[i].get(), &sessions_[i], i, count);
     const absl::Status connected = workers.back().FollowRoutes();
     if (!connected.ok() && !has_connected_) return connected;
   }

@@ -7,8 +7,10 @@
 #define RASPUTIN_CLIENT_BENCH_LOAD_H_
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <future>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -21,6 +23,7 @@
 #include "client/bench/protocol.h"
 #include "client/bench/routes.h"
 #include "client/bench/workload.h"
+#include "client/internal/session.h"
 
 namespace rasputin::client {
 
@@ -56,6 +59,8 @@ class Load {
   const Protocol* const protocol_;
   const std::function<std::unique_ptr<Link>()> new_link_;
   std::vector<std::unique_ptr<Link>> links_;
+  // The client ids of each thread last through all loops, as those of a service do.
+  std::map<uint32_t, std::deque<Session>> sessions_;
   std::shared_ptr<const Routes> routes_;
   LoopClock::time_point routes_expire_;
   bool has_connected_ = false;

@@ -41,8 +41,8 @@ uint64_t RandomOddNumber() {
 
 }  // namespace
 
-Worker::Worker(LoopState* state, const Protocol* protocol, Link* link, uint32_t index,
-               uint32_t workers)
+Worker::Worker(LoopState* state, const Protocol* protocol, Link* link,
+               std::deque<Session>* sessions, uint32_t index, uint32_t workers)
     : state_(state),
       protocol_(protocol),
       link_(link),
@@ -58,13 +58,15 @@ Worker::Worker(LoopState* state, const Protocol* protocol, Link* link, uint32_t 
                   }) {
   result_.split_stalls_ns.resize(state->loop.splits);
   const auto count = static_cast<uint32_t>(slots_.size());
+  size_t used = 0;
   for (uint32_t place = 0; place < count; ++place) {
     free_.push_back(place);
     slots_[place].connection = place % connections_;
     if (!state->load.request_ids) continue;
     const bool begins_session = place / connections_ % kSlotsPerSession == 0;
-    slots_[place].session = begins_session ? &sessions_.emplace_back(RandomOddNumber)
-                                           : slots_[place - connections_].session;
+    if (begins_session && used == sessions->size()) sessions->emplace_back(RandomOddNumber);
+    slots_[place].session =
+        begins_session ? &(*sessions)[used++] : slots_[place - connections_].session;
   }
 }
 

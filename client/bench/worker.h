@@ -29,7 +29,9 @@ namespace rasputin::client {
 class Worker {
  public:
   // This is worker `index` of `workers`. The pointers must outlive the object.
-  Worker(LoopState* state, const Protocol* protocol, Link* link, uint32_t index, uint32_t workers);
+  // It uses the `sessions` of earlier loops, and adds those that it lacks.
+  Worker(LoopState* state, const Protocol* protocol, Link* link, std::deque<Session>* sessions,
+         uint32_t index, uint32_t workers);
 
   // Takes the newest routes, and connects to their leaders. Run does so too whenever they change.
   absl::Status FollowRoutes();
@@ -68,7 +70,6 @@ class Worker {
   std::mutex mutex_;  // It guards the link and all that follows.
   std::vector<BenchRequest> requests_;
   std::vector<Slot> slots_;
-  std::deque<Session> sessions_;
   OperationSource source_;
   Dispatcher dispatcher_;
   std::shared_ptr<const Routes> routes_;

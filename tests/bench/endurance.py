@@ -37,6 +37,16 @@ _SETS = 'rasputin_requests_total{method="KvService/Set",code="0"}'
 _LOSSES = ("lease-ended", "support-lost", "abdicated", "stepped-down")
 
 
+def _print_loop(name: str, result: Json) -> None:
+    print(f"{name:>6}: {number(result[RATE]):>7}/s, p99 {number(result['p99_ms']):>5} ms, "
+          f"{result['ranges']} ranges, {result['errors']} errors", result["first_error"][:120],
+          flush=True)
+
+
+def _last_ranges(result: Json) -> int:
+    return int(result.get("rounds", [result])[-1].get("ranges", 1))
+
+
 class Trial:
     """Runs loops on a cluster while it watches the nodes, and collects what went wrong."""
 
@@ -76,10 +86,10 @@ class Trial:
                     self._sets[node] = sets
                     self.progress.append(time.monotonic())
 
-    def loop(self, name: str, flags: str) -> Json:
+    def loop(self, name: str, flags: str, rounds: int = 1) -> Json:
         """Prints and returns the result, which is empty if nothing succeeded."""
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            load = pool.submit(self.runner.loop, self.cluster, flags)
+            load = pool.submit(self.runner.loop, self.cluster, flags, rounds)
             while concurrent.futures.wait([load], timeout=0.2).not_done:
                 self._sample()
         try:
@@ -88,10 +98,10 @@ class Trial:
             self.faults.append(f"{name}: {error}")
             return {}
         self.runner.results.add(name, 1, result)
-        print(f"{name:>6}: {number(result[RATE]):>7}/s, p99 {number(result['p99_ms']):>5} ms, "
-              f"{result['ranges']} ranges, {self.table_bytes() / _MIB:.0f} MiB of tables, "
-              f"{result['errors']} errors",
-              result["first_error"][:120], flush=True)
+        for count, one in enumerate(result.get("rounds", []), 1):
+            _print_loop(f"{count * self.runner.options.seconds:g} s", one)
+        _print_loop(name, {**result, "ranges": _last_ranges(result)})
+        print(f"        The first node has {self.table_bytes() / _MIB:.0f} MiB of tables.")
         return result
 
     def judge_nodes(self) -> None:
@@ -164,16 +174,9 @@ def _growth(trial: Trial, scale: float) -> None:
         # The smallest node begins as the leader, which has the most to do.
         first, = cluster.cli("range", "ls", "--collection", "default")
         cluster.cli("lease", "transfer", first["range_id"], cluster.store_ids()[0])
-        began, ranges = time.monotonic(), 1
-        for loop in range(1, math.ceil(scale * _GROWTH_LOOPS) + 1):
-            result = trial.loop(f"{loop * runner.options.seconds:g} s",
-                                f"{LOADS['pipelined set']} --keys {keys}")
-            ranges = result.get("ranges", ranges)
-            if shutil.disk_usage(runner.folder).free < _GIB:
-                trial.faults.append("the disk is nearly full; change --folder or lower --scale")
-                break
-            if any(cluster.ended(node) is not None for node in cluster.nodes):
-                break
+        began = time.monotonic()
+        ranges = _last_ranges(trial.loop("all", f"{LOADS['pipelined set']} --keys {keys}",
+                                         math.ceil(scale * _GROWTH_LOOPS)))
         seconds, longest = stalls([began, *trial.progress, time.monotonic()])
         print(f"There were {ranges - 1} splits, {trial.compactions} compactions or more, and "
               f"{seconds} s without progress. The longest gap seen was {longest:.1f} s.")

@@ -132,18 +132,20 @@ class Runner:
                 words += [flag, str(value)]
         output = cluster.bench(*words, timeout=timeout)
         result = output["results"][0]
-        return {**result.pop("rounds")[0], **result, "flags": flags, "settings": output["settings"]}
+        rounds = result["rounds"] if len(result["rounds"]) > 1 else result.pop("rounds")
+        return {**rounds[0], **result, "flags": flags, "settings": output["settings"]}
 
     def fill(self, cluster: Cluster, flags: str = "--pipeline") -> None:
         """Writes every key once, and makes the ranges that the flags ask for."""
         self._bench(cluster, f"{flags} --operations get --outstanding 1 --warmup 0 --seconds 0.001",
                     self.options.fill_seconds)
 
-    def loop(self, cluster: Cluster, flags: str) -> Json:
-        """Runs one loop on keys that are there, and returns its result."""
+    def loop(self, cluster: Cluster, flags: str, rounds: int = 1) -> Json:
+        """Runs loops of one client on keys that are there, and returns their result."""
         ids = " --request-ids" if self.options.request_ids else ""
-        result = self._bench(cluster, f"{flags} --skip-load{ids}",
-                             self.options.warmup + 2 * self.options.seconds + 30)
+        result = self._bench(cluster, f"{flags} --skip-load{ids}"
+                             + (f" --rounds {rounds}" if rounds > 1 else ""),
+                             rounds * (self.options.warmup + 2 * self.options.seconds) + 30)
         if result["operations"] == 0:
             raise Failure(f"nothing succeeded: {result['first_error'] or 'raise --seconds'}")
         return result
