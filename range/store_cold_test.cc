@@ -69,6 +69,7 @@ TEST_F(StoreColdTest, ASplitVoidsTheResultOfAJob) {
   Chill(1);
   const Reply& get = Get("b");
   ExpectHeld(get);
+  cluster.engine(1).SetCold(/*seed=*/1, /*one_in=*/0);
   ASSERT_EQ(steps.Split(kRange, "b", 10).outcome, Outcome::kOk);
   EXPECT_EQ(Await(get).outcome, Outcome::kRangeMismatch);
 }
@@ -104,6 +105,14 @@ TEST_F(StoreColdTest, OtherRangesApplyWhileOneLoads) {
   EXPECT_TRUE(AwaitAs<kv::v1::CasResponse>(second).success());
   EXPECT_EQ(Await(set).outcome, Outcome::kOk);
   EXPECT_EQ(steps.Value(kRange, "a"), "new");
+}
+
+TEST_F(StoreColdTest, ASplitLoadsTheSessionTable) {
+  Chill(1);
+  const Reply& split =
+      Send(kv::Operation::kSplit, "m", SplitBody(DefaultKey("m"), 10, kDefaultCollectionId));
+  ExpectHeld(split);
+  EXPECT_EQ(Await(split).outcome, Outcome::kOk);
 }
 
 TEST_F(StoreColdTest, AFollowerLoadsToo) {

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <chrono>
 #include <iterator>
+#include <string>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
@@ -12,8 +14,11 @@
 #include "kv/engine/no_wait.h"
 #include "kv/engine/value_watch.h"
 #include "kv/format/command.h"
+#include "kv/format/key.h"
+#include "kv/format/range_row_kind.h"
 #include "kv/types/rows_read.h"
 #include "range/replica/range_copy.h"
+#include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {
 namespace {
@@ -55,6 +60,25 @@ void LoadRows(const kv::Engine& engine, const std::vector<kv::RowsRead::Row>& ro
     TouchRow(engine, row);
     // A full cache admits only the rows that are asked for again.
     if (NeedsDisk([&] { TouchRow(engine, row); })) TouchRow(engine, row);
+  }
+}
+
+bool ReadsSessionTables(kv::Operation operation) {
+  return operation == kv::Operation::kSplit || operation == kv::Operation::kMerge;
+}
+
+// A split or a merge scans whole session tables, of which every table of the engine has a part.
+void ScanSessionTables(const kv::Engine& engine, RangeId range, const kv::Command& command) {
+  std::vector<uint64_t> ranges = {range.value()};
+  storage::v1::MergeRanges merge;
+  if (command.operation == kv::Operation::kMerge &&
+      merge.ParseFromString(std::string(command.body))) {
+    ranges.push_back(merge.frozen().right().range_id());
+  }
+  for (const uint64_t id : ranges) {
+    const std::string begin = kv::RangeRowKey(id, kv::kSessionRowsBegin);
+    const auto rows = engine.NewIterator(begin, kv::RangeRowKey(id, kv::kSessionRowsEnd));
+    for (rows->Seek(begin); rows->Valid();) rows->Next();
   }
 }
 
@@ -104,6 +128,7 @@ void RowLoader::Probe(consensus::Instant now, const Ports& ports, const RangeDat
                       LoadProgress* progress) {
   const RangeId range(data.scope().range_id);
   progress->waits_at = consensus::Index();
+  bool has_samples = true;
   for (const consensus::Entry& entry : entries) {
     if (entry.index <= progress->probed || entry.type != consensus::EntryType::kCommand) continue;
     const bool is_cold = IsCold(now, data.scope().collection_id);
@@ -113,7 +138,8 @@ void RowLoader::Probe(consensus::Instant now, const Ports& ports, const RangeDat
       progress->waits_at = entry.index;
       break;
     }
-    if (!is_cold && !TakeSample(now, entry)) break;
+    has_samples = has_samples && (is_cold || TakeSample(now, entry));
+    if (!has_samples && !ReadsSessionTables(kv::PeekOperation(entry.payload))) continue;
     ProbeEntry(now, ports, data, is_written, entry);
     progress->probed = entry.index;
   }
@@ -134,6 +160,13 @@ void RowLoader::ProbeEntry(consensus::Instant now, const Ports& ports, const Ran
     ports.readers->Start(kLoadQueues | scope.collection_id,
                          std::make_unique<LoadJob>(this, load, std::move(read)));
   };
+  if (ReadsSessionTables(command->operation)) {
+    const RangeId range(scope.range_id);
+    if (!NeedsDisk([&] { ScanSessionTables(*engine, range, *command); })) return;
+    return start([view = engine->NewView(), range, scanned = *command] {
+      ScanSessionTables(*view, range, scanned);
+    });
+  }
   kv::RowsRead read = kv::ListRowsRead(scope, *command);
   std::vector<std::vector<kv::RowsRead::Row>> shares;
   size_t missing = 0;

@@ -2,8 +2,9 @@
 // without waiting for the disk.
 //
 // It probes those rows under kv::NoWait, but only in collections that were refused a read lately.
-// Elsewhere it takes a few samples. It decides when entries are applied and never how: applying
-// reads for itself, and waits for a row that was missed or evicted. The class is not thread-safe.
+// Elsewhere it takes a few samples, and all splits and merges. It decides when entries are applied
+// and never how: applying reads for itself, and waits for a row that was missed or evicted. The
+// class is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_REPLICA_ROW_LOADER_H_
 #define RASPUTIN_RANGE_REPLICA_ROW_LOADER_H_
