@@ -5,7 +5,6 @@
 #include <glog/logging.h>
 #include <sched.h>
 #include <sys/resource.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cmath>
@@ -23,7 +22,6 @@ using std::chrono::steady_clock;
 constexpr std::chrono::milliseconds kPatience(10);
 // Each job makes the earlier ones count less by this factor.
 constexpr double kDecay = 15.0 / 16;
-constexpr int kNiceness = 10;
 
 // Counts how often this thread has slept. Losing its processor does not count.
 int64_t SleepsOfThread() {
@@ -161,11 +159,11 @@ void ReaderPool::RunNext(Lock* lock) {
 }
 
 void ReaderPool::Work() {
-  // The threads are many, and must neither interrupt the event loop nor outweigh it. On Linux both
-  // calls concern only this thread. Where they are not allowed, the defaults serve too.
+  // With this policy a thread that wakes does not interrupt the event loop. Its priority stays,
+  // because ranges wait for its loads and turns for its locks. If it is refused, the default
+  // serves.
   const sched_param none{};
   sched_setscheduler(0, SCHED_BATCH, &none);
-  setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, static_cast<id_t>(getpid())) + kNiceness);
   Lock lock(mutex_);
   pthread_setname_np(pthread_self(), ("reader-" + std::to_string(named_++)).c_str());
   while (AwaitJob(&lock)) RunNext(&lock);
