@@ -2,10 +2,12 @@
 
 #include "client/internal/session.h"
 
+#include <algorithm>
 #include <memory>
 #include <mutex>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "client/internal/fork_count.h"
 
@@ -16,16 +18,25 @@ namespace {
 // unanswered one would take its slot, and the older request would fail with SESSION_EXPIRED.
 constexpr uint64_t kSequencesMax = 1024;
 
+// One client id with its sequences.
+struct IdWindow {
+  bool HasRoomFor(uint64_t operations) const {
+    return open.empty() || next_sequence + operations - *open.begin() <= kSequencesMax;
+  }
+
+  uint64_t client_id = 0;
+  uint64_t next_sequence = 1;
+  std::set<uint64_t> open{};  // The first sequence of each open request.
+};
+
 }  // namespace
 
 struct Session::State {
-  explicit State(uint64_t id) : client_id(id) {}
+  explicit State(uint64_t id) : windows{IdWindow{id}} {}
 
   const uint64_t forks = ForkCount();
   std::mutex mutex;
-  uint64_t client_id;
-  uint64_t next_sequence = 1;
-  std::set<uint64_t> open;  // The first sequence of each open request of `client_id`.
+  std::vector<IdWindow> windows;
 };
 
 Session::Session(NewClientId new_client_id)
@@ -46,19 +57,15 @@ Session::State& Session::StateOfThisProcess() {
 type::v1::RequestId Session::Begin(uint64_t operations, uint64_t now_ms) {
   State& state = StateOfThisProcess();
   const std::lock_guard<std::mutex> lock(state.mutex);
-  if (!state.open.empty() &&
-      state.next_sequence + operations - *state.open.begin() > kSequencesMax) {
-    // Open requests keep the old client id, but no new request will use it.
-    state.client_id = new_client_id_();
-    state.next_sequence = 1;
-    state.open.clear();
-  }
+  auto window = std::find_if(state.windows.begin(), state.windows.end(),
+                             [&](const IdWindow& one) { return one.HasRoomFor(operations); });
+  if (window == state.windows.end()) window = state.windows.insert(window, {new_client_id_()});
   type::v1::RequestId id;
-  id.set_client_id(state.client_id);
-  id.set_sequence(state.next_sequence);
-  state.next_sequence += operations;
-  state.open.insert(id.sequence());
-  id.set_acked_below(*state.open.begin());
+  id.set_client_id(window->client_id);
+  id.set_sequence(window->next_sequence);
+  window->next_sequence += operations;
+  window->open.insert(id.sequence());
+  id.set_acked_below(*window->open.begin());
   id.set_issued_at_ms(now_ms);
   return id;
 }
@@ -66,7 +73,10 @@ type::v1::RequestId Session::Begin(uint64_t operations, uint64_t now_ms) {
 void Session::Done(const type::v1::RequestId& id) {
   State& state = StateOfThisProcess();
   const std::lock_guard<std::mutex> lock(state.mutex);
-  if (id.client_id() == state.client_id) state.open.erase(id.sequence());
+  const auto window =
+      std::find_if(state.windows.begin(), state.windows.end(),
+                   [&](const IdWindow& one) { return one.client_id == id.client_id(); });
+  if (window != state.windows.end()) window->open.erase(id.sequence());
 }
 
 }  // namespace rasputin::client
