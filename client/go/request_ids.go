@@ -5,6 +5,7 @@ package rasputin
 import (
 	"crypto/rand"
 	"encoding/binary"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,27 +15,36 @@ import (
 // The cluster remembers so many numbers of a client.
 const numbersRemembered = 1024
 
-// requestIDs is safe for concurrent use, and its zero value is ready.
-type requestIDs struct {
-	mu       sync.Mutex
+// An idWindow is one client id with its numbers.
+type idWindow struct {
 	clientID uint64
 	next     uint64
 	lowest   uint64                  // It is the lowest open number, or else equals next.
 	open     [numbersRemembered]bool // It marks the first number of each open write.
 }
 
-// begin takes so many numbers, and draws a new client id if they would reach too far.
+func (w *idWindow) room() int { return numbersRemembered - int(w.next-w.lowest) }
+
+// requestIDs is safe for concurrent use, and its zero value is ready.
+type requestIDs struct {
+	mu      sync.Mutex
+	windows []*idWindow
+}
+
+// begin takes so many numbers of the first client id with room, and draws one if none has any.
 func (r *requestIDs) begin(count int, now time.Time) *typev1.RequestId {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.clientID == 0 || r.next+uint64(count)-r.lowest > numbersRemembered {
-		r.clientID, r.next, r.lowest = randomClientID(), 1, 1
-		clear(r.open[:])
+	i := slices.IndexFunc(r.windows, func(w *idWindow) bool { return w.room() >= count })
+	if i < 0 {
+		i = len(r.windows)
+		r.windows = append(r.windows, &idWindow{clientID: randomClientID(), next: 1, lowest: 1})
 	}
-	id := &typev1.RequestId{ClientId: r.clientID, Sequence: r.next, AckedBelow: r.lowest,
+	w := r.windows[i]
+	id := &typev1.RequestId{ClientId: w.clientID, Sequence: w.next, AckedBelow: w.lowest,
 		IssuedAtMs: uint64(now.UnixMilli())}
-	r.open[r.next%numbersRemembered] = true
-	r.next += uint64(count)
+	w.open[w.next%numbersRemembered] = true
+	w.next += uint64(count)
 	return id
 }
 
@@ -42,20 +52,25 @@ func (r *requestIDs) begin(count int, now time.Time) *typev1.RequestId {
 func (r *requestIDs) end(id *typev1.RequestId) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if id.ClientId != r.clientID {
+	i := slices.IndexFunc(r.windows, func(w *idWindow) bool { return w.clientID == id.ClientId })
+	if i < 0 {
 		return
 	}
-	r.open[id.Sequence%numbersRemembered] = false
-	for r.lowest < r.next && !r.open[r.lowest%numbersRemembered] {
-		r.lowest++
+	w := r.windows[i]
+	w.open[id.Sequence%numbersRemembered] = false
+	for w.lowest < w.next && !w.open[w.lowest%numbersRemembered] {
+		w.lowest++
 	}
 }
 
-// room returns how many numbers can be taken without a new client id.
+// room returns how many numbers the first client id can still give.
 func (r *requestIDs) room() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return numbersRemembered - int(r.next-r.lowest)
+	if len(r.windows) == 0 {
+		return numbersRemembered
+	}
+	return r.windows[0].room()
 }
 
 func randomClientID() uint64 {

@@ -94,12 +94,33 @@ func TestRequestIDsFollowTheirSteps(t *testing.T) {
 				continue
 			}
 			id := ids.begin(step.Begin, time.Now())
-			begun[i], drawn = id, slices.Compact(append(drawn, id.ClientId))
+			begun[i] = id
+			if !slices.Contains(drawn, id.ClientId) {
+				drawn = append(drawn, id.ClientId)
+			}
 			if id.Sequence != step.Sequence || id.AckedBelow != step.AckedBelow ||
-				len(drawn)-1 != step.IDsBefore {
-				t.Errorf("%s, step %d: got %v after %d ids", c.Name, i, id, len(drawn)-1)
+				slices.Index(drawn, id.ClientId) != step.IDsBefore {
+				t.Errorf("%s, step %d: got %v of the ids %v", c.Name, i, id, drawn)
 			}
 		}
+	}
+}
+
+func TestAStuckWriteCostsOneFurtherIDUntilItEnds(t *testing.T) {
+	var ids requestIDs
+	stuck := ids.begin(1, time.Now())
+	drawn := map[uint64]bool{}
+	for i := 0; i < 5000; i++ {
+		id := ids.begin(1, time.Now())
+		drawn[id.ClientId] = true
+		ids.end(id)
+	}
+	if len(drawn) != 2 {
+		t.Errorf("got %d ids, want 2", len(drawn))
+	}
+	ids.end(stuck)
+	if id := ids.begin(1, time.Now()); id.ClientId != stuck.ClientId || id.Sequence != 1025 {
+		t.Errorf("got %v after the end of %v", id, stuck)
 	}
 }
 

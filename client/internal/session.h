@@ -1,8 +1,9 @@
 // Issues the request ids of one client, with which a repeated mutation is executed once [H-17].
 //
-// Servers remember only a window of sequence numbers for each client id. If a new request would
-// push an unanswered one out of that window, the session switches to a new client id. So does
-// the child of a fork [L-4]. Thread-safe.
+// Servers remember only a window of sequence numbers for each client id, and keep it for minutes.
+// So the session keeps all its ids. A request takes the first one whose unanswered requests stay in
+// the window, and a new one only if there is none [L-3]. The child of a fork starts afresh with a
+// new id [L-4]. Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_INTERNAL_SESSION_H_
 #define RASPUTIN_CLIENT_INTERNAL_SESSION_H_

@@ -45,7 +45,20 @@ TEST(Session, TakesANewIdRatherThanSpanMoreThanServersRemember) {
   EXPECT_EQ(other.client_id(), 2u);
   EXPECT_EQ(other.sequence(), 1u);
   session.Done(oldest);
+  EXPECT_EQ(session.Begin(1024, 1).client_id(), 1u);
   EXPECT_EQ(session.Begin(1, 1).acked_below(), other.sequence()) << "of another id";
+}
+
+TEST(Session, AStuckRequestCostsOneFurtherIdUntilItIsAnswered) {
+  uint64_t last_id = 0;
+  Session session([&] { return ++last_id; });
+  const auto stuck = session.Begin(1, 1);
+  for (int i = 0; i < 5000; ++i) session.Done(session.Begin(1, 1));
+  EXPECT_EQ(last_id, 2u);
+  session.Done(stuck);
+  const auto again = session.Begin(1, 1);
+  EXPECT_EQ(again.client_id(), stuck.client_id());
+  EXPECT_EQ(again.sequence(), 1025u);
 }
 
 TEST(Session, ABatchThatWouldSpanTooMuchTakesANewId) {

@@ -19,6 +19,11 @@ class Session {
    */
   #ended = new Map();
 
+  /** @param {number} count */
+  hasRoom(count) {
+    return this.next + count - this.lowest <= WINDOW;
+  }
+
   /**
    * @param {number} sequence
    * @param {number} count
@@ -61,16 +66,20 @@ class RequestId {
 }
 
 class RequestIds {
-  #session = new Session();
+  #sessions = [new Session()];
 
-  /** Says whether a write of so many numbers can keep the client id. */
+  /** Says whether a write of so many numbers can do without a new client id. */
   hasRoom(count = 1) {
-    return this.#session.next + count - this.#session.lowest <= WINDOW;
+    return this.#sessions.some((session) => session.hasRoom(count));
   }
 
   begin(count = 1) {
-    if (!this.hasRoom(count)) this.#session = new Session();
-    return new RequestId(this.#session, count);
+    let session = this.#sessions.find((each) => each.hasRoom(count));
+    if (!session) {
+      session = new Session();
+      this.#sessions.push(session);
+    }
+    return new RequestId(session, count);
   }
 }
 

@@ -55,12 +55,27 @@ test('request ids count up and acknowledge only what has ended', () => {
       const { sequence, ackedBelow, clientId } = begun[index];
       clients.add(toBigInt(clientId));
       assert.deepEqual(
-        [sequence, ackedBelow, clients.size - 1],
+        [sequence, ackedBelow, [...clients].indexOf(toBigInt(clientId))],
         [step.sequence, step.acked_below, step.ids_before],
         name,
       );
     }
   }
+});
+
+test('a stuck write costs one further id until it ends', () => {
+  const ids = new RequestIds();
+  const stuck = ids.begin();
+  const clients = new Set();
+  for (let i = 0; i < 5000; i++) {
+    const id = ids.begin();
+    clients.add(toBigInt(id.clientId));
+    id.end();
+  }
+  assert.equal(clients.size, 2);
+  stuck.end();
+  const again = ids.begin();
+  assert.deepEqual([again.clientId, again.sequence], [stuck.clientId, 1025]);
 });
 
 test('limits are checked before sending, and named', async (t) => {

@@ -52,6 +52,19 @@ def test_writes_get_their_numbers(case):
         assert found == (step["sequence"], step["acked_below"], step["ids_before"])
 
 
+def test_a_stuck_write_costs_one_further_id_until_it_ends():
+    ids, drawn = RequestIds(), set()
+    first, one = _protocol.SET.request().request_id, _protocol.SET.request().request_id
+    stuck = ids.begin(first, 1)
+    for _ in range(5000):
+        ids.end(ids.begin(one, 1))
+        drawn.add(one.client_id)
+    assert len(drawn) == 2
+    ids.end(stuck)
+    ids.begin(one, 1)
+    assert (one.client_id, one.sequence) == (first.client_id, 1025)
+
+
 @cases("limits")
 def test_limits_are_checked_before_sending(case):
     client = rasputin.Client("127.0.0.1")

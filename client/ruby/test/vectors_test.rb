@@ -33,11 +33,19 @@ module Rasputin
           next taken << ids.release(taken[step[:end]]).then { nil } if step[:end]
 
           taken << ids.take(step[:begin], {})
-          drawn = taken.compact.uniq { |id| id[:client_id] }.size
+          drawn = taken.compact.map { |id| id[:client_id] }.uniq.index(taken.last[:client_id])
           assert_equal step.values_at(:sequence, :acked_below, :ids_before),
-                       [*taken.last.values_at(:sequence, :acked_below), drawn - 1], one[:name]
+                       [*taken.last.values_at(:sequence, :acked_below), drawn], one[:name]
         end
       end
+    end
+
+    def test_a_stuck_write_costs_one_further_id_until_it_ends
+      ids = Internal::RequestIds.new
+      stuck = ids.take(1, {})
+      assert_equal 2, Array.new(5000) { ids.with(1) { |id| id[:client_id] } }.uniq.size
+      ids.release(stuck)
+      assert_equal [stuck[:client_id], 1025], ids.take(1, {}).values_at(:client_id, :sequence)
     end
 
     # A closed client fails only after it has checked the request.

@@ -1,6 +1,6 @@
 """The numbers that make writes safe to repeat [L-3].
 
-A Numbering is one `client_id`, and is not thread-safe. RequestIds is, and draws new ones as needed.
+A Numbering is one `client_id`, and is not thread-safe. RequestIds is, and keeps all that it draws.
 """
 
 import secrets
@@ -56,14 +56,18 @@ class RequestIds:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._numbering = Numbering()
+        self._numberings = [Numbering()]
 
     def begin(self, request_id: Message, count: int) -> Ticket:
         """Fills the RequestId of a write that takes so many numbers. Pass the result to `end`."""
         with self._lock:
-            if not self._numbering.has_room(count):
-                self._numbering = Numbering()
-            return self._numbering, self._numbering.begin(request_id, count, now_ms()), count
+            for numbering in self._numberings:
+                if numbering.has_room(count):
+                    break
+            else:
+                numbering = Numbering()
+                self._numberings.append(numbering)
+            return numbering, numbering.begin(request_id, count, now_ms()), count
 
     def end(self, ticket: Ticket) -> None:
         """Notes that a write will not be repeated."""

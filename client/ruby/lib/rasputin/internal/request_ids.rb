@@ -8,11 +8,18 @@ module Rasputin
     class RequestIds
       WINDOW = 1024
 
+      # One client id, its next number, and the first numbers of its open writes.
+      Numbering = Struct.new(:client_id, :upcoming, :pending) do
+        def oldest = pending.first || upcoming
+
+        def room?(count) = upcoming + count - oldest <= WINDOW
+      end
+
       def self.draw = SecureRandom.random_number(Arguments::UINT64_MAX) + 1
 
       def initialize
         @lock = Mutex.new
-        renew
+        @numberings = []
       end
 
       # Yields the fields of a RequestId with so many numbers, which are open while the block runs.
@@ -27,30 +34,27 @@ module Rasputin
       # Fills a Hash that the caller already holds, so that an interrupt cannot lose the number.
       def take(count, id)
         locked do
-          renew if @next + count - oldest > WINDOW
-          id.update(client_id: @client_id, sequence: @next, acked_below: oldest,
+          one = @numberings.find { |numbering| numbering.room?(count) } || add_numbering
+          id.update(client_id: one.client_id, sequence: one.upcoming, acked_below: one.oldest,
                     issued_at_ms: Clock.wall_ms)
-          @next += count
-          @open << id[:sequence]
+          one.upcoming += count
+          one.pending << id[:sequence]
         end
         id
       end
 
       def release(id)
-        locked { @open.delete(id[:sequence]) if id[:client_id] == @client_id }
+        locked do
+          one = @numberings.find { |numbering| numbering.client_id == id[:client_id] }
+          one&.pending&.delete(id[:sequence])
+        end
       end
 
       private
 
       def locked(&block) = Thread.handle_interrupt(Workers::DEFERRED) { @lock.synchronize(&block) }
 
-      def oldest = @open.first || @next
-
-      def renew
-        @client_id = RequestIds.draw
-        @open = []
-        @next = 1
-      end
+      def add_numbering = (@numberings << Numbering.new(RequestIds.draw, 1, [])).last
     end
   end
 end

@@ -3,7 +3,9 @@
 package rasputin.client;
 
 import java.security.SecureRandom;
+import java.util.ArrayList;
 import java.util.BitSet;
+import java.util.List;
 import rasputin.client.internal.RequestProto.RequestId;
 
 /** The ids of one client or pipeline. It is thread-safe. */
@@ -11,44 +13,62 @@ final class Session {
   private static final int WINDOW = 1024;
   private static final SecureRandom RANDOM = new SecureRandom();
 
-  private long clientId = drawId();
-  private long next = 1;
-  /** This is the lowest number of a write that has not ended, or else {@link #next}. */
-  private long oldest = 1;
-  /** This marks the first numbers of the open writes, modulo the window. */
-  private final BitSet open = new BitSet(WINDOW);
+  private final List<Window> windows = new ArrayList<>(List.of(new Window()));
 
-  /** Tells whether a write of so many numbers would keep the present client id. */
+  /** One client id with its numbers. */
+  private static final class Window {
+    final long clientId = drawId();
+    long next = 1;
+    /** This is the lowest number of a write that has not ended, or else {@link #next}. */
+    long oldest = 1;
+    /** This marks the first numbers of the open writes, modulo the window. */
+    final BitSet open = new BitSet(WINDOW);
+
+    boolean fits(int numbers) {
+      return next + numbers - oldest <= WINDOW;
+    }
+  }
+
+  /** Tells whether a write of so many numbers would get the first client id. */
   synchronized boolean fits(int numbers) {
-    return next + numbers - oldest <= WINDOW;
+    return windows.get(0).fits(numbers);
   }
 
   synchronized RequestId begin(int numbers, long nowMillis) {
-    if (!fits(numbers)) {
-      clientId = drawId();
-      next = 1;
-      oldest = 1;
-      open.clear();
-    }
-    long sequence = next;
-    next += numbers;
-    open.set(slot(sequence));
+    Window window = withRoomFor(numbers);
+    long sequence = window.next;
+    window.next += numbers;
+    window.open.set(slot(sequence));
     return RequestId.newBuilder()
-        .setClientId(clientId)
+        .setClientId(window.clientId)
         .setSequence(sequence)
-        .setAckedBelow(oldest)
+        .setAckedBelow(window.oldest)
         .setIssuedAtMs(nowMillis)
         .build();
   }
 
   /** Notes that a write will not be repeated. It must be called once for each id. */
   synchronized void end(RequestId id) {
-    if (id.getClientId() == clientId) {
-      open.clear(slot(id.getSequence()));
-      while (oldest < next && !open.get(slot(oldest))) {
-        oldest++;
+    for (Window window : windows) {
+      if (window.clientId == id.getClientId()) {
+        window.open.clear(slot(id.getSequence()));
+        while (window.oldest < window.next && !window.open.get(slot(window.oldest))) {
+          window.oldest++;
+        }
+        return;
       }
     }
+  }
+
+  private Window withRoomFor(int numbers) {
+    for (Window window : windows) {
+      if (window.fits(numbers)) {
+        return window;
+      }
+    }
+    Window fresh = new Window();
+    windows.add(fresh);
+    return fresh;
   }
 
   private static int slot(long sequence) {

@@ -96,6 +96,23 @@ class VectorsTest {
   }
 
   @Test
+  void stuckWriteCostsOneFurtherIdUntilItEnds() {
+    Session session = new Session();
+    RequestId stuck = session.begin(1, 1);
+    List<Long> used = new ArrayList<>();
+    for (int i = 0; i < 5000; i++) {
+      RequestId id = session.begin(1, 1);
+      used.add(id.getClientId());
+      session.end(id);
+    }
+    session.end(stuck);
+    assertEquals(2L, used.stream().distinct().count());
+    RequestId again = session.begin(1, 1);
+    assertEquals(stuck.getClientId(), again.getClientId());
+    assertEquals(1025L, again.getSequence());
+  }
+
+  @Test
   void refusalsNameLimitAndSize() throws IOException {
     for (JsonObject row : cases("limits")) {
       Operation<?> set = Operation.set(Bytes.of(new byte[number(row, "key_bytes")]),
