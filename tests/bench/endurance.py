@@ -165,7 +165,7 @@ def stalls(times: list[float]) -> tuple[int, float]:
 
 
 def _growth(trial: Trial, scale: float) -> None:
-    runner, cluster = trial.runner, trial.cluster
+    cluster = trial.cluster
     # Random sets among so many keys add ever fewer new ones, so the size is bounded at any speed.
     keys = math.ceil(scale * _GROWTH_KEYS)
     trial.reserve(keys * _GROWTH_BYTES_PER_KEY)
