@@ -115,6 +115,10 @@ TEST_F(StoreColdTest, ASplitLoadsTheSessionTable) {
   EXPECT_EQ(Await(split).outcome, Outcome::kOk);
 }
 
+TEST_F(StoreColdTest, ASplitReadsItsSessionsBehindTheWritesBeforeIt) {
+  EXPECT_EQ(RepeatBehindAColdSplit(), "");
+}
+
 TEST_F(StoreColdTest, AFollowerLoadsToo) {
   Chill(2);
   const Reply& cas = Cas("a", "old", "new");

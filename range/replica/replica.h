@@ -285,6 +285,9 @@ class Replica final : public ChangeSource {
                                            ApplyResults* results);
   absl::StatusOr<kv::Outcome> ApplySplit(const kv::Command& command, bool proposed_here,
                                          kv::IndexedBatch* batch, ApplyResults* results);
+  // Returns the session table for the split that is being applied, from `loaded` if that fits.
+  absl::StatusOr<kv::SessionRows> TakeSessions(std::shared_ptr<SplitSessions> loaded,
+                                               const kv::IndexedBatch& batch) const;
   // `joint` says whether the applied configuration is joint. It is nullopt for other entries.
   void AnswerChange(const consensus::Entry& entry, std::optional<bool> joint,
                     std::vector<Answer>* answers);

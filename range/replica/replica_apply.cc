@@ -221,6 +221,7 @@ std::string Replica::RoundSplitKey(const std::string& key) const {
 
 absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool proposed_here,
                                                 kv::IndexedBatch* batch, ApplyResults* results) {
+  std::shared_ptr<SplitSessions> loaded = std::move(loading_.split);  // A refusal frees it too.
   storage::v1::SplitCommand split;
   if (!split.ParseFromString(std::string(command.body))) {
     return absl::DataLossError("a committed split does not parse");
@@ -265,8 +266,9 @@ absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool
   first.term = kFirstTerm;
   first.version_floor = std::max(applied_.version_floor, command.version);
   kv::WriteAppliedState(child, first, batch);
-  absl::Status copied = kv::CopySessions(range().value(), child, batch);
-  if (!copied.ok()) return copied;
+  absl::StatusOr<kv::SessionRows> sessions = TakeSessions(std::move(loaded), *batch);
+  if (!sessions.ok()) return sessions.status();
+  kv::WriteSessions(child, *std::move(sessions), batch);
   if (absl::Status status = data_.Split(halves.right, batch); !status.ok()) return status;
   storage::v1::SplitResult result;
   *result.mutable_left() = halves.left;

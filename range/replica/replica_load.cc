@@ -1,7 +1,11 @@
 // See replica.h: loading the rows of committed entries before they are applied.
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <iterator>
+#include <memory>
+#include <utility>
 #include <vector>
 
 #include "range/replica/replica.h"
@@ -19,16 +23,25 @@ bool Replica::LoadAhead() {
     deferred_.insert(deferred_.end(), std::make_move_iterator(more.begin()),
                      std::make_move_iterator(more.end()));
   }
-  const auto is_always_probed = [](const consensus::Entry& entry) {
-    const kv::Operation operation = kv::PeekOperation(entry.payload);
-    return operation == kv::Operation::kSplit || operation == kv::Operation::kMerge;
-  };
   if (!loading_.waits_at.IsSet() && !loader.IsProbing(now, scope().collection_id) &&
-      std::none_of(deferred_.begin(), deferred_.end(), is_always_probed)) {
+      std::none_of(deferred_.begin(), deferred_.end(), RowLoader::ReadsSessionTables)) {
     return true;
   }
   loader.Probe(now, *context_->ports, data_, IsWritten(), deferred_, &loading_);
   return loading_.Allows(applied().Next());
+}
+
+absl::StatusOr<kv::SessionRows> Replica::TakeSessions(std::shared_ptr<SplitSessions> loaded,
+                                                      const kv::IndexedBatch& batch) const {
+  if (loaded == nullptr || loaded->index != applied().Next() || !loaded->rows.has_value()) {
+    return kv::ReadSessions(range().value(), batch);
+  }
+  if (context_->verifies_sessions) {
+    const absl::StatusOr<kv::SessionRows> rows = kv::ReadSessions(range().value(), batch);
+    CHECK(!rows.ok() || *rows == *loaded->rows)
+        << "[R-3] the sessions of range " << range() << " have changed since its split read them";
+  }
+  return *std::move(loaded->rows);
 }
 
 }  // namespace rasputin::range

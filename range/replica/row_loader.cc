@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <iterator>
+#include <limits>
 #include <string>
 #include <vector>
 
@@ -63,13 +64,10 @@ void LoadRows(const kv::Engine& engine, const std::vector<kv::RowsRead::Row>& ro
   }
 }
 
-bool ReadsSessionTables(kv::Operation operation) {
-  return operation == kv::Operation::kSplit || operation == kv::Operation::kMerge;
-}
-
-// A split or a merge scans whole session tables, of which every table of the engine has a part.
-void ScanSessionTables(const kv::Engine& engine, RangeId range, const kv::Command& command) {
-  std::vector<uint64_t> ranges = {range.value()};
+// Steps through the session tables that a split or a merge reads. Returns false if they are longer.
+bool ScanSessionTables(const kv::Engine& engine, uint64_t range_id, const kv::Command& command,
+                       uint64_t steps_max) {
+  std::vector<uint64_t> ranges = {range_id};
   storage::v1::MergeRanges merge;
   if (command.operation == kv::Operation::kMerge &&
       merge.ParseFromString(std::string(command.body))) {
@@ -78,8 +76,21 @@ void ScanSessionTables(const kv::Engine& engine, RangeId range, const kv::Comman
   for (const uint64_t id : ranges) {
     const std::string begin = kv::RangeRowKey(id, kv::kSessionRowsBegin);
     const auto rows = engine.NewIterator(begin, kv::RangeRowKey(id, kv::kSessionRowsEnd));
-    for (rows->Seek(begin); rows->Valid();) rows->Next();
+    uint64_t count = 0;
+    for (rows->Seek(begin); rows->Valid(); rows->Next()) {
+      if (++count + rows->passed() > steps_max) return false;
+    }
   }
+  return true;
+}
+
+// After a failure the split reads the rows itself, and so meets it again.
+std::optional<kv::SessionRows> TryReadSessions(const kv::Engine& view, uint64_t range_id) {
+  const kv::ValueWatch watch;
+  absl::StatusOr<kv::SessionRows> rows =
+      kv::ReadSessions(range_id, kv::IndexedBatch(const_cast<kv::Engine*>(&view)));
+  if (!rows.ok() || !watch.failure().ok()) return std::nullopt;
+  return *std::move(rows);
 }
 
 }  // namespace
@@ -100,6 +111,11 @@ class RowLoader::LoadJob final : public Job {
   const Loading::iterator load_;
   const std::function<void()> read_;
 };
+
+bool RowLoader::ReadsSessionTables(const consensus::Entry& entry) {
+  const kv::Operation operation = kv::PeekOperation(entry.payload);
+  return operation == kv::Operation::kSplit || operation == kv::Operation::kMerge;
+}
 
 void RowLoader::OnRefusal(consensus::Instant now, uint64_t collection_id) {
   if (!cold_until_.insert_or_assign(collection_id, now + kColdFor).second) return;
@@ -139,8 +155,16 @@ void RowLoader::Probe(consensus::Instant now, const Ports& ports, const RangeDat
       break;
     }
     has_samples = has_samples && (is_cold || TakeSample(now, entry));
-    if (!has_samples && !ReadsSessionTables(kv::PeekOperation(entry.payload))) continue;
-    ProbeEntry(now, ports, data, is_written, entry);
+    if (ReadsSessionTables(entry)) {
+      if (!ProbeSessions(ports, data, is_written && &entry == &entries.front(), entry, progress)) {
+        progress->waits_at = entry.index;
+        break;
+      }
+    } else if (has_samples) {
+      ProbeEntry(now, ports, data, is_written, entry);
+    } else {
+      continue;
+    }
     progress->probed = entry.index;
   }
   const auto first = loading_.lower_bound({range, consensus::Index()});
@@ -155,18 +179,8 @@ void RowLoader::ProbeEntry(consensus::Instant now, const Ports& ports, const Ran
   const kv::Engine* const engine = ports.engine;
   const auto start = [&](std::function<void()> read) {
     OnRefusal(now, scope.collection_id);
-    ++started_count_;
-    const auto load = loading_.emplace(RangeId(scope.range_id), entry.index);
-    ports.readers->Start(kLoadQueues | scope.collection_id,
-                         std::make_unique<LoadJob>(this, load, std::move(read)));
+    Start(ports, scope, entry.index, std::move(read));
   };
-  if (ReadsSessionTables(command->operation)) {
-    const RangeId range(scope.range_id);
-    if (!NeedsDisk([&] { ScanSessionTables(*engine, range, *command); })) return;
-    return start([view = engine->NewView(), range, scanned = *command] {
-      ScanSessionTables(*view, range, scanned);
-    });
-  }
   kv::RowsRead read = kv::ListRowsRead(scope, *command);
   std::vector<std::vector<kv::RowsRead::Row>> shares;
   size_t missing = 0;
@@ -188,6 +202,40 @@ void RowLoader::ProbeEntry(consensus::Instant now, const Ports& ports, const Ran
   start([view = engine->NewView(), tried = *command, fresh = std::make_shared<RangeCopy>(data)] {
     TryCommand(*view, tried, fresh.get());
   });
+}
+
+bool RowLoader::ProbeSessions(const Ports& ports, const RangeData& data, bool is_next,
+                              const consensus::Entry& entry, LoadProgress* progress) {
+  const absl::StatusOr<kv::Command> command = kv::DecodeCommand(entry.payload);
+  if (!command.ok()) return true;
+  const uint64_t id = data.scope().range_id;
+  bool is_short = false;
+  const bool needs_disk = NeedsDisk(
+      [&] { is_short = ScanSessionTables(*ports.engine, id, *command, kSessionStepsMax); });
+  if (is_short && !needs_disk) return true;
+  // A merge needs ranges with little load, whose rows have few versions. It only has them loaded.
+  if (command->operation == kv::Operation::kMerge) {
+    Start(ports, data.scope(), entry.index, [view = ports.engine->NewView(), id, merge = *command] {
+      ScanSessionTables(*view, id, merge, std::numeric_limits<uint64_t>::max());
+    });
+    return true;
+  }
+  if (!is_next) return false;
+  if (command->generation != data.descriptor().generation()) return true;
+  progress->split = std::make_shared<SplitSessions>(SplitSessions{entry.index, std::nullopt});
+  Start(ports, data.scope(), entry.index,
+        [view = ports.engine->NewView(), id, split = progress->split] {
+          split->rows = TryReadSessions(*view, id);
+        });
+  return true;
+}
+
+void RowLoader::Start(const Ports& ports, const kv::RangeScope& scope, consensus::Index index,
+                      std::function<void()> read) {
+  ++started_count_;
+  const auto load = loading_.emplace(RangeId(scope.range_id), index);
+  ports.readers->Start(kLoadQueues | scope.collection_id,
+                       std::make_unique<LoadJob>(this, load, std::move(read)));
 }
 
 void RowLoader::OnLoaded(Loading::iterator load) {

@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 
+#include "range/types/descriptor.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/storage/v1/txn.pb.h"
 
@@ -37,13 +38,15 @@ void ColdCluster::Chill(int store) {
 }
 
 const ColdCluster::Reply& ColdCluster::Send(kv::Operation operation, const std::string& key,
-                                            const std::string& body, uint64_t range) {
+                                            const std::string& body, uint64_t range,
+                                            std::optional<kv::RequestId> id) {
   Request request;
   request.range = RangeId(range);
   request.generation = Generation(cluster.Descriptor(1, range)->generation());
   request.operation = operation;
   request.first_key = request.last_key = DefaultKey(key);
   request.body = body;
+  request.id = id;
   request.completion = &calls_.emplace_back();
   cluster.store(1).Submit(cluster.NowAt(1), std::move(request));
   return calls_.back().reply;
@@ -84,6 +87,23 @@ std::string ColdCluster::ScanUpToALock() {
   const kv::v1::ScanResponse page = ColdPageOf(Await(Send(kv::Operation::kScan, "", "")));
   CHECK_EQ(cluster.store(1).counters().read_jobs, 1u);
   return page.rows_size() == 1 ? "" : "Linearizability: a scan has read a key under a write lock";
+}
+
+std::string ColdCluster::RepeatBehindAColdSplit() {
+  constexpr uint64_t kChild = 10;
+  const kv::RequestId id{7, 1, 1, static_cast<uint64_t>(cluster.Now().wall_us / 1000)};
+  Chill(1);
+  const Reply& set = Send(kv::Operation::kSet, "z", SetBody("z", "first"), kRange, id);
+  const Reply& split =
+      Send(kv::Operation::kSplit, "m", SplitBody(DefaultKey("m"), kChild, kDefaultCollectionId));
+  cluster.RunFor(20);
+  CHECK(!split.has_value());
+  CHECK(Await(set).outcome == Outcome::kOk && Await(split).outcome == Outcome::kOk);
+  CHECK(steps.Lead(kChild, 1));
+  CHECK(steps.Set(kChild, "z", "second").outcome == Outcome::kOk);
+  CHECK(Await(Send(kv::Operation::kSet, "z", SetBody("z", "first"), kChild, id)).outcome ==
+        Outcome::kOk);
+  return steps.Value(kChild, "z") == "second" ? "" : "ExactlyOnce: the child has run a set again";
 }
 
 }  // namespace rasputin::range

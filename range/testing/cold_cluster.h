@@ -30,7 +30,7 @@ class ColdCluster {
   void Chill(int store);
   // Submits a request to store 1. The result is filled in when it is answered.
   const Reply& Send(kv::Operation operation, const std::string& key, const std::string& body,
-                    uint64_t range = kRange);
+                    uint64_t range = kRange, std::optional<kv::RequestId> id = std::nullopt);
   // Lets all jobs run, until the request is answered (CHECK).
   const Response& Await(const Reply& reply);
 
@@ -38,6 +38,8 @@ class ColdCluster {
   // is set while a scan waits for its job. In the second, a cold scan comes to a locked key.
   std::string ScanBesideAWrite();
   std::string ScanUpToALock();
+  // A set and a cold split are committed together, and the set is repeated at the child.
+  std::string RepeatBehindAColdSplit();
 
  private:
   struct Call final : Completion {

@@ -234,6 +234,8 @@ constexpr StoreRun kRuns[] = {
     {"leader-leaves", LeaderLeaves},
     {"scans-beside-write", [](uint64_t s) { return range::ColdCluster(s).ScanBesideAWrite(); }},
     {"scans-up-to-lock", [](uint64_t s) { return range::ColdCluster(s).ScanUpToALock(); }},
+    {"repeats-behind-split",
+     [](uint64_t s) { return range::ColdCluster(s).RepeatBehindAColdSplit(); }},
     {"asks-frozen", AsksTheFrozenRange},
     {"repeats-after-merge", RepeatsAfterAMerge},
     {"freezes-without-member", FreezesWithoutAMember},
