@@ -17,6 +17,7 @@
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
 #include "kv/range_state/range_rows.h"
+#include "kv/range_state/session_reader.h"
 
 namespace rasputin::kv {
 namespace {
@@ -206,6 +207,22 @@ TEST_F(Sessions, ACopyForASplitChildAnswersWhatTheParentAnswered) {
   }
   EXPECT_EQ(Execute(Id(2, 6), child), LookupResult::kNew);
   EXPECT_EQ(Execute(Id(2, 6)), LookupResult::kNew);
+}
+
+TEST_F(Sessions, GetsAndAScanFindTheSameRows) {
+  for (uint64_t sequence = 1; sequence < 3000; ++sequence) {
+    Execute(Id(1, sequence));
+    if (sequence % 7 == 0) Execute(Id(~uint64_t{0}, sequence));
+    if (sequence < 16) Execute(Id(2, sequence));
+  }
+  Execute(Id(1, 1), kRange + 1);
+  ASSERT_TRUE(batch_.Commit().ok());
+  const SessionRows rows = ReadSessions(kRange, batch_).value();
+  const int gets = engine_.gets();
+  EXPECT_EQ(ReadBusySessions(kRange, engine_).value(), rows);
+  EXPECT_EQ(engine_.gets(), gets);
+  EXPECT_EQ(ReadBusySessions(kRange, engine_, /*steps_per_get=*/0).value(), rows);
+  EXPECT_GT(engine_.gets(), gets + 1000);
 }
 
 TEST_F(Sessions, ACopyDoesNotDependOnWhenTheBatchWasCommitted) {

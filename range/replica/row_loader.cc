@@ -17,6 +17,7 @@
 #include "kv/format/command.h"
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
+#include "kv/range_state/session_reader.h"
 #include "kv/types/rows_read.h"
 #include "range/replica/range_copy.h"
 #include "rasputin/storage/v1/storage.pb.h"
@@ -87,8 +88,7 @@ bool ScanSessionTables(const kv::Engine& engine, uint64_t range_id, const kv::Co
 // After a failure the split reads the rows itself, and so meets it again.
 std::optional<kv::SessionRows> TryReadSessions(const kv::Engine& view, uint64_t range_id) {
   const kv::ValueWatch watch;
-  absl::StatusOr<kv::SessionRows> rows =
-      kv::ReadSessions(range_id, kv::IndexedBatch(const_cast<kv::Engine*>(&view)));
+  absl::StatusOr<kv::SessionRows> rows = kv::ReadBusySessions(range_id, view);
   if (!rows.ok() || !watch.failure().ok()) return std::nullopt;
   return *std::move(rows);
 }

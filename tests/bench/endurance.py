@@ -33,6 +33,7 @@ _GROWTH_KEYS = 14_000_000
 _GROWTH_LOOPS = 60
 # This is what a key takes in the tables, with the older values that await a compaction.
 _GROWTH_BYTES_PER_KEY = 440
+_NAMED_GAP_SECONDS = 0.8
 _SETS = 'rasputin_requests_total{method="KvService/Set",code="0"}'
 _LOSSES = ("lease-ended", "support-lost", "abdicated", "stepped-down")
 
@@ -177,7 +178,11 @@ def _growth(trial: Trial, scale: float) -> None:
         began = time.monotonic()
         ranges = _last_ranges(trial.loop("all", f"{LOADS['pipelined set']} --keys {keys}",
                                          math.ceil(scale * _GROWTH_LOOPS)))
-        seconds, longest = stalls([began, *trial.progress, time.monotonic()])
+        times = [began, *trial.progress, time.monotonic()]
+        seconds, longest = stalls(times)
+        for earlier, later in zip(times, times[1:]):
+            if later - earlier >= _NAMED_GAP_SECONDS:
+                print(f"At {earlier - began:.0f} s, no set was seen for {later - earlier:.1f} s.")
         print(f"There were {ranges - 1} splits, {trial.compactions} compactions or more, and "
               f"{seconds} s without progress. The longest gap seen was {longest:.1f} s.")
         if seconds:
