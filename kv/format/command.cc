@@ -47,6 +47,13 @@ bool IsMutation(uint8_t operation) {
     case Operation::kObjectForget:
     case Operation::kRecord:
     case Operation::kRollUp:
+    case Operation::kKeyspaceWrite:
+    case Operation::kKeyspaceCompact:
+    case Operation::kKeyspaceSweep:
+    case Operation::kKeyspaceGrant:
+    case Operation::kKeyspaceRevoke:
+    case Operation::kKeyspaceExpire:
+    case Operation::kKeyspaceLoad:
     case Operation::kSplit:
     case Operation::kMeta:
     case Operation::kMergeBegin:

@@ -58,6 +58,17 @@ enum class Operation : uint8_t {
   kTimeseriesRead = 10,
   kRecord = 64,
   kRollUp = 65,
+  // These belong to kv/etcd, and need cluster version 6. Their bodies are in keyspace.proto.
+  kKeyspaceRead = 12,
+  kKeyspaceChanges = 13,  // The body is a KeyspaceRead for changes. Only this operation may wait.
+  kKeyspaceLeaseRead = 14,
+  kKeyspaceWrite = 80,
+  kKeyspaceCompact = 81,
+  kKeyspaceSweep = 82,
+  kKeyspaceGrant = 83,
+  kKeyspaceRevoke = 84,
+  kKeyspaceExpire = 85,
+  kKeyspaceLoad = 86,
   // The remaining operations belong to range/, and kv does not interpret their bodies.
   kMetaRead = 3,  // The body is a MetaQuery.
   kSurvey = 11,   // The body is a SurveyRead. It needs cluster version 4.
@@ -75,10 +86,15 @@ enum class Operation : uint8_t {
 
 // Returns whether the operation goes through the log.
 constexpr bool IsWrite(Operation operation) { return operation >= Operation::kSet; }
-// Returns whether the operation belongs to a log, an object or a time series.
+constexpr bool IsOfKeyspaces(Operation operation) {
+  return (operation >= Operation::kKeyspaceRead && operation <= Operation::kKeyspaceLeaseRead) ||
+         (operation >= Operation::kKeyspaceWrite && operation <= Operation::kKeyspaceLoad);
+}
+// Returns whether the operation belongs to a log, an object, a time series or a keyspace.
 constexpr bool IsOfItems(Operation operation) {
   const auto number = static_cast<uint8_t>(operation);
-  return (number >= 8 && number <= 10) || (number >= 48 && number <= 67);
+  return (number >= 8 && number <= 10) || (number >= 48 && number <= 67) ||
+         IsOfKeyspaces(operation);
 }
 // Returns whether a client has asked for this operation on keys. The others finish what was begun,
 // or manage ranges.

@@ -44,6 +44,8 @@ struct RangeScope {
   EmptySpans* empty_spans = nullptr;
   // Commands keep this up to date, so their batch must not be discarded. It may be null.
   SessionCache* sessions = nullptr;
+  // For a command, this is the term of its entry. For a read, it is that of the last applied one.
+  uint64_t term = 0;
 };
 
 }  // namespace rasputin::kv

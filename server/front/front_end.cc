@@ -58,6 +58,7 @@
 #include "server/front/directory/rights_follower.h"
 #include "server/front/directory/store_watch.h"
 #include "server/front/directory/upgrader.h"
+#include "server/front/etcd/etcd_calls.h"
 #include "server/front/heat/heat_recorder.h"
 #include "server/front/history/holds.h"
 #include "server/front/history/merge_guard.h"
@@ -125,6 +126,7 @@ class FrontEnd::Impl {
         snapshot_calls(&options, &calls, &meta, &holds, &order, &router),
         log_calls(&items, &upkeep, &coordinator, &lease_ranges, &holds, &counters.logs),
         object_calls(&items, &upkeep, &holds, &counters.objects),
+        etcd_calls(ports.store, &items, &upkeep),
         client_lease_ids(&meta, &splitter, &lease_ranges),
         client_lease_calls(&options, &calls, &meta, &cluster_version, &dispatcher, &router,
                            &client_lease_ids, &lease_ranges, &lease_sweeper, &counters),
@@ -229,6 +231,7 @@ class FrontEnd::Impl {
   ObjectCalls object_calls;
   RecordCalls record_calls{&items, &counters.timeseries};
   QueryCalls query_calls{&items, &counters.timeseries};
+  EtcdCalls etcd_calls;
   ClientLeaseIds client_lease_ids;
   ClientLeaseCalls client_lease_calls;
   AuthCalls auth_calls;
@@ -367,6 +370,11 @@ CallId FrontEnd::Start(const ClockReading& now, ClientCall call) {
   const CallId id = impl_->calls.Add(call.completion, call.caller);
   ++impl_->counters.calls_started;
   Instant deadline = AnswerBy(impl_->options, now.boot, call.deadline);
+  if (EtcdCalls::Serves(call.method)) {
+    call.deadline = deadline;
+    impl_->etcd_calls.Start(now, id, std::move(call));
+    return id;
+  }
   if (deadline == Instant::max() && call.method != Method::kScan &&
       call.method != Method::kLogRead) {
     deadline = now.boot + impl_->options.call_duration_max;
@@ -382,6 +390,7 @@ void FrontEnd::Resume(const ClockReading& now, CallId call) {
   impl_->query_calls.Resume(now, call);
   impl_->follow_calls.Resume(call);
   impl_->change_calls.Resume(call);
+  impl_->etcd_calls.Resume(now, call);
 }
 
 void FrontEnd::Cancel(CallId call) {
@@ -393,6 +402,7 @@ void FrontEnd::Cancel(CallId call) {
   impl_->pipeline_calls.Cancel(call);
   impl_->follow_calls.Cancel(call);
   impl_->change_calls.Cancel(call);
+  impl_->etcd_calls.Cancel(call);
 }
 
 void FrontEnd::OnForward(const ClockReading& now, StoreId from, ForwardRequest request) {
@@ -423,6 +433,7 @@ void FrontEnd::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads
     impl_->drop_watch.OnLeader(RangeId(descriptor.range_id()), impl_->dispatcher.self());
     impl_->quota_watch.OnLeader(RangeId(descriptor.range_id()), impl_->dispatcher.self());
     impl_->upkeep.OnLeading(RangeId(descriptor.range_id()));
+    impl_->etcd_calls.OnLeader(RangeId(descriptor.range_id()), impl_->dispatcher.self());
     impl_->placement.OnLeader(RangeId(descriptor.range_id()), impl_->dispatcher.self());
   }
 }
@@ -437,6 +448,7 @@ void FrontEnd::OnLeader(RangeId range, StoreId leader) {
   impl_->drop_watch.OnLeader(range, leader);
   impl_->quota_watch.OnLeader(range, leader);
   if (leader == impl_->dispatcher.self()) impl_->upkeep.OnLeading(range);
+  impl_->etcd_calls.OnLeader(range, leader);
   impl_->placement.OnLeader(range, leader);
 }
 
@@ -464,6 +476,7 @@ void FrontEnd::Run(const ClockReading& now) {
     worked = impl_->pipeline_calls.Run(now);
     worked |= impl_->combiner.Run(now);
     worked |= impl_->log_calls.Run(now);
+    worked |= impl_->etcd_calls.Run(now);
     worked |= impl_->dispatcher.Run(now);
     worked |= impl_->coordinator.Run(now);
     worked |= impl_->finisher.Run(now);
@@ -495,7 +508,7 @@ Instant FrontEnd::NextDeadline() const {
       impl_->follow_calls.HasWork() || impl_->drop_watch.HasWork() || impl_->placement.HasWork() ||
       impl_->combiner.HasWork() || impl_->pipeline_calls.HasWork() ||
       impl_->change_calls.HasWork() || impl_->lease_reaper.HasWork() || impl_->upkeep.HasWork() ||
-      impl_->quota_watch.HasWork() || impl_->log_calls.HasWork()) {
+      impl_->quota_watch.HasWork() || impl_->log_calls.HasWork() || impl_->etcd_calls.HasWork()) {
     return Instant::min();
   }
   return std::min({impl_->dispatcher.NextDeadline(), impl_->autopilot.NextDeadline(),
@@ -531,6 +544,10 @@ void FrontEnd::CountWaits(const ClockReading& now, WaitTally* tally) const {
 }
 
 const HeatRecorder& FrontEnd::heat() const { return impl_->heat; }
+
+std::vector<KeyspaceReport> FrontEnd::ListKeyspaces() const {
+  return impl_->etcd_calls.ListReports();
+}
 
 FrontLoad FrontEnd::load() const {
   const FairQueue& queue = impl_->admission.queue();

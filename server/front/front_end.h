@@ -27,6 +27,7 @@ class Router;
 namespace rasputin::server {
 
 class HeatRecorder;
+struct KeyspaceReport;
 class WaitTally;
 
 // The requests of clients that this store holds at present.
@@ -93,6 +94,7 @@ class FrontEnd {
   std::vector<type::v1::Decision> NewestDecisions(size_t max) const;
   void CountWaits(const ClockReading& now, WaitTally* tally) const;
   const HeatRecorder& heat() const;
+  std::vector<KeyspaceReport> ListKeyspaces() const;
 
  private:
   class Impl;

@@ -109,6 +109,35 @@ enum class Method : uint8_t {
   kTimeseriesScan = 142,
   kTimeseriesListMetrics = 143,
   kOtlpExport = 144,  // See third_party/otlp/otlp.proto.
+  // These are the calls of etcd's API; see third_party/etcd. Each service has a block of ten.
+  kEtcdRange = 160,
+  kEtcdRangeStream = 161,
+  kEtcdPut = 162,
+  kEtcdDeleteRange = 163,
+  kEtcdTxn = 164,
+  kEtcdCompact = 165,
+  kEtcdWatch = 170,
+  kEtcdLeaseGrant = 180,
+  kEtcdLeaseRevoke = 181,
+  kEtcdLeaseKeepAlive = 182,
+  kEtcdLeaseTimeToLive = 183,
+  kEtcdLeaseLeases = 184,
+  kEtcdMemberList = 190,
+  kEtcdStatus = 191,
+  kEtcdAlarm = 192,
+  kEtcdDefragment = 193,
+  kEtcdLock = 200,
+  kEtcdUnlock = 201,
+  kEtcdCampaign = 202,
+  kEtcdProclaim = 203,
+  kEtcdLeader = 204,
+  kEtcdObserve = 205,
+  kEtcdResign = 206,
+  kKeyspaceDescribe = 210,
+  kKeyspaceDump = 211,
+  kKeyspaceListChanges = 212,
+  kKeyspaceLoad = 213,
+  kKeyspaceDeletePrefix = 214,
 };
 
 // How a call ended, in gRPC's terms.
@@ -140,8 +169,11 @@ class CallCompletion {
   // The messages of one pipeline share a number that no other stream has. 0 means no stream.
   virtual uint64_t stream_number() const { return 0; }
   // Takes the messages that have arrived behind the request. If there are none and the stream goes
-  // on, this asks for more, and FrontEnd::Resume follows when they are there.
+  // on, this asks for more, and FrontEnd::Resume follows when they are there. kEtcdWatch and
+  // kEtcdLeaseKeepAlive use it beside Page, so for them a Resume may mean either or both.
   virtual CallInput TakeInput() { return {{}, true}; }
+  // For those two calls, returns whether a Page that has returned false is still not taken.
+  virtual bool IsPageWaiting() const { return false; }
 
  protected:
   ~CallCompletion() = default;
@@ -155,6 +187,12 @@ class Sight {
   // Cuts the bounds of a range to the caller's keys in its collection. Returns false if he has none
   // in the range.
   virtual bool Cut(const std::string& collection, range::RangeDescriptor* range) const = 0;
+  // These return whether the caller has the right on all keys in [start, end) of the collection. An
+  // empty `end` lies above all keys.
+  virtual bool MayRead(const std::string& collection, const std::string& start,
+                       const std::string& end) const = 0;
+  virtual bool MayWrite(const std::string& collection, const std::string& start,
+                        const std::string& end) const = 0;
 
  protected:
   ~Sight() = default;
@@ -177,6 +215,9 @@ struct ClientCall {
   Instant deadline = Instant::max();  // With max(), FrontOptions::call_duration_max applies.
   CallCompletion* completion = nullptr;
   const Caller* caller = nullptr;  // It lives as long as `completion`. Null means anonymous.
+  // A call of etcd's API concerns the collection with this id, whose port has taken it.
+  uint64_t keyspace = 0;
+  bool needs_leader = false;  // Its client has sent the metadata `hasleader: true`.
 };
 
 // A member of a range as its leader sees it; see admin.v1.MemberStatus.

@@ -53,6 +53,16 @@ bool IsKnownOperation(uint32_t number) {
     case kv::Operation::kTimeseriesRead:
     case kv::Operation::kRecord:
     case kv::Operation::kRollUp:
+    case kv::Operation::kKeyspaceRead:
+    case kv::Operation::kKeyspaceChanges:
+    case kv::Operation::kKeyspaceLeaseRead:
+    case kv::Operation::kKeyspaceWrite:
+    case kv::Operation::kKeyspaceCompact:
+    case kv::Operation::kKeyspaceSweep:
+    case kv::Operation::kKeyspaceGrant:
+    case kv::Operation::kKeyspaceRevoke:
+    case kv::Operation::kKeyspaceExpire:
+    case kv::Operation::kKeyspaceLoad:
     case kv::Operation::kSplit:
     case kv::Operation::kMeta:
     case kv::Operation::kMergeBegin:

@@ -16,13 +16,14 @@ from source_file import Finding, SourceFile
 ORDER = {
     "consensus": "core lease log|wire driver",
     "kv": "format|engine bulk|range_state|locks history|. "
-          "pairs|txn|changes|client_leases|log|object|timeseries types",
+          "pairs|txn|changes|client_leases|log|object|timeseries|etcd types",
     "range": "types|client_leases placement|load|meta|changes|async replica state review|leases "
              "lifecycle startup|snapshot repair|turn garbage . offline",
     "server": "front|os telemetry net loop status node",
     "server/front": "ports admission|heat routing directory history|transactions|client_leases "
-                    "changes|range_changes calls access|autopilot",
+                    "changes|range_changes calls etcd access|autopilot",
     "server/front/calls": ". log|object|timeseries",
+    "server/front/etcd": "link keys|watch|leases|cluster locks|transfer",
     "server/os": "clock disk|processor|flags|background|memory",
     "server/telemetry": "metrics logging|audit",
     "server/net": "accept|transport tls rpc services|peer",

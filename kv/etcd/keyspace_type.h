@@ -1,0 +1,45 @@
+// The collection type that holds a keyspace of etcd. kv/etcd/README.md has its rules and formats.
+//
+// api/rasputin/storage/v1/keyspace.proto defines the bodies. A refusal that etcd knows is a field
+// of a successful result, so that a repeat gets it too. All functions are deterministic, and an
+// error status means an engine failure or damage [H-18].
+
+#ifndef RASPUTIN_KV_ETCD_KEYSPACE_TYPE_H_
+#define RASPUTIN_KV_ETCD_KEYSPACE_TYPE_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "kv/collection_type.h"
+#include "rasputin/storage/v1/keyspace.pb.h"
+
+namespace rasputin::kv {
+
+// A recovery, a restore and an import each skip at least so many revisions [E-16].
+inline constexpr uint64_t kSkippedRevisions = 1'000'000'000;
+
+const CollectionType& KeyspaceType();
+
+absl::StatusOr<storage::v1::KeyspaceState> ReadKeyspaceState(const RangeScope& scope,
+                                                             const Engine& engine);
+// Returns nullopt if the lease does not exist.
+absl::StatusOr<std::optional<storage::v1::KeyspaceLease>> ReadKeyspaceLease(const RangeScope& scope,
+                                                                            int64_t id,
+                                                                            const Engine& engine);
+// Returns at most `count_max` leases from the id `from` on. Ids are ordered as unsigned numbers.
+absl::StatusOr<std::vector<storage::v1::KeyspaceLease>> ListKeyspaceLeases(const RangeScope& scope,
+                                                                           uint64_t from,
+                                                                           size_t count_max,
+                                                                           const Engine& engine);
+// [E-16] Adds `count` to the revision, and moves the compacted and the swept one there. `version`
+// becomes that of the state row.
+absl::Status SkipKeyspaceRevisions(const RangeScope& scope, uint64_t version, uint64_t count,
+                                   IndexedBatch* batch);
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_ETCD_KEYSPACE_TYPE_H_

@@ -1,0 +1,52 @@
+// Words the errors of etcd's API. Clients compare the whole text, so all texts stand in one table.
+//
+// Each result also carries an ErrorDetail with Rasputin's own reason. The functions are pure.
+
+#ifndef RASPUTIN_SERVER_FRONT_ETCD_LINK_ETCD_ERRORS_H_
+#define RASPUTIN_SERVER_FRONT_ETCD_LINK_ETCD_ERRORS_H_
+
+#include <cstdint>
+
+#include "absl/strings/string_view.h"
+#include "rasputin/storage/v1/keyspace.pb.h"
+#include "server/front/ports/ports.h"
+
+namespace rasputin::server {
+
+enum class EtcdError : uint8_t {
+  kEmptyKey,
+  kKeyNotFound,
+  kValueProvided,
+  kLeaseProvided,
+  kTooManyOperations,
+  kDuplicateKey,
+  kInvalidSortOption,
+  kCompacted,
+  kFutureRevision,
+  kNoSpace,
+  kLeaseNotFound,
+  kLeaseExists,
+  kLeaseTtlTooLarge,
+  kRequestTooLarge,
+  kTooManyRequests,
+  kUserEmpty,
+  kAuthFailed,
+  kAuthNotEnabled,
+  kPermissionDenied,
+  kInvalidAuthToken,
+  kNoLeader,
+  kTimeout,
+  kStopped,
+};
+
+CallResult EtcdRefusal(EtcdError error);
+CallResult EtcdRefusal(storage::v1::KeyspaceRefusal refusal);
+// Refuses a request that cannot be parsed or has unknown fields. `why` holds no keys or values.
+CallResult EtcdMalformed(absl::string_view why);
+// Translates a refusal of Rasputin's own by its code and its ErrorDetail. A success and an error of
+// this file stay as they are.
+CallResult ToEtcdResult(CallResult result);
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_ETCD_LINK_ETCD_ERRORS_H_

@@ -1,0 +1,116 @@
+// What the services of etcd's API share: a keyspace's collection, the way to its range, the rights
+// of a caller, and what this node has shown of it [E-9].
+//
+// A keyspace is named by the id of its collection. Callbacks run exactly once, and never before the
+// function returns unless it says so. The class is deterministic and not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_ETCD_LINK_KEYSPACES_H_
+#define RASPUTIN_SERVER_FRONT_ETCD_LINK_KEYSPACES_H_
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "absl/strings/cord.h"
+#include "absl/strings/string_view.h"
+#include "etcd/rpc.pb.h"
+#include "rasputin/storage/v1/keyspace.pb.h"
+#include "server/front/calls/items.h"
+#include "server/front/ports/keyspace_report.h"
+#include "server/front/ports/ports.h"
+
+namespace rasputin::server {
+
+// A unary call of etcd's API is answered within this time, unless it waits for a lock.
+inline constexpr Duration kEtcdCallDuration = std::chrono::seconds(7);
+
+// Holds either an answer, or in `error` the result that the client is to get.
+template <typename Message>
+struct KeyspaceReply {
+  std::optional<CallResult> error;
+  Message message;
+};
+
+// Turns etcd's `key` and `range_end` into an interval. It is empty if its end is not empty and does
+// not lie above its start.
+storage::v1::KeyspaceInterval IntervalOfKeys(absl::string_view key, absl::string_view range_end);
+// Parses a request, and returns the refusal if it is malformed or has unknown fields.
+std::optional<CallResult> ParseEtcdRequest(const absl::Cord& bytes,
+                                           google::protobuf::Message* request);
+
+class Keyspaces {
+ public:
+  using Collection = type::v1::Collection;
+  template <typename Message>
+  using Then = std::function<void(const ClockReading& now, KeyspaceReply<Message> reply)>;
+
+  // Both must outlive the object.
+  Keyspaces(StorePort* store, Items* items);
+  ~Keyspaces();
+
+  // Returns the collection if it is cached, or else null. Do not keep the pointer.
+  const Collection* Find(uint64_t keyspace) const;
+  // Calls `then` when Find succeeds, at once if it does already. Instead it finishes the call if
+  // the keyspace is gone. If the call has gone, nothing follows.
+  void Resolve(const ClockReading& now, CallId id, uint64_t keyspace, Instant deadline,
+               Items::Resolved then);
+
+  // These judge the caller of an open call. An anonymous one may do everything.
+  bool MayRead(CallId id, const Collection& collection,
+               const storage::v1::KeyspaceInterval& keys) const;
+  bool MayWrite(CallId id, const Collection& collection,
+                const storage::v1::KeyspaceInterval& keys) const;
+  storage::v1::KeyspaceCaller CallerOf(CallId id, const Collection& collection) const;
+
+  // The next three note the state in each answer. `error` is worded as by etcd. It is also set for
+  // the `refusal` of a result or an answer, which `message` then still shows.
+  //
+  // Sends a command with a request id of this node, and repeats it until the deadline [E-8].
+  void Write(const ClockReading& now, uint64_t keyspace, kv::Operation operation, absl::Cord body,
+             Instant deadline, Then<storage::v1::KeyspaceResult> then);
+  // A read for any replica goes to the local one first, and to the leader if that is behind.
+  void Read(const ClockReading& now, uint64_t keyspace, storage::v1::KeyspaceRead read,
+            Instant deadline, Then<storage::v1::KeyspaceAnswer> then);
+  void ReadLeases(const ClockReading& now, uint64_t keyspace,
+                  const storage::v1::KeyspaceLeaseRead& read, Instant deadline,
+                  Then<storage::v1::KeyspaceLeaseAnswer> then);
+  // Returns a call to the keyspace's range, for a caller that chooses the replica itself.
+  static RangeCall NewRead(uint64_t keyspace, kv::Operation operation, absl::Cord body,
+                           Instant deadline);
+
+  // Keeps the state if it is newer than the known one.
+  void Note(uint64_t keyspace, const storage::v1::KeyspaceState& state);
+  // Returns the highest revision that was noted, or 0. No client of this node has seen a higher one.
+  uint64_t Shown(uint64_t keyspace) const;
+  void FillHeader(uint64_t keyspace, uint64_t revision, etcdserverpb::ResponseHeader* header) const;
+  // Returns the keyspace's range if it is cached, or else null. Do not keep the pointer.
+  const range::RangeDescriptor* RangeOf(uint64_t keyspace) const;
+  // Returns the entry of a keyspace, whose figures about watches the caller may set.
+  KeyspaceReport& ReportOf(uint64_t keyspace);
+  // Lists the keyspaces that were used at this node and still exist, by id.
+  std::vector<KeyspaceReport> ListReports() const;
+  // Returns 63 seeded random bits that are not all 0.
+  int64_t NewLeaseId(const ClockReading& now);
+
+  // Finishes a call with a response.
+  void Answer(CallId id, const google::protobuf::MessageLite& response);
+
+  StorePort& store() const { return *store_; }
+  Items& items() const { return *items_; }
+  CallTable& calls() const { return items_->calls(); }
+
+ private:
+  struct State;
+
+  StorePort* const store_;
+  Items* const items_;
+  const std::unique_ptr<State> state_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_ETCD_LINK_KEYSPACES_H_
