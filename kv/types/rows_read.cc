@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "kv/etcd/keyspace_commands.h"
 #include "kv/format/key.h"
 #include "kv/format/wire.h"
 #include "kv/history/window.h"
@@ -54,6 +55,7 @@ class RowLister {
         break;
       default:
         read_.finds_more = IsOfItems(command_.operation);
+        if (IsOfKeyspaces(command_.operation)) AddKeyspace();
     }
     return std::move(read_);
   }
@@ -93,6 +95,13 @@ class RowLister {
     if (command_.session) {
       AddRequestId(command_.session->client_id, command_.session->sequence, positions);
     }
+  }
+
+  void AddKeyspace() {
+    if (command_.session) AddRequestId(command_.session->client_id, command_.session->sequence);
+    std::vector<std::string> keys;
+    read_.finds_more = ListKeyspaceRowsRead(scope_, command_, &keys);
+    for (std::string& key : keys) read_.rows.push_back({std::move(key)});
   }
 
   void AddCommit() {

@@ -3,6 +3,7 @@
 #include "kv/types/table.h"
 
 #include "absl/strings/str_cat.h"
+#include "kv/etcd/keyspace_type.h"
 #include "kv/log/log_type.h"
 #include "kv/object/object_type.h"
 #include "kv/pairs/pairs_type.h"
@@ -21,6 +22,8 @@ constexpr TypeEntry kTypes[] = {
     {type::v1::COLLECTION_TYPE_LOG, "log", Keys::kItems, 4, LogType},
     {type::v1::COLLECTION_TYPE_OBJECT, "object", Keys::kItems, 4, ObjectType},
     {type::v1::COLLECTION_TYPE_TIMESERIES, "timeseries", Keys::kItems, 4, TimeseriesType},
+    {type::v1::COLLECTION_TYPE_ETCD, "etcd", Keys::kItems, 4, KeyspaceType,
+     /*is_never_split=*/true},
 };
 
 }  // namespace

@@ -25,6 +25,9 @@ struct TypeEntry {
   // are not compacted, so larger ranges cost no more.
   uint64_t split_size_factor;
   const CollectionType& (*get)();
+  // One range holds the whole collection, however large or busy it is. That range still splits at
+  // its end, where the next collection begins.
+  bool is_never_split = false;
 };
 
 // Takes a CollectionType. Returns null if it is not set or not known.

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/match.h"
+#include "kv/etcd/keyspace_type.h"
 #include "kv/history/close.h"
 #include "kv/locks/lock_rows.h"
 #include "kv/locks/lock_table.h"
@@ -48,6 +49,7 @@ absl::Status RangeData::Load(kv::Engine* engine) {
 void RangeData::CopyVersions(const RangeData& original) {
   window_ = original.window_.Copy();
   removal_version_ = original.removal_version_;
+  scope_.term = original.scope_.term;
 }
 
 void RangeData::CopyLocks(const RangeData& original) {
@@ -80,6 +82,7 @@ void RangeData::OnDescriptor() {
 
 absl::StatusOr<kv::Outcome> RangeData::Apply(consensus::Instant now, consensus::Term term,
                                              const kv::Command& command, kv::IndexedBatch* batch) {
+  scope_.term = term.value();
   switch (command.operation) {
     case kv::Operation::kPrepare:
       if (locks_ == nullptr) SetLocks(std::make_unique<kv::LockTable>());
@@ -126,6 +129,11 @@ void RangeData::Drop(kv::IndexedBatch* batch) {
   CHECK(locks_ == nullptr) << "range " << scope_.range_id << " is dropped with its locks";
   sessions_.Clear();
   window_.Drop(scope_.range_id, batch);
+}
+
+absl::Status RangeData::SkipLostRevisions(kv::IndexedBatch* batch) {
+  if (scope_.item_type != &kv::KeyspaceType() || descriptor_->dropped()) return absl::OkStatus();
+  return kv::SkipKeyspaceRevisions(scope_, scope_.floor, kv::kSkippedRevisions, batch);
 }
 
 absl::Status RangeData::Rewind(uint64_t version, kv::IndexedBatch* batch) {

@@ -37,7 +37,7 @@ class RangeData {
   // Reads the window and the locks.
   absl::Status Load(kv::Engine* engine);
 
-  // These fill a new object for a RangeCopy. The first takes the window and the removal version.
+  // These fill a new object for a RangeCopy. The first takes window, removal version and term.
   void CopyVersions(const RangeData& original);
   void CopyLocks(const RangeData& original);
 
@@ -51,6 +51,7 @@ class RangeData {
   VersionSummary Summarize() const;
 
   void SetFloor(uint64_t floor) { scope_.floor = floor; }
+  void SetTerm(uint64_t term) { scope_.term = term; }  // That of the last applied entry.
   void SetChangeSink(kv::ChangeSink* sink) { scope_.changes = sink; }
   void OnDescriptor();
   // [T-40] Disowns all positions that were given so far, here or by lost members.
@@ -66,6 +67,8 @@ class RangeData {
   // Applies a command on rows, locks or the window, from a log entry of `term`.
   absl::StatusOr<kv::Outcome> Apply(consensus::Instant now, consensus::Term term,
                                     const kv::Command& command, kv::IndexedBatch* batch);
+  // [E-16] Takes a keyspace past the revisions that lost members may have made.
+  absl::Status SkipLostRevisions(kv::IndexedBatch* batch);
   // Prepares rows, window and sessions for a floor that falls to `version` [T-60].
   absl::Status Rewind(uint64_t version, kv::IndexedBatch* batch);
   // These three come before the descriptor changes. The child of a split loads its own state.

@@ -100,6 +100,7 @@ Replica::Replica(ReplicaContext* context, RangeDescriptor descriptor,
       applied_(applied),
       highest_version_(applied.version_floor),
       log_failure_(data_.Load(context->ports->engine)) {
+  data_.SetTerm(applied_.term);
   data_.sessions().verifies = context->verifies_sessions;
   TellChangeServer();
 }
@@ -220,7 +221,8 @@ void Replica::QueryBindingIfDue(const ClockReading& now) {
 consensus::Announce Replica::AnnouncementOf(const ClockReading& now,
                                             const kv::Command& command) const {
   const bool on_rows = command.operation <= kv::Operation::kEnd || kv::IsOfItems(command.operation);
-  const bool has_readers =
+  // The watches and serializable reads of a keyspace are served by its followers.
+  const bool has_readers = kv::IsOfKeyspaces(command.operation) ||
       now.boot < followers_read_until_ || data_.window().IsOpen(command.version);
   return on_rows && !has_readers ? consensus::Announce::kLazily : consensus::Announce::kAtOnce;
 }

@@ -121,6 +121,7 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
   if (entry.type != consensus::EntryType::kCommand) {
     applied_.index = entry.index.value();
     applied_.term = entry.term.value();
+    data_.SetTerm(applied_.term);
     AnswerWaiters(entry, nullptr, nullptr, false, results);
     return true;
   }
@@ -153,6 +154,7 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
   applied_.version_floor = std::max(applied_.version_floor, command->version);
   highest_version_ = std::max(highest_version_, command->version);
   data_.SetFloor(applied_.version_floor);
+  data_.SetTerm(applied_.term);
   if (command->operation == kv::Operation::kClose) TellChangeServer();
   if (lock_queue_ != nullptr && MayChangeLocks(command->operation)) lock_queue_->OnChange();
   AnswerWaiters(entry, &*command, &outcome, mismatch, results);

@@ -166,7 +166,8 @@ absl::Status Replica::ApplyConfiguration(const consensus::Entry& entry, kv::Inde
 absl::Status Replica::SkipLostIds(kv::IndexedBatch* batch) {
   descriptor_.set_generation(descriptor_.generation() + kIdsSkipped);
   descriptor_.set_next_replica_id(descriptor_.next_replica_id() + kIdsSkipped);
-  return range().value() == kMetaRangeId ? SkipIds(kIdsSkipped, batch) : absl::OkStatus();
+  if (range().value() == kMetaRangeId) return SkipIds(kIdsSkipped, batch);
+  return data_.SkipLostRevisions(batch);
 }
 
 void Replica::AnswerChange(const consensus::Entry& entry, std::optional<bool> joint,

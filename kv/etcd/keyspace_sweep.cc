@@ -1,0 +1,78 @@
+// See keyspace_sweep.h.
+
+#include "kv/etcd/keyspace_sweep.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/string_view.h"
+#include "kv/etcd/keyspace_rows.h"
+#include "kv/history/window.h"
+
+namespace rasputin::kv {
+namespace {
+
+constexpr size_t kSweptChanges = 1000;
+
+// Returns whether a hold needs the revision before this one. A read at the horizon sees the last
+// revision that was made by then, and the swept revision must not pass that.
+bool IsAboveHorizon(uint64_t revision, KeyspaceWriter* writer) {
+  const uint64_t horizon = HorizonOf(writer->scope());
+  return horizon < writer->scope().floor &&
+         writer->rows().VersionOf(revision).value_or(0) > horizon;
+}
+
+void SweepChange(uint64_t revision, const KeyspaceChange& change, KeyspaceWriter* writer) {
+  KeyspaceRows& rows = writer->rows();
+  if (change.replaced != 0) {
+    writer->Erase(rows.ValueKey(change.key, change.replaced));
+    writer->state().bytes -= change.key.size() + change.replaced_bytes;
+  }
+  if (change.count != 0) return;
+  writer->Erase(rows.ValueKey(change.key, revision));
+  writer->state().bytes -= change.key.size();
+  // The key may have been created again.
+  if (rows.Newest(change.key).mod == revision) writer->Erase(rows.KeyRowKey(change.key));
+}
+
+}  // namespace
+
+bool SweepKeyspace(uint64_t below, KeyspaceWriter* writer) {
+  KeyspaceRows& rows = writer->rows();
+  KeyspaceStateRow& state = writer->state();
+  below = std::min(below, state.compacted);
+  std::vector<std::pair<std::string, std::string>> parts;  // Engine keys and payloads.
+  size_t changes = 0;
+  bool held = false;
+  bool more = false;
+  const auto take = [&](absl::string_view key, absl::string_view row) {
+    held = IsAboveHorizon(RevisionOfChangesKey(key) + 1, writer);
+    more = !held && changes >= kSweptChanges;
+    if (held || more) return false;
+    const absl::string_view payload = rows.PayloadOf(row);
+    const std::optional<KeyspacePart> part = KeyspacePart::Decode(payload);
+    if (!part.has_value()) {
+      rows.Fail(DamagedKeyspaceRow());
+      return false;
+    }
+    changes += part->changes.size();
+    parts.emplace_back(key, payload);
+    return true;
+  };
+  rows.ForEachWhile({rows.ChangesKey(state.sweep_from, 0), rows.ChangesKey(below, 0)}, take);
+  for (auto& [key, payload] : parts) {
+    const uint64_t revision = RevisionOfChangesKey(key);
+    const KeyspacePart part = *KeyspacePart::Decode(payload);
+    for (const KeyspaceChange& change : part.changes) SweepChange(revision, change, writer);
+    writer->Erase(std::move(key));
+    state.sweep_from = revision;
+    state.swept = std::max(state.swept, revision + 1);
+  }
+  if (!held && !more && !IsAboveHorizon(below, writer)) state.swept = std::max(state.swept, below);
+  return more;
+}
+
+}  // namespace rasputin::kv
