@@ -80,7 +80,8 @@ class ChangesPage {
       AppendBytesField(Event::kKvFieldNumber, ReadKeyValue(change.key, revision), &event);
     }
     if (read_.with_previous() && change.replaced != 0) {
-      AppendBytesField(Event::kPrevKvFieldNumber, ReadKeyValue(change.key, change.replaced), &event);
+      AppendBytesField(Event::kPrevKvFieldNumber, ReadKeyValue(change.key, change.replaced),
+                       &event);
     }
     return event;
   }

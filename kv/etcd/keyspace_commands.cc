@@ -14,8 +14,8 @@
 #include "etcd/rpc.pb.h"
 #include "kv/etcd/keyspace_rows.h"
 #include "kv/etcd/keyspace_sweep.h"
-#include "kv/etcd/keyspace_type.h"
 #include "kv/etcd/keyspace_writer.h"
+#include "kv/etcd/skipped_revisions.h"
 #include "kv/etcd/transaction_planner.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
 
@@ -54,7 +54,9 @@ class ParsedKeyspaceWrite {
   }
 
   const std::vector<const TxnRequest*>& requests() const { return requests_; }
-  const storage::v1::KeyspaceCaller& caller(int i) const { return write_->transactions(i).caller(); }
+  const storage::v1::KeyspaceCaller& caller(int i) const {
+    return write_->transactions(i).caller();
+  }
 
  private:
   alignas(8) char first_block_[4096];
@@ -324,6 +326,11 @@ class KeyspaceExecution {
 
 absl::StatusOr<Outcome> ExecuteKeyspaceCommand(const RangeScope& scope, const Command& command,
                                                IndexedBatch* batch) {
+  if (!scope.start.empty() || !scope.end.empty()) {
+    return Outcome{OutcomeCode::kFailedPrecondition,
+                   {},
+                   "the keyspace lies in several ranges, and needs them in one: merge them"};
+  }
   return KeyspaceExecution(scope, command, batch).Run();
 }
 

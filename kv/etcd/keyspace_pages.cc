@@ -26,7 +26,8 @@ constexpr uint64_t kKeyPageBytes = 1 << 20;
 constexpr size_t kPageLeasesMax = 2000;
 
 // Visits the rows of `span` while steps are left, and always gets on. Returns the engine key at
-// which to go on, or "" at the end. A row for which `visit` returns false is left for the next page.
+// which to go on, or "" at the end. A row for which `visit` returns false is left for the next
+// page.
 std::string WalkPage(const KeySpan& span, const Engine& engine, KeyspaceRows* rows, int64_t* steps,
                      KeyspaceRows::Visitor visit) {
   if (span.begin >= span.end) return "";

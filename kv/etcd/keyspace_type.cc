@@ -117,7 +117,7 @@ class EtcdKeyspace final : public CollectionType {
     return AnswerKeyspaceRead(scope, read, engine);
   }
 
-  // TypeEntry::is_never_split also rules out the beginnings of items.
+  // A keyspace must not be split at the beginning of an item either: see TypeEntry::is_never_split.
   absl::StatusOr<std::string> SplitPosition(const RangeScope&, absl::string_view, absl::string_view,
                                             const IndexedBatch&) const override {
     return std::string();

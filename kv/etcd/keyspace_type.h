@@ -15,12 +15,10 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "kv/collection_type.h"
+#include "kv/etcd/skipped_revisions.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
 
 namespace rasputin::kv {
-
-// A recovery, a restore and an import each skip at least so many revisions [E-16].
-inline constexpr uint64_t kSkippedRevisions = 1'000'000'000;
 
 const CollectionType& KeyspaceType();
 

@@ -44,8 +44,9 @@ class TransactionPlanner {
     KeyspaceKeyRow old;
   };
 
-  // Serves the `transactions` of one command. They share kKeyspaceWorkMax, but each may use an equal
-  // share of it even after the others have used it up. So a command does at most twice that work.
+  // Serves the `transactions` of one command. They share kKeyspaceWorkMax, but each may use an
+  // equal share of it even after the others have used it up. So a command does at most twice that
+  // work.
   TransactionPlanner(KeyspaceRows* rows, int transactions)
       : rows_(rows), transactions_(transactions) {}
 

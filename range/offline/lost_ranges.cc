@@ -14,7 +14,7 @@
 #include "absl/strings/str_join.h"
 #include "kv/client_leases/lease_keys.h"
 #include "kv/etcd/keyspace_rows.h"
-#include "kv/etcd/keyspace_type.h"
+#include "kv/etcd/skipped_revisions.h"
 #include "kv/format/key.h"
 #include "kv/log/log_keys.h"
 #include "kv/types/table.h"

@@ -223,7 +223,8 @@ consensus::Announce Replica::AnnouncementOf(const ClockReading& now,
   const bool on_rows = command.operation <= kv::Operation::kEnd || kv::IsOfItems(command.operation);
   // The watches and serializable reads of a keyspace are served by its followers.
   const bool has_readers = kv::IsOfKeyspaces(command.operation) ||
-      now.boot < followers_read_until_ || data_.window().IsOpen(command.version);
+                           now.boot < followers_read_until_ ||
+                           data_.window().IsOpen(command.version);
   return on_rows && !has_readers ? consensus::Announce::kLazily : consensus::Announce::kAtOnce;
 }
 

@@ -1,0 +1,540 @@
+// Compares a keyspace with a plain model under random commands, and tests its bounds and loads.
+
+#include "kv/etcd/keyspace_type.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <random>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "etcd/mvcc.pb.h"
+#include "etcd/rpc.pb.h"
+#include "kv/engine/testing/memory_engine.h"
+#include "kv/history/close.h"
+#include "kv/history/window.h"
+#include "rasputin/storage/v1/history.pb.h"
+
+namespace rasputin::kv {
+namespace {
+
+namespace pb = storage::v1;
+using etcdserverpb::Compare;
+using etcdserverpb::RequestOp;
+using etcdserverpb::TxnRequest;
+using mvccpb::KeyValue;
+using Keys = std::map<std::string, KeyValue>;
+using Strings = std::vector<std::string>;
+
+const std::string kAll(1, '\0');
+
+TxnRequest PutOf(const std::string& key, const std::string& value, int64_t lease = 0) {
+  TxnRequest request;
+  etcdserverpb::PutRequest* put = request.add_success()->mutable_request_put();
+  put->set_key(key);
+  put->set_value(value);
+  put->set_lease(lease);
+  return request;
+}
+
+TxnRequest DeletionOf(const std::string& key, const std::string& end) {
+  TxnRequest request;
+  request.add_success()->mutable_request_delete_range()->set_key(key);
+  request.mutable_success(0)->mutable_request_delete_range()->set_range_end(end);
+  return request;
+}
+
+// Keeps a whole copy of the keys for each revision.
+struct Model {
+  static std::vector<KeyValue> Select(const Keys& keys, const std::string& key,
+                                      const std::string& end) {
+    std::vector<KeyValue> found;
+    for (const auto& [name, value] : keys) {
+      if (end.empty() ? name == key : name >= key && (end == kAll || name < end)) {
+        found.push_back(value);
+      }
+    }
+    return found;
+  }
+
+  int64_t revision() const { return static_cast<int64_t>(history.size()) - 1; }
+
+  bool Holds(const Compare& compare) const {
+    std::vector<KeyValue> keys = Select(history.back(), compare.key(), compare.range_end());
+    if (keys.empty() && compare.target() == Compare::VALUE) return false;
+    if (keys.empty()) keys.emplace_back();
+    return std::all_of(keys.begin(), keys.end(), [&](const KeyValue& key) {
+      const int64_t orders[] = {
+          key.version() - compare.version(), key.create_revision() - compare.create_revision(),
+          key.mod_revision() - compare.mod_revision(), key.value().compare(compare.value()),
+          key.lease() - compare.lease()};
+      const int64_t order = orders[compare.target()];
+      const bool results[] = {order == 0, order > 0, order < 0, order != 0};
+      return results[compare.result()];
+    });
+  }
+
+  void Change(const KeyValue& after) {
+    mvccpb::Event event;
+    if (after.version() == 0) event.set_type(mvccpb::Event::DELETE);
+    *event.mutable_kv() = after;
+    if (next.count(after.key()) != 0) *event.mutable_prev_kv() = next[after.key()];
+    events[revision() + 1].push_back(event.SerializeAsString());
+    next[after.key()] = after;
+    if (after.version() == 0) next.erase(after.key());
+  }
+
+  void Delete(const std::string& key) {
+    KeyValue mark;
+    mark.set_key(key);
+    mark.set_mod_revision(revision() + 1);
+    Change(mark);
+  }
+
+  pb::KeyspaceRefusal Put(const etcdserverpb::PutRequest& put) {
+    if (put.lease() != 0 && leases.count(put.lease()) == 0) {
+      return pb::KEYSPACE_REFUSAL_LEASE_NOT_FOUND;
+    }
+    const bool exists = next.count(put.key()) != 0;
+    if (!exists && (put.ignore_value() || put.ignore_lease())) {
+      return pb::KEYSPACE_REFUSAL_KEY_NOT_FOUND;
+    }
+    KeyValue key = exists ? next[put.key()] : KeyValue();
+    key.set_key(put.key());
+    if (!exists) key.set_create_revision(revision() + 1);
+    key.set_mod_revision(revision() + 1);
+    key.set_version(key.version() + 1);
+    if (!put.ignore_value()) key.set_value(put.value());
+    if (!put.ignore_lease()) key.set_lease(put.lease());
+    Change(key);
+    return {};
+  }
+
+  pb::KeyspaceRefusal Walk(const TxnRequest& request, pb::KeyspaceDecision* decision) {
+    bool holds = true;
+    for (const Compare& compare : request.compare()) holds = holds && Holds(compare);
+    decision->add_path(holds);
+    for (const RequestOp& op : holds ? request.success() : request.failure()) {
+      pb::KeyspaceRefusal refusal{};
+      const int64_t at = op.request_range().revision();
+      if (at > revision()) refusal = pb::KEYSPACE_REFUSAL_FUTURE_REVISION;
+      if (at != 0 && at < compacted) refusal = pb::KEYSPACE_REFUSAL_COMPACTED;
+      if (op.has_request_txn()) refusal = Walk(op.request_txn(), decision);
+      if (op.has_request_put()) refusal = Put(op.request_put());
+      if (refusal != 0) return refusal;
+      if (!op.has_request_delete_range()) continue;
+      const auto& range = op.request_delete_range();
+      const std::vector<KeyValue> keys = Select(next, range.key(), range.range_end());
+      for (const KeyValue& key : keys) Delete(key.key());
+      decision->add_deleted(keys.size());
+    }
+    return {};
+  }
+
+  bool EndRevision() {
+    if (events.count(revision() + 1) == 0) return false;
+    history.push_back(next);
+    return true;
+  }
+
+  pb::KeyspaceDecision Execute(const TxnRequest& request) {
+    pb::KeyspaceDecision decision;
+    decision.set_began(revision());
+    if (const pb::KeyspaceRefusal refusal = Walk(request, &decision); refusal != 0) {
+      decision.Clear();
+      decision.set_refusal(refusal);
+      events.erase(revision() + 1);
+      next = history.back();
+    }
+    decision.set_changed(EndRevision());
+    return decision;
+  }
+
+  bool Revoke(int64_t id) {
+    for (const auto& [name, key] : history.back()) {
+      if (key.lease() == id) Delete(name);
+    }
+    EndRevision();
+    return leases.erase(id) != 0;
+  }
+
+  std::vector<Keys> history = std::vector<Keys>(2);  // By revision.
+  Keys next;
+  std::map<int64_t, Strings> events;
+  std::set<int64_t> leases;
+  int64_t compacted = -1;
+};
+
+class Keyspace : public testing::Test {
+ protected:
+  Outcome Apply(Operation operation, const google::protobuf::MessageLite& body,
+                uint64_t sequence = 0) {
+    Command command;
+    command.operation = operation;
+    command.version = scope_.floor + (1 << 16);
+    command.body = body.SerializeAsString();
+    if (sequence != 0) command.session = RequestId{7, sequence, 0, command.version >> 16};
+    Outcome outcome = KeyspaceType().Apply(scope_, command, &edits_).value();
+    scope_.floor = command.version;
+    return outcome;
+  }
+
+  pb::KeyspaceResult Send(Operation operation, const google::protobuf::MessageLite& body,
+                          uint64_t sequence = 0) {
+    const Outcome outcome = Apply(operation, body, sequence);
+    EXPECT_EQ(outcome.code, OutcomeCode::kOk) << outcome.message;
+    pb::KeyspaceResult result;
+    EXPECT_TRUE(result.ParseFromString(std::string(outcome.response)));
+    return result;
+  }
+
+  pb::KeyspaceResult Write(const std::vector<TxnRequest>& requests, uint64_t sequence = 0) {
+    pb::KeyspaceWrite write;
+    for (const TxnRequest& one : requests) {
+      write.add_transactions()->set_request(one.SerializeAsString());
+    }
+    return Send(Operation::kKeyspaceWrite, write, sequence);
+  }
+
+  pb::KeyspaceResult Lease(Operation operation, int64_t id, const std::string& user = "") {
+    pb::KeyspaceLeaseChange change;
+    change.set_id(id);
+    change.mutable_caller()->set_user(user);
+    return Send(operation, change);
+  }
+
+  pb::KeyspaceResult Compact(int64_t revision) {
+    pb::KeyspaceCompact compact;
+    compact.set_revision(revision);
+    return Send(Operation::kKeyspaceCompact, compact);
+  }
+
+  pb::KeyspaceResult Sweep(uint64_t below = ~uint64_t{0}) {
+    pb::KeyspaceSweep sweep;
+    sweep.set_below(below);
+    return Send(Operation::kKeyspaceSweep, sweep);
+  }
+
+  pb::KeyspaceAnswer Read(const pb::KeyspaceRead& read) {
+    EXPECT_TRUE(edits_.Commit().ok());
+    const absl::Cord body(read.SerializeAsString());
+    const auto outcome = KeyspaceType().Read(scope_, Operation::kKeyspaceRead, body, engine_);
+    pb::KeyspaceAnswer answer;
+    EXPECT_TRUE(answer.ParseFromString(std::string(outcome.value().response)));
+    return answer;
+  }
+
+  // Follows the pages to their end, and checks that their counts add up.
+  Strings List(pb::KeyspacePageRead page, uint64_t limit) {
+    Strings keys;
+    uint64_t count = 0;
+    pb::KeyspaceRead read;
+    page.set_limit(limit);
+    page.set_continued(true);
+    *read.mutable_page() = page;
+    for (bool more = true; more;) {
+      const pb::KeyspaceAnswer answer = Read(read);
+      EXPECT_EQ(answer.refusal(), 0);
+      keys.insert(keys.end(), answer.keys().begin(), answer.keys().end());
+      count += answer.count();
+      more = answer.more();
+      read.mutable_page()->mutable_keys()->set_start(answer.resume_key());
+    }
+    EXPECT_EQ(count, keys.size());
+    return keys;
+  }
+
+  std::map<int64_t, Strings> Changes(uint64_t from, uint64_t bytes_wanted) {
+    std::map<int64_t, Strings> events;
+    pb::KeyspaceRead read;
+    read.mutable_changes()->set_from(from);
+    read.mutable_changes()->set_with_previous(true);
+    read.mutable_changes()->set_bytes_wanted(bytes_wanted);
+    for (bool more = true; more;) {
+      const pb::KeyspaceAnswer answer = Read(read);
+      EXPECT_EQ(answer.refusal(), 0);
+      for (const pb::KeyspaceRevision& one : answer.revisions()) {
+        for (const std::string& event : one.events()) events[one.revision()].push_back(event);
+      }
+      read.mutable_changes()->set_from(answer.revision());
+      read.mutable_changes()->set_skipped(answer.skipped());
+      more = answer.refusal() == 0 && answer.revision() <= answer.state().revision();
+    }
+    return events;
+  }
+
+  // Returns user keys and payloads in hexadecimal.
+  Strings Rows() const {
+    Strings rows;
+    const auto add = [&](absl::string_view key, absl::string_view row) {
+      rows.push_back(absl::BytesToHexString(UserKeyOf(key)) + " " +
+                     absl::BytesToHexString(row.substr(kRowHeaderBytes)));
+    };
+    EXPECT_TRUE(edits_.ForEach(DataKey(1, ""), DataEnd(1), add).ok());
+    return rows;
+  }
+
+  MemoryEngine engine_;
+  IndexedBatch edits_{&engine_};
+  RangeScope scope_{1, 1, "", "", VersionAfter(0, 1'700'000'000'000)};
+};
+
+class RandomKeyspace : public Keyspace, public testing::WithParamInterface<int> {
+ protected:
+  int Below(int64_t end) { return static_cast<int>(random_() % static_cast<uint64_t>(end)); }
+  std::string Key() { return std::string(1, "abcd"[Below(4)]) + std::string(Below(3), '\0'); }
+  std::string End() { return Below(2) == 0 ? "" : Below(4) == 0 ? kAll : Key(); }
+
+  void AddCompare(Compare* compare) {
+    compare->set_key(Key());
+    compare->set_range_end(End());
+    compare->set_target(static_cast<Compare::CompareTarget>(Below(5)));
+    compare->set_result(static_cast<Compare::CompareResult>(Below(4)));
+    if (compare->target() == Compare::VERSION) compare->set_version(Below(3));
+    if (compare->target() == Compare::CREATE) compare->set_create_revision(Below(40));
+    if (compare->target() == Compare::MOD) compare->set_mod_revision(Below(model_.revision()));
+    if (compare->target() == Compare::VALUE) compare->set_value(std::string(Below(3), 'v'));
+    if (compare->target() == Compare::LEASE) compare->set_lease(Below(4) - 1);
+  }
+
+  // No key is put twice, and only those below `deleted_end` are deleted instead [E-3].
+  TxnRequest Transaction(int depth, const std::string& deleted_end, std::set<std::string>* used) {
+    TxnRequest request;
+    for (int i = Below(3); i > 0; --i) AddCompare(request.add_compare());
+    for (int i = Below(6); i > 0; --i) {
+      RequestOp* op = Below(2) == 0 ? request.add_success() : request.add_failure();
+      const std::string key = Key();
+      if (depth > 0 && Below(5) == 0) {
+        *op->mutable_request_txn() = Transaction(depth - 1, deleted_end, used);
+      } else if (key < deleted_end) {
+        *op = DeletionOf(key, Below(2) == 0 ? "" : std::min(Key(), deleted_end)).success(0);
+      } else if (Below(8) != 0 && used->insert(key).second) {
+        *op = PutOf(key, std::string(Below(3), 'v'), Below(2) * (Below(4) - 1)).success(0);
+        op->mutable_request_put()->set_ignore_value(Below(10) == 0);
+        op->mutable_request_put()->set_ignore_lease(Below(10) == 0);
+      } else {
+        op->mutable_request_range()->set_revision(Below(model_.revision() + 5) - 2);
+      }
+    }
+    return request;
+  }
+
+  void WriteSome() {
+    std::vector<TxnRequest> requests;
+    for (int i = Below(4); i >= 0; --i) {
+      std::set<std::string> used;
+      requests.push_back(Below(20) == 0 ? DeletionOf(Key(), End())
+                                        : Transaction(2, Below(2) == 0 ? "" : Key(), &used));
+    }
+    const pb::KeyspaceResult result = Write(requests, ++sequence_);
+    for (size_t i = 0; i < requests.size(); ++i) {
+      ASSERT_EQ(result.decisions(static_cast<int>(i)).DebugString(),
+                model_.Execute(requests[i]).DebugString())
+          << requests[i].DebugString();
+    }
+    if (Below(4) != 0) return;
+    EXPECT_EQ(Write(requests, sequence_).SerializeAsString(), result.SerializeAsString());
+  }
+
+  void Step() {
+    const int kind = Below(12);
+    const int64_t id = Below(2) == 0 ? -1 : 1 + Below(2);
+    if (kind < 2) {
+      const bool granted = Lease(Operation::kKeyspaceGrant, id).refusal() == 0;
+      EXPECT_EQ(granted, model_.leases.insert(id).second);
+    } else if (kind == 2) {
+      EXPECT_EQ(Lease(Operation::kKeyspaceRevoke, id).refusal() == 0, model_.Revoke(id));
+    } else if (kind == 3) {
+      const int64_t at = Below(model_.revision() + 3) - 1;
+      const bool is_allowed = at > model_.compacted && at <= model_.revision();
+      EXPECT_EQ(Compact(at).refusal() == 0, is_allowed);
+      if (is_allowed) model_.compacted = at;
+    } else if (kind == 4) {
+      const int64_t below = Below(model_.revision() + 2);
+      swept_ = std::max(swept_, std::min(below, model_.compacted));
+      EXPECT_EQ(Sweep(below).state().swept(), static_cast<uint64_t>(swept_));
+    } else {
+      WriteSome();
+    }
+  }
+
+  void CheckPages() {
+    const int64_t oldest = std::max<int64_t>(swept_, 1);
+    const int64_t at = oldest + Below(model_.revision() - oldest + 1);
+    pb::KeyspaceRead read;
+    pb::KeyspacePageRead& page = *read.mutable_page();
+    page.set_revision(at);
+    const std::string start = Key();
+    const std::string end = Below(2) == 0 ? "" : Key();
+    page.mutable_keys()->set_start(start);
+    page.mutable_keys()->set_end(end);
+    Keys keys = model_.history[at];
+    for (int i = at < model_.revision() ? Below(3) : 0; i > 0; --i) {
+      pb::KeyspaceInterval* changed = page.add_changed();
+      changed->set_start(Key());
+      changed->set_end(Key());
+      for (const KeyValue& key : Model::Select(keys, changed->start(), changed->end())) {
+        keys.erase(key.key());
+      }
+      for (const auto& key :
+           Model::Select(model_.history[at + 1], changed->start(), changed->end())) {
+        keys[key.key()] = key;
+      }
+    }
+    Strings expected;
+    for (const KeyValue& key : Model::Select(keys, start, end.empty() ? kAll : end)) {
+      expected.push_back(key.SerializeAsString());
+    }
+    EXPECT_EQ(List(page, 1 + Below(4)), expected);
+    page.set_limit(Below(2));
+    page.set_counts_rest(true);
+    const pb::KeyspaceAnswer counted = Read(read);
+    EXPECT_EQ(counted.refusal() == pb::KEYSPACE_REFUSAL_COMPACTED, at < model_.compacted);
+    EXPECT_EQ(counted.count(), at < model_.compacted ? 0 : expected.size());
+    EXPECT_EQ(counted.state().keys(), model_.next.size());
+    EXPECT_EQ(counted.state().leases(), model_.leases.size());
+    const int64_t from = std::max(at, model_.revision() - 8);
+    EXPECT_EQ(Changes(from, Below(2) * 30),
+              (std::map<int64_t, Strings>(model_.events.lower_bound(from), model_.events.end())));
+  }
+
+  std::mt19937_64 random_{static_cast<uint64_t>(GetParam())};
+  Model model_;
+  int64_t swept_ = 0;
+  uint64_t sequence_ = 0;
+};
+
+TEST_P(RandomKeyspace, AgreesWithTheModelAndLeavesNoRowsBehind) {
+  for (int i = 0; i < 400 && !HasFailure(); ++i) {
+    Step();
+    if (Below(2) == 0) CheckPages();
+  }
+  for (const int64_t id : model_.leases) Lease(Operation::kKeyspaceRevoke, id);
+  Write({DeletionOf(kAll, kAll)});
+  Compact(static_cast<int64_t>(Write({PutOf("z", "last")}).state().revision()));
+  while (Sweep().more()) continue;
+  const pb::KeyspaceState state = Read({}).state();
+  EXPECT_EQ(state.bytes(), 5u);
+  EXPECT_EQ(state.live_bytes(), 5u);
+  EXPECT_EQ(Rows().size(), 4u);  // These are the state, and the three rows of the last put.
+}
+INSTANTIATE_TEST_SUITE_P(Seeds, RandomKeyspace, testing::Range(0, 20));
+
+TEST_F(Keyspace, WritesTheBytesOfTheExample) {
+  Write({PutOf("a", "x"), PutOf("a", "hi")});
+  const Strings rows = Rows();
+  for (const char* row : {"6b61000100 020200030202", "7661000100fffffffffffffffc 0202006869",
+                          "63000101000000000000000300000000 000202010161"}) {
+    EXPECT_EQ(std::count(rows.begin(), rows.end(), row), 1) << row;
+  }
+}
+
+TEST_F(Keyspace, KeepsTheRevisionOfAHold) {
+  Write({PutOf("a", "2"), PutOf("a", "3")});
+  Window window;
+  scope_.window = &window;
+  const uint64_t held = scope_.floor;
+  pb::CloseCommand close;
+  close.mutable_hold()->set_holder(1);
+  close.mutable_hold()->set_duration_ms(1000);
+  Command command;
+  command.version = held + 1;
+  command.body = close.SerializeAsString();
+  ASSERT_EQ(ApplyClose(scope_, command, &edits_).value().code, OutcomeCode::kOk);
+  Write({PutOf("a", "4"), PutOf("a", "5")});
+  Compact(5);
+  const pb::KeyspaceResult swept = Sweep();
+  EXPECT_EQ(swept.state().swept(), 3u);
+  EXPECT_FALSE(swept.more());
+  pb::KeyspaceRead read;
+  read.set_revision_at(held);
+  EXPECT_EQ(Read(read).revision(), 3u);
+  scope_.floor = VersionAfter(held, 2000);
+  EXPECT_EQ(Sweep().state().swept(), 5u);
+}
+
+TEST_F(Keyspace, EndsALeaseOnlyForItsUserOrInItsTerm) {
+  scope_.term = 3;
+  Lease(Operation::kKeyspaceGrant, 9, "ann");
+  pb::KeyspaceExpire expire;
+  expire.add_leases()->set_id(9);
+  expire.mutable_leases(0)->set_version(scope_.floor);
+  EXPECT_EQ(Write({PutOf("a", "", 9)}).decisions(0).refusal(), pb::KEYSPACE_REFUSAL_FOREIGN_LEASE);
+  EXPECT_EQ(Lease(Operation::kKeyspaceRevoke, 9).refusal(), pb::KEYSPACE_REFUSAL_FOREIGN_LEASE);
+  expire.set_term(2);
+  EXPECT_EQ(Send(Operation::kKeyspaceExpire, expire).state().leases(), 1u);
+  expire.set_term(3);
+  EXPECT_EQ(Send(Operation::kKeyspaceExpire, expire).state().leases(), 0u);
+  Lease(Operation::kKeyspaceGrant, 9);
+  EXPECT_EQ(Send(Operation::kKeyspaceExpire, expire).state().leases(), 1u);
+}
+
+TEST_F(Keyspace, DividesLargeWorkOrRefusesIt) {
+  Lease(Operation::kKeyspaceGrant, 1);
+  TxnRequest puts;
+  for (int i = 0; i <= 50'000; ++i) {
+    puts.MergeFrom(PutOf(absl::StrCat("k", i), "", 1));
+    if (i % 10'000 != 0) continue;
+    ASSERT_TRUE(Write({puts}).decisions(0).changed());
+    puts.Clear();
+  }
+  EXPECT_EQ(List({}, ~uint64_t{0}).size(), 50'001u);
+  const pb::KeyspaceResult crowded = Write({DeletionOf("k", "l"), DeletionOf("k0", "")});
+  EXPECT_EQ(crowded.decisions(0).refusal(), pb::KEYSPACE_REFUSAL_TOO_LARGE);
+  EXPECT_TRUE(crowded.decisions(1).changed());
+  Write({PutOf("k0", "", 1)});
+  const pb::KeyspaceResult first = Lease(Operation::kKeyspaceRevoke, 1);
+  EXPECT_TRUE(first.more());
+  EXPECT_EQ(first.state().keys(), 1u);
+  const uint64_t revision = first.state().revision();
+  EXPECT_EQ(Changes(revision, 0)[revision].size(), 50'000u);
+  EXPECT_EQ(Lease(Operation::kKeyspaceRevoke, 1).state().leases(), 0u);
+  Compact(static_cast<int64_t>(revision) + 1);
+  int sweeps = 1;
+  while (Sweep().more()) ++sweeps;
+  EXPECT_GT(sweeps, 60);
+  EXPECT_EQ(Rows().size(), 5u);  // The last deletion and the value that it ended are left.
+}
+
+TEST_F(Keyspace, ServesALoadOnlyAfterItsEndAndAboveItsRevisions) {
+  pb::KeyspaceLoad load;
+  load.set_step(pb::KeyspaceLoad::STEP_BEGIN);
+  Send(Operation::kKeyspaceLoad, load);
+  KeyValue key;
+  key.set_key("a");
+  key.set_create_revision(5);
+  key.set_mod_revision(70);
+  key.set_version(3);
+  key.set_lease(4);
+  load.set_step(pb::KeyspaceLoad::STEP_ADD);
+  load.add_keys(key.SerializeAsString());
+  EXPECT_EQ(Send(Operation::kKeyspaceLoad, load).refusal(), pb::KEYSPACE_REFUSAL_LEASE_NOT_FOUND);
+  load.add_leases()->set_id(4);
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(Send(Operation::kKeyspaceLoad, load).state().bytes(), 1u);
+  EXPECT_EQ(Write({PutOf("b", "")}).decisions(0).refusal(), pb::KEYSPACE_REFUSAL_LOADING);
+  load.set_step(pb::KeyspaceLoad::STEP_END);
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_EQ(Send(Operation::kKeyspaceLoad, load).state().swept(), 70 + kSkippedRevisions);
+  }
+  EXPECT_EQ(List({}, 1), Strings{key.SerializeAsString()});
+  load.set_step(pb::KeyspaceLoad::STEP_BEGIN);
+  EXPECT_EQ(Apply(Operation::kKeyspaceLoad, load).code, OutcomeCode::kFailedPrecondition);
+  EXPECT_EQ(Lease(Operation::kKeyspaceRevoke, 4).state().keys(), 0u);
+}
+
+TEST_F(Keyspace, SweepsTheHistoryBelowASkip) {
+  Write({PutOf("a", "2"), PutOf("a", "3")});
+  ASSERT_TRUE(SkipKeyspaceRevisions(scope_, scope_.floor, 100, &edits_).ok());
+  EXPECT_EQ(Write({PutOf("b", "")}).decisions(0).began(), 103u);
+  EXPECT_EQ(Changes(103, 0).begin()->first, 104);
+  EXPECT_EQ(Sweep().state().bytes(), 3u);
+}
+
+}  // namespace
+}  // namespace rasputin::kv
