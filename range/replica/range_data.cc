@@ -82,7 +82,6 @@ void RangeData::OnDescriptor() {
 
 absl::StatusOr<kv::Outcome> RangeData::Apply(consensus::Instant now, consensus::Term term,
                                              const kv::Command& command, kv::IndexedBatch* batch) {
-  scope_.term = term.value();
   switch (command.operation) {
     case kv::Operation::kPrepare:
       if (locks_ == nullptr) SetLocks(std::make_unique<kv::LockTable>());
@@ -101,6 +100,7 @@ absl::StatusOr<kv::Outcome> RangeData::Apply(consensus::Instant now, consensus::
     case kv::Operation::kClientLeaseEnd:
       return client_leases_.Apply(now, term, scope_, command, batch);
     default:
+      scope_.term = term.value();
       return kv::TypeOf(scope_).Apply(scope_, command, batch);
   }
 }
