@@ -37,6 +37,8 @@ enum class EtcdError : uint8_t {
   kNoLeader,
   kTimeout,
   kStopped,
+  kStreamIsSorted,
+  kStreamIsFiltered,
 };
 
 CallResult EtcdRefusal(EtcdError error);

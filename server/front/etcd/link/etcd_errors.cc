@@ -1,0 +1,161 @@
+// See etcd_errors.h.
+
+#include "server/front/etcd/link/etcd_errors.h"
+
+#include <glog/logging.h>
+
+#include <cstddef>
+#include <iterator>
+#include <string>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "google/rpc/status.pb.h"
+#include "rasputin/v1/error.pb.h"
+#include "server/front/calls/call_status.h"
+
+namespace rasputin::server {
+namespace {
+
+using Code = absl::StatusCode;
+namespace reasons = ::rasputin::v1;
+
+constexpr char kEtcdPrefix[] = "etcdserver: ";
+// A range that refuses a write for lack of room begins its message with these words [C-8].
+constexpr char kFullDiskPrefix[] = "the disk of store ";
+
+struct Wording {
+  EtcdError error;
+  Code code;
+  const char* text;
+  reasons::ErrorReason reason = reasons::ERROR_REASON_INVALID_ARGUMENT;
+};
+
+constexpr Wording kWordings[] = {
+    {EtcdError::kEmptyKey, Code::kInvalidArgument, "etcdserver: key is not provided"},
+    {EtcdError::kKeyNotFound, Code::kInvalidArgument, "etcdserver: key not found"},
+    {EtcdError::kValueProvided, Code::kInvalidArgument, "etcdserver: value is provided"},
+    {EtcdError::kLeaseProvided, Code::kInvalidArgument, "etcdserver: lease is provided"},
+    {EtcdError::kTooManyOperations, Code::kInvalidArgument,
+     "etcdserver: too many operations in txn request"},
+    {EtcdError::kDuplicateKey, Code::kInvalidArgument,
+     "etcdserver: duplicate key given in txn request"},
+    {EtcdError::kInvalidSortOption, Code::kInvalidArgument, "etcdserver: invalid sort option"},
+    {EtcdError::kCompacted, Code::kOutOfRange,
+     "etcdserver: mvcc: required revision has been compacted", reasons::ERROR_REASON_HISTORY_GONE},
+    {EtcdError::kFutureRevision, Code::kOutOfRange,
+     "etcdserver: mvcc: required revision is a future revision"},
+    {EtcdError::kNoSpace, Code::kResourceExhausted, "etcdserver: mvcc: database space exceeded",
+     reasons::ERROR_REASON_QUOTA_EXCEEDED},
+    {EtcdError::kLeaseNotFound, Code::kNotFound, "etcdserver: requested lease not found",
+     reasons::ERROR_REASON_NOT_FOUND},
+    {EtcdError::kLeaseExists, Code::kFailedPrecondition, "etcdserver: lease already exists",
+     reasons::ERROR_REASON_ALREADY_EXISTS},
+    {EtcdError::kLeaseTtlTooLarge, Code::kOutOfRange, "etcdserver: too large lease TTL"},
+    {EtcdError::kRequestTooLarge, Code::kInvalidArgument, "etcdserver: request is too large"},
+    {EtcdError::kTooManyRequests, Code::kResourceExhausted, "etcdserver: too many requests",
+     reasons::ERROR_REASON_OVERLOADED},
+    {EtcdError::kUserEmpty, Code::kInvalidArgument, "etcdserver: user name is empty",
+     reasons::ERROR_REASON_UNAUTHENTICATED},
+    {EtcdError::kAuthFailed, Code::kInvalidArgument,
+     "etcdserver: authentication failed, invalid user ID or password",
+     reasons::ERROR_REASON_UNAUTHENTICATED},
+    {EtcdError::kAuthNotEnabled, Code::kFailedPrecondition,
+     "etcdserver: authentication is not enabled", reasons::ERROR_REASON_FAILED_PRECONDITION},
+    {EtcdError::kPermissionDenied, Code::kPermissionDenied, "etcdserver: permission denied",
+     reasons::ERROR_REASON_PERMISSION_DENIED},
+    {EtcdError::kInvalidAuthToken, Code::kUnauthenticated, "etcdserver: invalid auth token",
+     reasons::ERROR_REASON_UNAUTHENTICATED},
+    {EtcdError::kNoLeader, Code::kUnavailable, "etcdserver: no leader",
+     reasons::ERROR_REASON_NOT_LEADER},
+    {EtcdError::kTimeout, Code::kUnavailable, "etcdserver: request timed out",
+     reasons::ERROR_REASON_OUTCOME_UNKNOWN},
+    {EtcdError::kStopped, Code::kUnavailable, "etcdserver: server stopped",
+     reasons::ERROR_REASON_OUTCOME_UNKNOWN},
+    {EtcdError::kStreamIsSorted, Code::kUnimplemented,
+     "RangeStream does not support custom sort orders"},
+    {EtcdError::kStreamIsFiltered, Code::kUnimplemented,
+     "RangeStream does not support revision filters"},
+};
+
+const Wording& WordingOf(EtcdError error) {
+  const auto index = static_cast<size_t>(error);
+  CHECK(index < std::size(kWordings) && kWordings[index].error == error);
+  return kWordings[index];
+}
+
+bool LacksRoom(const CallResult& result, const google::rpc::Status& status) {
+  reasons::ErrorDetail detail;
+  return absl::StartsWith(result.message, kFullDiskPrefix) ||
+         (!status.details().empty() && status.details(0).UnpackTo(&detail) &&
+          detail.reason() == reasons::ERROR_REASON_QUOTA_EXCEEDED);
+}
+
+}  // namespace
+
+CallResult EtcdRefusal(EtcdError error) {
+  const Wording& wording = WordingOf(error);
+  return RefuseCall(wording.code, wording.reason, wording.text);
+}
+
+CallResult EtcdRefusal(storage::v1::KeyspaceRefusal refusal) {
+  CHECK(refusal != storage::v1::KEYSPACE_REFUSAL_UNSPECIFIED);
+  switch (refusal) {
+    case storage::v1::KEYSPACE_REFUSAL_COMPACTED:
+      return EtcdRefusal(EtcdError::kCompacted);
+    case storage::v1::KEYSPACE_REFUSAL_FUTURE_REVISION:
+      return EtcdRefusal(EtcdError::kFutureRevision);
+    case storage::v1::KEYSPACE_REFUSAL_KEY_NOT_FOUND:
+      return EtcdRefusal(EtcdError::kKeyNotFound);
+    case storage::v1::KEYSPACE_REFUSAL_LEASE_NOT_FOUND:
+      return EtcdRefusal(EtcdError::kLeaseNotFound);
+    case storage::v1::KEYSPACE_REFUSAL_LEASE_EXISTS:
+      return EtcdRefusal(EtcdError::kLeaseExists);
+    case storage::v1::KEYSPACE_REFUSAL_FOREIGN_LEASE:
+      return EtcdRefusal(EtcdError::kPermissionDenied);
+    case storage::v1::KEYSPACE_REFUSAL_TOO_LARGE:
+      return EtcdRefusal(EtcdError::kRequestTooLarge);
+    default:  // The keyspace is loading, or the replica is behind.
+      return EtcdRefusal(EtcdError::kNoLeader);
+  }
+}
+
+CallResult EtcdMalformed(absl::string_view why) {
+  return RefuseCall(Code::kInvalidArgument, reasons::ERROR_REASON_INVALID_ARGUMENT,
+                    absl::StrCat(kEtcdPrefix, "malformed request: ", why));
+}
+
+CallResult ToEtcdResult(CallResult result) {
+  if (result.code == Code::kOk || absl::StartsWith(result.message, kEtcdPrefix)) return result;
+  google::rpc::Status status;
+  if (!status.ParseFromString(result.details)) status.Clear();
+  EtcdError error = EtcdError::kTimeout;
+  switch (result.code) {
+    case Code::kUnknown:
+    case Code::kDeadlineExceeded:
+      break;
+    case Code::kUnavailable:
+      error = EtcdError::kNoLeader;
+      break;
+    case Code::kResourceExhausted:
+      error = LacksRoom(result, status) ? EtcdError::kNoSpace : EtcdError::kTooManyRequests;
+      break;
+    case Code::kPermissionDenied:
+      error = EtcdError::kPermissionDenied;
+      break;
+    case Code::kUnauthenticated:
+      error = EtcdError::kInvalidAuthToken;
+      break;
+    default:
+      return result;
+  }
+  CallResult translated = EtcdRefusal(error);
+  if (status.details().empty()) return translated;
+  // Go's gRPC takes the code and the text from the details, so they must be etcd's there too.
+  status.set_code(static_cast<int>(translated.code));
+  status.set_message(translated.message);
+  translated.details = status.SerializeAsString();
+  return translated;
+}
+
+}  // namespace rasputin::server
