@@ -33,6 +33,18 @@ class EtcdCalls::Impl {
     return keys.get();
   }
 
+  // A node without a replica cannot tell, so its calls go on. The two streams wait longer for a
+  // leader, by their own rules.
+  bool LacksLeader(const ClockReading& now, const ClientCall& call) const {
+    if (call.method == Method::kEtcdWatch || call.method == Method::kEtcdLeaseKeepAlive) {
+      return false;
+    }
+    const range::RangeDescriptor* const range = keyspaces.RangeOf(call.keyspace);
+    if (range == nullptr) return false;
+    const auto replica = keyspaces.store().FindReplica(now, RangeId(range->range_id()));
+    return replica.has_value() && !replica->leader_store.IsSet();
+  }
+
   void Begin(const ClockReading& now, CallId id, ClientCall call,
              const type::v1::Collection& keyspace) {
     const Caller* const caller = keyspaces.calls().CallerOf(id);
@@ -40,6 +52,9 @@ class EtcdCalls::Impl {
     if (call.method < Method::kKeyspaceDescribe && caller != nullptr && caller->sight != nullptr &&
         !caller->sight->ShowsCollection(keyspace.name())) {
       return keyspaces.calls().Finish(id, EtcdRefusal(EtcdError::kPermissionDenied));
+    }
+    if (call.needs_leader && LacksLeader(now, call)) {
+      return keyspaces.calls().Finish(id, EtcdRefusal(EtcdError::kNoLeader));
     }
     EtcdService* const service = ServiceOf(call.method);
     service->Start(now, id, std::move(call), keyspace);

@@ -1,7 +1,7 @@
 // Takes the calls that concern keyspaces of etcd, and hands each to its service.
 //
-// It resolves the keyspace first, and refuses a caller without any grant on it. The class is
-// deterministic and not thread-safe.
+// It resolves the keyspace first, and refuses a caller without any grant on it. It also refuses a
+// call with `hasleader` while no leader is known. The class is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_ETCD_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_ETCD_CALLS_H_

@@ -56,6 +56,10 @@ KeyspaceReply<Message> WithRefusal(KeyspaceReply<Message> reply) {
 
 }  // namespace
 
+uint64_t EtcdClusterId(uint64_t cluster_id, uint64_t keyspace) {
+  return Scramble(Scramble(cluster_id) ^ keyspace) | 1;
+}
+
 storage::v1::KeyspaceInterval IntervalOfKeys(absl::string_view key, absl::string_view range_end) {
   storage::v1::KeyspaceInterval keys;
   keys.set_start(key.data(), key.size());
@@ -219,7 +223,7 @@ void Keyspaces::FillHeader(uint64_t keyspace, uint64_t revision,
   const auto found = state_->reports.find(keyspace);
   const uint64_t term = found == state_->reports.end() ? 0 : found->second.state.term();
   // Clients take a 0 in any of these for a missing field.
-  header->set_cluster_id(Scramble(Scramble(manifest.cluster_id()) ^ keyspace) | 1);
+  header->set_cluster_id(EtcdClusterId(manifest.cluster_id(), keyspace));
   header->set_member_id(manifest.store_id());
   header->set_revision(static_cast<int64_t>(revision));
   header->set_raft_term(std::max<uint64_t>(term, 1));

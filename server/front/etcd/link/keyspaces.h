@@ -25,7 +25,8 @@
 
 namespace rasputin::server {
 
-// A unary call of etcd's API is answered within this time, unless it waits for a lock.
+// A unary call of etcd's API is answered within this time, unless it waits for a lock. A call that
+// reads several pages has this time for each of them.
 inline constexpr Duration kEtcdCallDuration = std::chrono::seconds(7);
 
 // Holds either an answer, or in `error` the result that the client is to get.
@@ -35,6 +36,8 @@ struct KeyspaceReply {
   Message message;
 };
 
+// Returns the cluster id in the headers of a keyspace of this cluster.
+uint64_t EtcdClusterId(uint64_t cluster_id, uint64_t keyspace);
 // Turns etcd's `key` and `range_end` into an interval. It is empty if its end is not empty and does
 // not lie above its start.
 storage::v1::KeyspaceInterval IntervalOfKeys(absl::string_view key, absl::string_view range_end);
@@ -59,7 +62,8 @@ class Keyspaces {
   void Resolve(const ClockReading& now, CallId id, uint64_t keyspace, Instant deadline,
                Items::Resolved then);
 
-  // These judge the caller of an open call. An anonymous one may do everything.
+  // These judge the caller of an open call. An anonymous one may do everything, and the caller
+  // of a call that has gone may do nothing.
   bool MayRead(CallId id, const Collection& collection,
                const storage::v1::KeyspaceInterval& keys) const;
   bool MayWrite(CallId id, const Collection& collection,
@@ -84,7 +88,8 @@ class Keyspaces {
 
   // Keeps the state if it is newer than the known one.
   void Note(uint64_t keyspace, const storage::v1::KeyspaceState& state);
-  // Returns the highest revision that was noted, or 0. No client of this node has seen a higher one.
+  // Returns the highest revision that was noted, or 0. No client of this node has seen a higher
+  // one.
   uint64_t Shown(uint64_t keyspace) const;
   void FillHeader(uint64_t keyspace, uint64_t revision, etcdserverpb::ResponseHeader* header) const;
   // Returns the keyspace's range if it is cached, or else null. Do not keep the pointer.

@@ -1,0 +1,81 @@
+// See txn_combiner.h.
+
+#include "server/front/etcd/keys/txn_combiner.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <optional>
+
+#include "absl/strings/cord.h"
+#include "api/wire/flat_fields.h"
+#include "kv/format/wire.h"
+
+namespace rasputin::server {
+namespace {
+
+// The sizes of the message must have been computed since its last change.
+void AppendMeasured(uint32_t field, const google::protobuf::MessageLite& message,
+                    std::string* out) {
+  const auto bytes = static_cast<size_t>(message.GetCachedSize());
+  kv::AppendBytesHeader(field, bytes, out);
+  out->resize(out->size() + bytes);
+  message.SerializeWithCachedSizesToArray(
+      reinterpret_cast<uint8_t*>(out->data() + out->size() - bytes));
+}
+
+}  // namespace
+
+// The request is encoded anew, so the keyspace executes exactly what the checks have seen.
+void TxnCombiner::Add(const ClockReading& now, uint64_t keyspace,
+                      const storage::v1::KeyspaceCaller& caller,
+                      const etcdserverpb::TxnRequest& request, const EtcdTxnTraits& traits,
+                      Instant deadline, Decided decided) {
+  using storage::v1::KeyspaceWrite;
+  CHECK(traits.writes && traits.decision_bytes <= kEtcdDecisionsBytesMax);
+  size_t bytes = 0;
+  for (const size_t part : {caller.ByteSizeLong(), request.ByteSizeLong()}) {
+    bytes += api::FieldHeadBytes(part) + part;
+  }
+  // A scan may take all the work that one command is allowed.
+  const bool is_alone = traits.scans || bytes > kCommandBytesMax;
+  Joined own;
+  Joined& joined = is_alone ? own : open_[{keyspace, traits.puts}];
+  if (!joined.waiting.empty() &&
+      (joined.waiting.size() == kTransactionsMax || joined.body.size() + bytes > kCommandBytesMax ||
+       joined.decision_bytes + traits.decision_bytes > kEtcdDecisionsBytesMax)) {
+    Send(now, keyspace, std::exchange(joined, {}));
+  }
+  kv::AppendBytesHeader(KeyspaceWrite::kTransactionsFieldNumber, bytes, &joined.body);
+  AppendMeasured(KeyspaceWrite::Transaction::kCallerFieldNumber, caller, &joined.body);
+  AppendMeasured(KeyspaceWrite::Transaction::kRequestFieldNumber, request, &joined.body);
+  joined.decision_bytes += traits.decision_bytes;
+  joined.deadline = std::max(joined.deadline, deadline);
+  joined.waiting.push_back(std::move(decided));
+  if (is_alone) Send(now, keyspace, std::move(own));
+}
+
+bool TxnCombiner::Run(const ClockReading& now) {
+  if (open_.empty()) return false;
+  for (auto& [lane, joined] : std::exchange(open_, {})) Send(now, lane.first, std::move(joined));
+  return true;
+}
+
+void TxnCombiner::Send(const ClockReading& now, uint64_t keyspace, Joined joined) {
+  auto on_result = [waiting = std::move(joined.waiting)](
+                       const ClockReading& when, KeyspaceReply<storage::v1::KeyspaceResult> reply) {
+    auto& decisions = *reply.message.mutable_decisions();
+    if (reply.error.has_value()) {
+      for (const Decided& decided : waiting) decided(when, {reply.error, {}});
+      return;
+    }
+    CHECK_EQ(static_cast<size_t>(decisions.size()), waiting.size())
+        << "[E-8] each transaction has a decision";
+    auto decision = decisions.begin();
+    for (const Decided& decided : waiting) decided(when, {std::nullopt, std::move(*decision++)});
+  };
+  keyspaces_->Write(now, keyspace, kv::Operation::kKeyspaceWrite,
+                    absl::Cord(std::move(joined.body)), joined.deadline, std::move(on_result));
+}
+
+}  // namespace rasputin::server

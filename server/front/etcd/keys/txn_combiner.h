@@ -1,0 +1,60 @@
+// Joins the writing transactions of one turn into few commands, each with one request id [E-8].
+//
+// Each transaction keeps its own caller, decision and revision. A command has the latest deadline
+// of its transactions. The class is deterministic and not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_ETCD_KEYS_TXN_COMBINER_H_
+#define RASPUTIN_SERVER_FRONT_ETCD_KEYS_TXN_COMBINER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "etcd/rpc.pb.h"
+#include "rasputin/storage/v1/keyspace.pb.h"
+#include "server/front/etcd/keys/key_checks.h"
+#include "server/front/etcd/link/keyspaces.h"
+
+namespace rasputin::server {
+
+class TxnCombiner {
+ public:
+  using Decided = Keyspaces::Then<storage::v1::KeyspaceDecision>;
+
+  static constexpr size_t kTransactionsMax = 64;
+  // A larger transaction travels alone.
+  static constexpr size_t kCommandBytesMax = 256 << 10;
+
+  // `keyspaces` must outlive the object.
+  explicit TxnCombiner(Keyspaces* keyspaces) : keyspaces_(keyspaces) {}
+
+  // `decided` runs exactly once, and later. It must look at the decision's refusal itself.
+  void Add(const ClockReading& now, uint64_t keyspace, const storage::v1::KeyspaceCaller& caller,
+           const etcdserverpb::TxnRequest& request, const EtcdTxnTraits& traits, Instant deadline,
+           Decided decided);
+  // Sends all that was added. Returns true if there was anything.
+  bool Run(const ClockReading& now);
+  bool HasWork() const { return !open_.empty(); }
+
+ private:
+  struct Joined {
+    std::string body;  // An encoded KeyspaceWrite.
+    size_t decision_bytes = 0;
+    Instant deadline = Instant::min();
+    std::vector<Decided> waiting;
+  };
+
+  void Send(const ClockReading& now, uint64_t keyspace, Joined joined);
+
+  Keyspaces* const keyspaces_;
+  // The key is the keyspace, and whether the command puts. A full disk refuses such a command, but
+  // must not refuse deletions.
+  std::map<std::pair<uint64_t, bool>, Joined> open_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_ETCD_KEYS_TXN_COMBINER_H_
