@@ -21,12 +21,17 @@ ReadServer::ReadServer(Clock* clock, ReplicaTable* replicas, Outbox* outbox)
     : clock_(clock), replicas_(replicas), outbox_(outbox) {
   replicas_->OnDrop([this](Replica* replica) {
     EraseReplica(replica, &reading_);
+    held_.Forget(replica, outbox_->answers());
     RevokeReadPermit(replica);
   });
 }
 
 absl::Status ReadServer::Serve(const ClockReading& now) {
   replicas_->context().read_jobs.AdmitQueued();
+  for (Replica* replica : held_.Release(now, outbox_->answers())) {
+    Enqueue(replica);
+    replicas_->Wake(replica);
+  }
   if (reading_.empty()) return absl::OkStatus();
   std::sort(reading_.begin(), reading_.end(),
             [](const Replica* a, const Replica* b) { return a->range() < b->range(); });
@@ -53,6 +58,7 @@ absl::Status ReadServer::Serve(const ClockReading& now) {
       if (read.by_lease && request.operation == kv::Operation::kGet) {
         GrantReadPermit(now, request.body, replicas_->context(), &replica);
       }
+      if (request.operation == kv::Operation::kKeyspaceChanges && held_.Hold(now, &read)) continue;
       outbox_->answers()->push_back(std::move(read.answer));
     } else if (same_range) {
       replica.RequeueRead(std::move(read));
@@ -68,7 +74,8 @@ absl::Status ReadServer::Serve(const ClockReading& now) {
 
 Instant ReadServer::NextDeadline() const {
   if (replicas_->context().read_jobs.CanAdmitQueued()) return Instant::min();
-  return reading_.empty() ? Instant::max() : replicas_->context().turn_began + kRetryInterval;
+  if (reading_.empty()) return held_.NextDeadline();
+  return std::min<Instant>(held_.NextDeadline(), replicas_->context().turn_began + kRetryInterval);
 }
 
 }  // namespace rasputin::range

@@ -13,6 +13,7 @@
 #include "range/replica/replica.h"
 #include "range/state/outbox.h"
 #include "range/state/replica_table.h"
+#include "range/turn/held_reads.h"
 #include "range/types/ports.h"
 
 namespace rasputin::range {
@@ -36,6 +37,7 @@ class ReadServer {
   Outbox* const outbox_;
 
   std::vector<Replica*> reading_;
+  HeldReads held_;
 };
 
 }  // namespace rasputin::range
