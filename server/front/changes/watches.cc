@@ -31,9 +31,9 @@ uint64_t MemoryOf(const CollectionInterval& interval) {
 void Watches::Start(const ClockReading& now, CallId id, CollectionInterval interval, uint64_t after,
                     Instant deadline) {
   const SubscriptionOptions& options = context_->options();
-  if (watches_.size() >= options.watches_max || context_->IsMemoryFull()) {
+  if (context_->counters->watches >= options.watches_max || context_->IsMemoryFull()) {
     const std::string message = absl::StrCat(
-        "this node has ", watches_.size(), " watches, and ", context_->counters->bytes,
+        "this node has ", context_->counters->watches, " watches, and ", context_->counters->bytes,
         " bytes for them and its subscriptions; the limits are ", options.watches_max, " and ",
         options.memory_bytes, ": watch at another node, or fewer and wider intervals");
     return ended_(id, ChangeFailure(Outcome::kOverloaded, message));

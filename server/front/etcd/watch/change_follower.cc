@@ -1,0 +1,130 @@
+// See change_follower.h.
+
+#include "server/front/etcd/watch/change_follower.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <utility>
+
+#include "server/front/calls/call_status.h"
+#include "server/front/calls/items.h"
+#include "server/front/etcd/link/etcd_errors.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr uint64_t kFollowedBytes = 1 << 20;
+// A larger revision is not kept, so each watch reads its own part of it from rows.
+constexpr uint64_t kFollowedRevisionBytesMax = 16 << 20;
+constexpr Duration kFollowRetryPause = std::chrono::milliseconds(50);
+// The leader is read for so long after the own replica was found to lag.
+constexpr Duration kFollowLeaderFor = std::chrono::seconds(8);
+// A message costs far more than an event in it. So after waking many watches, the next read waits
+// for about as long as their messages take, and brings more events for each.
+constexpr uint64_t kUnpacedWatchesMax = 64;
+constexpr Duration kPacePerWatch = std::chrono::microseconds(20);
+constexpr Duration kPaceMax = std::chrono::milliseconds(25);
+
+}  // namespace
+
+void ChangeFollower::Start(const ClockReading& now, uint64_t position) {
+  CHECK(position_ == 0 && position != 0);
+  SkipTo(position);
+  Send(now);
+}
+
+void ChangeFollower::Send(const ClockReading& now) {
+  if (skipped_ == 0) with_previous_ = sink_->WantsPrevious();
+  storage::v1::KeyspaceRead read;
+  read.set_any_replica(now.boot >= at_leader_until_);
+  storage::v1::KeyspaceChangesRead& changes = *read.mutable_changes();
+  changes.set_from(position_ + 1);
+  changes.set_skipped(skipped_);
+  changes.set_bytes_wanted(kFollowedBytes);
+  changes.set_with_previous(with_previous_);
+  changes.set_wait_us(range::kWaitMax / std::chrono::microseconds(1));
+  const Duration attempt = context_.keyspaces->items().options().attempt_wait;
+  RangeCall call = Keyspaces::NewRead(context_.keyspace, kv::Operation::kKeyspaceChanges,
+                                      absl::Cord(read.SerializeAsString()),
+                                      now.boot + range::kWaitMax + 2 * attempt);
+  call.any_replica = read.any_replica();
+  ++context_.counters().reads;
+  context_.dispatcher().Send(
+      now, std::move(call),
+      guard_([this, shown = context_.Shown()](const ClockReading& when, RangeAnswer answer) {
+        OnAnswer(when, shown, std::move(answer));
+      }));
+}
+
+void ChangeFollower::SendAfter(const ClockReading& now, Duration pause) {
+  context_.dispatcher().After(now, pause, guard_([this](const ClockReading& when) { Send(when); }));
+}
+
+void ChangeFollower::OnAnswer(const ClockReading& now, uint64_t shown, RangeAnswer answer) {
+  const auto found = DecodeRangeAnswer<storage::v1::KeyspaceAnswer>(&answer);
+  std::optional<std::vector<WatchEvent>> events = DecodeWatchEvents(found);
+  range::Response& response = answer.response;
+  if (!events.has_value()) {
+    response.outcome = range::Outcome::kDataLoss;
+    response.message = "a store sent malformed events; watch again";
+  }
+  if (IsNotExecuted(response.outcome) && !answer.wrong_collection) {
+    at_leader_until_ = Instant::min();
+    return SendAfter(now, kFollowRetryPause);
+  }
+  if (response.outcome != range::Outcome::kOk) {
+    failure_ = ToEtcdResult(ToCallResult(answer, context_.keyspaces->items().router()));
+    return;
+  }
+  const uint64_t revision = found.state().revision();
+  context_.keyspaces->Note(context_.keyspace, found.state());
+  if (found.refusal() == storage::v1::KEYSPACE_REFUSAL_COMPACTED && revision > position_) {
+    SkipTo(revision);
+    return Send(now);
+  }
+  if (found.refusal() != storage::v1::KEYSPACE_REFUSAL_UNSPECIFIED) {
+    return SendAfter(now, range::kWaitMax);
+  }
+  if (revision <= position_) {
+    // The replica has waited in vain for a revision that existed before it was asked.
+    if (revision < shown) at_leader_until_ = now.boot + kFollowLeaderFor;
+    return Send(now);
+  }
+  const uint64_t woken = Take(found, *std::move(events));
+  if (woken <= kUnpacedWatchesMax || position_ < revision) return Send(now);
+  SendAfter(now, std::min<Duration>(kPacePerWatch * static_cast<int64_t>(woken), kPaceMax));
+}
+
+uint64_t ChangeFollower::Take(const storage::v1::KeyspaceAnswer& answer,
+                              std::vector<WatchEvent> events) {
+  CHECK_GT(answer.revision(), position_);
+  partial_.insert(partial_.end(), std::make_move_iterator(events.begin()),
+                  std::make_move_iterator(events.end()));
+  skipped_ = answer.skipped();
+  uint64_t woken = 0;
+  if (const uint64_t through = answer.revision() - 1; through > position_) {
+    const auto end = std::partition_point(partial_.begin(), partial_.end(),
+                                          [&](const auto& one) { return one.revision <= through; });
+    std::vector<WatchEvent> whole(std::make_move_iterator(partial_.begin()),
+                                  std::make_move_iterator(end));
+    partial_.erase(partial_.begin(), end);
+    position_ = through;
+    woken = sink_->OnEvents(std::move(whole), through, with_previous_);
+  }
+  uint64_t bytes = 0;
+  for (const WatchEvent& event : partial_) bytes += event.MemoryBytes();
+  if (bytes > kFollowedRevisionBytesMax) SkipTo(position_ + 1);
+  return woken;
+}
+
+void ChangeFollower::SkipTo(uint64_t position) {
+  position_ = position;
+  partial_.clear();
+  skipped_ = 0;
+  sink_->OnGap(position);
+}
+
+}  // namespace rasputin::server

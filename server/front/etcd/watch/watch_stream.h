@@ -1,0 +1,105 @@
+// One call of Watch: its requests, its watches and the order of its responses.
+//
+// A response is made only when the client has taken the earlier ones. Requests are executed in
+// their order, ahead of waiting events. The class does not end its call, and is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_ETCD_WATCH_WATCH_STREAM_H_
+#define RASPUTIN_SERVER_FRONT_ETCD_WATCH_WATCH_STREAM_H_
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/strings/cord.h"
+#include "etcd/rpc.pb.h"
+#include "server/front/etcd/watch/keyspace_feed.h"
+
+namespace rasputin::server {
+
+class WatchStream {
+ public:
+  // `wake` asks for a call of Run, and may be called after the stream is destroyed. The feed must
+  // outlive the stream.
+  WatchStream(const ClockReading& now, CallId id, ClientCall call, type::v1::Collection keyspace,
+              KeyspaceFeed* feed, std::function<void()> wake);
+  WatchStream(const WatchStream&) = delete;
+  WatchStream& operator=(const WatchStream&) = delete;
+  ~WatchStream();
+
+  // Reports that the client has taken a response, or sent a request, or both.
+  void Resume();
+  // Sends what can be sent, until `*steps` is used up. It wakes itself if work is left.
+  void Run(const ClockReading& now, int64_t* steps);
+  // Call this once a second.
+  void Tick(const ClockReading& now);
+  // Once this is set, the call is to end with it.
+  const std::optional<CallResult>& failure() const { return failure_; }
+
+ private:
+  struct Watch : KeyspaceFeed::Watch {
+    bool fragments = false;
+    bool notifies = false;  // It wants to hear of progress while it is idle.
+    bool is_idle = true;    // It has had no event since the last time for such a notice.
+  };
+  using Watches = std::map<int64_t, Watch>;
+
+  // These three return false if they had nothing to do.
+  bool ExecuteRequest(const ClockReading& now);
+  bool SendEvents(const ClockReading& now, int64_t* steps);
+  bool SendProgress();
+
+  void TakeRequests(const ClockReading& now);
+  void Create(const etcdserverpb::WatchCreateRequest& request);
+  // Returns why the watch cannot be made, or an empty text.
+  std::string CheckCreation(const etcdserverpb::WatchCreateRequest& request,
+                            const storage::v1::KeyspaceInterval& keys) const;
+  void End(Watches::iterator watch, uint64_t revision, uint64_t compacted, std::string reason);
+  void SendBatch(int64_t id, const Watch& watch, const WatchBatch& batch);
+  // Sets `ceiling_` if all watches can soon stand at the feed's position.
+  void PrepareProgress();
+  void LiftCeiling();
+  etcdserverpb::WatchResponse NewResponse(int64_t id, uint64_t revision) const;
+  void Send(const etcdserverpb::WatchResponse& response, const absl::Cord& events = {});
+
+  const CallId id_;
+  CallCompletion* const completion_;
+  const Instant deadline_;
+  const bool needs_leader_;
+  const type::v1::Collection keyspace_;
+  KeyspaceFeed* const feed_;
+  const WatchContext context_;
+  const std::function<void()> wake_;
+
+  std::optional<absl::Cord> first_request_;
+  bool may_have_input_ = true;
+  bool input_ended_ = false;
+  std::deque<etcdserverpb::WatchRequest> requests_;
+  uint64_t ticket_ = 0;  // The requests wait for this answer of the probe.
+  uint64_t shown_ = 0;   // The node had shown this revision when they came [E-9].
+
+  Watches watches_;
+  int64_t next_id_ = 0;
+  std::deque<int64_t> ready_;  // It has all ready watches but the deferred ones, and stale ids.
+
+  // [E-12] Each requested progress must name at least its revision here.
+  std::deque<uint64_t> progress_wanted_;
+  int64_t last_loading_ = 0;  // This watch was the last one whose reading of rows put it off.
+  // While this is set, no watch passes it, so that constant writes cannot put off the progress.
+  std::optional<uint64_t> ceiling_;
+  std::vector<int64_t> deferred_;  // These ready watches have reached the ceiling.
+  bool awaits_advance_ = false;
+  Instant notify_at_;
+
+  std::deque<absl::Cord> unsent_;  // It keeps the fragments of a response together.
+  bool blocked_ = false;
+  std::optional<CallResult> failure_;
+  CallbackGuard guard_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_ETCD_WATCH_WATCH_STREAM_H_
