@@ -10,6 +10,7 @@
 #include "kv/history/row_reader.h"
 #include "kv/range_state/range_scope.h"
 #include "range/client_leases/countdowns.h"
+#include "range/client_leases/keyspace_countdowns.h"
 #include "rasputin/storage/v1/client_lease.pb.h"
 
 namespace rasputin::range {
@@ -21,6 +22,22 @@ using storage::v1::ClientLeaseResult;
 
 kv::Outcome Malformed() {
   return {kv::OutcomeCode::kInvalidArgument, {}, "the request about client leases is malformed"};
+}
+
+kv::Outcome Unsettled() {
+  return {kv::OutcomeCode::kResourceExhausted,
+          {},
+          "the leader has yet to apply its log; not executed, try again"};
+}
+
+bool IsWellFormed(const storage::v1::KeyspaceLeaseRead& read) {
+  using Read = storage::v1::KeyspaceLeaseRead;
+  constexpr uint64_t kPeriodMsMax = 3'600'000;
+  if (read.kind() == Read::KIND_LIST_DUE) {
+    return read.period_ms() > 0 && read.period_ms() <= kPeriodMsMax;
+  }
+  return (read.kind() == Read::KIND_DESCRIBE || read.kind() == Read::KIND_KEEP_ALIVE) &&
+         read.ids_size() <= ClientLeaseKeeper::kKeyspaceIdsMax;
 }
 
 absl::StatusOr<kv::Outcome> ToOutcome(const absl::Status& status, const ClientLeaseResult& result) {
@@ -79,11 +96,7 @@ absl::StatusOr<kv::Outcome> ClientLeaseKeeper::Read(const Moment& moment,
                                                     const kv::Engine& engine) {
   ClientLeaseRead read;
   if (!read.ParseFromString(std::string(request))) return Malformed();
-  if (!moment.settled) {
-    return kv::Outcome{kv::OutcomeCode::kResourceExhausted,
-                       {},
-                       "the leader has yet to apply its log; not executed, try again"};
-  }
+  if (!moment.settled) return Unsettled();
   ClientLeaseResult result;
   switch (read.kind()) {
     case ClientLeaseRead::KIND_LIST_ATTACHMENTS:
@@ -120,6 +133,27 @@ absl::StatusOr<kv::Outcome> ClientLeaseKeeper::Read(const Moment& moment,
 
 void ClientLeaseKeeper::OnBoundsChanged(const kv::RangeScope& scope) {
   if (countdowns_ != nullptr) countdowns_->OnBoundsChanged(scope);
+}
+
+void ClientLeaseKeeper::OnKeyspaceCommand(consensus::Instant now, consensus::Term term,
+                                          const kv::Command& command) {
+  if (keyspace_ != nullptr && keyspace_->term() < term) keyspace_.reset();
+  if (keyspace_ != nullptr) keyspace_->OnCommand(now, command);
+}
+
+absl::StatusOr<kv::Outcome> ClientLeaseKeeper::ReadKeyspace(const Moment& moment,
+                                                            const kv::RangeScope& scope,
+                                                            const absl::Cord& request,
+                                                            const kv::Engine& engine) {
+  storage::v1::KeyspaceLeaseRead read;
+  if (!read.ParseFromString(std::string(request)) || !IsWellFormed(read)) return Malformed();
+  if (!moment.settled) return Unsettled();
+  if (keyspace_ == nullptr || keyspace_->term() != moment.term) {
+    keyspace_ = std::make_unique<KeyspaceCountdowns>(moment.term, moment.clock_rate_error_max);
+  }
+  const auto answer = keyspace_->Answer(moment.now, scope, read, engine);
+  if (!answer.ok()) return answer.status();
+  return kv::Outcome{kv::OutcomeCode::kOk, absl::Cord(answer->SerializeAsString()), ""};
 }
 
 }  // namespace rasputin::range

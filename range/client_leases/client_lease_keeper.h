@@ -1,8 +1,9 @@
 // Serves the operations of client leases at one replica, and counts their time while it leads.
 //
 // The keeper has no timer and proposes nothing: the front end asks it which leases are due [T-25].
-// It takes the room of one pointer until a leader is asked about a lease. It is deterministic and
-// not thread-safe.
+// It also counts for the leases of a keyspace [E-13], whose commands their type applies. It takes
+// the room of two pointers until a leader is asked about a lease. It is deterministic and not
+// thread-safe.
 
 #ifndef RASPUTIN_RANGE_CLIENT_LEASES_CLIENT_LEASE_KEEPER_H_
 #define RASPUTIN_RANGE_CLIENT_LEASES_CLIENT_LEASE_KEEPER_H_
@@ -25,6 +26,7 @@ struct RangeScope;
 namespace rasputin::range {
 
 class Countdowns;
+class KeyspaceCountdowns;
 
 class ClientLeaseKeeper {
  public:
@@ -38,6 +40,9 @@ class ClientLeaseKeeper {
     bool settled = false;
     double clock_rate_error_max = 0;
   };
+
+  // A kKeyspaceLeaseRead names at most so many leases.
+  static constexpr int kKeyspaceIdsMax = 4096;
 
   ClientLeaseKeeper();
   ~ClientLeaseKeeper();
@@ -53,8 +58,16 @@ class ClientLeaseKeeper {
   // Call this after each split and each merge, with the new bounds.
   void OnBoundsChanged(const kv::RangeScope& scope);
 
+  // Call this for each command of a keyspace that is applied from a log entry of `term`.
+  void OnKeyspaceCommand(consensus::Instant now, consensus::Term term, const kv::Command& command);
+  // Executes a kKeyspaceLeaseRead, as Read does.
+  absl::StatusOr<kv::Outcome> ReadKeyspace(const Moment& moment, const kv::RangeScope& scope,
+                                           const absl::Cord& request, const kv::Engine& engine);
+
  private:
   std::unique_ptr<Countdowns> countdowns_;
+  // A keyspace never leaves its range [E-17], so no change of bounds concerns these.
+  std::unique_ptr<KeyspaceCountdowns> keyspace_;
 };
 
 }  // namespace rasputin::range

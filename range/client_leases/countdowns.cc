@@ -18,25 +18,19 @@ using storage::v1::ClientLease;
 using storage::v1::ClientLeaseRead;
 using storage::v1::ClientLeaseResult;
 
-constexpr int kListedMax = 512;
+constexpr int kListedMax = CountdownPace::kListedMax;
 constexpr uint64_t kAttachesUntilPruningMin = 16;
 // A lease whose keys cannot be deleted is listed ever less often, down to once in so many periods.
 constexpr uint8_t kRetryPeriodsMax = 4;
-// Leases that run out within this time share a command.
-constexpr Duration kGrain = milliseconds(10);
 
 }  // namespace
 
 Countdowns::Countdowns(consensus::Term term, double clock_rate_error_max)
-    : term_(term), stretch_((1 + clock_rate_error_max) / (1 - clock_rate_error_max)) {}
-
-Duration Countdowns::LifeOf(const ClientLease& lease) const {
-  return std::chrono::ceil<Duration>(milliseconds(lease.ttl_ms()) * stretch_);
-}
+    : term_(term), pace_(clock_rate_error_max) {}
 
 Countdowns::Countdown& Countdowns::Find(Instant now, uint64_t lease_id, const ClientLease& lease) {
   const auto [place, is_new] = by_id_.try_emplace(lease_id);
-  if (is_new) SetDue(lease_id, lease.ended() ? now : now + LifeOf(lease));
+  if (is_new) SetDue(lease_id, lease.ended() ? now : now + pace_.LifeOf(lease.ttl_ms()));
   return place->second;
 }
 
@@ -92,13 +86,15 @@ absl::Status Countdowns::Ask(Instant now, const kv::RangeScope& scope, const Cli
     result->set_state(ClientLeaseResult::STATE_RUN_OUT);
     return absl::OkStatus();
   }
-  if (read.kind() == ClientLeaseRead::KIND_KEEP_ALIVE) SetDue(lease_id, now + LifeOf(lease));
+  if (read.kind() == ClientLeaseRead::KIND_KEEP_ALIVE) {
+    SetDue(lease_id, now + pace_.LifeOf(lease.ttl_ms()));
+  }
   CountAttaches(read, &countdown);
   result->set_state(ClientLeaseResult::STATE_ALIVE);
   *result->mutable_lease() = lease;
   result->set_version((*stored)->version);
   const Duration left = std::max(countdown.due - now, Duration::zero());
-  result->set_remaining_ms(static_cast<uint64_t>(left / stretch_ / milliseconds(1)));
+  result->set_remaining_ms(static_cast<uint64_t>(left / pace_.stretch() / milliseconds(1)));
   return absl::OkStatus();
 }
 
@@ -126,11 +122,8 @@ absl::Status Countdowns::ListDue(Instant now, const kv::RangeScope& scope, Durat
     if (!next.ok()) return next.status();
     unsearched_ = *std::move(next);
   }
-  // After a stall the owners get one period to be heard, but not twice in a row.
-  const bool has_stalled = now > stalled_after_;
-  stalled_after_ = has_stalled ? Instant::max() : now + 2 * period;
   Duration wait = period;
-  if (!has_stalled) {
+  if (pace_.MayList(now, period)) {
     const auto has_due = [&] { return !by_due_.empty() && by_due_.begin()->first <= now; };
     for (int i = 0; i < kListedMax && has_due(); ++i) {
       if (absl::Status status = ListFirst(now, scope, period, engine, result); !status.ok())
@@ -139,7 +132,9 @@ absl::Status Countdowns::ListDue(Instant now, const kv::RangeScope& scope, Durat
     while (!to_prune_.empty() && result->to_prune_size() < kListedMax) {
       result->add_to_prune(to_prune_.extract(to_prune_.begin()).value());
     }
-    if (!by_due_.empty()) wait = std::min(wait, std::max(by_due_.begin()->first - now, kGrain));
+    if (!by_due_.empty()) {
+      wait = std::min(wait, std::max(by_due_.begin()->first - now, CountdownPace::kGrain));
+    }
     if (has_due() || !to_prune_.empty() || unsearched_.has_value()) wait = milliseconds(1);
   }
   result->set_remaining_ms(static_cast<uint64_t>(std::chrono::ceil<milliseconds>(wait).count()));

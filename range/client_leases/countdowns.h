@@ -18,6 +18,7 @@
 #include "consensus/core/types.h"
 #include "kv/engine/engine.h"
 #include "kv/range_state/range_scope.h"
+#include "range/client_leases/countdown_pace.h"
 #include "rasputin/storage/v1/client_lease.pb.h"
 
 namespace rasputin::range {
@@ -55,22 +56,18 @@ class Countdowns {
   // Finds the countdown of a lease, or starts it now.
   Countdown& Find(consensus::Instant now, uint64_t lease_id, const storage::v1::ClientLease& lease);
   void SetDue(uint64_t lease_id, consensus::Instant due);
-  consensus::Duration LifeOf(const storage::v1::ClientLease& lease) const;
   void CountAttaches(const storage::v1::ClientLeaseRead& read, Countdown* countdown);
   absl::Status ListFirst(consensus::Instant now, const kv::RangeScope& scope,
                          consensus::Duration period, const kv::Engine& engine,
                          storage::v1::ClientLeaseResult* result);
 
   const consensus::Term term_;
-  // A time to live is multiplied by this, because this clock may be fast and the client's slow.
-  const double stretch_;
+  CountdownPace pace_;
   std::map<uint64_t, Countdown> by_id_;
   std::set<std::pair<consensus::Instant, uint64_t>> by_due_;
   std::set<uint64_t> to_prune_;
   // From this key on, the range may have leases without a countdown.
   std::optional<std::string> unsearched_ = "";
-  // A listing after this instant means that the leader could not serve for a while.
-  consensus::Instant stalled_after_ = consensus::Instant::max();
 };
 
 }  // namespace rasputin::range

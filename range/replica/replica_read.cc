@@ -98,7 +98,8 @@ absl::StatusOr<kv::Outcome> Replica::Execute(const PendingRequest& read) {
   scope.clock = read.clock;
   scope.scan_passes_max = context_->scan_passes_max;
   scope.empty_spans = context_->empty_spans;
-  if (read.request.operation != Operation::kClientLeaseRead) {
+  if (read.request.operation != Operation::kClientLeaseRead &&
+      read.request.operation != Operation::kKeyspaceLeaseRead) {
     return ExecuteRead(scope, read.request.operation, body, engine);
   }
   ClientLeaseKeeper::Moment moment;
@@ -107,13 +108,19 @@ absl::StatusOr<kv::Outcome> Replica::Execute(const PendingRequest& read) {
   moment.generation = Generation(descriptor_.generation());
   moment.settled = Leads() && applied_.term == moment.term.value();
   moment.clock_rate_error_max = context_->clock_rate_error_max;
+  if (read.request.operation == Operation::kKeyspaceLeaseRead) {
+    return data_.client_leases().ReadKeyspace(moment, scope, body, engine);
+  }
   return data_.client_leases().Read(moment, scope, body, engine);
 }
 
 std::optional<absl::StatusOr<kv::Outcome>> Replica::TryRead(
     const ClockReading& now, PendingRequest* read, std::shared_ptr<const RangeView>* view) {
-  // This read moves the countdowns of client leases, so it can be neither repeated nor copied.
-  if (read->request.operation == Operation::kClientLeaseRead) return Execute(*read);
+  // These reads move the countdowns of leases, so they can be neither repeated nor copied.
+  if (read->request.operation == Operation::kClientLeaseRead ||
+      read->request.operation == Operation::kKeyspaceLeaseRead) {
+    return Execute(*read);
+  }
   const consensus::Term term = group_->core().term();
   if (read->cold != nullptr && read->cold->stage == ColdRead::Stage::kDone) {
     const std::shared_ptr<ColdRead> cold = std::exchange(read->cold, nullptr);
