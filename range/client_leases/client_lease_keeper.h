@@ -58,7 +58,8 @@ class ClientLeaseKeeper {
   // Call this after each split and each merge, with the new bounds.
   void OnBoundsChanged(const kv::RangeScope& scope);
 
-  // Call this for each command of a keyspace that is applied from a log entry of `term`.
+  // Call this for each grant, revocation and load of a keyspace that is applied from a log entry of
+  // `term`. Any other command only frees the countdowns of an earlier term.
   void OnKeyspaceCommand(consensus::Instant now, consensus::Term term, const kv::Command& command);
   // Executes a kKeyspaceLeaseRead, as Read does.
   absl::StatusOr<kv::Outcome> ReadKeyspace(const Moment& moment, const kv::RangeScope& scope,

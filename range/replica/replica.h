@@ -7,10 +7,12 @@
 #ifndef RASPUTIN_RANGE_REPLICA_REPLICA_H_
 #define RASPUTIN_RANGE_REPLICA_REPLICA_H_
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <functional>
 #include <list>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -53,6 +55,7 @@ inline constexpr uint64_t kFirstTerm = 1;
 // All replicas of a store share one context, which outlives them.
 struct ReplicaContext {
   StoreId store;
+  uint64_t cluster_id = 0;
   const Ports* ports = nullptr;
   consensus::log::SharedLog* log = nullptr;
   const consensus::LeaseView* leases = nullptr;
@@ -80,6 +83,8 @@ struct ReplicaContext {
   uint64_t locks_met_when_applied = 0;
   uint64_t closes_on_demand = 0;
   uint64_t follower_reads = 0;
+  // Holds KeyspacePermit::shown by collection id. It outlasts permits and replicas.
+  std::map<uint64_t, std::shared_ptr<std::atomic<uint64_t>>> shown_directly;
   ReadJobs read_jobs;
   RowLoader loader;
 };

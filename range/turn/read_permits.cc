@@ -2,6 +2,7 @@
 
 #include "range/turn/read_permits.h"
 
+#include <atomic>
 #include <memory>
 #include <string>
 
@@ -11,21 +12,28 @@
 
 namespace rasputin::range {
 
-void GrantReadPermit(const ClockReading& now, const absl::Cord& get, const ReplicaContext& context,
+void GrantReadPermit(const ClockReading& now, const absl::Cord& get, ReplicaContext& context,
                      Replica* replica) {
   if (const auto held = replica->permit.lock(); held != nullptr && held->Holds(now)) return;
   RevokeReadPermit(replica);
   const consensus::Core& core = replica->group().core();
   kv::ParsedRequest parsed;
-  if (!kv::ParseRequest(kv::Operation::kGet, get, &parsed).ok()) return;
-
   const RangeDescriptor& descriptor = replica->descriptor();
+  const bool is_keyspace = descriptor.collection_type() == type::v1::COLLECTION_TYPE_ETCD;
+  if (!is_keyspace && !kv::ParseRequest(kv::Operation::kGet, get, &parsed).ok()) return;
+
   // With make_shared, the replica's weak pointer would keep the memory of an ended permit.
   const std::shared_ptr<ReadPermit> permit = std::make_unique<ReadPermit>();
   permit->engine = context.ports->engine;
   permit->range = replica->range();
   permit->generation = descriptor.generation();
-  permit->collection = std::string(get.Subcord(parsed.collection.offset, parsed.collection.size));
+  if (is_keyspace) {
+    auto& shown = context.shown_directly[descriptor.collection_id()];
+    if (shown == nullptr) shown = std::make_shared<std::atomic<uint64_t>>(0);
+    permit->keyspace = {context.cluster_id, context.store, core.term(), shown};
+  } else {
+    permit->collection = std::string(get.Subcord(parsed.collection.offset, parsed.collection.size));
+  }
   permit->collection_id = descriptor.collection_id();
   permit->start = std::string(replica->scope().start);
   permit->end = std::string(replica->scope().end);

@@ -13,6 +13,11 @@ constexpr int64_t kWallJumpMaxUs = 500'000;
 
 }  // namespace
 
+void KeyspacePermit::Show(uint64_t revision) const {
+  uint64_t known = shown->load();
+  while (known < revision && !shown->compare_exchange_weak(known, revision)) continue;
+}
+
 bool ReadPermit::Holds(const consensus::ClockReading& now) const {
   // A jump of the wall clock may be the only sign that the machine was paused [S-8].
   const int64_t elapsed_us = (now.boot - granted_at.boot) / std::chrono::microseconds(1);

@@ -9,12 +9,26 @@
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
+#include <optional>
 #include <string>
 
 #include "consensus/core/types.h"
 #include "kv/engine/engine.h"
 
 namespace rasputin::range {
+
+// What a permit for a keyspace of etcd needs for the headers of its answers.
+struct KeyspacePermit {
+  // Raises `shown`. The holder calls this before he answers.
+  void Show(uint64_t revision) const;
+
+  uint64_t cluster_id = 0;
+  consensus::StoreId store;
+  consensus::Term term;
+  // [E-9] No permit of this store has shown a higher revision of the keyspace.
+  std::shared_ptr<std::atomic<uint64_t>> shown;
+};
 
 struct ReadPermit {
   // Returns whether all rows read between the grant and `now` were current when they were read.
@@ -27,6 +41,7 @@ struct ReadPermit {
   uint64_t generation = 0;
   std::string collection;  // The name under which a client has just read the range.
   uint64_t collection_id = 0;
+  std::optional<KeyspacePermit> keyspace;  // If it is set, `collection` is not.
   // These are user keys. An empty `end` is the end of the collection.
   std::string start;
   std::string end;

@@ -30,13 +30,15 @@ struct MethodMetrics {
 DirectReader::Report ReportToMetrics(MetricsRegistry* registry) {
   const MethodMetrics gets(registry, "KvService/Get");
   const MethodMetrics messages(registry, "KvService/Pipeline");
+  const MethodMetrics ranges(registry, "KV/Range");
   Counter* const direct =
       registry->AddCounter("rasputin_direct_gets_total",
                            "Gets that an executor answered without entering the event loop.");
-  return [gets, messages, direct](const DirectReader::Round& round) {
+  return [gets, messages, ranges, direct](const DirectReader::Round& round) {
     gets.Record(round.gets);
     messages.Record(round.messages);
-    direct->Add(round.gets.count);
+    ranges.Record(round.ranges);
+    direct->Add(round.gets.count + round.ranges.count);
   };
 }
 

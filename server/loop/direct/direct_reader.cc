@@ -18,6 +18,7 @@
 #include "server/front/admission/answer_gauge.h"
 #include "server/front/calls/pipeline_message.h"
 #include "server/loop/direct/plain_get.h"
+#include "server/loop/direct/plain_range.h"
 
 namespace rasputin::server {
 namespace {
@@ -44,7 +45,7 @@ DirectReader::DirectReader(const kv::Limits& limits, PermitTable* permits, range
     : limits_(limits), permits_(permits), clock_(clock), report_(std::move(report)) {}
 
 void DirectReader::EndRound() {
-  if (round_.gets.count > 0) report_(std::exchange(round_, {}));
+  if (round_.gets.count > 0 || round_.ranges.count > 0) report_(std::exchange(round_, {}));
 }
 
 bool DirectReader::Serve(absl::string_view path, absl::Cord* request, absl::Cord* response) {
@@ -57,6 +58,30 @@ bool DirectReader::Serve(absl::string_view path, absl::Cord* request, absl::Cord
   const kv::ValueWatch watch(kv::ValueWatch::Files::kNever);
   if (path == kGetPath) return ServeSingle(request->Flatten(), response);
   return path == kPipelinePath && ServePipeline(request, response);
+}
+
+// A keyspace has no locks, so its permit is never suspended.
+bool DirectReader::ServeKeyspace(absl::string_view path, uint64_t keyspace, MayRead may_read,
+                                 absl::Cord* request, absl::Cord* response) {
+  if (path != kRangePath || request->size() > limits_.key_bytes_max) return false;
+  const absl::string_view key = ParsePlainRange(request->Flatten());
+  if (key.empty()) return false;
+  const std::shared_ptr<PermitTable::Entry> entry = permits_->FindKeyspace(keyspace);
+  if (entry == nullptr) return false;
+  const range::ReadPermit& permit = *entry->permit;
+  const consensus::ClockReading began = clock_->Now();
+  if (!permit.Holds(began) || !may_read(key)) return false;
+  const kv::NoWait no_wait;
+  const kv::ValueWatch watch(kv::ValueWatch::Files::kNever);
+  const std::optional<PlainRange> found = ReadPlainRange(permit, key, AnswerGauge::kBytesMin);
+  now_ = clock_->Now();
+  // Only this check, after the read, makes the answer safe [H-10].
+  if (!found.has_value() || !permit.Holds(now_)) return false;
+  permit.keyspace->Show(found->revision);
+  *response = EncodeRangeResponse(permit, *found);
+  permits_->Count(entry, key, response->size(), now_.boot - began.boot);
+  round_.ranges.Add(1, now_.boot - began.boot);
+  return true;
 }
 
 bool DirectReader::ServeSingle(absl::string_view request, absl::Cord* response) {

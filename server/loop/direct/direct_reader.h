@@ -30,6 +30,7 @@ class DirectReader final : public DirectServer {
  public:
   static constexpr absl::string_view kGetPath = "/rasputin.kv.v1.KvService/Get";
   static constexpr absl::string_view kPipelinePath = "/rasputin.kv.v1.KvService/Pipeline";
+  static constexpr absl::string_view kRangePath = "/etcdserverpb.KV/Range";
 
   struct Answered {
     void Add(int64_t requests, consensus::Duration each) {
@@ -43,6 +44,7 @@ class DirectReader final : public DirectServer {
   struct Round {
     Answered gets;      // These are single or pipelined.
     Answered messages;  // No operation of these pipeline messages was left to the event loop.
+    Answered ranges;    // These are gets of etcd's API.
   };
   using Report = std::function<void(const Round&)>;
 
@@ -51,6 +53,8 @@ class DirectReader final : public DirectServer {
 
   void BeginRound() override {}
   bool Serve(absl::string_view path, absl::Cord* request, absl::Cord* response) override;
+  bool ServeKeyspace(absl::string_view path, uint64_t keyspace, MayRead may_read,
+                     absl::Cord* request, absl::Cord* response) override;
   void EndRound() override;
 
  private:

@@ -32,6 +32,10 @@ void PermitTable::Add(const std::shared_ptr<const range::ReadPermit>& permit) {
   auto entry = std::make_shared<Entry>();
   entry->permit = permit;
   const std::lock_guard<std::mutex> lock(mutex_);
+  if (permit->keyspace.has_value()) {
+    by_keyspace_[permit->collection_id] = std::move(entry);
+    return;
+  }
   ByStart& entries = by_collection_[NameOf(permit->collection)];
   entries.erase(entries.lower_bound(permit->start),
                 permit->end.empty() ? entries.end() : entries.lower_bound(permit->end));
@@ -40,15 +44,16 @@ void PermitTable::Add(const std::shared_ptr<const range::ReadPermit>& permit) {
 
 void PermitTable::RemoveEnded(const consensus::ClockReading& now) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  for (auto& [name, entries] : by_collection_) {
-    absl::erase_if(entries, [&now](const auto& one) { return !one.second->permit->Holds(now); });
-  }
+  const auto has_ended = [&now](const auto& one) { return !one.second->permit->Holds(now); };
+  for (auto& [name, entries] : by_collection_) absl::erase_if(entries, has_ended);
+  absl::erase_if(by_keyspace_, has_ended);
   absl::erase_if(by_collection_, [](const auto& one) { return one.second.empty(); });
 }
 
 void PermitTable::Clear() {
   const std::lock_guard<std::mutex> lock(mutex_);
   by_collection_.clear();
+  by_keyspace_.clear();
 }
 
 std::shared_ptr<PermitTable::Entry> PermitTable::Find(absl::string_view collection,
@@ -61,6 +66,12 @@ std::shared_ptr<PermitTable::Entry> PermitTable::Find(absl::string_view collecti
   const std::shared_ptr<Entry>& entry = std::prev(behind)->second;
   const absl::string_view end = entry->permit->end;
   return end.empty() || key < end ? entry : nullptr;
+}
+
+std::shared_ptr<PermitTable::Entry> PermitTable::FindKeyspace(uint64_t collection_id) const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  const auto found = by_keyspace_.find(collection_id);
+  return found == by_keyspace_.end() ? nullptr : found->second;
 }
 
 void PermitTable::Count(const std::shared_ptr<Entry>& entry, absl::string_view key,

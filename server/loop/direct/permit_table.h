@@ -41,6 +41,8 @@ class PermitTable {
   void Clear();
   // Returns the entry whose permit covers the key, or null. The permit may have ended.
   std::shared_ptr<Entry> Find(absl::string_view collection, absl::string_view key) const;
+  // Does the same for a keyspace of etcd, which Find never returns.
+  std::shared_ptr<Entry> FindKeyspace(uint64_t collection_id) const;
 
   void Count(const std::shared_ptr<Entry>& entry, absl::string_view key, uint64_t answer_bytes,
              consensus::Duration time);
@@ -52,6 +54,7 @@ class PermitTable {
 
   mutable std::mutex mutex_;
   absl::btree_map<std::string, ByStart> by_collection_;
+  absl::btree_map<uint64_t, std::shared_ptr<Entry>> by_keyspace_;
   std::vector<std::shared_ptr<Entry>> counted_;  // These entries have gets.
 };
 

@@ -66,9 +66,10 @@ void LeaseListings::Leases(const ClockReading& now, CallId id, const ClientCall&
 void LeaseListings::ReadPage(const ClockReading& now, CallId id,
                              const storage::v1::KeyspaceRead& read) {
   const Listing& listing = listings_.at(id);
-  keyspaces_->Read(
-      now, listing.keyspace.id(), read, listing.deadline,
-      [this, id, read](const ClockReading& when, const auto& reply) { OnPage(when, id, read, reply); });
+  keyspaces_->Read(now, listing.keyspace.id(), read, listing.deadline,
+                   [this, id, read](const ClockReading& when, const auto& reply) {
+                     OnPage(when, id, read, reply);
+                   });
 }
 
 void LeaseListings::OnPage(const ClockReading& now, CallId id, storage::v1::KeyspaceRead read,
